@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
 // leadsNothing is a Yielder.
@@ -42,12 +40,8 @@ func TestDiskHangsInAWrite(t *testing.T) {
 		}
 	}
 	startAll(nodes...)
-	var old *node
-	for ; old == nil; time.Sleep(time.Millisecond) {
-		if n := controller(nodes); len(votersOf(t, n)) == 3 {
-			old = n
-		}
-	}
+	allVote(nodes)
+	old := controller(nodes)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
 	old.stuck.Lock()
 	written := make(chan struct{})
@@ -67,15 +61,5 @@ func TestDiskHangsInAWrite(t *testing.T) {
 	hung.Store(0)
 	old.stuck.Unlock()
 	<-written
-	for _, n := range nodes {
-		n.stop()
-	}
-}
-
-func votersOf(t *testing.T, n *node) []quorum.Member {
-	s, _, err := n.c.Quorum(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s.Voters
+	stopAll(nodes...)
 }

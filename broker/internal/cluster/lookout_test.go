@@ -22,9 +22,7 @@ func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
 	startAll(nodes...)
 	votes := controller(nodes)
 	other := nodes[2-votes.id]
-	for other.c.Controller() != votes.id {
-		time.Sleep(time.Millisecond)
-	}
+	eventually(t, "it knows the controller", func() bool { return other.c.Controller() == votes.id })
 	votes.hangs.Store(true)
 	votes.c.Close()
 	limit := time.After(time.Minute)
@@ -54,11 +52,7 @@ func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
 func TestClocksApart(t *testing.T) {
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
-	defer func() {
-		for _, n := range nodes {
-			n.stop()
-		}
-	}()
+	defer stopAll(nodes...)
 	asks, wrong := nodes[0].c, nodes[1]
 	told := map[int32]bool{}
 	for _, step := range []struct {

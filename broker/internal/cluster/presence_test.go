@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -45,11 +44,7 @@ func TestReplaced(t *testing.T) {
 		n.tune = hurried
 	}
 	startAll(nodes...)
-	defer func() {
-		for _, n := range nodes {
-			n.stop()
-		}
-	}()
+	defer stopAll(nodes...)
 	var learner *node
 	for ; learner == nil; time.Sleep(10 * time.Millisecond) {
 		s, _, err := controller(nodes).c.Quorum(t.Context())
@@ -110,11 +105,8 @@ func another(t *testing.T, y Yielder) (nodes []*node, other *node) {
 		}
 	}
 	startAll(nodes...)
-	t.Cleanup(func() {
-		for _, n := range nodes {
-			n.stop()
-		}
-	})
+	t.Cleanup(func() { stopAll(nodes...) })
+	allVote(nodes)
 	other = nodes[controller(nodes).id%3]
 	for _, n := range nodes {
 		n.until("all are there", fenced(other.id, false))
@@ -134,9 +126,7 @@ func TestWhoHearsNothingIsMissed(t *testing.T) {
 			t.Fatalf("it may lead again: fenced %t, %v", fenced, err)
 		}
 	}
-	for !strings.Contains(deaf.c.Waiting(), "does not reach this broker at "+deaf.at) {
-		time.Sleep(time.Millisecond)
-	}
+	eventually(t, "it says who does not reach it", func() bool { return strings.Contains(deaf.c.Waiting(), "does not reach this broker at "+deaf.at) })
 	<-deposed // its clients look for others
 	deaf.hangs.Store(false)
 	controller(nodes).until("it is back", fenced(deaf.id, false))
@@ -148,6 +138,6 @@ func TestWhoLosesLargePacketsIsMissed(t *testing.T) {
 	far.narrow.Store(true)
 	controller(nodes).until("others lead", fenced(far.id, true))
 	far.narrow.Store(false)
-	far.conns.Range(func(c, _ any) bool { _ = c.(net.Conn).Close(); return true })
+	far.hangUp()
 	controller(nodes).until("it is back", fenced(far.id, false))
 }

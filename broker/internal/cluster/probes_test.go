@@ -17,6 +17,7 @@ func TestAsNew(t *testing.T) {
 			n.until("all are there", fenced(m.id, false))
 		}
 	}
+	allVote(nodes)
 	controls := controller(nodes)
 	asks, other := nodes[controls.id%3], nodes[(controls.id+1)%3]
 	sure := func(of ...*node) bool {
@@ -28,15 +29,11 @@ func TestAsNew(t *testing.T) {
 		}
 		return asks.c.AsNew(ctx, ids)
 	}
-	eventually := func(when string, of ...*node) {
+	getsSure := func(when string, of ...*node) {
 		t.Helper()
-		for until := time.Now().Add(time.Minute); !sure(of...); {
-			if time.Now().After(until) {
-				t.Fatalf("%s: it is not sure", when)
-			}
-		}
+		eventually(t, when+", and it is sure", func() bool { return sure(of...) })
 	}
-	eventually("all are well", controls, other)
+	getsSure("all are well", controls, other)
 
 	asks.deafen()
 	before := asks.store.Image().Index()
@@ -50,20 +47,20 @@ func TestAsNew(t *testing.T) {
 		t.Error("it has missed a change, and is sure")
 	}
 	asks.hear()
-	eventually("it hears of the change", controls, other)
+	getsSure("it hears of the change", controls, other)
 
 	other.hangs.Store(true)
 	if sure(controls, other) {
 		t.Error("one does not answer, and it is sure")
 	}
-	eventually("it does not mind one that it has not asked", controls)
+	getsSure("it does not mind one that it has not asked", controls)
 	other.hangs.Store(false)
-	eventually("all answer again", controls, other)
+	getsSure("all answer again", controls, other)
 
 	other.stop()
-	eventually("one has ended", controls, other)
+	getsSure("one has ended", controls, other)
 	asks.until("it is missed", func(i *meta.Image) bool { return i.Registered[other.id].Fenced })
-	eventually("it is fenced", controls, other)
+	getsSure("it is fenced", controls, other)
 	controls.stop()
 	asks.stop()
 }
