@@ -30,11 +30,11 @@ test: ## run all tests, 10 to 25 minutes on two cores; the end says which were s
 test-race: export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 test-race: export GORACE := $(GORACE) atexit_sleep_ms=0
 test-race: ## the tests again under the race detector, built with io_uring, random ones shortened
-	$(GO) test -race -short $(WIDE) -timeout 30m ./...
+	$(GO) run ./tools/tested -race -short $(WIDE) -timeout 30m ./...
 
 .PHONY: test-uring
 test-uring: ## what the engine's tests leave out under the race detector, built with io_uring: allocations, how long things take
-	$(GO) test -short -timeout 25m -tags $(TAGS) -ldflags=$(LDFLAGS) ./engine ./engine/internal/uring
+	$(GO) run ./tools/tested -short -timeout 25m -tags $(TAGS) -ldflags=$(LDFLAGS) ./engine ./engine/internal/uring
 
 # BENCHTIME is how long one side of one round runs, COUNT how many alternating rounds there are; each figure is their median.
 # On a busy machine many short rounds say more than few long ones. RECORD=1 keeps the output in bench/results; the last output of each

@@ -1,5 +1,5 @@
-// Tested runs `go test` and prints what it prints. At its end it says which tests were skipped and why, how many there were, and how long it
-// took: `go test` hides skipped tests, and who has no promtool believes that all is well with the alerts.
+// Tested runs `go test` and prints what it prints. At its end it says which tests were skipped and why, which have failed and where, how many
+// there were, and how long it took: `go test` hides skipped tests, and who has no promtool believes that all is well with the alerts.
 //
 //	tested ./...            arguments are those of go test, but for -json and -v
 //

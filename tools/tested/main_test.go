@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// module has a test that passes, two that are skipped, one that fails inside another, and one that panics.
+// module has a test that passes, two that are skipped, one that fails inside another, one that panics, and one that hangs.
 var module = map[string]string{
 	"go.mod": "module example.org/m\n\ngo 1.26\n",
 	"a/a_test.go": `package a
@@ -29,6 +29,16 @@ func TestBad(t *testing.T) { t.Run("x", func(t *testing.T) { t.Error("2 is not 3
 	"c/c_test.go": "package c\n\nimport \"testing\"\n\nfunc TestPanic(t *testing.T) { panic(\"out of cheese\") }\n",
 	"d/d_test.go": "package d\n\nvar x int = \"text\"\n",
 	"e/e.go":      "package e\n",
+	"f/f_test.go": `package f
+
+import ("runtime/debug"; "testing"; "time")
+
+func TestLater(t *testing.T) { t.Parallel() }
+func TestHang(t *testing.T) {
+	go func() { debug.SetTraceback("all"); time.Sleep(time.Second); panic("overdue") }()
+	select {}
+}
+`,
 }
 
 func TestReport(t *testing.T) {
@@ -49,9 +59,11 @@ func TestReport(t *testing.T) {
 		never    string
 	}{
 		{"./a", 0, []string{`(?m)^ok\s+example.org/m/a\s`, `(?m)^  promtool is not installed \(apt-get install prometheus\)\n\s+example.org/m/a TestOther/x, example.org/m/a TestTool$`,
-			`no reason is given\n\s+\S+ TestMute`, `That took \d+s\.\n2 passed, 0 failed, 3 skipped\n$`}, "nobody reads|=== RUN|looking for"},
+			`no reason is given\n\s+\S+ TestMute`, `That took \d+s\.\n2 passed, 0 failed, 3 skipped\n$`}, "nobody reads|=== RUN|looking for|Failed"},
 		{"./...", 1, []string{`b_test.go:5: 2 is not 3`, `--- FAIL: TestBad/x`, `panic: out of cheese`, `cannot use "text"`, `FAIL\s+example.org/m/d \[build failed\]`,
-			`e\s+\[no test files\]`, `3 skipped\n$`}, "nobody reads|=== RUN"},
+			`e\s+\[no test files\]`, `3 skipped\n$`,
+			`(?s)Failed, in short:.*  FAIL \S+/b TestBad/x\n +b_test.go:5: 2 is not 3\n`, `  FAIL \S+/c TestPanic\n +panic: out of cheese.*\n +at \S+/c_test.go:5\n`,
+			`  FAIL \S+/d\n`, `  FAIL \S+/f TestHang\n +panic: overdue\n +at \S+/f_test.go:[78]\n`}, `nobody reads|=== RUN|  FAIL \S+/(b TestBad|b|c|f|f TestLater)\n|at \S+/f_test.go:5`},
 	} {
 		var out, errs strings.Builder
 		code, err := run([]string{c.packages}, &out, &errs)

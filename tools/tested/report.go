@@ -20,17 +20,22 @@ type event struct {
 // test names one; without a Test it is what a package says itself.
 type test struct{ Package, Test string }
 
+func (id test) name(module string) string {
+	return strings.TrimSpace(strings.TrimPrefix(id.Package, module+"/") + " " + id.Test)
+}
+
 // report takes the events of a run, prints what `go test` would print, and remembers what is told at the end.
 type report struct {
 	out    io.Writer
 	said   map[test][]string // by tests that are not over
-	loud   map[test]bool     // tests that failed, or have a failed one inside
 	counts map[string]int    // by Action; of tests, not of packages
 	why    map[string][]test // reasons, and the tests that were skipped for them
+
+	failures []failure // in the order of their ends
 }
 
 func newReport(out io.Writer) *report {
-	return &report{out: out, said: map[test][]string{}, loud: map[test]bool{}, counts: map[string]int{}, why: map[string][]test{}}
+	return &report{out: out, said: map[test][]string{}, counts: map[string]int{}, why: map[string][]test{}}
 }
 
 // line takes one line. What is no event is printed as it is.
@@ -65,7 +70,7 @@ func (r *report) over(id test, how string) {
 		r.why[why] = append(r.why[why], id)
 	}
 	if how == "fail" {
-		r.loud[id] = true
+		r.failed(id, said)
 		r.print(said)
 	}
 }
@@ -76,11 +81,17 @@ func (r *report) packageOver(name string, said []string, failed bool) {
 		if id.Package == name {
 			if failed {
 				r.print(r.said[id])
+				if slices.ContainsFunc(r.said[id], crash.MatchString) {
+					r.failed(id, r.said[id])
+				}
 			}
 			delete(r.said, id)
 		}
 	}
 	r.print(said)
+	if failed {
+		r.failed(test{Package: name}, said)
+	}
 }
 
 // chatter is what tests print only with -v.
@@ -114,7 +125,7 @@ func reason(said []string) string {
 	return cmp.Or(why, "no reason is given")
 }
 
-// close prints the end: what was skipped and why, how many tests there were, how long it took.
+// close prints the end: what was skipped and why, what has failed, how many tests there were, how long it took.
 func (r *report) close(module string, took time.Duration) {
 	if len(r.why) > 0 {
 		fmt.Fprintf(r.out, "\nSkipped, and why:\n")
@@ -122,7 +133,7 @@ func (r *report) close(module string, took time.Duration) {
 	for _, why := range slices.Sorted(maps.Keys(r.why)) {
 		var names []string
 		for _, id := range r.why[why] {
-			names = append(names, strings.TrimPrefix(id.Package, module+"/")+" "+id.Test)
+			names = append(names, id.name(module))
 		}
 		slices.Sort(names)
 		more := ""
@@ -131,6 +142,7 @@ func (r *report) close(module string, took time.Duration) {
 		}
 		fmt.Fprintf(r.out, "  %s\n      %s%s\n", why, strings.Join(names, ", "), more)
 	}
+	r.tellFailures(module)
 	fmt.Fprintf(r.out, "\nThat took %s.\n%d passed, %d failed, %d skipped\n", took.Round(time.Second), r.counts["pass"], r.counts["fail"], r.counts["skip"])
 }
 

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// failure is a test or a package that has failed, and the gist of what it said. A test that hangs ends with the stacks of hundreds of goroutines, and the
+// one line that counts is far from the end of the run, which is all that some logs keep.
+type failure struct {
+	test
+	gist []string
+}
+
+const (
+	maxFailures = 10  // that are told again
+	maxGist     = 12  // lines of each
+	maxWidth    = 300 // characters of a line
+)
+
+var (
+	crash     = regexp.MustCompile(`^(panic|fatal error): `)
+	testFrame = regexp.MustCompile(`^\t(\S+_test\.go:\d+)`)
+	summary   = regexp.MustCompile(`^(\s*--- FAIL: |FAIL\b|exit status )`)
+)
+
+// gist is why a program has ended and where its tests were then, or else the last that was said.
+func gist(said []string) []string {
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(strings.Join(said, ""))), func(l string) bool {
+		return chatter.MatchString(l) || summary.MatchString(l)
+	})
+	if at := slices.IndexFunc(lines, crash.MatchString); at >= 0 {
+		lines = append([]string{lines[at]}, places(strings.Join(lines[at:], ""))...)
+		return lines[:min(len(lines), maxGist)]
+	}
+	return lines[max(len(lines)-maxGist, 0):]
+}
+
+// places are the lines of test files in the stacks of tests. Tests that wait for their turn, or for those inside them, are left out.
+func places(stacks string) (all []string) {
+	for stack := range strings.SplitSeq(stacks, "\n\n") {
+		if !strings.Contains(stack, "\ntesting.tRunner(") || strings.Contains(stack, "\ntesting.(*T).Parallel(") || strings.Contains(stack, "\ntesting.(*T).Run(") {
+			continue
+		}
+		for l := range strings.Lines(stack) {
+			if m := testFrame.FindStringSubmatch(l); m != nil {
+				all = append(all, "at "+m[1])
+			}
+		}
+	}
+	return all
+}
+
+// failed remembers a failure, unless it has nothing to say but that one inside it has failed.
+func (r *report) failed(id test, said []string) {
+	g := gist(said)
+	told := slices.ContainsFunc(r.failures, func(f failure) bool {
+		return f.Package == id.Package && (id.Test == "" || strings.HasPrefix(f.Test, id.Test+"/"))
+	})
+	if len(g) > 0 || !told {
+		r.failures = append(r.failures, failure{id, g})
+	}
+}
+
+// tellFailures prints them again, in short.
+func (r *report) tellFailures(module string) {
+	if len(r.failures) > 0 {
+		fmt.Fprintf(r.out, "\nFailed, in short:\n")
+	}
+	for _, f := range r.failures[:min(len(r.failures), maxFailures)] {
+		fmt.Fprintf(r.out, "  FAIL %s\n", f.name(module))
+		for _, l := range f.gist {
+			fmt.Fprintf(r.out, "      %.*s\n", maxWidth, strings.TrimSpace(l))
+		}
+	}
+	if n := len(r.failures) - maxFailures; n > 0 {
+		fmt.Fprintf(r.out, "  and %d more\n", n)
+	}
+}
