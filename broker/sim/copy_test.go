@@ -109,6 +109,7 @@ func (s *source) ask() {
 			continue
 		}
 		pos := c.r.role.Position(c.r.log)
+		c.r.says(pos.End)
 		c.start = c.r.log.start
 		pos.Life, pos.Start, pos.Full = s.life, c.start, c.full
 		at, parts = append(at, pos), append(parts, c.r.at)

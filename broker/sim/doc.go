@@ -13,6 +13,7 @@
 //	log_test.go      the model of a log, which TestModel holds against engine.Log
 //	faults_test.go   what goes wrong
 //	truth_test.go    what must hold, after each step and when all is well again
+//	rules_test.go    what must hold of a broker's ways, before any harm is done
 //	sim_test.go      the tests; each failure prints the line that repeats it
 //	planted_test.go  bugs planted in the product's source, each of which must be found
 //
@@ -31,15 +32,22 @@
 // # What must hold after each step
 //
 //	V1   What was acknowledged by all in sync, or shown to a reader, is in the log of each later leader, at the same offset.
-//	V3   Each broker that may lead has it on its disk.
+//	V2   Some broker that may lead has it on its disk; V3 each of them has.
+//	V4   Below its high watermark a replica lacks nothing that others have.
 //	V5   The same offset and epoch hold the same records, on all disks.
 //	V6   What a reader has seen never changes.
 //	V7   A leader is in sync; V8 who may lead has the partition; V9 who is fenced or leaving is not in sync.
-//	V12  A leader's high watermark never falls while it leads.
+//	V10  A leader that may commit waits for all who may lead next.
+//	V11  The high watermark passes nothing that one of these has not flushed.
+//	V12  It never falls while a leader leads.
 //	V13  One broker appends in an epoch, and epochs in a log never fall.
 //	V14  What is committed is never cut off.
+//	V15  Followers report, and leaders acknowledge, only what is flushed.
+//	V16  Records are acknowledged in the epoch in which they were appended.
 //	V17  Epochs and versions of a partition never fall.
+//	V18  A replica is copied from the leader of its epoch, and from nobody else.
 //	V19  One broker leads the quorum in a term, and all have the same metadata at the same index.
+//	V20  A member of the quorum has one disk in all time.
 //	V21  Readers of a topic see what was written to it, and not to an older one of its name.
 //	V22  An offset that was committed, or a newer one, is what the group is told.
 //	V24  A coordinator begins with all that was durable.

@@ -187,10 +187,7 @@ func (w *world) wipe(n *node) {
 	n.empty()
 	w.back(n, w.between(100*time.Millisecond, 5*time.Second))
 	w.careful = true
-	w.run(20*time.Second, func() bool {
-		b := w.newest.Registered[n.id]
-		return n.disk != meta.UUID{} && b != nil && b.Directory == n.disk
-	})
+	w.run(20*time.Second, func() bool { return n.known(w.newest) })
 	w.careful = false
 }
 

@@ -31,6 +31,12 @@ type node struct {
 	away    bool          // it must not start now
 }
 
+// known says that the disk of a broker is the one that it has registered. With another one it is out before it can do anything.
+func (n *node) known(i *meta.Image) bool {
+	b := i.Registered[n.id]
+	return b != nil && b.Directory == n.disk
+}
+
 // journal is the log of a node's metadata. Each write is flushed before it returns.
 type journal struct {
 	batches []batch.Batch
@@ -131,6 +137,7 @@ func (n *node) start() {
 		w.broken("broker %d cannot open its metadata: %v", n.id, err)
 	}
 	p.store, p.self, n.disk = store, cluster.MemberOf(store.Member().Directory()), store.Member().Directory()
+	p.votes()
 	if w.newest == nil && n.id == 1 && len(store.Member().Kept()) == 0 {
 		if err := store.Member().Found(context.Background(), n.id, quorum.Found(p.self)); err != nil {
 			w.broken("found: %v", err)

@@ -31,6 +31,7 @@ type replica struct {
 	alone     []waiting // for this broker
 	shown     batch.Offset
 	epochHigh batch.Offset // the high watermark, as the leader of this epoch had it last
+	asked     []int32      // who it has asked to be in sync, in this version of its role
 	leaves    map[batch.ProducerID][]*leave
 }
 
@@ -160,6 +161,7 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 	if moved && role.Follows() {
 		p.follow(was, role.Leader, was.anew(r))
 	}
+	was.copies()
 }
 
 // take is Partition.Take.
@@ -195,8 +197,15 @@ func (r *replica) refuse() {
 func (r *replica) step(e partition.Event) {
 	w := r.p.w
 	fx := r.core.Step(e)
+	if r.core.Role().Version != r.role.Version {
+		r.asked = nil
+	}
 	r.role = r.core.Role()
 	r.look()
+	if fx.Resign || fx.Fail {
+		r.refuse()
+		r.feed()
+	}
 	if fx.Committed != batch.NoOffset {
 		r.committed = tell(r.committed, fx.Committed)
 	}
@@ -209,12 +218,9 @@ func (r *replica) step(e partition.Event) {
 			s.dry()
 		}
 	}
-	if fx.Resign || fx.Fail {
-		r.refuse()
-		r.feed()
-	}
 	if fx.Ask != nil {
 		w.say("broker %d asks for ISR %v of %d, in version %d", r.p.n.id, fx.Ask, r.at.Index, r.role.Version)
+		r.asked = append(r.asked, fx.Ask...)
 		r.p.propose(r, fx.Ask)
 	}
 }
@@ -224,12 +230,14 @@ func (r *replica) look() {
 	high := r.core.HighWatermark()
 	if r.role.Leads() {
 		r.p.w.truth[r.at].begins(r)
+		r.knows()
 		if high < r.epochHigh {
 			r.p.w.broken("V12: broker %d leads %d in epoch %d, and its high watermark falls from %d to %d", r.p.n.id, r.at.Index, r.role.Epoch, r.epochHigh, high)
 		}
 		r.epochHigh = high
 	}
 	if high > r.shown {
+		r.commits(high)
 		r.p.w.truth[r.at].show(r, r.shown, high)
 	}
 	r.shown = high
@@ -318,11 +326,17 @@ func (r *replica) await(epoch batch.Epoch, e entry, all bool, done func(e entry,
 	if all {
 		q = &r.committed
 	}
+	answer := func(ok bool) {
+		if ok {
+			r.acknowledges(epoch, e)
+		}
+		done(e, ok)
+	}
 	if ready || lost || r.gone {
-		done(e, ready)
+		answer(ready)
 		return
 	}
-	*q = add(*q, waiting{e.next, func(ok bool) { done(e, ok) }})
+	*q = add(*q, waiting{e.next, answer})
 }
 
 // flush brings to the disk what there is, some time later.

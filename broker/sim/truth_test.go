@@ -65,8 +65,12 @@ func (t *truth) find(at batch.Offset) int {
 
 // show has a reader of a replica see what lies in [from, high).
 func (t *truth) show(r *replica, from, high batch.Offset) {
-	grown := false
+	grown, next := false, max(from, r.log.start)
 	for _, e := range r.log.read(from, high, 1<<30) {
+		if e.base > next {
+			break
+		}
+		next = e.next
 		if e.base >= t.high {
 			if v, known := t.values[place{e.epoch, e.base}]; !known || v != e.value {
 				t.w.broken("V21: a reader of %d sees %+v at broker %d, which nobody has written there", t.at.Index, e, r.p.n.id)
@@ -76,6 +80,9 @@ func (t *truth) show(r *replica, from, high batch.Offset) {
 		} else if n := t.find(e.base); t.seen[n] != e {
 			t.w.broken("V6: a reader of %d sees %+v at broker %d, and saw %+v before", t.at.Index, e, r.p.n.id, t.seen[n])
 		}
+	}
+	if rest := r.log.read(next, r.log.end, 1); next < high && (len(rest) == 0 || rest[0].base > next) { // it may lie within a batch, as the start of a log does
+		t.w.broken("V4: broker %d shows %d up to %d, and lacks what others have at %d", r.p.n.id, t.at.Index, high, next)
 	}
 	if grown {
 		t.w.say("committed of %d: %d, says broker %d", t.at.Index, t.high, r.p.n.id)
@@ -134,22 +141,26 @@ func (t *truth) cut(r *replica, to batch.Offset) {
 	}
 }
 
-// safe says that each broker that may lead has all that is committed, from an offset on, on its disk.
+// safe says that each broker that may lead has all that is committed, from an offset on, on its disk, and that there is one.
 func (t *truth) safe(i *meta.Image, from batch.Offset) {
 	topic := i.ByID[t.at.Topic]
 	if topic == nil {
 		return
 	}
-	at := topic.Replicas[t.at.Index]
+	at, kept := topic.Replicas[t.at.Index], t.high == 0
 	for _, b := range append(slices.Clone(at.ISR), at.Eligible...) {
 		n := t.w.nodes[b-1]
-		if i.Registered[b].Directory != n.disk {
-			continue // it has another disk now: before it can do anything it registers that, and is out
+		if !n.known(i) {
+			continue
 		}
+		kept = true
 		if !t.has(n, topic.Name, from) {
 			t.w.broken("V3: broker %d may lead %d (ISR %v, eligible %v, version %d), and lacks records of those below %d that are committed",
 				b, t.at.Index, at.ISR, at.Eligible, at.Version, t.high)
 		}
+	}
+	if !kept {
+		t.w.broken("V2: nobody who may lead %d (ISR %v, eligible %v, version %d) has what is committed", t.at.Index, at.ISR, at.Eligible, at.Version)
 	}
 }
 

@@ -22,15 +22,16 @@ type world struct {
 	calm    bool              // nothing goes wrong any more
 	careful bool              // no process may end now
 
-	limits limits
-	topic  meta.UUID
-	newest *meta.Image
-	before uint64                   // the index of the one before
-	sums   map[uint64]uint64        // of each Image, by its index
-	terms  map[uint64]quorum.Member // who led the quorum in each
-	truth  map[control.Partition]*truth
-	values uint64         // records that were produced
-	means  map[uint64]any // what they mean, by their value, where somebody cares
+	limits  limits
+	topic   meta.UUID
+	newest  *meta.Image
+	before  uint64                     // the index of the one before
+	sums    map[uint64]uint64          // of each Image, by its index
+	terms   map[uint64]quorum.Member   // who led the quorum in each
+	members map[quorum.Member]*journal // the disk of each
+	truth   map[control.Partition]*truth
+	values  uint64         // records that were produced
+	means   map[uint64]any // what they mean, by their value, where somebody cares
 
 	with  game
 	deals *deals // nil: nobody has transactions
@@ -50,7 +51,10 @@ type limits struct {
 }
 
 func newWorld(rng *rand.Rand, l limits) *world {
-	w := &world{rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{}, truth: map[control.Partition]*truth{}, means: map[uint64]any{}}
+	w := &world{
+		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{}, members: map[quorum.Member]*journal{},
+		truth: map[control.Partition]*truth{}, means: map[uint64]any{},
+	}
 	for id := range int32(l.brokers) {
 		w.nodes = append(w.nodes, &node{w: w, id: id + 1, journal: &journal{}, logs: map[string]*log{}})
 	}

@@ -132,7 +132,7 @@ type Effects struct {
 	Committed batch.Offset // complete who waits for all replicas at or below, and wake the readers below; NoOffset: nothing new
 	Alone     batch.Offset // the same for who waits for this broker alone
 	Flushed   batch.Offset // feed the followers
-	Resign    bool         // complete all waiters with ErrNotLeader
+	Resign    bool         // complete all waiters with ErrNotLeader, before anything else
 	Fail      bool         // complete all waiters with the error
 	Ask       []int32      // ask the controller for this ISR; nil: nothing
 }

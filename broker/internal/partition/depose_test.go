@@ -61,3 +61,25 @@ func TestDeposeEndsAppends(t *testing.T) {
 		}
 	})
 }
+
+// TestNewEpochAnswersNobodyOfTheOld: a broker that leads again, and alone, commits at once what it has. Whoever waits since an older epoch is refused all the
+// same, as he would be had he begun to wait a moment later: a coordinator must not take that for a sign that its term lasts.
+func TestNewEpochAnswersNobodyOfTheOld(t *testing.T) {
+	p := openAs(t, three(5, 0, 1, 2))
+	all, flushed := newTold(), newTold()
+	if _, err := p.Append(records(1), nil, all); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := p.AppendHere(records(1), nil, flushed); err != nil {
+		t.Fatal(err)
+	}
+	if err := flushed.wait(t); err != nil {
+		t.Fatal(err)
+	}
+	again := three(7, 3, 1)
+	again.MinISR = 1
+	p.step(Take{Role: again, End: 2, Flushed: 2, Now: noon}, nil)
+	if err := all.wait(t); !errors.Is(err, ErrNotLeader) || p.HighWatermark() != 2 {
+		t.Errorf("who waits is told %v; the high watermark is %d", err, p.HighWatermark())
+	}
+}

@@ -24,11 +24,12 @@
 //	P1  The high watermark never goes back, and never passes what the in-sync replicas have flushed. With one replica it is
 //	    the leader's flushed end.
 //	P2  A waiter for offset o is completed with success only when the high watermark is at or above o, with an error only when
-//	    the partition has failed or is closed; once, in order of offsets.
+//	    the partition has failed, is closed or is in another epoch; once, in order of offsets.
 //	P3  After Failed nothing is completed with success.
 //	P4  Readers see only records below the high watermark.
 //	P5  From the moment on that a leader is asked to hand over, nothing above the high watermark is acknowledged, not even to who waits for this broker
 //	    alone, until another version of the partition says that it leads still. Whoever is given the lead meanwhile, however late, has it all.
+//	P6  Records are acknowledged in the epoch in which they were appended, or not at all.
 //
 // # Locks
 //

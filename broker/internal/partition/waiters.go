@@ -69,6 +69,10 @@ func (w *waiters) after(fx Effects) (n news) {
 	if fx.Fail {
 		return w.all()
 	}
+	if fx.Resign { // first: what is committed in the same step is so in another epoch than theirs (P6)
+		n.failed = append(w.committed.all(), w.alone.all()...)
+		n.feed = w.followers.take(never)
+	}
 	if fx.Committed != batch.NoOffset {
 		n.done = w.committed.take(fx.Committed)
 		n.wake = w.readers.take(fx.Committed)
@@ -78,10 +82,6 @@ func (w *waiters) after(fx Effects) (n news) {
 	}
 	if fx.Flushed != batch.NoOffset {
 		n.feed = w.followers.take(fx.Flushed)
-	}
-	if fx.Resign {
-		n.failed = append(w.committed.all(), w.alone.all()...)
-		n.feed = append(n.feed, w.followers.take(never)...)
 	}
 	return n
 }
