@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"math"
 	"sync"
 
 	"github.com/streambus/streambus/wire/prim"
@@ -47,12 +48,18 @@ func Decode(m Message, version int16, body []byte) error {
 // DecodePrefix is Decode for a body that may go on: left is how many bytes were not looked at. Kafka's brokers pass over them, and a client
 // that is popular sends some: librdkafka 2.16 asks Metadata 13 for all topics with a null of four bytes where one is due.
 func DecodePrefix(m Message, version int16, body []byte) (left int, err error) {
+	return DecodeBounded(m, version, body, math.MaxInt)
+}
+
+// DecodeBounded is DecodePrefix of a body whose arrays may have so many elements together; more are ErrBudget. It is for who answers each of them: four bytes
+// name a partition, and to say what is wrong with it takes some hundred.
+func DecodeBounded(m Message, version int16, body []byte, elements int) (left int, err error) {
 	if err := Supported(m.Key(), version); err != nil {
 		return 0, err
 	}
 	v := visitors.Get().(*visitor)
 	v.version, v.flexible = version, m.Key().flexible(version)
-	v.decoding, v.r = true, prim.NewReader(body)
+	v.decoding, v.r = true, prim.NewBoundedReader(body, elements)
 	m.Default()
 	m.visit(v)
 	left, err = v.r.Len(), v.r.Err()

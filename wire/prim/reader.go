@@ -3,6 +3,7 @@ package prim
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 )
 
 // MaxStringBytes is the longest string in either length form. Kafka reads a
@@ -24,12 +25,18 @@ type Reader struct {
 	budget  int // bytes that may still be allocated; >= 0
 	charged int // see Charged
 	steps   int // see Steps
+	most    int // steps that the counts of arrays may come to
 	err     error
 }
 
 // NewReader returns a Reader over body with the full budget for its size.
-func NewReader(body []byte) Reader {
-	return Reader{buf: body, budget: Budget(len(body))}
+func NewReader(body []byte) Reader { return NewBoundedReader(body, math.MaxInt) }
+
+// NewBoundedReader is NewReader for a body whose arrays may have so many
+// elements together. One with more fails with ErrBudget, at the count that says
+// so.
+func NewBoundedReader(body []byte, elements int) Reader {
+	return Reader{buf: body, budget: Budget(len(body)), most: elements}
 }
 
 // Failed reports whether there is an error.
@@ -227,7 +234,10 @@ func (r *Reader) ArrayLen(compact, nullable bool, minSize int) int {
 	r.off = at
 	switch {
 	case r.has(n, at, minSize):
-		r.steps += int(n)
+		if r.steps += int(n); r.steps > r.most {
+			r.fail(ErrBudget, "its lists have more than %d elements", r.most)
+			return 0
+		}
 		return int(n)
 	case n == -1 && nullable && !r.Failed():
 		return -1

@@ -1,9 +1,13 @@
 package api
 
 import (
+	"errors"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -63,5 +67,29 @@ func TestPartitionsWithoutBatches(t *testing.T) {
 		if ok != c.answered || ok && len(out) < 20*c.partitions {
 			t.Errorf("%d partitions with %d bytes each: answered %v, in %d bytes", c.partitions, c.records, ok, len(out))
 		}
+	}
+}
+
+// TestRequestsThatNameTooMuch: whatever is named, and in however many lists, the connection ends before an answer is made.
+func TestRequestsThatNameTooMuch(t *testing.T) {
+	f := newFixture(t)
+	half := make([]int32, mostNamed/2)
+	for _, c := range []struct {
+		version int16
+		request wire.Message
+	}{
+		{2, &wire.ElectLeadersRequest{Topics: []wire.ElectLeadersRequestTopic{{Name: "a", Partitions: half}, {Name: "b", Partitions: half}}}},
+		{0, &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, mostNamed)}}}},
+		{0, &wire.DescribeTransactionsRequest{TransactionalIDs: slices.Repeat([]string{"some name"}, mostNamed+1)}},
+	} {
+		frame := listen.NewFrame(frameOf(c.version, c.request))
+		if _, err := f.session.Serve(t.Context(), frame); !errors.Is(err, wire.ErrBudget) || !strings.Contains(err.Error(), "more than 1000000 elements") {
+			t.Errorf("%v: %v", c.request.Key(), err)
+		}
+		frame.Release()
+	}
+	most := &wire.ListPartitionReassignmentsRequest{Topics: []wire.ListPartitionReassignmentsRequestTopic{{Name: "a", PartitionIndexes: make([]int32, mostNamed-1)}}}
+	if _, ok := f.do(t.Context(), frameOf(0, most)); !ok {
+		t.Error("a request that names as much as it may is not answered")
 	}
 }

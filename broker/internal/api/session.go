@@ -153,8 +153,12 @@ func (c *session) explain(err error) error {
 // clientHost is the address that the client comes from, as Kafka writes it for those who describe groups.
 func (c *caller) clientHost() string { return "/" + c.id.address() }
 
+// mostNamed is how many topics, partitions, groups and the like one request may name. Each gets an answer of its own, so without a limit the largest request
+// would take gigabytes.
+const mostNamed = 1_000_000
+
 // decode reads the body.
 func (r *request) decode(m wire.Message) error {
-	_, err := wire.DecodePrefix(m, r.version, r.body) // like Kafka it does not mind what follows
+	_, err := wire.DecodeBounded(m, r.version, r.body, mostNamed) // like Kafka it does not mind what follows
 	return err
 }

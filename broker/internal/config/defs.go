@@ -132,5 +132,5 @@ var brokerDefs = []Def{
 		Doc: "Bytes of requests that all connections together may have in work, or half of the memory if that is less (the container's, the machine's, GOMEMLIMIT); beyond it they are not read. -1, Kafka's word for no limit, is as the default.",
 		Why: "Kafka has no limit unless told so, and dies of memory instead."},
 	{Name: "socket.request.max.bytes", Kind: Int, Default: "104857600", Importance: High, Lo: 4 * kib, Hi: maxInt32,
-		Doc: "The largest request taken. A connection that announces a larger one is closed. In a cluster, one that changes topics, settings, users or rules may have 16 MiB, or a 32nd of queued.max.request.bytes if that is set: the controller answers it."},
+		Doc: "The largest request taken. A connection that announces a larger one is closed, and so is one whose request names more than 1,000,000 topics, partitions and the like. In a cluster, one that changes topics, settings, users or rules may have 16 MiB, or a 32nd of queued.max.request.bytes if that is set: the controller answers it."},
 }
