@@ -554,6 +554,23 @@ func TestSecondOpenerIsRefused(t *testing.T) {
 	}
 }
 
+// Files that are open take writes and syncs when they are deleted, and are gone with the process.
+func TestNothingIsFlushedIntoADeletedDirectory(t *testing.T) {
+	dir, w := t.TempDir(), newWatcher()
+	e := mustOpen(t, smallOptions(disk.OS{}, dir))
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+	appendAll(t, l, w, makeBatch("kept", 1, 1))
+	for os.RemoveAll(dir) != nil { // it may make a file meanwhile
+	}
+	_, err := l.Append(makeBatch("lost", 1, 1), 0, nil)
+	if err == nil {
+		err = w.wait(2)
+	}
+	if !errors.Is(err, ErrFailed) || l.FlushedEnd() != 1 {
+		t.Errorf("%v; flushed up to %d", err, l.FlushedEnd())
+	}
+}
+
 func TestNamesAreChecked(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	for _, bad := range []string{"", ".", "..", "a/b", "commit", "checkpoint", "checkpoint.tmp", ".lock", ".scrub", "7.new", "7.deleted", strings.Repeat("x", 256), "a b", "é"} {

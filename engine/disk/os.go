@@ -271,6 +271,20 @@ func (o *osFile) Size() (int64, error) {
 	return st.Size(), nil
 }
 
+// Named says that a file is in some folder. One that was deleted takes writes and syncs as ever, until it is closed. That is not known of a file without a
+// descriptor, and some file systems say of all files that they have no name.
+func Named(f File) (named, known bool) {
+	fd, ok := f.Descriptor()
+	if !ok {
+		return false, false
+	}
+	var x unix.Statx_t // not fstat: once the times of a file are asked for, the kernel notes a finer one with its next write
+	if unix.Statx(int(fd), "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, &x) != nil || x.Mask&unix.STATX_NLINK == 0 {
+		return false, false
+	}
+	return x.Nlink > 0, true
+}
+
 // Times implements Dated.
 func (o *osFile) Times() (created, modified time.Time, err error) {
 	var x unix.Statx_t

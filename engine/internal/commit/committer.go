@@ -376,7 +376,7 @@ func (c *Committer) flush(group []Entry) error {
 	if err != nil {
 		return err
 	}
-	return c.cur.Sync()
+	return c.cur.keep()
 }
 
 // turn goes on in the next file, waiting for one if none is free.

@@ -108,7 +108,8 @@ func takeSpare(fs disk.FS, dir, spare string, h header) (_ *file, name string, e
 		_ = f.Close() // the first error is the one that counts
 		return nil, name, err
 	}
-	return &file{File: f, header: h, name: name}, name, nil
+	named, _ := disk.Named(f)
+	return &file{File: f, header: h, name: name, named: named}, name, nil
 }
 
 func newGeneration() uint64 {
@@ -121,7 +122,19 @@ func newGeneration() uint64 {
 type file struct {
 	disk.File
 	header
-	name string
+	name  string
+	named bool // the file system said so when it was taken, so it tells when the file is deleted
+}
+
+// keep makes durable what was written. In a file that somebody has deleted nothing is, and only the next checkpoint would notice.
+func (f *file) keep() error {
+	if err := f.Sync(); err != nil || !f.named {
+		return err
+	}
+	if named, known := disk.Named(f.File); known && !named {
+		return fmt.Errorf("%s was deleted while it was in use", f.name)
+	}
+	return nil
 }
 
 // listed is what Open finds in the folder.
