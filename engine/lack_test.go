@@ -83,7 +83,7 @@ func TestLackAnywhere(t *testing.T) {
 	}
 	t.Logf("struck: %v, first seed %d", struck, seed)
 	for _, op := range []disk.Op{"create", "open", "readdir", "syncdir", "rename", "remove", "allocate"} {
-		if struck[op] == 0 {
+		if struck[op] == 0 && n >= 50 { // fewer are for who repeats one
 			t.Errorf("no %s has failed in %d histories", op, n)
 		}
 	}

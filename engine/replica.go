@@ -93,7 +93,7 @@ func (r Replica) Cleaned() batch.Offset {
 
 // Trim is Log.Trim for who does not wait until it is durable.
 func (r Replica) Trim(to batch.Offset) error {
-	t := &trimming{log: r.l, to: to, done: make(chan struct{}), soon: true}
+	t := &trimming{log: r.l, to: to, soon: true}
 	for {
 		sent, written, err := t.send()
 		if err != nil || sent || written {

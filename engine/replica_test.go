@@ -395,3 +395,22 @@ func copyThroughCuts(rng *rand.Rand, from *Log) error {
 		return nil
 	}
 }
+
+// Retention chooses an offset, and then trims. A copy that was made anew in between has other records there, on which its leader may count.
+func TestRetentionSparesALogThatBeganAnew(t *testing.T) {
+	e, w := mustOpen(t, smallOptions(disk.NewMem(), "/d")), newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+	appendAll(t, l, w, makeBatch("old", 3, 0))
+	if err := l.Trim(2); err != nil {
+		t.Fatal(err)
+	}
+	late := l.shelf.retention(e.vol.SteadyTime(), e.vol.Elapsed())
+	w.forget()
+	if err := ReplicaOf(l).Restart(0); err != nil {
+		t.Fatal(err)
+	}
+	appendAll(t, l, w, makeBatch("new", 3, 0))
+	if err := late.run(); err != nil || l.StartOffset() != 0 {
+		t.Errorf("%v; it begins at %d", err, l.StartOffset())
+	}
+}

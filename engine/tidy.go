@@ -42,9 +42,10 @@ func (x *tidier) tidy(now time.Time, elapsed time.Duration) {
 		}
 		l.todo.ask(wantCare)
 		err := l.writeOut() // sizes are those of what is written
-		start := l.shelf.retained(now, elapsed)
+		trim := l.shelf.retention(now, elapsed)
+		start := trim.to
 		if err == nil {
-			err = l.Trim(start)
+			err = trim.run()
 		}
 		if err == nil && start == l.EndOffset() { // who trims a copy does not wait for this
 			err = l.shelf.rollEmpty(start)
@@ -59,12 +60,18 @@ func (x *tidier) tidy(now time.Time, elapsed time.Duration) {
 	e.tidier.forgetProducers(elapsed)
 }
 
-// retained is where the log begins when retention has done its work. Only whole segments go; the last one only by time, when
-// all of it is too old, and only what is committed.
-func (x *shelf) retained(now time.Time, elapsed time.Duration) batch.Offset {
+// retention is the trim that retention wants. It does nothing to a log that is cut, or begins anew, before it is carried out.
+func (x *shelf) retention(now time.Time, elapsed time.Duration) *trimming {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return &trimming{log: l, to: x.retained(now, elapsed), moves: new(l.core.Moves)}
+}
+
+// retained is where the log begins when retention has done its work. Only whole segments go; the last one only by time, when
+// all of it is too old, and only what is committed. Callers hold mu.
+func (x *shelf) retained(now time.Time, elapsed time.Duration) batch.Offset {
+	l := x.l
 	start, ceiling := l.core.Start, l.rank.ceiling(&l.core)
 	if l.core.Closed() || len(x.parts) == 0 || l.rank.replicated && !l.rank.leads.Load() {
 		return start

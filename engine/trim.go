@@ -10,8 +10,11 @@ import (
 // Trim moves the log's start to an offset: what lies below cannot be read any more, durably, when it returns. Segments that are
 // wholly below go after the next checkpoint. A start that is there already is no error. Errors: ErrOffsetOutOfRange when to
 // is above the flushed end, ErrFailed, ErrClosed.
-func (l *Log) Trim(to batch.Offset) error {
-	t := &trimming{log: l, to: to, done: make(chan struct{})}
+func (l *Log) Trim(to batch.Offset) error { return (&trimming{log: l, to: to}).run() }
+
+// run returns when the trim is durable.
+func (t *trimming) run() error {
+	l, to := t.log, t.to
 	for {
 		sent, written, err := t.send()
 		if err != nil || !sent && written {
@@ -37,14 +40,15 @@ func (l *Log) Trim(to batch.Offset) error {
 
 // trimming is a Trim on its way through the commit log.
 type trimming struct {
-	log  *Log
-	to   batch.Offset
-	soon bool // one that is on its way will do
-	done chan struct{}
+	log   *Log
+	to    batch.Offset
+	soon  bool // one that is on its way will do
+	moves *int // core.State.Moves when the offset was chosen, for who does not keep Cut and Restart away meanwhile; nil: it holds anyway
+	done  chan struct{}
 }
 
 // send queues a trim as appends are queued: none comes after a Drop, which recovery would take for an entry of a log that is lost, and who
-// wants the log quiet waits for it. It is not sent where the log begins there already, or is not written so far.
+// wants the log quiet waits for it. It is not sent where the log begins there already, is another one by now, or is not written so far.
 func (t *trimming) send() (sent, written bool, err error) {
 	l := t.log
 	l.mu.Lock()
@@ -53,13 +57,14 @@ func (t *trimming) send() (sent, written bool, err error) {
 		return false, false, err
 	}
 	switch {
-	case t.to <= l.core.Start, t.soon && t.to <= l.account.begins:
+	case t.moves != nil && *t.moves != l.core.Moves, t.to <= l.core.Start, t.soon && t.to <= l.account.begins:
 		return false, true, nil
 	case t.to > l.core.Flushed:
 		return false, false, fmt.Errorf("%w: %s ends at %d, it cannot begin at %d", ErrOffsetOutOfRange, l.name, l.core.Flushed, t.to)
 	case t.to > l.core.Written:
 		return false, false, nil
 	}
+	t.done = make(chan struct{})
 	if err := l.e.committer.Enqueue(commit.Entry{Kind: commit.Trim, Log: l.id, Offset: t.to, Ref: t}); err != nil {
 		return false, false, l.e.refusal(err)
 	}

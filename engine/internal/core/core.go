@@ -48,6 +48,7 @@ type State struct {
 	Flushed batch.Offset // readers may have it up to here (E1, E3)
 	Told    batch.Offset // its observer knows it up to here
 	Next    batch.Offset // the next record goes here
+	Moves   int          // how often it was made another log (Move): an offset of before may name another record since
 
 	trims int // on their way through the commit log
 	alone int // who wants the log alone, or has it so
@@ -119,6 +120,7 @@ func (s *State) Move(start, end batch.Offset) {
 		panic(fmt.Sprintf("a log that is not quiet is to be [%d, %d): %+v", start, end, *s))
 	}
 	s.Start, s.Written, s.Flushed, s.Told, s.Next = start, end, end, end, end
+	s.Moves++
 	s.shut |= Owing
 	s.check()
 }
