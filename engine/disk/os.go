@@ -278,8 +278,11 @@ func Named(f File) (named, known bool) {
 	if !ok {
 		return false, false
 	}
-	var x unix.Statx_t // not fstat: once the times of a file are asked for, the kernel notes a finer one with its next write
-	if unix.Statx(int(fd), "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, &x) != nil || x.Mask&unix.STATX_NLINK == 0 {
+	// Not fstat: once the times of a file are asked for, the kernel notes a finer one with its next write. Nor unix.Statx, which allocates the empty path.
+	var x unix.Statx_t
+	var path byte
+	_, _, errno := unix.Syscall6(unix.SYS_STATX, fd, uintptr(unsafe.Pointer(&path)), unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, uintptr(unsafe.Pointer(&x)), 0)
+	if errno != 0 || x.Mask&unix.STATX_NLINK == 0 {
 		return false, false
 	}
 	return x.Nlink > 0, true
