@@ -170,12 +170,14 @@ flamegraph: profile-cpu ## the CPU profile as a picture to click on: bin/profile
 test-docs: ## run every shell block of the guides that is not marked as skipped, slow ones too; GUIDE=PRODUCTION.md runs one guide
 	GUIDES=all GUIDE=$(GUIDE) $(GO) test -count=1 -v -timeout 60m ./docs -run '^TestGuides$$'
 
-# CRASH_STATES: crash points of random histories; KILLS: kill -9 of a process; POWERCUTS: for each file system; FILLS: of a full
-# disk; FAULTS: histories of which every operation is made to fail; FLIPS: bits flipped, -1 is every one (about an hour); LIES:
+# CRASH_STATES: crash points of random histories; LACKS: histories that run out of room, descriptors or memory; KILLS: kill -9 of a process;
+# POWERCUTS: for each file system; FILLS: of a full disk;
+# FAULTS: histories of which every operation is made to fail; FLIPS: bits flipped, -1 is every one (about an hour); LIES:
 # histories within which each planted bug must be caught; SEEDS: of clusters; LEADERS: kill -9 of leaders in a
 # cluster of three; CHAOS: faults of such a cluster's links, disks and processes. POWERCUTS and FILLS need root, loop devices, mkfs.ext4 and mkfs.xfs.
 .PHONY: crash
 crash: CRASH_STATES ?= 1000000
+crash: LACKS ?= 100000
 crash: KILLS ?= 5000
 crash: POWERCUTS ?= 100
 crash: FILLS ?= 100
@@ -185,8 +187,8 @@ crash: LIES ?= 2000
 crash: SEEDS ?= 1000000
 crash: LEADERS ?= 5000
 crash: CHAOS ?= 2000
-crash: ## try to lose data, for hours; CRASH_STATES=1000000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
-	$(GO) test -count=1 -v -timeout 24h ./engine -run '^TestCrashAnywhere$$' -crash.states=$(CRASH_STATES)
+crash: ## try to lose data, for hours; CRASH_STATES=1000000 LACKS=100000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
+	$(GO) test -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Lack)Anywhere$$' -crash.states=$(CRASH_STATES) -lack.states=$(LACKS)
 	$(GO) test -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=-1
 	$(GO) test -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
 		-proof.faults=$(FAULTS) -proof.flips=$(FLIPS) -proof.lies=$(LIES)
