@@ -91,7 +91,7 @@ func TestFourSegmentsAreOneRun(t *testing.T) {
 			{Expr: "max", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute)},
 			{Expr: "rate", Metric: "produce.rate", Op: ">", Value: 1},
 			{Expr: "e2e", Metric: "e2e.latency", Stat: "max", Op: "<", Value: float64(time.Minute), Topic: "orders"},
-			{Expr: "windows", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute), Window: time.Second, OfWindows: 1},
+			{Expr: "windows", Metric: "errors.rate", Op: "<", Value: 0.5, Window: time.Second, OfWindows: 1}, // of latencies one fails in which no answer comes
 		}
 	})
 	whole := run(t, fake(t), p)
