@@ -211,9 +211,16 @@ func (c *Core) Step(message []byte) {
 
 // Answers says of a message that it answers a leader. Others come also from members that hear nobody: they ask for votes.
 func Answers(message []byte) bool {
-	m := new(raftpb.Message)
-	return proto.Unmarshal(message, m) == nil && (m.GetType() == raftpb.MsgAppResp || m.GetType() == raftpb.MsgHeartbeatResp)
+	field, form, n := protowire.ConsumeTag(message) // the type comes first, and Step decodes the rest
+	if n < 0 || field != typeField || form != protowire.VarintType {
+		return false
+	}
+	t, _ := protowire.ConsumeVarint(message[n:])
+	return t == uint64(raftpb.MsgAppResp) || t == uint64(raftpb.MsgHeartbeatResp)
 }
+
+// typeField is the number of the field that has a message's type.
+const typeField = 1
 
 // filling is the number of a field that raft's messages do not have, so that every member passes over it.
 const filling = 1000

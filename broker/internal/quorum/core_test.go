@@ -593,3 +593,17 @@ func TestAnyFaults(t *testing.T) {
 		}
 	}
 }
+
+// TestAnswers holds the look at a message's first bytes to how messages of each type are written.
+func TestAnswers(t *testing.T) {
+	for number := range raftpb.MessageType_name {
+		kind := raftpb.MessageType(number)
+		m := encode(&raftpb.Message{Type: &kind, To: new(uint64(4)), From: new(uint64(9)), Term: new(uint64(4)), Entries: []*raftpb.Entry{{}}})
+		if want := kind == raftpb.MsgAppResp || kind == raftpb.MsgHeartbeatResp; Answers(m) != want || Answers(Fill(m, 100)) != want {
+			t.Errorf("%v: want %t", kind, want)
+		}
+		if Answers(m[:1]) || Answers(m[2:]) {
+			t.Errorf("%v answers without its type", kind)
+		}
+	}
+}
