@@ -15,16 +15,16 @@ import (
 func TestLosses(t *testing.T) {
 	for _, x := range slices.Concat(lostRecords, lostBrokers) {
 		t.Run(x.name, func(t *testing.T) {
-			var s *story
+			s := newStory(t, x)
 			defer func() {
-				if wrong, ok := recover().(violation); ok {
+				if wrong := asViolation(recover()); wrong != "" {
 					for _, line := range s.log {
 						t.Log(line)
 					}
 					t.Error(wrong)
 				}
 			}()
-			s = newStory(t, x)
+			s.found(s.a.id, s.b.id, s.c.id)
 			x.events(s)
 			s.heal()
 			if high := s.truth[control.Partition{Topic: s.topic, Index: 0}].high; high == batch.Offset(0) {

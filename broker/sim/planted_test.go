@@ -47,8 +47,8 @@ var planted = []bug{
 		"b.Fenced, b.Leaving = true, false\n\tc := r.on(i)\n\talone := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && alone(id) }",
 		"b.Fenced, b.Leaving = old == nil, false\n\tc := r.on(i)",
 	}}},
-	{"followers cut to the high watermark (KIP-101)", []edit{{following, "	r.log.fence = max(r.log.fence, role.Epoch)\n",
-		"	r.log.fence = max(r.log.fence, role.Epoch)\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.cut(r.core.HighWatermark())\n		r.step(partition.Cut{End: r.log.end})\n	}\n",
+	{"followers cut to the high watermark (KIP-101)", []edit{{following, "Flushed: r.log.flushed, Now: r.p.w.time()})\n",
+		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.cut(r.core.HighWatermark())\n		r.step(partition.Cut{End: r.log.end})\n	}\n",
 	}}},
 	{"who is being taken in is not waited for", []edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.open, b):", "case !c.role.inSync(b):"}}},
 	{"a request without an answer is taken for refused (KIP-497)", []edit{{core, "		if c.asked = nil; again {", "		if c.asked, c.open = nil, nil; again {"}}},
@@ -188,19 +188,23 @@ func (bug bug) plant(t *testing.T, root, tests string, seeds []string) {
 	out, err := exec.CommandContext(t.Context(), program, append([]string{"-test.run", tests, "-test.failfast"}, seeds...)...).CombinedOutput()
 	var exit *exec.ExitError
 	if err == nil {
-		t.Error("nobody noticed")
+		t.Fatal("nobody noticed")
 	} else if !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
-	t.Logf("after %v: %s", time.Since(began).Round(time.Millisecond), firstOf(string(out)))
+	if rule := firstOf(string(out)); rule != "" {
+		t.Logf("after %v: %s", time.Since(began).Round(time.Millisecond), rule)
+	} else {
+		t.Errorf("the tests fail, but by no rule:\n%.2000s", out)
+	}
 }
 
-// firstOf is the first line that names a rule.
+// firstOf is the first line that names a rule; "": none does.
 func firstOf(out string) string {
 	for line := range strings.Lines(out) {
 		if _, rule, ok := strings.Cut(line, "_test.go:"); ok && (strings.Contains(rule, ": V") || strings.Contains(rule, "never: ")) {
 			return strings.TrimSpace(rule)
 		}
 	}
-	return out[:min(len(out), 500)]
+	return ""
 }

@@ -63,12 +63,7 @@ func play(t *testing.T, seed uint64, with game, loud bool) (w *world, wrong stri
 				n.p.close()
 			}
 		}
-		if x := recover(); x != nil {
-			v, ok := x.(violation)
-			if !ok {
-				panic(x)
-			}
-			wrong = string(v)
+		if wrong = string(asViolation(recover())); wrong != "" {
 			w.say("%s", wrong)
 		}
 	}()

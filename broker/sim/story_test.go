@@ -37,7 +37,6 @@ func newStory(t *testing.T, x loss) *story {
 	w.loud, w.careful = true, true
 	s := &story{world: w, t: t}
 	s.a, s.b, s.c, s.d = w.nodes[3], w.nodes[4], w.nodes[2], w.nodes[1]
-	w.found(s.a.id, s.b.id, s.c.id)
 	return s
 }
 

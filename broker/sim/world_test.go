@@ -158,6 +158,15 @@ func (w *world) say(format string, args ...any) {
 // violation is what a world ends with if something does not hold.
 type violation string
 
+// asViolation takes what a world has ended with; "": nothing. Any other panic goes on.
+func asViolation(x any) violation {
+	v, ok := x.(violation)
+	if !ok && x != nil {
+		panic(x)
+	}
+	return v
+}
+
 func (w *world) broken(format string, args ...any) {
 	panic(violation(fmt.Sprintf(format, args...)))
 }
