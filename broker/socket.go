@@ -77,7 +77,10 @@ func (s *socket) Close() error {
 	if errors.Is(err, net.ErrClosed) {
 		return err // it may be another broker's by now
 	}
-	return errors.Join(err, os.Remove(s.path))
+	if left := os.Remove(s.path); !errors.Is(left, fs.ErrNotExist) {
+		return errors.Join(err, left)
+	}
+	return err
 }
 
 // bindSocket opens the data directory's socket. There are file systems that have none, and a broker does without.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -108,11 +109,26 @@ func runBroker(s *settings, insecure bool, level slog.Level) error {
 	defer reloading(b, log, hangups)()
 	err = b.Run(ctx)
 	tellSystemd(log, daemon.SdNotifyStopping)
-	err = errors.Join(err, b.Close())
+	err = eachOnce(err, b.Close())
 	if err == nil {
 		log.Info("broker has stopped")
 	}
 	return err
+}
+
+// eachOnce is errors.Join that leaves out what was said before: a disk that fails ends each part of a broker with the same error.
+func eachOnce(errs ...error) error {
+	var all []error
+	for len(errs) > 0 {
+		err := errs[0]
+		errs = errs[1:]
+		if joined, ok := err.(interface{ Unwrap() []error }); ok && err.Error() == errors.Join(joined.Unwrap()...).Error() { // and not fmt's, which has words of its own
+			errs = slices.Concat(joined.Unwrap(), errs)
+		} else if err != nil && !slices.ContainsFunc(all, func(e error) bool { return e.Error() == err.Error() }) {
+			all = append(all, err)
+		}
+	}
+	return errors.Join(all...)
 }
 
 // tellSystemd says what the broker is at to whoever started it as a unit of Type=notify (sd_notify(3)); to nobody where there is no such unit.

@@ -132,7 +132,7 @@ func (r *reign) grown() bool {
 func (r *reign) decide(what string, f func(*meta.Image) ([]meta.Change, error)) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.o.Session)
 	defer cancel()
-	if err := r.o.Store.Decide(ctx, f); err != nil && !errors.Is(err, meta.ErrNotController) {
+	if err := r.o.Store.Decide(ctx, f); err != nil && !errors.Is(err, meta.ErrNotController) && r.ctx.Err() == nil { // who stops leaves it to the next one
 		r.o.Logger.Warn("the controller could not "+what, "err", err)
 	}
 }
