@@ -49,8 +49,10 @@ func TestWhoLeftKeepsDeletedRecords(t *testing.T) {
 	p := openAs(t, three(1, 0, 1, 2))
 	l := Lead{p}
 	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(3), nil, w); return err })
-	for broker, ends := range map[int32]batch.Offset{2: 3, 3: 0} {
-		if _, err := l.At(Position{Broker: broker, Epoch: 1, Last: batch.NoEpoch, End: ends}, fit); err != nil {
+	// In this order: while nothing is committed, an empty follower has caught up, and would be waited for.
+	for _, follower := range []Position{{Broker: 2, End: 3}, {Broker: 3, End: 0}} {
+		follower.Epoch, follower.Last = 1, batch.NoEpoch
+		if _, err := l.At(follower, fit); err != nil {
 			t.Fatal(err)
 		}
 	}
