@@ -24,6 +24,11 @@ WIDE = -p $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 test: ## run all tests, 10 to 25 minutes on two cores; the end says which were skipped and why, and how long it took
 	$(GO) run ./tools/tested $(WIDE) -timeout 25m ./...
 
+.PHONY: test-often
+test-often: TIMES ?= 100
+test-often: ## all tests, then each that takes at most 0.1 s TIMES=100 times more, to find those that fail now and then
+	$(GO) run ./tools/tested -often $(TIMES) $(WIDE) -timeout 25m ./...
+
 # GOFLAGS has the programs that tests build do I/O as the tests do. GORACE: a program with the race detector would sleep for a second at its end, and
 # tests run hundreds.
 .PHONY: test-race

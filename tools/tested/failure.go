@@ -53,13 +53,14 @@ func places(stacks string) (all []string) {
 	return all
 }
 
-// failed remembers a failure, unless it has nothing to say but that one inside it has failed.
+// failed remembers a failure, unless it is a repetition, or has nothing to say but that one inside it has failed.
 func (r *report) failed(id test, said []string) {
 	g := gist(said)
 	told := slices.ContainsFunc(r.failures, func(f failure) bool {
 		return f.Package == id.Package && (id.Test == "" || strings.HasPrefix(f.Test, id.Test+"/"))
 	})
-	if len(g) > 0 || !told {
+	again := slices.ContainsFunc(r.failures, func(f failure) bool { return f.test == id })
+	if !again && (len(g) > 0 || !told) {
 		r.failures = append(r.failures, failure{id, g})
 	}
 }

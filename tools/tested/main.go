@@ -1,7 +1,8 @@
 // Tested runs `go test` and prints what it prints. At its end it says which tests were skipped and why, which have failed and where, how many
 // there were, and how long it took: `go test` hides skipped tests, and who has no promtool believes that all is well with the alerts.
 //
-//	tested ./...            arguments are those of go test, but for -json and -v
+//	tested ./...              arguments are those of go test, but for -json and -v
+//	tested -often 100 ./...   then, if all have passed, the quick tests 100 times more; only GOFLAGS says how those are built
 //
 // It exits as go test does.
 package main
@@ -15,6 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime/debug"
+	"strconv"
 	"time"
 )
 
@@ -27,8 +29,43 @@ func main() {
 }
 
 func run(args []string, out, errs io.Writer) (code int, err error) {
-	signal.Notify(make(chan os.Signal, 1), os.Interrupt) // go test gets it, too, and ends; then there is something to report
-	began := time.Now()
+	often := 0
+	if len(args) > 1 && args[0] == "-often" {
+		if often, err = strconv.Atoi(args[1]); err != nil || often < 1 {
+			return 2, fmt.Errorf("-often wants how many times, such as 100, not %q", args[1])
+		}
+		args = args[2:]
+	}
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt) // go test gets it, too, and ends; then there is something to report
+	began, r := time.Now(), newReport(out)
+	if code, err = goTest(args, r, errs); err != nil {
+		return code, err
+	}
+	if often > 0 && code == 0 {
+		fmt.Fprintf(out, "\nThe tests that took at most %v s, %d times more:\n", quick, often)
+		for _, again := range r.took.repeats(often) {
+			if len(interrupted) > 0 {
+				code = 1
+				break
+			}
+			c, err := goTest(again, r, errs)
+			if err != nil {
+				return c, err
+			}
+			code = max(code, c)
+		}
+	}
+	module := ""
+	if info, ok := debug.ReadBuildInfo(); ok {
+		module = info.Main.Path
+	}
+	r.close(module, time.Since(began))
+	return code, nil
+}
+
+// goTest runs go test into a report, and gives its exit code.
+func goTest(args []string, r *report, errs io.Writer) (code int, err error) {
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = errs
 	lines, err := cmd.StdoutPipe()
@@ -38,8 +75,7 @@ func run(args []string, out, errs io.Writer) (code int, err error) {
 	if err := cmd.Start(); err != nil {
 		return 1, err
 	}
-	r, scan := newReport(out), bufio.NewReader(lines)
-	for {
+	for scan := bufio.NewReader(lines); ; {
 		line, err := scan.ReadBytes('\n')
 		if len(line) > 1 {
 			r.line(line[:len(line)-1])
@@ -49,11 +85,6 @@ func run(args []string, out, errs io.Writer) (code int, err error) {
 		}
 	}
 	err = cmd.Wait()
-	module := ""
-	if info, ok := debug.ReadBuildInfo(); ok {
-		module = info.Main.Path
-	}
-	r.close(module, time.Since(began))
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		return max(exit.ExitCode(), 1), nil
 	}

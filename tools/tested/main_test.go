@@ -41,9 +41,10 @@ func TestHang(t *testing.T) {
 `,
 }
 
-func TestReport(t *testing.T) {
+// enter makes a module of files, and goes there.
+func enter(t *testing.T, files map[string]string) {
 	dir := t.TempDir()
-	for name, text := range module {
+	for name, text := range files {
 		if err := os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -52,6 +53,10 @@ func TestReport(t *testing.T) {
 		}
 	}
 	t.Chdir(dir)
+}
+
+func TestReport(t *testing.T) {
+	enter(t, module)
 	for _, c := range []struct {
 		packages string
 		code     int

@@ -15,6 +15,7 @@ import (
 // event is a line of `go test -json` (see `go doc test2json`).
 type event struct {
 	Action, Package, Test, ImportPath, Output string
+	Elapsed                                   float64 // seconds
 }
 
 // test names one; without a Test it is what a package says itself.
@@ -30,12 +31,13 @@ type report struct {
 	said   map[test][]string // by tests that are not over
 	counts map[string]int    // by Action; of tests, not of packages
 	why    map[string][]test // reasons, and the tests that were skipped for them
+	took   times             // by the tests that have passed
 
 	failures []failure // in the order of their ends
 }
 
 func newReport(out io.Writer) *report {
-	return &report{out: out, said: map[test][]string{}, counts: map[string]int{}, why: map[string][]test{}}
+	return &report{out: out, said: map[test][]string{}, counts: map[string]int{}, why: map[string][]test{}, took: times{}}
 }
 
 // line takes one line. What is no event is printed as it is.
@@ -53,6 +55,9 @@ func (r *report) line(line []byte) {
 		r.said[id] = append(r.said[id], e.Output)
 	case "pass", "fail", "skip":
 		r.over(id, e.Action)
+	}
+	if e.Action == "pass" && e.Test != "" {
+		r.took.add(id, e.Elapsed)
 	}
 }
 
