@@ -22,14 +22,29 @@ const answerTime = 2 * time.Second
 
 // asked is a broker that is asked again on a new connection if the one at hand is gone: the broker may have closed it while it was idle, and franz-go
 // drops it with a request that was given up.
-type asked struct{ *kgo.Broker }
+type asked struct{ broker kmsg.Requestor }
+
+// franz-go tells of a lost connection before it lets go of it, so a request that follows at once may be given to the same one.
+const (
+	letGoTime  = 25 * time.Millisecond
+	letGoTries = 3
+)
 
 func (b asked) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := b.Broker.Request(ctx, req)
-	if err != nil && ctx.Err() == nil {
-		return b.Broker.Request(ctx, req)
+	resp, err := b.broker.Request(ctx, req)
+	if err == nil || ctx.Err() != nil {
+		return resp, err
 	}
-	return resp, err
+	for try := 1; ; try++ {
+		if resp, err = b.broker.Request(ctx, req); try == letGoTries || !kgo.IsRetryableBrokerErr(err) {
+			return resp, err
+		}
+		select {
+		case <-time.After(letGoTime):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
 }
 
 // first asks the brokers to begin with, and gives the first answer and who it is from. what is for errors. ask makes the request, one for each.

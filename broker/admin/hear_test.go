@@ -1,7 +1,10 @@
 package admin
 
 import (
+	"context"
 	"errors"
+	"io"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -43,6 +46,35 @@ func TestOverviewOnLostConnections(t *testing.T) {
 	defer mu.Unlock()
 	if !lost[kmsg.DescribeCluster.Int16()] || !lost[kmsg.Metadata.Int16()] {
 		t.Errorf("lost: %v", lost)
+	}
+}
+
+// failing is a broker whose first requests end with these errors.
+type failing []error
+
+func (f *failing) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if len(*f) == 0 {
+		return req.ResponseKind(), nil
+	}
+	err := (*f)[0]
+	*f = (*f)[1:]
+	return nil, err
+}
+
+func TestWhoIsAskedAgain(t *testing.T) {
+	refused := errors.New("wrong password")
+	for name, c := range map[string]struct {
+		broker failing
+		want   error
+	}{
+		"a connection is gone":            {failing{io.EOF}, nil},
+		"the next request is given to it": {failing{io.EOF, net.ErrClosed}, nil},
+		"all connections go":              {failing{io.EOF, io.EOF, io.EOF, io.EOF}, io.EOF},
+		"it will not":                     {failing{refused, refused}, refused},
+	} {
+		if _, err := (asked{&c.broker}).Request(t.Context(), whoIsThere()); !errors.Is(err, c.want) || len(c.broker) > 0 {
+			t.Errorf("%s: %v, want %v; %d requests too few", name, err, c.want, len(c.broker))
+		}
 	}
 }
 
