@@ -30,6 +30,11 @@ def test_three_brokers_have_more_to_go_wrong():
     assert.eq(len(plan("partition.star").fault_times), 5)
     assert.eq(len(plan("partition.star", nodes = 3).fault_times), 7)
 
+def test_three_brokers_on_one_machine_are_offered_less():
+    assert.eq(plan("failover.star").peak_rate, 3000.0)
+    assert.eq(plan("failover.star", nodes = 3).peak_rate, 1000.0)
+    assert.eq(plan("failover.star", nodes = 3, rate = "3k/s").peak_rate, 3000.0)
+
 def test_each_broker_is_restarted_once():
     for nodes in [3, 5]:
         for length in ["15s", "2m", "1h"]:

@@ -126,6 +126,26 @@ func TestGuide(t *testing.T) {
 	}
 }
 
+// No cluster keeps up with transactions over slow links. If they stay slow until records are dropped, failover.star fails whatever it is run against.
+func TestSlowLinksOfFailoverDropNothing(t *testing.T) {
+	const droppedAfter = 10 * time.Second // pace.DefaultLateLimit
+	for _, length := range []string{"90s", "5m", "2h"} {
+		out, errs, _ := loadscript(t, "plan", "failover.star", "--json", "--duration", length)
+		type fault struct {
+			Kind  string
+			Lasts time.Duration `json:"duration_ns"`
+		}
+		var plan struct{ Scenarios [1]struct{ Faults []fault } }
+		if err := json.Unmarshal([]byte(out), &plan); err != nil {
+			t.Fatalf("%v\n%s", err, errs)
+		}
+		all := plan.Scenarios[0].Faults
+		if i := slices.IndexFunc(all, func(f fault) bool { return f.Kind == "latency" }); i < 0 || all[i].Lasts <= 0 || all[i].Lasts >= droppedAfter {
+			t.Errorf("--duration %s: links must be slow, for less than %v: %v", length, droppedAfter, all)
+		}
+	}
+}
+
 // The scripts' own tests, of their arithmetic; and all of them are formatted.
 func TestScriptTests(t *testing.T) {
 	if out, errs, code := loadscript(t, "test", "."); code != 0 {
