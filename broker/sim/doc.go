@@ -41,7 +41,7 @@
 //	V11  The high watermark passes nothing that one of these has not flushed.
 //	V12  It never falls while a leader leads.
 //	V13  One broker appends in an epoch, and epochs in a log never fall.
-//	V14  What is committed is never cut off.
+//	V14  What is committed is never cut off by a replica that may lead, or that knows the epoch in which it was committed.
 //	V15  Followers report, and leaders acknowledge, only what is flushed.
 //	V16  Records are acknowledged in the epoch in which they were appended.
 //	V17  Epochs and versions of a partition never fall.

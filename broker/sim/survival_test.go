@@ -110,7 +110,8 @@ func (w *world) fork() (back func()) {
 		w.newest = newest
 		for at, t := range w.truth {
 			old := was[at]
-			t.seen, t.high, t.alone, t.ends = slices.Clip(old.seen), old.high, slices.Clip(old.alone), slices.Clip(old.ends)
+			t.seen, t.seenIn, t.high = slices.Clip(old.seen), slices.Clip(old.seenIn), old.high
+			t.alone, t.ends = slices.Clip(old.alone), slices.Clip(old.ends)
 		}
 	}
 }

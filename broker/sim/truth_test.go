@@ -14,7 +14,8 @@ import (
 type truth struct {
 	w       *world
 	at      control.Partition
-	seen    []entry // what was committed, as the first reader saw it
+	seen    []entry       // what was committed, as the first reader saw it
+	seenIn  []batch.Epoch // the epoch in which each of them was committed
 	high    batch.Offset
 	start   batch.Offset // somebody has let go of what is below
 	deleted batch.Offset // a client was told that all below is gone
@@ -75,7 +76,7 @@ func (t *truth) show(r *replica, from, high batch.Offset) {
 			if v, known := t.values[place{e.epoch, e.base}]; !known || v != e.value {
 				t.w.broken("V21: a reader of %d sees %+v at broker %d, which nobody has written there", t.at.Index, e, r.p.n.id)
 			}
-			t.seen = append(t.seen, e)
+			t.seen, t.seenIn = append(t.seen, e), append(t.seenIn, r.role.Epoch)
 			t.high, grown = e.next, true
 		} else if n := t.find(e.base); t.seen[n] != e {
 			t.w.broken("V6: a reader of %d sees %+v at broker %d, and saw %+v before", t.at.Index, e, r.p.n.id, t.seen[n])
@@ -132,13 +133,24 @@ func (t *truth) replaced(was meta.Replicas, planned bool) {
 	t.alone, t.ends = nil, append(t.ends, end{was.Epoch, planned})
 }
 
-// cut holds a cut to what was committed.
+// cut holds a cut to what was committed. A replica that still follows a deposed leader cannot know what the next one has committed since. It may
+// cut that off, if nobody counts on its copy.
 func (t *truth) cut(r *replica, to batch.Offset) {
 	for _, e := range r.log.read(to, r.log.end, 1<<30) {
-		if t.committed(e) {
+		if t.committed(e) && (t.seenIn[t.find(e.base)] <= r.role.Epoch || t.mayLead(r.p.n)) {
 			t.w.broken("V14: broker %d cuts off %+v of %d, which is committed", r.p.n.id, e, t.at.Index)
 		}
 	}
+}
+
+// mayLead says whether a broker is in sync or eligible, by the newest metadata.
+func (t *truth) mayLead(n *node) bool {
+	topic := t.w.newest.ByID[t.at.Topic]
+	if topic == nil {
+		return false
+	}
+	at := topic.Replicas[t.at.Index]
+	return slices.Contains(at.ISR, n.id) || slices.Contains(at.Eligible, n.id)
 }
 
 // safe says that each broker that may lead has all that is committed, from an offset on, on its disk, and that there is one.
