@@ -39,9 +39,7 @@ func (b asked) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 		if resp, err = b.broker.Request(ctx, req); try == letGoTries || !kgo.IsRetryableBrokerErr(err) {
 			return resp, err
 		}
-		select {
-		case <-time.After(letGoTime):
-		case <-ctx.Done():
+		if wait(ctx, letGoTime); ctx.Err() != nil {
 			return nil, err
 		}
 	}
