@@ -34,8 +34,7 @@ faults = [
     fault.kill(leader, at = at(10), restart_after = min(dur("20s"), at(6))),
     fault.pause(leader, at = at(30), duration = min(dur("15s"), at(5))),
     fault.partition([leader], at = at(50), duration = min(dur("20s"), at(6))),
-    # A transaction takes several round trips, so no cluster keeps the rate over such links. What is 10 s late would be dropped.
-    fault.latency(target.brokers(), delay = "80ms", jitter = "20ms", at = at(70), duration = min(dur("9s"), at(10))),
+    fault.latency(target.brokers(), delay = "80ms", jitter = "20ms", at = at(70), duration = min(dur("30s"), at(10))),
 ]
 if nodes > 1:
     faults += [
@@ -63,5 +62,7 @@ scenario(
         "produce.unavailable.max < 60s",
         "recovery.time < 30s",
         threshold("produce.latency.p99 < 500ms", outside_faults = True),
+        # A producer waits for the end of each transaction, so it cannot send while a fault lasts. What is 10 s late is dropped.
+        threshold("dropped <= 0", outside_faults = True),
     ],
 )

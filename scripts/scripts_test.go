@@ -126,22 +126,22 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// No cluster keeps up with transactions over slow links. If they stay slow until records are dropped, failover.star fails whatever it is run against.
-func TestSlowLinksOfFailoverDropNothing(t *testing.T) {
-	const droppedAfter = 10 * time.Second // pace.DefaultLateLimit
-	for _, length := range []string{"90s", "5m", "2h"} {
-		out, errs, _ := loadscript(t, "plan", "failover.star", "--json", "--duration", length)
-		type fault struct {
-			Kind  string
-			Lasts time.Duration `json:"duration_ns"`
+// The faults of failover.star outlast the time after which a record is dropped. If those records counted, it would fail whatever it is run against.
+func TestFailoverDropsOnlyInFaults(t *testing.T) {
+	for _, nodes := range []string{"1", "3"} {
+		out, errs, _ := loadscript(t, "plan", "failover.star", "--json", "--nodes", nodes)
+		type threshold struct {
+			Expr    string
+			Outside bool `json:"outside_faults"`
 		}
-		var plan struct{ Scenarios [1]struct{ Faults []fault } }
+		var plan struct {
+			Scenarios [1]struct{ Thresholds []threshold }
+		}
 		if err := json.Unmarshal([]byte(out), &plan); err != nil {
 			t.Fatalf("%v\n%s", err, errs)
 		}
-		all := plan.Scenarios[0].Faults
-		if i := slices.IndexFunc(all, func(f fault) bool { return f.Kind == "latency" }); i < 0 || all[i].Lasts <= 0 || all[i].Lasts >= droppedAfter {
-			t.Errorf("--duration %s: links must be slow, for less than %v: %v", length, droppedAfter, all)
+		if all, want := plan.Scenarios[0].Thresholds, (threshold{"dropped <= 0", true}); !slices.Contains(all, want) {
+			t.Errorf("--nodes %s: no %v in %v", nodes, want, all)
 		}
 	}
 }

@@ -1,8 +1,8 @@
-"""A spike: ten times the usual load for half a minute, then back to normal.
+"""A spike: many times the usual load for a moment, then back to normal.
 
 Shows what a sudden crowd does to latency, and whether the broker comes back afterwards: the stage "after" is judged on
 its own. Producers are idempotent and wait for all in-sync replicas, so nothing may be lost, repeated or reordered.
-Takes 5 minutes as it stands, and the time to drain; --duration 1m makes it short.
+Takes 5 minutes as it stands, with ten times the load for half a minute, and the time to drain; --duration 1m makes it short.
 """
 
 duration = param("duration", dur("5m"), help = "length of the whole run")
