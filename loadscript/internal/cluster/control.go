@@ -16,8 +16,9 @@ func (c *Cluster) Down(addr string) bool {
 
 // Kill ends the process of the broker at addr as a kill -9 does. It is gone when Kill returns.
 func (c *Cluster) Kill(addr string) error {
-	_, p, err := c.nodes.running(addr)
+	n, p, err := c.nodes.running(addr)
 	if err == nil {
+		c.closeLinks(n) // first: the others dial again the moment that their connections break
 		p.kill()
 	}
 	return err
@@ -29,6 +30,7 @@ func (c *Cluster) Shutdown(addr string) error {
 	if err != nil {
 		return err
 	}
+	defer c.closeLinks(n)
 	if !p.terminate(c.opts.Stop) {
 		p.kill()
 		return fmt.Errorf("cluster: %s on %s did not end within %s of SIGTERM and was killed", n.name, addr, c.opts.Stop)
@@ -61,6 +63,7 @@ func (c *Cluster) Launch(ctx context.Context, addr string) error {
 const relaunch = 500 * time.Millisecond
 
 func (c *Cluster) launch(ctx context.Context, n *node) error {
+	n.reopenLinks()
 	if err := c.spawn(n); err != nil {
 		return err
 	}

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"errors"
+	"net"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -16,12 +19,41 @@ func TestStreamBusCluster(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../../../broker/cmd/streambus").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	c, err := Start(t.Context(), Options{Nodes: 3, Binary: binary, Links: true, Log: filepath.Join(t.TempDir(), "broker.log"), Ready: 3 * time.Minute})
+	c, err := Start(t.Context(), Options{Nodes: 3, Binary: binary, Links: true, Log: filepath.Join(t.TempDir(), "broker.log"), Ready: 3 * time.Minute, Stop: 3 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Stop()
 	talksThroughLinks(t, c, 6)
+	refusesWhileDown(t, c)
+}
+
+// refusesWhileDown holds the links to a broker to what its own port does. If they took connections, the others would wait for a session to end.
+func refusesWhileDown(t *testing.T, c *Cluster) {
+	t.Helper()
+	victim := c.Nodes()[2]
+	refused := func(when string, want bool) {
+		t.Helper()
+		for _, l := range c.Peers().Links() {
+			conn, err := net.Dial("tcp", l.Addr())
+			if err == nil {
+				conn.Close()
+			}
+			if errors.Is(err, syscall.ECONNREFUSED) != (want && l.To == victim.ID) {
+				t.Errorf("%s: the link from node %d to node %d: %v", when, l.From, l.To, err)
+			}
+		}
+	}
+	for how, end := range map[string]func(string) error{"killed": c.Kill, "stopped": c.Shutdown} {
+		if err := end(victim.Addr); err != nil {
+			t.Fatal(err)
+		}
+		refused(how, true)
+		if err := c.Launch(t.Context(), victim.Addr); err != nil {
+			t.Fatal(err)
+		}
+		refused("back", false)
+	}
 }
 
 func talksThroughLinks(t *testing.T, c *Cluster, count int) {

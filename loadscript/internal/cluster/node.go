@@ -23,8 +23,9 @@ type node struct {
 	name    string // for messages: "streambus", "Kafka node 2"
 	command func() *exec.Cmd
 
-	mu   sync.Mutex
-	proc *process // guarded by mu
+	mu     sync.Mutex
+	proc   *process // guarded by mu
+	reopen func()   // guarded by mu: the links to it; nil: they take connections
 
 	ailing sync.Mutex        // held across a word to the failpoints and its answer; before mu
 	faults map[*ailment]bool // guarded by ailing; of StreamBus

@@ -56,6 +56,5 @@ func (f *Front) local(host string, port int32) (string, int32, error) {
 	if err != nil {
 		return "", 0, err
 	}
-	a := l.ln.Addr().(*net.TCPAddr)
-	return a.IP.String(), int32(a.Port), nil
+	return l.addr.IP.String(), int32(l.addr.Port), nil
 }

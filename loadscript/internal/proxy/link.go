@@ -22,6 +22,9 @@ const (
 	dialTimeout = 10 * time.Second
 )
 
+// retry is how long a link waits that could not listen or accept.
+const retry = 10 * time.Millisecond
+
 // Link is one listener whose connections go to one address.
 type Link struct {
 	Flow     string // the client that dials, for links of a Front: "produce:orders"
@@ -30,13 +33,14 @@ type Link struct {
 
 	net      *Net
 	front    *Front // nil: answers pass as they are
-	ln       net.Listener
+	addr     *net.TCPAddr
+	ln       net.Listener // guarded by the net's mu; nil: it refuses connections
 	up, down lane
 	limit    chan struct{} // a token for each connection
 }
 
 // Addr is the host:port that it listens on.
-func (l *Link) Addr() string { return l.ln.Addr().String() }
+func (l *Link) Addr() string { return l.addr.String() }
 
 // Passed is what has gone through so far, in both directions.
 func (l *Link) Passed() Passed {
@@ -114,15 +118,23 @@ func (a *lane) parcel() int {
 	return parcelSize
 }
 
+// refuse has new connections be refused. The net's lock is held.
+func (l *Link) refuse() {
+	if l.ln != nil {
+		_ = l.ln.Close() // nothing is buffered in a listener that anybody would miss
+		l.ln = nil
+	}
+}
+
 // serve accepts until the listener is closed.
-func (l *Link) serve() {
+func (l *Link) serve(ln net.Listener) {
 	for {
-		c, err := l.ln.Accept()
+		c, err := ln.Accept()
 		if err != nil {
 			if l.net.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			_ = pace.Sleep(l.net.ctx, 10*time.Millisecond) // out of descriptors, as a rule: the next may fare better
+			_ = pace.Sleep(l.net.ctx, retry) // out of descriptors, as a rule: the next may fare better
 			continue
 		}
 		select {
@@ -173,6 +185,7 @@ func reset(c net.Conn) {
 type Rule struct {
 	Match    func(*Link) bool // must be pure and quick: it is called under the net's lock
 	Up, Down Effect
+	Dead     bool // nobody listens upstream: new connections are refused, unless the link is cut, which no refusal would cross
 }
 
 // Net is a set of links and the rules that hold on them.
@@ -221,13 +234,14 @@ func (n *Net) add(l *Link, listen string) (*Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.net, l.ln, l.limit = n, ln, make(chan struct{}, maxConns)
+	l.net, l.addr, l.limit = n, ln.Addr().(*net.TCPAddr), make(chan struct{}, maxConns)
 	for _, a := range []*lane{&l.up, &l.down} {
 		a.wire.rng = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
 	n.links = append(n.links, l)
+	l.ln = ln
 	n.refresh(l)
-	n.wg.Go(l.serve)
+	n.wg.Go(func() { l.serve(ln) })
 	return l, nil
 }
 
@@ -265,9 +279,10 @@ func (n *Net) refreshAll() {
 // refresh computes what holds on a link. The lock is held.
 func (n *Net) refresh(l *Link) {
 	var up, down Effect
+	dead := false
 	for _, r := range n.rules {
 		if r.Match(l) {
-			up, down = up.and(r.Up), down.and(r.Down)
+			up, down, dead = up.and(r.Up), down.and(r.Down), dead || r.Dead
 		}
 	}
 	for _, a := range []struct {
@@ -278,6 +293,27 @@ func (n *Net) refresh(l *Link) {
 			a.lane.set(a.e)
 		}
 	}
+	if dead && !up.Hold && !down.Hold {
+		l.refuse()
+	} else if l.ln == nil && n.ctx.Err() == nil {
+		n.reopen(l)
+	}
+}
+
+// reopen has a link take connections again. If its address cannot be had now, that is tried until it can. The lock is held.
+func (n *Net) reopen(l *Link) {
+	if ln, err := net.ListenTCP("tcp", l.addr); err == nil {
+		l.ln = ln
+		n.wg.Go(func() { l.serve(ln) })
+		return
+	}
+	n.wg.Go(func() {
+		if pace.Sleep(n.ctx, retry) == nil {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.refresh(l)
+		}
+	})
 }
 
 // Close ends all links and connections, and waits for them (X5).
@@ -285,7 +321,7 @@ func (n *Net) Close() {
 	n.mu.Lock()
 	n.cancel()
 	for _, l := range n.links {
-		_ = l.ln.Close() // nothing is buffered in a listener that anybody would miss
+		l.refuse()
 	}
 	n.mu.Unlock()
 	n.wg.Wait()

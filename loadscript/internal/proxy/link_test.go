@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -122,6 +123,52 @@ func TestNothingIsChanged(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A link to a broker that has ended refuses connections, as the broker's port does. Across a cut nobody learns of that.
+func TestDeadUpstream(t *testing.T) {
+	n := NewNet(nil)
+	defer n.Close()
+	// No connection is made from this host, so none takes the port while nobody listens.
+	l, err := n.Between(1, 2, "127.78.1.2:0", echo(t, func([]byte) {}))
+	if err != nil {
+		t.Skip(err) // only Linux has all of 127/8
+	}
+	dial := func(when string, want error) {
+		t.Helper()
+		c, err := net.Dial("tcp", l.Addr())
+		if !errors.Is(err, want) {
+			t.Fatalf("%s: %v, want %v", when, err, want)
+		}
+		if err == nil {
+			c.Close()
+		}
+	}
+	back := n.Apply(Rule{Match: everything, Dead: true})
+	dial("it is dead", syscall.ECONNREFUSED)
+	heal := n.Apply(Rule{Match: everything, Down: Effect{Hold: true}})
+	dial("the link is cut, too", nil)
+	heal()
+	dial("the link is whole", syscall.ECONNREFUSED)
+
+	squatter, err := net.Listen("tcp", l.Addr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	back()
+	squatter.Close()
+	for until := time.Now().Add(time.Minute); time.Now().Before(until); time.Sleep(time.Millisecond) {
+		if c, err := net.Dial("tcp", l.Addr()); err == nil {
+			c.Close()
+			break
+		}
+	}
+	dial("it is back, and its address is free again", nil)
+
+	back = n.Apply(Rule{Match: everything, Dead: true})
+	n.Close()
+	back()
+	dial("the net is closed", syscall.ECONNREFUSED)
 }
 
 // Delays and bandwidth are at least what was asked for; how much more a busy machine makes of them is not judged.
