@@ -147,6 +147,25 @@ func TestOutsideFaults(t *testing.T) {
 	}
 }
 
+func TestDroppedOutsideFaults(t *testing.T) {
+	for droppedAt, pass := range map[int]bool{41: true, 55: false} {
+		s := minute(t, plan.Threshold{Expr: "dropped <= 0", Metric: "dropped", Op: "<=", OutsideFaults: true})
+		for end := 1; end <= 60; end++ {
+			row := second(end, 1000, 1000, 5)
+			if end == 41 {
+				s.timeline.add(report.Event{Kind: "fault", Name: "pause", TNs: 40e9, EndNs: 42e9})
+			}
+			if end == droppedAt {
+				row.Dropped = 7
+			}
+			s.feed(row, 5*time.Millisecond)
+		}
+		if out := s.judged(); out.Pass != pass {
+			t.Errorf("dropped at %d s: %+v, want pass %t", droppedAt, out, pass)
+		}
+	}
+}
+
 // What the metrics of brokers, generator and groups say in rows is what thresholds on them judge.
 func TestGauges(t *testing.T) {
 	brokers := func(end int) []report.Broker {

@@ -210,7 +210,9 @@ func (x *transactor) end() {
 		for _, it := range x.open {
 			commit = commit && it.err == nil
 		}
+		asked := x.shard.run.clocks.load.Now()
 		err = client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
+		x.waited(asked, err)
 	}
 	if err != nil {
 		x.shard.run.metrics.fault(fmt.Errorf("ending a transaction: %w", err))
@@ -219,6 +221,23 @@ func (x *transactor) end() {
 	}
 	x.conclude(commit, meant, err)
 	x.open = x.open[:0]
+}
+
+// waited notes that the partitions of the open transaction have waited for its end since it was asked for. Nothing is sent to them meanwhile, so
+// without this a coordinator that is lost would show as no silence at all.
+func (x *transactor) waited(asked time.Duration, err error) {
+	now, last := x.shard.run.clocks.load.Now(), int32(-1)
+	for _, it := range x.open {
+		if it.record.Partition == last {
+			continue
+		}
+		last = it.record.Partition
+		if q := &x.shard.field.silence[last]; err == nil {
+			q.answered(asked, now)
+		} else {
+			q.unanswered(asked)
+		}
+	}
 }
 
 // conclude tells the records of the open transaction what became of it. commit says whether a commit was asked for, meant whether it was to be

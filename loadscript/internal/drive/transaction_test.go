@@ -122,6 +122,24 @@ func TestCommitsThatFail(t *testing.T) {
 	}
 }
 
+// Records wait for the end of their transaction, and that is a silence of their partitions.
+func TestSlowCommitIsSilence(t *testing.T) {
+	t.Parallel()
+	const slow = time.Second
+	c := fake(t)
+	var seen atomic.Int32
+	c.ControlKey(int16(kmsg.EndTxn), func(kmsg.Request) (kmsg.Response, error, bool) {
+		if seen.Add(1) == 2 { // the first ends the probes
+			c.SleepControl(func() { time.Sleep(slow) })
+		}
+		return nil, nil, false
+	})
+	sc := run(t, c, load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 })).Scenarios[0]
+	if longest := time.Duration(sc.Peaks["unavailable_ns"]); longest < slow {
+		t.Errorf("the longest silence is %v, and a commit took at least %v", longest, slow)
+	}
+}
+
 // A producer whose next record does not come ends its transaction all the same, at the latest at the end of the run.
 func TestUnfilledTransactionsEnd(t *testing.T) {
 	t.Parallel()
