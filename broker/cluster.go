@@ -34,6 +34,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	o := &others{config: b.o.Config, logger: b.o.Logger, listener: l}
 	b.others = o
 	o.calls.Dialer = dialer(b.o, l, b.doors.certificate(l.Name))
+	cluster.GiveUpFenced(store, &o.calls)
 	membership := o.membership(store, decreed(b.o.Config, store))
 	membership.Endpoints, membership.Flushing, membership.Now = b.doors.registered(), b.engine.Flushing, b.now
 	o.cluster = cluster.New(membership)

@@ -29,6 +29,9 @@ var lostBrokers = []loss{
 		s.until("another one controls", func() bool {
 			return slices.ContainsFunc(s.nodes, func(n *node) bool { return n.p != p && n.p.core.State().Leads })
 		})
+		if !s.run(s.limits.session/2, func() bool { return s.newest.Registered[p.n.id].Fenced }) {
+			s.broken("the new controller waits for the old one anew")
+		}
 		s.until("the old one knows", func() bool { return !p.core.State().Leads })
 		s.write(1)
 		s.together()

@@ -239,6 +239,7 @@ func (p *process) sendRaft(to quorum.Member, message []byte) {
 				return
 			}
 			c.send(func() {
+				q.alive.Overheard(p.n.id, q.core.State().Leader == p.self, w.time())
 				if q.core.State().Leads && quorum.Answers(message) {
 					q.alive.Heard(p.n.id, w.time())
 				}
@@ -292,7 +293,8 @@ func (p *process) reign() {
 		return
 	}
 	if p.term != s.Term {
-		p.term, p.alive, p.balanced = s.Term, control.Alive{Session: w.limits.session}, w.now
+		p.term, p.balanced = s.Term, w.now
+		p.alive.Begin()
 	}
 	i := p.store.Image()
 	p.alive.Heard(p.n.id, w.time())

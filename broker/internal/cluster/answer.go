@@ -64,8 +64,11 @@ func (c *Cluster) hear(body []byte) {
 	}
 	c.wires.note(from, address)
 	c.spoke.Store(time.Now().UnixNano())
-	if b := BrokerOf(c.o.Store.Image(), from); b != nil && q.State().Leads && quorum.Answers(message) {
-		c.reign.heard(b.ID)
+	if b, s := BrokerOf(c.o.Store.Image(), from), q.State(); b != nil {
+		c.reign.overheard(b.ID, s.Leader == from)
+		if s.Leads && quorum.Answers(message) {
+			c.reign.heard(b.ID)
+		}
 	}
 	q.Step(append([]byte(nil), message...)) // body is the connection's
 }

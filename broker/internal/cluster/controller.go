@@ -45,6 +45,12 @@ func (r *reign) heard(id int32) {
 	r.alive.Heard(id, time.Now())
 }
 
+func (r *reign) overheard(id int32, controls bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.alive.Overheard(id, controls, time.Now())
+}
+
 func (r *reign) gone(id int32) {
 	r.mu.Lock()
 	r.alive.Gone(id)
@@ -91,14 +97,14 @@ func (r *reign) run() {
 	}
 }
 
-// fence takes out who is silent. A new reign begins the clocks of all anew, but for those that are known to have ended: one may have, together with the
-// last controller.
+// fence takes out who is silent. A new reign does not wait for those that are known to have ended: one may have, together with the last controller.
 func (r *reign) fence(term uint64) {
 	i := r.o.Store.Image()
 	r.mu.Lock()
 	begins := term != r.term
 	if begins {
-		r.term, r.alive = term, control.Alive{Session: r.o.Session}
+		r.term = term
+		r.alive.Begin()
 	}
 	r.alive.Heard(r.o.Node, time.Now())
 	silent := r.alive.Silent(i, time.Now())

@@ -55,6 +55,9 @@ type node struct {
 	stuck  sync.RWMutex   // held: its disk does not answer
 	tune   func(*Options)
 	loses  atomic.Bool // it answers no client whose request another one has passed on, once
+
+	ignores atomic.Bool  // it answers nothing that is asked for clients
+	ignored atomic.Int32 // how much that was
 }
 
 func newNodes(t *testing.T, n int) []*node {
@@ -192,6 +195,10 @@ func (n *node) serve(c net.Conn) {
 			return
 		}
 		if n.hangs.Load() {
+			continue
+		}
+		if n.ignores.Load() && (r.Call == callIDs || r.Call == callForward || r.Call == callServe) {
+			n.ignored.Add(1)
 			continue
 		}
 		got, err := n.c.Answer(n.t.Context(), &r)

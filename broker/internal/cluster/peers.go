@@ -42,8 +42,23 @@ func newPeers(g *ground) *peers {
 	ps.began = quorum.KeptEra(g.o.Store.Member().Kept())
 	ps.spoke.Store(time.Now().UnixNano())
 	ps.calls.Dialer = g.o.Dialer
+	GiveUpFenced(g.o.Store, &ps.calls)
 	ps.wires = wires{ground: g, at: ps.self, self: MemberOf(g.o.Store.Member().Directory()), filled: map[quorum.Member]time.Time{}, lines: map[quorum.Member]*peer.Line{}, book: map[quorum.Member]string{}}
 	return ps
+}
+
+// GiveUpFenced has calls end when their broker is fenced. One that hangs, or is cut off, breaks no connection. Who has asked it would wait for a timeout,
+// long after others have taken over. One that leaves by plan still answers.
+func GiveUpFenced(store *meta.Store, calls *peer.Calls) {
+	before := store.Image()
+	store.Watch(func(i *meta.Image) {
+		for id, b := range i.Registered {
+			if was := before.Registered[id]; b.Fenced && !b.Leaving && was != nil && !was.Fenced {
+				calls.GiveUp(addressOf(was))
+			}
+		}
+		before = i
+	})
 }
 
 func addressOf(b *meta.Broker) string {

@@ -12,6 +12,29 @@ type Alive struct {
 	Session time.Duration // without a word for so long, a broker is fenced
 	heard   map[int32]time.Time
 	last    time.Time // something was heard, or asked here
+	before  word      // the last one of the controller that this broker follows
+}
+
+// word is a sign of life.
+type word struct {
+	of int32
+	at time.Time // zero: there was none
+}
+
+// Overheard notes a word of a broker, whether or not this one is the controller. controls says that the other one is.
+func (a *Alive) Overheard(id int32, controls bool, now time.Time) {
+	if controls || id == a.before.of && !a.before.at.IsZero() {
+		a.before = word{id, now}
+	}
+}
+
+// Begin is for a new controller. It was not told of others, so their clocks begin anew. That of the last controller goes on: as a rule its silence
+// is why there was an election, and its partitions would else wait for a whole session more.
+func (a *Alive) Begin() {
+	before := a.before
+	if *a = (Alive{Session: a.Session}); !before.at.IsZero() {
+		a.heard = map[int32]time.Time{before.of: before.at}
+	}
 }
 
 // goOn notes that this controller runs. It looks for who is silent many times in a session. If nothing at all has happened here for half of one, its own process

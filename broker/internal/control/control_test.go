@@ -485,6 +485,30 @@ func TestAlive(t *testing.T) {
 	silent("another one says nothing", 3)
 }
 
+// TestAliveAfterElection: a new controller has waited for the last one already, and for nobody else.
+func TestAliveAfterElection(t *testing.T) {
+	c, began := newCluster(t, 3), time.Unix(1e9, 0)
+	at := func(second int) time.Time { return began.Add(time.Duration(second) * time.Second) }
+	for name, x := range map[string]struct {
+		before func(a *Alive)
+		want   []int32
+	}{
+		"it was silent for a session":   {func(a *Alive) { a.Overheard(2, true, at(0)); a.Overheard(3, false, at(9)) }, []int32{2}},
+		"for less":                      {func(a *Alive) { a.Overheard(2, true, at(2)) }, nil},
+		"it has voted since":            {func(a *Alive) { a.Overheard(2, true, at(0)); a.Overheard(2, false, at(9)) }, nil},
+		"another one controlled since":  {func(a *Alive) { a.Overheard(2, true, at(0)); a.Overheard(3, true, at(9)) }, nil},
+		"who is silent did not control": {func(a *Alive) { a.Overheard(2, false, at(0)) }, nil},
+		"this one controlled since":     {func(a *Alive) { a.Overheard(2, true, at(0)); a.Begin() }, nil},
+	} {
+		a := Alive{Session: 9 * time.Second}
+		x.before(&a)
+		a.Begin()
+		if got := a.Silent(c.image, at(10)); !slices.Equal(got, x.want) {
+			t.Errorf("%s: %v are missed, want %v", name, got, x.want)
+		}
+	}
+}
+
 // TestInvariants has brokers come, go, lose their disks and propose in any order (C1 to C5). A model knows which disks have all that counts.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -17,11 +17,42 @@ type Calls struct {
 
 	mu     sync.Mutex
 	idle   map[string][]*Conn
+	open   map[*context.CancelFunc]string // what ends each call that is under way, and its address
 	closed bool
+}
+
+// GiveUp ends the calls to an address that are under way, as if their connections had broken. Later ones are made as ever.
+func (c *Calls) GiveUp(address string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for cancel, to := range c.open {
+		if to == address {
+			(*cancel)()
+		}
+	}
+}
+
+// begin notes a call for GiveUp, until end is called.
+func (c *Calls) begin(ctx context.Context, address string) (_ context.Context, end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open == nil {
+		c.open = map[*context.CancelFunc]string{}
+	}
+	c.open[&cancel] = address
+	return ctx, func() {
+		cancel()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.open, &cancel)
+	}
 }
 
 // Ask asks whoever is at an address. A connection that was kept and has ended meanwhile is replaced, so a request may come twice.
 func (c *Calls) Ask(ctx context.Context, address string, m wire.Message, version int16, answer wire.Message) error {
+	ctx, end := c.begin(ctx, address)
+	defer end()
 	for {
 		conn := c.take(address)
 		if conn == nil {
@@ -60,6 +91,8 @@ func (c *Calls) Call(ctx context.Context, address string, call *wire.PeerRequest
 
 // CallOnce is Call for what may not be done twice. Only ErrUnanswered leaves it open whether it was done.
 func (c *Calls) CallOnce(ctx context.Context, address string, call *wire.PeerRequest) ([]byte, error) {
+	ctx, end := c.begin(ctx, address)
+	defer end()
 	var answer wire.PeerResponse
 	return bodyOf(&answer, c.askOnce(ctx, address, call, 0, &answer))
 }

@@ -31,7 +31,7 @@ var (
 var things = []thing{
 	{"calm", nothing, (*failover).calm}, {"leader", nothing, (*failover).killLeader}, {"controller", nothing, (*failover).killController},
 	{"move", nothing, (*failover).move}, {"shutdown", nothing, (*failover).shutdown}, {"exit", nothing, (*failover).exit}, {"power", nothing, (*failover).power},
-	{"silent", links, (*failover).silence}, {"hang", failpoints, (*failover).hang},
+	{"silent", links, (*failover).cutLeader}, {"silent-controller", links, (*failover).cutController}, {"hang", failpoints, (*failover).hang},
 }
 
 type thing struct {
@@ -45,7 +45,7 @@ type need int
 
 const (
 	nothing    need = iota
-	links           // through proxies, which take connections for a broker that is dead
+	links           // through proxies, which cost time
 	failpoints      // in its disks; Apache Kafka has none
 )
 
@@ -56,6 +56,7 @@ const (
 //	leader      it is killed by -9
 //	controller  the same, and it is the controller too
 //	silent      it is cut off from the other brokers, and nothing says so; counted is when new clients can write
+//	            (silent-controller: it is the controller too)
 //	hang        its disk does not answer any more
 //	move        another replica is made the leader
 //	shutdown    it is asked to end (SIGTERM)
@@ -352,9 +353,13 @@ func (f *failover) exit() (time.Duration, error) {
 	return time.Since(begun), err
 }
 
-// silence cuts the links of a leader. Old clients of it are not measured: no broker can shorten their timeouts.
-func (f *failover) silence() (time.Duration, error) {
-	n, err := f.aim(false)
+func (f *failover) cutLeader() (time.Duration, error) { return f.cut(false) }
+
+func (f *failover) cutController() (time.Duration, error) { return f.cut(true) }
+
+// cut cuts the links of a leader. Old clients of it are not measured: no broker can shorten their timeouts.
+func (f *failover) cut(controls bool) (time.Duration, error) {
+	n, err := f.aim(controls)
 	if err != nil {
 		return 0, err
 	}

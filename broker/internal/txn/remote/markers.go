@@ -29,7 +29,7 @@ var errNoLeader = errors.New("nobody leads the partition")
 const (
 	atOnce    = 4
 	perCall   = 5000
-	callLasts = 5 * time.Second // a broker that hangs has lost its partitions by then
+	callLasts = 5 * time.Second // for a broker that does not answer, and is not fenced
 )
 
 // Markers is the txn.Sink of a broker that has others.

@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/peer"
+)
+
+// TestNobodyWaitsForWhoIsFenced has the controller take connections and answer nothing. What it was asked goes to the next one, or fails, when it
+// is fenced, however patient the caller is.
+func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
+	nodes := newNodes(t, 3)
+	startAll(nodes...)
+	defer stopAll(nodes...)
+	allVote(nodes)
+	old := controller(nodes)
+	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
+	asker := others[0]
+	asker.until("the controller is there", fenced(old.id, false))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+
+	old.ignores.Store(true)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		if _, _, err := asker.c.ProducerIDs(ctx); err != nil {
+			t.Errorf("producer ids: %v", err)
+		}
+	})
+	wg.Go(func() {
+		if _, again, err := asker.c.Forward(ctx, Caller{}, []byte("create")); err != nil || !again {
+			t.Errorf("a request for the controller: asked again: %v, %v", again, err)
+		}
+	})
+	wg.Go(func() {
+		if _, err := asker.c.Ask(ctx, old.id, Caller{}, []byte("write")); !errors.Is(err, peer.ErrUnanswered) || ctx.Err() != nil {
+			t.Errorf("a request for that broker: %v, and the caller says %v", err, ctx.Err())
+		}
+	})
+	eventually(t, "it has all three", func() bool { return old.ignored.Load() >= 3 })
+	if err := old.c.quorum.Load().Hand(ctx, others[1].c.wires.self); err != nil {
+		t.Error(err)
+	}
+	old.hangs.Store(true)
+	next := controller(others)
+	eventually(t, "it is fenced", func() bool {
+		next.c.reign.gone(old.id) // in place of a session's silence
+		return fenced(old.id, true)(asker.store.Image())
+	})
+	wg.Wait()
+}
