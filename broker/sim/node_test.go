@@ -132,9 +132,9 @@ func (n *node) start() {
 		wanted: map[control.Partition]wanted{}, alive: control.Alive{Session: w.limits.session}, spoke: w.now,
 	}
 	n.p, n.journal.p, n.journal.fail, n.dead = p, p, 0, false
-	store, err := meta.OpenMember(context.Background(), n.journal, func(err error) { w.broken("broker %d cannot apply: %v", n.id, err) })
+	store, err := meta.OpenMember(context.Background(), n.journal, func(err error) { w.broken("V19: broker %d cannot apply: %v", n.id, err) })
 	if err != nil {
-		w.broken("broker %d cannot open its metadata: %v", n.id, err)
+		w.broken("V19: broker %d cannot open its metadata: %v", n.id, err)
 	}
 	p.store, p.self, n.disk = store, cluster.MemberOf(store.Member().Directory()), store.Member().Directory()
 	p.votes()
