@@ -88,7 +88,7 @@ func (o *others) membership(store *meta.Store, live *config.Live) cluster.Option
 			Unclean: func(t *meta.Topic) bool { return live.View().Topic(t.Settings, "unclean.leader.election.enable").On },
 		},
 		Factor:  func(t *meta.Topic) int { return topics.Factor(live.View(), t) },
-		Yielder: o, Serve: o.answerFor, Create: o.createFor,
+		Yielder: o, Serve: o.answerFor, Create: o.createFor, Await: o.await,
 	}
 }
 

@@ -2,8 +2,12 @@ package broker_test
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -41,4 +45,61 @@ func TestChangesAreSeenEverywhere(t *testing.T) {
 			t.Errorf("change %d: %d quotas are described", i, len(all.Entries))
 		}
 	}
+}
+
+// TestSlowBrokerHasFollowed: the others agree on a change long before a broker with a slow disk has it. A command returns when that one has, too, so the
+// next command may go there.
+func TestSlowBrokerHasFollowed(t *testing.T) {
+	c := startThree(t)
+	ctx := within(t, 2*patience)
+	controller := func() int {
+		var id int32
+		until(t, "there is a controller", func() bool {
+			m, err := kadm.NewClient(c.client()).Metadata(ctx)
+			id = m.Controller
+			return err == nil && id > 0 && len(m.Brokers) == 3
+		})
+		return int(id) - 1
+	}
+	slow := (controller() + 1) % 3
+	disk, own := failpoints(t, healthy)
+	c.brokers[slow].stop()
+	c.brokers[slow] = startWith(t, broker.Options{Failpoints: own}, c.dirs[slow], c.sets[slow]...)
+	disk.hear()
+	boss := controller()
+	disk.say("delay=200ms full=false skew=0s")
+	disk.hear()
+	defer func() {
+		disk.say(healthy)
+		disk.hear()
+	}()
+	a, there := connect(t, c.brokers[boss].addr), dial(t, c.brokers[slow].addr)
+	shows := func(after string, want ...int32) {
+		t.Helper()
+		var m wire.MetadataResponse
+		there.call(12, &wire.MetadataRequest{}, &m) // of all topics: one that is named and not known has a broker ask the controller
+		var got []int32
+		if at := slices.IndexFunc(m.Topics, func(t wire.MetadataResponseTopic) bool { return *t.Name == "t" }); at >= 0 {
+			got = m.Topics[at].Partitions[0].ReplicaNodes
+		}
+		if late := strings.Contains(c.brokers[boss].logs.String(), "slow to follow"); !slices.Equal(got, want) && !late {
+			t.Errorf("after %s the slow broker has the topic on %v, not on %v", after, got, want)
+		}
+	}
+	from, to := int32(boss+1), int32(3-boss-slow+1)
+	create := wire.CreateTopicsRequest{TimeoutMs: 60_000, Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: -1, ReplicationFactor: -1,
+		Assignments: []wire.CreateTopicsRequestAssignment{{BrokerIDs: []int32{from}}}}}}
+	var made wire.CreateTopicsResponse
+	if dial(t, c.brokers[boss].addr).call(7, &create, &made); made.Topics[0].ErrorCode != wire.CodeNone {
+		t.Fatal(made.Topics[0].ErrorCode)
+	}
+	shows("it was made", from)
+	if _, err := a.Move(ctx, admin.Moving{}, "t", nil, []int32{to}); err != nil {
+		t.Fatal(err)
+	}
+	shows("it was moved", to)
+	if _, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "t"); err != nil {
+		t.Fatal(err)
+	}
+	shows("it was deleted")
 }

@@ -119,6 +119,14 @@ func (o *others) answerFor(ctx context.Context, who cluster.Caller, request []by
 	return nil, meta.ErrNotController
 }
 
+// await returns when the topics are as an entry of the metadata has them. A broker that has not opened them yet serves nobody.
+func (o *others) await(ctx context.Context, index uint64) error {
+	if o.handlers.Load() == nil {
+		return nil
+	}
+	return o.topics.Await(ctx, index)
+}
+
 // Yield implements cluster.Yielder: the topics make ready what others are to lead, once there are any.
 func (o *others) Yield(ctx context.Context, all []control.Term) []bool {
 	if o.handlers.Load() == nil {

@@ -233,7 +233,7 @@ func answerHere(r *request, handle func(*request) (listen.Pending, error)) (list
 	return p, err
 }
 
-// inTime has the controller answer within controllerTime.
+// inTime has the controller answer within controllerTime, and when the other brokers know what it says. Who asks how far they are is told at once.
 func inTime(r *request, handle func(*request) (listen.Pending, error)) (listen.Pending, error) {
 	whole := r.ctx
 	ctx, cancel := context.WithTimeout(whole, controllerTime)
@@ -242,5 +242,11 @@ func inTime(r *request, handle func(*request) (listen.Pending, error)) (listen.P
 		r.ctx = whole
 	}()
 	r.ctx = ctx
-	return handle(r)
+	p, err := handle(r)
+	if err == nil && r.key != wire.KeyDescribeQuorum && r.s.Store.Decides() {
+		begin := time.Now()
+		r.s.Cluster.Spread(ctx)
+		r.waited += time.Since(begin)
+	}
+	return p, err
 }

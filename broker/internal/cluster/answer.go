@@ -39,6 +39,8 @@ func (c *Cluster) Answer(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		return answerTo(r.Body, func(all []control.Term) (any, error) { return yielded{c.o.Yielder.Yield(ctx, all)}, nil })
 	case callResume:
 		return answerTo(r.Body, func(all []control.Term) (any, error) { c.o.Yielder.Resume(all); return struct{}{}, nil })
+	case callFollow:
+		return answerTo(r.Body, func(to registered) (any, error) { return struct{}{}, c.follow(ctx, to.Index) })
 	}
 	if c.quorum.Load() == nil || !c.o.Store.Decides() { // a Store that has no quorum yet would decide by itself
 		return nil, refuse(wire.CodeNotController, meta.ErrNotController)

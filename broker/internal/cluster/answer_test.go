@@ -40,6 +40,7 @@ func FuzzAnswer(f *testing.F) {
 		callSpare:    encode(resigning{Node: 1, All: at, Shut: true}),
 		callUsers:    encode([]meta.ScramUpsert{{}}),
 		callResume:   encode(at),
+		callFollow:   encode(registered{}),
 		99:           nil,
 	} {
 		f.Add(call, body)
@@ -56,13 +57,18 @@ func FuzzAnswer(f *testing.F) {
 		c.o.Create = func(context.Context, []byte) error { return meta.ErrNotController }
 		answer := c.desk.answer
 		switch call {
-		case callRaft, callGreet, callServe, callYield, callResume: // anybody's to answer
+		case callRaft, callGreet, callServe, callYield, callResume, callFollow: // anybody's to answer
 			answer = func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 				return c.Answer(ctx, &wire.PeerRequest{Call: call, Body: body})
 			}
 		}
 		var refusal *peer.Refusal
-		if _, err := answer(t.Context(), call, body); err != nil && !errors.As(err, &refusal) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		if call == callFollow {
+			cancel() // it waits for any entry that it is told of
+		}
+		if _, err := answer(ctx, call, body); err != nil && !errors.As(err, &refusal) {
 			t.Errorf("no refusal: %v", err)
 		}
 		for range 2 { // the controller goes on with what it was told

@@ -33,6 +33,7 @@ const (
 	callSpare    int8 = 13 // resigning: registered
 	callUsers    int8 = 14 // []meta.ScramUpsert: madeUsers
 	callResume   int8 = 15 // partitions that were to be yielded, and are not: nothing
+	callFollow   int8 = 16 // registered, of any broker: nothing, once it acts on metadata that is as new
 )
 
 // greeting is what a broker says of itself to one that it may not know.

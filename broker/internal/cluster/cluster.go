@@ -38,6 +38,8 @@ type Options struct {
 	Serve func(ctx context.Context, who Caller, request []byte) ([]byte, error)
 	// Create creates a topic that another broker needs for itself, as the controller.
 	Create func(ctx context.Context, spec []byte) error
+	// Await returns when the topics here are as an entry of the metadata has them; nil: there are none.
+	Await  func(ctx context.Context, index uint64) error
 	Now    func() time.Time // the wall clock, which others compare theirs with; nil: time.Now
 	Logger *slog.Logger
 }
@@ -53,6 +55,7 @@ type Cluster struct {
 	*proposals
 	*departure
 	*administration
+	*spread
 	reign *reign
 	desk  *desk
 }
@@ -85,6 +88,7 @@ func New(o Options) *Cluster {
 	c.departure = &departure{presence: c.presence}
 	c.reign = &reign{peers: c.peers, doubts: c.doubts, alive: control.Alive{Session: o.Session}, soon: make(chan struct{}, 1)}
 	c.administration = &administration{lookout: c.lookout, hands: hands{c.peers}, hurry: c.reign.hurry}
+	c.spread = &spread{peers: c.peers, all: map[int32]followed{}}
 	c.reign.elect = c.Elect
 	c.doubts.ended = c.reign.gone
 	c.desk = &desk{ground: g, reign: c.reign}

@@ -18,6 +18,7 @@
 //	controller.go      the loop of the broker that leads the quorum
 //	desk.go            what it answers the others
 //	administration.go  what administrators ask of it
+//	spread.go          they are answered when the other brokers have followed
 //	handover.go        planned changes of leaders
 //
 // # From a start to the first client

@@ -50,9 +50,16 @@ func (n *newest) Await(ctx context.Context, index uint64) error {
 	return n.Until(ctx, func(i *Image) bool { return i.index >= index })
 }
 
-// Until returns when an Image is as f wants it. f must be quick. Errors: the context's.
+// told asks f of the newest Image, while none is being published.
+func (n *newest) told(f func(*Image) bool) bool {
+	n.watching.Lock()
+	defer n.watching.Unlock()
+	return f(n.Image())
+}
+
+// Until returns when an Image is as f wants it, and all who Watch have been told of it. f must be quick. Errors: the context's.
 func (n *newest) Until(ctx context.Context, f func(*Image) bool) error {
-	if f(n.Image()) {
+	if n.told(f) {
 		return nil
 	}
 	there := make(chan struct{})
