@@ -16,7 +16,8 @@ type failure struct {
 
 const (
 	maxFailures = 10  // that are told again
-	maxGist     = 12  // lines of each
+	maxGist     = 16  // lines of each
+	maxMessage  = 3   // lines of one thing that a test has said
 	maxWidth    = 300 // characters of a line
 )
 
@@ -26,7 +27,8 @@ var (
 	summary   = regexp.MustCompile(`^(\s*--- FAIL: |FAIL\b|exit status )`)
 )
 
-// gist is why a program has ended and where its tests were then, or else the last that was said.
+// gist is why a program has ended and where its tests were then, or else what was said first and last. The first is what went wrong, as a rule: the logs
+// that a test adds when it has failed are long.
 func gist(said []string) []string {
 	lines := slices.DeleteFunc(slices.Collect(strings.Lines(strings.Join(said, ""))), func(l string) bool {
 		return chatter.MatchString(l) || summary.MatchString(l)
@@ -35,7 +37,25 @@ func gist(said []string) []string {
 		lines = append([]string{lines[at]}, places(strings.Join(lines[at:], ""))...)
 		return lines[:min(len(lines), maxGist)]
 	}
-	return lines[max(len(lines)-maxGist, 0):]
+	if lines = beginnings(lines); len(lines) > maxGist {
+		return slices.Concat(lines[:maxGist/2], []string{"…"}, lines[len(lines)-maxGist/2:])
+	}
+	return lines
+}
+
+// beginnings are the first lines of each message. `go test` indents the lines that follow the first one.
+func beginnings(lines []string) (out []string) {
+	const goesOn = "        "
+	n := 0
+	for _, l := range lines {
+		if n++; !strings.HasPrefix(l, goesOn) {
+			n = 1
+		}
+		if n <= maxMessage {
+			out = append(out, l)
+		}
+	}
+	return out
 }
 
 // places are the lines of test files in the stacks of tests. Tests that wait for their turn, or for those inside them, are left out.

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// module has a test that passes, two that are skipped, one that fails inside another, one that panics, and one that hangs.
+// module has a test that passes, two that are skipped, one that fails inside another, two that say much as they fail, one that panics, and one that hangs.
 var module = map[string]string{
 	"go.mod": "module example.org/m\n\ngo 1.26\n",
 	"a/a_test.go": `package a
@@ -22,9 +22,11 @@ func TestMute(t *testing.T) { t.SkipNow() }
 `,
 	"b/b_test.go": `package b
 
-import "testing"
+import ("strings"; "testing")
 
 func TestBad(t *testing.T) { t.Run("x", func(t *testing.T) { t.Error("2 is not 3") }) }
+func TestLogs(t *testing.T) { t.Error("the cause"); t.Log("the log:" + strings.Repeat("\na line", 100)) }
+func TestMany(t *testing.T) { for i := range 100 { t.Error("wrong", i) } }
 `,
 	"c/c_test.go": "package c\n\nimport \"testing\"\n\nfunc TestPanic(t *testing.T) { panic(\"out of cheese\") }\n",
 	"d/d_test.go": "package d\n\nvar x int = \"text\"\n",
@@ -68,6 +70,8 @@ func TestReport(t *testing.T) {
 		{"./...", 1, []string{`b_test.go:5: 2 is not 3`, `--- FAIL: TestBad/x`, `panic: out of cheese`, `cannot use "text"`, `FAIL\s+example.org/m/d \[build failed\]`,
 			`e\s+\[no test files\]`, `3 skipped\n$`,
 			`(?s)Failed, in short:.*  FAIL \S+/b TestBad/x\n +b_test.go:5: 2 is not 3\n`, `  FAIL \S+/c TestPanic\n +panic: out of cheese.*\n +at \S+/c_test.go:5\n`,
+			`  FAIL \S+/b TestLogs\n +b_test.go:6: the cause\n +b_test.go:6: the log:\n( +a line\n){2}  FAIL`,
+			`  FAIL \S+/b TestMany\n +b_test.go:7: wrong 0\n(.*\n){15} +b_test.go:7: wrong 99\n`,
 			`  FAIL \S+/d\n`, `  FAIL \S+/f TestHang\n +panic: overdue\n +at \S+/f_test.go:[78]\n`}, `nobody reads|=== RUN|  FAIL \S+/(b TestBad|b|c|f|f TestLater)\n|at \S+/f_test.go:5`},
 	} {
 		var out, errs strings.Builder
