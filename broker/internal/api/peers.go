@@ -218,7 +218,7 @@ func answerHere(r *request, handle func(*request) (listen.Pending, error)) (list
 	if r.s.Cluster == nil || !controlled[r.key] {
 		return handle(r)
 	}
-	p, err := inTime(r, handle)
+	p, err := inTime(r, func(r *request) (listen.Pending, error) { return everywhere(r, handle) })
 	if r.id.Via != "" {
 		return p, err
 	}
@@ -233,7 +233,18 @@ func answerHere(r *request, handle func(*request) (listen.Pending, error)) (list
 	return p, err
 }
 
-// inTime has the controller answer within controllerTime, and when the other brokers know what it says. Who asks how far they are is told at once.
+// everywhere has the controller answer when the other brokers know what it says. Who asks how far they are is told at once.
+func everywhere(r *request, handle func(*request) (listen.Pending, error)) (listen.Pending, error) {
+	p, err := handle(r)
+	if err == nil && r.key != wire.KeyDescribeQuorum && r.s.Store.Decides() {
+		begin := time.Now()
+		r.s.Cluster.Spread(r.ctx)
+		r.waited += time.Since(begin)
+	}
+	return p, err
+}
+
+// inTime has the controller answer within controllerTime.
 func inTime(r *request, handle func(*request) (listen.Pending, error)) (listen.Pending, error) {
 	whole := r.ctx
 	ctx, cancel := context.WithTimeout(whole, controllerTime)
@@ -242,11 +253,5 @@ func inTime(r *request, handle func(*request) (listen.Pending, error)) (listen.P
 		r.ctx = whole
 	}()
 	r.ctx = ctx
-	p, err := handle(r)
-	if err == nil && r.key != wire.KeyDescribeQuorum && r.s.Store.Decides() {
-		begin := time.Now()
-		r.s.Cluster.Spread(ctx)
-		r.waited += time.Since(begin)
-	}
-	return p, err
+	return handle(r)
 }
