@@ -57,8 +57,9 @@ func metadata(r *request) (listen.Pending, error) {
 // describeAll tells of the brokers and of the topics that are asked for.
 func describeAll(r *request, req *wire.MetadataRequest, resp *wire.MetadataResponse) {
 	cluster := r.s.Store.Image().ClusterID.String()
-	resp.ClusterID, resp.ControllerID = &cluster, r.s.layout.controller()
-	for _, n := range r.s.layout.brokers(r.id.Listener, false) {
+	brokers := r.s.layout.brokers(r.id.Listener, false)
+	resp.ClusterID, resp.ControllerID = &cluster, standIn(r.s.layout.controller(), r.s.layout.node, brokers)
+	for _, n := range brokers {
 		resp.Brokers = append(resp.Brokers, wire.MetadataResponseBroker{NodeID: n.id, Host: n.host, Port: n.port, Rack: n.rack})
 	}
 	if req.IncludeClusterAuthorizedOperations {

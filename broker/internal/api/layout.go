@@ -130,12 +130,25 @@ func nodeOf(b *meta.Broker, listener string) (node, bool) {
 	return n, true
 }
 
-// controller is who clients are told that the controller is: whoever it is, each broker passes on what is for it.
+// controller is the broker that decides; meta.NoBroker: none is known to.
 func (l *layout) controller() int32 {
 	if l.cluster == nil {
 		return l.node
 	}
 	return l.cluster.Controller()
+}
+
+// standIn is who clients are sent to with what is for the controller. That may be fenced, as after its start, and is not among the brokers that they are
+// told of: they would wait for it, though each of those passes on what is for it.
+func standIn(controller, self int32, told []node) int32 {
+	among := func(id int32) bool { return slices.ContainsFunc(told, func(n node) bool { return n.id == id }) }
+	switch {
+	case controller == meta.NoBroker || len(told) == 0 || among(controller):
+		return controller
+	case among(self):
+		return self
+	}
+	return told[0].id
 }
 
 // coordinatorOf is who coordinates a group or transactional id: the leader of the partition that keeps its state.
