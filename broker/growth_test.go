@@ -20,6 +20,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// forEver keeps the records of a released directory. They are older than their topics' retention, and a broker that runs for 30 s would delete them.
+const forEver = "log.retention.check.interval.ms=86400000"
+
 // released unpacks a data directory that a released commit has written, and was killed in.
 func released(t *testing.T, commit string) (dir string) {
 	t.Helper()
@@ -104,13 +107,16 @@ func TestGrowth(t *testing.T) {
 	dir := released(t, "0054844")
 	ports := freeport.Find(t, 6)
 	set := func(i int) []string {
-		return []string{fmt.Sprint("node.id=", i+1), "commit.log.file.bytes=16777216",
+		return append([]string{fmt.Sprint("node.id=", i+1), "commit.log.file.bytes=16777216", forEver,
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
-			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}
+			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, unhurried...)
 	}
-	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]))
+	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]), forEver)
 	addr := first.addr
 	want := sumsOf(t, addr, "compacted", "going")
+	if len(want) != 12 {
+		t.Fatalf("the release has written to 12 partitions, and these have records: %v", want)
+	}
 	adm := kadm.NewClient(client(t, addr))
 	if _, err := adm.CreateTopic(within(t, patience), 3, 1, nil, "going"); err != nil {
 		t.Fatal(err)
