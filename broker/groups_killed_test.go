@@ -212,9 +212,13 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 		}
 		return resp.Groups[0].Topics[0].Partitions[0].CommittedOffset, wire.CodeNone
 	}
-	if at, code := committed(); at != 7 || code != wire.CodeNone {
-		t.Errorf("%d, %v", at, code)
-	}
+	until(t, "told while all are there", func() bool { // others that are slow to answer are as good as away
+		at, code := committed()
+		if code == wire.CodeNone && at != 7 {
+			t.Errorf("offset %d", at)
+		}
+		return code == wire.CodeNone
+	})
 	for i, p := range c.procs {
 		if int32(i+1) != here.NodeID {
 			p.freeze()
@@ -269,7 +273,10 @@ func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
 	var ids []string
 	for _, group := range []string{calm, busy} {
 		var joined wire.JoinGroupResponse
-		conn.call(3, join(group), &joined)
+		until(t, "known to the coordinator that it is one", func() bool { // another broker has said so
+			conn.call(3, join(group), &joined)
+			return joined.ErrorCode != wire.CodeNotCoordinator && joined.ErrorCode != wire.CodeCoordinatorLoadInProgress
+		})
 		var synced wire.SyncGroupResponse
 		conn.call(3, &wire.SyncGroupRequest{GroupID: group, GenerationID: joined.GenerationID, MemberID: joined.MemberID}, &synced)
 		if joined.ErrorCode != wire.CodeNone || synced.ErrorCode != wire.CodeNone {

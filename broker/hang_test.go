@@ -94,19 +94,16 @@ func TestDiskHangs(t *testing.T) {
 				o, err := connect(t, c.brokers[i].addr).Overview(ctx)
 				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is away", i+1))
 			})
-			// Its own metadata waits for the disk, too; still it sends nobody to itself.
-			said, err := cl.SeedBrokers()[i].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+			// Its own metadata waits for the disk, too. It hears from the controller that others lead, a moment after they do.
+			until(t, "the broker whose disk hangs sends nobody to itself", func() bool {
+				said, err := cl.SeedBrokers()[i].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+				return err == nil && ledIn(said, i+1) == 0
+			})
 			if err := <-created; err != nil {
 				t.Errorf("who wants a topic of the controller is not answered: %v", err)
 			}
 			disk.say(healthy)
 			disk.hear()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if n := ledIn(said, i+1); n > 0 {
-				t.Errorf("the broker whose disk hangs says that it leads %d partitions", n)
-			}
 			until(t, "the broker leads again", func() bool { return leads() > 0 })
 		})
 	}
