@@ -247,7 +247,7 @@ func (c *Client) Elect(ctx context.Context, unclean bool, topics ...string) ([]D
 func (c *Client) layout(ctx context.Context, without int32) (racks map[int32]string, all []Placed, err error) {
 	ctx, done := c.within(ctx)
 	defer done()
-	nodes, _, err := c.nodes(ctx)
+	nodes, _, knows, err := nodesBy(ctx, c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -262,11 +262,13 @@ func (c *Client) layout(ctx context.Context, without int32) (racks map[int32]str
 	if !found {
 		return nil, nil, fmt.Errorf("there is no broker %d; `streambus cluster` shows those that there are", without)
 	}
-	under, err := c.moving(ctx, c.kgo) // first: what arrives meanwhile is where it was to be
+	// This comes first: what arrives meanwhile is where it was to be. And a broker that has passed it on knows as much as the controller, which another
+	// one may not.
+	under, err := c.moving(ctx, knows)
 	if err != nil {
 		return nil, nil, err
 	}
-	topics, err := c.topicsNow(ctx)
+	topics, err := topicsBy(ctx, c, knows)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
 			leaving := under[place{deref(t.Topic, ""), p.Partition}]

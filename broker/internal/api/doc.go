@@ -12,6 +12,7 @@
 //	layout.go    where topics, partitions and brokers are, as clients are told
 //	leaders.go   who leads, for clients that ask the wrong broker, or too early
 //	peers.go     what brokers ask of each other
+//	controlled.go   requests that are the controller's to answer
 //	again.go     what is left for the next controller when one is replaced in the middle of a request
 //	doubt.go     what a client is told whose request went to two controllers
 //	through.go   connections that lead to another broker

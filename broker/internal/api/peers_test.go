@@ -79,3 +79,15 @@ func TestBugsDoNotTravel(t *testing.T) {
 		t.Errorf("%d bugs are counted, so nobody is woken", n)
 	}
 }
+
+// TestWhoLooksDoesNotWait: `streambus cluster` asks how far brokers and moves are when one of them lags.
+func TestWhoLooksDoesNotWait(t *testing.T) {
+	moving := &wire.ListPartitionReassignmentsResponse{Topics: make([]wire.ListPartitionReassignmentsResponseTopic, 1)}
+	for answer, want := range map[wire.Message]bool{
+		moving: false, &wire.DescribeQuorumResponse{}: false, &wire.ListPartitionReassignmentsResponse{}: true, &wire.DeleteACLsResponse{}: true,
+	} {
+		if settles(answer) != want {
+			t.Errorf("%T%+[1]v waits for all brokers: %v", answer, !want)
+		}
+	}
+}
