@@ -17,6 +17,9 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
+// patience ends a hang, and judges no speed.
+const patience = time.Minute
+
 // open opens the page of a plausible run in a browser that can be used.
 func open(t *testing.T) context.Context {
 	t.Helper()
@@ -28,12 +31,13 @@ func open(t *testing.T) context.Context {
 	if err := os.WriteFile(path, []byte(render(t, plausible(180, 1))), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.UserDataDir(filepath.Join(dir, "profile")), chromedp.WindowSize(1200, 900))
+	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.UserDataDir(filepath.Join(dir, "profile")), chromedp.WindowSize(1200, 900),
+		chromedp.WSURLReadTimeout(patience))
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), opts...)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
 	t.Cleanup(stop)
-	ctx, stop = context.WithTimeout(ctx, time.Minute)
+	ctx, stop = context.WithTimeout(ctx, 3*patience)
 	t.Cleanup(stop)
 	if err := chromedp.Do(ctx, chromedp.Navigate("file://"+path), chromedp.WaitReady(`html[data-ready="yes"]`)); err != nil {
 		t.Fatal(err)
@@ -48,6 +52,16 @@ func js[T any](t *testing.T, ctx context.Context, expression string) T {
 		t.Fatalf("%s: %v", expression, err)
 	}
 	return v
+}
+
+// drawn says whether the page comes to be as it should. It answers what was done to it with one of the next frames.
+func drawn(so func() bool) bool {
+	for end := time.Now().Add(patience); !so(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
 }
 
 // legendTime is what a plot's legend shows as the time under the cursor.
@@ -67,9 +81,10 @@ func TestPageCanBeUsed(t *testing.T) {
 
 	// The keyboard moves one cursor over all plots, and what is under it is said.
 	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
-	said := js[string](t, ctx, `document.querySelector(".live").textContent`)
-	if a, b := legendTime(t, ctx, "rate"), legendTime(t, ctx, "cpu"); a != "3 s" || b != a || !strings.Contains(said, "offered") {
-		t.Errorf("after three steps the rate is at %q, the processor at %q; said: %q", a, b, said)
+	at := func(plot string) string { return legendTime(t, ctx, plot) }
+	said := func() string { return js[string](t, ctx, `document.querySelector(".live").textContent`) }
+	if !drawn(func() bool { return at("rate") == "3 s" && at("cpu") == "3 s" && strings.Contains(said(), "offered") }) {
+		t.Errorf("after three steps the rate is at %q, the processor at %q; said: %q", at("rate"), at("cpu"), said())
 	}
 
 	// A drag zooms all plots, Escape zooms out.
@@ -85,20 +100,23 @@ func TestPageCanBeUsed(t *testing.T) {
 	do(move(left(.5)), chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, left(.5), over.Y, chromedp.ButtonLeft), drag(left(.6)), drag(left(.75)),
 		chromedp.MouseEvent(input.DispatchMouseEventTypeMouseReleased, left(.75), over.Y, chromedp.ButtonLeft), move(left(.01)))
 	for _, plot := range []string{"rate", "produce", "memory"} {
-		if at := legendTime(t, ctx, plot); !strings.HasPrefix(at, "1m3") {
-			t.Errorf("zoomed into [1m30s, 2m15s), the left edge of %s is at %s", plot, at)
+		if !drawn(func() bool { return strings.HasPrefix(at(plot), "1m3") }) {
+			t.Errorf("zoomed into [1m30s, 2m15s), the left edge of %s is at %s", plot, at(plot))
 		}
 	}
 	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.Escape), move(left(.02)))
-	if at := legendTime(t, ctx, "memory"); strings.HasPrefix(at, "1m") {
-		t.Errorf("zoomed out, the left edge is at %s", at)
+	if !drawn(func() bool { return !strings.HasPrefix(at("memory"), "1m") }) {
+		t.Errorf("zoomed out, the left edge is at %s", at("memory"))
 	}
 
 	// The heat map says what is under the pointer.
 	heat := js[box](t, ctx, `(() => { const e = document.querySelector('[data-plot="heat"] .u-over'); e.scrollIntoView({block: "center"}); const r = e.getBoundingClientRect(); return {X: r.left, Y: r.bottom - r.height * .2, W: r.width}; })()`)
 	do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, heat.X+heat.W*.4, heat.Y))
-	if said := js[string](t, ctx, `document.querySelector('[data-plot="heat"]').parentElement.querySelector(".readout").textContent`); !strings.HasSuffix(said, "records") || !strings.Contains(said, "ms") {
-		t.Errorf("the heat map says %q", said)
+	readout := func() string {
+		return js[string](t, ctx, `document.querySelector('[data-plot="heat"]').parentElement.querySelector(".readout").textContent`)
+	}
+	if !drawn(func() bool { return strings.HasSuffix(readout(), "records") && strings.Contains(readout(), "ms") }) {
+		t.Errorf("the heat map says %q", readout())
 	}
 
 	// A line can be switched off from the keyboard.
@@ -108,10 +126,11 @@ func TestPageCanBeUsed(t *testing.T) {
 	}
 
 	// No screen needs sideways scrolling, down to a phone's; dark mode is dark, and draws again.
+	wide := func() int { return js[int](t, ctx, `document.documentElement.scrollWidth`) }
 	for _, width := range []int{1200, 800, 390} {
 		do(chromedp.EmulateViewport(int64(width), 800))
-		if w := js[int](t, ctx, `document.documentElement.scrollWidth`); w > width {
-			t.Errorf("on a screen of %d points the page is %d wide", width, w)
+		if !drawn(func() bool { return wide() <= width }) {
+			t.Errorf("on a screen of %d points the page is %d wide", width, wide())
 		}
 	}
 	dark := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}}
@@ -119,8 +138,9 @@ func TestPageCanBeUsed(t *testing.T) {
 		_, err := cdp.Call(ctx, target, emulation.SetEmulatedMedia, dark)
 		return err
 	}))
-	if c := js[string](t, ctx, `getComputedStyle(document.body).backgroundColor`); c != "rgb(15, 20, 26)" {
-		t.Errorf("the dark page is %s", c)
+	color := func() string { return js[string](t, ctx, `getComputedStyle(document.body).backgroundColor`) }
+	if !drawn(func() bool { return color() == "rgb(15, 20, 26)" }) {
+		t.Errorf("the dark page is %s", color())
 	}
 	if e := js[string](t, ctx, `document.documentElement.dataset.error || ""`); e != "" {
 		t.Errorf("the page reports %q", e)
