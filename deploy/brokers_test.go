@@ -72,7 +72,8 @@ func startAll(ctx context.Context, t *testing.T, program string, all []deployed)
 			own = append(own, "//:"+port, "//"+address)
 		}
 		env := strings.Split(strings.NewReplacer(own...).Replace(strings.Join(d.env, "\n")), "\n")
-		b.all[i].env = append(env, "STREAMBUS_LOG_DIRS="+b.dirs[i], "STREAMBUS_COMMIT_LOG_FILE_BYTES=16777216")
+		b.all[i].env = append(env, "STREAMBUS_LOG_DIRS="+b.dirs[i], "STREAMBUS_COMMIT_LOG_FILE_BYTES=16777216",
+			"STREAMBUS_BROKER_SESSION_TIMEOUT_MS=10000") // beside other tests a flush may take seconds, for which a broker is taken out
 	}
 	t.Cleanup(func() {
 		var stopping sync.WaitGroup

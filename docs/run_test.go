@@ -295,6 +295,9 @@ func run(t *testing.T, dir, script string, apart bool, limit time.Duration) ([]b
 	return out.Bytes(), err
 }
 
+// steady comes before guides that count on all of their brokers. Beside other tests a flush may take seconds, for which a broker is taken out.
+var steady = map[string]string{"CLUSTER.md": "export STREAMBUS_BROKER_SESSION_TIMEOUT_MS=10000\n"}
+
 // ports of the guides.
 var ports = []string{"9092", "9093", "9192", "9644", "9645"}
 
@@ -378,7 +381,7 @@ func TestGuides(t *testing.T) {
 			if apart && !slow {
 				t.Parallel() // each has its own ports
 			}
-			out, err := run(t, scratch(t, repo), script(g, repo, all, slow), apart, limit)
+			out, err := run(t, scratch(t, repo), steady[filepath.Base(g)]+script(g, repo, all, slow), apart, limit)
 			if err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}
