@@ -54,8 +54,9 @@ func TestSlowBrokerHasFollowed(t *testing.T) {
 	ctx := within(t, 2*patience)
 	controller := func() int {
 		var id int32
+		adm := kadm.NewClient(c.client())
 		until(t, "there is a controller", func() bool {
-			m, err := kadm.NewClient(c.client()).Metadata(ctx)
+			m, err := adm.Metadata(ctx)
 			id = m.Controller
 			return err == nil && id > 0 && len(m.Brokers) == 3
 		})
