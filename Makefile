@@ -2,6 +2,7 @@
 GO        ?= go
 TAGS      := iouring
 LDFLAGS   := -checklinkname=0
+PROGRAMS  := ./broker/cmd/streambus ./loadscript/cmd/loadscript ./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -10,36 +11,85 @@ help: ## list the targets
 
 .PHONY: build
 build: ## build bin/: streambus, loadscript, logdump, wiredump, governor, preflight; with io_uring
-	$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ ./broker/cmd/streambus ./loadscript/cmd/loadscript \
-		./tools/logdump ./tools/wiredump ./tools/governor ./tools/preflight
+	$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(PROGRAMS)
 
 .PHONY: demo
 demo: build ## start a broker, run a short spike against it, verify every record, show the verdict (about a minute)
 	bin/loadscript run scripts/spike.star --duration 45s --rate 1k/s --spike-rate 5k/s --spike-duration 10s --out demo-results
 
-# One package more is tested at a time than there are cores: some always wait for a timeout or an election.
-WIDE = -p $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+# Tests and lint use the tags and linker flags of `make build`: the shipped configuration is the tested one, and all share
+# one build cache. GOFLAGS also reaches the go commands that tests run.
+CHECKS := test test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once coverage crash fuzz docs layers lint
+$(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
+# The programs that end-to-end tests run; see tools/testenv.
+test-e2e test-nightly test-docs test-clients test-clients-once crash: export TEST_BIN := $(CURDIR)/bin
+# Property tests have a fixed seed, except in a nightly run.
+ifndef TEST_NIGHTLY
+test test-e2e test-race coverage: export RAPID_SEED ?= 1
+endif
+
+# Many tests wait for elections and timeouts, so more of them run at a time than there are cores.
+CORES   := $(shell getconf _NPROCESSORS_ONLN)
+WIDE     = -p $(shell expr $(CORES) + 1)
+TIMEOUT ?= $(if $(TEST_NIGHTLY),3h,15m)
+TESTED   = $(GO) run ./tools/tested
+# -vet=off: `make lint` runs go vet.
+TEST     = -count=1 -vet=off -timeout $(TIMEOUT) $(WIDE)
+E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 
 .PHONY: test
-test: ## run all tests, 10 to 25 minutes on two cores; the end says which were skipped and why, and how long it took
-	$(GO) run ./tools/tested $(WIDE) -timeout 25m ./...
+test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./...
+	$(TESTED) $(TEST) $(or $(PACKAGES),./...)
+
+.PHONY: test-e2e
+test-e2e: build ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./...
+	$(TESTED) $(E2E) $(or $(PACKAGES),./...)
+
+# The race detector has nothing to find in packages that start no goroutines and share no state. A new package is
+# race-tested unless it is listed here. A nightly run tests all packages.
+SEQUENTIAL := bench deploy docs scripts tools wire \
+	broker/admin/internal broker/clients broker/cmd broker/sim \
+	$(addprefix broker/internal/,config control group/assign group/consumer group/record) \
+	$(addprefix engine/,batch codec inspect proof repair) \
+	$(addprefix engine/internal/,compact core epochs folder index memory producer recovery seal txn) \
+	loadscript/cmd $(addprefix loadscript/internal/,compare gen omb plan report saved schema script)
+CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -find ./...)))
+
+# atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.
+.PHONY: test-race
+test-race: export GORACE := $(GORACE) atexit_sleep_ms=0
+test-race: ## the in-process tests of the concurrent packages under the race detector; PACKAGES=./... for all
+	$(TESTED) -race -short $(TEST) $(or $(PACKAGES),$(if $(TEST_NIGHTLY),./...,$(CONCURRENT)))
+
+.PHONY: test-nightly
+test-nightly: export TEST_NIGHTLY := 1
+test-nightly: TIMEOUT := 3h
+test-nightly: build ## both tiers with fresh seeds and large sizes, and a cluster of mixed versions; PACKAGES=./...
+	$(TESTED) -tags $(TAGS),e2e $(TEST) $(or $(PACKAGES),./...)
 
 .PHONY: test-often
 test-often: TIMES ?= 100
-test-often: ## all tests, then each that takes at most 0.1 s TIMES=100 times more, to find those that fail now and then
-	$(GO) run ./tools/tested -often $(TIMES) $(WIDE) -timeout 25m ./...
-
-# GOFLAGS has the programs that tests build do I/O as the tests do. GORACE: a program with the race detector would sleep for a second at its end, and
-# tests run hundreds.
-.PHONY: test-race
-test-race: export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
-test-race: export GORACE := $(GORACE) atexit_sleep_ms=0
-test-race: ## the tests again under the race detector, built with io_uring, random ones shortened
-	$(GO) run ./tools/tested -race -short $(WIDE) -timeout 30m ./...
+test-often: ## make test with fresh property seeds, then each test of at most 0.1 s TIMES=100 times more, to find flaky ones
+	$(TESTED) -often $(TIMES) $(TEST) $(or $(PACKAGES),./...)
 
 .PHONY: test-uring
-test-uring: ## what the engine's tests leave out under the race detector, built with io_uring: allocations, how long things take
-	$(GO) run ./tools/tested -short -timeout 25m -tags $(TAGS) -ldflags=$(LDFLAGS) ./engine ./engine/internal/uring
+test-uring: ## make test for the engine and its io_uring backend
+	$(MAKE) test PACKAGES='./engine ./engine/internal/uring'
+
+# Test binaries write profiles. The programs that they start write counters to GOCOVERDIR, which -exec sets because go
+# test would point it at a temporary directory.
+COVERAGE := $(CURDIR)/bin/coverage
+COVER     = -coverpkg=./... -covermode=set -exec 'env GOCOVERDIR=$(COVERAGE)/counters'
+
+.PHONY: coverage
+coverage: export TEST_BIN := $(COVERAGE)/programs
+coverage: ## statement coverage of make test and make test-e2e together, programs included: bin/coverage/all.cover
+	rm -rf $(COVERAGE) && mkdir -p $(COVERAGE)/counters
+	$(GO) build -cover -coverpkg=./... -covermode=set -o $(TEST_BIN)/ $(PROGRAMS)
+	$(TESTED) -tags $(TAGS),e2e $(TEST) -timeout 40m $(COVER) -coverprofile=$(COVERAGE)/tests.cover ./...
+	$(GO) tool covdata textfmt -i $(COVERAGE)/counters -o $(COVERAGE)/programs.cover
+	awk 'FNR > 1 || NR == 1' $(COVERAGE)/tests.cover $(COVERAGE)/programs.cover >$(COVERAGE)/all.cover
+	$(GO) tool cover -func $(COVERAGE)/all.cover | tail -1
 
 # BENCHTIME is how long one side of one round runs, COUNT how many alternating rounds there are; each figure is their median.
 # On a busy machine many short rounds say more than few long ones. RECORD=1 keeps the output in bench/results; the last output of each
@@ -172,8 +222,8 @@ flamegraph: profile-cpu ## the CPU profile as a picture to click on: bin/profile
 	@echo 'open bin/profiles/cpu.svg in a browser'
 
 .PHONY: test-docs
-test-docs: ## run every shell block of the guides that is not marked as skipped, slow ones too; GUIDE=PRODUCTION.md runs one guide
-	GUIDES=all GUIDE=$(GUIDE) $(GO) test -count=1 -v -timeout 60m ./docs -run '^TestGuides$$'
+test-docs: build ## run every shell block of the guides that is not marked as skipped, slow ones too; GUIDE=PRODUCTION.md runs one guide
+	GUIDES=all GUIDE=$(GUIDE) $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 60m ./docs -run '^TestGuides$$'
 
 # CRASH_STATES: crash points of random histories; LACKS: histories that run out of room, descriptors or memory; KILLS: kill -9 of a process;
 # POWERCUTS: for each file system; FILLS: of a full disk;
@@ -192,22 +242,23 @@ crash: LIES ?= 2000
 crash: SEEDS ?= 1000000
 crash: LEADERS ?= 5000
 crash: CHAOS ?= 2000
-crash: ## try to lose data, for hours; CRASH_STATES=1000000 LACKS=100000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
-	$(GO) test -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Lack)Anywhere$$' -crash.states=$(CRASH_STATES) -lack.states=$(LACKS)
-	$(GO) test -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=-1
-	$(GO) test -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
+crash: export TEST_NIGHTLY := 1
+crash: build ## try to lose data, for hours; CRASH_STATES=1000000 LACKS=100000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Lack)Anywhere$$' -crash.states=$(CRASH_STATES) -lack.states=$(LACKS)
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=-1
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
 		-proof.faults=$(FAULTS) -proof.flips=$(FLIPS) -proof.lies=$(LIES)
-	$(GO) test -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestDamage|TestChanges|TestSurvival|TestModel|TestPlanted)$$' -sim.seeds=$(SEEDS) -sim.planted=-1 -model.histories=10000
-	$(GO) test -count=1 -v -timeout 24h ./scripts -run '^Test(LeaderKills|Chaos)$$' -scripts.kills=$(LEADERS) -scripts.faults=$(CHAOS)
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestDamage|TestChanges|TestSurvival|TestModel|TestPlanted)$$' -sim.seeds=$(SEEDS) -sim.planted=-1 -model.histories=10000
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./scripts -run '^Test(LeaderKills|Chaos)$$' -scripts.kills=$(LEADERS) -scripts.faults=$(CHAOS)
 
 # PEER=cluster runs the same clients against three brokers, PEER=kafka against Apache Kafka, to try the tests; ROWS=regexp runs some clients; RECORD=1 writes docs/CLIENTS.md.
 .PHONY: test-clients
 test-clients: PEER ?= streambus
-test-clients: ## run real clients (Java, librdkafka, franz-go, Sarama, kafkajs, kafka-python, kcat, Kafka tools and Streams), odd requests against Apache Kafka, and loadscript's faults on three nodes of Kafka; installs them; needs root for apt-get
+test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kafkajs, kafka-python, kcat, Kafka tools and Streams), odd requests against Apache Kafka, and loadscript's faults on three nodes of Kafka; installs them; needs root for apt-get
 	sh broker/clients/install.sh
-	$(GO) test -count=1 -v -tags clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
-	GUIDE=NEIGHBOURS.md $(GO) test -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
-	$(GO) test -count=1 -v -tags clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/api ./loadscript/internal/cluster ./loadscript/internal/drive
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
+	GUIDE=NEIGHBOURS.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
+	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/api ./loadscript/internal/cluster ./loadscript/internal/drive
 
 # Fuzz functions are found, not listed: a new one is run without being named here.
 .PHONY: fuzz
@@ -237,9 +288,10 @@ clean: ## remove what make built and what the demo wrote
 	rm -rf bin demo-results
 
 .PHONY: lint
-lint: ## gofmt, go vet (of loadscript for macOS, too), staticcheck; nothing built or downloaded is in git
+lint: ## gofmt, go vet (of loadscript for macOS, too) and staticcheck, tagged tests included; nothing built or downloaded is in git
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files have more than 1 MiB: git rm --cached what was built or downloaded'; exit 1; }
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo 'run gofmt -w on the files above'; exit 1; }
-	$(GO) vet ./...
+	$(GO) vet -tags $(TAGS),e2e,clients ./...
+	$(GO) vet -tags= ./engine/internal/uring
 	GOOS=darwin $(GO) vet ./loadscript/...
-	$(GO) tool staticcheck ./...
+	$(GO) tool staticcheck -tags $(TAGS),e2e,clients ./...

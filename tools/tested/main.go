@@ -1,8 +1,9 @@
-// Tested runs `go test` and prints what it prints. At its end it says which tests were skipped and why, which have failed and where, how many
-// there were, and how long it took: `go test` hides skipped tests, and who has no promtool believes that all is well with the alerts.
+// Tested runs `go test` and adds a summary: the slowest packages and tests, the skipped tests with their reasons, the
+// failures, the counts and the duration. `go test` hides skipped tests, so a missing tool would look like a pass.
 //
-//	tested ./...              arguments are those of go test, but for -json and -v
-//	tested -often 100 ./...   then, if all have passed, the quick tests 100 times more; only GOFLAGS says how those are built
+//	tested ./...                      arguments are those of go test, except -json and -v
+//	tested -often 100 ./...           if all pass, repeat the quick tests 100 times; only GOFLAGS says how those are built
+//	tested -only e2e -tags e2e ./...  run only the tests in files whose build constraint names e2e
 //
 // It exits as go test does.
 package main
@@ -35,6 +36,11 @@ func run(args []string, out, errs io.Writer) (code int, err error) {
 			return 2, fmt.Errorf("-often wants how many times, such as 100, not %q", args[1])
 		}
 		args = args[2:]
+	}
+	if len(args) > 1 && args[0] == "-only" {
+		if args, err = only(args[1], args[2:], errs); err != nil {
+			return 2, err
+		}
 	}
 	interrupted := make(chan os.Signal, 1)
 	signal.Notify(interrupted, os.Interrupt) // go test gets it, too, and ends; then there is something to report

@@ -1,6 +1,9 @@
+//go:build e2e
+
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -87,5 +90,43 @@ func TestReport(t *testing.T) {
 		if m := regexp.MustCompile(c.never).FindString(out.String()); m != "" {
 			t.Errorf("%s: %q in\n%s", c.packages, m, out.String())
 		}
+	}
+}
+
+func TestOften(t *testing.T) {
+	// There are many of them: a busy machine may make any one slow.
+	text := "package a\n\nimport \"testing\"\n\nvar runs = map[string]int{}\n\n" +
+		"func later(t *testing.T) { if runs[t.Name()]++; runs[t.Name()] > 2 { t.Error(\"not this time\") } }\n"
+	for i := range 9 {
+		text += fmt.Sprintf("func Test%d(t *testing.T) { later(t) }\n", i)
+	}
+	enter(t, map[string]string{"go.mod": module["go.mod"], "a_test.go": text})
+	for often, want := range map[string]int{"2": 0, "4": 1, "many": 2} {
+		var out strings.Builder
+		code, err := run([]string{"-often", often, "."}, &out, &out)
+		if code != want || (err != nil) != (want == 2) || strings.Contains(out.String(), "not this time") != (want == 1) {
+			t.Errorf("-often %s: code %d, %v\n%s", often, code, err, out.String())
+		}
+		if _, short, _ := strings.Cut(out.String(), "Failed, in short"); strings.Count(short, " Test0\n") > 1 {
+			t.Errorf("a test that has failed twice is told twice:%s", short)
+		}
+	}
+}
+
+func TestOnly(t *testing.T) {
+	const head = "package a\n\nimport \"testing\"\n\n"
+	enter(t, map[string]string{
+		"go.mod":        module["go.mod"],
+		"a/a_test.go":   head + "func TestUntagged(t *testing.T) { t.Fail() }\n",
+		"a/e2e_test.go": "//go:build e2e\n\n" + head + "func TestTagged(t *testing.T) {}\n",
+		"b/b_test.go":   head + "func TestTagged(t *testing.T) { t.Fail() }\n",
+	})
+	var out strings.Builder
+	code, err := run([]string{"-only", "e2e", "-tags", "e2e", "./..."}, &out, &out)
+	if code != 0 || err != nil || !strings.HasSuffix(out.String(), "1 passed, 0 failed, 0 skipped\n") {
+		t.Errorf("code %d, %v\n%s", code, err, out.String())
+	}
+	if code, err := run([]string{"-only", "e2e", "./b"}, &out, &out); code != 2 || err == nil {
+		t.Errorf("without a tagged test: code %d, %v", code, err)
 	}
 }

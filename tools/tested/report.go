@@ -33,11 +33,16 @@ type report struct {
 	why    map[string][]test // reasons, and the tests that were skipped for them
 	took   times             // by the tests that have passed
 
+	elapsed map[test]float64 // seconds, of packages and of test functions
+
 	failures []failure // in the order of their ends
 }
 
 func newReport(out io.Writer) *report {
-	return &report{out: out, said: map[test][]string{}, counts: map[string]int{}, why: map[string][]test{}, took: times{}}
+	return &report{
+		out: out, said: map[test][]string{}, counts: map[string]int{}, why: map[string][]test{},
+		took: times{}, elapsed: map[test]float64{},
+	}
 }
 
 // line takes one line. What is no event is printed as it is.
@@ -55,6 +60,8 @@ func (r *report) line(line []byte) {
 		r.said[id] = append(r.said[id], e.Output)
 	case "pass", "fail", "skip":
 		r.over(id, e.Action)
+		top, _, _ := strings.Cut(e.Test, "/") // a parallel subtest may take longer than its parent reports
+		r.elapsed[test{e.Package, top}] = max(r.elapsed[test{e.Package, top}], e.Elapsed)
 	}
 	if e.Action == "pass" && e.Test != "" {
 		r.took.add(id, e.Elapsed)
@@ -130,8 +137,9 @@ func reason(said []string) string {
 	return cmp.Or(why, "no reason is given")
 }
 
-// close prints the end: what was skipped and why, what has failed, how many tests there were, how long it took.
+// close prints the summary: the slowest, skipped and failed tests, the counts and the duration.
 func (r *report) close(module string, took time.Duration) {
+	r.tellSlowest(module)
 	if len(r.why) > 0 {
 		fmt.Fprintf(r.out, "\nSkipped, and why:\n")
 	}
