@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
 	"github.com/streambus/streambus/engine"
@@ -87,32 +87,24 @@ func (o *others) member() topics.Member {
 		Leave:     o.copies.Leave,
 		Surrender: o.cluster.Surrender, Shut: o.cluster.Shut, Resign: o.cluster.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
-			spec, err := json.Marshal(s)
-			if err != nil {
-				return err
-			}
-			return errors.Join(o.cluster.Create(ctx, spec), o.topics.Await(ctx, o.topics.Store().Image().Index()))
+			return errors.Join(o.cluster.Create(ctx, rpc.TopicSpec(s)), o.topics.Await(ctx, o.topics.Store().Image().Index()))
 		},
 	}
 }
 
 // createFor creates a topic that another broker needs. Somebody else may have been faster.
-func (o *others) createFor(ctx context.Context, spec []byte) error {
-	var s topics.Spec
-	if err := json.Unmarshal(spec, &s); err != nil {
-		return err
-	}
+func (o *others) createFor(ctx context.Context, spec rpc.TopicSpec) error {
 	if o.handlers.Load() == nil {
 		return meta.ErrNotController
 	}
-	if _, err := o.topics.Create(ctx, s); err != nil && !errors.Is(err, topics.ErrExists) {
+	if _, err := o.topics.Create(ctx, topics.Spec(spec)); err != nil && !errors.Is(err, topics.ErrExists) {
 		return err
 	}
 	return nil
 }
 
 // answerFor answers a request of a client that another broker has passed on.
-func (o *others) answerFor(ctx context.Context, who cluster.Caller, request []byte) ([]byte, error) {
+func (o *others) answerFor(ctx context.Context, who rpc.Caller, request []byte) ([]byte, error) {
 	if s := o.handlers.Load(); s != nil {
 		return s.Forwarded(ctx, who, request)
 	}

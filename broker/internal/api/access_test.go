@@ -13,8 +13,8 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/audit"
-	members "github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/wire"
 )
@@ -295,7 +295,7 @@ func TestForwardedIsWrittenDown(t *testing.T) {
 // TestForwardedWithoutAnswer: nobody is told of records that are sent with acks=0, by whatever way they come.
 func TestForwardedWithoutAnswer(t *testing.T) {
 	f := newFixture(t)
-	if got, err := f.Forwarded(t.Context(), members.Caller{Super: true}, frameOf(9, &wire.ProduceRequest{})); err != nil || len(got) > 0 {
+	if got, err := f.Forwarded(t.Context(), rpc.Caller{Super: true}, frameOf(9, &wire.ProduceRequest{})); err != nil || len(got) > 0 {
 		t.Errorf("%x, %v", got, err)
 	}
 }

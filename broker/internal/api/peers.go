@@ -14,6 +14,7 @@ import (
 	members "github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -74,8 +75,8 @@ func (s *Server) contain(err *error) {
 }
 
 // forwardedBy is the client, for the broker that answers in this one's place.
-func (c *caller) forwardedBy() members.Caller {
-	return members.Caller{
+func (c *caller) forwardedBy() rpc.Caller {
+	return rpc.Caller{
 		Principal: c.id.Principal, Client: c.client, Host: c.id.address(), Listener: c.id.Listener, Mechanism: c.id.Mechanism,
 		Broker: cmp.Or(c.id.Via, strconv.Itoa(int(c.session.s.NodeID))), Super: c.id.Super, Bound: !c.free(),
 	}
@@ -101,7 +102,7 @@ func forwarded(r *request, frame []byte, err error) (wire.Message, error) {
 }
 
 // Forwarded answers a client's request that came to another broker. The answer is a frame without its size; nil: the request has none.
-func (s *Server) Forwarded(ctx context.Context, who members.Caller, frame []byte) (_ []byte, err error) {
+func (s *Server) Forwarded(ctx context.Context, who rpc.Caller, frame []byte) (_ []byte, err error) {
 	defer s.contain(&err) // it may be this broker's own goroutine
 	id := &Identity{Principal: who.Principal, Super: who.Super, Listener: who.Listener, Mechanism: who.Mechanism, Via: who.Broker}
 	id.Host, _ = netip.ParseAddr(who.Host) // a client by a socket has none

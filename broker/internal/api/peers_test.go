@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	members "github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -69,7 +69,7 @@ func TestTheControllerAnswersInTime(t *testing.T) {
 func TestBugsDoNotTravel(t *testing.T) {
 	f := newFixture(t)
 	f.Logger, f.Groups = slog.New(slog.DiscardHandler), nil // which is one, as is to have no Cluster
-	if _, err := f.Forwarded(t.Context(), members.Caller{Super: true}, frameOf(4, &wire.HeartbeatRequest{GroupID: "g"})); err == nil {
+	if _, err := f.Forwarded(t.Context(), rpc.Caller{Super: true}, frameOf(4, &wire.HeartbeatRequest{GroupID: "g"})); err == nil {
 		t.Error("it was answered")
 	}
 	if got := answerPeer(t.Context(), f.Server, &wire.PeerRequest{Call: 2}); got.ErrorCode != wire.CodeUnknownServerError {

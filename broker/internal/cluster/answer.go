@@ -2,19 +2,19 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/wire"
 )
 
 // Answered says whether a call has an answer.
-func Answered(call int8) bool { return call != callRaft }
+func Answered(call int8) bool { return call != rpc.CallRaft }
 
 // Answer answers another broker. Errors: peer.Refusal, which the other one is told.
 func (c *Cluster) Answer(ctx context.Context, r *wire.PeerRequest) ([]byte, error) {
@@ -23,24 +23,29 @@ func (c *Cluster) Answer(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		return nil, refuse(wire.CodeInconsistentClusterID, fmt.Errorf("this broker belongs to cluster %v, the other one to %v: each may have founded its own; start the one without data again with an empty data directory, and controller.quorum.bootstrap.servers naming the other", mine, theirs))
 	}
 	switch r.Call {
-	case callRaft:
+	case rpc.CallRaft:
 		c.hear(r.Body)
 		return nil, nil
-	case callGreet:
-		var g greeting
-		if err := json.Unmarshal(r.Body, &g); err != nil {
+	case rpc.CallGreet:
+		var g rpc.Greeting
+		if err := rpc.Decode(r.Body, &g); err != nil {
 			return nil, refuse(wire.CodeInvalidRequest, err)
 		}
 		c.hearOf(g)
-		return encode(c.greeting()), nil
-	case callServe:
+		return rpc.Encode(c.greeting()), nil
+	case rpc.CallServe:
 		return c.desk.serve(ctx, r.Body)
-	case callYield:
-		return answerTo(r.Body, func(all []control.Term) (any, error) { return yielded{c.o.Yielder.Yield(ctx, all)}, nil })
-	case callResume:
-		return answerTo(r.Body, func(all []control.Term) (any, error) { c.o.Yielder.Resume(all); return struct{}{}, nil })
-	case callFollow:
-		return answerTo(r.Body, func(to registered) (any, error) { return struct{}{}, c.follow(ctx, to.Index) })
+	case rpc.CallYield:
+		return answerTo(r.Body, func(all rpc.Terms) (rpc.Message, error) {
+			return rpc.YieldResult{Ready: c.o.Yielder.Yield(ctx, all.Control())}, nil
+		})
+	case rpc.CallResume:
+		return answerTo(r.Body, func(all rpc.Terms) (rpc.Message, error) {
+			c.o.Yielder.Resume(all.Control())
+			return rpc.Empty{}, nil
+		})
+	case rpc.CallAwaitIndex:
+		return answerTo(r.Body, func(to rpc.MetadataIndex) (rpc.Message, error) { return rpc.Empty{}, c.follow(ctx, to.Index) })
 	}
 	if c.quorum.Load() == nil || !c.o.Store.Decides() { // a Store that has no quorum yet would decide by itself
 		return nil, refuse(wire.CodeNotController, meta.ErrNotController)
@@ -48,18 +53,10 @@ func (c *Cluster) Answer(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 	return c.desk.answer(ctx, r.Call, r.Body)
 }
 
-func encode(v any) []byte {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Sprintf("cluster: %T: %v", v, err))
-	}
-	return b
-}
-
 // hear takes a message of the quorum. Whoever answers the controller is alive. One that speaks and hears nothing is as good as gone: it does not learn what
 // was decided, and its followers cannot reach it either.
 func (c *Cluster) hear(body []byte) {
-	from, to, address, message, ok := readRaft(body)
+	from, to, address, message, ok := rpc.DecodeRaft(body)
 	q := c.quorum.Load()
 	if !ok || to != c.wires.self || q == nil {
 		return
@@ -76,16 +73,16 @@ func (c *Cluster) hear(body []byte) {
 }
 
 // answerTo decodes a question, and encodes the answer.
-func answerTo[Q any](body []byte, f func(Q) (any, error)) ([]byte, error) {
+func answerTo[Q rpc.Message](body []byte, f func(Q) (rpc.Message, error)) ([]byte, error) {
 	var q Q
-	if err := json.Unmarshal(body, &q); err != nil {
+	if err := rpc.Decode(body, any(&q).(rpc.Message)); err != nil {
 		return nil, refuse(wire.CodeInvalidRequest, err)
 	}
 	a, err := f(q)
 	if err != nil {
 		return nil, refusal(err)
 	}
-	return encode(a), nil
+	return rpc.Encode(a), nil
 }
 
 // refusal is an error of the controller's as the asking broker hears of it; nil for nil.

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -23,41 +24,41 @@ func (idle) Depose()                                            {}
 // FuzzAnswer has a controller answer whatever another broker may say, a newer release or a broken one: it is refused in words, or what it wants done does
 // no harm.
 func FuzzAnswer(f *testing.F) {
-	at := []control.Term{{Partition: control.Partition{Topic: meta.UUID{1}}, Epoch: 1}}
+	at := rpc.Terms{{Topic: meta.UUID{1}, Epoch: 1}}
 	for call, body := range map[int8][]byte{
-		callRaft:     raftBody(1, 2, "h:1", []byte("x")),
-		callGreet:    encode(greeting{Node: 2, Address: "h:1"}),
-		callRegister: encode(meta.Broker{ID: 3, Directory: meta.UUID{1}, Life: meta.UUID{2}, Peers: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: "h", Port: 1}}}),
-		callState:    encode(state{Node: 2, Ready: true}),
-		callAlter:    encode(alter{Node: 1, All: []control.Proposal{{Partition: at[0].Partition, ISR: []int32{1}}}}),
-		callForward:  forwardBody(Caller{Principal: "User:a"}, []byte("x")),
-		callIDs:      nil,
-		callCreate:   []byte("{}"),
-		callServe:    forwardBody(Caller{}, nil),
-		callSecret:   nil,
-		callYield:    encode(at),
-		callResign:   encode(resigning{Node: 1, All: at}),
-		callSpare:    encode(resigning{Node: 1, All: at, Shut: true}),
-		callUsers:    encode([]meta.ScramUpsert{{}}),
-		callResume:   encode(at),
-		callFollow:   encode(registered{}),
-		99:           nil,
+		rpc.CallRaft:        rpc.EncodeRaft(1, 2, "h:1", []byte("x")),
+		rpc.CallGreet:       rpc.Encode(rpc.Greeting{Node: 2, Address: "h:1"}),
+		rpc.CallRegister:    rpc.Encode(rpc.Broker{ID: 3, Directory: meta.UUID{1}, Life: meta.UUID{2}, Peers: "P", Endpoints: []rpc.Endpoint{{Listener: "P", Host: "h", Port: 1}}}),
+		rpc.CallState:       rpc.Encode(rpc.BrokerState{Node: 2, Ready: true}),
+		rpc.CallAlterISR:    rpc.Encode(rpc.AlterISR{Node: 1, All: []rpc.Proposal{{Topic: at[0].Topic, ISR: []int32{1}}}}),
+		rpc.CallForward:     rpc.EncodeForward(rpc.Caller{Principal: "User:a"}, []byte("x")),
+		rpc.CallProducerIDs: nil,
+		rpc.CallCreateTopic: []byte("{}"),
+		rpc.CallServe:       rpc.EncodeForward(rpc.Caller{}, nil),
+		rpc.CallLoginSecret: nil,
+		rpc.CallYield:       rpc.Encode(at),
+		rpc.CallResign:      rpc.Encode(rpc.Resignation{Node: 1, All: at}),
+		rpc.CallLeaveISR:    rpc.Encode(rpc.Resignation{Node: 1, All: at, Shut: true}),
+		rpc.CallFirstUsers:  rpc.Encode(rpc.Credentials{{}}),
+		rpc.CallResume:      rpc.Encode(at),
+		rpc.CallAwaitIndex:  rpc.Encode(rpc.MetadataIndex{}),
+		99:                  nil,
 	} {
 		f.Add(call, body)
 	}
 	f.Fuzz(func(t *testing.T, call int8, body []byte) {
 		c, _ := controls(t, &leader{})
 		c.o.Yielder = idle{}
-		c.o.Serve = func(_ context.Context, _ Caller, request []byte) ([]byte, error) {
+		c.o.Serve = func(_ context.Context, _ rpc.Caller, request []byte) ([]byte, error) {
 			if !bytes.HasSuffix(body, request) {
 				t.Errorf("%x is passed on as %x", body, request)
 			}
 			return request, nil
 		}
-		c.o.Create = func(context.Context, []byte) error { return meta.ErrNotController }
+		c.o.Create = func(context.Context, rpc.TopicSpec) error { return meta.ErrNotController }
 		answer := c.desk.answer
 		switch call {
-		case callRaft, callGreet, callServe, callYield, callResume, callFollow: // anybody's to answer
+		case rpc.CallRaft, rpc.CallGreet, rpc.CallServe, rpc.CallYield, rpc.CallResume, rpc.CallAwaitIndex: // anybody's to answer
 			answer = func(ctx context.Context, call int8, body []byte) ([]byte, error) {
 				return c.Answer(ctx, &wire.PeerRequest{Call: call, Body: body})
 			}
@@ -65,7 +66,7 @@ func FuzzAnswer(f *testing.F) {
 		var refusal *peer.Refusal
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		if call == callFollow {
+		if call == rpc.CallAwaitIndex {
 			cancel() // it waits for any entry that it is told of
 		}
 		if _, err := answer(ctx, call, body); err != nil && !errors.As(err, &refusal) {

@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -13,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -35,9 +34,9 @@ type Options struct {
 	Yielder   Yielder
 	Flushing  func() time.Duration // how long the disk has owed an answer; nil: nobody knows
 	// Serve answers a client's request that another broker has forwarded, as the controller.
-	Serve func(ctx context.Context, who Caller, request []byte) ([]byte, error)
+	Serve func(ctx context.Context, who rpc.Caller, request []byte) ([]byte, error)
 	// Create creates a topic that another broker needs for itself, as the controller.
-	Create func(ctx context.Context, spec []byte) error
+	Create func(ctx context.Context, spec rpc.TopicSpec) error
 	// Await returns when the topics here are as an entry of the metadata has them; nil: there are none.
 	Await  func(ctx context.Context, index uint64) error
 	Now    func() time.Time // the wall clock, which others compare theirs with; nil: time.Now
@@ -181,8 +180,8 @@ func (c *Cluster) gone(m quorum.Member) {
 
 // ProducerIDs gets a block of producer ids from the controller, for meta.Store.IDsFrom.
 func (c *Cluster) ProducerIDs(ctx context.Context) (lo, hi batch.ProducerID, err error) {
-	var b block
-	err = c.ask(ctx, callIDs, struct{}{}, &b)
+	var b rpc.ProducerIDBlock
+	err = c.ask(ctx, rpc.CallProducerIDs, rpc.Empty{}, &b)
 	return b.First, b.End, err
 }
 
@@ -191,8 +190,8 @@ func (c *Cluster) LoginSecret(ctx context.Context) (meta.UUID, error) {
 	if i := c.o.Store.Image(); i.LoginSecret != (meta.UUID{}) {
 		return i.LoginSecret, nil
 	}
-	var r registered
-	if err := c.ask(ctx, callSecret, struct{}{}, &r); err != nil {
+	var r rpc.MetadataIndex
+	if err := c.ask(ctx, rpc.CallLoginSecret, rpc.Empty{}, &r); err != nil {
 		return meta.UUID{}, err
 	}
 	err := c.o.Store.Await(ctx, r.Index)
@@ -201,22 +200,18 @@ func (c *Cluster) LoginSecret(ctx context.Context) (meta.UUID, error) {
 
 // FirstUsers is that of meta.Users, by the controller.
 func (c *Cluster) FirstUsers(ctx context.Context, all []meta.ScramUpsert) (made bool, err error) {
-	var r madeUsers
-	if err := c.ask(ctx, callUsers, all, &r); err != nil {
+	var r rpc.FirstUsersResult
+	if err := c.ask(ctx, rpc.CallFirstUsers, rpc.FromCredentials(all), &r); err != nil {
 		return false, err
 	}
 	return r.Made, c.o.Store.Await(ctx, r.Index)
 }
 
 // Create has the controller create a topic that the brokers need for themselves. The broker's own metadata has it then.
-func (c *Cluster) Create(ctx context.Context, spec []byte) error {
-	got, _, err := c.controller(ctx, callCreate, spec)
-	if err != nil {
+func (c *Cluster) Create(ctx context.Context, spec rpc.TopicSpec) error {
+	var r rpc.MetadataIndex
+	if err := c.ask(ctx, rpc.CallCreateTopic, spec, &r); err != nil {
 		return err
-	}
-	var r registered
-	if err := json.Unmarshal(got, &r); err != nil {
-		return fmt.Errorf("the controller's answer: %w", err)
 	}
 	return c.o.Store.Await(ctx, r.Index)
 }

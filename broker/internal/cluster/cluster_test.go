@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/wire"
 )
@@ -34,12 +35,12 @@ func TestThreeFoundACluster(t *testing.T) {
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
 	for _, lost := range []bool{false, true, false} { // the connection, before the answer
 		old.loses.Store(lost)
-		if got, again, err := others[0].c.Forward(t.Context(), Caller{Principal: "User:a"}, []byte("ask")); err != nil || string(got) != "User:a: ask" || again != lost {
+		if got, again, err := others[0].c.Forward(t.Context(), rpc.Caller{Principal: "User:a"}, []byte("ask")); err != nil || string(got) != "User:a: ask" || again != lost {
 			t.Errorf("%q, asked again: %v, %v", got, again, err)
 		}
 	}
 	old.loses.Store(true)
-	if got, err := others[0].c.Ask(t.Context(), old.id, Caller{}, []byte("write")); !errors.Is(err, peer.ErrUnanswered) {
+	if got, err := others[0].c.Ask(t.Context(), old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrUnanswered) {
 		t.Errorf("%q, %v: what a client may not want twice was asked twice", got, err)
 	}
 	lo, hi, err := others[0].c.ProducerIDs(t.Context())
@@ -196,7 +197,7 @@ func TestStrangersAreToldApart(t *testing.T) {
 	startAll(nodes...)
 	defer nodes[0].stop()
 	defer nodes[1].stop()
-	_, err := nodes[0].c.calls.Call(t.Context(), nodes[1].at, &wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: callIDs})
+	_, err := nodes[0].c.calls.Call(t.Context(), nodes[1].at, &wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: rpc.CallProducerIDs})
 	if r := (*peer.Refusal)(nil); !errors.As(err, &r) || r.Code != wire.CodeInconsistentClusterID {
 		t.Error(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
@@ -124,11 +125,11 @@ func (d *departure) resign(ctx context.Context) error {
 					ready = append(ready, some[n])
 				}
 			}
-			var r registered
+			var r rpc.MetadataIndex
 			if len(ready) == 0 {
 				continue
 			}
-			if err := d.ask(ctx, callResign, resigning{Node: d.o.Node, Epoch: b.Epoch, All: ready}, &r); err != nil {
+			if err := d.ask(ctx, rpc.CallResign, rpc.Resignation{Node: d.o.Node, Epoch: b.Epoch, All: rpc.FromTerms(ready)}, &r); err != nil {
 				d.o.Yielder.Resume(ready)
 				return fmt.Errorf("hand partitions over: %w", err)
 			}
@@ -186,25 +187,25 @@ func (d *departure) Surrender(ctx context.Context, all []control.Term) error {
 	if len(some) == 0 {
 		return nil
 	}
-	return d.giveUp(ctx, callSpare, resigning{All: some})
+	return d.giveUp(ctx, rpc.CallLeaveISR, rpc.Resignation{All: rpc.FromTerms(some)})
 }
 
 // Shut has this broker not lead partitions any more of which it cannot open its copies, also if nobody else can: clients that ask another broker would be
 // sent here.
 func (d *departure) Shut(ctx context.Context, all []control.Term) error {
-	return d.giveUp(ctx, callSpare, resigning{All: all, Shut: true})
+	return d.giveUp(ctx, rpc.CallLeaveISR, rpc.Resignation{All: rpc.FromTerms(all), Shut: true})
 }
 
 // Resign has others go on without this broker where it can be spared, and else at least lead what it is to lead, if they can. Nothing needs to be drained: it
 // has not begun.
 func (d *departure) Resign(ctx context.Context, all []control.Term) error {
-	if err := d.giveUp(ctx, callSpare, resigning{All: all}); err != nil {
+	if err := d.giveUp(ctx, rpc.CallLeaveISR, rpc.Resignation{All: rpc.FromTerms(all)}); err != nil {
 		return err
 	}
-	return d.giveUp(ctx, callResign, resigning{All: all}) // of what it was spared for the term is over
+	return d.giveUp(ctx, rpc.CallResign, rpc.Resignation{All: rpc.FromTerms(all)}) // of what it was spared for the term is over
 }
 
-func (d *departure) giveUp(ctx context.Context, call int8, all resigning) error {
+func (d *departure) giveUp(ctx context.Context, call int8, all rpc.Resignation) error {
 	ctx, cancel := context.WithTimeout(ctx, resignTime)
 	defer cancel()
 	b := d.of(d.o.Store.Image())
@@ -212,7 +213,7 @@ func (d *departure) giveUp(ctx context.Context, call int8, all resigning) error 
 		return nil
 	}
 	all.Node, all.Epoch = d.o.Node, b.Epoch
-	var r registered
+	var r rpc.MetadataIndex
 	if err := d.ask(ctx, call, all, &r); err != nil {
 		return fmt.Errorf("give partitions up: %w", err)
 	}

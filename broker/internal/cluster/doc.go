@@ -6,7 +6,7 @@
 //	cluster.go         Cluster: its parts put together, and what brokers need of the controller
 //	peers.go           the other brokers, and how this one asks them, and the controller, wherever it is
 //	wires.go           messages of the quorum on their way, and who is at the other end
-//	calls.go           what brokers ask of each other, and how it is written
+//	forward.go         client requests that another broker handles; package peer/rpc defines all messages between brokers
 //	answer.go          what this broker answers them
 //	found.go           who founds a cluster, when all begin with empty disks
 //	presence.go        this broker as the controller knows it: registered, ready, replaced

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
 // decideToFound says whether this broker is to found the cluster, or to join one. Of brokers that all begin with empty disks the one with the
@@ -37,7 +38,7 @@ func (l *lookout) decideToFound(ctx context.Context) (bool, error) {
 
 // meet asks all on the list who they are.
 func (ps *peers) meet(ctx context.Context) (found, join bool, why string) {
-	var all []greeting
+	var all []rpc.Greeting
 	var missing []string
 	for _, address := range ps.o.Servers {
 		g, err := ps.greet(ctx, address)
@@ -90,7 +91,7 @@ var (
 // checkOthers gives this broker's own greeting, and those of the others of its cluster that answer; nothing where it belongs to none yet. One that is to be in
 // its cluster must not be in another: clients would find now the one and now the other. Nor may one be where this one was on the same data: both would vote as
 // one member. Errors: ErrOther, ErrCopied.
-func (ps *peers) checkOthers(ctx context.Context) (same []greeting, err error) {
+func (ps *peers) checkOthers(ctx context.Context) (same []rpc.Greeting, err error) {
 	mine := ps.o.Store.Image().ClusterID
 	if mine == (meta.UUID{}) {
 		return nil, nil
@@ -102,7 +103,7 @@ func (ps *peers) checkOthers(ctx context.Context) (same []greeting, err error) {
 		}
 	}
 	all, errs := ps.voices(ctx, addresses)
-	same = []greeting{ps.greeting()}
+	same = []rpc.Greeting{ps.greeting()}
 	for i, g := range all {
 		if errs[i] != nil {
 			continue
@@ -123,7 +124,7 @@ func (ps *peers) checkOthers(ctx context.Context) (same []greeting, err error) {
 }
 
 // copied says whether a broker that has answered runs on the data directory of one that is to start elsewhere. Errors: ErrCopied.
-func copied(g greeting, directory meta.UUID, address string) error {
+func copied(g rpc.Greeting, directory meta.UUID, address string) error {
 	if g.Directory != directory || g.Address == address {
 		return nil
 	}
@@ -155,25 +156,25 @@ func (l *lookout) chooseEra(ctx context.Context) (era uint64, led bool, err erro
 
 // side is where a broker belongs that starts. An era that is led goes on, and who comes back to it does, too: with one voter less it might end, and with it all
 // that was acknowledged there. Else the newest one counts. wait: the error may be none in a moment. Errors: torn's.
-func side(mine greeting, others []greeting) (era uint64, led, wait bool, err error) {
-	if slices.ContainsFunc(others, func(g greeting) bool { return g.Led && g.Era == mine.Era }) {
+func side(mine rpc.Greeting, others []rpc.Greeting) (era uint64, led, wait bool, err error) {
+	if slices.ContainsFunc(others, func(g rpc.Greeting) bool { return g.Led && g.Era == mine.Era }) {
 		return mine.Era, true, false, nil
 	}
-	all := append([]greeting{mine}, others...)
+	all := append([]rpc.Greeting{mine}, others...)
 	newest := newestEra(all)
 	if err := torn(all); err != nil {
-		return 0, false, !slices.ContainsFunc(others, func(g greeting) bool { return g.Era < newest.Era && g.Leader == g.Address }), err
+		return 0, false, !slices.ContainsFunc(others, func(g rpc.Greeting) bool { return g.Era < newest.Era && g.Leader == g.Address }), err
 	}
 	return newest.Era, newest.Led, false, nil
 }
 
-func newestEra(all []greeting) greeting {
-	return slices.MaxFunc(all, func(a, b greeting) int { return cmp.Compare(a.Era, b.Era) })
+func newestEra(all []rpc.Greeting) rpc.Greeting {
+	return slices.MaxFunc(all, func(a, b rpc.Greeting) int { return cmp.Compare(a.Era, b.Era) })
 }
 
 // torn says whether brokers of one cluster go on by two histories: somebody has had one of them decide alone (quorum.Alone), and enough of those that it gave
 // up have come back to go on without it. Each side has records that were acknowledged, and the other lacks. Errors: ErrOther.
-func torn(all []greeting) error {
+func torn(all []rpc.Greeting) error {
 	newest := newestEra(all)
 	for _, g := range all {
 		if g.Led && g.Era < newest.Era {

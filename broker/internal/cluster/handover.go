@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -39,16 +39,6 @@ type Yielder interface {
 	Depose()
 }
 
-type yielded struct{ Ready []bool }
-
-// resigning names partitions that others are to lead from now on.
-type resigning struct {
-	Node  int32
-	Epoch int64
-	All   []control.Term
-	Shut  bool // it cannot open its copies; an older controller does not know this, and lets it lead what nobody else has
-}
-
 // hands are the leaders' part, as the controller asks for it.
 type hands struct{ *peers }
 
@@ -76,7 +66,7 @@ func (h *hands) kept(ctx context.Context, i *meta.Image, all []control.Term) {
 		if leader == h.o.Node {
 			h.o.Yielder.Resume(some)
 		} else if b := i.Registered[leader]; b != nil && !b.Fenced { // who does not hear of it goes on after a second
-			_, _ = h.calls.Call(ctx, addressOf(b), &wire.PeerRequest{ClusterID: wire.UUID(i.ClusterID), Call: callResume, Body: encode(some)})
+			_, _ = h.calls.Call(ctx, addressOf(b), &wire.PeerRequest{ClusterID: wire.UUID(i.ClusterID), Call: rpc.CallResume, Body: rpc.Encode(rpc.FromTerms(some))})
 		}
 	})
 }
@@ -107,9 +97,9 @@ func (h *hands) askToYield(ctx context.Context, i *meta.Image, leader int32, all
 	if b == nil || b.Fenced {
 		return slices.Repeat([]bool{true}, len(all)) // it takes nothing any more
 	}
-	got, err := h.calls.Call(ctx, addressOf(b), &wire.PeerRequest{ClusterID: wire.UUID(i.ClusterID), Call: callYield, Body: encode(all)})
-	var y yielded
-	if err != nil || json.Unmarshal(got, &y) != nil {
+	got, err := h.calls.Call(ctx, addressOf(b), &wire.PeerRequest{ClusterID: wire.UUID(i.ClusterID), Call: rpc.CallYield, Body: rpc.Encode(rpc.FromTerms(all))})
+	var y rpc.YieldResult
+	if err != nil || rpc.Decode(got, &y) != nil {
 		return nil
 	}
 	return y.Ready

@@ -12,6 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -96,7 +97,7 @@ func TestElectLate(t *testing.T) {
 	l.then = func() {
 		i := c.o.Store.Image()
 		p := control.Proposal{Partition: control.Partition{Topic: i.Topics["t"].ID}, Epoch: at().Epoch, Version: at().Version, ISR: at().ISR}
-		if got, err := c.desk.alter(t.Context(), alter{Node: 1, Epoch: i.Registered[1].Epoch, All: []control.Proposal{p}}); err != nil || got.Refused[0] {
+		if got, err := c.desk.alter(t.Context(), rpc.AlterISR{Node: 1, Epoch: i.Registered[1].Epoch, All: []rpc.Proposal{rpc.FromProposal(p)}}); err != nil || got.Refused[0] {
 			t.Errorf("%+v, %v", got, err)
 		}
 	}

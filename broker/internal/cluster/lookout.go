@@ -165,11 +165,11 @@ func (l *lookout) compareClocks(told map[int32]bool) map[int32]time.Duration {
 	all, errs := l.voices(l.ctx, addresses)
 	found := map[int32]time.Duration{}
 	for i, g := range all {
-		if errs[i] != nil || told[g.Node] == (g.apart.Abs() > clockApart) {
+		if errs[i] != nil || told[g.Node] == (g.ClockSkew.Abs() > clockApart) {
 			continue
 		}
 		if told[g.Node] = !told[g.Node]; told[g.Node] {
-			found[g.Node] = g.apart
+			found[g.Node] = g.ClockSkew
 		}
 	}
 	return found

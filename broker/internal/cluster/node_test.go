@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/overdue"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -108,7 +109,7 @@ func (n *node) begin() {
 		Node: n.id, Peers: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: host, Port: uint16(n.ln.Addr().(*net.TCPAddr).Port)}},
 		Store: n.store, Servers: n.all, Dialer: &peer.Dialer{Timeout: patient}, Election: patient, Session: patient,
 		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
-		Serve: func(_ context.Context, who Caller, request []byte) ([]byte, error) {
+		Serve: func(_ context.Context, who rpc.Caller, request []byte) ([]byte, error) {
 			return append([]byte(who.Principal+": "), request...), nil
 		},
 		Now:     func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
@@ -197,7 +198,7 @@ func (n *node) serve(c net.Conn) {
 		if n.hangs.Load() {
 			continue
 		}
-		if n.ignores.Load() && (r.Call == callIDs || r.Call == callForward || r.Call == callServe) {
+		if n.ignores.Load() && (r.Call == rpc.CallProducerIDs || r.Call == rpc.CallForward || r.Call == rpc.CallServe) {
 			n.ignored.Add(1)
 			continue
 		}
@@ -205,7 +206,7 @@ func (n *node) serve(c net.Conn) {
 		if !Answered(r.Call) {
 			continue
 		}
-		if (r.Call == callForward || r.Call == callServe) && n.loses.CompareAndSwap(true, false) {
+		if (r.Call == rpc.CallForward || r.Call == rpc.CallServe) && n.loses.CompareAndSwap(true, false) {
 			return
 		}
 		answer := &wire.PeerResponse{Body: got}

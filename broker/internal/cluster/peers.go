@@ -3,7 +3,6 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/wire"
 )
@@ -68,9 +68,9 @@ func addressOf(b *meta.Broker) string {
 	return ""
 }
 
-func (ps *peers) greeting() greeting {
+func (ps *peers) greeting() rpc.Greeting {
 	i := ps.o.Store.Image()
-	g := greeting{Node: ps.o.Node, Directory: ps.o.Store.Member().Directory(), Address: ps.self, Cluster: i.ClusterID, Leader: ps.wires.leader(), Index: i.Index(), Now: ps.o.Now(), Era: ps.began}
+	g := rpc.Greeting{Node: ps.o.Node, Directory: ps.o.Store.Member().Directory(), Address: ps.self, Cluster: i.ClusterID, Leader: ps.wires.leader(), Index: i.Index(), Now: ps.o.Now(), Era: ps.began}
 	if q := ps.quorum.Load(); q != nil {
 		s := q.State()
 		g.Era, g.Led = s.Era, s.Led
@@ -82,33 +82,29 @@ func (ps *peers) greeting() greeting {
 }
 
 // greet asks a broker who it is.
-func (ps *peers) greet(ctx context.Context, address string) (g greeting, err error) {
+func (ps *peers) greet(ctx context.Context, address string) (g rpc.Greeting, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	mine := ps.greeting()
-	body, err := json.Marshal(mine)
-	if err != nil {
-		return g, err
-	}
-	answer, err := ps.calls.Call(ctx, address, &wire.PeerRequest{Call: callGreet, Body: body})
+	answer, err := ps.calls.Call(ctx, address, &wire.PeerRequest{Call: rpc.CallGreet, Body: rpc.Encode(mine)})
 	if errors.Is(err, io.EOF) {
 		return g, fmt.Errorf("it hangs up, as a port for clients does: name the broker's port of the listener in inter.broker.listener.name: %w", err)
 	}
 	if err != nil {
 		return g, err
 	}
-	if err := json.Unmarshal(answer, &g); err != nil {
+	if err := rpc.Decode(answer, &g); err != nil {
 		return g, fmt.Errorf("greet %s: %w", address, err)
 	}
 	if !g.Now.IsZero() { // an older broker does not say
-		g.apart = g.Now.Sub(mine.Now) - ps.o.Now().Sub(mine.Now)/2 // it has answered half-way
+		g.ClockSkew = g.Now.Sub(mine.Now) - ps.o.Now().Sub(mine.Now)/2 // it has answered half-way
 	}
 	ps.hearOf(g)
 	return g, nil
 }
 
 // hearOf remembers where a broker is, and in which era. All may have come back at other addresses than those that the metadata has.
-func (ps *peers) hearOf(g greeting) {
+func (ps *peers) hearOf(g rpc.Greeting) {
 	if g.Address == "" || g.Cluster != ps.o.Store.Image().ClusterID {
 		return
 	}
@@ -129,8 +125,8 @@ func (ps *peers) others() (all []*meta.Broker) {
 }
 
 // voices greets brokers side by side. The answers are in their order.
-func (ps *peers) voices(ctx context.Context, addresses []string) ([]greeting, []error) {
-	all, errs := make([]greeting, len(addresses)), make([]error, len(addresses))
+func (ps *peers) voices(ctx context.Context, addresses []string) ([]rpc.Greeting, []error) {
+	all, errs := make([]rpc.Greeting, len(addresses)), make([]error, len(addresses))
 	var wg sync.WaitGroup
 	for i, a := range addresses {
 		wg.Go(func() { all[i], errs[i] = ps.greet(ctx, a) })
@@ -188,7 +184,7 @@ func (ps *peers) tryController(ctx context.Context, call int8, body []byte) ([]b
 		return nil, errNoController
 	}
 	ask := ps.calls.Call
-	if call == callForward { // all else may be done twice
+	if call == rpc.CallForward { // all else may be done twice
 		ask = ps.calls.CallOnce
 	}
 	return ask(ctx, address, &wire.PeerRequest{ClusterID: wire.UUID(ps.o.Store.Image().ClusterID), Call: call, Body: body})
@@ -197,16 +193,12 @@ func (ps *peers) tryController(ctx context.Context, call int8, body []byte) ([]b
 var errNoController = errors.New("no broker is known to lead the quorum")
 
 // ask is controller for who speaks JSON.
-func (ps *peers) ask(ctx context.Context, call int8, question, answer any) error {
-	body, err := json.Marshal(question)
-	if err != nil {
-		panic(fmt.Sprintf("cluster: %T: %v", question, err)) // the types above can be written
-	}
-	got, _, err := ps.controller(ctx, call, body)
+func (ps *peers) ask(ctx context.Context, call int8, question, answer rpc.Message) error {
+	got, _, err := ps.controller(ctx, call, rpc.Encode(question))
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(got, answer); err != nil {
+	if err := rpc.Decode(got, answer); err != nil {
 		return fmt.Errorf("the controller's answer to call %d: %w", call, err)
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
 // TestNobodyWaitsForWhoIsFenced has the controller take connections and answer nothing. What it was asked goes to the next one, or fails, when it
@@ -33,12 +34,12 @@ func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
 		}
 	})
 	wg.Go(func() {
-		if _, again, err := asker.c.Forward(ctx, Caller{}, []byte("create")); err != nil || !again {
+		if _, again, err := asker.c.Forward(ctx, rpc.Caller{}, []byte("create")); err != nil || !again {
 			t.Errorf("a request for the controller: asked again: %v, %v", again, err)
 		}
 	})
 	wg.Go(func() {
-		if _, err := asker.c.Ask(ctx, old.id, Caller{}, []byte("write")); !errors.Is(err, peer.ErrUnanswered) || ctx.Err() != nil {
+		if _, err := asker.c.Ask(ctx, old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrUnanswered) || ctx.Err() != nil {
 			t.Errorf("a request for that broker: %v, and the caller says %v", err, ctx.Err())
 		}
 	})

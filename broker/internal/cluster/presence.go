@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -37,9 +38,9 @@ func (me *presence) register(ctx context.Context) error {
 	}
 	var other rival
 	for {
-		var r registered
+		var r rpc.MetadataIndex
 		try, cancel := context.WithTimeout(ctx, registerTimeout)
-		err := me.ask(try, callRegister, b, &r)
+		err := me.ask(try, rpc.CallRegister, rpc.FromBroker(b), &r)
 		late := try.Err() != nil && ctx.Err() == nil
 		cancel()
 		stays := other.stays(err, time.Now(), me.o.Session)
@@ -88,8 +89,9 @@ func (me *presence) tell(ctx context.Context) (fenced bool, err error) {
 	if b == nil {
 		return false, fmt.Errorf("%w: broker %d", control.ErrNotRegistered, me.o.Node)
 	}
-	var s standing
-	err = me.ask(ctx, callState, state{me.o.Node, b.Epoch, me.ready.Load() && !me.hangs.Load(), me.leaving.Load()}, &s)
+	var s rpc.BrokerStatus
+	now := rpc.BrokerState{Node: me.o.Node, Epoch: b.Epoch, Ready: me.ready.Load() && !me.hangs.Load(), Leave: me.leaving.Load()}
+	err = me.ask(ctx, rpc.CallState, now, &s)
 	return s.Fenced, err
 }
 

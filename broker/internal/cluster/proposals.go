@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 )
 
 // proposals are the changes of who is in sync that this broker wants for the partitions that it leads. All that are wanted at a moment travel
@@ -65,17 +66,17 @@ func (x *proposals) take() (all []wanted) {
 
 func (x *proposals) send(all []wanted) {
 	b := x.of(x.o.Store.Image())
-	ask := alter{Node: x.o.Node, All: make([]control.Proposal, len(all))}
+	ask := rpc.AlterISR{Node: x.o.Node, All: make([]rpc.Proposal, len(all))}
 	if b != nil {
 		ask.Epoch = b.Epoch
 	}
 	for i, w := range all {
-		ask.All[i] = w.Proposal
+		ask.All[i] = rpc.FromProposal(w.Proposal)
 	}
 	ctx, cancel := context.WithTimeout(x.ctx, 2*time.Second)
 	defer cancel()
-	var got altered
-	err := x.ask(ctx, callAlter, ask, &got)
+	var got rpc.AlterISRResult
+	err := x.ask(ctx, rpc.CallAlterISR, ask, &got)
 	for i, w := range all {
 		if err != nil || i < len(got.Refused) && got.Refused[i] {
 			w.refused()

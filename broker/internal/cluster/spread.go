@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -54,7 +55,7 @@ func (s *spread) await(ctx context.Context, i *meta.Image, b *meta.Broker, late 
 	}
 	soon, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, err := s.calls.Call(soon, addressOf(b), &wire.PeerRequest{ClusterID: wire.UUID(i.ClusterID), Call: callFollow, Body: encode(registered{i.Index()})})
+	_, err := s.calls.Call(soon, addressOf(b), &wire.PeerRequest{ClusterID: wire.UUID(i.ClusterID), Call: rpc.CallAwaitIndex, Body: rpc.Encode(rpc.MetadataIndex{Index: i.Index()})})
 	switch {
 	case err == nil:
 		s.note(b, followed{life: b.Epoch, index: i.Index()})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/wire"
 )
@@ -60,7 +61,7 @@ func (w *wires) send(to quorum.Member, message []byte) {
 		l = peer.NewLine(w.o.Dialer, func() string { return w.address(to) }, func() { w.gone(to) })
 		w.lines[to] = l
 	}
-	l.Send(&wire.PeerRequest{Call: callRaft, Body: raftBody(w.self, to, w.at, message)})
+	l.Send(&wire.PeerRequest{Call: rpc.CallRaft, Body: rpc.EncodeRaft(w.self, to, w.at, message)})
 }
 
 // address is where a member is: it has said so itself, or else the metadata does, which is older.
