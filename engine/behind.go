@@ -86,9 +86,10 @@ func (q *logQueue) pop() *Log {
 }
 
 // add notes what a group has brought logs, and says whether the segment goroutine should hurry.
-func (q *behind) add(logs []gained) (due bool) {
+func (q *behind) add(shares []share) (due bool) {
 	q.mu.Lock()
-	for _, g := range logs {
+	for i := range shares {
+		g := &shares[i]
 		l := g.log
 		q.bytes += g.bytes
 		l.debt.bytes += g.bytes

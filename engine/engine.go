@@ -29,7 +29,8 @@ type Engine struct {
 	io        string            // IO
 	committer *commit.Committer // of the logs that are Fsync, and of what happens to logs
 	unlogged  *commit.Committer // of the others
-	cache     *tail.Cache
+	cache     *tail.Cache       // of the newest small batches
+	large     *tail.Cache       // of the newest large ones
 	behind    *behind
 	summary   Summary
 
@@ -55,9 +56,6 @@ type Summary struct {
 	Torn     bool          // the commit log ended in a write that was never acknowledged
 	Duration time.Duration // of Open
 }
-
-// maxCacheChunk is the most that the cache of newest batches forgets at once, in bytes.
-const maxCacheChunk = 1 << 20
 
 // checkpointInterval bounds what a restart must replay when little is written. time.Duration.
 const checkpointInterval = time.Minute
@@ -114,15 +112,15 @@ func (e *Engine) begin(ctx context.Context) error {
 	e.catalog = newCatalog(r)
 	e.summary = Summary{Logs: len(r.Logs), Frames: r.Frames, Clean: r.Clean, Torn: r.Torn}
 	e.behind = newBehind(e.o.CacheBytes)
-	if e.cache, err = newCache(e.o.CacheBytes); err != nil {
-		return fmt.Errorf("%d MiB for the newest batches: %w", e.o.CacheBytes>>20, err)
+	if err := e.openCaches(); err != nil {
+		return err
 	}
 	e.committer, err = commit.Start(commit.Options{
 		FS: e.o.FS, Dir: path.Join(e.o.Dir, folder.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
 		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Target: &publisher{e: e},
 	}, r.End)
 	if err != nil {
-		e.cache.Close()
+		e.closeCaches()
 		return fmt.Errorf("commit log of %s: %w", e.o.Dir, err)
 	}
 	e.unlogged = commit.StartUnlogged(commit.Options{GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Target: &publisher{e: e, unlogged: true}})
@@ -130,7 +128,7 @@ func (e *Engine) begin(ctx context.Context) error {
 	e.vol.OnFail(e.unlogged.Fail)
 	if err := e.nameFile(); err != nil {
 		err = errors.Join(err, e.committer.Close(), e.unlogged.Close())
-		e.cache.Close()
+		e.closeCaches()
 		return err
 	}
 	e.wg.Go(func() { e.behind.run(e.vol) })
@@ -152,18 +150,6 @@ func (e *Engine) nameFile() error {
 		return err
 	}
 	return nil
-}
-
-// newCache makes the cache of newest batches, in memory that the collector need not look at.
-func newCache(bytes int64) (*tail.Cache, error) {
-	if bytes <= 0 {
-		return nil, nil
-	}
-	arena, err := disk.NewArena(int(bytes))
-	if err != nil {
-		return nil, err
-	}
-	return tail.New(arena.Bytes(), int(min(bytes/16, maxCacheChunk)), func() { _ = arena.Free() }), nil
 }
 
 // Summary says what Open found and did.
@@ -289,6 +275,6 @@ func (e *Engine) Close() error {
 		}
 		err = errors.Join(err, l.close())
 	}
-	e.cache.Close()
+	e.closeCaches()
 	return errors.Join(err, e.lock.Close(), e.ring.Close())
 }

@@ -27,21 +27,22 @@ type Log struct {
 	folder folder.Folder
 	o      atomic.Pointer[LogOptions] // never changed, but replaced by SetOptions
 
-	mu      lock.Mutex    // guards all below. Never held across I/O; under it at most one leaf
-	moved   sync.Cond     // a lane was left, all is told, the log is closed, or the disk has failed
-	core    core.State    // how far it reaches, and who works on it
-	memory  memory.Memory // of all below core.Next; transactions.go says why
-	recent  tail.Recent   // where the newest batches lie
-	behind  []pending     // what is flushed, or is to be, and not in a segment yet
-	shelf   shelf         // its segments
-	rank    rank          // among its replicas
-	lanes   lanes         // the ways to work on it
-	todo    todo          // what is wanted soon
-	account account       // for checkpoints
+	mu       lock.Mutex    // guards all below. Never held across I/O; under it at most one leaf
+	moved    sync.Cond     // a lane was left, all is told, the log is closed, or the disk has failed
+	core     core.State    // how far it reaches, and who works on it
+	memory   memory.Memory // of all below core.Next; transactions.go says why
+	recent   tail.Recent   // where the newest batches lie
+	behind   []pending     // what is flushed, or is to be, and not in a segment yet
+	flushing flushing      // what followers may read before it is flushed
+	shelf    shelf         // its segments
+	rank     rank          // among its replicas
+	lanes    lanes         // the ways to work on it
+	todo     todo          // what is wanted soon
+	account  account       // for checkpoints
 
 	spare []pending // owned by who has the Pen: behind's other half
 	debt  debt      // guarded by the engine's behind
-	place int       // owned by the committing goroutine: in the publisher's list, from 1 on; 0: not in it
+	share int       // owned by the committing goroutine while it splits a group: the index of the log's share, plus 1
 }
 
 func newLog(e *Engine, s commit.LogState, o LogOptions) *Log {
@@ -219,6 +220,7 @@ func (a appending) take(b batch.Batch, own Owner) (Appended, error) {
 	}
 	at := Appended{Base: b.BaseOffset(), Last: b.LastOffset()}
 	size := int64(len(b))
+	l.rank.follows.Store(a.epoch == copyist)
 	if entry, aborted := l.memory.Take(b); aborted {
 		p.seg.Aborted().Add(entry)
 	}

@@ -24,6 +24,7 @@ type Options struct {
 	GroupBytes          int              // the most that one group commit writes; default 4 MiB
 	QueueBytes          int64            // the most that may wait for the committer; Append blocks beyond it; default 64 MiB
 	CacheBytes          int64            // memory for the newest small batches of all logs; default 64 MiB; -1 = none
+	LargeCacheBytes     int64            // memory for the newest large batches, which bypass the page cache; default 256 MiB; -1 = none
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
 	TidyInterval        time.Duration    // between two looks for what retention allows to delete; default 30 s
 	ScrubInterval       time.Duration    // between two verifications of everything; default 24 h; -1 = none
@@ -55,6 +56,7 @@ func (o *Options) defaults() {
 	setDefault(&o.QueueBytes, 64<<20)
 	setDefault(&o.ReserveBytes, 64<<20)
 	setDefault(&o.CacheBytes, 64<<20)
+	setDefault(&o.LargeCacheBytes, 256<<20)
 	setDefault(&o.ScrubInterval, 24*time.Hour)
 	setDefault(&o.CleanerBytes, 128<<20)
 	setDefault(&o.CleanBytesPerSecond, 64<<20)

@@ -5,49 +5,43 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// publisher is the engine as one of its two committers sees it. What it gathers belongs to that committer's goroutine.
+// publisher is the engine as one of its two committers sees it. Its state belongs to that committer's goroutine.
 type publisher struct {
 	e        *Engine
-	unlogged bool     // groups are written to their segments in the place of a flush
-	logs     []gained // those that the group at hand has batches of
-}
-
-// gained is what a group brings a log.
-type gained struct {
-	log     *Log
-	bytes   int64
-	borrows bool // some of them are the caller's memory, to be given back soon
+	unlogged bool          // groups are written to their segments in the place of a flush
+	shares   []share       // of the current group
+	held     []*tail.Chunk // pinned until the current group is flushed
 }
 
 var _ commit.Target = (*publisher)(nil)
 
-// Write writes an unlogged group to its segments: one write for each run of batches that lie together.
+// Write does what precedes the flush of a group. It writes an unlogged group to its segments, and makes a logged one sendable.
 func (t *publisher) Write(group []commit.Entry) error {
 	if err := t.e.Err(); err != nil { // found elsewhere on the same disk
 		return err
 	}
-	for i := range group {
-		if p, ok := group[i].Ref.(*part); ok {
-			t.enlist(p, &group[i], 0)
-			group[i].Owner = nil // whoever writes it, or closes the log, gives it back
-		}
+	t.split(group)
+	if t.unlogged {
+		return t.writeUnlogged(group)
 	}
-	t.e.behind.add(t.logs)
-	for _, g := range t.logs {
-		if err := t.e.vol.Patiently(never, g.log.writeOut); err != nil {
-			return err
-		}
+	for i := range t.shares {
+		t.offer(&t.shares[i], group)
 	}
 	return nil
 }
 
-// of is where what a group brings a log is gathered.
-func (t *publisher) of(l *Log) *gained {
-	if l.place == 0 {
-		t.logs = append(t.logs, gained{log: l})
-		l.place = len(t.logs)
+// writeUnlogged does one write for each run of batches that lie together.
+func (t *publisher) writeUnlogged(group []commit.Entry) error {
+	for i := range t.shares {
+		t.enlist(&t.shares[i], group, 0)
 	}
-	return &t.logs[l.place-1]
+	t.e.behind.add(t.shares)
+	for i := range t.shares {
+		if err := t.e.vol.Patiently(never, t.shares[i].log.writeOut); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Flushed makes a group readable and tells the observers (E1). The batches of a logged group are behind from now on; those of an
@@ -57,57 +51,60 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 		return err
 	}
 	t.e.checkpoints.due.Store(true)
+	if !t.unlogged {
+		for i := range t.shares {
+			t.enlist(&t.shares[i], group, at)
+		}
+	}
 	for i := range group {
 		switch ref := group[i].Ref.(type) {
 		case dropped:
 			close(ref)
 		case *trimming:
 			ref.land(at)
-		case *part:
-			if !t.unlogged {
-				t.enlist(ref, &group[i], at)
-			}
 		}
 	}
-	for _, g := range t.logs {
-		g.log.place = 0 // before all is told: then the log may go by the other committer
-		t.tell(g.log)
+	for i := range t.shares {
+		t.tell(t.shares[i].log)
 	}
-	if !t.unlogged && t.e.behind.add(t.logs) {
+	if !t.unlogged && t.e.behind.add(t.shares) {
 		t.e.behind.hurry()
 	}
-	clear(t.logs)
-	t.logs = t.logs[:0]
+	t.finish()
 	t.e.behind.throttle()
 	return nil
 }
 
-// enlist puts a batch behind those of its log, where readers find it as soon as it is flushed.
-func (t *publisher) enlist(p *part, entry *commit.Entry, at commit.LSN) {
-	l, b := p.log, entry.Batch
-	g := t.of(l)
-	var ref tail.Ref
-	if chunk, ok := entry.Owner.(*tail.Chunk); ok {
-		ref = chunk.Ref(b)
-	} else {
-		g.borrows = true
-	}
-	base, next := b.BaseOffset(), b.NextOffset()
+// enlist moves the batches of a share to its log's write-behind queue, where readers find them as soon as they are flushed. The queue
+// owns them from then on.
+func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
+	l := s.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !t.unlogged || len(l.shelf.parts) == 0 {
-		l.core.Flush(next)
-	}
-	if len(l.shelf.parts) == 0 { // dropped and closed
-		if entry.Owner != nil {
-			entry.Owner.Release()
+	l.flushing.reset()
+	closed := len(l.shelf.parts) == 0 // dropped meanwhile
+	for _, i := range s.entries {
+		entry := &group[i]
+		b, own := entry.Batch, entry.Owner
+		base, next := b.BaseOffset(), b.NextOffset()
+		entry.Owner = nil
+		if !t.unlogged || closed {
+			l.core.Flush(next)
 		}
-		return
+		if closed {
+			if s.bytes = 0; own != nil {
+				own.Release()
+			}
+			continue
+		}
+		var ref tail.Ref
+		if chunk, ok := own.(*tail.Chunk); ok {
+			ref = chunk.Ref(b)
+		}
+		l.recent.Add(tail.Entry{Base: base, Next: next, Segment: entry.Segment, Position: entry.Position, Size: int32(len(b)), Ref: ref})
+		l.memory.Epochs.Add(b.LeaderEpoch(), base)
+		l.behind = append(l.behind, pending{b: b, part: entry.Ref.(*part), own: own, at: at})
 	}
-	g.bytes += int64(len(b))
-	l.recent.Add(tail.Entry{Base: base, Next: next, Segment: entry.Segment, Position: entry.Position, Size: int32(len(b)), Ref: ref})
-	l.memory.Epochs.Add(b.LeaderEpoch(), base)
-	l.behind = append(l.behind, pending{b: b, part: p, own: entry.Owner, at: at})
 }
 
 // tell tells the observer how far the log is flushed, and whoever waits for all to be told.
@@ -131,6 +128,13 @@ func (t *publisher) Full() { t.e.checkpoints.soon() }
 // Failed gives back batches that will never be flushed (E4).
 func (t *publisher) Failed(err error, entries []commit.Entry) {
 	t.e.vol.Note(err)
+	for i := range t.shares {
+		l := t.shares[i].log
+		l.mu.Lock()
+		l.flushing.reset()
+		l.mu.Unlock()
+	}
+	t.finish()
 	for i := range entries {
 		if entries[i].Owner != nil {
 			entries[i].Owner.Release()

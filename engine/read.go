@@ -12,43 +12,36 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// Span is a stretch of a log: whole batches, back to back, flushed. It keeps the segment file open, or its bytes in memory, until
+// Span is a stretch of a log: whole batches, back to back. It keeps the segment file open, or its bytes in memory, until
 // Release. The zero Span is empty. A Span may be copied, but only one of the copies may be used and released.
 type Span struct {
 	seg  *segment.Segment // nil: it is not in the file
 	pos  int64
 	size int
 	next batch.Offset
-	hot  *hot // its bytes in memory, when they are few and new; nil: they are in the file only
+	hot  *tail.Pinned // its bytes in memory; nil: they are in the file only
 }
 
-// hotBytes is the size up to which a read is served from memory: above it sendfile costs less than copying, as measured.
+// hotBytes is the size up to which a read is served from memory although the page cache has it: above it sendfile costs less than
+// copying, as measured.
 const hotBytes = 32 << 10
 
-// hot is the batches of a Span where the cache has them.
-type hot struct {
-	cache *tail.Cache
-	refs  []tail.Ref
-	bufs  [][]byte
-}
+var hots = sync.Pool{New: func() any { return new(tail.Pinned) }}
 
-var hots = sync.Pool{New: func() any { return new(hot) }}
-
-func (h *hot) pin(cache *tail.Cache, ref tail.Ref) bool {
-	b, ok := cache.Pin(ref)
-	if ok {
-		h.cache, h.refs, h.bufs = cache, append(h.refs, ref), append(h.bufs, b)
-	}
-	return ok
-}
-
-func (h *hot) release() {
-	for _, r := range h.refs {
-		h.cache.Unpin(r)
-	}
-	clear(h.bufs)
-	h.cache, h.refs, h.bufs = nil, h.refs[:0], h.bufs[:0]
+func releaseHot(h *tail.Pinned) {
+	h.Release()
 	hots.Put(h)
+}
+
+// spanOf reads from extents. The Span is empty if they do not hold from. The caller holds the log's lock.
+func spanOf(extents tail.Extents, from, end batch.Offset, maxBytes int) Span {
+	h := hots.Get().(*tail.Pinned)
+	next := extents.Read(h, from, end, maxBytes)
+	if h.Size == 0 {
+		releaseHot(h)
+		return Span{next: from}
+	}
+	return Span{size: h.Size, next: next, hot: h}
 }
 
 // Size is the length in bytes.
@@ -58,8 +51,8 @@ func (s Span) Size() int { return s.size }
 // are missing behind it.
 func (s Span) Next() batch.Offset { return s.next }
 
-// File gives the descriptor and the position of the span's first byte for sendfile; ok is false where the bytes are not in a file
-// yet, or the disk has no descriptors (in memory), and AppendTo must be used. The descriptor is valid until Release and must not be
+// File gives the descriptor and the position of the span's first byte for sendfile; ok is false where the bytes come from memory,
+// or the disk has no descriptors, and Buffers or AppendTo must be used. The descriptor is valid until Release and must not be
 // closed or seeked.
 func (s Span) File() (fd uintptr, pos int64, ok bool) {
 	if s.seg == nil {
@@ -69,10 +62,18 @@ func (s Span) File() (fd uintptr, pos int64, ok bool) {
 	return fd, s.pos, ok
 }
 
+// Buffers returns the span's bytes if they are in memory, and nil otherwise. They are read only, and valid until Release.
+func (s Span) Buffers() [][]byte {
+	if s.hot == nil {
+		return nil
+	}
+	return s.hot.Bufs
+}
+
 // AppendTo reads the span's bytes onto dst: from memory, without a system call, when they are few and new.
 func (s Span) AppendTo(dst []byte) ([]byte, error) {
 	if s.hot != nil {
-		for _, b := range s.hot.bufs {
+		for _, b := range s.hot.Bufs {
 			dst = append(dst, b...)
 		}
 		return dst, nil
@@ -91,7 +92,7 @@ func (s Span) AppendTo(dst []byte) ([]byte, error) {
 // Release lets go of the file. Safe to call on an empty Span, and more than once.
 func (s *Span) Release() {
 	if s.hot != nil {
-		s.hot.release()
+		releaseHot(s.hot)
 		s.hot = nil
 	}
 	if s.seg != nil {
@@ -236,8 +237,8 @@ func (r *reading) copyBehind(why error) (s Span, err error) {
 		return Span{next: r.from}, why
 	}
 	s.size = len(bytes)
-	s.hot = hots.Get().(*hot)
-	s.hot.bufs = append(s.hot.bufs, bytes)
+	s.hot = hots.Get().(*tail.Pinned)
+	s.hot.Bufs = append(s.hot.Bufs, bytes)
 	return s, nil
 }
 
@@ -247,10 +248,10 @@ func (x *shelf) heat(s *Span, first, last int) {
 	if s.size > hotBytes {
 		return
 	}
-	h := hots.Get().(*hot)
+	h := hots.Get().(*tail.Pinned)
 	for i := first; i <= last; i++ {
-		if !h.pin(l.e.cache, l.recent.Get(i).Ref) {
-			h.release()
+		if !h.Pin(l.e.cache, l.recent.Get(i).Ref) {
+			releaseHot(h)
 			return
 		}
 	}

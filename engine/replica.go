@@ -59,6 +59,7 @@ type rank struct {
 	replicated bool         // never changes
 	fence      atomic.Int32 // a batch.Epoch: leaders of older ones may not append; stored under the log's lock
 	leads      atomic.Bool  // retention counts here
+	follows    atomic.Bool  // its last batch came from a leader
 	whole      atomic.Bool  // no replica lacks anything that is committed
 	high       atomic.Int64 // all below is committed, and will never be cut off
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/edsrzf/mmap-go"
+	"golang.org/x/sys/unix"
 )
 
 // Arena is memory outside Go's heap: page-aligned, zeroed, of a fixed size, never moved and never freed but by Free. So it is what
@@ -27,13 +28,17 @@ func NewArena(size int) (*Arena, error) {
 	if size <= 0 {
 		return nil, fmt.Errorf("arena: the size overflows when rounded up to pages")
 	}
-	m, err := mmap.MapRegion(nil, size, mmap.RDWR, mmap.ANON, 0)
+	m, err := mmap.MapRegion(nil, size, mmap.COPY, mmap.ANON, 0)
 	if err != nil {
 		return nil, fmt.Errorf("arena of %d bytes: mmap: %w", size, err)
 	}
 	arenas.Add(1)
 	return &Arena{m: m}, nil
 }
+
+// UseHugePages asks the kernel to back the arena with transparent huge pages. A direct write then pins few pages, and reaches the
+// device in few segments. The kernel may ignore it.
+func (a *Arena) UseHugePages() { _ = unix.Madvise(a.m, unix.MADV_HUGEPAGE) }
 
 // Bytes is the whole arena, valid until Free.
 func (a *Arena) Bytes() []byte { return a.m }

@@ -124,6 +124,7 @@ func openSpan(t *testing.T, path string, n int) *fileSpan {
 }
 
 func (s *fileSpan) Size() int                    { return s.n }
+func (s *fileSpan) Buffers() [][]byte            { return nil }
 func (s *fileSpan) File() (uintptr, int64, bool) { return s.f.Fd(), 0, true }
 func (s *fileSpan) Release()                     { s.f.Close(); openSpans.Add(-1) }
 func (s *fileSpan) AppendTo(dst []byte) ([]byte, error) {

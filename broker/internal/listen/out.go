@@ -8,10 +8,11 @@ import (
 	"sync"
 )
 
-// Span is a stretch of a file to be sent as it is. engine.Span is one.
+// Span is a byte range of a file or of memory, to be sent as it is. engine.Span is one.
 type Span interface {
 	Size() int
 	File() (fd uintptr, pos int64, ok bool)
+	Buffers() [][]byte // nil: the bytes are not in memory
 	AppendTo(dst []byte) ([]byte, error)
 	Release()
 }
@@ -68,7 +69,7 @@ func (o *Out) Flatten() ([]byte, error) {
 	return slices.Clone(o.buf), nil
 }
 
-// flattenBelow reads spans that are smaller, or have no file, into the buffer.
+// flattenBelow reads spans that are smaller, or can only be copied, into the buffer.
 func (o *Out) flattenBelow(size int) error {
 	if len(o.spans) == 0 {
 		return nil
@@ -79,7 +80,7 @@ func (o *Out) flattenBelow(size int) error {
 	for i, s := range o.spans {
 		flat = append(flat, o.buf[from:s.at]...)
 		from = s.at
-		if _, _, ok := s.span.File(); ok && s.span.Size() >= size {
+		if _, _, ok := s.span.File(); (ok || s.span.Buffers() != nil) && s.span.Size() >= size {
 			kept = append(kept, splice{len(flat), s.span})
 			continue
 		}

@@ -67,8 +67,16 @@ func (p *packer) bytes(b []byte) error {
 	return nil
 }
 
-// span reads a file's bytes piece by piece. What is in no file is in memory already, and small.
+// span reads a file's bytes piece by piece.
 func (p *packer) span(sp Span) error {
+	if bufs := sp.Buffers(); bufs != nil {
+		for _, b := range bufs {
+			if err := p.bytes(b); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	fd, pos, ok := sp.File()
 	if !ok {
 		b, err := sp.AppendTo(nil)

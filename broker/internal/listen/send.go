@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -107,7 +108,10 @@ func (s *sender) more(b []byte, flags int) error {
 
 // span sends a file's bytes without bringing them here.
 func (s *sender) span(sp Span) error {
-	in, pos, _ := sp.File()
+	in, pos, ok := sp.File()
+	if !ok {
+		return s.buffers(sp)
+	}
 	left := sp.Size()
 	s.count.SendfileBytes.Add(int64(left))
 	return s.retry(func(fd int) (bool, error) {
@@ -120,6 +124,25 @@ func (s *sender) span(sp Span) error {
 		return left == 0, err
 	})
 }
+
+// buffers sends a span from the memory that holds it.
+func (s *sender) buffers(sp Span) error {
+	s.count.CopiedBytes.Add(int64(sp.Size()))
+	bufs := slices.Clone(sp.Buffers())
+	return s.retry(func(fd int) (bool, error) {
+		n, err := unix.SendmsgBuffers(fd, bufs[:min(len(bufs), maxBuffers)], nil, nil, unix.MSG_NOSIGNAL)
+		for len(bufs) > 0 && n >= len(bufs[0]) {
+			n, bufs = n-len(bufs[0]), bufs[1:]
+		}
+		if n > 0 {
+			bufs[0] = bufs[0][n:]
+		}
+		return len(bufs) == 0, err
+	})
+}
+
+// maxBuffers is the kernel's limit for one sendmsg (IOV_MAX).
+const maxBuffers = 1024
 
 // retry calls f until it says done. EAGAIN parks the goroutine until the socket takes more, or the write deadline passes.
 func (s *sender) retry(f func(fd int) (done bool, err error)) error {

@@ -47,7 +47,7 @@ func newRecorder() *recorder {
 	return r
 }
 
-func (r *recorder) Write([]Entry) error { panic("a group of a commit log is not written") }
+func (r *recorder) Write([]Entry) error { return nil }
 
 // Flushed waits for the gate twice, where there is one, so that a test knows that the next group is held up.
 func (r *recorder) Flushed(_ LSN, group []Entry) error {

@@ -17,7 +17,7 @@ var ErrClosed = errors.New("commit log is closed")
 
 // Target is the engine as the commit log sees it. Calls come from the committer's own goroutines.
 type Target interface {
-	// Write writes the group's batches to their segments, unsynced. Only an unlogged Committer calls it, in the place of a flush.
+	// Write precedes the flush of a group. For an unlogged Committer it replaces the flush: it writes the batches to their segments.
 	Write(group []Entry) error
 	// Flushed says that the group, whose frame lies at the LSN, is durable (unlogged: written). Its batches belong to the Target from
 	// then on. It may wait, which holds up the next group: for segments to be written, when too many batches are behind. An error, of
@@ -341,8 +341,8 @@ func (c *Committer) fitting() int {
 
 // commit makes one group durable; an unlogged one is written instead (C1, C3).
 func (c *Committer) commit(group []Entry) error {
-	if !c.logged() {
-		return c.o.Target.Write(group)
+	if err := c.o.Target.Write(group); err != nil || !c.logged() {
+		return err
 	}
 	size := frameSize(group)
 	if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is for the mark that says so

@@ -1,0 +1,52 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/tail"
+)
+
+// share is one log's batches in the group that the committer is working on.
+type share struct {
+	log     *Log
+	entries []int // indexes into the group, in order
+	bytes   int64
+	borrows bool          // some batches are in the caller's memory, which must be released soon
+	extents []tail.Extent // where the caches hold the batches, if they do
+}
+
+// split divides a group into shares.
+func (t *publisher) split(group []commit.Entry) {
+	for i := range group {
+		p, ok := group[i].Ref.(*part)
+		if !ok {
+			continue
+		}
+		l := p.log
+		if l.share == 0 {
+			n := len(t.shares)
+			t.shares = slices.Grow(t.shares, 1)[:n+1]
+			old := &t.shares[n]
+			*old = share{log: l, entries: old.entries[:0], extents: old.extents[:0]}
+			l.share = n + 1
+		}
+		s := &t.shares[l.share-1]
+		_, cached := group[i].Owner.(*tail.Chunk)
+		s.entries, s.bytes, s.borrows = append(s.entries, i), s.bytes+int64(len(group[i].Batch)), s.borrows || !cached
+	}
+	for i := range t.shares {
+		t.shares[i].log.share = 0
+	}
+}
+
+// finish forgets the group, and releases what the publisher has held in the cache for it.
+func (t *publisher) finish() {
+	for i := range t.shares {
+		t.shares[i].log = nil
+	}
+	for _, chunk := range t.held {
+		chunk.Release()
+	}
+	t.shares, t.held = t.shares[:0], t.held[:0]
+}
