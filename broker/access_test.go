@@ -2,7 +2,6 @@ package broker_test
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -33,7 +32,8 @@ func (b *inProcess) rule(allow bool, op kmsg.ACLOperation, topic string) {
 
 // TestRulesLetClientsIn: with rules that count, a client may what a rule allows, across restarts, and nothing else.
 func TestRulesLetClientsIn(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir, guarded, "super.users=User:ANONYMOUS")
 	b.rule(true, kmsg.ACLOperationWrite, "orders")
 	for _, topic := range []string{"orders", "secrets"} {
@@ -69,44 +69,10 @@ func TestRulesLetClientsIn(t *testing.T) {
 	}
 }
 
-// TestRulesOutliveAKill: 10,000 rules, made in one request, are there after kill -9.
-func TestRulesOutliveAKill(t *testing.T) {
-	dir := t.TempDir()
-	list := func(b *process) int {
-		filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations().Allow().Deny().AllowHosts().DenyHosts()
-		found, err := kadm.NewClient(client(t, b.addr)).DescribeACLs(within(t, patience), filter)
-		if err != nil || len(found) == 0 {
-			t.Fatal(found, err)
-		}
-		n := 0
-		for _, f := range found {
-			n += len(f.Described)
-		}
-		return n
-	}
-	b := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", guarded, "super.users=User:ANONYMOUS")
-	b.waitReady()
-	req := kmsg.NewPtrCreateACLsRequest()
-	for i := range 10_000 {
-		one := kmsg.NewCreateACLsRequestCreation()
-		one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceTypeTopic, fmt.Sprint("topic-", i), kmsg.ACLResourcePatternTypeLiteral
-		one.Principal, one.Host, one.Operation, one.PermissionType = fmt.Sprint("User:", i%100), "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
-		req.Creations = append(req.Creations, one)
-	}
-	if resp, err := req.RequestWith(within(t, patience), client(t, b.addr)); err != nil || len(resp.Results) != len(req.Creations) || resp.Results[0].ErrorCode != 0 {
-		t.Fatal(err)
-	}
-	b.kill()
-	b = spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", guarded, "super.users=User:ANONYMOUS")
-	b.waitReady()
-	if n := list(b); n != len(req.Creations) {
-		t.Errorf("%d rules are left", n)
-	}
-}
-
 // TestUsersHaveRightsAndQuotas: both go by who has logged in, not by what a client calls itself.
 func TestUsersHaveRightsAndQuotas(t *testing.T) {
-	l := startLocked(t, t.TempDir())
+	t.Parallel()
+	l := startLocked(t, memDir(t))
 	if _, err := l.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}

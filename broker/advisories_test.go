@@ -18,7 +18,8 @@ import (
 
 // TestNoFileIsReadForTheNetwork: a value that asks for a file's contents is refused, or stays the text that it is (CVE-2024-31141, CVE-2025-27817).
 func TestNoFileIsReadForTheNetwork(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	adm, ctx := b.admin(), within(t, patience)
 	if _, err := adm.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
@@ -74,7 +75,8 @@ func TestNoFileIsReadForTheNetwork(t *testing.T) {
 
 // TestNobodyIsWhoHeSays: names that a client fills in itself give it no rights, and the audit log has the one that it has proved (CVE-2026-33246 of NATS).
 func TestNobodyIsWhoHeSays(t *testing.T) {
-	b := startLocked(t, t.TempDir(), "super.users=User:ANONYMOUS;User:admin")
+	t.Parallel()
+	b := startLocked(t, memDir(t), "super.users=User:ANONYMOUS;User:admin")
 	b.user("mallory", "secret")
 	const says = "User:admin"
 	c := client(t, b.door, kgo.SASL(mechanisms("", "mallory", "secret")[0]), kgo.ClientID(says), kgo.DefaultProduceTopic("t"), kgo.RequestRetries(0))

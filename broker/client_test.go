@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,7 +19,8 @@ import (
 )
 
 func TestProduceAndConsume(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	for name, codec := range map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	} {
@@ -59,7 +60,8 @@ func values(t *testing.T, c *kgo.Client, n int) (out []string) {
 }
 
 func TestAcks(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	for name, acks := range map[string]kgo.Acks{"none": kgo.NoAck(), "leader": kgo.LeaderAck(), "all": kgo.AllISRAcks()} {
 		c := b.client(kgo.DefaultProduceTopic("acks-"+name), kgo.AllowAutoTopicCreation(), kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.ConsumeTopics("acks-"+name))
 		if err := c.ProduceSync(t.Context(), kgo.StringRecord(name)).FirstErr(); err != nil {
@@ -72,7 +74,8 @@ func TestAcks(t *testing.T) {
 }
 
 func TestTopicsByAdmin(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	ctx := within(t, patience)
 	adm := b.admin()
@@ -137,7 +140,8 @@ func TestTopicsByAdmin(t *testing.T) {
 
 // A compacted topic keeps the last value of each key, and a consumer from its start sees them all.
 func TestCompactedTopic(t *testing.T) {
-	b := start(t, t.TempDir(), "log.retention.check.interval.ms=10")
+	t.Parallel()
+	b := start(t, memDir(t), "log.retention.check.interval.ms=10")
 	ctx := within(t, patience)
 	adm := b.admin()
 	configs := map[string]*string{"segment.bytes": ptr("65536"), "cleanup.policy": ptr("compact"), "min.cleanable.dirty.ratio": ptr("0.01")}
@@ -186,7 +190,8 @@ func TestCompactedTopic(t *testing.T) {
 
 // Retention deletes the oldest segments, in all durabilities, and what it deleted stays deleted.
 func TestRetentionDeletes(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir, "log.retention.check.interval.ms=10")
 	ctx := within(t, patience)
 	adm := b.admin()
@@ -210,11 +215,8 @@ func TestRetentionDeletes(t *testing.T) {
 			o, _ := listed.Lookup(topic, 0)
 			return o.Offset
 		}
-		for begins() < 150 { // 16 records a segment: when it has done its work 40 are left
-			if ctx.Err() != nil {
-				t.Fatalf("%s: the log still begins at %d", topic, begins())
-			}
-		}
+		// A segment has 16 records, and retention leaves 40.
+		testenv.Eventually(t, "retention has trimmed "+topic, func() bool { return begins() >= 150 })
 		from := begins()
 		got := values(t, b.client(kgo.ConsumeTopics(topic)), int(200-from))
 		if len(got) < 30 || begins() > from {
@@ -232,7 +234,8 @@ func TestRetentionDeletes(t *testing.T) {
 func ptr[T any](v T) *T { return &v }
 
 func TestOffsetsByTimeAndEnd(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	ctx := within(t, patience)
 	c := b.client(kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
 	for i := range 10 {
@@ -268,7 +271,8 @@ func TestOffsetsByTimeAndEnd(t *testing.T) {
 }
 
 func TestGroupSharesPartitionsAndKeepsOffsets(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	ctx := within(t, patience)
 	if _, err := b.admin().CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
@@ -315,45 +319,9 @@ func (b *inProcess) member(id string, opts ...kgo.Opt) *kgo.Client {
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.HeartbeatInterval(50 * time.Millisecond), kgo.FetchMaxWait(100 * time.Millisecond)}, opts...)...)
 }
 
-func TestMembersOutliveABrokerRestart(t *testing.T) {
-	dir, port := t.TempDir(), freeport.Find(t, 1)[0]
-	listener := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", port)
-	p := spawnBroker(t, dir, listener)
-	p.waitReady()
-	addr := p.addr
-	producer := client(t, addr, kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
-	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("one")).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	m := (&inProcess{t: t, addr: addr}).member("m")
-	if got := values(t, m, 1); got[0] != "one" {
-		t.Fatal(got)
-	}
-	if err := m.CommitUncommittedOffsets(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	p.kill()
-	p = spawnBroker(t, dir, listener)
-	p.waitReady()
-	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("two")).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	for { // it is a member still, in its generation
-		f := m.PollFetches(within(t, patience))
-		if recs := f.Records(); len(recs) > 0 {
-			if len(recs) > 1 || string(recs[0].Value) != "two" {
-				t.Errorf("%d records, the first %q; want two and nothing again", len(recs), recs[0].Value)
-			}
-			return
-		}
-		if err := f.Err(); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
-			t.Fatalf("nothing more comes: %v", err)
-		}
-	}
-}
-
 func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	if _, err := b.admin().CreateTopic(t.Context(), 2, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -406,7 +374,8 @@ func built(id batch.ProducerID, epoch batch.ProducerEpoch, seq batch.Sequence, v
 }
 
 func TestIdempotence(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
@@ -464,7 +433,8 @@ func deref(s *string) string {
 }
 
 func TestProduceErrors(t *testing.T) {
-	b := start(t, t.TempDir(), "message.max.bytes=2000")
+	t.Parallel()
+	b := start(t, memDir(t), "message.max.bytes=2000")
 	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -510,7 +480,8 @@ func TestProduceErrors(t *testing.T) {
 }
 
 func TestDescribeCluster(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType, req.IncludeClusterAuthorizedOperations = 1, true
 	resp, err := req.RequestWith(t.Context(), b.client())

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/streambus/streambus/broker"
 )
 
 // skew moves the broker's clock and waits until the broker has looked at it often: retention and the expiry of offsets have done their
@@ -30,11 +30,7 @@ func (b *breaker) skew(d time.Duration) {
 		return n
 	}
 	begin := misled()
-	for end := time.Now().Add(patience); d != 0 && misled() < begin+20; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			b.t.Fatal("nothing looks at the clock")
-		}
-	}
+	testenv.Eventually(b.t, "the broker has read its clock", func() bool { return d == 0 || misled() >= begin+20 })
 }
 
 const year = 365 * 24 * time.Hour
@@ -64,7 +60,8 @@ func (b *inProcess) topic(name string, settings ...string) {
 // expiry of offsets take nothing that is young, members stay in their group, a transaction that was under way commits, and records have
 // the times that Kafka would give them: the producer's, or what the broker's clock says, even if it has gone back.
 func TestClockJumps(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b, br := clocked(t, dir)
 	br.topic("sent", "retention.ms=7200000", "message.timestamp.after.max.ms=9223372036854775807")
 	br.topic("appended", "retention.ms=7200000", "message.timestamp.type=LogAppendTime")
@@ -166,7 +163,8 @@ func TestClockJumps(t *testing.T) {
 // TestClockIsBehindAProducer: by more than the topic lets records come from the future they are refused, as Kafka does, and are taken when
 // the clock is right. A clock that was wrong when the broker was started is nothing that it can know; what is young by it stays all the same.
 func TestClockIsBehindAProducer(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b, br := clocked(t, dir)
 	br.topic("t")
 	c := br.client()

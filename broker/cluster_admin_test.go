@@ -14,13 +14,14 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// quorumOf asks a cluster who votes in it, and who learns.
+// quorumOf asks a cluster who votes in it, and who learns. During an election it may return nobody.
 func quorumOf(ctx context.Context, t *testing.T, cl *kgo.Client) (leader int32, voters, observers map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
 	req := kmsg.NewPtrDescribeQuorumRequest()
@@ -29,7 +30,8 @@ func quorumOf(ctx context.Context, t *testing.T, cl *kgo.Client) (leader int32, 
 	req.Topics = append(req.Topics, topic)
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || len(resp.Topics) != 1 || kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode) != nil {
-		t.Fatalf("DescribeQuorum: %+v, %v", resp, err)
+		t.Logf("DescribeQuorum: %+v, %v", resp, err)
+		return -1, nil, nil
 	}
 	p := resp.Topics[0].Partitions[0]
 	by := func(all []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
@@ -56,6 +58,7 @@ func brokersOf(ctx context.Context, t *testing.T, cl *kgo.Client, fenced bool) [
 
 // TestAdminOfThree has Kafka's requests of administrators do with three brokers what they do with Kafka's, whichever broker is asked.
 func TestAdminOfThree(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	ctx := within(t, 2*patience)
 	cl := c.client()
@@ -80,7 +83,7 @@ func TestAdminOfThree(t *testing.T) {
 
 	var leader int32
 	var voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState
-	until(t, "three vote", func() bool {
+	testenv.Eventually(t, "three vote", func() bool {
 		leader, voters, _ = quorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
@@ -110,8 +113,8 @@ func TestAdminOfThree(t *testing.T) {
 	if _, what, _ := strings.Cut(said, "partitions are moved"); !strings.Contains(strings.SplitN(what, "\n", 2)[0], "partitions=1") {
 		t.Errorf("one partition is moved, and written down is %q", strings.SplitN(what, "\n", 2)[0])
 	}
-	until(t, "orders-0 is on brokers 3 and 1", func() bool { return slices.Equal(replicas(0).Replicas, []int32{3, 1}) })
-	until(t, "nothing is under way", func() bool { // another broker may have heard of the end before the one that is asked now
+	testenv.Eventually(t, "orders-0 is on brokers 3 and 1", func() bool { return slices.Equal(replicas(0).Replicas, []int32{3, 1}) })
+	testenv.Eventually(t, "nothing is under way", func() bool { // another broker may have heard of the end before the one that is asked now
 		under, err := adm.ListPartitionReassignments(ctx, kadm.TopicsSet{"orders": {0: {}, 1: {}}})
 		return err == nil && len(under) == 0
 	})
@@ -119,8 +122,8 @@ func TestAdminOfThree(t *testing.T) {
 	if _, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{"orders": {0: {}}}); err != nil {
 		t.Error(err)
 	}
-	until(t, "broker 3 leads orders-0", func() bool { return replicas(0).Leader == 3 })
-	until(t, "an election is not needed", func() bool {
+	testenv.Eventually(t, "broker 3 leads orders-0", func() bool { return replicas(0).Leader == 3 })
+	testenv.Eventually(t, "an election is not needed", func() bool {
 		again, err := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{"orders": {0: {}}})
 		return err == nil && errors.Is(again["orders"][0].Err, kerr.ElectionNotNeeded)
 	})
@@ -142,6 +145,7 @@ func TestAdminOfThree(t *testing.T) {
 
 // TestBrokerGoesForGood takes all from a broker, stops it, and has the cluster forget it. Its vote goes to another.
 func TestBrokerGoesForGood(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	ctx := within(t, 2*patience)
 	cl := c.client()
@@ -163,7 +167,7 @@ func TestBrokerGoesForGood(t *testing.T) {
 		return text, kerr.ErrorForCode(r.ErrorCode)
 	}
 	c.brokers[2].stop()
-	until(t, "missed", func() bool { return len(brokersOf(ctx, t, cl, false)) == 2 })
+	testenv.Eventually(t, "missed", func() bool { return len(brokersOf(ctx, t, cl, false)) == 2 })
 	if text, err := forget(3); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("forget a broker with partitions: %v, %s", err, text)
 	}
@@ -175,36 +179,37 @@ func TestBrokerGoesForGood(t *testing.T) {
 	if text, err := forget(3); err != nil {
 		t.Errorf("forget broker 3: %v, %s", err, text)
 	}
-	until(t, "forgotten by all", func() bool { return len(brokersOf(ctx, t, cl, true)) == 2 }) // whoever is asked may hear of it a moment later
+	testenv.Eventually(t, "forgotten by all", func() bool { return len(brokersOf(ctx, t, cl, true)) == 2 }) // whoever is asked may hear of it a moment later
 }
 
 // TestWrongClusters has brokers that cannot be meant: they are told so, with the way out, and serve nothing.
 func TestWrongClusters(t *testing.T) {
+	t.Parallel()
 	ports := freeport.Find(t, 6)
 	set := func(i int, more ...string) []string {
-		return append([]string{fmt.Sprint("node.id=", i+1), "commit.log.file.bytes=16777216", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
+		return append([]string{fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
 			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, more...)
 	}
-	first, found := start(t, t.TempDir(), set(0)...), fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ports[3])
+	first, found := start(t, memDir(t), set(0)...), fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ports[3])
 	refused := func(dir, want string, set ...string) {
 		t.Helper()
 		c, err := config.Load(config.Sources{DataDir: dir, Set: append(append([]string{}, small...), set...)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := broker.New(within(t, patience), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)})
+		b, err := broker.New(within(t, patience), broker.Options{Config: c, FS: diskOf(dir), Logger: slog.New(slog.DiscardHandler)})
 		if err == nil {
 			t.Error("it serves", b.Close())
 		} else if !strings.Contains(err.Error(), want) || errors.Is(err, net.ErrClosed) {
 			t.Errorf("%v\nwant %s, and nothing about what was closed then", err, want)
 		}
 	}
-	other := t.TempDir()
+	other := memDir(t)
 	start(t, other, set(1)...).stop()
 	refused(other, "each has founded its own", set(1, found)...)
-	refused(t.TempDir(), "give each broker its own node.id", set(2, found, "node.id=1")...)
+	refused(memDir(t), "give each broker its own node.id", set(2, found, "node.id=1")...)
 
-	second := start(t, t.TempDir(), set(1, found)...)
+	second := start(t, memDir(t), set(1, found)...)
 	first.stop()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()

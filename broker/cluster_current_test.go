@@ -8,12 +8,14 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // TestChangesAreSeenEverywhere: what was changed by way of one broker, any other one describes at once.
 func TestChangesAreSeenEverywhere(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	if _, err := kadm.NewClient(c.client()).CreateTopic(t.Context(), 1, 3, nil, "t"); err != nil {
 		t.Fatal(err)
@@ -50,12 +52,13 @@ func TestChangesAreSeenEverywhere(t *testing.T) {
 // TestSlowBrokerHasFollowed: the others agree on a change long before a broker with a slow disk has it. A command returns when that one has, too, so the
 // next command may go there.
 func TestSlowBrokerHasFollowed(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	ctx := within(t, 2*patience)
 	controller := func() int {
 		var id int32
 		adm := kadm.NewClient(c.client())
-		until(t, "there is a controller", func() bool {
+		testenv.Eventually(t, "there is a controller", func() bool {
 			m, err := adm.Metadata(ctx)
 			id = m.Controller
 			return err == nil && id > 0 && len(m.Brokers) == 3

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -7,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -14,7 +17,8 @@ import (
 // TestAFullFollowerHoldsNobodyUp fills the disk of a broker that follows. Who writes goes on with the others, long before the follower would count as
 // late, whoever asks how the cluster does is told whose disk is full, and with room again the broker is in sync again.
 func TestAFullFollowerHoldsNobodyUp(t *testing.T) {
-	c := startThree(t, "replica.lag.time.max.ms=3600000")
+	t.Parallel()
+	c := startThreeOnDisk(t, "replica.lag.time.max.ms=3600000")
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(within(t, patience), 1, 3, nil, "orders"); err != nil {
@@ -36,11 +40,11 @@ func TestAFullFollowerHoldsNobodyUp(t *testing.T) {
 	c.brokers[i].stop()
 	c.brokers[i] = startWith(t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)
 	disk.hear()
-	until(t, "in sync", func() bool { return len(sync()) == 3 })
+	testenv.Eventually(t, "in sync", func() bool { return len(sync()) == 3 })
 	disk.say("delay=0s full=true skew=0s")
 	disk.hear()
 	large := kgo.SliceRecord(make([]byte, 900_000))
-	until(t, "out of sync with a full disk", func() bool { // it has some room from before
+	testenv.Eventually(t, "out of sync with a full disk", func() bool { // it has some room from before
 		if err := cl.ProduceSync(within(t, patience), large).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -58,6 +62,6 @@ func TestAFullFollowerHoldsNobodyUp(t *testing.T) {
 	}
 	disk.say(healthy)
 	disk.hear()
-	until(t, "in sync again", func() bool { return len(sync()) == 3 })
-	until(t, "told that there is room again", func() bool { return !strings.Contains(remarks(), "full") })
+	testenv.Eventually(t, "in sync again", func() bool { return len(sync()) == 3 })
+	testenv.Eventually(t, "told that there is room again", func() bool { return !strings.Contains(remarks(), "full") })
 }

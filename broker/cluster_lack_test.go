@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -15,6 +15,7 @@ import (
 // TestAChangeIsTriedAgain has a topic get a setting while one broker's disk has no room for what it changes there. It is carried out when there is,
 // without another change.
 func TestAChangeIsTriedAgain(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	var refused atomic.Int64
 	disks := make([]disk.FS, 3)
@@ -42,11 +43,7 @@ func TestAChangeIsTriedAgain(t *testing.T) {
 	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {
 		t.Fatal(code)
 	}
-	for ctx := within(t, patience); refused.Load() < 2; time.Sleep(10 * time.Millisecond) {
-		if ctx.Err() != nil {
-			t.Fatalf("it was tried %d times", refused.Load())
-		}
-	}
+	testenv.Eventually(t, "the change is retried", func() bool { return refused.Load() >= 2 })
 	full.Store(false)
 	dial(t, c.brokers[1].addr).call(1, &set, &done) // the same again is no change
 	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,14 +11,11 @@ import (
 // TestChangeByABrokerThatLags has a client make a topic by way of a broker that hears of it too late. It is told that there is one: who has to ask
 // again is told that the name is taken.
 func TestChangeByABrokerThatLags(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, hurried...)
 	ctx := within(t, patience)
 	cl := c.client()
-	m, err := kadm.NewClient(cl).Metadata(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	i := int(m.Controller) % 3 // the next one
+	i := int(awaitController(t, cl)) % 3 // the next one
 	disk, own := failpoints(t, healthy)
 	c.brokers[i].stop()
 	c.brokers[i] = startWith(t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,14 +20,13 @@ import (
 // TestClusterIsLocked goes from a cluster in the clear to one with TLS, logins and rules, broker by broker, as docs/SECURITY.md says it, while clients
 // write: all that they wrote is there, and nobody gets in any more who has no login.
 func TestClusterIsLocked(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	dir, trusting := newCerts(t)
 	ctx := within(t, ages)
 	clear := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(clear)
-	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 3, "orders")
 	const each = 50
 	// write writes until it is told to stop, and at least so many records. It says how many were acknowledged.
 	write := func(cl *kgo.Client, who string) (stop func() int) {
@@ -50,7 +50,7 @@ func TestClusterIsLocked(t *testing.T) {
 			b.stop()
 			c.sets[i] = append(c.sets[i], change(i)...)
 			c.start(i)
-			until(t, fmt.Sprintf("broker %d in sync again", i+1), func() bool {
+			testenv.Eventually(t, fmt.Sprintf("broker %d in sync again", i+1), func() bool {
 				m, err := client.Metadata(ctx, "orders")
 				if err != nil {
 					return false

@@ -68,6 +68,7 @@ func (c *three) eventually(when string, want map[string]float64, running ...int)
 
 // TestMetricsOfACluster adds up what three brokers say, and what two say when they have lost the third.
 func TestMetricsOfACluster(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, anyHTTP)
 	ctx := within(t, patience)
 	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))

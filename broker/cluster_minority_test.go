@@ -6,17 +6,20 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestMinority leaves one of three brokers alone: nobody controls the cluster, and whoever asks is told so, and who is missing.
 func TestMinority(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, append(hurried, anyHTTP)...)
+	awaitController(t, c.client())
 	c.brokers[0].stop()
 	c.brokers[1].stop()
 	last := c.brokers[2]
 	a := connect(t, last.addr)
 	var o admin.Overview
-	until(t, "told that nobody controls the cluster", func() bool {
+	testenv.Eventually(t, "told that nobody controls the cluster", func() bool {
 		var err error
 		o, err = a.Overview(within(t, patience))
 		return err == nil && len(o.Remarks) > 0 && strings.Contains(o.Remarks[0], "Nobody controls") && o.Brokers[1].Votes &&
@@ -30,7 +33,7 @@ func TestMinority(t *testing.T) {
 	if text := strings.Join(o.Remarks, "\n"); !strings.Contains(text, "Start broker 1 and broker 2 again, or look") {
 		t.Error(text)
 	}
-	until(t, "the same in /readyz", func() bool {
+	testenv.Eventually(t, "the same in /readyz", func() bool {
 		code, body := get(t, last.HTTPAddr(), "/readyz")
 		return code == 200 && strings.Contains(body, "no_controller") && strings.Contains(body, "no answer from broker 1 at")
 	})
@@ -39,7 +42,7 @@ func TestMinority(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer hasty.Close()
-	until(t, "told so by who makes a topic", func() bool { // unless its time is up before
+	testenv.Eventually(t, "told so by who makes a topic", func() bool { // unless its time is up before
 		_, err := hasty.CreateTopics(within(t, patience), admin.NewTopic{Partitions: 1, Replication: 1}, "new")
 		if err == nil {
 			t.Fatal("there is a new topic")
@@ -48,7 +51,7 @@ func TestMinority(t *testing.T) {
 	})
 
 	c.start(1)
-	until(t, "well again", func() bool {
+	testenv.Eventually(t, "well again", func() bool {
 		o, err := a.Overview(within(t, patience))
 		code, body := get(t, last.HTTPAddr(), "/readyz")
 		return err == nil && len(o.Remarks) == 1 && strings.Contains(o.Remarks[0], "Broker 1 is away") && code == 200 && !strings.Contains(body, "no_controller")

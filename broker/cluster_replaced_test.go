@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -13,6 +14,7 @@ import (
 // TestControllerIsReplaced takes the vote from the controller, which lives on, while clients make topics by way of it and of another broker. No client is
 // told to ask another controller, nor that a topic is there which it has made itself.
 func TestControllerIsReplaced(t *testing.T) {
+	t.Parallel()
 	c, old, voters := startFour(t)
 	ctx, cl := within(t, patience), c.client()
 	replaced := make(chan struct{})
@@ -48,7 +50,7 @@ func TestControllerIsReplaced(t *testing.T) {
 	}
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = old, voters[old].ReplicaDirectoryID
-	until(t, "another one is the controller", func() bool {
+	testenv.Eventually(t, "another one is the controller", func() bool {
 		_, _ = req.RequestWith(ctx, cl) // another change of the voters may have come first; who does not vote any more is not found
 		m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 		return err == nil && m.ControllerID > 0 && m.ControllerID != old

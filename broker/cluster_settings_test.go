@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -14,6 +15,7 @@ import (
 // TestSettingsCountFromTheFirstDecision has all brokers stop, and the last one stay away. min.insync.replicas is 2 over the wire, so the other two have
 // all records that were acknowledged, and go on with them. A controller that went by its file, which says 1, would have nobody lead.
 func TestSettingsCountFromTheFirstDecision(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, append(hurried, "min.insync.replicas=1")...)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm, ctx := kadm.NewClient(cl), within(t, patience)
@@ -21,9 +23,7 @@ func TestSettingsCountFromTheFirstDecision(t *testing.T) {
 	if r, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "min.insync.replicas", Value: &two}}); err != nil || r[0].Err != nil {
 		t.Fatal(r, err)
 	}
-	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("before")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
@@ -49,6 +49,7 @@ func TestSettingsCountFromTheFirstDecision(t *testing.T) {
 // TestSettingsOfAnotherBroker appends to a list that stands, as people write it, in the file of a broker that does not control the cluster, and changes what
 // is set for that broker while it is away.
 func TestSettingsOfAnotherBroker(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	m, err := kadm.NewClient(c.client()).Metadata(within(t, patience))
 	if err != nil {
@@ -61,7 +62,7 @@ func TestSettingsOfAnotherBroker(t *testing.T) {
 	c.start(i)
 	id, more := fmt.Sprint(i+1), "127.0.0.3:30"
 	adm := kadm.NewClient(c.client())
-	until(t, "taken by a broker that clients know again", func() bool {
+	testenv.Eventually(t, "taken by a broker that clients know again", func() bool {
 		r, err := adm.AlterBrokerConfigs(within(t, patience), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}}, int32(i+1))
 		return err == nil && r[0].Err == nil
 	})
@@ -71,7 +72,7 @@ func TestSettingsOfAnotherBroker(t *testing.T) {
 			return err == nil && len(s) == 1 && s[0].Value == want
 		}
 	}
-	until(t, "appended to its own list", has("127.0.0.2:20,127.0.0.5:50,127.0.0.3:30"))
+	testenv.Eventually(t, "appended to its own list", has("127.0.0.2:20,127.0.0.5:50,127.0.0.3:30"))
 	c.brokers[i].stop()
 	other := connect(t, c.brokers[(i+1)%3].addr)
 	if _, err := other.Change(within(t, patience), admin.Resource{Broker: id}, map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
@@ -82,5 +83,5 @@ func TestSettingsOfAnotherBroker(t *testing.T) {
 		t.Error("append to what is set for all: ", r, err)
 	}
 	c.start(i)
-	until(t, "changed while it was away", has("127.0.0.4:40"))
+	testenv.Eventually(t, "changed while it was away", has("127.0.0.4:40"))
 }

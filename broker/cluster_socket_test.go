@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -6,14 +8,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestSocketLeadsToAll: commands that come by the data directory of one broker find what others lead, and the groups that others coordinate.
 func TestSocketLeadsToAll(t *testing.T) {
+	t.Parallel()
 	const silent = 300_000 // records with acks=0
-	c := startThree(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	c := startThreeOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
 	ctx := within(t, ages) // it writes much
 	cl := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
@@ -35,7 +39,7 @@ func TestSocketLeadsToAll(t *testing.T) {
 	}
 	run := func(by int, args ...string) string {
 		t.Helper()
-		command := exec.CommandContext(within(t, patience), program, append(args, "--data-dir", c.dirs[by])...)
+		command := exec.CommandContext(within(t, patience), testenv.Program(t, "streambus"), append(args, "--data-dir", c.dirs[by])...)
 		command.Stdin = strings.NewReader(strings.Repeat("a record\n", silent))
 		out, err := command.CombinedOutput()
 		if err != nil {
@@ -54,7 +58,7 @@ func TestSocketLeadsToAll(t *testing.T) {
 	for p := range 3 {
 		run(0, "topic", "produce", "orders", "--acks", "none", "--partition", strconv.Itoa(p))
 	}
-	until(t, "written, all that nobody has waited for", func() bool {
+	testenv.Eventually(t, "written, all that nobody has waited for", func() bool {
 		ends, err := adm.ListEndOffsets(ctx, "orders")
 		total := int64(0)
 		ends.Each(func(o kadm.ListedOffset) { total += o.Offset })

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,40 +27,75 @@ type three struct {
 	brokers []*inProcess
 	dirs    []string
 	sets    [][]string
-	disks   []disk.FS // in the place of the real one; nil: that
+	disks   []disk.FS // nil: the disk that dirs[i] is on
+
+	failpoints []net.Conn // each is given to the next start of its broker; nil: none
 }
 
-// unhurried brokers wait long for each other: on a busy machine one can be silent for longer than usual, and others would lead and control what a test
-// counts on. hurried ones miss each other as soon as outside of tests.
+// Clusters are unhurried unless a test says otherwise: no broker is fenced and no controller replaced on a busy
+// machine, so a test can count on who leads. Failover tests are hurried: they run with the timeouts that ship, and must
+// tolerate that any broker is fenced at any time.
 var (
 	unhurried = []string{"broker.session.timeout.ms=30000", "controller.quorum.election.timeout.ms=5000"}
-	hurried   = []string{"broker.session.timeout.ms=1250", "controller.quorum.election.timeout.ms=1000"}
+	hurried   = defaults("broker.session.timeout.ms", "controller.quorum.election.timeout.ms")
 )
 
+// defaults returns the default of each setting, as key=value.
+func defaults(keys ...string) (set []string) {
+	c, err := config.Load(config.Sources{})
+	if err != nil {
+		panic(err)
+	}
+	for _, key := range keys {
+		set = append(set, key+"="+c.Value(key).Raw)
+	}
+	return slices.Clip(set)
+}
+
+// startThree starts a cluster on in-memory disks.
 func startThree(t *testing.T, set ...string) *three {
 	t.Helper()
 	return startThreeOn(t, make([]disk.FS, 3), set...)
 }
 
+// startThreeOn starts a cluster on the given disks.
 func startThreeOn(t *testing.T, disks []disk.FS, set ...string) *three {
 	t.Helper()
-	c := &three{t: t, brokers: make([]*inProcess, 3), disks: disks}
+	c := newThree(t, memDir, set...)
+	c.disks = disks
+	return c.startAll()
+}
+
+// newThree configures a cluster in the data directories that newDir returns, and starts nothing.
+func newThree(t *testing.T, newDir func(*testing.T) string, set ...string) *three {
+	t.Helper()
+	c := &three{t: t, brokers: make([]*inProcess, 3), disks: make([]disk.FS, 3), failpoints: make([]net.Conn, 3)}
 	var servers []string
 	ports := freeport.Find(t, 6)
 	for i := range 3 {
 		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", ports[3+i]))
 	}
 	for i := range 3 {
-		c.dirs = append(c.dirs, t.TempDir())
+		c.dirs = append(c.dirs, newDir(t))
 		c.sets = append(c.sets, append([]string{
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]), fmt.Sprint("node.id=", i+1),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","), "commit.log.file.bytes=16777216",
+			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
 			"default.replication.factor=3", "min.insync.replicas=2", fmt.Sprint("broker.rack=rack-", i+1),
 		}, append(slices.Clone(unhurried), set...)...))
 	}
+	return c
+}
+
+// startAll starts the brokers together, as each waits for the others.
+func (c *three) startAll() *three {
+	t := c.t
+	t.Helper()
 	t.Cleanup(func() {
 		for i, b := range c.brokers {
+			if b == nil {
+				continue
+			}
 			if text := b.logs.String(); t.Failed() {
 				t.Logf("broker %d has said last:\n%s", i+1, text[max(0, len(text)-4000):])
 			}
@@ -76,7 +113,8 @@ func startThreeOn(t *testing.T, disks []disk.FS, set ...string) *three {
 }
 
 func (c *three) start(i int) {
-	c.brokers[i] = startWith(c.t, broker.Options{FS: c.disks[i]}, c.dirs[i], c.sets[i]...)
+	c.brokers[i] = startWith(c.t, broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}, c.dirs[i], c.sets[i]...)
+	c.failpoints[i] = nil
 }
 
 func (c *three) client(opts ...kgo.Opt) *kgo.Client {
@@ -99,13 +137,12 @@ func (c *three) client(opts ...kgo.Opt) *kgo.Client {
 
 // TestThreeBrokers has three brokers found a cluster, keep three copies of each record, and lose one of them without losing a record.
 func TestThreeBrokers(t *testing.T) {
-	c := startThree(t)
+	t.Parallel()
+	c := startThree(t, append(hurried, "leader.imbalance.check.interval.seconds=1")...)
 	ctx := within(t, 2*patience)
 	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 3, "orders")
 	produce := func(from, to int) {
 		t.Helper()
 		var wg sync.WaitGroup
@@ -121,20 +158,13 @@ func TestThreeBrokers(t *testing.T) {
 		wg.Wait()
 	}
 	produce(0, 1000)
-	m, err := adm.Metadata(ctx, "orders")
-	if err != nil || len(m.Brokers) != 3 {
-		t.Fatalf("%+v, %v", m.Brokers, err)
-	}
-	leaders := map[int32]bool{}
-	for _, p := range m.Topics["orders"].Partitions {
-		leaders[p.Leader] = true
-		if len(p.ISR) != 3 {
-			t.Errorf("partition %d: ISR %v", p.Partition, p.ISR)
+	testenv.Eventually(t, "each broker leads a partition", func() bool {
+		leaders := map[int32]bool{}
+		for _, p := range awaitFullISR(t, adm, "orders") {
+			leaders[p.Leader] = true
 		}
-	}
-	if len(leaders) != 3 {
-		t.Errorf("brokers %v lead", leaders)
-	}
+		return len(leaders) == 3
+	})
 	c.brokers[1].stop()
 	produce(1000, 2000)
 	seen := map[string]int{}
@@ -148,18 +178,12 @@ func TestThreeBrokers(t *testing.T) {
 		}
 	}
 	c.start(1)
-	for ctx.Err() == nil {
-		m, err := adm.Metadata(ctx, "orders")
-		if err == nil && len(m.Topics["orders"].Partitions[0].ISR) == 3 && len(m.Topics["orders"].Partitions[1].ISR) == 3 && len(m.Topics["orders"].Partitions[2].ISR) == 3 {
-			return
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-	t.Error("the broker that was away is not in sync again")
+	awaitFullISR(t, adm, "orders")
 }
 
 // TestWhoLeads asks brokers for a partition that another one leads: they say who (KIP-951), by the listener that the client came by.
 func TestWhoLeads(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	ctx := within(t, patience)
 	cl := c.client()
@@ -215,6 +239,7 @@ func oneRecord() []byte {
 
 // TestRecordsAreDeletedEverywhere deletes records of a partition on which nothing else happens: when that is answered, all replicas have done it.
 func TestRecordsAreDeletedEverywhere(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	ctx := within(t, patience)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))

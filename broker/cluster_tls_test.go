@@ -16,6 +16,7 @@ import (
 // TestBrokersOverTLS has three brokers know each other by certificates of `streambus tls init`. Nobody else gets anything at their listener: neither
 // in the clear, nor without a certificate, nor with a client's of the same authority, nor with a broker's of another one.
 func TestBrokersOverTLS(t *testing.T) {
+	t.Parallel()
 	dir, trusting := newCerts(t)
 	c := startThree(t, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL", "tls.cert.file="+filepath.Join(dir, certs.ServerFile),
 		"tls.key.file="+filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file="+filepath.Join(dir, certs.CAFile))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,11 +18,11 @@ func startFour(t *testing.T) (c *three, leader int32, voters map[int32]kmsg.Desc
 	t.Helper()
 	c = startThree(t, hurried...)
 	ports := freeport.Find(t, 2)
-	startWith(t, broker.Options{}, t.TempDir(), append([]string{
+	startWith(t, broker.Options{}, memDir(t), append([]string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",
 	}, c.sets[0][2:]...)...)
 	ctx, cl := within(t, patience), c.client()
-	until(t, "three vote, and one learns", func() bool {
+	testenv.Eventually(t, "three vote, and one learns", func() bool {
 		var learners map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 		leader, voters, learners = quorumOf(ctx, t, cl)
 		return len(voters) == 3 && len(learners) == 1 && learners[4].LastFetchTimestamp > 0
@@ -32,6 +33,7 @@ func startFour(t *testing.T) (c *three, leader int32, voters map[int32]kmsg.Desc
 // TestVotesTakenAtOnce takes the vote from two brokers at the same time: only one change of the quorum can be under way, and who
 // comes second is told so.
 func TestVotesTakenAtOnce(t *testing.T) {
+	t.Parallel()
 	c, leader, voters := startFour(t)
 	ctx := within(t, patience)
 	var all sync.WaitGroup

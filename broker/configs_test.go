@@ -28,7 +28,8 @@ func settingsOf(kind int8, name string, keys ...string) wire.DescribeConfigsRequ
 }
 
 func TestDescribeConfigsVersions(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	for v := int16(1); v <= 4; v++ {
@@ -71,7 +72,8 @@ func TestDescribeConfigsVersions(t *testing.T) {
 
 // TestSettingsLast: what is altered shows, counts, and is there after a restart.
 func TestSettingsLast(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	c := dial(t, b.addr)
 	c.create("t", 1)
@@ -125,7 +127,8 @@ func TestSettingsLast(t *testing.T) {
 }
 
 func TestAlterConfigsRefuses(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	type set = wire.IncrementalAlterConfigsRequestConfig
@@ -182,7 +185,8 @@ func TestAlterConfigsRefuses(t *testing.T) {
 }
 
 func TestListConfigResources(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	ask := func(version int16, kinds ...int8) (out []string, code wire.ErrorCode) {
@@ -210,7 +214,8 @@ func TestListConfigResources(t *testing.T) {
 
 // TestAdminClientAltersSettings: as franz-go's tools do it.
 func TestAdminClientAltersSettings(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	adm, ctx := b.admin(), t.Context()
 	if _, err := adm.CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": ptr("5")}, "t"); err != nil {
 		t.Fatal(err)

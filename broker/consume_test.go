@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestConsumeInGroup: readers that come to a group and go share its records, and each is shown once.
 func TestConsumeInGroup(t *testing.T) {
-	addr := start(t, t.TempDir(), "group.initial.rebalance.delay.ms=0").addr
+	t.Parallel()
+	addr := start(t, memDir(t), "group.initial.rebalance.delay.ms=0").addr
 	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
@@ -60,12 +62,12 @@ func TestConsumeInGroup(t *testing.T) {
 	}
 	first := join(0)
 	more()
-	until(t, "all shown by the first", func() bool { n, _ := count(); return n == sent })
+	testenv.Eventually(t, "all shown by the first", func() bool { n, _ := count(); return n == sent })
 	join(1)
-	until(t, "the second has a share", func() bool { more(); _, each := count(); return each[1] > 0 })
+	testenv.Eventually(t, "the second has a share", func() bool { more(); _, each := count(); return each[1] > 0 })
 	first()
 	more()
-	until(t, "all shown", func() bool { n, _ := count(); return n == sent })
+	testenv.Eventually(t, "all shown", func() bool { n, _ := count(); return n == sent })
 	mu.Lock()
 	defer mu.Unlock()
 	for v, n := range shown {

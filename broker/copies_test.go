@@ -20,6 +20,7 @@ import (
 // TestCopiesAreTheSameBytes has a follower come back when its leader's logs do not hold any more what comes next in its own: one was trimmed to
 // the middle of a batch, of the other most was compacted away.
 func TestCopiesAreTheSameBytes(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	ctx := within(t, 2*patience)
 	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -123,7 +124,7 @@ func newest(t *testing.T, all []byte) map[string]string {
 // stored is the bytes of a log in the data directory of a broker that was stopped.
 func stored(t *testing.T, dir, log string) (all []byte) {
 	t.Helper()
-	e, err := engine.Open(t.Context(), engine.Options{Dir: dir, CommitFileBytes: 16 << 20})
+	e, err := engine.Open(t.Context(), engine.Options{Dir: dir, FS: diskOf(dir), CommitFileBytes: 16 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,8 @@ func equal(t *testing.T, what string, want, got []kept) {
 // TestCopy: records that a text format likes to lose go from topic to topic through the commands' recommended layout, there and back, and
 // are what they were.
 func TestCopy(t *testing.T) {
-	addr := start(t, t.TempDir()).addr
+	t.Parallel()
+	addr := start(t, memDir(t)).addr
 	c := connect(t, addr)
 	odd := [][]byte{nil, {}, []byte("null"), []byte("a\nb\r\n"), []byte(`"\x00`), {0, 0xff, 0xc3}, []byte("\u202e\ufffd ä"), []byte(": %k {}"), bytes.Repeat([]byte("long"), 300_000)}
 	times := []int64{0, 1, 1_700_000_000_000, time.Now().UnixMilli(), time.Now().UnixMicro(), time.Now().UnixNano(), math.MaxInt64}

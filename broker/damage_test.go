@@ -2,19 +2,20 @@ package broker_test
 
 import (
 	"fmt"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestDamageIsMended: where a broker's copy of a partition is damaged, it gets the records from another broker. Consumers notice nothing.
 func TestDamageIsMended(t *testing.T) {
+	t.Parallel()
 	for name, place := range map[string]struct{ segment, at int }{"a sealed segment": {0, 50_000}, "what a start needs": {100, 9}} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			c := startThree(t, "leader.imbalance.check.interval.seconds=1")
 			ctx := within(t, 2*patience)
 			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchMaxBytes(10_000), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -39,12 +40,11 @@ func TestDamageIsMended(t *testing.T) {
 			}
 			i := int(at().Leader) - 1
 			c.brokers[i].stop()
-			files, err := filepath.Glob(filepath.Join(c.dirs[i], "orders-0", "*.log"))
-			if err != nil || len(files) < 3 {
-				t.Fatal(files, err)
+			files := logFiles(t, c.dirs[i], "orders-0", ".log")
+			if len(files) < 3 {
+				t.Fatal(files)
 			}
-			slices.Sort(files)
-			flip(t, files[min(place.segment, len(files)-1)], place.at)
+			flip(t, diskOf(c.dirs[i]), files[min(place.segment, len(files)-1)], place.at)
 			c.start(i)
 			leads := func() bool { p := at(); return int(p.Leader) == i+1 && len(p.ISR) == 3 }
 			read := func() {
@@ -63,12 +63,12 @@ func TestDamageIsMended(t *testing.T) {
 					}
 				}
 			}
-			until(t, "the broker leads again", leads)
+			testenv.Eventually(t, "the broker leads again", leads)
 			anew := func() bool { return strings.Contains(c.brokers[i].logs.String(), "a damaged copy is made anew") }
 			for !anew() && ctx.Err() == nil { // at first the last leader may be asked
 				read()
 			}
-			until(t, "the broker leads again", leads)
+			testenv.Eventually(t, "the broker leads again", leads)
 			found := strings.Count(c.brokers[i].logs.String(), "level=ERROR")
 			read()
 			if again := strings.Count(c.brokers[i].logs.String(), "level=ERROR"); again != found {

@@ -4,66 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
 )
-
-// tmpfs mounts a small file system.
-func tmpfs(t *testing.T, sizeBytes int) string {
-	t.Helper()
-	dir := t.TempDir()
-	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%d", sizeBytes)); err != nil {
-		t.Skipf("cannot mount a small file system to fill: %v (run as root)", err)
-	}
-	t.Cleanup(func() {
-		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
-			t.Errorf("unmount: %v", err)
-		}
-	})
-	return dir
-}
-
-func TestFullDisk(t *testing.T) {
-	dir := tmpfs(t, 32<<20)
-	b := start(t, filepath.Join(dir, "data"), "log.reserve.bytes=2097152")
-	c := dial(t, b.addr)
-	c.create("t", 1)
-	produce := func() wire.ProduceResponsePartition {
-		t.Helper()
-		var resp wire.ProduceResponse
-		c.call(9, produceRequest("t", 0, built(-1, 0, 0, strings.Repeat("x", 500_000))), &resp)
-		return resp.Topics[0].Partitions[0]
-	}
-	if p := produce(); p.ErrorCode != wire.CodeNone {
-		t.Fatal(p)
-	}
-	ballast := filepath.Join(dir, "ballast")
-	fill(t, ballast, dir, 4<<20)
-	taken := c.fillsUp("t", produce, 100)
-	var committed wire.OffsetCommitResponse
-	commit := new(wire.OffsetCommitRequest)
-	commit.Default()
-	commit.GroupID, commit.Topics = "g", []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}
-	if c.call(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
-		t.Errorf("offsets cannot be committed, in spite of the reserve: %v", committed.Topics[0].Partitions[0].ErrorCode)
-	}
-	if err := os.Remove(ballast); err != nil {
-		t.Fatal(err)
-	}
-	if p := produce(); p.ErrorCode != wire.CodeNone || p.BaseOffset != taken {
-		t.Errorf("after space was freed: %+v, want offset %d", p, taken)
-	}
-}
 
 // fillsUp produces to a topic that has one record until the disk is full, with at most so many records, and wants the error that says so,
 // and reads that go on. taken is how many records the topic has.
@@ -86,27 +36,10 @@ func (c *rawConn) fillsUp(topic string, produce func() wire.ProduceResponseParti
 	return taken
 }
 
-// fill leaves about so many bytes free.
-func fill(t *testing.T, path, dir string, leave int64) {
-	t.Helper()
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		t.Fatal(err)
-	}
-	f, err := os.Create(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if err := unix.Fallocate(int(f.Fd()), 0, 0, int64(st.Bavail)*st.Frsize-leave); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // breakable is a disk that can be made to fail every sync.
-func breakable() (fs disk.FS, broken *atomic.Bool) {
+func breakable(inner disk.FS) (fs disk.FS, broken *atomic.Bool) {
 	broken = new(atomic.Bool)
-	return disk.Inject(disk.OS{}, func(op disk.Op, _ string) error {
+	return disk.Inject(inner, func(op disk.Op, _ string) error {
 		if op == "sync" && broken.Load() {
 			return errExpected
 		}
@@ -115,8 +48,9 @@ func breakable() (fs disk.FS, broken *atomic.Bool) {
 }
 
 func TestFailedDisk(t *testing.T) {
-	dir := t.TempDir()
-	fs, broken := breakable()
+	t.Parallel()
+	dir := memDir(t)
+	fs, broken := breakable(diskOf(dir))
 	b := startWith(t, broker.Options{FS: fs}, dir)
 	c := dial(t, b.addr)
 	c.create("t", 1)
@@ -151,7 +85,8 @@ func TestFailedDisk(t *testing.T) {
 
 // A damaged partition is offline; the others are served.
 func TestDamagedPartitionIsOffline(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	c := dial(t, b.addr)
 	c.create("t", 2)
@@ -160,7 +95,7 @@ func TestDamagedPartitionIsOffline(t *testing.T) {
 		c.call(9, produceRequest("t", i, built(-1, 0, 0, "value")), &resp)
 	}
 	b.stop()
-	flip(t, filepath.Join(dir, "t-0", fmt.Sprintf("%020d.log", 0)), 9)
+	flip(t, diskOf(dir), filepath.Join(dir, "t-0", fmt.Sprintf("%020d.log", 0)), 9)
 	b = start(t, dir)
 	c = dial(t, b.addr)
 	var m wire.MetadataResponse
@@ -194,17 +129,5 @@ func TestDamagedPartitionIsOffline(t *testing.T) {
 	c.call(0, &wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10}, &pages)
 	if p := pages.Topics[0].Partitions[0]; p.LeaderID != -1 || p.ErrorCode != wire.CodeLeaderNotAvailable || len(p.OfflineReplicas) != 1 {
 		t.Errorf("%+v", p)
-	}
-}
-
-func flip(t *testing.T, path string, at int) {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b[at] ^= 1
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
 	}
 }

@@ -3,12 +3,14 @@ package broker_test
 import (
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
 // Who has read everything of a leader epoch asks after a restart where that epoch ended. An answer below the offset that it has reached, or
 // none, tells it that records were lost, and it begins elsewhere. So what retention or DeleteRecords removed must not look like that.
 func TestEndOfAnEpochWhoseRecordsAreGone(t *testing.T) {
+	t.Parallel()
 	const topic = "t"
 	for _, c := range []struct {
 		name            string
@@ -22,7 +24,7 @@ func TestEndOfAnEpochWhoseRecordsAreGone(t *testing.T) {
 		{"never had any", 0, 0, 0, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			dir := t.TempDir()
+			dir := memDir(t)
 			b := start(t, dir)
 			conn := dial(t, b.addr)
 			conn.create(topic, 1)
@@ -59,7 +61,8 @@ func TestEndOfAnEpochWhoseRecordsAreGone(t *testing.T) {
 
 // producer.id.expiration.ms reaches the logs, also while the broker runs.
 func TestProducersExpire(t *testing.T) {
-	b := start(t, t.TempDir(), "log.retention.check.interval.ms=10")
+	t.Parallel()
+	b := start(t, memDir(t), "log.retention.check.interval.ms=10")
 	conn := dial(t, b.addr)
 	conn.create("t", 1)
 	var produced wire.ProduceResponse
@@ -78,11 +81,7 @@ func TestProducersExpire(t *testing.T) {
 	if conn.call(1, &set, &answer); answer.Responses[0].ErrorCode != wire.CodeNone {
 		t.Fatal(answer.Responses[0].ErrorCode)
 	}
-	for ctx := within(t, patience); known() > 0; {
-		if ctx.Err() != nil {
-			t.Fatal("a producer that writes no more is still known")
-		}
-	}
+	testenv.Eventually(t, "the idle producer has expired", func() bool { return known() == 0 })
 }
 
 // latest is the end of a partition 0 and its leader epoch.

@@ -1,4 +1,4 @@
-//go:build clients
+//go:build e2e && clients
 
 package broker_test
 
@@ -18,6 +18,7 @@ import (
 // TestJavaOutlivesItsCoordinators has Kafka's own clients copy records in transactions, by both group protocols, while each broker in turn is killed:
 // every record is copied once, and nobody sees an error.
 func TestJavaOutlivesItsCoordinators(t *testing.T) {
+	t.Parallel()
 	jars := filepath.Join("..", "bin", "clients", "kafka-4")
 	if _, err := os.Stat(jars); err != nil {
 		t.Fatal("Kafka's clients are not here: broker/clients/install.sh fetches them")

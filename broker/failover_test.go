@@ -1,89 +1,32 @@
+//go:build e2e
+
 package broker_test
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// threeProcesses are brokers of one cluster, each a process that can be killed.
-type threeProcesses struct {
-	t     *testing.T
-	dirs  []string
-	doors []string // for clients
-	sets  []string
-	procs []*process
-}
-
-func spawnThree(t *testing.T, set ...string) *threeProcesses {
-	t.Helper()
-	ports := freeport.Find(t, 6)
-	var servers []string
-	for _, p := range ports[3:] {
-		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", p))
-	}
-	c := &threeProcesses{t: t, procs: make([]*process, 3), sets: append([]string{
-		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
-		"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","), "commit.log.file.bytes=16777216",
-		"default.replication.factor=3", "min.insync.replicas=2",
-	}, set...)}
-	for i := range 3 {
-		c.dirs = append(c.dirs, t.TempDir())
-		c.doors = append(c.doors, fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]))
-		c.start(i)
-	}
-	for _, p := range c.procs {
-		p.waitReady()
-	}
-	return c
-}
-
-// start starts one, and does not wait for it.
-func (c *threeProcesses) start(i int) {
-	c.procs[i] = spawnBroker(c.t, c.dirs[i], c.doors[i], append(slices.Clone(c.sets), fmt.Sprint("node.id=", i+1))...)
-}
-
-func (c *threeProcesses) seeds() (out []string) {
-	for _, p := range c.procs {
-		out = append(out, strings.Split(p.addr, ",")[0])
-	}
-	return out
-}
-
-// whole waits until a partition has a leader and three replicas in sync, and gives the leader.
-func (c *threeProcesses) whole(adm *kadm.Client, topic string) int32 {
-	c.t.Helper()
-	ctx := within(c.t, patience)
-	for {
-		m, err := adm.Metadata(ctx, topic)
-		if err == nil && len(m.Brokers) == 3 && len(m.Topics[topic].Partitions[0].ISR) == 3 {
-			return m.Topics[topic].Partitions[0].Leader
-		}
-		if ctx.Err() != nil {
-			c.t.Fatalf("not all replicas are in sync again: %+v, %v", m.Topics[topic].Partitions, err)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
 // TestKillLeaders kills the leader of a partition again and again while a producer with its default settings goes on. It may not see an error, and
 // each record is there once and in order. It logs how long writing stood still.
-func TestKillLeaders(t *testing.T) { loseLeaders(t, (*process).kill) }
+func TestKillLeaders(t *testing.T) {
+	t.Parallel()
+	loseLeaders(t, (*process).kill)
+}
 
 // TestStopLeaders is TestKillLeaders with brokers that are asked to stop, as in an upgrade.
 func TestStopLeaders(t *testing.T) {
+	t.Parallel()
 	loseLeaders(t, func(p *process) {
 		p.signal(os.Interrupt)
 		if code := p.wait(); code != 0 {
@@ -105,9 +48,7 @@ func loseLeaders(t *testing.T, end func(*process)) {
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(client(t, c.seeds()[0], seeds))
-	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	w := &steadyWriter{t: t, cl: cl}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -222,12 +163,11 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 // TestProduceWithoutFollowers asks for acknowledgements that cannot come, since both followers have ended: the request's own time ends the wait, and
 // the records are there when the followers are.
 func TestProduceWithoutFollowers(t *testing.T) {
+	t.Parallel()
 	c := spawnThree(t)
 	cl := client(t, c.seeds()[0], kgo.SeedBrokers(c.seeds()...))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	leader := c.whole(adm, "orders")
 	m, err := adm.Metadata(t.Context(), "orders")
 	if err != nil {

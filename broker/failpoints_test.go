@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -71,7 +70,8 @@ const healthy = "delay=0s full=false skew=0s"
 // On a disk without a free byte records are refused with an error that clients retry, what was acknowledged is read, topics are
 // deleted; with room again records are taken, by the same broker, and by one that is started anew.
 func TestDiskWithoutAByte(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b, own := failpoints(t, healthy)
 	br := startWith(t, broker.Options{Failpoints: own}, dir)
 	b.hear()
@@ -127,8 +127,9 @@ func TestDiskWithoutAByte(t *testing.T) {
 
 // A fault that is in force when the broker starts is so from its first look at the disk on.
 func TestFaultFromTheStart(t *testing.T) {
+	t.Parallel()
 	b, own := failpoints(t, "delay=1ms full=false skew=0s")
-	br := startWith(t, broker.Options{Failpoints: own}, t.TempDir())
+	br := startWith(t, broker.Options{Failpoints: own}, memDir(t))
 	b.hear()
 	b.say(healthy)
 	if answer := b.hear(); strings.Contains(answer, "slowed=0 ") {
@@ -136,39 +137,5 @@ func TestFaultFromTheStart(t *testing.T) {
 	}
 	if logs := br.logs.String(); !strings.Contains(logs, "FAILPOINTS ARE ON") || !strings.Contains(logs, `with failpoints"`) {
 		t.Errorf("the log does not say loudly that failpoints are on:\n%s", logs)
-	}
-}
-
-// A broker that is started on a disk without a byte says what to do.
-func TestStartWithoutAByte(t *testing.T) {
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	own, child := os.NewFile(uintptr(pair[0]), "failpoints"), os.NewFile(uintptr(pair[1]), "failpoints")
-	defer own.Close()
-	defer child.Close()
-	if _, err := own.WriteString("1 delay=0s full=true skew=0s\n"); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(within(t, patience), program, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
-	cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
-	if out, _ := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), "no space left on device; ") || !strings.Contains(string(out), "free some space") {
-		t.Errorf("exit code %d\n%s", cmd.ProcessState.ExitCode(), out)
-	}
-}
-
-// Without the variable there are no failpoints; with a wrong one there is no broker.
-func TestFailpointsVariable(t *testing.T) {
-	br := start(t, t.TempDir())
-	if logs := br.logs.String(); strings.Contains(logs, "FAILPOINT") || strings.Contains(logs, "with failpoints") {
-		t.Errorf("nobody asked for failpoints:\n%s", logs)
-	}
-	_, stderr, code := output(t, []string{"STREAMBUS_FAILPOINTS=/tmp/control"}, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
-	if code != 78 || !strings.Contains(stderr, "STREAMBUS_FAILPOINTS=/tmp/control") || !strings.Contains(stderr, "unset it") {
-		t.Errorf("exit code %d\n%s", code, stderr)
-	}
-	if _, stderr, code := output(t, []string{"STREAMBUS_FAILPOINTS=3"}, "config", "check"); code != 0 {
-		t.Errorf("it is no setting, and config check says %d\n%s", code, stderr)
 	}
 }

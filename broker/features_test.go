@@ -40,7 +40,8 @@ func (c *rawConn) groups(supported, finalized string) (string, string) {
 
 // TestFeatures: what a level is set to shows, and is there after a restart; what a level promises is never above what the broker began with.
 func TestFeatures(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	c := dial(t, b.addr)
 	is := func(version int16, wantSupported, wantFinalized string) {
@@ -114,7 +115,8 @@ func TestFeatures(t *testing.T) {
 }
 
 func TestDescribeQuorum(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	ask := func(version int16, topic string, partition int32) (wire.DescribeQuorumResponse, wire.DescribeQuorumResponsePartition) {
 		var resp wire.DescribeQuorumResponse

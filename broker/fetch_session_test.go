@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -52,11 +53,12 @@ func (c *consumerOf) request(byID bool, ids map[string]wire.UUID) *wire.FetchReq
 // TestFetchSessions: whatever is appended, asked for and forgotten, a consumer that believes its session knows as much as one that asks for
 // everything.
 func TestFetchSessions(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	t.Parallel()
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	for _, version := range []int16{12, 17} {
 		rng := rand.New(rand.NewPCG(seed, uint64(version)))
-		b := start(t, t.TempDir(), "max.incremental.fetch.session.cache.slots=1")
+		b := start(t, memDir(t), "max.incremental.fetch.session.cache.slots=1")
 		conn := dial(t, b.addr)
 		ids, logs := map[string]wire.UUID{}, map[partKey]int64{}
 		for _, name := range []string{"a", "b"} {
@@ -152,7 +154,8 @@ func TestFetchSessions(t *testing.T) {
 // TestAnErrorIsNotRepeatedAtOnce: a consumer that goes on asking without a change of its own, since it cannot learn at the moment who leads, does not
 // keep a core of the broker busy. What else the session asks for is answered meanwhile.
 func TestAnErrorIsNotRepeatedAtOnce(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	conn := dial(t, b.addr)
 	conn.create("t", 2)
 	ask := wire.FetchRequest{ReplicaID: -1, MaxBytes: 1 << 20, MinBytes: 1, MaxWaitMs: 3_600_000, Topics: []wire.FetchRequestTopic{{Name: []byte("t")}}}

@@ -12,11 +12,9 @@ import (
 
 // TestFirstUsersOfAFile: the users of bootstrap.user.file can log in after the first start. Later the file counts for nothing, and need not be there.
 func TestFirstUsersOfAFile(t *testing.T) {
-	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "users")
+	t.Parallel()
+	dir, file := memDir(t), filepath.Join(t.TempDir(), "users")
 	set := "bootstrap.user.file=" + file
-	if _, stderr, code := output(t, nil, "broker", "--data-dir", dir, "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", set); code != 78 || !strings.Contains(stderr, "no such file") {
-		t.Errorf("without the file: exit code %d\n%s", code, stderr)
-	}
 	write := func(text string) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -57,6 +55,7 @@ func TestFirstUsersOfAFile(t *testing.T) {
 
 // TestFirstUsersOfACluster: three brokers that start together with the same file make its users once, and all of them let these in.
 func TestFirstUsersOfACluster(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "users")
 	if err := os.WriteFile(file, []byte("admin:secret\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -8,12 +10,14 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestFolderInTheWay: a topic for which there is a folder of Kafka's does not exist. Who creates it, or adds partitions, is told which folder is in the way.
 func TestFolderInTheWay(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	strange := []string{filepath.Join(dir, "orders-0"), filepath.Join(dir, "grows-1"), filepath.Join(dir, "auto-0")}
 	for _, name := range strange {
@@ -54,7 +58,7 @@ func TestFolderInTheWay(t *testing.T) {
 	cl := b.client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	written := make(chan error, 1)
 	cl.Produce(within(t, patience), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
-	until(t, "the log names the folder", func() bool { return strings.Contains(b.logs.String(), "the folder "+strange[2]+" is none") })
+	testenv.Eventually(t, "the log names the folder", func() bool { return strings.Contains(b.logs.String(), "the folder "+strange[2]+" is none") })
 	for _, name := range strange {
 		if err := os.Rename(name, filepath.Join(t.TempDir(), "away")); err != nil {
 			t.Fatal(err)

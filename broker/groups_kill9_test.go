@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -10,10 +12,12 @@ import (
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestGroupsSurviveKill9: members of both protocols go on after a kill with what they had, and the offsets that were answered are there.
 func TestGroupsSurviveKill9(t *testing.T) {
+	t.Parallel()
 	dir, listener := t.TempDir(), fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", freeport.Find(t, 1)[0])
 	p := spawnBroker(t, dir, listener, modern...)
 	p.waitReady()
@@ -61,6 +65,7 @@ func TestGroupsSurviveKill9(t *testing.T) {
 
 // TestConsumersOfTheNewProtocolSurviveKill9 is that with a real client.
 func TestConsumersOfTheNewProtocolSurviveKill9(t *testing.T) {
+	t.Parallel()
 	dir, listener := t.TempDir(), fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", freeport.Find(t, 1)[0])
 	p := spawnBroker(t, dir, listener, modern...)
 	p.waitReady()
@@ -90,5 +95,43 @@ func TestConsumersOfTheNewProtocolSurviveKill9(t *testing.T) {
 	after := settled(t, p.addr, 1)
 	if after.Members[0].MemberID != before.Members[0].MemberID || after.Epoch != before.Epoch {
 		t.Errorf("before %+v, after %+v", before, after)
+	}
+}
+
+func TestMembersOutliveABrokerRestart(t *testing.T) {
+	t.Parallel()
+	dir, port := t.TempDir(), freeport.Find(t, 1)[0]
+	listener := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", port)
+	p := spawnBroker(t, dir, listener)
+	p.waitReady()
+	addr := p.addr
+	producer := client(t, addr, kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
+	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("one")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	m := (&inProcess{t: t, addr: addr}).member("m")
+	if got := values(t, m, 1); got[0] != "one" {
+		t.Fatal(got)
+	}
+	if err := m.CommitUncommittedOffsets(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	p.kill()
+	p = spawnBroker(t, dir, listener)
+	p.waitReady()
+	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("two")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for { // it is a member still, in its generation
+		f := m.PollFetches(within(t, patience))
+		if recs := f.Records(); len(recs) > 0 {
+			if len(recs) > 1 || string(recs[0].Value) != "two" {
+				t.Errorf("%d records, the first %q; want two and nothing again", len(recs), recs[0].Value)
+			}
+			return
+		}
+		if err := f.Err(); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
+			t.Fatalf("nothing more comes: %v", err)
+		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -83,32 +86,15 @@ func (m *member) state() (records, twice, moved int) {
 	return len(m.got), twice, m.moved
 }
 
-func (c *threeProcesses) client(opts ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	// A paused broker answers nothing, and its connections stand: by default a client waits for each of them for 10 s, one after another, and for 20 s
-	// if it has sent records.
-	limit := 3 * time.Second
-	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.seeds()...), kgo.RequestTimeoutOverhead(limit), kgo.ProduceRequestTimeout(limit), kgo.MetadataMinAge(50 * time.Millisecond),
-		kgo.UnknownTopicRetries(-1), kgo.WithContext(c.t.Context()), // at the end members take leave of nobody: brokers that were started again end before them
-	}, opts...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(cl.Close)
-	return cl
-}
-
 // TestGroupsOutliveTheirCoordinators takes each broker away in turn, and with it the coordinators of some groups. No member is given other partitions, and
 // nothing is read twice.
 func TestGroupsOutliveTheirCoordinators(t *testing.T) {
+	t.Parallel()
 	c := spawnThree(t)
 	ctx := within(t, ages)
 	producer := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(producer)
-	if _, err := adm.CreateTopic(ctx, 6, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 6, "orders")
 	//lint:ignore SA1029 it is franz-go's own key
 	modern := context.WithValue(ctx, "opt_in_kafka_next_gen_balancer_beta", true)
 	var all []*member
@@ -185,13 +171,11 @@ const steady = "broker.session.timeout.ms=10000"
 // TestCoordinatorThatIsCutOff: a broker that does not hear of the others does not say what a group has committed. One of them may know better by now, and a
 // consumer would begin where it was long ago.
 func TestCoordinatorThatIsCutOff(t *testing.T) {
-	t.Parallel() // it waits
+	t.Parallel()
 	c := spawnThree(t, steady)
 	ctx := within(t, 2*patience)
 	adm := kadm.NewClient(c.client())
-	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 7, -1)
 	if err := adm.CommitAllOffsets(ctx, "g", offsets); err != nil {
@@ -212,7 +196,7 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 		}
 		return resp.Groups[0].Topics[0].Partitions[0].CommittedOffset, wire.CodeNone
 	}
-	until(t, "told while all are there", func() bool { // others that are slow to answer are as good as away
+	testenv.Eventually(t, "told while all are there", func() bool { // others that are slow to answer are as good as away
 		at, code := committed()
 		if code == wire.CodeNone && at != 7 {
 			t.Errorf("offset %d", at)
@@ -224,14 +208,14 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 			p.freeze()
 		}
 	}
-	until(t, "silent, though it hears nothing of the others", func() bool { // who is stopped may answer for a moment, where many processes want the processor
+	testenv.Eventually(t, "silent, though it hears nothing of the others", func() bool { // who is stopped may answer for a moment, where many processes want the processor
 		_, code := committed()
 		return code == wire.CodeNotCoordinator
 	})
 	for _, p := range c.procs {
 		p.signal(syscall.SIGCONT)
 	}
-	until(t, "told when they are back", func() bool {
+	testenv.Eventually(t, "told when they are back", func() bool {
 		offsets, err := adm.FetchOffsets(ctx, "g")
 		o, ok := offsets.Lookup("orders", 0)
 		return err == nil && ok && o.At == 7
@@ -241,13 +225,11 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 // TestMembersOfACoordinatorThatIsCutOff: members can reach their coordinator, but the others cannot, and one of them may coordinate the group by now. They are
 // sent there, also who waits for a rebalance, and are members still when they come.
 func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
-	t.Parallel() // it waits
+	t.Parallel()
 	c := spawnThree(t, steady)
 	ctx := within(t, 2*patience)
 	adm := kadm.NewClient(c.client())
-	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 1, "orders")
 	var names []string
 	for i := range 20 {
 		names = append(names, fmt.Sprint("group", i))
@@ -273,7 +255,7 @@ func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
 	var ids []string
 	for _, group := range []string{calm, busy} {
 		var joined wire.JoinGroupResponse
-		until(t, "known to the coordinator that it is one", func() bool { // another broker has said so
+		testenv.Eventually(t, "known to the coordinator that it is one", func() bool { // another broker has said so
 			conn.call(3, join(group), &joined)
 			return joined.ErrorCode != wire.CodeNotCoordinator && joined.ErrorCode != wire.CodeCoordinatorLoadInProgress
 		})
@@ -299,7 +281,7 @@ func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
 			p.freeze()
 		}
 	}
-	until(t, "sent to another broker", func() bool { return beat(conn) == wire.CodeNotCoordinator })
+	testenv.Eventually(t, "sent to another broker", func() bool { return beat(conn) == wire.CodeNotCoordinator })
 	var resp wire.JoinGroupResponse
 	if waits.recv(3, corr, &resp); resp.ErrorCode != wire.CodeNotCoordinator {
 		t.Errorf("who waits for a rebalance is told %v", resp.ErrorCode)
@@ -307,7 +289,7 @@ func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
 	for _, p := range c.procs {
 		p.signal(syscall.SIGCONT)
 	}
-	until(t, "a member, wherever the group is", func() bool {
+	testenv.Eventually(t, "a member, wherever the group is", func() bool {
 		at := adm.FindGroupCoordinators(ctx, calm)[calm]
 		return at.Err == nil && beat(dial(t, fmt.Sprintf("%s:%d", at.Host, at.Port))) == wire.CodeNone
 	})

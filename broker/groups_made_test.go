@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -12,6 +13,7 @@ import (
 // TestFirstGroupsOfThree has the first groups of a cluster come to all brokers at once, each of which finds that there is no place for their offsets. One
 // such topic is made, and nothing is committed to another one that vanishes (crabka 364).
 func TestFirstGroupsOfThree(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	admins := make([]*kadm.Client, 3)
 	for i, b := range c.brokers {
@@ -26,7 +28,7 @@ func TestFirstGroupsOfThree(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, adm := range admins {
-		until(t, "all know the topic", func() bool {
+		testenv.Eventually(t, "all know the topic", func() bool {
 			m, err := adm.Metadata(within(t, patience), "t")
 			return err == nil && len(m.Topics["t"].Partitions) == 3
 		})

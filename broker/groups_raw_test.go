@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -74,7 +75,8 @@ func (c *rawConn) fetched(version int16, g wire.OffsetFetchRequestGroup) wire.Of
 }
 
 func TestDescribeGroupsByVersion(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	member := c.classicMember("g", "range", "t")
@@ -96,7 +98,8 @@ func TestDescribeGroupsByVersion(t *testing.T) {
 }
 
 func TestListGroupsByVersion(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	c.classicMember("classic", "range", "t")
@@ -138,7 +141,8 @@ func TestListGroupsByVersion(t *testing.T) {
 }
 
 func TestConsumerGroupHeartbeatErrors(t *testing.T) {
-	b := start(t, t.TempDir(), "group.consumer.max.size=2", "group.consumer.assignors=range")
+	t.Parallel()
+	b := start(t, memDir(t), "group.consumer.max.size=2", "group.consumer.assignors=range")
 	c := dial(t, b.addr)
 	c.create("t", 2)
 	instance, bad, uniform := "i", "(", "uniform"
@@ -193,7 +197,8 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 }
 
 func TestConsumerGroupDescribeByVersion(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 2)
 	c.classicMember("classic", "range", "t")
@@ -222,7 +227,8 @@ func TestConsumerGroupDescribeByVersion(t *testing.T) {
 }
 
 func TestDeleteGroupsByVersion(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	c.classicMember("busy", "range", "t")
@@ -247,7 +253,8 @@ func TestDeleteGroupsByVersion(t *testing.T) {
 
 // TestOtherCoordinators: share groups are not served, which is an invalid request, as of a type that is none.
 func TestOtherCoordinators(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	for _, kind := range []int8{wire.CoordinatorShare, 9} {
 		var resp wire.FindCoordinatorResponse
@@ -261,15 +268,16 @@ func TestOtherCoordinators(t *testing.T) {
 // TestGroupsDoNotHoldUpTheConnection: while the disk is busy, what members and those who commit send is begun all the same, and nothing is
 // answered that is not durable. (Who deletes waits for what his own connection has begun, so each has one here.)
 func TestGroupsDoNotHoldUpTheConnection(t *testing.T) {
+	t.Parallel()
 	var gate sync.RWMutex // held by the test while the disk is busy
-	fs := disk.Inject(disk.OS{}, func(op disk.Op, _ string) error {
+	fs := disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
 		if op == "sync" {
 			gate.RLock()
 			defer gate.RUnlock()
 		}
 		return nil
 	})
-	b := startWith(t, broker.Options{FS: fs}, t.TempDir())
+	b := startWith(t, broker.Options{FS: fs}, "/data")
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	member := c.classicMember("old", "range", "t")
@@ -292,7 +300,7 @@ func TestGroupsDoNotHoldUpTheConnection(t *testing.T) {
 	commit := c.send(8, simple("new"))
 	joined := c.send(1, joinRequest("modern", "m", "t"))
 	other := dial(t, b.addr)
-	until(t, "begun", func() bool { // the last of them
+	testenv.Eventually(t, "begun", func() bool { // the last of them
 		var d wire.ConsumerGroupDescribeResponse
 		other.call(1, &wire.ConsumerGroupDescribeRequest{GroupIDs: []string{"modern"}}, &d)
 		return d.Groups[0].ErrorCode == wire.CodeNone
@@ -336,7 +344,8 @@ func TestGroupsDoNotHoldUpTheConnection(t *testing.T) {
 // TestStaticConsumerComesBack: a static member that leaves for a while (epoch -2) finds its place under another member id, and the group
 // epoch is what it was. As long as it has not left nobody takes its place.
 func TestStaticConsumerComesBack(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 2)
 	instance := "i"
@@ -371,7 +380,8 @@ func TestStaticConsumerComesBack(t *testing.T) {
 
 // TestALargeGroup: what a thousand members say of themselves is written down in one piece, and takes more than a producer may write at once.
 func TestALargeGroup(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	conn := dial(t, b.addr)
 	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, ProtocolType: "many", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p", Metadata: make([]byte, 1200<<10)}}}
 	var joined wire.JoinGroupResponse

@@ -11,11 +11,12 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 // TestGroupSettings: every setting of groups is one that package group has.
 func TestGroupSettings(t *testing.T) {
-	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
+	c, err := config.Load(config.Sources{DataDir: "/data", Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "commit.log.file.bytes=2097152", "commit.log.files=2", "log.reserve.bytes=0",
 		"group.min.session.timeout.ms=1000", "group.max.session.timeout.ms=2000", "group.max.size=3", "group.initial.rebalance.delay.ms=4",
 		"group.consumer.max.size=5", "group.consumer.assignors=range", "group.consumer.migration.policy=downgrade",
@@ -25,7 +26,7 @@ func TestGroupSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := New(t.Context(), Options{Config: c, Logger: slog.New(slog.DiscardHandler)})
+	b, err := New(t.Context(), Options{Config: c, FS: disk.NewMem(), Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

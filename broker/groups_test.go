@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,22 +34,11 @@ func fillT(t *testing.T, addr string, n int) {
 	}
 }
 
-// until asks again and again until it is so.
-func until(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	for ctx := within(t, patience); !so(); {
-		if ctx.Err() != nil {
-			t.Fatalf("not %s", what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
 // settled waits until the consumer group g has n members that all have what they are to have.
 func settled(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGroup) {
 	t.Helper()
 	adm := kadm.NewClient(client(t, addr))
-	until(t, fmt.Sprintf("stable with %d members", n), func() bool {
+	testenv.Eventually(t, fmt.Sprintf("stable with %d members", n), func() bool {
 		all, err := adm.DescribeConsumerGroups(within(t, patience), "g")
 		if err != nil {
 			t.Fatal(err)
@@ -64,7 +54,7 @@ func settled(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGroup) {
 func share(t *testing.T, addr string, each int64, members ...*kgo.Client) {
 	t.Helper()
 	adm, seen := kadm.NewClient(client(t, addr)), map[string]bool{}
-	until(t, "read and committed", func() bool {
+	testenv.Eventually(t, "read and committed", func() bool {
 		for _, m := range members {
 			m.PollFetches(within(t, 50*time.Millisecond)).EachRecord(func(r *kgo.Record) { seen[fmt.Sprint(r.Partition, r.Offset)] = true })
 			if err := m.CommitUncommittedOffsets(within(t, patience)); err != nil {
@@ -88,7 +78,8 @@ func share(t *testing.T, addr string, each int64, members ...*kgo.Client) {
 }
 
 func TestConsumerGroupOfTheNewProtocol(t *testing.T) {
-	b := start(t, t.TempDir(), append(modern, anyHTTP)...)
+	t.Parallel()
+	b := start(t, memDir(t), append(modern, anyHTTP)...)
 	ctx := within(t, patience)
 	adm := b.admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
@@ -155,7 +146,8 @@ func theCommandsSeeIt(t *testing.T, addr string) {
 }
 
 func TestGroupsByAdmin(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir, modern...)
 	ctx := within(t, patience)
 	adm := b.admin()
@@ -166,7 +158,7 @@ func TestGroupsByAdmin(t *testing.T) {
 	offsets.AddOffset("t", 0, 3, -1)
 	offsets.AddOffset("u", 1, 4, -1)
 	m := b.member("m", kgo.InstanceID("static")) // of g, which reads t
-	until(t, "stable", func() bool {
+	testenv.Eventually(t, "stable", func() bool {
 		all, err := adm.DescribeGroups(ctx, "g")
 		return err == nil && all["g"].State == "Stable"
 	})
@@ -213,7 +205,7 @@ func TestGroupsByAdmin(t *testing.T) {
 		t.Errorf("leave: %+v, %v", resp, err)
 	}
 	m.Close()
-	until(t, "deleted", func() bool { // the member may have come back before it closed
+	testenv.Eventually(t, "deleted", func() bool { // the member may have come back before it closed
 		_, err := adm.DeleteGroup(ctx, "g")
 		if errors.Is(err, kerr.NonEmptyGroup) {
 			_, err = adm.LeaveGroup(ctx, kadm.LeaveGroup("g").InstanceIDs("static"))
@@ -230,7 +222,8 @@ func TestGroupsByAdmin(t *testing.T) {
 
 // TestOffsetsGoWithTheTopic: with the topic's deletion, and for good: not for the next topic of that name, and not by a restart.
 func TestOffsetsGoWithTheTopic(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	ctx := within(t, patience)
 	offsets := kadm.Offsets{}
@@ -249,7 +242,7 @@ func TestOffsetsGoWithTheTopic(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, when := range []string{"at once", "after a restart"} {
-		until(t, "gone "+when, func() bool { // when the tombstone is durable
+		testenv.Eventually(t, "gone "+when, func() bool { // when the tombstone is durable
 			got, err := b.admin().FetchOffsets(ctx, "g")
 			return err == nil && len(got) == 1 && got["kept"][0].At == 4
 		})
@@ -260,7 +253,8 @@ func TestOffsetsGoWithTheTopic(t *testing.T) {
 
 // TestOffsetsExpireOnTime: offsets with a retention of their own are taken out by the check, which the settings say how often comes.
 func TestOffsetsExpireOnTime(t *testing.T) {
-	b := start(t, t.TempDir(), "offsets.retention.check.interval.ms=10")
+	t.Parallel()
+	b := start(t, memDir(t), "offsets.retention.check.interval.ms=10")
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	c.create("kept", 1)
@@ -274,14 +268,15 @@ func TestOffsetsExpireOnTime(t *testing.T) {
 			t.Fatalf("%+v", resp)
 		}
 	}
-	until(t, "expired", func() bool {
+	testenv.Eventually(t, "expired", func() bool {
 		got := c.fetched(8, wire.OffsetFetchRequestGroup{GroupID: "g"})
 		return len(got.Topics) == 1 && got.Topics[0].Name == "kept"
 	})
 }
 
 func TestOffsetMetadataLimitIsASetting(t *testing.T) {
-	b := start(t, t.TempDir(), "offset.metadata.max.bytes=10")
+	t.Parallel()
+	b := start(t, memDir(t), "offset.metadata.max.bytes=10")
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	for n, want := range map[int]wire.ErrorCode{10: wire.CodeNone, 11: wire.CodeOffsetMetadataTooLarge} {
@@ -298,7 +293,8 @@ func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 
 // TestBothProtocolsInOneGroup: a group of consumers moves to the new protocol member by member, and back, while it reads.
 func TestBothProtocolsInOneGroup(t *testing.T) {
-	b := start(t, t.TempDir(), modern...)
+	t.Parallel()
+	b := start(t, memDir(t), modern...)
 	ctx := within(t, patience)
 	adm := b.admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
@@ -336,7 +332,7 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 		t.Errorf("%v", types)
 	}
 	fresh.Close()
-	until(t, "classic again", func() bool {
+	testenv.Eventually(t, "classic again", func() bool {
 		all, err := adm.DescribeGroups(ctx, "g")
 		return err == nil && all["g"].State == "Stable" && len(all["g"].Members) == 1
 	})
@@ -345,7 +341,8 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 
 // TestConsumersSeeNewTopics: who subscribes by a regular expression is given the partitions of topics that come, and rid of those that go.
 func TestConsumersSeeNewTopics(t *testing.T) {
-	b := start(t, t.TempDir(), modern...)
+	t.Parallel()
+	b := start(t, memDir(t), modern...)
 	ctx := within(t, patience)
 	adm := b.admin()
 	if _, err := adm.CreateTopics(ctx, 2, 1, nil, "ta", "other"); err != nil {
@@ -356,7 +353,7 @@ func TestConsumersSeeNewTopics(t *testing.T) {
 	defer m.Close()
 	assigned := func(want string) {
 		t.Helper()
-		until(t, "given "+want, func() bool {
+		testenv.Eventually(t, "given "+want, func() bool {
 			d := settled(t, b.addr, 1)
 			got := []string{}
 			for topic, partitions := range d.Members[0].Assignment {

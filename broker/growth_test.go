@@ -16,6 +16,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -35,21 +36,21 @@ func released(t *testing.T, commit string) (dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir = t.TempDir()
+	dir = memDir(t)
 	for r := tar.NewReader(z); ; {
 		h, err := r.Next()
 		if err == io.EOF {
-			return filepath.Join(dir, "data")
+			return dir
 		}
-		name := filepath.Join(dir, filepath.Clean("/"+h.Name))
+		name := filepath.Join(dir, strings.TrimPrefix(filepath.Clean("/"+h.Name), "/data"))
 		switch {
 		case err != nil:
 		case h.FileInfo().IsDir():
-			err = os.MkdirAll(name, 0o700)
+			err = diskOf(dir).MkdirAll(name)
 		default:
 			var b []byte
 			if b, err = io.ReadAll(r); err == nil {
-				err = os.WriteFile(name, b, 0o600)
+				err = writeFile(diskOf(dir), name, b)
 			}
 		}
 		if err != nil {
@@ -104,10 +105,11 @@ func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 // TestGrowth has a broker that was alone, with a directory of a release, become one of three while clients go on. Then it is taken away, and
 // the others have everything.
 func TestGrowth(t *testing.T) {
+	t.Parallel()
 	dir := released(t, "0054844")
 	ports := freeport.Find(t, 6)
 	set := func(i int) []string {
-		return append([]string{fmt.Sprint("node.id=", i+1), "commit.log.file.bytes=16777216", forEver,
+		return append([]string{fmt.Sprint("node.id=", i+1), forEver,
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
 			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, unhurried...)
 	}
@@ -154,8 +156,8 @@ func TestGrowth(t *testing.T) {
 	first.stop()
 	first = start(t, dir, set(0)...) // two lines more in its file
 	found := "controller.quorum.bootstrap.servers=" + fmt.Sprintf("127.0.0.1:%d", ports[3])
-	second := start(t, t.TempDir(), append(set(1), found)...)
-	start(t, t.TempDir(), append(set(2), found)...)
+	second := start(t, memDir(t), append(set(1), found)...)
+	start(t, memDir(t), append(set(2), found)...)
 	a := connect(t, addr)
 	left := 0
 	if _, err := a.Replicate(within(t, patience), 3, admin.Moving{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
@@ -164,7 +166,7 @@ func TestGrowth(t *testing.T) {
 	if _, err := a.Change(within(t, patience), admin.Resource{}, map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "in sync everywhere, the cluster's own topics too", func() bool {
+	testenv.Eventually(t, "in sync everywhere, the cluster's own topics too", func() bool {
 		o, err := a.Overview(within(t, patience))
 		return err == nil && len(o.Remarks) == 0 && o.Moving == 0
 	})

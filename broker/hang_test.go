@@ -3,12 +3,12 @@ package broker_test
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,25 +16,22 @@ import (
 
 // TestDiskHangs: when the disk of a broker does not answer any more, others lead what it led, and producers go on. It comes back when the disk does.
 func TestDiskHangs(t *testing.T) {
-	c := startThree(t, append(hurried, "leader.imbalance.check.interval.seconds=1")...)
-	ctx := within(t, ages)                                // brokers come and go until one controls the cluster
-	hasty := kgo.RequestTimeoutOverhead(10 * time.Second) // for a broker that hangs
-	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), hasty)
-	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	t.Parallel()
 	for name, controls := range map[string]bool{"a follower of the controller": false, "the controller": true} {
 		t.Run(name, func(t *testing.T) {
-			m, err := adm.Metadata(ctx)
-			if err != nil {
-				t.Fatal(err)
+			t.Parallel()
+			c := newThree(t, memDir, append(hurried, "leader.imbalance.check.interval.seconds=1")...)
+			disks := make([]*breaker, 3)
+			for i := range disks {
+				disks[i], c.failpoints[i] = failpoints(t, healthy)
 			}
-			i := int(m.Controller) % 3            // the next one
-			disk, own := failpoints(c.t, healthy) // this one and the broker go on after the subtest: the next one needs all three
-			c.brokers[i].stop()
-			c.brokers[i] = startWith(c.t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)
-			disk.hear()
+			c.startAll()
+			ctx := within(t, 2*patience)
+			hasty := kgo.RequestTimeoutOverhead(10 * time.Second) // for a broker that hangs
+			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), hasty)
+			adm := kadm.NewClient(cl)
+			createReplicated(t, adm, 3, "orders")
+			var i int
 			leads := func() (n int) {
 				m, err := adm.Metadata(ctx, "orders")
 				if err != nil {
@@ -47,26 +44,15 @@ func TestDiskHangs(t *testing.T) {
 				}
 				return n
 			}
-			until(t, "the broker leads again", func() bool { return leads() > 0 })
-			for controls { // the others hand that over, sooner or later to this one
-				m, err := adm.Metadata(ctx)
-				if err != nil {
-					t.Fatal(err)
+			testenv.Eventually(t, "the broker leads a partition", func() bool {
+				awaitFullISR(t, adm, "orders")
+				if i = int(awaitController(t, cl)) - 1; !controls {
+					i = (i + 1) % 3
 				}
-				j := int(m.Controller) - 1
-				if j == i {
-					break
-				}
-				if j >= 0 {
-					c.brokers[j].stop()
-					c.start(j)
-				}
-				until(t, "in sync", func() bool {
-					m, err := adm.Metadata(ctx, "orders")
-					return err == nil && len(m.Brokers) == 3 && !slices.ContainsFunc(m.Topics["orders"].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 3 })
-				})
-			}
-			until(t, "the broker leads again", func() bool { return leads() > 0 })
+				return leads() > 0
+			})
+			disk := disks[i]
+			disk.hear()
 			disk.say("delay=10m full=false skew=0s")
 			disk.hear()
 			created := make(chan error, 1)
@@ -90,12 +76,12 @@ func TestDiskHangs(t *testing.T) {
 			if err := cl.ProduceSync(ctx, kgo.StringRecord("x"), kgo.StringRecord("y"), kgo.StringRecord("z")).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "told how the cluster does by others, though this broker is asked", func() bool {
+			testenv.Eventually(t, "told how the cluster does by others, though this broker is asked", func() bool {
 				o, err := connect(t, c.brokers[i].addr).Overview(ctx)
 				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is away", i+1))
 			})
 			// Its own metadata waits for the disk, too. It hears from the controller that others lead, a moment after they do.
-			until(t, "the broker whose disk hangs sends nobody to itself", func() bool {
+			testenv.Eventually(t, "the broker whose disk hangs sends nobody to itself", func() bool {
 				said, err := cl.SeedBrokers()[i].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
 				return err == nil && ledIn(said, i+1) == 0
 			})
@@ -104,7 +90,7 @@ func TestDiskHangs(t *testing.T) {
 			}
 			disk.say(healthy)
 			disk.hear()
-			until(t, "the broker leads again", func() bool { return leads() > 0 })
+			testenv.Eventually(t, "the broker leads again", func() bool { return leads() > 0 })
 		})
 	}
 }
@@ -114,8 +100,9 @@ var hangs = regexp.MustCompile(`(?m)^streambus_disk_unanswered_seconds ([5-9]|\d
 
 // TestDiskHangsAlone: nobody takes over from a broker that is alone, so its log, /readyz and a metric say why its clients wait.
 func TestDiskHangsAlone(t *testing.T) {
+	t.Parallel()
 	disk, own := failpoints(t, healthy)
-	b := startWith(t, broker.Options{Failpoints: own}, t.TempDir(), anyHTTP)
+	b := startWith(t, broker.Options{Failpoints: own}, memDir(t), anyHTTP)
 	disk.hear()
 	cl := b.client(kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation())
 	if err := cl.ProduceSync(within(t, patience), kgo.StringRecord("x")).FirstErr(); err != nil {
@@ -125,7 +112,7 @@ func TestDiskHangsAlone(t *testing.T) {
 	disk.hear()
 	written := make(chan error, 1)
 	cl.Produce(within(t, ages), kgo.StringRecord("y"), func(_ *kgo.Record, err error) { written <- err })
-	until(t, "told that the disk hangs", func() bool {
+	testenv.Eventually(t, "told that the disk hangs", func() bool {
 		code, body := get(t, b.HTTPAddr(), "/readyz")
 		return code == 200 && strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "the disk does not answer")
 	})
@@ -137,7 +124,7 @@ func TestDiskHangsAlone(t *testing.T) {
 	if err := <-written; err != nil {
 		t.Error(err)
 	}
-	until(t, "told that it is over", func() bool {
+	testenv.Eventually(t, "told that it is over", func() bool {
 		_, body := get(t, b.HTTPAddr(), "/readyz")
 		return !strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "the disk answers again")
 	})

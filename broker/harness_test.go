@@ -1,51 +1,31 @@
 package broker_test
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/streambus/streambus/broker/internal/overdue"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
 )
 
-// program is the streambus binary, built once.
-var program string
-
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "streambus-test-")
-	if err != nil {
-		panic(err)
-	}
-	program = filepath.Join(dir, "streambus")
-	args := []string{"build", "-o", program}
-	if raceEnabled {
-		args = append(args, "-race")
-	}
-	if out, err := exec.Command("go", append(args, "./cmd/streambus")...).CombinedOutput(); err != nil {
-		panic(fmt.Sprintf("build streambus: %v\n%s", err, out))
-	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		os.RemoveAll(dir)
-		os.Exit(code)
-	}))
+	testenv.SetParallel(16)
+	goleak.VerifyTestMain(m)
 }
 
 // small keeps data directories small and quick to make.
@@ -60,7 +40,7 @@ type inProcess struct {
 	logs *safeBuffer
 }
 
-// start runs a broker on dir and closes it with the test.
+// start runs a broker on dir, a memDir or a real directory, and closes it with the test.
 func start(t *testing.T, dir string, set ...string) *inProcess {
 	t.Helper()
 	return startWith(t, broker.Options{}, dir, set...)
@@ -69,7 +49,12 @@ func start(t *testing.T, dir string, set ...string) *inProcess {
 func startWith(t *testing.T, o broker.Options, dir string, set ...string) *inProcess {
 	t.Helper()
 	overdue.Watch(t)
-	c, err := config.Load(config.Sources{DataDir: dir, Set: append(append([]string{"listeners=PLAINTEXT://127.0.0.1:0"}, small...), set...)})
+	if o.FS == nil {
+		o.FS = diskOf(dir)
+	}
+	// The port stays reserved after the broker stops, so that its clients never reach the broker of a parallel test.
+	listener := fmt.Sprint("listeners=PLAINTEXT://127.0.0.1:", freeport.Find(t, 1)[0])
+	c, err := config.Load(config.Sources{DataDir: dir, Set: slices.Concat([]string{listener}, small, set)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,6 +75,23 @@ func (b *inProcess) stop() {
 		b.t.Errorf("close: %v", err)
 	}
 	noBugs(b.t, b.logs.String())
+}
+
+// wantLog waits for a line of the log that has all these words.
+func (b *inProcess) wantLog(words ...string) {
+	b.t.Helper()
+	found := false
+	defer func() {
+		if !found {
+			b.t.Logf("the log:\n%s", b.logs)
+		}
+	}()
+	testenv.Eventually(b.t, fmt.Sprintf("a line of the log has %q", words), func() bool {
+		for line := range strings.Lines(b.logs.String()) {
+			found = found || !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) })
+		}
+		return found
+	})
 }
 
 // client gives a franz-go client that is closed with the test.
@@ -128,42 +130,6 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// process is a broker as a program.
-type process struct {
-	t      *testing.T
-	cmd    *exec.Cmd
-	addr   string
-	stderr *safeBuffer
-	exited chan struct{}
-	ready  chan struct{}
-}
-
-// spawn starts the program; ready is closed when it says so.
-func spawn(t *testing.T, args ...string) *process {
-	t.Helper()
-	overdue.Watch(t)
-	p := &process{t: t, cmd: exec.Command(program, args...), stderr: &safeBuffer{}, exited: make(chan struct{}), ready: make(chan struct{})}
-	out, err := p.cmd.StderrPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.cmd.Stdout = p.stderr
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { // ends with the process; wait and kill wait for it
-		p.read(bufio.NewScanner(out))
-		_ = p.cmd.Wait()
-		close(p.exited)
-	}()
-	t.Cleanup(func() {
-		p.kill()
-		noBugs(t, p.stderr.String())
-	})
-	return p
-}
-
 // noBugs looks for what a broker says if it is wrong inside, though it goes on.
 func noBugs(t *testing.T, said string) {
 	t.Helper()
@@ -173,68 +139,6 @@ func noBugs(t *testing.T, said string) {
 			t.Errorf("a broker has found a bug in itself:\n%s", said[at:min(at+4000, len(said))])
 		}
 	}
-}
-
-var listening = regexp.MustCompile(`broker is ready.* listen=(\S+)`)
-
-func (p *process) read(lines *bufio.Scanner) {
-	for lines.Scan() {
-		fmt.Fprintln(p.stderr, lines.Text())
-		if m := listening.FindStringSubmatch(lines.Text()); m != nil {
-			p.addr = m[1]
-			close(p.ready)
-		}
-	}
-}
-
-func spawnBroker(t *testing.T, dir, listener string, set ...string) *process {
-	t.Helper()
-	args := []string{"broker", "--data-dir", dir}
-	for _, s := range append(append([]string{"listeners=" + listener}, small...), set...) {
-		args = append(args, "--set", s)
-	}
-	return spawn(t, args...)
-}
-
-func (p *process) waitReady() {
-	p.t.Helper()
-	select {
-	case <-p.ready:
-	case <-p.exited:
-		p.t.Fatalf("the broker did not start:\n%s", p.stderr)
-	case <-time.After(patience):
-		p.t.Fatalf("the broker is not ready:\n%s", p.stderr)
-	}
-}
-
-// wait gives the exit code.
-func (p *process) wait() int {
-	p.t.Helper()
-	select {
-	case <-p.exited:
-		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
-		p.t.Fatalf("the program does not end:\n%s", p.stderr)
-		return -1
-	}
-}
-
-func (p *process) signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
-
-// freeze stops the process where it is, until the test ends. The signal alone takes its time on a busy machine: other threads may still answer.
-func (p *process) freeze() {
-	p.t.Helper()
-	p.signal(syscall.SIGSTOP)
-	p.t.Cleanup(func() { p.signal(syscall.SIGCONT) })
-	until(p.t, "stopped", func() bool {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
-		return err != nil || strings.HasPrefix(string(stat[bytes.LastIndexByte(stat, ')')+1:]), " T")
-	})
-}
-
-func (p *process) kill() {
-	p.signal(syscall.SIGKILL)
-	<-p.exited
 }
 
 // safeBuffer is a bytes.Buffer for several goroutines.

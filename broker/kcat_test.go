@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -10,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -38,6 +41,7 @@ func kcat(t *testing.T, stdin string, args ...string) string {
 }
 
 func TestKcat(t *testing.T) {
+	t.Parallel()
 	b := start(t, t.TempDir())
 	want := "one\ntwo\nthree\n"
 	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
@@ -59,21 +63,30 @@ func TestKcat(t *testing.T) {
 	}
 }
 
+// TestKcatSkipsMarkerNumbers checks that librdkafka ignores the number that the broker adds to a transaction marker.
+func TestKcatSkipsMarkerNumbers(t *testing.T) {
+	t.Parallel()
+	b := start(t, t.TempDir(), "offsets.topic.num.partitions=1")
+	writeLateMarkers(t, b)
+	got := kcat(t, "", "-b", b.addr, "-C", "-t", "t", "-o", "beginning", "-e", "-q", "-X", "isolation.level=read_committed")
+	if got != "x\nx\nx\n" {
+		t.Errorf("%q", got)
+	}
+}
+
 // The kernel must send what is fetched: seen from outside, by its system calls.
 func TestLargeFetchesGoBySendfile(t *testing.T) {
+	t.Parallel()
 	strace, err := exec.LookPath("strace")
 	if err != nil {
 		t.Skip("strace is not installed: apt-get install strace")
 	}
 	trace := filepath.Join(t.TempDir(), "trace")
-	args := []string{"-f", "-e", "trace=sendfile", "-o", trace, program, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
+	args := []string{"-f", "-e", "trace=sendfile", "-o", trace, testenv.Program(t, "streambus"), "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
 	for _, s := range small {
 		args = append(args, "--set", s)
 	}
-	old := program
-	program = strace
-	p := spawn(t, args...)
-	program = old
+	p := spawnProgram(t, strace, args...)
 	p.waitReady()
 	c := dial(t, p.addr)
 	c.create("t", 1)

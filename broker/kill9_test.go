@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,20 +25,15 @@ import (
 // acknowledged record may be lost or be elsewhere than the producer was told; what idempotent producers wrote is there once
 // and in order.
 func TestKill9(t *testing.T) {
-	kills := 50
-	if testing.Short() || raceEnabled {
-		kills = 8
-	}
-	newKillRun(t).run(kills)
+	t.Parallel()
+	newKillRun(t).run(testenv.Size(8, 50))
 }
 
 // newKillRun draws the moments of the kills. (The variable does not begin with STREAMBUS_, which the broker would take for a setting.)
 func newKillRun(t *testing.T) *killRun {
-	seed := uint64(time.Now().UnixNano())
-	if s := os.Getenv("KILL9_SEED"); s != "" {
-		seed, _ = strconv.ParseUint(s, 10, 64)
-	}
-	t.Logf("to repeat: KILL9_SEED=%d go test ./broker -run '^%s$'", seed, t.Name())
+	asked, _ := strconv.ParseUint(os.Getenv("KILL9_SEED"), 10, 64) // 0 if it is not set
+	seed := testenv.Seed(asked)
+	t.Logf("to repeat: KILL9_SEED=%d go test -tags e2e ./broker -run '^%s$'", seed, t.Name())
 	return &killRun{
 		t: t, dir: t.TempDir(), listener: fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", freeport.Find(t, 1)[0]), rng: rand.New(rand.NewPCG(seed, 0)),
 	}

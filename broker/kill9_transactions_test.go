@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -16,10 +19,8 @@ import (
 // TestKill9Transactions kills the broker again and again while transactions run. What was told to be committed is seen whole and once by a
 // consumer of committed records, what was told to be aborted never, and what nobody was told of whole or not at all.
 func TestKill9Transactions(t *testing.T) {
-	kills := 25
-	if testing.Short() || raceEnabled {
-		kills = 5
-	}
+	t.Parallel()
+	kills := testenv.Size(5, 25)
 	r := newKillRun(t)
 	r.spawn()
 	r.proc.waitReady()
@@ -37,9 +38,9 @@ func TestKill9Transactions(t *testing.T) {
 	}
 	recovering := r.kill(kills, func() {
 		before := ends.committed.Load()
-		until(t, "one more transaction is committed", func() bool { return ends.committed.Load() > before })
+		testenv.Eventually(t, "one more transaction is committed", func() bool { return ends.committed.Load() > before })
 	})
-	until(t, "enough is committed, and something aborted", func() bool { return int(ends.committed.Load()) >= kills && ends.aborted.Load() > 0 })
+	testenv.Eventually(t, "enough is committed, and something aborted", func() bool { return int(ends.committed.Load()) >= kills && ends.aborted.Load() > 0 })
 	stop()
 	running.Wait()
 	for _, w := range tellers { // each begins once more, which ends what was left open
@@ -85,14 +86,6 @@ const perTransaction = 7
 
 // account is a transaction.
 type account struct{ teller, n int }
-
-type outcome string
-
-const (
-	committed outcome = "committed"
-	aborted   outcome = "aborted"
-	unknown   outcome = "unknown"
-)
 
 // ends counts the transactions whose end was told.
 type ends struct{ committed, aborted atomic.Int64 }

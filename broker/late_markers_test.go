@@ -1,17 +1,28 @@
 package broker_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestLateMarkersEndNothingNew: a coordinator that gets no answer sends a marker again, and the first one may come when the producer has begun its next
 // transaction. By protocol 1 that has the same epoch.
 func TestLateMarkersEndNothingNew(t *testing.T) {
-	b := start(t, t.TempDir(), "offsets.topic.num.partitions=1")
+	t.Parallel()
+	b := start(t, memDir(t), "offsets.topic.num.partitions=1")
+	writeLateMarkers(t, b)
+	if got := readAll(t, b, "t", kgo.ReadCommitted()); !slices.Equal(got, []string{"x", "x", "x"}) {
+		t.Errorf("%q", got)
+	}
+}
+
+// writeLateMarkers commits three records to topic t with numbered markers, and checks that stale markers are fenced.
+func writeLateMarkers(t *testing.T, b *inProcess) {
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	id := "x"
@@ -64,9 +75,4 @@ func TestLateMarkersEndNothingNew(t *testing.T) {
 	end(13, wire.CodeNone)
 	begin()
 	end(0, wire.CodeNone) // an older broker's, or an administrator's
-	t.Run("other clients pass over the numbers", func(t *testing.T) {
-		if got := kcat(t, "", "-b", b.addr, "-C", "-t", "t", "-o", "beginning", "-e", "-q", "-X", "isolation.level=read_committed"); got != "x\nx\nx\n" {
-			t.Errorf("%q", got)
-		}
-	})
 }

@@ -1,7 +1,10 @@
+//go:build e2e
+
 package broker_test
 
 import (
 	"bytes"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,6 +21,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -57,7 +61,8 @@ func crowd(t *testing.T, addr string, n int) []net.Conn {
 
 // TestIdleConnectionsAreSmall: thousands that have said who they are, and wait.
 func TestIdleConnectionsAreSmall(t *testing.T) {
-	if raceEnabled {
+	t.Parallel()
+	if testenv.Race {
 		t.Skip("the race detector has memory of its own")
 	}
 	const n = 5000
@@ -92,7 +97,8 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 
 // TestClaimedFramesTakeNoMemory: a thousand connections that each announce a frame of 100 MiB, and send its first bytes.
 func TestClaimedFramesTakeNoMemory(t *testing.T) {
-	if raceEnabled {
+	t.Parallel()
+	if testenv.Race {
 		t.Skip("the race detector has memory of its own")
 	}
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
@@ -119,10 +125,8 @@ func TestClaimedFramesTakeNoMemory(t *testing.T) {
 // TestSlowConnectionsHoldNobodyUp: thousands of connections that send a byte a second of a request each, while another client works. How long
 // it waits with and without them is logged, not judged: a test has no clock to trust. That it is served, and what the crowd costs, is.
 func TestSlowConnectionsHoldNobodyUp(t *testing.T) {
-	n := 5000
-	if testing.Short() || raceEnabled {
-		n = 500
-	}
+	t.Parallel()
+	n := testenv.Size(500, 5000)
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
 	b.waitReady()
 	good := dial(t, b.addr)
@@ -170,7 +174,7 @@ func TestSlowConnectionsHoldNobodyUp(t *testing.T) {
 	}
 	close(stop)
 	t.Logf("%d bytes a second were sent by each of %d for %d beats; the broker grew by %d KiB", 1, n, <-sent, (b.resident()-before)>>10)
-	if grown := b.resident() - before; !raceEnabled && grown > int64(n)*20_000 { // the race detector has memory of its own
+	if grown := b.resident() - before; !testenv.Race && grown > int64(n)*20_000 { // the race detector has memory of its own
 		t.Errorf("the broker grew by %d KiB, want at most 20,000 bytes for each slow connection", grown>>10)
 	}
 }
@@ -178,7 +182,8 @@ func TestSlowConnectionsHoldNobodyUp(t *testing.T) {
 // TestBombs sends a megabyte that claims to hold much more, of each codec, to a topic whose records are compressed anew, so that it has to be
 // opened: it is refused as too large, and takes little memory.
 func TestBombs(t *testing.T) {
-	if raceEnabled {
+	t.Parallel()
+	if testenv.Race {
 		t.Skip("the race detector has memory of its own")
 	}
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
@@ -226,7 +231,8 @@ func TestBombs(t *testing.T) {
 // TestRequestsStayWithinTheirMemory sends requests that are together many times what requests may have: all are read, and the broker has at no
 // time much more than that.
 func TestRequestsStayWithinTheirMemory(t *testing.T) {
-	if raceEnabled {
+	t.Parallel()
+	if testenv.Race {
 		t.Skip("the race detector has memory of its own")
 	}
 	const limit, size, clients = 64 << 20, 20 << 20, 16
@@ -265,4 +271,102 @@ func shorter(t *testing.T, kind batch.Codec) batch.Batch {
 		t.Fatal(err)
 	}
 	return plain.Recoded(packed, kind)
+}
+
+// TestManyStrangers: a connection that has not logged in costs little, whatever it announces, and not for long (CVE-2022-34917 and the like).
+func TestManyStrangers(t *testing.T) {
+	t.Parallel()
+	if testenv.Race {
+		t.Skip("the race detector has memory of its own")
+	}
+	b := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
+		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
+	b.waitReady()
+	before := b.resident()
+	all := crowd(t, b.addr, 1000)
+	for i, c := range all {
+		announced := uint32(100 << 20)
+		if i%2 == 0 {
+			announced = 60_000 // as much as is taken
+		}
+		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, announced), 0, 18, 0, 3, 0, 0)); err != nil && !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
+			t.Fatal(err)
+		}
+	}
+	end := time.Now().Add(patience)
+	for i, c := range all {
+		_ = c.SetReadDeadline(end)
+		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Fatalf("connection %d is still open", i)
+		}
+	}
+	if grown := b.peak() - before; grown > 50<<20 {
+		t.Errorf("1,000 strangers cost %d MiB", grown>>20)
+	}
+}
+
+// A thousand connections that claim a hundred mebibytes each must not be believed.
+func TestClaimedSizesTakeNoMemory(t *testing.T) {
+	t.Parallel()
+	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
+	p.waitReady()
+	before := rssOf(t, p.cmd.Process.Pid)
+	claim := hex(100<<20, make([]byte, 100)...)
+	for range 1000 {
+		dial(t, p.addr).bytes(claim)
+	}
+	var m wire.MetadataResponse
+	dial(t, p.addr).call(1, &wire.MetadataRequest{}, &m)
+	limit := 64 << 20
+	if testenv.Race {
+		limit *= 4
+	}
+	if grown := rssOf(t, p.cmd.Process.Pid) - before; grown > limit {
+		t.Errorf("the broker has grown by %d MiB", grown>>20)
+	}
+}
+
+func rssOf(t *testing.T, pid int) int {
+	t.Helper()
+	b, err := os.ReadFile("/proc/" + itoa(pid) + "/statm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return atoi(strings.Fields(string(b))[1]) * os.Getpagesize()
+}
+
+// TestTLSConnectionsThatWait: a thousand clients that have said who they are and announced a frame of 100 MiB, and send no more of it.
+func TestTLSConnectionsThatWait(t *testing.T) {
+	t.Parallel()
+	if testenv.Race {
+		t.Skip("the race detector has memory of its own")
+	}
+	dir, trusting := newCerts(t)
+	b := spawnBroker(t, t.TempDir(), "SSL://127.0.0.1:0", overTLS(dir)[1:]...)
+	b.waitReady()
+	connect := func() *tls.Conn {
+		c, err := tls.Dial("tcp", b.addr, trusting)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { c.Close() })
+		return c
+	}
+	if err := apiVersions(connect()); err != nil {
+		t.Fatal(err)
+	}
+	before := b.resident()
+	for range 1000 {
+		if _, err := connect().Write([]byte{6, 64, 0, 0, 0, 0, 0, 9, 0, 0, 0, 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := apiVersions(connect()); err != nil { // what came before has been read
+		t.Fatal(err)
+	}
+	grown := b.resident() - before
+	t.Logf("%d KiB for 1,000 connections with TLS", grown>>10)
+	if grown > 64<<20 {
+		t.Errorf("%d MiB for 1,000 connections with TLS, want at most 64", grown>>20)
+	}
 }

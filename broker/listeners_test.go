@@ -12,7 +12,8 @@ import (
 
 // TestEachListenerHasItsAddress: whoever comes by one listener is told that one's address, whatever he asks for, and can go on there.
 func TestEachListenerHasItsAddress(t *testing.T) {
-	b := start(t, t.TempDir(), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0", "listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
+	t.Parallel()
+	b := start(t, memDir(t), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0", "listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
 		"advertised.listeners=OUTSIDE://localhost:0")
 	for name, host := range map[string]string{"INSIDE": "127.0.0.1", "OUTSIDE": "localhost"} {
 		t.Run(name, func(t *testing.T) {

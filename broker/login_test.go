@@ -1,15 +1,12 @@
 package broker_test
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -77,28 +74,10 @@ func (l *locked) logIn(m sasl.Mechanism) error {
 	return err
 }
 
-// wantLog waits for a line of the log.
-func (l *locked) wantLog(words ...string) {
-	l.t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
-		for line := range strings.Lines(l.logs.String()) {
-			missing := false
-			for _, w := range words {
-				missing = missing || !strings.Contains(line, w)
-			}
-			if !missing {
-				return
-			}
-		}
-		if time.Now().After(deadline) {
-			l.t.Fatalf("no line of the log has %q:\n%s", words, l.logs)
-		}
-	}
-}
-
 // TestLogins: who knows a user's password gets in, and nobody else; the client hears the same words whatever was wrong, and the log what it was.
 func TestLogins(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := startLocked(t, dir)
 	b.user("alice", "wonder-alice")
 	b.user("bob", "wonder-bob")
@@ -143,7 +122,8 @@ func TestLogins(t *testing.T) {
 
 // TestOldLogin is the way of clients before Kafka 1.0 and of kafka-python 2.0: after version 0 of the handshake messages have no header.
 func TestOldLogin(t *testing.T) {
-	b := startLocked(t, t.TempDir())
+	t.Parallel()
+	b := startLocked(t, memDir(t))
 	b.user("alice", "wonder")
 	for _, m := range mechanisms("", "alice", "wonder") {
 		c := dial(t, b.door)
@@ -183,7 +163,8 @@ func (c *rawConn) message(b []byte) {
 
 // TestBeforeLogin: nothing but what a login needs is answered, and the log says what the client lacks.
 func TestBeforeLogin(t *testing.T) {
-	b := startLocked(t, t.TempDir())
+	t.Parallel()
+	b := startLocked(t, memDir(t))
 	b.user("alice", "wonder")
 	var shake wire.SASLHandshakeResponse
 	choose := func(c *rawConn, mechanism string) wire.ErrorCode {
@@ -233,9 +214,9 @@ func TestBeforeLogin(t *testing.T) {
 
 // TestLoginEnds: a login that has a limit ends with it, whichever way the client came (KAFKA-9241), unless it logs in again.
 func TestLoginEnds(t *testing.T) {
-	t.Parallel()                 // it waits
+	t.Parallel()
 	const life = 4 * time.Second // on a busy machine a request can take long to come
-	b := startLocked(t, t.TempDir(), fmt.Sprint("connections.max.reauth.ms=", life.Milliseconds()))
+	b := startLocked(t, memDir(t), fmt.Sprint("connections.max.reauth.ms=", life.Milliseconds()))
 	b.user("alice", "wonder")
 	b.user("bob", "builder")
 	logIn := func(c *rawConn, mechanism, message string) (resp wire.SASLAuthenticateResponse) {
@@ -284,7 +265,8 @@ func TestLoginEnds(t *testing.T) {
 
 // TestDeletedUsers: their connections end though nothing is asked on them, and a changed password leaves them.
 func TestDeletedUsers(t *testing.T) {
-	b := startLocked(t, t.TempDir())
+	t.Parallel()
+	b := startLocked(t, memDir(t))
 	b.user("alice", "wonder")
 	b.user("bob", "builder")
 	in := func(message string) *rawConn {
@@ -306,40 +288,10 @@ func TestDeletedUsers(t *testing.T) {
 	bob.call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{})
 }
 
-// TestManyStrangers: a connection that has not logged in costs little, whatever it announces, and not for long (CVE-2022-34917 and the like).
-func TestManyStrangers(t *testing.T) {
-	if raceEnabled {
-		t.Skip("the race detector has memory of its own")
-	}
-	b := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
-		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
-	b.waitReady()
-	before := b.resident()
-	all := crowd(t, b.addr, 1000)
-	for i, c := range all {
-		announced := uint32(100 << 20)
-		if i%2 == 0 {
-			announced = 60_000 // as much as is taken
-		}
-		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, announced), 0, 18, 0, 3, 0, 0)); err != nil && !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
-			t.Fatal(err)
-		}
-	}
-	end := time.Now().Add(patience)
-	for i, c := range all {
-		_ = c.SetReadDeadline(end)
-		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Fatalf("connection %d is still open", i)
-		}
-	}
-	if grown := b.peak() - before; grown > 50<<20 {
-		t.Errorf("1,000 strangers cost %d MiB", grown>>20)
-	}
-}
-
 // TestNoCodeByTheNetwork: what Kafka reads users from cannot be set, and who tries hears what to do instead (CVE-2023-25194).
 func TestNoCodeByTheNetwork(t *testing.T) {
-	b := startLocked(t, t.TempDir())
+	t.Parallel()
+	b := startLocked(t, memDir(t))
 	value := "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=wonder;"
 	for _, key := range []string{"sasl.jaas.config", "listener.name.sasl_plaintext.plain.sasl.jaas.config"} {
 		done, err := b.admin().AlterBrokerConfigs(within(t, patience), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)
@@ -351,6 +303,7 @@ func TestNoCodeByTheNetwork(t *testing.T) {
 
 // TestReleasedUsersLogIn: who had a password when no release took logins yet has it still.
 func TestReleasedUsersLogIn(t *testing.T) {
+	t.Parallel()
 	b := startLocked(t, released(t, "0054844"), "commit.log.file.bytes=16777216")
 	alice := scram.Auth{User: "alice", Pass: "wonderland"}
 	if err := b.logIn(alice.AsSha512Mechanism()); err != nil {

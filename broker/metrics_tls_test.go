@@ -16,6 +16,7 @@ import (
 
 // TestMetricsByCertificate: in place of a token a client's certificate does, if its owner may describe the cluster; probes have neither.
 func TestMetricsByCertificate(t *testing.T) {
+	t.Parallel()
 	b, _, as := certified(t, "http.listeners=https://:0", "http.client.certificates.enable=true")
 	_, port, _ := net.SplitHostPort(b.HTTPAddr().String())
 	ask := func(c *tls.Config, path string) int {
@@ -44,8 +45,8 @@ func TestMetricsByCertificate(t *testing.T) {
 			t.Errorf("%s, %s: %d, want %d", x.who, x.path, got, x.want)
 		}
 	}
-	b.waitForLog(t, `audit.request="GET /metrics" audit.operation=describe audit.resource=cluster`)
-	b.waitForLog(t, `audit.allow_it="streambus acl create --allow User:CN=prometheus --operation describe --cluster"`)
+	b.wantLog(`audit.request="GET /metrics" audit.operation=describe audit.resource=cluster`)
+	b.wantLog(`audit.allow_it="streambus acl create --allow User:CN=prometheus --operation describe --cluster"`)
 	rule := kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationDescribe).Allow("User:CN=prometheus").AllowHosts()
 	if made, err := kadm.NewClient(b.client(kgo.DialTLSConfig(admin))).CreateACLs(t.Context(), rule); err != nil || len(made) != 1 || made[0].Err != nil {
 		t.Fatal(made, err)

@@ -7,13 +7,15 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestMirrorBringsRules: the rules about what is copied come along, and whoever mirrors is told what does not.
 func TestMirrorBringsRules(t *testing.T) {
-	from, to := startLocked(t, t.TempDir()), startLocked(t, t.TempDir())
+	t.Parallel()
+	from, to := startLocked(t, memDir(t)), startLocked(t, memDir(t))
 	from.user("alice", "wonder")
 	ctx := t.Context()
 	source, target := connect(t, from.addr), connect(t, to.addr)
@@ -51,7 +53,8 @@ func TestMirrorBringsRules(t *testing.T) {
 // TestTurnedOverIsNoCopy: a topic that was turned over while others are still copied keeps its records, whatever becomes of the original, and holds
 // nobody up.
 func TestTurnedOverIsNoCopy(t *testing.T) {
-	from, to := start(t, t.TempDir()), start(t, t.TempDir())
+	t.Parallel()
+	from, to := start(t, memDir(t)), start(t, memDir(t))
 	ctx := within(t, 2*patience)
 	source, target := connect(t, from.addr), connect(t, to.addr)
 	write := func(topic string) {
@@ -78,13 +81,13 @@ func TestTurnedOverIsNoCopy(t *testing.T) {
 		o, _ := all.Lookup(topic, 0)
 		return o.Offset
 	}
-	until(t, "copied", func() bool { return ends("moved") == 1 })
+	testenv.Eventually(t, "copied", func() bool { return ends("moved") == 1 })
 	if _, err := target.TurnOver(ctx, source, admin.Mirroring{Topics: []string{"moved"}}); err != nil {
 		t.Fatal(err)
 	}
 	write("moved") // by somebody who was forgotten
 	write("others")
-	until(t, "the other topic goes on", func() bool { return ends("others") == 1 })
+	testenv.Eventually(t, "the other topic goes on", func() bool { return ends("others") == 1 })
 	var cut kadm.Offsets
 	cut.AddOffset("moved", 0, 2, -1)
 	if _, err := from.admin().DeleteRecords(ctx, cut); err != nil {

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestMovesAgain gives commands that move partitions while others are still on their way, and interrupts one.
 func TestMovesAgain(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	ctx := within(t, 2*patience)
 	a := connect(t, c.brokers[0].addr)
@@ -36,7 +38,7 @@ func TestMovesAgain(t *testing.T) {
 	if _, err := a.Move(ctx, admin.Moving{Throttle: 1, NoWait: true}, "slow", nil, to); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it is on its way", func() bool { return len(replicas()) == 2 })
+	testenv.Eventually(t, "it is on its way", func() bool { return len(replicas()) == 2 })
 
 	// The copy that goes when the move is over is none to count on.
 	plan, err := a.Replicate(ctx, 2, admin.Moving{DryRun: true}, "slow")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -25,6 +26,7 @@ func (w *waited) take() time.Duration { return time.Duration(w.ns.Swap(0)) }
 // TestPlannedMoves has leaders change while producers wait for one broker only: nothing that they were told is lost, not even there. The log says
 // how long the longest of them waited.
 func TestPlannedMoves(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, "auto.leader.rebalance.enable=false", "num.partitions=6")
 	adm := kadm.NewClient(c.client())
 	if _, err := adm.CreateTopic(within(t, patience), 6, 3, nil, "orders"); err != nil {
@@ -33,23 +35,30 @@ func TestPlannedMoves(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var producers sync.WaitGroup
-	sent, longest := make([]int, 6), waited{}
+	sent, longest := make([]atomic.Int64, 6), waited{}
 	for p := range 6 {
 		producers.Go(func() {
 			cl := c.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 				kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }), kgo.MetadataMinAge(10*time.Millisecond))
 			for ctx.Err() == nil {
 				begin := time.Now()
-				if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(p), Value: []byte(fmt.Sprint(sent[p]))}).FirstErr(); err != nil {
-					t.Errorf("partition %d, record %d: %v", p, sent[p], err)
+				if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: int32(p), Value: []byte(fmt.Sprint(sent[p].Load()))}).FirstErr(); err != nil {
+					t.Errorf("partition %d, record %d: %v", p, sent[p].Load(), err)
 					return
 				}
 				longest.note(time.Since(begin))
-				sent[p]++
+				sent[p].Add(1)
 			}
 		})
 	}
-	time.Sleep(200 * time.Millisecond) // some load
+	progress := func() {
+		t.Helper()
+		for p := range sent {
+			before := sent[p].Load()
+			testenv.Eventually(t, "each producer has written more", func() bool { return sent[p].Load() >= before+50 || t.Failed() })
+		}
+	}
+	progress()
 	for round := range 4 {
 		var to kadm.AlterPartitionAssignmentsReq // the same brokers, another one preferred
 		for p := range int32(6) {
@@ -59,7 +68,7 @@ func TestPlannedMoves(t *testing.T) {
 		if r, err := adm.AlterPartitionAssignments(within(t, patience), to); err != nil || r.Error() != nil {
 			t.Fatal(r, err)
 		}
-		until(t, "led by the preferred brokers", func() bool {
+		testenv.Eventually(t, "led by the preferred brokers", func() bool {
 			r, err := adm.ElectLeaders(within(t, patience), kadm.ElectPreferredReplica, nil)
 			if err != nil {
 				return false
@@ -86,14 +95,14 @@ func TestPlannedMoves(t *testing.T) {
 		if n == 2 { // the next move comes between
 			continue
 		}
-		until(t, "the partitions have moved", func() bool {
+		testenv.Eventually(t, "the partitions have moved", func() bool {
 			r, err := adm.ListPartitionReassignments(within(t, patience), kadm.TopicsSet{"orders": {0: {}, 1: {}, 2: {}, 3: {}, 4: {}, 5: {}}})
 			return err == nil && len(r) == 0
 		})
 	}
 	t.Logf("leaders that let go of their partitions: %v", longest.take())
 	c.brokers[1].stop()
-	time.Sleep(200 * time.Millisecond)
+	progress()
 	stop()
 	producers.Wait()
 	t.Logf("a broker stops: %v", longest.take())
@@ -101,7 +110,7 @@ func TestPlannedMoves(t *testing.T) {
 	left := 0
 	for p := range seen {
 		seen[p] = map[string]bool{}
-		left += sent[p]
+		left += int(sent[p].Load())
 	}
 	consumer := c.client(kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for ctx := within(t, patience); left > 0 && ctx.Err() == nil; {
@@ -114,7 +123,8 @@ func TestPlannedMoves(t *testing.T) {
 	}
 	if left > 0 {
 		t.Errorf("%d records that were acknowledged are lost", left)
-		for p, n := range sent {
+		for p := range sent {
+			n := sent[p].Load()
 			for i := range n {
 				if !seen[p][fmt.Sprint(i)] {
 					t.Logf("partition %d: %d of %d", p, i, n)

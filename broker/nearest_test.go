@@ -12,6 +12,7 @@ import (
 
 // TestNearestReplica has consumers read from the follower in their rack (KIP-392), and go on elsewhere when it stops.
 func TestNearestReplica(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	ctx := within(t, patience)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))

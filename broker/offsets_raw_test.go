@@ -3,12 +3,14 @@ package broker_test
 import (
 	"testing"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
 // TestOffsetsByTopicIDAndEpoch: OffsetCommit and OffsetFetch 9 (member epochs) and 10 (topic ids).
 func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	id, unknown := c.topicID("t"), wire.UUID{1, 2, 3}
@@ -66,7 +68,8 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 
 // TestUndecidedOffsetsAreUnstable: require_stable (KIP-447) is of OffsetFetch 7 and later.
 func TestUndecidedOffsetsAreUnstable(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	txn := "x"
@@ -103,7 +106,7 @@ func TestUndecidedOffsetsAreUnstable(t *testing.T) {
 	if c.call(3, &wire.EndTxnRequest{TransactionalID: txn, ProducerID: init.ProducerID, ProducerEpoch: init.ProducerEpoch, Committed: true}, &ended); ended.ErrorCode != 0 {
 		t.Fatalf("%+v", ended)
 	}
-	until(t, "committed", func() bool {
+	testenv.Eventually(t, "committed", func() bool {
 		code, offset := at(7, true)
 		return code == 0 && offset == 5
 	})

@@ -11,7 +11,8 @@ import (
 )
 
 func TestDeleteRecords(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	c := dial(t, b.addr)
 	c.create("t", 3)
@@ -61,7 +62,8 @@ func TestDeleteRecords(t *testing.T) {
 }
 
 func TestCreatePartitions(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	type topic = wire.CreatePartitionsRequestTopic
@@ -109,8 +111,9 @@ func TestCreatePartitions(t *testing.T) {
 
 // TestDescribeTopicPartitionsPages: every page has as much as was asked for, and all of them together have each partition once.
 func TestDescribeTopicPartitionsPages(t *testing.T) {
+	t.Parallel()
 	const most = 9 // whatever is asked for
-	b := start(t, t.TempDir(), fmt.Sprint("max.request.partition.size.limit=", most))
+	b := start(t, memDir(t), fmt.Sprint("max.request.partition.size.limit=", most))
 	c := dial(t, b.addr)
 	for i, name := range []string{"c", "a", "b", "d"} {
 		c.create(name, int32(i+1))
@@ -177,46 +180,9 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 	}
 }
 
-func TestDescribeLogDirs(t *testing.T) {
-	dir := t.TempDir()
-	b := start(t, dir)
-	c := dial(t, b.addr)
-	c.create("t", 2)
-	if err := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 1, Value: make([]byte, 1000)}).FirstErr(); err != nil {
-		t.Fatal(err)
-	}
-	until(t, "counted", func() bool { // that comes a moment after the acknowledgement
-		var resp wire.DescribeLogDirsResponse
-		c.call(1, &wire.DescribeLogDirsRequest{}, &resp)
-		return resp.Results[0].Topics[0].Partitions[1].PartitionSize > 0
-	})
-	type topic = wire.DescribeLogDirsRequestTopic
-	for v := int16(1); v <= 5; v++ {
-		var resp wire.DescribeLogDirsResponse
-		c.call(v, &wire.DescribeLogDirsRequest{}, &resp)
-		if len(resp.Results) != 1 || len(resp.Results[0].Topics) != 1 || len(resp.Results[0].Topics[0].Partitions) != 2 {
-			t.Fatalf("version %d: %+v", v, resp)
-		}
-		d := resp.Results[0]
-		if p := d.Topics[0].Partitions; d.LogDir != dir || d.ErrorCode != wire.CodeNone || p[0].PartitionSize != 0 || p[1].PartitionSize < 1000 || p[1].OffsetLag != 0 {
-			t.Errorf("version %d: %+v", v, d)
-		}
-		if v < 4 && d.TotalBytes != -1 || v >= 4 && (d.TotalBytes <= 0 || d.UsableBytes <= 0 || d.UsableBytes > d.TotalBytes) {
-			t.Errorf("version %d: %d of %d bytes", v, d.UsableBytes, d.TotalBytes)
-		}
-		c.call(v, &wire.DescribeLogDirsRequest{Topics: []topic{{Name: "t", Partitions: []int32{1, 1, 7}}, {Name: "none", Partitions: []int32{0}}}}, &resp)
-		if x := resp.Results[0].Topics; len(x) != 1 || len(x[0].Partitions) != 1 || x[0].Partitions[0].PartitionIndex != 1 {
-			t.Errorf("version %d: %+v", v, x)
-		}
-		c.call(v, &wire.DescribeLogDirsRequest{Topics: []topic{}}, &resp)
-		if len(resp.Results) != 1 || len(resp.Results[0].Topics) != 0 {
-			t.Errorf("version %d: %+v", v, resp)
-		}
-	}
-}
-
 func TestReassignmentsOfOneBroker(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 2)
 	for v := int16(0); v <= 1; v++ {
@@ -245,7 +211,8 @@ func TestReassignmentsOfOneBroker(t *testing.T) {
 }
 
 func TestElectLeaders(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	for v := int16(0); v <= 2; v++ {

@@ -8,25 +8,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestPowerCutsOfACluster has one of three brokers, or all of them, lose power at some operation of a disk while records are written. What was
 // acknowledged is there afterwards, once, and the cluster takes more.
 func TestPowerCutsOfACluster(t *testing.T) {
-	seed, n := *cutSeed, 2
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	switch {
-	case *cuts < 0:
+	t.Parallel()
+	seed, n := testenv.Seed(*cutSeed), testenv.Size(1, 2)
+	if *cuts < 0 {
 		n = 100
-	case testing.Short() || raceEnabled:
-		n = 1
 	}
 	for i := range uint64(n) {
 		for _, all := range []bool{false, true} {
@@ -50,9 +45,7 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 	}
 	c := startThreeOn(t, fs, hurried...)
 	ctx := within(t, 2*patience)
-	if _, err := kadm.NewClient(c.client()).CreateTopic(ctx, 3, 3, nil, cutTopic); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, kadm.NewClient(c.client()), 3, cutTopic)
 	first := disks[rng.IntN(3)]
 	first.off = func() {
 		for _, d := range disks {

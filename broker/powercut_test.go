@@ -10,22 +10,21 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var (
-	cutSeed = flag.Uint64("broker.cutseed", 0, "seed of what a power cut leaves; 0 draws one")
+	cutSeed = flag.Uint64("broker.cutseed", 0, "seed of what a power cut leaves; 0: fixed, or fresh in a nightly run")
 	cutStep = flag.Int("broker.cutstep", 0, "cut the power at this operation only; 0: see broker.cuts")
-	cuts    = flag.Int("broker.cuts", 15, "cut the power at so many operations of each protocol, spread evenly; -1: at each of about 500")
+	cuts    = flag.Int("broker.cuts", testenv.Size(5, 15), "cut the power at so many operations of each protocol, spread evenly; -1: at each of about 500")
 )
 
 // cutDisk is a disk in memory whose power goes at its nth operation that changes something: nothing after it works, and left is what there
@@ -95,13 +94,8 @@ const (
 // another group commits, and a third one of the new protocol has a member; then it starts the broker on what is left. Both protocols of
 // transactions are tried.
 func TestPowerCutAtEveryStep(t *testing.T) {
-	seed := *cutSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	if (testing.Short() || raceEnabled) && *cuts > 5 {
-		*cuts = 5
-	}
+	t.Parallel()
+	seed := testenv.Seed(*cutSeed)
 	for _, protocol := range []int16{1, 2} {
 		t.Run(fmt.Sprintf("transaction.version=%d", protocol), func(t *testing.T) {
 			steps := runCut(t, seed, protocol, 0)

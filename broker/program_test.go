@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -12,13 +14,14 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // output runs the program to its end.
 func output(t *testing.T, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	cmd := exec.CommandContext(within(t, patience), program, args...)
+	cmd := exec.CommandContext(within(t, patience), testenv.Program(t, "streambus"), args...)
 	cmd.Env = append(os.Environ(), env...)
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -30,6 +33,7 @@ func output(t *testing.T, env []string, args ...string) (stdout, stderr string, 
 }
 
 func TestExitCodes(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	bad := filepath.Join(dir, "bad.yaml")
 	if err := os.WriteFile(bad, []byte("log:\n  segmnt.bytes: 1\n"), 0o600); err != nil {
@@ -62,6 +66,8 @@ func TestExitCodes(t *testing.T) {
 		{"bad environment", []string{"config", "check"}, []string{"STREAMBUS_NUM_PARTITIONS=x"}, 78, []string{"STREAMBUS_NUM_PARTITIONS", "num.partitions"}},
 		{"good", []string{"config", "check"}, nil, 0, nil},
 		{"in the clear for all", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://0.0.0.0:0"}, nil, 78, []string{"--insecure"}},
+		{"no file of first users", []string{"broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+			"--set", "bootstrap.user.file=" + filepath.Join(dir, "users")}, nil, 78, []string{"no such file"}},
 		{"busy port", []string{"broker", "--data-dir", dir, "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port)}, nil, 1,
 			[]string{fmt.Sprint("port ", port), "in use", "--set listeners="}},
 		{"busy port of a second broker", []string{"broker", "--nodes", "2", "--data-dir", filepath.Join(dir, "two"), "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port-101)}, nil, 1,
@@ -86,6 +92,7 @@ func TestExitCodes(t *testing.T) {
 }
 
 func TestHelpTeaches(t *testing.T) {
+	t.Parallel()
 	for _, args := range [][]string{{"--help"}, {"broker", "--help"}, {"config", "--help"}, {"version", "--help"}, {"completion", "--help"}} {
 		out, _, _ := output(t, nil, args...)
 		if !strings.Contains(out, "Usage:") || len(out) < 100 {
@@ -104,6 +111,7 @@ func TestHelpTeaches(t *testing.T) {
 }
 
 func TestVersionJSON(t *testing.T) {
+	t.Parallel()
 	out, _, code := output(t, nil, "version", "--json")
 	var v struct {
 		Go   string
@@ -121,6 +129,7 @@ func TestVersionJSON(t *testing.T) {
 }
 
 func TestLockedDirectory(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	first := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
 	first.waitReady()
@@ -136,6 +145,7 @@ func TestLockedDirectory(t *testing.T) {
 }
 
 func TestTermDrainsAndKeepsEverything(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	p := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
 	p.waitReady()

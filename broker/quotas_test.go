@@ -15,7 +15,8 @@ import (
 // TestMutationsHaveAQuota is KIP-599: what exceeds it is refused in versions that know the error, and only held up in older ones. Each
 // request has a connection of its own, for one that is held up is not read from.
 func TestMutationsHaveAQuota(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 2)
 	var set wire.AlterClientQuotasResponse
@@ -83,7 +84,8 @@ func TestMutationsHaveAQuota(t *testing.T) {
 }
 
 func TestDeleteTopicsRules(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("a", 1)
 	c.create("b", 1)
@@ -119,7 +121,8 @@ func TestDeleteTopicsRules(t *testing.T) {
 // TestBytesHaveAQuota is KIP-13: what was produced or fetched is answered as ever, and the response says how long the client is to wait. What it
 // fetches before is empty, on whatever connection.
 func TestBytesHaveAQuota(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	dial(t, b.addr).create("t", 1)
 	var set wire.AlterClientQuotasResponse
 	dial(t, b.addr).call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
@@ -158,7 +161,8 @@ func (h *throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bo
 
 // TestAQuotaHoldsAProducerBack is an operator who sets a quota and removes it again, and a producer of franz-go's that is told so.
 func TestAQuotaHoldsAProducerBack(t *testing.T) {
-	b, ctx := start(t, t.TempDir()), within(t, patience)
+	t.Parallel()
+	b, ctx := start(t, memDir(t)), within(t, patience)
 	dial(t, b.addr).create("t", 1)
 	a := connect(t, b.addr)
 	produce := func(client string) int32 {

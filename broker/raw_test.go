@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -120,6 +119,7 @@ func hex(n int32, rest ...byte) []byte {
 }
 
 func TestBadInputClosesThatConnectionOnly(t *testing.T) {
+	t.Parallel()
 	header := []byte{0, 3, 0, 1, 0, 0, 0, 9, 0, 1, 'c'} // Metadata 1
 	cases := map[string]struct {
 		send []byte
@@ -143,7 +143,7 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			b := start(t, t.TempDir(), "socket.request.max.bytes=1048588") // one each: such lines are rationed
+			b := start(t, memDir(t), "socket.request.max.bytes=1048588") // one each: such lines are rationed
 			good := dial(t, b.addr)
 			good.create("t", 1)
 			before := len(b.logs.String())
@@ -168,7 +168,8 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 }
 
 func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.bytes(hex(10, 0, 18, 0, 99, 0, 0, 0, 42, 0, 0))
 	var resp wire.APIVersionsResponse
@@ -197,7 +198,8 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 }
 
 func TestResponsesInOrderAndNoneWaitsForAnother(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	f := c.send(11, fetchRequest("t", 0, 0)) // has nothing yet, and waits for ages if the produce behind it is not begun
@@ -220,7 +222,8 @@ func TestResponsesInOrderAndNoneWaitsForAnother(t *testing.T) {
 }
 
 func TestAcksThatAreNone(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	req := produceRequest("t", 0, built(-1, 0, 0, "v"))
@@ -240,7 +243,8 @@ func TestAcksThatAreNone(t *testing.T) {
 }
 
 func TestFetchRules(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 2)
 	var produced wire.ProduceResponse
@@ -309,7 +313,8 @@ func TestFetchRules(t *testing.T) {
 }
 
 func TestFencedLeaderEpoch(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	dial(t, b.addr).create("t", 1)
 	b.stop()
@@ -323,7 +328,8 @@ func TestFencedLeaderEpoch(t *testing.T) {
 }
 
 func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 10_000, RebalanceTimeoutMs: 10_000, ProtocolType: "sr",
 		Protocols: []wire.JoinGroupRequestProtocol{{Name: "v0", Metadata: []byte("me")}}}
@@ -357,7 +363,8 @@ func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 }
 
 func TestParkedRequestsAreAnsweredWhenTheBrokerGoesDown(t *testing.T) {
-	b := start(t, t.TempDir(), fmt.Sprint("group.initial.rebalance.delay.ms=", ages.Milliseconds()))
+	t.Parallel()
+	b := start(t, memDir(t), fmt.Sprint("group.initial.rebalance.delay.ms=", ages.Milliseconds()))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	f := c.send(11, fetchRequest("t", 0, 0))
@@ -382,7 +389,8 @@ func TestParkedRequestsAreAnsweredWhenTheBrokerGoesDown(t *testing.T) {
 }
 
 func TestOffsetCommitRules(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	commit := func(version int16, change func(*wire.OffsetCommitRequest)) wire.ErrorCode {
@@ -428,7 +436,8 @@ func TestOffsetCommitRules(t *testing.T) {
 }
 
 func TestMetadataVersions(t *testing.T) {
-	b := start(t, t.TempDir(), "auto.create.topics.enable=true")
+	t.Parallel()
+	b := start(t, memDir(t), "auto.create.topics.enable=true")
 	c := dial(t, b.addr)
 	c.create("t", 2)
 	var resp wire.MetadataResponse
@@ -473,7 +482,8 @@ func TestMetadataVersions(t *testing.T) {
 }
 
 func TestFindCoordinatorVersions(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	for v := int16(0); v <= 6; v++ {
 		var resp wire.FindCoordinatorResponse
@@ -487,38 +497,10 @@ func TestFindCoordinatorVersions(t *testing.T) {
 	}
 }
 
-// A thousand connections that claim a hundred mebibytes each must not be believed.
-func TestClaimedSizesTakeNoMemory(t *testing.T) {
-	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
-	p.waitReady()
-	before := rssOf(t, p.cmd.Process.Pid)
-	claim := hex(100<<20, make([]byte, 100)...)
-	for range 1000 {
-		dial(t, p.addr).bytes(claim)
-	}
-	var m wire.MetadataResponse
-	dial(t, p.addr).call(1, &wire.MetadataRequest{}, &m)
-	limit := 64 << 20
-	if raceEnabled {
-		limit *= 4
-	}
-	if grown := rssOf(t, p.cmd.Process.Pid) - before; grown > limit {
-		t.Errorf("the broker has grown by %d MiB", grown>>20)
-	}
-}
-
-func rssOf(t *testing.T, pid int) int {
-	t.Helper()
-	b, err := os.ReadFile("/proc/" + itoa(pid) + "/statm")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return atoi(strings.Fields(string(b))[1]) * os.Getpagesize()
-}
-
 // librdkafka 2.16 asks for the metadata of all topics with a null of four bytes in place of one.
 func TestBytesBehindARequestAreIgnored(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	body := []byte{0, 0, 0, 0, 1, 0, 0}

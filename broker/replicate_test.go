@@ -13,6 +13,7 @@ import (
 // TestAFollowerIsRefusedAtOnce has a follower ask for what the leader has to refuse while an earlier fetch of it waits for records. After a change of
 // leaders it may ask too early, and producers wait until it knows that it has to ask again.
 func TestAFollowerIsRefusedAtOnce(t *testing.T) {
+	t.Parallel()
 	c := startThree(t)
 	cl := c.client()
 	adm := kadm.NewClient(cl)

@@ -12,7 +12,8 @@ import (
 
 // What a topic is set to counts for what clients send: keys, times, replicas, the broker's own time, its compression.
 func TestProduceIsHeldToTheTopicsSettings(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	ctx := within(t, patience)
 	adm := b.admin()
 	for name, configs := range map[string]map[string]*string{

@@ -7,15 +7,17 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestShrinkToOne takes the first of two brokers out, as the manual says: the only one that votes. The second one has everything then, and can be changed.
 func TestShrinkToOne(t *testing.T) {
+	t.Parallel()
 	ports := freeport.Find(t, 4)
 	join := func(i int, more ...string) *inProcess {
-		return start(t, t.TempDir(), append([]string{
+		return start(t, memDir(t), append([]string{
 			fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[2+i]),
 			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT",
 		}, slices.Concat(unhurried, more)...)...)
@@ -29,18 +31,18 @@ func TestShrinkToOne(t *testing.T) {
 	}
 	// The cluster gives its own topics as many copies as it can: the first broker gets its copy back as soon as it is drained.
 	group := kadm.NewClient(client(t, second.addr))
-	until(t, "a group has an offset", func() bool {
+	testenv.Eventually(t, "a group has an offset", func() bool {
 		return group.CommitAllOffsets(ctx, "readers", kadm.OffsetsFromRecords(kgo.Record{Topic: "before"})) == nil
 	})
 	if _, err := c.Drain(ctx, 1, admin.Moving{}); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the cluster's own topic is on both brokers", func() bool {
+	testenv.Eventually(t, "the cluster's own topic is on both brokers", func() bool {
 		topics, err := group.ListTopicsWithInternal(ctx, "__consumer_offsets")
 		return err == nil && topics["__consumer_offsets"].Partitions.NumReplicas() == 2
 	})
 	first.stop()
-	until(t, "the broker is forgotten", func() bool {
+	testenv.Eventually(t, "the broker is forgotten", func() bool {
 		_, err := c.Forget(ctx, 1)
 		return err == nil
 	})

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -29,6 +31,7 @@ func bySocket(dir string) kgo.Opt {
 
 // TestSocket: whoever may open the data directory's socket may do everything, without a login; nobody else can open it, however long its path.
 func TestSocket(t *testing.T) {
+	t.Parallel()
 	for name, dir := range map[string]string{"short": t.TempDir(), "long": filepath.Join(t.TempDir(), strings.Repeat("long", 40))} {
 		t.Run(name, func(t *testing.T) {
 			b := start(t, dir, "listeners=SASL_PLAINTEXT://127.0.0.1:0")
@@ -66,6 +69,7 @@ func TestSocket(t *testing.T) {
 
 // TestKilledBrokersSocket: what a killed broker leaves is in nobody's way, and a file of that name that is no socket is left alone.
 func TestKilledBrokersSocket(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	socket := filepath.Join(dir, broker.SocketName)
 	ln, err := net.Listen("unix", socket)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -11,19 +13,19 @@ import (
 
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // TestMostVotersAreLost has two of three brokers lose their disks at once. The third goes on with all records, and the others join it with empty ones.
 func TestMostVotersAreLost(t *testing.T) {
-	c := startThree(t, hurried...)
+	t.Parallel()
+	c := startThreeOnDisk(t, hurried...)
 	ctx := within(t, ages)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
-	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 3, "orders")
 	if _, err := adm.CreateTopic(ctx, 1, 2, nil, "elsewhere"); err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +34,7 @@ func TestMostVotersAreLost(t *testing.T) {
 	if r, err := adm.AlterPartitionAssignments(ctx, there); err != nil || r.Error() != nil {
 		t.Fatal(r, err)
 	}
-	until(t, "elsewhere has moved", func() bool {
+	testenv.Eventually(t, "elsewhere has moved", func() bool {
 		r, err := adm.ListPartitionReassignments(ctx, kadm.TopicsSet{"elsewhere": {0: {}}})
 		return err == nil && len(r) == 0
 	})
@@ -45,7 +47,7 @@ func TestMostVotersAreLost(t *testing.T) {
 		}
 	}
 	write(cl, 0, 100)
-	until(t, "all in sync", func() bool { // or the survivor could not know that it has all
+	testenv.Eventually(t, "all in sync", func() bool { // or the survivor could not know that it has all
 		m, err := adm.Metadata(ctx, "orders")
 		return err == nil && !slices.ContainsFunc(m.Topics["orders"].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 3 })
 	})
@@ -81,7 +83,7 @@ func TestMostVotersAreLost(t *testing.T) {
 			t.Errorf("record %d is there %d times", i, n)
 		}
 	}
-	until(t, "three vote", func() bool {
+	testenv.Eventually(t, "three vote", func() bool {
 		_, voters, _ := quorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
@@ -90,10 +92,11 @@ func TestMostVotersAreLost(t *testing.T) {
 // TestGivenUpBrokersComeBack: one of three was told to decide alone, and the two others are back with their disks. Without it they go on by themselves, and it
 // does not start beside them. Beside it they join.
 func TestGivenUpBrokersComeBack(t *testing.T) {
-	c := startThree(t, "controller.quorum.election.timeout.ms=3000") // two of them have to elect a leader, and keep it
+	t.Parallel()
+	c := startThreeOnDisk(t, "controller.quorum.election.timeout.ms=3000") // two of them have to elect a leader, and keep it
 	ctx := within(t, ages)
 	cl := c.client()
-	until(t, "three vote", func() bool {
+	testenv.Eventually(t, "three vote", func() bool {
 		_, voters, _ := quorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
@@ -135,7 +138,7 @@ func TestGivenUpBrokersComeBack(t *testing.T) {
 	others()
 	for _, b := range c.brokers {
 		cl := b.client()
-		until(t, "three vote, and all know what the one has decided", func() bool {
+		testenv.Eventually(t, "three vote, and all know what the one has decided", func() bool {
 			_, voters, _ := quorumOf(ctx, t, cl)
 			all, err := kadm.NewClient(cl).ListTopics(ctx, "new")
 			return len(voters) == 3 && err == nil && all["new"].Err == nil

@@ -22,6 +22,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,24 +49,11 @@ func overTLS(dir string) []string {
 	return []string{"listeners=SSL://127.0.0.1:0", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile), "tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile)}
 }
 
-// waitForLog waits until the broker has said so.
-func (b *inProcess) waitForLog(t *testing.T, what string) {
-	t.Helper()
-	poll, ctx := time.NewTicker(5*time.Millisecond), within(t, patience)
-	defer poll.Stop()
-	for !strings.Contains(b.logs.String(), what) {
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			t.Fatalf("the log lacks %q:\n%s", what, b.logs)
-		}
-	}
-}
-
 // TestTLS: records go there and back, and a new certificate counts from the next connection on, while those that are open live on.
 func TestTLS(t *testing.T) {
+	t.Parallel()
 	dir, trusting := newCerts(t)
-	b := start(t, t.TempDir(), overTLS(dir)...)
+	b := start(t, memDir(t), overTLS(dir)...)
 	c := b.client(kgo.DialTLSConfig(trusting), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	value := bytes.Repeat([]byte("0123456789abcdef"), 50_000)
 	for range 5 {
@@ -130,25 +118,22 @@ func apiVersions(c net.Conn) error {
 
 // TestFilesAreFollowed: nobody has to say that a certificate is new.
 func TestFilesAreFollowed(t *testing.T) {
-	t.Parallel() // it waits
+	t.Parallel()
 	dir, trusting := newCerts(t)
-	b := start(t, t.TempDir(), overTLS(dir)...)
+	b := start(t, memDir(t), overTLS(dir)...)
 	newer, trustingNewer := newCerts(t)
 	for _, f := range []string{certs.ServerFile, certs.ServerKeyFile} {
 		if err := os.Rename(filepath.Join(newer, f), filepath.Join(dir, f)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for ctx := within(t, patience); ; time.Sleep(100 * time.Millisecond) {
+	testenv.Eventually(t, "the new certificate is in use", func() bool {
 		c, err := tls.Dial("tcp", b.addr, trustingNewer)
 		if err == nil {
 			c.Close()
-			break
 		}
-		if ctx.Err() != nil {
-			t.Fatalf("the new certificate is not in use: %v", err)
-		}
-	}
+		return err == nil
+	})
 	if _, err := tls.Dial("tcp", b.addr, trusting); err == nil {
 		t.Error("the old certificate is still in use")
 	}
@@ -156,9 +141,10 @@ func TestFilesAreFollowed(t *testing.T) {
 
 // TestWrongWays: who comes in the wrong way hears it soon, and the broker's log says what he needs.
 func TestWrongWays(t *testing.T) {
+	t.Parallel()
 	dir, trusting := newCerts(t)
 	_, stranger := newCerts(t)
-	b := start(t, t.TempDir(), append(overTLS(dir), "listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0")...)
+	b := start(t, memDir(t), append(overTLS(dir), "listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0")...)
 	clear := b.Address("PLAINTEXT").String()
 
 	t.Run("in the clear at the TLS port", func(t *testing.T) {
@@ -174,20 +160,20 @@ func TestWrongWays(t *testing.T) {
 		if got, err := io.ReadAll(c); len(got) > 0 || err != nil { // old Java clients take a TLS alert for a size, and run out of memory
 			t.Errorf("answered with %x, %v; want an end without a byte", got, err)
 		}
-		b.waitForLog(t, "the client needs security.protocol=SSL")
+		b.wantLog("the client needs security.protocol=SSL")
 	})
 	t.Run("TLS at a port in the clear", func(t *testing.T) {
 		if _, err := tls.Dial("tcp", clear, trusting); err == nil {
 			t.Error("there is TLS")
 		}
-		b.waitForLog(t, "the client needs security.protocol=PLAINTEXT")
+		b.wantLog("the client needs security.protocol=PLAINTEXT")
 	})
 	t.Run("the authority is unknown", func(t *testing.T) {
 		var unknown x509.UnknownAuthorityError
 		if _, err := tls.Dial("tcp", b.addr, stranger); !errors.As(err, &unknown) {
 			t.Errorf("%v", err)
 		}
-		b.waitForLog(t, "give it the CA's certificate")
+		b.wantLog("give it the CA's certificate")
 	})
 	t.Run("another host's name", func(t *testing.T) {
 		other := trusting.Clone()
@@ -196,7 +182,7 @@ func TestWrongWays(t *testing.T) {
 		if _, err := tls.Dial("tcp", b.addr, other); !errors.As(err, &name) {
 			t.Errorf("%v", err)
 		}
-		b.waitForLog(t, "by a name that the certificate has")
+		b.wantLog("by a name that the certificate has")
 	})
 	t.Run("a browser", func(t *testing.T) {
 		web := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: trusting.Clone(), DisableKeepAlives: true}}
@@ -215,12 +201,13 @@ func TestWrongWays(t *testing.T) {
 		if _, err := tls.Dial("tcp", b.addr, old); err == nil {
 			t.Error("TLS 1.1 is spoken")
 		}
-		b.waitForLog(t, "TLS handshake: tls: client offered only unsupported versions")
+		b.wantLog("TLS handshake: tls: client offered only unsupported versions")
 	})
 }
 
 // TestMetricsOverTLS: others may read metrics who have the token, over TLS; the certificate's end is among them.
 func TestMetricsOverTLS(t *testing.T) {
+	t.Parallel()
 	dir, trusting := newCerts(t)
 	token := filepath.Join(dir, "token")
 	if err := os.WriteFile(token, []byte("let me in"), 0o600); err != nil {
@@ -234,7 +221,7 @@ func TestMetricsOverTLS(t *testing.T) {
 	if _, err := broker.New(t.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, broker.ErrPlaintext) || !strings.Contains(err.Error(), "http.token.file") {
 		t.Errorf("without a token others are let in: %v", err)
 	}
-	b := start(t, t.TempDir(), append(set, "http.token.file="+token)...)
+	b := start(t, memDir(t), append(set, "http.token.file="+token)...)
 	web := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
 	_, port, _ := net.SplitHostPort(b.HTTPAddr().String())
 	ask := func(path, authorization string) (int, string) {
@@ -264,7 +251,7 @@ func TestMetricsOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	var metrics string
-	until(t, "told of the handshake", func() bool { // the client may be done with it before the broker
+	testenv.Eventually(t, "told of the handshake", func() bool { // the client may be done with it before the broker
 		code, body := ask("/metrics", "Bearer let me in")
 		if code != 200 {
 			t.Fatalf("/metrics: %d %s", code, body)
@@ -290,7 +277,7 @@ func TestMetricsOverTLS(t *testing.T) {
 func certified(t *testing.T, set ...string) (b *inProcess, dir string, as func(name string) *tls.Config) {
 	t.Helper()
 	dir, trusting := newCerts(t)
-	b = start(t, t.TempDir(), append(append(overTLS(dir), "ssl.client.auth=required", "tls.ca.file="+filepath.Join(dir, certs.CAFile), "super.users=User:CN=admin"), set...)...)
+	b = start(t, memDir(t), append(append(overTLS(dir), "ssl.client.auth=required", "tls.ca.file="+filepath.Join(dir, certs.CAFile), "super.users=User:CN=admin"), set...)...)
 	return b, dir, func(name string) *tls.Config {
 		made, err := certs.Client(dir, name, time.Now())
 		if err != nil {
@@ -320,6 +307,7 @@ func mayCreate(t *testing.T, b *inProcess, as *tls.Config, topic string) error {
 
 // TestClientsAreWhoTheirCertificatesSay: the whole name counts, part by part; rules go by it; and who shows none, or one of another authority, hears so.
 func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
+	t.Parallel()
 	b, _, as := certified(t)
 	if err := mayCreate(t, b, as("admin"), "t"); err != nil {
 		t.Errorf("a super user may not create a topic: %v", err)
@@ -329,7 +317,7 @@ func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
 			t.Errorf("%q may create a topic: %v", name, err)
 		}
 	}
-	b.waitForLog(t, `User:CN=admin2`)
+	b.wantLog(`User:CN=admin2`)
 	_, trusting := newCerts(t)
 	trusting.InsecureSkipVerify = true // this is about the broker's judgement
 	if c, err := tls.Dial("tcp", b.addr, trusting); err == nil {
@@ -338,7 +326,7 @@ func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
 		}
 		c.Close()
 	}
-	b.waitForLog(t, "the client shows no certificate, and this listener wants one (ssl.client.auth=required) that CN=StreamBus-CA-")
+	b.wantLog("the client shows no certificate, and this listener wants one (ssl.client.auth=required) that CN=StreamBus-CA-")
 	other, _ := newCerts(t)
 	made, err := certs.Client(other, "admin", time.Now())
 	if err != nil {
@@ -353,11 +341,12 @@ func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
 		}
 		c.Close()
 	}
-	b.waitForLog(t, "is not trusted; those are that CN=StreamBus-CA-")
+	b.wantLog("is not trusted; those are that CN=StreamBus-CA-")
 }
 
 // TestMappedNames: rules make users of certificates, and whose name fits none is not let in.
 func TestMappedNames(t *testing.T) {
+	t.Parallel()
 	b, _, as := certified(t, "ssl.principal.mapping.rules=RULE:CN=([a-z]+)/$1/U", "super.users=User:ALICE")
 	if err := mayCreate(t, b, as("alice"), "t"); err != nil {
 		t.Errorf("CN=alice is not ALICE: %v", err)
@@ -369,11 +358,12 @@ func TestMappedNames(t *testing.T) {
 		}
 		c.Close()
 	}
-	b.waitForLog(t, "no rule of ssl.principal.mapping.rules makes a user of the client's certificate")
+	b.wantLog("no rule of ssl.principal.mapping.rules makes a user of the client's certificate")
 }
 
 // TestTrustIsNotResumed: who is no longer trusted is refused at the next connection, whatever the client remembers of the last one.
 func TestTrustIsNotResumed(t *testing.T) {
+	t.Parallel()
 	b, dir, as := certified(t)
 	client := as("admin")
 	client.ClientSessionCache = tls.NewLRUClientSessionCache(10)
@@ -403,8 +393,9 @@ func TestTrustIsNotResumed(t *testing.T) {
 // TestNobodyGetsAnothersBytes: clients with TLS and without read different topics at the same time, over buffers that connections share, and each
 // gets what is its topic's.
 func TestNobodyGetsAnothersBytes(t *testing.T) {
+	t.Parallel()
 	dir, trusting := newCerts(t)
-	b := start(t, t.TempDir(), append(overTLS(dir), "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0")...)
+	b := start(t, memDir(t), append(overTLS(dir), "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0")...)
 	const records = 40
 	var readers sync.WaitGroup
 	for i, listener := range []string{"SSL", "PLAINTEXT", "SSL", "PLAINTEXT", "SSL"} {
@@ -448,7 +439,8 @@ func TestNobodyGetsAnothersBytes(t *testing.T) {
 // TestFromPlaintextToTLS: the guide's way from a broker that asks nobody who he is to one that does. Clients go on at each step, and keep what they
 // have written.
 func TestFromPlaintextToTLS(t *testing.T) {
-	data := t.TempDir()
+	t.Parallel()
+	data := memDir(t)
 	dir, trusting := newCerts(t)
 	secure := append(overTLS(dir), "ssl.client.auth=required", "tls.ca.file="+filepath.Join(dir, certs.CAFile))
 	made, err := certs.Client(dir, "alice", time.Now())
@@ -485,8 +477,9 @@ func TestFromPlaintextToTLS(t *testing.T) {
 
 // TestSecretsStayWhereTheyAre: a password that was given in the settings is in no log line, metric or answer, and no client says which files are read.
 func TestSecretsStayWhereTheyAre(t *testing.T) {
+	t.Parallel()
 	dir, trusting := newCerts(t)
-	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "ssl.keystore.password=hunter2", "ssl.key.password=hunter2", "listener.name.ssl.ssl.truststore.password=hunter2")...)
+	b := start(t, memDir(t), append(overTLS(dir), anyHTTP, "ssl.keystore.password=hunter2", "ssl.key.password=hunter2", "listener.name.ssl.ssl.truststore.password=hunter2")...)
 	adm := kadm.NewClient(b.client(kgo.DialTLSConfig(trusting)))
 	told, err := adm.DescribeBrokerConfigs(t.Context(), 1)
 	if err != nil {
@@ -508,40 +501,5 @@ func TestSecretsStayWhereTheyAre(t *testing.T) {
 		if r := done[0]; r.Err == nil || !strings.Contains(r.ErrMessage, "replace the file") {
 			t.Errorf("%s: %v, %q; want a refusal, and what to do", key, r.Err, r.ErrMessage)
 		}
-	}
-}
-
-// TestTLSConnectionsThatWait: a thousand clients that have said who they are and announced a frame of 100 MiB, and send no more of it.
-func TestTLSConnectionsThatWait(t *testing.T) {
-	if raceEnabled {
-		t.Skip("the race detector has memory of its own")
-	}
-	dir, trusting := newCerts(t)
-	b := spawnBroker(t, t.TempDir(), "SSL://127.0.0.1:0", overTLS(dir)[1:]...)
-	b.waitReady()
-	connect := func() *tls.Conn {
-		c, err := tls.Dial("tcp", b.addr, trusting)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
-	if err := apiVersions(connect()); err != nil {
-		t.Fatal(err)
-	}
-	before := b.resident()
-	for range 1000 {
-		if _, err := connect().Write([]byte{6, 64, 0, 0, 0, 0, 0, 9, 0, 0, 0, 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := apiVersions(connect()); err != nil { // what came before has been read
-		t.Fatal(err)
-	}
-	grown := b.resident() - before
-	t.Logf("%d KiB for 1,000 connections with TLS", grown>>10)
-	if grown > 64<<20 {
-		t.Errorf("%d MiB for 1,000 connections with TLS, want at most 64", grown>>20)
 	}
 }

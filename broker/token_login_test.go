@@ -58,8 +58,9 @@ func issuer(t *testing.T) (settings []string, token func(audience string, life t
 // TestTokenLogins: a good token lets in, and the client hears for how long. Of a bad one the log says at once what is wrong, and once: there are clients that go away
 // when they hear of it, and others that ask again.
 func TestTokenLogins(t *testing.T) {
+	t.Parallel()
 	settings, token := issuer(t)
-	b := startLocked(t, t.TempDir(), settings...)
+	b := startLocked(t, memDir(t), settings...)
 	in := func(token string) error { return b.logIn(oauth.Auth{Token: token}.AsMechanism()) }
 	if err := in(token("streambus", time.Hour)); err != nil {
 		t.Error(err)

@@ -10,7 +10,8 @@ import (
 
 // TestAdministratorsTools is what tools do by another codec than this project's: franz-go's.
 func TestAdministratorsTools(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	adm, ctx := b.admin(), within(t, patience)
 	if _, err := adm.CreateTopic(ctx, 2, 1, nil, "t"); err != nil {
 		t.Fatal(err)

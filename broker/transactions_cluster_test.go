@@ -1,3 +1,5 @@
+//go:build e2e
+
 package broker_test
 
 import (
@@ -13,13 +15,12 @@ import (
 // TestTransactionsOutliveTheirCoordinators has a group read, process and write in transactions while each broker in turn is killed and comes back:
 // each record is processed once.
 func TestTransactionsOutliveTheirCoordinators(t *testing.T) {
+	t.Parallel()
 	c := spawnThree(t)
 	ctx := within(t, ages)
 	producer := c.client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(producer)
-	if _, err := adm.CreateTopics(ctx, 3, 3, nil, "in", "out"); err != nil {
-		t.Fatal(err)
-	}
+	createReplicated(t, adm, 3, "in", "out")
 	w := &worker{c: c}
 	w.open(ctx)
 	defer func() { w.session.Close() }()

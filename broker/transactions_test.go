@@ -79,7 +79,8 @@ func readAll(t *testing.T, b *inProcess, topic string, level kgo.IsolationLevel)
 
 // TestTransactions: what commits is seen whole, what aborts never by a consumer of committed records, and so it is after a restart.
 func TestTransactions(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	if _, err := b.admin().CreateTopic(within(t, patience), 3, 1, nil, "ledger"); err != nil {
 		t.Fatal(err)
@@ -155,7 +156,8 @@ func TestTransactions(t *testing.T) {
 
 // TestExactlyOnce: a group's offsets and its records commit together, while members come and go in the middle.
 func TestExactlyOnce(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	ctx := within(t, patience)
 	if _, err := b.admin().CreateTopics(ctx, 3, 1, nil, "in", "out"); err != nil {
 		t.Fatal(err)
@@ -215,3 +217,12 @@ func TestExactlyOnce(t *testing.T) {
 		t.Errorf("%d records, want %d", len(got), n)
 	}
 }
+
+// outcome is what a producer was told about its transaction.
+type outcome string
+
+const (
+	committed outcome = "committed"
+	aborted   outcome = "aborted"
+	unknown   outcome = "unknown"
+)

@@ -9,7 +9,8 @@ import (
 )
 
 func TestClientQuotas(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	c := dial(t, b.addr)
 	type part = wire.AlterClientQuotasRequestEntity
@@ -109,7 +110,8 @@ func TestClientQuotas(t *testing.T) {
 }
 
 func TestScramUsers(t *testing.T) {
-	dir := t.TempDir()
+	t.Parallel()
+	dir := memDir(t)
 	b := start(t, dir)
 	c := dial(t, b.addr)
 	type set = wire.AlterUserSCRAMCredentialsRequestUpsertion
@@ -174,7 +176,8 @@ func TestScramUsers(t *testing.T) {
 
 // TestWithoutSecurity: requests about it are answered, with what tools take for "there is none".
 func TestWithoutSecurity(t *testing.T) {
-	b := start(t, t.TempDir())
+	t.Parallel()
+	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	for v := int16(1); v <= 3; v++ {
 		var described wire.DescribeACLsResponse

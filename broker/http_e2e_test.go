@@ -1,0 +1,184 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestMetricsSayWhatHappened(t *testing.T) {
+	t.Parallel()
+	dir, _ := newCerts(t)
+	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", guarded, "allow.everyone.if.no.acl.found=true")...)
+	b.rule(false, kmsg.ACLOperationDescribe, "secrets")
+	c := b.client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
+	for range 3 {
+		if err := c.ProduceSync(t.Context(), kgo.StringRecord("0123456789")).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	consumer := b.client(kgo.ConsumeTopics("a"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	if n := len(consumer.PollFetches(within(t, patience)).Records()); n == 0 {
+		t.Fatal("nothing was consumed")
+	}
+	adm := b.admin()
+	var offsets kadm.Offsets
+	offsets.AddOffset("a", 0, 1, -1)
+	if err := adm.CommitAllOffsets(t.Context(), "g", offsets); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := adm.DeleteTopics(t.Context(), "none"); err != nil {
+		t.Fatal(err)
+	}
+	if err := adm.CommitAllOffsets(t.Context(), "bad \xff", offsets); err != nil { // no name for a label
+		t.Fatal(err)
+	}
+	if _, err := adm.ListEndOffsets(t.Context(), "secrets"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Fatal(err)
+	}
+	if err := b.client(bySocket(b.dir)).Ping(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	_, own := get(t, b.HTTPAddr(), "/metrics")
+	for sample, want := range map[string]string{
+		`streambus_produced_records_total{topic="a"}`:                                          "3",
+		`streambus_partition_end_offset{partition="0",topic="a"}`:                              "3",
+		`streambus_requests_total{api="Produce"}`:                                              "3",
+		`streambus_request_seconds_count{api="Produce"}`:                                       "3",
+		`streambus_requests_in_flight{api="Produce"}`:                                          "0",
+		`streambus_request_errors_total{api="DeleteTopics",code="UNKNOWN_TOPIC_OR_PARTITION"}`: "1",
+		`streambus_up_state{state="ready"}`:                                                    "1",
+		`streambus_disk_failed`:                                                                "0",
+		`streambus_ready`:                                                                      "1",
+		`streambus_connection_panics_total`:                                                    "0",
+		`streambus_requests_malformed_total`:                                                   "0",
+		`streambus_group_series_left_out`:                                                      "1",
+		`streambus_damaged_stretches`:                                                          "0",
+		`streambus_connections_limit`:                                                          "10000",
+	} {
+		if got := value(t, own, sample); got != want {
+			t.Errorf("%s is %s, want %s", sample, got, want)
+		}
+	}
+	for _, sample := range []string{`streambus_fetched_bytes_total{topic="a"}`, `streambus_commit_groups_total{durability="fsync"}`, `streambus_received_bytes_total`,
+		`streambus_commit_seconds_count{durability="fsync"}`, `streambus_disk_free_bytes`, `streambus_connections`, `go_goroutines`, `process_open_fds`} {
+		if got := value(t, own, sample); got == "0" {
+			t.Errorf("%s is 0", sample)
+		}
+	}
+	_, kafka := get(t, b.HTTPAddr(), "/metrics/kafka")
+	for sample, want := range map[string]string{
+		`kafka_server_brokertopicmetrics_messagesin_total{topic="a"}`:                   "3",
+		`kafka_topic_partition_current_offset{partition="0",topic="a"}`:                 "3",
+		`kafka_topic_partition_oldest_offset{partition="0",topic="a"}`:                  "0",
+		`kafka_consumergroup_current_offset{consumergroup="g",partition="0",topic="a"}`: "1",
+		`kafka_consumergroup_lag{consumergroup="g",partition="0",topic="a"}`:            "2",
+		`kafka_consumergroup_lag_sum{consumergroup="g",topic="a"}`:                      "2",
+		`kafka_server_brokertopicmetrics_totalproducerequests_total`:                    "3",
+		`kafka_brokers`: "1",
+		`kafka_server_replicamanager_underreplicatedpartitions`: "0",
+		`kafka_server_kafkaserver_brokerstate`:                  "3",
+	} {
+		if got := value(t, kafka, sample); got != want {
+			t.Errorf("%s is %s, want %s", sample, got, want)
+		}
+	}
+	for _, series := range []string{`quantile="0.5",request="Fetch"`, `quantile="0.50",request="Fetch"`, `quantile="0.50",request="FetchConsumer"`, `quantile="0.999",request="Produce"`} {
+		value(t, kafka, "kafka_network_requestmetrics_totaltimems{"+series+"}")
+	}
+	everyNameIsDocumented(t, own+kafka)
+}
+
+// everyNameIsDocumented: what is served stands in docs/METRICS.md with its type, and what stands there without depending on luck is served.
+func everyNameIsDocumented(t *testing.T, metrics string) {
+	t.Helper()
+	docs, err := os.ReadFile("../docs/METRICS.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := map[string]bool{}
+	for _, m := range regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`).FindAllStringSubmatch(metrics, -1) {
+		served[m[1]] = true
+		if strings.HasPrefix(m[1], "go_") || strings.HasPrefix(m[1], "process_") {
+			continue
+		}
+		if !strings.Contains(string(docs), fmt.Sprintf("| `%s` | %s |", m[1], m[2])) {
+			t.Errorf("%s (%s) is served and not documented", m[1], m[2])
+		}
+	}
+	for _, d := range append(append([]*stat.Def{}, stat.Own...), stat.Kafka...) {
+		if !served[d.Name] {
+			t.Errorf("%s is documented and not served", d.Name)
+		}
+	}
+}
+
+// TestHTTPOnOtherAddresses: an address that was chosen must be had, and must be loopback or be said to be safe.
+func TestHTTPOnOtherAddresses(t *testing.T) {
+	t.Parallel()
+	busy, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer busy.Close()
+	for _, c := range []struct {
+		set, says string
+		code      int
+	}{
+		{"http.listeners=http://" + busy.Addr().String(), "--set http.listeners=", 1},
+		{"http.listeners=http://0.0.0.0:0", "--insecure", 78},
+	} {
+		_, stderr, code := output(t, nil, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", c.set)
+		if code != c.code || !strings.Contains(stderr, c.says) {
+			t.Errorf("%s: exit code %d, want %d:\n%s", c.set, code, c.code, stderr)
+		}
+	}
+}
+
+// TestProcessDrainsWithHTTP: the listener of a real process is there until the end and goes with it.
+func TestProcessDrainsWithHTTP(t *testing.T) {
+	t.Parallel()
+	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", anyHTTP)
+	p.waitReady()
+	m := regexp.MustCompile(`health and metrics are served.* http=(\S+)`).FindStringSubmatch(p.stderr.String())
+	if m == nil {
+		t.Fatalf("it does not say where:\n%s", p.stderr)
+	}
+	addr, err := net.ResolveTCPAddr("tcp", m[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if code, _ := get(t, addr, "/readyz"); code != 200 {
+		t.Errorf("readyz: %d", code)
+	}
+	p.signal(syscall.SIGTERM)
+	if code := p.wait(); code != 0 {
+		t.Errorf("exit code %d:\n%s", code, p.stderr)
+	}
+}
+
+// TestDefaultPortTaken: a port that nobody chose keeps no broker from starting.
+func TestDefaultPortTaken(t *testing.T) {
+	t.Parallel()
+	if ln, err := net.Listen("tcp", "127.0.0.1:9644"); err == nil {
+		defer ln.Close()
+	} // else it is taken already
+	p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
+	p.waitReady()
+	if !strings.Contains(p.stderr.String(), "no health and no metrics are served") {
+		t.Errorf("it says nothing of that:\n%s", p.stderr)
+	}
+}
