@@ -13,18 +13,22 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/streambus/streambus/tools/standins"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
-
-	"github.com/streambus/streambus/tools/standins"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testenv.SetParallel(16)
+	goleak.VerifyTestMain(m)
+}
 
 func TestParseTarget(t *testing.T) {
+	t.Parallel()
 	now := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
 	for s, want := range map[string]Target{
 		"start": {Kind: AtStart}, "earliest": {Kind: AtStart}, "beginning": {Kind: AtStart}, "end": {Kind: AtEnd}, "latest": {Kind: AtEnd},
@@ -45,6 +49,7 @@ func TestParseTarget(t *testing.T) {
 }
 
 func TestParseQuota(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		key, text string
 		want      float64
@@ -71,6 +76,7 @@ func TestParseQuota(t *testing.T) {
 }
 
 func TestParseTopicPartitions(t *testing.T) {
+	t.Parallel()
 	for s, want := range map[string][]int32{"a": nil, "a:0": {0}, "a:0,5,2": {0, 5, 2}} {
 		topic, got, err := ParseTopicPartitions(s)
 		if diff := cmp.Diff(want, got); err != nil || topic != "a" || diff != "" {
@@ -86,6 +92,7 @@ func TestParseTopicPartitions(t *testing.T) {
 
 // TestErrorsSayWhatToDo: the codes that people meet come with advice, and stay what they are.
 func TestErrorsSayWhatToDo(t *testing.T) {
+	t.Parallel()
 	c := connect(t, Options{Brokers: []string{"h:1"}, Timeout: time.Second})
 	for err, says := range map[error]string{
 		kerr.UnknownTopicOrPartition:                          "topic list",
@@ -121,6 +128,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 
 // TestHTTPIsNoBroker: whoever names the port of the metrics hears so.
 func TestHTTPIsNoBroker(t *testing.T) {
+	t.Parallel()
 	c := connect(t, Options{Brokers: []string{standins.HTTP(t)}, Timeout: time.Minute})
 	if _, err := c.Users(t.Context()); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "HTTP is spoken there") {
 		t.Errorf("%v", err)
@@ -129,6 +137,7 @@ func TestHTTPIsNoBroker(t *testing.T) {
 
 // TestBeyondLeaders: partitions without a leader are told by their names, and not once more as a failure to list offsets.
 func TestBeyondLeaders(t *testing.T) {
+	t.Parallel()
 	none, other := kadm.ShardError{Err: kerr.LeaderNotAvailable}, kadm.ShardError{Err: kerr.TopicAuthorizationFailed}
 	if err := beyondLeaders(&kadm.ShardErrors{Errs: []kadm.ShardError{none, none}}); err != nil {
 		t.Error(err)
@@ -150,6 +159,7 @@ func connect(t *testing.T, o Options) *Client {
 
 // TestTimeoutCounts: a broker that takes connections and says nothing, as one does that waits for others, holds nobody up for longer than he likes.
 func TestTimeoutCounts(t *testing.T) {
+	t.Parallel()
 	c := connect(t, Options{Brokers: []string{"h:1"}, Timeout: 3 * time.Second})
 	if d := c.kgo.OptValue(kgo.RequestTimeoutOverhead); d != 3*time.Second {
 		t.Errorf("a connection waits %v for its first answer", d)
@@ -157,6 +167,7 @@ func TestTimeoutCounts(t *testing.T) {
 }
 
 func TestBadOptions(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	junk := filepath.Join(dir, "junk")
 	if err := os.WriteFile(junk, []byte("junk"), 0o600); err != nil {
@@ -195,6 +206,7 @@ func TestBadOptions(t *testing.T) {
 
 // TestSomeOfMany: what can be done is done and told, and each that cannot has its error.
 func TestSomeOfMany(t *testing.T) {
+	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "there"))
 	if err != nil {
 		t.Fatal(err)

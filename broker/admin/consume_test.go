@@ -15,6 +15,7 @@ import (
 
 // TestConsumeEndsWhereAllIsGone: whoever reads to the end is there when what was left is deleted.
 func TestConsumeEndsWhereAllIsGone(t *testing.T) {
+	t.Parallel()
 	cluster, c := fake(t, "t")
 	if err := c.kgo.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Fatal(err)
@@ -72,6 +73,7 @@ func TestConsumeDeletedTopic(t *testing.T) {
 
 // TestConsumeTopicMadeAgain: all that it has came since the last one was read.
 func TestConsumeTopicMadeAgain(t *testing.T) {
+	t.Parallel()
 	_, c := fake(t, "t")
 	write(t, c, "old")
 	write(t, c, "old")
@@ -93,6 +95,7 @@ func TestConsumeTopicMadeAgain(t *testing.T) {
 
 // TestConsumeDropped: a member that its group has dropped joins again.
 func TestConsumeDropped(t *testing.T) {
+	t.Parallel()
 	_, c := fake(t, "t")
 	c.opts = append(c.opts, kgo.HeartbeatInterval(10*time.Millisecond))
 	write(t, c, "first")

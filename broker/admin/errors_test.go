@@ -14,6 +14,7 @@ import (
 
 // TestWhoDoesNotAnswer: where the broker that was named has answered, another one is away, and the advice is about that one.
 func TestWhoDoesNotAnswer(t *testing.T) {
+	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -40,6 +41,7 @@ func TestWhoDoesNotAnswer(t *testing.T) {
 
 // TestClosedSocket: who comes by a data directory has been at no address, and needs no TLS or password.
 func TestClosedSocket(t *testing.T) {
+	t.Parallel()
 	c := &Client{o: Options{Brokers: []string{DefaultBroker}, Via: "data/broker.sock", Dial: func(context.Context) (net.Conn, error) { return nil, io.EOF }}}
 	text := c.explain("write", io.EOF).Error()
 	if !strings.Contains(text, "data/broker.sock") || strings.Contains(text, DefaultBroker) || strings.Contains(text, "TLS") {

@@ -16,6 +16,7 @@ import (
 
 // TestOverviewOnLostConnections: a connection may be gone at any question, as after one that was given up, and the next one does.
 func TestOverviewOnLostConnections(t *testing.T) {
+	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	if err != nil {
 		t.Fatal(err)
@@ -62,6 +63,7 @@ func (f *failing) Request(_ context.Context, req kmsg.Request) (kmsg.Response, e
 }
 
 func TestWhoIsAskedAgain(t *testing.T) {
+	t.Parallel()
 	refused := errors.New("wrong password")
 	for name, c := range map[string]struct {
 		broker failing
@@ -80,6 +82,7 @@ func TestWhoIsAskedAgain(t *testing.T) {
 
 // TestOverviewAsksTheControllerLast: a broker that does not reach the controller answers nothing that is asked after what it passes on.
 func TestOverviewAsksTheControllerLast(t *testing.T) {
+	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 
 // TestHeldBy: whoever waits for copies is told which brokers must come back for that, and only of those.
 func TestHeldBy(t *testing.T) {
+	t.Parallel()
 	nodes := []Node{{ID: 1, State: "here"}, {ID: 2, State: "away"}, {ID: 3, State: "here"}}
 	for _, c := range []struct {
 		what          string

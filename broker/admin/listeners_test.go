@@ -8,6 +8,7 @@ import (
 
 // TestListenersOf: what clients are told, of a broker's settings as Kafka's are written, too.
 func TestListenersOf(t *testing.T) {
+	t.Parallel()
 	got := listenersOf(map[string]string{
 		"listeners":                      "CONTROLLER://:9093,INSIDE://:9092,OUTSIDE://0.0.0.0:9094,SSL://h:9095,HIDDEN://:9096,PLAINTEXT://127.0.0.1:0",
 		"advertised.listeners":           "INSIDE://kafka:9092, outside://kafka.example.com:19094",

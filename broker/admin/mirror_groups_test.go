@@ -49,6 +49,7 @@ func leaveOpen(cluster *kfake.Cluster) *[]int64 {
 
 // TestTurnOverEndsStrangeTransactions: those of the other cluster's producers are aborted, also if it takes two tries, and nobody else's.
 func TestTurnOverEndsStrangeTransactions(t *testing.T) {
+	t.Parallel()
 	cluster, c := fake(t, "t")
 	ended := leaveOpen(cluster)
 	if err := c.endStrange(t.Context(), "t"); err != nil || !slices.Equal(*ended, []int64{theirs, theirs}) { // of two partitions
@@ -58,6 +59,7 @@ func TestTurnOverEndsStrangeTransactions(t *testing.T) {
 
 // TestTurnOverInterrupted: a topic is turned over as a whole or not at all, for a second try would find nothing to do.
 func TestTurnOverInterrupted(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t", "u")
 	cluster, to := fake(t, "t", "u")
 	takeCopies(cluster)

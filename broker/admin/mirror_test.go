@@ -50,6 +50,7 @@ func answerLists(cluster *kfake.Cluster, f func(*kmsg.ListOffsetsResponseTopicPa
 
 // TestMirrorKnowsWhatItLacks: a partition that nobody tells the offsets of at first is still to be copied, so nothing may count as done.
 func TestMirrorKnowsWhatItLacks(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t")
 	target, to := fake(t, "t")
 	var told atomic.Bool
@@ -73,6 +74,7 @@ func TestMirrorKnowsWhatItLacks(t *testing.T) {
 
 // TestMirrorBackEnds: where nothing has come since, nothing is left to bring.
 func TestMirrorBackEnds(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t")
 	_, to := fake(t, "t")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -84,6 +86,7 @@ func TestMirrorBackEnds(t *testing.T) {
 
 // TestMirrorBackOnce: records whose acknowledgement was late are not written again, though the cluster does not show them yet.
 func TestMirrorBackOnce(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t")
 	old, to := fake(t, "t")
 	for _, v := range []string{"a", "b", "c"} {
@@ -132,6 +135,7 @@ func TestMirrorBackOnce(t *testing.T) {
 
 // TestMirrorBackAfterAKill: what the command wrote before it was killed is not written again, though the cluster does not show it yet.
 func TestMirrorBackAfterAKill(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t")
 	old, to := fake(t, "t")
 	for c, all := range map[*Client][]string{from: {"a", "b"}, to: {"a"}} {
@@ -168,6 +172,7 @@ func place0(at int64) kadm.Offsets {
 
 // TestMirrorWaitsForPlaces: a copy is not all there while the cluster does not take the places of groups.
 func TestMirrorWaitsForPlaces(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t")
 	target, to := fake(t, "t")
 	if err := from.kadm.CommitAllOffsets(t.Context(), "billing", place0(0)); err != nil {
@@ -198,6 +203,7 @@ func TestMirrorWaitsForPlaces(t *testing.T) {
 
 // TestMirrorLeavesGroupsThatHaveBegun: whoever has read here goes on from there, also after a moment without members.
 func TestMirrorLeavesGroupsThatHaveBegun(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t")
 	_, to := fake(t, "t")
 	m := &mirror{from: from, to: to, parts: map[place]*copying{{"t", 0}: {next: 9}}, groups: map[string]map[string]bool{}, noted: map[string]bool{}}
@@ -291,16 +297,19 @@ func behindWhatIsGone(t *testing.T, back bool, done func(*mirror) bool) {
 
 // TestMirrorGoesOnBehindWhatIsGone: records that expire before they are copied do not hold up the others.
 func TestMirrorGoesOnBehindWhatIsGone(t *testing.T) {
+	t.Parallel()
 	behindWhatIsGone(t, false, func(m *mirror) bool { return m.parts[place{"t", 0}].next == 3 })
 }
 
 // TestMirrorBackNeedsAll: where records have expired before they were brought back, the offsets cannot be the same any more.
 func TestMirrorBackNeedsAll(t *testing.T) {
+	t.Parallel()
 	behindWhatIsGone(t, true, func(m *mirror) bool { return errors.Is(m.failed, errNoWayBack) })
 }
 
 // TestMirrorInterrupted: whoever wants all to be copied is told when it is not.
 func TestMirrorInterrupted(t *testing.T) {
+	t.Parallel()
 	_, from := fake(t, "t")
 	_, to := fake(t, "t")
 	for _, until := range []bool{false, true} {

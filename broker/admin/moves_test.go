@@ -8,6 +8,7 @@ import (
 
 // TestElectKnowsTopics: a topic that there is not is an error, not one that has nothing to change.
 func TestElectKnowsTopics(t *testing.T) {
+	t.Parallel()
 	_, c := fake(t, "t")
 	for _, unclean := range []bool{false, true} {
 		if done, err := c.Elect(t.Context(), unclean, "t", "typo"); err == nil || !strings.Contains(err.Error(), "typo") {
@@ -18,6 +19,7 @@ func TestElectKnowsTopics(t *testing.T) {
 
 // TestDrainKeepsCopies: a broker that is away while another one is drained keeps its copies where nobody else could have them.
 func TestDrainKeepsCopies(t *testing.T) {
+	t.Parallel()
 	all := placed("t", []int32{1, 2, 3}, []int32{3, 2}, []int32{3}, []int32{1, 2})
 	for _, c := range []struct {
 		here map[int32]string

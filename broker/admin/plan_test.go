@@ -6,11 +6,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestPlan takes partitions of one broker to three, to two racks, and away from a broker.
 func TestPlan(t *testing.T) {
+	t.Parallel()
 	var one [][]int32
 	for range 6 {
 		one = append(one, []int32{1})
@@ -66,6 +68,7 @@ func placed(topic string, all ...[]int32) (out []Placed) {
 
 // TestPlanSpreadsEachTopic: a topic that gets more copies is led by all brokers, whatever else they lead.
 func TestPlanSpreadsEachTopic(t *testing.T) {
+	t.Parallel()
 	one, racks := []int32{1}, map[int32]string{1: "", 2: "", 3: ""}
 	all := append(placed("busy", one, one, one), placed("other", []int32{2}, []int32{2}, []int32{2}, []int32{3}, []int32{3}, []int32{3})...)
 	led := map[int32]int{}
@@ -80,7 +83,8 @@ func TestPlanSpreadsEachTopic(t *testing.T) {
 // TestBalance has random clusters be balanced to which brokers have come. Each broker has as many copies of each topic as any other, and of all; with
 // racks, no partition has two copies in one while another has none.
 func TestBalance(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	t.Parallel()
+	seed := testenv.Seed(0)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for n := range 500 {
 		fail := func(format string, args ...any) {
@@ -148,6 +152,7 @@ func extent(s shares, racks map[int32]string) (few, many int) {
 
 // TestBalanceLeavesWhatIsAway: a copy on a broker that is away stays there, and so do partitions that could go nowhere.
 func TestBalanceLeavesWhatIsAway(t *testing.T) {
+	t.Parallel()
 	all := placed("t", []int32{9, 1}, []int32{1, 9}, []int32{1, 2}, []int32{1, 2})
 	p := newPlan(map[int32]string{1: "", 2: ""}, all)
 	p.balance(all)

@@ -40,6 +40,7 @@ func answering(t *testing.T, timeout time.Duration, judge func(try int, records 
 
 // TestProduceSaysWhy: a refusal that might have passed and does not is told with the broker's reason, not as a timeout.
 func TestProduceSaysWhy(t *testing.T) {
+	t.Parallel()
 	c := answering(t, 3*time.Second, func(int, []byte) (int16, string) { return kerr.KafkaStorageError.Code, "disk is full" })
 	rows, err := c.Produce(t.Context(), Producing{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader("a\n"))
 	if len(rows) != 0 || !errors.Is(err, kerr.KafkaStorageError) || err.Error() != "produce to t: KAFKA_STORAGE_ERROR: disk is full" {
@@ -49,6 +50,7 @@ func TestProduceSaysWhy(t *testing.T) {
 
 // TestProduceGoesOn: a refusal that passes loses nothing, and batches that are too large for the topic go in parts.
 func TestProduceGoesOn(t *testing.T) {
+	t.Parallel()
 	c := answering(t, time.Minute, func(try int, records []byte) (int16, string) {
 		switch {
 		case try == 1:
@@ -71,6 +73,7 @@ func TestProduceGoesOn(t *testing.T) {
 
 // TestProduceCountsTheOthers: what other partitions have acknowledged is told where one refuses its records for good.
 func TestProduceCountsTheOthers(t *testing.T) {
+	t.Parallel()
 	s := &sender{c: connect(t, Options{}), topic: "t", by: map[int32]*Produced{}}
 	req := &kmsg.ProduceRequest{Topics: make([]kmsg.ProduceRequestTopic, 1)}
 	resp := &kmsg.ProduceResponse{Topics: make([]kmsg.ProduceResponseTopic, 1)}

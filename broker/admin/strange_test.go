@@ -42,6 +42,7 @@ func strange(t *testing.T, answer []byte) (addr string, first *[256]atomic.Int32
 
 // TestHugeAnswers: what a server announces is not believed (CVE-2026-10142 of kafka-python): it costs an error, not two gigabytes.
 func TestHugeAnswers(t *testing.T) {
+	t.Parallel()
 	addr, _ := strange(t, []byte{0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0})
 	c, err := Connect(Options{Brokers: []string{addr}, Timeout: time.Minute})
 	if err != nil {
@@ -55,6 +56,7 @@ func TestHugeAnswers(t *testing.T) {
 
 // TestNeverInTheClear: who wants TLS and meets a server without is told so; nothing is tried without it (CVE-2023-30450 of Redpanda).
 func TestNeverInTheClear(t *testing.T) {
+	t.Parallel()
 	addr, first := strange(t, []byte("no TLS here\n"))
 	c, err := Connect(Options{Brokers: []string{addr}, Timeout: time.Minute, TLS: true})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 // TestNewTopicsInOrder: whoever makes several topics sees them by name.
 func TestNewTopicsInOrder(t *testing.T) {
+	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)

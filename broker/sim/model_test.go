@@ -15,11 +15,12 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
 	modelSeed = flag.Uint64("model.seed", 0, "hold the model against the engine by this seed only")
-	modelFlag = flag.Int("model.histories", 50, "hold the model against the engine in so many histories")
+	modelFlag = flag.Int("model.histories", testenv.Size(20, 50), "hold the model against the engine in so many histories")
 )
 
 // twin is a log of the engine's, and the model that is to be the same.
@@ -194,10 +195,7 @@ func (w *twin) same() error {
 
 // TestModel holds the model of a log against the engine, in random histories with power cuts: without it the simulation would prove the model.
 func TestModel(t *testing.T) {
-	first, n := uint64(time.Now().UnixNano()), *modelFlag
-	if testing.Short() {
-		n = min(n, 20)
-	}
+	first, n := testenv.Seed(0), *modelFlag
 	if *modelSeed != 0 {
 		first, n = *modelSeed, 1
 	}

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/cryptotest"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
@@ -150,13 +152,9 @@ func (w *world) heal() {
 	w.expect(10*time.Second, "V31, V34", w.unsettled)
 }
 
-// known is how many seeds are played if nobody asks for new ones: the same each time, since a change must not fail for what it has not done.
-func known() int {
-	if testing.Short() {
-		return 70
-	}
-	return 700
-}
+// known is how many seeds are played unless a flag asks for new ones. They are the same each time, except in a nightly
+// run, since a change must not fail for what it has not done.
+var known = testenv.Size(70, 700)
 
 // shares say how many times fewer seeds are played with something than with nothing: each takes longer, or has less to find.
 var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5}
@@ -180,7 +178,7 @@ func seeds(t *testing.T, with game) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // a world is small, and nearly all that it makes is gone at once
 	first, count := uint64(time.Now().UnixNano()), *seedsFlag
 	if count == 0 && *forFlag == 0 {
-		first, count = 1, known()
+		first, count = testenv.Seed(0), known
 	}
 	count = (count + shares[with] - 1) / shares[with]
 	if *seedFlag != 0 {

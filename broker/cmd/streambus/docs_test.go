@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"flag"
 	"strings"
 	"testing"
 
@@ -9,6 +10,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/tools/pages"
 )
+
+var rewrite = flag.Bool("rewrite", false, "write docs/CLI.md anew, and what the scripts compare with")
 
 // TestDocs: docs/CLI.md and docs/SETTINGS.md are what the program says of itself.
 func TestDocs(t *testing.T) {

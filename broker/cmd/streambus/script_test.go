@@ -1,9 +1,10 @@
+//go:build e2e
+
 package main
 
 import (
 	"bufio"
 	"bytes"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -18,13 +19,13 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/CLI.md anew, and what the scripts compare with")
-
 // TestMain lets the test binary be the program: scripts run it as a process of its own.
 func TestMain(m *testing.M) {
+	testenv.SetParallel(6)
 	testscript.Main(m, map[string]func(){"streambus": func() {
 		patience = time.Minute // a busy machine takes its time to answer
 		main()

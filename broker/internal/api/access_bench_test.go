@@ -8,6 +8,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -67,7 +68,7 @@ func cpuTime(b *testing.B) time.Duration {
 
 // TestRulesCostNoAllocations: a produce request that rules allow costs as many as one on a broker without rules.
 func TestRulesCostNoAllocations(t *testing.T) {
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("pools drop at random under the race detector")
 	}
 	f := newFixture(t)

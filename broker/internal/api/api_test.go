@@ -27,6 +27,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"go.uber.org/goleak"
 )
@@ -234,7 +235,7 @@ func TestCodesKnowEverySentinel(t *testing.T) {
 
 // What a produce costs must not depend on how many records its batch has: none is looked at twice, copied or wrapped.
 func TestProduceAllocatesByRequest(t *testing.T) {
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("pools drop at random under the race detector")
 	}
 	f := newFixture(t)

@@ -9,12 +9,13 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
 // TestLargeRequestsAreForgotten: what a request for very many partitions needed is not kept for those after it.
 func TestLargeRequestsAreForgotten(t *testing.T) {
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("pools drop at random under the race detector")
 	}
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // each processor has its own pool, and a busy broker uses all of them

@@ -12,6 +12,7 @@ import (
 
 // TestUnseat takes the vote from a broker while another member votes whose broker is not registered any more: that one stays who it is.
 func TestUnseat(t *testing.T) {
+	t.Parallel()
 	here, dir := time.Now(), meta.NewUUID()
 	all := []Seat{
 		{Broker: meta.NoBroker, Votes: true, member: 7}, {Broker: 1, Directory: dir, Votes: true, Heard: here, member: 9},

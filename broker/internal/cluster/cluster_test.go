@@ -15,11 +15,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/quorum"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
 // TestThreeFoundACluster has three brokers with empty disks become one cluster, lose the one that leads it, and take it back.
 func TestThreeFoundACluster(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
 	for _, n := range nodes {
@@ -78,6 +80,7 @@ func TestThreeFoundACluster(t *testing.T) {
 
 // TestRestoredDirectory has a broker start on a backup of its data directory. It is told what to do instead.
 func TestRestoredDirectory(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
 	leads := controller(nodes) // it must stay: the next one does not know what was forgotten
@@ -86,7 +89,7 @@ func TestRestoredDirectory(t *testing.T) {
 	backup := n.disk.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 	n.start()
 	at := leads.store.Image().Index()
-	eventually(t, "the controller knows that it has more than the backup", func() bool {
+	testenv.Eventually(t, "the controller knows that it has more than the backup", func() bool {
 		_, all, _ := leads.c.Quorum(t.Context())
 		return slices.ContainsFunc(all, func(p quorum.Progress) bool { return p.Member == n.c.wires.self && p.Match >= at })
 	})
@@ -103,6 +106,7 @@ func TestRestoredDirectory(t *testing.T) {
 
 // TestCopiedDirectory has a broker start on a copy of another's data directory, as when it moves to a new machine, and the old one still runs.
 func TestCopiedDirectory(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 2)
 	startAll(nodes...)
 	moved := newNodes(t, 1)[0]
@@ -127,6 +131,7 @@ func TestCopiedDirectory(t *testing.T) {
 // TestTwoLostDisks has two of three brokers begin with empty disks while the third, which has the data, is away. Were they to found a cluster, it would
 // have to obey them (NATS 2792).
 func TestTwoLostDisks(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 3)
 	away := nodes[2]
 	if err := away.ln.Close(); err != nil {
@@ -164,6 +169,7 @@ func TestTwoLostDisks(t *testing.T) {
 
 // TestListOfClientsPorts: who names ports that are for clients, which hang up, is told which to name.
 func TestListOfClientsPorts(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -192,6 +198,7 @@ func TestListOfClientsPorts(t *testing.T) {
 
 // TestStrangersAreToldApart: brokers of two clusters do not talk, and are told why.
 func TestStrangersAreToldApart(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 2)
 	nodes[0].all, nodes[1].all = nil, nil
 	startAll(nodes...)

@@ -9,6 +9,7 @@ import (
 
 // TestSide: somebody was told to decide alone, which began era 7, and those that it gave up are here, too.
 func TestSide(t *testing.T) {
+	t.Parallel()
 	survivor := rpc.Greeting{Node: 1, Address: "a", Era: 7}
 	decides := rpc.Greeting{Node: 1, Address: "a", Era: 7, Led: true, Leader: "a"}
 	two, three := rpc.Greeting{Node: 2, Address: "b"}, rpc.Greeting{Node: 3, Address: "c"}

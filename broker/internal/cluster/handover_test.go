@@ -92,6 +92,7 @@ func controls(t testing.TB, l *leader) (c *Cluster, at func() meta.Replicas) {
 
 // TestElectLate: a controller that decides only when the leader has gone on, since it has heard no more, decides nothing.
 func TestElectLate(t *testing.T) {
+	t.Parallel()
 	l := &leader{}
 	c, at := controls(t, l)
 	l.then = func() {
@@ -114,6 +115,7 @@ func TestElectLate(t *testing.T) {
 // TestResign: a broker that goes down hands over what it leads, and acknowledges nothing more alone, whatever becomes of that. It does not wait for a
 // partition that is offline, to which nobody writes.
 func TestResign(t *testing.T) {
+	t.Parallel()
 	for _, offline := range []bool{false, true} {
 		l := &leader{offline: offline, then: func() {}}
 		c, at := controls(t, l)

@@ -25,6 +25,7 @@ func (l leadsNothing) Depose() {
 // TestDiskHangsInAWrite has the disk of the controller hang while it writes metadata: it cannot hand over, nor hear of the others, and they would miss it
 // only after a minute.
 func TestDiskHangsInAWrite(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 3)
 	var hung atomic.Int32
 	deposed := make(chan struct{}, 1)

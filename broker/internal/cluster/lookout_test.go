@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestWhoDoesNotVoteMissesTheController has the one of two brokers that votes hang. Nobody tells the other one, whose quorum keeps the last leader.
 func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 2)
 	for _, n := range nodes {
 		n.tune = hurried
@@ -22,7 +24,7 @@ func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
 	startAll(nodes...)
 	votes := controller(nodes)
 	other := nodes[2-votes.id]
-	eventually(t, "it knows the controller", func() bool { return other.c.Controller() == votes.id })
+	testenv.Eventually(t, "it knows the controller", func() bool { return other.c.Controller() == votes.id })
 	votes.hangs.Store(true)
 	votes.c.Close()
 	limit := time.After(time.Minute)
@@ -50,6 +52,7 @@ func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
 
 // TestClocksApart: a broker whose clock is wrong is named once, until it is right again.
 func TestClocksApart(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
 	defer stopAll(nodes...)
@@ -75,6 +78,7 @@ func TestClocksApart(t *testing.T) {
 
 // TestBecause: what a broker says of another one is the same each time, or the log would say it each time.
 func TestBecause(t *testing.T) {
+	t.Parallel()
 	at := func(port int) net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, 3), Port: port} }
 	for want, err := range map[string]error{
 		"i/o timeout": &net.OpError{Op: "read", Net: "tcp", Source: at(44322), Addr: at(9093), Err: errors.New("i/o timeout")},

@@ -22,11 +22,15 @@ import (
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testenv.SetParallel(16)
+	goleak.VerifyTestMain(m)
+}
 
 // patient is how long nodes wait for each other: who leads changes only when one ends, however busy the machine is.
 const patient = 20 * time.Second
@@ -217,21 +221,11 @@ func (n *node) serve(c net.Conn) {
 	}
 }
 
-// eventually waits until something is so, and fails the test if it never is.
-func eventually(t *testing.T, what string, so func() bool) {
-	t.Helper()
-	for until := time.Now().Add(2 * time.Minute); !so(); time.Sleep(time.Millisecond) {
-		if time.Now().After(until) {
-			t.Fatalf("never so: %s", what)
-		}
-	}
-}
-
 // controller waits until one of them decides, and gives it. It may change while the machine is busy.
 func controller(nodes []*node) *node {
 	nodes[0].t.Helper()
 	var at int
-	eventually(nodes[0].t, "one controls the cluster", func() bool {
+	testenv.Eventually(nodes[0].t, "one controls the cluster", func() bool {
 		at = slices.IndexFunc(nodes, func(n *node) bool { return n.store.Decides() })
 		return at >= 0
 	})
@@ -245,7 +239,7 @@ func (n *node) voters() []quorum.Member { return n.c.quorum.Load().State().Voter
 func allVote(nodes []*node) {
 	nodes[0].t.Helper()
 	for _, n := range nodes {
-		eventually(n.t, "all vote", func() bool { return len(n.voters()) == 3 && n.c.Controller() != meta.NoBroker })
+		testenv.Eventually(n.t, "all vote", func() bool { return len(n.voters()) == 3 && n.c.Controller() != meta.NoBroker })
 	}
 }
 

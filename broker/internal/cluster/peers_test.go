@@ -10,11 +10,13 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestNobodyWaitsForWhoIsFenced has the controller take connections and answer nothing. What it was asked goes to the next one, or fails, when it
 // is fenced, however patient the caller is.
 func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
 	defer stopAll(nodes...)
@@ -43,13 +45,13 @@ func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
 			t.Errorf("a request for that broker: %v, and the caller says %v", err, ctx.Err())
 		}
 	})
-	eventually(t, "it has all three", func() bool { return old.ignored.Load() >= 3 })
+	testenv.Eventually(t, "it has all three", func() bool { return old.ignored.Load() >= 3 })
 	if err := old.c.quorum.Load().Hand(ctx, others[1].c.wires.self); err != nil {
 		t.Error(err)
 	}
 	old.hangs.Store(true)
 	next := controller(others)
-	eventually(t, "it is fenced", func() bool {
+	testenv.Eventually(t, "it is fenced", func() bool {
 		next.c.reign.gone(old.id) // in place of a session's silence
 		return fenced(old.id, true)(asker.store.Image())
 	})

@@ -9,11 +9,13 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/streambus/streambus/wire"
 )
 
 // TestRival: a broker whose disk was replaced while nobody controlled the cluster waits until the new controller misses its older life.
 func TestRival(t *testing.T) {
+	t.Parallel()
 	twice := &peer.Refusal{Code: wire.CodeDuplicateBrokerRegistration}
 	var r rival
 	now := time.Now()
@@ -39,6 +41,7 @@ func TestRival(t *testing.T) {
 // TestReplaced has a registration with another disk take the place of a broker that runs. That was a late one of a disk that is gone, and the broker comes
 // back; or there is another broker, and it ends. Nobody can tell it, and it does not vote: nobody ever will, once it is no member any more.
 func TestReplaced(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 4)
 	for _, n := range nodes {
 		n.tune = hurried
@@ -117,6 +120,7 @@ func another(t *testing.T, y Yielder) (nodes []*node, other *node) {
 // TestWhoHearsNothingIsMissed: the others cannot reach a broker that reaches them, as when its certificate or its name is wrong, or a firewall lets
 // connections through one way only. It would lead by metadata that it does not get, and nobody could follow it.
 func TestWhoHearsNothingIsMissed(t *testing.T) {
+	t.Parallel()
 	deposed := make(chan struct{}, 1)
 	nodes, deaf := another(t, leadsNothing{deposed: deposed})
 	deaf.hangs.Store(true)
@@ -126,7 +130,7 @@ func TestWhoHearsNothingIsMissed(t *testing.T) {
 			t.Fatalf("it may lead again: fenced %t, %v", fenced, err)
 		}
 	}
-	eventually(t, "it says who does not reach it", func() bool { return strings.Contains(deaf.c.Waiting(), "does not reach this broker at "+deaf.at) })
+	testenv.Eventually(t, "it says who does not reach it", func() bool { return strings.Contains(deaf.c.Waiting(), "does not reach this broker at "+deaf.at) })
 	<-deposed // its clients look for others
 	deaf.hangs.Store(false)
 	controller(nodes).until("it is back", fenced(deaf.id, false))
@@ -134,6 +138,7 @@ func TestWhoHearsNothingIsMissed(t *testing.T) {
 
 // TestWhoLosesLargePacketsIsMissed: heartbeats are small, and would come through where no record does.
 func TestWhoLosesLargePacketsIsMissed(t *testing.T) {
+	t.Parallel()
 	nodes, far := another(t, leadsNothing{})
 	far.narrow.Store(true)
 	controller(nodes).until("others lead", fenced(far.id, true))

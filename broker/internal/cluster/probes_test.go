@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestAsNew: a broker knows whether it has missed anything that some others know, unless one of them does not say.
 func TestAsNew(t *testing.T) {
+	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
 	for _, n := range nodes {
@@ -31,7 +33,7 @@ func TestAsNew(t *testing.T) {
 	}
 	getsSure := func(when string, of ...*node) {
 		t.Helper()
-		eventually(t, when+", and it is sure", func() bool { return sure(of...) })
+		testenv.Eventually(t, when+", and it is sure", func() bool { return sure(of...) })
 	}
 	getsSure("all are well", controls, other)
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // following is three nodes, of which one that does not control them carries changes out only while it is let.
@@ -25,7 +27,7 @@ func newFollowing(t *testing.T) *following {
 					return nil
 				}
 				f.asked.Add(1)
-				eventually(t, "it is let", func() bool { return !f.held.Load() || ctx.Err() != nil })
+				testenv.Eventually(t, "it is let", func() bool { return !f.held.Load() || ctx.Err() != nil })
 				f.index.Store(index)
 				return ctx.Err()
 			}
@@ -58,18 +60,19 @@ func (f *following) known() followed {
 
 // TestSpreadWaitsForAll: two of three are enough to agree on a change, and not to answer who has asked for it.
 func TestSpreadWaitsForAll(t *testing.T) {
+	t.Parallel()
 	f := newFollowing(t)
 	f.held.Store(true)
 	index := f.change()
 	go func() {
-		eventually(t, "it is asked", func() bool { return f.asked.Load() > 0 })
+		testenv.Eventually(t, "it is asked", func() bool { return f.asked.Load() > 0 })
 		f.held.Store(false)
 	}()
 	f.boss.c.Spread(t.Context())
 	if got := f.index.Load(); got < index && !f.known().late {
 		t.Fatalf("the change is entry %d, and a broker is at %d", index, got)
 	}
-	eventually(t, "who has followed is not asked again", func() bool {
+	testenv.Eventually(t, "who has followed is not asked again", func() bool {
 		before := f.asked.Load()
 		f.boss.c.Spread(t.Context())
 		return f.asked.Load() == before
@@ -78,6 +81,7 @@ func TestSpreadWaitsForAll(t *testing.T) {
 
 // TestSpreadDoesWithoutWhoIsLate: a broker that does not follow holds no administrator up for ever, and is waited for again once it does.
 func TestSpreadDoesWithoutWhoIsLate(t *testing.T) {
+	t.Parallel()
 	f := newFollowing(t)
 	f.held.Store(true)
 	f.change()
@@ -91,7 +95,7 @@ func TestSpreadDoesWithoutWhoIsLate(t *testing.T) {
 	}
 	f.held.Store(false)
 	index := f.change()
-	eventually(t, "it is in time again", func() bool {
+	testenv.Eventually(t, "it is in time again", func() bool {
 		f.boss.c.Spread(t.Context())
 		return !f.known().late && f.known().index >= index
 	})

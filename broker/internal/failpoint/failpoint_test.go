@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
+	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -144,16 +144,6 @@ func (p *parent) ask(line string) string {
 	return p.lines.Text()
 }
 
-// eventually waits for what another goroutine does.
-func eventually(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal(what)
-		}
-	}
-}
-
 // A request is in force when it is answered, what cannot be understood changes nothing, and each change is in the log.
 func TestRequests(t *testing.T) {
 	p, points, err := begin(t, "1 delay=0s full=true skew=0s\n")
@@ -235,7 +225,7 @@ func TestTheEndHeals(t *testing.T) {
 			if free, err := d.Free("/"); free == 0 || err != nil {
 				t.Errorf("the disk is still full: %d bytes free, %v", free, err)
 			}
-			eventually(t, "the log does not say that nobody is there", func() bool { return strings.Contains(p.logs.String(), "nobody can ask") })
+			testenv.Eventually(t, "the log says that nobody is there", func() bool { return strings.Contains(p.logs.String(), "nobody can ask") })
 			if err := points.Close(); err != nil {
 				t.Error(err)
 			}

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // pair is a connection with its input, and the client's end.
@@ -38,7 +40,7 @@ func pair(t *testing.T) (*input, net.Conn) {
 
 // TestInputGivesWhatCame: in pieces of any size, waited for or not, from a socket and from what is none.
 func TestInputGivesWhatCame(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
 	sent := make([]byte, 1<<20)

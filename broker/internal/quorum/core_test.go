@@ -10,22 +10,19 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
-	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: fixed, or fresh in a nightly run")
 
 // newRand also makes raft's election timeouts those of the seed.
 func newRand(t *testing.T) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	t.Logf("repeat with: go test ./broker/internal/quorum -run '^%s$' -seed=%d", t.Name(), seed)
 	cryptotest.SetGlobalRandom(t, seed)
 	return rand.New(rand.NewPCG(seed, 0))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -144,7 +145,7 @@ func TestAsBefore(t *testing.T) {
 	}
 }
 
-var seed = flag.Uint64("layout.seed", uint64(time.Now().UnixNano()), "of the random records")
+var seed = flag.Uint64("layout.seed", testenv.Seed(0), "of the random records")
 
 // odd is bytes that a text format likes to lose.
 func odd(r *rand.Rand) []byte {

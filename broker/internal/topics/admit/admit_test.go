@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 const now = int64(1_700_000_000_000)
@@ -343,7 +344,7 @@ func TestSteadyStateAllocatesNothing(t *testing.T) {
 	for _, c := range all {
 		b := build(t, c, recs...)
 		most := 0.0
-		if c == batch.Gzip || raceEnabled { // flate builds Huffman link tables; under -race pools drop at random
+		if c == batch.Gzip || testenv.Race { // flate builds Huffman link tables; under -race pools drop at random
 			most = 100
 		}
 		if n := testing.AllocsPerRun(100, func() {
