@@ -12,12 +12,14 @@ import (
 
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestHistogramIsWithinABucketOfTheTruth(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(0)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var h, other Histogram
 	var all []time.Duration

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // lines writes n rounds of a benchmark around a value, each by its noise, and gives the file's name.
@@ -33,7 +34,7 @@ func lines(t *testing.T, rng *rand.Rand, name string, n int, units map[string]fl
 }
 
 func newRand(t *testing.T) *rand.Rand {
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

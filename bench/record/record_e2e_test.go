@@ -1,0 +1,57 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestFailedBenchmarksAreNotRecorded(t *testing.T) {
+	dir := t.TempDir()
+	var out, errs bytes.Buffer
+	err := run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "--", "-run", "^$", "./no-such-package"}, &out, &errs)
+	if err == nil {
+		t.Fatal("benchmarks of a missing package went well")
+	}
+	err = run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "-exec", "--", "echo", "PASS"}, &out, &errs)
+	if err == nil || !strings.Contains(err.Error(), "no benchmark was run") {
+		t.Errorf("a run without any benchmark: %v", err)
+	}
+	if left, _ := os.ReadDir(dir); len(left) > 0 {
+		t.Errorf("%v was recorded", left)
+	}
+}
+
+func TestTheLastOutputStays(t *testing.T) {
+	last := t.TempDir()
+	var out, errs bytes.Buffer
+	if err := run(context.Background(), []string{"-name", "x", "-last", last, "-exec", "--", "echo", "BenchmarkX 1 5 ns/op"}, &out, &errs); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(last, "x.txt"))
+	if err != nil || string(text) != out.String() || !strings.Contains(out.String(), "\nBenchmarkX 1 5 ns/op\n") || !strings.Contains(out.String(), "\ncommand: echo BenchmarkX") {
+		t.Errorf("%v: kept %q, printed %q", err, text, out.String())
+	}
+}
+
+func TestConfigurationLinesAreOfTheBenchmarkFormat(t *testing.T) {
+	c := describe(context.Background(), t.TempDir())
+	form := regexp.MustCompile(`^[a-z][^\sA-Z]*: \S.*$`)
+	lines := strings.Split(strings.TrimSuffix(c.String(), "\n"), "\n")
+	for _, l := range lines {
+		if !form.MatchString(l) {
+			t.Errorf("%q is not key: value", l)
+		}
+	}
+	for _, key := range []string{"commit", "machine", "processor", "kernel", "governor", "filesystem", "disk", "go"} {
+		if c.value(key) == "" {
+			t.Errorf("no line for %s", key)
+		}
+	}
+}
