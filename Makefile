@@ -138,7 +138,7 @@ benchmark-load: build ## the load scripts in short form, in Go bench format, abo
 .PHONY: benchmark-loadscript
 benchmark-loadscript: build ## loadscript itself: how late records leave up to 200,000/s, and its full speed beside kafka-producer-perf-test; about a minute; RECORD=1
 	@echo '== loadscript: its pacing, and its full speed beside kafka-producer-perf-test (left out where its jars are not: make test-clients)'
-	PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(CURDIR)/bin/clients/kafka-4" $(GO) run ./bench/record -name loadscript $(if $(RECORD),-record) -- \
+	PATH="$(CURDIR)/bin:$$PATH" KAFKA_JARS="$(or $(KAFKA_JARS),$(CURDIR)/bin/clients/kafka-4)" $(GO) run ./bench/record -name loadscript $(if $(RECORD),-record) -- \
 		-run '^$$' -bench 'Pace|FullSpeed' -benchtime 1x -timeout 10m ./loadscript/internal/drive
 
 .PHONY: benchmark-failover
@@ -151,12 +151,13 @@ benchmark-failover: build ## how long nobody can write when a broker of three is
 		-run '^$$' -bench '^BenchmarkFailover$$' -benchtime 1x -timeout 6h ./loadscript/internal/cluster -failover.faults=$(FAULTS) -failover.peer=$(PEER_FAULTS) -failover.partitions=$(PARTITIONS)
 
 .PHONY: benchmark-peers
-benchmark-peers: BENCHTIME ?= 2s
+benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
-benchmark-peers: build ## StreamBus beside Apache Kafka and NATS JetStream, in turn, about 10 minutes; BENCHTIME=2s COUNT=3 PEERS='kafka nats' RECORD=1
-	@echo '== peers: the same disk, payloads and programs, rounds in turn; settings are printed'
+benchmark-peers: MIB ?= 3200
+benchmark-peers: build ## short and sustained loads beside Apache Kafka, NATS JetStream and the bare device, about 10 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=1MB,tail OTHER=path/streambus RECORD=1
+	@echo '== peers: the same disk, payloads and programs, in interleaved rounds; settings are printed'
 	sh bench/peers/install.sh
-	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) $(PEERS)
+	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)
 
 .PHONY: benchmark-codecs
 benchmark-codecs: COUNT ?= 5

@@ -10,6 +10,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -40,7 +41,7 @@ func main() {
 	count := flag.Int("count", 5, "rounds")
 	mb := flag.Int("mb", 100, "10^6 bytes of records to send in each round, for each codec")
 	size := flag.Int("kib", 64, "KiB of records in a batch, before compression")
-	bin := flag.String("bin", "bin", "folder with streambus and clients/kafka-4")
+	bin := flag.String("bin", "bin", "directory with streambus and peers-kafka (or set KAFKA_JARS)")
 	flag.Parse()
 	if err := run(*count, *mb, *size<<10, *bin); err != nil {
 		fmt.Fprintln(os.Stderr, "codecs:", err)
@@ -292,7 +293,8 @@ func startKafka(bin, dir string) (*broker, error) {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return nil, err
 	}
-	java := []string{"-cp", filepath.Join(bin, "clients", "kafka-4", "*"), "-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+	jars := cmp.Or(os.Getenv("KAFKA_JARS"), filepath.Join(bin, "peers-kafka"))
+	java := []string{"-cp", filepath.Join(jars, "*"), "-Xmx1G", "-Xms1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
 		"-XX:InitiatingHeapOccupancyPercent=35", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}
 	format := append(slices.Clone(java), "kafka.tools.StorageTool", "format", "-t", "U3RyZWFtQnVzUGVlcnMtMQ", "-c", config)
 	if out, err := exec.Command("java", format...).CombinedOutput(); err != nil {

@@ -24,42 +24,57 @@ const (
 )
 
 // settings are printed above the results.
-const settings = "records of 1 KiB, half random; one topic with one partition, or one stream; kgo: acks=all, no compression, at full speed linger 5 ms and 4,000 records unanswered, at a rate linger 0; " +
-	"nats.go: PublishAsync with 4,000 unanswered; Kafka's tools: 10 partitions, acks=all, else their defaults; loadscript: bench/peers/peer.star"
+const settings = "short loads: records of 1 KiB, half random; one topic with one partition, or one stream; kgo: acks=all, no compression, at full speed linger 5 ms and 4,000 records unanswered, at a rate linger 0; " +
+	"nats.go: PublishAsync with 4,000 unanswered; Kafka's tools: 10 partitions, acks=all, else their defaults; loadscript: bench/peers/peer.star; " +
+	"bulk loads: 16 connections and partitions, 5 prebuilt requests in flight each, acks=all, random records of 1,000 bytes; rate loads: kgo, 4 partitions"
 
 // payloads are values of so many bytes to send in turn.
 func payloads(bytes int) [][]byte {
-	rng := rand.New(rand.NewPCG(1, 2))
+	rng := rand.NewChaCha8([32]byte{})
 	out := make([][]byte, 1024)
 	for i := range out {
 		out[i] = make([]byte, bytes)
-		for j := range bytes / 2 {
-			out[i][j] = byte(rng.Uint32())
-		}
+		_, _ = rng.Read(out[i][:bytes/2]) // never fails
 	}
 	return out
 }
 
 // driver is a client of one side.
 type driver interface {
-	// create makes an empty topic. It fails as long as the broker is not ready.
-	create(ctx context.Context, topic string) error
+	// create makes an empty topic that is ready for use. It fails as long as the broker is not ready.
+	create(ctx context.Context, topic string, partitions int) error
+	// remove deletes a topic.
+	remove(ctx context.Context, topic string) error
 	// produce sends values as fast as they are acknowledged until the context ends, and gives how many were.
 	produce(ctx context.Context, topic string, values [][]byte) (int, error)
 	// consume reads want records from the beginning.
 	consume(ctx context.Context, topic string, want int) error
-	// offer sends want values, each when it is due, at the rate, and reads them. It gives how long after that each was acknowledged and received.
-	offer(ctx context.Context, topic string, want int) (acks, received []time.Duration, err error)
+	// offer sends values, each when it is due, and reads them. It gives how long after that each was acknowledged and received.
+	offer(ctx context.Context, topic string, o offered) (acks, received []time.Duration, err error)
 	close()
 }
 
+// offered is a load at a fixed rate.
+type offered struct{ rate, bytes, records int }
+
+func offeredFor(d time.Duration, rate, bytes int) offered {
+	return offered{rate, bytes, max(int(float64(rate)*d.Seconds()), 1)}
+}
+
 // pace calls send for each value when it is due. The value begins with that time, in ns after begin.
-func pace(begin time.Time, want int, send func(value []byte, due time.Duration) error) error {
-	values := payloads(recordBytes)
-	for i := range want {
-		due := time.Duration(i) * time.Second / rate
-		time.Sleep(due - time.Since(begin))
-		v := slices.Clone(values[i%len(values)])
+func (o offered) pace(begin time.Time, send func(value []byte, due time.Duration) error) error {
+	values := payloads(o.bytes)
+	s, err := newSchedule(time.Second / time.Duration(o.rate))
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	for i := range o.records {
+		at, err := s.next()
+		if err != nil {
+			return err
+		}
+		v, due := slices.Clone(values[i%len(values)]), at.Sub(begin)
 		binary.BigEndian.PutUint64(v, uint64(due))
 		if err := send(v, due); err != nil {
 			return err
@@ -75,23 +90,47 @@ func age(begin time.Time, value []byte) time.Duration {
 // kafkaDriver drives anything that speaks Kafka's protocol.
 type kafkaDriver struct{ addr string }
 
-func openKafka(addr string) (driver, error) { return &kafkaDriver{addr}, nil }
+func openKafka(addr string) driver { return &kafkaDriver{addr} }
 
 func (d *kafkaDriver) close() {}
 
 func (d *kafkaDriver) client(opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.addr), kgo.ProducerBatchCompression(kgo.NoCompression())}, opts...)...)
+	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(d.addr), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.MetadataMinAge(50 * time.Millisecond)}, opts...)...)
 }
 
-func (d *kafkaDriver) create(ctx context.Context, topic string) error {
+func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int) error {
 	client, err := d.client()
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	resp, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, nil, topic)
+	admin := kadm.NewClient(client)
+	if resp, err := admin.CreateTopic(ctx, int32(partitions), 1, nil, topic); err != nil || resp.Err != nil {
+		return errors.Join(err, resp.Err)
+	}
+	for { // Kafka responds before the partitions have their leader, and a client that meets one without it backs off
+		ends, err := admin.ListEndOffsets(ctx, topic)
+		if err == nil && ends.Error() == nil && len(ends[topic]) == partitions {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return fmt.Errorf("topic %s has no leaders: %w", topic, errors.Join(ctx.Err(), err, ends.Error()))
+		}
+		time.Sleep(10 * time.Millisecond)
+		client.PurgeTopicsFromClient(topic) // and its cached metadata
+	}
+}
+
+func (d *kafkaDriver) remove(ctx context.Context, topic string) error {
+	client, err := d.client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	resp, err := kadm.NewClient(client).DeleteTopic(ctx, topic)
 	return errors.Join(err, resp.Err)
 }
 
@@ -133,23 +172,24 @@ func poll(ctx context.Context, client *kgo.Client, want int, each func(*kgo.Reco
 	return nil
 }
 
-func (d *kafkaDriver) offer(ctx context.Context, topic string, want int) (acks, received []time.Duration, err error) {
-	producer, err := d.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0))
+func (d *kafkaDriver) offer(ctx context.Context, topic string, o offered) (acks, received []time.Duration, err error) {
+	producer, err := d.client(kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	if err != nil {
 		return nil, nil, err
 	}
 	defer producer.Close()
-	consumer, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	// A partition that joins the fetch session late is not read until the fetch in flight returns.
+	consumer, err := d.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(50*time.Millisecond))
 	if err != nil {
 		return nil, nil, err
 	}
 	defer consumer.Close()
 	begin, done := time.Now(), make(chan error, 1)
 	go func() {
-		done <- poll(ctx, consumer, want, func(r *kgo.Record) { received = append(received, age(begin, r.Value)) })
+		done <- poll(ctx, consumer, o.records, func(r *kgo.Record) { received = append(received, age(begin, r.Value)) })
 	}()
 	var failed firstError
-	err = pace(begin, want, func(v []byte, due time.Duration) error {
+	err = o.pace(begin, func(v []byte, due time.Duration) error {
 		producer.Produce(context.Background(), &kgo.Record{Value: v}, func(_ *kgo.Record, err error) { // one at a time
 			failed.set(err)
 			acks = append(acks, time.Since(begin)-due)
@@ -167,7 +207,7 @@ type natsDriver struct {
 	js   jetstream.JetStream
 }
 
-func openNATS(addr string) (driver, error) { return &natsDriver{addr: addr}, nil }
+func openNATS(addr string) driver { return &natsDriver{addr: addr} }
 
 func (d *natsDriver) close() {
 	if d.conn != nil {
@@ -175,7 +215,7 @@ func (d *natsDriver) close() {
 	}
 }
 
-func (d *natsDriver) create(ctx context.Context, topic string) (err error) {
+func (d *natsDriver) create(ctx context.Context, topic string, _ int) (err error) {
 	if d.conn == nil {
 		if d.conn, err = nats.Connect("nats://" + d.addr); err != nil {
 			return err
@@ -190,6 +230,10 @@ func (d *natsDriver) create(ctx context.Context, topic string) (err error) {
 	defer cancel()
 	_, err = d.js.CreateStream(ctx, jetstream.StreamConfig{Name: topic, Subjects: []string{topic}, Storage: jetstream.FileStorage})
 	return err
+}
+
+func (d *natsDriver) remove(ctx context.Context, topic string) error {
+	return d.js.DeleteStream(ctx, topic)
 }
 
 func (d *natsDriver) produce(ctx context.Context, topic string, values [][]byte) (n int, err error) {
@@ -252,15 +296,15 @@ func (d *natsDriver) receive(ctx context.Context, topic string, want int, each f
 	}
 }
 
-func (d *natsDriver) offer(ctx context.Context, topic string, want int) (acks, received []time.Duration, err error) {
+func (d *natsDriver) offer(ctx context.Context, topic string, o offered) (acks, received []time.Duration, err error) {
 	type sent struct {
 		f   jetstream.PubAckFuture
 		due time.Duration
 	}
 	begin := time.Now()
-	all, done, failed := make(chan sent, want), make(chan error, 1), make(chan error, 1)
+	all, done, failed := make(chan sent, o.records), make(chan error, 1), make(chan error, 1)
 	go func() {
-		done <- d.receive(ctx, topic, want, func(v []byte) { received = append(received, age(begin, v)) })
+		done <- d.receive(ctx, topic, o.records, func(v []byte) { received = append(received, age(begin, v)) })
 	}()
 	go func() {
 		var first error
@@ -272,7 +316,7 @@ func (d *natsDriver) offer(ctx context.Context, topic string, want int) (acks, r
 		}
 		failed <- first
 	}()
-	err = pace(begin, want, func(v []byte, due time.Duration) error {
+	err = o.pace(begin, func(v []byte, due time.Duration) error {
 		f, err := d.js.PublishAsync(topic, v, jetstream.WithStallWait(time.Minute))
 		if err == nil {
 			all <- sent{f, due}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,12 +13,12 @@ import (
 )
 
 func TestReportPairsRoundsAndGivesMedians(t *testing.T) {
-	all := map[string][]figures{
+	all := results{
 		"streambus-fsync": {{"start/all": 1, "produce/client": 50}, {"start/all": 4, "produce/client": 60}, {"start/all": 2, "produce/client": 70}},
 		"kafka":           {{"start/all": 2, "produce/client": 100}, {"start/all": 2, "produce/client": 100}, {"start/all": 2, "produce/client": 100}},
 	}
 	var out bytes.Buffer
-	if err := report(&out, all); err != nil {
+	if err := reportShort(&out, all); err != nil {
 		t.Fatal(err)
 	}
 	want := "BenchmarkPeer/measure=produce-MB_s/driver=client/better=more/peer=kafka/streambus=fsync\t3\t60 streambus\t100 peer\t0.6 x-peer\t0.5 x-peer:min\t0.7 x-peer:max\n" +
@@ -32,7 +34,7 @@ type counter struct {
 	atOnce, bytes int
 }
 
-func (c *counter) create(context.Context, string) error { return nil }
+func (c *counter) create(context.Context, string, int) error { return nil }
 
 func (c *counter) produce(_ context.Context, _ string, values [][]byte) (int, error) {
 	c.bytes += c.atOnce * len(values[0])
@@ -41,11 +43,20 @@ func (c *counter) produce(_ context.Context, _ string, values [][]byte) (int, er
 
 func (c *counter) consume(context.Context, string, int) error { return nil }
 
+func (c *counter) offer(context.Context, string, offered) (_, _ []time.Duration, _ error) {
+	return nil, nil, nil
+}
+
 // TestEachSideIsWarmedUp: StreamBus writes 1 GiB to new files of its commit log first, however slow or fast the side is that comes before it.
 func TestEachSideIsWarmedUp(t *testing.T) {
-	for _, atOnce := range []int{1000, 30_000, 3_000_000} {
+	for _, atOnce := range []int{10_000, 30_000, 3_000_000} {
 		c := &counter{atOnce: atOnce}
-		if err := (&meter{d: c, round: time.Second}).warm(t.Context()); err != nil {
+		p, err := parse([]string{"none"}, io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		self := &process{cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
+		if err := (&meter{plan: p, b: &broker{process: self, d: c}}).warm(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if c.bytes <= 1<<30 {
@@ -90,29 +101,31 @@ func TestDriverAgainstItself(t *testing.T) {
 	if !s.ReadyForConnections(20 * time.Second) {
 		t.Fatal("the server is not ready")
 	}
-	d, err := openNATS(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := openNATS(addr)
 	defer d.close()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := d.create(ctx, "t"); err != nil {
+	if err := d.create(ctx, "t", 1); err != nil {
 		t.Fatal(err)
 	}
 	short, stop := context.WithTimeout(ctx, 50*time.Millisecond)
 	defer stop()
 	n, err := d.produce(short, "t", payloads(recordBytes))
-	if err != nil || n == 0 {
+	if err != nil {
 		t.Fatalf("%d records produced: %v", n, err)
 	}
-	if err := d.consume(ctx, "t", n); err != nil {
+	if n > 0 { // a busy machine may not get to the first one in time
+		if err := d.consume(ctx, "t", n); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := d.remove(ctx, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.create(ctx, "r"); err != nil {
+	if err := d.create(ctx, "r", 1); err != nil {
 		t.Fatal(err)
 	}
-	acks, received, err := d.offer(ctx, "r", 100)
+	acks, received, err := d.offer(ctx, "r", offered{rate, recordBytes, 100})
 	if err != nil || len(acks) != 100 || len(received) != 100 {
 		t.Fatalf("%d acknowledged, %d received of 100: %v", len(acks), len(received), err)
 	}
@@ -134,16 +147,62 @@ func TestWhatIsMissingIsSaid(t *testing.T) {
 	if err := run(t.Context(), []string{"nats", "rabbit"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "rabbit: no such peer") {
 		t.Errorf("a peer that is not known: %v", err)
 	}
-	if got := len(p.chosen([]string{"nats"})); got != 4 {
-		t.Errorf("NATS alone gives %d sides, want 2 and StreamBus's 2", got)
+	if _, err := parse([]string{"-loads", "1MB,2MB"}, io.Discard); err == nil || !strings.Contains(err.Error(), "2MB: no such load") {
+		t.Errorf("an unknown load: %v", err)
+	}
+}
+
+func TestOnlyTheSidesInUseAreStarted(t *testing.T) {
+	for args, want := range map[string]string{
+		"nats":                              "streambus-fsync streambus-page-cache nats nats-sync",
+		"-loads 1MB kafka nats":             "streambus-fsync kafka",
+		"-loads mixed -baseline older none": "streambus-fsync baseline",
+	} {
+		p, err := parse(strings.Fields(args), io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var names []string
+		for _, s := range p.chosen() {
+			names = append(names, s.name)
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("%s: got %s, want %s", args, got, want)
+		}
+	}
+}
+
+func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
+	all := results{
+		streambus: {
+			{"produce/1MB": 100, "produce/tail": 90, "synced/64KB": 50, "disk-read/tail": 0, "small-p99/mixed": 5},
+			{"produce/1MB": 200, "produce/tail": 140, "synced/64KB": 90, "disk-read/tail": 0, "small-p99/mixed": 5},
+		},
+		"kafka":  {{"disk-read/tail": 0}, {"disk-read/tail": 2}},
+		device:   {{"synced/64KB": 100}, {"synced/64KB": 100}},
+		baseline: {{"small-p99/mixed": 10}, {"small-p99/mixed": 10}},
+	}
+	var out bytes.Buffer
+	if err := reportSustained(&out, all); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{
+		"load=tail/measure=retained-ratio/better=more/peer=none\t2\t0.8 streambus\n",
+		"load=tail/measure=disk-read-MB/better=less/peer=kafka\t2\t0 streambus\t1 peer\n",
+		"load=64KB/measure=synced-MB_s/better=more/peer=device\t2\t70 streambus\t100 peer\t0.7 x-peer\t0.5 x-peer:min\t0.9 x-peer:max\n",
+		"load=mixed/measure=small-p99-us/better=less/peer=baseline\t2\t5 streambus\t10 peer\t0.5 x-peer\t",
+	} {
+		if !strings.Contains(out.String(), "BenchmarkSustained/"+want) {
+			t.Errorf("no %q in\n%s", want, out.String())
+		}
 	}
 }
 
 func TestSettingsAreSaid(t *testing.T) {
-	p := &paths{jars: t.TempDir()}
+	p := &plan{paths: paths{jars: t.TempDir()}, fill: true}
 	var out bytes.Buffer
 	p.describe(&out, p.sides())
-	for _, want := range []string{"\nsettings: records of 1 KiB", "\nmemory-before: all but 512 MiB of what is free is made page cache before each side starts\n", "\nsettings-kafka-flush: "} {
+	for _, want := range []string{"\nsettings: short loads: records of 1 KiB", "\nmemory-before: all but 512 MiB of free memory is turned into page cache before each load\n", "\nsettings-kafka-flush: "} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

@@ -3,12 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,27 +20,38 @@ import (
 
 // side is a broker with one setting of durability.
 type side struct {
-	name     string // streambus-fsync, kafka, …
-	settings string // what differs from the broker's defaults, for the reader
-	command  func(dir, addr string) ([]string, error)
-	open     func(addr string) (driver, error)
-	kafka    bool // speaks Kafka's protocol: Kafka's tools and loadscript can load it
+	name      string // streambus-fsync, kafka, …
+	settings  string // what differs from the broker's defaults, for the reader
+	command   func(dir, addr string) ([]string, error)
+	open      func(addr string) driver
+	kafka     bool // speaks Kafka's protocol: Kafka's tools and loadscript can load it
+	sustained bool // takes part in the sustained loads
 }
 
+// Names of sides that are treated specially. The device has figures, and no process.
+const (
+	streambus = "streambus-fsync"
+	baseline  = "baseline"
+	device    = "device"
+)
+
 // paths are where programs are, from the root of the project.
-type paths struct{ streambus, loadscript, jars, self string }
+type paths struct{ streambus, baseline, loadscript, jars, self string }
 
 // The heap and collector of Kafka's own start script (bin/kafka-server-start.sh, bin/kafka-run-class.sh of 4.x).
 var kafkaJVM = []string{"-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
 	"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}
 
+// kafkaNoDelays have Kafka remove a deleted topic's files at once, and wait only as long as StreamBus before a new group's first rebalance.
+var kafkaNoDelays = []string{"log.segment.delete.delay.ms=1", "log.initial.task.delay.ms=1", "group.initial.rebalance.delay.ms=500"}
+
 // maxLong is Kafka's "never" for flushes, its own default.
 const maxLong = "9223372036854775807"
 
 func (p *paths) sides() []side {
-	streambus := func(set ...string) func(dir, addr string) ([]string, error) {
+	ours := func(program string, set ...string) func(dir, addr string) ([]string, error) {
 		return func(dir, addr string) ([]string, error) {
-			args := []string{p.streambus, "broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://" + addr, "--set", "http.listeners="}
+			args := []string{program, "broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://" + addr, "--set", "http.listeners="}
 			for _, s := range set {
 				args = append(args, "--set", s)
 			}
@@ -48,12 +59,13 @@ func (p *paths) sides() []side {
 		}
 	}
 	return []side{
-		{"streambus-fsync", "defaults", streambus(), openKafka, true},
-		{"streambus-page-cache", "log.flush.interval.messages=" + maxLong, streambus("log.flush.interval.messages=" + maxLong), openKafka, true},
-		{"kafka", "defaults, one node (KRaft); JVM " + strings.Join(kafkaJVM[:len(kafkaJVM)-2], " "), p.kafka(), openKafka, true},
-		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; else as kafka", p.kafka("log.flush.interval.messages=1"), openKafka, true},
-		{"nats", "JetStream, file storage, defaults (a flush every 2 minutes)", p.nats(), openNATS, false},
-		{"nats-sync", "JetStream, file storage, sync_interval: always", p.nats("always"), openNATS, false},
+		{streambus, "defaults", ours(p.streambus), openKafka, true, true},
+		{"streambus-page-cache", "log.flush.interval.messages=" + maxLong, ours(p.streambus, "log.flush.interval.messages="+maxLong), openKafka, true, false},
+		{"kafka", "defaults, one node (KRaft), " + strings.Join(kafkaNoDelays, " ") + "; JVM " + strings.Join(kafkaJVM[:len(kafkaJVM)-2], " "), p.kafka(), openKafka, true, true},
+		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; else as kafka", p.kafka("log.flush.interval.messages=1"), openKafka, true, false},
+		{"nats", "JetStream, file storage, defaults (a flush every 2 minutes)", p.nats(), openNATS, false, false},
+		{"nats-sync", "JetStream, file storage, sync_interval: always", p.nats("always"), openNATS, false, false},
+		{baseline, "another streambus program, defaults", ours(p.baseline), openKafka, true, true},
 	}
 }
 
@@ -79,12 +91,12 @@ transaction.state.log.min.isr=1
 share.coordinator.state.topic.replication.factor=1
 share.coordinator.state.topic.min.isr=1
 %[4]s
-`, addr, controller, dir, strings.Join(set, "\n"))
+`, addr, controller, dir, strings.Join(slices.Concat(kafkaNoDelays, set), "\n"))
 		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 			return nil, err
 		}
 		java := append([]string{"java", "-cp", filepath.Join(p.jars, "*")}, kafkaJVM...)
-		format := append(append([]string{}, java...), "kafka.tools.StorageTool", "format", "-t", "U3RyZWFtQnVzUGVlcnMtMQ", "-c", config)
+		format := append(append([]string{}, java...), "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format", "-t", "U3RyZWFtQnVzUGVlcnMtMQ", "-c", config)
 		if out, err := exec.Command(format[0], format[1:]...).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("format Kafka's folder: %w: %s", err, out)
 		}
@@ -146,13 +158,8 @@ func (s *side) start(root string) (*process, error) {
 
 // stop ends the process and removes what it wrote.
 func (p *process) stop() error {
-	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-p.exited:
-	case <-time.After(15 * time.Second):
-		_ = p.cmd.Process.Kill()
-		<-p.exited
-	}
+	_ = p.cmd.Process.Kill() // its data is not needed again
+	<-p.exited
 	return os.RemoveAll(p.dir)
 }
 
@@ -171,7 +178,7 @@ func (p *process) await(ctx context.Context, try func() error) error {
 		case <-p.exited:
 			return fmt.Errorf("the broker ended: %s", p.log.String())
 		case <-limit:
-			return fmt.Errorf("not ready after three minutes: %w: %s", err, p.log.String())
+			return fmt.Errorf("still failing after three minutes: %w: %s", err, p.log.String())
 		}
 	}
 }
@@ -186,16 +193,25 @@ func (p *process) cpu() (time.Duration, error) {
 
 // memoryMiB is the resident memory of the process.
 func (p *process) memoryMiB() (float64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	kib, err := p.procField("status", "VmRSS")
+	return float64(kib) / 1024, err
+}
+
+// diskRead is how many bytes the process has had read from the disk.
+func (p *process) diskRead() (int64, error) { return p.procField("io", "read_bytes") }
+
+// procField reads a number from one of the process's files in /proc.
+func (p *process) procField(file, name string) (int64, error) {
+	path := fmt.Sprintf("/proc/%d/%s", p.cmd.Process.Pid, file)
+	text, err := os.ReadFile(path)
 	if err != nil {
 		return 0, err
 	}
-	_, after, ok := strings.Cut(string(status), "VmRSS:")
+	_, after, ok := strings.Cut(string(text), "\n"+name+":")
 	if f := strings.Fields(after); ok && len(f) > 0 {
-		kib, err := strconv.ParseFloat(f[0], 64)
-		return kib / 1024, err
+		return strconv.ParseInt(f[0], 10, 64)
 	}
-	return 0, errors.New("/proc says nothing of VmRSS")
+	return 0, fmt.Errorf("%s has no %s", path, name)
 }
 
 // tail keeps the end of what a process says. Safe for concurrent use.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -12,6 +13,9 @@ import (
 	"strings"
 	"time"
 )
+
+//go:embed peer.star
+var peerStar []byte
 
 // kafkaTool runs one of Kafka's own tools to its end and gives what it says.
 func (p *paths) kafkaTool(ctx context.Context, main string, args ...string) (string, error) {
@@ -32,12 +36,9 @@ var (
 	consumed = regexp.MustCompile(`(?m)^\d{4}-[^,]+, [^,]+, ([\d.]+), ([\d.]+), (\d+), ([\d.]+), `)
 )
 
-// perfTools runs producer-perf-test and consumer-perf-test, and gives MiB a second of each. The topic is theirs.
+// perfTools runs producer-perf-test and consumer-perf-test, and gives MiB a second of each. The topic must be empty.
 func (p *paths) perfTools(ctx context.Context, addr, topic string, records int) (producer, consumer float64, err error) {
 	n := strconv.Itoa(records)
-	if _, err := p.kafkaTool(ctx, "TopicCommand", "--bootstrap-server", addr, "--create", "--topic", topic, "--partitions", "10", "--replication-factor", "1"); err != nil {
-		return 0, 0, err
-	}
 	said, err := p.kafkaTool(ctx, "ProducerPerformance", "--topic", topic, "--num-records", n, "--record-size", strconv.Itoa(recordBytes), "--throughput", "-1",
 		"--producer-props", "bootstrap.servers="+addr, "acks=all")
 	if err != nil {
@@ -70,7 +71,10 @@ var loadscriptExits = map[int]bool{0: true, 99: true, 95: true}
 
 // script runs peer.star against a broker and gives the values of the line for the whole run, by unit.
 func (p *paths) script(ctx context.Context, addr, dir string, d time.Duration) (map[string]float64, error) {
-	out := filepath.Join(dir, "loadscript")
+	out, err := os.MkdirTemp(dir, "loadscript-")
+	if err != nil {
+		return nil, err
+	}
 	star := filepath.Join(dir, "peer.star")
 	if err := os.WriteFile(star, peerStar, 0o600); err != nil {
 		return nil, err

@@ -71,6 +71,7 @@ func document(s set) map[string][]byte {
 	d.line("`make docs` writes this page from the newest runs in `bench/results`. [BENCHMARKING.md](BENCHMARKING.md) says how to measure.")
 	d.verdicts(s)
 	d.targets(s)
+	d.sustained(s)
 	d.peers(s)
 	d.limits(s)
 	d.everything(s)
@@ -122,6 +123,7 @@ func (d *doc) verdicts(s set) {
 	}
 	d.line("")
 	d.line("* **Targets:** %d of %d are met.%s", measured-len(missed), measured, list(" Missed: ", missed))
+	d.sustainedVerdicts(s)
 	d.line("* **Other brokers** that promise as much: StreamBus is better in %d of %d measures.%s", compared-len(lost), compared, list(" It loses in: ", lost))
 	d.line("* **Compare ratios, not figures.** Each line was measured beside a limit of the same run. Broker and clients shared the cores of a virtual machine, whose speed changes from minute to minute.")
 }
@@ -247,7 +249,7 @@ func (d *doc) peers(s set) {
 		d.line("None on record yet: `make benchmark-peers RECORD=1`.")
 		return
 	}
-	d.line("`make benchmark-peers`: the same disk, payloads and programs, rounds in turn; the results' own file prints the settings. Each ratio is StreamBus over the peer within a round, the median with its extremes. **Bold: StreamBus loses.** CPU is the broker's, for a million records; latencies are at 2,000 records/s, from the time a record was due. [Read this](../bench/results/README.md) about a fresh virtual machine.")
+	d.line("`make benchmark-peers`: the same disk, payloads and programs, rounds in turn; the results' own file prints the settings. Each ratio is StreamBus over the peer within a round, the median with its extremes. **Bold: StreamBus loses.** CPU is the broker's, for a million records; latencies are at 2,000 records/s, from the time a record was due.")
 	ratios := plot{title: "How many times better StreamBus is than a peer that promises as much; below 1 it loses", unit: "ratio", line: 1}
 	for _, like := range []bool{true, false} {
 		d.line("")
@@ -364,7 +366,7 @@ func (d *doc) everything(s set) {
 	d.line("")
 	d.line("## All results")
 	for _, family := range s.families() {
-		if family == "Peer" {
+		if family == "Peer" || family == "Sustained" {
 			continue
 		}
 		rows := s.under(family)

@@ -28,7 +28,7 @@ type result struct {
 }
 
 // configKeys are the lines above results that are shown, in this order.
-var configKeys = []string{"commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor", "filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "settings", "command"}
+var configKeys = []string{"commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor", "filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "settings", "sustained", "version-kafka", "version-baseline", "command"}
 
 // readFiles reads files whole. A line that cannot be read is an error, with its place.
 func readFiles(names []string) (s set, err error) {

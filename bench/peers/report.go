@@ -1,0 +1,135 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// figures are what one side showed in one round, by "measure/driver" for short loads and "measure/load" for sustained ones.
+type figures map[string]float64
+
+// results are the figures of each side, by round.
+type results map[string][]figures
+
+func (r results) add(round int, side string, got figures) {
+	for len(r[side]) <= round {
+		r[side] = append(r[side], figures{})
+	}
+	maps.Copy(r[side][round], got)
+}
+
+// measure is a line of the output. better is "more" or "less".
+type measure struct{ name, unit, better string }
+
+// pairs are the sides that short loads compare: each peer with StreamBus's default, and with the setting of equal durability.
+var pairs = []struct{ streambus, peer string }{
+	{streambus, "kafka"}, {"streambus-page-cache", "kafka"}, {streambus, "kafka-flush"},
+	{streambus, "nats"}, {"streambus-page-cache", "nats"}, {streambus, "nats-sync"},
+}
+
+var latencies = []measure{{"ack-p50", "us", "less"}, {"ack-p99", "us", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p99", "us", "less"}}
+
+// shortMeasures are by driver, in the order of the output.
+var shortMeasures = []struct {
+	driver   string
+	measures []measure
+}{
+	{"client", []measure{{"produce", "MB_s", "more"}, {"produce-CPU", "s_Mrecord", "less"}, {"consume", "MB_s", "more"}, {"consume-CPU", "s_Mrecord", "less"}}},
+	{"client", latencies},
+	{"client", []measure{{"rate-CPU", "s_Mrecord", "less"}}},
+	{"kafka-producer-perf-test", []measure{{"produce", "MiB_s", "more"}}},
+	{"kafka-consumer-perf-test", []measure{{"consume", "MiB_s", "more"}}},
+	{"loadscript", latencies},
+	{"all", []measure{{"RSS", "MiB", "less"}, {"start", "s", "less"}, {"idle-CPU", "pct", "less"}}},
+}
+
+// sustainedMeasures are in the order of the output. No load has all of them.
+var sustainedMeasures = []measure{
+	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"}, {"ack-p99", "us", "less"},
+	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
+	{"small-p50", "us", "less"}, {"small-p99", "us", "less"},
+	{"cores", "cores", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p95", "us", "less"}, {"e2e-p99", "us", "less"},
+}
+
+// reportShort prints a line for each measure of each pair.
+func reportShort(out io.Writer, all results) error {
+	var text strings.Builder
+	for _, pair := range pairs {
+		_, durability, _ := strings.Cut(pair.streambus, "-")
+		for _, group := range shortMeasures {
+			for _, m := range group.measures {
+				if line, ok := compare(all[pair.streambus], all[pair.peer], m.name+"/"+group.driver); ok {
+					fmt.Fprintf(&text, "BenchmarkPeer/measure=%s-%s/driver=%s/better=%s/peer=%s/streambus=%s\t%s\n",
+						m.name, m.unit, group.driver, m.better, pair.peer, durability, line)
+				}
+			}
+		}
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
+
+// reportSustained prints a line for each measure of each load and each peer that has it, or with peer=none if no peer has.
+func reportSustained(out io.Writer, all results) error {
+	for _, rounds := range all {
+		for _, got := range rounds {
+			if with, without := got["produce/tail"], got["produce/"+tailReference]; with > 0 && without > 0 {
+				got["retained/tail"] = with / without
+			}
+		}
+	}
+	var text strings.Builder
+	for _, l := range loads {
+		for _, m := range sustainedMeasures {
+			key, before := m.name+"/"+l.name, text.Len()
+			name := fmt.Sprintf("BenchmarkSustained/load=%s/measure=%s-%s/better=%s", l.name, m.name, m.unit, m.better)
+			for _, peer := range []string{"kafka", device, baseline} {
+				if line, ok := compare(all[streambus], all[peer], key); ok {
+					fmt.Fprintf(&text, "%s/peer=%s\t%s\n", name, peer, line)
+				}
+			}
+			if ours, _ := paired(all[streambus], all[streambus], key); text.Len() == before && len(ours) > 0 {
+				fmt.Fprintf(&text, "%s/peer=none\t%d\t%.5g streambus\n", name, len(ours), median(ours))
+			}
+		}
+	}
+	_, err := io.WriteString(out, text.String())
+	return err
+}
+
+// compare gives the number of rounds, the medians of both sides, and the median and extremes of their ratio within a round. The ratio is
+// left out if the peer's figure is ever 0. ok is false if no round has the figure for both.
+func compare(ours, theirs []figures, key string) (line string, ok bool) {
+	a, b := paired(ours, theirs, key)
+	if len(a) == 0 {
+		return "", false
+	}
+	line = fmt.Sprintf("%d\t%.5g streambus\t%.5g peer", len(a), median(a), median(b))
+	if slices.Contains(b, 0) {
+		return line, true
+	}
+	x := make([]float64, len(a))
+	for i := range x {
+		x[i] = a[i] / b[i]
+	}
+	return line + fmt.Sprintf("\t%.4g x-peer\t%.4g x-peer:min\t%.4g x-peer:max", median(x), slices.Min(x), slices.Max(x)), true
+}
+
+// paired gives a figure of the rounds in which both sides have it.
+func paired(ours, theirs []figures, key string) (a, b []float64) {
+	for i := range min(len(ours), len(theirs)) {
+		v, ok := ours[i][key]
+		if w, has := theirs[i][key]; ok && has {
+			a, b = append(a, v), append(b, w)
+		}
+	}
+	return a, b
+}
+
+func median(v []float64) float64 {
+	s := slices.Sorted(slices.Values(v))
+	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
+}

@@ -1,0 +1,184 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// short runs the short loads on every side but the baseline.
+func (s *suite) short(ctx context.Context) error {
+	brokers := slices.DeleteFunc(slices.Clone(s.brokers), func(b *broker) bool { return b.name == baseline })
+	for _, b := range brokers {
+		if err := s.warmUp(ctx, b); err != nil {
+			return err
+		}
+	}
+	for round := range s.count {
+		for _, b := range interleaved(brokers, round) {
+			m := meter{s.plan, b, figures{}}
+			if err := s.isolated(ctx, b, m.all); err != nil {
+				return err
+			}
+			s.note(round, b.name, m.got)
+		}
+		if err := s.idle(ctx, round, brokers); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// warmUp warms a broker up, once.
+func (s *suite) warmUp(ctx context.Context, b *broker) error {
+	if b.warm {
+		return nil
+	}
+	b.warm = true
+	return s.isolated(ctx, b, (&meter{plan: s.plan, b: b}).warm)
+}
+
+// idle measures the CPU time of brokers without clients, of all at once.
+func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err error) {
+	before, begin := make([]time.Duration, len(brokers)), time.Now()
+	for i, b := range brokers {
+		if before[i], err = b.cpu(); err != nil {
+			return err
+		}
+	}
+	select {
+	case <-time.After(s.round):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for i, b := range brokers {
+		after, err := b.cpu()
+		if err != nil {
+			return err
+		}
+		s.got.add(round, b.name, figures{"idle-CPU/all": 100 * (after - before[i]).Seconds() / time.Since(begin).Seconds()})
+	}
+	return nil
+}
+
+// meter takes the figures of one side in one round.
+type meter struct {
+	*plan
+	b   *broker
+	got figures
+}
+
+func (m *meter) all(ctx context.Context) (err error) {
+	if err := m.full(ctx); err != nil {
+		return err
+	}
+	if err := m.latency(ctx); err != nil {
+		return err
+	}
+	if m.got["RSS/all"], err = m.b.memoryMiB(); err != nil || !m.b.kafka {
+		return err
+	}
+	return m.programs(ctx)
+}
+
+// warmBytes are written before anything is measured: by default more than StreamBus's commit log holds, whose files are new until then.
+func (p *plan) warmBytes() int64 { return p.bytes * 2 / 5 }
+
+// warm fills what is filled once: the JVM's compiled code, StreamBus's commit log, pools. It produces and consumes the records of the
+// measurement, at full speed and at a rate, and then larger ones up to warmBytes, which even a side that flushes each record gets through.
+func (m *meter) warm(ctx context.Context) error {
+	topic, n, err := m.produceFor(ctx, 2*m.round, recordBytes)
+	if err != nil {
+		return err
+	}
+	if err := m.b.d.consume(ctx, topic, n); err != nil {
+		return err
+	}
+	const large = 64 << 10
+	for written := int64(n) * recordBytes; written < m.warmBytes(); written += int64(n) * large {
+		if _, n, err = m.produceFor(ctx, m.round, large); err != nil {
+			return err
+		}
+	}
+	_, _, _, err = m.b.atRate(ctx, 1, offeredFor(m.round, rate, recordBytes))
+	return err
+}
+
+// produceFor produces to a new topic at full speed for so long.
+func (m *meter) produceFor(ctx context.Context, d time.Duration, bytes int) (topic string, n int, err error) {
+	if topic, err = m.b.topic(ctx, 1); err != nil {
+		return "", 0, err
+	}
+	values := payloads(bytes)
+	until, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	n, err = m.b.d.produce(until, topic, values)
+	return topic, n, err
+}
+
+// full is produce and consume at full speed.
+func (m *meter) full(ctx context.Context) error {
+	topic, err := m.b.topic(ctx, 1)
+	if err != nil {
+		return err
+	}
+	values, n := payloads(recordBytes), 0
+	elapsed, cpu, err := m.b.took(func() (err error) {
+		until, cancel := context.WithTimeout(ctx, m.round)
+		defer cancel()
+		n, err = m.b.d.produce(until, topic, values)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	m.note("produce", n, elapsed, cpu)
+	elapsed, cpu, err = m.b.took(func() error { return m.b.d.consume(ctx, topic, n) })
+	m.note("consume", n, elapsed, cpu)
+	return err
+}
+
+func (m *meter) note(what string, n int, elapsed, cpu time.Duration) {
+	m.got[what+"/client"] = float64(n) * recordBytes / 1e6 / elapsed.Seconds()
+	m.got[what+"-CPU/client"] = cpu.Seconds() / (float64(n) / 1e6)
+}
+
+// latency is measured at the same offered rate for all sides.
+func (m *meter) latency(ctx context.Context) error {
+	acks, received, cores, err := m.b.atRate(ctx, 1, offeredFor(m.round, rate, recordBytes))
+	if err != nil {
+		return err
+	}
+	m.got["rate-CPU/client"] = cores / rate * 1e6
+	for name, all := range map[string][]time.Duration{"ack": acks, "e2e": received} {
+		m.got[name+"-p50/client"], m.got[name+"-p99/client"] = percentile(all, 50), percentile(all, 99)
+	}
+	return nil
+}
+
+// programs loads the broker by Kafka's perf tools and by loadscript.
+func (m *meter) programs(ctx context.Context) error {
+	topic, err := m.b.topic(ctx, 10)
+	if err != nil {
+		return err
+	}
+	records := int(min(100_000, m.bytes/recordBytes))
+	produced, consumed, err := m.perfTools(ctx, m.b.addr, topic, records)
+	if err != nil {
+		return err
+	}
+	m.got["produce/kafka-producer-perf-test"], m.got["consume/kafka-consumer-perf-test"] = produced, consumed
+	line, err := m.script(ctx, m.b.addr, m.b.dir, max(m.round, 2*time.Second)) // for a p99 that means something
+	if err != nil {
+		return err
+	}
+	for name, unit := range map[string]string{"ack-p50": "p50-ns", "ack-p99": "p99-ns", "e2e-p50": "e2e-p50-ns", "e2e-p99": "e2e-p99-ns"} {
+		v, ok := line[unit]
+		if !ok {
+			return fmt.Errorf("loadscript has not measured %s: give it more time with BENCHTIME", unit)
+		}
+		m.got[name+"/loadscript"] = v / 1e3
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/bench/bare"
+)
+
+// suite is a run: its brokers and what they have shown so far.
+type suite struct {
+	*plan
+	root    string
+	errs    io.Writer // for progress
+	began   time.Time
+	brokers []*broker
+	got     results
+}
+
+// broker is a side that runs, with its client.
+type broker struct {
+	*side
+	*process
+	d      driver
+	topics []string // created and not yet deleted
+	serial int      // of the last topic
+	warm   bool
+}
+
+// start starts a side and notes how long it takes to acknowledge its first record.
+func (s *suite) start(ctx context.Context, x *side) error {
+	proc, err := x.start(s.root)
+	if err != nil {
+		return err
+	}
+	begin := time.Now() // the tool that formats Kafka's directory has run before
+	b := &broker{side: x, process: proc, d: x.open(proc.addr)}
+	s.brokers = append(s.brokers, b)
+	if err := proc.await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	if _, _, err := b.d.offer(ctx, "first", offered{rate, recordBytes, 1}); err != nil {
+		return err
+	}
+	s.note(0, x.name, figures{"start/all": time.Since(begin).Seconds()})
+	return nil
+}
+
+// stop ends the brokers that match and removes their data.
+func (s *suite) stop(match func(*side) bool) (err error) {
+	s.brokers = slices.DeleteFunc(s.brokers, func(b *broker) bool {
+		if match(b.side) {
+			b.d.close()
+			err = errors.Join(err, b.stop())
+		}
+		return match(b.side)
+	})
+	return err
+}
+
+// interleaved gives the brokers in the order of a round: each round begins with another one.
+func interleaved(brokers []*broker, round int) []*broker {
+	first := round % len(brokers)
+	return slices.Concat(brokers[first:], brokers[:first])
+}
+
+// isolated runs work on a quiet disk and a full page cache, and then deletes the topics that it has created.
+func (s *suite) isolated(ctx context.Context, b *broker, work func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute+20*s.round+time.Duration(s.bytes>>30)*time.Minute)
+	defer cancel()
+	err := bare.Flush(s.root)
+	if err == nil && s.fill {
+		_, err = bare.FillCache(s.root, bare.LeaveFree) // what the previous load deleted is free again
+	}
+	if err == nil {
+		err = work(ctx)
+	}
+	if err == nil {
+		err = b.deleteTopics(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w\n%s", b.name, err, b.log.String())
+	}
+	return nil
+}
+
+// note keeps figures of a round, and prints them as progress.
+func (s *suite) note(round int, side string, got figures) {
+	s.got.add(round, side, got)
+	var line strings.Builder
+	for _, key := range slices.Sorted(maps.Keys(got)) {
+		fmt.Fprintf(&line, " %s=%.4g", key, got[key])
+	}
+	fmt.Fprintf(s.errs, "%4.0f s, round %d of %d, %s:%s\n", time.Since(s.began).Seconds(), round+1, s.count, side, line.String())
+}
+
+// topic creates a topic with a name that was not used before.
+func (b *broker) topic(ctx context.Context, partitions int) (string, error) {
+	b.serial++
+	name := fmt.Sprint("load", b.serial)
+	b.topics = append(b.topics, name)
+	return name, b.d.create(ctx, name, partitions)
+}
+
+// deleteTopics returns when the broker has removed their segments, so that the removal is not part of the next measurement.
+func (b *broker) deleteTopics(ctx context.Context) error {
+	for _, name := range b.topics {
+		if err := b.d.remove(ctx, name); err != nil {
+			return fmt.Errorf("delete topic %s: %w", name, err)
+		}
+	}
+	b.topics = nil
+	return b.await(ctx, func() error {
+		const internalTopics = 32 << 20
+		if left := segmentBytes(b.dir); left > internalTopics {
+			return fmt.Errorf("%d MiB of segments are left after their topics were deleted", left>>20)
+		}
+		return nil
+	})
+}
+
+// took runs work and gives its duration and the broker's CPU time.
+func (b *broker) took(work func() error) (elapsed, cpu time.Duration, err error) {
+	before, err := b.cpu()
+	if err != nil {
+		return 0, 0, err
+	}
+	begin := time.Now()
+	if err := work(); err != nil {
+		return 0, 0, err
+	}
+	elapsed = time.Since(begin)
+	after, err := b.cpu()
+	return elapsed, after - before, err
+}
+
+// atRate offers records at a fixed rate to a new topic while a consumer reads them. It gives the latencies, without the first tenth, in
+// which the clients connect, and the cores that the broker used.
+func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, received []time.Duration, cores float64, err error) {
+	topic, err := b.topic(ctx, partitions)
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	elapsed, cpu, err := b.took(func() (err error) {
+		acks, received, err = b.d.offer(ctx, topic, o)
+		return err
+	})
+	if err != nil {
+		return nil, nil, 0, err
+	}
+	return acks[len(acks)/10:], received[len(received)/10:], cpu.Seconds() / elapsed.Seconds(), nil
+}
+
+// percentile sorts the latencies and gives one of them, in µs.
+func percentile(all []time.Duration, p int) float64 {
+	slices.Sort(all)
+	return float64(all[len(all)*p/100].Nanoseconds()) / 1e3
+}

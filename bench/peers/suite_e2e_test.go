@@ -1,0 +1,30 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// TestSustainedLoads runs every sustained load at a tiny size, with StreamBus as its own baseline.
+func TestSustainedLoads(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	var out, errs bytes.Buffer
+	args := []string{"-bin", testenv.Bin(t), "-baseline", testenv.Program(t, "streambus"), "-loads", strings.Join(loadNames(), ","),
+		"-mib", "16", "-round", "10ms", "-count", "1", "-fill=false", "none"}
+	if err := run(t.Context(), args, &out, &errs); err != nil {
+		t.Fatalf("%v\n%s", err, errs.String())
+	}
+	for _, want := range []string{
+		"load=1MB/measure=synced-MB_s/", "load=64KB/measure=CPU-s_GB/", "load=tail/measure=retained-ratio/", "load=tail/measure=disk-read-MB/",
+		"load=mixed/measure=small-p99-us/better=less/peer=baseline", "load=rate-1KiB/measure=cores-cores/", "load=rate-10KiB/measure=e2e-p95-us/",
+	} {
+		if !strings.Contains(out.String(), "\nBenchmarkSustained/"+want) {
+			t.Errorf("no %q in\n%s", want, out.String())
+		}
+	}
+}

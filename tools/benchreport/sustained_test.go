@@ -1,0 +1,41 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSustainedTargetsAndKafkasWinsAreShown(t *testing.T) {
+	dir := t.TempDir()
+	const bench = "BenchmarkSustained/load="
+	record(t, dir, "p.txt", "2026-01-01T00:00:00Z", "sustained: 3200 MiB", "version-baseline: older",
+		bench+"tail/measure=disk-read-MB/better=less/peer=kafka 3 0 streambus 0 peer",
+		bench+"1MB/measure=synced-MB_s/better=more/peer=device 3 400 streambus 450 peer 0.89 x-peer 0.8 x-peer:min 0.9 x-peer:max",
+		bench+"1MB/measure=synced-MB_s/better=more/peer=kafka 3 400 streambus 500 peer 0.8 x-peer 0.7 x-peer:min 0.9 x-peer:max",
+		bench+"1MB/measure=disk-written-B_B/better=less/peer=kafka 3 1.05 streambus 1 peer 1.05 x-peer 1 x-peer:min 1.1 x-peer:max",
+		bench+"1MB/measure=disk-written-B_B/better=less/peer=baseline 3 1.05 streambus 2.1 peer 0.5 x-peer 0.5 x-peer:min 0.5 x-peer:max",
+		bench+"rate-10KiB/measure=e2e-p95-us/better=less/peer=none 3 30000 streambus")
+	files, err := documents(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := string(files["BENCHMARKS.md"])
+	for _, want := range []string{
+		"* **Sustained load:** 3 of 5 targets are met. Missed: 1 MB batches: throughput with a final sync, MB/s (0.8 times the Kafka figure, target ratio ≥ 1); ",
+		"wins in 2 of 3 measures",
+		"produces 3200 MiB over", "StreamBus: `older`",
+		"| 400 | **Kafka** | **500** | 0.8 (0.7 to 0.9) | more | **ratio ≥ 1, missed** |\n" +
+			"| 1 MB batches | throughput with a final sync, MB/s | 400 | bare device | 450 | 0.89 (0.8 to 0.9) | more | ratio ≥ 0.8, met |\n",
+		"| 1.05 (1 to 1.1) | less | ≤ 1.1, met |",
+		"| baseline | 2.10 | 0.5 (0.5 to 0.5) | less |  |",
+		"| read from the disk, MB | 0 | Kafka | 0 |  | less | ≤ 1, met |",
+		"| less | **≤ 20000, missed** |",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("without %q:\n%s", want, text)
+		}
+	}
+	if strings.Contains(text, "### Sustained") {
+		t.Error("the results are shown twice")
+	}
+}
