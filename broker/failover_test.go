@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/tools/testenv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,7 +37,7 @@ func TestStopLeaders(t *testing.T) {
 }
 
 func loseLeaders(t *testing.T, end func(*process)) {
-	times, settled := 3, time.Duration(0)
+	times, settled := testenv.Size(3, 10), time.Duration(0)
 	if n, err := strconv.Atoi(os.Getenv("LEADERS_LOST")); err == nil {
 		times, settled = n, 11*time.Second // franz-go looks at the metadata no more than once in 5 s, and twice after a change
 	}
@@ -164,7 +165,8 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 // the records are there when the followers are.
 func TestProduceWithoutFollowers(t *testing.T) {
 	t.Parallel()
-	c := spawnThree(t)
+	// The leader must still lead when its followers are gone, so no broker may be fenced before that.
+	c := spawnThree(t, unhurried...)
 	cl := client(t, c.seeds()[0], kgo.SeedBrokers(c.seeds()...))
 	adm := kadm.NewClient(cl)
 	createReplicated(t, adm, 1, "orders")

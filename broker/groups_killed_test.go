@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -155,39 +156,31 @@ func TestGroupsOutliveTheirCoordinators(t *testing.T) {
 		if _, twice, moved := m.state(); twice > 0 || moved != before[i] {
 			t.Errorf("%s: %d records came twice; partitions moved %d times", m.group, twice, moved-before[i])
 		}
-		for committed := int64(0); committed != int64(sent); { // the last commit follows the records
+		testenv.Eventually(t, m.group+" has committed all records", func() bool { // the last commit follows the records
 			offsets, err := adm.FetchOffsets(ctx, m.group)
-			committed = 0
-			if offsets.Each(func(o kadm.OffsetResponse) { committed += o.At }); err != nil || committed > int64(sent) {
+			committed := int64(0)
+			offsets.Each(func(o kadm.OffsetResponse) { committed += o.At })
+			if err != nil && !kerr.IsRetriable(err) || committed > int64(sent) {
 				t.Fatalf("%s has committed %d of %d: %v", m.group, committed, sent, err)
 			}
-		}
+			return committed == int64(sent)
+		})
 	}
 }
-
-// steady has brokers coordinate what they do until somebody stops them, though one may be silent for a few seconds on a busy machine.
-const steady = "broker.session.timeout.ms=10000"
 
 // TestCoordinatorThatIsCutOff: a broker that does not hear of the others does not say what a group has committed. One of them may know better by now, and a
 // consumer would begin where it was long ago.
 func TestCoordinatorThatIsCutOff(t *testing.T) {
 	t.Parallel()
-	c := spawnThree(t, steady)
+	c := spawnThree(t)
 	ctx := within(t, 2*patience)
 	adm := kadm.NewClient(c.client())
 	createReplicated(t, adm, 1, "orders")
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 7, -1)
-	if err := adm.CommitAllOffsets(ctx, "g", offsets); err != nil {
-		t.Fatal(err)
-	}
-	c.whole(adm, "__consumer_offsets")
-	found := adm.FindGroupCoordinators(ctx, "g")
-	here := found["g"]
-	if here.Err != nil {
-		t.Fatal(here.Err)
-	}
-	conn := dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))
+	testenv.Eventually(t, "the offset is committed", func() bool { return adm.CommitAllOffsets(ctx, "g", offsets) == nil })
+	var here kadm.FindCoordinatorResponse
+	var conn *rawConn
 	committed := func() (int64, wire.ErrorCode) {
 		var resp wire.OffsetFetchResponse
 		conn.call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: []wire.OffsetFetchRequestTopic{{Name: "orders", PartitionIndexes: []int32{0}}}}}}, &resp)
@@ -197,6 +190,11 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 		return resp.Groups[0].Topics[0].Partitions[0].CommittedOffset, wire.CodeNone
 	}
 	testenv.Eventually(t, "told while all are there", func() bool { // others that are slow to answer are as good as away
+		c.whole(adm, "__consumer_offsets")
+		if here = adm.FindGroupCoordinators(ctx, "g")["g"]; here.Err != nil {
+			return false
+		}
+		conn = dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))
 		at, code := committed()
 		if code == wire.CodeNone && at != 7 {
 			t.Errorf("offset %d", at)
@@ -226,56 +224,66 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 // sent there, also who waits for a rebalance, and are members still when they come.
 func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
 	t.Parallel()
-	c := spawnThree(t, steady)
+	c := spawnThree(t)
 	ctx := within(t, 2*patience)
 	adm := kadm.NewClient(c.client())
 	createReplicated(t, adm, 1, "orders")
-	var names []string
-	for i := range 20 {
-		names = append(names, fmt.Sprint("group", i))
-	}
-	adm.FindGroupCoordinators(ctx, names...) // which makes their topic
-	c.whole(adm, "__consumer_offsets")
-	found := adm.FindGroupCoordinators(ctx, names...)
-	here := found[names[0]]
-	if here.Err != nil {
-		t.Fatal(here.Err)
-	}
-	calm, busy := names[0], ""
-	for _, name := range names[1:] {
-		if found[name].NodeID == here.NodeID {
-			busy = name
-		}
-	}
-	connect := func() *rawConn { return dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port)) }
+	var (
+		here        kadm.FindCoordinatorResponse
+		calm        string // a stable group
+		conn, waits *rawConn
+		stable      wire.JoinGroupResponse
+		corr        int32
+		attempt     int
+	)
 	join := func(group string) *wire.JoinGroupRequest {
-		return &wire.JoinGroupRequest{GroupID: group, SessionTimeoutMs: 300_000, RebalanceTimeoutMs: 300_000, ProtocolType: "any", Protocols: []wire.JoinGroupRequestProtocol{{Name: "any"}}}
+		return &wire.JoinGroupRequest{GroupID: group, SessionTimeoutMs: 300_000, RebalanceTimeoutMs: 300_000, ProtocolType: "any",
+			Protocols: []wire.JoinGroupRequestProtocol{{Name: "any"}}}
 	}
-	conn := connect()
-	var ids []string
-	for _, group := range []string{calm, busy} {
-		var joined wire.JoinGroupResponse
-		testenv.Eventually(t, "known to the coordinator that it is one", func() bool { // another broker has said so
-			conn.call(3, join(group), &joined)
-			return joined.ErrorCode != wire.CodeNotCoordinator && joined.ErrorCode != wire.CodeCoordinatorLoadInProgress
-		})
-		var synced wire.SyncGroupResponse
-		conn.call(3, &wire.SyncGroupRequest{GroupID: group, GenerationID: joined.GenerationID, MemberID: joined.MemberID}, &synced)
-		if joined.ErrorCode != wire.CodeNone || synced.ErrorCode != wire.CodeNone {
-			t.Fatal(joined.ErrorCode, synced.ErrorCode)
-		}
-		ids = append(ids, joined.MemberID)
-	}
-	waits := connect()
-	corr := waits.send(3, join(busy))
 	beat := func(conn *rawConn) wire.ErrorCode {
 		var resp wire.HeartbeatResponse
-		conn.call(3, &wire.HeartbeatRequest{GroupID: calm, GenerationID: 1, MemberID: ids[0]}, &resp)
+		conn.call(3, &wire.HeartbeatRequest{GroupID: calm, GenerationID: stable.GenerationID, MemberID: stable.MemberID}, &resp)
 		return resp.ErrorCode
 	}
-	if code := beat(conn); code != wire.CodeNone {
-		t.Fatal(code)
+	// ok is false if the coordinator has moved: the setup then starts over with new groups.
+	ok := func(code wire.ErrorCode) bool {
+		t.Helper()
+		moved := []wire.ErrorCode{wire.CodeNotCoordinator, wire.CodeCoordinatorLoadInProgress, wire.CodeCoordinatorNotAvailable}
+		if code != wire.CodeNone && !slices.Contains(moved, code) {
+			t.Fatal(code)
+		}
+		return code == wire.CodeNone
 	}
+	form := func(group string, joined *wire.JoinGroupResponse) bool {
+		if conn.call(3, join(group), joined); !ok(joined.ErrorCode) {
+			return false
+		}
+		var synced wire.SyncGroupResponse
+		conn.call(3, &wire.SyncGroupRequest{GroupID: group, GenerationID: joined.GenerationID, MemberID: joined.MemberID}, &synced)
+		return ok(synced.ErrorCode)
+	}
+	testenv.Eventually(t, "one coordinator has a stable group and a rebalancing one", func() bool {
+		attempt++
+		var names []string
+		for i := range 20 {
+			names = append(names, fmt.Sprint("group", i, "-", attempt))
+		}
+		adm.FindGroupCoordinators(ctx, names...) // which makes their topic
+		c.whole(adm, "__consumer_offsets")
+		found := adm.FindGroupCoordinators(ctx, names...)
+		calm, here = names[0], found[names[0]]
+		at := slices.IndexFunc(names[1:], func(name string) bool { return found[name].NodeID == here.NodeID })
+		if here.Err != nil || at < 0 {
+			return false
+		}
+		busy, address := names[1+at], fmt.Sprintf("%s:%d", here.Host, here.Port)
+		conn, waits = dial(t, address), dial(t, address)
+		if !form(calm, &stable) || !form(busy, new(wire.JoinGroupResponse)) {
+			return false
+		}
+		corr = waits.send(3, join(busy))
+		return ok(beat(conn))
+	})
 	for i, p := range c.procs {
 		if int32(i+1) != here.NodeID {
 			p.freeze()

@@ -91,8 +91,8 @@ func (r *killRun) run(kills int) {
 // kill kills the broker at random moments, and starts it again. It says how often that was in the middle of recovery. worked returns when a broker
 // that is ready has done enough.
 func (r *killRun) kill(times int, worked func()) (recovering int) {
-	for range times {
-		if r.rng.IntN(8) == 0 {
+	for n := range times {
+		if r.rng.IntN(8) == 0 || n == times/2 { // at least once, whatever the seed
 			recovering++
 			wait(r.rng.IntN(30))
 		} else {

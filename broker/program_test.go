@@ -67,7 +67,7 @@ func TestExitCodes(t *testing.T) {
 		{"good", []string{"config", "check"}, nil, 0, nil},
 		{"in the clear for all", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://0.0.0.0:0"}, nil, 78, []string{"--insecure"}},
 		{"no file of first users", []string{"broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
-			"--set", "bootstrap.user.file=" + filepath.Join(dir, "users")}, nil, 78, []string{"no such file"}},
+			"--set", "commit.log.file.bytes=2097152", "--set", "bootstrap.user.file=" + filepath.Join(dir, "users")}, nil, 78, []string{"no such file"}},
 		{"busy port", []string{"broker", "--data-dir", dir, "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port)}, nil, 1,
 			[]string{fmt.Sprint("port ", port), "in use", "--set listeners="}},
 		{"busy port of a second broker", []string{"broker", "--nodes", "2", "--data-dir", filepath.Join(dir, "two"), "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port-101)}, nil, 1,
