@@ -22,6 +22,7 @@ demo: build ## start a broker, run a short spike against it, verify every record
 CHECKS := test test-often test-e2e test-race test-nightly test-docs test-clients test-clients-once coverage crash fuzz docs layers lint
 $(CHECKS): export GOFLAGS := $(GOFLAGS) -tags=$(TAGS) -ldflags=$(LDFLAGS)
 # The programs that end-to-end tests run; see tools/testenv.
+STANDINS := ./loadscript/internal/cluster/testdata/fakestreambus
 test-e2e test-nightly test-docs test-clients test-clients-once crash: export TEST_BIN := $(CURDIR)/bin
 # Property tests have a fixed seed, except in a nightly run.
 ifndef TEST_NIGHTLY
@@ -41,8 +42,12 @@ E2E      = -only e2e -tags $(TAGS),e2e $(TEST)
 test: ## in-process tests with fixed seeds; they need nothing but Go; PACKAGES=./...
 	$(TESTED) $(TEST) $(or $(PACKAGES),./...)
 
+.PHONY: test-programs
+test-programs: build
+	$(GO) build -tags $(TAGS) -ldflags=$(LDFLAGS) -o bin/ $(STANDINS)
+
 .PHONY: test-e2e
-test-e2e: build ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./...
+test-e2e: test-programs ## end-to-end tests: real processes, disks, a browser, the guides; PACKAGES=./...
 	$(TESTED) $(E2E) $(or $(PACKAGES),./...)
 
 # The race detector has nothing to find in packages that start no goroutines and share no state. A new package is
@@ -64,7 +69,7 @@ test-race: ## the in-process tests of the concurrent packages under the race det
 .PHONY: test-nightly
 test-nightly: export TEST_NIGHTLY := 1
 test-nightly: TIMEOUT := 3h
-test-nightly: build ## both tiers with fresh seeds and large sizes, and a cluster of mixed versions; PACKAGES=./...
+test-nightly: test-programs ## both tiers with fresh seeds and large sizes, and a cluster of mixed versions; PACKAGES=./...
 	$(TESTED) -tags $(TAGS),e2e $(TEST) $(or $(PACKAGES),./...)
 
 .PHONY: test-often
@@ -82,10 +87,10 @@ COVERAGE := $(CURDIR)/bin/coverage
 COVER     = -coverpkg=./... -covermode=set -exec 'env GOCOVERDIR=$(COVERAGE)/counters'
 
 .PHONY: coverage
-coverage: export TEST_BIN := $(COVERAGE)/programs
+coverage: export TEST_BIN := $(COVERAGE)/bin
 coverage: ## statement coverage of make test and make test-e2e together, programs included: bin/coverage/all.cover
-	rm -rf $(COVERAGE) && mkdir -p $(COVERAGE)/counters
-	$(GO) build -cover -coverpkg=./... -covermode=set -o $(TEST_BIN)/ $(PROGRAMS)
+	rm -rf $(COVERAGE) && mkdir -p $(COVERAGE)/counters && cp go.mod go.sum $(COVERAGE)
+	$(GO) build -cover -coverpkg=./... -covermode=set -o $(TEST_BIN)/ $(PROGRAMS) $(STANDINS)
 	$(TESTED) -tags $(TAGS),e2e $(TEST) -timeout 40m $(COVER) -coverprofile=$(COVERAGE)/tests.cover ./...
 	$(GO) tool covdata textfmt -i $(COVERAGE)/counters -o $(COVERAGE)/programs.cover
 	awk 'FNR > 1 || NR == 1' $(COVERAGE)/tests.cover $(COVERAGE)/programs.cover >$(COVERAGE)/all.cover

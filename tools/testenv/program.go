@@ -22,7 +22,7 @@ var Root = sync.OnceValue(func() string {
 })
 
 // Bin returns the directory that holds the programs of "make build". "make test-e2e" builds them once and names the directory in
-// TEST_BIN. Under a plain "go test -tags e2e", the first call runs "make build".
+// TEST_BIN. Under a plain "go test -tags e2e", the first call runs "make test-programs".
 func Bin(t testing.TB) string {
 	t.Helper()
 	dir, err := bin()
@@ -42,8 +42,8 @@ var bin = sync.OnceValues(func() (string, error) {
 	if dir := os.Getenv("TEST_BIN"); dir != "" {
 		return dir, nil
 	}
-	if out, err := exec.Command("make", "-C", Root(), "build").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("make build: %w\n%s", err, out)
+	if out, err := exec.Command("make", "-C", Root(), "test-programs").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("make test-programs: %w\n%s", err, out)
 	}
 	return filepath.Join(Root(), "bin"), nil
 })
