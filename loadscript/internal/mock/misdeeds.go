@@ -186,7 +186,11 @@ func answer(req *kmsg.ProduceRequest, base int64, code int16) kmsg.Response {
 
 // store puts what a request carries into the log, as from another client.
 func (b *Broker) store(req *kmsg.ProduceRequest) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.ListenAddrs()...))
+	opts := []kgo.Opt{kgo.SeedBrokers(b.ListenAddrs()...)}
+	if b.opts.Network != nil {
+		opts = append(opts, kgo.Dialer(b.opts.Network.DialContext))
+	}
+	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		b.fail(err)
 		return
