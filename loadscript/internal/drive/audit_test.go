@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -35,36 +34,35 @@ func readTo(c *kfake.Cluster, partitions int, offset int64) <-chan struct{} {
 // Records that were delivered and then vanished from the beginning of the log are lost, although its end is where it should be.
 func TestLostAfterTheyWereDelivered(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	const some = 50 // of each partition
-	read := readTo(c, 3, some)
-	gone := make(chan struct{})
-	go func() {
-		defer close(gone)
-		<-read
-		before := kadm.Offsets{}
-		for p := range int32(3) {
-			before.Add(kadm.Offset{Topic: "orders", Partition: p, At: some, LeaderEpoch: -1})
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		client := c.client(t)
+		const some = 50 // of each partition
+		read := readTo(c.Cluster, 3, some)
+		gone := make(chan struct{})
+		go func() {
+			defer close(gone)
+			<-read
+			before := kadm.Offsets{}
+			for p := range int32(3) {
+				before.Add(kadm.Offset{Topic: "orders", Partition: p, At: some, LeaderEpoch: -1})
+			}
+			if r, err := kadm.NewClient(client).DeleteRecords(t.Context(), before); err != nil || r.Error() != nil {
+				t.Error(err, r.Error())
+			}
+		}()
+		res := run(t, c, load(withGroup(1)))
+		expect(t, res, plan.ExitInvariant)
+		<-gone
+		if v := res.Scenarios[0].Ledger[0]; v.Gone == 0 || v.Undelivered != 0 {
+			t.Errorf("%d no longer in the log, %d never delivered; want the 150 that were removed, without probes, and 0", v.Gone, v.Undelivered)
 		}
-		if r, err := kadm.NewClient(client).DeleteRecords(t.Context(), before); err != nil || r.Error() != nil {
-			t.Error(err, r.Error())
-		}
-	}()
-	res := run(t, c, load(withGroup(1)))
-	expect(t, res, plan.ExitInvariant)
-	<-gone
-	if v := res.Scenarios[0].Ledger[0]; v.Gone == 0 || v.Undelivered != 0 {
-		t.Errorf("%d no longer in the log, %d never delivered; want the 150 that were removed, without probes, and 0", v.Gone, v.Undelivered)
-	}
+	})
 }
 
 // Retention goes by the broker's clock. What it removes while that is wrong is not lost.
 func TestRetentionByAWrongClock(t *testing.T) {
+	t.Parallel()
 	week := settings{"retention.ms": "604800000", "cleanup.policy": "delete", "retention.bytes": "-1"}
 	for skew, want := range map[time.Duration]bool{0: false, time.Hour: false, 8 * 24 * time.Hour: true, -8 * 24 * time.Hour: true} {
 		faults := []plan.Fault{{Kind: "kill"}, {Kind: "random", Choices: []plan.Fault{{Kind: "clock_skew", Skew: skew}}}}

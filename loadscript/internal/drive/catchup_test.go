@@ -14,6 +14,7 @@ import (
 
 // Consumers alone read what others wrote before, under the clock, and how long that takes is judged.
 func TestConsumersAlone(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, b *mock.Broker, opts Options) {
 		if err := b.CreateTopic("clicks", 3, nil); err != nil {
 			t.Fatal(err)

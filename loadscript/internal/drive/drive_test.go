@@ -1,7 +1,6 @@
 package drive
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"sync"
@@ -17,20 +16,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
-
-// fake starts a broker in this process.
-func fake(t *testing.T, opts ...kfake.Opt) *kfake.Cluster {
-	t.Helper()
-	c, err := kfake.NewCluster(append([]kfake.Opt{
-		kfake.NumBrokers(1),
-		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "10", "group.consumer.heartbeat.interval.ms": "100"}),
-	}, opts...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
-}
 
 // all is every invariant.
 var all = []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InOrder, plan.NoCorruption}
@@ -62,23 +47,6 @@ func withGroup(members int) func(*plan.Scenario) {
 			Topic: sc.Produce[0].Topic, Group: "billing", Members: members, Isolation: "read_uncommitted", Start: "earliest",
 		})
 	}
-}
-
-// options makes validity a matter of its own tests, and has patience: here broker, generator and other tests share a core or two.
-func options(c *kfake.Cluster, o Options) Options {
-	o.Brokers = c.ListenAddrs()
-	return patient(o)
-}
-
-func patient(o Options) Options {
-	o.LagFloor, o.CPUShare, o.LateLimit = time.Hour, 100, time.Minute
-	o.Prepare, o.Brief = cmp.Or(o.Prepare, 3*time.Minute), cmp.Or(o.Brief, time.Minute)
-	return o
-}
-
-func run(t *testing.T, c *kfake.Cluster, p *plan.Plan) *report.Results {
-	t.Helper()
-	return Run(t.Context(), p, options(c, Options{Note: t.Logf}))
 }
 
 // runDuring is Run with something that happens when the load has flowed for so long. It returns when that is over, too. On a real clock the load
@@ -121,24 +89,26 @@ func expect(t *testing.T, res *report.Results, code plan.ExitCode) {
 
 func TestRunReadsBackWithoutConsumer(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	res := run(t, c, load())
-	expect(t, res, plan.ExitPass)
-	sc := res.Scenarios[0]
-	if sc.Totals.Acked != 1500 || sc.Totals.Handed != 1500 || sc.Ledger[0].Acked != 1500 {
-		t.Errorf("totals %+v, ledger %+v: want 1500 acked", sc.Totals, sc.Ledger[0])
-	}
-	if v := sc.Ledger[0].Views; len(v) != 1 || v[0].Seen != 1500 || !v[0].Complete {
-		t.Errorf("views %+v: want the whole topic read back", v)
-	}
-	if c.TopicInfo("orders") != nil {
-		t.Error("the topic that the run created is still there")
-	}
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		res := run(t, c, load())
+		expect(t, res, plan.ExitPass)
+		sc := res.Scenarios[0]
+		if sc.Totals.Acked != 1500 || sc.Totals.Handed != 1500 || sc.Ledger[0].Acked != 1500 {
+			t.Errorf("totals %+v, ledger %+v: want 1500 acked", sc.Totals, sc.Ledger[0])
+		}
+		if v := sc.Ledger[0].Views; len(v) != 1 || v[0].Seen != 1500 || !v[0].Complete {
+			t.Errorf("views %+v: want the whole topic read back", v)
+		}
+		if c.TopicInfo("orders") != nil {
+			t.Error("the topic that the run created is still there")
+		}
+	})
 }
 
 func TestRunWithGroup(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(withGroup(2)))
+	res := runVirtual(t, load(withGroup(2)))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	if v := sc.Ledger[0].Views; len(v) != 1 || v[0].Seen != 1500 {
@@ -189,7 +159,12 @@ func TestEveryKindOfFlow(t *testing.T) {
 			p := load(change, func(sc *plan.Scenario) {
 				sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 400 * time.Millisecond, From: 1000, To: 1000}}
 			})
-			res := run(t, fake(t), p)
+			var res *report.Results
+			if name == "zstd" { // a finalizer closes the decoder's channel, which is fatal for a channel of a bubble
+				res = run(t, loopback(t), p)
+			} else {
+				res = runVirtual(t, p)
+			}
 			expect(t, res, plan.ExitPass)
 			sc := res.Scenarios[0]
 			if n := sc.Totals.Acked; n != sc.Totals.Handed || n != sc.Totals.Offered || name != "poisson" && n != 400 {
@@ -213,7 +188,7 @@ func TestAcksZeroConfirmsNothing(t *testing.T) {
 		sc.Produce[0].Acks, sc.Produce[0].Idempotent = "0", false
 		sc.Verify = []plan.Invariant{plan.NoCorruption}
 	})
-	res := run(t, fake(t), p)
+	res := runVirtual(t, p)
 	expect(t, res, plan.ExitPass)
 	if l := res.Scenarios[0].Ledger[0]; l.Acked != 0 || l.Unknown != 1500 || l.UnknownSeen != 1500 {
 		t.Errorf("ledger %+v, want 1,500 unknown and all of them there", l)
@@ -223,7 +198,7 @@ func TestAcksZeroConfirmsNothing(t *testing.T) {
 // How many of the records without confirmation are there is said by the log, and not by a reader that has not got to its end.
 func TestAcksZeroWithASlowReader(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(withGroup(1), plain, func(sc *plan.Scenario) {
+	res := runVirtual(t, load(withGroup(1), plain, func(sc *plan.Scenario) {
 		sc.Produce[0].Acks, sc.Verify = "0", []plan.Invariant{plan.NoCorruption}
 		sc.Consume[0].Rate = 50
 	}))
@@ -235,53 +210,53 @@ func TestAcksZeroWithASlowReader(t *testing.T) {
 
 func TestScenariosShareATopic(t *testing.T) {
 	t.Parallel()
-	p := load(withGroup(1))
-	second := p.Scenarios[0]
-	second.Name = "again"
-	p.Scenarios = append(p.Scenarios, second)
-	c := fake(t)
-	res := run(t, c, p)
-	expect(t, res, plan.ExitPass)
-	if v := res.Scenarios[1].Ledger[0].Views[0]; v.Seen != 1500 {
-		t.Errorf("second scenario: %+v, want its own 1,500 records only", v)
-	}
-	if c.TopicInfo("orders") != nil {
-		t.Error("the topic is still there after its last scenario")
-	}
+	bubble(t, func(t *testing.T) {
+		p := load(withGroup(1))
+		second := p.Scenarios[0]
+		second.Name = "again"
+		p.Scenarios = append(p.Scenarios, second)
+		c := fake(t)
+		res := run(t, c, p)
+		expect(t, res, plan.ExitPass)
+		if v := res.Scenarios[1].Ledger[0].Views[0]; v.Seen != 1500 {
+			t.Errorf("second scenario: %+v, want its own 1,500 records only", v)
+		}
+		if c.TopicInfo("orders") != nil {
+			t.Error("the topic is still there after its last scenario")
+		}
+	})
 }
 
 // A topic that was there before keeps its records, and stays (D5).
 func TestExistingTopicStays(t *testing.T) {
 	t.Parallel()
-	c := fake(t, kfake.SeedTopics(3, "orders"))
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	for range 50 {
-		if err := client.ProduceSync(t.Context(), kgo.KeySliceRecord([]byte("k"), []byte("somebody's"))).FirstErr(); err == nil {
-			t.Fatal("produced without a topic")
+	bubble(t, func(t *testing.T) {
+		c := fake(t, kfake.SeedTopics(3, "orders"))
+		client := c.client(t)
+		for range 50 {
+			if err := client.ProduceSync(t.Context(), kgo.KeySliceRecord([]byte("k"), []byte("somebody's"))).FirstErr(); err == nil {
+				t.Fatal("produced without a topic")
+			}
+			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("somebody's")}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("somebody's")}).FirstErr(); err != nil {
-			t.Fatal(err)
+		res := run(t, c, load(withGroup(1)))
+		expect(t, res, plan.ExitPass)
+		if v := res.Scenarios[0].Ledger[0].Views[0]; v.Foreign != 50 || v.Seen != 1500 {
+			t.Errorf("view %+v, want 50 foreign records beside 1,500 of ours", v)
 		}
-	}
-	res := run(t, c, load(withGroup(1)))
-	expect(t, res, plan.ExitPass)
-	if v := res.Scenarios[0].Ledger[0].Views[0]; v.Foreign != 50 || v.Seen != 1500 {
-		t.Errorf("view %+v, want 50 foreign records beside 1,500 of ours", v)
-	}
-	read := int64(0)
-	for _, row := range res.Scenarios[0].Series {
-		read += row.Delivered
-	}
-	if read != 1500 {
-		t.Errorf("%d records were read during the run, want 1,500: the others were read before it", read)
-	}
-	if c.TopicInfo("orders") == nil {
-		t.Error("a topic that the run did not create is gone")
-	}
+		read := int64(0)
+		for _, row := range res.Scenarios[0].Series {
+			read += row.Delivered
+		}
+		if read != 1500 {
+			t.Errorf("%d records were read during the run, want 1,500: the others were read before it", read)
+		}
+		if c.TopicInfo("orders") == nil {
+			t.Error("a topic that the run did not create is gone")
+		}
+	})
 }
 
 // Who has to read first what the topic held before is not waited for, where that is the load, or longer than there is time; who
@@ -331,50 +306,50 @@ func TestReadersThatAreBehind(t *testing.T) {
 // topic, unless it has got to somewhere in others.
 func TestOldCommitsOfANewTopic(t *testing.T) {
 	t.Parallel()
-	for _, elsewhere := range []bool{false, true} {
-		c := fake(t, kfake.SeedTopics(1, "payments"))
-		client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-		if err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		for _, elsewhere := range []bool{false, true} {
+			c := fake(t, kfake.SeedTopics(1, "payments"))
+			client := c.client(t)
+			if err := c.CreateTopic("orders", 3, nil); err != nil {
+				t.Fatal(err)
+			}
+			admin := kadm.NewClient(client)
+			old := kadm.Offsets{}
+			const mark = "loadscript-consume-0-1f2e" // an earlier run's
+			for p := range int32(3) {
+				old.Add(kadm.Offset{Topic: "orders", Partition: p, At: 100, LeaderEpoch: -1, Metadata: mark})
+			}
+			if elsewhere {
+				old.Add(kadm.Offset{Topic: "payments", At: 100, LeaderEpoch: -1, Metadata: mark})
+			}
+			if err := admin.CommitAllOffsets(t.Context(), "billing", old); err != nil {
+				t.Fatal(err)
+			}
+			if err := c.DeleteTopic("orders"); err != nil {
+				t.Fatal(err)
+			}
+			res := run(t, c, load(withGroup(2)))
+			expect(t, res, plan.ExitPass)
+			groups, err := admin.ListGroups(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, there := groups["billing"]; there != elsewhere {
+				t.Errorf("the group is there afterwards: %t; it had offsets elsewhere: %t", there, elsewhere)
+			}
 		}
-		defer client.Close()
-		if err := c.CreateTopic("orders", 3, nil); err != nil {
-			t.Fatal(err)
-		}
-		admin := kadm.NewClient(client)
-		old := kadm.Offsets{}
-		const mark = "loadscript-consume-0-1f2e" // an earlier run's
-		for p := range int32(3) {
-			old.Add(kadm.Offset{Topic: "orders", Partition: p, At: 100, LeaderEpoch: -1, Metadata: mark})
-		}
-		if elsewhere {
-			old.Add(kadm.Offset{Topic: "payments", At: 100, LeaderEpoch: -1, Metadata: mark})
-		}
-		if err := admin.CommitAllOffsets(t.Context(), "billing", old); err != nil {
-			t.Fatal(err)
-		}
-		if err := c.DeleteTopic("orders"); err != nil {
-			t.Fatal(err)
-		}
-		res := run(t, c, load(withGroup(2)))
-		expect(t, res, plan.ExitPass)
-		groups, err := admin.ListGroups(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, there := groups["billing"]; there != elsewhere {
-			t.Errorf("the group is there afterwards: %t; it had offsets elsewhere: %t", there, elsewhere)
-		}
-	}
+	})
 }
 
 func TestKeepKeepsTheTopic(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	expect(t, run(t, c, load(func(sc *plan.Scenario) { sc.Produce[0].Topic.Keep = true })), plan.ExitPass)
-	if c.TopicInfo("orders") == nil {
-		t.Error("the topic was to be kept")
-	}
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		expect(t, run(t, c, load(func(sc *plan.Scenario) { sc.Produce[0].Topic.Keep = true })), plan.ExitPass)
+		if c.TopicInfo("orders") == nil {
+			t.Error("the topic was to be kept")
+		}
+	})
 }
 
 func TestThresholdsAreJudged(t *testing.T) {
@@ -399,7 +374,7 @@ func TestThresholdsAreJudged(t *testing.T) {
 			th("made up", "broker.magic", "p99", "<", 1, ""),
 		}
 	})
-	res := run(t, fake(t), p)
+	res := runVirtual(t, p)
 	expect(t, res, plan.ExitThreshold)
 	for i, th := range res.Scenarios[0].Thresholds {
 		if want := i != 1 && i != 6 && i != 12; th.Pass != want {
@@ -413,7 +388,7 @@ func TestThresholdsAreJudged(t *testing.T) {
 
 func TestWarmupIsLeftOut(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(withGroup(1), func(sc *plan.Scenario) { sc.Warmup = 500 * time.Millisecond }))
+	res := runVirtual(t, load(withGroup(1), func(sc *plan.Scenario) { sc.Warmup = 500 * time.Millisecond }))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	for _, m := range sc.Metrics {

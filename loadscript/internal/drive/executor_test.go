@@ -21,7 +21,7 @@ func under(e plan.Executor) func(*plan.Scenario) {
 func TestRecordsAreCounted(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int64{1, 3, 10_007} {
-		res := run(t, fake(t), load(under(plan.Executor{Kind: "records", Records: n}), withGroup(1)))
+		res := run(t, loopback(t), load(under(plan.Executor{Kind: "records", Records: n}), withGroup(1)))
 		expect(t, res, plan.ExitPass)
 		sc := res.Scenarios[0]
 		if sc.Totals.Acked != n || sc.Totals.Offered != n || sc.Ledger[0].Views[0].Seen != n {
@@ -39,7 +39,8 @@ func TestRecordsAreCounted(t *testing.T) {
 
 // Twenty clients that think for 50 ms send less than 400 records a second, and no schedule makes them late.
 func TestClientsWaitForTheirAnswers(t *testing.T) {
-	res := runVirtual(t, load(under(plan.Executor{Kind: "clients", Clients: 20, Think: 50 * time.Millisecond, Duration: time.Second}), withGroup(1)))
+	t.Parallel()
+	res := runVirtual(t, load(under(plan.Executor{Kind: "clients", Clients: 20, Think: 50 * time.Millisecond, Duration: time.Second}), withGroup(1), newProtocol))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	if n := sc.Totals.Acked; n < 20 || n > 400 {
@@ -65,7 +66,7 @@ func TestFullSpeedKeepsItsWindow(t *testing.T) {
 	defer cancel()
 	res := Run(ctx, load(under(plan.Executor{Kind: "full_speed", InFlight: 300, Duration: time.Hour}), func(sc *plan.Scenario) {
 		sc.Warmup = 200 * time.Millisecond
-	}), options(fake(t), Options{Note: t.Logf, Brief: time.Minute, Sink: &calm{since: int64(time.Second), come: cancel}}))
+	}), options(loopback(t), Options{Note: t.Logf, Brief: time.Minute, Sink: &calm{since: int64(time.Second), come: cancel}}))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	if sc.Totals.Acked < 300 || sc.Peaks["in_flight"] > 300 {
@@ -79,7 +80,7 @@ func TestFullSpeedKeepsItsWindow(t *testing.T) {
 // Transactions and a closed model: each client waits for the commit, so a transaction cannot be longer than there are clients.
 func TestClientsInTransactions(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(under(plan.Executor{Kind: "clients", Clients: 10, Duration: 500 * time.Millisecond}), transactional(0.2)))
+	res := run(t, loopback(t), load(under(plan.Executor{Kind: "clients", Clients: 10, Duration: 500 * time.Millisecond}), transactional(0.2)))
 	expect(t, res, plan.ExitPass)
 	counted(t, res.Scenarios[0], res.Scenarios[0].Totals.Handed)
 	if res.Scenarios[0].Totals.Acked < 10 {
@@ -89,19 +90,22 @@ func TestClientsInTransactions(t *testing.T) {
 
 func TestStartPauses(t *testing.T) {
 	t.Parallel()
-	begun := time.Now()
-	res := run(t, fake(t), load(func(sc *plan.Scenario) { sc.Start = 300 * time.Millisecond }))
-	expect(t, res, plan.ExitPass)
-	if d := res.Scenarios[0].Started.Sub(begun); d < 300*time.Millisecond {
-		t.Errorf("the first record was due %v after the beginning, want 300 ms or more", d)
-	}
+	bubble(t, func(t *testing.T) {
+		begun := time.Now()
+		res := run(t, fake(t), load(func(sc *plan.Scenario) { sc.Start = 300 * time.Millisecond }))
+		expect(t, res, plan.ExitPass)
+		if d := res.Scenarios[0].Started.Sub(begun); d < 300*time.Millisecond {
+			t.Errorf("the first record was due %v after the beginning, want 300 ms or more", d)
+		}
+	})
 }
 
 // The warm-up ends when the rate is steady; the stages come after it and alone are measured.
 func TestSteadyWarmUp(t *testing.T) {
+	t.Parallel()
 	res := runVirtual(t, load(withGroup(1), func(sc *plan.Scenario) {
 		sc.Steady = &plan.Steady{Metric: "produce.rate", Within: 0.5, Over: 3 * time.Second, Timeout: 30 * time.Second}
-	}))
+	}, newProtocol))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	if sc.WarmupNs < int64(3*time.Second) || sc.Stages[0].Name != "warm-up" || sc.Stages[0].EndNs != sc.WarmupNs || sc.Stages[1].StartNs != sc.WarmupNs {
@@ -117,7 +121,7 @@ func TestSteadyWarmUp(t *testing.T) {
 
 func TestNeverSteadyIsInvalid(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(func(sc *plan.Scenario) {
+	res := runVirtual(t, load(func(sc *plan.Scenario) {
 		sc.Steady = &plan.Steady{Metric: "produce.latency", Stat: "p50", Within: 1e-9, Over: time.Second, Timeout: 2 * time.Second}
 	}))
 	expect(t, res, plan.ExitInvalid)
@@ -127,6 +131,7 @@ func TestNeverSteadyIsInvalid(t *testing.T) {
 }
 
 func TestLevel(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	series := func(f func(i int) float64) (list []sample) {
 		for i := range 60 {
@@ -160,6 +165,7 @@ func TestLevel(t *testing.T) {
 
 // The search finds any bound to its tolerance, in as many steps as doubling and halving take.
 func TestBounds(t *testing.T) {
+	t.Parallel()
 	for _, limit := range []float64{1.5, 900, 10_000, 10_001, 123_456, 5e8} {
 		b := bounds{start: 10_000, tolerance: 0.05}
 		for {
@@ -196,6 +202,7 @@ func TestBounds(t *testing.T) {
 
 // The limit is made up: less than 400 records a second.
 func TestFindMaxRate(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		slo := plan.Threshold{Expr: "produce.rate < 400", Metric: "produce.rate", Op: "<", Value: 400}
 		res := Run(t.Context(), load(under(plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}, StartRate: 150, Hold: time.Second, Tolerance: 0.3}), withGroup(1),
@@ -225,7 +232,7 @@ func TestFindMaxRate(t *testing.T) {
 func TestFindMaxRateThatDoesNotExist(t *testing.T) {
 	t.Parallel()
 	slo := plan.Threshold{Expr: "produce.latency.p50 < 1ns", Metric: "produce.latency", Stat: "p50", Op: "<", Value: 1}
-	res := run(t, fake(t), load(under(plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}, StartRate: 6, Hold: 300 * time.Millisecond, Tolerance: 0.1})))
+	res := runVirtual(t, load(under(plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}, StartRate: 6, Hold: 300 * time.Millisecond, Tolerance: 0.1})))
 	expect(t, res, plan.ExitThreshold)
 	sc := res.Scenarios[0]
 	if sc.MaxRate != 0 || len(sc.Probes) != 3 || strings.Contains(sc.Probes[2].Detail, "p50 < 1ns does not hold") == false {

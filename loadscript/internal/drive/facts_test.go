@@ -10,6 +10,7 @@ import (
 )
 
 func TestBrokerConfigIsWhatWasSet(t *testing.T) {
+	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(2))
 	if err != nil {
 		t.Fatal(err)

@@ -23,22 +23,6 @@ func plain(sc *plan.Scenario) { sc.Produce[0].Idempotent = false }
 // often has the records come in 50 requests or more, however many wait at once on a busy machine: brokers do their misdeeds at the fortieth.
 func often(sc *plan.Scenario) { sc.Produce[0].BatchBytes = 2000 }
 
-// mocked starts a broker that misbehaves, and makes sure in the end that it did.
-func mocked(t *testing.T, opts mock.Options) *kfake.Cluster {
-	t.Helper()
-	b, err := mock.Start(opts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		b.Close()
-		if err := b.Err(); err != nil || b.Done() == 0 {
-			t.Errorf("the broker did its misdeed %d times: %v", b.Done(), err)
-		}
-	})
-	return b.Cluster
-}
-
 // broken lists the invariants that a scenario violated.
 func broken(sc report.Scenario) (names []string) {
 	for _, v := range sc.Invariants {
@@ -90,7 +74,7 @@ func TestMisdeeds(t *testing.T) {
 			t.Parallel()
 			p := load(plain, often, change)
 			p.Scenarios[0].Drain = 2 * time.Second
-			expectBroken(t, run(t, mocked(t, mock.Options{Misdeed: c.misdeed}), p), c.broken...)
+			expectBroken(t, runMocked(t, mock.Options{Misdeed: c.misdeed}, p), c.broken...)
 		})
 	}
 }
@@ -104,7 +88,7 @@ func TestLossThatIsAllowed(t *testing.T) {
 		sc.Verify = []plan.Invariant{plan.NoCorruption}
 		sc.Drain = 15 * time.Second
 	})
-	res := run(t, mocked(t, mock.Options{Misdeed: mock.Lose}), p)
+	res := runMocked(t, mock.Options{Misdeed: mock.Lose}, p)
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	if v := sc.Invariants[0]; v.Name != "no_loss" || v.Judged || v.Count == 0 || len(v.Examples) == 0 {
@@ -118,23 +102,25 @@ func TestLossThatIsAllowed(t *testing.T) {
 // A definite refusal is a failed record: an error, no loss, and no phantom as it is not there.
 func TestRefusedRecordsAreFailed(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	var seen atomic.Int32
-	c.Fault(kfake.Fault{
-		Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.InvalidRecord, Count: 3,
-		When: func(kmsg.Request) bool { return seen.Add(1) > 40 },
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		var seen atomic.Int32
+		c.Fault(kfake.Fault{
+			Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.InvalidRecord, Count: 3,
+			When: func(kmsg.Request) bool { return seen.Add(1) > 40 },
+		})
+		p := load(plain, often)
+		p.Scenarios[0].Thresholds = []plan.Threshold{{Expr: "errors.rate < 0.01%", Metric: "errors.rate", Op: "<", Value: 0.0001}}
+		res := run(t, c, p)
+		expect(t, res, plan.ExitThreshold)
+		if n := len(res.Scenarios[0].Thresholds); n != 1 {
+			t.Errorf("%d thresholds, want the script's alone", n)
+		}
+		tot := res.Scenarios[0].Totals
+		if tot.Failed == 0 || tot.Unknown != 0 || tot.Acked+tot.Failed != 1500 || len(broken(res.Scenarios[0])) > 0 {
+			t.Errorf("totals %+v, broken %v: want some failed, none unknown", tot, broken(res.Scenarios[0]))
+		}
 	})
-	p := load(plain, often)
-	p.Scenarios[0].Thresholds = []plan.Threshold{{Expr: "errors.rate < 0.01%", Metric: "errors.rate", Op: "<", Value: 0.0001}}
-	res := run(t, c, p)
-	expect(t, res, plan.ExitThreshold)
-	if n := len(res.Scenarios[0].Thresholds); n != 1 {
-		t.Errorf("%d thresholds, want the script's alone", n)
-	}
-	tot := res.Scenarios[0].Totals
-	if tot.Failed == 0 || tot.Unknown != 0 || tot.Acked+tot.Failed != 1500 || len(broken(res.Scenarios[0])) > 0 {
-		t.Errorf("totals %+v, broken %v: want some failed, none unknown", tot, broken(res.Scenarios[0]))
-	}
 }
 
 // A load that the broker refuses in part is no pass, though the script asks for nothing; and bytes are those of what was taken.
@@ -144,7 +130,7 @@ func TestRefusedLoadIsNoPass(t *testing.T) {
 		sc.Produce[0].Topic.Config = []plan.Config{{Name: "max.message.bytes", Value: "3000"}}
 		sc.Produce[0].Value = plan.Value{Kind: "bytes", Size: 1000, Sizes: &plan.Sizes{Kind: "mix", Values: []int{100, 8000}, Weights: []float64{3, 1}}}
 	})
-	res := run(t, fake(t), p)
+	res := runVirtual(t, p)
 	expect(t, res, plan.ExitThreshold)
 	sc := res.Scenarios[0]
 	if th := sc.Thresholds[0]; th.Pass || !strings.HasPrefix(th.Expr, "errors.rate") || sc.Totals.Failed < 200 {
@@ -159,27 +145,30 @@ func TestRefusedLoadIsNoPass(t *testing.T) {
 // idempotence that is a duplicate, with idempotence it is none.
 func TestRetriesWithoutIdempotenceDuplicate(t *testing.T) {
 	t.Parallel()
-	for _, idempotent := range []bool{false, true} {
-		c := fake(t)
-		var seen atomic.Int32
-		c.Fault(kfake.Fault{
-			Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicasAfterAppend, Count: 1,
-			When: func(kmsg.Request) bool { return seen.Add(1) > 40 },
-		})
-		res := run(t, c, load(often, func(sc *plan.Scenario) { sc.Produce[0].Idempotent = idempotent }))
-		dups := res.Scenarios[0].Ledger[0].Duplicates
-		if idempotent && dups != 0 || !idempotent && dups == 0 {
-			t.Errorf("idempotent=%t: %d duplicates", idempotent, dups)
+	bubble(t, func(t *testing.T) {
+		for _, idempotent := range []bool{false, true} {
+			c := fake(t)
+			var seen atomic.Int32
+			c.Fault(kfake.Fault{
+				Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicasAfterAppend, Count: 1,
+				When: func(kmsg.Request) bool { return seen.Add(1) > 40 },
+			})
+			res := run(t, c, load(often, func(sc *plan.Scenario) { sc.Produce[0].Idempotent = idempotent }))
+			dups := res.Scenarios[0].Ledger[0].Duplicates
+			if idempotent && dups != 0 || !idempotent && dups == 0 {
+				t.Errorf("idempotent=%t: %d duplicates", idempotent, dups)
+			}
+			if res.Scenarios[0].Ledger[0].Lost != 0 {
+				t.Errorf("idempotent=%t: lost records: %v", idempotent, res.Verdict.Reasons)
+			}
 		}
-		if res.Scenarios[0].Ledger[0].Lost != 0 {
-			t.Errorf("idempotent=%t: lost records: %v", idempotent, res.Verdict.Reasons)
-		}
-	}
+	})
 }
 
 // A broker that freezes for a second must show in the latency from the intended time, although few records were sent to it
 // meanwhile: with an in-flight limit of 8, measuring from the real send would hide the freeze from all but eight of them.
 func TestCoordinatedOmission(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{Misdeed: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		p := load(func(sc *plan.Scenario) {
 			sc.MaxInFlight = 8
@@ -213,6 +202,7 @@ func TestCoordinatedOmission(t *testing.T) {
 }
 
 func TestTooLateIsDroppedAndFailsTheRun(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{Misdeed: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		p := load(func(sc *plan.Scenario) { sc.MaxInFlight = 8 })
 		opts.LateLimit = 300 * time.Millisecond
@@ -227,51 +217,55 @@ func TestTooLateIsDroppedAndFailsTheRun(t *testing.T) {
 
 func TestInterruptStillVerifies(t *testing.T) { // D4
 	t.Parallel()
-	c := fake(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	p := load(withGroup(2), func(sc *plan.Scenario) { sc.Stages[0].Duration = time.Hour })
-	res := Run(ctx, p, options(c, Options{Progress: func(s report.Snapshot) {
-		if s.Elapsed >= time.Second {
-			cancel()
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		p := load(withGroup(2), func(sc *plan.Scenario) { sc.Stages[0].Duration = time.Hour })
+		res := Run(ctx, p, options(c, Options{Progress: func(s report.Snapshot) {
+			if s.Elapsed >= time.Second {
+				cancel()
+			}
+		}}))
+		expect(t, res, plan.ExitSignal)
+		sc := res.Scenarios[0]
+		if !res.Interrupted || sc.Totals.Acked == 0 || sc.Totals.Acked != sc.Ledger[0].Acked || sc.Ledger[0].Unseen != 0 {
+			t.Errorf("interrupted %t, totals %+v, ledger %+v: want what was sent, verified", res.Interrupted, sc.Totals, sc.Ledger[0])
 		}
-	}}))
-	expect(t, res, plan.ExitSignal)
-	sc := res.Scenarios[0]
-	if !res.Interrupted || sc.Totals.Acked == 0 || sc.Totals.Acked != sc.Ledger[0].Acked || sc.Ledger[0].Unseen != 0 {
-		t.Errorf("interrupted %t, totals %+v, ledger %+v: want what was sent, verified", res.Interrupted, sc.Totals, sc.Ledger[0])
-	}
-	if c.TopicInfo("orders") != nil {
-		t.Error("the interrupted run left its topic behind")
-	}
+		if c.TopicInfo("orders") != nil {
+			t.Error("the interrupted run left its topic behind")
+		}
+	})
 }
 
 func TestInterruptBeforeTheFirstRecord(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	res := Run(ctx, load(), Options{Brokers: fake(t).ListenAddrs()})
+	res := Run(ctx, load(), Options{Brokers: loopback(t).ListenAddrs()})
 	expect(t, res, plan.ExitSignal)
 }
 
 func TestBrokerDiesUnderLoad(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	dead := make(chan struct{})
-	p := load(withGroup(1), func(sc *plan.Scenario) { sc.Stages[0].Duration = time.Hour })
-	res := Run(t.Context(), p, options(c, Options{
-		Dead: dead, Brief: 300 * time.Millisecond,
-		Progress: func(s report.Snapshot) {
-			if s.Elapsed >= time.Second && s.Phase == "running" && !died(dead) {
-				c.Close()
-				close(dead)
-			}
-		},
-	}))
-	expect(t, res, plan.ExitUnreachable)
-	if sc := res.Scenarios[0]; sc.Totals.Acked == 0 || len(broken(sc)) != 0 {
-		t.Errorf("totals %+v, broken %v: what was acknowledged before counts, and nothing proves a loss", sc.Totals, broken(sc))
-	}
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		dead := make(chan struct{})
+		p := load(withGroup(1), func(sc *plan.Scenario) { sc.Stages[0].Duration = time.Hour })
+		res := Run(t.Context(), p, options(c, Options{
+			Dead: dead, Brief: 300 * time.Millisecond,
+			Progress: func(s report.Snapshot) {
+				if s.Elapsed >= time.Second && s.Phase == "running" && !died(dead) {
+					c.Close()
+					close(dead)
+				}
+			},
+		}))
+		expect(t, res, plan.ExitUnreachable)
+		if sc := res.Scenarios[0]; sc.Totals.Acked == 0 || len(broken(sc)) != 0 {
+			t.Errorf("totals %+v, broken %v: what was acknowledged before counts, and nothing proves a loss", sc.Totals, broken(sc))
+		}
+	})
 }
 
 func TestUnreachable(t *testing.T) {
@@ -281,10 +275,12 @@ func TestUnreachable(t *testing.T) {
 }
 
 func TestSlowConsumerDoesNotConverge(t *testing.T) {
+	t.Parallel()
 	p := load(withGroup(1), func(sc *plan.Scenario) {
 		sc.Consume[0].ThinkTime = 5 * time.Millisecond
 		sc.Drain = 3 * time.Second // records that are late by more are not sent
 	})
+	newProtocol(&p.Scenarios[0])
 	res := runVirtual(t, p)
 	expect(t, res, plan.ExitThreshold)
 	sc := res.Scenarios[0]

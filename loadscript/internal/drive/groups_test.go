@@ -5,19 +5,15 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 // A group that the run reads beside an application's has a coordinator of its own, on whichever end of a link a fault wants it.
 func TestCoordinatorOfAGroupBeside(t *testing.T) {
-	c := fake(t, kfake.NumBrokers(3))
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	t.Parallel()
+	c := loopback(t, kfake.NumBrokers(3))
+	client := c.client(t)
 	billing := []plan.Target{{Kind: "coordinator", Group: "billing"}}
 	seen := map[int32]bool{}
 	for i := range 20 {

@@ -14,12 +14,13 @@ import (
 
 // A topic may get more partitions under a running load, and records of others in them. The group of the run is dealt those, too.
 func TestPartitionsAddedUnderTheLoad(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		partitionsAdded(t, opts, load(withGroup(2), newProtocol, lasting(4*time.Second)), kgo.Dialer(opts.Dial))
 	})
 	t.Run("old protocol", func(t *testing.T) {
 		t.Parallel()
-		partitionsAdded(t, options(fake(t), Options{Note: t.Logf}), load(withGroup(2), lasting(12*time.Second)))
+		partitionsAdded(t, options(loopback(t), Options{Note: t.Logf}), load(withGroup(2), lasting(12*time.Second)))
 	})
 }
 

@@ -25,13 +25,10 @@ type shop struct {
 	billed map[string]int // guarded by mu: by order
 }
 
-func openShop(t *testing.T, c *kfake.Cluster) *shop {
+func openShop(t *testing.T, c fakeBroker) *shop {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.ClientID("billing-app"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
+	client := c.client(t, kgo.ClientID("billing-app"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
 		kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
 	s := &shop{client: client, admin: kadm.NewClient(client), billed: map[string]int{}}
 	s.wg.Go(func() {
 		for {
@@ -101,163 +98,167 @@ func noted(res *report.Results, words ...string) bool {
 // script's names all the same.
 func TestAnApplicationMissesNothing(t *testing.T) {
 	t.Parallel()
-	c := fake(t, kfake.SeedTopics(3, "orders"))
-	s := openShop(t, c)
-	s.order(t, 0)
-	s.await(t, 1) // it has joined
-	const orders = 60
-	opts := options(c, Options{Note: t.Logf})
-	next := 1
-	opts.Progress = func(snap report.Snapshot) { // from one goroutine at a time
-		for ; next < orders*2/3 && snap.Phase == "running"; next++ {
+	bubble(t, func(t *testing.T) {
+		c := fake(t, kfake.SeedTopics(3, "orders"))
+		s := openShop(t, c)
+		s.order(t, 0)
+		s.await(t, 1) // it has joined
+		const orders = 60
+		opts := options(c, Options{Note: t.Logf})
+		next := 1
+		opts.Progress = func(snap report.Snapshot) { // from one goroutine at a time
+			for ; next < orders*2/3 && snap.Phase == "running"; next++ {
+				s.order(t, next)
+			}
+		}
+		p := load(withGroup(2), func(sc *plan.Scenario) {
+			sc.Thresholds = []plan.Threshold{{Expr: "consume.lag.max{group=billing} < 100000", Metric: "consume.lag", Stat: "max", Op: "<", Value: 1e5, Group: "billing"}}
+		})
+		res := Run(t.Context(), p, opts)
+		expect(t, res, plan.ExitPass)
+		for ; next < orders; next++ {
 			s.order(t, next)
 		}
-	}
-	p := load(withGroup(2), func(sc *plan.Scenario) {
-		sc.Thresholds = []plan.Threshold{{Expr: "consume.lag.max{group=billing} < 100000", Metric: "consume.lag", Stat: "max", Op: "<", Value: 1e5, Group: "billing"}}
+		s.await(t, orders)
+		if !noted(res, "group billing is in use by 1 member", "reads as group billing-loadscript-") || !noted(res, "topic orders holds records that no run wrote") {
+			t.Errorf("the report does not say what is in use: %q", res.Scenarios[0].Notes)
+		}
+		if th := res.Scenarios[0].Thresholds; len(th) == 0 || th[0].Shown == "not measured" {
+			t.Errorf("thresholds %+v: the script's name of the group is not known", th)
+		}
+		groups, err := s.admin.ListGroups(t.Context())
+		if err != nil || len(groups) != 1 {
+			t.Errorf("groups %v, %v: want the shop's alone", groups.Groups(), err)
+		}
 	})
-	res := Run(t.Context(), p, opts)
-	expect(t, res, plan.ExitPass)
-	for ; next < orders; next++ {
-		s.order(t, next)
-	}
-	s.await(t, orders)
-	if !noted(res, "group billing is in use by 1 member", "reads as group billing-loadscript-") || !noted(res, "topic orders holds records that no run wrote") {
-		t.Errorf("the report does not say what is in use: %q", res.Scenarios[0].Notes)
-	}
-	if th := res.Scenarios[0].Thresholds; len(th) == 0 || th[0].Shown == "not measured" {
-		t.Errorf("thresholds %+v: the script's name of the group is not known", th)
-	}
-	groups, err := s.admin.ListGroups(t.Context())
-	if err != nil || len(groups) != 1 {
-		t.Errorf("groups %v, %v: want the shop's alone", groups.Groups(), err)
-	}
 }
 
 // The offsets of an application that is not running stay where they are; those of an earlier run are gone on from.
 func TestCommittedOffsetsOfOthersStay(t *testing.T) {
 	t.Parallel()
-	for metadata, foreign := range map[string]bool{"": true, commitMark: false} {
-		c := fake(t, kfake.SeedTopics(3, "orders"))
-		client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer client.Close()
-		admin := kadm.NewClient(client)
-		for range 10 {
-			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("an order")}).FirstErr(); err != nil {
+	bubble(t, func(t *testing.T) {
+		for metadata, foreign := range map[string]bool{"": true, commitMark: false} {
+			c := fake(t, kfake.SeedTopics(3, "orders"))
+			client := c.client(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+			admin := kadm.NewClient(client)
+			for range 10 {
+				if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("an order")}).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			at := kadm.Offsets{}
+			at.Add(kadm.Offset{Topic: "orders", At: 4, LeaderEpoch: -1, Metadata: metadata})
+			if err := admin.CommitAllOffsets(t.Context(), "billing", at); err != nil {
 				t.Fatal(err)
 			}
+			res := run(t, c, load(withGroup(1)))
+			expect(t, res, plan.ExitPass)
+			if v := res.Scenarios[0].Ledger[0].Views[0]; v.Foreign != 6 {
+				t.Errorf("the run read %d of the records that were there, want the 6 behind the commit", v.Foreign)
+			}
+			after, err := admin.FetchOffsets(t.Context(), "billing")
+			o, _ := after.Lookup("orders", 0)
+			if err != nil || (o.At == 4) != foreign || noted(res, "group billing has committed offsets") != foreign {
+				t.Errorf("metadata %q: the commit is at %d, %v; notes %q", metadata, o.At, err, res.Scenarios[0].Notes)
+			}
 		}
-		at := kadm.Offsets{}
-		at.Add(kadm.Offset{Topic: "orders", At: 4, LeaderEpoch: -1, Metadata: metadata})
-		if err := admin.CommitAllOffsets(t.Context(), "billing", at); err != nil {
-			t.Fatal(err)
-		}
-		res := run(t, c, load(withGroup(1)))
-		expect(t, res, plan.ExitPass)
-		if v := res.Scenarios[0].Ledger[0].Views[0]; v.Foreign != 6 {
-			t.Errorf("the run read %d of the records that were there, want the 6 behind the commit", v.Foreign)
-		}
-		after, err := admin.FetchOffsets(t.Context(), "billing")
-		o, _ := after.Lookup("orders", 0)
-		if err != nil || (o.At == 4) != foreign || noted(res, "group billing has committed offsets") != foreign {
-			t.Errorf("metadata %q: the commit is at %d, %v; notes %q", metadata, o.At, err, res.Scenarios[0].Notes)
-		}
-	}
+	})
 }
 
 func TestOnlyNewTopics(t *testing.T) {
 	t.Parallel()
-	c := fake(t, kfake.SeedTopics(3, "orders"))
-	opts := options(c, Options{Note: t.Logf, OnlyNewTopics: true})
-	res := Run(t.Context(), load(), opts)
-	expect(t, res, plan.ExitConfig)
-	if info := c.TopicInfo("orders"); info == nil || len(res.Scenarios) > 0 {
-		t.Errorf("topic %+v, scenarios %+v: nothing was to happen", info, res.Scenarios)
-	}
-	p := load(func(sc *plan.Scenario) { sc.Produce[0].Topic.Name, sc.Produce[0].Topic.Keep = "mine", true })
-	for range 2 { // the second finds what the first has left
-		expect(t, Run(t.Context(), p, opts), plan.ExitPass)
-	}
+	bubble(t, func(t *testing.T) {
+		c := fake(t, kfake.SeedTopics(3, "orders"))
+		opts := options(c, Options{Note: t.Logf, OnlyNewTopics: true})
+		res := Run(t.Context(), load(), opts)
+		expect(t, res, plan.ExitConfig)
+		if info := c.TopicInfo("orders"); info == nil || len(res.Scenarios) > 0 {
+			t.Errorf("topic %+v, scenarios %+v: nothing was to happen", info, res.Scenarios)
+		}
+		p := load(func(sc *plan.Scenario) { sc.Produce[0].Topic.Name, sc.Produce[0].Topic.Keep = "mine", true })
+		for range 2 { // the second finds what the first has left
+			expect(t, Run(t.Context(), p, opts), plan.ExitPass)
+		}
+	})
 }
 
 // Two runs on one topic: who ends first leaves it to the other, whoever has created it, and in the end it is gone.
 func TestTheLastRunDeletesTheTopic(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	longer := load(withGroup(1))
-	longer.Scenarios[0].Stages[0].Duration *= 3
-	opts := options(c, Options{Note: t.Logf})
-	started := make(chan struct{})
-	var once sync.Once
-	opts.Progress = func(s report.Snapshot) {
-		if s.Phase != "preparing" { // a busy machine may not come to show a short load as running
-			once.Do(func() { close(started) })
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		longer := load(withGroup(1))
+		longer.Scenarios[0].Stages[0].Duration *= 3
+		opts := options(c, Options{Note: t.Logf})
+		started := make(chan struct{})
+		var once sync.Once
+		opts.Progress = func(s report.Snapshot) {
+			if s.Phase != "preparing" { // a busy machine may not come to show a short load as running
+				once.Do(func() { close(started) })
+			}
 		}
-	}
-	var first, second *report.Results
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		defer once.Do(func() { close(started) }) // also if it was not ready
-		first = Run(t.Context(), load(withGroup(1)), opts)
+		var first, second *report.Results
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			defer once.Do(func() { close(started) }) // also if it was not ready
+			first = Run(t.Context(), load(withGroup(1)), opts)
+		})
+		<-started
+		second = run(t, c, longer)
+		wg.Wait()
+		expect(t, first, plan.ExitPass)
+		expect(t, second, plan.ExitPass)
+		if c.TopicInfo("orders") != nil {
+			t.Error("the topic is still there after the last run")
+		}
 	})
-	<-started
-	second = run(t, c, longer)
-	wg.Wait()
-	expect(t, first, plan.ExitPass)
-	expect(t, second, plan.ExitPass)
-	if c.TopicInfo("orders") != nil {
-		t.Error("the topic is still there after the last run")
-	}
 }
 
 // What a killed run left is known as a run's, used again at once, and removed in the end.
 func TestAfterAKilledRun(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		value string
-		stays bool
-	}{"": {}, "used by others since": {"an order", true}} {
-		b := fake(t)
-		client, err := kgo.NewClient(kgo.SeedBrokers(b.ListenAddrs()...))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer client.Close()
-		if err := b.CreateTopic("orders", 3, nil); err != nil {
-			t.Fatal(err)
-		}
-		dead := newRegister(kadm.NewClient(client), 7)
-		dead.where += "1" // a process of this machine that is not there
-		if err := dead.sign(t.Context(), func(mine map[string]entry) { mine["orders"] = entry{Made: true, Groups: []string{"billing"}} }); err != nil {
-			t.Fatal(err)
-		}
-		if c.value != "" {
-			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte(c.value)}).FirstErr(); err != nil {
+	bubble(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			value string
+			stays bool
+		}{"": {}, "used by others since": {"an order", true}} {
+			b := fake(t)
+			client := b.client(t)
+			if err := b.CreateTopic("orders", 3, nil); err != nil {
 				t.Fatal(err)
 			}
+			dead := newRegister(kadm.NewClient(client), 7)
+			dead.where += "1" // a process of this machine that is not there
+			if err := dead.sign(t.Context(), func(mine map[string]entry) { mine["orders"] = entry{Made: true, Groups: []string{"billing"}} }); err != nil {
+				t.Fatal(err)
+			}
+			if c.value != "" {
+				if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte(c.value)}).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			expect(t, run(t, b, load(withGroup(1))), plan.ExitPass)
+			if there := b.TopicInfo("orders") != nil; there != c.stays {
+				t.Errorf("%q: the topic is there: %v", name, there)
+			}
 		}
-		expect(t, run(t, b, load(withGroup(1))), plan.ExitPass)
-		if there := b.TopicInfo("orders") != nil; there != c.stays {
-			t.Errorf("%q: the topic is there: %v", name, there)
-		}
-	}
+	})
 }
 
 func TestSurvey(t *testing.T) {
 	t.Parallel()
-	c := fake(t, kfake.SeedTopics(3, "orders"))
-	p := load(withGroup(1))
-	if notes, err := Survey(t.Context(), p, options(c, Options{})); err != nil || len(notes) != 0 {
-		t.Errorf("%q, %v: nobody is there", notes, err)
-	}
-	s := openShop(t, c)
-	s.order(t, 0)
-	s.await(t, 1)
-	notes, err := Survey(t.Context(), p, options(c, Options{}))
-	if err != nil || len(notes) != 2 || !strings.Contains(notes[0], "billing-loadscript-RUN") || !strings.Contains(notes[1], "topic orders holds") {
-		t.Errorf("%q, %v", notes, err)
-	}
+	bubble(t, func(t *testing.T) {
+		c := fake(t, kfake.SeedTopics(3, "orders"))
+		p := load(withGroup(1))
+		if notes, err := Survey(t.Context(), p, options(c, Options{})); err != nil || len(notes) != 0 {
+			t.Errorf("%q, %v: nobody is there", notes, err)
+		}
+		s := openShop(t, c)
+		s.order(t, 0)
+		s.await(t, 1)
+		notes, err := Survey(t.Context(), p, options(c, Options{}))
+		if err != nil || len(notes) != 2 || !strings.Contains(notes[0], "billing-loadscript-RUN") || !strings.Contains(notes[1], "topic orders holds") {
+			t.Errorf("%q, %v", notes, err)
+		}
+	})
 }

@@ -43,6 +43,7 @@ func seconds(n int, cores float64) (rows []report.Second) {
 }
 
 func TestValidity(t *testing.T) {
+	t.Parallel()
 	const ms = time.Millisecond
 	full := pace.Counts{Offered: 1000, Handed: 1000}
 	for name, c := range map[string]struct {
@@ -89,6 +90,7 @@ func TestValidity(t *testing.T) {
 }
 
 func TestWorstHarmWins(t *testing.T) {
+	t.Parallel()
 	bad := report.Invariant{Name: "no_loss", Judged: true, Count: 3}
 	unverified := report.Invariant{Name: "no_loss", Judged: true}
 	threshold := report.Threshold{Expr: "x"}
@@ -117,6 +119,7 @@ func TestWorstHarmWins(t *testing.T) {
 }
 
 func TestRateWeighsSecondsAtTheEdges(t *testing.T) {
+	t.Parallel()
 	rows := []report.Second{
 		{TNs: 1e9, WidthNs: 1e9, Acked: 100}, {TNs: 2e9, WidthNs: 1e9, Acked: 200}, {TNs: 3e9, WidthNs: 1e9, Acked: 300},
 	}

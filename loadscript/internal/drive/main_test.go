@@ -1,15 +1,14 @@
 package drive
 
 import (
-	"os"
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) {
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		_ = os.RemoveAll(program.dir) // "": there is none
-		os.Exit(code)
-	}))
+	testenv.SetParallel(8)
+	goleak.VerifyTestMain(m)
 }

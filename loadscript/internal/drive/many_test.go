@@ -9,12 +9,9 @@ import (
 
 // A workload with more topics than there are workers: they share what they measure with, and every record is accounted for.
 func TestManyTopics(t *testing.T) {
-	if testing.Short() {
-		t.Skip("hundreds of clients")
-	}
 	t.Parallel()
 	const topics = 150
-	res := run(t, fake(t), load(func(sc *plan.Scenario) {
+	res := runVirtual(t, load(func(sc *plan.Scenario) {
 		first := sc.Produce[0]
 		first.Producers, first.Topic.Partitions = 1, 1
 		sc.Produce = nil

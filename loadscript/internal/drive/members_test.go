@@ -1,12 +1,10 @@
 package drive
 
 import (
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,44 +18,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
-
-// virtual runs a test with a broker and a network of its own, on a clock that stands still while anything runs: it takes no
-// longer than its work, and a busy machine changes nothing.
-func virtual(t *testing.T, o mock.Options, test func(t *testing.T, b *mock.Broker, opts Options)) {
-	t.Helper()
-	name := t.Name()
-	defer time.AfterFunc(10*time.Minute, func() { // by the real clock
-		debug.SetTraceback("all")
-		panic(name + ": who asks again and again without a pause, or waits for a mutex, keeps the virtual clock from moving")
-	}).Stop()
-	synctest.Test(t, func(t *testing.T) {
-		o.Network = &mock.Network{}
-		b, err := mock.Start(o)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer b.Close()
-		test(t, b, options(b.Cluster, Options{Virtual: true, Note: t.Logf, Dial: o.Network.DialContext}))
-		if err := b.Err(); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-// newProtocol has groups rebalance by it. Who does so by the old one waits for a mutex, and a virtual clock with it.
-func newProtocol(sc *plan.Scenario) {
-	for i := range sc.Consume {
-		sc.Consume[i].Protocol = "consumer"
-	}
-}
-
-// runVirtual is run in such a world.
-func runVirtual(t *testing.T, p *plan.Plan) (res *report.Results) {
-	t.Helper()
-	newProtocol(&p.Scenarios[0])
-	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) { res = Run(t.Context(), p, opts) })
-	return res
-}
 
 // conduct runs the first scenario of a plan as Run does, and calls during once, in a goroutine of its own, when load flows.
 func conduct(t *testing.T, opts Options, p *plan.Plan, during func(s *scenario)) report.Scenario {
@@ -112,6 +72,7 @@ func commits(c *kfake.Cluster) *atomic.Int32 {
 }
 
 func TestCommit(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		commit      plan.Commit
 		least, most int32
@@ -139,41 +100,46 @@ func TestCommit(t *testing.T) {
 // A broker that acknowledges commits and forgets them breaks committed_offsets, and nothing else.
 func TestForgottenCommits(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	c.ControlKey(int16(kmsg.OffsetCommit), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
-		req := kreq.(*kmsg.OffsetCommitRequest)
-		resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
-		for _, rt := range req.Topics {
-			st := kmsg.NewOffsetCommitResponseTopic()
-			st.Topic, st.TopicID = rt.Topic, rt.TopicID
-			for _, rp := range rt.Partitions {
-				sp := kmsg.NewOffsetCommitResponseTopicPartition()
-				sp.Partition = rp.Partition
-				st.Partitions = append(st.Partitions, sp)
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		c.ControlKey(int16(kmsg.OffsetCommit), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			req := kreq.(*kmsg.OffsetCommitRequest)
+			resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
+			for _, rt := range req.Topics {
+				st := kmsg.NewOffsetCommitResponseTopic()
+				st.Topic, st.TopicID = rt.Topic, rt.TopicID
+				for _, rp := range rt.Partitions {
+					sp := kmsg.NewOffsetCommitResponseTopicPartition()
+					sp.Partition = rp.Partition
+					st.Partitions = append(st.Partitions, sp)
+				}
+				resp.Topics = append(resp.Topics, st)
 			}
-			resp.Topics = append(resp.Topics, st)
-		}
-		return resp, nil, true
+			return resp, nil, true
+		})
+		expectBroken(t, run(t, c, load(withGroup(1), func(sc *plan.Scenario) {
+			sc.Verify = append(slices.Clone(sc.Verify), plan.CommittedOffsets)
+		})), "committed_offsets")
 	})
-	expectBroken(t, run(t, c, load(withGroup(1), func(sc *plan.Scenario) {
-		sc.Verify = append(slices.Clone(sc.Verify), plan.CommittedOffsets)
-	})), "committed_offsets")
 }
 
 // A broker that refuses commits breaks no promise.
 func TestRefusedCommits(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.UnknownServerError})
-	expect(t, run(t, c, load(withGroup(1), func(sc *plan.Scenario) {
-		sc.Verify = append(slices.Clone(sc.Verify), plan.CommittedOffsets)
-	})), plan.ExitPass)
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.UnknownServerError})
+		expect(t, run(t, c, load(withGroup(1), func(sc *plan.Scenario) {
+			sc.Verify = append(slices.Clone(sc.Verify), plan.CommittedOffsets)
+		})), plan.ExitPass)
+	})
 }
 
 // Two groups on one topic, one of them slow on purpose: each has its own lag, nobody waits for the slow one, and it never gets
 // more than its rate allows.
 func TestRateOfAGroup(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		const limit = 200
 		var s *scenario
@@ -206,7 +172,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	t.Parallel()
 	t.Run("classic", func(t *testing.T) {
 		t.Parallel()
-		membersComeAndGo(t, options(fake(t), Options{Note: t.Logf}), "classic", 12*time.Second, 500*time.Millisecond)
+		membersComeAndGo(t, options(loopback(t), Options{Note: t.Logf}), "classic", 12*time.Second, 500*time.Millisecond)
 	})
 	t.Run("consumer", func(t *testing.T) {
 		virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
@@ -257,10 +223,11 @@ func membersComeAndGo(t *testing.T, opts Options, protocol string, length, betwe
 
 // What a group did not commit is delivered again when its partitions change hands. That is said, and it is no duplicate.
 func TestDeliveredAgain(t *testing.T) {
+	t.Parallel()
 	res := runVirtual(t, load(withGroup(2), func(sc *plan.Scenario) {
 		sc.Consume[0].Commit = plan.Commit{Kind: "none"}
 		sc.Faults = []plan.Fault{{Kind: "rebalance", Group: "billing", Leave: 1, At: 700 * time.Millisecond}}
-	}))
+	}, newProtocol))
 	expect(t, res, plan.ExitPass)
 	if v := res.Scenarios[0].Ledger[0].Views[0]; v.Redelivered == 0 || !noted(res, "group billing got", "again") {
 		t.Errorf("%d records were delivered again; notes %q", v.Redelivered, res.Scenarios[0].Notes)
@@ -269,6 +236,7 @@ func TestDeliveredAgain(t *testing.T) {
 
 // A freeze of the broker, told as a fault: its silence, its recovery, and a threshold that leaves it out.
 func TestAFaultIsMeasured(t *testing.T) {
+	t.Parallel()
 	const pause = 3 * time.Second
 	virtual(t, mock.Options{Misdeed: mock.Freeze, At: 2000, Pause: pause}, func(t *testing.T, b *mock.Broker, opts Options) {
 		sc := conduct(t, opts, load(withGroup(1), func(sc *plan.Scenario) {
@@ -308,6 +276,7 @@ func TestAFaultIsMeasured(t *testing.T) {
 
 // A threshold that cannot hold any more and is to abort ends the offering; what was sent is still verified.
 func TestAbortEndsTheOffering(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		res := Run(t.Context(), load(withGroup(1), func(sc *plan.Scenario) {
 			sc.Stages[0].Duration = time.Hour
@@ -335,26 +304,29 @@ func TestAbortEndsTheOffering(t *testing.T) {
 // A cluster without KIP-848 is no place for protocol = "consumer": the client would fall back without a word.
 func TestProtocolThatTheClusterDoesNotKnow(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	c.ControlKey(int16(kmsg.ApiVersions), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
-		c.KeepControl()
-		resp := kreq.ResponseKind().(*kmsg.ApiVersionsResponse)
-		for key, most := range map[int16]int16{0: 9, 1: 11, 2: 5, 3: 9, 8: 7, 9: 7, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 4, 16: 3, 18: 3, 19: 5, 20: 4, 22: 3, 42: 2} {
-			k := kmsg.NewApiVersionsResponseApiKey()
-			k.ApiKey, k.MaxVersion = key, most
-			resp.ApiKeys = append(resp.ApiKeys, k)
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		c.ControlKey(int16(kmsg.ApiVersions), func(kreq kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			resp := kreq.ResponseKind().(*kmsg.ApiVersionsResponse)
+			for key, most := range map[int16]int16{0: 9, 1: 11, 2: 5, 3: 9, 8: 7, 9: 7, 10: 3, 11: 6, 12: 4, 13: 4, 14: 4, 15: 4, 16: 3, 18: 3, 19: 5, 20: 4, 22: 3, 42: 2} {
+				k := kmsg.NewApiVersionsResponseApiKey()
+				k.ApiKey, k.MaxVersion = key, most
+				resp.ApiKeys = append(resp.ApiKeys, k)
+			}
+			return resp, nil, true
+		})
+		res := run(t, c, load(withGroup(1), func(sc *plan.Scenario) { sc.Consume[0].Protocol = "consumer" }))
+		expect(t, res, plan.ExitUnreachable)
+		if want := `protocol = "classic"`; !slices.ContainsFunc(res.Verdict.Reasons, func(r string) bool { return strings.Contains(r, want) }) {
+			t.Errorf("reasons %q, want a way out: %s", res.Verdict.Reasons, want)
 		}
-		return resp, nil, true
 	})
-	res := run(t, c, load(withGroup(1), func(sc *plan.Scenario) { sc.Consume[0].Protocol = "consumer" }))
-	expect(t, res, plan.ExitUnreachable)
-	if want := `protocol = "classic"`; !slices.ContainsFunc(res.Verdict.Reasons, func(r string) bool { return strings.Contains(r, want) }) {
-		t.Errorf("reasons %q, want a way out: %s", res.Verdict.Reasons, want)
-	}
 }
 
 // Consumers that commit after each poll do so far more often than every 5 s, and never beyond what they were given.
 func TestCommitsAfterEachPoll(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, b *mock.Broker, opts Options) {
 		n := commits(b.Cluster)
 		expect(t, Run(t.Context(), load(withGroup(1), func(sc *plan.Scenario) {

@@ -26,7 +26,7 @@ func TestTopicsAreToldApart(t *testing.T) {
 	limit := func(metric, stat, op string, value float64, topic, group, during string) plan.Threshold {
 		return plan.Threshold{Expr: metric + topic + group + during, Metric: metric, Stat: stat, Op: op, Value: value, Topic: topic, Group: group, During: during}
 	}
-	res := run(t, fake(t), load(twoTopics, func(sc *plan.Scenario) {
+	res := runVirtual(t, load(twoTopics, func(sc *plan.Scenario) {
 		sc.Thresholds = []plan.Threshold{
 			limit("produce.latency", "max", "<", float64(time.Minute), "payments", "", ""),
 			limit("produce.latency", "max", "<", float64(time.Minute), "payments", "", "down"),
@@ -87,7 +87,7 @@ func TestTopicRates(t *testing.T) {
 // One topic and one group are the whole: nothing is told apart.
 func TestOneTopicIsNotToldApart(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(withGroup(1)))
+	res := runVirtual(t, load(withGroup(1)))
 	if n := len(res.Scenarios[0].Parts); n != 0 {
 		t.Errorf("%d parts of a single topic", n)
 	}
@@ -96,32 +96,34 @@ func TestOneTopicIsNotToldApart(t *testing.T) {
 // Two scenarios at the same time: each has stages, records and a verdict of its own, and the sink hears of both.
 func TestScenariosSideBySide(t *testing.T) {
 	t.Parallel()
-	p := load(withGroup(1))
-	second := load(func(sc *plan.Scenario) {
-		sc.Name, sc.Beside, sc.Produce[0].Topic.Name = "second", "small", "payments"
-		sc.Start = 200 * time.Millisecond
-	})
-	last := load(func(sc *plan.Scenario) { sc.Name = "last" })
-	p.Scenarios = append(p.Scenarios, last.Scenarios[0], second.Scenarios[0])
-	sink := &naming{}
-	c := fake(t)
-	res := Run(t.Context(), p, options(c, Options{Note: t.Logf, Sink: sink}))
-	expect(t, res, plan.ExitPass)
-	for i, name := range []string{"small", "last", "second"} {
-		if s := res.Scenarios[i]; s.Name != name || s.Totals.Acked != 1500 {
-			t.Errorf("scenario %d is %s with %d records, want %s with 1,500", i, s.Name, s.Totals.Acked, name)
+	bubble(t, func(t *testing.T) {
+		p := load(withGroup(1))
+		second := load(func(sc *plan.Scenario) {
+			sc.Name, sc.Beside, sc.Produce[0].Topic.Name = "second", "small", "payments"
+			sc.Start = 200 * time.Millisecond
+		})
+		last := load(func(sc *plan.Scenario) { sc.Name = "last" })
+		p.Scenarios = append(p.Scenarios, last.Scenarios[0], second.Scenarios[0])
+		sink := &naming{}
+		c := fake(t)
+		res := Run(t.Context(), p, options(c, Options{Note: t.Logf, Sink: sink}))
+		expect(t, res, plan.ExitPass)
+		for i, name := range []string{"small", "last", "second"} {
+			if s := res.Scenarios[i]; s.Name != name || s.Totals.Acked != 1500 {
+				t.Errorf("scenario %d is %s with %d records, want %s with 1,500", i, s.Name, s.Totals.Acked, name)
+			}
 		}
-	}
-	small, between, beside := res.Scenarios[0].Started, res.Scenarios[1].Started, res.Scenarios[2].Started
-	if !between.After(beside) || !between.After(small) {
-		t.Errorf("they began at %s, %s and %s: want the first and the third, and then the second", small, between, beside)
-	}
-	if got := sink.order(); got != "begin small, begin second, end small, end second, begin last" {
-		t.Errorf("the sink heard: %s", got)
-	}
-	if c.TopicInfo("orders") != nil || c.TopicInfo("payments") != nil {
-		t.Error("topics are left")
-	}
+		small, between, beside := res.Scenarios[0].Started, res.Scenarios[1].Started, res.Scenarios[2].Started
+		if !between.After(beside) || !between.After(small) {
+			t.Errorf("they began at %s, %s and %s: want the first and the third, and then the second", small, between, beside)
+		}
+		if got := sink.order(); got != "begin small, begin second, end small, end second, begin last" {
+			t.Errorf("the sink heard: %s", got)
+		}
+		if c.TopicInfo("orders") != nil || c.TopicInfo("payments") != nil {
+			t.Error("topics are left")
+		}
+	})
 }
 
 // naming is a sink that notes which scenarios begin and end.

@@ -61,7 +61,7 @@ func TestProcessing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			broker := fake(t)
+			broker := loopback(t)
 			var seen atomic.Int32
 			broker.ControlKey(int16(kmsg.EndTxn), func(req kmsg.Request) (kmsg.Response, error, bool) {
 				broker.KeepControl()
@@ -105,12 +105,7 @@ func TestProcessingIsJudged(t *testing.T) {
 	for _, misdeed := range []mock.Misdeed{mock.ShowAborted, mock.UndoCommit} {
 		t.Run(string(misdeed), func(t *testing.T) {
 			t.Parallel()
-			b, err := mock.Start(mock.Options{Misdeed: misdeed})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { b.Close() })
-			res := Run(t.Context(), load(processed(0.3), func(sc *plan.Scenario) { sc.Drain = 3 * time.Second }), options(b.Cluster, Options{Note: t.Logf}))
+			res := runMocked(t, mock.Options{Misdeed: misdeed}, load(processed(0.3), func(sc *plan.Scenario) { sc.Drain = 3 * time.Second }))
 			sc := res.Scenarios[0]
 			if v := once(t, &sc); v.Pass || v.Count == 0 || len(v.Examples) == 0 {
 				t.Errorf("%+v", v)

@@ -28,34 +28,32 @@ func order(sc *plan.Scenario) {
 // reads the topic, too, takes them for records like the others.
 func TestDocumentsWithHeaders(t *testing.T) {
 	t.Parallel()
-	c := fake(t)
-	p := load(order, withGroup(1), func(sc *plan.Scenario) { sc.Produce[0].Topic.Keep = true })
-	res := run(t, c, p)
-	expect(t, res, plan.ExitPass)
-	if v := res.Scenarios[0].Ledger[0].Views[0]; v.Seen != 1500 {
-		t.Errorf("view %+v, want all 1,500 verified", v)
-	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...), kgo.ConsumeTopics("orders"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	numbers := map[string]bool{}
-	for len(numbers) < 1500 {
-		fetches := client.PollFetches(t.Context())
-		if err := fetches.Err(); err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		c := fake(t)
+		p := load(order, withGroup(1), func(sc *plan.Scenario) { sc.Produce[0].Topic.Keep = true })
+		res := run(t, c, p)
+		expect(t, res, plan.ExitPass)
+		if v := res.Scenarios[0].Ledger[0].Views[0]; v.Seen != 1500 {
+			t.Errorf("view %+v, want all 1,500 verified", v)
 		}
-		fetches.EachRecord(func(r *kgo.Record) {
-			if !json.Valid(r.Value) || len(r.Value) != 150 {
-				t.Fatalf("%d bytes, want 150 of JSON: %q", len(r.Value), r.Value)
+		client := c.client(t, kgo.ConsumeTopics("orders"))
+		numbers := map[string]bool{}
+		for len(numbers) < 1500 {
+			fetches := client.PollFetches(t.Context())
+			if err := fetches.Err(); err != nil {
+				t.Fatal(err)
 			}
-			if len(r.Headers) != 3 || string(r.Headers[0].Value) != "order" || r.Headers[2].Key != gen.StampHeader {
-				t.Fatalf("headers %v", r.Headers)
-			}
-			numbers[string(r.Headers[1].Value)] = true
-		})
-	}
+			fetches.EachRecord(func(r *kgo.Record) {
+				if !json.Valid(r.Value) || len(r.Value) != 150 {
+					t.Fatalf("%d bytes, want 150 of JSON: %q", len(r.Value), r.Value)
+				}
+				if len(r.Headers) != 3 || string(r.Headers[0].Value) != "order" || r.Headers[2].Key != gen.StampHeader {
+					t.Fatalf("headers %v", r.Headers)
+				}
+				numbers[string(r.Headers[1].Value)] = true
+			})
+		}
+	})
 }
 
 // The path of a record from the schedule to the client allocates nothing; what the client does is the client's.

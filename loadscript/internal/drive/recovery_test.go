@@ -43,6 +43,7 @@ func faulty(seconds int, row func(end int) report.Second) (report.Recovery, []in
 }
 
 func TestRecovery(t *testing.T) {
+	t.Parallel()
 	calm := func(end int) report.Second { return second(end, 1000, 1000+int64(end%3), 10+int64(end%5)) }
 	for name, c := range map[string]struct {
 		seconds int
@@ -117,6 +118,7 @@ func TestRecovery(t *testing.T) {
 
 // Without a calm time before it nobody can say when a fault is over; and what could not be applied has no recovery.
 func TestNoBandNoRecovery(t *testing.T) {
+	t.Parallel()
 	rs := recoveries{faults: map[int]*recoverer{}}
 	for end := 1; end <= 20; end++ {
 		faults := map[int]report.Event{
@@ -136,6 +138,7 @@ func TestNoBandNoRecovery(t *testing.T) {
 
 // A second fault that strikes before the first is over is held against the band of before the first.
 func TestFaultsThatFollowShareTheCalm(t *testing.T) {
+	t.Parallel()
 	rs := recoveries{faults: map[int]*recoverer{}}
 	for end := 1; end <= 60; end++ {
 		faults := map[int]report.Event{}
@@ -159,6 +162,7 @@ func TestFaultsThatFollowShareTheCalm(t *testing.T) {
 
 // What happens after the next fault began is not the doing of the one before, neither the silence nor the time until all is well.
 func TestNextFaultEndsTheWindow(t *testing.T) {
+	t.Parallel()
 	rs := recoveries{faults: map[int]*recoverer{}}
 	list := []report.Event{
 		{TNs: 30e9, EndNs: 31e9, Kind: "fault", Name: "pause"},
@@ -207,6 +211,7 @@ func TestNextFaultEndsTheWindow(t *testing.T) {
 
 // A threshold on recoveries that were cut short says that it knows a lower bound.
 func TestThresholdOnRecoveryCutShort(t *testing.T) {
+	t.Parallel()
 	r := &report.Scenario{Recoveries: []report.Recovery{{Fault: "a", EndNs: 10e9, RecoveryNs: -1, Next: "b", NextNs: 14e9}, {Fault: "b", EndNs: 16e9, RecoveryNs: 1e9}}}
 	var out report.Threshold
 	if why := recoveryTimes(r, &out, plan.Threshold{Metric: "recovery.time"}); why != "" || out.Value != 4e9 || out.Detail != "at least: 1 of 2 not recovered before the next fault" {

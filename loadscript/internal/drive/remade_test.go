@@ -14,6 +14,7 @@ import (
 // A topic that is deleted and made anew under the load costs what it held, and nothing more: producers and consumers go on with the
 // new one, as Kafka's do, and what they find there is no riddle to the verdict.
 func TestTopicMadeAnewUnderTheLoad(t *testing.T) {
+	t.Parallel()
 	for name, reader := range map[string]func(*plan.Scenario){
 		"group": withGroup(2),
 		"direct reader": func(sc *plan.Scenario) {
@@ -29,8 +30,8 @@ func TestTopicMadeAnewUnderTheLoad(t *testing.T) {
 	}
 	t.Run("group of the old protocol", func(t *testing.T) {
 		t.Parallel()
-		c := fake(t)
-		madeAnew(t, c, options(c, Options{Note: t.Logf}), load(withGroup(2), lasting(12*time.Second)))
+		c := loopback(t)
+		madeAnew(t, c.Cluster, options(c, Options{Note: t.Logf}), load(withGroup(2), lasting(12*time.Second)))
 	})
 }
 
@@ -72,6 +73,7 @@ func madeAnew(t *testing.T, c *kfake.Cluster, opts Options, p *plan.Plan) {
 
 // Of a topic that is deleted for good nothing is left: its records are lost, and the cluster can be reached all the same.
 func TestTopicDeletedUnderTheLoad(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, topicDeleted)
 }
 

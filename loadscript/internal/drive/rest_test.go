@@ -14,6 +14,7 @@ import (
 
 // Whoever reads a partition that its broker refuses to read asks again, but not without a pause: that would be load that nobody has asked for.
 func TestReadersRestWhereNothingCanBeRead(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, readersRest)
 }
 

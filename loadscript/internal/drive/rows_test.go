@@ -15,6 +15,7 @@ import (
 
 // However many seconds come, at most maxRows rows are kept, counts add up to what was fed, and no peak is lost.
 func TestRowsAreThinned(t *testing.T) {
+	t.Parallel()
 	for _, seconds := range []int{1, 10, maxRows, maxRows + 1, 2*maxRows + 3, 86_400} {
 		var l rowList
 		for end := 1; end <= seconds; end++ {
@@ -55,6 +56,7 @@ func TestRowsAreThinned(t *testing.T) {
 }
 
 func TestSilence(t *testing.T) {
+	t.Parallel()
 	const ms = time.Millisecond
 	show := func(q *silence) string {
 		var text []string
@@ -127,6 +129,7 @@ func TestSilence(t *testing.T) {
 
 // The rate holds over any stretch, what is late is made up for, and what was not used is gone.
 func TestLimiter(t *testing.T) {
+	t.Parallel()
 	l := limiter{every: float64(time.Second) / 1000}
 	now, taken := time.Duration(0), 0
 	for now < 10*time.Second {
@@ -152,6 +155,7 @@ func TestLimiter(t *testing.T) {
 }
 
 func TestBrokersByMetrics(t *testing.T) {
+	t.Parallel()
 	var received atomic.Int64
 	var silent atomic.Bool
 	received.Store(1000)

@@ -39,7 +39,7 @@ func secured(t *testing.T, addrs []string, s Security, prepare time.Duration) *r
 		sc.Consume[0].Group = topic
 		sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 200 * time.Millisecond, From: 1000, To: 1000}}
 	})
-	return Run(t.Context(), p, patient(Options{Brokers: addrs, Security: s, Prepare: prepare, Note: t.Logf}))
+	return Run(t.Context(), p, lenient(Options{Brokers: addrs, Security: s, Prepare: prepare, Note: t.Logf}))
 }
 
 func TestLogin(t *testing.T) {
@@ -56,10 +56,10 @@ func TestLogin(t *testing.T) {
 		}
 		opts = append(opts, kfake.Superuser(m, "alice", "secret"))
 	}
-	open, closed := fake(t), fake(t, append(opts, kfake.EnableSASL(), kfake.TLS(conf))...)
+	open, closed := loopback(t), loopback(t, append(opts, kfake.EnableSASL(), kfake.TLS(conf))...)
 	encrypted := &tls.Config{RootCAs: roots}
 	for name, c := range map[string]struct {
-		broker   *kfake.Cluster
+		broker   fakeBroker
 		security Security
 		refused  string // what the reason says; empty: the run passes
 	}{
@@ -79,7 +79,7 @@ func TestLogin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			prepare := time.Duration(0)
-			if c.broker == open { // it has no answer, and that takes all of the time
+			if c.broker.Cluster == open.Cluster { // it has no answer, and that takes all of the time
 				prepare = 3 * time.Second
 			}
 			res := secured(t, c.broker.ListenAddrs(), c.security, prepare)
@@ -110,7 +110,8 @@ func TestNobodyThere(t *testing.T) {
 		"nobody listens": {"127.0.0.1:1", "is the broker running", DefaultPrepare},
 		"nobody answers": {silent.Addr().String(), "no answer within 1s", time.Second},
 		"HTTP":           {standins.HTTP(t), "HTTP is spoken there", DefaultPrepare},
-		"no such host":   {"no-such-host.invalid:9092", "nobody knows the name no-such-host.invalid", DefaultPrepare},
+		// The resolver rejects the empty label itself, so the test does not depend on a name server.
+		"no such host": {"no-such-host..invalid:9092", "nobody knows the name no-such-host..invalid", DefaultPrepare},
 	} {
 		res := Run(t.Context(), load(), Options{Brokers: []string{c.addr}, Prepare: c.prepare})
 		expect(t, res, plan.ExitUnreachable)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
@@ -20,6 +19,7 @@ import (
 
 // Whatever the numbers of workers, all segments together take every record once.
 func TestSegmentsDealOutTheSchedule(t *testing.T) {
+	t.Parallel()
 	sc := &plan.Scenario{Stages: []plan.Stage{{Kind: "hold", Duration: time.Second, From: 997, To: 997}}}
 	seen := map[time.Duration]int{}
 	for index := range 3 {
@@ -82,60 +82,64 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 // Four generators here, and one: the same records, the same account of them, and thresholds judged over all.
 func TestFourSegmentsAreOneRun(t *testing.T) {
 	t.Parallel()
-	p := load(withGroup(6), func(sc *plan.Scenario) {
-		sc.Produce[0].Producers = 5
-		sc.Produce[0].Topic.Partitions = 6
-		sc.Consume[0].Topic = sc.Produce[0].Topic
-		sc.Stages[0].Duration, sc.Stages[0].From, sc.Stages[0].To = 4*time.Second, 250, 250 // long enough for a window of a second, wherever the machine halts
-		sc.Thresholds = []plan.Threshold{
-			{Expr: "max", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute)},
-			{Expr: "rate", Metric: "produce.rate", Op: ">", Value: 1},
-			{Expr: "e2e", Metric: "e2e.latency", Stat: "max", Op: "<", Value: float64(time.Minute), Topic: "orders"},
-			{Expr: "windows", Metric: "errors.rate", Op: "<", Value: 0.5, Window: time.Second, OfWindows: 1}, // of latencies one fails in which no answer comes
+	bubble(t, func(t *testing.T) {
+		p := load(withGroup(6), func(sc *plan.Scenario) {
+			sc.Produce[0].Producers = 5
+			sc.Produce[0].Topic.Partitions = 6
+			sc.Consume[0].Topic = sc.Produce[0].Topic
+			sc.Stages[0].Duration, sc.Stages[0].From, sc.Stages[0].To = 4*time.Second, 250, 250
+			sc.Thresholds = []plan.Threshold{
+				{Expr: "max", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute)},
+				{Expr: "rate", Metric: "produce.rate", Op: ">", Value: 1},
+				{Expr: "e2e", Metric: "e2e.latency", Stat: "max", Op: "<", Value: float64(time.Minute), Topic: "orders"},
+				{Expr: "windows", Metric: "produce.latency", Stat: "max", Op: "<", Value: float64(time.Minute), Window: time.Second, OfWindows: 1},
+				{Expr: "error windows", Metric: "errors.rate", Op: "<", Value: 0.5, Window: time.Second, OfWindows: 1},
+			}
+		})
+		whole := run(t, fake(t), p)
+		expect(t, whole, plan.ExitPass)
+		c := fake(t)
+		merged := inSegments(t, options(c, Options{}), p, 4)
+		expect(t, merged, plan.ExitPass)
+		a, b := whole.Scenarios[0], merged.Scenarios[0]
+		end := int64(0)
+		for _, row := range b.Series {
+			if row.TNs-row.WidthNs != end {
+				t.Errorf("a row begins at %d ns, the one before ended at %d ns: rates would be wrong", row.TNs-row.WidthNs, end)
+			}
+			end = row.TNs
 		}
-	})
-	whole := run(t, fake(t), p)
-	expect(t, whole, plan.ExitPass)
-	c := fake(t)
-	merged := inSegments(t, options(c, Options{}), p, 4)
-	expect(t, merged, plan.ExitPass)
-	a, b := whole.Scenarios[0], merged.Scenarios[0]
-	end := int64(0)
-	for _, row := range b.Series {
-		if row.TNs-row.WidthNs != end {
-			t.Errorf("a row begins at %d ns, the one before ended at %d ns: rates would be wrong", row.TNs-row.WidthNs, end)
+		if a.Totals.Offered != b.Totals.Offered || a.Totals.Acked != b.Totals.Acked || a.Totals.Delivered != b.Totals.Delivered || a.Totals.Bytes != b.Totals.Bytes {
+			t.Errorf("one generator: %+v\nfour: %+v", a.Totals, b.Totals)
 		}
-		end = row.TNs
-	}
-	if a.Totals.Offered != b.Totals.Offered || a.Totals.Acked != b.Totals.Acked || a.Totals.Delivered != b.Totals.Delivered || a.Totals.Bytes != b.Totals.Bytes {
-		t.Errorf("one generator: %+v\nfour: %+v", a.Totals, b.Totals)
-	}
-	for i := range a.Metrics {
-		for stage := range a.Metrics[i].Stages {
-			if one, four := a.Metrics[i].Stages[stage].Count, b.Metrics[i].Stages[stage].Count; one != four {
-				t.Errorf("%s in stage %d: %d latencies of one generator, %d of four", a.Metrics[i].Name, stage, one, four)
+		for i := range a.Metrics {
+			for stage := range a.Metrics[i].Stages {
+				if one, four := a.Metrics[i].Stages[stage].Count, b.Metrics[i].Stages[stage].Count; one != four {
+					t.Errorf("%s in stage %d: %d latencies of one generator, %d of four", a.Metrics[i].Name, stage, one, four)
+				}
 			}
 		}
-	}
-	for i := range a.Thresholds[:3] { // the worst window is another one each time
-		if a.Thresholds[i].Samples != b.Thresholds[i].Samples {
-			t.Errorf("%s: %d samples of one generator, %d of four", a.Thresholds[i].Expr, a.Thresholds[i].Samples, b.Thresholds[i].Samples)
+		for i := range a.Thresholds[:3] { // the worst window is another one each time
+			if a.Thresholds[i].Samples != b.Thresholds[i].Samples {
+				t.Errorf("%s: %d samples of one generator, %d of four", a.Thresholds[i].Expr, a.Thresholds[i].Samples, b.Thresholds[i].Samples)
+			}
 		}
-	}
-	one, four := a.Ledger[0], b.Ledger[0]
-	if one.Sent != four.Sent || one.Acked != four.Acked || four.Lost+four.Duplicates+four.Phantom+four.Unseen != 0 {
-		t.Errorf("account of one generator: %+v\nof four: %+v", one, four)
-	}
-	if len(four.Views) != 2 || four.Views[0].Seen != 1500 || four.Views[1].Seen != 1500 || !four.Views[1].Complete {
-		t.Errorf("views %+v: want the group, and the log read back, each with all records", four.Views)
-	}
-	if c.TopicInfo("orders") != nil {
-		t.Error("the topic that the segments created is still there")
-	}
+		one, four := a.Ledger[0], b.Ledger[0]
+		if one.Sent != four.Sent || one.Acked != four.Acked || four.Lost+four.Duplicates+four.Phantom+four.Unseen != 0 {
+			t.Errorf("account of one generator: %+v\nof four: %+v", one, four)
+		}
+		if len(four.Views) != 2 || four.Views[0].Seen != 1500 || four.Views[1].Seen != 1500 || !four.Views[1].Complete {
+			t.Errorf("views %+v: want the group, and the log read back, each with all records", four.Views)
+		}
+		if c.TopicInfo("orders") != nil {
+			t.Error("the topic that the segments created is still there")
+		}
+	})
 }
 
 // The rows of a segment end about when a second does, and the last one at any time: what it has must not thin out the second before.
 func TestSecondsOfSegments(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		begin, end time.Duration
 		want       int64
@@ -152,57 +156,57 @@ func TestSecondsOfSegments(t *testing.T) {
 // Segments end at different seconds: the one that has least to tell is at its end first.
 func TestSegmentsOfDifferentLengthAreMerged(t *testing.T) {
 	t.Parallel()
-	p := load()
-	c := fake(t)
-	var short, long bytes.Buffer
-	var wg sync.WaitGroup
-	for i, to := range []*bytes.Buffer{&long, &short} {
-		wg.Go(func() {
-			Run(t.Context(), p, options(c, Options{RunID: 4712, Segment: Segment{Index: i + 1, Of: 2, Lead: testLead, Parcel: to}, Note: t.Logf}))
-		})
-	}
-	wg.Wait()
-	lines := bytes.SplitAfter(short.Bytes(), []byte("\n"))
-	cut := slices.DeleteFunc(lines, func(l []byte) bool { return bytes.HasPrefix(l, []byte(`{"second"`)) })
-	var parcels []*Parcel
-	for _, text := range [][]byte{long.Bytes(), bytes.Join(cut, nil)} {
-		r, err := ReadParcel(bytes.NewReader(text))
-		if err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		p := load()
+		c := fake(t)
+		var short, long bytes.Buffer
+		var wg sync.WaitGroup
+		for i, to := range []*bytes.Buffer{&long, &short} {
+			wg.Go(func() {
+				Run(t.Context(), p, options(c, Options{RunID: 4712, Segment: Segment{Index: i + 1, Of: 2, Lead: testLead, Parcel: to}, Note: t.Logf}))
+			})
 		}
-		parcels = append(parcels, r)
-	}
-	res, err := Merge(parcels, nil)
-	if err != nil || res.Scenarios[0].Totals.Acked != 1500 {
-		t.Errorf("%v: want 1,500 records of both", err)
-	}
+		wg.Wait()
+		lines := bytes.SplitAfter(short.Bytes(), []byte("\n"))
+		cut := slices.DeleteFunc(lines, func(l []byte) bool { return bytes.HasPrefix(l, []byte(`{"second"`)) })
+		var parcels []*Parcel
+		for _, text := range [][]byte{long.Bytes(), bytes.Join(cut, nil)} {
+			r, err := ReadParcel(bytes.NewReader(text))
+			if err != nil {
+				t.Fatal(err)
+			}
+			parcels = append(parcels, r)
+		}
+		res, err := Merge(parcels, nil)
+		if err != nil || res.Scenarios[0].Totals.Acked != 1500 {
+			t.Errorf("%v: want 1,500 records of both", err)
+		}
+	})
 }
 
 // A segment that hears of the beginning when that is over does not wait for it: it begins late, which makes the run invalid.
 func TestASegmentThatHearsLate(t *testing.T) {
 	t.Parallel()
-	c := fake(t, kfake.SeedTopics(3, "orders"))
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	sc := load().Scenarios[0]
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	meet := func(index int) *meeting {
-		opts := options(c, Options{RunID: 4713, Segment: Segment{Index: index, Of: 2}})
-		return newMeeting(newFixtures(kadm.NewClient(client), opts, 1), &sc)
-	}
-	begun := time.Unix(time.Now().Unix()-1, 0)
-	for _, step := range []int{stepReady, stepAnswered} { // the first one may be at its end already
-		if err := meet(1).step(ctx, step, begun); err != nil {
-			t.Fatal(err)
+	bubble(t, func(t *testing.T) {
+		c := fake(t, kfake.SeedTopics(3, "orders"))
+		client := c.client(t)
+		sc := load().Scenarios[0]
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		meet := func(index int) *meeting {
+			opts := options(c, Options{RunID: 4713, Segment: Segment{Index: index, Of: 2}})
+			return newMeeting(newFixtures(kadm.NewClient(client), opts, 1), &sc)
 		}
-		if at, err := meet(2).muster(ctx, func(int) {}); err != nil || !at.Equal(begun) {
-			t.Errorf("step %d: it begins at %s, %v; want %s, when the first one began", step, at, err, begun)
+		begun := time.Unix(time.Now().Unix()-1, 0)
+		for _, step := range []int{stepReady, stepAnswered} { // the first one may be at its end already
+			if err := meet(1).step(ctx, step, begun); err != nil {
+				t.Fatal(err)
+			}
+			if at, err := meet(2).muster(ctx, func(int) {}); err != nil || !at.Equal(begun) {
+				t.Errorf("step %d: it begins at %s, %v; want %s, when the first one began", step, at, err, begun)
+			}
 		}
-	}
+	})
 }
 
 // Load that follows the answers is dealt out by its clients, or by its records.
@@ -217,7 +221,7 @@ func TestSegmentsShareClosedModels(t *testing.T) {
 				sc.Stages, sc.Executor, sc.Drain = nil, &e, time.Minute
 				sc.Thresholds = []plan.Threshold{{Expr: "rate", Metric: "produce.rate", Op: ">", Value: 1}}
 			})
-			sc := inSegments(t, options(fake(t), Options{}), p, 3).Scenarios[0] // of the two clients one segment has none
+			sc := inSegments(t, options(loopback(t), Options{}), p, 3).Scenarios[0] // of the two clients one segment has none
 			if !sc.Validity.Valid || sc.ExitCode != 0 || sc.Totals.Acked == 0 || sc.Totals.Acked != sc.Totals.Delivered || sc.Totals.Acked != sc.Totals.Offered {
 				t.Errorf("%q: %+v", sc.Reasons, sc.Totals)
 			}
@@ -238,7 +242,7 @@ func TestSegmentsShareClosedModels(t *testing.T) {
 func TestSegmentsShareFaultsOnLinks(t *testing.T) {
 	t.Parallel()
 	p := load(withGroup(2), withFaults(6*time.Second, plan.Fault{Kind: "latency", Targets: everyBroker, At: time.Second, Duration: 4 * time.Second, Delay: 100 * time.Millisecond}))
-	sc := inSegments(t, options(fake(t), Options{}), p, 2).Scenarios[0]
+	sc := inSegments(t, options(loopback(t), Options{}), p, 2).Scenarios[0]
 	faults := faultEvents(sc)
 	if len(faults) != 1 || faults[0].Error != "" || faults[0].EndNs <= faults[0].TNs || len(sc.Recoveries) != 1 {
 		t.Errorf("%d faults, %d recoveries, want one that has ended: %+v", len(faults), len(sc.Recoveries), faults)

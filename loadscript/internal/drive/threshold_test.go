@@ -46,6 +46,7 @@ func (s *scenario) judged() report.Threshold {
 }
 
 func TestWindows(t *testing.T) {
+	t.Parallel()
 	slow := func(seconds ...int) func(int) time.Duration {
 		return func(end int) time.Duration {
 			for _, s := range seconds {
@@ -107,6 +108,7 @@ func TestWindows(t *testing.T) {
 
 // A whole second is split between the two windows that it lies in.
 func TestWindowsOfRates(t *testing.T) {
+	t.Parallel()
 	s := minute(t, plan.Threshold{Expr: "rate > 900", Metric: "produce.rate", Op: ">", Value: 900, Window: 2500 * time.Millisecond})
 	for end := 1; end <= 60; end++ {
 		acked := int64(1000)
@@ -121,6 +123,7 @@ func TestWindowsOfRates(t *testing.T) {
 }
 
 func TestOutsideFaults(t *testing.T) {
+	t.Parallel()
 	th := plan.Threshold{Expr: "max < 50ms", Metric: "produce.latency", Stat: "max", Op: "<", Value: 50e6, OutsideFaults: true}
 	for name, c := range map[string]struct {
 		fault bool
@@ -148,6 +151,7 @@ func TestOutsideFaults(t *testing.T) {
 }
 
 func TestDroppedOutsideFaults(t *testing.T) {
+	t.Parallel()
 	for droppedAt, pass := range map[int]bool{41: true, 55: false} {
 		s := minute(t, plan.Threshold{Expr: "dropped <= 0", Metric: "dropped", Op: "<=", OutsideFaults: true})
 		for end := 1; end <= 60; end++ {
@@ -168,6 +172,7 @@ func TestDroppedOutsideFaults(t *testing.T) {
 
 // What the metrics of brokers, generator and groups say in rows is what thresholds on them judge.
 func TestGauges(t *testing.T) {
+	t.Parallel()
 	brokers := func(end int) []report.Broker {
 		return []report.Broker{
 			{ID: 1, CPU: 0.5, RSS: 100 << 20, DiskRead: 1, DiskWrite: 50, NetIn: -1, NetOut: -1, FDs: 10, Goroutines: -1},
@@ -209,6 +214,7 @@ func TestGauges(t *testing.T) {
 
 // A threshold with abort stops the run in the first second in which it cannot hold any more, and no earlier.
 func TestAbort(t *testing.T) {
+	t.Parallel()
 	th := func(metric, stat, op string, value float64, window time.Duration) plan.Threshold {
 		return plan.Threshold{Expr: metric, Metric: metric, Stat: stat, Op: op, Value: value, Window: window, Abort: true}
 	}
@@ -252,6 +258,7 @@ func TestAbort(t *testing.T) {
 
 // What find_max_rate asks of a rate may be on windows, too; that it does not hold ends a probe and not the run.
 func TestProbesAreJudgedByWindows(t *testing.T) {
+	t.Parallel()
 	slo := plan.Threshold{Expr: "p99", Metric: "produce.latency", Stat: "p99", Op: "<", Value: 50e6, Window: 10 * time.Second, Abort: true}
 	s := minute(t)
 	s.plan.Executor = &plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}}
@@ -274,6 +281,7 @@ func TestProbesAreJudgedByWindows(t *testing.T) {
 }
 
 func TestTrends(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64()
 	var rng *rand.Rand // anew for each case, so that they can come in any order
 	side := -200.0
@@ -317,6 +325,7 @@ func TestTrends(t *testing.T) {
 
 // A failed trend fails the run, a weak one does not.
 func TestWeakTrendsFailNothing(t *testing.T) {
+	t.Parallel()
 	for weak, want := range map[bool]int{true: 0, false: 1} {
 		if n := len(failures(&report.Scenario{Trends: []report.Trend{{Expr: "rss < 1MiB/h", Weak: weak}}}, false)); n != want {
 			t.Errorf("weak %t: %d failures, want %d", weak, n, want)

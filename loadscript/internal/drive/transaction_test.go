@@ -34,7 +34,7 @@ func counted(t *testing.T, sc report.Scenario, records int64) {
 
 func TestTransactionsAreCommitted(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(transactional(0)))
+	res := runVirtual(t, load(transactional(0)))
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	counted(t, sc, 1500)
@@ -48,7 +48,7 @@ func TestTransactionsAreAborted(t *testing.T) {
 	t.Parallel()
 	var aborted [2]int64
 	for i := range aborted {
-		res := run(t, fake(t), load(transactional(0.3)))
+		res := runVirtual(t, load(transactional(0.3)))
 		expect(t, res, plan.ExitPass)
 		sc := res.Scenarios[0]
 		counted(t, sc, 1500)
@@ -86,38 +86,40 @@ func TestCommitsThatFail(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := fake(t)
-			var seen atomic.Int32
-			c.ControlKey(int16(kmsg.EndTxn), func(req kmsg.Request) (kmsg.Response, error, bool) {
-				c.KeepControl()
-				n := int(seen.Add(1)) - 2 // the first ends the probes
-				if n < 0 || n >= len(fault.answers) {
-					return nil, nil, false
+			bubble(t, func(t *testing.T) {
+				c := fake(t)
+				var seen atomic.Int32
+				c.ControlKey(int16(kmsg.EndTxn), func(req kmsg.Request) (kmsg.Response, error, bool) {
+					c.KeepControl()
+					n := int(seen.Add(1)) - 2 // the first ends the probes
+					if n < 0 || n >= len(fault.answers) {
+						return nil, nil, false
+					}
+					if fault.answers[n] == nil {
+						return nil, errors.New("hang up"), true
+					}
+					resp := req.ResponseKind().(*kmsg.EndTxnResponse)
+					resp.ErrorCode = fault.answers[n].Code
+					return resp, nil, true
+				})
+				res := Run(t.Context(), load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 }), options(c, Options{Note: t.Logf}))
+				sc := res.Scenarios[0]
+				if sc.Totals.Unknown+sc.Totals.Failed > 0 { // a load that was refused, or has no answer, is no pass
+					expect(t, res, plan.ExitThreshold)
+				} else {
+					expect(t, res, plan.ExitPass)
 				}
-				if fault.answers[n] == nil {
-					return nil, errors.New("hang up"), true
+				if n := sc.Metrics[0].Whole.Count; n != sc.Totals.Acked+sc.Totals.Unknown+sc.Totals.Failed {
+					t.Errorf("%d latencies, want those of the records that waited for nothing, too: %+v", n, sc.Totals)
 				}
-				resp := req.ResponseKind().(*kmsg.EndTxnResponse)
-				resp.ErrorCode = fault.answers[n].Code
-				return resp, nil, true
+				counted(t, sc, 1500)
+				if v := sc.Ledger[0]; v.Aborted != sc.Totals.Failed || v.Unknown != sc.Totals.Unknown {
+					t.Errorf("the account has %d aborted and %d unknown, the totals are %+v", v.Aborted, v.Unknown, sc.Totals)
+				}
+				if !fault.want(sc.Totals) {
+					t.Errorf("totals %+v", sc.Totals)
+				}
 			})
-			res := Run(t.Context(), load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 }), options(c, Options{Note: t.Logf}))
-			sc := res.Scenarios[0]
-			if sc.Totals.Unknown+sc.Totals.Failed > 0 { // a load that was refused, or has no answer, is no pass
-				expect(t, res, plan.ExitThreshold)
-			} else {
-				expect(t, res, plan.ExitPass)
-			}
-			if n := sc.Metrics[0].Whole.Count; n != sc.Totals.Acked+sc.Totals.Unknown+sc.Totals.Failed {
-				t.Errorf("%d latencies, want those of the records that waited for nothing, too: %+v", n, sc.Totals)
-			}
-			counted(t, sc, 1500)
-			if v := sc.Ledger[0]; v.Aborted != sc.Totals.Failed || v.Unknown != sc.Totals.Unknown {
-				t.Errorf("the account has %d aborted and %d unknown, the totals are %+v", v.Aborted, v.Unknown, sc.Totals)
-			}
-			if !fault.want(sc.Totals) {
-				t.Errorf("totals %+v", sc.Totals)
-			}
 		})
 	}
 }
@@ -125,25 +127,27 @@ func TestCommitsThatFail(t *testing.T) {
 // Records wait for the end of their transaction, and that is a silence of their partitions.
 func TestSlowCommitIsSilence(t *testing.T) {
 	t.Parallel()
-	const slow = time.Second
-	c := fake(t)
-	var seen atomic.Int32
-	c.ControlKey(int16(kmsg.EndTxn), func(kmsg.Request) (kmsg.Response, error, bool) {
-		if seen.Add(1) == 2 { // the first ends the probes
-			c.SleepControl(func() { time.Sleep(slow) })
+	bubble(t, func(t *testing.T) {
+		const slow = time.Second
+		c := fake(t)
+		var seen atomic.Int32
+		c.ControlKey(int16(kmsg.EndTxn), func(kmsg.Request) (kmsg.Response, error, bool) {
+			if seen.Add(1) == 2 { // the first ends the probes
+				c.SleepControl(func() { time.Sleep(slow) })
+			}
+			return nil, nil, false
+		})
+		sc := run(t, c, load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 })).Scenarios[0]
+		if longest := time.Duration(sc.Peaks["unavailable_ns"]); longest < slow {
+			t.Errorf("the longest silence is %v, and a commit took at least %v", longest, slow)
 		}
-		return nil, nil, false
 	})
-	sc := run(t, c, load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 })).Scenarios[0]
-	if longest := time.Duration(sc.Peaks["unavailable_ns"]); longest < slow {
-		t.Errorf("the longest silence is %v, and a commit took at least %v", longest, slow)
-	}
 }
 
 // A producer whose next record does not come ends its transaction all the same, at the latest at the end of the run.
 func TestUnfilledTransactionsEnd(t *testing.T) {
 	t.Parallel()
-	res := run(t, fake(t), load(transactional(0), func(sc *plan.Scenario) {
+	res := runVirtual(t, load(transactional(0), func(sc *plan.Scenario) {
 		sc.Produce[0].Transaction.Records = 100_000
 		sc.Stages = []plan.Stage{{Kind: "hold", Name: "few", Duration: 300 * time.Millisecond, From: 100, To: 100}}
 	}))

@@ -14,6 +14,7 @@ import (
 
 // The lag of a group of others is measured by what it has committed, and the group is not touched.
 func TestWatchedGroup(t *testing.T) {
+	t.Parallel()
 	virtual(t, mock.Options{}, watchedGroup)
 }
 
