@@ -1,3 +1,5 @@
+//go:build e2e
+
 package deploy
 
 import (
@@ -8,7 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // deployed is a broker as a file of this folder describes it.
@@ -36,19 +39,6 @@ type brokers struct {
 	logs    []*bytes.Buffer
 }
 
-// build makes the program; a short run does without it.
-func build(t *testing.T) (program string) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("-short: it builds and starts brokers")
-	}
-	program = filepath.Join(t.TempDir(), "streambus")
-	if out, err := exec.Command("go", "build", "-o", program, "../broker/cmd/streambus").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return program
-}
-
 var ownPort = regexp.MustCompile(`//:(\d+)`)
 
 // startAll starts brokers side by side, and returns when their probes say that they are ready.
@@ -64,7 +54,7 @@ func startAll(ctx context.Context, t *testing.T, program string, all []deployed)
 		for name, port := range d.names {
 			elsewhere = append(elsewhere, name, here[port])
 		}
-		b.here, b.dirs, b.logs = append(b.here, here), append(b.dirs, t.TempDir()), append(b.logs, &bytes.Buffer{})
+		b.here, b.dirs, b.logs = append(b.here, here), append(b.dirs, testenv.MemDir(t)), append(b.logs, &bytes.Buffer{})
 	}
 	for i, d := range all {
 		own := slices.Clone(elsewhere)
@@ -72,8 +62,7 @@ func startAll(ctx context.Context, t *testing.T, program string, all []deployed)
 			own = append(own, "//:"+port, "//"+address)
 		}
 		env := strings.Split(strings.NewReplacer(own...).Replace(strings.Join(d.env, "\n")), "\n")
-		b.all[i].env = append(env, "STREAMBUS_LOG_DIRS="+b.dirs[i], "STREAMBUS_COMMIT_LOG_FILE_BYTES=16777216",
-			"STREAMBUS_BROKER_SESSION_TIMEOUT_MS=10000") // beside other tests a flush may take seconds, for which a broker is taken out
+		b.all[i].env = append(env, "STREAMBUS_LOG_DIRS="+b.dirs[i], "STREAMBUS_COMMIT_LOG_FILE_BYTES=16777216")
 	}
 	t.Cleanup(func() {
 		var stopping sync.WaitGroup

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package deploy
 
 import (
@@ -9,12 +11,15 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestCompose starts the brokers of both files with their settings, asks their health checks, and writes and reads a record by way of the
 // addresses that this machine and other containers have.
 func TestCompose(t *testing.T) {
-	program := build(t)
+	t.Parallel()
+	program := testenv.Program(t, "streambus")
 	for name, n := range map[string]int{"compose.yaml": 1, "compose-cluster.yaml": 3} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -193,44 +191,6 @@ func TestDashboards(t *testing.T) {
 	}
 }
 
-// TestPromtool asks Prometheus itself, where it is installed: also for the queries of the dashboards, as rules with the variables filled in.
-func TestPromtool(t *testing.T) {
-	promtool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is not installed (apt-get install prometheus); the files are only read as YAML")
-	}
-	if out, err := exec.Command(promtool, "check", "config", "prometheus.yml").CombinedOutput(); err != nil { // it reads the rules, too
-		t.Errorf("%v\n%s", err, out)
-	}
-	type rule struct{ Record, Expr string }
-	type group struct {
-		Name  string
-		Rules []rule
-	}
-	var rules struct{ Groups []group }
-	rules.Groups = []group{{Name: "dashboards"}}
-	variables := strings.NewReplacer("$__rate_interval", "1m", "$instance", ".*", "$scenario", ".*")
-	for _, name := range dashboards {
-		for _, p := range read(t, name).Panels {
-			for _, q := range p.Targets {
-				n := len(rules.Groups[0].Rules)
-				rules.Groups[0].Rules = append(rules.Groups[0].Rules, rule{fmt.Sprintf("query:%d", n), variables.Replace(q.Expr)})
-			}
-		}
-	}
-	b, err := yaml.Marshal(rules)
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(t.TempDir(), "rules.yml")
-	if err := os.WriteFile(file, b, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(promtool, "check", "rules", file).CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
-	}
-}
-
 // TestScrapePorts: the paths are those that are served, on the port that is the default.
 func TestScrapePorts(t *testing.T) {
 	var file struct {
@@ -291,27 +251,6 @@ func TestUnit(t *testing.T) {
 	file, err := os.ReadFile("streambus.yaml") // by itself it starts a broker, too
 	if err != nil || !strings.Contains(string(file), "  dirs: "+dir) {
 		t.Errorf("%v: streambus.yaml has another data directory than %s:\n%s", err, dir, file)
-	}
-}
-
-// TestSystemd asks systemd itself, where it is installed.
-func TestSystemd(t *testing.T) {
-	analyze, err := exec.LookPath("systemd-analyze")
-	if err != nil {
-		t.Skip("systemd is not installed; the unit is only read as text")
-	}
-	dir := t.TempDir()
-	program, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	there := strings.Replace(text(t, "streambus.service"), "ExecStart=/usr/bin/streambus", "ExecStart="+program, 1) // a program that is there
-	file := filepath.Join(dir, "streambus.service")
-	if err := os.WriteFile(file, []byte(there), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(analyze, "verify", "--man=no", file).CombinedOutput(); err != nil || strings.Contains(string(out), file) {
-		t.Errorf("%v\n%s", err, out)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package deploy
 
 import (
@@ -14,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // statefulSet is what a test needs of one.
@@ -87,7 +91,8 @@ func pods(t *testing.T) (all []deployed) {
 
 // TestRolls: the three brokers of kubernetes.yaml found a cluster, and are replaced one after another while a producer sees no error.
 func TestRolls(t *testing.T) {
-	program := build(t)
+	t.Parallel()
+	program := testenv.Program(t, "streambus")
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	p := startAll(ctx, t, program, pods(t))
@@ -114,9 +119,8 @@ func TestRolls(t *testing.T) {
 	defer producing.Wait()
 	defer rolled()
 	more := func(n int64) {
-		for end := sent.Load() + n; sent.Load() < end && !t.Failed() && ctx.Err() == nil; {
-			time.Sleep(5 * time.Millisecond)
-		}
+		end := sent.Load() + n
+		testenv.Eventually(t, "more records are acknowledged", func() bool { return sent.Load() >= end || t.Failed() })
 	}
 	for i := len(p.running) - 1; i >= 0; i-- { // the order of a StatefulSet
 		more(100)

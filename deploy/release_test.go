@@ -43,8 +43,7 @@ func TestRelease(t *testing.T) {
 		}
 		released = append(released, b.Main)
 	}
-	recipe := regexp.MustCompile(`(?s)\nbuild:.*?\n\n`).FindString(makefile)
-	made := regexp.MustCompile(`\./(?:broker|loadscript|tools)/\S+`).FindAllString(recipe, -1)
+	made := strings.Fields(variable(t, makefile, "PROGRAMS"))
 	if len(made) < 6 {
 		t.Errorf("make build makes only %v: has the form of the Makefile changed?", made)
 	}

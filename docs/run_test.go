@@ -1,155 +1,23 @@
+//go:build e2e
+
 package docs
 
 import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
+	"github.com/streambus/streambus/tools/testenv"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// block is a shell block of a guide.
-type block struct {
-	line       int
-	text       string
-	skip       string // why it is not run
-	until      string // it runs in the background until it has printed this
-	exit       string // the codes that it may end with, as in 0,95; empty is 0
-	env        []string
-	slow, repo bool
-	stop       bool   // the last background block is stopped before
-	needs      string // a program of programs: without it the block is not run
-	prints     string // this must be in what it prints
-	save       string // no shell: it is written into a file of this name
-}
-
-// program is something that a guide uses and a machine may not have; `make test-clients` installs it in bin/clients.
-type program struct {
-	there  string // a path that is there if it is
-	before string // shell that has a block find it
-}
-
-var programs = map[string]program{
-	"python": {"bin/clients/python/bin/python3", `PATH=$PWD/bin/clients/python/bin:$PATH`},
-	"node":   {"bin/clients/node/node_modules/kafkajs", `export NODE_PATH=$PWD/bin/clients/node/node_modules`},
-	"go":     {"go.mod", `cp bin/../go.mod bin/../go.sum .`},
-	"java":   {"bin/clients/kafka-4/kafka-clients-4.3.1.jar", `ln -sfn bin/clients/kafka-4 libs`},
-}
-
-var (
-	directive = regexp.MustCompile(`^<!-- test: (.*) -->$`)
-	saved     = regexp.MustCompile(`^<!-- test: save ([a-zA-Z0-9_.-]+) -->$`)
-)
-
-// parse finds the shell blocks of a guide.
-func parse(markdown string) (all []block, err error) {
-	lines := strings.Split(markdown, "\n")
-	for i := 0; i < len(lines); i++ {
-		if lines[i] != "```sh" {
-			if strings.HasPrefix(lines[i], "```bash") || strings.HasPrefix(lines[i], "```shell") || strings.HasPrefix(lines[i], "```console") {
-				return nil, fmt.Errorf("line %d: write ```sh, so that the block is run", i+1)
-			}
-			if m := saved.FindStringSubmatch(lines[i]); m != nil && i+1 < len(lines) && strings.HasPrefix(lines[i+1], "```") {
-				b := block{line: i + 2, save: m[1]}
-				for i += 2; i < len(lines) && lines[i] != "```"; i++ {
-					b.text += lines[i] + "\n"
-				}
-				if i == len(lines) {
-					return nil, fmt.Errorf("line %d: the block does not end", b.line)
-				}
-				all = append(all, b)
-				continue
-			}
-			if directive.MatchString(lines[i]) && (i+1 == len(lines) || lines[i+1] != "```sh") {
-				return nil, fmt.Errorf("line %d: no shell block follows", i+1)
-			}
-			continue
-		}
-		b := block{line: i + 1}
-		if i > 0 {
-			if m := directive.FindStringSubmatch(lines[i-1]); m != nil {
-				if err := b.direct(m[1]); err != nil {
-					return nil, fmt.Errorf("line %d: %w", i, err)
-				}
-			}
-		}
-		for i++; i < len(lines) && lines[i] != "```"; i++ {
-			b.text += lines[i] + "\n"
-		}
-		if i == len(lines) {
-			return nil, fmt.Errorf("line %d: the block does not end", b.line)
-		}
-		all = append(all, b)
-	}
-	return all, nil
-}
-
-// direct reads the words of a directive.
-func (b *block) direct(text string) error {
-	if why, ok := strings.CutPrefix(text, "skip "); ok {
-		b.skip = why
-		return nil
-	}
-	if background, ok := strings.CutPrefix(text, "stop background"); ok {
-		b.stop, text = true, "background"+background
-	}
-	if until, ok := strings.CutPrefix(text, "background until "); ok {
-		b.until = until
-		return nil
-	}
-	words := strings.Fields(text)
-	for i := 0; i < len(words); i++ {
-		switch words[i] {
-		case "slow":
-			b.slow = true
-		case "repo":
-			b.repo = true
-		case "stop":
-			b.stop = true
-		case "needs", "prints":
-			if i++; i == len(words) {
-				return errors.New(words[i-1] + " wants a word")
-			}
-			if words[i-1] == "prints" {
-				b.prints = words[i]
-				continue
-			}
-			if b.needs = words[i]; programs[b.needs] == (program{}) {
-				return fmt.Errorf("unknown program %q", b.needs)
-			}
-		case "exit":
-			if i++; i == len(words) {
-				return errors.New("exit wants a code")
-			}
-			for code := range strings.SplitSeq(words[i], ",") {
-				if _, err := strconv.ParseUint(code, 10, 8); err != nil {
-					return err
-				}
-			}
-			b.exit = words[i]
-		case "env":
-			b.env = words[i+1:]
-			return nil
-		default:
-			return fmt.Errorf("unknown word %q", words[i])
-		}
-	}
-	return nil
-}
 
 // script makes one shell script of the blocks.
 func script(name, repo string, all []block, slow bool) string {
@@ -202,32 +70,6 @@ func script(name, repo string, all []block, slow bool) string {
 
 func quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
-func TestParse(t *testing.T) {
-	all, err := parse("text\n```sh\none\n```\n<!-- test: slow repo exit 3 env A=1 B=2 -->\n```sh\ntwo\n```\n<!-- test: skip it needs root -->\n```sh\nthree\n```\n" +
-		"<!-- test: background until is ready -->\n```sh\nfour\n```\n```\nno shell\n```\n")
-	if err != nil || len(all) != 4 {
-		t.Fatalf("%+v, %v", all, err)
-	}
-	want := []block{{line: 2, text: "one\n"}, {line: 6, text: "two\n", slow: true, repo: true, exit: "3", env: []string{"A=1", "B=2"}},
-		{line: 10, text: "three\n", skip: "it needs root"}, {line: 14, text: "four\n", until: "is ready"}}
-	if fmt.Sprint(all) != fmt.Sprint(want) {
-		t.Errorf("%+v\nwant %+v", all, want)
-	}
-	all, err = parse("<!-- test: save a.py -->\n```python\nprint(1)\n```\n<!-- test: needs python prints 1 -->\n```sh\npython3 a.py\n```\n")
-	if err != nil || len(all) != 2 || all[0].save != "a.py" || all[0].text != "print(1)\n" || all[1].needs != "python" || all[1].prints != "1" {
-		t.Errorf("%+v, %v", all, err)
-	}
-	all, err = parse("<!-- test: stop background until up -->\n```sh\nfour\n```\n")
-	if err != nil || len(all) != 1 || !all[0].stop || all[0].until != "up" {
-		t.Errorf("%+v, %v", all, err)
-	}
-	for _, bad := range []string{"<!-- test: save a.py -->\n```python\n", "<!-- test: needs cobol -->\n```sh\n```", "<!-- test: prints -->\n```sh\n```", "```bash\n```", "```sh\n", "<!-- test: warp -->\n```sh\n```", "<!-- test: slow -->\ntext"} {
-		if _, err := parse(bad); err == nil {
-			t.Errorf("%q is taken", bad)
-		}
-	}
-}
-
 // TestScript: the shell ends at the first command that fails, and codes are compared.
 func TestScript(t *testing.T) {
 	for _, c := range []struct {
@@ -275,6 +117,7 @@ func run(t *testing.T, dir, script string, apart bool, limit time.Duration) ([]b
 	}
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "TMPDIR="+testenv.MemDir(t)) // for the brokers that loadscript starts
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if apart {
 		cmd.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET
@@ -294,9 +137,6 @@ func run(t *testing.T, dir, script string, apart bool, limit time.Duration) ([]b
 	}
 	return out.Bytes(), err
 }
-
-// steady comes before guides that count on all of their brokers. Beside other tests a flush may take seconds, for which a broker is taken out.
-var steady = map[string]string{"CLUSTER.md": "export STREAMBUS_BROKER_SESSION_TIMEOUT_MS=10000\n"}
 
 // ports of the guides.
 var ports = []string{"9092", "9093", "9192", "9644", "9645"}
@@ -319,12 +159,17 @@ func network(t *testing.T) (apart bool) {
 	return false
 }
 
-// scratch is a folder that looks like the repository to who only uses what is built.
+// scratch returns a directory that looks like the repository to a user of the built programs. It is on tmpfs, so that
+// the brokers run with the session timeout that ships, however busy the disk is.
 func scratch(t *testing.T, repo string) string {
 	t.Helper()
-	dir := t.TempDir()
-	for _, name := range []string{"bin", "scripts", "deploy", "docs"} {
-		if err := os.Symlink(filepath.Join(repo, name), filepath.Join(dir, name)); err != nil {
+	dir := testenv.MemDir(t)
+	links := map[string]string{"bin": testenv.Bin(t)}
+	for _, name := range []string{"scripts", "deploy", "docs"} {
+		links[name] = filepath.Join(repo, name)
+	}
+	for name, target := range links {
+		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -333,19 +178,8 @@ func scratch(t *testing.T, repo string) string {
 
 // TestGuides runs the guides: those of the name in GUIDE, or all; GUIDES=all runs what is slow, too.
 func TestGuides(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: guides start brokers")
-	}
-	repo, err := filepath.Abs("..")
-	if err != nil {
-		t.Fatal(err)
-	}
+	repo := testenv.Root()
 	apart, slow := network(t), os.Getenv("GUIDES") == "all"
-	build := exec.Command("make", "build")
-	build.Dir = repo
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("make build: %v\n%s", err, out)
-	}
 	limit := 10 * time.Minute
 	if slow {
 		limit = 40 * time.Minute
@@ -371,7 +205,7 @@ func TestGuides(t *testing.T) {
 		ran++
 		for i, b := range all {
 			if p := programs[b.needs]; p.there != "" {
-				if _, err := os.Stat(filepath.Join(repo, p.there)); err != nil {
+				if _, err := os.Stat(filepath.Join(testenv.Bin(t), "..", p.there)); err != nil {
 					all[i].skip = p.there + " is not there (make test-clients installs it)"
 					t.Run(fmt.Sprintf("%s:%d", filepath.Base(g), b.line), func(t *testing.T) { t.Skip(all[i].skip) })
 				}
@@ -381,7 +215,7 @@ func TestGuides(t *testing.T) {
 			if apart && !slow {
 				t.Parallel() // each has its own ports
 			}
-			out, err := run(t, scratch(t, repo), steady[filepath.Base(g)]+script(g, repo, all, slow), apart, limit)
+			out, err := run(t, scratch(t, repo), script(g, repo, all, slow), apart, limit)
 			if err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}

@@ -1,0 +1,174 @@
+package docs
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"go.uber.org/goleak"
+
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+func TestMain(m *testing.M) {
+	testenv.SetParallel(4)
+	goleak.VerifyTestMain(m)
+}
+
+// block is a shell block of a guide.
+type block struct {
+	line       int
+	text       string
+	skip       string // why it is not run
+	until      string // it runs in the background until it has printed this
+	exit       string // the codes that it may end with, as in 0,95; empty is 0
+	env        []string
+	slow, repo bool
+	stop       bool   // the last background block is stopped before
+	needs      string // a program of programs: without it the block is not run
+	prints     string // this must be in what it prints
+	save       string // no shell: it is written into a file of this name
+}
+
+// program is something that a guide uses and a machine may not have; `make test-clients` installs it in bin/clients.
+type program struct {
+	there  string // a path that is there if it is
+	before string // shell that has a block find it
+}
+
+var programs = map[string]program{
+	"python": {"bin/clients/python/bin/python3", `PATH=$PWD/bin/clients/python/bin:$PATH`},
+	"node":   {"bin/clients/node/node_modules/kafkajs", `export NODE_PATH=$PWD/bin/clients/node/node_modules`},
+	"go":     {"go.mod", `cp bin/../go.mod bin/../go.sum .`},
+	"java":   {"bin/clients/kafka-4/kafka-clients-4.3.1.jar", `ln -sfn bin/clients/kafka-4 libs`},
+}
+
+var (
+	directive = regexp.MustCompile(`^<!-- test: (.*) -->$`)
+	saved     = regexp.MustCompile(`^<!-- test: save ([a-zA-Z0-9_.-]+) -->$`)
+)
+
+// parse finds the shell blocks of a guide.
+func parse(markdown string) (all []block, err error) {
+	lines := strings.Split(markdown, "\n")
+	for i := 0; i < len(lines); i++ {
+		if lines[i] != "```sh" {
+			if strings.HasPrefix(lines[i], "```bash") || strings.HasPrefix(lines[i], "```shell") || strings.HasPrefix(lines[i], "```console") {
+				return nil, fmt.Errorf("line %d: write ```sh, so that the block is run", i+1)
+			}
+			if m := saved.FindStringSubmatch(lines[i]); m != nil && i+1 < len(lines) && strings.HasPrefix(lines[i+1], "```") {
+				b := block{line: i + 2, save: m[1]}
+				for i += 2; i < len(lines) && lines[i] != "```"; i++ {
+					b.text += lines[i] + "\n"
+				}
+				if i == len(lines) {
+					return nil, fmt.Errorf("line %d: the block does not end", b.line)
+				}
+				all = append(all, b)
+				continue
+			}
+			if directive.MatchString(lines[i]) && (i+1 == len(lines) || lines[i+1] != "```sh") {
+				return nil, fmt.Errorf("line %d: no shell block follows", i+1)
+			}
+			continue
+		}
+		b := block{line: i + 1}
+		if i > 0 {
+			if m := directive.FindStringSubmatch(lines[i-1]); m != nil {
+				if err := b.direct(m[1]); err != nil {
+					return nil, fmt.Errorf("line %d: %w", i, err)
+				}
+			}
+		}
+		for i++; i < len(lines) && lines[i] != "```"; i++ {
+			b.text += lines[i] + "\n"
+		}
+		if i == len(lines) {
+			return nil, fmt.Errorf("line %d: the block does not end", b.line)
+		}
+		all = append(all, b)
+	}
+	return all, nil
+}
+
+// direct reads the words of a directive.
+func (b *block) direct(text string) error {
+	if why, ok := strings.CutPrefix(text, "skip "); ok {
+		b.skip = why
+		return nil
+	}
+	if background, ok := strings.CutPrefix(text, "stop background"); ok {
+		b.stop, text = true, "background"+background
+	}
+	if until, ok := strings.CutPrefix(text, "background until "); ok {
+		b.until = until
+		return nil
+	}
+	words := strings.Fields(text)
+	for i := 0; i < len(words); i++ {
+		switch words[i] {
+		case "slow":
+			b.slow = true
+		case "repo":
+			b.repo = true
+		case "stop":
+			b.stop = true
+		case "needs", "prints":
+			if i++; i == len(words) {
+				return errors.New(words[i-1] + " wants a word")
+			}
+			if words[i-1] == "prints" {
+				b.prints = words[i]
+				continue
+			}
+			if b.needs = words[i]; programs[b.needs] == (program{}) {
+				return fmt.Errorf("unknown program %q", b.needs)
+			}
+		case "exit":
+			if i++; i == len(words) {
+				return errors.New("exit wants a code")
+			}
+			for code := range strings.SplitSeq(words[i], ",") {
+				if _, err := strconv.ParseUint(code, 10, 8); err != nil {
+					return err
+				}
+			}
+			b.exit = words[i]
+		case "env":
+			b.env = words[i+1:]
+			return nil
+		default:
+			return fmt.Errorf("unknown word %q", words[i])
+		}
+	}
+	return nil
+}
+
+func TestParse(t *testing.T) {
+	all, err := parse("text\n```sh\none\n```\n<!-- test: slow repo exit 3 env A=1 B=2 -->\n```sh\ntwo\n```\n<!-- test: skip it needs root -->\n```sh\nthree\n```\n" +
+		"<!-- test: background until is ready -->\n```sh\nfour\n```\n```\nno shell\n```\n")
+	if err != nil || len(all) != 4 {
+		t.Fatalf("%+v, %v", all, err)
+	}
+	want := []block{{line: 2, text: "one\n"}, {line: 6, text: "two\n", slow: true, repo: true, exit: "3", env: []string{"A=1", "B=2"}},
+		{line: 10, text: "three\n", skip: "it needs root"}, {line: 14, text: "four\n", until: "is ready"}}
+	if fmt.Sprint(all) != fmt.Sprint(want) {
+		t.Errorf("%+v\nwant %+v", all, want)
+	}
+	all, err = parse("<!-- test: save a.py -->\n```python\nprint(1)\n```\n<!-- test: needs python prints 1 -->\n```sh\npython3 a.py\n```\n")
+	if err != nil || len(all) != 2 || all[0].save != "a.py" || all[0].text != "print(1)\n" || all[1].needs != "python" || all[1].prints != "1" {
+		t.Errorf("%+v, %v", all, err)
+	}
+	all, err = parse("<!-- test: stop background until up -->\n```sh\nfour\n```\n")
+	if err != nil || len(all) != 1 || !all[0].stop || all[0].until != "up" {
+		t.Errorf("%+v, %v", all, err)
+	}
+	for _, bad := range []string{"<!-- test: save a.py -->\n```python\n", "<!-- test: needs cobol -->\n```sh\n```", "<!-- test: prints -->\n```sh\n```", "```bash\n```", "```sh\n", "<!-- test: warp -->\n```sh\n```", "<!-- test: slow -->\ntext"} {
+		if _, err := parse(bad); err == nil {
+			t.Errorf("%q is taken", bad)
+		}
+	}
+}
