@@ -3,12 +3,14 @@ package wire
 import (
 	"bytes"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestHotPathAllocations: what the produce and fetch paths do for each request, and
 // what is decoded before login, allocates nothing once their structs and buffers have been used.
 func TestHotPathAllocations(t *testing.T) {
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("the race detector's sync.Pool drops entries")
 	}
 	for _, s := range shapes {

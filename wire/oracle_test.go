@@ -9,23 +9,21 @@ import (
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // kmsg is the oracle: an independent codec generated from Kafka's own schema.
 // This file builds random messages of both kinds and compares across.
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 picks one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: see testenv.Seed")
 
 // newRand returns a source for a random test and, if the test fails, says how
 // to run it again.
 func newRand(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("seed %d; to repeat: go test ./wire -run '^%s$' -seed=%d", seed, strings.Split(t.Name(), "/")[0], seed)

@@ -18,9 +18,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/freeport"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // three are brokers of one cluster.
@@ -35,10 +37,7 @@ type three struct {
 
 func startThree(t *testing.T) *three {
 	t.Helper()
-	c := &three{t: t, program: filepath.Join(t.TempDir(), "streambus"), procs: make([]*peer, 3), cmds: make([]*exec.Cmd, 3)}
-	if out, err := exec.Command("go", "build", "-o", c.program, "../cmd/streambus").CombinedOutput(); err != nil {
-		t.Fatalf("build streambus: %v\n%s", err, out)
-	}
+	c := &three{t: t, program: testenv.Program(t, "streambus"), procs: make([]*peer, 3), cmds: make([]*exec.Cmd, 3)}
 	ports := freeport.Find(t, 6)
 	var servers []string
 	for _, p := range ports[3:] {

@@ -22,6 +22,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // guarded is a broker where clients log in: a listener for each mechanism over TLS, and some in the clear.
@@ -43,10 +44,7 @@ var logins = []struct{ name, mechanism, protocol string }{
 
 func startGuarded(t *testing.T, set ...string) *guarded {
 	t.Helper()
-	g := &guarded{t: t, dir: t.TempDir(), certs: filepath.Join(t.TempDir(), "certs"), program: filepath.Join(t.TempDir(), "streambus"), logs: &tail{}, tokens: startProvider(t)}
-	if out, err := exec.Command("go", "build", "-o", g.program, "../cmd/streambus").CombinedOutput(); err != nil {
-		t.Fatalf("build streambus: %v\n%s", err, out)
-	}
+	g := &guarded{t: t, dir: t.TempDir(), certs: filepath.Join(t.TempDir(), "certs"), program: testenv.Program(t, "streambus"), logs: &tail{}, tokens: startProvider(t)}
 	if out, err := exec.Command(g.program, "tls", "init", g.certs).CombinedOutput(); err != nil {
 		t.Fatalf("tls init: %v\n%s", err, out)
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // peer is a broker as a program, behind a proxy.
@@ -34,7 +35,7 @@ type peer struct {
 // startPeer starts what -peer names and stops it with the test.
 func startPeer(t *testing.T, kind string) *peer {
 	t.Helper()
-	p := &peer{proxy: newProxy(t), dataDir: t.TempDir(), exited: make(chan struct{}), logs: &tail{}}
+	p := &peer{proxy: newProxy(t), dataDir: testenv.MemDir(t), exited: make(chan struct{}), logs: &tail{}}
 	p.addr = p.proxy.addr()
 	p.start(t, kind)
 	return p
@@ -78,10 +79,7 @@ func (p *peer) startCluster(t *testing.T) {
 // serve runs brokers of StreamBus, and gives the address of the last one that is ready.
 func (p *peer) serve(t *testing.T, nodes int, set ...string) (address string) {
 	t.Helper()
-	program := filepath.Join(installed(), "streambus")
-	if out, err := exec.Command("go", "build", "-o", program, "../cmd/streambus").CombinedOutput(); err != nil {
-		t.Fatalf("build streambus: %v\n%s", err, out)
-	}
+	program := testenv.Program(t, "streambus")
 	args := []string{"broker", "--data-dir", p.dataDir}
 	if nodes > 1 {
 		args = append(args, "--nodes", fmt.Sprint(nodes))

@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // helloLimit is what a client may take to fail. Each is told when to give up: late where it shall get in, whatever else the machine does.
@@ -57,10 +59,7 @@ var hellos = map[string]func(ctx context.Context, t *testing.T, d door, topic st
 // wrong: the client hears of it before its patience ends, and the broker's log says what it needs.
 func TestClientsOverTLS(t *testing.T) {
 	only := regexp.MustCompile(*onlyRows)
-	program := filepath.Join(t.TempDir(), "streambus")
-	if out, err := exec.Command("go", "build", "-o", program, "../cmd/streambus").CombinedOutput(); err != nil {
-		t.Fatalf("build streambus: %v\n%s", err, out)
-	}
+	program := testenv.Program(t, "streambus")
 	if only.MatchString("Sarama") {
 		buildSarama(t)
 	}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // taken is a record as a consumer sees it.
@@ -189,7 +190,7 @@ func TestTakeOver(t *testing.T) {
 		t.Fatalf("%d topics, %d records", len(all), total)
 	}
 
-	program := filepath.Join(installed(), "streambus")
+	program := testenv.Program(t, "streambus")
 	args := []string{"mirror", "--from", from.addr, "--bootstrap-server", to.addr}
 	copied := func() int64 {
 		ends, _ := target.ListEndOffsets(ctx, "orders")

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // provider is an identity provider: it signs a token for whoever asks, and keeps its public key in a file.
@@ -83,10 +85,7 @@ func (p *provider) settings() []string {
 func TestOurOwnLogIn(t *testing.T) {
 	g := startGuarded(t)
 	address := g.broker.Address("TOKENS").String()
-	loadscript := filepath.Join(t.TempDir(), "loadscript")
-	if out, err := exec.Command("go", "build", "-o", loadscript, "../../loadscript/cmd/loadscript").CombinedOutput(); err != nil {
-		t.Fatalf("build loadscript: %v\n%s", err, out)
-	}
+	loadscript := testenv.Program(t, "loadscript")
 	script := filepath.Join(t.TempDir(), "hello.star")
 	if err := os.WriteFile(script, []byte(`scenario("hello", produce("t"), rate = "100/s", duration = "1s")`), 0o600); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -132,7 +134,7 @@ func TestOrder(t *testing.T) {
 
 // TestShuffled: whatever the order of packets, and whatever is sent twice, the bytes come out as they were sent.
 func TestShuffled(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(0)
 	defer func() {
 		if t.Failed() {
 			t.Logf("seed %d", seed)

@@ -6,12 +6,9 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -207,64 +204,5 @@ func TestUsage(t *testing.T) {
 	}
 	if _, stderr, code := dump("--verify", "/does/not/exist"); code != exitUsage || strings.Contains(stderr, "0 damaged") {
 		t.Errorf("what is not there is well: exit %d, %q", code, stderr)
-	}
-}
-
-// process runs the program as a process of its own.
-func process(args ...string) *exec.Cmd {
-	c := exec.Command(os.Args[0], args...)
-	c.Env = append(os.Environ(), "BE_LOGDUMP=1")
-	return c
-}
-
-func TestProcess(t *testing.T) {
-	dir := data(t)
-	exit := func(want int, args ...string) string {
-		t.Helper()
-		out, err := process(args...).CombinedOutput()
-		var e *exec.ExitError
-		if got := 0; errors.As(err, &e) {
-			if got = e.ExitCode(); got != want {
-				t.Errorf("%v: exit %d, want %d: %s", args, got, want, out)
-			}
-		} else if err != nil || want != 0 {
-			t.Errorf("%v: %v, want exit %d: %s", args, err, want, out)
-		}
-		return string(out)
-	}
-	exit(exitGood, dir)
-	exit(exitGood, dir, "--verify")
-	exit(exitUsage)
-	name := filepath.Join(dir, "orders-0", fmt.Sprintf("%020d.log", 0))
-	b, err := os.ReadFile(name)
-	must(t, err)
-	b[100] ^= 1
-	must(t, os.WriteFile(name, b, 0o600))
-	if out := exit(exitDamage, "--verify", dir); !strings.Contains(out, "damage "+name+" 0 ") {
-		t.Errorf("it says %s", out)
-	}
-	exit(exitDamage, name)
-}
-
-// TestPipeClosedEarly: `logdump … | head -1` ends quietly.
-func TestPipeClosedEarly(t *testing.T) {
-	dir := data(t)
-	r, w, err := os.Pipe()
-	must(t, err)
-	args := []string{"--values"}
-	for range 300 { // more than a pipe holds
-		args = append(args, filepath.Join(dir, "orders-0"))
-	}
-	c := process(args...)
-	var stderr bytes.Buffer
-	c.Stdout, c.Stderr = w, &stderr
-	must(t, c.Start())
-	must(t, w.Close())
-	if _, err := io.ReadFull(r, make([]byte, 10)); err != nil {
-		t.Fatal(err)
-	}
-	must(t, r.Close())
-	if err := c.Wait(); err != nil || stderr.Len() > 0 {
-		t.Errorf("%v: %s", err, stderr.String())
 	}
 }

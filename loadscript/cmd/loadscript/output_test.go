@@ -31,6 +31,7 @@ func fakeCluster(t *testing.T) []string {
 }
 
 func TestAFullDiskLeavesTheVerdict(t *testing.T) {
+	t.Parallel()
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("no /dev/full here")
 	}
@@ -52,6 +53,7 @@ func TestAFullDiskLeavesTheVerdict(t *testing.T) {
 }
 
 func TestRemoteWriteOfARun(t *testing.T) {
+	t.Parallel()
 	var got []byte
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
@@ -79,6 +81,7 @@ func TestRemoteWriteOfARun(t *testing.T) {
 }
 
 func TestBadOutputsAreToldBeforeTheRun(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -102,6 +105,7 @@ func TestBadOutputsAreToldBeforeTheRun(t *testing.T) {
 }
 
 func TestSourcesAreTheScriptAndItsModules(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"x.star":     "load(\"//lib/a.star\", \"f\")\nload(\"@std/x.star\", \"g\")\n# load(\"//lib/no.star\", \"h\")\n",
@@ -128,6 +132,7 @@ func TestSourcesAreTheScriptAndItsModules(t *testing.T) {
 }
 
 func TestRepeatAndCompare(t *testing.T) {
+	t.Parallel()
 	brokers := fakeCluster(t)
 	dir := t.TempDir()
 	var out, errs bytes.Buffer
@@ -162,6 +167,7 @@ func TestRepeatAndCompare(t *testing.T) {
 }
 
 func TestRepeatThatIsInterruptedAtOnce(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out, errs bytes.Buffer
@@ -172,33 +178,9 @@ func TestRepeatThatIsInterruptedAtOnce(t *testing.T) {
 	}
 }
 
-func TestABTakesTurns(t *testing.T) {
-	bin := fakeStreambus(t)
-	t.Setenv("TMPDIR", t.TempDir())
-	dir := t.TempDir()
-	var out, errs bytes.Buffer
-	m := &manyRuns{repeat: 2, sides: []side{{"base", bin}, {"cand", bin}}}
-	if code := m.run(t.Context(), tinyPlan(), runOptions{Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &errs}); code != plan.ExitPass {
-		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
-	}
-	at := -1
-	for _, d := range []string{"base/1", "cand/1", "base/2", "cand/2"} {
-		i := strings.Index(out.String(), filepath.Join(dir, d))
-		if i <= at {
-			t.Errorf("%s is not in its turn:\n%s", d, out.String())
-		}
-		at = i
-		if _, err := report.ReadResults(filepath.Join(dir, d)); err != nil {
-			t.Error(err)
-		}
-	}
-	if !strings.Contains(out.String(), "produce.latency.p50") || !strings.Contains(out.String(), comparePage) {
-		t.Errorf("no comparison:\n%s", out.String())
-	}
-}
-
 // What a run tells on its way does not follow its number on the same line.
 func TestRunsThatTalk(t *testing.T) {
+	t.Parallel()
 	var out, errs bytes.Buffer
 	m := &manyRuns{repeat: 1}
 	if code := m.run(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: t.TempDir(), Format: "text", Stdout: &out, Stderr: &errs}); code != plan.ExitPass {

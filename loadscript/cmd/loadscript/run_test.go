@@ -2,10 +2,8 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -41,6 +39,7 @@ func tinyPlan() *plan.Plan {
 }
 
 func TestRunPlanAgainstBrokers(t *testing.T) {
+	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -62,54 +61,8 @@ func TestRunPlanAgainstBrokers(t *testing.T) {
 	}
 }
 
-// fakeStreambus builds the stand-in for the broker.
-func fakeStreambus(t *testing.T) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "streambus")
-	if out, err := exec.Command("go", "build", "-o", path, "../../internal/cluster/testdata/fakestreambus").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return path
-}
-
-func TestRunPlanWithEmbeddedBroker(t *testing.T) {
-	bin := fakeStreambus(t)
-	var out, errs bytes.Buffer
-	dir := t.TempDir()
-	t.Setenv("TMPDIR", t.TempDir())
-	code := runPlan(t.Context(), tinyPlan(), runOptions{Streambus: bin, Out: dir, Format: "json", Quiet: true, Stdout: &out, Stderr: &errs})
-	var res report.Results
-	if err := json.Unmarshal(out.Bytes(), &res); err != nil {
-		t.Fatalf("stdout is no JSON: %v\n%s%s", err, out.String(), errs.String())
-	}
-	if code != plan.ExitPass || !res.Verdict.Pass || !res.Cluster.Embedded || res.Scenarios[0].Totals.Acked != 300 {
-		t.Errorf("exit code %d, results %+v", code, res.Verdict)
-	}
-	if len(res.Preflight) < 8 {
-		t.Errorf("the machine was not looked at: %v", res.Preflight)
-	}
-	if errs.Len() > 0 {
-		t.Errorf("quiet, and on stderr: %s", errs.String())
-	}
-	if log, err := os.ReadFile(filepath.Join(dir, brokerLog)); err != nil || !strings.Contains(string(log), "starting on") {
-		t.Errorf("the broker's log: %q, %v", log, err)
-	}
-	if left, _ := os.ReadDir(os.TempDir()); len(left) != 0 {
-		t.Errorf("left behind: %v", left)
-	}
-}
-
-func TestRunPlanWhenTheBrokerCrashes(t *testing.T) {
-	bin := fakeStreambus(t)
-	t.Setenv("FAKE_STREAMBUS", "crash")
-	var out, errs bytes.Buffer
-	code := runPlan(t.Context(), tinyPlan(), runOptions{Streambus: bin, Out: t.TempDir(), Format: "text", Quiet: true, Stdout: &out, Stderr: &errs})
-	if code != plan.ExitUnreachable || !strings.Contains(out.String(), "something terrible happened") {
-		t.Errorf("exit code %d, want %d and the end of the log\n%s%s", code, plan.ExitUnreachable, out.String(), errs.String())
-	}
-}
-
 func TestRunPlanWithoutBinary(t *testing.T) {
+	t.Parallel()
 	var out, errs bytes.Buffer
 	code := runPlan(t.Context(), tinyPlan(), runOptions{Streambus: "/nowhere/streambus", Out: t.TempDir(), Stdout: &out, Stderr: &errs})
 	if code != plan.ExitConfig || !strings.Contains(errs.String(), "no streambus binary") {
@@ -190,19 +143,8 @@ func TestRunPlanWithAWrongPassword(t *testing.T) {
 	}
 }
 
-func TestRunPlanInterruptedAtOnce(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	var out, errs bytes.Buffer
-	if code := runPlan(ctx, tinyPlan(), runOptions{Streambus: fakeStreambus(t), Out: t.TempDir(), Stdout: &out, Stderr: &errs}); code != plan.ExitSignal {
-		t.Errorf("exit code %d, want %d: %s", code, plan.ExitSignal, errs.String())
-	}
-	if said := errs.String(); !strings.Contains(said, "before the cluster was up") || strings.Contains(said, "its log ends with") {
-		t.Errorf("it says %q", said)
-	}
-}
-
 func TestLocal(t *testing.T) {
+	t.Parallel()
 	for addr, want := range map[string]bool{"127.0.0.1:9092": true, "localhost:9092": true, "[::1]:9092": true, "10.1.2.3:9092": false, "kafka:9092": false} {
 		if got := local([]string{addr}); got != want {
 			t.Errorf("local(%s) = %t", addr, got)

@@ -171,7 +171,7 @@ func selftest(ctx context.Context) *selftestResult {
 	for i, t := range trials {
 		wg.Go(func() {
 			turns <- struct{}{}
-			res.Trials[i] = t.run(ctx)
+			res.Trials[i] = t.run(ctx, nil)
 			<-turns
 		})
 	}
@@ -246,9 +246,9 @@ func (t trial) name() string {
 }
 
 // run gives the broker more time if it did not get to its misdeed: on a busy machine many records share a request, and it counts requests.
-func (t trial) run(ctx context.Context) (r trialResult) {
+func (t trial) run(ctx context.Context, network *mock.Network) (r trialResult) {
 	for longer := time.Duration(1); longer <= 4; longer *= 2 {
-		r = t.once(ctx, longer)
+		r = t.once(ctx, network, longer)
 		if t.misdeed == mock.Honest || r.Done > 0 || ctx.Err() != nil {
 			break
 		}
@@ -257,9 +257,9 @@ func (t trial) run(ctx context.Context) (r trialResult) {
 }
 
 // once is a run that takes longer than planned, by a factor.
-func (t trial) once(ctx context.Context, longer time.Duration) trialResult {
+func (t trial) once(ctx context.Context, network *mock.Network, longer time.Duration) trialResult {
 	r := trialResult{Misdeed: t.name(), Fires: t.fires, Counts: map[string]int64{}}
-	b, err := mock.Start(mock.Options{Misdeed: t.misdeed})
+	b, err := mock.Start(mock.Options{Misdeed: t.misdeed, Network: network})
 	if err != nil {
 		r.Failure = err.Error()
 		return r
@@ -270,7 +270,7 @@ func (t trial) once(ctx context.Context, longer time.Duration) trialResult {
 	if t.misdeed == mock.Honest {
 		p.Scenarios[0].Drain = time.Minute // readers get to the end, however busy the machine
 	}
-	sc, err := drivePlan(ctx, p, b, nil)
+	sc, err := drivePlan(ctx, p, b, network)
 	if err != nil {
 		r.Failure = err.Error()
 		return r

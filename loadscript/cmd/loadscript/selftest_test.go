@@ -12,6 +12,7 @@ import (
 
 // Every invariant fires on its misdeed, and on nothing else; and there is a misdeed for every invariant.
 func TestInvariantsFire(t *testing.T) {
+	t.Parallel()
 	tried := map[string]bool{}
 	for _, trial := range trials {
 		tried[trial.fires] = true
@@ -19,7 +20,13 @@ func TestInvariantsFire(t *testing.T) {
 	for _, trial := range trials {
 		t.Run(trial.name(), func(t *testing.T) {
 			t.Parallel()
-			r := trial.run(t.Context())
+			var r trialResult
+			switch trial.misdeed {
+			case mock.Withhold, mock.Ignore: // the first never lets consumers block; the second differs on in-memory pipes
+				r = trial.run(t.Context(), nil)
+			default:
+				synctest.Test(t, func(t *testing.T) { r = trial.run(t.Context(), &mock.Network{}) })
+			}
 			if r.Failure != "" {
 				t.Error(r.Failure)
 			}
@@ -35,6 +42,7 @@ func TestInvariantsFire(t *testing.T) {
 // Percentiles are those of the known distribution, to 1 %. On a network in memory, with a clock of its own, where a busy machine
 // adds nothing: a clock that stands still while anything runs.
 func TestPercentilesOfAKnownDistribution(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := measureDelays(t.Context(), 1, &mock.Network{})
 		if r.Failure != "" {
@@ -46,6 +54,7 @@ func TestPercentilesOfAKnownDistribution(t *testing.T) {
 
 // A freeze of 2 s is in the p99 from the intended time.
 func TestFreezeShows(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := tryFreeze(t.Context(), &mock.Network{})
 		if r.Failure != "" {
@@ -57,6 +66,7 @@ func TestFreezeShows(t *testing.T) {
 
 // The table says what was missed and what was a false alarm, and the command fails then.
 func TestSelftestTable(t *testing.T) {
+	t.Parallel()
 	r := &selftestResult{
 		Invariants: []string{"in_order", "no_loss"},
 		Trials: []trialResult{

@@ -1,49 +1,28 @@
+//go:build e2e
+
 package cluster
 
 import (
 	"context"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
-
-var build = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "fakestreambus-")
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "streambus")
-	if out, err := exec.Command("go", "build", "-o", path, "./testdata/fakestreambus").CombinedOutput(); err != nil {
-		return "", errors.New(string(out))
-	}
-	return path, nil
-})
-
-// fakeBinary builds the stand-in once for all tests.
-func fakeBinary(t *testing.T) string {
-	t.Helper()
-	path, err := build()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
 
 // start starts the stand-in with a fault.
 func start(t *testing.T, fault string, opts Options) (*Cluster, error) {
 	t.Helper()
 	t.Setenv("FAKE_STREAMBUS", fault)
-	opts.Binary, opts.Dir, opts.Log = fakeBinary(t), t.TempDir(), filepath.Join(t.TempDir(), "broker.log")
+	opts.Binary, opts.Dir, opts.Log = testenv.Program(t, "fakestreambus"), t.TempDir(), filepath.Join(t.TempDir(), "broker.log")
 	c, err := Start(t.Context(), opts)
 	t.Cleanup(func() {
 		if err == nil {
@@ -152,7 +131,7 @@ func TestInterruptedWhileStarting(t *testing.T) {
 	t.Setenv("FAKE_STREAMBUS", "mute")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Start(ctx, Options{Binary: fakeBinary(t), Dir: t.TempDir(), Log: filepath.Join(t.TempDir(), "log")}); !errors.Is(err, context.Canceled) {
+	if _, err := Start(ctx, Options{Binary: testenv.Program(t, "fakestreambus"), Dir: t.TempDir(), Log: filepath.Join(t.TempDir(), "log")}); !errors.Is(err, context.Canceled) {
 		t.Errorf("error %v, want one that wraps context.Canceled", err)
 	}
 }
@@ -245,65 +224,5 @@ func TestPauseAndResume(t *testing.T) {
 	}
 	if c.Stop() {
 		t.Error("a paused broker had to be killed")
-	}
-}
-
-// The largest cluster has 300 ports. Drawn one by one, two of them would be the same, and some of another cluster that starts now.
-func TestPortsAreDifferent(t *testing.T) {
-	var all []int
-	for range 2 {
-		found, err := freePorts(3 * maxNodes)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer found.close()
-		all = append(all, found.numbers...)
-	}
-	slices.Sort(all)
-	if n := len(slices.Compact(all)); n != 2*3*maxNodes {
-		t.Errorf("%d of %d ports are different", n, 2*3*maxNodes)
-	}
-}
-
-func TestWhatCannotBeStarted(t *testing.T) {
-	empty := t.TempDir()
-	t.Setenv("JAVA_HOME", "")
-	for name, c := range map[string]struct {
-		opts Options
-		is   error
-		says string
-	}{
-		"no folder of jars": {Options{Kind: Kafka, Nodes: 3}, ErrNoKafka, "--kafka-home"},
-		"a folder without":  {Options{Kind: Kafka, KafkaHome: empty}, ErrNoKafka, empty},
-		"a kind of no kind": {Options{Kind: "zookeeper"}, nil, "zookeeper"},
-		"too many":          {Options{Kind: Kafka, Nodes: 1000}, nil, "at most"},
-		"Kafka's disks":     {Options{Kind: Kafka, Failpoints: true}, nil, "no failpoints"},
-	} {
-		c.opts.Dir, c.opts.Log = t.TempDir(), filepath.Join(t.TempDir(), "log")
-		_, err := Start(t.Context(), c.opts)
-		if err == nil || c.is != nil && !errors.Is(err, c.is) || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: error %v, want %v that says %q", name, err, c.is, c.says)
-		}
-		if left, _ := os.ReadDir(c.opts.Dir); len(left) > 0 {
-			t.Errorf("%s: left behind: %v", name, left)
-		}
-	}
-}
-
-func TestFind(t *testing.T) {
-	t.Setenv("PATH", t.TempDir())
-	if _, err := Find(""); !errors.Is(err, ErrNoBinary) || !strings.Contains(err.Error(), "go build") {
-		t.Errorf("error %v, want ErrNoBinary with the way to build one", err)
-	}
-	if _, err := Find("/nowhere/streambus"); !errors.Is(err, ErrNoBinary) {
-		t.Errorf("error %v, want ErrNoBinary", err)
-	}
-	bin := filepath.Join(t.TempDir(), "streambus")
-	if err := os.WriteFile(bin, []byte("#!/bin/sh\n"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", filepath.Dir(bin))
-	if got, err := Find(""); err != nil || got != bin {
-		t.Errorf("Find() = %q, %v; want %q from PATH", got, err, bin)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package cluster
 
 import (
@@ -7,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // startAiling starts the stand-in with failpoints.
@@ -228,11 +232,7 @@ func TestLaunchOnAFullDisk(t *testing.T) {
 	defer cancel()
 	before := count(t, c, "no space left")
 	go func() { launched <- c.Launch(ctx, addr) }()
-	for deadline := time.Now().Add(time.Minute); count(t, c, "no space left") == before; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("it was not started on the full disk")
-		}
-	}
+	testenv.Eventually(t, "the broker is started on the full disk", func() bool { return count(t, c, "no space left") != before })
 	cancel()
 	if err := <-launched; err == nil || !strings.Contains(err.Error(), "no space left") {
 		t.Errorf("error %v, want the broker's own", err)

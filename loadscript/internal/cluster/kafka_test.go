@@ -1,4 +1,4 @@
-//go:build clients
+//go:build clients && e2e
 
 package cluster
 

@@ -1,9 +1,10 @@
+//go:build e2e
+
 package cluster
 
 import (
 	"errors"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -11,15 +12,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // Three brokers come up, know each other, and talk to each other through the links and in no other way.
 func TestStreamBusCluster(t *testing.T) {
-	binary := filepath.Join(t.TempDir(), "streambus")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary, "../../../broker/cmd/streambus").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	c, err := Start(t.Context(), Options{Nodes: 3, Binary: binary, Links: true, Log: filepath.Join(t.TempDir(), "broker.log"), Ready: 3 * time.Minute, Stop: 3 * time.Minute})
+	binary := testenv.Program(t, "streambus")
+	c, err := Start(t.Context(), Options{Nodes: 3, Binary: binary, Links: true, Dir: testenv.MemDir(t),
+		Log: filepath.Join(t.TempDir(), "broker.log"), Ready: 3 * time.Minute, Stop: 3 * time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,11 +5,13 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // What four processes recorded and sent is what one would have recorded (H4).
 func TestMergedIsAsRecordedInOnePlace(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	whole, merged := New(), New()

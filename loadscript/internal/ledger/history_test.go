@@ -8,16 +8,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
-	historySeed = flag.Uint64("ledger.seed", 0, "seed of the first history of TestHistories; 0 draws one")
-	historyMany = flag.Int("ledger.histories", 2000, "how many of them are told")
+	historySeed = flag.Uint64("ledger.seed", 0, "seed of the first history of TestHistories; 0: see testenv.Seed")
+	historyMany = flag.Int("ledger.histories", testenv.Size(500, 2000), "how many of them are told")
 )
 
 // deed is one record, and all that became of it.
@@ -503,13 +503,7 @@ func (s *story) sums(v Verdict) error {
 // TestHistories tells random histories of a topic: several producers, writes that are refused, unanswered or done twice, transactions, retention,
 // losses, cut logs, topics made anew, and readers that are slow or read twice. The verdict must be that of a model which looks at each record.
 func TestHistories(t *testing.T) {
-	seed, n := *historySeed, *historyMany
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	if testing.Short() {
-		n = min(n, 500)
-	}
+	seed, n := testenv.Seed(*historySeed), *historyMany
 	t.Logf("%d histories, first seed %d", n, seed)
 	for i := range uint64(n) {
 		var told strings.Builder

@@ -9,12 +9,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // One process that knows all records, and three that know some each and are joined, come to the same verdict, whatever the broker did.
 func TestJoinedAccountsAreOne(t *testing.T) {
-	for range 200 {
-		seed := rand.Uint64()
+	first := testenv.Seed(0)
+	for seed := first; seed-first < 200; seed++ {
 		whole, joined := playApart(t, rand.New(rand.NewPCG(seed, 0)))
 		for _, v := range []*Verdict{&whole, &joined} {
 			v.Examples = nil

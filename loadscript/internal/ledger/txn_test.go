@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // transaction sends n records to each of the partitions, stores those that are not to be left out, and returns its parts.
@@ -161,7 +163,7 @@ func TestExpiredPartTearsNothing(t *testing.T) {
 
 // Random mixes of ends: the verdict counts exactly what was planted.
 func TestRandomTransactions(t *testing.T) {
-	seed := rand.Uint64()
+	seed := testenv.Seed(0)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	b := newBroker(3)
 	want := counting{}

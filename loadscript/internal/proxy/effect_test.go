@@ -6,16 +6,15 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var seed = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
+var seed = flag.Uint64("seed", 0, "seed of the random tests; 0: see testenv.Seed")
 
 // random gives a generator whose seed can be given again.
 func random(t *testing.T) *rand.Rand {
-	n := *seed
-	if n == 0 {
-		n = rand.Uint64()
-	}
+	n := testenv.Seed(*seed)
 	t.Logf("repeat with: go test ./loadscript/internal/proxy -run '^%s$' -seed=%d", t.Name(), n)
 	return rand.New(rand.NewPCG(n, n))
 }

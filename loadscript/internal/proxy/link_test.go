@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func everything(*Link) bool { return true }
@@ -157,12 +159,13 @@ func TestDeadUpstream(t *testing.T) {
 	}
 	back()
 	squatter.Close()
-	for until := time.Now().Add(time.Minute); time.Now().Before(until); time.Sleep(time.Millisecond) {
-		if c, err := net.Dial("tcp", l.Addr()); err == nil {
+	testenv.Eventually(t, "the link listens again", func() bool {
+		c, err := net.Dial("tcp", l.Addr())
+		if err == nil {
 			c.Close()
-			break
 		}
-	}
+		return err == nil
+	})
 	dial("it is back, and its address is free again", nil)
 
 	back = n.Apply(Rule{Match: everything, Dead: true})

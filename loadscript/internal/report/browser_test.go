@@ -1,3 +1,5 @@
+//go:build e2e
+
 package report
 
 import (
@@ -9,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // dump opens the page in Chromium and returns the document as it is after its scripts ran.
@@ -24,7 +28,7 @@ func dump(t *testing.T, r *Results) string {
 	if browser == "" {
 		t.Skip("no chromium in PATH: the page is not opened (apt-get install chromium)")
 	}
-	dir := t.TempDir()
+	dir := testenv.MemDir(t)
 	path := filepath.Join(dir, "report.html")
 	if err := os.WriteFile(path, []byte(render(t, r)), 0o644); err != nil {
 		t.Fatal(err)
@@ -32,7 +36,8 @@ func dump(t *testing.T, r *Results) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, browser, "--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run",
-		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--user-data-dir="+filepath.Join(dir, "profile"),
+		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND",
+		"--user-data-dir="+filepath.Join(dir, "profile"),
 		"--window-size=1280,2000", "--enable-logging=stderr", "--virtual-time-budget=3000", "--dump-dom", "file://"+path)
 	cmd.WaitDelay = 10 * time.Second // its own processes may outlive it, and hold its output
 	var stderr strings.Builder
@@ -101,5 +106,14 @@ func TestPageOfARunWithoutData(t *testing.T) {
 	}
 	if !strings.Contains(dom, `<p class="empty">nothing to draw`) || !strings.Contains(dom, "Did not run") {
 		t.Error("the page does not say what is missing")
+	}
+}
+
+func TestPageDrawsProcessedRecords(t *testing.T) {
+	r := sample("bills", 1, 60)
+	addProcessing(&r.Scenarios[0])
+	dom := dump(t, r)
+	if e := attribute(dom, "data-error"); e != "" || attribute(dom, "data-plots") != "9" {
+		t.Errorf("%s plots, want the 8 of every scenario and that of what was processed; error %q", attribute(dom, "data-plots"), e)
 	}
 }

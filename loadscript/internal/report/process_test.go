@@ -11,7 +11,6 @@ import (
 // What a group processed has its place in the terminal and on the page, plot and all; a run without one has none of it.
 func TestProcessedRecordsAreShown(t *testing.T) {
 	r := sample("bills", 1, 60)
-	s := &r.Scenarios[0]
 	show := func() (page, text string) {
 		var b bytes.Buffer
 		if err := WriteVerdict(&b, r, nil, false); err != nil {
@@ -22,12 +21,7 @@ func TestProcessedRecordsAreShown(t *testing.T) {
 	if page, text := show(); strings.Contains(page, `data-plot="process"`) || strings.Contains(text, "processed") {
 		t.Error("nobody processed anything, and the report shows it")
 	}
-	s.Config.Consume = []plan.Consume{{Topic: plan.Topic{Name: "orders"}, Group: "billing", Process: &plan.Process{To: plan.Topic{Name: "invoices"}}}}
-	s.Metrics = append(s.Metrics, Metric{Name: "process.latency", Whole: s.Metrics[0].Whole})
-	s.Totals.Processed, s.Totals.ProcessRate = 19_000, 316
-	for i := range s.Series {
-		s.Series[i].Processed, s.Series[i].Process = 300, s.Series[i].Produce
-	}
+	addProcessing(&r.Scenarios[0])
 	page, text := show()
 	for _, want := range []string{`data-plot="process"`, "Process p99", "Topic invoices"} {
 		if !strings.Contains(page, want) {
@@ -37,8 +31,14 @@ func TestProcessedRecordsAreShown(t *testing.T) {
 	if !strings.Contains(text, "19,000 committed") || !strings.Contains(text, "process.latency") {
 		t.Errorf("the terminal says nothing of it:\n%s", text)
 	}
-	dom := dump(t, r)
-	if e := attribute(dom, "data-error"); e != "" || attribute(dom, "data-plots") != "9" {
-		t.Errorf("%s plots, want the 8 of every scenario and that of what was processed; error %q", attribute(dom, "data-plots"), e)
+}
+
+// addProcessing gives a scenario a group that processes records.
+func addProcessing(s *Scenario) {
+	s.Config.Consume = []plan.Consume{{Topic: plan.Topic{Name: "orders"}, Group: "billing", Process: &plan.Process{To: plan.Topic{Name: "invoices"}}}}
+	s.Metrics = append(s.Metrics, Metric{Name: "process.latency", Whole: s.Metrics[0].Whole})
+	s.Totals.Processed, s.Totals.ProcessRate = 19_000, 316
+	for i := range s.Series {
+		s.Series[i].Processed, s.Series[i].Process = 300, s.Series[i].Produce
 	}
 }

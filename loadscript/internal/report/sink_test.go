@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"encoding/xml"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -139,64 +138,6 @@ func TestRecorderOnAFullDisk(t *testing.T) {
 	}
 	if n := len(lines(t, filepath.Join(dir, SeriesFile))); n != 5 {
 		t.Errorf("%d lines in series.csv: the other files go on", n)
-	}
-}
-
-func TestBenchFileIsReadByBenchstat(t *testing.T) {
-	r := sample("scripts/spike one.star", 2, 30)
-	r.Params = []plan.Param{{Name: "spike_rate", Value: "5k/s"}}
-	dir := t.TempDir()
-	var paths []string
-	for i := range 4 {
-		var b bytes.Buffer
-		r.Scenarios[0].Totals.AckedRate = float64(4500 + i)
-		if err := WriteBench(&b, r); err != nil {
-			t.Fatal(err)
-		}
-		paths = append(paths, filepath.Join(dir, string(rune('a'+i))))
-		if err := os.WriteFile(paths[i], b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"tool", "benchstat", "-format", "csv"}, paths...)...)
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("benchstat: %v\n%s", err, stderr.String())
-	}
-	for _, want := range []string{"param-spike-rate: 5k/s", "Load/scenario=scripts_spike_one.star_0/stage=all,4500", "records/s", "p99-sec", "e2e-p99.9-sec"} {
-		if !strings.Contains(string(out), want) {
-			t.Errorf("benchstat does not show %q:\n%s%s", want, out, stderr.String())
-		}
-	}
-	for _, bad := range []string{"parse error", "invalid", "duplicate"} {
-		if strings.Contains(stderr.String(), bad) {
-			t.Errorf("benchstat says: %s", stderr.String())
-		}
-	}
-}
-
-// find_max_rate and steps name their stages step-1, step-2 and so on.
-func TestBenchstatTellsStagesApart(t *testing.T) {
-	r := sample("sizing", 1, 30)
-	r.Scenarios[0].Stages[0].Name, r.Scenarios[0].Stages[1].Name = "step-1", "step-2"
-	var b bytes.Buffer
-	if err := WriteBench(&b, r); err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "bench.txt")
-	if err := os.WriteFile(path, b.Bytes(), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.CommandContext(t.Context(), "go", "tool", "benchstat", "-row", "/stage", "-format", "csv", path).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, row := range []string{"\nall,", "\nstep_1,", "\nstep_2,"} {
-		if !strings.Contains(string(out), row) {
-			t.Errorf("no row %q in\n%s", row, out)
-		}
 	}
 }
 

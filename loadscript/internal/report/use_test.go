@@ -1,3 +1,5 @@
+//go:build e2e
+
 package report
 
 import (
@@ -15,6 +17,8 @@ import (
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // patience ends a hang, and judges no speed.
@@ -26,13 +30,13 @@ func open(t *testing.T) context.Context {
 	if _, err := exec.LookPath("chromium"); err != nil {
 		t.Skip("no chromium in PATH: the page is not used (apt-get install chromium)")
 	}
-	dir := t.TempDir()
+	dir := testenv.MemDir(t)
 	path := filepath.Join(dir, "report.html")
 	if err := os.WriteFile(path, []byte(render(t, plausible(180, 1))), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.UserDataDir(filepath.Join(dir, "profile")), chromedp.WindowSize(1200, 900),
-		chromedp.WSURLReadTimeout(patience))
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND"), chromedp.WSURLReadTimeout(patience))
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), opts...)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)

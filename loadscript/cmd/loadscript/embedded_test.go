@@ -1,0 +1,91 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+func TestRunPlanWithEmbeddedBroker(t *testing.T) {
+	bin := testenv.Program(t, "fakestreambus")
+	var out, errs bytes.Buffer
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", t.TempDir())
+	code := runPlan(t.Context(), tinyPlan(), runOptions{Streambus: bin, Out: dir, Format: "json", Quiet: true, Stdout: &out, Stderr: &errs})
+	var res report.Results
+	if err := json.Unmarshal(out.Bytes(), &res); err != nil {
+		t.Fatalf("stdout is no JSON: %v\n%s%s", err, out.String(), errs.String())
+	}
+	if code != plan.ExitPass || !res.Verdict.Pass || !res.Cluster.Embedded || res.Scenarios[0].Totals.Acked != 300 {
+		t.Errorf("exit code %d, results %+v", code, res.Verdict)
+	}
+	if len(res.Preflight) < 8 {
+		t.Errorf("the machine was not looked at: %v", res.Preflight)
+	}
+	if errs.Len() > 0 {
+		t.Errorf("quiet, and on stderr: %s", errs.String())
+	}
+	if log, err := os.ReadFile(filepath.Join(dir, brokerLog)); err != nil || !strings.Contains(string(log), "starting on") {
+		t.Errorf("the broker's log: %q, %v", log, err)
+	}
+	if left, _ := os.ReadDir(os.TempDir()); len(left) != 0 {
+		t.Errorf("left behind: %v", left)
+	}
+}
+
+func TestRunPlanWhenTheBrokerCrashes(t *testing.T) {
+	bin := testenv.Program(t, "fakestreambus")
+	t.Setenv("FAKE_STREAMBUS", "crash")
+	var out, errs bytes.Buffer
+	code := runPlan(t.Context(), tinyPlan(), runOptions{Streambus: bin, Out: t.TempDir(), Format: "text", Quiet: true, Stdout: &out, Stderr: &errs})
+	if code != plan.ExitUnreachable || !strings.Contains(out.String(), "something terrible happened") {
+		t.Errorf("exit code %d, want %d and the end of the log\n%s%s", code, plan.ExitUnreachable, out.String(), errs.String())
+	}
+}
+
+func TestRunPlanInterruptedAtOnce(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var out, errs bytes.Buffer
+	if code := runPlan(ctx, tinyPlan(), runOptions{Streambus: testenv.Program(t, "fakestreambus"), Out: t.TempDir(), Stdout: &out, Stderr: &errs}); code != plan.ExitSignal {
+		t.Errorf("exit code %d, want %d: %s", code, plan.ExitSignal, errs.String())
+	}
+	if said := errs.String(); !strings.Contains(said, "before the cluster was up") || strings.Contains(said, "its log ends with") {
+		t.Errorf("it says %q", said)
+	}
+}
+
+func TestABTakesTurns(t *testing.T) {
+	bin := testenv.Program(t, "fakestreambus")
+	t.Setenv("TMPDIR", t.TempDir())
+	dir := t.TempDir()
+	var out, errs bytes.Buffer
+	m := &manyRuns{repeat: 2, sides: []side{{"base", bin}, {"cand", bin}}}
+	if code := m.run(t.Context(), tinyPlan(), runOptions{Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &errs}); code != plan.ExitPass {
+		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
+	}
+	at := -1
+	for _, d := range []string{"base/1", "cand/1", "base/2", "cand/2"} {
+		i := strings.Index(out.String(), filepath.Join(dir, d))
+		if i <= at {
+			t.Errorf("%s is not in its turn:\n%s", d, out.String())
+		}
+		at = i
+		if _, err := report.ReadResults(filepath.Join(dir, d)); err != nil {
+			t.Error(err)
+		}
+	}
+	if !strings.Contains(out.String(), "produce.latency.p50") || !strings.Contains(out.String(), comparePage) {
+		t.Errorf("no comparison:\n%s", out.String())
+	}
+}

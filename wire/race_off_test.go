@@ -1,8 +1,0 @@
-//go:build !race
-
-package wire
-
-const (
-	raceEnabled = false
-	slowdown    = 1
-)
