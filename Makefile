@@ -266,6 +266,11 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 	GUIDE=NEIGHBOURS.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/api ./loadscript/internal/cluster ./loadscript/internal/drive
 
+.PHONY: test-clients-once
+test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker; installs them
+	sh broker/clients/install.sh
+	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -run '^TestClients$$' ./broker/clients
+
 # Fuzz functions are found, not listed: a new one is run without being named here.
 .PHONY: fuzz
 fuzz: FUZZTIME ?= 30s
@@ -296,8 +301,13 @@ clean: ## remove what make built and what the demo wrote
 .PHONY: lint
 lint: ## gofmt, go vet (of loadscript for macOS, too) and staticcheck, tagged tests included; nothing built or downloaded is in git
 	@big="$$(git ls-tree -rl HEAD 2>/dev/null | awk '$$4 > 1048576 { print $$5 }')"; test -z "$$big" || { echo "$$big"; echo 'these files have more than 1 MiB: git rm --cached what was built or downloaded'; exit 1; }
-	@test -z "$$(gofmt -l .)" || { gofmt -l .; echo 'run gofmt -w on the files above'; exit 1; }
+	@files="$$(gofmt -l $(filter-out bin/,$(wildcard */)))"; test -z "$$files" || { echo "$$files"; echo 'run gofmt -w on the files above'; exit 1; }
 	$(GO) vet -tags $(TAGS),e2e,clients ./...
 	$(GO) vet -tags= ./engine/internal/uring
 	GOOS=darwin $(GO) vet ./loadscript/...
 	$(GO) tool staticcheck -tags $(TAGS),e2e,clients ./...
+
+# actionlint is not in go.mod, so that it adds nothing to the product's dependencies.
+.PHONY: lint-workflows
+lint-workflows: ## check .github/workflows with actionlint
+	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12

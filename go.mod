@@ -2,6 +2,9 @@ module github.com/streambus/streambus
 
 go 1.26.0
 
+// Downloaded clients live there; ./... must not walk them.
+ignore ./bin
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/bazelbuild/buildtools v0.0.0-20260904073137-eaa4d125b423

@@ -20,7 +20,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: make lint layers build test
+      - run: make lint test test-e2e
       - uses: goreleaser/goreleaser-action@v6
         with:
           version: v2.17.0

@@ -1,4 +1,4 @@
-# What a change must pass: the parts of .ci/run, side by side.
+# What a change must pass: the stages of .ci/run as parallel jobs, and the image. nightly.yml has the long runs.
 name: test
 on:
   push:
@@ -21,9 +21,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: make lint layers
-      - name: Workflows
-        run: go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - run: make lint lint-workflows
       - name: Known vulnerabilities
         run: go run golang.org/x/vuln/cmd/govulncheck@latest ./...
 
@@ -33,19 +31,19 @@ jobs:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 45
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - name: What the tests use beyond Go, make, gcc and git
-        run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends kcat chromium-browser xfsprogs prometheus tcpdump
-      - run: make build test test-uring
+      - run: make test
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e
+      - run: sudo -E env "PATH=$PATH" make test-e2e
 
   race:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 20
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
@@ -55,29 +53,14 @@ jobs:
 
   clients:
     runs-on: ubuntu-24.04
-    timeout-minutes: 40
-    steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-      - run: sudo env "PATH=$PATH" make test-clients
-
-  demo:
-    runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: make demo
-      - uses: actions/upload-artifact@v4
-        if: always()
-        with:
-          name: demo-results
-          path: demo-results
-          if-no-files-found: ignore
+      - run: sudo -E env "PATH=$PATH" .ci/install clients
+      - run: sudo -E env "PATH=$PATH" make test-clients-once
 
   image:
     runs-on: ubuntu-24.04

@@ -1,0 +1,91 @@
+# The tests that take too long for every change. Random tests use fresh seeds and log them.
+name: nightly
+on:
+  schedule:
+    - cron: "43 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  # Both tiers with fresh seeds and large sizes, and a cluster of mixed versions.
+  tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # TestMixedVersions builds an earlier release from the history
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e
+      - run: sudo -E env "PATH=$PATH" make test-nightly
+
+  race:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: make test-race TEST_NIGHTLY=1
+
+  # A job may take six hours, which the default sizes exceed.
+  crash:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 355
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e
+      - run: >-
+          sudo -E env "PATH=$PATH" make crash CRASH_STATES=200000 LACKS=20000 KILLS=1000 POWERCUTS=20 FILLS=20
+          FAULTS=3 FLIPS=200000 SEEDS=20000 LEADERS=500 CHAOS=200
+
+  # The whole client matrix against one broker and against three, and against Apache Kafka as the oracle.
+  clients:
+    strategy:
+      fail-fast: false
+      matrix:
+        peer: [streambus, cluster, kafka]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
+      - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
+
+  guides:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
+      - run: sudo -E env "PATH=$PATH" make test-docs
+
+  demo:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: make demo
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: demo-results
+          path: demo-results
+          if-no-files-found: ignore
