@@ -29,14 +29,15 @@ type conn struct {
 	queue   chan Pending // begun and not answered, in order; closed by the reader
 	waiting atomic.Int32 // requests begun and not answered
 	stopped atomic.Bool  // read no more, answer what is begun
-	parting bool         // a last word was said: close gently. The reader's
+	timeout readDeadline
+	parting bool // a last word was said: close gently. The reader's
 
 	stranger bool      // counts as one (bounds.go). The reader's
 	until    time.Time // when its time is up; zero: never. The reader's
 }
 
 func newConn(s *Server, d *door, nc net.Conn) *conn {
-	c := &conn{s: s, door: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight)}
+	c := &conn{s: s, door: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight), timeout: readDeadline{conn: nc}}
 	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.ip = tcp.IP.String()
 		if tcp.Zone != "" {
@@ -108,7 +109,7 @@ func (c *conn) close() {
 // drain makes the reader stop after the request that it is at.
 func (c *conn) drain() {
 	c.stopped.Store(true)
-	_ = c.nc.SetReadDeadline(time.Unix(1, 0)) // wakes a blocked read; read sees stopped
+	c.timeout.interrupt() // wakes a blocked read; read sees stopped
 }
 
 // guard contains a panic (L4).
@@ -137,7 +138,7 @@ func (c *conn) report(what string, err error) {
 
 // read begins requests until the client goes, breaks a rule, or the connection drains.
 func (c *conn) read() error {
-	in := newInput(c.stream, c.send.raw)
+	in := newInput(c.stream, c.send.raw, &c.timeout)
 	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, room: c.s.room, arm: c.armBody, protocol: c.door.Protocol}
 	for begun := false; ; begun = true {
 		if err := c.bound(&fr); err != nil {
@@ -221,10 +222,7 @@ func (c *conn) deadline(d time.Duration) {
 	if !c.until.IsZero() && c.until.Before(at) {
 		at = c.until
 	}
-	_ = c.nc.SetReadDeadline(at) // an error shows at the next read
-	if c.stopped.Load() {
-		_ = c.nc.SetReadDeadline(time.Unix(1, 0))
-	}
+	c.timeout.set(at)
 }
 
 func (c *conn) armBody(left int) {

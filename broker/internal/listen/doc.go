@@ -11,6 +11,9 @@
 // request of the connection is begun meanwhile, unless the Session holds it back. Responses leave in order, so the
 // writer has only the first Pending to wait for: a waiting request costs no goroutine of its own.
 //
+// While the client keeps up, a request allocates no buffer and moves no runtime timer (deadline.go, sender.arm), and without TLS its reads
+// and writes bypass the scheduler (socket.go).
+//
 // # Invariants
 //
 //	L1  Responses leave in the order in which the requests came, each whole.

@@ -8,12 +8,10 @@ import (
 	"encoding/binary"
 	"io"
 	"math"
-	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -66,24 +64,6 @@ func TestFramesTakeNoNewMemory(t *testing.T) {
 	}
 }
 
-// taker is a connection that takes whatever it is given.
-type taker struct{ net.Conn }
-
-func (taker) Write(b []byte) (int, error) { return len(b), nil }
-
-// timed is a connection that notes how much was written within one time limit.
-type timed struct {
-	taker
-	now, most int
-}
-
-func (c *timed) SetWriteDeadline(time.Time) error { c.now = 0; return nil }
-func (c *timed) Write(b []byte) (int, error) {
-	c.now += len(b)
-	c.most = max(c.most, c.now)
-	return len(b), nil
-}
-
 // TestSilenceEndsLargeFrames: whatever the size of a frame, its next piece has to come soon.
 func TestSilenceEndsLargeFrames(t *testing.T) {
 	const size = 50 << 20
@@ -99,23 +79,6 @@ func TestSilenceEndsLargeFrames(t *testing.T) {
 		if most > mostAwaited || all != size {
 			t.Errorf("%d bytes have a deadline together; those of %d have one", most, all)
 		}
-	}
-}
-
-// TestLargeAnswersHaveMoreTime: the time limit is for a step of an answer, not for all of it.
-func TestLargeAnswersHaveMoreTime(t *testing.T) {
-	var c timed
-	s := &sender{conn: &c, count: new(Counters), timeout: time.Minute}
-	if err := s.bytes(make([]byte, 50<<20), 0); err != nil || c.most > mostWritten {
-		t.Errorf("%d bytes have to leave in a minute; %v", c.most, err)
-	}
-}
-
-// TestAnAnswerOfBytesNeedsNoMemory: one that comes with no file is written from where it lies.
-func TestAnAnswerOfBytesNeedsNoMemory(t *testing.T) {
-	s, answer := &sender{conn: taker{}, count: new(Counters)}, make([]byte, 100)
-	if n := testing.AllocsPerRun(100, func() { _ = s.bytes(answer, 0) }); n > 0 {
-		t.Errorf("%v allocations", n)
 	}
 }
 

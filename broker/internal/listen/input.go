@@ -14,22 +14,27 @@ import (
 // input is what a connection sends, read ahead, so that prefix and body of a small request come in one system call; large bodies pass the
 // buffer by. It has a buffer only while there is something in it: thousands of connections that say nothing need none.
 type input struct {
-	conn  net.Conn
-	raw   syscall.RawConn    // nil: the connection is no bare socket
-	fill  func(uintptr) bool // input.receive, made once
-	buf   *[readAhead]byte   // of buffers; nil: nothing is read ahead
-	left  []byte             // the part of buf that was not read yet
-	err   error              // of the last receive
-	first [1]byte
+	conn     net.Conn
+	raw      syscall.RawConn // nil: the connection is no bare socket
+	deadline *readDeadline
+	buf      *[readAhead]byte // of buffers; nil: nothing is read ahead
+	left     []byte           // the part of buf that was not read yet
+	first    [1]byte
+
+	// The callback of raw.Read with its argument and results, kept here so that a read allocates nothing.
+	callback func(uintptr) bool
+	into     []byte // nil: a buffer of buffers
+	n        int
+	err      error
 }
 
 const readAhead = 4 << 10
 
 var buffers = sync.Pool{New: func() any { return new([readAhead]byte) }}
 
-func newInput(conn net.Conn, raw syscall.RawConn) *input {
-	in := &input{conn: conn, raw: raw}
-	in.fill = in.receive
+func newInput(conn net.Conn, raw syscall.RawConn, deadline *readDeadline) *input {
+	in := &input{conn: conn, raw: raw, deadline: deadline}
+	in.callback = in.receive
 	return in
 }
 
@@ -39,41 +44,11 @@ func (in *input) wait() error {
 		return nil
 	}
 	in.release()
-	if in.raw == nil {
-		return in.waitForOne()
+	if in.raw != nil {
+		_, err := in.read(nil)
+		return err
 	}
-	if err := in.raw.Read(in.fill); err != nil {
-		return err // the deadline has passed, as a rule
-	}
-	return in.err
-}
-
-// receive reads into a buffer that it has only if there is something to read. It says whether to wait no longer.
-func (in *input) receive(fd uintptr) bool {
-	buf := buffers.Get().(*[readAhead]byte)
-	n, err := unix.Read(int(fd), buf[:])
-	for errors.Is(err, unix.EINTR) {
-		n, err = unix.Read(int(fd), buf[:])
-	}
-	if n > 0 {
-		in.buf, in.left, in.err = buf, buf[:n], nil
-		return true
-	}
-	buffers.Put(buf)
-	switch {
-	case errors.Is(err, unix.EAGAIN):
-		return false
-	case err != nil:
-		in.err = fmt.Errorf("read: %w", err)
-	default:
-		in.err = io.EOF
-	}
-	return true
-}
-
-// waitForOne waits with a byte of its own.
-func (in *input) waitForOne() error {
-	n, err := in.conn.Read(in.first[:])
+	n, err := in.read(in.first[:]) // TLS reads ahead itself
 	if n == 0 {
 		return err
 	}
@@ -83,9 +58,9 @@ func (in *input) waitForOne() error {
 
 // Read implements io.Reader.
 func (in *input) Read(b []byte) (int, error) {
-	if len(in.left) == 0 && (in.raw == nil || len(b) >= readAhead) { // TLS, which is no bare socket, reads ahead itself
+	if len(in.left) == 0 && (in.raw == nil || len(b) >= readAhead) {
 		in.release()
-		return in.conn.Read(b)
+		return in.read(b)
 	}
 	if err := in.wait(); err != nil {
 		return 0, err
@@ -93,6 +68,57 @@ func (in *input) Read(b []byte) (int, error) {
 	n := copy(b, in.left)
 	in.left = in.left[n:]
 	return n, nil
+}
+
+// read waits for bytes until the deadline. If b is nil, it reads ahead.
+func (in *input) read(b []byte) (n int, err error) {
+	for {
+		if in.raw == nil {
+			n, err = in.conn.Read(b)
+		} else {
+			n, err = in.readSocket(b)
+		}
+		if n > 0 || !in.deadline.extend(err) {
+			return n, err
+		}
+	}
+}
+
+func (in *input) readSocket(b []byte) (int, error) {
+	in.into = b
+	err := in.raw.Read(in.callback)
+	if in.into = nil; err != nil {
+		return 0, err // the deadline has passed, as a rule
+	}
+	return in.n, in.err
+}
+
+// receive reads once, and says whether to wait no longer. It keeps a read-ahead buffer only if there was something to read.
+func (in *input) receive(fd uintptr) bool {
+	b := in.into
+	if b == nil {
+		in.buf = buffers.Get().(*[readAhead]byte)
+		b = in.buf[:]
+	}
+	n, err := recvSocket(int(fd), b[:min(len(b), mostAwaited)])
+	if in.n, in.err = n, nil; n > 0 {
+		if in.into == nil {
+			in.left = b[:n]
+		}
+		return true
+	}
+	in.release()
+	switch {
+	case errors.Is(err, unix.EAGAIN):
+		return false
+	case errors.Is(err, unix.EINTR):
+		return in.receive(fd)
+	case err != nil:
+		in.err = fmt.Errorf("read: %w", err)
+	default:
+		in.err = io.EOF
+	}
+	return true
 }
 
 // release gives the buffer back. Nothing may be left in it.

@@ -35,7 +35,7 @@ func pair(t *testing.T) (*input, net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newInput(here, raw), there
+	return newInput(here, raw, &readDeadline{conn: here}), there
 }
 
 // TestInputGivesWhatCame: in pieces of any size, waited for or not, from a socket and from what is none.
@@ -53,7 +53,7 @@ func TestInputGivesWhatCame(t *testing.T) {
 	for what, c := range map[string]struct {
 		in *input
 		to net.Conn
-	}{"socket": {socket, there}, "pipe": {newInput(here, nil), other}} {
+	}{"socket": {socket, there}, "pipe": {newInput(here, nil, &readDeadline{conn: here}), other}} {
 		cuts := rand.New(rand.NewPCG(seed, 1))
 		go func() {
 			defer c.to.Close()

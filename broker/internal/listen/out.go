@@ -74,7 +74,9 @@ func (o *Out) flattenBelow(size int) error {
 	if len(o.spans) == 0 {
 		return nil
 	}
-	flat := make([]byte, 0, len(o.buf)+min(o.inSpan, len(o.spans)*copyBelow))
+	spare := outs.Get().(*[]byte)
+	defer outs.Put(spare)
+	flat := (*spare)[:0]
 	kept := o.spans[:0]
 	from := 0
 	for i, s := range o.spans {
@@ -97,7 +99,7 @@ func (o *Out) flattenBelow(size int) error {
 		o.inSpan -= s.span.Size()
 		s.span.Release()
 	}
-	o.buf, o.spans = append(flat, o.buf[from:]...), kept
+	o.buf, o.spans, *spare = append(flat, o.buf[from:]...), kept, reusable(o.buf)
 	return nil
 }
 
@@ -107,10 +109,16 @@ func (o *Out) reset() {
 		s.span.Release()
 	}
 	if o.home != nil {
-		if *o.home = o.buf[:0]; cap(o.buf) > 1<<20 {
-			*o.home = nil
-		}
+		*o.home = reusable(o.buf)
 		outs.Put(o.home)
 	}
 	*o = Out{spans: o.spans[:0]}
+}
+
+// reusable is b emptied, or nil if it is too large to keep.
+func reusable(b []byte) []byte {
+	if cap(b) > 1<<20 {
+		return nil
+	}
+	return b[:0]
 }

@@ -17,8 +17,7 @@ import (
 // must be short; measured best between 128 and 512 KiB.
 const maxSendfile = 256 << 10
 
-// mostWritten is the step in which bytes of memory are written. A client behind a slow line may need minutes for a large answer; cut off in the middle,
-// it would ask for the same again.
+// mostWritten is the most bytes of memory that one system call is asked to send.
 const mostWritten = 256 << 10
 
 // Counters count what leaves, over all connections.
@@ -36,6 +35,13 @@ type sender struct {
 	gather  *gather         // nil: no TLS
 	count   *Counters
 	timeout time.Duration // for each step; a peer that takes nothing for so long is gone (L3)
+	armed   bool          // the connection has a write deadline
+
+	// The callback of raw.Write for bytes, with its arguments and result, kept here so that a response allocates nothing.
+	callback func(uintptr) bool
+	unsent   []byte
+	flags    int
+	err      error
 }
 
 func newSender(c net.Conn, count *Counters, timeout time.Duration) (*sender, error) {
@@ -48,17 +54,18 @@ func newSender(c net.Conn, count *Counters, timeout time.Duration) (*sender, err
 	if err != nil {
 		return nil, fmt.Errorf("raw connection: %w", err)
 	}
-	s.raw = raw
+	s.raw, s.callback = raw, s.write
 	return s, nil
 }
 
 // send writes everything in o and resets it.
 func (s *sender) send(o *Out) error {
 	defer o.reset()
-	s.arm()
 	if s.raw == nil {
+		s.arm()
 		return s.sendPieces(o)
 	}
+	defer s.disarm()
 	if err := o.flattenBelow(copyBelow); err != nil {
 		return err
 	}
@@ -75,35 +82,54 @@ func (s *sender) send(o *Out) error {
 	return s.bytes(o.buf[from:], 0)
 }
 
-func (s *sender) arm() { _ = s.conn.SetWriteDeadline(time.Now().Add(s.timeout)) } // an error shows at the next write
+// arm sets the write deadline for the next step. On a bare socket that is done only when a write would block, since a deadline is a
+// runtime timer.
+func (s *sender) arm() {
+	s.armed = true
+	_ = s.conn.SetWriteDeadline(time.Now().Add(s.timeout)) // an error shows at the next write
+}
 
-// bytes writes b. With MSG_MORE the kernel holds it back for the span that follows.
+func (s *sender) disarm() {
+	if s.armed {
+		s.armed = false
+		_ = s.conn.SetWriteDeadline(time.Time{})
+	}
+}
+
+// bytes writes b to a bare socket. With MSG_MORE the kernel holds it back for the span that follows.
 func (s *sender) bytes(b []byte, flags int) error {
 	if len(b) == 0 {
 		return nil
 	}
 	s.count.CopiedBytes.Add(int64(len(b)))
-	if flags != 0 {
-		return s.more(b, flags)
+	s.unsent, s.flags, s.err = b, flags, nil
+	err := s.raw.Write(s.callback)
+	if s.unsent = nil; err == nil && s.err != nil {
+		err = fmt.Errorf("send: %w", s.err)
 	}
-	for len(b) > mostWritten {
-		if _, err := s.conn.Write(b[:mostWritten]); err != nil {
-			return err
-		}
-		b = b[mostWritten:]
-		s.arm()
-	}
-	_, err := s.conn.Write(b)
 	return err
 }
 
-// more is a function of its own, since what it does with b costs an allocation, which no answer without a span needs.
-func (s *sender) more(b []byte, flags int) error {
-	return s.retry(func(fd int) (bool, error) {
-		n, err := unix.SendmsgN(fd, b, nil, nil, flags|unix.MSG_NOSIGNAL)
-		b = b[max(n, 0):]
-		return len(b) == 0, err
-	})
+// write sends what the socket takes, and says whether to wait no longer.
+func (s *sender) write(fd uintptr) bool {
+	for progress := false; len(s.unsent) > 0; {
+		n, err := sendSocket(int(fd), s.unsent[:min(len(s.unsent), mostWritten)], s.flags)
+		switch {
+		case errors.Is(err, unix.EAGAIN):
+			if progress || !s.armed {
+				s.arm()
+			}
+			return false
+		case err != nil && !errors.Is(err, unix.EINTR):
+			s.err = err
+			return true
+		}
+		s.unsent, progress = s.unsent[n:], true
+	}
+	if s.armed {
+		s.arm() // for the next step
+	}
+	return true
 }
 
 // span sends a file's bytes without bringing them here.
@@ -151,7 +177,11 @@ func (s *sender) retry(f func(fd int) (done bool, err error)) error {
 		var err error
 		if werr := s.raw.Write(func(fd uintptr) bool {
 			done, err = f(int(fd))
-			return !errors.Is(err, unix.EAGAIN)
+			full := errors.Is(err, unix.EAGAIN)
+			if full != s.armed { // the first wait, or progress after one
+				s.arm()
+			}
+			return !full
 		}); werr != nil {
 			return werr
 		}
@@ -161,6 +191,5 @@ func (s *sender) retry(f func(fd int) (done bool, err error)) error {
 		if done {
 			return nil
 		}
-		s.arm()
 	}
 }

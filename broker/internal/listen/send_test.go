@@ -1,0 +1,95 @@
+package listen
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// deadlines is a socket that counts how often its deadlines are set.
+type deadlines struct {
+	*net.TCPConn
+	reads, writes atomic.Int32
+	lastWrite     time.Time
+}
+
+func (c *deadlines) SetReadDeadline(at time.Time) error {
+	c.reads.Add(1)
+	return c.TCPConn.SetReadDeadline(at)
+}
+
+func (c *deadlines) SetWriteDeadline(at time.Time) error {
+	c.lastWrite = at
+	c.writes.Add(1)
+	return c.TCPConn.SetWriteDeadline(at)
+}
+
+// senderPair is a sender with its socket, and the client's end.
+func senderPair(t *testing.T, timeout time.Duration) (*sender, *deadlines, net.Conn) {
+	t.Helper()
+	in, there := pair(t)
+	here := &deadlines{TCPConn: in.conn.(*net.TCPConn)}
+	if err := errors.Join(here.SetWriteBuffer(256<<10), there.(*net.TCPConn).SetReadBuffer(256<<10)); err != nil {
+		t.Fatal(err)
+	}
+	s, err := newSender(here, new(Counters), timeout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s, here, there
+}
+
+func TestSmallResponsesNeedNoAllocationAndNoDeadline(t *testing.T) {
+	s, here, _ := senderPair(t, time.Minute)
+	response := make([]byte, 100)
+	if n := testing.AllocsPerRun(100, func() { _ = s.bytes(response, 0) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+	if n := here.writes.Load(); n != 0 {
+		t.Errorf("the write deadline was set %d times", n)
+	}
+}
+
+// TestWriteTimeoutIsPerStep: a slow reader gets a new deadline whenever it has taken something, and none is left for the next response.
+func TestWriteTimeoutIsPerStep(t *testing.T) {
+	s, here, there := senderPair(t, time.Hour)
+	want := make([]byte, 4<<20)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
+	sent := make(chan error, 1)
+	go func() { sent <- s.send(&Out{buf: want}) }()
+	testenv.Eventually(t, "the write blocks", func() bool { return here.writes.Load() > 0 })
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(there, got); err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("the response differs: %v", err)
+	}
+	if err := <-sent; err != nil {
+		t.Fatal(err)
+	}
+	if n := here.writes.Load(); n < 3 || !here.lastWrite.IsZero() {
+		t.Errorf("the write deadline was set %d times, last to %v; want it set, renewed and cleared", n, here.lastWrite)
+	}
+}
+
+func TestWriteTimesOutInAnyPartOfAResponse(t *testing.T) {
+	const size = 4 << 20
+	file := t.TempDir() + "/segment"
+	if err := os.WriteFile(file, make([]byte, size), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var span Out
+	span.Splice(0, openSpan(t, file, size))
+	for name, o := range map[string]*Out{"bytes": {buf: make([]byte, size)}, "span": &span} {
+		s, _, _ := senderPair(t, time.Millisecond)
+		if err := s.send(o); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("%s that the client does not read: %v", name, err)
+		}
+	}
+}
