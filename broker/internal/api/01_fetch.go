@@ -34,12 +34,11 @@ type fetching struct {
 	spans    fetchedSpans
 	cuts     []wire.Cut
 	left     []engine.AbortedTxn // of one partition
-	parked   parked
-	room     int  // partitions that these have memory for
-	now      bool // answer without waiting: something is wrong, or nothing was asked
-	early    bool // some of it this broker is about to lead
-	awaited  bool // that was waited for
-	ahead    bool // the consumer has more of some of it than this follower
+	room     int                 // partitions that these have memory for
+	now      bool                // answer without waiting: something is wrong, or nothing was asked
+	early    bool                // some of it this broker is about to lead
+	awaited  bool                // that was waited for
+	ahead    bool                // the consumer has more of some of it than this follower
 }
 
 var fetchings = sync.Pool{New: func() any { return new(fetching) }}
@@ -103,7 +102,7 @@ func (f *fetching) recycle() {
 	if f.room > mostRoom {
 		return
 	}
-	*f = fetching{req: f.req, resp: f.resp, spans: f.spans, cuts: f.cuts, left: f.left, parked: parked{at: f.parked.at}, room: f.room}
+	*f = fetching{req: f.req, resp: f.resp, spans: f.spans, cuts: f.cuts, left: f.left, room: f.room}
 	fetchings.Put(f)
 }
 
@@ -172,7 +171,6 @@ const againTime = 100 * time.Millisecond
 
 // poll reads until there is enough, something is wrong, or time is up.
 func (f *fetching) poll(ctx context.Context) error {
-	f.parked.reader = partition.NewReader()
 	until := time.Now().Add(againTime)
 	f.renew()
 	for {
@@ -368,11 +366,11 @@ func (f *fetching) partition(t *wire.FetchRequestTopic, i int32) (*partition.Par
 
 // wait waits until one of the partitions has more than was read; more is false when time is up or the broker goes down.
 func (f *fetching) wait(ctx context.Context, left time.Duration) (more bool, err error) {
-	defer f.parked.leave()
+	defer f.session.parked.leave()
 	if !f.park() {
 		return true, nil // something came, or went, meanwhile
 	}
-	return f.parked.wait(ctx, left, f.s.Draining)
+	return f.session.parked.wait(ctx, left, f.s.Draining)
 }
 
 // park waits on every partition for more than the high watermark that was read. It is false as soon as one has more.
@@ -384,7 +382,7 @@ func (f *fetching) park() bool {
 				continue // the client knows it (again)
 			}
 			p, err := f.partition(t, t.Partitions[j].PartitionIndex)
-			if err != nil || !f.parked.on(p, batch.Offset(f.resp.Topics[i].Partitions[j].HighWatermark)) {
+			if err != nil || !f.session.parked.on(p, batch.Offset(f.resp.Topics[i].Partitions[j].HighWatermark)) {
 				return false
 			}
 		}

@@ -9,14 +9,19 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// parked is a fetch that waits for records, on the partitions that will tell its reader of them.
+// parked is a fetch that waits for records, on the partitions that will tell its reader of them. A connection has one for all its
+// fetches, which its writer finishes one at a time. A late wake-up for an earlier fetch only makes this one read again.
 type parked struct {
 	reader *partition.Reader
 	at     []*partition.Partition
+	timer  *time.Timer // stopped between waits; nil: never needed
 }
 
 // on has a partition tell of what it has above a high watermark; false: it has more already.
 func (x *parked) on(p *partition.Partition, high batch.Offset) bool {
+	if x.reader == nil {
+		x.reader = partition.NewReader()
+	}
 	if !p.Await(x.reader, high) {
 		return false
 	}
@@ -26,12 +31,20 @@ func (x *parked) on(p *partition.Partition, high batch.Offset) bool {
 
 // wait waits until one of the partitions has more. more is false when time is up or the broker goes down.
 func (x *parked) wait(ctx context.Context, left time.Duration, draining <-chan struct{}) (more bool, err error) {
-	timer := time.NewTimer(left)
-	defer timer.Stop()
+	var woken chan struct{} // nil if no partition was waited on
+	if len(x.at) > 0 {
+		woken = x.reader.C
+	}
+	if x.timer == nil {
+		x.timer = time.NewTimer(left)
+	} else {
+		x.timer.Reset(left)
+	}
+	defer x.timer.Stop()
 	select {
-	case <-x.reader.C:
+	case <-woken:
 		return true, nil
-	case <-timer.C:
+	case <-x.timer.C:
 		return false, nil
 	case <-draining:
 		return false, nil
@@ -46,5 +59,7 @@ func (x *parked) leave() {
 		p.Forget(x.reader)
 	}
 	clear(x.at)
-	x.at = x.at[:0]
+	if x.at = x.at[:0]; cap(x.at) > mostRoom {
+		x.at = nil
+	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// session is one connection. Only its reader touches it, but for muted and what order says.
+// session is one connection. Only its reader touches it, but for muted, parked and what order says.
 type session struct {
 	s      *Server
 	who    caller             // now, and what it may do
@@ -20,6 +20,7 @@ type session struct {
 	header wire.RequestHeader // decoded into again, so that the client id is not allocated every time
 	order  order              // what is begun and not finished
 	muted  atomic.Int64       // till when nothing is read, in nanoseconds since Server.began (throttle.go)
+	parked parked             // the writer's
 	feed   *feed              // of a follower
 	bound  bool               // by access rules, though they may not count for who comes to this broker itself
 	other  *int32             // the broker that answers in this one's place; nil: none (through.go)
