@@ -47,7 +47,15 @@ type FetchRequestPartition struct {
 	LogStartOffset     int64 // 5+; a follower's, -1 for a consumer
 	ReplicaDirectoryID UUID  // 17+, tag 0; of a voter that fetches (KIP-853)
 	HighWatermark      int64 // 18+, tag 1; what the follower knows; MaxInt64 unknown (KIP-1166)
+
+	// WindowBytes (17+, tagPipelining) is how many bytes of records the leader may have in flight to a follower beyond
+	// FetchOffset. With 0 the leader responds once, from FetchOffset.
+	WindowBytes int32
 }
+
+// tagPipelining is the tag of StreamBus's own fields in a partition of a Fetch request or response, which only brokers
+// send. It is far above Kafka's tags, and a broker that does not know it skips it.
+const tagPipelining = 10000
 
 // FetchRequestForgottenTopic leaves the session.
 type FetchRequestForgottenTopic struct {
@@ -199,6 +207,8 @@ func (p *FetchRequestPartition) readTags(rd *prim.Reader, version int16) {
 			p.ReplicaDirectoryID = rd.UUID()
 		case tag == 1 && version >= 18:
 			p.HighWatermark = rd.Int64()
+		case tag == tagPipelining:
+			p.WindowBytes = rd.Int32()
 		default:
 			rd.Span(size)
 		}
@@ -337,6 +347,11 @@ func (p *FetchRequestPartition) appendTags(dst []byte, version int16, flexible b
 		dst[at]++
 		dst = append(dst, 1, 8)
 		dst = prim.AppendInt64(dst, p.HighWatermark)
+	}
+	if version >= 17 && p.WindowBytes != 0 {
+		dst[at]++
+		dst = append(prim.AppendUvarint(dst, tagPipelining), 4)
+		dst = prim.AppendInt32(dst, p.WindowBytes)
 	}
 	return dst
 }

@@ -70,6 +70,12 @@ type FetchResponseTags struct {
 	DivergingEpoch *EpochEndOffset   // tag 0; where to truncate to (KIP-595)
 	CurrentLeader  *LeaderIDAndEpoch // tag 1
 	SnapshotID     *EpochEndOffset   // tag 2
+	Covers         OffsetRange       // tagPipelining; the part of the leader's log that Records covers; zero is not sent
+}
+
+// OffsetRange is the offsets from From up to, but not including, Next.
+type OffsetRange struct {
+	From, Next int64
 }
 
 // EpochEndOffset is a leader epoch and the offset at which it ends.
@@ -289,6 +295,11 @@ func (p *FetchResponsePartition) appendTags(dst []byte, flexible bool) []byte {
 		dst = append(dst, 2, epochBytes)
 		dst = prim.AppendInt64(dst, e.EndOffset)
 		dst = append(prim.AppendInt32(dst, e.Epoch), 0)
+	}
+	if t.Covers != (OffsetRange{}) {
+		dst[at]++
+		dst = append(prim.AppendUvarint(dst, tagPipelining), 8+8)
+		dst = prim.AppendInt64(prim.AppendInt64(dst, t.Covers.From), t.Covers.Next)
 	}
 	return dst
 }

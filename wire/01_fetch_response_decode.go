@@ -114,7 +114,7 @@ func (p *FetchResponsePartition) readTags(rd *prim.Reader) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()
 		outer := rd.Enter(size)
-		if tag > 2 || !p.readTag(tag, rd) {
+		if tag > 2 && tag != tagPipelining || !p.readTag(tag, rd) {
 			rd.Span(size)
 		}
 		rd.Leave(outer)
@@ -130,8 +130,12 @@ func (p *FetchResponsePartition) readTag(tag uint32, rd *prim.Reader) bool {
 		}
 		p.Tags = new(FetchResponseTags)
 	}
-	if tag == 1 {
+	switch tag {
+	case 1:
 		p.Tags.CurrentLeader = readLeader(rd)
+		return true
+	case tagPipelining:
+		p.Tags.Covers = OffsetRange{From: rd.Int64(), Next: rd.Int64()}
 		return true
 	}
 	if !rd.Charge(int(unsafe.Sizeof(EpochEndOffset{}))) {

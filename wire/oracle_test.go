@@ -177,7 +177,11 @@ var beyondKmsgs = map[string]bool{
 }
 
 // oursAlone are fields in tags that only our brokers send: kmsg passes over them.
-var oursAlone = map[string]bool{"WriteTxnMarkersRequest.Number": true}
+var oursAlone = map[string]bool{
+	"WriteTxnMarkersRequest.Number":     true,
+	"FetchRequestPartition.WindowBytes": true,
+	"FetchResponseTags.Covers":          true,
+}
 
 func isBookkeeping(name string) bool { return name == "Version" || name == "UnknownTags" }
 
@@ -324,6 +328,9 @@ func differTags(path string, tags, k reflect.Value, seen map[string]bool) string
 	}
 	for i := range v.NumField() {
 		n := v.Type().Field(i).Name
+		if oursAlone[v.Type().Name()+"."+n] {
+			continue
+		}
 		seen[n] = true
 		if d := differ(path+"."+n, v.Field(i), k.FieldByName(n)); d != "" {
 			return d

@@ -1,0 +1,37 @@
+package wire
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TestPipeliningTags pins the encoding of StreamBus's own Fetch fields, and shows that another decoder skips them.
+func TestPipeliningTags(t *testing.T) {
+	const version = 17
+	request := Append(nil, &FetchRequest{Topics: []FetchRequestTopic{{Partitions: []FetchRequestPartition{{WindowBytes: 4 << 20}}}}}, version)
+	response := Append(nil, &FetchResponse{Topics: []FetchResponseTopic{{Partitions: []FetchResponsePartition{
+		{Tags: &FetchResponseTags{Covers: OffsetRange{From: 7, Next: 9}}},
+	}}}}, version)
+	if tags := "\x01\x90\x4e\x04\x00\x40\x00\x00"; !bytes.Contains(request, []byte(tags)) {
+		t.Errorf("the request % x lacks % x", request, tags)
+	}
+	if tags := "\x01\x90\x4e\x10\x00\x00\x00\x00\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00\x09"; !bytes.Contains(response, []byte(tags)) {
+		t.Errorf("the response % x lacks % x", response, tags)
+	}
+	var req FetchRequest
+	if err := req.Decode(version, request); err != nil || req.Topics[0].Partitions[0].WindowBytes != 4<<20 {
+		t.Errorf("%+v, %v", req, err)
+	}
+	var resp FetchResponse
+	if err := resp.Decode(version, response); err != nil || resp.Topics[0].Partitions[0].Tags.Covers != (OffsetRange{7, 9}) {
+		t.Errorf("%+v, %v", resp, err)
+	}
+	if err := (&kmsg.FetchRequest{Version: version}).ReadFrom(request); err != nil {
+		t.Error(err)
+	}
+	if err := (&kmsg.FetchResponse{Version: version}).ReadFrom(response); err != nil {
+		t.Error(err)
+	}
+}
