@@ -45,7 +45,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		}
 		return early.Session(p)
 	})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
-	o.copies = follow.New(o.copying(store, live))
+	o.copies = follow.New(o.copying(store, live, b.memory.Replication))
 	waits := o.cluster.Waiting
 	b.health.waits.Store(&waits)
 	if err := o.cluster.Open(ctx); err != nil {
@@ -93,7 +93,7 @@ func (o *others) membership(store *meta.Store, live *config.Live) cluster.Option
 }
 
 // copying is how this broker copies partitions that others lead.
-func (o *others) copying(store *meta.Store, live *config.Live) follow.Options {
+func (o *others) copying(store *meta.Store, live *config.Live, bufferBytes int64) follow.Options {
 	c, node := o.config, o.node()
 	return follow.Options{
 		Node: node, Dialer: o.calls.Dialer, Logger: o.logger,
@@ -110,6 +110,7 @@ func (o *others) copying(store *meta.Store, live *config.Live) follow.Options {
 			return throttled(live.View(), store.Image().ByID[at.Topic], node, at.Index)
 		},
 		MaxBytes: c.Int("replica.fetch.response.max.bytes"), Partition: c.Int("replica.fetch.max.bytes"),
+		BufferBytes: bufferBytes,
 	}
 }
 

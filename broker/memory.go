@@ -18,6 +18,14 @@ const (
 	cleanerBytes = 128 << 20
 )
 
+// replicationBytes is the memory for fetch responses from leaders. A standalone broker needs none.
+func replicationBytes(c *config.Config) int64 {
+	if _, clustered := c.BrokersListener(); !clustered {
+		return 0
+	}
+	return 128 << 20
+}
+
 // requestBytes is how many bytes of requests are to be in work at most, as the settings have it.
 func requestBytes(c *config.Config) int64 {
 	if n := c.Long("queued.max.request.bytes"); n > 0 {
@@ -36,7 +44,10 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 		bound = memory.Bound{Bytes: n, By: "GOMEMLIMIT"}
 	}
 	asked := requestBytes(c)
-	plan := memory.Divide(bound.Bytes, memory.Wish{Requests: asked, Opening: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes})
+	plan := memory.Divide(bound.Bytes, memory.Wish{
+		Requests: asked, Opening: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
+		Replication: replicationBytes(c),
+	})
 	admit.SetMemory(plan.Opening)
 	if plan.Heap != math.MaxInt64 {
 		debug.SetMemoryLimit(plan.Heap)

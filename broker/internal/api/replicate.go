@@ -14,8 +14,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// feed is what a follower copies by one connection. It names a partition once, with where it is, and again when what it got is on its disk. So both
-// sides pay for what changes, not for what there is.
+// feed is the leader's side of one follower connection. The follower names a partition once, with its position, and again
+// whenever it has flushed a response. So both sides pay for what changes, not for the number of partitions.
 type feed struct {
 	reader *partition.Reader
 	open   atomic.Int32 // fetches without an answer
@@ -32,10 +32,11 @@ type copied struct {
 	topic wire.UUID
 	index int32
 	epoch batch.Epoch
-	from  batch.Offset
-	most  int
+	most  int          // bytes in one response
 	told  batch.Offset // the high watermark that it knows
 	start batch.Offset // of the leader's log, as far as it knows
+
+	progress partition.Progress
 }
 
 type refusedCopy struct {
@@ -86,14 +87,19 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		for _, in := range t.Partitions {
-			c := copied{t.TopicID, in.PartitionIndex, batch.Epoch(in.CurrentLeaderEpoch), batch.Offset(in.FetchOffset), int(in.PartitionMaxBytes), 0, batch.Offset(in.LogStartOffset)}
-			p, err := r.s.layout.partition(t.TopicID, in.PartitionIndex)
-			if err == nil {
-				err = f.ask(p, c, partition.Position{Broker: req.ReplicaID, Life: req.ReplicaEpoch, Epoch: c.epoch, Last: batch.Epoch(in.LastFetchedEpoch), End: c.from, Start: c.start, Full: c.most < 0}, fit)
+			c := copied{
+				topic: t.TopicID, index: in.PartitionIndex, epoch: batch.Epoch(in.CurrentLeaderEpoch),
+				most: int(in.PartitionMaxBytes), start: batch.Offset(in.LogStartOffset),
 			}
+			p, err := r.s.layout.partition(t.TopicID, in.PartitionIndex)
 			if err != nil {
 				f.answer = append(f.answer, refusedCopy{copied: c, err: err})
+				continue
 			}
+			f.ask(p, c, partition.Position{
+				Broker: req.ReplicaID, Life: req.ReplicaEpoch, Epoch: c.epoch, Last: batch.Epoch(in.LastFetchedEpoch),
+				End: batch.Offset(in.FetchOffset), Start: c.start, Full: c.most < 0,
+			}, int(in.WindowBytes), fit)
 		}
 	}
 	if len(f.answer) > 0 { // an earlier fetch, which waits for records, may say so: until the follower knows it, producers wait for it
@@ -105,23 +111,24 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 	}, nil
 }
 
-// ask takes in one position. Callers hold mu.
-func (f *feed) ask(p *partition.Partition, c copied, at partition.Position, fit partition.Fit) error {
-	if old := f.asked[p]; old != nil && old.epoch == c.epoch {
-		c.told = old.told
-	} else if old := f.behind[p]; old != nil && old.epoch == c.epoch {
-		c.told = old.told
-	}
-	lead := partition.Lead{Partition: p}
-	diverged, err := lead.At(at, fit)
+// ask takes in one position, and the follower's window in bytes. Callers hold mu.
+func (f *feed) ask(p *partition.Partition, c copied, at partition.Position, window int, fit partition.Fit) {
+	diverged, err := partition.Lead{Partition: p}.At(at, fit)
 	if err != nil || diverged != nil {
 		f.forget(p)
 		f.answer = append(f.answer, refusedCopy{copied: c, start: p.Start(), diverged: diverged, err: err})
-		return nil
+		return
 	}
-	f.asked[p], f.behind[p] = &c, &c
-	f.await(p, &c, c.from)
-	return nil
+	known := f.asked[p]
+	if known == nil {
+		known = new(copied)
+	} else if known.epoch == c.epoch {
+		c.told, c.progress = known.told, known.progress
+	}
+	*known = c
+	known.progress.Ack(at.End, window)
+	f.asked[p], f.behind[p] = known, known
+	f.await(p, known, known.progress.Next())
 }
 
 // await has the follower's reader woken when there is something to say of a partition: more records than up to from, or another start.
@@ -134,6 +141,16 @@ func (f *feed) await(p *partition.Partition, c *copied, from batch.Offset) {
 	if p.Start() > c.start { // looked at last: who trims a log wakes only those that wait by then
 		lead.Await(f.reader, batch.NoOffset)
 	}
+}
+
+// pause stops sending a partition until the follower's next acknowledgement. The reader still waits for the end of the
+// epoch or of the partition, so that the feed drops it even if no acknowledgement comes. Callers hold mu.
+func (f *feed) pause(p *partition.Partition, c *copied) {
+	if r := p.Role(); f.gone || !r.Leads() || r.Epoch != c.epoch || p.Err() != nil {
+		f.forget(p)
+		return
+	}
+	partition.Lead{Partition: p}.Await(f.reader, partition.NoMore)
 }
 
 func (f *feed) forget(p *partition.Partition) {
@@ -249,11 +266,16 @@ func (x *replicating) fill() {
 		if c == nil {
 			continue // it was forgotten
 		}
-		if bytes > 0 && bytes >= x.most { // one batch goes however little is asked for, or the follower would never get past it
-			f.await(p, c, c.from) // next time
+		if c.progress.Paused() {
+			f.pause(p, c)
 			continue
 		}
-		span, err := x.read(p, c, x.most-bytes)
+		from := c.progress.Next()
+		if bytes > 0 && bytes >= x.most { // one batch goes however little is asked for, or the follower would never get past it
+			f.await(p, c, from) // next time
+			continue
+		}
+		span, err := partition.Lead{Partition: p}.ReadForFollower(c.epoch, from, min(c.most, x.most-bytes))
 		if err != nil {
 			f.forget(p)
 			x.refuse(refusedCopy{copied: *c, start: p.Start(), err: err})
@@ -266,9 +288,13 @@ func (x *replicating) fill() {
 			f.await(p, c, span.Next()) // the log may end with offsets that were compacted away
 			continue
 		}
-		delete(f.asked, p) // until it has that on its disk
 		bytes += span.Size()
-		x.add(c, p, span.Size())
+		x.add(c, p, span.Size()).Covers = wire.OffsetRange{From: int64(from), Next: int64(span.Next())}
+		if c.progress.Sent(span.Next(), span.Size()); c.progress.Paused() {
+			f.pause(p, c)
+		} else {
+			f.await(p, c, span.Next())
+		}
 		x.spans, x.from = append(x.spans, span), append(x.from, p)
 	}
 	if len(x.resp.Topics) > 0 {
@@ -276,22 +302,15 @@ func (x *replicating) fill() {
 	}
 }
 
-// read reads what is on this disk, whether or not it is committed.
-func (x *replicating) read(p *partition.Partition, c *copied, left int) (engine.Span, error) {
-	if r := p.Role(); !r.Leads() || r.Epoch != c.epoch {
-		return engine.Span{}, partition.ErrNotLeader
-	}
-	return p.Read(c.from, p.Log().FlushedEnd(), min(c.most, left))
-}
-
-// add begins a partition in the answer, with how far it is committed.
-func (x *replicating) add(c *copied, p *partition.Partition, size int) {
+// add begins a partition in the answer, with how far it is committed, and returns its tagged fields.
+func (x *replicating) add(c *copied, p *partition.Partition, size int) *wire.FetchResponseTags {
 	var out wire.FetchResponsePartition
 	out.Default()
 	c.told, c.start = highIn(p, c.epoch), p.Start()
 	out.PartitionIndex, out.HighWatermark, out.LogStartOffset, out.RecordsSize = c.index, int64(c.told), int64(c.start), size
 	out.Tags = x.epoch(c)
 	x.say(c.topic, out)
+	return out.Tags
 }
 
 // highIn is how far a partition is committed, if this broker still leads it in an epoch; else NoOffset: what others have committed since says nothing of

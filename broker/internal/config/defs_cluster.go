@@ -38,7 +38,7 @@ var clusterDefs = []Def{
 		Doc: "How long a partition rests that could not be copied.",
 		Why: "Kafka's 1000 keep a partition for a second from a leader that is there after 100 ms."},
 	{Name: "replica.fetch.max.bytes", Kind: Int, Default: "1048576", Lo: 0, Hi: maxInt32, Others: true,
-		Doc: "The most bytes that are copied of a partition at once. A larger batch is copied all the same."},
+		Doc: "The most bytes of a partition in one fetch response to a follower; a larger batch is sent all the same. The leader keeps up to four times as many bytes in flight."},
 	{Name: "replica.fetch.response.max.bytes", Kind: Int, Default: "10485760", Lo: 0, Hi: maxInt32, Others: true,
 		Doc: "The most bytes that are copied at once, of all partitions of a leader. A larger batch is copied all the same."},
 	{Name: "replica.fetch.wait.max.ms", Kind: Int, Default: "500", Lo: 1, Hi: maxInt32, Importance: High, Others: true,

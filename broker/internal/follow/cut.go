@@ -38,7 +38,7 @@ func (s *source) parted(c *copied, epoch batch.Epoch, in *wire.FetchResponsePart
 	case in.ErrorCode == wire.CodeNone && c.Within(in.Records):
 		run, high := slices.Clone(in.Records), batch.Offset(in.HighWatermark) // the next answer takes their place
 		return func() error {
-			if err := c.Receive(epoch, run); err != nil {
+			if err := c.Receive(epoch, run, nil); err != nil {
 				return err
 			}
 			s.f.received.Add(uint64(len(run)))
@@ -53,7 +53,7 @@ func (s *source) parted(c *copied, epoch batch.Epoch, in *wire.FetchResponsePart
 
 // bringBack has a copy be worked on before it is asked about again. Callers hold mu.
 func (s *source) bringBack(c *copied, back func() error) {
-	c.back = back
+	c.back, c.pipelined, c.continuity, c.unflushed = back, false, partition.Continuity{}, nil
 	s.cuts.due = append(s.cuts.due, c)
 	s.cutMore()
 }

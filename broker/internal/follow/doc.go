@@ -1,17 +1,37 @@
-// Package follow copies partitions from their leaders to this broker.
+// Package follow replicates partitions from their leaders to this broker.
 //
-//	leader                                      this broker
-//	 flushed ──▶ answer to a waiting fetch ──▶  checked, received ──▶ flushed
-//	 high watermark moves ◀── the next fetch says so ◀──────────────────┘
+//	leader                                       this broker
+//	 appended ─┬─▶ response to a waiting fetch ──▶ verified, appended ──▶ flushed
+//	           └─▶ flushed                                                   │
+//	 high watermark moves when both have flushed ◀── the next fetch ◀────────┘
 //
-// There is one connection for each leader, with one fetch at a time. A fetch names the partitions that have come on since the last one, and no
-// others, so an idle partition costs nothing. What all of them got is flushed together, by one group commit.
+// There is one connection for each leader, with up to three fetches outstanding. A fetch names only the partitions that
+// have flushed a response since the last one, so an idle partition costs nothing. One group commit flushes all of them.
 //
-// It does not decide whom to follow (topics does, by the metadata), nor what a log may receive (partition, engine).
+// It does not decide which leader to follow (topics does, by the metadata), nor what a log may receive (partition, engine).
+//
+//	follow.go    Followers: which partition is fetched from which leader
+//	source.go    one leader: the fetch loop, and the state of each partition
+//	line.go      the connection, and its reader
+//	buffer.go    pooled response buffers, from which the engine borrows batches
+//	cut.go       truncation after a divergence
+//	throttle.go  replication quotas, and the sizes of responses and windows
+//	lack.go      logging of an unreachable leader
+//
+// # Pipelining
+//
+// A partition starts with a probe: a fetch without a window, to which the leader responds once, from the fetch offset.
+// After a response has been appended, fetches carry a window (wire.FetchRequestPartition.WindowBytes), and the leader
+// sends up to that many bytes ahead of the acknowledgements (partition.Progress). Any error, truncation, new connection
+// or new leader epoch returns the partition to a probe. A throttled partition only probes. A leader of a release
+// without pipelining ignores the window, and treats every fetch as a probe.
 //
 // # Invariants
 //
-//	F1  A fetch names only what is on this disk (W1 of Kafka's rules with flushed acknowledgements): it is an acknowledgement.
-//	F2  What came for an older role counts for nothing: each answer says in which epoch it was asked for.
-//	F3  An error of one partition lets that one rest, and no other.
+//	F1  A fetch offset is an acknowledgement, so it is never above this broker's flushed end.
+//	F2  A response counts only in the leader epoch in which it was requested. Each response names that epoch.
+//	F3  An error of one partition makes that partition back off, and no other.
+//	F4  A response is appended only if it continues the log (partition.Continuity). The engine cannot check that, because
+//	    compaction leaves gaps between batches.
+//	F5  A probe is sent only when the whole log is flushed, so the leader's divergence check covers all of it.
 package follow

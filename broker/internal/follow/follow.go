@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
 )
@@ -26,6 +27,9 @@ type Options struct {
 	Partition int                           // of one partition in it
 	Logger    *slog.Logger
 
+	// BufferBytes bounds the pooled buffers for responses. Responses that do not fit go to the heap.
+	BufferBytes int64
+
 	// Rate is how many bytes a second may be copied of partitions like this one, until they are in sync; below 0: as many as there are.
 	Rate func(control.Partition) int64
 }
@@ -37,6 +41,7 @@ type Followers struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	budget   *memory.Budget // of buffers
 	throttle throttle
 	received atomic.Uint64
 
@@ -48,7 +53,7 @@ type Followers struct {
 
 // New makes Followers. The caller must call Close.
 func New(o Options) *Followers {
-	f := &Followers{o: o, sources: map[int32]*source{}, of: map[*partition.Partition]*source{}}
+	f := &Followers{o: o, budget: memory.NewBudget(o.BufferBytes), sources: map[int32]*source{}, of: map[*partition.Partition]*source{}}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }

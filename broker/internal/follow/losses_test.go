@@ -70,7 +70,7 @@ func told(index int32, epoch int32, high int64, records ...[]byte) wire.FetchRes
 // hear takes in an answer.
 func (f *follower) hear(all ...wire.FetchResponsePartition) {
 	f.t.Helper()
-	if err := f.s.takeAll(&wire.FetchResponse{Topics: []wire.FetchResponseTopic{{TopicID: wire.UUID(topic), Partitions: all}}}); err != nil {
+	if err := f.s.takeAll(&wire.FetchResponse{Topics: []wire.FetchResponseTopic{{TopicID: wire.UUID(topic), Partitions: all}}}, nil); err != nil {
 		f.t.Fatal(err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
-	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
@@ -44,14 +43,13 @@ type source struct {
 	looked time.Time // at the rates of those that rest
 }
 
-// copied is a partition that is copied. It is asked about, then the leader knows where it is and sends more, then that is flushed, and it is
-// asked about again.
+// copied is a partition that this broker replicates. A fetch names it once at the start, and again after the flush of each
+// response.
 type copied struct {
 	partition.Copy
 	at     control.Partition
-	until  time.Time // it rests until then
-	rate   int64     // for which it does; below 0: for another reason
-	flush  batch.Offset
+	until  time.Time     // it rests until then
+	rate   int64         // for which it does; below 0: for another reason
 	reason error         // why it rests
 	full   bool          // there was no room for what came last
 	early  time.Duration // how long it rested last, for a leader that does not know yet that it leads
@@ -60,6 +58,11 @@ type copied struct {
 	back   func() error  // brings it back to its leader's log, before which it is not asked about; nil: it goes the same way
 	anew   bool          // what is here of it goes first, however late: the leader could not tell that it must
 	free   func()        // to be called when that is over, if it is not copied any more; nil: nobody waits
+
+	pipelined  bool // the last response was appended, so the leader may keep its send position
+	continuity partition.Continuity
+	unflushed  []batch.Offset // the log's end after each response that is not acknowledged yet
+	wet        bool           // it is in source.wet
 }
 
 func newSource(f *Followers, leader int32) *source {
@@ -128,15 +131,14 @@ func (s *source) run() {
 		select {
 		case err := <-answers:
 			if err == nil {
-				err = s.takeAll(&s.line.answer)
+				err = s.takeAll(&s.line.answer, s.line.buffer)
 			}
 			if err != nil {
 				s.broke(err)
 				break
 			}
 			s.lack.over(s)
-			s.line.open--
-			s.line.next <- struct{}{}
+			s.line.done()
 			s.flushed()
 		case <-s.reader.C:
 			s.reader.More(1 << 20)
@@ -146,28 +148,6 @@ func (s *source) run() {
 		case <-s.f.ctx.Done():
 		}
 		timer.Stop()
-	}
-}
-
-// line is a connection to the leader, whose answers a goroutine of its own reads, one at a time.
-type line struct {
-	conn   *peer.Conn
-	began  time.Time
-	open   int // fetches without an answer
-	answer wire.FetchResponse
-	heard  chan error    // an answer has come, or none will
-	next   chan struct{} // it was taken in
-	over   chan struct{}
-}
-
-func (l *line) listen(patience time.Duration) {
-	defer close(l.over)
-	for range l.next {
-		err := l.conn.Hear(patience, &l.answer, fetchVersion)
-		l.heard <- err
-		if err != nil {
-			return
-		}
 	}
 }
 
@@ -195,9 +175,7 @@ func (s *source) broke(err error) {
 
 func (s *source) hangUp() {
 	if s.line != nil {
-		s.line.conn.Close()
-		close(s.line.next)
-		<-s.line.over
+		s.line.close()
 		s.line = nil
 	}
 	s.mu.Lock()
@@ -210,6 +188,7 @@ func (s *source) askAll() {
 	s.asking, s.wet = s.asking[:0], s.wet[:0]
 	s.rests = slices.DeleteFunc(s.rests, func(c *copied) bool { return c.back == nil })
 	for _, c := range s.copies {
+		c.pipelined, c.unflushed, c.wet = false, nil, false
 		if c.back == nil {
 			s.asking = append(s.asking, c)
 		}
@@ -261,11 +240,7 @@ func (s *source) connect(ctx context.Context) error {
 		return err
 	}
 	s.f.o.Met(s.leader)
-	conn.Reuse()
-	s.line = &line{conn: conn, began: time.Now(), heard: make(chan error, 1), next: make(chan struct{}, 1), over: make(chan struct{})}
-	s.line.next <- struct{}{}
-	s.fresh = true
-	go s.line.listen(s.f.o.MaxWait + patience) // ends with hangUp, which waits for it
+	s.line, s.fresh = newLine(conn, s.f.o.MaxWait+patience, s.f.budget), true
 	return nil
 }
 
@@ -280,6 +255,7 @@ func (s *source) request() *wire.FetchRequest {
 	if s.fresh {
 		r.SessionEpoch, s.fresh = 0, false
 	}
+	s.soak() // again: a partition may have been added while the source connected
 	for _, c := range s.asking {
 		if c.left || c.back != nil {
 			continue
@@ -292,7 +268,7 @@ func (s *source) request() *wire.FetchRequest {
 		last := &r.Topics[len(r.Topics)-1]
 		last.Partitions = append(last.Partitions, wire.FetchRequestPartition{
 			PartitionIndex: c.at.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End), LastFetchedEpoch: int32(pos.Last),
-			PartitionMaxBytes: int32(s.most(c)), LogStartOffset: int64(c.start),
+			PartitionMaxBytes: int32(s.most(c)), LogStartOffset: int64(c.start), WindowBytes: int32(s.window(c)),
 		})
 	}
 	for _, at := range s.gone {
@@ -333,8 +309,8 @@ func (s *source) rested() (next time.Duration) {
 	return next
 }
 
-// takeAll takes in an answer.
-func (s *source) takeAll(answer *wire.FetchResponse) error {
+// takeAll takes in a response, whose records lie in buf.
+func (s *source) takeAll(answer *wire.FetchResponse, buf *buffer) error {
 	if answer.ErrorCode != wire.CodeNone {
 		return fmt.Errorf("the leader says %v", answer.ErrorCode)
 	}
@@ -354,19 +330,31 @@ func (s *source) takeAll(answer *wire.FetchResponse) error {
 			if in.ErrorCode == wire.CodeOffsetOutOfRange && !partition.Outrun(c.Log(), batch.Offset(in.LogStartOffset)) {
 				continue // more has come since that was asked, of which the leader hears next
 			}
+			if !c.continuity.Continues(batch.Offset(in.Tags.Covers.From), c.Log().EndOffset()) {
+				s.rewind(c)
+				continue
+			}
 			if back := s.parted(c, epoch, in); back != nil {
 				s.bringBack(c, back)
 				continue
 			}
-			s.take(c, epoch, in)
+			s.take(c, epoch, in, buf)
 		}
 	}
 	return nil
 }
 
+// rewind makes the leader send from this log's end again, after a response that does not continue the log (F4). A
+// partition that is backing off does so when its backoff ends. Callers hold mu.
+func (s *source) rewind(c *copied) {
+	if c.pipelined = false; !time.Now().Before(c.until) {
+		s.asking = append(s.asking, c)
+	}
+}
+
 // take takes in what the leader says of one partition: records, and how far they count. Callers hold mu.
-func (s *source) take(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartition) {
-	err := s.receive(c, epoch, in)
+func (s *source) take(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartition, buf *buffer) {
+	err := s.receive(c, epoch, in, buf)
 	if err != nil {
 		s.rest(c, err)
 		return
@@ -383,7 +371,7 @@ func (s *source) take(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartit
 	c.reason, c.early = nil, 0
 }
 
-func (s *source) receive(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartition) error {
+func (s *source) receive(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartition, buf *buffer) error {
 	switch {
 	case in.ErrorCode == wire.CodeNotLeaderOrFollower, in.ErrorCode == wire.CodeUnknownLeaderEpoch, in.ErrorCode == wire.CodeUnknownTopicID:
 		return fmt.Errorf("%w: it says %v", errEarly, in.ErrorCode)
@@ -392,13 +380,14 @@ func (s *source) receive(c *copied, epoch batch.Epoch, in *wire.FetchResponsePar
 	case len(in.Records) == 0:
 		return nil
 	}
-	if err := c.Receive(epoch, in.Records); err != nil {
+	if err := c.Receive(epoch, in.Records, buf); err != nil {
 		return err
 	}
 	c.full, c.until = false, time.Time{} // whatever it rested for last is over
 	s.f.received.Add(uint64(len(in.Records)))
-	c.flush = c.Log().EndOffset()
-	s.wet = append(s.wet, c)
+	c.pipelined = true
+	c.continuity.Appended(batch.Offset(in.Tags.Covers.Next))
+	s.awaitFlush(c, c.Log().EndOffset())
 	s.slow(c, len(in.Records))
 	return nil
 }
@@ -427,7 +416,7 @@ func (s *source) rest(c *copied, err error) {
 		c.early = min(max(2*c.early, firstRest), pause)
 		pause = c.early
 	}
-	c.until, c.rate = time.Now().Add(pause), -1
+	c.until, c.rate, c.pipelined = time.Now().Add(pause), -1, false
 	s.asking = slices.DeleteFunc(s.asking, func(x *copied) bool { return x == c })
 	if lacks && !c.full && c.back == nil {
 		c.full = true
@@ -446,36 +435,49 @@ func (s *source) rest(c *copied, err error) {
 	c.reason = err
 }
 
-// soak keeps back those of which more has been appended than is on the disk: while this broker led, or by an older leader. A leader that is told of
-// the disk alone sends what follows that, and not what follows here. Callers hold mu.
+// soak holds back the partitions that are to fetch without a window, until their logs are flushed. The leader responds
+// from the fetch offset and compares the logs only up to there, so an unflushed tail from an older epoch would escape
+// the divergence check. Callers hold mu.
 func (s *source) soak() {
 	s.asking = slices.DeleteFunc(s.asking, func(c *copied) bool {
-		end := c.Log().EndOffset()
-		if c.left || c.back != nil || c.Err() != nil || !c.AwaitFlush(s.reader, end) {
+		if c.left || c.back != nil || s.window(c) > 0 || c.Err() != nil {
 			return false
 		}
-		c.flush = end
-		s.wet = append(s.wet, c)
+		end := c.Log().EndOffset()
+		if !c.AwaitFlush(s.reader, end) {
+			return false
+		}
+		c.unflushed = c.unflushed[:0]
+		s.awaitFlush(c, end)
 		return true
 	})
 }
 
-// flushed has those be asked about again that have on the disk what they got.
+// awaitFlush schedules an acknowledgement for when the log is flushed up to end. Callers hold mu.
+func (s *source) awaitFlush(c *copied, end batch.Offset) {
+	if c.unflushed = append(c.unflushed, end); !c.wet {
+		c.wet, s.wet = true, append(s.wet, c)
+	}
+}
+
+// flushed schedules a fetch for the partitions that have flushed at least one whole response.
 func (s *source) flushed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wet = slices.DeleteFunc(s.wet, func(c *copied) bool {
-		if c.left {
-			return true
+		n := 0
+		for n < len(c.unflushed) && !c.left && !c.AwaitFlush(s.reader, c.unflushed[n]) {
+			n++
 		}
-		if c.Err() == nil && c.AwaitFlush(s.reader, c.flush) {
-			return false
-		}
-		if time.Now().Before(c.until) {
+		switch {
+		case n == 0:
+		case time.Now().Before(c.until):
 			s.rests = append(s.rests, c) // throttled
-		} else {
+		default:
 			s.asking = append(s.asking, c)
 		}
-		return true
+		c.unflushed = slices.Delete(c.unflushed, 0, n)
+		c.wet = len(c.unflushed) > 0 && !c.left
+		return !c.wet
 	})
 }

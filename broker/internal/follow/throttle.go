@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -58,6 +59,19 @@ func (s *source) most(c *copied) int {
 		return min(s.f.o.Partition, slowBytes)
 	}
 	return s.f.o.Partition
+}
+
+// windowResponses is the size of the window, in responses of replica.fetch.max.bytes: one that the follower flushes, one
+// that waits for the next flush, and two on the network.
+const windowResponses = 4
+
+// window is how many bytes of a partition the leader may have in flight. With 0, the leader rewinds to the fetch offset
+// and responds once.
+func (s *source) window(c *copied) int {
+	if !c.pipelined || s.rate(c) >= 0 {
+		return 0
+	}
+	return int(min(windowResponses*int64(s.f.o.Partition), math.MaxInt32))
 }
 
 // slow has a partition rest that was copied faster than it may be.

@@ -6,6 +6,7 @@
 //	limit ──▶ requests in work        at most half; outside Go's heap (Buffers)
 //	      ──▶ opening of batches      at most an eighth, at most 16 MiB for each processor
 //	      ──▶ caches and compaction   less than usual where there is little
+//	      ──▶ replication             at most a sixteenth, in a cluster; outside Go's heap (Buffers)
 //	      ──▶ Go                      the rest: the collector keeps below it (GOMEMLIMIT)
 //
 // # Invariants

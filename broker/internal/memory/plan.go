@@ -8,6 +8,8 @@ type Wish struct {
 	Opening  int64 // of compressed batches
 	Cache    int64 // of the newest batches
 	Cleaner  int64 // of a compaction's keys
+
+	Replication int64 // of fetch responses that a follower has not written yet
 }
 
 // Plan is what each gets, in bytes.
@@ -29,7 +31,9 @@ func Divide(limit int64, w Wish) Plan {
 		Opening:  min(w.Opening, limit/8),
 		Cache:    min(w.Cache, limit/16),
 		Cleaner:  min(w.Cleaner, limit/8),
+
+		Replication: min(w.Replication, limit/16),
 	}}
-	p.Heap = (limit - p.Requests - p.Cache) / 5 * 4
+	p.Heap = (limit - p.Requests - p.Cache - p.Replication) / 5 * 4
 	return p
 }

@@ -52,12 +52,20 @@ func (c Copy) within(b batch.Batch) bool {
 	return b.BaseOffset() < here && b.NextOffset() > here && c.log.StartOffset() == here
 }
 
-// Receive appends the leader's batches, which came in an epoch. They are checked, and copied. Errors: ErrNotLeader, engine.ErrCorrupt, those of
-// engine.Replica.Receive.
-func (c Copy) Receive(epoch batch.Epoch, run []byte) error {
+// Buffer is reference-counted memory that holds received batches.
+type Buffer interface {
+	engine.Owner
+	Retain()
+}
+
+// Receive verifies and appends the leader's batches, which came in an epoch. The engine borrows them from run, with one
+// reference to buf for each. If buf is nil, the caller must never change run.
+// Errors: ErrNotLeader, engine.ErrCorrupt, those of engine.Replica.Receive.
+func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
 	if err := c.check(epoch); err != nil {
 		return err
 	}
+	defer c.appended()
 	for len(run) > 0 {
 		b, err := batch.First(run)
 		if err == nil {
@@ -70,8 +78,7 @@ func (c Copy) Receive(epoch batch.Epoch, run []byte) error {
 		if b.LeaderEpoch() > epoch { // a leader that is deposed while it sends has the next one's records where it read, and the logs may part before them
 			return fmt.Errorf("%w: in epoch %d it sent records of epoch %d", ErrNotLeader, epoch, b.LeaderEpoch())
 		}
-		end := b.NextOffset()
-		if end <= c.log.EndOffset() {
+		if b.NextOffset() <= c.log.EndOffset() {
 			continue // a read begins with the whole batch that holds its offset
 		}
 		if c.within(b) {
@@ -84,14 +91,32 @@ func (c Copy) Receive(epoch batch.Epoch, run []byte) error {
 				return err
 			}
 		}
-		if err := engine.ReplicaOf(c.log).Receive(append(batch.Batch(nil), b...), nil); err != nil {
+		if err := c.lend(b, buf); err != nil {
 			return err
 		}
-		c.mu.Lock()
-		c.core.Step(Appended{end})
-		c.mu.Unlock()
 	}
 	return nil
+}
+
+// lend appends one batch without copying it.
+func (c Copy) lend(b batch.Batch, buf Buffer) error {
+	if buf == nil {
+		return engine.ReplicaOf(c.log).Receive(b, nil)
+	}
+	buf.Retain()
+	err := engine.ReplicaOf(c.log).Receive(b, buf)
+	if err != nil {
+		buf.Release()
+	}
+	return err
+}
+
+// appended reports the log's end to the core.
+func (c Copy) appended() {
+	end := c.log.EndOffset()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.core.Step(Appended{end})
 }
 
 // Told takes in how far the leader has committed.

@@ -77,6 +77,7 @@ type Appended struct{ End batch.Offset }
 type Flushed struct{ End batch.Offset }
 
 // Fetched says where the disk of a follower ends, in a life of its broker. It says nothing in another epoch than that in which the logs were compared.
+// End may be above the leader's flushed end, and may arrive before the Appended of the same records.
 type Fetched struct {
 	Epoch  batch.Epoch
 	Broker int32
@@ -361,7 +362,7 @@ func (c *Core) shrink(now time.Time) []int32 {
 	}
 	late := func(b int32) bool {
 		f := c.followers[b]
-		return f != nil && f.end != c.end && now.Sub(f.caughtUp) > c.Lag
+		return f != nil && f.end < c.end && now.Sub(f.caughtUp) > c.Lag
 	}
 	keep := slices.DeleteFunc(slices.Clone(c.role.ISR), late)
 	spare := len(keep) - c.role.least()

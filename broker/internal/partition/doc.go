@@ -9,6 +9,7 @@
 //	partition.go  Partition: the shell. It owns the log, calls Step under its lock, hands completions on.
 //	waiters.go    who waits for records to be committed or flushed, and what they are told. reader.go: who waits for more to read.
 //	lead.go       Lead: what only a leader does. Of it are
+//	    progress.go what the leader has sent to a follower beyond its acknowledgements; pure
 //	    yield.go    appends wait while the partition is handed to another leader
 //	    settle.go   a new leader learns how much was acknowledged
 //	    late.go     records that wait too long, and for whom
@@ -26,10 +27,13 @@
 //	P2  A waiter for offset o is completed with success only when the high watermark is at or above o, with an error only when
 //	    the partition has failed, is closed or is in another epoch; once, in order of offsets.
 //	P3  After Failed nothing is completed with success.
-//	P4  Readers see only records below the high watermark.
+//	P4  Consumers see only records below the high watermark, on the leader and on followers.
 //	P5  From the moment on that a leader is asked to hand over, nothing above the high watermark is acknowledged, not even to who waits for this broker
 //	    alone, until another version of the partition says that it leads still. Whoever is given the lead meanwhile, however late, has it all.
 //	P6  Records are acknowledged in the epoch in which they were appended, or not at all.
+//	P7  Followers may read what the leader is still flushing, and may acknowledge it first. The high watermark still waits
+//	    for the leader's flush. A leader that loses such records never leads in that epoch again (control, C4), so the
+//	    divergence check of the next epoch truncates them, unless a follower that has them becomes the leader.
 //
 // # Locks
 //

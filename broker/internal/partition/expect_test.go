@@ -80,7 +80,7 @@ func TestALeaveEndsWithItsTerm(t *testing.T) {
 			}
 			marker := batch.EndTxnMarker(batch.Abort, id, 3, 1, time.UnixMilli(1))
 			marker.Stamp(1, follows.Epoch)
-			if err := (Copy{p}).Receive(follows.Epoch, marker); err != nil {
+			if err := (Copy{p}).Receive(follows.Epoch, marker, nil); err != nil {
 				t.Fatal(err)
 			}
 			p.Take(Alone(follows.Epoch + 1))

@@ -1,9 +1,11 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
+	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -23,11 +25,32 @@ func (l Lead) Refused() { l.step(Refused{}, nil) }
 // At takes in where a follower is, which may move the high watermark. Errors: those of Role.Meet.
 func (l Lead) At(f Position, fit Fit) (*Diverged, error) {
 	r := l.Role()
-	diverged, err := r.Meet(l.log, f)
+	diverged, err := r.Meet(sendableLog{l.log}, f)
 	if diverged == nil && err == nil {
 		l.step(Fetched{Epoch: r.Epoch, Broker: f.Broker, Life: f.Life, End: f.End, Start: f.Start, Keeps: f.Start < l.Start(), Full: f.Full, Fit: fit, Now: time.Now()}, nil)
 	}
 	return diverged, err
+}
+
+// sendableLog is the history that followers see. It includes the batches that the leader is still flushing, so a
+// follower that is ahead of the leader's flushed end has not diverged.
+type sendableLog struct{ *engine.Log }
+
+func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
+	return engine.ReplicaOf(l.Log).EpochEnd(e)
+}
+
+// ReadForFollower reads batches for a follower in a leader epoch, including those that the leader is still flushing.
+// Errors: ErrNotLeader, those of engine.Replica.Read, and Err once there is nothing left to send.
+func (l Lead) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int) (engine.Span, error) {
+	if r := l.Role(); !r.Leads() || r.Epoch != epoch {
+		return engine.Span{}, ErrNotLeader
+	}
+	span, err := engine.ReplicaOf(l.log).Read(from, maxBytes)
+	if span.Size() == 0 {
+		err = cmp.Or(l.Err(), err)
+	}
+	return span, err
 }
 
 // Trim is Partition.Trim, and tells the followers. With fewer in sync than the topic wants, somebody may lead again who left before, with all that was to
@@ -73,10 +96,10 @@ func (l Lead) Has(broker int32, end batch.Offset) bool {
 	return f != nil && f.end != batch.NoOffset && f.end >= end
 }
 
-// Await has a follower's Reader be given the partition when there is more on this disk than up to from; at once, where there is.
+// Await has a follower's Reader be given the partition when there is more to send than up to from; at once, where there is.
 func (l Lead) Await(r *Reader, from batch.Offset) {
 	l.mu.Lock()
-	waits := l.err == nil && l.core.role.Leads() && l.core.flushed <= from
+	waits := l.err == nil && l.core.role.Leads() && max(l.sendable, l.core.flushed) <= from
 	if waits {
 		l.waiters.followers[r] = from
 	}

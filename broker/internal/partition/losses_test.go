@@ -35,7 +35,7 @@ func TestFlushEndsAfterTheCut(t *testing.T) {
 	}
 	next := records(1)
 	next.Stamp(2, role.Epoch)
-	if err := (Copy{p}).Receive(role.Epoch, next); err != nil {
+	if err := (Copy{p}).Receive(role.Epoch, next, nil); err != nil {
 		t.Fatal(err)
 	}
 	r := NewReader()

@@ -26,6 +26,7 @@ type Partition struct {
 	core      Core
 	err       error // why no waiter can be completed any more; set once
 	waiters   waiters
+	sendable  batch.Offset // followers can read up to here, or up to the flushed end if that is higher
 	toldStart batch.Offset // where this log began when the followers that waited were told last
 	late      late
 }
@@ -63,7 +64,19 @@ func OpenAs(e *engine.Engine, name string, r Role, o engine.LogOptions, peers *P
 // observer keeps the engine's calls out of Partition's own methods.
 type observer struct{ p *Partition }
 
+var _ engine.SendableObserver = observer{}
+
 func (o observer) Flushed(end batch.Offset) { o.p.step(Flushed{end}, nil) }
+
+// Sendable implements engine.SendableObserver. It bypasses the core, because sending commits nothing.
+func (o observer) Sendable(end batch.Offset) {
+	p := o.p
+	p.mu.Lock()
+	p.sendable = end
+	n := news{feed: p.waiters.followers.take(end)}
+	p.mu.Unlock()
+	n.tell(p)
+}
 
 func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", engine.ErrFailed, err)) }
 
@@ -97,6 +110,8 @@ func (p *Partition) step(e Event, err error) {
 		now := p.core.Role()
 		p.role.Store(&now)
 		n.wake = append(n.wake, p.waiters.readers.take(never)...) // they may have to go elsewhere
+	case Cut, Restarted:
+		p.sendable = 0
 	}
 	switch {
 	case fx.Resign:

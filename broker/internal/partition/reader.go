@@ -60,3 +60,6 @@ func (rs readers) take(end batch.Offset) []*Reader {
 
 // never is an end that all wait for in vain.
 const never batch.Offset = 1 << 62
+
+// NoMore is the offset for a Reader that waits for no records, only for a change of the role or the end of the partition.
+const NoMore = never - 1

@@ -33,7 +33,7 @@ func (t Term) Over() bool {
 func (t Term) Ended(ctx context.Context) {
 	r := NewReader()
 	defer t.Forget(r)
-	for t.Await(r, never-1) && !t.Over() {
+	for t.Await(r, NoMore) && !t.Over() {
 		select {
 		case <-r.C: // there is another role
 		case <-ctx.Done():

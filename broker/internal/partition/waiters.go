@@ -52,7 +52,7 @@ type waiters struct {
 	committed queue   // for all replicas
 	alone     queue   // for this broker alone
 	readers   readers // of what is committed
-	followers readers // of what is flushed
+	followers readers // of what is sendable; on a follower, of what is flushed
 }
 
 // news is what some of them are to be told when the lock is released.

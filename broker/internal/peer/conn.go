@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -41,9 +42,7 @@ type Conn struct {
 	ear    *ear
 	header wire.RequestHeader
 	out    []byte
-	heard  int32  // the last request that was answered
-	in     []byte // the last answer, whose place the next one takes; nil: each has its own
-	reuse  bool
+	heard  int32 // the last request that was answered
 }
 
 // Dial connects. Errors: ErrGone, and those of the network.
@@ -130,9 +129,6 @@ func noTLS(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.As(err, &other)
 }
 
-// Reuse has each answer take the place of the last one in memory: what was decoded of that must not be used any more.
-func (c *Conn) Reuse() { c.reuse = true }
-
 // Close ends it, also for who waits.
 func (c *Conn) Close() { _ = c.c.Close() }
 
@@ -160,12 +156,14 @@ func (c *Conn) Tell(ctx context.Context, m wire.Message, version int16) error {
 // Hear waits for the answer to the first request that has none yet, until nothing has come for so long; 0: for ever. However slow the network is, a large
 // answer comes whole: who gave up would ask for the same again. It may be called beside Tell.
 func (c *Conn) Hear(patience time.Duration, answer wire.Message, version int16) error {
-	c.ear.patience = patience
-	var get func(int) []byte
-	if c.reuse {
-		get = c.buffer
-	}
-	frame, err := wire.ReadFrame(c.r, maxAnswer, get)
+	return c.HearInto(patience, answer, version, nil)
+}
+
+// HearInto is Hear into the caller's memory. It calls alloc at most once, with the size of the response. If alloc is nil
+// or returns nil, the response goes to the heap.
+func (c *Conn) HearInto(timeout time.Duration, answer wire.Message, version int16, alloc func(size int) []byte) error {
+	c.ear.patience = timeout
+	frame, err := c.readFrame(alloc)
 	if err != nil {
 		return fmt.Errorf("answer of a broker to %v: %w", answer.Key(), err)
 	}
@@ -197,9 +195,15 @@ func (c *Conn) Ask(ctx context.Context, m wire.Message, version int16, answer wi
 	return nil
 }
 
-func (c *Conn) buffer(n int) []byte {
-	if cap(c.in) < n {
-		c.in = make([]byte, n)
+func (c *Conn) readFrame(alloc func(size int) []byte) ([]byte, error) {
+	prefix, err := c.r.Peek(wire.SizePrefixBytes)
+	if err != nil {
+		return nil, err
 	}
-	return c.in[:n]
+	if size := binary.BigEndian.Uint32(prefix); alloc != nil && size <= maxAnswer {
+		if buf := alloc(int(size)); buf != nil {
+			return wire.ReadFrame(c.r, maxAnswer, func(n int) []byte { return buf[:n] })
+		}
+	}
+	return wire.ReadFrame(c.r, maxAnswer, nil)
 }
