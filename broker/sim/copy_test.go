@@ -29,11 +29,36 @@ type source struct {
 
 type copied struct {
 	r     *replica
-	flush batch.Offset
 	start batch.Offset // of this log, as the leader was told last
 	left  bool
 	back  bool // it is being made anew, and not asked about before that
 	full  bool // there was no room for what came last
+
+	resting    int  // backoffs that have not ended
+	pipelined  bool // the last response was appended
+	continuity partition.Continuity
+	unflushed  []batch.Offset // the log's end after each response that is not acknowledged yet
+}
+
+// fetchAt is what a fetch says of one partition.
+type fetchAt struct {
+	partition.Position
+	window int // in batches, which stand for bytes
+}
+
+// window is how much the leader may have in flight; 0: it rewinds, and responds once.
+func (s *source) window(c *copied) int {
+	if !c.pipelined || s.p.n.legacy {
+		return 0
+	}
+	return 1 + int(c.r.role.Epoch+batch.Epoch(s.p.n.id))%3*4
+}
+
+// awaitFlush schedules an acknowledgement for when the log is flushed up to its current end.
+func (s *source) awaitFlush(c *copied) {
+	if c.unflushed = append(c.unflushed, c.r.log.end); !slices.Contains(s.wet, c) {
+		s.wet = append(s.wet, c)
+	}
 }
 
 // follow copies a replica from a leader from now on; anew: what is here of it goes first.
@@ -95,14 +120,14 @@ func (s *source) ask() {
 	}
 	s.soak()
 	due := len(s.asking) > 0 || len(s.gone) > 0
-	if s.open == 2 || s.open > 0 && !due || s.open == 0 && len(s.copies) == 0 {
+	if s.open == 3 || s.open > 0 && !due || s.open == 0 && len(s.copies) == 0 {
 		return
 	}
 	if s.feed == nil && !s.connect() {
 		s.p.w.after(50*time.Millisecond, s.p, s.wake)
 		return
 	}
-	var at []partition.Position
+	var at []fetchAt
 	var parts []control.Partition
 	for _, c := range s.asking {
 		if c.left {
@@ -112,7 +137,7 @@ func (s *source) ask() {
 		c.r.says(pos.End)
 		c.start = c.r.log.start
 		pos.Life, pos.Start, pos.Full = s.life, c.start, c.full
-		at, parts = append(at, pos), append(parts, c.r.at)
+		at, parts = append(at, fetchAt{pos, s.window(c)}), append(parts, c.r.at)
 	}
 	gone, f := s.gone, s.feed
 	s.asking, s.gone = nil, nil
@@ -121,14 +146,14 @@ func (s *source) ask() {
 	s.wake()
 }
 
-// soak keeps back those of which more has been appended than is on the disk.
+// soak holds back the partitions that are to fetch without a window, until their logs are flushed.
 func (s *source) soak() {
 	s.asking = slices.DeleteFunc(s.asking, func(c *copied) bool {
-		if c.left || c.r.log.flushed == c.r.log.end {
+		if c.left || s.window(c) > 0 || c.r.log.flushed == c.r.log.end {
 			return false
 		}
-		c.flush = c.r.log.end
-		s.wet = append(s.wet, c)
+		c.unflushed = nil
+		s.awaitFlush(c)
 		return true
 	})
 }
@@ -163,7 +188,8 @@ func (p *process) hangUp(with *process) {
 func (s *source) askAll() {
 	s.asking, s.wet = nil, nil
 	for _, at := range inOrder(s.copies) {
-		if c := s.copies[at]; !c.back {
+		c := s.copies[at]
+		if c.pipelined, c.unflushed = false, nil; !c.back {
 			s.asking = append(s.asking, c)
 		}
 	}
@@ -171,13 +197,14 @@ func (s *source) askAll() {
 
 // told is what a leader says of one partition.
 type told struct {
-	at       control.Partition
-	epoch    batch.Epoch // in which it was asked
-	diverged *partition.Diverged
-	err      error
-	start    batch.Offset
-	high     batch.Offset
-	entries  []entry
+	at         control.Partition
+	epoch      batch.Epoch // in which it was asked
+	diverged   *partition.Diverged
+	err        error
+	start      batch.Offset
+	high       batch.Offset
+	entries    []entry
+	from, next batch.Offset // the range that entries cover; a legacy leader does not say
 }
 
 // take takes in an answer. The feed is that of the connection by which it came.
@@ -201,8 +228,14 @@ func (s *source) receive(c *copied, in told) {
 		return
 	}
 	switch {
+	case !s.p.n.legacy && !c.continuity.Continues(in.from, r.log.end):
+		w.plays(responseGap, true)
+		if c.pipelined = false; c.resting == 0 && !c.full {
+			s.asking = append(s.asking, c)
+		}
+		return
 	case in.diverged != nil:
-		s.asking, c.full = append(s.asking, c), false
+		s.startOver(c)
 		if !in.diverged.Keeps(r.log, in.start, 0) {
 			r.restart(in.start)
 		} else {
@@ -212,11 +245,14 @@ func (s *source) receive(c *copied, in told) {
 	case errors.Is(in.err, engine.ErrOffsetOutOfRange) && !partition.Outrun(r.log, in.start):
 		return
 	case errors.Is(in.err, engine.ErrOffsetOutOfRange):
-		s.asking, c.full = append(s.asking, c), false
+		s.startOver(c)
 		r.restart(in.start)
 		return
 	case in.err != nil:
+		c.pipelined = false
+		c.resting++
 		s.rest(c, 200*time.Millisecond)
+		w.after(200*time.Millisecond, s.p, func() { c.resting-- })
 		return
 	}
 	for _, e := range in.entries {
@@ -228,7 +264,7 @@ func (s *source) receive(c *copied, in told) {
 			return
 		}
 		if s.p.n.full { // the leader is to know at once
-			s.asking, c.full = append(s.asking, c), true
+			s.asking, c.full, c.pipelined = append(s.asking, c), true, false
 			return
 		}
 		if e.base < r.log.start && r.log.start == r.log.end {
@@ -242,8 +278,9 @@ func (s *source) receive(c *copied, in told) {
 		r.core.Step(partition.Appended{End: e.next})
 	}
 	if len(in.entries) > 0 {
-		c.flush, c.full = r.log.end, false
-		s.wet = append(s.wet, c)
+		c.full, c.pipelined = false, true
+		c.continuity.Appended(in.next)
+		s.awaitFlush(c)
 		r.flush()
 	}
 	if in.high >= 0 {
@@ -255,6 +292,12 @@ func (s *source) receive(c *copied, in told) {
 			s.rest(c, 5*time.Millisecond)
 		}
 	}
+}
+
+// startOver resets a partition whose log is about to be truncated, and schedules its next fetch.
+func (s *source) startOver(c *copied) {
+	c.full, c.pipelined, c.continuity, c.unflushed = false, false, partition.Continuity{}, nil
+	s.asking = append(s.asking, c)
 }
 
 // rest has a copy be asked about again later.
@@ -285,24 +328,28 @@ func (r *replica) diverge(d partition.Diverged) {
 	}
 	r.p.w.say("broker %d cuts %d from %d to %d, since epoch %d ends at %d", r.p.n.id, r.at.Index, r.log.end, to, d.Epoch, d.End)
 	r.p.w.truth[r.at].cut(r, to)
+	for _, e := range r.log.read(to, r.log.end, 1<<30) {
+		r.p.w.plays(leaderReturns, r.p.w.lostBy[e.value] == r.role.Leader)
+	}
 	r.log.cut(to)
 	r.shown = min(r.shown, r.log.end)
 	r.step(partition.Cut{End: r.log.end})
 }
 
-// dry has those be asked about again that have on the disk what they got.
+// dry schedules a fetch for the partitions that have flushed at least one whole response.
 func (s *source) dry() {
-	n := len(s.wet)
+	due := len(s.asking)
 	s.wet = slices.DeleteFunc(s.wet, func(c *copied) bool {
-		if !c.left && c.r.log.flushed < c.flush {
-			return false
+		n := 0
+		for n < len(c.unflushed) && c.unflushed[n] <= c.r.log.flushed {
+			n++
 		}
-		if !c.left {
+		if c.unflushed = c.unflushed[n:]; n > 0 && !c.left {
 			s.asking = append(s.asking, c)
 		}
-		return true
+		return c.left || len(c.unflushed) == 0
 	})
-	if len(s.wet) < n {
+	if len(s.asking) > due {
 		s.wake()
 	}
 }
@@ -322,13 +369,15 @@ type feed struct {
 type asked struct {
 	r     *replica
 	epoch batch.Epoch
-	from  batch.Offset
+	acked batch.Offset
 	told  batch.Offset
 	start batch.Offset // of the leader's log, as far as the follower knows
+
+	progress partition.Progress
 }
 
 // fetch takes in where a follower is, when it arrives.
-func (f *feed) fetch(gone, parts []control.Partition, all []partition.Position) {
+func (f *feed) fetch(gone, parts []control.Partition, all []fetchAt) {
 	for _, at := range gone {
 		f.forget(at)
 	}
@@ -340,16 +389,22 @@ func (f *feed) fetch(gone, parts []control.Partition, all []partition.Position) 
 			f.answer = append(f.answer, told{at: at, epoch: pos.Epoch, err: partition.ErrNotLeader, high: -1})
 			continue
 		}
-		a := &asked{r: r, epoch: pos.Epoch, from: pos.End, start: pos.Start}
-		if old := f.behind[at]; old != nil && old.epoch == a.epoch {
-			a.told = old.told
+		a := &asked{r: r, epoch: pos.Epoch, acked: pos.End, start: pos.Start}
+		if old := f.asked[at]; old != nil && old.r == r && old.epoch == a.epoch {
+			a.told, a.progress = old.told, old.progress
 		}
-		diverged, err := r.role.Meet(r.log, pos)
+		diverged, err := r.role.Meet(sendableLog{r.log}, pos.Position)
 		if err != nil || diverged != nil {
 			f.forget(at)
 			f.answer = append(f.answer, told{at: at, epoch: pos.Epoch, diverged: diverged, err: err, start: r.log.start, high: -1})
 			continue
 		}
+		f.p.w.plays(ackAhead, pos.End > r.log.flushed)
+		if f.p.n.legacy {
+			f.p.w.plays(oldLeader, pos.window > 0)
+			pos.window = 0
+		}
+		a.progress.Ack(pos.End, pos.window)
 		r.step(partition.Fetched{Epoch: pos.Epoch, Broker: pos.Broker, Life: pos.Life, End: pos.End, Start: pos.Start, Keeps: pos.Start < r.log.start, Full: pos.Full, Fit: fit, Now: f.p.w.time()})
 		f.asked[at], f.behind[at] = a, a
 	}
@@ -361,7 +416,9 @@ func (f *feed) fetch(gone, parts []control.Partition, all []partition.Position) 
 			f.reply(f.highs(nil))
 		}
 	})
-	f.fill()
+	if f.fill(); len(f.waits) > 2 { // the follower needs room for its next acknowledgement
+		f.reply(f.highs(nil))
+	}
 }
 
 func (f *feed) forget(at control.Partition) {
@@ -390,19 +447,22 @@ func (f *feed) fill() {
 	f.answer = nil
 	for _, at := range inOrder(f.asked) {
 		a := f.asked[at]
+		if a.progress.Paused() {
+			continue
+		}
+		from := a.progress.Next()
 		if a.r.gone || !a.r.role.Leads() || a.r.role.Epoch != a.epoch {
 			f.forget(at)
 			out = append(out, told{at: at, epoch: a.epoch, err: partition.ErrNotLeader, high: -1})
 			continue
 		}
-		if a.from < a.r.log.start { // it was let go of since that was asked
+		if from < a.r.log.start { // it was let go of since that was asked
 			f.forget(at)
 			out = append(out, told{at: at, epoch: a.epoch, err: engine.ErrOffsetOutOfRange, start: a.r.log.start, high: -1})
 			continue
 		}
-		if entries := a.r.log.read(a.from, a.r.log.flushed, 1+f.p.w.rng.IntN(5)); len(entries) > 0 {
-			delete(f.asked, at) // until it has that on its disk
-			out = append(out, a.tell(at, entries))
+		if entries := a.r.log.read(from, a.r.log.sendable(), 1+f.p.w.rng.IntN(5)); len(entries) > 0 {
+			out = append(out, f.send(at, a, entries))
 		} else if a.start < a.r.log.start {
 			out = append(out, a.tell(at, nil))
 		}
@@ -410,6 +470,19 @@ func (f *feed) fill() {
 	if len(out) > 0 {
 		f.reply(f.highs(out))
 	}
+}
+
+// send builds the response with a partition's next batches, and moves the send position.
+func (f *feed) send(at control.Partition, a *asked, entries []entry) told {
+	w, out := f.p.w, a.tell(at, entries)
+	from, next := a.progress.Next(), entries[len(entries)-1].next
+	if !f.p.n.legacy {
+		out.from, out.next = from, next
+	}
+	w.plays(severalFetches, from > a.acked)
+	w.plays(oldFollower, f.to.p.n.legacy && next > a.r.log.flushed)
+	a.progress.Sent(next, len(entries))
+	return out
 }
 
 // highs adds the high watermarks that have moved, of partitions of which nothing else is said.
@@ -432,7 +505,5 @@ func (a *asked) tell(at control.Partition, entries []entry) told {
 func (f *feed) reply(out []told) {
 	f.waits = f.waits[1:]
 	f.back.send(func() { f.to.take(f, out) })
-	if len(f.waits) > 0 && len(f.answer) > 0 {
-		f.fill()
-	}
+	f.fill()
 }

@@ -10,6 +10,7 @@
 //	mend_test.go     damaged copies, which are given up and made anew: TestDamage
 //	changes_test.go  people delete records and topics, and take brokers for gone: TestChanges
 //	survival_test.go one broker decides alone, and those that it gave up come back: TestSurvival
+//	pipelining_test.go leaders fail while followers are ahead of their flush, also among brokers of two releases: TestPipelining
 //	log_test.go      the model of a log, which TestModel holds against engine.Log
 //	faults_test.go   what goes wrong
 //	truth_test.go    what must hold, after each step and when all is well again

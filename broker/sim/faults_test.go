@@ -43,13 +43,7 @@ var faults = []func(w *world, n, o *node){
 			w.after(w.between(0, most), p, func() { p.stall(w.between(0, 5*time.Second)) })
 		}
 	},
-	func(w *world, n, _ *node) {
-		if n.p != nil {
-			w.say("the disk of broker %d fails", n.id)
-			n.dead = true
-			w.after(w.between(100*time.Millisecond, 3*time.Second), nil, func() { w.kill(n, w.between(0, 3*time.Second)) })
-		}
-	},
+	(*world).failDisk,
 	func(w *world, n, _ *node) {
 		if n.p != nil && n.p.opened {
 			w.say("broker %d is asked to leave", n.id)
@@ -92,6 +86,15 @@ func (w *world) want(minISR int) {
 		if n.p != nil {
 			n.p.look()
 		}
+	}
+}
+
+// failDisk makes every further flush of a broker fail. Its process ends a little later.
+func (w *world) failDisk(n, _ *node) {
+	if n.p != nil {
+		w.say("the disk of broker %d fails", n.id)
+		n.dead = true
+		w.after(w.between(100*time.Millisecond, 3*time.Second), nil, func() { w.kill(n, w.between(0, 3*time.Second)) })
 	}
 }
 

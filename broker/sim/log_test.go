@@ -19,6 +19,7 @@ type entry struct {
 // log is what engine.Log promises, without a disk: TestModel holds it against one. What lies in [start, flushed) outlives a crash.
 type log struct {
 	start, flushed, end batch.Offset
+	sending             batch.Offset // the end of the batches that a leader is flushing and may send; 0: none
 	fence               batch.Epoch
 	entries             []entry
 	epochs              []epochStart
@@ -56,6 +57,17 @@ func (l *log) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 		e = l.epochs[n-1].epoch
 	}
 	return e, end, true
+}
+
+// sendable is engine.Replica.SendableEnd.
+func (l *log) sendable() batch.Offset { return max(l.sending, l.flushed) }
+
+// sendableLog is the history that a leader compares its followers with.
+type sendableLog struct{ *log }
+
+// EpochEnd is engine.Replica.EpochEnd.
+func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
+	return (&log{flushed: l.sendable(), epochs: l.epochs}).EpochEnd(e)
 }
 
 // append takes records as a leader does.
@@ -97,7 +109,7 @@ func (l *log) cut(to batch.Offset) {
 		to = min(to, l.entries[n].base)
 	}
 	l.entries = l.entries[:n:n]
-	l.end, l.flushed, l.cuts = to, to, l.cuts+1
+	l.end, l.flushed, l.sending, l.cuts = to, to, 0, l.cuts+1
 	l.start = min(l.start, to) // it may lie within the batch that goes
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
 }
@@ -133,7 +145,7 @@ func (l *log) trim(to batch.Offset) {
 // crash leaves what was flushed, and so many of the batches behind that.
 func (l *log) crash(more int) {
 	n := min(l.find(l.flushed)+more, len(l.entries))
-	l.fence = 0
+	l.fence, l.sending = 0, 0
 	if n > 0 {
 		l.end = max(l.entries[n-1].next, l.flushed)
 	} else {

@@ -19,6 +19,8 @@ import (
 
 // node is a machine: what outlives its processes.
 type node struct {
+	legacy bool // it runs a release without pipelining, which sends only flushed records
+
 	w       *world
 	id      int32
 	journal *journal
@@ -126,6 +128,7 @@ type decision struct {
 const tick = 100 * time.Millisecond
 
 func (n *node) start() {
+	n.legacy = n.w.with == pipelining && n.w.chance(5)
 	w := n.w
 	p := &process{
 		n: n, w: w, life: meta.NewUUID(), lines: map[int32]*conn{}, replicas: map[control.Partition]*replica{}, sources: map[int32]*source{},
@@ -189,9 +192,11 @@ func (p *process) stop(why string) {
 	w.say("broker %d ends: %s", n.id, why)
 	p.over, n.p = true, nil
 	p.close()
-	for _, name := range slices.Sorted(maps.Keys(n.logs)) {
-		n.logs[name].crash(w.rng.IntN(4))
-	}
+	p.powerOff(func() {
+		for _, name := range slices.Sorted(maps.Keys(n.logs)) {
+			n.logs[name].crash(w.rng.IntN(4))
+		}
+	})
 	for _, o := range w.nodes {
 		if o.p != nil {
 			o.p.hangUp(p)

@@ -15,6 +15,7 @@ type edit struct{ file, old, new string }
 const (
 	core      = "broker/internal/partition/core.go"
 	position  = "broker/internal/partition/position.go"
+	progress  = "broker/internal/partition/progress.go"
 	brokers   = "broker/internal/control/brokers.go"
 	replicas  = "broker/internal/control/partitions.go"
 	follower  = "broker/sim/copy_test.go"
@@ -29,18 +30,20 @@ type bug struct {
 	edits []edit
 }
 
+var restartKeepsEpoch = []edit{{brokers,
+	"b.Fenced, b.Leaving = true, false\n\tc := r.on(i)\n\talone := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && alone(id) }",
+	"b.Fenced, b.Leaving = old == nil, false\n\tc := r.on(i)",
+}}
+
 // planted are bugs, most of them known from other systems, or from this one.
 var planted = []bug{
 	{"followers report what they have not flushed", []edit{
 		{position, "end := log.FlushedEnd()", "end := log.EndOffset()"},
-		{follower, "if c.left || c.r.log.flushed == c.r.log.end {", "if true {"},
-		{follower, "if !c.left && c.r.log.flushed < c.flush {", "if false {"},
+		{follower, "if c.left || s.window(c) > 0 || c.r.log.flushed == c.r.log.end {", "if true {"},
+		{follower, " && c.unflushed[n] <= c.r.log.flushed {", " {"},
 	}},
 	{"who lacks what the leader began with is in sync (KAFKA-7128)", []edit{{core, "|| f.end < c.start ||", "||"}}},
-	{"a broker that is back at once goes on in its epoch", []edit{{brokers,
-		"b.Fenced, b.Leaving = true, false\n\tc := r.on(i)\n\talone := c.alive\n\tc.alive = func(id int32) bool { return id != b.ID && alone(id) }",
-		"b.Fenced, b.Leaving = old == nil, false\n\tc := r.on(i)",
-	}}},
+	{"a broker that is back at once goes on in its epoch", restartKeepsEpoch},
 	{"followers cut to the high watermark (KIP-101)", []edit{{following, "Flushed: r.log.flushed, Now: r.p.w.time()})\n",
 		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.cut(r.core.HighWatermark())\n		r.step(partition.Cut{End: r.log.end})\n	}\n",
 	}}},
@@ -105,12 +108,24 @@ var plantedSurvival = []bug{
 	{"those that were given up elect a leader", []edit{{"broker/internal/quorum/era.go", "return e.heard > EraOf(e.newest)", "return false"}}},
 }
 
+// plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.
+var plantedPipelining = []bug{
+	{"the high watermark counts only the followers' flushes", []edit{{core, "	least := c.flushed\n", "	least := max(c.flushed, c.end)\n"}}},
+	{"a follower ahead of the leader's flush counts as diverged", []edit{{follower, "Meet(sendableLog{r.log},", "Meet(r.log,"}}},
+	{"a follower keeps records that its leader lost", []edit{{position, " || end < f.End)", ")"}}},
+	{"a leader that lost records keeps its epoch", restartKeepsEpoch},
+	{"a follower appends a response that follows a dropped one", []edit{{progress, "return from <= max(end, c.covered)", "return true"}}},
+	{"the leader does not rewind after a follower's error", []edit{{progress, "= offset, p.inflight[:0], 0", "= max(p.next, offset), p.inflight[:0], 0"}}},
+	{"acknowledgements do not open the window", []edit{{progress, "p.inflight[n].from < offset", "false"}}},
+}
+
 // plans say which tests are to find which bugs.
 var plans = []struct {
 	tests string
 	bugs  []bug
 }{
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedDeals}, {"^TestDamage$", plantedDamage}, {"^TestChanges$", plantedChanges}, {"^TestSurvival$", plantedSurvival},
+	{"^TestPipelining$", plantedPipelining},
 }
 
 // TestPlantedBugsApply checks that each bug still matches the source. TestPlanted, which rebuilds the simulator for each

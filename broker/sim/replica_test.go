@@ -27,6 +27,7 @@ type replica struct {
 	gone bool
 
 	flushing  bool
+	failed    bool      // a flush has failed
 	committed []waiting // for all replicas
 	alone     []waiting // for this broker
 	shown     batch.Offset
@@ -352,6 +353,8 @@ func (r *replica) flush() {
 			return
 		}
 		if r.p.n.dead {
+			r.p.w.plays(flushFails, !r.failed && len(r.replicated(r.log.flushed)) > 0)
+			r.failed, r.log.sending = true, 0
 			r.step(partition.Failed{})
 			return
 		}
@@ -360,6 +363,10 @@ func (r *replica) flush() {
 		}
 		r.flush()
 	})
+	if r.role.Leads() && !r.failed && !r.p.n.legacy && !r.p.w.chance(10) { // the engine's cache may have no room
+		r.log.sending = end
+		r.feed()
+	}
 }
 
 func (r *replica) wrote(end batch.Offset) {

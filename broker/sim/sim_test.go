@@ -31,6 +31,7 @@ const (
 	damage       game = "damage"       // disks lose records, or have no room for more
 	changes      game = "changes"      // people delete records and topics, and brokers come and go
 	survival     game = "survival"     // one decides alone, and the others come back
+	pipelining   game = "pipelining"   // leaders fail while followers are ahead of their flush
 )
 
 // play plays a seed to its end. It gives what did not hold; "": all did.
@@ -95,6 +96,9 @@ func play(t *testing.T, seed uint64, with game, loud bool) (w *world, wrong stri
 		if with == damage && w.chance(3) {
 			w.fill()
 		}
+		if with == pipelining {
+			w.overtake()
+		}
 		if with == changes {
 			w.change()
 		}
@@ -157,7 +161,7 @@ func (w *world) heal() {
 var known = testenv.Size(70, 700)
 
 // shares say how many times fewer seeds are played with something than with nothing: each takes longer, or has less to find.
-var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5}
+var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5, pipelining: 2}
 
 // TestSeeds plays seeds, new ones if it is asked to.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -190,6 +194,7 @@ func seeds(t *testing.T, with game) {
 		return
 	}
 	began, n, steps, acked, ended, commits := time.Now(), 0, 0, 0, 0, 0
+	played := map[schedule]int{}
 	for ; n < count || count == 0 && time.Since(began) < *forFlag; n++ {
 		seed := first + uint64(n)
 		w, wrong := play(t, seed, with, false)
@@ -199,8 +204,16 @@ func seeds(t *testing.T, with game) {
 		for _, x := range w.truth {
 			acked += x.acked
 		}
+		for s, times := range w.played {
+			played[s] += times
+		}
 		if w.deals != nil {
 			ended, commits = ended+len(w.deals.ends), commits+w.deals.commits
+		}
+	}
+	for _, s := range schedules[with] {
+		if t.Logf("%d times: %s", played[s], s); played[s] == 0 {
+			t.Errorf("no seed played this schedule: %s", s)
 		}
 	}
 	t.Logf("%d seeds from %d on, %d steps, %d acknowledged batches, %d transactions, %d commits of offsets, %v", n, first, steps, acked, ended, commits, time.Since(began))
@@ -236,7 +249,7 @@ func TestRepeats(t *testing.T) {
 		return h.Sum64()
 	}
 	for seed := range uint64(6) {
-		for _, with := range []game{plain, transactions, damage, changes, survival} {
+		for _, with := range []game{plain, transactions, damage, changes, survival, pipelining} {
 			if a, b := sum(seed, with), sum(seed, with); a != b {
 				t.Errorf("seed %d was played twice, and went another way (%s)", seed, with)
 			}

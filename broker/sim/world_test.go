@@ -33,6 +33,9 @@ type world struct {
 	values  uint64         // records that were produced
 	means   map[uint64]any // what they mean, by their value, where somebody cares
 
+	played map[schedule]int
+	lostBy map[uint64]int32 // the leader that lost a batch which a follower had, by the batch's value
+
 	with  game
 	deals *deals // nil: nobody has transactions
 
@@ -53,7 +56,7 @@ type limits struct {
 func newWorld(rng *rand.Rand, l limits) *world {
 	w := &world{
 		rng: rng, limits: l, cut: map[[2]int32]bool{}, sums: map[uint64]uint64{}, terms: map[uint64]quorum.Member{}, members: map[quorum.Member]*journal{},
-		truth: map[control.Partition]*truth{}, means: map[uint64]any{},
+		truth: map[control.Partition]*truth{}, means: map[uint64]any{}, played: map[schedule]int{}, lostBy: map[uint64]int32{},
 	}
 	for id := range int32(l.brokers) {
 		w.nodes = append(w.nodes, &node{w: w, id: id + 1, journal: &journal{}, logs: map[string]*log{}})

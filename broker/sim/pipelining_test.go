@@ -1,0 +1,122 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// schedule is an order of events that replication during the leader's flush makes possible.
+type schedule string
+
+const (
+	ackAhead       schedule = "a follower acknowledges records that the leader has not flushed"
+	leaderLoses    schedule = "a leader crashes and loses records that a follower has flushed"
+	leaderReturns  schedule = "such a leader leads again, and the follower truncates those records"
+	flushFails     schedule = "a leader's flush fails after a follower has flushed the records"
+	severalFetches schedule = "several responses of one partition are in flight"
+	responseGap    schedule = "a follower rejects a response that follows a dropped one"
+	oldLeader      schedule = "a pipelining follower fetches from a leader without pipelining"
+	oldFollower    schedule = "a follower without pipelining receives unflushed records"
+)
+
+// schedules lists what the seeds of a game must play. Without it, a change of the model could silently stop testing them.
+var schedules = map[game][]schedule{
+	pipelining: {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
+}
+
+// TestPipelining plays seeds in which leaders fail while followers are ahead of their flush.
+func TestPipelining(t *testing.T) { seeds(t, pipelining) }
+
+// plays counts a schedule if it happens now.
+func (w *world) plays(s schedule, happens bool) {
+	if happens {
+		w.played[s]++
+	}
+}
+
+// overtake slows the disk of a leader, produces a burst so that its followers get ahead, and then injects a fault.
+func (w *world) overtake() {
+	index := int32(w.rng.IntN(w.limits.partitions))
+	topic := w.newest.ByID[w.topic]
+	if topic == nil || topic.Replicas[index].Leader < 1 {
+		return
+	}
+	leader := w.nodes[topic.Replicas[index].Leader-1]
+	other := w.nodes[w.rng.IntN(len(w.nodes))]
+	slow := []*node{leader, leader, other}[w.rng.IntN(3)] // a slow follower fills its window
+	w.say("the disk of broker %d is slow during a burst to %d", slow.id, index)
+	slow.slow = w.between(5*time.Millisecond, 200*time.Millisecond)
+	w.after(time.Second, nil, func() { slow.slow = 0 })
+	for range 5 + w.rng.IntN(30) {
+		w.after(w.between(0, 40*time.Millisecond), nil, func() { w.produce(index, !w.chance(5), func(bool) {}) })
+	}
+	w.run(w.between(time.Millisecond, 40*time.Millisecond), nil)
+	switch w.rng.IntN(6) {
+	case 0:
+		w.kill(leader, w.between(0, 3*time.Second))
+	case 1: // a power cut of the whole cluster; the leader returns last, so it is the last of the ISR and may lead again
+		w.kill(leader, w.between(2*time.Second, 4*time.Second))
+		for _, n := range w.nodes {
+			if n != leader {
+				w.kill(n, 0)
+			}
+		}
+	case 2:
+		w.failDisk(leader, nil)
+	case 3:
+		if leader.p != nil && leader.p.opened {
+			leader.p.resign()
+		}
+	default: // a disk that is full for long enough to drop one response, but not the next
+		slow.slow = 0
+		for range 40 {
+			w.after(w.between(0, 20*time.Millisecond), nil, func() { w.produce(index, true, func(bool) {}) })
+			w.after(w.between(0, 20*time.Millisecond), nil, func() { other.full = w.chance(2) })
+		}
+		w.after(21*time.Millisecond, nil, func() { other.full = false })
+	}
+}
+
+// replicated returns the batches from an offset on that a leader appended in its current epoch and a follower has flushed.
+func (r *replica) replicated(from batch.Offset) (all []entry) {
+	if !r.role.Leads() {
+		return nil
+	}
+	for _, e := range r.log.read(from, r.log.end, 1<<30) {
+		if e.epoch == r.role.Epoch && slices.ContainsFunc(r.p.w.nodes, func(n *node) bool { return n != r.p.n && n.flushed(r.at, e) }) {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// flushed reports whether a broker's disk holds a batch.
+func (n *node) flushed(at control.Partition, e entry) bool {
+	topic := n.w.newest.ByID[at.Topic]
+	if topic == nil {
+		return false
+	}
+	l := n.logs[logName(topic.Name, at.Index)]
+	return l != nil && slices.Contains(l.read(e.base, l.flushed, 1), e)
+}
+
+// powerOff drops a random part of what a broker has not flushed, and notes the records that its followers still have.
+func (p *process) powerOff(crash func()) {
+	ahead := map[*replica][]entry{}
+	for _, r := range p.replicas {
+		ahead[r] = r.replicated(r.log.flushed)
+	}
+	crash()
+	for r, all := range ahead {
+		for _, e := range all {
+			if e.next > r.log.end {
+				p.w.plays(leaderLoses, true)
+				p.w.lostBy[e.value] = p.n.id
+			}
+		}
+	}
+}
