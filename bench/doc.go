@@ -13,6 +13,7 @@
 //	BenchmarkConcurrent_Producers   many connections
 //	BenchmarkConcurrent_Consumers
 //	BenchmarkTLS_Produce, _Consume  the same over TLS and in the clear
+//	BenchmarkReplication_Ack        the latency of acks=all with three replicas over that of one broker, on disks that take 2 ms for a commit
 //	BenchmarkBroker_Idle            topics, and nobody who asks for anything
 //	BenchmarkBroker_Start           from the start of the process until it is ready, after it was stopped in order; -gib=10 for more data
 //	BenchmarkBroker_Burst           a new broker's first GiB at full speed, with more commit-log files and with the default; -gib=2 for more data
