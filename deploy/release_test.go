@@ -115,7 +115,7 @@ func variable(t *testing.T, makefile, name string) string {
 
 var (
 	target = regexp.MustCompile(`(?m)^([a-z][a-z0-9-]*):`)
-	asked  = regexp.MustCompile("(?m)(?:^|[`\\s])make((?: -C \\S+)?(?: [a-z][a-z-]*)+)")
+	asked  = regexp.MustCompile("(?m)(?:^|[`\\s])make((?: -C \\S+)?(?: [a-z][a-z0-9-]*)+)")
 )
 
 // TestMakeTargets: what the workflows, .ci/run and the guides ask of make is there.

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -160,10 +161,13 @@ func network(t *testing.T) (apart bool) {
 }
 
 // scratch returns a directory that looks like the repository to a user of the built programs. It is on tmpfs, so that
-// the brokers run with the session timeout that ships, however busy the disk is.
-func scratch(t *testing.T, repo string) string {
+// the brokers run with the session timeout that ships, however busy the disk is. Only preflight refuses tmpfs.
+func scratch(t *testing.T, repo string, blocks []block) string {
 	t.Helper()
 	dir := testenv.MemDir(t)
+	if slices.ContainsFunc(blocks, func(b block) bool { return strings.Contains(b.text, "bin/preflight") }) {
+		dir = t.TempDir()
+	}
 	links := map[string]string{"bin": testenv.Bin(t)}
 	for _, name := range []string{"scripts", "deploy", "docs"} {
 		links[name] = filepath.Join(repo, name)
@@ -215,7 +219,7 @@ func TestGuides(t *testing.T) {
 			if apart && !slow {
 				t.Parallel() // each has its own ports
 			}
-			out, err := run(t, scratch(t, repo), script(g, repo, all, slow), apart, limit)
+			out, err := run(t, scratch(t, repo, all), script(g, repo, all, slow), apart, limit)
 			if err != nil {
 				t.Errorf("%v\n%s", err, out)
 			}

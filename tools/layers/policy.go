@@ -51,7 +51,7 @@ func (p *Policy) Check(root string) (violations []string, files int, err error) 
 			return err
 		}
 		if d.IsDir() {
-			if base := d.Name(); name != root && (strings.HasPrefix(base, ".") || base == "node_modules") {
+			if base := d.Name(); name != root && (strings.HasPrefix(base, ".") || base == "node_modules" || base == "bin") {
 				return filepath.SkipDir
 			}
 			return nil

@@ -21,7 +21,11 @@ func TestConvergesWithoutKnowingTheEnds(t *testing.T) {
 		var silent, unknown atomic.Bool
 		c.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
-			return r.ResponseKind(), nil, silent.Load()
+			if !silent.Load() {
+				return nil, nil, false
+			}
+			c.SleepControl(func() { time.Sleep(100 * time.Millisecond) }) // a long poll, or the client would spin and stop the clock
+			return r.ResponseKind(), nil, true
 		})
 		c.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
