@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/streambus/streambus/loadscript/internal/mock"
@@ -48,4 +50,22 @@ func readersRest(t *testing.T, c *mock.Broker, opts Options) {
 	if n := refused.Load(); n == 0 || n > most {
 		t.Errorf("%d partitions refused in %v, want %d at most", n, time.Since(begun).Round(time.Millisecond), most)
 	}
+}
+
+// The client that samples a topic backs off too. Without backoff it would spin here and stop the virtual clock.
+func TestSamplingBacksOff(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T) {
+		c := fake(t, kfake.SeedTopics(1, "orders"))
+		var fetches atomic.Int64
+		most := 10 + 2*int64(sampleLimit/restFor)
+		c.Fault(kfake.Fault{
+			Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.UnknownTopicID, Count: int(2 * most),
+			When: func(kmsg.Request) bool { return fetches.Add(1) > 0 },
+		})
+		own := wrote(t.Context(), options(c, Options{}), map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(0)}})
+		if n := fetches.Load(); own["orders"] || n == 0 || n > most {
+			t.Errorf("%d fetches, want at most %d; written by runs: %t", n, most, own["orders"])
+		}
+	})
 }

@@ -211,7 +211,9 @@ func wrote(ctx context.Context, opts Options, from map[string]map[int32]kgo.Offs
 	defer cancel()
 	seen, strange := map[string]map[int32]bool{}, map[string]bool{}
 	for left > 0 && ctx.Err() == nil {
-		client.PollFetches(ctx).EachPartition(func(p kgo.FetchTopicPartition) {
+		fetches := client.PollFetches(ctx)
+		rest(client, fetches) // another run may have deleted the topic
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if len(p.Records) == 0 || seen[p.Topic][p.Partition] {
 				return
 			}
