@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,7 +135,8 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		Dir:      c.DataDir(), FS: b.o.FS, IO: c.Value("disk.io").Raw, Logger: b.o.Logger, ReserveBytes: reserve,
 		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: c.Int("commit.log.files"),
 		TidyInterval: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.points.Disk(), Now: b.now,
-		CacheBytes: b.memory.Cache, CleanerBytes: int(b.memory.Cleaner),
+		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), CleanerBytes: int(b.memory.Cleaner),
+		WriteOnceBytes:     c.Long("write.once.min.bytes"),
 		ProducerExpiration: millis(c, "producer.id.expiration.ms"),
 	})
 	if err != nil {

@@ -44,10 +44,11 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 		bound = memory.Bound{Bytes: n, By: "GOMEMLIMIT"}
 	}
 	asked := requestBytes(c)
-	plan := memory.Divide(bound.Bytes, memory.Wish{
+	wish := memory.Wish{
 		Requests: asked, Opening: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
-		Replication: replicationBytes(c),
-	})
+		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"),
+	}
+	plan := memory.Divide(bound.Bytes, wish)
 	admit.SetMemory(plan.Opening)
 	if plan.Heap != math.MaxInt64 {
 		debug.SetMemoryLimit(plan.Heap)
@@ -55,6 +56,9 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	if plan.Requests < asked {
 		log.Info("requests in work may have half of the memory that there is, which is less than queued.max.request.bytes",
 			"limit", bound, "requests_bytes", plan.Requests)
+	}
+	if plan.LargeCache < wish.LargeCache {
+		log.Info("large.batch.cache.bytes is capped at a sixteenth of the memory limit", "limit", bound, "cache_bytes", plan.LargeCache)
 	}
 	return plan
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 const day = 24 * time.Hour
@@ -17,7 +18,7 @@ const day = 24 * time.Hour
 // what runs in them runs in other tests too.
 func daysPass(t *testing.T) {
 	t.Helper()
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("it goes through days, and the race detector makes seconds long")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // deed is something that is done with a log, in steps. Whatever ends the process in the middle, the next one finds the log as the last step that was done
@@ -236,7 +237,7 @@ func (d *deed) do(e *Engine, l *Log) (done int, err error) {
 // anywhere calls f for each deed with 1, 2, …, until it says that the deed has fewer operations.
 func anywhere(t *testing.T, f func(t *testing.T, d *deed, outcomes []string, n int64) (more bool)) {
 	step := int64(1)
-	if raceEnabled || testing.Short() {
+	if testenv.Race || !testenv.Nightly() {
 		step = 7
 	}
 	for _, d := range deeds {

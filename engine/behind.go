@@ -31,6 +31,7 @@ type behind struct {
 	bytes  int64     // of all logs
 	waits  logQueue  // logs with batches behind, the oldest first
 	urgent logQueue  // those that have enough for one write
+	timed  bool      // the segment goroutine will look at waits by itself
 	off    bool      // nobody writes any more
 
 	wake chan struct{}
@@ -85,11 +86,14 @@ func (q *logQueue) pop() *Log {
 	return l
 }
 
-// add notes what a group has brought logs, and says whether the segment goroutine should hurry.
+// add notes what a group has brought logs, and says whether to wake the segment goroutine: to write, or to start its timer.
 func (q *behind) add(shares []share) (due bool) {
 	q.mu.Lock()
 	for i := range shares {
 		g := &shares[i]
+		if g.placed {
+			continue
+		}
 		l := g.log
 		q.bytes += g.bytes
 		l.debt.bytes += g.bytes
@@ -102,7 +106,7 @@ func (q *behind) add(shares []share) (due bool) {
 			q.urgent.push(l)
 		}
 	}
-	due = q.urgent.len() > 0 || q.bytes > q.soft
+	due = q.urgent.len() > 0 || q.bytes > q.soft || !q.timed && q.waits.len() > 0
 	q.mu.Unlock()
 	return due
 }
@@ -177,6 +181,14 @@ func (q *behind) waiting() int {
 	return q.waits.len()
 }
 
+// needsTimer reports whether a log waits. If none does, add reports the next one.
+func (q *behind) needsTimer() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.timed = q.waits.len() > 0
+	return q.timed
+}
+
 // stop lets nobody wait any more.
 func (q *behind) stop() {
 	q.mu.Lock()
@@ -188,8 +200,7 @@ func (q *behind) stop() {
 // run is the segment goroutine: it writes what is behind, until the engine stops or the disk fails.
 func (q *behind) run(vol *volume.Volume) {
 	defer q.stop()
-	tick := time.NewTicker(longBehind)
-	defer tick.Stop()
+	var tick <-chan time.Time // nil while no log waits, so that an idle engine does not wake up
 	for late := 0; ; {
 		if l := q.next(&late); l != nil {
 			err := l.writeOut()
@@ -204,10 +215,13 @@ func (q *behind) run(vol *volume.Volume) {
 			}
 			continue
 		}
+		if tick == nil && q.needsTimer() {
+			tick = time.After(longBehind)
+		}
 		select {
 		case <-q.wake:
-		case <-tick.C:
-			late = q.waiting()
+		case <-tick:
+			tick, late = nil, q.waiting()
 		case <-vol.Stopped():
 			return
 		case <-vol.Failed():
@@ -291,7 +305,16 @@ func (w pen) run(p *part, run []pending) error {
 	if err != nil {
 		return err
 	}
-	w.wrote(p, run)
+	if l.e.direct.Load() && l.opts().Durability == Fsync {
+		for i, pos := 0, p.seg.Size(); i < len(run); i++ {
+			p.seg.Draft(run[i].b, pos)
+			pos += int64(len(run[i].b))
+		}
+	}
+	l.mu.Lock()
+	w.wrote(p, run, p.seg.Append)
+	p.dirty = true
+	l.mu.Unlock()
 	for i := range run {
 		if run[i].own != nil {
 			run[i].own.Release()
@@ -301,14 +324,13 @@ func (w pen) run(p *part, run []pending) error {
 	return nil
 }
 
-// wrote is what follows in memory. A recap that was drafted for the end of one of the batches is whole then.
-func (w pen) wrote(p *part, run []pending) {
-	l, elapsed := w.l, w.l.e.vol.Elapsed()
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// wrote makes batches readable in their segment, by add. A recap that was drafted for the end of one of them is whole then. The caller
+// holds the log's lock.
+func (w pen) wrote(p *part, run []pending, add func(h batch.Batch, size int64)) {
+	l := w.l
 	for i := range run {
 		b := run[i].b
-		p.seg.Append(b, int64(len(b)))
+		add(b, int64(len(b)))
 		l.account.sinceRecap += int64(len(b))
 		next := b.NextOffset()
 		drafted := next == l.account.draft.at
@@ -323,7 +345,7 @@ func (w pen) wrote(p *part, run []pending) {
 			l.todo.want(wantRecap)
 		}
 	}
-	p.dirty, p.touched = true, elapsed
+	p.touched = l.e.vol.Elapsed()
 	l.account.lsn = max(l.account.lsn, run[len(run)-1].at)
 	for i, q := range l.shelf.parts[:len(l.shelf.parts)-1] {
 		if q == p && l.core.Written == l.shelf.parts[i+1].seg.Base { // whole

@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // The facts that the benchmarks rest on, as counts, so that they hold on any machine.
@@ -276,7 +277,7 @@ const mostAllocs = 0.05
 // TestAppendDoesNotAllocate counts the allocations of the whole process while batches go through the engine. Checkpoints allocate, too: how many there are
 // depends on how many batches come together in a group, so the least of some times counts.
 func TestAppendDoesNotAllocate(t *testing.T) {
-	if underRace {
+	if testenv.Race {
 		t.Skip("the race detector makes allocations of its own")
 	}
 	const rounds, inFlight = 200, 64

@@ -159,7 +159,7 @@ func (c *checkpoints) settle(work []due) error {
 }
 
 // writeBackPiece is how much a checkpoint has the disk write at once, in bytes. A sync of all of it would be a burst of hundreds of MiB, in
-// which a flush of the commit log waits 60 to 110 ms (bench/direct); behind a piece it waits a quarter of one.
+// which a flush of the commit log waits 60 to 110 ms; behind a piece it waits a quarter of one.
 const writeBackPiece = 256 << 10
 
 // writeBack brings what was written to the disk in pieces, one at a time, so that little is left for the sync.

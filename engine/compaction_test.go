@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func keyed(key, value string, ms int64) batch.Batch {
@@ -205,10 +206,7 @@ const young = 1_900_000_000_000
 
 // A power cut at any operation of a compaction leaves the last value of every key, and a log that goes on.
 func TestCompactionCutAnywhere(t *testing.T) {
-	seed := *crashSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*crashSeed)
 	t.Logf("repeat: go test ./engine -run '^%s$' -crash.seed=%d", t.Name(), seed)
 	for n := int64(0); ; n++ {
 		rng := rand.New(rand.NewPCG(seed, uint64(n)))

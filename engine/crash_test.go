@@ -18,11 +18,12 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
-	crashSeed   = flag.Uint64("crash.seed", 0, "seed of the first crash history; 0 draws one")
-	crashStates = flag.Int("crash.states", 20_000, "how many crash states to try")
+	crashSeed   = flag.Uint64("crash.seed", 0, "seed of the first crash history; 0: the tier's")
+	crashStates = flag.Int("crash.states", testenv.Size(200, 20_000), "how many crash states to try")
 )
 
 var errPowerCut = errors.New("power cut")
@@ -62,14 +63,8 @@ func keyOf(value string) string {
 // the recovery), and checks what comes back against the model (E6): all that was acknowledged, nothing that was not appended,
 // no dropped log.
 func TestCrashAnywhere(t *testing.T) {
-	seed := *crashSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*crashSeed)
 	n := *crashStates
-	if testing.Short() {
-		n = min(n, 200)
-	}
 	recovered := 0
 	for i := range n {
 		rng := rand.New(rand.NewPCG(seed+uint64(i), 1))
@@ -109,14 +104,17 @@ func (c *cutter) rule(op disk.Op, name string) error {
 
 func crashOptions(fs disk.FS) Options {
 	return Options{FS: fs, Dir: "/d", CommitFileBytes: 64 << 10, CommitFiles: 3, GroupBytes: 16 << 10, ReserveBytes: -1, CacheBytes: 64 << 10,
+		WriteOnceBytes: 2500, LargeCacheBytes: 256 << 10,
 		CleanerBytes: 16 << 10, CleanBytesPerSecond: 1 << 40, TidyInterval: 1000 * time.Hour, lackRetry: time.Millisecond}
 }
 
-// otherOptions are crashOptions with another size and number of commit-log files: who starts an engine may have changed them.
+// otherOptions are crashOptions with another write path, and another size and number of commit-log files: who starts an engine may have changed them.
 func otherOptions(rng *rand.Rand, fs disk.FS) Options {
 	o := crashOptions(fs)
 	o.CommitFileBytes <<= rng.IntN(2)
 	o.CommitFiles = 2 + rng.IntN(3)
+	o.IO = []string{"auto", "auto", "sync"}[rng.IntN(3)]
+	o.WriteOnceBytes = []int64{1, 2500, 2500, -1}[rng.IntN(4)]
 	return o
 }
 

@@ -7,6 +7,7 @@ import (
 	"io"
 	"path"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
@@ -25,8 +26,9 @@ type Engine struct {
 	vol       *volume.Volume
 	debts     volume.Debts // for room; the committer knows its own
 	lock      io.Closer
-	ring      io.Closer         // of io_uring; does nothing where there is none
-	io        string            // IO
+	ring      io.Closer // of io_uring; does nothing where there is none
+	io        ioPath
+	direct    atomic.Bool       // placed batches bypass the page cache
 	committer *commit.Committer // of the logs that are Fsync, and of what happens to logs
 	unlogged  *commit.Committer // of the others
 	cache     *tail.Cache       // of the newest small batches
@@ -115,9 +117,10 @@ func (e *Engine) begin(ctx context.Context) error {
 	if err := e.openCaches(); err != nil {
 		return err
 	}
+	e.probeDirect()
 	e.committer, err = commit.Start(commit.Options{
 		FS: e.o.FS, Dir: path.Join(e.o.Dir, folder.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
-		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Target: &publisher{e: e},
+		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
 	}, r.End)
 	if err != nil {
 		e.closeCaches()

@@ -25,6 +25,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
@@ -997,10 +998,7 @@ func TestMaxTimestampBesideAppends(t *testing.T) {
 			}
 		}
 	})
-	looks := 10_000
-	if testing.Short() {
-		looks = 300 // each takes longer than the one before
-	}
+	looks := testenv.Size(300, 10_000) // each takes longer than the one before
 	for last, i := int64(0), 0; i < looks; i++ {
 		got, ok, err := l.MaxTimestamp()
 		if err != nil || !ok || got.Timestamp < last {

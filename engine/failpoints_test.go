@@ -14,22 +14,17 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var fullSeed = flag.Uint64("full.seed", 0, "seed of TestFullNowAndThen; 0 draws one")
+var fullSeed = flag.Uint64("full.seed", 0, "seed of TestFullNowAndThen; 0: the tier's")
 
 // TestFullNowAndThen fills the disk to the last byte at any moment, also while the engine has only just begun, and gives the room back,
 // again and again, while logs are made and their durability changes: all of that is refused whole or done, the engine lives, everything that
 // was acknowledged is read, and after each time appends are taken again (E5). In the end it is closed, or killed on a full disk.
 func TestFullNowAndThen(t *testing.T) {
-	seed := *fullSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	rounds := 60
-	if testing.Short() {
-		rounds = 15
-	}
+	seed := testenv.Seed(*fullSeed)
+	rounds := testenv.Size(15, 60)
 	refused := 0
 	for i := range uint64(rounds) {
 		synctest.Test(t, func(t *testing.T) { // a checkpoint for which there was no room is tried again a second later

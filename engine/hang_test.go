@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // hanging is a disk on which one operation does not answer.
@@ -36,7 +37,7 @@ func hangingDisk(kind disk.Op) *hanging {
 // new segment. Whenever somebody waits, Flushing says for how long.
 func TestFlushingSaysThatTheDiskHangs(t *testing.T) {
 	step := int64(1)
-	if raceEnabled {
+	if testenv.Race {
 		step = 7
 	}
 	for _, kind := range []disk.Op{"write", "sync", "allocate", "create"} {
@@ -50,7 +51,7 @@ func TestFlushingSaysThatTheDiskHangs(t *testing.T) {
 				}
 			})
 		}
-		if waited == 0 && !raceEnabled {
+		if waited == 0 && !testenv.Race {
 			t.Errorf("no append has waited for %s", kind)
 		}
 	}
@@ -98,7 +99,7 @@ func hangOnce(t *testing.T, kind disk.Op, n int64) (waits, there bool) {
 // replaced, all return.
 func TestAFencedLeaderWaitsForNoDisk(t *testing.T) {
 	step := int64(3)
-	if raceEnabled {
+	if testenv.Race {
 		step = 7
 	}
 	for _, kind := range []disk.Op{"write", "sync", "allocate", "create"} {
@@ -149,7 +150,7 @@ func TestAFencedLeaderWaitsForNoDisk(t *testing.T) {
 				}
 			})
 		}
-		if fenced == 0 && !raceEnabled {
+		if fenced == 0 && !testenv.Race {
 			t.Errorf("no append has waited for %s", kind)
 		}
 	}

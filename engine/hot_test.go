@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // The newest batches are found, and small ones given, without a system call; what is older is read, and is the same.
@@ -67,7 +68,7 @@ func TestTailIsReadWithoutSystemCalls(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() {
 		s, _ := l.Read(890, 900, 1000)
 		s.Release()
-	}); n > 0 && !raceEnabled {
+	}); n > 0 && !testenv.Race {
 		t.Errorf("%.0f allocations a read", n)
 	}
 	if err := e.Close(); err != nil {

@@ -11,16 +11,16 @@ func TestRingAskedFor(t *testing.T) {
 	switch {
 	case err != nil && !strings.Contains(err.Error(), "`auto`"):
 		t.Errorf("it does not say what to do: %v", err)
-	case err == nil && how != ringWords:
-		t.Errorf("it is opened with %s", how)
+	case err == nil && how.backEnd != ringWords:
+		t.Errorf("it is opened with %s", how.backEnd)
 	case err == nil:
 		if err := ring.Close(); err != nil {
 			t.Error(err)
 		}
 	}
 	ring, how, err = chooseIO(&Options{IO: "auto"})
-	if err != nil || how != IO() {
-		t.Fatalf("%s, want %s: %v", how, IO(), err)
+	if err != nil || how.backEnd != IO() {
+		t.Fatalf("%s, want %s: %v", how.backEnd, IO(), err)
 	}
 	if err := ring.Close(); err != nil {
 		t.Error(err)

@@ -17,11 +17,12 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/volume"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
-	lackSeed   = flag.Uint64("lack.seed", 0, "seed of the first history of TestLackAnywhere; 0 draws one")
-	lackStates = flag.Int("lack.states", 400, "how many histories it goes through")
+	lackSeed   = flag.Uint64("lack.seed", 0, "seed of the first history of TestLackAnywhere; 0: the tier's")
+	lackStates = flag.Int("lack.states", testenv.Size(50, 400), "how many histories it goes through")
 )
 
 // scarce is a process that has no descriptor left, no memory, or no room on its disk now and then: one in so many of the operations that need
@@ -67,14 +68,8 @@ func (s *scarce) relieve() {
 // needs some. That is never the disk's end: what is refused can be asked for again, what must be done is tried again, and nothing is
 // forgotten meanwhile: after a restart, with or without a power cut, the model is what is there.
 func TestLackAnywhere(t *testing.T) {
-	seed := *lackSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*lackSeed)
 	n := *lackStates
-	if testing.Short() {
-		n = min(n, 50)
-	}
 	struck := map[disk.Op]int{}
 	for i := range uint64(n) {
 		if err := lackOnce(rand.New(rand.NewPCG(seed+i, 3)), struck); err != nil {

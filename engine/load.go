@@ -196,6 +196,9 @@ func (x *loading) learnGoing(next batch.Offset) error {
 			at = h.NextOffset()
 			return x.learn.Note(h, nil)
 		})
+		if errors.Is(err, ErrCorrupt) && at == end { // only padding is left
+			continue
+		}
 		if errors.Is(err, ErrCorrupt) || err == nil && at < end && !x.s.Compacted {
 			x.recap, x.learn = nil, memory.Learner{}
 			return nil

@@ -15,13 +15,14 @@ import (
 // Options configure an Engine. Zero values mean the defaults given.
 type Options struct {
 	Dir                 string           // data directory; created when missing
-	IO                  string           // "auto": io_uring where it is granted; "uring": that or an error; "sync": system calls; default auto
+	IO                  string           // "auto": io_uring and direct I/O where they are granted; "uring": io_uring or an error; "sync": buffered system calls; default auto
 	FS                  disk.FS          // default: the real file system
 	Failpoints          *disk.Failpoints // laid over the disk, for tests of what a slow or full one does to the program above; default: none, at no cost
 	Logger              *slog.Logger     // default: discard
 	CommitFileBytes     int64            // size of one commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
 	CommitFiles         int              // how many of them circulate at most; default 4, minimum 2
-	GroupBytes          int              // the most that one group commit writes; default 4 MiB
+	GroupBytes          int              // the most that one group commit writes; default 16 MiB
+	WriteOnceBytes      int64            // a log's share of a group goes straight to its segment from this size on; default 48 KiB, 256 KiB without direct I/O; -1 = never
 	QueueBytes          int64            // the most that may wait for the committer; Append blocks beyond it; default 64 MiB
 	CacheBytes          int64            // memory for the newest small batches of all logs; default 64 MiB; -1 = none
 	LargeCacheBytes     int64            // memory for the newest large batches, which bypass the page cache; default 256 MiB; -1 = none
@@ -52,7 +53,7 @@ func (o *Options) defaults() {
 	}
 	setDefault(&o.CommitFileBytes, 256<<20)
 	setDefault(&o.CommitFiles, 4)
-	setDefault(&o.GroupBytes, 4<<20)
+	setDefault(&o.GroupBytes, 16<<20)
 	setDefault(&o.QueueBytes, 64<<20)
 	setDefault(&o.ReserveBytes, 64<<20)
 	setDefault(&o.CacheBytes, 64<<20)

@@ -31,6 +31,12 @@ type part struct {
 	lastPos int64         // where the last batch begins; -1: there is none
 	lastCRC uint32        // the CRC that stands in it
 	damage  []Damage      // what is not served any more, by offset
+	final   int64         // its size when all batches are written; set when it is rolled
+
+	// Owned by the committing goroutine.
+	linked     bool   // its name is known to be durable
+	partial    []byte // the bytes of its last page, up to partialEnd, after a direct write
+	partialEnd int64
 }
 
 func newPart(l *Log, seg *segment.Segment) *part { return &part{log: l, seg: seg, lastPos: -1} }
@@ -50,13 +56,14 @@ func (x *shelf) giveBackRoom() error {
 		return nil
 	}
 	p := x.parts[len(x.parts)-1]
-	l.mu.Unlock()
 	size := p.seg.Size()
-	if size == p.seg.Allocated() {
+	padded := p.seg.Padded(size)
+	l.mu.Unlock()
+	if size == p.seg.Allocated() && !padded {
 		return nil
 	}
 	_, written, dated := p.seg.Times()
-	if err := p.seg.Truncate(size); err != nil { // cuts nothing
+	if err := p.seg.Truncate(size); err != nil { // cuts only padding
 		return err
 	}
 	if dated == nil {

@@ -1,6 +1,9 @@
 package engine
 
 import (
+	"cmp"
+
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
@@ -10,24 +13,34 @@ type publisher struct {
 	e        *Engine
 	unlogged bool          // groups are written to their segments in the place of a flush
 	shares   []share       // of the current group
+	syncs    []disk.SyncOp // of the placed shares
+	run      []pending     // scratch
 	held     []*tail.Chunk // pinned until the current group is flushed
 }
 
 var _ commit.Target = (*publisher)(nil)
 
-// Write does what precedes the flush of a group. It writes an unlogged group to its segments, and makes a logged one sendable.
-func (t *publisher) Write(group []commit.Entry) error {
+// Write does what precedes the flush of a group. It writes an unlogged group to its segments. Of a logged one it places the large
+// shares, and makes all sendable.
+func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
 	if err := t.e.Err(); err != nil { // found elsewhere on the same disk
-		return err
+		return nil, err
 	}
 	t.split(group)
+	if err := unpadRolled(group); err != nil {
+		return nil, err
+	}
 	if t.unlogged {
-		return t.writeUnlogged(group)
+		return nil, t.writeUnlogged(group)
 	}
-	for i := range t.shares {
-		t.offer(&t.shares[i], group)
+	var err error
+	for i := 0; i < len(t.shares) && err == nil; i++ {
+		if err = t.place(&t.shares[i], group, q); err == nil {
+			t.offer(&t.shares[i], group)
+		}
 	}
-	return nil
+	syncs, werr := t.awaitPlaced(group, q)
+	return syncs, cmp.Or(err, werr)
 }
 
 // writeUnlogged does one write for each run of batches that lie together.
@@ -44,8 +57,8 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 	return nil
 }
 
-// Flushed makes a group readable and tells the observers (E1). The batches of a logged group are behind from now on; those of an
-// unlogged one are written, and not ours any more.
+// Flushed makes a group readable and tells the observers (E1). Batches in the frame are behind from now on; placed and unlogged
+// ones are in their segments.
 func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	if err := t.e.Err(); err != nil { // found elsewhere on the same disk
 		return err
@@ -53,7 +66,11 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 	t.e.checkpoints.due.Store(true)
 	if !t.unlogged {
 		for i := range t.shares {
-			t.enlist(&t.shares[i], group, at)
+			if s := &t.shares[i]; s.placed {
+				t.publishPlaced(s, group, at)
+			} else {
+				t.enlist(s, group, at)
+			}
 		}
 	}
 	for i := range group {
@@ -88,6 +105,7 @@ func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
 		b, own := entry.Batch, entry.Owner
 		base, next := b.BaseOffset(), b.NextOffset()
 		entry.Owner = nil
+		l.account.placing = l.account.placing || entry.Announce
 		if !t.unlogged || closed {
 			l.core.Flush(next)
 		}
@@ -101,10 +119,15 @@ func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
 		if chunk, ok := own.(*tail.Chunk); ok {
 			ref = chunk.Ref(b)
 		}
-		l.recent.Add(tail.Entry{Base: base, Next: next, Segment: entry.Segment, Position: entry.Position, Size: int32(len(b)), Ref: ref})
+		l.recent.Add(recentEntry(entry, ref))
 		l.memory.Epochs.Add(b.LeaderEpoch(), base)
 		l.behind = append(l.behind, pending{b: b, part: entry.Ref.(*part), own: own, at: at})
 	}
+}
+
+func recentEntry(e *commit.Entry, ref tail.Ref) tail.Entry {
+	b := e.Batch
+	return tail.Entry{Base: b.BaseOffset(), Next: b.NextOffset(), Segment: e.Segment, Position: e.Position, Size: int32(len(b)), Ref: ref}
 }
 
 // tell tells the observer how far the log is flushed, and whoever waits for all to be told.

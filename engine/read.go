@@ -175,11 +175,17 @@ func (r *reading) recent() (s Span, ok, behind bool) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	first, ok := l.recent.Find(r.from)
-	if !ok || r.from < l.core.Start || l.core.Closed() {
+	if r.from < l.core.Start || l.core.Closed() {
 		return s, false, r.isAbove()
 	}
 	end := min(r.end, l.core.Flushed) // E3
+	first, ok := l.recent.Find(r.from)
+	if !ok {
+		if len(l.recent.Direct) > 0 {
+			s = spanOf(l.recent.Direct, r.from, end, r.maxBytes)
+		}
+		return s, s.size > 0, r.isAbove()
+	}
 	head := l.recent.Get(first)
 	last := first
 	for i := first; i < l.recent.Len(); i++ {

@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // bytesOf is all that can be read of a log from an offset on.
@@ -311,14 +312,8 @@ func TestACutOfWhatIsNotCommittedReadsLittle(t *testing.T) {
 
 // TestACopyOverEveryPowerCut copies the logs that random histories leave, while the power goes again and again under the copy.
 func TestACopyOverEveryPowerCut(t *testing.T) {
-	seed := *crashSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	n := (*crashStates + 199) / 200
-	if testing.Short() {
-		n = min(n, 10)
-	}
+	seed := testenv.Seed(*crashSeed)
+	n := max((*crashStates+199)/200, 10)
 	for i := range uint64(n) {
 		if err := copyHistory(rand.New(rand.NewPCG(seed+i, 3))); err != nil {
 			t.Fatalf("%v\nrepeat: go test ./engine -run TestACopyOverEveryPowerCut -crash.seed=%d -crash.states=1", err, seed+i)

@@ -103,6 +103,7 @@ func (t turn) roll() error {
 	if err != nil {
 		return err
 	}
+	l.shelf.parts[len(l.shelf.parts)-1].final = l.shelf.tail
 	l.shelf.parts = append(l.shelf.parts, newPart(l, seg))
 	l.shelf.tail = 0
 	l.account.newNames = true

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
@@ -14,6 +15,10 @@ type share struct {
 	bytes   int64
 	borrows bool          // some batches are in the caller's memory, which must be released soon
 	extents []tail.Extent // where the caches hold the batches, if they do
+
+	placed bool         // the batches go straight to their segment, and not into the frame
+	direct bool         // and bypass the page cache
+	write  disk.WriteOp // of a placed share. Its File is open until the group is finished
 }
 
 // split divides a group into shares.
@@ -28,7 +33,7 @@ func (t *publisher) split(group []commit.Entry) {
 			n := len(t.shares)
 			t.shares = slices.Grow(t.shares, 1)[:n+1]
 			old := &t.shares[n]
-			*old = share{log: l, entries: old.entries[:0], extents: old.extents[:0]}
+			*old = share{log: l, entries: old.entries[:0], extents: old.extents[:0], write: disk.WriteOp{Bufs: old.write.Bufs[:0]}}
 			l.share = n + 1
 		}
 		s := &t.shares[l.share-1]
@@ -43,7 +48,12 @@ func (t *publisher) split(group []commit.Entry) {
 // finish forgets the group, and releases what the publisher has held in the cache for it.
 func (t *publisher) finish() {
 	for i := range t.shares {
-		t.shares[i].log = nil
+		s := &t.shares[i]
+		if s.write.File != nil {
+			_ = s.write.File.Close() // the sync has reported any error
+		}
+		clear(s.write.Bufs)
+		s.log, s.write.File = nil, nil
 	}
 	for _, chunk := range t.held {
 		chunk.Release()

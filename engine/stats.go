@@ -14,6 +14,7 @@ type counters struct {
 	checkpoints, lastCheckpoint        atomic.Int64 // the last one as nanoseconds since 1970, 0 for none
 	compactions, cleanedIn, cleanedOut atomic.Int64
 	recordsCleaned, scrubs, scrubbed   atomic.Int64
+	buffered, direct                   atomic.Int64 // bytes
 	full, scarce                       atomic.Int64
 	damaged                            atomic.Int64 // stretches, as of the last look at all logs, and what was found since
 }
@@ -47,6 +48,8 @@ type Stats struct {
 	BehindBytes, BehindLimitBytes int64 // acknowledged, and not yet in segments; committing waits beyond the limit
 	ReplayBytes                   int64 // of commit log since the last checkpoint: what a restart after a crash would read
 
+	DirectBytes, BufferedOnceBytes int64 // of Logged.Bytes: written to segments only, by direct I/O and through the page cache
+
 	Logs, Segments, Sealed int
 	SegmentBytes           int64 // in the segments of open logs, without indexes and room reserved
 
@@ -73,6 +76,7 @@ func (e *Engine) Stats() Stats {
 	logged := e.committer.Counts()
 	s := Stats{
 		Logged: committed(logged), Unlogged: committed(e.unlogged.Counts()), QueueLimitBytes: e.o.QueueBytes,
+		BufferedOnceBytes: e.count.buffered.Load(), DirectBytes: e.count.direct.Load(),
 		BehindLimitBytes: e.behind.hard, ReplayBytes: logged.Uncovered,
 		Checkpoints: e.count.checkpoints.Load(), Compactions: e.count.compactions.Load(),
 		CompactedIn: e.count.cleanedIn.Load(), CompactedOut: e.count.cleanedOut.Load(), CompactedRecords: e.count.recordsCleaned.Load(),

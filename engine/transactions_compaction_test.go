@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // committedValues is what a consumer of committed records makes of the log: the last value of each key.
@@ -51,10 +52,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 	w := newWatcher()
 	lo := LogOptions{Observer: w, SegmentBytes: 3000, IndexIntervalBytes: 300, Compact: true, MinDirtyRatio: 0.01, DeleteRetention: time.Second}
 	l := mustLog(t, e, "t-0", lo)
-	seed := *txnSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*txnSeed)
 	t.Logf("repeat: go test ./engine -run '^TestCompactionOfTransactions$' -txn.seed=%d", seed)
 	rng := rand.New(rand.NewPCG(seed, 7))
 	clients := make([]client, 4)

@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/txn"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // sent is what a test knows of a batch.
@@ -175,20 +176,14 @@ func sentOf(b batch.Batch, at Appended) sent {
 }
 
 var (
-	txnSeed      = flag.Uint64("txn.seed", 0, "seed of the first history of transactions; 0 draws one")
-	txnHistories = flag.Int("txn.histories", 300, "how many of them are told")
+	txnSeed      = flag.Uint64("txn.seed", 0, "seed of the first history of transactions; 0: the tier's")
+	txnHistories = flag.Int("txn.histories", testenv.Size(40, 300), "how many of them are told")
 )
 
 // histories tells each history, and says how to repeat one that fails.
 func histories(t *testing.T, tell func(rng *rand.Rand, told *strings.Builder) error) {
-	seed := *txnSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*txnSeed)
 	n := *txnHistories
-	if testing.Short() {
-		n = min(n, 40)
-	}
 	t.Logf("%d histories, first seed %d", n, seed)
 	for i := range uint64(n) {
 		var told strings.Builder
@@ -237,7 +232,7 @@ func TestReadCommitted(t *testing.T) {
 		return err
 	})
 	t.Logf("%d records were compared, and %d aborted transactions told of", seen, aborts)
-	if !testing.Short() && *txnHistories >= 300 && (seen < 1000 || aborts < 100) {
+	if *txnHistories >= 300 && (seen < 1000 || aborts < 100) {
 		t.Error("next to nothing was tried")
 	}
 }

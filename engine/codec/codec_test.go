@@ -18,6 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -196,11 +197,11 @@ func TestLZ4Frames(t *testing.T) {
 	good := frame(lz4.BlockChecksumOption(true), lz4.ChecksumOption(true), lz4.SizeOption(uint64(len(plain))))
 	for i := range good { // every byte is under some checksum
 		for _, bit := range []byte{1, 0x80} {
-			bad := bytes.Clone(good)
-			bad[i] ^= bit
-			if i > 100 && i < len(good)-8 && i%97 != 0 {
+			if i > 100 && i < len(good)-8 && i%testenv.Size(997, 97) != 0 {
 				continue
 			}
+			bad := bytes.Clone(good)
+			bad[i] ^= bit
 			if _, err := Decode(nil, batch.LZ4, bad, len(plain)); err == nil {
 				t.Fatalf("byte %d flipped by %02x: accepted", i, bit)
 			}
@@ -349,7 +350,7 @@ func TestSteadyStateAllocates(t *testing.T) {
 		packed := encode(t, c, plain)
 		out, back := make([]byte, 0, len(plain)+zstdSlack), make([]byte, 0, 2*len(plain))
 		most := 0.0
-		if c == batch.Gzip || raceEnabled { // flate builds Huffman link tables; under -race pools drop at random
+		if c == batch.Gzip || testenv.Race { // flate builds Huffman link tables; under -race pools drop at random
 			most = 100
 		}
 		if n := testing.AllocsPerRun(50, func() {

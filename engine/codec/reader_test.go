@@ -9,6 +9,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // readAll puts a Reader's pieces together.
@@ -93,7 +94,7 @@ func TestReaderAllocatesNothing(t *testing.T) {
 	for _, c := range codecs {
 		packed := encode(t, c, plain)
 		most := 0.0
-		if c == batch.Gzip || raceEnabled { // as in TestSteadyStateAllocates
+		if c == batch.Gzip || testenv.Race { // as in TestSteadyStateAllocates
 			most = 100
 		}
 		if n := testing.AllocsPerRun(50, func() {

@@ -5,16 +5,14 @@ import (
 	"flag"
 	"math/rand/v2"
 	"testing"
-	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var crashSeed = flag.Uint64("crash.seed", 0, "seed of the random crashes; 0 draws one")
+var crashSeed = flag.Uint64("crash.seed", 0, "seed of the random crashes; 0: the tier's")
 
 func newRand(t *testing.T) *rand.Rand {
-	seed := *crashSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*crashSeed)
 	t.Logf("repeat with: go test ./engine/disk -run '^%s$' -crash.seed=%d", t.Name(), seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -214,6 +214,14 @@ func (f *failingFile) grown(to int64) {
 	}
 }
 
+// admit refuses a write of [off, end) that needs more space than a full disk has.
+func (f *failingFile) admit(off, end int64) error {
+	if f.p.full() && end > off && end > f.room.Load() {
+		return f.p.refuse("pwritev", f.name)
+	}
+	return nil
+}
+
 // write does a write that ends where the buffers do.
 func (f *failingFile) write(bufs [][]byte, off int64, do func(File, [][]byte, int64) error) error {
 	end := off
@@ -221,8 +229,8 @@ func (f *failingFile) write(bufs [][]byte, off int64, do func(File, [][]byte, in
 		end += int64(len(b))
 	}
 	f.p.slow()
-	if f.p.full() && end > off && end > f.room.Load() {
-		return f.p.refuse("pwritev", f.name)
+	if err := f.admit(off, end); err != nil {
+		return err
 	}
 	if err := do(f.File, bufs, off); err != nil {
 		return err

@@ -41,6 +41,7 @@ type logState struct {
 	unlogged   bool
 	cutting    bool
 	compacted  bool
+	placing    bool
 	cleaned    batch.Offset
 	prefixes   uint32
 	rolled     int64 // segments below that one without a seal
@@ -134,7 +135,7 @@ func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int6
 	s = &logState{
 		id: le.Uint64(b), start: batch.Offset(le.Uint64(b[8:])), end: batch.Offset(le.Uint64(b[16:])), segment: batch.Offset(le.Uint64(b[24:])),
 		position: int64(le.Uint32(b[32:])), lsn: le.Uint64(b[40:]), cuts: le.Uint32(b[48:]), unlogged: flags&1 != 0, cutting: flags&2 != 0, compacted: flags&4 != 0,
-		cleaned: batch.Offset(le.Uint64(b[56:])), prefixes: le.Uint32(b[64:]), half: flags>>8 != 0,
+		cleaned: batch.Offset(le.Uint64(b[56:])), prefixes: le.Uint32(b[64:]), half: flags>>8 != 0, placing: flags&8 != 0,
 	}
 	n, rolled := int64(le.Uint32(b[36:])), int64(le.Uint32(b[68:]))
 	if n > maxName || n+rolled*chainSize > w.size-pos-logStateSize {

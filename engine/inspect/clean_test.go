@@ -12,12 +12,12 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestCleanDirectoryHasNoFindings: V4 at rest, for the directory as a whole, each folder and each file.
@@ -124,20 +124,14 @@ func TestFromAndMax(t *testing.T) {
 	}
 }
 
-var statesFlag = flag.Int("inspect.states", 150, "how many crashes TestCrashCopiesHaveNoDamage looks at")
-var seedFlag = flag.Uint64("inspect.seed", 0, "seed of TestCrashCopiesHaveNoDamage; 0: any")
+var statesFlag = flag.Int("inspect.states", testenv.Size(30, 150), "how many crashes TestCrashCopiesHaveNoDamage looks at")
+var seedFlag = flag.Uint64("inspect.seed", 0, "seed of TestCrashCopiesHaveNoDamage; 0: the tier's")
 
 // TestCrashCopiesHaveNoDamage: V4 after a crash at any moment, with any part of what was not synced; and again when the engine has
 // recovered from it.
 func TestCrashCopiesHaveNoDamage(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	n := *statesFlag
-	if testing.Short() {
-		n = min(n, 30)
-	}
 	t.Logf("repeat: go test ./engine/inspect -run TestCrashCopiesHaveNoDamage -inspect.seed=%d -inspect.states=%d", seed, n)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for states := 0; states < n; {

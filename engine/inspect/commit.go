@@ -18,6 +18,7 @@ const (
 	spareSuffix  = ".spare"
 	commitMagic  = "SBCOMMIT"
 	commitVer    = 2
+	placingVer   = 3
 	commitHeader = 48
 	frameMagic   = "SBFR"
 	frameHeader  = 48
@@ -31,6 +32,7 @@ const (
 	kindAppend = 1
 	kindDrop   = 2
 	kindTrim   = 3
+	kindPlaced = 4
 )
 
 // commitFile is a file of the commit log being read.
@@ -53,6 +55,7 @@ type frame struct {
 	entries      int
 	crc          uint32
 	turn         bool // a mark: the log goes on in the next file
+	confirmed    bool // a frame or mark follows it; set only for replay.each
 }
 
 // mark says that it is one: a frame of nothing, which says that all below durable was flushed, and that a real one overwrites.
@@ -75,6 +78,7 @@ type entry struct {
 	segment  batch.Offset
 	position int64
 	next     batch.Offset // offset after the batch
+	header   batch.Batch  // of a placed batch
 }
 
 // replay is what the frames are read for: where reading begins, how far it came, and who is told of the entries of whole frames.
@@ -150,8 +154,8 @@ func (c *commitFile) header() (ok bool, err error) {
 	switch here := at(c.name, 0, commitHeader); {
 	case got != crc:
 		ok, err = false, c.damage(here, "the checksum of the header is %s, it says %s; restore it from a copy", hex32(got), hex32(crc))
-	case version != commitVer:
-		ok, err = false, c.damage(here, "version %d, this program reads %d: another one may have written it", version, commitVer)
+	case version != commitVer && version != placingVer:
+		ok, err = false, c.damage(here, "version %d, this program reads %d and %d: another one may have written it", version, commitVer, placingVer)
 	case c.bytes < minCommit || c.bytes%disk.PageSize != 0 || c.start%disk.PageSize != 0 || c.start > 1<<62 || c.bytes > 1<<62:
 		ok, err = false, c.damage(here, "impossible values: %d bytes from LSN %d on", c.bytes, c.start)
 	case named && (serr != nil || seq != c.seq):
@@ -330,6 +334,9 @@ func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error
 		}
 		return "", nil
 	}
+	if e.kind == kindPlaced {
+		return c.checkPlaced(e, pos, end)
+	}
 	if e.kind != kindAppend || e.size < batch.HeaderSize || e.size > end-pos || e.position < 0 {
 		return fmt.Sprintf("kind %d with %d bytes of %d, for byte %d of a segment", e.kind, e.size, end-pos, e.position), nil
 	}
@@ -365,11 +372,15 @@ func (c *commitFile) entries(f frame, p *replay) error {
 	if !c.show() && p.each == nil {
 		return nil
 	}
+	var err error
+	if f.confirmed, err = c.confirmed(f); err != nil {
+		return err
+	}
 	pos := f.pos + f.table()
 	for i := range f.entries {
 		e := c.entry(i)
-		var err error
-		if e.kind == kindAppend {
+		inFrame := e.size
+		if e.kind == kindAppend || e.kind == kindPlaced {
 			err = c.head(&e, pos)
 		}
 		if err == nil && p.each != nil && f.lsn >= p.from {
@@ -383,18 +394,23 @@ func (c *commitFile) entries(f frame, p *replay) error {
 		if err != nil {
 			return err
 		}
-		pos += e.size
+		pos += inFrame
 	}
 	return nil
 }
 
-// head fills in where the batch of a checked entry ends.
+// head fills in where the batch of a checked entry ends, and what the header of a placed one says.
 func (c *commitFile) head(e *entry, pos int64) error {
 	b, err := c.window.bytes(pos, batch.HeaderSize)
-	if err == nil {
-		e.next = batch.Batch(b).NextOffset()
+	if err != nil {
+		return err
 	}
-	return err
+	if e.next = batch.Batch(b).NextOffset(); e.kind == kindPlaced {
+		e.header = slices.Clone(b)
+		e.size, _ = batch.SizeOf(b) // checkPlaced has checked it
+		e.crc = e.header.CRC()
+	}
+	return nil
 }
 
 func kindName(k byte) string {
@@ -405,6 +421,8 @@ func kindName(k byte) string {
 		return "drop"
 	case kindTrim:
 		return "trim"
+	case kindPlaced:
+		return "place"
 	}
 	return fmt.Sprintf("kind%d", k)
 }

@@ -9,11 +9,11 @@ import (
 	"path"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // whole is a directory at rest, with what may be flipped in each file without anybody noticing.
@@ -58,17 +58,14 @@ func covered(t testing.TB, mem disk.FS, name string, size int) func(int) bool {
 // segment, with bytes and offsets around it.
 func TestEveryFlipIsFound(t *testing.T) {
 	all := whole(t)
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 2))
 	mem := diskOf(t, all)
 	flips := 0
 	for name, b := range all {
 		may := covered(t, mem, name, len(b))
-		rounds := 60
-		if testing.Short() {
-			rounds = 10
-		}
+		rounds := testenv.Size(10, 60)
 		for range rounds {
 			i := rng.IntN(len(b))
 			if strings.HasSuffix(name, ".commit") && rng.IntN(2) == 0 {

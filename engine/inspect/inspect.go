@@ -264,6 +264,8 @@ func (k *known) extent(id uint64, base batch.Offset) extent {
 		ext.sure, ext.next, ext.prefixes, ext.summed, ext.gap = s.position, s.end, s.prefixes, "the checkpoint", s.compacted
 	}
 	switch {
+	case k.clean && s.placing:
+		ext.above = "it is the padding of a direct write, which the next start removes"
 	case k.clean:
 	case s.cutting:
 		ext.above = "it lies above the checkpoint and was cut off"

@@ -241,6 +241,9 @@ func (v *verifier) redo(file string, f frame, e entry) error {
 			e.log, v.found[e.log], s.end, s.position, s.segment, f.lsn, e.base, e.position, e.segment)
 	}
 	s.end, s.segment, s.position = e.next, e.segment, e.position+e.size
+	if e.kind == kindPlaced {
+		return v.placed(f, e)
+	}
 	return nil
 }
 

@@ -4,6 +4,7 @@
 //
 //	kill_test.go      a real process (package victim) killed at random moments and at named points
 //	power_test.go     ext4 and XFS images that lose power by the shutdown ioctl while the victim writes
+//	group_test.go     a power cut that keeps any subset of one group's writes; power_test.go repeats it on ext4 and XFS
 //	fault_test.go     every disk operation made to fail, with every errno, once and for ever
 //	full_test.go      a file system of 64 MiB that is really full, again and again
 //	flip_test.go      every file with flipped bits, cut off, zeroed, swapped, deleted

@@ -18,6 +18,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var faultsFlag = flag.Int("proof.faults", 1, "how many histories TestEveryOperationFails goes through")
@@ -199,7 +200,7 @@ func faultCases(seed uint64) (cases []fault) {
 	return cases
 }
 
-// chooseFaults keeps, for `make test`, every place with EIO and ENOSPC and of the other errnos some; with -short, 300 in all.
+// chooseFaults keeps, every place with EIO and ENOSPC, and of the other errnos some; per commit, 300 in all.
 func chooseFaults(cases []fault, rng *rand.Rand) (out []fault) {
 	for _, c := range cases {
 		if c.err == syscall.EIO || c.err == syscall.ENOSPC || rng.IntN(8) == 0 {
@@ -207,7 +208,7 @@ func chooseFaults(cases []fault, rng *rand.Rand) (out []fault) {
 		}
 	}
 	rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	if testing.Short() {
+	if !testenv.Nightly() {
 		out = out[:min(300, len(out))]
 	}
 	return out

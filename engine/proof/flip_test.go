@@ -19,9 +19,10 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var flipsFlag = flag.Int("proof.flips", 20000, "how many bits of segments and commit-log files are flipped, drawn at random; -1: every bit")
+var flipsFlag = flag.Int("proof.flips", testenv.Size(3000, 20000), "how many bits of segments and commit-log files are flipped, drawn at random; -1: every bit")
 
 // undetected is what damage the engine does not notice today, by file kind, damage, and what came of it. The test fails when
 // it finds anything else. A line that is not found any more is printed: then strike it out.
@@ -29,6 +30,11 @@ var undetected = map[string]string{
 	// The mark behind the last frame is not synced: where a power cut loses it, damage of that frame looks like a torn write (FORMAT.md).
 	"crashed *.commit flip: " + lastGone:        "FORMAT.md",
 	"crashed *.commit zero sector: " + lastGone: "FORMAT.md",
+	// So does damage of a batch that this frame places.
+	"crashed *.log flip: " + lastGone:        "FORMAT.md",
+	"crashed *.log zero sector: " + lastGone: "FORMAT.md",
+	"crashed *.log zero tail: " + lastGone:   "FORMAT.md",
+	"crashed *.log cut: " + lastGone:         "FORMAT.md",
 	// Frames that end the commit log, and the mark behind them, wiped: they are taken for never written, unless a segment holds more.
 	"crashed *.commit zero tail: " + lastGone: "FORMAT.md",
 	"crashed *.commit zero tail: " + gone:     "FORMAT.md",
@@ -319,13 +325,13 @@ func TestDamage(t *testing.T) {
 			t.Fatalf("the %s image without damage: %s%s", im.name, got, repeat(seed, ""))
 		}
 		list := im.damages(flips, rng)
-		if testing.Short() {
+		if !testenv.Nightly() && *flipsFlag >= 0 {
 			rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 			list = list[:1500]
 		}
 		im.tryAll(list, found)
 		if im.name == "clean" {
-			im.flipRunning(t, max(flips, 5000), rng, found)
+			im.flipRunning(t, max(flips, testenv.Size(1500, 5000)), rng, found)
 		}
 	}
 	found.report(t, repeat(seed, ""))
@@ -445,7 +451,7 @@ func (f *findings) report(t *testing.T, repeat string) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(undetected)) {
-		if f.first[key] == "" && !testing.Short() {
+		if f.first[key] == "" && testenv.Nightly() {
 			t.Logf("not found any more, or not drawn this time: %s", key)
 		}
 	}

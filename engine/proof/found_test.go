@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // The tests of this file are what the others found, each made small. One that is skipped says what is wrong still.
@@ -195,10 +196,7 @@ func TestReadErrorIsNotCorruption(t *testing.T) {
 // TestNothingIsReadAfterRelease needs -race: the flush of a batch fails while Append has only just queued it, and its owner
 // reuses the memory, as he may.
 func TestNothingIsReadAfterRelease(t *testing.T) {
-	times := 3000
-	if testing.Short() {
-		times = 1000
-	}
+	times := testenv.Size(300, 3000)
 	for i := range times {
 		var left atomic.Int64
 		left.Store(int64(30 + i%40))

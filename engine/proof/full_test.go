@@ -1,3 +1,5 @@
+//go:build e2e
+
 package proof
 
 import (
@@ -14,17 +16,15 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var fillsFlag = flag.Int("proof.fills", 3, "how often TestDiskFull fills the disk")
+var fillsFlag = flag.Int("proof.fills", testenv.Size(2, 3), "how often TestDiskFull fills the disk")
 
 // TestDiskFull fills an ext4 of 64 MiB until a batch is refused, reads everything, drops a log, and goes on, without a restart
 // (I2). Every batch that was taken is acknowledged, none in part.
 func TestDiskFull(t *testing.T) {
 	fills := *fillsFlag
-	if testing.Short() {
-		fills = min(fills, 2)
-	}
 	v := newVolume(t, "ext4", 64<<20)
 	f := &filler{t: t, l: newLedger(), dir: filepath.Join(v.dir, "data"), logs: map[string]*playedLog{}}
 	f.l.life = 1

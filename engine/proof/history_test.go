@@ -72,7 +72,9 @@ func (p *player) failed(what string, err error) error {
 func (p *player) play(fs disk.FS, batches int, flushed func()) error {
 	p.logs, p.incs = map[string]*playedLog{}, map[string]uint32{}
 	p.l.life++
-	e, err := engine.Open(context.Background(), historyOptions(fs))
+	o := historyOptions(fs)
+	o.IO = victim.WritePath(p.rng.Uint64())
+	e, err := engine.Open(context.Background(), o)
 	if p.failed("Open", err) != nil {
 		return nil
 	}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package proof
 
 import (
@@ -15,9 +17,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var killsFlag = flag.Int("proof.kills", 200, "how often TestKill kills the victim")
+var killsFlag = flag.Int("proof.kills", testenv.Size(24, 200), "how often TestKill kills the victim")
 
 // killPoints are the named moments at which the victim kills itself, WHEN:OP:PATTERN, with how far the count of such operations
 // goes in one life.
@@ -63,9 +66,6 @@ var killPoints = []struct {
 // the process had been promised. Some restarts are killed as well, in the middle of their recovery.
 func TestKill(t *testing.T) {
 	kills := *killsFlag
-	if testing.Short() {
-		kills = min(kills, 24)
-	}
 	seed, repeat := seeded(t)
 	total := &tally{points: map[string]int{}}
 	for round := 0; total.kills < kills; round++ {

@@ -15,9 +15,10 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var liesFlag = flag.Int("proof.lies", 150, "within how many histories each planted bug must be caught")
+var liesFlag = flag.Int("proof.lies", testenv.Size(60, 150), "within how many histories each planted bug must be caught")
 
 // errPowerCut ends a life.
 var errPowerCut = fmt.Errorf("power cut: %w", errInjected)
@@ -58,6 +59,15 @@ var lies = []lie{
 	{name: "acknowledged before the flush", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, nothingDone)},
 	{name: "one flush in ten left out", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, nothingDone)},
 	{name: "segments not synced before a checkpoint", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && path.Ext(c.Name) == ".log" }, nothingDone)},
+	{name: "direct write not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && c.Direct }, nothingDone)},
+	{name: "direct write dropped", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && c.Direct }, nothingDone)},
+	{name: "direct write forgets the start of its first page", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "write" && c.Direct },
+		func(c *victim.Call, do func() error) error {
+			clear(c.Bufs[0][:disk.SectorSize])
+			return do()
+		})},
+	{name: "segment name not synced before a frame refers to it", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && kind(c.Name) == "t-*" }, nothingDone)},
+	{name: "padding left in a rolled segment", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "truncate" && path.Ext(c.Name) == ".log" }, nothingDone)},
 	{name: "folder not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" }, nothingDone)},
 	{name: "folder of the logs not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && c.Name == "/d" }, nothingDone)},
 	{name: "folder of the commit log not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "syncdir" && path.Base(c.Name) == "commit" }, nothingDone)},
@@ -209,9 +219,6 @@ func trial(seed uint64, l lie) error {
 func TestHonestDisk(t *testing.T) {
 	seed, repeat := seeded(t)
 	n := *liesFlag
-	if testing.Short() {
-		n = min(n, 60)
-	}
 	for i := range n {
 		if err := trial(seed+uint64(i), lie{name: "none"}); err != nil {
 			t.Fatalf("%v%s", err, repeat(seed+uint64(i), "-proof.lies=1"))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/proof/victim"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // victimEnv makes this test program be the victim: so the victim has the same build tags, and needs no second build.
@@ -24,14 +25,11 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(hang.Guard(m))
 }
 
-var seedFlag = flag.Uint64("proof.seed", 0, "seed of the random tests; 0 draws one")
+var seedFlag = flag.Uint64("proof.seed", 0, "seed of the random tests; 0: the tier's")
 
 // seeded gives the seed, and the line that repeats the test with it.
 func seeded(t *testing.T) (seed uint64, repeat func(seed uint64, flags string) string) {
-	seed = *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed = testenv.Seed(*seedFlag)
 	return seed, func(seed uint64, flags string) string {
 		return fmt.Sprintf("\nrepeat: go test ./engine/proof -count=1 -run '^%s$' -proof.seed=%d %s", t.Name(), seed, flags)
 	}

@@ -1,6 +1,9 @@
+//go:build e2e
+
 package proof
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -10,9 +13,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var powerFlag = flag.Int("proof.powercuts", 5, "how many power cuts on each file system")
+var powerFlag = flag.Int("proof.powercuts", testenv.Size(2, 5), "how many power cuts on each file system")
 
 // TestPowerCut lets a real ext4 and a real XFS lose power, by the shutdown ioctl on a loop-mounted image, while the victim
 // writes, and checks after each mount what it had been promised.
@@ -22,15 +26,26 @@ func TestPowerCut(t *testing.T) {
 	}
 }
 
+// TestGroupCutOnRealFileSystems is TestGroupCutAtEverySubset on ext4 and XFS, which lose power by the shutdown ioctl.
+func TestGroupCutOnRealFileSystems(t *testing.T) {
+	for _, kind := range []string{"ext4", "xfs"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			v := newVolume(t, kind, 320<<20)
+			n := 0
+			everySubset(t, testenv.Size(2, len(fates)), func(c groupCut) error {
+				n++
+				return c.play(disk.OS{}, filepath.Join(v.dir, fmt.Sprint(n)), func() (disk.FS, error) {
+					return disk.OS{}, errors.Join(v.powerCut(goDownDropsLogs), v.unmount(), v.mount())
+				})
+			})
+		})
+	}
+}
+
 func cutPower(t *testing.T, kind string) {
 	cuts := *powerFlag
-	if testing.Short() {
-		cuts = min(cuts, 2)
-	}
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	v := newVolume(t, kind, 320<<20) // XFS takes no less than 300 MiB
 	dir := filepath.Join(v.dir, "data")
 	l := newLedger()

@@ -57,10 +57,10 @@ func TestLimit(t *testing.T) {
 
 // TestDivide: whatever there is, the parts are not more than the whole, and nobody gets more than he can use.
 func TestDivide(t *testing.T) {
-	w := Wish{Requests: 512 << 20, Opening: 32 << 20, Cache: 64 << 20, Cleaner: 128 << 20}
+	w := Wish{Requests: 512 << 20, Opening: 32 << 20, Cache: 64 << 20, LargeCache: 64 << 20, Cleaner: 128 << 20}
 	for _, limit := range []int64{1 << 20, 64 << 20, 256 << 20, 1 << 30, 16 << 30} {
 		p := Divide(limit, w)
-		if p.Requests+p.Cache+p.Heap > limit || p.Opening+p.Cleaner > p.Heap {
+		if p.Requests+p.Cache+p.LargeCache+p.Heap > limit || p.Opening+p.Cleaner > p.Heap {
 			t.Errorf("%d MiB are divided into %+v", limit>>20, p)
 		}
 		if p.Requests > w.Requests || p.Opening > w.Opening || p.Cache > w.Cache || p.Cleaner > w.Cleaner || p.Requests <= 0 {

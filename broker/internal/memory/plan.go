@@ -6,10 +6,11 @@ import "math"
 type Wish struct {
 	Requests int64 // in work, over all connections
 	Opening  int64 // of compressed batches
-	Cache    int64 // of the newest batches
+	Cache    int64 // of the newest small batches
 	Cleaner  int64 // of a compaction's keys
 
 	Replication int64 // of fetch responses that a follower has not written yet
+	LargeCache  int64 // of the newest large batches
 }
 
 // Plan is what each gets, in bytes.
@@ -33,7 +34,8 @@ func Divide(limit int64, w Wish) Plan {
 		Cleaner:  min(w.Cleaner, limit/8),
 
 		Replication: min(w.Replication, limit/16),
+		LargeCache:  min(w.LargeCache, limit/16),
 	}}
-	p.Heap = (limit - p.Requests - p.Cache - p.Replication) / 5 * 4
+	p.Heap = (limit - p.Requests - p.Cache - p.Replication - p.LargeCache) / 5 * 4
 	return p
 }

@@ -93,6 +93,7 @@ var Own = []*Def{
 	def("streambus_commit_seconds", Histogram, "Time of a group commit: write and flush (fsync), or the write to the page cache (page_cache).", "durability"),
 	def("streambus_commit_queue_bytes", Gauge, "Bytes that wait for a group commit.", "durability"),
 	def("streambus_commit_queue_limit_bytes", Gauge, "Beyond it produce requests wait."),
+	def("streambus_written_once_bytes_total", Counter, "Bytes of batches that were written straight to their segments and not to the commit log, by direct I/O (direct) or through the page cache (buffered).", "io"),
 	def("streambus_write_behind_bytes", Gauge, "Acknowledged bytes that the commit log holds and the segments do not yet."),
 	def("streambus_write_behind_limit_bytes", Gauge, "Beyond it group commits wait."),
 	def("streambus_replay_bytes", Gauge, "Commit log since the last checkpoint: what a start after a crash would read."),

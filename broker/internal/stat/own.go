@@ -133,6 +133,8 @@ func (e *emitter) engine(s engine.Stats) {
 	e.committed("fsync", s.Logged)
 	e.committed("page_cache", s.Unlogged)
 	e.num("streambus_commit_queue_limit_bytes", float64(s.QueueLimitBytes))
+	e.num("streambus_written_once_bytes_total", float64(s.DirectBytes), "direct")
+	e.num("streambus_written_once_bytes_total", float64(s.BufferedOnceBytes), "buffered")
 	e.num("streambus_write_behind_bytes", float64(s.BehindBytes))
 	e.num("streambus_write_behind_limit_bytes", float64(s.BehindLimitBytes))
 	e.num("streambus_replay_bytes", float64(s.ReplayBytes))

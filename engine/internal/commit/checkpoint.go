@@ -37,6 +37,7 @@ var errUnexpectedEOF = io.ErrUnexpectedEOF
 //	          52  4  flags     bit 0: unlogged, so whole batches may lie beyond end that the commit log does not know
 //	                           bit 2: compacted, so offsets may be missing
 //	                           bit 1: cutting, so what lies beyond end was cut off and is to go
+//	                           bit 3: placing, so padding and the batches of one torn frame may lie beyond end
 //	                           bits 8 to 31: half (HalfBy). Older programs do not look at them, and write 0
 //	          56  8  cleaned   where the last compaction ended
 //	          64  4  prefixes  batch.PrefixSum over the batches of that segment below position
@@ -65,6 +66,7 @@ type LogState struct {
 	Unlogged   bool
 	Cutting    bool
 	Compacted  bool
+	Placing    bool
 	Cleaned    batch.Offset
 	Half       uint32 // with whose leader a copy began that lacks something still, by HalfBy; 0: the log is none such, as far as is known
 }
@@ -111,7 +113,7 @@ func (c *Checkpoint) Append(dst []byte) []byte {
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.Name)))
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.LSN))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Cuts)
-		dst = binary.LittleEndian.AppendUint32(dst, asBit(l.Unlogged)|asBit(l.Cutting)<<1|asBit(l.Compacted)<<2|l.Half<<8)
+		dst = binary.LittleEndian.AppendUint32(dst, asBit(l.Unlogged)|asBit(l.Cutting)<<1|asBit(l.Compacted)<<2|asBit(l.Placing)<<3|l.Half<<8)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(l.Cleaned))
 		dst = binary.LittleEndian.AppendUint32(dst, l.Prefix)
 		dst = binary.LittleEndian.AppendUint32(dst, uint32(len(l.Rolled)))
@@ -191,6 +193,7 @@ func parseLogState(b []byte) (l LogState, rest []byte, ok bool) {
 		Unlogged:  binary.LittleEndian.Uint32(b[52:])&1 != 0,
 		Cutting:   binary.LittleEndian.Uint32(b[52:])&2 != 0,
 		Compacted: binary.LittleEndian.Uint32(b[52:])&4 != 0,
+		Placing:   binary.LittleEndian.Uint32(b[52:])&8 != 0,
 		Cleaned:   batch.Offset(binary.LittleEndian.Uint64(b[56:])),
 		Prefix:    binary.LittleEndian.Uint32(b[64:]),
 		Half:      binary.LittleEndian.Uint32(b[52:]) >> 8,

@@ -47,7 +47,7 @@ func newRecorder() *recorder {
 	return r
 }
 
-func (r *recorder) Write([]Entry) error { return nil }
+func (r *recorder) Write([]Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
 
 // Flushed waits for the gate twice, where there is one, so that a test knows that the next group is held up.
 func (r *recorder) Flushed(_ LSN, group []Entry) error {
@@ -439,10 +439,11 @@ func TestReplaceFileIsOldOrNew(t *testing.T) {
 
 // FuzzFrame feeds the frame parser, with the right generation, bytes that a disk might hold.
 func FuzzFrame(f *testing.F) {
-	group := []Entry{one(1, 5, 20), {Kind: Drop, Log: 3}}
+	group := []Entry{one(1, 5, 20), {Kind: Drop, Log: 3}, one(2, 7, 20)}
+	group[0].Announce, group[2].Placed = true, true
 	b := appendFrame(nil, group, 0, 0, 0)
 	for _, e := range group {
-		b = append(b, e.Batch...)
+		b = append(b, e.payload()...)
 	}
 	f.Add(b)
 	f.Add(b[:70])

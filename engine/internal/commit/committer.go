@@ -17,8 +17,9 @@ var ErrClosed = errors.New("commit log is closed")
 
 // Target is the engine as the commit log sees it. Calls come from the committer's own goroutines.
 type Target interface {
-	// Write precedes the flush of a group. For an unlogged Committer it replaces the flush: it writes the batches to their segments.
-	Write(group []Entry) error
+	// Write precedes the flush of a group. It may place batches, through the committer's queue, and returns when they are written, with
+	// the syncs that make them durable. For an unlogged Committer it replaces the flush: it writes all batches to their segments.
+	Write(group []Entry, q disk.Queue) ([]disk.SyncOp, error)
 	// Flushed says that the group, whose frame lies at the LSN, is durable (unlogged: written). Its batches belong to the Target from
 	// then on. It may wait, which holds up the next group: for segments to be written, when too many batches are behind. An error, of
 	// a disk that has failed elsewhere meanwhile, says that it took nothing and told nobody.
@@ -35,8 +36,9 @@ type Options struct {
 	Dir        string // the folder "commit"
 	FileBytes  int64  // multiple of disk.PageSize, >= 64 KiB
 	Files      int    // how many files circulate, >= 2
-	GroupBytes int    // the most that one frame carries, unless a single batch is larger
+	GroupBytes int    // the most bytes of batches in one group, unless a single batch is larger
 	QueueBytes int64  // the most that may be queued
+	Placing    bool   // Target may place batches. Releases before file version 3 cannot read such a log
 	Target     Target
 }
 
@@ -57,16 +59,20 @@ type Committer struct {
 	newest  atomic.Uint32 // File
 	durable atomic.Uint64 // LSN; written by the committing goroutine when Target knows
 	covered atomic.Uint64 // LSN of the last checkpoint that Recycle was told of
+	placed  atomic.Int64  // bytes placed since Recycle was called last
 	count   counters
 
 	// Owned by the committing goroutine.
-	cur   *file
-	at    LSN // of the next frame
-	frame LSN // of the last frame
-	spare []Entry
-	head  []byte
-	vec   [][]byte
-	asked LSN // where Full was called last
+	cur    *file
+	at     LSN // of the next frame
+	frame  LSN // of the last frame
+	spare  []Entry
+	head   []byte
+	vec    [][]byte
+	asked  int64 // bytes of frames and placed batches since Full was called last
+	io     disk.Queue
+	syncs  []disk.SyncOp
+	groups grouper
 
 	files    *supply
 	wg       sync.WaitGroup
@@ -120,7 +126,7 @@ var began = time.Now()
 // Start begins a new file at or after LSN at (everything below it is durable and covered by a checkpoint) and starts the
 // goroutines. The caller must have recovered before.
 func Start(o Options, at LSN) (*Committer, error) {
-	c := &Committer{o: o, at: at}
+	c := &Committer{o: o, at: at, groups: newGrouper(min(int64(o.GroupBytes), o.FileBytes-2*disk.PageSize))}
 	c.work.L, c.room.L = &c.mu, &c.mu
 	c.durable.Store(uint64(at))
 	s, err := openSupply(o, at)
@@ -131,7 +137,7 @@ func Start(o Options, at LSN) (*Committer, error) {
 	if c.cur, err = s.first(); err != nil {
 		return nil, err
 	}
-	c.at, c.asked = c.cur.start, c.cur.start
+	c.at, c.io = c.cur.start, disk.NewQueue(o.FS)
 	c.covered.Store(uint64(c.at))
 	c.newest.Store(uint32(c.cur.sequence + 1))
 	c.wg.Go(c.run)
@@ -141,7 +147,7 @@ func Start(o Options, at LSN) (*Committer, error) {
 
 // StartUnlogged starts a Committer that keeps no log: what Target has written counts as flushed.
 func StartUnlogged(o Options) *Committer {
-	c := &Committer{o: o}
+	c := &Committer{o: o, groups: newGrouper(int64(o.GroupBytes))}
 	c.work.L, c.room.L = &c.mu, &c.mu
 	c.wg.Go(c.run)
 	return c
@@ -168,7 +174,7 @@ func MaxBatch(fileBytes int64) int64 {
 func (c *Committer) Admit(n int, off func() error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.queued > 0 && c.queued+int64(n) > c.o.QueueBytes && c.err == nil && !c.closing {
+	for c.queued > 0 && c.queued+int64(n) > queueLimit(c.o.QueueBytes, n) && c.err == nil && !c.closing {
 		if err := off(); err != nil {
 			return err
 		}
@@ -236,6 +242,7 @@ func (c *Committer) Close() error {
 		defer c.mu.Unlock()
 		return c.err
 	}
+	c.io.Close()
 	c.files.stop()
 	c.supplied.Wait()
 	c.mu.Lock()
@@ -246,6 +253,7 @@ func (c *Committer) Close() error {
 // Recycle says that a durable checkpoint covers everything below its LSN (C5).
 func (c *Committer) Recycle(p *Checkpoint) {
 	c.covered.Store(uint64(p.LSN))
+	c.placed.Store(0)
 	c.files.recycle(p.LSN, p.File)
 }
 
@@ -262,7 +270,9 @@ func (c *Committer) run() {
 		c.count.since.Store(int64(begin.Sub(began)))
 		err := c.commit(group)
 		if err == nil {
-			c.count.flush.Observe(time.Since(begin))
+			took := time.Since(begin)
+			c.count.flush.Observe(took)
+			c.groups.observe(took)
 			err = c.publish(group)
 		}
 		if err != nil {
@@ -314,34 +324,14 @@ func (c *Committer) next() (group []Entry, ok bool) {
 	if c.err != nil || len(c.queue) == 0 {
 		return nil, false
 	}
-	n := c.fitting()
-	group = append(c.spare[:0], c.queue[:n]...)
-	c.spare = group
-	rest := copy(c.queue, c.queue[n:])
-	clear(c.queue[rest:])
-	c.queue = c.queue[:rest]
-	return group, true
-}
-
-// fitting counts the entries that go into one frame: as many as GroupBytes and a file hold, and at least one.
-func (c *Committer) fitting() int {
-	limit := int64(c.o.GroupBytes)
-	if c.logged() {
-		limit = min(limit, c.o.FileBytes-2*disk.PageSize)
-	}
-	size := int64(frameHeader)
-	for n := range c.queue {
-		size += entrySize + int64(len(c.queue[n].Batch))
-		if n > 0 && (size > limit || n == maxEntries) {
-			return n
-		}
-	}
-	return len(c.queue)
+	c.spare, c.queue = c.groups.take(c.spare[:0], c.queue)
+	return c.spare, true
 }
 
 // commit makes one group durable; an unlogged one is written instead (C1, C3).
 func (c *Committer) commit(group []Entry) error {
-	if err := c.o.Target.Write(group); err != nil || !c.logged() {
+	syncs, err := c.o.Target.Write(group, c.io)
+	if err != nil || !c.logged() {
 		return err
 	}
 	size := frameSize(group)
@@ -350,25 +340,39 @@ func (c *Committer) commit(group []Entry) error {
 			return err
 		}
 	}
-	if err := c.flush(group); err != nil {
+	if err := c.flush(group, syncs); err != nil {
 		return err
 	}
 	c.frame, c.at = c.at, pageUp(c.at+LSN(size))
 	c.files.reached.Store(c.cur.position(c.at))
-	half := LSN(c.o.FileBytes * int64(c.o.Files) / 2)
-	if c.at-LSN(c.covered.Load()) > half && c.at-c.asked > half/4 {
-		c.asked = c.at
-		c.o.Target.Full()
-	}
+	c.askForCheckpoint(group, size)
 	return nil
 }
 
-func (c *Committer) flush(group []Entry) error {
+// askForCheckpoint calls Full when half of the log's capacity has been committed since the last checkpoint. Placed batches count: they
+// take no space in the log, but a start after a crash reads their headers from the segments.
+func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
+	var placed int64
+	for i := range group {
+		if group[i].Placed {
+			placed += int64(len(group[i].Batch))
+		}
+	}
+	c.asked += disk.PageUp(frameBytes) + placed
+	half := c.o.FileBytes * int64(c.o.Files) / 2
+	if int64(c.at-LSN(c.covered.Load()))+c.placed.Add(placed) > half && c.asked > half/4 {
+		c.asked = 0
+		c.o.Target.Full()
+	}
+}
+
+// flush writes the frame, and syncs it together with the batches that it places.
+func (c *Committer) flush(group []Entry, placed []disk.SyncOp) error {
 	c.head = appendFrame(c.head[:0], group, c.cur.generation, c.at, c.Durable())
 	c.vec = append(c.vec[:0], c.head)
 	for i := range group {
 		if len(group[i].Batch) > 0 {
-			c.vec = append(c.vec, group[i].Batch)
+			c.vec = append(c.vec, group[i].payload())
 		}
 	}
 	err := c.cur.WriteVec(c.vec, c.cur.position(c.at))
@@ -376,7 +380,16 @@ func (c *Committer) flush(group []Entry) error {
 	if err != nil {
 		return err
 	}
-	return c.cur.keep()
+	c.syncs = append(append(c.syncs[:0], disk.SyncOp{File: c.cur.File}), placed...)
+	if len(placed) == 0 {
+		err = c.cur.Sync()
+	} else {
+		err = c.io.Sync(c.syncs)
+	}
+	if clear(c.syncs); err != nil {
+		return err
+	}
+	return c.cur.exists()
 }
 
 // turn goes on in the next file, waiting for one if none is free.

@@ -126,10 +126,10 @@ type file struct {
 	named bool // the file system said so when it was taken, so it tells when the file is deleted
 }
 
-// keep makes durable what was written. In a file that somebody has deleted nothing is, and only the next checkpoint would notice.
-func (f *file) keep() error {
-	if err := f.Sync(); err != nil || !f.named {
-		return err
+// exists checks that the file still has a name. A flush into a deleted file keeps nothing, and only the next checkpoint would notice.
+func (f *file) exists() error {
+	if !f.named {
+		return nil
 	}
 	if named, known := disk.Named(f.File); known && !named {
 		return fmt.Errorf("%s was deleted while it was in use", f.name)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // filling is a commit log of files of four pieces of zeros, the second of which is filled while a test says how far the log is. It lives in
@@ -188,10 +189,7 @@ func TestWhatIsNotFilledIsReserved(t *testing.T) {
 // written: what was told is there, and nothing that was not put.
 func TestPowerCutInAReservedFile(t *testing.T) {
 	rng := newRand(t)
-	cuts, rounds := 0, 20
-	if testing.Short() {
-		rounds = 5
-	}
+	cuts, rounds := 0, testenv.Size(5, 20)
 	for range rounds {
 		synctest.Test(t, func(t *testing.T) {
 			mem := newDisk(t)

@@ -2,6 +2,9 @@
 // batches of all partitions durable together. It knows frames, files and groups; what a batch means, which segment it also
 // lies in, and when a segment is durable, it leaves to the engine, which it calls by the Target interface.
 //
+// A batch is either in its frame, or placed: the engine has written it to its segment, the frame holds only its header, and the segment
+// is synced together with the frame.
+//
 // It is not a queue between producers and segments (those are written from memory, when the batches are durable here) and nothing
 // reads it but recovery.
 //
@@ -11,7 +14,7 @@
 // it to a later sequence when a checkpoint has made it useless. The first page is the file's header:
 //
 //	 0  8  magic       "SBCOMMIT"
-//	 8  4  version     2
+//	 8  4  version     3 if frames may use kind 4 and flags; otherwise 2
 //	12  4  crc         CRC-32C of bytes [16, 48), then of [0, 12)
 //	16  8  sequence
 //	24  8  generation  random: drawn anew whenever the file is taken into use, so that no older frame, and no bytes a client
@@ -30,8 +33,9 @@
 //	40  4  entries     0: this is a mark
 //	44  4  turn        of a mark: 1 when the log goes on in the next file; else 0
 //	48  …  the table, 48 bytes an entry:
-//	           0  1  kind      1 batch, 2 drop, 3 trim
-//	           1  3  zero
+//	           0  1  kind      1 batch, 2 drop, 3 trim, 4 placed batch
+//	           1  1  flags     bit 0: later frames may place batches of this log
+//	           2  2  zero
 //	           4  4  epoch     leader epoch    ┐
 //	           8  8  base      base offset     │ together with crc these pin every byte of the batch (trim: the new start):
 //	          16  4  size      bytes of batch  │ the first 21 here, the rest by the batch's own CRC
@@ -40,6 +44,8 @@
 //	          32  8  segment   base offset of the segment it also lies in
 //	          40  8  position  of its first byte there
 //	 …  …  the batches, back to back
+//
+// Of a placed batch the payload is its header of 61 bytes; size is 61 then, and crc the CRC-32C of those bytes.
 //
 // A mark is a frame without entries and payload, its header and nothing else. It stands where the next frame will go, and is overwritten by
 // that: it holds no place. It is written, unsynced, when there is nothing to do, and says that all frames below durable were flushed: so a
@@ -58,11 +64,13 @@
 //	C1  Never two flushes in flight: when a frame is written, all below it are durable, and it says so (durable).
 //	C2  So a bad frame with a good one after it, or below the durable of a later frame or mark, is corruption; a bad frame that ends
 //	    the log is a torn write that nobody was promised. The two are never confused.
-//	C3  An entry is reported flushed only when its frame is flushed; of an unlogged Committer, when Target.Write has written it.
+//	C3  An entry is reported flushed only when its frame, and every batch that the frame places, is flushed;
+//	    of an unlogged Committer, when Target.Write has written it.
 //	C4  The first error is final: nothing is flushed, retried or reported flushed after it.
 //	C5  A file is recycled only when a checkpoint that covers all of it is durable.
 //	C6  A mark is true for ever: it is written at an LSN at which no frame of this use was written yet, when all below its durable is
 //	    flushed; and LSNs only rise while a file is in use.
+//	C7  By C1, only the last frame can place batches that are not durable, and only if no mark follows it.
 package commit
 
 import (
@@ -80,15 +88,18 @@ type LSN uint64
 
 // Frozen sizes and marks: they are on disks.
 const (
-	fileMagic    = "SBCOMMIT"
-	fileVersion  = 2
-	fileHeader   = 48
-	frameMagic   = "SBFR"
-	frameHeader  = 48
-	entrySize    = 48
-	maxEntries   = 1 << 16
-	maxFramePay  = 1 << 31
-	minFileBytes = 64 << 10
+	fileMagic      = "SBCOMMIT"
+	fileVersion    = 2
+	placingVersion = 3
+	placedKind     = 4
+	announceFlag   = 1
+	fileHeader     = 48
+	frameMagic     = "SBFR"
+	frameHeader    = 48
+	entrySize      = 48
+	maxEntries     = 1 << 16
+	maxFramePay    = 1 << 31
+	minFileBytes   = 64 << 10
 )
 
 // Kind says what an entry does.
@@ -104,6 +115,12 @@ const (
 // ErrCorrupt: the commit log is damaged below what was flushed.
 var ErrCorrupt = errors.New("commit log is corrupt")
 
+// ErrTorn is what Replay's apply returns, having applied nothing, for a frame whose Unconfirmed batches are not all in their segments.
+var ErrTorn = errors.New("the last frame is torn")
+
+// MaxPlaced is the most that one frame places for one log, in bytes. Recovery truncates no more than that, so it is frozen.
+const MaxPlaced = 32 << 20
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Entry is one thing to make durable. The commit log borrows Batch until Target.Flushed or Target.Failed.
@@ -116,6 +133,29 @@ type Entry struct {
 	Offset   batch.Offset // only of a Trim
 	Ref      any          // the caller's, not stored
 	Owner    Owner        // of Batch's memory; the caller's too
+
+	// Target.Write sets these, of an Append, if Options.Placing allows it.
+	Placed   bool // the batch is in its segment. In Replay, Batch is only its header
+	Announce bool // later frames may place batches of this log
+
+	Unconfirmed bool // set by Replay: the batch is placed, and nothing proves that its flush completed (C7)
+}
+
+// Size is the length of the whole batch.
+func (e *Entry) Size() int64 {
+	if !e.Placed {
+		return int64(len(e.Batch))
+	}
+	size, _ := batch.SizeOf(e.Batch) // parseEntry has checked it
+	return size
+}
+
+// payload is what the frame holds of the batch.
+func (e *Entry) payload() []byte {
+	if e.Placed {
+		return e.Batch[:batch.HeaderSize]
+	}
+	return e.Batch
 }
 
 // Owner is who lent a batch; the commit log only carries it.
@@ -126,6 +166,7 @@ type header struct {
 	sequence, generation uint64
 	start                LSN
 	size                 int64
+	placing              bool // version 3
 }
 
 func (h header) append(dst []byte) []byte {
@@ -134,6 +175,9 @@ func (h header) append(dst []byte) []byte {
 	b := dst[at:]
 	copy(b, fileMagic)
 	binary.LittleEndian.PutUint32(b[8:], fileVersion)
+	if h.placing {
+		binary.LittleEndian.PutUint32(b[8:], placingVersion)
+	}
 	binary.LittleEndian.PutUint64(b[16:], h.sequence)
 	binary.LittleEndian.PutUint64(b[24:], h.generation)
 	binary.LittleEndian.PutUint64(b[32:], uint64(h.start))
@@ -148,7 +192,6 @@ func headerCRC(b []byte) uint32 {
 }
 
 // parseHeader decodes a file's header. Errors: ErrCorrupt; one that is not, for the whole header of another program.
-
 func parseHeader(b []byte) (h header, err error) {
 	if len(b) < fileHeader || string(b[:8]) != fileMagic {
 		return h, fmt.Errorf("%w: no file header", ErrCorrupt)
@@ -156,11 +199,12 @@ func parseHeader(b []byte) (h header, err error) {
 	v, crc := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:])
 	older := v == 1 && crc32.Checksum(b[16:fileHeader], castagnoli) == crc // that version's checksum left it out
 	switch good := headerCRC(b) == crc; {
-	case older, good && v != fileVersion:
-		return h, fmt.Errorf("commit log file has version %d, this program reads %d: another one wrote it", v, fileVersion)
+	case older, good && v != fileVersion && v != placingVersion:
+		return h, fmt.Errorf("commit log file has version %d, this program reads %d and %d: another one wrote it", v, fileVersion, placingVersion)
 	case !good:
 		return h, fmt.Errorf("%w: file header has a wrong checksum", ErrCorrupt)
 	}
+	h.placing = v == placingVersion
 	h.sequence = binary.LittleEndian.Uint64(b[16:])
 	h.generation = binary.LittleEndian.Uint64(b[24:])
 	h.start = LSN(binary.LittleEndian.Uint64(b[32:]))
@@ -200,7 +244,7 @@ func pageUp(at LSN) LSN { return (at + disk.PageSize - 1) &^ (disk.PageSize - 1)
 func frameSize(group []Entry) int64 {
 	f := frame{entries: len(group)}
 	for i := range group {
-		f.payload += int64(len(group[i].Batch))
+		f.payload += int64(len(group[i].payload()))
 	}
 	return f.size()
 }
@@ -227,7 +271,7 @@ func appendFrame(dst []byte, group []Entry, generation uint64, lsn, durable LSN)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(durable))
 	var payload int64
 	for i := range group {
-		payload += int64(len(group[i].Batch))
+		payload += int64(len(group[i].payload()))
 	}
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(payload))
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(group)))
@@ -246,10 +290,14 @@ func (e *Entry) append(dst []byte) []byte {
 	if len(e.Batch) > 0 {
 		base, epoch, crc = e.Batch.BaseOffset(), e.Batch.LeaderEpoch(), e.Batch.CRC()
 	}
-	dst = append(dst, byte(e.Kind), 0, 0, 0)
+	kind := byte(e.Kind)
+	if e.Placed {
+		kind, crc = placedKind, crc32.Checksum(e.payload(), castagnoli)
+	}
+	dst = append(dst, kind, byte(asBit(e.Announce))*announceFlag, 0, 0)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(epoch))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(base))
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(e.Batch)))
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(e.payload())))
 	dst = binary.LittleEndian.AppendUint32(dst, crc)
 	dst = binary.LittleEndian.AppendUint64(dst, e.Log)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.Segment))
@@ -306,6 +354,7 @@ func parseEntry(t, payload []byte) (e Entry, rest []byte, ok bool) {
 	}
 	e = Entry{
 		Kind:     Kind(t[0]),
+		Announce: t[1]&announceFlag != 0,
 		Log:      binary.LittleEndian.Uint64(t[24:]),
 		Segment:  batch.Offset(binary.LittleEndian.Uint64(t[32:])),
 		Position: int64(binary.LittleEndian.Uint64(t[40:])),
@@ -313,6 +362,12 @@ func parseEntry(t, payload []byte) (e Entry, rest []byte, ok bool) {
 	if size == 0 && (e.Kind == Drop || e.Kind == Trim) {
 		e.Offset = batch.Offset(binary.LittleEndian.Uint64(t[8:]))
 		return e, payload, e.Offset >= 0
+	}
+	if e.Kind == placedKind {
+		e.Kind, e.Placed, e.Batch = Append, true, payload[:size]
+		_, err := batch.SizeOf(e.Batch)
+		pinned := crc32.Checksum(e.Batch, castagnoli) == binary.LittleEndian.Uint32(t[20:])
+		return e, payload[size:], size == batch.HeaderSize && err == nil && pinned && e.Position >= 0
 	}
 	b, err := batch.First(payload[:size])
 	if e.Kind != Append || err != nil || int64(len(b)) != size {

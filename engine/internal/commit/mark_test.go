@@ -11,19 +11,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
 
 func newRand(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	t.Logf("repeat with: go test ./engine/internal/commit -run '^%s$' -seed=%d", t.Name(), seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }
@@ -139,10 +136,7 @@ func (s *scribe) check(rng *rand.Rand, keep float64) *disk.Mem {
 // of both. What was flushed is there, and no start is refused.
 func TestMarksLoseNothing(t *testing.T) {
 	rng := newRand(t)
-	states, rounds := 0, 15
-	if testing.Short() {
-		rounds = 6
-	}
+	states, rounds := 0, testenv.Size(6, 15)
 	for range rounds {
 		s := newScribe(t, rng.IntN(2) == 0)
 		cut := func() {
@@ -301,7 +295,7 @@ func TestRefusalsAreCorruption(t *testing.T) {
 			binary.LittleEndian.PutUint32(h[12:], crc32.Checksum(h[16:], castagnoli))
 		}
 		_, err := parseHeader(h)
-		if good := version == fileVersion; good != (err == nil) || errors.Is(err, ErrCorrupt) || !good && !strings.Contains(err.Error(), "version") {
+		if good := version == fileVersion || version == placingVersion; good != (err == nil) || errors.Is(err, ErrCorrupt) || !good && !strings.Contains(err.Error(), "version") {
 			t.Errorf("version %d: %v", version, err)
 		}
 	}

@@ -131,12 +131,35 @@ func (s *scanner) frames(apply func(LSN, []Entry) error) error {
 			s.r.goesOn = f.turn
 			return nil
 		}
-		if err := apply(f.lsn, entries); err != nil {
+		if err := s.confirm(f, entries); err != nil {
+			return err
+		}
+		if err := apply(f.lsn, entries); errors.Is(err, ErrTorn) {
+			return nil // lookAhead reports it
+		} else if err != nil {
 			return err
 		}
 		s.r.Frames++
 		s.at = f.end()
 		s.r.End = s.at
+	}
+	return nil
+}
+
+// confirm sets Unconfirmed in the placed entries of a frame, unless the header of a frame or mark follows it (C7).
+func (s *scanner) confirm(f frame, entries []Entry) error {
+	if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Placed }) {
+		return nil
+	}
+	var b [frameHeader]byte
+	if err := endOfFile(disk.ReadFull(s.f, b[:], s.h.position(f.end()))); err != nil {
+		return err
+	}
+	if next, ok := parseFrame(b[:], s.h.generation, f.end()); ok && next.durable == f.end() {
+		return nil
+	}
+	for i := range entries {
+		entries[i].Unconfirmed = entries[i].Placed
 	}
 	return nil
 }

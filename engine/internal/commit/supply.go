@@ -144,7 +144,7 @@ func (s *supply) prepare(gently bool) (*file, error) {
 	if n := len(s.spare); n > 0 {
 		name, s.spare = s.spare[n-1], s.spare[:n-1]
 	}
-	h := header{sequence: s.seq, generation: newGeneration(), start: s.base, size: s.o.FileBytes}
+	h := header{sequence: s.seq, generation: newGeneration(), start: s.base, size: s.o.FileBytes, placing: s.o.Placing}
 	s.mu.Unlock()
 	name, err := s.asSpare(name, gently)
 	var f *file

@@ -13,22 +13,19 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var roomSeed = flag.Uint64("room.seed", 0, "seed of TestLogGoesRoundWithoutRoom; 0 draws one")
+var roomSeed = flag.Uint64("room.seed", 0, "seed of TestLogGoesRoundWithoutRoom; 0: the tier's")
 
 // TestLogGoesRoundWithoutRoom has no room for new files and no descriptor for old ones, now and then or for good, while checkpoints come at
 // any moment, also between the refusal of a file and what the supply makes of it: the log goes round with the two files that it began with.
 // The power may go at any refusal.
 func TestLogGoesRoundWithoutRoom(t *testing.T) {
-	seed := *roomSeed
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*roomSeed)
 	refused := 0
 	for i := range uint64(100) {
 		synctest.Test(t, func(t *testing.T) { // who was refused asks again a second later

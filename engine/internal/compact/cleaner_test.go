@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/codec"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var codecs = []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd}
@@ -376,7 +377,7 @@ func allocated(f func()) uint64 {
 
 // TestSteadyStateAllocatesNothing: map and clean, with and without losses, uncompressed, snappy, lz4 and zstd.
 func TestSteadyStateAllocatesNothing(t *testing.T) {
-	if raceEnabled {
+	if testenv.Race {
 		t.Skip("pools drop at random under -race")
 	}
 	for _, cd := range []batch.Codec{batch.None, batch.Snappy, batch.LZ4, batch.Zstd} {

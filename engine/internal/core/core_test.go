@@ -6,14 +6,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
-	histories = flag.Int("core.histories", 30_000, "how many to play")
-	seed      = flag.Uint64("core.seed", 0, "the first one's; 0: by the clock")
+	histories = flag.Int("core.histories", testenv.Size(5000, 30_000), "how many to play")
+	seed      = flag.Uint64("core.seed", 0, "the first one's; 0: the tier's")
 )
 
 // entry is a frame of the commit log: a batch of one record, or a trim.
@@ -58,10 +58,7 @@ func (d *disk) recover() (start batch.Offset, got []int, err error) {
 // TestACrashLeavesWhatWasPromised plays appends, trims, cuts, restarts and checkpoints, some of which fail, against a model of what a crash leaves. It
 // must find the fault that Owing is there for.
 func TestACrashLeavesWhatWasPromised(t *testing.T) {
-	first := *seed
-	if first == 0 {
-		first = uint64(time.Now().UnixNano())
-	}
+	first := testenv.Seed(*seed)
 	found := false
 	for i := range uint64(*histories) {
 		if err := play(rand.New(rand.NewPCG(first+i, 7)), false); err != nil {

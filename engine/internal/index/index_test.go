@@ -12,15 +12,13 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
 
 func newRand(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	t.Logf("repeat with: go test ./engine/internal/index -run '^%s$' -seed=%d", t.Name(), seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/fault"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // history is a segment, and what its batches have said.
@@ -115,7 +116,7 @@ func TestRecapIsWhatWasKnown(t *testing.T) {
 
 // What a memory says after its last batches were taken back is what one says that never heard of them, for all that a client may still send.
 func TestWithoutIsAsIfTheyHadNeverCome(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 3))
 	taken := 0

@@ -26,7 +26,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 // flushes is a commit log's Target that counts what is flushed.
 type flushes chan int
 
-func (f flushes) Write([]commit.Entry) error { return nil }
+func (f flushes) Write([]commit.Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
 
 func (f flushes) Flushed(_ commit.LSN, group []commit.Entry) error { f <- len(group); return nil }
 

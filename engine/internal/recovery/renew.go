@@ -78,7 +78,7 @@ func surveyed(fsys disk.FS, dir, name string) (s commit.LogState, err error) {
 			return s, err
 		case base != s.End && size > 0: // a power cut took what was before it, or compaction: who cannot tell must not cut
 			return s, fmt.Errorf("%w: %s does not follow what is before it, which ends at offset %d; the checkpoint must come from a copy", fault.ErrCorrupt, file, s.End)
-		case base != s.End: // begun ahead of records that only the commit log has
+		case base != s.End, base > s.Segment && size == 0: // begun ahead; the next start truncates the segment before it
 			continue
 		case base > s.Segment:
 			rolled(&s, base)

@@ -13,11 +13,19 @@ import (
 
 // apply redoes one frame.
 func (r *recovery) apply(at commit.LSN, entries []commit.Entry) error {
+	if err := r.confirm(at, entries); err != nil {
+		return err
+	}
 	for i := range entries {
 		e := &entries[i]
 		r.NextLog = max(r.NextLog, e.Log+1)
 		if _, known := r.Logs[e.Log]; !known { // made after the checkpoint, and without a folder: dropped, or lost
 			r.Logs[e.Log] = commit.LogState{ID: e.Log}
+		}
+		if e.Announce {
+			s := r.Logs[e.Log]
+			s.Placing = true
+			r.Logs[e.Log] = s
 		}
 		switch {
 		case e.Kind == commit.Drop:
@@ -46,15 +54,16 @@ func (r *recovery) miss(e *commit.Entry) {
 	if e.Segment > s.Segment {
 		s.Segment, s.Position = e.Segment, 0
 	}
-	s.End, s.Position = max(s.End, e.Batch.NextOffset()), max(s.Position, e.Position)+int64(len(e.Batch))
+	s.End, s.Position = max(s.End, e.Batch.NextOffset()), max(s.Position, e.Position)+e.Size()
 	r.Logs[e.Log] = s
 }
 
 // redo writes a batch where it belongs, unless the checkpoint covers it. Of a log without a folder it is only known how far it went.
+// A placed batch is durable in its segment, like one below the checkpoint: opening the log checks its header, and reading checks the rest.
 func (r *recovery) redo(at commit.LSN, e *commit.Entry) error {
 	s := r.Logs[e.Log]
 	base, next := e.Batch.BaseOffset(), e.Batch.NextOffset()
-	if at < s.LSN || next <= s.End {
+	if covered(&s, at, e) {
 		return nil
 	}
 	sameSegment := e.Segment == s.Segment && e.Position == s.Position
@@ -63,7 +72,7 @@ func (r *recovery) redo(at commit.LSN, e *commit.Entry) error {
 		return fmt.Errorf("%w: log %s is known up to offset %d (byte %d of segment %d), but the commit log goes on at LSN %d with offset %d at byte %d of segment %d",
 			fault.ErrCorrupt, s.Name, s.End, s.Position, s.Segment, at, base, e.Position, e.Segment)
 	}
-	if dir, there := r.dirs[e.Log]; there {
+	if dir, there := r.dirs[e.Log]; there && !e.Placed {
 		seg, err := r.segment(dir, e)
 		if err != nil {
 			return err
@@ -75,9 +84,14 @@ func (r *recovery) redo(at commit.LSN, e *commit.Entry) error {
 	if e.Segment != s.Segment {
 		rolled(&s, e.Segment)
 	}
-	s.End, s.Segment, s.Position, s.Prefix = next, e.Segment, e.Position+int64(len(e.Batch)), e.Batch.PrefixSum(s.Prefix)
+	s.End, s.Segment, s.Position, s.Prefix = next, e.Segment, e.Position+e.Size(), e.Batch.PrefixSum(s.Prefix)
 	r.Logs[e.Log] = s
 	return nil
+}
+
+// covered reports whether the log's state includes the batch of an entry, or a Cut has removed it since.
+func covered(s *commit.LogState, at commit.LSN, e *commit.Entry) bool {
+	return at < s.LSN || e.Batch.NextOffset() <= s.End
 }
 
 // emptied says whether the segment that begins at base may be the last one though the log ends above base: a compacted log may have been cut

@@ -28,7 +28,7 @@ func (r *recovery) settle(old *commit.Checkpoint) error {
 		}
 		s.Name = r.dirs[id]
 		r.Logs[id] = s
-		if r.Damaged[id] != nil || old.Clean && r.Frames == 0 && !s.Cutting { // a Cut may have waited when the engine was closed
+		if r.Damaged[id] != nil || old.Clean && r.Frames == 0 && !s.Cutting && !s.Placing { // these two may leave bytes beyond the end
 			continue
 		}
 		if err := r.unheardOf(old, s); errors.Is(err, fault.ErrCorrupt) {
@@ -48,7 +48,7 @@ func (r *recovery) settle(old *commit.Checkpoint) error {
 			}
 		}
 		err := r.trim(s)
-		s.Cutting = false
+		s.Cutting, s.Placing = false, s.Placing && err != nil
 		r.Logs[id] = s
 		if errors.Is(err, fault.ErrCorrupt) {
 			r.Damaged[id] = err
@@ -107,6 +107,11 @@ func (r *recovery) extend(s *commit.LogState) error {
 			continue
 		}
 		if base > s.Segment {
+			if s.Placing { // the segment that ends here may be padded
+				if err := r.cutFile(f, *s); err != nil && !errors.Is(err, fault.ErrCorrupt) { // opening the log reports that
+					return err
+				}
+			}
 			rolled(s, base)
 		}
 		if err := r.extendFile(f.File(base), s); err != nil {
@@ -206,9 +211,9 @@ func (r *recovery) begun(in folder.Folder, s commit.LogState, base batch.Offset)
 }
 
 // goesOn is fault.ErrCorrupt if a log goes on at pos of a file, behind the end that is known. Of an Fsync log nothing is written to a segment before it is
-// flushed in the commit log, so that has lost its own end.
+// flushed in the commit log, so that has lost its own end. The exception is a log that places batches: one torn frame's may be there.
 func (r *recovery) goesOn(f disk.File, name string, pos, size int64, s commit.LogState) error {
-	if s.Unlogged || s.Cutting {
+	if s.Unlogged || s.Cutting || s.Placing && size-pos < commit.MaxPlaced+disk.PageSize {
 		return nil
 	}
 	lost, err := segment.ReadWhole(f, pos, size)
@@ -241,6 +246,8 @@ func (r *recovery) cutFile(in folder.Folder, s commit.LogState) error {
 		if err == nil {
 			err = f.Sync()
 		}
+	case s.Placing:
+		err = settleFile(f, has)
 	}
 	return errors.Join(err, f.Close())
 }

@@ -22,12 +22,13 @@ type Source struct {
 	End      batch.Offset  // first offset of the segment that follows
 	Aborted  []txn.Aborted // the transactions whose abort markers it holds
 	Limit    Limiter       // may be nil
+	Draft    *Draft        // of all Size bytes, in place of reading them; may be nil
 	// Accept is asked, when all was read, whether it is what it should be; nothing is put in place after an error, which is returned.
 	// May be nil.
 	Accept func(Header) error
 }
 
-// Build reads the .log once in steps of 1 MiB, checks every batch, and puts the .index, .timeindex, .txnindex (where there is something for
+// Build reads the .log once in steps of 1 MiB and checks every batch, unless it has a Draft. It puts the .index, .timeindex, .txnindex (where there is something for
 // it) and .seal in place, each whole and synced, the seal last. The names are durable after SyncDir of the folder, which is the caller's. Existing files are replaced; who has
 // them mapped keeps the old ones.
 //
@@ -39,10 +40,16 @@ func Build(d disk.FS, s Source) (Header, error) {
 	if err != nil {
 		return Header{}, err
 	}
-	in := newStream(s.Log, s.Size, s.Limit)
-	defer in.close()
-	t := index.NewTracker(s.Interval)
-	h, err := scan(in, s, &t, w)
+	var all scanned
+	if s.Draft != nil {
+		all, err = s.Draft.scan(s, w)
+	} else {
+		all, err = scan(s, w)
+	}
+	var h Header
+	if err == nil {
+		h, err = all.header()
+	}
 	if err == nil && s.Accept != nil {
 		err = s.Accept(h)
 	}
@@ -50,42 +57,63 @@ func Build(d disk.FS, s Source) (Header, error) {
 		w.Abort()
 		return Header{}, fmt.Errorf("%s: %w", log, err)
 	}
-	if h.Index, err = w.Commit(&t); err != nil {
+	if h.Index, err = w.Commit(all.tracker); err != nil {
 		return Header{}, err
 	}
 	if h.Aborted, err = txn.WriteFile(d, s.Dir, s.Base, s.Aborted); err != nil {
 		return Header{}, err
 	}
-	h.tableCRC = crc32.Checksum(in.sums.table, castagnoli)
-	if err := disk.ReplaceFile(d, Name(s.Dir, s.Base), h.append(nil), in.sums.table); err != nil {
+	h.tableCRC = crc32.Checksum(all.sums.table, castagnoli)
+	if err := disk.ReplaceFile(d, Name(s.Dir, s.Base), h.append(nil), all.sums.table); err != nil {
 		return Header{}, err
 	}
 	return h, nil
 }
 
-// scan goes through all batches.
-func scan(in *stream, s Source, t *index.Tracker, w *index.Writer) (h Header, err error) {
-	h = Header{Base: s.Base, Next: s.Base, Size: s.Size, End: s.End, Log: s.LogID}
+// scanned is what all batches of a .log add up to.
+type scanned struct {
+	h       Header
+	tracker *index.Tracker
+	sums    *summer
+}
+
+// header completes the header, but for the checksums of the side files.
+func (x scanned) header() (Header, error) {
+	h := x.h
+	if h.Next > h.End {
+		return h, fmt.Errorf("%w: it ends at offset %d, and the next segment begins at %d", ErrCorrupt, h.Next, h.End)
+	}
+	x.sums.end()
+	h.Newest = x.tracker.Newest()
+	h.firstCRC, h.lastCRC = x.sums.pins()
+	return h, nil
+}
+
+// count takes the next batch into account.
+func (h *Header) count(b batch.Batch) {
+	h.Next = b.NextOffset()
+	h.Prefix = b.PrefixSum(h.Prefix)
+	h.Batches++
+}
+
+// scan reads all batches.
+func scan(s Source, w *index.Writer) (scanned, error) {
+	in := newStream(s.Log, s.Size, s.Limit)
+	defer in.close()
+	t := index.NewTracker(s.Interval)
+	h := Header{Base: s.Base, Next: s.Base, Size: s.Size, End: s.End, Log: s.LogID}
 	for in.at < in.size {
 		b, err := in.next(s.Base, h.Next)
 		if err != nil {
-			return h, err
+			return scanned{}, err
 		}
 		if p, due := t.Note(b, in.at); due {
 			if err := w.Add(p); err != nil {
-				return h, err
+				return scanned{}, err
 			}
 		}
-		h.Next = b.NextOffset()
-		h.Prefix = b.PrefixSum(h.Prefix)
-		h.Batches++
+		h.count(b)
 		in.skip(len(b))
 	}
-	if h.Next > s.End {
-		return h, fmt.Errorf("%w: it ends at offset %d, and the next segment begins at %d", ErrCorrupt, h.Next, s.End)
-	}
-	in.sums.end()
-	h.Newest = t.Newest()
-	h.firstCRC, h.lastCRC = in.sums.pins()
-	return h, nil
+	return scanned{h, &t, &in.sums}, nil
 }

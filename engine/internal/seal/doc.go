@@ -3,6 +3,7 @@
 // nothing covers what is not a batch.)
 //
 //	Build      reads a .log once, checks every batch of it, and writes the .index, .timeindex, .txnindex and .seal
+//	Draft      spares Build the reading: it is given the batches as they are appended
 //	Read       reads the header of a .seal
 //	CheckPins  says whether a .log looks like the one that was sealed, by its first and last 4 KiB
 //	ReadTable  reads the checksums of the blocks, so that a reader can hold what it reads against them

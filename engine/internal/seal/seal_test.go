@@ -17,15 +17,13 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/index"
 	"github.com/streambus/streambus/engine/internal/txn"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
 
 func newRand(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	t.Logf("repeat with: go test ./engine/internal/seal -run '^%s$' -seed=%d", t.Name(), seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }
@@ -218,10 +216,12 @@ func TestBuildReadsOnceInSteps(t *testing.T) {
 
 // newScan goes through the batches without an index.
 func newScan(s Source) (Header, error) {
-	in := newStream(s.Log, s.Size, s.Limit)
-	defer in.close()
-	t := index.NewTracker(1 << 40)
-	return scan(in, s, &t, nil)
+	s.Interval = 1 << 40
+	all, err := scan(s, nil)
+	if err != nil {
+		return Header{}, err
+	}
+	return all.header()
 }
 
 // TestBuildRefuses is L2.
@@ -299,10 +299,7 @@ func TestPins(t *testing.T) {
 		if err := h.CheckPins(bytes.NewReader(log)); err != nil {
 			t.Fatalf("%d bytes: %v", len(log), err)
 		}
-		stride := 1
-		if testing.Short() {
-			stride = 97
-		}
+		stride := testenv.Size(97, 1)
 		for bit := 0; bit < 8*len(log); bit += stride {
 			i := bit / 8
 			log[i] ^= 1 << (bit % 8)

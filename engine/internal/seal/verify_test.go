@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/index"
 	"github.com/streambus/streambus/engine/internal/txn"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestEveryFlipIsReported flips every bit of a segment of 64 KiB and of its side files (L3).
@@ -24,10 +25,7 @@ func TestEveryFlipIsReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stride := 1
-		if testing.Short() {
-			stride = 211
-		}
+		stride := testenv.Size(211, 1)
 		one := make([]byte, 1)
 		for bit := 0; bit < len(whole)*8; bit += stride {
 			one[0] = whole[bit/8] ^ 1<<(bit%8)
@@ -63,10 +61,7 @@ func TestEveryFlipIsReported(t *testing.T) {
 // named hold every batch that a changed block overlaps, and little else.
 func TestDamageNamesWhatItTouches(t *testing.T) {
 	rng := newRand(t)
-	rounds := 60
-	if testing.Short() {
-		rounds = 9
-	}
+	rounds := testenv.Size(9, 60)
 	for round := range rounds {
 		log, all := fill(rng, 1<<20+rng.IntN(3<<20), []int{500, 30_000, 300_000}[round%3])
 		d, h := sealed(t, log)

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/index"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // sized makes an active segment of batches whose records have these sizes, in bytes.
@@ -117,10 +118,7 @@ func TestEveryFlipIsFoundByCheck(t *testing.T) {
 		if err := s.Sums().Check(0, size); err != nil {
 			t.Fatal(what, err)
 		}
-		stride := int64(1)
-		if testing.Short() {
-			stride = 31
-		}
+		stride := testenv.Size(31, int64(1))
 		for bit := int64(0); bit < size*8; bit += stride {
 			file.flip(bit)
 			err := s.Sums().Check(0, size)
@@ -179,10 +177,7 @@ func TestEveryFlipIsFoundByCheck(t *testing.T) {
 func TestDamageIsNamed(t *testing.T) {
 	held(t)
 	rng := newRand(t)
-	rounds := 30
-	if testing.Short() {
-		rounds = 4
-	}
+	rounds := testenv.Size(4, 30)
 	for round := range rounds {
 		d := disk.NewMem()
 		s, all := sized(t, d, "/d", some(rng)...)
@@ -374,7 +369,7 @@ func TestCheckAllocatesNothing(t *testing.T) {
 					if err := f(); err != nil {
 						t.Error(err)
 					}
-				}); n >= 1 && !raceEnabled { // the race detector has sync.Pool forget things
+				}); n >= 1 && !testenv.Race { // the race detector has sync.Pool forget things
 					t.Errorf("%s, sealed %t: %s allocates %.1f times", name, sealed, what, n)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // pages is a file of a disk with a page cache: what is read is read from memory, where it comes from the disk when it is first wanted, with
@@ -62,10 +63,7 @@ func (p *pages) InCache(off, n int64) bool {
 func TestCheckColdServesNothingUnseen(t *testing.T) {
 	held(t)
 	rng := newRand(t)
-	steps := 400
-	if testing.Short() {
-		steps = 40
-	}
+	steps := testenv.Size(40, 400)
 	found, passed := 0, 0
 	for round := range 6 {
 		d := disk.NewMem()

@@ -23,8 +23,8 @@ func (s *stored) FileSize() (int64, error) { return s.file.Size() }
 // Allocated is how far room is reserved.
 func (s *stored) Allocated() int64 { return s.allocated }
 
-// Allocate reserves room up to size bytes. Not under the log's lock: it does I/O; the caller sets the result by SetAllocated.
-func (s *stored) Allocate(size int64) error { return s.file.Allocate(size) }
+// Allocate reserves room up to size bytes, and for padding. Not under the log's lock: it does I/O; the caller sets the result by SetAllocated.
+func (s *stored) Allocate(size int64) error { return s.file.Allocate(disk.PageUp(size)) }
 
 // SetAllocated notes what Allocate reserved.
 func (s *stored) SetAllocated(size int64) { s.allocated = size }

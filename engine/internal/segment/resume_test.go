@@ -10,11 +10,12 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // A segment that resumes from another one is what it would be if all headers were read, wherever it ends, and whatever times its batches have.
 func TestResumeIsAsGoodAsAScan(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for round := range 30 {

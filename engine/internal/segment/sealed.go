@@ -28,7 +28,7 @@ func (s *Segment) End() batch.Offset {
 }
 
 // Seal makes a rolled segment a sealed one: it syncs the .log, gives back room reserved behind its end, reads it once while checking
-// every batch, writes .index, .timeindex, .txnindex and .seal durably, maps the index, and puts it in the place of the heap's, which is freed.
+// every batch (unless it has a Draft), writes .index, .timeindex, .txnindex and .seal durably, maps the index, and puts it in the place of the heap's, which is freed.
 // log is the id of the log, and end the first offset of the segment that follows, at or above Next: its name must have been made before.
 //
 // mu is the log's lock. Seal holds it only to copy a few fields, and to switch; it must not be held by the caller, who only makes sure
@@ -45,15 +45,21 @@ func (s *Segment) Seal(d disk.FS, mu sync.Locker, log uint64, end batch.Offset, 
 		return nil
 	}
 	sums, aborted := s.Sums(), s.aborted.Entries()
+	source, padded := seal.Source{LogID: log, End: end, Aborted: aborted, Limit: limit}, s.padded
+	if padded > 0 && s.draft != nil && s.draft.Size() == sums.size {
+		source.Draft = s.draft
+	}
 	s.Acquire()
 	mu.Unlock()
 	if end < sums.next {
 		panic(fmt.Sprintf("segment %s ends at offset %d and is to be sealed with %d", s.Path, sums.next, end))
 	}
-	h, x, err := s.writeSideFiles(d, sums, seal.Source{LogID: log, End: end, Aborted: aborted, Limit: limit})
+	h, x, err := s.writeSideFiles(d, sums, source, padded)
 	if err == nil {
-		looked := new(trust) // Build has just looked at every bit
-		looked.set(0, int((h.Size+blockSize-1)/blockSize))
+		looked := new(trust)
+		if source.Draft == nil { // Build has just looked at every bit
+			looked.set(0, int((h.Size+blockSize-1)/blockSize))
+		}
 		mu.Lock()
 		s.adopt(h, x, looked)
 		mu.Unlock()
@@ -67,12 +73,12 @@ func (s *Segment) adopt(h seal.Header, x *index.Files, t *trust) {
 	if !s.mapped.CompareAndSwap(nil, x) {
 		panic(fmt.Sprintf("segment %s was sealed twice at the same time", s.Path))
 	}
-	s.heap, s.prefixes = index.Heap{}, prefixes{}
+	s.heap, s.prefixes, s.draft = index.Heap{}, prefixes{}, nil
 }
 
 // writeSideFiles is the part of Seal that does I/O.
-func (s *Segment) writeSideFiles(d disk.FS, sums Sums, of seal.Source) (h seal.Header, x *index.Files, err error) {
-	if err := s.settle(sums.size); err != nil {
+func (s *Segment) writeSideFiles(d disk.FS, sums Sums, of seal.Source, padded int64) (h seal.Header, x *index.Files, err error) {
+	if err := s.settle(sums.size, padded); err != nil {
 		return h, nil, err
 	}
 	dir := path.Dir(s.Path)
@@ -115,18 +121,15 @@ func (x *Sums) pinpoint(err error) error {
 }
 
 // settle makes the .log exactly size bytes of file and of disk, and durable before anything speaks for it (seal.L1).
-func (s *Segment) settle(size int64) error {
+func (s *Segment) settle(size, padded int64) error {
 	has, err := s.file.Size()
 	if err != nil {
 		return err
 	}
-	if has != size {
+	if has < size || has > max(size, padded) {
 		return fmt.Errorf("%w: %s has %d bytes, of which %d are readable: not fit to be sealed", ErrCorrupt, s.Path, has, size)
 	}
-	if err := s.file.Truncate(size); err != nil { // cuts nothing: it frees what Allocate reserved behind the end
-		return err
-	}
-	return s.file.Sync()
+	return s.Unpad(size) // which also frees what Allocate reserved
 }
 
 // OpenSealed opens a segment of the log with this id that was sealed: it reads the header of the .seal, the first and last 4 KiB of the

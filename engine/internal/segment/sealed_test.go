@@ -20,6 +20,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/index"
 	"github.com/streambus/streambus/engine/internal/seal"
 	"github.com/streambus/streambus/engine/internal/txn"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
@@ -30,13 +31,10 @@ const (
 	never = batch.Offset(1) << 40
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 draws one")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
 
 func newRand(t testing.TB) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	t.Logf("repeat with: go test ./engine/internal/segment -run '^%s$' -seed=%d", t.Name(), seed)
 	return rand.New(rand.NewPCG(seed, 0))
 }

@@ -71,6 +71,7 @@ type Segment struct {
 	Path string       // never changes
 	stored
 	lookup
+	direct
 	size     int64        // S1
 	next     batch.Offset // offset after the last record
 	interval int64        // never changes

@@ -23,6 +23,8 @@ type Recent struct {
 	ring  []Entry
 	first int // index of the oldest
 	n     int
+
+	Direct Extents // flushed batches that bypassed the page cache
 }
 
 // Add notes a batch that became readable. One that does not follow the last makes the rest forgotten (T4).
@@ -53,7 +55,15 @@ func (r *Recent) grow() {
 func (r *Recent) at(i int) *Entry { return &r.ring[(r.first+i)%len(r.ring)] }
 
 // Forget forgets all.
-func (r *Recent) Forget() { r.n = 0 }
+func (r *Recent) Forget() { r.n, r.Direct = 0, nil }
+
+// AddDirect notes batches that bypassed the page cache. The entries are forgotten: they imply that the page cache has their bytes.
+func (r *Recent) AddDirect(xs []Extent) {
+	r.n = 0
+	for _, x := range xs {
+		r.Direct.Add(x)
+	}
+}
 
 // Len is how many batches are known.
 func (r *Recent) Len() int { return r.n }

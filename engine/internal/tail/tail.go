@@ -10,13 +10,14 @@
 //	        | a2 b7 a3 .... | c1 a4 b8 ... | free → |   a chunk of which anything is pinned (held, or read from) is passed over
 //
 //	Recent  a ring of entries of one log: {base, next, segment, position, size, where in the Cache}
+//	Extents runs of batches of one log that the page cache does not have: written directly, or not flushed yet
 //
 // # Invariants
 //
 //	T1  Bytes that Hold or Pin gave do not change until Release or Unpin.
 //	T2  A Ref whose chunk was filled anew is refused by Pin: it never gives another batch's bytes.
 //	T3  After Close the memory is given back when the last reader is gone, and not before.
-//	T4  The entries of a Recent follow each other without a gap and end at the flushed end of their log.
+//	T4  The entries of a Recent follow each other without a gap, and are flushed.
 package tail
 
 import (
@@ -75,10 +76,7 @@ func New(mem []byte, chunkBytes int, free func()) *Cache {
 // Hold copies b into the cache and keeps the copy, which the caller may change, until by.Release; ok is false where it does not
 // fit, or something of every chunk is pinned.
 func (c *Cache) Hold(b []byte) (held []byte, by *Chunk, ok bool) {
-	if c == nil || len(c.chunks) == 0 || len(b) > len(c.chunks[0].mem) || len(b) == 0 {
-		return nil, nil, false
-	}
-	held, by = c.reserve(len(b))
+	held, by = c.Reserve(len(b), 1)
 	if by == nil {
 		return nil, nil, false
 	}
@@ -86,10 +84,14 @@ func (c *Cache) Hold(b []byte) (held []byte, by *Chunk, ok bool) {
 	return held, by, true
 }
 
-// reserve pins n bytes.
-func (c *Cache) reserve(n int) ([]byte, *Chunk) {
+// Reserve is Hold for n bytes that the caller fills; by is nil where there is no room. They begin at a multiple of align, a power of two, in their chunk.
+func (c *Cache) Reserve(n, align int) (held []byte, by *Chunk) {
+	if n == 0 || n > c.ChunkBytes() {
+		return nil, nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.used = (c.used + align - 1) &^ (align - 1)
 	if c.closed.Load() || (c.cur < 0 || c.used+n > len(c.chunks[c.cur].mem)) && !c.turnOver() {
 		return nil, nil
 	}
@@ -98,6 +100,14 @@ func (c *Cache) reserve(n int) ([]byte, *Chunk) {
 	b := ch.mem[c.used:][:n:n]
 	c.used += n
 	return b, ch
+}
+
+// ChunkBytes is the most that one Hold or Reserve takes.
+func (c *Cache) ChunkBytes() int {
+	if c == nil || len(c.chunks) == 0 {
+		return 0
+	}
+	return len(c.chunks[0].mem)
 }
 
 // turnOver begins the next chunk of which nothing is pinned. First the turn is counted up, so that no new reader comes in, then

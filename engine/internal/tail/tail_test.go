@@ -5,11 +5,11 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/hang"
 	"github.com/streambus/streambus/engine/internal/lock"
+	"github.com/streambus/streambus/tools/testenv"
 	"go.uber.org/goleak"
 )
 
@@ -188,7 +188,7 @@ func TestPutAllocatesNothing(t *testing.T) {
 }
 
 func TestRecentAgainstASlice(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed := testenv.Seed(0)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var r Recent
 	var want []Entry

@@ -7,29 +7,23 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 var (
-	seedFlag      = flag.Uint64("seed", 0, "seed of the first random history; 0 draws one")
-	historiesFlag = flag.Int("histories", 3000, "how many random histories are told")
+	seedFlag      = flag.Uint64("seed", 0, "seed of the first random history; 0: the tier's")
+	historiesFlag = flag.Int("histories", testenv.Size(500, 3000), "how many random histories are told")
 )
 
 // TestModel tells random histories of a log: appends by several producers, rolls, seals, restarts, cuts, trims. After each step a consumer
 // of committed records must see what the naive model below says, however it cuts its reads, and so must what is stable, for every
 // high watermark.
 func TestModel(t *testing.T) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	histories := *historiesFlag
-	if testing.Short() {
-		histories = min(histories, 500)
-	}
 	aborted, reads := 0, 0
 	for i := range uint64(histories) {
 		h := newHistory(seed + i)

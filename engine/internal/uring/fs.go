@@ -24,12 +24,14 @@ var errStopped = errors.New("stopped")
 // errPlain marks an operation, until its batch returns, that a plain call must do or finish.
 var errPlain = errors.New("not done by the ring")
 
-// request is one operation for the queue; see task.request.
+// request is one operation for the queue: a read into buf, a write of vec, or else a sync of length bytes (0: the whole file).
 type request struct {
-	fd  int
-	buf []byte
-	off int64
-	tag uint64
+	fd     int
+	buf    []byte
+	vec    []syscall.Iovec
+	off    int64
+	length int64
+	tag    uint64
 }
 
 // completion is the answer to the request with this tag: res is the result of the system call, or -errno.
@@ -394,3 +396,8 @@ func (s *FS) Create(name string) (disk.File, error) { return s.wrap(name)(s.FS.C
 
 // Open implements disk.FS.
 func (s *FS) Open(name string) (disk.File, error) { return s.wrap(name)(s.FS.Open(name)) }
+
+// OpenDirect implements disk.DirectOpener as far as the FS below does.
+func (s *FS) OpenDirect(name string) (disk.File, error) {
+	return s.wrap(name)(disk.OpenDirect(s.FS, name))
+}

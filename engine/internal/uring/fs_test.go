@@ -13,23 +13,20 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-var seedFlag = flag.Uint64("uring.seed", 0, "seed of the random tests; 0 draws one")
+var seedFlag = flag.Uint64("uring.seed", 0, "seed of the random tests; 0: the tier's")
 
 func newRand(t *testing.T) (*rand.Rand, uint64) {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
+	seed := testenv.Seed(*seedFlag)
 	t.Logf("repeat with: go test ./engine/internal/uring -run '^%s$' -uring.seed=%d", t.Name(), seed)
 	return rand.New(rand.NewPCG(seed, 0)), seed
 }
@@ -292,7 +289,7 @@ func TestReadBatchAllocatesNothing(t *testing.T) {
 		for i := range ops {
 			ops[i] = disk.ReadOp{File: f, Off: int64(i) * 512, P: make([]byte, 512)}
 		}
-		if n := testing.AllocsPerRun(100, func() { s.ReadBatch(ops) }); n >= 1 && !raceEnabled {
+		if n := testing.AllocsPerRun(100, func() { s.ReadBatch(ops) }); n >= 1 && !testenv.Race {
 			t.Errorf("%.1f allocations a batch", n)
 		}
 	})

@@ -18,7 +18,7 @@ import (
 const Built = true
 
 // ring is a queue by giouring, of which it uses: set-up and exit, SQE fetch, submit, CQ peek and advance, and the preparation of
-// reads and fsyncs. The rest is full of traps: flags of a slot's last use that stay for its next one, descriptors handed over as 8 bytes where
+// reads, writes and fsyncs. The rest is full of traps: flags of a slot's last use that stay for its next one, descriptors handed over as 8 bytes where
 // the kernel reads 4, errors that are dropped, addresses of memory on a stack that has moved on.
 type ring struct {
 	g    *giouring.Ring
@@ -83,10 +83,14 @@ func (r *ring) push(q request) bool {
 // prepare fills an SQE. The caller keeps q.buf referenced (U1): the address in an SQE is a number to the collector.
 func prepare(sqe *giouring.SubmissionQueueEntry, q request) {
 	*sqe = giouring.SubmissionQueueEntry{} // U5
-	if q.buf == nil {
-		sqe.PrepareFsync(q.fd, giouring.FsyncDatasync)
-	} else {
+	switch {
+	case q.buf != nil:
 		sqe.PrepareRead(q.fd, uintptr(unsafe.Pointer(unsafe.SliceData(q.buf))), uint32(len(q.buf)), uint64(q.off))
+	case q.vec != nil:
+		sqe.PrepareWritev(q.fd, uintptr(unsafe.Pointer(unsafe.SliceData(q.vec))), uint32(len(q.vec)), uint64(q.off))
+	default:
+		sqe.PrepareFsync(q.fd, giouring.FsyncDatasync)
+		sqe.Off, sqe.Len = uint64(q.off), uint32(q.length)
 	}
 	sqe.UserData = q.tag
 }

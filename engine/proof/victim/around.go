@@ -14,11 +14,12 @@ type Call struct {
 	Name string // the path now: a file that was renamed after it was opened goes by its new name
 	To   string // of a rename
 
-	File disk.File // of an operation on a file: the one below
-	Bufs [][]byte  // of a write: the caller's own buffers
-	P    []byte    // of a read
-	N    int       // of a read: how much there was, for the caller
-	Off  int64     // of a read, write, truncate or allocate: where, or the size
+	File   disk.File // of an operation on a file: the one below
+	Direct bool      // the file was opened for direct I/O
+	Bufs   [][]byte  // of a write: the caller's own buffers
+	P      []byte    // of a read
+	N      int       // of a read: how much there was, for the caller
+	Off    int64     // of a read, write, truncate or allocate: where, or the size
 }
 
 // Around wraps a disk: each operation becomes a call of around, which may look, do it, do it twice, leave it out, or return an
@@ -58,6 +59,15 @@ func (a *aroundFS) Create(name string) (disk.File, error) {
 	return a.file("create", name, a.inner.Create)
 }
 func (a *aroundFS) Open(name string) (disk.File, error) { return a.file("open", name, a.inner.Open) }
+
+// OpenDirect implements disk.DirectOpener as far as the disk below does.
+func (a *aroundFS) OpenDirect(name string) (disk.File, error) {
+	f, err := a.file("open", name, func(name string) (disk.File, error) { return disk.OpenDirect(a.inner, name) })
+	if err == nil {
+		f.(*aroundFile).direct = true
+	}
+	return f, err
+}
 
 func (a *aroundFS) Rename(oldName, newName string) error {
 	return a.around(&Call{Op: "rename", Name: oldName, To: newName}, func() error {
@@ -108,13 +118,14 @@ func (a *aroundFS) Lock(name string) (c io.Closer, err error) {
 
 type aroundFile struct {
 	disk.File
-	fs   *aroundFS
-	cell *nameCell
+	fs     *aroundFS
+	cell   *nameCell
+	direct bool
 }
 
 func (f *aroundFile) ask(c *Call, do func() error) error {
 	f.fs.mu.Lock()
-	c.Name, c.File = f.cell.path, f.File
+	c.Name, c.File, c.Direct = f.cell.path, f.File, f.direct
 	f.fs.mu.Unlock()
 	return f.fs.around(c, do)
 }

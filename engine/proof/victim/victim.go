@@ -22,10 +22,17 @@ import (
 // cacheBytes is small, so that some reads are served from memory and some from files.
 const cacheBytes = 128 << 10
 
-// Options are what makes files small and everything frequent: rolls, checkpoints, recycling. The parent opens with the same.
+// Options are what makes files small and everything frequent: rolls, checkpoints, recycling, placed batches.
+// The parent opens with the same.
 func Options(fs disk.FS, dir string) engine.Options {
-	return engine.Options{FS: fs, Dir: dir, CommitFileBytes: 64 << 10, CommitFiles: 3, GroupBytes: 16 << 10, ReserveBytes: -1, CacheBytes: cacheBytes}
+	return engine.Options{
+		FS: fs, Dir: dir, CommitFileBytes: 64 << 10, CommitFiles: 3, GroupBytes: 16 << 10, ReserveBytes: -1,
+		CacheBytes: cacheBytes, LargeCacheBytes: 2 * cacheBytes, WriteOnceBytes: 1200,
+	}
 }
+
+// WritePath is an engine.Options.IO: direct I/O for two numbers in three, and buffered I/O for the third.
+func WritePath(n uint64) string { return []string{"auto", "auto", "sync"}[n%3] }
 
 // LogOptions go with Options.
 func LogOptions(o engine.Observer) engine.LogOptions {
@@ -51,7 +58,7 @@ func Main(args []string) int {
 	if err := f.Parse(args); err != nil || *dir == "" {
 		return 2
 	}
-	fs, err := deadly(disk.OS{}, *die)
+	fs, err := deadly(*die)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
@@ -61,10 +68,11 @@ func Main(args []string) int {
 	return v.run(fs, *dir)
 }
 
-// deadly is a disk that kills the process at the operation that the text names.
-func deadly(fs disk.FS, text string) (disk.FS, error) {
+// deadly is a disk that kills the process at the operation that the text names. Without a text it is nil: the engine chooses, and uses
+// io_uring where it can.
+func deadly(text string) (disk.FS, error) {
 	if text == "" {
-		return fs, nil
+		return nil, nil
 	}
 	part := strings.SplitN(text, ":", 4)
 	if len(part) != 4 {
@@ -79,7 +87,7 @@ func deadly(fs disk.FS, text string) (disk.FS, error) {
 	}
 	var left atomic.Int64
 	left.Store(n)
-	return Around(fs, func(c *Call, do func() error) error {
+	return Around(disk.OS{}, func(c *Call, do func() error) error {
 		matches, _ := path.Match(part[2], path.Base(c.Name)) // the pattern is good
 		now := matches && (part[1] == "*" || part[1] == string(c.Op)) && left.Add(-1) == 0
 		if now && part[0] == "before" {
@@ -135,7 +143,9 @@ func (p *program) end(status int32, format string, a ...any) {
 
 func (p *program) run(fs disk.FS, dir string) int {
 	p.stop = make(chan struct{})
-	e, err := engine.Open(context.Background(), Options(fs, dir))
+	o := Options(fs, dir)
+	o.IO = WritePath(p.seed)
+	e, err := engine.Open(context.Background(), o)
 	if err != nil {
 		say("x Open: %v", err)
 		return 3

@@ -1,0 +1,54 @@
+package disk
+
+// NewQueue implements Queuer as far as the FS below does.
+func (d *failing) NewQueue() Queue {
+	if inner, ok := d.FS.(Queuer); ok {
+		return &failingQueue{Queue: inner.NewQueue(), p: d.p}
+	}
+	return Syscalls{} // the files apply the faults
+}
+
+// failingQueue applies the faults to a queue that bypasses the files' methods. Concurrent operations share one delay.
+type failingQueue struct {
+	Queue
+	p      *Failpoints
+	writes []failingWrite
+}
+
+// failingWrite is an operation whose File is replaced by the one below while the inner queue has it.
+type failingWrite struct {
+	op   *WriteOp
+	file *failingFile
+}
+
+func (q *failingQueue) Write(op *WriteOp) {
+	f := op.File.(*failingFile)
+	if len(q.writes) == 0 {
+		q.p.slow()
+	}
+	if op.Err = f.admit(op.Off, op.Off+op.Len()); op.Err != nil {
+		return
+	}
+	q.writes, op.File = append(q.writes, failingWrite{op, f}), f.File
+	q.Queue.Write(op)
+}
+
+func (q *failingQueue) Wait() {
+	q.Queue.Wait()
+	for _, w := range q.writes {
+		if w.op.File = w.file; w.op.Err == nil {
+			w.file.grown(w.op.Off + w.op.Len())
+		}
+	}
+	clear(q.writes)
+	q.writes = q.writes[:0]
+}
+
+func (q *failingQueue) Sync(ops []SyncOp) error {
+	q.p.slow()
+	inner := make([]SyncOp, len(ops))
+	for i, op := range ops {
+		inner[i] = SyncOp{bare(op.File), op.Off, op.Len}
+	}
+	return q.Queue.Sync(inner)
+}

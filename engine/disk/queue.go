@@ -1,0 +1,97 @@
+package disk
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sys/unix"
+)
+
+// WriteOp is File.WriteVec as an operation of a Queue.
+type WriteOp struct {
+	File File
+	Off  int64
+	Bufs [][]byte
+	Err  error // valid after Queue.Wait
+}
+
+// Len is the number of bytes in Bufs.
+func (op *WriteOp) Len() (n int64) {
+	for _, b := range op.Bufs {
+		n += int64(len(b))
+	}
+	return n
+}
+
+// SyncOp makes at least the bytes [Off, Off+Len) of a file durable, and the file's size. The zero range is the whole file.
+type SyncOp struct {
+	File     File
+	Off, Len int64
+}
+
+// Queue overlaps the writes and the syncs of a group commit. It belongs to one goroutine.
+type Queue interface {
+	// Write starts a write. The op, its buffers and its file belong to the queue until Wait returns.
+	Write(op *WriteOp)
+	// Wait returns when every write has completed.
+	Wait()
+	// Sync does all syncs concurrently. No write may be in flight. After an error nothing is known about any of the files (D3).
+	Sync(ops []SyncOp) error
+	// Close releases the queue. No write may be in flight.
+	Close()
+}
+
+// Queuer is an FS that has a better Queue than system calls.
+type Queuer interface {
+	NewQueue() Queue
+}
+
+// NewQueue is Queuer.NewQueue where fs has it, and Syscalls otherwise.
+func NewQueue(fs FS) Queue {
+	if q, ok := fs.(Queuer); ok {
+		return q.NewQueue()
+	}
+	return Syscalls{}
+}
+
+// Syscalls is the Queue that calls the files' methods: one write after another, and syncs from several goroutines.
+type Syscalls struct{}
+
+// maxSyncers bounds the threads that one Syscalls.Sync blocks.
+const maxSyncers = 8
+
+// Write implements Queue.
+func (Syscalls) Write(op *WriteOp) { op.Err = op.File.WriteVec(op.Bufs, op.Off) }
+
+// Wait implements Queue.
+func (Syscalls) Wait() {}
+
+// Close implements Queue.
+func (Syscalls) Close() {}
+
+// Sync implements Queue.
+func (Syscalls) Sync(ops []SyncOp) error {
+	if len(ops) == 1 {
+		return ops[0].File.Sync()
+	}
+	var wg sync.WaitGroup
+	var taken atomic.Int64
+	errs := make([]error, len(ops))
+	for range min(len(ops), maxSyncers) {
+		wg.Go(func() {
+			for i := taken.Add(1) - 1; i < int64(len(ops)); i = taken.Add(1) - 1 {
+				errs[i] = ops[i].File.Sync()
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// StartWriteBack has the kernel begin to write a range of the page cache to the disk, and does not wait. The next sync reports any error.
+func StartWriteBack(f File, off, n int64) {
+	if fd, ok := f.Descriptor(); ok {
+		_ = unix.SyncFileRange(int(fd), off, n, unix.SYNC_FILE_RANGE_WRITE)
+	}
+}

@@ -1,0 +1,75 @@
+package inspect
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+
+	"github.com/streambus/streambus/engine/batch"
+)
+
+// checkPlaced checks the entry of a placed batch, whose payload at pos is the batch's header.
+func (c *commitFile) checkPlaced(e *entry, pos, end int64) (bad string, err error) {
+	if e.size != batch.HeaderSize || e.size > end-pos || e.position < 0 {
+		return fmt.Sprintf("a placed batch with a header of %d bytes of %d, for byte %d of a segment", e.size, end-pos, e.position), nil
+	}
+	h, err := c.window.bytes(pos, batch.HeaderSize)
+	if err != nil {
+		return "", err
+	}
+	if got := crcOf(h); got != e.crc {
+		return fmt.Sprintf("the CRC of the batch's header is %s, the table says %s", hex32(got), hex32(e.crc)), nil
+	}
+	if _, err := batch.SizeOf(h); err != nil {
+		return err.Error(), nil
+	}
+	return "", nil
+}
+
+// confirmed reports whether a frame or mark follows f, which proves that the flush of f completed.
+func (c *commitFile) confirmed(f frame) (bool, error) {
+	next, bad, err := c.parse(f.next())
+	return bad == "" && next.durable == f.next(), err
+}
+
+// placed checks that a batch above the checkpoint is in its segment, which has its only copy.
+func (v *verifier) placed(f frame, e entry) error {
+	name := path.Join(v.dir, v.found[e.log], fmt.Sprintf("%020d%s", e.segment, logSuffix))
+	bad, err := v.holds(name, e)
+	if bad == "" || err != nil {
+		return err
+	}
+	v.bad[e.log] = true
+	where := at(name, e.position, e.position+e.size).offsets(e.base, e.next)
+	if !f.confirmed {
+		return v.note(where, "torn: %s; it belongs to the last frame, at LSN %d, which was never acknowledged", bad, f.lsn)
+	}
+	return v.damage(where, "%s, although the frame at LSN %d says that it was flushed; restore the file from a copy", bad, f.lsn)
+}
+
+// holds says why a segment does not hold the batch of a placed entry; "" if it does.
+func (v *verifier) holds(name string, e entry) (bad string, err error) {
+	w, err := v.open(name)
+	if isMissing(err) {
+		return "the segment is missing", nil
+	} else if err != nil {
+		return "", err
+	}
+	defer w.close()
+	if e.position > w.size-e.size {
+		return "the file ends before the end of a batch", nil
+	}
+	w.size = e.position + e.size // so that the window reads no further
+	h, err := w.bytes(e.position, batch.HeaderSize)
+	if err != nil {
+		return "", err
+	}
+	if !bytes.Equal(h, e.header) {
+		return "the header of a batch differs from its copy in the commit log", nil
+	}
+	got, err := w.crc(e.position+batchCRCFrom, w.size)
+	if err == nil && got != e.header.CRC() {
+		bad = fmt.Sprintf("the CRC of a batch is %s, it says %s", hex32(got), hex32(e.header.CRC()))
+	}
+	return bad, err
+}

@@ -1,0 +1,67 @@
+package commit
+
+import "time"
+
+const (
+	// groupTime is how long the flush of a group should take at most. A larger group spreads the syncs over more bytes, but every
+	// request waits for the group in flight and then for its own.
+	groupTime = 20 * time.Millisecond
+	// leastBudget is the floor of a group's size under load. Smaller groups would not make a disk with slow syncs any faster.
+	leastBudget = 4 << 20
+	// smallBatch is the size up to which a batch overtakes the backlog of other logs.
+	smallBatch = 16 << 10
+)
+
+// queueLimit is how many bytes may be queued with a new batch of n. Small batches have some space to themselves.
+func queueLimit(queueBytes int64, n int) int64 {
+	if n > smallBatch {
+		return queueBytes - queueBytes/16
+	}
+	return queueBytes
+}
+
+// grouper decides which entries form the next group. It is pure.
+type grouper struct {
+	most    int64           // bytes of a frame that holds all of a group's batches
+	budget  int64           // what the disk flushes in groupTime, as far as is known; at most most
+	taken   int64           // bytes of the last group
+	waiting map[uint64]bool // logs with an entry that stays in the queue
+}
+
+func newGrouper(most int64) grouper {
+	return grouper{most: most, budget: min(most, leastBudget), waiting: map[uint64]bool{}}
+}
+
+// take moves a group from the queue to dst: at least one entry, and those at the front that fit the budget. Small entries further back
+// join them if no earlier entry of their log stays behind, so the order within each log is kept.
+func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
+	limit := g.budget - g.budget/16
+	g.taken, rest = frameHeader, queue[:0]
+	clear(g.waiting)
+	for i := range queue {
+		e := &queue[i]
+		size := g.taken + entrySize + int64(len(e.Batch))
+		small := len(e.Batch) <= smallBatch
+		if i > 0 && (len(dst) == maxEntries || small && size > g.budget) {
+			rest = append(rest, queue[i:]...)
+			break
+		}
+		if i == 0 || len(rest) == 0 && size <= limit || small && !g.waiting[e.Log] {
+			dst, g.taken = append(dst, *e), size
+		} else {
+			g.waiting[e.Log] = true
+			rest = append(rest, *e)
+		}
+	}
+	clear(queue[len(rest):])
+	return dst, rest
+}
+
+// observe adjusts the budget to the time that the last group took. A group that is much smaller than the budget says little about it.
+func (g *grouper) observe(took time.Duration) {
+	if g.taken < g.budget/2 {
+		return
+	}
+	fits := int64(float64(g.taken) * float64(groupTime) / float64(max(took, time.Microsecond)))
+	g.budget = min(max((3*g.budget+min(fits, 2*g.budget))/4, leastBudget), g.most)
+}

@@ -1,0 +1,69 @@
+package commit
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+var someBytes = make([]byte, 1<<20)
+
+func TestSmallBatchOvertakesTheBacklog(t *testing.T) {
+	var queue []Entry
+	for range 64 {
+		queue = append(queue, Entry{Log: 1, Batch: someBytes})
+	}
+	queue = append(queue, Entry{Log: 1, Batch: someBytes[:100]}, Entry{Log: 2, Batch: someBytes[:100]}, Entry{Log: 1, Kind: Drop})
+	g := newGrouper(16 << 20)
+	group, rest := g.take(nil, queue)
+	if last := group[len(group)-1]; len(group) != 4 || last.Log != 2 || len(rest) != 63 {
+		t.Errorf("a group of %d entries that ends with log %d, and %d are left; want three large ones and log 2's", len(group), last.Log, len(rest))
+	}
+}
+
+func TestGroupsKeepEachLogInOrderAndFitAFrame(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var queue []Entry
+		want, got := map[uint64][]int64{}, map[uint64][]int64{}
+		for i := range int64(rapid.IntRange(1, 60).Draw(t, "entries")) {
+			size := rapid.SampledFrom([]int{0, 100, smallBatch, smallBatch + 1, 100_000, 300_000}).Draw(t, "size")
+			e := Entry{Log: rapid.Uint64Range(0, 3).Draw(t, "log"), Position: i, Batch: someBytes[:size]}
+			queue, want[e.Log] = append(queue, e), append(want[e.Log], i)
+		}
+		const most = 256 << 10
+		for g := newGrouper(most); len(queue) > 0; {
+			head := queue[0].Position
+			var group []Entry
+			group, queue = g.take(nil, queue)
+			if group[0].Position != head || len(group) > 1 && frameSize(group) > most {
+				t.Fatalf("a group of %d entries and %d bytes begins with %d, the queue with %d", len(group), frameSize(group), group[0].Position, head)
+			}
+			for _, e := range group {
+				got[e.Log] = append(got[e.Log], e.Position)
+			}
+		}
+		for log := range want {
+			if !slices.Equal(got[log], want[log]) {
+				t.Fatalf("log %d: %v, want %v", log, got[log], want[log])
+			}
+		}
+	})
+}
+
+func TestGroupSizeFollowsTheDisk(t *testing.T) {
+	const most = 16 << 20
+	g := newGrouper(most)
+	for _, c := range []struct{ bytesPerSecond, want float64 }{{5e9, most}, {4e8, 4e8 * groupTime.Seconds()}, {1e7, leastBudget}, {5e9, most}} {
+		for range 50 {
+			g.taken = g.budget
+			g.observe(time.Duration(float64(g.taken) / c.bytesPerSecond * 1e9))
+		}
+		g.taken = 100
+		g.observe(time.Second) // one slow small flush changes nothing
+		if ratio := float64(g.budget) / c.want; ratio < 0.99 || ratio > 1.01 {
+			t.Errorf("at %g bytes/s a group has %d bytes, want %.0f", c.bytesPerSecond, g.budget, c.want)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package recovery
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/segment"
+)
+
+// confirm checks the batches that the last frame places, if no mark proves that its flush completed (commit.C7). If one is not whole in
+// its segment, no part of the frame was acknowledged, and the error is commit.ErrTorn. Otherwise confirm syncs them: a killed process may
+// have left them in the page cache or the disk's.
+func (r *recovery) confirm(at commit.LSN, entries []commit.Entry) error {
+	var names []string
+	byFile := map[string][]*commit.Entry{}
+	for i := range entries {
+		e := &entries[i]
+		if !e.Unconfirmed {
+			continue
+		}
+		dir, there := r.dirs[e.Log]
+		if s := r.Logs[e.Log]; !there || r.Damaged[e.Log] != nil || covered(&s, at, e) {
+			continue
+		}
+		name := r.folder(dir).File(e.Segment)
+		if byFile[name] == nil {
+			names = append(names, name)
+		}
+		byFile[name] = append(byFile[name], e)
+	}
+	for _, name := range names {
+		f, err := r.o.FS.Open(name)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue // its name was durable before the frame was written, so this is no torn write; settle reports the loss
+		} else if err != nil {
+			return err
+		}
+		if err := errors.Join(confirmFile(f, byFile[name]), f.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func confirmFile(f disk.File, placed []*commit.Entry) error {
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	for _, e := range placed {
+		b, err := segment.ReadWhole(f, e.Position, size)
+		if err != nil {
+			return err
+		}
+		if b == nil || !bytes.Equal(b[:batch.HeaderSize], e.Batch) {
+			return commit.ErrTorn
+		}
+	}
+	return f.Sync()
+}
+
+// settleFile makes sure that the last segment of a log that placed batches keeps the size that it has now. The truncation waits for direct
+// writes of a killed process, and the sync covers padding that Close has removed. The file keeps its time, by which retention may go.
+func settleFile(f disk.File, size int64) error {
+	_, modified, undated := disk.Times(f)
+	if err := f.Truncate(size); err != nil {
+		return err
+	}
+	if undated == nil {
+		_ = disk.SetModified(f, modified) // otherwise its records stay longer
+	}
+	return f.Sync()
+}

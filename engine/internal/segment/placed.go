@@ -1,0 +1,59 @@
+package segment
+
+import (
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/seal"
+)
+
+// direct is what an active segment knows about writes that bypass the page cache. Such a write ends on a page boundary, so it leaves zero
+// padding after the last batch.
+type direct struct {
+	padded int64 // where the last direct write ended; 0: there was none. Guarded by the log's lock
+
+	draft   *seal.Draft // of all bytes from 0 on, or nil. Owned by the goroutine that writes the segment
+	noDraft bool
+}
+
+// The draft is dropped when it has more index entries than one for each draftBytesPerPoint, beyond the first draftPoints. That bounds it
+// to 4 MiB for a GiB, and saves the checksums for logs of small batches, which the page cache holds.
+const (
+	draftBytesPerPoint = 8 << 10
+	draftPoints        = 128
+)
+
+// Draft adds the batch at pos to the segment's seal. A batch may be added twice. If the segment has had a direct write and every batch
+// was added, Seal does not read the file. Only the goroutine that writes the segment may call it.
+func (s *Segment) Draft(b batch.Batch, pos int64) {
+	if s.draft == nil && pos == 0 && !s.noDraft {
+		s.draft = seal.NewDraft(s.Base, s.interval)
+	}
+	switch d := s.draft; {
+	case d == nil, pos < d.Size():
+	case pos > d.Size(), int64(d.Points()) > draftPoints+pos/draftBytesPerPoint:
+		s.draft, s.noDraft = nil, true
+	default:
+		d.Add(b)
+	}
+}
+
+// Pad notes that a direct write is about to extend the file to end. Under the log's lock.
+func (s *Segment) Pad(end int64) { s.padded = end }
+
+// Padded reports whether the file may be longer than size because of padding. Under the log's lock.
+func (s *Segment) Padded(size int64) bool { return !s.Sealed() && s.padded > size }
+
+// Unpad truncates the file of a rolled segment to its final size, durably. It may run beside Seal, which does the same.
+func (s *Segment) Unpad(size int64) error {
+	if err := s.file.Truncate(size); err != nil {
+		return err
+	}
+	return s.file.Sync()
+}
+
+// AppendDirect is Append for a batch that is on the disk and not in the page cache. A read must verify it first.
+func (s *Segment) AppendDirect(h batch.Batch, size int64) {
+	s.mustBeActive(s.Path, "append to")
+	s.take(h, size)
+	n := len(s.prefixes.groups)
+	s.trust.forget(n-1, n)
+}

@@ -1,0 +1,196 @@
+package uring
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// commitEntries is how many operations a commitQueue has in flight at most.
+const commitEntries = 128
+
+// maxVec is the kernel's limit of buffers in one write (IOV_MAX).
+const maxVec = 1024
+
+// NewQueue implements disk.Queuer with a ring of the caller's own. Where the kernel grants no further ring, it reports that to
+// OnFailure's function and uses system calls.
+func (s *FS) NewQueue() disk.Queue {
+	s.mu.Lock()
+	tell := s.tell
+	s.mu.Unlock()
+	if tell == nil {
+		tell = func(error) {}
+	}
+	q, err := openQueue(commitEntries)
+	if err != nil {
+		tell(err)
+		return disk.Syscalls{}
+	}
+	return &commitQueue{q: q, tell: tell}
+}
+
+// commitQueue is a disk.Queue on a ring. Its owner submits and reaps, so there is no lock and no hand-off to another goroutine. The owner
+// keeps the files open (U8).
+//
+// The ring only does the common case. An operation that did not run, and a write that was short, are repeated whole by a system call.
+// An error is never retried (U6).
+type commitQueue struct {
+	q    queue
+	tell func(error)
+	off  bool // the ring has failed (U7)
+
+	ops      []operation // since the last drain; the index is the tag
+	unsent   int         // pushed, and not taken by the kernel yet
+	inFlight int         // taken, and not completed yet
+	vecs     []syscall.Iovec
+	done     [64]completion
+}
+
+// operation is a write or, if that is nil, a sync. It keeps the buffers referenced (U1).
+type operation struct {
+	write *disk.WriteOp
+	sync  disk.File
+	vec   []syscall.Iovec
+	res   int32 // of the completion, -errno for an error
+}
+
+// notRun is the result of an operation that the ring has not done.
+const notRun = -int32(syscall.ECANCELED)
+
+// again reports whether the operation was not done, or was interrupted.
+func (op *operation) again() bool {
+	return op.res == notRun || op.res == -int32(syscall.EINTR) || op.res == -int32(syscall.EAGAIN)
+}
+
+// Write implements disk.Queue.
+func (c *commitQueue) Write(op *disk.WriteOp) {
+	f, ok := op.File.(*file)
+	if !ok || len(op.Bufs) > maxVec || op.Len() == 0 {
+		disk.Syscalls{}.Write(op)
+		return
+	}
+	at := len(c.vecs)
+	for _, b := range op.Bufs {
+		if len(b) > 0 {
+			v := syscall.Iovec{Base: &b[0]}
+			v.SetLen(len(b))
+			c.vecs = append(c.vecs, v)
+		}
+	}
+	c.push(operation{write: op, vec: c.vecs[at:]}, request{fd: f.fd, vec: c.vecs[at:], off: op.Off})
+	c.submit()
+}
+
+// Wait implements disk.Queue.
+func (c *commitQueue) Wait() {
+	c.drain()
+	for _, op := range c.ops {
+		switch w := op.write; {
+		case int64(op.res) == w.Len():
+			w.Err = nil
+		case op.res >= 0, op.again():
+			disk.Syscalls{}.Write(w)
+		default:
+			w.Err = &fs.PathError{Op: "writev", Path: w.File.(*file).name, Err: syscall.Errno(-op.res)}
+		}
+	}
+	c.reset()
+}
+
+// Sync implements disk.Queue.
+func (c *commitQueue) Sync(ops []disk.SyncOp) (err error) {
+	for _, op := range ops {
+		if f, ok := op.File.(*file); ok {
+			c.push(operation{sync: f}, request{fd: f.fd, off: op.Off, length: op.Len})
+		} else {
+			c.ops = append(c.ops, operation{sync: op.File, res: notRun})
+		}
+	}
+	c.drain()
+	for _, op := range c.ops {
+		switch {
+		case op.res >= 0:
+		case op.again():
+			err = cmp.Or(err, op.sync.Sync())
+		default:
+			err = cmp.Or(err, op.sync.(*file).syncError(syscall.Errno(-op.res)))
+		}
+	}
+	c.reset()
+	return err
+}
+
+// Close implements disk.Queue.
+func (c *commitQueue) Close() {
+	c.q.stop()
+	c.q.exit()
+}
+
+func (c *commitQueue) reset() {
+	clear(c.ops)
+	clear(c.vecs)
+	c.ops, c.vecs = c.ops[:0], c.vecs[:0]
+}
+
+// push prepares a request. If the ring is full, it waits for the others first (U3).
+func (c *commitQueue) push(op operation, r request) {
+	if c.unsent+c.inFlight == commitEntries {
+		c.drain()
+	}
+	op.res, r.tag = notRun, uint64(len(c.ops))
+	c.ops = append(c.ops, op)
+	switch {
+	case c.off:
+	case c.q.push(r):
+		c.unsent++
+	default:
+		c.fail(fmt.Errorf("the submission queue is full with %d requests", c.unsent+c.inFlight))
+	}
+}
+
+func (c *commitQueue) submit() {
+	for tries := 0; c.unsent > 0; tries++ {
+		n, err := c.q.submit()
+		n = min(max(n, 0), c.unsent)
+		c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
+		switch {
+		case err == nil && n > 0, err == syscall.EINTR:
+			tries = 0
+		case err != nil && err != syscall.EAGAIN && err != syscall.EBUSY, tries >= maxTries:
+			c.fail(fmt.Errorf("submit: %d taken, %d left: %w", n, c.unsent, err))
+		default:
+			runtime.Gosched()
+		}
+	}
+}
+
+// drain returns when the ring holds nothing.
+func (c *commitQueue) drain() {
+	c.submit()
+	for c.inFlight > 0 {
+		n := c.q.reap(c.done[:])
+		for _, done := range c.done[:n] {
+			c.ops[done.tag].res = done.res
+		}
+		if c.inFlight -= n; n > 0 {
+			continue
+		}
+		if err := c.q.wait(); err != nil { // the kernel may still use the buffers, so poll until it has completed
+			c.fail(fmt.Errorf("wait: %w", err))
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
+// fail stops using the ring. Nothing is submitted again, so requests that the kernel has not taken never run.
+func (c *commitQueue) fail(err error) {
+	if !c.off {
+		c.tell(fmt.Errorf("io_uring: %w", err))
+	}
+	c.off, c.unsent = true, 0
+}

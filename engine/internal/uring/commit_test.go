@@ -1,0 +1,86 @@
+package uring
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// writeAndSync writes two pages to each of n files through q, syncs them, and checks their content.
+func writeAndSync(t *testing.T, s *FS, q disk.Queue, n int) (writeErr, syncErr error) {
+	t.Helper()
+	arena, err := disk.NewArena(2 * disk.PageSize)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = arena.Free() }()
+	pages, dir := arena.Bytes(), t.TempDir()
+	copy(pages[disk.PageSize-3:], "border")
+	writes, syncs := make([]disk.WriteOp, n), make([]disk.SyncOp, n)
+	for i := range writes {
+		f, err := s.Create(filepath.Join(dir, fmt.Sprint(i)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = f.Close() }()
+		writes[i] = disk.WriteOp{File: f, Off: disk.PageSize, Bufs: [][]byte{pages[:disk.PageSize], nil, pages[disk.PageSize:]}}
+		syncs[i] = disk.SyncOp{File: f, Off: disk.PageSize, Len: int64(len(pages))}
+		q.Write(&writes[i])
+	}
+	q.Wait()
+	for i, w := range writes {
+		got, _ := os.ReadFile(filepath.Join(dir, fmt.Sprint(i)))
+		if writeErr = errors.Join(writeErr, w.Err); w.Err == nil && !bytes.Equal(got, append(make([]byte, disk.PageSize), pages...)) {
+			t.Errorf("file %d has other bytes than were written", i)
+		}
+	}
+	return writeErr, q.Sync(syncs)
+}
+
+func TestCommitQueueOnARing(t *testing.T) {
+	s, err := Open(disk.OS{}, 2)
+	if err != nil {
+		t.Skip(err)
+	}
+	defer func() { _ = s.Close() }()
+	q := s.NewQueue()
+	defer q.Close()
+	if werr, serr := writeAndSync(t, s, q, commitEntries+3); werr != nil || serr != nil || q.(*commitQueue).off {
+		t.Error(werr, serr)
+	}
+}
+
+// TestCommitQueueResults gives every request one result. What did not run is repeated by system calls; an error is final.
+func TestCommitQueueResults(t *testing.T) {
+	for name, c := range map[string]struct {
+		res       int32
+		submitErr error
+		want      error
+	}{
+		"short write": {res: 512},
+		"cancelled":   {res: -int32(syscall.ECANCELED)},
+		"interrupted": {res: -int32(syscall.EINTR)},
+		"I/O error":   {res: -int32(syscall.EIO), want: syscall.EIO},
+		"ring fails":  {submitErr: syscall.EBADF},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newFS(disk.OS{}, newMemQueue(1, 1), 1)
+			defer func() { _ = s.Close() }()
+			ring := newMemQueue(1, commitEntries)
+			ring.odd, ring.submitErr, ring.syncResult = 3, c.submitErr, func(request) int32 { return c.res }
+			var told error
+			q := &commitQueue{q: ring, tell: func(err error) { told = err }}
+			defer q.Close()
+			werr, serr := writeAndSync(t, s, q, 3)
+			if !errors.Is(werr, c.want) || !errors.Is(serr, c.want) || !errors.Is(told, c.submitErr) || c.want != nil && !disk.SyncFailed(serr) {
+				t.Errorf("write: %v, sync: %v, ring: %v", werr, serr, told)
+			}
+		})
+	}
+}

@@ -1,0 +1,261 @@
+package engine
+
+import (
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/tail"
+)
+
+// A large share of a group is placed: the committer writes it straight to its segment, and the frame refers to it. So its bytes go to the
+// disk once. It costs a sync of the segment, which is why small shares go into the frame.
+//
+// Placing is only an optimization. Whatever prevents it (no descriptor, no space on a copy-on-write file system) sends the share through
+// the frame instead.
+
+// The default sizes from which a share is placed, in bytes. A buffered write costs more CPU than a direct one, so it pays off later.
+const (
+	directShare   = 48 << 10
+	bufferedShare = 256 << 10
+)
+
+// worthPlacing reports whether a share is large, consists of large batches, and lies in one segment.
+func (t *publisher) worthPlacing(s *share, group []commit.Entry) bool {
+	least := t.e.o.WriteOnceBytes
+	switch {
+	case least < 0:
+		return false
+	case least == 0 && t.e.direct.Load():
+		least = directShare
+	case least == 0:
+		least = bufferedShare
+	}
+	n := len(s.entries)
+	return s.bytes >= least && s.bytes <= commit.MaxPlaced && s.bytes/int64(n) >= min(least/4, leastPlacedBatch) &&
+		group[s.entries[0]].Ref == group[s.entries[n-1]].Ref
+}
+
+// leastPlacedBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in the seal's draft.
+const leastPlacedBatch = 8 << 10
+
+// place starts to write a share to its segment, if that is worthwhile. A log's first such share goes into the frame and announces the
+// later ones, so recovery knows in which logs to expect bytes that no frame refers to.
+func (t *publisher) place(s *share, group []commit.Entry, q disk.Queue) error {
+	if !t.worthPlacing(s, group) {
+		return nil
+	}
+	l, first := s.log, &group[s.entries[0]]
+	if !l.account.placing { // only this goroutine changes it
+		first.Announce = true
+		return nil
+	}
+	p := first.Ref.(*part)
+	if ok, err := p.readyToPlace(); !ok {
+		return err
+	}
+	s.direct = t.e.direct.Load() && t.stage(s, group)
+	var err error
+	if s.direct {
+		s.write.File, err = disk.OpenDirect(t.e.o.FS, p.seg.Path)
+	} else {
+		s.write.File, err = t.e.o.FS.Open(p.seg.Path) // a handle of its own: a checkpoint's sync must not consume its error
+	}
+	if err != nil {
+		return nil
+	}
+	s.placed = true
+	if s.direct {
+		l.mu.Lock()
+		p.seg.Pad(s.write.Off + s.write.Len())
+		l.mu.Unlock()
+		q.Write(&s.write)
+		return nil
+	}
+	s.write.Off, s.write.Bufs = first.Position, s.write.Bufs[:0]
+	for _, i := range s.entries {
+		s.write.Bufs = append(s.write.Bufs, group[i].Batch)
+	}
+	disk.Syscalls{}.Write(&s.write)
+	disk.StartWriteBack(s.write.File, s.write.Off, s.bytes)
+	return nil
+}
+
+// readyToPlace writes the log's write-behind queue, so that the segment ends where the share begins, and makes the segment's name durable.
+// It returns false and no error if a resource is exhausted.
+func (p *part) readyToPlace() (bool, error) {
+	l := p.log
+	err := l.writeOut()
+	if err == nil && !p.linked {
+		if err = l.folder.Sync(); err != nil && !disk.SyncFailed(err) {
+			return false, nil
+		}
+		p.linked = err == nil
+	}
+	if fault.Passes(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// maxPiece is how many bytes of batches one extent holds, unless a single batch is larger.
+const maxPiece = 1 << 20
+
+// stage copies a share into the cache of large batches, laid out for a direct write, and fills in s.write and s.extents. Readers at the
+// end of the log use the same copy. It returns false if the cache has no room.
+//
+// A direct write covers whole pages, so it begins with the bytes that the segment has in its last page, and ends in padding. Each piece
+// holds whole batches; the page that two pieces share is written from the second.
+//
+//	piece 1   | head  batch  batch  ba|tch |
+//	piece 2                           |tch  batch  batch  000|
+func (t *publisher) stage(s *share, group []commit.Entry) bool {
+	first := &group[s.entries[0]]
+	p := first.Ref.(*part)
+	head, ok := p.lastPage(first.Position)
+	s.write.Off = first.Position - int64(len(head))
+	most := min(maxPiece, t.e.large.ChunkBytes()-disk.PageSize)
+	for rest := s.entries; ok && len(rest) > 0; {
+		n, size := 1, len(group[rest[0]].Batch)
+		for ; n < len(rest) && size+len(group[rest[n]].Batch) <= most; n++ {
+			size += len(group[rest[n]].Batch)
+		}
+		mem, chunk := t.e.large.Reserve(int(disk.PageUp(int64(len(head)+size))), disk.PageSize)
+		if ok = chunk != nil; !ok {
+			break
+		}
+		t.held = append(t.held, chunk)
+		end := copy(mem, head)
+		for _, i := range rest[:n] {
+			end += copy(mem[end:], group[i].Batch)
+		}
+		s.extents = append(s.extents, chunk.Extent(mem[len(head):end], group[rest[0]].Batch.BaseOffset(), group[rest[n-1]].Batch.NextOffset()))
+		whole := end &^ (disk.PageSize - 1)
+		if head, rest = mem[whole:end], rest[n:]; len(rest) > 0 {
+			mem = mem[:whole]
+		} else {
+			clear(mem[end:])
+		}
+		if len(mem) > 0 {
+			s.write.Bufs = append(s.write.Bufs, mem)
+		}
+	}
+	if !ok {
+		s.extents = s.extents[:0]
+		return false
+	}
+	p.partial, p.partialEnd = append(p.partial[:0], head...), first.Position+s.bytes
+	return true
+}
+
+// lastPage returns the bytes between the last page boundary and end, where the segment ends.
+func (p *part) lastPage(end int64) (b []byte, ok bool) {
+	if end == p.partialEnd {
+		return p.partial, true
+	}
+	b = make([]byte, end%disk.PageSize)
+	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
+}
+
+// awaitPlaced waits for the writes of the placed shares, marks their entries, and returns the syncs that make them durable.
+func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
+	for i := range t.shares { // while the disk works
+		if s := &t.shares[i]; s.placed && t.e.direct.Load() {
+			for _, i := range s.entries {
+				group[i].Ref.(*part).seg.Draft(group[i].Batch, group[i].Position)
+			}
+		}
+	}
+	q.Wait()
+	t.syncs = t.syncs[:0]
+	for i := range t.shares {
+		s := &t.shares[i]
+		switch err := s.write.Err; {
+		case !s.placed:
+		case err == nil:
+			for _, i := range s.entries {
+				group[i].Placed = true
+			}
+			t.syncs = append(t.syncs, disk.SyncOp{File: s.write.File, Off: s.write.Off, Len: s.write.Len()})
+		case s.direct && disk.DirectRefused(err):
+			s.placed = false
+			t.e.giveUpDirect(err)
+		case disk.NoRoom(err), disk.NoMeans(err):
+			s.placed = false
+		default:
+			return nil, err
+		}
+	}
+	return t.syncs, nil
+}
+
+// publishPlaced makes a flushed share readable in its segment, and releases its batches.
+func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN) {
+	l, p := s.log, group[s.entries[0]].Ref.(*part)
+	l.mu.Lock()
+	w := l.lanes.pen()
+	l.flushing.reset()
+	for _, i := range s.entries {
+		e := &group[i]
+		t.run = append(t.run, pending{b: e.Batch, own: e.Owner, at: at})
+		e.Owner = nil
+		l.memory.Epochs.Add(e.Batch.LeaderEpoch(), e.Batch.BaseOffset())
+		if !s.direct {
+			l.recent.Add(recentEntry(e, tail.Ref{}))
+		}
+	}
+	if s.direct {
+		l.recent.AddDirect(s.extents)
+		w.wrote(p, t.run, p.seg.AppendDirect)
+		t.e.count.direct.Add(s.bytes)
+	} else {
+		w.wrote(p, t.run, p.seg.Append)
+		t.e.count.buffered.Add(s.bytes)
+	}
+	if !p.dirty {
+		p.clean = p.seg.Size()
+	}
+	l.core.Leave(core.Pen)
+	l.moved.Broadcast()
+	l.mu.Unlock()
+	for _, b := range t.run {
+		if b.own != nil {
+			b.own.Release()
+		}
+	}
+	clear(t.run)
+	t.run = t.run[:0]
+}
+
+// unpadRolled removes the padding of each segment whose successor gets its first batch in this group. Recovery truncates only a log's last
+// segment, so the one before it must have its final size by then.
+func unpadRolled(group []commit.Entry) error {
+	for i := range group {
+		if next, ok := group[i].Ref.(*part); ok && group[i].Position == 0 {
+			if p, size := next.log.shelf.paddedBefore(next.seg.Base); p != nil {
+				err := p.seg.Unpad(size)
+				if _ = p.seg.Release(); err != nil { // the sync has reported any error
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// paddedBefore returns the padded segment that precedes base, acquired, and its final size; nil if there is none.
+func (x *shelf) paddedBefore(base batch.Offset) (*part, int64) {
+	x.l.mu.Lock()
+	defer x.l.mu.Unlock()
+	for i := len(x.parts) - 1; i >= 0; i-- {
+		if p := x.parts[i]; p.seg.Base < base && p.final > 0 {
+			if !p.seg.Padded(p.final) {
+				break
+			}
+			p.seg.Acquire()
+			return p, p.final
+		}
+	}
+	return nil, 0
+}

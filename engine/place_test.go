@@ -1,0 +1,364 @@
+package engine
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/segment"
+)
+
+// bothPaths runs a test with direct and with buffered writes.
+func bothPaths(t *testing.T, test func(t *testing.T, o func(disk.FS) Options)) {
+	for name, io := range map[string]string{"direct": "auto", "buffered": "sync"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, func(fs disk.FS) Options {
+				o := smallOptions(fs, "/d")
+				o.IO, o.WriteOnceBytes, o.LargeCacheBytes = io, 40_000, 8<<20
+				return o
+			})
+		})
+	}
+}
+
+const firstSegment = "/d/t-0/00000000000000000000.log"
+
+// appendLarge appends n batches of about 50 KB, one group each, and returns their bytes as stored.
+func appendLarge(t *testing.T, l *Log, w *watcher, n int) (all []byte) {
+	t.Helper()
+	for i := range n {
+		b := makeBatch(strings.Repeat(string(rune('a'+i%26)), 25_000+i), 2, int64(i))
+		appendAll(t, l, w, b)
+		all = append(all, b...)
+	}
+	return all
+}
+
+func readBytes(l *Log, from batch.Offset, maxBytes int) (all []byte, err error) {
+	for from < l.FlushedEnd() && err == nil {
+		var s Span
+		if s, err = l.Read(from, l.FlushedEnd(), maxBytes); err == nil {
+			all, err = s.AppendTo(all)
+			from = s.Next()
+			s.Release()
+		}
+	}
+	return all, err
+}
+
+// holds checks that the log t-0 of a directory has exactly these bytes.
+func holds(t *testing.T, o Options, want []byte) {
+	t.Helper()
+	e := mustOpen(t, o)
+	if got, err := readBytes(mustLog(t, e, "t-0", LogOptions{}), 0, 1<<20); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the log has %d bytes, want %d: %v", len(got), len(want), err)
+	}
+	if found, err := e.Verify(nil); len(found) > 0 || err != nil {
+		t.Errorf("Verify: %v, %v", found, err)
+	}
+	if err := e.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+func crashed(mem *disk.Mem, keep float64) *disk.Mem {
+	return mem.Crash(rand.New(rand.NewPCG(1, 1)), keep)
+}
+
+// corruptions returns what `streambus log verify` reports as corrupt.
+func corruptions(t *testing.T, fs disk.FS) (found findings) {
+	t.Helper()
+	if err := inspect.Path(fs, "/d", inspect.Options{Verify: true}, &found); err != nil {
+		t.Fatal(err)
+	}
+	return found
+}
+
+type findings []inspect.Finding
+
+func (*findings) Row(inspect.Row) error { return nil }
+
+func (x *findings) Finding(f inspect.Finding) error {
+	if f.Damage {
+		*x = append(*x, f)
+	}
+	return nil
+}
+
+func TestLargeSharesAreWrittenOnce(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		mem := disk.NewMem()
+		e := mustOpen(t, options(mem))
+		w := newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+		first := appendLarge(t, l, w, 1) // it announces the others
+		before := e.committer.Durable()
+		rest := appendLarge(t, l, w, 20)
+		if n := e.committer.Durable() - before; n > 22*disk.PageSize {
+			t.Errorf("20 placed batches take %d bytes of the commit log", n)
+		}
+		s, direct := e.Stats(), e.o.IO == "auto"
+		if once := [2]int64{s.DirectBytes, s.BufferedOnceBytes}; once[0]+once[1] != int64(len(rest)) || (once[0] > 0) != direct {
+			t.Errorf("%v bytes are written once, of %d", once, len(rest))
+		}
+		if strings.Contains(e.IO(), "by direct I/O") != direct {
+			t.Errorf("IO() = %q", e.IO())
+		}
+		small := makeBatch("small", 1, 0) // lands in the padding
+		appendAll(t, l, w, small)
+		small.Stamp(42, 3)
+		all := slices.Concat(first, rest, small, appendLarge(t, l, w, 1))
+		for _, after := range []*disk.Mem{crashed(mem, 0), crashed(mem, 1)} {
+			if found := corruptions(t, after); len(found) > 0 {
+				t.Errorf("after a crash: %v", found)
+			}
+			holds(t, options(after), all)
+		}
+		if err := e.Close(); err != nil {
+			t.Fatal(err)
+		}
+		for _, after := range []*disk.Mem{crashed(mem, 0), mem} { // the first still has the padding
+			if found := corruptions(t, after); len(found) > 0 {
+				t.Errorf("after Close: %v", found)
+			}
+			holds(t, options(after), all)
+		}
+	})
+}
+
+// TestDirectWritesAreNotReadBack: neither a reader at the end of the log nor the seal reads what bypassed the page cache.
+func TestDirectWritesAreNotReadBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var reads atomic.Int64
+		mem := disk.NewMem()
+		o := smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+			if op == "read" && path.Ext(name) == segment.Suffix {
+				reads.Add(1)
+			}
+			return nil
+		}), "/d")
+		o.WriteOnceBytes, o.LargeCacheBytes = 40_000, 8<<20
+		e := mustOpen(t, o)
+		w := newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 500_000})
+		first := appendLarge(t, l, w, 2)
+		reads.Store(0) // the first direct write has read the page in which it began
+		rest := appendLarge(t, l, w, 40)
+		synctest.Wait()
+		for _, maxBytes := range []int{1, 120_000, 1 << 30} {
+			if got, err := readBytes(l, 5, maxBytes); err != nil || !bytes.Equal(got, rest) {
+				t.Errorf("reads of %d bytes give %d, want %d: %v", maxBytes, len(got), len(rest), err)
+			}
+		}
+		if s := e.Stats(); s.Sealed != 4 || reads.Load() != 0 {
+			t.Errorf("%d segments are sealed, with %d reads; want 4 and 0", s.Sealed, reads.Load())
+		}
+		if err := e.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if found := corruptions(t, mem); len(found) > 0 {
+			t.Error(found)
+		}
+		holds(t, o, slices.Concat(first, rest))
+	})
+}
+
+// TestSlowReadersDoNotStopWrites pins the whole cache, so that shares are written through the page cache.
+func TestSlowReadersDoNotStopWrites(t *testing.T) {
+	o := smallOptions(disk.NewMem(), "/d")
+	o.WriteOnceBytes, o.LargeCacheBytes = 40_000, 1<<20
+	e := mustOpen(t, o)
+	w := newWatcher()
+	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+	var all, pinned []byte
+	var spans []Span
+	for range 40 {
+		from := l.FlushedEnd()
+		all = append(all, appendLarge(t, l, w, 1)...)
+		s, err := l.Read(from, l.FlushedEnd(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		spans = append(spans, s)
+	}
+	for _, s := range spans {
+		pinned, _ = s.AppendTo(pinned)
+		s.Release()
+	}
+	was := e.Stats()
+	if !bytes.Equal(pinned, all) || was.DirectBytes == 0 || was.BufferedOnceBytes == 0 {
+		t.Errorf("the readers got %d bytes of %d; %d were direct, %d buffered", len(pinned), len(all), was.DirectBytes, was.BufferedOnceBytes)
+	}
+	all = append(all, appendLarge(t, l, w, 40)...) // evicts the first ones
+	if got, err := readBytes(l, 0, 1<<20); err != nil || !bytes.Equal(got, all) || e.Stats().BufferedOnceBytes != was.BufferedOnceBytes {
+		t.Errorf("after the readers: %d bytes of %d, %v; %+v", len(got), len(all), err, e.Stats())
+	}
+}
+
+// TestRefusedPlacement fails the first placed write or its open. The share then goes through the frame, unless the disk has failed.
+func TestRefusedPlacement(t *testing.T) {
+	for _, c := range []struct {
+		op            disk.Op
+		err           syscall.Errno
+		direct, fatal bool // afterwards
+	}{
+		{"write", syscall.EINVAL, false, false},
+		{"write", syscall.ENOSPC, true, false},
+		{"open", syscall.EMFILE, true, false},
+		{"write", syscall.EIO, true, true},
+		{"sync", syscall.ENOSPC, true, true},
+	} {
+		t.Run(fmt.Sprint(c.op, " ", c.err), func(t *testing.T) {
+			var armed atomic.Bool
+			mem := disk.NewMem()
+			o := smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+				if op == c.op && name == firstSegment && armed.CompareAndSwap(true, false) {
+					return c.err
+				}
+				return nil
+			}), "/d")
+			o.WriteOnceBytes, o.CommitFileBytes = 40_000, 4<<20
+			e := mustOpen(t, o)
+			w := newWatcher()
+			l := mustLog(t, e, "t-0", LogOptions{Observer: w})
+			all := appendLarge(t, l, w, 2)
+			armed.Store(true)
+			if c.fatal {
+				at, err := l.Append(makeBatch(strings.Repeat("x", 50_000), 1, 0), 3, nil)
+				if err != nil || !errors.Is(w.wait(at.Last+1), c.err) {
+					t.Errorf("Append: %v; the engine says %v", err, e.Err())
+				}
+				return
+			}
+			all = append(all, appendLarge(t, l, w, 3)...)
+			if s := e.Stats(); armed.Load() || (s.BufferedOnceBytes == 0) != c.direct {
+				t.Errorf("struck %t; %d bytes were direct, %d buffered", !armed.Load(), s.DirectBytes, s.BufferedOnceBytes)
+			}
+			holds(t, smallOptions(crashed(mem, 0), "/d"), all)
+		})
+	}
+}
+
+func overwrite(t *testing.T, fs disk.FS, name string, b []byte, at int64) {
+	t.Helper()
+	f, err := fs.Open(name)
+	if err == nil {
+		err = errors.Join(f.WriteVec([][]byte{b}, at), f.Sync(), f.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestCorruptPlacedBatch damages an acknowledged batch above the checkpoint. That is no torn write: nothing is truncated.
+func TestCorruptPlacedBatch(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		mem := disk.NewMem()
+		e := mustOpen(t, options(mem))
+		w, w1 := newWatcher(), newWatcher()
+		all := appendLarge(t, mustLog(t, e, "t-0", LogOptions{Observer: w}), w, 3)
+		appendAll(t, mustLog(t, e, "t-1", LogOptions{Observer: w1}), w1, makeBatch("later", 1, 0))
+		last := int64(len(all) - len(makeBatch(strings.Repeat("c", 25_002), 2, 2)))
+		for what, at := range map[string]int64{"offset": last + 7, "record": last + 1000} {
+			after := crashed(mem, 1)
+			overwrite(t, after, firstSegment, []byte{0xff}, at)
+			if len(corruptions(t, after)) == 0 {
+				t.Errorf("%s: verify finds nothing", what)
+			}
+			again := mustOpen(t, options(after))
+			l, err := again.OpenLog("t-0", LogOptions{})
+			if err == nil {
+				_, err = readBytes(l, 0, 1<<20)
+			}
+			if b, _ := disk.ReadFile(after, firstSegment, 1<<20); !errors.Is(err, ErrCorrupt) || len(b) < len(all) {
+				t.Errorf("%s: %v, and %d bytes of %d are left", what, err, len(b), len(all))
+			}
+			if end := mustLog(t, again, "t-1", LogOptions{}).FlushedEnd(); end != 1 {
+				t.Errorf("%s: the other log ends at %d", what, end)
+			}
+		}
+	})
+}
+
+// TestBatchesBeyondTheLastFrame: up to one group of them is a torn write. More means that the commit log has lost its end.
+func TestBatchesBeyondTheLastFrame(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		mem := disk.NewMem()
+		w := newWatcher()
+		all := appendLarge(t, mustLog(t, mustOpen(t, options(mem)), "t-0", LogOptions{Observer: w}), w, 3)
+		next := makeBatch("next", 1, 0)
+		next.Stamp(6, 3)
+		torn := crashed(mem, 1)
+		overwrite(t, torn, firstSegment, next, int64(len(all)))
+		lost := crashed(torn, 1)
+		holds(t, options(torn), all)
+
+		overwrite(t, lost, firstSegment, []byte{1}, int64(len(all))+commit.MaxPlaced+disk.PageSize)
+		if _, err := mustOpen(t, options(lost)).OpenLog("t-0", LogOptions{}); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("more than a group beyond the end: %v", err)
+		}
+	})
+}
+
+// TestRecoveredPlacedBatchIsDurable ends the process between the writes of a group and its syncs. What the next start serves of it must
+// survive a power cut.
+func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		var killed atomic.Bool
+		mem := disk.NewMem()
+		e := mustOpen(t, options(disk.Inject(mem, func(op disk.Op, _ string) error {
+			if op == "sync" && killed.Load() {
+				return errPowerCut
+			}
+			return nil
+		})))
+		w := newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 160_000})
+		all := appendLarge(t, l, w, 2)
+		b := makeBatch(strings.Repeat("x", 50_000), 1, 0)
+		killed.Store(true)
+		if at, err := l.Append(b, 3, nil); err != nil || w.wait(at.Last+1) == nil {
+			t.Fatalf("Append: %v, or it was acknowledged", err)
+		}
+		_ = e.Close()
+		if end := mustLog(t, mustOpen(t, options(mem)), "t-0", LogOptions{}).FlushedEnd(); end != 5 {
+			t.Fatalf("the log ends at %d, want 5", end)
+		}
+		holds(t, options(crashed(mem, 0)), append(all, b...))
+	})
+}
+
+// TestGoingBack: a start with placing switched off leaves only files that older releases read.
+func TestGoingBack(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		mem := disk.NewMem()
+		w := newWatcher()
+		all := appendLarge(t, mustLog(t, mustOpen(t, options(mem)), "t-0", LogOptions{Observer: w}), w, 3)
+		after := crashed(mem, 1)
+		o := options(after)
+		o.WriteOnceBytes = -1
+		holds(t, o, all)
+		files, _ := after.ReadDir("/d/commit")
+		for _, f := range files {
+			if b, _ := disk.ReadFile(after, "/d/commit/"+f.Name, 1<<20); path.Ext(f.Name) == ".commit" && b[8] != 2 {
+				t.Errorf("%s has version %d", f.Name, b[8])
+			}
+		}
+		if b, _ := disk.ReadFile(after, firstSegment, 1<<20); !bytes.Equal(b, all) {
+			t.Errorf("the segment has %d bytes, want %d", len(b), len(all))
+		}
+	})
+}

@@ -1,0 +1,170 @@
+package proof
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"sync/atomic"
+	"testing"
+
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/proof/victim"
+)
+
+// fate is which part of a write survives a power cut.
+type fate struct{ front, back bool }
+
+var fates = []fate{{true, true}, {}, {front: true}, {back: true}}
+
+// groupCut is a power cut during one group commit. The group has a large batch for each of two logs, which is written to its segment,
+// and a smaller one for a third log, which is written to the frame.
+type groupCut struct {
+	io    string
+	fates [3]fate // of the two segment writes and of the frame
+}
+
+var groupSizes = map[string]int{"t-0": 30_000, "t-1": 30_000, "t-2": 9000}
+
+// everySubset calls play for both write paths and every combination of the first n fates.
+func everySubset(t *testing.T, n int, play func(groupCut) error) {
+	for _, io := range []string{"auto", "sync"} {
+		for i := range n * n * n {
+			c := groupCut{io, [3]fate{fates[i%n], fates[i/n%n], fates[i/n/n]}}
+			if err := play(c); err != nil {
+				t.Fatalf("%+v: %v", c, err)
+			}
+		}
+	}
+}
+
+// TestGroupCutAtEverySubset checks that a group survives a power cut whole or not at all, and harms nothing that was acknowledged.
+func TestGroupCutAtEverySubset(t *testing.T) {
+	everySubset(t, len(fates), func(c groupCut) error {
+		mem := disk.NewMem()
+		return c.play(mem, "/d", func() (disk.FS, error) { return mem.Crash(newRand(1, 1), 0), nil })
+	})
+}
+
+// play writes three groups and cuts the power during the last, by calling cut, which returns the disk as it comes back.
+func (c groupCut) play(fs disk.FS, dir string, cut func() (disk.FS, error)) error {
+	book := newLedger()
+	if err := c.write(fs, dir, book); err != nil {
+		return err
+	}
+	fs, err := cut()
+	if err != nil {
+		return err
+	}
+	e, err := engine.Open(context.Background(), victim.Options(fs, dir))
+	if err != nil {
+		return err
+	}
+	want := 2
+	if c.fates == [3]fate{fates[0], fates[0], fates[0]} {
+		want = 3
+	}
+	for name := range groupSizes {
+		var found map[batch.Offset]victim.ID
+		l, lerr := e.OpenLog(name, engine.LogOptions{})
+		if lerr == nil {
+			found, lerr = readAll(l)
+		}
+		if lerr != nil || len(found) != want {
+			err = errors.Join(err, fmt.Errorf("%s has %d batches, want %d", name, len(found), want), lerr)
+		}
+	}
+	return errors.Join(err, e.Close(), book.check(fs, dir))
+}
+
+func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
+	var doomed, off atomic.Bool
+	var writes atomic.Int32
+	o := victim.Options(victim.Around(fs, func(call *victim.Call, do func() error) error {
+		switch {
+		case call.Op == "close":
+		case off.Load():
+			return errPowerCut
+		case !doomed.Load():
+		case call.Op == "write" && (isCommit(call.Name) || path.Ext(call.Name) == ".log" && path.Base(path.Dir(call.Name)) != "t-2"):
+			n := writes.Add(1)
+			defer off.Store(isCommit(call.Name)) // the frame is the last write of a group
+			return c.fates[n-1].apply(call)
+		}
+		return do()
+	}), dir)
+	o.IO, o.WriteOnceBytes, o.GroupBytes, o.CommitFileBytes, o.LargeCacheBytes = c.io, 20_000, 1<<20, 512<<10, 1<<20
+	e, err := engine.Open(context.Background(), o)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = e.Close() }() // the power is off by then
+
+	// The committer waits in this log's observer while a round is queued, so that the round forms one group.
+	entered, resume := make(chan struct{}), make(chan struct{})
+	gate, err := e.OpenLog("gate", engine.LogOptions{Observer: &watch{victim.NewWatcher(), func() { entered <- struct{}{}; <-resume }}})
+	if err != nil {
+		return err
+	}
+	book.creating("gate")
+	var logs []*playedLog
+	for _, name := range []string{"t-0", "t-1", "t-2"} {
+		book.creating(name)
+		l := &playedLog{name: name, w: &watch{Watcher: victim.NewWatcher()}}
+		if l.log, err = e.OpenLog(name, engine.LogOptions{Observer: l.w}); err != nil {
+			return err
+		}
+		logs = append(logs, l)
+	}
+	for round := range uint32(3) {
+		if _, err := gate.Append(victim.Make(victim.ID{Log: "gate", Seq: round}, 1), victim.Epoch, nil); err != nil {
+			return err
+		}
+		<-entered
+		for _, l := range logs {
+			id := victim.ID{Log: l.name, Seq: round}
+			at, aerr := l.log.Append(victim.Make(id, groupSizes[l.name]), victim.Epoch, nil)
+			l.sent, err = append(l.sent, sentBatch{id, at.Base, at.Last + 1}), errors.Join(err, aerr)
+		}
+		doomed.Store(round == 2)
+		if resume <- struct{}{}; err != nil {
+			return err
+		}
+		for _, l := range logs {
+			if err := l.w.Wait(l.sent[0].next); (err != nil) != doomed.Load() {
+				return fmt.Errorf("round %d of %s ends with %v", round, l.name, err)
+			}
+			if err := (&player{l: book}).note(l); err != nil {
+				return err
+			}
+		}
+	}
+	if n := writes.Load(); n != 3 {
+		return fmt.Errorf("the last group had %d writes, want 3", n)
+	}
+	return nil
+}
+
+// apply makes the surviving part of a write durable. The parts meet at a page boundary, as direct I/O needs.
+func (f fate) apply(c *victim.Call) error {
+	size := int((&disk.WriteOp{Bufs: c.Bufs}).Len())
+	arena, err := disk.NewArena(size)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = arena.Free() }()
+	all := arena.Bytes()[:0]
+	for _, b := range c.Bufs {
+		all = append(all, b...)
+	}
+	middle := disk.PageUp(c.Off+1) + disk.PageSize - c.Off
+	if f.front {
+		err = c.File.WriteVec([][]byte{all[:middle]}, c.Off)
+	}
+	if f.back && err == nil {
+		err = c.File.WriteVec([][]byte{all[middle:]}, c.Off+middle)
+	}
+	return errors.Join(err, c.File.Sync())
+}
