@@ -54,6 +54,7 @@ type producing struct {
 	until    time.Time   // others have to have the records; zero: nobody else has to
 	timer    *time.Timer // for that; nil: it was never needed
 	settled  atomic.Bool // the order knows that this is over
+	failed   atomic.Bool // the response has an error
 	room     int         // partitions that resp and acks have memory for
 }
 
@@ -69,17 +70,24 @@ type ack struct {
 var producings = sync.Pool{New: func() any { return &producing{done: make(chan struct{}, 1)} }}
 var produceRequests = sync.Pool{New: func() any { return new(wire.ProduceRequest) }}
 
-// Done is called, by the engine as a rule, when the batch is flushed or never will be. It touches nothing but its own ack.
+// Done is called, by the engine as a rule, when the batch is flushed or never will be. The last one of a request may write its response
+// (listen.Inliner).
 func (a *ack) Done(err error) {
-	a.err = err
+	if a.err = err; err != nil {
+		a.p.failed.Store(true)
+	}
 	a.done.Store(true)
 	a.p.release()
 }
 
 func (p *producing) release() {
 	if p.left.Add(-1) == 0 {
+		ready := p.order.ready
 		p.settle() // first: once it is done, p may be another request's
 		p.done <- struct{}{}
+		if ready != nil {
+			ready()
+		}
 	}
 }
 
@@ -92,6 +100,9 @@ func (p *producing) settle() {
 
 // Ready implements listen.Pending.
 func (p *producing) Ready() bool { return len(p.done) > 0 }
+
+// Inline implements listen.Inliner. A wait for replicas needs the writer's timer, and an error may need a look at the topics.
+func (p *producing) Inline() bool { return p.until.IsZero() && !p.failed.Load() }
 
 func (p *producing) throttle(d time.Duration) { p.held = max(p.held, d) }
 
@@ -177,6 +188,7 @@ func (p *producing) recycle() {
 	clear(p.acks)
 	p.order, p.frame, p.held, p.until = nil, nil, 0, time.Time{}
 	p.settled.Store(false)
+	p.failed.Store(false)
 	if p.room <= mostRoom {
 		producings.Put(p)
 	}
@@ -249,6 +261,9 @@ func produce(r *request) (listen.Pending, error) {
 	}
 	p.throttle(r.charge(quota.Produce, len(r.body)))
 	failed, err := appendAll(r, req, p)
+	if failed != nil {
+		p.failed.Store(true)
+	}
 	p.release()
 	if err != nil {
 		<-p.done

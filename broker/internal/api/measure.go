@@ -37,6 +37,12 @@ func (s *Server) measure(k wire.Key, begin time.Time, p listen.Pending, err erro
 	return m, nil
 }
 
+// Inline implements listen.Inliner.
+func (m *measured) Inline() bool {
+	in, ok := m.Pending.(listen.Inliner)
+	return ok && in.Inline()
+}
+
 // Finish implements listen.Pending.
 func (m *measured) Finish(ctx context.Context, o *listen.Out) error {
 	defer m.end()

@@ -18,6 +18,7 @@ type order struct {
 	changes  []*waiting    // other requests that change something, and are not known to have done so
 	asleep   atomic.Bool   // the reader waits, perhaps for one of the counts to come down to 0
 	wake     chan struct{} // has room for one token; made when the reader first sleeps. Others look at it only while it does
+	ready    func()        // listen.Peer.Ready; nil: there is no connection
 }
 
 // turn is where a request stands in the order of its connection.

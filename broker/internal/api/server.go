@@ -120,7 +120,7 @@ func (e Endpoint) String() string { return net.JoinHostPort(e.Host, strconv.Itoa
 
 // Session gives the listen.Session of a new connection.
 func (s *Server) Session(peer listen.Peer) listen.Session {
-	c := &session{s: s}
+	c := &session{s: s, order: order{ready: peer.Ready}}
 	if l := s.Security.Logins[peer.Listener]; l != nil {
 		c.entry = &entry{Login: l, hangUp: peer.Close, began: time.Now()}
 	}

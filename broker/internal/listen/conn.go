@@ -10,6 +10,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -28,9 +29,14 @@ type conn struct {
 	cancel  context.CancelCauseFunc
 	queue   chan Pending // begun and not answered, in order; closed by the reader
 	waiting atomic.Int32 // requests begun and not answered
+	queued  atomic.Int32 // responses given to the writer and not sent
 	stopped atomic.Bool  // read no more, answer what is begun
 	timeout readDeadline
 	parting bool // a last word was said: close gently. The reader's
+
+	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
+	inline    Inliner    // the only request that is not answered, if the writer does not have it
+	inlineOut Out
 
 	stranger bool      // counts as one (bounds.go). The reader's
 	until    time.Time // when its time is up; zero: never. The reader's
@@ -68,6 +74,7 @@ func (c *conn) run() {
 		c.report("connection closed", err)
 		c.cancel(ErrGone)
 	}
+	c.queueInline()
 	close(c.queue)
 	<-written
 	if c.stopped.Load() || c.parting {
@@ -237,8 +244,7 @@ func (c *conn) begin(f *Frame) error {
 	if err != nil || p == nil {
 		return err
 	}
-	c.waiting.Add(1)
-	c.queue <- p // the writer takes all that comes, also when the connection has ended
+	c.enqueue(p)
 	return nil
 }
 
@@ -267,7 +273,9 @@ const coalesce = 64 << 10
 func (c *conn) writeAll() error {
 	var o Out
 	defer o.reset()
+	taken := int32(0) // responses that still count as queued
 	for p := range c.queue {
+		taken++
 		if o.pending() > 0 && !p.Ready() {
 			if err := c.send.send(&o); err != nil {
 				return err
@@ -284,6 +292,8 @@ func (c *conn) writeAll() error {
 		if err := c.send.send(&o); err != nil {
 			return err
 		}
+		c.queued.Add(-taken)
+		taken = 0
 	}
 	return nil
 }

@@ -9,7 +9,8 @@
 //
 // A request that must wait (a flush, a long poll, a rebalance) waits in its Pending, not in the reader, so the next
 // request of the connection is begun meanwhile, unless the Session holds it back. Responses leave in order, so the
-// writer has only the first Pending to wait for: a waiting request costs no goroutine of its own.
+// writer has only the first Pending to wait for: a waiting request costs no goroutine of its own. The only request of a
+// connection may bypass the writer (Inliner).
 //
 // While the client keeps up, a request allocates no buffer and moves no runtime timer (deadline.go, sender.arm), and without TLS its reads
 // and writes bypass the scheduler (socket.go).
@@ -28,7 +29,7 @@
 //
 // # Locks
 //
-// Server.mu (connections), those of the budgets, one at a time, and gather.mu, which a connection's reader and writer share under TLS: it alone is
-// held while the socket is written to, below the lock that crypto/tls holds then. None of the others is held across I/O, a channel operation that can
-// block, or a call into a Session.
+// gather.mu, which a connection's reader and writer share under TLS, is held while the socket is written to, below the lock that crypto/tls holds
+// then. conn.mu is held while an Inliner is finished and written, neither of which blocks; it comes before the budgets' locks. Server.mu (connections)
+// and the budgets' locks are taken one at a time, and never held across I/O, a channel operation that can block, or a call into a Session.
 package listen

@@ -35,11 +35,12 @@ type Peer struct {
 	User     string               // who it is by its certificate; "": it has shown none, or that does not count
 	UID      int                  // who runs the client, at a unix socket; else -1
 	Close    func()               // ends the connection at once. Any goroutine may call it, often
+	Ready    func()               // tells the connection that an Inliner may have become ready. Any goroutine may call it, often; it never waits for the client
 }
 
 // greet does what comes before the first request: the handshake, and the session of whoever it was.
 func (c *conn) greet() (err error) {
-	peer := Peer{Remote: c.nc.RemoteAddr(), Listener: c.door.Name, UID: -1, Close: c.close}
+	peer := Peer{Remote: c.nc.RemoteAddr(), Listener: c.door.Name, UID: -1, Close: c.close, Ready: c.ready}
 	if u, ok := c.nc.(*net.UnixConn); ok {
 		if peer.UID, err = userOf(u); err != nil {
 			return err

@@ -17,8 +17,8 @@ type Span interface {
 	Release()
 }
 
-// Out collects responses, whole frames with their size prefixes: bytes, with spans of files spliced in. Only the
-// connection's writer touches it.
+// Out collects responses, whole frames with their size prefixes: bytes, with spans of files spliced in. One goroutine
+// at a time touches it.
 type Out struct {
 	buf    []byte
 	home   *[]byte // of outs, where buf goes when it is empty; nil: nothing was asked for yet

@@ -41,6 +41,7 @@ type sender struct {
 	callback func(uintptr) bool
 	unsent   []byte
 	flags    int
+	noWait   bool
 	err      error
 }
 
@@ -110,12 +111,21 @@ func (s *sender) bytes(b []byte, flags int) error {
 	return err
 }
 
+// try writes as much of b to a bare socket as it takes without waiting, and gives the rest. An error shows when the rest is sent.
+func (s *sender) try(b []byte) (rest []byte) {
+	s.unsent, s.flags, s.noWait = b, 0, true
+	_ = s.raw.Write(s.callback)
+	rest, s.unsent, s.noWait = s.unsent, nil, false
+	s.count.CopiedBytes.Add(int64(len(b) - len(rest)))
+	return rest
+}
+
 // write sends what the socket takes, and says whether to wait no longer.
 func (s *sender) write(fd uintptr) bool {
 	for progress := false; len(s.unsent) > 0; {
 		n, err := sendSocket(int(fd), s.unsent[:min(len(s.unsent), mostWritten)], s.flags)
 		switch {
-		case errors.Is(err, unix.EAGAIN):
+		case errors.Is(err, unix.EAGAIN) && !s.noWait:
 			if progress || !s.armed {
 				s.arm()
 			}

@@ -11,7 +11,7 @@ import (
 )
 
 // Session answers the requests of one connection. Serve is called by the connection's reader, for one request after the
-// other; Finish by its writer.
+// other; Finish by its writer, unless the Pending is an Inliner.
 type Session interface {
 	// Serve begins a request; it may wait for those before it, and then the connection's next ones wait, too. The frame is
 	// valid during the call; Retain makes it last. A nil Pending is a request without a response. An error closes the
@@ -80,6 +80,7 @@ type Server struct {
 	cancel context.CancelCauseFunc
 	wg     sync.WaitGroup
 	limits atomic.Pointer[Limits]
+	inline atomic.Int32 // connections that wait for an inline response
 
 	accepting context.Context // ends when the server drains
 	drained   context.CancelFunc

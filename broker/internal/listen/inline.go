@@ -1,0 +1,92 @@
+package listen
+
+import (
+	"context"
+	"slices"
+)
+
+// Inliner is a Pending whose response may be written by the goroutine that makes it ready, so that the connection's writer is not woken at
+// all. That is done for a client that waits for each response, on a bare socket:
+//
+//	reader: nothing is queued ──▶ conn.inline ──▶ Peer.Ready: Finish, one write that never blocks ──▶ what is left goes to the queue
+//	                                   └──▶ the next request comes, or the reader ends ──▶ the queue
+type Inliner interface {
+	Pending
+	// Inline says that Peer.Ready is called after the Pending has become Ready, that it needs no timeout until then, and that Finish then
+	// adds no spans and takes no lock that the caller of Peer.Ready may hold. It is asked when the request is begun and again when it is Ready.
+	Inline() bool
+}
+
+// maxInline is how many connections may be waiting for an inline response when one is written. It bounds the writes that delay a goroutine
+// which completes many requests at once, such as the committer; the other connections' writers work in parallel.
+const maxInline = 2
+
+// enqueue takes a response in order of arrival. It blocks at the in-flight limit. Only the reader calls it.
+func (c *conn) enqueue(p Pending) {
+	c.waiting.Add(1)
+	c.queueInline()
+	in, ok := p.(Inliner)
+	if !ok || c.send.raw == nil || c.queued.Load() > 0 || !in.Inline() {
+		c.push(p)
+		return
+	}
+	c.mu.Lock()
+	c.inline = in
+	c.s.inline.Add(1)
+	c.mu.Unlock()
+	c.ready() // it may have been so before
+}
+
+// push gives a response to the writer, which takes all that comes, also when the connection has ended.
+func (c *conn) push(p Pending) {
+	c.queued.Add(1)
+	c.queue <- p
+}
+
+// queueInline gives the inline response, if there is one, to the writer.
+func (c *conn) queueInline() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.inline != nil {
+		c.s.inline.Add(-1)
+		c.push(c.inline) // the queue is empty
+		c.inline = nil
+	}
+}
+
+// ready is Peer.Ready. While there is an inline response the queue is empty, and the writer does not use the sender.
+func (c *conn) ready() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.inline
+	if p == nil || !p.Ready() {
+		return
+	}
+	c.inline = nil
+	if c.s.inline.Add(-1) >= maxInline || !p.Inline() {
+		c.push(p)
+		return
+	}
+	o := &c.inlineOut
+	defer o.reset()
+	if err := c.guard(func() error { return p.Finish(c.ctx, o) }); err != nil {
+		c.push(&remainder{err: err})
+	} else if rest := c.send.try(o.buf); len(rest) > 0 {
+		c.push(&remainder{bytes: slices.Clone(rest)})
+	} else {
+		c.waiting.Add(-1)
+	}
+}
+
+// remainder is what an inline response leaves to the writer: the bytes that the socket did not take, or an error.
+type remainder struct {
+	bytes []byte
+	err   error
+}
+
+func (r *remainder) Ready() bool { return true }
+
+func (r *remainder) Finish(_ context.Context, o *Out) error {
+	o.SetBytes(append(o.Bytes(), r.bytes...))
+	return r.err
+}

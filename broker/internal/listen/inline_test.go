@@ -1,0 +1,216 @@
+package listen
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// inlining is a session whose responses are Inliners that the test completes. A response is its request, but for those named in Finish.
+type inlining struct {
+	peer  Peer
+	begun chan<- *inlined
+}
+
+type inlined struct {
+	body     string
+	notify   func()
+	done     chan struct{}
+	refuses  atomic.Bool
+	finished atomic.Int32
+}
+
+const hugeResponse = 32 << 20 // more than a socket takes at once
+
+func (s *inlining) Serve(_ context.Context, f *Frame) (Pending, error) {
+	p := &inlined{body: string(f.Body), notify: s.peer.Ready, done: make(chan struct{})}
+	if p.body == "ready" {
+		p.complete()
+	}
+	s.begun <- p
+	return p, nil
+}
+
+func (p *inlined) complete() {
+	close(p.done)
+	p.notify()
+}
+
+func (p *inlined) Inline() bool { return !p.refuses.Load() }
+
+func (p *inlined) Ready() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (p *inlined) Finish(ctx context.Context, o *Out) error {
+	defer p.finished.Add(1)
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	body := p.body
+	switch body {
+	case "error":
+		return errors.New("no response")
+	case "panic":
+		panic("a bug")
+	case "huge":
+		body = strings.Repeat("h", hugeResponse)
+	}
+	o.SetBytes(append(binary.BigEndian.AppendUint32(o.Bytes(), uint32(len(body))), body...))
+	return nil
+}
+
+type inlineServer struct {
+	*Server
+	t     *testing.T
+	begun chan *inlined
+}
+
+func serveInline(t *testing.T) *inlineServer {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &inlineServer{t: t, begun: make(chan *inlined, 1000)}
+	s.Server = Serve([]Door{{Listener: ln, NewSession: func(p Peer) Session { return &inlining{p, s.begun} }}}, Options{})
+	t.Cleanup(func() {
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		if _ = s.Shutdown(ctx); s.inline.Load() != 0 {
+			t.Errorf("%d connections are still counted as inline", s.inline.Load())
+		}
+	})
+	return s
+}
+
+// begin sends a request, and returns when so many connections wait for an inline response.
+func (s *inlineServer) begin(c *client, body string, inline int32) *inlined {
+	s.t.Helper()
+	c.send(body)
+	p := <-s.begun
+	testenv.Eventually(s.t, "the request is begun", func() bool { return s.inline.Load() == inline })
+	return p
+}
+
+func TestInlineResponseIsWrittenByItsCompleter(t *testing.T) {
+	s := serveInline(t)
+	c := connect(t, s.Server)
+	for _, body := range []string{"first", "second"} {
+		p, before := s.begin(c, body, 1), s.Sent.CopiedBytes.Load()
+		p.notify() // too early, which is harmless
+		if p.complete(); s.Sent.CopiedBytes.Load() == before {
+			t.Errorf("%s was not written when its completer returned", body)
+		}
+		if got := c.recv(); got != body {
+			t.Errorf("got %q, want %q", got, body)
+		}
+	}
+	if c.send("ready"); c.recv() != "ready" {
+		t.Error("a response that was ready at once differs")
+	}
+}
+
+// TestInlineResponsesKeepTheirOrder: whenever requests arrive and in whatever order they complete (L1).
+func TestInlineResponsesKeepTheirOrder(t *testing.T) {
+	s := serveInline(t)
+	c := connect(t, s.Server)
+	first, second := s.begin(c, "first", 1), s.begin(c, "second", 0)
+	second.complete()
+	first.complete()
+	if a, b := c.recv(), c.recv(); a != "first" || b != "second" {
+		t.Fatalf("got %q and %q", a, b)
+	}
+	const requests = 900
+	go func() {
+		for range requests {
+			go (<-s.begun).complete()
+		}
+	}()
+	for i := 0; i < requests; i += 3 {
+		for j := range 3 {
+			c.send(fmt.Sprint(i + j))
+		}
+		for j := range 3 {
+			if got := c.recv(); got != fmt.Sprint(i+j) {
+				t.Fatalf("got response %s, want %d", got, i+j)
+			}
+		}
+	}
+}
+
+func TestSlowReaderDoesNotBlockTheCompleter(t *testing.T) {
+	s := serveInline(t)
+	c := connect(t, s.Server)
+	s.begin(c, "huge", 1).complete() // the client reads nothing yet
+	s.begin(c, "next", 0).complete()
+	if got := c.recv(); got != strings.Repeat("h", hugeResponse) {
+		t.Errorf("the response of %d bytes differs", len(got))
+	}
+	if got := c.recv(); got != "next" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestInlineFailuresCloseTheConnection(t *testing.T) {
+	s := serveInline(t)
+	for _, body := range []string{"error", "panic"} {
+		c := connect(t, s.Server)
+		s.begin(c, body, 1).complete()
+		c.wantClosed()
+	}
+	if n := s.Panics.Load(); n != 1 {
+		t.Errorf("%d panics were counted", n)
+	}
+}
+
+// TestWritersTakeWhatIsNotInline: the responses beyond maxInline, and one that is no longer fit for it.
+func TestWritersTakeWhatIsNotInline(t *testing.T) {
+	s := serveInline(t)
+	var clients []*client
+	var all []*inlined
+	for i := range int32(maxInline + 2) {
+		clients = append(clients, connect(t, s.Server))
+		all = append(all, s.begin(clients[i], fmt.Sprint(i), i+1))
+	}
+	all[maxInline].refuses.Store(true)
+	for i, p := range all {
+		if p.complete(); clients[i].recv() != fmt.Sprint(i) || p.finished.Load() != 1 {
+			t.Errorf("response %d differs, or was finished %d times", i, p.finished.Load())
+		}
+	}
+}
+
+func TestInlineResponsesOutliveTheReader(t *testing.T) {
+	s := serveInline(t)
+	gone := connect(t, s.Server)
+	p := s.begin(gone, "abandoned", 1)
+	gone.Close()
+	testenv.Eventually(t, "the response of a closed connection is finished", func() bool { return p.finished.Load() == 1 })
+	p.complete() // after the connection's end
+
+	c := connect(t, s.Server)
+	p = s.begin(c, "drained", 1)
+	if err := s.Drain(); err != nil {
+		t.Fatal(err)
+	}
+	testenv.Eventually(t, "the reader has ended", func() bool { return s.inline.Load() == 0 })
+	if p.complete(); c.recv() != "drained" {
+		t.Error("the response differs")
+	}
+	c.wantClosed()
+}
