@@ -111,7 +111,10 @@ var plantedSurvival = []bug{
 // plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.
 var plantedPipelining = []bug{
 	{"the high watermark counts only the followers' flushes", []edit{{core, "	least := c.flushed\n", "	least := max(c.flushed, c.end)\n"}}},
-	{"a follower ahead of the leader's flush counts as diverged", []edit{{follower, "Meet(sendableLog{r.log},", "Meet(r.log,"}}},
+	{"a follower ahead of the leader's flush counts as diverged", []edit{
+		{follower, "Meet(sendableLog{r.log},", "Meet(r.log,"},
+		{position, "own := f.Last == r.Epoch &&", "own := false &&"},
+	}},
 	{"a follower keeps records that its leader lost", []edit{{position, " || end < f.End)", ")"}}},
 	{"a leader that lost records keeps its epoch", restartKeepsEpoch},
 	{"a follower appends a response that follows a dropped one", []edit{{progress, "return from <= max(end, c.covered)", "return true"}}},

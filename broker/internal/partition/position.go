@@ -57,7 +57,9 @@ func (r *Role) Meet(log History, f Position) (*Diverged, error) {
 	if !slices.Contains(r.Brokers, f.Broker) {
 		return nil, fmt.Errorf("%w: broker %d is no replica, as far as is known here", ErrUnknownEpoch, f.Broker)
 	}
-	if f.Last != batch.NoEpoch {
+	// Records of the current epoch come from this leader, flushed or not. It may count an acknowledgement of them at any
+	// moment, so it must never have them truncated.
+	if own := f.Last == r.Epoch && f.End <= log.EndOffset(); !own && f.Last != batch.NoEpoch {
 		wet := log.FlushedEnd() < log.EndOffset() // asked first: it may be over in a moment
 		epoch, end, ok := log.EpochEnd(f.Last)
 		if ok && (epoch < f.Last || end < f.End) {
