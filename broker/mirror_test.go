@@ -7,7 +7,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/api"
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -99,5 +101,21 @@ func TestTurnedOverIsNoCopy(t *testing.T) {
 	starts, err := to.admin().ListStartOffsets(ctx, "moved")
 	if o, _ := starts.Lookup("moved", 0); err != nil || o.Offset != 0 || ends("moved") != 1 {
 		t.Errorf("the topic has [%d, %d), %v", o.Offset, ends("moved"), err)
+	}
+}
+
+// TestMirrorWritesOnlyToMirrorTopics: the broker refuses another cluster's batches for a topic without mirror.enable.
+func TestMirrorWritesOnlyToMirrorTopics(t *testing.T) {
+	t.Parallel()
+	c := dial(t, start(t, memDir(t)).addr)
+	c.create("t", 1)
+	req := produceRequest("t", 0, built(-1, 0, 0, "x"))
+	req.TransactionalID = []byte(api.MirrorID)
+	var resp wire.ProduceResponse
+	if c.call(9, req, &resp); resp.Topics[0].Partitions[0].ErrorCode != wire.CodePolicyViolation {
+		t.Errorf("%+v", resp)
+	}
+	if end, _ := c.latest("t"); end != 0 {
+		t.Errorf("the log ends at %d", end)
 	}
 }

@@ -158,7 +158,7 @@ func (w *world) heal() {
 
 // known is how many seeds are played unless a flag asks for new ones. They are the same each time, except in a nightly
 // run, since a change must not fail for what it has not done.
-var known = testenv.Size(70, 700)
+var known = testenv.Size(350, 7000)
 
 // shares say how many times fewer seeds are played with something than with nothing: each takes longer, or has less to find.
 var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5, pipelining: 2}

@@ -112,6 +112,17 @@ func TestElectLate(t *testing.T) {
 	}
 }
 
+// TestElectIsCanceled: an election that is canceled before it is decided returns the error, and changes no leader.
+func TestElectIsCanceled(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	l := &leader{then: cancel}
+	c, at := controls(t, l)
+	if errs, err := c.Elect(ctx, []Elected{{Topic: "t"}}, false); !errors.Is(err, context.Canceled) || at().Leader != 1 {
+		t.Errorf("%v, %v; %+v", errs, err, at())
+	}
+}
+
 // TestResign: a broker that goes down hands over what it leads, and acknowledges nothing more alone, whatever becomes of that. It does not wait for a
 // partition that is offline, to which nobody writes.
 func TestResign(t *testing.T) {

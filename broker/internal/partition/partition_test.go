@@ -168,6 +168,19 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 	}
 }
 
+// TestWaitEndsWithTheDisk: a leader that waits for more to be committed, as in Settle, gets the error of a failed disk.
+func TestWaitEndsWithTheDisk(t *testing.T) {
+	d := new(slowDisk)
+	_, p := open(t, d.fs())
+	d.broken.Store(true)
+	if _, err := p.Append(records(1), nil, newTold()); err != nil {
+		t.Fatal(err)
+	}
+	if err := (Lead{p}).until(t.Context(), func() bool { return false }, (*Role).Leads); !errors.Is(err, errBroken) {
+		t.Error(err)
+	}
+}
+
 // TestDepose: who waits for a disk that hangs is told that others lead by now, and nothing is taken until this broker leads again.
 func TestDepose(t *testing.T) {
 	d := new(slowDisk)
