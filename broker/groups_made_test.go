@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -55,10 +57,14 @@ func TestFirstGroupsOfThree(t *testing.T) {
 		}
 		ids[m.Topics["__consumer_offsets"].ID] = true
 		for g := range groups {
-			got, err := adm.FetchOffsets(within(t, patience), fmt.Sprint("group ", g))
-			if err != nil {
-				t.Fatal(err)
-			}
+			var got kadm.OffsetResponses
+			testenv.Eventually(t, "the coordinator responds", func() bool { // it declines while its peers are slow
+				got, err = adm.FetchOffsets(within(t, patience), fmt.Sprint("group ", g))
+				if err != nil && !kerr.IsRetriable(err) {
+					t.Fatal(err)
+				}
+				return err == nil
+			})
 			for p := range int32(3) {
 				if at, ok := got.Lookup("t", p); !ok || at.At != int64(100+g) || at.LeaderEpoch != int32(g) {
 					t.Errorf("broker %d, group %d, partition %d: %+v", i+1, g, p, at)
@@ -69,4 +75,29 @@ func TestFirstGroupsOfThree(t *testing.T) {
 	if len(ids) != 1 {
 		t.Errorf("the brokers know %d topics for offsets", len(ids))
 	}
+}
+
+// TestNoCoordinatorWithoutALeader: FindCoordinator names no broker for a group whose partition of __consumer_offsets
+// is offline.
+func TestNoCoordinatorWithoutALeader(t *testing.T) {
+	t.Parallel()
+	c := startThree(t, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3")
+	awaitController(t, c.client())
+	conn := dial(t, c.brokers[0].addr)
+	req := wire.FindCoordinatorRequest{CoordinatorKeys: []string{"a", "b", "c"}} // one for each partition
+	codes := func() (n map[wire.ErrorCode]int) {
+		var resp wire.FindCoordinatorResponse
+		conn.call(4, &req, &resp)
+		n = map[wire.ErrorCode]int{}
+		for _, found := range resp.Coordinators {
+			n[found.ErrorCode]++
+		}
+		return n
+	}
+	testenv.Eventually(t, "each group has a coordinator", func() bool { return codes()[wire.CodeNone] == 3 })
+	c.brokers[2].stop()
+	testenv.Eventually(t, "one group has none", func() bool {
+		n := codes()
+		return n[wire.CodeNone] == 2 && n[wire.CodeCoordinatorNotAvailable] == 1
+	})
 }

@@ -24,7 +24,11 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testenv.SetParallel(16)
+	if testenv.Race { // the tests are then bound by CPU, and would starve each other
+		testenv.SetParallel(6)
+	} else {
+		testenv.SetParallel(16)
+	}
 	goleak.VerifyTestMain(m)
 }
 

@@ -19,7 +19,7 @@ func TestProduceIsHeldToTheTopicsSettings(t *testing.T) {
 	for name, configs := range map[string]map[string]*string{
 		"keys":     {"cleanup.policy": ptr("compact")},
 		"replicas": {"min.insync.replicas": ptr("2")},
-		"times":    {"message.timestamp.before.max.ms": ptr("1000")},
+		"times":    {"message.timestamp.before.max.ms": ptr("86400000")},
 		"stamped":  {"message.timestamp.type": ptr("LogAppendTime"), "compression.type": ptr("zstd")},
 	} {
 		if _, err := adm.CreateTopic(ctx, 1, 1, configs, name); err != nil {

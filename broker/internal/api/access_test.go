@@ -16,6 +16,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
 	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -181,7 +182,7 @@ type impression struct {
 
 // rightsAnswer has a fresh broker asked by who has some rights on everything.
 func rightsAnswer(t *testing.T, k wire.Key, has needs) (seen impression) {
-	f := newFixture(t)
+	f := newFixtureSized(t, disk.NewMem(), 64<<10)
 	f.AutoCreate = true
 	f.guard(t, acl.Options{})
 	id := f.furnish(t, "hidden")

@@ -48,8 +48,14 @@ func newFixture(t testing.TB) *fixture {
 
 func newFixtureOn(t testing.TB, fs disk.FS) *fixture {
 	t.Helper()
+	return newFixtureSized(t, fs, 1<<20)
+}
+
+// newFixtureSized is for tests that make hundreds of fixtures, whose cost is mostly that of zeroing commit log files.
+func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
+	t.Helper()
 	overdue.Watch(t)
-	e, err := engine.Open(context.Background(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
+	e, err := engine.Open(context.Background(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: commitFileBytes, CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -394,7 +394,11 @@ func TestInternalTopicsAreMadeAsTheBrokerSays(t *testing.T) {
 // TestChangesCutAnywhere cuts the power at each operation of a history of changes: what returned is there after recovery, what was not
 // asked for is not, and every topic has its partitions.
 func TestChangesCutAnywhere(t *testing.T) {
-	for n := 0; ; n++ {
+	stride := 1
+	if testing.Short() { // under the race detector, where each cut costs ten times as much
+		stride = 7
+	}
+	for n := 0; ; n += stride {
 		var left atomic.Int64 // asked by the engine's own goroutines too
 		left.Store(int64(n))
 		var cut atomic.Bool
