@@ -91,7 +91,7 @@ coverage: export TEST_BIN := $(COVERAGE)/bin
 coverage: ## statement coverage of make test and make test-e2e together, programs included: bin/coverage/all.cover
 	rm -rf $(COVERAGE) && mkdir -p $(COVERAGE)/counters && cp go.mod go.sum $(COVERAGE)
 	$(GO) build -cover -coverpkg=./... -covermode=set -o $(TEST_BIN)/ $(PROGRAMS) $(STANDINS)
-	$(TESTED) -tags $(TAGS),e2e $(TEST) -timeout 40m $(COVER) -coverprofile=$(COVERAGE)/tests.cover ./...
+	$(TESTED) -tags $(TAGS),e2e $(TEST) -timeout 40m $(COVER) -coverprofile=$(COVERAGE)/tests.cover $(or $(PACKAGES),./...)
 	$(GO) tool covdata textfmt -i $(COVERAGE)/counters -o $(COVERAGE)/programs.cover
 	awk 'FNR > 1 || NR == 1' $(COVERAGE)/tests.cover $(COVERAGE)/programs.cover >$(COVERAGE)/all.cover
 	$(GO) tool cover -func $(COVERAGE)/all.cover | tail -1
@@ -269,7 +269,7 @@ test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kaf
 .PHONY: test-clients-once
 test-clients-once: build ## the part of test-clients that every change runs: each real client once against one broker; installs them
 	sh broker/clients/install.sh
-	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -run '^TestClients$$' ./broker/clients
+	$(TESTED) -tags $(TAGS),e2e,clients $(TEST) -parallel 4 -run '^TestClients$$' ./broker/clients
 
 # Fuzz functions are found, not listed: a new one is run without being named here.
 .PHONY: fuzz

@@ -92,34 +92,54 @@ type result struct {
 	calls    map[call]int
 }
 
+// TestClients runs each row. A single StreamBus broker is cheap, so there each row has its own and the rows run in
+// parallel. The other peers are shared, and the rows take turns because the proxy counts the requests of one row.
 func TestClients(t *testing.T) {
 	only := regexp.MustCompile(*onlyRows)
-	p := startPeer(t, *peerKind)
-	checkNotServed(t, p)
-	var results []result
+	shared := startPeer(t, *peerKind)
+	checkNotServed(t, shared)
+	results := make([]result, len(rows))
+	t.Cleanup(func() { // after the parallel rows
+		shared.checkLog(t)
+		if *record {
+			recordMatrix(t, results)
+		}
+	})
 	for i, row := range rows {
 		if !only.MatchString(row.name) {
 			continue
 		}
 		t.Run(row.name, func(t *testing.T) {
+			p := shared
+			if *peerKind == "streambus" {
+				t.Parallel()
+				p = startPeer(t, *peerKind)
+				defer p.checkLog(t)
+			}
 			if !p.alive() {
 				t.Fatalf("%s is gone:\n%s", p.name, p.logs)
 			}
-			res := runRow(t, p, row, fmt.Sprintf("r%d-", i))
-			judge(t, res)
-			results = append(results, res)
+			results[i] = runRow(t, p, row, fmt.Sprintf("r%d-", i))
+			judge(t, results[i])
 		})
 	}
+}
+
+// checkLog fails if the broker has logged an internal error.
+func (p *peer) checkLog(t *testing.T) {
+	p.logs.mu.Lock()
+	defer p.logs.mu.Unlock()
 	for _, bug := range p.logs.bugs {
 		t.Errorf("the broker found a bug in itself: %s", bug)
 	}
-	if *record {
-		if len(results) != len(rows) || *peerKind != "streambus" {
-			t.Fatal("-record needs all rows and StreamBus")
-		}
-		if err := os.WriteFile("../../docs/CLIENTS.md", document(results), 0o644); err != nil {
-			t.Fatal(err)
-		}
+}
+
+func recordMatrix(t *testing.T, results []result) {
+	if slices.ContainsFunc(results, func(r result) bool { return r.outcomes == nil }) || *peerKind != "streambus" {
+		t.Fatal("-record needs all rows and StreamBus")
+	}
+	if err := os.WriteFile("../../docs/CLIENTS.md", document(results), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }
 
