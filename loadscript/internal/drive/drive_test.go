@@ -15,6 +15,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // all is every invariant.
@@ -34,6 +35,9 @@ func load(change ...func(*plan.Scenario)) *plan.Plan {
 			{Kind: "ramp", Name: "down", Duration: 500 * time.Millisecond, From: 1000, To: 1000},
 		},
 		Arrivals: plan.Uniform, Drain: 5 * time.Minute, Verify: all, Seed: 1,
+	}
+	if testenv.Race { // in virtual time each record is a request of its own, which the race detector makes slow
+		sc.Produce[0].Linger = 20 * time.Millisecond
 	}
 	for _, c := range change {
 		c(&sc)
