@@ -10,6 +10,7 @@ import (
 // Every record is in the map, once, at its time and latency, however long the run.
 func TestHeat(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	none, usual, slowest := hist.New(), hist.New(), hist.New()
 	for _, h := range []*hist.Histogram{usual, slowest} {
 		h.Record(2 * time.Millisecond)

@@ -10,6 +10,7 @@ import (
 // A workload with more topics than there are workers: they share what they measure with, and every record is accounted for.
 func TestManyTopics(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	const topics = 150
 	res := runVirtual(t, load(func(sc *plan.Scenario) {
 		first := sc.Produce[0]

@@ -140,6 +140,7 @@ func TestRefusedCommits(t *testing.T) {
 // more than its rate allows.
 func TestRateOfAGroup(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		const limit = 200
 		var s *scenario
@@ -237,6 +238,7 @@ func TestDeliveredAgain(t *testing.T) {
 // A freeze of the broker, told as a fault: its silence, its recovery, and a threshold that leaves it out.
 func TestAFaultIsMeasured(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	const pause = 3 * time.Second
 	virtual(t, mock.Options{Misdeed: mock.Freeze, At: 2000, Pause: pause}, func(t *testing.T, b *mock.Broker, opts Options) {
 		sc := conduct(t, opts, load(withGroup(1), func(sc *plan.Scenario) {

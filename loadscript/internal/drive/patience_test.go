@@ -42,6 +42,7 @@ func TestPatienceEndsWhenNothingMoves(t *testing.T) {
 // the limit.
 func TestManyTopicsArePrepared(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	bubble(t, func(t *testing.T) {
 		c := fake(t)
 		var requests, largest atomic.Int64

@@ -82,6 +82,7 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 // Four generators here, and one: the same records, the same account of them, and thresholds judged over all.
 func TestFourSegmentsAreOneRun(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	bubble(t, func(t *testing.T) {
 		p := load(withGroup(6), func(sc *plan.Scenario) {
 			sc.Produce[0].Producers = 5

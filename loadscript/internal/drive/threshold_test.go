@@ -47,6 +47,7 @@ func (s *scenario) judged() report.Threshold {
 
 func TestWindows(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	slow := func(seconds ...int) func(int) time.Duration {
 		return func(end int) time.Duration {
 			for _, s := range seconds {
@@ -173,6 +174,7 @@ func TestDroppedOutsideFaults(t *testing.T) {
 // What the metrics of brokers, generator and groups say in rows is what thresholds on them judge.
 func TestGauges(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	brokers := func(end int) []report.Broker {
 		return []report.Broker{
 			{ID: 1, CPU: 0.5, RSS: 100 << 20, DiskRead: 1, DiskWrite: 50, NetIn: -1, NetOut: -1, FDs: 10, Goroutines: -1},
@@ -215,6 +217,7 @@ func TestGauges(t *testing.T) {
 // A threshold with abort stops the run in the first second in which it cannot hold any more, and no earlier.
 func TestAbort(t *testing.T) {
 	t.Parallel()
+	nightlyRaceOnly(t)
 	th := func(metric, stat, op string, value float64, window time.Duration) plan.Threshold {
 		return plan.Threshold{Expr: metric, Metric: metric, Stat: stat, Op: op, Value: value, Window: window, Abort: true}
 	}
