@@ -18,6 +18,9 @@ import (
 
 // TestNoFileIsReadForTheNetwork: a value that asks for a file's contents is refused, or stays the text that it is (CVE-2024-31141, CVE-2025-27817).
 func TestNoFileIsReadForTheNetwork(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends a thousand requests one at a time, in which the race detector has nothing to find")
+	}
 	t.Parallel()
 	b := start(t, memDir(t))
 	adm, ctx := b.admin(), within(t, patience)

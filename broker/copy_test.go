@@ -39,7 +39,7 @@ func equal(t *testing.T, what string, want, got []kept) {
 // are what they were.
 func TestCopy(t *testing.T) {
 	t.Parallel()
-	addr := start(t, memDir(t)).addr
+	addr := start(t, memDir(t), largeBatches).addr
 	c := connect(t, addr)
 	odd := [][]byte{nil, {}, []byte("null"), []byte("a\nb\r\n"), []byte(`"\x00`), {0, 0xff, 0xc3}, []byte("\u202e\ufffd ä"), []byte(": %k {}"), bytes.Repeat([]byte("long"), 300_000)}
 	times := []int64{0, 1, 1_700_000_000_000, time.Now().UnixMilli(), time.Now().UnixMicro(), time.Now().UnixNano(), math.MaxInt64}

@@ -381,7 +381,7 @@ func TestStaticConsumerComesBack(t *testing.T) {
 // TestALargeGroup: what a thousand members say of themselves is written down in one piece, and takes more than a producer may write at once.
 func TestALargeGroup(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t))
+	b := start(t, memDir(t), largeBatches)
 	conn := dial(t, b.addr)
 	join := &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, RebalanceTimeoutMs: 60_000, ProtocolType: "many", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p", Metadata: make([]byte, 1200<<10)}}}
 	var joined wire.JoinGroupResponse

@@ -304,7 +304,7 @@ func TestNoCodeByTheNetwork(t *testing.T) {
 // TestReleasedUsersLogIn: who had a password when no release took logins yet has it still.
 func TestReleasedUsersLogIn(t *testing.T) {
 	t.Parallel()
-	b := startLocked(t, released(t, "0054844"), "commit.log.file.bytes=16777216")
+	b := startLocked(t, released(t, "0054844"))
 	alice := scram.Auth{User: "alice", Pass: "wonderland"}
 	if err := b.logIn(alice.AsSha512Mechanism()); err != nil {
 		t.Error(err)

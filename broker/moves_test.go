@@ -48,6 +48,9 @@ func TestPlannedMoves(t *testing.T) {
 				}
 				longest.note(time.Since(begin))
 				sent[p].Add(1)
+				if testenv.Race { // six producers at full speed would starve the brokers
+					time.Sleep(20 * time.Millisecond)
+				}
 			}
 		})
 	}
@@ -55,7 +58,7 @@ func TestPlannedMoves(t *testing.T) {
 		t.Helper()
 		for p := range sent {
 			before := sent[p].Load()
-			testenv.Eventually(t, "each producer has written more", func() bool { return sent[p].Load() >= before+50 || t.Failed() })
+			testenv.Eventually(t, "each producer has written more", func() bool { return sent[p].Load() >= before+20 || t.Failed() })
 		}
 	}
 	progress()

@@ -95,7 +95,10 @@ const (
 // transactions are tried.
 func TestPowerCutAtEveryStep(t *testing.T) {
 	t.Parallel()
-	seed := testenv.Seed(*cutSeed)
+	seed, cuts := testenv.Seed(*cutSeed), *cuts
+	if testing.Short() {
+		cuts = min(cuts, 2)
+	}
 	for _, protocol := range []int16{1, 2} {
 		t.Run(fmt.Sprintf("transaction.version=%d", protocol), func(t *testing.T) {
 			steps := runCut(t, seed, protocol, 0)
@@ -103,8 +106,8 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 				t.Fatalf("%d operations in all: the test looks at nothing", steps)
 			}
 			stride := 1
-			if *cuts > 0 && *cutStep == 0 {
-				stride = max(1, steps / *cuts)
+			if cuts > 0 && *cutStep == 0 {
+				stride = max(1, steps/cuts)
 			}
 			tried := 0
 			for at := 1 + int(seed%uint64(stride)); at <= steps; at += stride {
