@@ -15,7 +15,7 @@
 #     --set tls.cert.file=/certs/server.pem --set tls.key.file=/certs/server.key --set ssl.client.auth=required --set tls.ca.file=/certs/ca.pem \
 #     --set super.users=User:CN=admin
 #
-# Without the seccomp profile io_uring is refused by Docker's own, and the broker reads by system calls.
+# Without the seccomp profile io_uring is refused by Docker's own, and the broker uses buffered system calls.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
 ARG TARGETARCH
 WORKDIR /src
