@@ -136,7 +136,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		CommitFileBytes: c.Long("commit.log.file.bytes") &^ 4095, CommitFiles: c.Int("commit.log.files"),
 		TidyInterval: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.points.Disk(), Now: b.now,
 		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), CleanerBytes: int(b.memory.Cleaner),
-		WriteOnceBytes:     c.Long("write.once.min.bytes"),
+		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
 		ProducerExpiration: millis(c, "producer.id.expiration.ms"),
 	})
 	if err != nil {

@@ -57,7 +57,7 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 		log.Info("requests in work may have half of the memory that there is, which is less than queued.max.request.bytes",
 			"limit", bound, "requests_bytes", plan.Requests)
 	}
-	if plan.LargeCache < wish.LargeCache {
+	if plan.LargeCache < wish.LargeCache && c.Value("large.batch.cache.bytes").Source != "default" {
 		log.Info("large.batch.cache.bytes is capped at a sixteenth of the memory limit", "limit", bound, "cache_bytes", plan.LargeCache)
 	}
 	return plan

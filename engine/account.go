@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -26,7 +27,7 @@ type account struct {
 	cleaned   batch.Offset // where the last compaction ended
 	half      uint32       // commit.LogState.Half
 	unlogging bool         // batches may go past the commit log after the next checkpoint
-	placing   bool         // the commit log has announced that batches may be placed (place.go)
+	placing   atomic.Bool  // the commit log has announced that batches may be placed (place.go)
 	cutting   bool         // Cut has not yet removed the bytes beyond the end
 
 	newNames   bool               // the folder holds names that were not synced
@@ -62,7 +63,7 @@ func (x *account) speak(clean bool) (s commit.LogState, d due) {
 	defer l.mu.Unlock()
 	s = commit.LogState{
 		ID: l.id, Name: l.name, Start: l.core.Start, End: l.core.Written, LSN: x.lsn, Cuts: x.cuts, Unlogged: l.opts().Durability != Fsync || x.unlogging, Cutting: x.cutting,
-		Compacted: x.compacted, Cleaned: x.cleaned, Half: x.half, Placing: x.placing,
+		Compacted: x.compacted, Cleaned: x.cleaned, Half: x.half, Placing: x.placing.Load(),
 	}
 	least := int64(recapBytes)
 	if clean {

@@ -305,12 +305,7 @@ func (w pen) run(p *part, run []pending) error {
 	if err != nil {
 		return err
 	}
-	if l.e.direct.Load() && l.opts().Durability == Fsync {
-		for i, pos := 0, p.seg.Size(); i < len(run); i++ {
-			p.seg.Draft(run[i].b, pos)
-			pos += int64(len(run[i].b))
-		}
-	}
+	p.draft(run)
 	l.mu.Lock()
 	w.wrote(p, run, p.seg.Append)
 	p.dirty = true

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/streambus/streambus/engine/disk"
@@ -19,9 +20,9 @@ func (e *Engine) openCaches() (err error) {
 		return err
 	}
 	if e.large, err = newCache(e.o.LargeCacheBytes, min(e.o.LargeCacheBytes/8, maxLargeChunk)&^(disk.PageSize-1), true); err != nil {
-		e.cache.Close()
+		e.io.noDirect = cmp.Or(e.io.noDirect, err) // the engine works without this one
 	}
-	return err
+	return nil
 }
 
 func (e *Engine) closeCaches() {

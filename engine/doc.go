@@ -16,8 +16,9 @@
 //	 Append: a small batch is
 //	  copied to the cache;
 //	  sequence, room, stamp
-//	  offset, queue         ───▶   take a group, write one
-//	                                frame, fdatasync
+//	  offset, queue         ───▶   take a group, write large
+//	                                shares to their segments,
+//	                                write one frame, sync all
 //	                               make readable in memory,
 //	                                Observer.Flushed       ───▶   when there is much of a log, or much in all, or a second has
 //	                                      …                        passed: write all of it to its segment (page cache)
@@ -25,14 +26,18 @@
 //	 commit-log files
 //	caretaker: seal segments that were rolled, compact logs that are due; retention; the scrubber
 //
-// Between the flush and the write to its segment a batch is behind (behind.go): the commit log has it, and memory. Who needs it in
+// A log's large share of a group is placed (place.go): written once, straight to its segment, by direct I/O where that is available. The frame
+// holds only its batch headers. Every other batch is in the frame.
+//
+// Between the flush and the write to its segment such a batch is behind (behind.go): the commit log has it, and memory. Who needs it in
 // the file (a reader of much, a checkpoint, Trim, Cut) has it written first. Only logs with something behind cost anything.
 //
 // That is an Fsync log. One that is Interval or PageCache goes past the commit log: its batches are written to their segments by
 // a goroutine of their own and reported then. Recovery takes of it what the page cache saved, up to the first batch that is not whole.
 //
-// The newest small batches are kept in memory (internal/tail), so that reading at the end of a log needs no system call. Cold
-// reads and checkpoints use io_uring where it is granted (Options.IO); nothing depends on it.
+// The newest batches are kept in memory (internal/tail): small ones so that reading at the end of a log needs no system call, and those
+// that bypassed the page cache so that it needs no disk read. Group commits, cold reads and checkpoints use io_uring where it is granted
+// (Options.IO); nothing depends on it.
 //
 // What a data directory holds stands in FORMAT.md.
 //
@@ -41,6 +46,7 @@
 // Replica is a log as the brokers of a cluster use it, of which each has a copy:
 //
 //	Fence      appends of older leaders are refused from now on
+//	Read       a follower reads what the leader is flushing, from memory (sendable.go)
 //	Receive    a follower takes batches as its leader has them. Offsets may be missing, which were compacted away there
 //	Log.Cut    what the new leader does not have goes
 //	Restart    the log is emptied and begins at an offset: where the leader's does, if that is above its end
@@ -50,10 +56,11 @@
 //
 // # Invariants
 //
-//	E1  Observer.Flushed(end) is called only when every batch below end is flushed in the commit log; in a log that is not Fsync, when
-//	    it is written to its segment. Nothing that is not flushed in the commit log is ever in a segment of an Fsync log.
+//	E1  Observer.Flushed(end) is called only when the frame of every batch below end, and every batch that such a frame places, is flushed;
+//	    in a log that is not Fsync, when the batch is written to its segment. A segment of an Fsync log holds nothing unflushed, except
+//	    one group's share after the commit log has announced that the log places batches.
 //	E2  Offsets are given without gaps, in the order of the commit log. (A copy has those that it was given.)
-//	E3  Nothing at or above the flushed end is ever read.
+//	E3  Log.Read never returns anything at or above the flushed end. Only Replica.Read does.
 //	E4  The first failed write or sync is final: nothing is flushed, acknowledged or retried after it, until Open recovers.
 //	    Reads of what was flushed go on.
 //	E5  A full disk is not a failure: room is reserved before a batch is taken, so it is refused whole (ErrFull). Nor is a lack of
@@ -62,7 +69,7 @@
 //	    or has a gap that compaction did not make, here or in the log that it is a copy of. (After the end of the process alone, the
 //	    others hold them too.)
 //	E7  Damage below the checkpoint is found before it is served (segment.Sums says what escapes), reported (ErrCorrupt), and never cut
-//	    off; above it the commit log is the truth.
+//	    off. Above it the commit log is the truth. A placed batch has no second copy there, so its damage is found and not repaired.
 //	    A log without its folder is damaged as a whole (internal/recovery): known, with its end, and never taken for an empty one.
 //	E8  What Trim, Cut and compaction take away stays away, and what they leave is as it was, whenever the power goes.
 //	E9  What Log.Stable and Log.Aborted say together shows a consumer of committed records all of them and no other (transactions.go),

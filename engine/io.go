@@ -33,13 +33,13 @@ func (e *Engine) IO() string {
 func (p ioPath) writes(once bool) string {
 	switch {
 	case !once:
-		return "all batches are written twice, as configured"
+		return "buffered, all batches are written twice, as configured"
 	case p.noDirect == nil:
-		return "large batches are written once, by direct I/O"
+		return "direct I/O, large batches are written once"
 	case p.noDirect == errNoRing:
-		return "large batches are written once, buffered"
+		return "buffered, large batches are written once"
 	}
-	return "large batches are written once, buffered (no direct I/O: " + p.noDirect.Error() + ")"
+	return "buffered (no direct I/O: " + p.noDirect.Error() + "), large batches are written once"
 }
 
 // IO says in words how an engine opened with Options.IO = auto would do its disk I/O on this machine.

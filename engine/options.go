@@ -21,11 +21,11 @@ type Options struct {
 	Logger              *slog.Logger     // default: discard
 	CommitFileBytes     int64            // size of one commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
 	CommitFiles         int              // how many of them circulate at most; default 4, minimum 2
-	GroupBytes          int              // the most that one group commit writes; default 16 MiB
-	WriteOnceBytes      int64            // a log's share of a group goes straight to its segment from this size on; default 48 KiB, 256 KiB without direct I/O; -1 = never
+	GroupBytes          int              // the most that one group commit writes; default 32 MiB
+	WriteOnceBytes      int64            // a log's share of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
 	QueueBytes          int64            // the most that may wait for the committer; Append blocks beyond it; default 64 MiB
 	CacheBytes          int64            // memory for the newest small batches of all logs; default 64 MiB; -1 = none
-	LargeCacheBytes     int64            // memory for the newest large batches, which bypass the page cache; default 256 MiB; -1 = none
+	LargeCacheBytes     int64            // memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
 	TidyInterval        time.Duration    // between two looks for what retention allows to delete; default 30 s
 	ScrubInterval       time.Duration    // between two verifications of everything; default 24 h; -1 = none
@@ -53,11 +53,12 @@ func (o *Options) defaults() {
 	}
 	setDefault(&o.CommitFileBytes, 256<<20)
 	setDefault(&o.CommitFiles, 4)
-	setDefault(&o.GroupBytes, 16<<20)
+	setDefault(&o.GroupBytes, 32<<20)
+	setDefault(&o.WriteOnceBytes, 256<<10)
 	setDefault(&o.QueueBytes, 64<<20)
 	setDefault(&o.ReserveBytes, 64<<20)
 	setDefault(&o.CacheBytes, 64<<20)
-	setDefault(&o.LargeCacheBytes, 256<<20)
+	setDefault(&o.LargeCacheBytes, 1<<30)
 	setDefault(&o.ScrubInterval, 24*time.Hour)
 	setDefault(&o.CleanerBytes, 128<<20)
 	setDefault(&o.CleanBytesPerSecond, 64<<20)

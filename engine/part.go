@@ -34,6 +34,7 @@ type part struct {
 	final   int64         // its size when all batches are written; set when it is rolled
 
 	// Owned by the committing goroutine.
+	placedEnd  int64  // where the last placed share ends
 	linked     bool   // its name is known to be durable
 	partial    []byte // the bytes of its last page, up to partialEnd, after a direct write
 	partialEnd int64

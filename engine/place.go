@@ -15,26 +15,18 @@ import (
 // Placing is only an optimization. Whatever prevents it (no descriptor, no space on a copy-on-write file system) sends the share through
 // the frame instead.
 
-// The default sizes from which a share is placed, in bytes. A buffered write costs more CPU than a direct one, so it pays off later.
-const (
-	directShare   = 48 << 10
-	bufferedShare = 256 << 10
-)
-
-// worthPlacing reports whether a share is large, consists of large batches, and lies in one segment.
+// worthPlacing reports whether a share is large, consists of large batches, and lies in one segment. Switching between the two ways costs
+// extra I/O on the segment's last page, so after a placed share a smaller one will do.
 func (t *publisher) worthPlacing(s *share, group []commit.Entry) bool {
-	least := t.e.o.WriteOnceBytes
-	switch {
-	case least < 0:
+	least, n := t.e.o.WriteOnceBytes, len(s.entries)
+	if least < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < min(least/4, leastPlacedBatch) {
 		return false
-	case least == 0 && t.e.direct.Load():
-		least = directShare
-	case least == 0:
-		least = bufferedShare
 	}
-	n := len(s.entries)
-	return s.bytes >= least && s.bytes <= commit.MaxPlaced && s.bytes/int64(n) >= min(least/4, leastPlacedBatch) &&
-		group[s.entries[0]].Ref == group[s.entries[n-1]].Ref
+	first := &group[s.entries[0]]
+	if first.Position > 0 && first.Ref.(*part).placedEnd == first.Position {
+		least /= 5
+	}
+	return s.bytes >= least && first.Ref == group[s.entries[n-1]].Ref
 }
 
 // leastPlacedBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in the seal's draft.
@@ -47,7 +39,7 @@ func (t *publisher) place(s *share, group []commit.Entry, q disk.Queue) error {
 		return nil
 	}
 	l, first := s.log, &group[s.entries[0]]
-	if !l.account.placing { // only this goroutine changes it
+	if !l.account.placing.Load() {
 		first.Announce = true
 		return nil
 	}
@@ -190,6 +182,25 @@ func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.Sync
 	return t.syncs, nil
 }
 
+// draftedAnyway is how many bytes of a segment go into its seal's draft although the log does not place batches yet.
+const draftedAnyway = 1 << 20
+
+// draft adds a run from the write-behind queue to the segment's seal, if direct writes are likely to follow. The caller has the Pen.
+func (p *part) draft(run []pending) {
+	l, pos := p.log, p.seg.Size()
+	if !l.e.direct.Load() || l.opts().Durability != Fsync {
+		return
+	}
+	if pos >= draftedAnyway && !l.account.placing.Load() {
+		p.seg.DropDraft()
+		return
+	}
+	for i := range run {
+		p.seg.Draft(run[i].b, pos)
+		pos += int64(len(run[i].b))
+	}
+}
+
 // publishPlaced makes a flushed share readable in its segment, and releases its batches.
 func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN) {
 	l, p := s.log, group[s.entries[0]].Ref.(*part)
@@ -213,7 +224,7 @@ func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN)
 		w.wrote(p, t.run, p.seg.Append)
 		t.e.count.buffered.Add(s.bytes)
 	}
-	if !p.dirty {
+	if p.placedEnd = p.seg.Size(); !p.dirty {
 		p.clean = p.seg.Size()
 	}
 	l.core.Leave(core.Pen)

@@ -114,7 +114,7 @@ func TestLargeSharesAreWrittenOnce(t *testing.T) {
 		if once := [2]int64{s.DirectBytes, s.BufferedOnceBytes}; once[0]+once[1] != int64(len(rest)) || (once[0] > 0) != direct {
 			t.Errorf("%v bytes are written once, of %d", once, len(rest))
 		}
-		if strings.Contains(e.IO(), "by direct I/O") != direct {
+		if strings.Contains(e.IO(), "; direct I/O") != direct {
 			t.Errorf("IO() = %q", e.IO())
 		}
 		small := makeBatch("small", 1, 0) // lands in the padding

@@ -105,7 +105,9 @@ func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
 		b, own := entry.Batch, entry.Owner
 		base, next := b.BaseOffset(), b.NextOffset()
 		entry.Owner = nil
-		l.account.placing = l.account.placing || entry.Announce
+		if entry.Announce {
+			l.account.placing.Store(true)
+		}
 		if !t.unlogged || closed {
 			l.core.Flush(next)
 		}

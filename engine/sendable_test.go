@@ -32,7 +32,7 @@ func TestFollowersReadDuringTheFlush(t *testing.T) {
 			var armed atomic.Bool
 			resume := make(chan struct{})
 			e := mustOpen(t, smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
-				if op == "sync" && strings.HasSuffix(name, "/1.spare") && armed.Load() { // the first commit-log file, by its first name
+				if op == "sync" && strings.HasPrefix(name, "/d/commit/") && armed.Load() {
 					<-resume
 					return c.outcome
 				}

@@ -26,6 +26,9 @@ func (q *failingQueue) Write(op *WriteOp) {
 	if len(q.writes) == 0 {
 		q.p.slow()
 	}
+	if op.Durable {
+		q.p.slow()
+	}
 	if op.Err = f.admit(op.Off, op.Off+op.Len()); op.Err != nil {
 		return
 	}

@@ -348,6 +348,9 @@ func resize(b []byte, n int64) []byte {
 	if n <= int64(len(b)) {
 		return b[:n]
 	}
+	if n > int64(cap(b)) { // append grows a large slice by only a quarter
+		b = append(make([]byte, 0, max(n, 2*int64(cap(b)))), b...)
+	}
 	return append(b, make([]byte, n-int64(len(b)))...)
 }
 

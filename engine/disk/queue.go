@@ -10,10 +10,11 @@ import (
 
 // WriteOp is File.WriteVec as an operation of a Queue.
 type WriteOp struct {
-	File File
-	Off  int64
-	Bufs [][]byte
-	Err  error // valid after Queue.Wait
+	File    File
+	Off     int64
+	Bufs    [][]byte
+	Durable bool  // the bytes are synced before the write completes
+	Err     error // valid after Queue.Wait
 }
 
 // Len is the number of bytes in Bufs.
@@ -62,7 +63,11 @@ type Syscalls struct{}
 const maxSyncers = 8
 
 // Write implements Queue.
-func (Syscalls) Write(op *WriteOp) { op.Err = op.File.WriteVec(op.Bufs, op.Off) }
+func (Syscalls) Write(op *WriteOp) {
+	if op.Err = op.File.WriteVec(op.Bufs, op.Off); op.Err == nil && op.Durable {
+		op.Err = op.File.Sync()
+	}
+}
 
 // Wait implements Queue.
 func (Syscalls) Wait() {}

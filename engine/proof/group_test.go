@@ -26,7 +26,7 @@ type groupCut struct {
 	fates [3]fate // of the two segment writes and of the frame
 }
 
-var groupSizes = map[string]int{"t-0": 30_000, "t-1": 30_000, "t-2": 9000}
+var groupSizes = map[string]int{"t-0": 30_000, "t-1": 30_000, "t-2": 12_000}
 
 // everySubset calls play for both write paths and every combination of the first n fates.
 func everySubset(t *testing.T, n int, play func(groupCut) error) {
@@ -125,7 +125,7 @@ func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
 		<-entered
 		for _, l := range logs {
 			id := victim.ID{Log: l.name, Seq: round}
-			at, aerr := l.log.Append(victim.Make(id, groupSizes[l.name]), victim.Epoch, nil)
+			at, aerr := l.log.Append(batchOfAbout(id, groupSizes[l.name]), victim.Epoch, nil)
 			l.sent, err = append(l.sent, sentBatch{id, at.Base, at.Last + 1}), errors.Join(err, aerr)
 		}
 		doomed.Store(round == 2)
@@ -145,6 +145,15 @@ func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
 		return fmt.Errorf("the last group had %d writes, want 3", n)
 	}
 	return nil
+}
+
+// batchOfAbout makes a batch of size bytes, or up to a fifth fewer.
+func batchOfAbout(id victim.ID, size int) batch.Batch {
+	for most := size; ; most += most / 10 {
+		if b := victim.Make(id, most); len(b) <= size && len(b) >= size-size/5 {
+			return b
+		}
+	}
 }
 
 // apply makes the surviving part of a write durable. The parts meet at a page boundary, as direct I/O needs.

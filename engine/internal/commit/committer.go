@@ -39,6 +39,7 @@ type Options struct {
 	GroupBytes int    // the most bytes of batches in one group, unless a single batch is larger
 	QueueBytes int64  // the most that may be queued
 	Placing    bool   // Target may place batches. Releases before file version 3 cannot read such a log
+	Direct     bool   // small frames bypass the page cache
 	Target     Target
 }
 
@@ -54,6 +55,7 @@ type Committer struct {
 	queue   []Entry
 	queued  int64 // bytes admitted and not yet flushed
 	closing bool
+	markDue bool
 	err     error // the first one (C4)
 
 	newest  atomic.Uint32 // File
@@ -63,16 +65,16 @@ type Committer struct {
 	count   counters
 
 	// Owned by the committing goroutine.
-	cur    *file
-	at     LSN // of the next frame
-	frame  LSN // of the last frame
-	spare  []Entry
-	head   []byte
-	vec    [][]byte
-	asked  int64 // bytes of frames and placed batches since Full was called last
-	io     disk.Queue
-	syncs  []disk.SyncOp
-	groups grouper
+	cur      *file
+	at       LSN // of the next frame
+	frame    LSN // of the last frame
+	spare    []Entry
+	head     []byte
+	vec      [][]byte
+	asked    int64 // bytes of frames and placed batches since Full was called last
+	out      *writer
+	unmarked bool // no mark follows the last frame
+	groups   grouper
 
 	files    *supply
 	wg       sync.WaitGroup
@@ -137,7 +139,7 @@ func Start(o Options, at LSN) (*Committer, error) {
 	if c.cur, err = s.first(); err != nil {
 		return nil, err
 	}
-	c.at, c.io = c.cur.start, disk.NewQueue(o.FS)
+	c.at, c.out = c.cur.start, newWriter(o)
 	c.covered.Store(uint64(c.at))
 	c.newest.Store(uint32(c.cur.sequence + 1))
 	c.wg.Go(c.run)
@@ -147,7 +149,7 @@ func Start(o Options, at LSN) (*Committer, error) {
 
 // StartUnlogged starts a Committer that keeps no log: what Target has written counts as flushed.
 func StartUnlogged(o Options) *Committer {
-	c := &Committer{o: o, groups: newGrouper(int64(o.GroupBytes))}
+	c := &Committer{o: o, groups: newGrouper(int64(o.GroupBytes)), out: &writer{q: disk.Syscalls{}}}
 	c.work.L, c.room.L = &c.mu, &c.mu
 	c.wg.Go(c.run)
 	return c
@@ -242,7 +244,7 @@ func (c *Committer) Close() error {
 		defer c.mu.Unlock()
 		return c.err
 	}
-	c.io.Close()
+	c.out.close()
 	c.files.stop()
 	c.supplied.Wait()
 	c.mu.Lock()
@@ -259,7 +261,6 @@ func (c *Committer) Recycle(p *Checkpoint) {
 
 // run is the committing goroutine: take a group, write it, flush it, publish it, again.
 func (c *Committer) run() {
-	defer c.count.since.Store(0)
 	for {
 		group, ok := c.next()
 		if !ok {
@@ -268,13 +269,8 @@ func (c *Committer) run() {
 		}
 		begin := time.Now()
 		c.count.since.Store(int64(begin.Sub(began)))
-		err := c.commit(group)
-		if err == nil {
-			took := time.Since(begin)
-			c.count.flush.Observe(took)
-			c.groups.observe(took)
-			err = c.publish(group)
-		}
+		err := c.step(group, begin)
+		c.count.since.Store(0)
 		if err != nil {
 			c.fail(err)
 			c.abandon(group)
@@ -284,45 +280,58 @@ func (c *Committer) run() {
 		// into the next group, which is worth 1.1 to 1.9 times the acknowledgements per second, as measured.
 		runtime.Gosched()
 		runtime.Gosched()
-		if err := c.mark(); err != nil {
-			c.fail(err)
-			c.abandon(nil)
-			return
-		}
-		c.count.since.Store(0)
 	}
 }
 
-// mark writes a mark behind the last frame when nothing follows it at once, so that damage of that frame can be told from a torn write
-// (C2). It is not synced: nobody waits for it, and the frame that overwrites it takes its place.
-func (c *Committer) mark() error {
-	if !c.logged() {
-		return nil
+// step commits and publishes a group. For an empty one it writes a mark.
+func (c *Committer) step(group []Entry, begin time.Time) error {
+	if len(group) == 0 {
+		c.unmarked = false
+		return c.writeMark(false)
 	}
-	c.mu.Lock()
-	idle := len(c.queue) == 0
-	c.mu.Unlock()
-	if !idle {
-		return nil
+	if err := c.commit(group); err != nil {
+		return err
 	}
-	return c.writeMark(false)
+	took := time.Since(begin)
+	c.count.flush.Observe(took)
+	c.groups.observe(took)
+	return c.publish(group)
+}
+
+// markDelay is how long the last frame may go without a mark. A mark lets recovery tell damage of that frame from a torn write (C2). It is
+// not synced, and the next frame overwrites it, so one after every frame would be wasted.
+const markDelay = 20 * time.Millisecond
+
+// markLater has next ask for a mark after markDelay, as soon as the queue is empty.
+func (c *Committer) markLater() {
+	if c.unmarked {
+		return
+	}
+	c.unmarked = true
+	time.AfterFunc(markDelay, func() {
+		c.mu.Lock()
+		c.markDue = true
+		c.mu.Unlock()
+		c.work.Signal()
+	})
 }
 
 func (c *Committer) writeMark(turn bool) error {
 	c.head = appendMark(c.head[:0], c.cur.generation, c.at, c.Durable(), turn)
 	c.vec = append(c.vec[:0], c.head)
-	return c.cur.WriteVec(c.vec, c.cur.position(c.at))
+	return c.out.write(c.cur, c.vec, c.cur.position(c.at))
 }
 
-// next waits for entries and takes a group; ok is false when there is nothing left to do.
+// next waits for entries and takes a group, which is empty if a mark is due; ok is false when there is nothing left to do.
 func (c *Committer) next() (group []Entry, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for len(c.queue) == 0 && !c.closing && c.err == nil {
+	for len(c.queue) == 0 && !c.markDue && !c.closing && c.err == nil {
 		c.work.Wait()
 	}
 	if c.err != nil || len(c.queue) == 0 {
-		return nil, false
+		c.markDue = false
+		return nil, c.err == nil && c.unmarked
 	}
 	c.spare, c.queue = c.groups.take(c.spare[:0], c.queue)
 	return c.spare, true
@@ -330,7 +339,7 @@ func (c *Committer) next() (group []Entry, ok bool) {
 
 // commit makes one group durable; an unlogged one is written instead (C1, C3).
 func (c *Committer) commit(group []Entry) error {
-	syncs, err := c.o.Target.Write(group, c.io)
+	syncs, err := c.o.Target.Write(group, c.out.q)
 	if err != nil || !c.logged() {
 		return err
 	}
@@ -346,6 +355,7 @@ func (c *Committer) commit(group []Entry) error {
 	c.frame, c.at = c.at, pageUp(c.at+LSN(size))
 	c.files.reached.Store(c.cur.position(c.at))
 	c.askForCheckpoint(group, size)
+	c.markLater()
 	return nil
 }
 
@@ -375,18 +385,8 @@ func (c *Committer) flush(group []Entry, placed []disk.SyncOp) error {
 			c.vec = append(c.vec, group[i].payload())
 		}
 	}
-	err := c.cur.WriteVec(c.vec, c.cur.position(c.at))
-	clear(c.vec)
-	if err != nil {
-		return err
-	}
-	c.syncs = append(append(c.syncs[:0], disk.SyncOp{File: c.cur.File}), placed...)
-	if len(placed) == 0 {
-		err = c.cur.Sync()
-	} else {
-		err = c.io.Sync(c.syncs)
-	}
-	if clear(c.syncs); err != nil {
+	err := c.out.flush(c.cur, c.vec, c.cur.position(c.at), placed)
+	if clear(c.vec); err != nil {
 		return err
 	}
 	return c.cur.exists()

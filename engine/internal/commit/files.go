@@ -122,8 +122,17 @@ func newGeneration() uint64 {
 type file struct {
 	disk.File
 	header
-	name  string
-	named bool // the file system said so when it was taken, so it tells when the file is deleted
+	direct disk.File // the same file, opened for direct I/O; may be nil
+	name   string
+	named  bool // the file system said so when it was taken, so it tells when the file is deleted
+}
+
+// Close closes both handles.
+func (f *file) Close() error {
+	if f.direct != nil {
+		_ = f.direct.Close() // every write to it has reported its own result
+	}
+	return f.File.Close()
 }
 
 // exists checks that the file still has a name. A flush into a deleted file keeps nothing, and only the next checkpoint would notice.

@@ -1,4 +1,4 @@
-// Package commit is the write-ahead log of one disk and its group commit: one contiguous write and one fdatasync make the
+// Package commit is the write-ahead log of one disk and its group commit: one contiguous write and one flush make the
 // batches of all partitions durable together. It knows frames, files and groups; what a batch means, which segment it also
 // lies in, and when a segment is durable, it leaves to the engine, which it calls by the Target interface.
 //
@@ -48,7 +48,7 @@
 // Of a placed batch the payload is its header of 61 bytes; size is 61 then, and crc the CRC-32C of those bytes.
 //
 // A mark is a frame without entries and payload, its header and nothing else. It stands where the next frame will go, and is overwritten by
-// that: it holds no place. It is written, unsynced, when there is nothing to do, and says that all frames below durable were flushed: so a
+// that: it holds no place. It is written, unsynced, within markDelay when there is nothing to do, and says that all frames below durable were flushed: so a
 // bad last frame is not taken for a torn write. It ends the log. No crash of it matters: its 48 bytes lie in one sector, which a disk writes
 // whole or not at all (disk.D2), so what stands there is what was before, the mark, or the frame that overwrote it, in part or whole; and
 // nobody was promised that frame before it was flushed, with all sectors of it, over the mark.

@@ -3,9 +3,12 @@ package commit
 import "time"
 
 const (
-	// groupTime is how long the flush of a group should take at most. A larger group spreads the syncs over more bytes, but every
-	// request waits for the group in flight and then for its own.
-	groupTime = 20 * time.Millisecond
+	// groupTime is how long the flush of a group should take at most while there are small batches, because each waits for the group in
+	// flight and then for its own. bulkGroupTime applies after mixedGroups groups without one: a larger group spreads the cost of its
+	// syncs over more bytes.
+	groupTime     = 20 * time.Millisecond
+	bulkGroupTime = 60 * time.Millisecond
+	mixedGroups   = 16
 	// leastBudget is the floor of a group's size under load. Smaller groups would not make a disk with slow syncs any faster.
 	leastBudget = 4 << 20
 	// smallBatch is the size up to which a batch overtakes the backlog of other logs.
@@ -23,8 +26,9 @@ func queueLimit(queueBytes int64, n int) int64 {
 // grouper decides which entries form the next group. It is pure.
 type grouper struct {
 	most    int64           // bytes of a frame that holds all of a group's batches
-	budget  int64           // what the disk flushes in groupTime, as far as is known; at most most
+	budget  int64           // what the disk flushes in that time, as far as is known; at most most
 	taken   int64           // bytes of the last group
+	bulk    int             // groups since the last small batch
 	waiting map[uint64]bool // logs with an entry that stays in the queue
 }
 
@@ -38,10 +42,14 @@ func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
 	limit := g.budget - g.budget/16
 	g.taken, rest = frameHeader, queue[:0]
 	clear(g.waiting)
+	g.bulk++
 	for i := range queue {
 		e := &queue[i]
 		size := g.taken + entrySize + int64(len(e.Batch))
 		small := len(e.Batch) <= smallBatch
+		if small {
+			g.bulk = 0
+		}
 		if i > 0 && (len(dst) == maxEntries || small && size > g.budget) {
 			rest = append(rest, queue[i:]...)
 			break
@@ -62,6 +70,10 @@ func (g *grouper) observe(took time.Duration) {
 	if g.taken < g.budget/2 {
 		return
 	}
-	fits := int64(float64(g.taken) * float64(groupTime) / float64(max(took, time.Microsecond)))
+	target := groupTime
+	if g.bulk > mixedGroups {
+		target = bulkGroupTime
+	}
+	fits := int64(float64(g.taken) * float64(target) / float64(max(took, time.Microsecond)))
 	g.budget = min(max((3*g.budget+min(fits, 2*g.budget))/4, leastBudget), g.most)
 }

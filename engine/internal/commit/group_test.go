@@ -55,7 +55,17 @@ func TestGroupsKeepEachLogInOrderAndFitAFrame(t *testing.T) {
 func TestGroupSizeFollowsTheDisk(t *testing.T) {
 	const most = 16 << 20
 	g := newGrouper(most)
-	for _, c := range []struct{ bytesPerSecond, want float64 }{{5e9, most}, {4e8, 4e8 * groupTime.Seconds()}, {1e7, leastBudget}, {5e9, most}} {
+	for _, c := range []struct {
+		bulk                 int
+		bytesPerSecond, want float64
+	}{
+		{0, 5e9, most},
+		{mixedGroups, 4e8, 4e8 * groupTime.Seconds()},
+		{mixedGroups + 1, 2e8, 2e8 * bulkGroupTime.Seconds()},
+		{0, 1e7, leastBudget},
+		{0, 5e9, most},
+	} {
+		g.bulk = c.bulk
 		for range 50 {
 			g.taken = g.budget
 			g.observe(time.Duration(float64(g.taken) / c.bytesPerSecond * 1e9))

@@ -151,6 +151,9 @@ func (s *supply) prepare(gently bool) (*file, error) {
 	if err == nil {
 		f, name, err = takeSpare(s.o.FS, s.o.Dir, name, h)
 	}
+	if err == nil && s.o.Direct {
+		f.direct, _ = disk.OpenDirect(s.o.FS, name) // without it the file's writes are buffered
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {

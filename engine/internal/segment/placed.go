@@ -30,11 +30,14 @@ func (s *Segment) Draft(b batch.Batch, pos int64) {
 	switch d := s.draft; {
 	case d == nil, pos < d.Size():
 	case pos > d.Size(), int64(d.Points()) > draftPoints+pos/draftBytesPerPoint:
-		s.draft, s.noDraft = nil, true
+		s.DropDraft()
 	default:
 		d.Add(b)
 	}
 }
+
+// DropDraft gives up the draft for good. Only the goroutine that writes the segment may call it.
+func (s *Segment) DropDraft() { s.draft, s.noDraft = nil, true }
 
 // Pad notes that a direct write is about to extend the file to end. Under the log's lock.
 func (s *Segment) Pad(end int64) { s.padded = end }

@@ -1,4 +1,4 @@
-// Package segment is one file of a log: Kafka record batches back to back and nothing else, named by its first offset
+// Package segment is one file of a log: Kafka record batches back to back (and padding while it is active: placed.go), named by its first offset
 // (%020d.log), so that Kafka's own kafka-dump-log reads it; and, once it is full, the side files that seal it.
 //
 // It is not durable by itself: the commit log is the truth until Sync, and it decides nothing about rolling or retention.

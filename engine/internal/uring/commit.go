@@ -82,7 +82,7 @@ func (c *commitQueue) Write(op *disk.WriteOp) {
 			c.vecs = append(c.vecs, v)
 		}
 	}
-	c.push(operation{write: op, vec: c.vecs[at:]}, request{fd: f.fd, vec: c.vecs[at:], off: op.Off})
+	c.push(operation{write: op, vec: c.vecs[at:]}, request{fd: f.fd, vec: c.vecs[at:], off: op.Off, durable: op.Durable})
 	c.submit()
 }
 

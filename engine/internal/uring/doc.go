@@ -4,11 +4,12 @@
 //
 //	f, err := uring.Open(disk.OS{}, 256)
 //	f.OnFailure(func(err error) { log.Warn("io_uring is given up, reads go on by system calls", "err", err) })
+//	q := f.NewQueue()            // disk.Queuer
 //	f.ReadBatch(ops)             // disk.BatchReader
 //	err = f.SyncBatch(files)     // fdatasync of many files at once
 //
-// It passes every other operation through to the FS below, writes too: a buffered write is dearer through a ring, and the
-// commit log has one write in flight. It holds no cache, no buffers and no policy about what is worth a batch.
+// NewQueue gives the committer a second ring, of its own, for direct writes and their syncs. Every other operation is passed through to
+// the FS below: a buffered write costs more through a ring. The package holds no cache, no buffers and no policy.
 //
 // # Shape
 //
@@ -18,6 +19,7 @@
 //	 wait                  ◀────────────────────────────────────   wakes the caller of the batch when its last read is done
 //
 //	fs.go     FS, ReadBatch, SyncBatch, Close, failure                 no kernel, no tag: tested on a ring made of memory
+//	commit.go the committer's queue: it submits and reaps by itself
 //	file.go   its files
 //	slots.go  the slot table and what an answer means                  pure
 //	ring.go   the ring behind the interface queue                      the only file with giouring; meant to be replaceable
@@ -36,20 +38,10 @@
 //	U3  At most as many requests are unanswered as there are slots, and never more than SQ entries: neither queue overflows.
 //	U4  Only completions count. What a system call returns says how many SQEs were taken, nothing else.
 //	U5  Every byte of an SQE is cleared before it is prepared (giouring leaves rw_flags of the last use).
-//	U6  An error of a read is asked again by File.ReadAt, whose answer counts. An error of a sync is final (disk, D3).
+//	U6  An error of a read is asked again by File.ReadAt, whose answer counts. An error of a write or sync is final (disk, D3).
 //	U7  After a failure of the ring nothing is sent to it. What it holds is awaited, everything else is read by File.ReadAt.
 //	    If what it holds never comes, the process ends: the kernel could write into memory that serves something else by then.
 //	U8  A descriptor is used only while its file is held; Close of a file waits for that.
 //
 // Lock order: FS.mu, then file.mu. No lock is held across I/O, except FS.mu across the submission, which does not wait for it.
-//
-// # For engine/disk
-//
-// SyncBatch belongs beside BatchReader, with this interface:
-//
-//	// BatchSyncer is what an FS also implements when it can make many files durable better together than one after another.
-//	type BatchSyncer interface {
-//		// SyncBatch is Sync of every file. After an error nothing is known about any of them (D3).
-//		SyncBatch(files []File) error
-//	}
 package uring

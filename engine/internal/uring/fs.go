@@ -26,12 +26,13 @@ var errPlain = errors.New("not done by the ring")
 
 // request is one operation for the queue: a read into buf, a write of vec, or else a sync of length bytes (0: the whole file).
 type request struct {
-	fd     int
-	buf    []byte
-	vec    []syscall.Iovec
-	off    int64
-	length int64
-	tag    uint64
+	fd      int
+	buf     []byte
+	vec     []syscall.Iovec
+	off     int64
+	length  int64
+	durable bool // of a write: RWF_DSYNC
+	tag     uint64
 }
 
 // completion is the answer to the request with this tag: res is the result of the system call, or -errno.

@@ -80,6 +80,8 @@ func (r *ring) push(q request) bool {
 	return true
 }
 
+const rwfDsync = 2 // RWF_DSYNC
+
 // prepare fills an SQE. The caller keeps q.buf referenced (U1): the address in an SQE is a number to the collector.
 func prepare(sqe *giouring.SubmissionQueueEntry, q request) {
 	*sqe = giouring.SubmissionQueueEntry{} // U5
@@ -88,6 +90,9 @@ func prepare(sqe *giouring.SubmissionQueueEntry, q request) {
 		sqe.PrepareRead(q.fd, uintptr(unsafe.Pointer(unsafe.SliceData(q.buf))), uint32(len(q.buf)), uint64(q.off))
 	case q.vec != nil:
 		sqe.PrepareWritev(q.fd, uintptr(unsafe.Pointer(unsafe.SliceData(q.vec))), uint32(len(q.vec)), uint64(q.off))
+		if q.durable {
+			sqe.OpcodeFlags = rwfDsync
+		}
 	default:
 		sqe.PrepareFsync(q.fd, giouring.FsyncDatasync)
 		sqe.Off, sqe.Len = uint64(q.off), uint32(q.length)
