@@ -241,11 +241,11 @@ func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN)
 
 // unpadRolled removes the padding of each segment whose successor gets its first batch in this group. Recovery truncates only a log's last
 // segment, so the one before it must have its final size by then.
-func unpadRolled(group []commit.Entry) error {
+func (t *publisher) unpadRolled(group []commit.Entry) error {
 	for i := range group {
 		if next, ok := group[i].Ref.(*part); ok && group[i].Position == 0 {
 			if p, size := next.log.shelf.paddedBefore(next.seg.Base); p != nil {
-				err := p.seg.Unpad(size)
+				err := t.e.vol.Patiently(never, func() error { return p.seg.Unpad(size) })
 				if _ = p.seg.Release(); err != nil { // the sync has reported any error
 					return err
 				}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -339,6 +340,45 @@ func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
 		}
 		holds(t, options(crashed(mem, 0)), append(all, b...))
 	})
+}
+
+// TestRecoveryOfATornShareCutAnywhere tears the first share of a new segment, and cuts the power at each operation of the recovery.
+func TestRecoveryOfATornShareCutAnywhere(t *testing.T) {
+	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
+		var doomed atomic.Bool
+		mem := disk.NewMem()
+		e := mustOpen(t, options(disk.Inject(mem, func(op disk.Op, name string) error {
+			if op == "sync" && strings.HasPrefix(name, "/d/commit/") && doomed.Load() {
+				return errPowerCut
+			}
+			return nil
+		})))
+		for !hasFile(mem, "/d/commit/00000000000000000001.commit") { // it is synced before it gets that name
+			runtime.Gosched()
+		}
+		w := newWatcher()
+		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 120_000})
+		all := appendLarge(t, l, w, 2)
+		doomed.Store(true)
+		if at, err := l.Append(makeBatch(strings.Repeat("x", 50_000), 1, 0), 3, nil); err != nil || w.wait(at.Last+1) == nil {
+			t.Fatalf("Append: %v, or it was acknowledged", err)
+		}
+		torn := crashed(mem, 1)
+		overwrite(t, torn, "/d/t-0/00000000000000000004.log", []byte{0}, 1000)
+		for n, done := int64(0), false; !done; n++ {
+			after, cut := crashed(torn, 1), &cutter{}
+			cut.left.Store(n)
+			if again, err := Open(t.Context(), options(disk.Inject(after, cut.rule))); err == nil {
+				done, _ = true, again.Close()
+			}
+			holds(t, options(crashed(after, 0)), all)
+		}
+	})
+}
+
+func hasFile(fs disk.FS, name string) bool {
+	_, err := fs.Open(name)
+	return err == nil
 }
 
 // TestGoingBack: a start with placing switched off leaves only files that older releases read.

@@ -27,7 +27,7 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, er
 		return nil, err
 	}
 	t.split(group)
-	if err := unpadRolled(group); err != nil {
+	if err := t.unpadRolled(group); err != nil {
 		return nil, err
 	}
 	if t.unlogged {

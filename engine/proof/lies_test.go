@@ -34,6 +34,8 @@ type lie struct {
 
 func isCommit(name string) bool { return path.Ext(name) == ".commit" }
 
+func isPlaced(c *victim.Call) bool { return c.Direct && path.Ext(c.Name) == ".log" }
+
 // sometimes makes a bug that strikes one operation in n, of those that match.
 func sometimes(n int, match func(c *victim.Call) bool, bug func(c *victim.Call, do func() error) error) func(*rand.Rand) func(*victim.Call, func() error) error {
 	return func(rng *rand.Rand) func(*victim.Call, func() error) error {
@@ -59,9 +61,9 @@ var lies = []lie{
 	{name: "acknowledged before the flush", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, nothingDone)},
 	{name: "one flush in ten left out", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "sync" && isCommit(c.Name) }, nothingDone)},
 	{name: "segments not synced before a checkpoint", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && path.Ext(c.Name) == ".log" }, nothingDone)},
-	{name: "direct write not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && c.Direct }, nothingDone)},
-	{name: "direct write dropped", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && c.Direct }, nothingDone)},
-	{name: "direct write forgets the start of its first page", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "write" && c.Direct },
+	{name: "direct write not synced", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "sync" && isPlaced(c) }, nothingDone)},
+	{name: "direct write dropped", around: sometimes(10, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) }, nothingDone)},
+	{name: "direct write forgets the start of its first page", around: sometimes(1, func(c *victim.Call) bool { return c.Op == "write" && isPlaced(c) },
 		func(c *victim.Call, do func() error) error {
 			clear(c.Bufs[0][:disk.SectorSize])
 			return do()

@@ -35,7 +35,7 @@ func (r *recovery) confirm(at commit.LSN, entries []commit.Entry) error {
 	for _, name := range names {
 		f, err := r.o.FS.Open(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // its name was durable before the frame was written, so this is no torn write; settle reports the loss
+			return commit.ErrTorn // an earlier recovery has found that, removed the segment, and crashed before its checkpoint
 		} else if err != nil {
 			return err
 		}
