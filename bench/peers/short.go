@@ -95,7 +95,7 @@ func (m *meter) warm(ctx context.Context) error {
 	if err := m.b.d.consume(ctx, topic, n); err != nil {
 		return err
 	}
-	const large = 64 << 10
+	const large = 16 << 10 // JetStream refuses more than 128 MB of unanswered records
 	for written := int64(n) * recordBytes; written < m.warmBytes(); written += int64(n) * large {
 		if _, n, err = m.produceFor(ctx, m.round, large); err != nil {
 			return err
