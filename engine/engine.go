@@ -120,7 +120,8 @@ func (e *Engine) begin(ctx context.Context) error {
 	e.probeDirect()
 	e.committer, err = commit.Start(commit.Options{
 		FS: e.o.FS, Dir: path.Join(e.o.Dir, folder.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
-		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Direct: e.direct.Load(), Target: &publisher{e: e},
+		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
+		Direct: e.direct.Load(), DirectRefused: e.giveUpDirect,
 	}, r.End)
 	if err != nil {
 		e.closeCaches()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"path"
 	"runtime"
@@ -251,6 +252,28 @@ func TestRefusedPlacement(t *testing.T) {
 			holds(t, smallOptions(crashed(mem, 0), "/d"), all)
 		})
 	}
+}
+
+// TestRefusedDirectFrame: a file system that opens files for direct I/O and then refuses the write gets buffered writes, and a log line.
+func TestRefusedDirectFrame(t *testing.T) {
+	var armed atomic.Bool
+	var logged strings.Builder
+	mem := disk.NewMem()
+	o := smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
+		if op == "write" && path.Ext(name) == ".commit" && armed.CompareAndSwap(true, false) {
+			return syscall.EINVAL
+		}
+		return nil
+	}), "/d")
+	o.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	w := newWatcher()
+	l := mustLog(t, mustOpen(t, o), "t-0", LogOptions{Observer: w})
+	armed.Store(true)
+	all := appendLarge(t, l, w, 2)
+	if !strings.Contains(logged.String(), "refuses direct I/O") {
+		t.Errorf("the log says: %s", &logged)
+	}
+	holds(t, smallOptions(crashed(mem, 0), "/d"), all)
 }
 
 func overwrite(t *testing.T, fs disk.FS, name string, b []byte, at int64) {

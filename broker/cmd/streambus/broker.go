@@ -62,7 +62,7 @@ the running cluster is stronger than all of these.`,
 	}
 	s.flags(c)
 	c.Flags().BoolVar(&insecure, "insecure", false, "listen without TLS or authentication on addresses that other machines can reach")
-	c.Flags().StringVar(&io, "io", "", "disk I/O by `auto`, uring or sync (the setting disk.io; auto is io_uring if it pays and is granted)")
+	c.Flags().StringVar(&io, "io", "", "disk I/O by `auto`, uring or sync (the setting disk.io; auto is io_uring where the kernel allows it)")
 	c.Flags().IntVar(&nodes, "nodes", 1, "run a cluster of `N` brokers on this machine, each with a directory in the data directory and ports 100 above the last one's")
 	c.Flags().TextVar(&level, "log-level", level, "what is logged: debug, info, warn or error")
 	return c

@@ -39,8 +39,12 @@ type Options struct {
 	GroupBytes int    // the most bytes of batches in one group, unless a single batch is larger
 	QueueBytes int64  // the most that may be queued
 	Placing    bool   // Target may place batches. Releases before file version 3 cannot read such a log
-	Direct     bool   // small frames bypass the page cache
-	Target     Target
+
+	// Direct lets small frames bypass the page cache. DirectRefused, which may be nil, is called if the file system then refuses one.
+	Direct        bool
+	DirectRefused func(error)
+
+	Target Target
 }
 
 // Committer is the group commit of one disk. One goroutine writes and flushes; a second prepares files. An unlogged one has the

@@ -10,15 +10,16 @@ const maxDirectFrame = 256 << 10
 
 // writer writes frames and marks. It belongs to the committing goroutine.
 type writer struct {
-	q      disk.Queue
-	staged *disk.Arena // aligned memory for a direct write; nil: direct I/O is off
-	op     disk.WriteOp
-	one    [1][]byte
-	syncs  []disk.SyncOp
+	q       disk.Queue
+	staged  *disk.Arena // aligned memory for a direct write; nil: direct I/O is off
+	refused func(error)
+	op      disk.WriteOp
+	one     [1][]byte
+	syncs   []disk.SyncOp
 }
 
 func newWriter(o Options) *writer {
-	w := &writer{q: disk.NewQueue(o.FS)}
+	w := &writer{q: disk.NewQueue(o.FS), refused: o.DirectRefused}
 	if o.Direct {
 		w.staged, _ = disk.NewArena(maxDirectFrame) // without it the writes are buffered
 	}
@@ -86,7 +87,9 @@ func (w *writer) direct(f *file, bufs [][]byte, pos int64, durable bool) (done b
 	w.q.Write(&w.op)
 	w.q.Wait()
 	if disk.DirectRefused(w.op.Err) && !disk.SyncFailed(w.op.Err) {
-		w.stopDirect()
+		if w.stopDirect(); w.refused != nil {
+			w.refused(w.op.Err)
+		}
 		return false, nil
 	}
 	return true, w.op.Err
