@@ -208,7 +208,11 @@ const young = 1_900_000_000_000
 func TestCompactionCutAnywhere(t *testing.T) {
 	seed := testenv.Seed(*crashSeed)
 	t.Logf("repeat: go test ./engine -run '^%s$' -crash.seed=%d", t.Name(), seed)
-	for n := int64(0); ; n++ {
+	step := int64(1)
+	if testenv.Race {
+		step = 5
+	}
+	for n := int64(0); ; n += step {
 		rng := rand.New(rand.NewPCG(seed, uint64(n)))
 		mem := disk.NewMem()
 		cut := &cutter{}

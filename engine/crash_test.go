@@ -23,7 +23,7 @@ import (
 
 var (
 	crashSeed   = flag.Uint64("crash.seed", 0, "seed of the first crash history; 0: the tier's")
-	crashStates = flag.Int("crash.states", testenv.Size(200, 20_000), "how many crash states to try")
+	crashStates = flag.Int("crash.states", testenv.Rounds(200, 20_000), "how many crash states to try")
 )
 
 var errPowerCut = errors.New("power cut")

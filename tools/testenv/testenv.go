@@ -25,6 +25,14 @@ func Size[T any](quick, nightly T) T {
 	return quick
 }
 
+// Rounds is Size for the number of rounds of a random test. The race detector makes each several times slower, so it gets a quarter.
+func Rounds(quick, nightly int) int {
+	if Race {
+		return Size(quick, nightly) / 4
+	}
+	return Size(quick, nightly)
+}
+
 // fixedSeed is the seed of every random test in the per-commit tiers.
 const fixedSeed = 1
 

@@ -26,8 +26,8 @@ var roomSeed = flag.Uint64("room.seed", 0, "seed of TestLogGoesRoundWithoutRoom;
 // The power may go at any refusal.
 func TestLogGoesRoundWithoutRoom(t *testing.T) {
 	seed := testenv.Seed(*roomSeed)
-	refused := 0
-	for i := range uint64(100) {
+	refused, rounds := 0, testenv.Rounds(100, 100)
+	for i := range uint64(rounds) {
 		synctest.Test(t, func(t *testing.T) { // who was refused asks again a second later
 			n, err := goRound(t, rand.New(rand.NewPCG(seed+i, 3)))
 			if err != nil {
@@ -36,7 +36,7 @@ func TestLogGoesRoundWithoutRoom(t *testing.T) {
 			refused += n
 		})
 	}
-	if refused < 100 {
+	if refused < rounds {
 		t.Errorf("only %d operations were refused", refused)
 	}
 }
