@@ -254,6 +254,17 @@ func TestRefusedPlacement(t *testing.T) {
 	}
 }
 
+// TestFileSystemWithoutDirectIO: shares are still written once, and the start-up line says why they are buffered.
+func TestFileSystemWithoutDirectIO(t *testing.T) {
+	o := smallOptions(struct{ disk.FS }{disk.NewMem()}, "/d") // it hides OpenDirect
+	o.WriteOnceBytes = 40_000
+	e, w := mustOpen(t, o), newWatcher()
+	appendLarge(t, mustLog(t, e, "t-0", LogOptions{Observer: w}), w, 2)
+	if s := e.Stats(); s.BufferedOnceBytes == 0 || !strings.Contains(e.IO(), "buffered (no direct I/O: the file system refuses it") {
+		t.Errorf("%d bytes are written once; IO() = %q", s.BufferedOnceBytes, e.IO())
+	}
+}
+
 // TestRefusedDirectFrame: a file system that opens files for direct I/O and then refuses the write gets buffered writes, and a log line.
 func TestRefusedDirectFrame(t *testing.T) {
 	var armed atomic.Bool

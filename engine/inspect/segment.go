@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
 )
 
 const logSuffix = ".log"
@@ -264,6 +266,11 @@ func (s *segmentReader) atPromise() error {
 func (s *segmentReader) rest(bad string) error {
 	lo := s.pos
 	s.pos = s.size
+	if s.size%disk.PageSize == 0 && s.size-lo < disk.PageSize {
+		if b, err := s.bytes(lo, int(s.size-lo)); err == nil && len(bytes.Trim(b, "\x00")) == 0 {
+			return s.note(at(s.name, lo, s.size), "zero padding of a direct write, which is normal in a log's last segment")
+		}
+	}
 	return s.note(at(s.name, lo, s.size), "no whole batch: %s; %s", bad, s.ext.above)
 }
 
