@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/inspect"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // bothPaths runs a test with direct and with buffered writes.
@@ -106,11 +106,11 @@ func TestLargeSharesAreWrittenOnce(t *testing.T) {
 		e := mustOpen(t, options(mem))
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w})
-		first := appendLarge(t, l, w, 1) // it announces the others
 		before := e.committer.Durable()
+		first := appendLarge(t, l, w, 1) // it announces the others
 		rest := appendLarge(t, l, w, 20)
-		if n := e.committer.Durable() - before; n > 22*disk.PageSize {
-			t.Errorf("20 placed batches take %d bytes of the commit log", n)
+		if n := e.committer.Durable() - before; n > commit.LSN(len(first))+23*disk.PageSize {
+			t.Errorf("one logged and 20 placed batches take %d bytes of the commit log", n)
 		}
 		s, direct := e.Stats(), e.o.IO == "auto"
 		if once := [2]int64{s.DirectBytes, s.BufferedOnceBytes}; once[0]+once[1] != int64(len(rest)) || (once[0] > 0) != direct {
@@ -360,6 +360,7 @@ func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
 			}
 			return nil
 		})))
+		awaitNextCommitFile(t, mem)
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 160_000})
 		all := appendLarge(t, l, w, 2)
@@ -387,9 +388,7 @@ func TestRecoveryOfATornShareCutAnywhere(t *testing.T) {
 			}
 			return nil
 		})))
-		for !hasFile(mem, "/d/commit/00000000000000000001.commit") { // it is synced before it gets that name
-			runtime.Gosched()
-		}
+		awaitNextCommitFile(t, mem)
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 120_000})
 		all := appendLarge(t, l, w, 2)
@@ -410,9 +409,12 @@ func TestRecoveryOfATornShareCutAnywhere(t *testing.T) {
 	})
 }
 
-func hasFile(fs disk.FS, name string) bool {
-	_, err := fs.Open(name)
-	return err == nil
+// awaitNextCommitFile waits until the engine has synced its second commit-log file, so that a fault for syncs strikes a group.
+func awaitNextCommitFile(t *testing.T, fs disk.FS) {
+	testenv.Eventually(t, "the second commit-log file is prepared", func() bool {
+		_, err := fs.Open("/d/commit/00000000000000000001.commit")
+		return err == nil
+	})
 }
 
 // TestGoingBack: a start with placing switched off leaves only files that older releases read.

@@ -35,6 +35,9 @@ var undetected = map[string]string{
 	"crashed *.log zero sector: " + lastGone: "FORMAT.md",
 	"crashed *.log zero tail: " + lastGone:   "FORMAT.md",
 	"crashed *.log cut: " + lastGone:         "FORMAT.md",
+	"crashed *.log delete: " + lastGone:      "FORMAT.md",
+	"crashed *.log swap: " + lastGone:        "FORMAT.md",
+	"crashed *.log zero: " + lastGone:        "FORMAT.md",
 	// Frames that end the commit log, and the mark behind them, wiped: they are taken for never written, unless a segment holds more.
 	"crashed *.commit zero tail: " + lastGone: "FORMAT.md",
 	"crashed *.commit zero tail: " + gone:     "FORMAT.md",

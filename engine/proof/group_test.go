@@ -26,6 +26,8 @@ type groupCut struct {
 	fates [3]fate // of the two segment writes and of the frame
 }
 
+const placedFrom = 20_000
+
 var groupSizes = map[string]int{"t-0": 30_000, "t-1": 30_000, "t-2": 12_000}
 
 // everySubset calls play for both write paths and every combination of the first n fates.
@@ -88,14 +90,14 @@ func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
 		case off.Load():
 			return errPowerCut
 		case !doomed.Load():
-		case call.Op == "write" && (isCommit(call.Name) || path.Ext(call.Name) == ".log" && path.Base(path.Dir(call.Name)) != "t-2"):
+		case call.Op == "write" && (isCommit(call.Name) || path.Ext(call.Name) == ".log" && groupSizes[path.Base(path.Dir(call.Name))] > placedFrom):
 			n := writes.Add(1)
 			defer off.Store(isCommit(call.Name)) // the frame is the last write of a group
 			return c.fates[n-1].apply(call)
 		}
 		return do()
 	}), dir)
-	o.IO, o.WriteOnceBytes, o.GroupBytes, o.CommitFileBytes, o.LargeCacheBytes = c.io, 20_000, 1<<20, 512<<10, 1<<20
+	o.IO, o.WriteOnceBytes, o.GroupBytes, o.CommitFileBytes, o.LargeCacheBytes = c.io, placedFrom, 1<<20, 512<<10, 1<<20
 	e, err := engine.Open(context.Background(), o)
 	if err != nil {
 		return err

@@ -141,7 +141,6 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 	d := &slowDisk{}
 	_, p := open(t, d.fs())
 	d.held.Lock()
-	d.broken.Store(true)
 	var all []*told
 	for range 5 {
 		w := newTold()
@@ -152,6 +151,7 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 	}
 	r := NewReader()
 	p.Await(r, 0)
+	d.broken.Store(true)
 	d.held.Unlock()
 	for _, w := range all {
 		if err := w.wait(t); !errors.Is(err, engine.ErrFailed) || !errors.Is(err, errBroken) {
@@ -172,8 +172,11 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 func TestWaitEndsWithTheDisk(t *testing.T) {
 	d := new(slowDisk)
 	_, p := open(t, d.fs())
+	d.held.Lock() // the disk must not fail before the append: the engine syncs a new file in the background
+	_, err := p.Append(records(1), nil, newTold())
 	d.broken.Store(true)
-	if _, err := p.Append(records(1), nil, newTold()); err != nil {
+	d.held.Unlock()
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := (Lead{p}).until(t.Context(), func() bool { return false }, (*Role).Leads); !errors.Is(err, errBroken) {
