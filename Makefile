@@ -102,7 +102,7 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 KEPT := $(GO) run ./bench/record $(if $(RECORD),-record)
 
 .PHONY: benchmark
-benchmark: ## all of the below and a report, about 25 minutes; BENCHTIME= COUNT= RECORD=1 (keeps them, and writes docs/BENCHMARKS.md)
+benchmark: ## all of the below and a report, about 45 minutes; BENCHTIME= COUNT= RECORD=1 (keeps them, and writes docs/BENCHMARKS.md)
 	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
 	$(MAKE) benchmark-storage
 	$(MAKE) benchmark-protocol
@@ -159,7 +159,7 @@ benchmark-failover: build ## how long nobody can write when a broker of three is
 benchmark-peers: BENCHTIME ?= 1s
 benchmark-peers: COUNT ?= 3
 benchmark-peers: MIB ?= 3200
-benchmark-peers: build ## short and sustained loads beside Apache Kafka, NATS JetStream and the bare device, about 10 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=1MB,tail OTHER=path/streambus RECORD=1
+benchmark-peers: build ## short and sustained loads beside Apache Kafka, NATS JetStream and the bare device, about 20 minutes; BENCHTIME=1s COUNT=3 MIB=3200 PEERS='kafka nats' LOADS=1MB,tail OTHER=path/streambus RECORD=1
 	@echo '== peers: the same disk, payloads and programs, in interleaved rounds; settings are printed'
 	sh bench/peers/install.sh
 	$(KEPT) -name peers -exec -- bin/peers -round $(BENCHTIME) -count $(COUNT) -mib $(MIB) $(if $(LOADS),-loads $(LOADS)) $(if $(OTHER),-baseline $(OTHER)) $(PEERS)

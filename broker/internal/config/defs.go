@@ -87,7 +87,7 @@ var brokerDefs = []Def{
 	{Name: "disk.io", Kind: String, Default: "auto", Check: checkIO, Own: true, Importance: Low,
 		Doc: "How disk I/O is done (the same as --io). auto: io_uring, with direct I/O, where the kernel and the file system allow it, else buffered system calls; uring: io_uring or refuse to start; sync: buffered system calls. The start-up line says which is in use."},
 	{Name: "large.batch.cache.bytes", Kind: Long, Default: "1073741824", Lo: 0, Hi: 1024 * gib, Own: true,
-		Doc: "Memory for the newest large batches, which direct I/O keeps out of the page cache. Consumers and followers that lag by less than this, over all partitions, read nothing from the disk. It is taken as it is needed, and capped at a sixteenth of the memory limit. 0: all writes go through the page cache."},
+		Doc: "Memory for the newest large batches, which direct I/O keeps out of the page cache. Consumers and followers that lag by less than this, over all partitions, read nothing from the disk. It is taken as it is needed, kept from then on, and capped at a sixteenth of the memory limit. 0: all writes go through the page cache."},
 	{Name: "write.once.min.bytes", Kind: Long, Default: "262144", Lo: -1, Hi: 32 * mib, Own: true, Importance: Low,
 		Doc: "A partition's share of a group commit is written once, straight to its segment, if it has this many bytes. After such a share a fifth of it is enough. Smaller shares, and shares of batches below 8 KiB, go to the commit log first. -1: everything goes to the commit log, in the format that older releases read."},
 	{Name: "fetch.max.bytes", Kind: Int, Default: "57671680", Lo: 1024, Hi: maxInt32,
