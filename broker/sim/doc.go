@@ -11,6 +11,7 @@
 //	changes_test.go  people delete records and topics, and take brokers for gone: TestChanges
 //	survival_test.go one broker decides alone, and those that it gave up come back: TestSurvival
 //	pipelining_test.go leaders fail while followers are ahead of their flush, also among brokers of two releases: TestPipelining
+//	bursts_test.go   partitions of a healthy cluster idle between bursts of writes: TestBursts
 //	log_test.go      the model of a log, which TestModel holds against engine.Log
 //	faults_test.go   what goes wrong
 //	truth_test.go    what must hold, after each step and when all is well again
@@ -55,6 +56,7 @@
 //	V25  A producer ID with an epoch is given to one client.
 //	V35  What a leader has acknowledged alone is committed, if it makes way by plan.
 //	V36  What a client was told is deleted no later leader has.
+//	V37  A healthy cluster refuses no write and changes no ISR, however long a partition was idle.
 //
 // (V23, that no two members consume a partition, is held by TestGroupInvariants of group/consumer.)
 //

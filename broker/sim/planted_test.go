@@ -122,13 +122,19 @@ var plantedPipelining = []bug{
 	{"acknowledgements do not open the window", []edit{{progress, "p.inflight[n].from < offset", "false"}}},
 }
 
+// plantedBursts are bugs that show when partitions are idle between writes.
+var plantedBursts = []bug{
+	{"idle time counts as replica lag", []edit{{core, "if f.atEnd || f.end >= end {", "if f.end >= end && f.at.Equal(now) {"}}},
+	{"a partial acknowledgement sets the lag clock back", []edit{{core, " && f.at.After(f.caughtUp) {", " {"}}},
+}
+
 // plans say which tests are to find which bugs.
 var plans = []struct {
 	tests string
 	bugs  []bug
 }{
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedDeals}, {"^TestDamage$", plantedDamage}, {"^TestChanges$", plantedChanges}, {"^TestSurvival$", plantedSurvival},
-	{"^TestPipelining$", plantedPipelining},
+	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts},
 }
 
 // TestPlantedBugsApply checks that each bug still matches the source. TestPlanted, which rebuilds the simulator for each

@@ -32,6 +32,7 @@ const (
 	changes      game = "changes"      // people delete records and topics, and brokers come and go
 	survival     game = "survival"     // one decides alone, and the others come back
 	pipelining   game = "pipelining"   // leaders fail while followers are ahead of their flush
+	bursts       game = "bursts"       // no faults; partitions idle between bursts of writes
 )
 
 // play plays a seed to its end. It gives what did not hold; "": all did.
@@ -73,7 +74,14 @@ func play(t *testing.T, seed uint64, with game, loud bool) (w *world, wrong stri
 	if with == transactions {
 		w.deals = newDeals(w)
 	}
+	w.calm = with == bursts
 	w.found()
+	if with == bursts {
+		for range 5 {
+			w.burst()
+		}
+		return w, ""
+	}
 	if with != transactions {
 		w.clients()
 	} else {
@@ -161,7 +169,7 @@ func (w *world) heal() {
 var known = testenv.Size(350, 7000)
 
 // shares say how many times fewer seeds are played with something than with nothing: each takes longer, or has less to find.
-var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5, pipelining: 2}
+var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5, pipelining: 2, bursts: 20}
 
 // TestSeeds plays seeds, new ones if it is asked to.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -249,7 +257,7 @@ func TestRepeats(t *testing.T) {
 		return h.Sum64()
 	}
 	for seed := range uint64(6) {
-		for _, with := range []game{plain, transactions, damage, changes, survival, pipelining} {
+		for _, with := range []game{plain, transactions, damage, changes, survival, pipelining, bursts} {
 			if a, b := sum(seed, with), sum(seed, with); a != b {
 				t.Errorf("seed %d was played twice, and went another way (%s)", seed, with)
 			}

@@ -84,10 +84,7 @@ func (s *story) until(what string, f func() bool) {
 	}
 }
 
-func (s *story) wait(d time.Duration) {
-	s.after(d, nil, func() {}) // time goes on by what happens
-	s.run(d, nil)
-}
+func (s *story) wait(d time.Duration) { s.sleep(d) }
 
 // led waits until a broker leads, and knows it.
 func (s *story) led(n *node) {

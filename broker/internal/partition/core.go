@@ -39,9 +39,19 @@ type follower struct {
 	at       time.Time    // when it said so
 	ourEnd   batch.Offset // was this log's then
 	caughtUp time.Time    // when it last had all that there was
+	atEnd    bool         // it was at the log end when the leader last checked
 	unfit    bool         // its broker cannot be in sync now: it is going down, or gone
 	keeps    bool         // it has records that were deleted here, and would show them again if it led
 	full     bool         // it has no room for what follows
+}
+
+// checkLag starts the follower's lag clock when the leader first sees it behind the log end. The time of its last fetch
+// cannot do that: fetches omit idle partitions, and appends carry no time.
+func (f *follower) checkLag(end batch.Offset, now time.Time) {
+	if f.atEnd || f.end >= end {
+		f.caughtUp = now
+	}
+	f.atEnd = f.end >= end
 }
 
 // silence is how long a follower that is not in sync may ask for nothing and be waited for.
@@ -307,14 +317,12 @@ func (c *Core) fetched(e Fetched) {
 	if e.Life == f.life {
 		e.End = max(e.End, f.end) // two connections may be overtaken, but nothing that a leader has seen on a disk is cut off in its epoch
 	}
-	switch {
-	case e.End >= c.end:
-		f.caughtUp = e.Now
-	case e.End >= f.ourEnd && f.end != batch.NoOffset: // it has what there was when it last asked
+	if e.End >= f.ourEnd && f.end != batch.NoOffset && f.at.After(f.caughtUp) { // it has what there was when it last asked
 		f.caughtUp = f.at
 	}
 	f.life, f.end, f.start, f.at, f.ourEnd = e.Life, e.End, e.Start, e.Now, c.end
 	f.unfit, f.keeps, f.full = !e.Fit(e.Broker, e.Life), e.Keeps, e.Full
+	f.checkLag(c.end, e.Now)
 }
 
 // grow gives the ISR with a follower that has caught up.
@@ -353,6 +361,9 @@ func (c *Core) close() []int32 {
 func (c *Core) shrink(now time.Time) []int32 {
 	if !c.taken || !c.role.Leads() || c.failed {
 		return nil
+	}
+	for _, f := range c.followers {
+		f.checkLag(c.end, now)
 	}
 	if c.asked != nil {
 		if now.Sub(c.askedAt) < askAgain {

@@ -1,0 +1,48 @@
+package partition
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// TestIdleTimeIsNotLag checks that only the time for which a follower lacks a record counts as its lag.
+func TestIdleTimeIsNotLag(t *testing.T) {
+	const lag = 10 * time.Second
+	wake := noon.Add(time.Hour)
+	tick := func(d time.Duration) Event { return Tick{wake.Add(d), fit} }
+	cases := []struct {
+		name   string
+		events []Event
+		want   []int32 // the ISR that the last event proposes; no earlier event may propose one
+	}{
+		{"first write", []Event{tick(-time.Second), Appended{6}, tick(0)}, nil},
+		{"first write after the leader missed its ticks", []Event{Appended{6}, tick(0)}, nil},
+		{"partly acknowledged burst", []Event{Appended{6}, Appended{7}, fetched(1, 2, 1, 6, fit, wake), tick(0), tick(lag)}, nil},
+		{"partly acknowledged burst, after a tick", []Event{Appended{7}, tick(0), fetched(1, 2, 1, 6, fit, wake), tick(lag)}, nil},
+		{"a full follower leaves alone", []Event{
+			Appended{6}, Fetched{Epoch: 1, Broker: 3, Life: 1, End: 5, Full: true, Fit: fit, Now: wake},
+		}, []int32{1, 2}},
+		{"a follower that never acknowledges the write leaves", []Event{
+			Appended{6}, tick(0), fetched(1, 2, 1, 6, fit, wake), tick(lag), tick(lag + time.Second),
+		}, []int32{1, 2}},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			core := Core{Lag: lag}
+			core.Step(Take{Role: three(1, 1, 1, 2, 3), End: 5, Flushed: 5, Now: noon})
+			core.Step(fetched(1, 2, 1, 5, fit, noon))
+			core.Step(fetched(1, 3, 1, 5, fit, noon))
+			var got []int32
+			for i, e := range c.events {
+				if got != nil {
+					t.Fatalf("event %d proposed ISR %v", i-1, got)
+				}
+				got = core.Step(e).Ask
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("proposed ISR %v, want %v", got, c.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,38 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/partition"
+)
+
+// TestBursts plays a healthy cluster whose partitions are idle for longer than the lag limit between bursts of writes.
+func TestBursts(t *testing.T) { seeds(t, bursts) }
+
+// burst lets the cluster idle, and then writes to one partition. The leader's lag check runs while the writes are in flight.
+func (w *world) burst() {
+	w.sleep(w.limits.lag/2 + w.between(0, 3*w.limits.lag))
+	index := int32(w.rng.IntN(w.limits.partitions))
+	before := w.newest.ByID[w.topic].Replicas[index]
+	for range 1 + w.rng.IntN(4) {
+		p := w.produce(index, true, func(ok bool) {
+			if !ok {
+				w.broken("V37: a healthy cluster refuses a write to partition %d", index)
+			}
+		})
+		w.sleep(w.between(0, 8*time.Millisecond))
+		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(), Fit: p.store.Image().Fit})
+	}
+	w.sleep(100 * time.Millisecond)
+	if now := w.newest.ByID[w.topic].Replicas[index]; now.Version != before.Version {
+		w.broken("V37: partition %d of a healthy cluster changed from %+v to %+v", index, before, now)
+	}
+}
+
+// sleep advances the clock by exactly d.
+func (w *world) sleep(d time.Duration) {
+	w.after(d, nil, func() {})
+	w.run(d, nil)
+}
