@@ -34,6 +34,7 @@ type Scanner struct {
 	p         []byte // what is here of the record, or between two records of the piece
 	after     []byte // what is here behind the record
 	more      int64  // bytes of the record that are in later pieces
+	size      int64  // of the record
 	count     int32
 	lastDelta int32
 	base      int64
@@ -73,6 +74,9 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
+// Size is the length of the current record in bytes, without its length prefix.
+func (s *Scanner) Size() int64 { return s.size }
+
 // Err is what was wrong, nil when all records were walked: ErrCorrupt, or an error of the pieces.
 func (s *Scanner) Err() error {
 	if errors.Is(s.err, io.EOF) {
@@ -104,6 +108,7 @@ func (s *Scanner) end() {
 func (s *Scanner) wholeRecord() bool {
 	r, delta, rest, ok := parseRecord(s.p)
 	if ok {
+		s.size, _, _ = varint(s.p)
 		s.Timestamp, s.Delta, s.HasKey, s.p = s.base+r.Timestamp, delta, r.Key != nil, rest
 	}
 	return ok
@@ -148,6 +153,7 @@ func (s *Scanner) record() bool {
 
 // begin narrows p and more to the n bytes of a record.
 func (s *Scanner) begin(n int64) bool {
+	s.size = n
 	if here := int64(len(s.p)); n > here {
 		s.more, s.after = n-here, nil
 		return s.pieces != nil

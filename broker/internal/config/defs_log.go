@@ -20,6 +20,8 @@ var logDefs = []Def{
 		Doc: "Segments are deleted when their newest record is older; -1: no limit. Default for retention.ms of topics."},
 	{Name: "log.segment.bytes", Kind: Int, Default: "1073741824", Lo: 14, Hi: maxInt32, Importance: High, Dynamic: true,
 		Doc: "A segment file is closed, and the next begun, before it would grow past this; below 65536 is as 65536. Default for segment.bytes of topics."},
+	{Name: "max.decompressed.message.bytes", Kind: Int, Default: "2147483639", Lo: 1, Hi: MaxRecordBytes, Dynamic: true,
+		Doc: "The largest record accepted in a compressed batch, measured after decompression. Default for topics."},
 	{Name: "message.max.bytes", Kind: Int, Default: "1048588", Lo: 0, Hi: maxInt32, Importance: High, Dynamic: true,
 		Doc: "The largest record batch taken, compressed. Default for max.message.bytes of topics."},
 	{Name: "compression.gzip.level", Kind: Int, Default: "-1", Lo: -1, Hi: 9, Check: gzipLevel, Dynamic: true,

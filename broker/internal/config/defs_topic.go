@@ -18,6 +18,8 @@ var TopicDefs = []Def{
 		Doc: "How hard zstd tries when the broker recompresses. There are four steps: below 3, from 3, from 6, from 10."},
 	{Name: "delete.retention.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.cleaner.delete.retention.ms",
 		Doc: "How long a compacted topic keeps tombstones and transaction markers that could go. While a replica is not in sync, they stay longer."},
+	{Name: "errors.deadletterqueue.group.enable", Kind: Bool, Default: "false", NoEffect: noShareGroups,
+		Doc: "Whether share groups may use the topic as a dead-letter queue."},
 	{Name: "file.delete.delay.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.segment.delete.delay.ms", NoEffect: deleteDelay,
 		Doc: "How long the files of deleted segments stay."},
 	{Name: "flush.messages", Kind: Long, Lo: 1, Hi: maxInt64, Broker: "log.flush.interval.messages",
@@ -36,6 +38,8 @@ var TopicDefs = []Def{
 		Doc: "With tiered storage, how long a segment stays on the broker's own disk; -2: retention.ms."},
 	{Name: "max.compaction.lag.ms", Kind: Long, Lo: 1, Hi: maxInt64, Broker: "log.cleaner.max.compaction.lag.ms",
 		Doc: "A record is compacted when it is so old, whatever the dirty ratio; if cleanup.policy is compact, segments are ended when they are so old, too."},
+	{Name: "max.decompressed.message.bytes", Kind: Int, Lo: 1, Hi: MaxRecordBytes, Broker: "max.decompressed.message.bytes",
+		Doc: "The largest record accepted in a compressed batch, measured after decompression. A larger one fails its batch with INVALID_RECORD. Records that are already stored are not affected."},
 	{Name: "max.message.bytes", Kind: Int, Lo: 0, Hi: maxInt32, Broker: "message.max.bytes",
 		Doc: "The largest record batch taken, compressed. Its records may have as much when they are decompressed, and 16 MiB if that is more."},
 	{Name: "message.timestamp.after.max.ms", Kind: Long, Lo: 0, Hi: maxInt64, Broker: "log.message.timestamp.after.max.ms",
@@ -54,6 +58,10 @@ var TopicDefs = []Def{
 		Doc: "The topic is a copy of another cluster's, which `streambus mirror` keeps: its batches lie where they were there, and producers are refused."},
 	{Name: "preallocate", Kind: Bool, Broker: "log.preallocate",
 		Doc: "Reserve disk space for a whole segment when it begins, not in steps."},
+	{Name: "remote.copy.lag.bytes", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.bytes", NoEffect: notTiered,
+		Doc: "With tiered storage, how many bytes must follow a segment before it is uploaded; -1: local.retention.bytes."},
+	{Name: "remote.copy.lag.ms", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.ms", NoEffect: notTiered,
+		Doc: "With tiered storage, how old a segment must be before it is uploaded; -1: local.retention.ms."},
 	{Name: "remote.log.copy.disable", Kind: Bool, Default: "false", NoEffect: notTiered,
 		Doc: "With tiered storage, whether to stop copying segments away."},
 	{Name: "remote.log.delete.on.disable", Kind: Bool, Default: "false", NoEffect: notTiered,
@@ -76,11 +84,17 @@ var TopicDefs = []Def{
 		Doc: "Whether a replica that is not in sync may lead."},
 }
 
+// MaxRecordBytes is the default and the largest value of max.decompressed.message.bytes. It means no limit.
+const MaxRecordBytes = maxInt32 - 8
+
 // Why settings have no effect.
 const (
 	oneSide     = "who copies keeps to follower.replication.throttled.rate"
 	notTiered   = "tiered storage is not served"
 	deleteDelay = "the files of deleted segments go when their last reader has left and a checkpoint was made"
+
+	noShareGroups   = "share groups are not served"
+	noStreamsGroups = "streams groups are not served"
 )
 
 // Dropped says that a topic setting is one that Kafka had before version 4. Topics that are brought along from there still name it, so it is

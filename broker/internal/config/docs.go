@@ -116,7 +116,7 @@ const groupsHead = `# Settings of groups
 
 const restHead = `# Kafka's other settings
 
-All settings of Kafka 4.3.1 are known, so a server.properties starts a broker, and definitions of topics can be brought along. Those below
+All settings of Kafka 4.4.0 are known, so a server.properties starts a broker, and definitions of topics can be brought along. Those below
 are kept and shown. A value that asks for something that is not there is refused.
 
 `

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestTablesAreKafkas holds every broker setting of Kafka 4.3.1 against ours: type, importance, how it may change, default, and that Kafka's
+// TestTablesAreKafkas holds every broker setting of Kafka 4.4.0 against ours: type, importance, how it may change, default, and that Kafka's
 // default and lowest value are taken.
 func TestTablesAreKafkas(t *testing.T) {
 	differs := map[string][]string{
@@ -57,7 +57,7 @@ func TestTablesAreKafkas(t *testing.T) {
 			}
 		}
 	}
-	if count != 340 {
-		t.Errorf("%d settings were compared; Kafka 4.3.1 has 340", count)
+	if count != 350 {
+		t.Errorf("%d settings were compared; Kafka 4.4.0 has 350", count)
 	}
 }

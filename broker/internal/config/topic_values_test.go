@@ -49,7 +49,7 @@ func TestTopicValuesAreKafkas(t *testing.T) {
 			}
 		}
 	}
-	if settings != 33 {
-		t.Errorf("%d settings were compared; Kafka 4.3.1 has 33", settings)
+	if settings != 37 {
+		t.Errorf("%d settings were compared; Kafka 4.4.0 has 37", settings)
 	}
 }

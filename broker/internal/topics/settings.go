@@ -90,6 +90,9 @@ func rulesOf(v *config.View, set map[string]string) admit.Rules {
 		Trust:       !v.Topic(set, "compressed.records.check").On,
 		MaxBytes:    int(v.Topic(set, "max.message.bytes").Num),
 	}
+	if n := v.Topic(set, "max.decompressed.message.bytes").Num; n < config.MaxRecordBytes {
+		r.MaxRecordBytes = n
+	}
 	r.Levels = levelsOf(v, set)
 	r.Codec, r.Recode = codecs[v.Topic(set, "compression.type").Raw]
 	return r

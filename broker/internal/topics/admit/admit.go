@@ -34,6 +34,8 @@ type Rules struct {
 	Levels      codec.Levels
 	Trust       bool // compressed batches are not opened for nothing but to see whether they are right
 	MaxBytes    int  // of a batch, compressed; it may hold as many, or PlainBytes where that is more
+
+	MaxRecordBytes int64 // of one record of a compressed batch, decompressed; 0: no limit
 }
 
 // Any takes all batches as they are.
@@ -68,7 +70,7 @@ func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
 // looks says whether the records must be looked at. Of a producer that is trusted they need not be, if nothing is asked of each one and
 // the times in the header can be right: the first record's is never above the largest.
 func (r *Rules) looks(b batch.Batch, now int64) bool {
-	if !r.Trust || b.Codec() == batch.None || r.RequiresKey || r.Recode && b.Codec() != r.Codec {
+	if !r.Trust || b.Codec() == batch.None || r.RequiresKey || r.MaxRecordBytes > 0 || r.Recode && b.Codec() != r.Codec {
 		return true
 	}
 	newest := b.MaxTimestamp()

@@ -408,3 +408,25 @@ func TestLevelOfTheTopic(t *testing.T) {
 		t.Errorf("%d bytes at level 1, %d at level 9", fast, small)
 	}
 }
+
+func TestMaxRecordBytes(t *testing.T) {
+	for _, key := range []string{"k", strings.Repeat("k", 300_000)} { // the second spans several decompressed pieces
+		size, _ := binary.Varint(build(t, batch.None, rec{now, key}).Records())
+		for _, c := range []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd} {
+			for name, mode := range map[string]func(*Rules){
+				"checked":      nil,
+				"trusted":      func(r *Rules) { r.Trust = true },
+				"recompressed": func(r *Rules) { r.Recode, r.Codec = true, batch.LZ4 },
+			} {
+				for _, limit := range []int64{size, size - 1} {
+					r := rules(mode)
+					r.MaxRecordBytes = limit
+					_, err := r.Admit(build(t, c, rec{now, ""}, rec{now, key}), now)
+					if want := limit < size && c != batch.None; errors.Is(err, ErrRecord) != want || (err != nil) != want {
+						t.Errorf("%s, codec %d, record of %d bytes, limit %d: %v", name, c, size, limit, err)
+					}
+				}
+			}
+		}
+	}
+}

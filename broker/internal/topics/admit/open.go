@@ -65,19 +65,23 @@ func (o *opener) free() {
 func (r *Rules) open(b batch.Batch, now int64) (out batch.Batch, newest int64, err error) {
 	recode := r.Recode && b.Codec() != r.Codec
 	if b.Codec() == batch.None && !recode {
-		newest, err = r.look(b.Scan(nil), now)
+		newest, err = r.look(b.Scan(nil), 0, now)
 		return b, newest, err
 	}
 	o := openers.Get().(*opener)
 	defer o.free()
 	limit := max(PlainBytes, r.MaxBytes)
+	maxRecord := r.MaxRecordBytes
+	if b.Codec() == batch.None {
+		maxRecord = 0 // as in Kafka, max.message.bytes alone bounds uncompressed records
+	}
 	if !recode {
 		if err := o.reader.Reset(b.Codec(), b.Records(), limit); err != nil {
 			return nil, 0, opened(err)
 		}
 		room := o.reader.Room()
 		defer borrow(room).Release(int64(room) + tables)
-		newest, err = r.look(b.Scan(&o.reader), now)
+		newest, err = r.look(b.Scan(&o.reader), maxRecord, now)
 		return b, newest, err
 	}
 	defer borrow(limit).Release(int64(limit) + tables)
@@ -87,7 +91,7 @@ func (r *Rules) open(b batch.Batch, now int64) (out batch.Batch, newest int64, e
 	if o.plain, err = codec.Decode(o.plain[:0], b.Codec(), b.Records(), limit); err != nil {
 		return nil, 0, opened(err)
 	}
-	if newest, err = r.look(b.Scan(&whole{o.plain}), now); err != nil {
+	if newest, err = r.look(b.Scan(&whole{o.plain}), maxRecord, now); err != nil {
 		return nil, 0, err
 	}
 	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(o.plain)/2), r.Codec, o.plain)
@@ -108,11 +112,16 @@ func (w *whole) Next() ([]byte, error) {
 	return p, nil
 }
 
-// look holds the records to the rules. Errors: *Refusal; ErrRecord for bytes that are no records; ErrPlain.
-func (r *Rules) look(s batch.Scanner, now int64) (newest int64, err error) {
+// look holds the records to the rules, and to maxRecord bytes unless that is 0.
+// Errors: *Refusal; ErrRecord for bytes that are no records; ErrPlain.
+func (r *Rules) look(s batch.Scanner, maxRecord, now int64) (newest int64, err error) {
 	var bad *Refusal
 	newest = noTime
 	for s.Next() {
+		if maxRecord > 0 && s.Size() > maxRecord {
+			return 0, fmt.Errorf("%w: record %d has %d bytes when decompressed; max.decompressed.message.bytes is %d",
+				ErrRecord, s.Index, s.Size(), maxRecord)
+		}
 		newest = max(newest, s.Timestamp)
 		wrongTime := !r.AppendTime && (r.early(s.Timestamp, now) || r.late(s.Timestamp, now))
 		if !wrongTime && (!r.RequiresKey || s.HasKey) {
