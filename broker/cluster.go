@@ -107,7 +107,7 @@ func (o *others) copying(store *meta.Store, live *config.Live, bufferBytes int64
 		Lost: o.cluster.Lost, Met: o.cluster.Met,
 		MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
 		Rate: func(at control.Partition) int64 {
-			return throttled(live.View(), store.Image().ByID[at.Topic], node, at.Index)
+			return throttled(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
 		},
 		MaxBytes: c.Int("replica.fetch.response.max.bytes"), Partition: c.Int("replica.fetch.max.bytes"),
 		BufferBytes: bufferBytes,
@@ -140,7 +140,7 @@ func balance(c *config.Config) time.Duration {
 
 // behind counts the partitions of a broker that are led by another one, and of which it is not in the ISR.
 func behind(i *meta.Image, node int32) (n int) {
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for _, at := range t.Replicas {
 			if at.Leader != meta.NoBroker && slices.Contains(at.Brokers, node) && !slices.Contains(at.ISR, node) {
 				n++

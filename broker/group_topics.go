@@ -69,8 +69,8 @@ func sharedTopics(s *meta.Store) func() *consumer.Image {
 		if now == from {
 			return last
 		}
-		all := make(map[string]consumer.Topic, len(now.Topics))
-		for name, t := range now.Topics {
+		all := make(map[string]consumer.Topic, now.Topics.Len())
+		for name, t := range now.Topics.All() {
 			all[name] = consumer.Topic{ID: t.ID, Partitions: int32(t.Partitions)}
 		}
 		if from = now; last == nil || !last.Same(all) { // most of what changes concerns no group

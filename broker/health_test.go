@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/streambus/streambus/broker/internal/immutable"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/stat"
 	"github.com/streambus/streambus/engine"
@@ -113,7 +114,8 @@ func TestBehind(t *testing.T) {
 	}
 	elsewhere := at(1, 1)
 	elsewhere.Brokers = []int32{1, 3}
-	i := &meta.Image{Topics: map[string]*meta.Topic{"orders": {Replicas: []meta.Replicas{at(1, 1, 2, 3), at(3, 3, 1), at(meta.NoBroker, 1), elsewhere}}}}
+	orders := &meta.Topic{Replicas: []meta.Replicas{at(1, 1, 2, 3), at(3, 3, 1), at(meta.NoBroker, 1), elsewhere}}
+	i := &meta.Image{Topics: immutable.Map[string, *meta.Topic]{}.With("orders", orders)}
 	if n := behind(i, 2); n != 1 {
 		t.Errorf("%d partitions, want 1", n)
 	}

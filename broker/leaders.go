@@ -19,7 +19,7 @@ type leaders struct {
 // of is where markers for a partition go.
 func (l leaders) of(p txn.TopicPartition) remote.Place {
 	i := l.store.Image()
-	t := i.Topics[p.Topic]
+	t := i.Topics.Get(p.Topic)
 	if t == nil || int(p.Partition) >= len(t.Replicas) {
 		return remote.Place{}
 	}
@@ -29,7 +29,7 @@ func (l leaders) of(p txn.TopicPartition) remote.Place {
 
 // coordinator is where the state of an id is led, in one of the brokers' own topics.
 func (l leaders) coordinator(topic, id string) remote.Place {
-	t := l.store.Image().Topics[topic]
+	t := l.store.Image().Topics.Get(topic)
 	if t == nil {
 		return remote.Place{}
 	}
@@ -44,7 +44,7 @@ func (l leaders) due(topic string) func(id string) bool {
 // led is coordinators.Options.Led.
 func (l leaders) led(topic string) func() []int32 {
 	return func() (all []int32) {
-		if t := l.store.Image().Topics[topic]; t != nil {
+		if t := l.store.Image().Topics.Get(topic); t != nil {
 			for i, r := range t.Replicas {
 				if r.Leader == l.node {
 					all = append(all, int32(i))

@@ -68,7 +68,7 @@ func RenewMetadata(ctx context.Context, dir string) (found []FoundTopic, err err
 	if err != nil {
 		return nil, err
 	}
-	if n := len(store.Image().Topics); n > 0 {
+	if n := store.Image().Topics.Len(); n > 0 {
 		return nil, fmt.Errorf("%s/%s is whole and knows %d topics: it is not made anew", dir, journalName, n)
 	}
 	found, newest := foundTopics(e)

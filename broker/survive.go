@@ -60,7 +60,7 @@ func DecideAlone(ctx context.Context, dir string) (stale []StalePartition, err e
 }
 
 func stalePartitions(i *meta.Image, node int32) (all []StalePartition) {
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			if whole := append(slices.Clone(at.ISR), at.Eligible...); !slices.Contains(whole, node) {
 				all = append(all, StalePartition{t.Name, int32(p), whole, slices.Contains(at.Brokers, node)})

@@ -15,7 +15,7 @@ func TestBursts(t *testing.T) { seeds(t, bursts) }
 func (w *world) burst() {
 	w.sleep(w.limits.lag/2 + w.between(0, 3*w.limits.lag))
 	index := int32(w.rng.IntN(w.limits.partitions))
-	before := w.newest.ByID[w.topic].Replicas[index]
+	before := w.newest.ByID.Get(w.topic).Replicas[index]
 	for range 1 + w.rng.IntN(4) {
 		p := w.produce(index, true, func(ok bool) {
 			if !ok {
@@ -26,7 +26,7 @@ func (w *world) burst() {
 		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(), Fit: p.store.Image().Fit})
 	}
 	w.sleep(100 * time.Millisecond)
-	if now := w.newest.ByID[w.topic].Replicas[index]; now.Version != before.Version {
+	if now := w.newest.ByID.Get(w.topic).Replicas[index]; now.Version != before.Version {
 		w.broken("V37: partition %d of a healthy cluster changed from %+v to %+v", index, before, now)
 	}
 }

@@ -51,7 +51,7 @@ func (w *world) remake() {
 	}
 	gap := w.chance(2)
 	p.command(func(i *meta.Image) ([]meta.Change, error) {
-		old := i.Topics["t"]
+		old := i.Topics.Get("t")
 		if old == nil {
 			return nil, nil
 		}
@@ -67,9 +67,9 @@ func (w *world) remake() {
 
 // again has the topic made again whenever there is none.
 func (w *world) again() {
-	if p := w.controller(); p != nil && w.newest.Topics["t"] == nil {
+	if p := w.controller(); p != nil && w.newest.Topics.Get("t") == nil {
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
-			if i.Topics["t"] != nil {
+			if i.Topics.Get("t") != nil {
 				return nil, nil
 			}
 			return w.fresh(i)

@@ -201,7 +201,7 @@ func (o *office) mark(m txn.Mark, later func(txn.Event)) {
 
 // leader is who leads a partition by somebody's metadata; nil: nobody that is there.
 func (w *world) leader(i *meta.Image, topic meta.UUID, index int32) *process {
-	t := i.ByID[topic]
+	t := i.ByID.Get(topic)
 	if t == nil || t.Replicas[index].Leader == meta.NoBroker {
 		return nil
 	}

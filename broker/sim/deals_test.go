@@ -52,7 +52,7 @@ func (c *writer) coordinated(tries int, event func(txn.Ticket) txn.Event, done f
 	if p := w.nodes[w.rng.IntN(len(w.nodes))].p; p != nil { // by whoever it knows
 		image = p.store.Image()
 	}
-	if image == nil || image.ByID[w.deals.topic] == nil {
+	if image == nil || image.ByID.Get(w.deals.topic) == nil {
 		image = w.newest
 	}
 	to := w.leader(image, w.deals.topic, 0)

@@ -169,7 +169,7 @@ func (n *node) empty() {
 // wipe replaces the disk of a broker, if nothing is lost by that alone.
 func (w *world) wipe(n *node) {
 	for _, t := range w.truth {
-		topic := w.newest.ByID[t.at.Topic]
+		topic := w.newest.ByID.Get(t.at.Topic)
 		if topic == nil {
 			continue
 		}
@@ -266,7 +266,7 @@ func (w *world) move() {
 	}
 	n := int32(w.rng.IntN(w.limits.partitions))
 	p.command(func(i *meta.Image) ([]meta.Change, error) {
-		t := i.ByID[w.topic]
+		t := i.ByID.Get(w.topic)
 		if t == nil {
 			return nil, nil
 		}
@@ -372,7 +372,7 @@ func (w *world) unsettled() string {
 		}
 	}
 	for _, id := range topics {
-		t := w.newest.ByID[id]
+		t := w.newest.ByID.Get(id)
 		if t == nil {
 			return "there is no topic"
 		}

@@ -45,7 +45,7 @@ func (p *process) handOver(i *meta.Image, all []control.Partition) {
 
 // elect has a partition led by its preferred broker, as cluster.Elect does.
 func (p *process) elect(i *meta.Image, at control.Partition) {
-	w, now := p.w, i.ByID[at.Topic].Replicas[at.Index]
+	w, now := p.w, i.ByID.Get(at.Topic).Replicas[at.Index]
 	leader, term := w.nodes[now.Leader-1].p, control.TermOf(at, now)
 	if leader == nil {
 		return
@@ -55,7 +55,7 @@ func (p *process) elect(i *meta.Image, at control.Partition) {
 			return
 		}
 		p.command(func(i *meta.Image) ([]meta.Change, error) {
-			t := i.ByID[at.Topic]
+			t := i.ByID.Get(at.Topic)
 			if t == nil || control.TermOf(at, t.Replicas[at.Index]) != term {
 				return nil, nil
 			}
@@ -69,7 +69,7 @@ func (p *process) resign() {
 	i := p.store.Image()
 	b := p.of(i)
 	for _, at := range p.partitions() {
-		t := i.ByID[at.Topic]
+		t := i.ByID.Get(at.Topic)
 		if b == nil || t == nil || t.Replicas[at.Index].Leader != p.n.id {
 			continue
 		}

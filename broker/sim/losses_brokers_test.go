@@ -108,7 +108,7 @@ var lostBrokers = []loss{
 			again := meta.NewTopic(s.topic, "t", nil, control.Assigned(i, 0, []int32{s.c.id, s.a.id, s.b.id}))
 			return append([]meta.Change{meta.RemoveTopic(old)}, again...), nil
 		})
-		s.until("it is there", func() bool { return s.newest.ByID[s.topic] != nil && s.replica(s.a) != nil })
+		s.until("it is there", func() bool { return s.newest.ByID.Get(s.topic) != nil && s.replica(s.a) != nil })
 		s.write(2)
 		s.begin(s.c)
 		s.inSync(s.a, s.b, s.c)

@@ -220,7 +220,7 @@ var lostRecords = []loss{
 		delete(s.cut, [2]int32{s.a.id, s.b.id})
 		s.until("the old leader is in sync", func() bool { return slices.Contains(s.at().ISR, s.a.id) })
 		s.write(4)
-		s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Elect(i, i.ByID[s.topic], 0, false) })
+		s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Elect(i, i.ByID.Get(s.topic), 0, false) })
 		s.led(s.a)
 		s.c.p.making = false
 		s.c.p.look()
@@ -277,7 +277,7 @@ var lostRecords = []loss{
 	}},
 	{"KAFKA-7414: one partition of a follower is out of range, and the others are copied all the same", 1, 2, func(s *story) {
 		s.outrun()
-		s.until("the other partition is in sync", func() bool { return len(s.newest.ByID[s.topic].Replicas[1].ISR) == 3 })
+		s.until("the other partition is in sync", func() bool { return len(s.newest.ByID.Get(s.topic).Replicas[1].ISR) == 3 })
 		s.inSync(s.a, s.b, s.c)
 	}},
 	{"redpanda 25018: a follower's log begins where its leader's does, and the epoch began before", 1, 0, func(s *story) {

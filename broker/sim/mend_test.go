@@ -44,7 +44,7 @@ func (p *process) mend() {
 				return p.w.rules().Surrender(i, p.n.id, b.Epoch, []control.Term{term})
 			}, func(error) {})
 		}
-		now := i.ByID[at.Topic].Replicas[at.Index]
+		now := i.ByID.Get(at.Topic).Replicas[at.Index]
 		if now.Leader != p.n.id {
 			giveUp(term)
 			continue
@@ -61,7 +61,7 @@ func (p *process) mend() {
 // mendShut gives up copies that cannot be opened: topics.upkeep.
 func (p *process) mendShut(i *meta.Image, b *meta.Broker) {
 	for index := range int32(p.w.limits.partitions) {
-		at, t := control.Partition{Topic: p.w.topic, Index: index}, i.ByID[p.w.topic]
+		at, t := control.Partition{Topic: p.w.topic, Index: index}, i.ByID.Get(p.w.topic)
 		if l := p.n.logs[logName("t", index)]; t == nil || l == nil || !l.shut || p.replicas[at] != nil {
 			continue
 		}
@@ -79,7 +79,7 @@ func (p *process) mendShut(i *meta.Image, b *meta.Broker) {
 
 // repair has somebody mend copies that cannot be opened, nor be spared: better than none, they stay as they are.
 func (w *world) repair() {
-	for index, now := range w.newest.ByID[w.topic].Replicas {
+	for index, now := range w.newest.ByID.Get(w.topic).Replicas {
 		at := control.Partition{Topic: w.topic, Index: int32(index)}
 		for _, b := range append(slices.Clone(now.ISR), now.Eligible...) {
 			n := w.nodes[b-1]

@@ -187,7 +187,7 @@ func (c *committer) look() {
 	before := c.acked
 	c.ask(func(k *keeper, answer func(any)) {
 		got, _ := k.groups.Offsets.Get(c.group, consumed)
-		if at := c.w.newest.ByID[c.w.deals.topic].Replicas[1]; got.Offset < before && at.Epoch == k.epoch {
+		if at := c.w.newest.ByID.Get(c.w.deals.topic).Replicas[1]; got.Offset < before && at.Epoch == k.epoch {
 			c.w.broken("V22: %s has committed %d, and broker %d says %d", c.group, before, k.r.p.n.id, got.Offset)
 		}
 		answer(nil)

@@ -41,7 +41,7 @@ func (w *world) plays(s schedule, happens bool) {
 // overtake slows the disk of a leader, produces a burst so that its followers get ahead, and then injects a fault.
 func (w *world) overtake() {
 	index := int32(w.rng.IntN(w.limits.partitions))
-	topic := w.newest.ByID[w.topic]
+	topic := w.newest.ByID.Get(w.topic)
 	if topic == nil || topic.Replicas[index].Leader < 1 {
 		return
 	}
@@ -96,7 +96,7 @@ func (r *replica) replicated(from batch.Offset) (all []entry) {
 
 // flushed reports whether a broker's disk holds a batch.
 func (n *node) flushed(at control.Partition, e entry) bool {
-	topic := n.w.newest.ByID[at.Topic]
+	topic := n.w.newest.ByID.Get(at.Topic)
 	if topic == nil {
 		return false
 	}

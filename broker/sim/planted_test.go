@@ -95,7 +95,7 @@ var plantedDamage = []bug{
 // plantedChanges are bugs that show when people change the cluster.
 var plantedChanges = []bug{
 	{"records are deleted that somebody has who may lead again", []edit{{core, "if !c.role.Leads() || !c.role.Enough() {", "if !c.role.Leads() {"}}},
-	{"a topic is made again, and has the old one's log (KAFKA-14616)", []edit{{following, "		if i.ByID[id] == nil {", "		if false {"}}},
+	{"a topic is made again, and has the old one's log (KAFKA-14616)", []edit{{following, "		if i.ByID.Get(id) == nil {", "		if false {"}}},
 	{"a broker is forgotten that has what others lack", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
 	{"the next controller decides before it knows what the last one has decided", []edit{{"broker/internal/quorum/core.go",
 		"c.state.Leads = c.eras.newest == c.state.Term && c.state.Leader == c.self", "c.state.Leads = c.state.Leader == c.self",

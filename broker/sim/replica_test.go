@@ -94,7 +94,7 @@ func byPartition(a, b control.Partition) int {
 func (p *process) make(i *meta.Image) {
 	ctx := context.Background()
 	for _, at := range p.partitions() {
-		if i.ByID[at.Topic] == nil {
+		if i.ByID.Get(at.Topic) == nil {
 			p.replicas[at].leave()
 		}
 	}
@@ -104,14 +104,14 @@ func (p *process) make(i *meta.Image) {
 	}
 	hold := map[meta.UUID]string{}
 	for id, name := range held {
-		if i.ByID[id] == nil {
+		if i.ByID.Get(id) == nil {
 			maps.DeleteFunc(p.n.logs, func(at string, _ *log) bool { return strings.HasPrefix(at, name+"-") })
 			if p.store.Member().Release(ctx, id) != nil {
 				return
 			}
 		}
 	}
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		if _, there := held[t.ID]; !there {
 			hold[t.ID] = t.Name
 		}
@@ -119,8 +119,8 @@ func (p *process) make(i *meta.Image) {
 	if p.store.Member().Hold(ctx, hold) != nil {
 		return
 	}
-	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
-		t := i.Topics[name]
+	for _, name := range slices.Sorted(i.Topics.Keys()) {
+		t := i.Topics.Get(name)
 		for n, r := range t.Replicas {
 			p.place(t, control.Partition{Topic: t.ID, Index: int32(n)}, r)
 		}

@@ -17,7 +17,7 @@ func (r *replica) waitsFor(broker int32) bool {
 
 // placed is where the controller has the partition, if this broker leads it there; else nil.
 func (r *replica) placed() *meta.Replicas {
-	if t := r.p.w.newest.ByID[r.at.Topic]; t != nil && t.Replicas[r.at.Index].Epoch == r.role.Epoch && r.role.Leads() {
+	if t := r.p.w.newest.ByID.Get(r.at.Topic); t != nil && t.Replicas[r.at.Index].Epoch == r.role.Epoch && r.role.Leads() {
 		return &t.Replicas[r.at.Index]
 	}
 	return nil
@@ -45,7 +45,7 @@ func (r *replica) commits(high batch.Offset) {
 	if at == nil || at.Version != r.role.Version {
 		return // somebody may have been told since that his copy can go
 	}
-	name := logName(w.newest.ByID[r.at.Topic].Name, r.at.Index)
+	name := logName(w.newest.ByID.Get(r.at.Topic).Name, r.at.Index)
 	for _, b := range at.Brokers {
 		n := w.nodes[b-1]
 		if l := n.logs[name]; r.waitsFor(b) && n.known(w.newest) && (l == nil || l.flushed < high) {

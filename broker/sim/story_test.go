@@ -41,7 +41,7 @@ func newStory(t *testing.T, x loss) *story {
 }
 
 // at is where the partition is, by the newest metadata.
-func (s *story) at() meta.Replicas { return s.newest.ByID[s.topic].Replicas[0] }
+func (s *story) at() meta.Replicas { return s.newest.ByID.Get(s.topic).Replicas[0] }
 
 func (s *story) replica(n *node) *replica {
 	if n.p == nil {
@@ -173,5 +173,5 @@ func (s *story) move(to ...*node) {
 	for _, n := range to {
 		ids = append(ids, n.id)
 	}
-	s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Move(i, i.ByID[s.topic], 0, ids) })
+	s.command(func(i *meta.Image) ([]meta.Change, error) { return s.rules().Move(i, i.ByID.Get(s.topic), 0, ids) })
 }

@@ -118,7 +118,7 @@ func (w *world) fork() (back func()) {
 
 // spares says whether a disk may be lost: the last broker has all that counts.
 func spares(i *meta.Image, n, last *node) bool {
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for _, at := range t.Replicas {
 			if have := append(slices.Clone(at.ISR), at.Eligible...); slices.Contains(have, n.id) && !slices.Contains(have, last.id) {
 				return false

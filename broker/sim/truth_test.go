@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/control"
@@ -96,7 +95,7 @@ func (t *truth) begins(r *replica) {
 	if r.log.start >= t.deleted {
 		return
 	}
-	if topic := t.w.newest.ByID[t.at.Topic]; topic != nil && topic.Replicas[t.at.Index].Epoch == r.role.Epoch {
+	if topic := t.w.newest.ByID.Get(t.at.Topic); topic != nil && topic.Replicas[t.at.Index].Epoch == r.role.Epoch {
 		t.w.broken("V36: broker %d leads %d, and has records from %d on; those below %d were deleted", r.p.n.id, t.at.Index, r.log.start, t.deleted)
 	}
 }
@@ -145,7 +144,7 @@ func (t *truth) cut(r *replica, to batch.Offset) {
 
 // mayLead says whether a broker is in sync or eligible, by the newest metadata.
 func (t *truth) mayLead(n *node) bool {
-	topic := t.w.newest.ByID[t.at.Topic]
+	topic := t.w.newest.ByID.Get(t.at.Topic)
 	if topic == nil {
 		return false
 	}
@@ -155,7 +154,7 @@ func (t *truth) mayLead(n *node) bool {
 
 // safe says that each broker that may lead has all that is committed, from an offset on, on its disk, and that there is one.
 func (t *truth) safe(i *meta.Image, from batch.Offset) {
-	topic := i.ByID[t.at.Topic]
+	topic := i.ByID.Get(t.at.Topic)
 	if topic == nil {
 		return
 	}
@@ -203,7 +202,7 @@ func (w *world) applied(p *process, i *meta.Image) {
 	if w.newest, w.before = i, 0; old != nil {
 		w.before = old.Index()
 	}
-	if t := i.Topics["t"]; t != nil {
+	if t := i.Topics.Get("t"); t != nil {
 		w.topic = t.ID
 	}
 	for _, n := range w.nodes {
@@ -211,12 +210,12 @@ func (w *world) applied(p *process, i *meta.Image) {
 			w.say("entry %d: broker %d is registered with epoch %d, fenced %t, leaving %t", inEra(i.Index()), n.id, inEra(uint64(b.Epoch)), b.Fenced, b.Leaving)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(i.Topics)) {
-		t := i.Topics[name]
+	for _, name := range slices.Sorted(i.Topics.Keys()) {
+		t := i.Topics.Get(name)
 		for n, at := range t.Replicas {
 			var was meta.Replicas
-			if old != nil && old.ByID[t.ID] != nil {
-				was = old.ByID[t.ID].Replicas[n]
+			if old != nil && old.ByID.Get(t.ID) != nil {
+				was = old.ByID.Get(t.ID).Replicas[n]
 			}
 			if at.Version != was.Version || was.Brokers == nil {
 				w.placed(i, t, int32(n), was, at)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
@@ -21,7 +20,7 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 	}
 	resp := new(wire.ListPartitionReassignmentsResponse)
 	show := func(topic string, only map[int32]bool) {
-		t := r.s.Store.Image().Topics[topic]
+		t := r.s.Store.Image().Topics.Get(topic)
 		if t == nil {
 			return
 		}
@@ -38,7 +37,7 @@ func listPartitionReassignments(r *request) (listen.Pending, error) {
 		}
 	}
 	if req.Topics == nil {
-		for _, name := range slices.Sorted(maps.Keys(r.s.Store.Image().Topics)) {
+		for _, name := range slices.Sorted(r.s.Store.Image().Topics.Keys()) {
 			show(name, nil)
 		}
 	}

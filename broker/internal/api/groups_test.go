@@ -197,7 +197,7 @@ func TestRepetitionsCostNoTime(t *testing.T) {
 	name := "a-topic-of-many-partitions"
 	f.create(t, name)
 	const many = 300_000
-	f.Store.Image().Topics[name].Replicas = make([]meta.Replicas, many)
+	f.Store.Image().Topics.Get(name).Replicas = make([]meta.Replicas, many)
 	frame := frameOf(9, &wire.MetadataRequest{Topics: slices.Repeat([]wire.MetadataRequestTopic{{Name: &name}}, many)})
 	done := make(chan bool, 1)
 	go func() {

@@ -52,7 +52,7 @@ func (l *layout) partition(id wire.UUID, index int32) (*partition.Partition, err
 func (l *layout) known(name string) *topics.Topic {
 	t := l.topics.Topic(name)
 	if l.cluster != nil {
-		if now := l.store.Image().Topics[name]; now != nil && (t == nil || t.ID != now.ID) {
+		if now := l.store.Image().Topics.Get(name); now != nil && (t == nil || t.ID != now.ID) {
 			return &topics.Topic{Topic: now, Internal: topics.Internal(name)}
 		}
 	}
@@ -70,7 +70,7 @@ func (l *layout) exists(topic string, partition int32) error {
 
 // replicas is where a partition is, by the newest metadata. What the topics here are made of may be older by a moment.
 func (l *layout) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
-	newest := l.store.Image().ByID[t.ID]
+	newest := l.store.Image().ByID.Get(t.ID)
 	if newest == nil || index < 0 || int(index) >= len(newest.Replicas) {
 		return meta.Replicas{}, false
 	}

@@ -64,9 +64,9 @@ func (l *layout) leadersOf(asked []wire.MetadataRequestTopic) (out []int32, know
 	i := l.store.Image()
 	known = true
 	for _, in := range asked {
-		t := i.ByID[meta.UUID(in.TopicID)]
+		t := i.ByID.Get(meta.UUID(in.TopicID))
 		if t == nil && in.Name != nil {
-			t = i.Topics[*in.Name]
+			t = i.Topics.Get(*in.Name)
 		}
 		if t == nil {
 			known = false

@@ -108,7 +108,7 @@ func (a *administration) toMove(i *meta.Image, all []Elected) (out []control.Ter
 }
 
 func find(i *meta.Image, topic string, partition int32) (*meta.Topic, error) {
-	t := i.Topics[topic]
+	t := i.Topics.Get(topic)
 	if t == nil || partition < 0 || int(partition) >= len(t.Replicas) {
 		return nil, fmt.Errorf("%w: %s-%d", meta.ErrNoTopic, topic, partition)
 	}

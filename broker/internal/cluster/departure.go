@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -151,8 +150,8 @@ func (d *departure) resign(ctx context.Context) error {
 // led are the partitions that this broker leads, and another one could. It gives them up for good, and acknowledges nothing there alone any more: when it
 // leaves, others lead whatever is left, ready or not. Those to which nobody can write are not among them: there is nothing to wait for.
 func (d *departure) led(i *meta.Image) (all []control.Term) {
-	for _, id := range slices.SortedFunc(maps.Keys(i.ByID), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
-		for p, r := range i.ByID[id].Replicas {
+	for _, id := range slices.SortedFunc(i.ByID.Keys(), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
+		for p, r := range i.ByID.Get(id).Replicas {
 			at := control.Partition{Topic: id, Index: int32(p)}
 			if r.Leader == d.o.Node && slices.ContainsFunc(r.ISR, func(b int32) bool { return b != d.o.Node && !i.Registered[b].Fenced && !i.Registered[b].Leaving }) && d.o.Yielder.Takes(at) {
 				all = append(all, control.Term{Partition: at, Epoch: r.Epoch, Until: math.MaxInt32})
@@ -172,7 +171,7 @@ func (d *departure) Surrender(ctx context.Context, all []control.Term) error {
 	for _, p := range all {
 		switch {
 		case !d.o.Rules.Spares(i, d.o.Node, p):
-		case i.ByID[p.Topic].Replicas[p.Index].Leader == d.o.Node:
+		case i.ByID.Get(p.Topic).Replicas[p.Index].Leader == d.o.Node:
 			led = append(led, termOf(i, p.Partition))
 		default:
 			some = append(some, p)

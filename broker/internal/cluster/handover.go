@@ -75,7 +75,7 @@ func (h *hands) kept(ctx context.Context, i *meta.Image, all []control.Term) {
 func eachLeader(i *meta.Image, all []control.Term, f func(leader int32, some []control.Term)) {
 	by := map[int32][]control.Term{}
 	for _, p := range all {
-		leader := i.ByID[p.Topic].Replicas[p.Index].Leader
+		leader := i.ByID.Get(p.Topic).Replicas[p.Index].Leader
 		by[leader] = append(by[leader], p)
 	}
 	var wg sync.WaitGroup
@@ -86,7 +86,7 @@ func eachLeader(i *meta.Image, all []control.Term, f func(leader int32, some []c
 }
 
 func termOf(i *meta.Image, p control.Partition) control.Term {
-	return control.TermOf(p, i.ByID[p.Topic].Replicas[p.Index])
+	return control.TermOf(p, i.ByID.Get(p.Topic).Replicas[p.Index])
 }
 
 func (h *hands) askToYield(ctx context.Context, i *meta.Image, leader int32, all []control.Term) []bool {
@@ -129,7 +129,7 @@ func (r *reign) prefer(all []control.Partition) bool {
 	i := r.o.Store.Image()
 	named := make([]Elected, 0, len(all))
 	for _, p := range all {
-		if t := i.ByID[p.Topic]; t != nil {
+		if t := i.ByID.Get(p.Topic); t != nil {
 			named = append(named, Elected{t.Name, p.Index})
 		}
 	}

@@ -87,7 +87,7 @@ func controls(t testing.TB, l *leader) (c *Cluster, at func() meta.Replicas) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	return c, func() meta.Replicas { return s.Image().ByID[topic].Replicas[0] }
+	return c, func() meta.Replicas { return s.Image().ByID.Get(topic).Replicas[0] }
 }
 
 // TestElectLate: a controller that decides only when the leader has gone on, since it has heard no more, decides nothing.
@@ -97,7 +97,7 @@ func TestElectLate(t *testing.T) {
 	c, at := controls(t, l)
 	l.then = func() {
 		i := c.o.Store.Image()
-		p := control.Proposal{Partition: control.Partition{Topic: i.Topics["t"].ID}, Epoch: at().Epoch, Version: at().Version, ISR: at().ISR}
+		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch, Version: at().Version, ISR: at().ISR}
 		if got, err := c.desk.alter(t.Context(), rpc.AlterISR{Node: 1, Epoch: i.Registered[1].Epoch, All: []rpc.Proposal{rpc.FromProposal(p)}}); err != nil || got.Refused[0] {
 			t.Errorf("%+v, %v", got, err)
 		}

@@ -46,7 +46,7 @@ func (r Rules) Alter(i *meta.Image, leader int32, epoch int64, all []Proposal) (
 }
 
 func (c *change) alter(leader int32, p Proposal) error {
-	t := c.image.ByID[p.Topic]
+	t := c.image.ByID.Get(p.Topic)
 	if t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) {
 		return fmt.Errorf("%w: there is no partition %d of %v", ErrStale, p.Index, p.Topic)
 	}

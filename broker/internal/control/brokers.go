@@ -142,7 +142,7 @@ func (r Rules) Forget(i *meta.Image, id int32, want func(*meta.Topic) int) ([]me
 		return nil, fmt.Errorf("%w: stop broker %d first", ErrAlive, id)
 	}
 	c, gone := r.on(i), []int32{id}
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			if !slices.Contains(at.Brokers, id) {
 				continue

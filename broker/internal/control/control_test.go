@@ -83,7 +83,7 @@ func (c *cluster) propose(isr ...int32) error {
 	return errs[0]
 }
 
-func (c *cluster) at() meta.Replicas { return c.image.Topics["a"].Replicas[0] }
+func (c *cluster) at() meta.Replicas { return c.image.Topics.Get("a").Replicas[0] }
 
 // said is where the partition is, in a line.
 func (c *cluster) said() string {
@@ -126,7 +126,7 @@ func TestPartitionsFollowTheirBrokers(t *testing.T) {
 			c.fence(3, 2)
 			c.shut(1)
 			c.ready(3)
-			c.do(c.rules.Elect(c.image, c.image.Topics["a"], 0, true))
+			c.do(c.rules.Elect(c.image, c.image.Topics.Get("a"), 0, true))
 		}, "leader 3, epoch 2, ISR [3], eligible [1 2]"},
 		{"a broker that leaves", func(c *cluster) {
 			changes, done, err := c.rules.Leave(c.image, 1, c.image.Registered[1].Epoch)
@@ -200,7 +200,7 @@ func TestStaleProposalsChangeNothing(t *testing.T) {
 
 func TestMoves(t *testing.T) {
 	c := newCluster(t, 5)
-	topic := func() *meta.Topic { return c.image.Topics["a"] }
+	topic := func() *meta.Topic { return c.image.Topics.Get("a") }
 	c.do(c.rules.Move(c.image, topic(), 0, []int32{4, 5}))
 	if at := c.at(); !slices.Equal(at.Brokers, []int32{4, 5, 1, 2, 3}) || !slices.Equal(at.Adding, []int32{4, 5}) || at.Leader != 1 {
 		t.Fatalf("%+v", at)
@@ -256,7 +256,7 @@ func TestMovesElsewhere(t *testing.T) {
 	}{{"it leads", false}, {"it is away", true}} {
 		t.Run(x.name, func(t *testing.T) {
 			c := newCluster(t, 5)
-			c.do(c.rules.Move(c.image, c.image.Topics["a"], 0, []int32{4, 2, 3}))
+			c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, []int32{4, 2, 3}))
 			_ = c.propose(1, 4)
 			c.fence(1)
 			_ = c.propose(4)
@@ -265,7 +265,7 @@ func TestMovesElsewhere(t *testing.T) {
 			if x.away {
 				c.fence(4)
 			}
-			c.do(c.rules.Move(c.image, c.image.Topics["a"], 0, []int32{5, 2, 3}))
+			c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, []int32{5, 2, 3}))
 			if x.away {
 				c.ready(4)
 			}
@@ -282,7 +282,7 @@ func TestMovesElsewhere(t *testing.T) {
 // TestMovesEndWithoutTheirLeader: a leader that is to let go may end before it has handed over, or have come with a move that is called off.
 func TestMovesEndWithoutTheirLeader(t *testing.T) {
 	c := newCluster(t, 5)
-	topic := func() *meta.Topic { return c.image.Topics["a"] }
+	topic := func() *meta.Topic { return c.image.Topics.Get("a") }
 	c.do(c.rules.Move(c.image, topic(), 0, []int32{2, 3, 4}))
 	_ = c.propose(1, 2, 3, 4)
 	c.fence(1)
@@ -361,7 +361,7 @@ func TestForgetAfterWiden(t *testing.T) {
 		{"another one lacks records", func(c *cluster) { c.fence(2) }, ErrHasReplicas},
 	} {
 		c := newCluster(t, 3)
-		c.do(c.rules.Move(c.image, c.image.Topics["a"], 0, []int32{1, 2}))
+		c.do(c.rules.Move(c.image, c.image.Topics.Get("a"), 0, []int32{1, 2}))
 		if at := c.at(); !slices.Equal(at.Brokers, []int32{1, 2}) {
 			t.Fatalf("%s: drained, and on %v", x.name, at.Brokers)
 		}
@@ -451,7 +451,7 @@ func TestPlaceSpreadsEachTopic(t *testing.T) {
 	}
 	spread("a new topic", placed, 0)
 	c.do(meta.NewTopic(meta.UUID{3}, "new", nil, placed...), nil)
-	if placed, err = Place(c.image, c.image.ByID[meta.UUID{3}], 8, 3, 7); err != nil {
+	if placed, err = Place(c.image, c.image.ByID.Get(meta.UUID{3}), 8, 3, 7); err != nil {
 		t.Fatal(err)
 	}
 	spread("one that grows", placed, 8)
@@ -578,7 +578,7 @@ func TestInvariants(t *testing.T) {
 				if len(to) == 0 {
 					to = nil
 				}
-				changes, err := c.rules.Move(c.image, c.image.Topics["a"], 0, to)
+				changes, err := c.rules.Move(c.image, c.image.Topics.Get("a"), 0, to)
 				if to == nil && err != nil {
 					return
 				}
@@ -615,7 +615,7 @@ func TestInvariants(t *testing.T) {
 // TestSurrender: a broker gives up a damaged copy only where enough others have everything, and comes back by a new epoch.
 func TestSurrender(t *testing.T) {
 	c := newCluster(t, 3)
-	at := func() meta.Replicas { return c.image.ByID[meta.UUID{1}].Replicas[0] }
+	at := func() meta.Replicas { return c.image.ByID.Get(meta.UUID{1}).Replicas[0] }
 	term := func() []Term { return []Term{TermOf(Partition{Topic: meta.UUID{1}}, at())} }
 	surrender := func(id int32) {
 		c.do(c.rules.Surrender(c.image, id, c.image.Registered[id].Epoch, term()))
@@ -659,7 +659,7 @@ func TestLeadersComeBackBesideALostPartition(t *testing.T) {
 	c.fence(1) // so that it lacks what is written then
 	c.ready(1)
 	c.fence(4, 5)
-	if at := c.image.ByID[meta.UUID{2}].Replicas[0]; at.Leader != meta.NoBroker {
+	if at := c.image.ByID.Get(meta.UUID{2}).Replicas[0]; at.Leader != meta.NoBroker {
 		t.Fatalf("%+v", at)
 	}
 	if err := c.propose(2, 3, 1); err != nil {

@@ -87,7 +87,7 @@ func finish(at meta.Replicas) meta.Replicas {
 
 // Due are partitions that have moved but for their leader: it has to hand them over, which ends the move.
 func (r Rules) Due(i *meta.Image, most int) (out []Partition) {
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			if len(out) < most && arrived(at) && slices.Contains(at.Removing, at.Leader) {
 				out = append(out, Partition{t.ID, int32(p)})
@@ -123,7 +123,7 @@ func (r Rules) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean bool
 func (r Rules) Astray(i *meta.Image, most int) (out []Partition) {
 	c := r.on(i)
 	behind := map[int32]bool{}
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for _, at := range t.Replicas {
 			if at.Leader == meta.NoBroker { // there is nobody to catch up with
 				continue
@@ -133,7 +133,7 @@ func (r Rules) Astray(i *meta.Image, most int) (out []Partition) {
 			}
 		}
 	}
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			preferred := at.Brokers[0]
 			if len(out) < most && at.Leader != preferred && at.Leader != meta.NoBroker && !behind[preferred] && c.alive(preferred) {
@@ -156,7 +156,7 @@ func TermOf(p Partition, at meta.Replicas) Term { return Term{p, at.Epoch, at.Ve
 
 // goesOn gives the topic of a term, unless that is over.
 func (p Term) goesOn(i *meta.Image) (t *meta.Topic, ok bool) {
-	if t = i.ByID[p.Topic]; t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) {
+	if t = i.ByID.Get(p.Topic); t == nil || p.Index < 0 || int(p.Index) >= len(t.Replicas) {
 		return nil, false
 	}
 	at := t.Replicas[p.Index]

@@ -100,7 +100,7 @@ func Least(at meta.Replicas, minISR int) int {
 // be when the last controller was lost.
 func (r Rules) Tidy(i *meta.Image) []meta.Change {
 	c := r.on(i)
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			if !c.alive(at.Leader) || len(at.Eligible) > 0 && len(at.ISR) > 0 && len(at.ISR) >= r.MinISR(t) {
 				c.set(t, int32(p), at)
@@ -122,7 +122,7 @@ func (c *change) first(brokers, some []int32) int32 {
 
 // each looks at all partitions that a broker has.
 func (c *change) each(broker int32, f func(t *meta.Topic, partition int32, r meta.Replicas)) {
-	for _, t := range c.image.Topics {
+	for t := range c.image.Topics.Values() {
 		for p, r := range t.Replicas {
 			if slices.Contains(r.Brokers, broker) {
 				f(t, int32(p), r)

@@ -79,7 +79,7 @@ func (r Rules) Widen(i *meta.Image, want func(*meta.Topic) int) []meta.Change {
 	}
 	slices.SortFunc(p.brokers, func(a, b *meta.Broker) int { return int(a.ID) - int(b.ID) })
 	p.countAll(i)
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		p.turnTo(t)
 		factor := want(t)
 		for n, at := range t.Replicas {
@@ -141,7 +141,7 @@ func (l *load) leadsLess(o *load) bool {
 }
 
 func (p *placing) countAll(i *meta.Image) {
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for _, at := range t.Replicas {
 			p.count(at.Brokers, false)
 		}

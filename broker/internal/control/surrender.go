@@ -29,7 +29,7 @@ func (r Rules) Surrender(i *meta.Image, id int32, epoch int64, all []Term) ([]me
 		if !r.Spares(i, id, p) {
 			continue
 		}
-		t := i.ByID[p.Topic]
+		t := i.ByID.Get(p.Topic)
 		at := t.Replicas[p.Index]
 		at.ISR, at.Eligible = without(at.ISR, id), without(at.Eligible, id)
 		at.Epoch++

@@ -23,7 +23,7 @@ func (r Rules) Survive(i *meta.Image, id int32) []meta.Change {
 	for _, b := range i.Registered {
 		first = append(first, meta.ChangeBroker(b.ID, b.ID != id, false)) // it may have gone down as the others did, by plan
 	}
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			if slices.Contains(at.ISR, id) || slices.Contains(at.Eligible, id) {
 				at.ISR, at.Eligible, at.Leader = []int32{id}, nil, id

@@ -101,8 +101,8 @@ func aclRecords(k kind, rules []acl.Rule) (out []record) {
 // setACLs changes the rules.
 func (d *draft) setACLs(r record) error {
 	rules := d.ACLs.all()
-	if !d.thawed || d.shared {
-		rules, d.shared = slices.Clone(rules), false
+	if !d.thawed {
+		rules = slices.Clone(rules)
 	}
 	for _, rule := range r.acls {
 		if err := rule.CheckNumbers(); err != nil {

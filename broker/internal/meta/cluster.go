@@ -149,11 +149,10 @@ func recordsOf(changes []Change) []record {
 func (i *Image) cluster(node int32) *Image {
 	n := *i
 	n.clustered, n.index, n.Deleted = true, 1, nil
-	n.Topics, n.ByID = make(map[string]*Topic, len(i.Topics)), make(map[UUID]*Topic, len(i.Topics))
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		own := *t
 		own.Replicas = slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node, Epoch: i.Epoch(t) + 1}}, t.Partitions)
-		n.Topics[t.Name], n.ByID[t.ID] = &own, &own
+		n.setTopic(&own)
 	}
 	return &n
 }

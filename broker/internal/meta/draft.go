@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/streambus/streambus/broker/internal/quota"
@@ -12,16 +13,13 @@ import (
 // draft is an Image in the making. It becomes one when the last record is applied, and nothing may be done to it after that (M5).
 type draft struct {
 	Image
-	thawed bool // nobody else has its maps: they may be changed where they are
-	shared bool // but for the access rules
+	thawed bool  // it began empty, so it shares no map with a published Image
+	copied []any // the fields whose maps it has copied already
 }
 
 // applyAll gives the Image with all of them applied.
 func (i *Image) applyAll(recs []record) (*Image, error) {
 	d := &draft{Image: *i}
-	if len(recs) > 1 {
-		d.thaw()
-	}
 	for _, r := range recs {
 		if err := d.apply(r); err != nil {
 			return nil, err
@@ -30,13 +28,8 @@ func (i *Image) applyAll(recs []record) (*Image, error) {
 	return &d.Image, nil
 }
 
-// thaw copies the maps once, for the many records of one entry.
-func (d *draft) thaw() {
-	d.thawed, d.shared = true, true
-	d.Topics, d.ByID, d.Deleted = maps.Clone(d.Topics), maps.Clone(d.ByID), maps.Clone(d.Deleted)
-	d.Brokers, d.Groups, d.Quotas = maps.Clone(d.Brokers), maps.Clone(d.Groups), maps.Clone(d.Quotas)
-	d.Scram, d.features, d.Registered = maps.Clone(d.Scram), maps.Clone(d.features), maps.Clone(d.Registered)
-}
+// setTopic adds or replaces a topic.
+func (i *Image) setTopic(t *Topic) { i.Topics, i.ByID = i.Topics.With(t.Name, t), i.ByID.With(t.ID, t) }
 
 // apply applies a record; on an error the draft is of no more use. Errors: errRecord where r does not fit the state, which no writer here brings
 // about.
@@ -57,7 +50,7 @@ func (d *draft) apply(r record) error {
 		if d.Deleted[r.id] == nil {
 			return fmt.Errorf("%w: topic %v is dropped and was not deleted", errRecord, r.id)
 		}
-		d.Deleted = own(d, d.Deleted)
+		own(d, &d.Deleted)
 		delete(d.Deleted, r.id)
 	case producerIDs:
 		if int64(r.next) <= d.NextProducerID {
@@ -65,10 +58,10 @@ func (d *draft) apply(r record) error {
 		}
 		d.NextProducerID = int64(r.next)
 	case brokerSettings:
-		d.Brokers = own(d, d.Brokers)
+		own(d, &d.Brokers)
 		put(d.Brokers, r.node, r.settings)
 	case groupSettings:
-		d.Groups = own(d, d.Groups)
+		own(d, &d.Groups)
 		put(d.Groups, r.name, r.settings)
 	case clientQuotas:
 		return d.setQuotas(r)
@@ -76,14 +69,14 @@ func (d *draft) apply(r record) error {
 		if r.level > math.MaxInt16 {
 			return fmt.Errorf("%w: feature %q at level %d", errRecord, r.name, r.level)
 		}
-		d.features = own(d, d.features)
+		own(d, &d.features)
 		d.features[r.name] = int16(r.level)
 		d.FeaturesEpoch++
 	case scramSet:
-		d.Scram = own(d, d.Scram)
+		own(d, &d.Scram)
 		d.Scram[ScramKey{r.name, r.scram.Mechanism}] = r.scram
 	case scramRemoved:
-		d.Scram = own(d, d.Scram)
+		own(d, &d.Scram)
 		delete(d.Scram, ScramKey{r.name, r.scram.Mechanism})
 	case aclsCreated, aclsDeleted:
 		return d.setACLs(r)
@@ -102,35 +95,32 @@ func (d *draft) apply(r record) error {
 // add makes a topic part of it.
 func (d *draft) add(t *Topic, deleted bool) error {
 	switch {
-	case d.Topics[t.Name] != nil && !deleted || d.ByID[t.ID] != nil || d.Deleted[t.ID] != nil:
+	case d.Topics.Get(t.Name) != nil && !deleted || d.ByID.Get(t.ID) != nil || d.Deleted[t.ID] != nil:
 		return fmt.Errorf("%w: topic %q (%v) is created twice", errRecord, t.Name, t.ID)
 	case t.Partitions < 1 || t.Partitions > MaxPartitions:
 		return fmt.Errorf("%w: topic %q has %d partitions", errRecord, t.Name, t.Partitions)
 	}
 	if deleted {
-		d.Deleted = own(d, d.Deleted)
+		own(d, &d.Deleted)
 		d.Deleted[t.ID] = t
 		return nil
 	}
-	d.Topics, d.ByID = own(d, d.Topics), own(d, d.ByID)
-	d.Topics[t.Name], d.ByID[t.ID] = t, t
+	d.setTopic(t)
 	return nil
 }
 
 // alter changes or deletes a topic.
 func (d *draft) alter(r record) error {
-	old := d.ByID[r.id]
+	old := d.ByID.Get(r.id)
 	if old == nil {
 		return fmt.Errorf("%w: topic %v is changed or deleted and does not exist", errRecord, r.id)
 	}
-	d.Topics, d.ByID = own(d, d.Topics), own(d, d.ByID)
 	t := *old
 	switch r.kind {
 	case topicDeleted:
-		delete(d.Topics, t.Name)
-		delete(d.ByID, t.ID)
+		d.Topics, d.ByID = d.Topics.Without(t.Name), d.ByID.Without(t.ID)
 		if !d.clustered { // there each broker knows by itself what it still has (Member.Held)
-			d.Deleted = own(d, d.Deleted)
+			own(d, &d.Deleted)
 			d.Deleted[t.ID] = old
 		}
 		return nil
@@ -142,7 +132,7 @@ func (d *draft) alter(r record) error {
 		}
 		t.Partitions = int(r.partitions)
 	}
-	d.Topics[t.Name], d.ByID[t.ID] = &t, &t
+	d.setTopic(&t)
 	return nil
 }
 
@@ -161,7 +151,7 @@ func (d *draft) setQuotas(r record) error {
 		}
 		values[k] = v
 	}
-	d.Quotas = own(d, d.Quotas)
+	own(d, &d.Quotas)
 	if delete(d.Quotas, r.entity); values != nil {
 		d.Quotas[r.entity] = values
 	}
@@ -175,20 +165,19 @@ func put[K comparable](m map[K]map[string]string, k K, settings map[string]strin
 	}
 }
 
-// own gives a map that may be changed: m itself where the draft is thawed.
-func own[K comparable, V any](d *draft, m map[K]V) map[K]V {
+// own makes one of the draft's maps safe to change. It copies a map that is shared with a published Image, once.
+func own[K comparable, V any](d *draft, field *map[K]V) {
 	switch {
-	case m == nil:
-		return map[K]V{}
-	case d.thawed:
-		return m
+	case *field == nil:
+		*field = map[K]V{}
+	case !d.thawed && !slices.Contains(d.copied, any(field)):
+		*field, d.copied = maps.Clone(*field), append(d.copied, field)
 	}
-	return maps.Clone(m)
 }
 
 // setBroker applies what happened to a broker.
 func (d *draft) setBroker(r record) error {
-	d.Registered = own(d, d.Registered)
+	own(d, &d.Registered)
 	old := d.Registered[r.broker.ID]
 	if r.kind != brokerRegistered && old == nil {
 		return fmt.Errorf("%w: broker %d is changed and is not registered", errRecord, r.broker.ID)
@@ -212,7 +201,7 @@ func (d *draft) setBroker(r record) error {
 
 // place applies where partitions are.
 func (d *draft) place(r record) error {
-	old := d.ByID[r.id]
+	old := d.ByID.Get(r.id)
 	if old == nil {
 		return fmt.Errorf("%w: topic %v is placed and does not exist", errRecord, r.id)
 	}
@@ -228,8 +217,7 @@ func (d *draft) place(r record) error {
 		}
 		t.Replicas[p.Partition] = p.Replicas
 	}
-	d.Topics, d.ByID = own(d, d.Topics), own(d, d.ByID)
-	d.Topics[t.Name], d.ByID[t.ID] = &t, &t
+	d.setTopic(&t)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"github.com/streambus/streambus/broker/internal/immutable"
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -18,8 +19,8 @@ type Topic struct {
 // Image is the metadata at one moment (M5). The zero Image is of a cluster without a record. Its maps may be nil.
 type Image struct {
 	ClusterID      UUID
-	Topics         map[string]*Topic
-	ByID           map[UUID]*Topic
+	Topics         immutable.Map[string, *Topic]
+	ByID           immutable.Map[UUID, *Topic]
 	Deleted        map[UUID]*Topic // deleted, their logs not dropped yet
 	NextProducerID int64
 	Brokers        map[int32]map[string]string         // settings of brokers that were set over the wire, and of all (EveryBroker)

@@ -69,7 +69,7 @@ func (m *Member) Found(ctx context.Context, node int32, kept [][]byte) error {
 	}
 	defer m.putDown()
 	held := maps.Clone(m.local.held)
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		held[t.ID] = t.Name
 	}
 	for _, t := range i.Deleted {

@@ -53,8 +53,8 @@ func TestABrokerThatWasAloneFoundsACluster(t *testing.T) {
 
 	s, q := start(t, j, 7, true, nobody)
 	i := s.Image()
-	orders := i.Topics["orders"]
-	want := Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: 1, Epoch: before.Epoch(before.Topics["orders"]) + 1}
+	orders := i.Topics.Get("orders")
+	want := Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: 1, Epoch: before.Epoch(before.Topics.Get("orders")) + 1}
 	if !i.Clustered() || i.ClusterID != before.ClusterID || i.Groups["g"]["k"] != "v" || len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
 		t.Errorf("%+v; %+v", i, orders)
 	}
@@ -222,12 +222,12 @@ func TestDecisionAboutAllPartitions(t *testing.T) {
 	if err := s.Decide(t.Context(), func(*Image) ([]Change, error) { return all, nil }); err != nil {
 		t.Fatal(err)
 	}
-	for name, topic := range s.Image().Topics {
+	for name, topic := range s.Image().Topics.All() {
 		if len(topic.Replicas) != 1000 {
 			t.Errorf("%s has %d partitions", name, len(topic.Replicas))
 		}
 	}
-	if n := len(s.Image().Topics); n != 30 {
+	if n := s.Image().Topics.Len(); n != 30 {
 		t.Errorf("there are %d topics", n)
 	}
 }

@@ -98,11 +98,11 @@ func TestTopicsOutliveARestart(t *testing.T) {
 
 	s = open(t, j)
 	after := s.Image()
-	if diff := cmp.Diff(before, after, cmpopts.IgnoreFields(Image{}, "starts"), cmpopts.EquateEmpty(), cmp.AllowUnexported(Image{}, Topic{})); diff != "" {
+	if diff := cmp.Diff(before, after, cmpopts.IgnoreFields(Image{}, "starts"), cmpopts.EquateEmpty(), unexported); diff != "" {
 		t.Errorf("M2 (-before +after):\n%s", diff)
 	}
-	if after.ClusterID != cluster || after.Epoch(after.Topics["a"]) != 1 {
-		t.Errorf("cluster %v, was %v; epoch %d, want 1", after.ClusterID, cluster, after.Epoch(after.Topics["a"]))
+	if after.ClusterID != cluster || after.Epoch(after.Topics.Get("a")) != 1 {
+		t.Errorf("cluster %v, was %v; epoch %d, want 1", after.ClusterID, cluster, after.Epoch(after.Topics.Get("a")))
 	}
 	if after.Deleted[b.ID] == nil {
 		t.Error("b's logs were not reported dropped, and the restart has forgotten them")
@@ -362,8 +362,8 @@ func FuzzReplay(f *testing.F) {
 			}
 			return
 		}
-		for name, topic := range image.Topics {
-			if topic.Name != name || image.ByID[topic.ID] != topic || topic.Partitions < 1 {
+		for name, topic := range image.Topics.All() {
+			if topic.Name != name || image.ByID.Get(topic.ID) != topic || topic.Partitions < 1 {
 				t.Errorf("M4: %q is %+v", name, topic)
 			}
 		}

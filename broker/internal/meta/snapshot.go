@@ -46,8 +46,8 @@ func (i *Image) records() []record {
 	for _, id := range sorted(i.Registered) {
 		out = append(out, record{kind: brokerRegistered, broker: i.Registered[id]})
 	}
-	for _, name := range sorted(i.Topics) {
-		topic(i.Topics[name], false)
+	for _, name := range slices.Sorted(i.Topics.Keys()) {
+		topic(i.Topics.Get(name), false)
 	}
 	for _, t := range slices.SortedFunc(maps.Values(i.Deleted), func(a, b *Topic) int { return strings.Compare(string(a.ID[:]), string(b.ID[:])) }) {
 		topic(t, true)
@@ -77,7 +77,7 @@ func (i *Image) records() []record {
 
 // size is about how many records say all that the Image holds.
 func (i *Image) size() int {
-	return len(i.Topics)*2 + len(i.Brokers) + len(i.Groups) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered)
+	return i.Topics.Len()*2 + len(i.Brokers) + len(i.Groups) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered)
 }
 
 // State is all of the Image, for Machine.Restore.

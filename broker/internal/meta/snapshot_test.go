@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +23,7 @@ import (
 
 // same compares Images as who reads them sees them.
 func same(a, b *Image) string {
-	return cmp.Diff(a, b, cmpopts.EquateEmpty(), cmp.AllowUnexported(Image{}, Topic{}))
+	return cmp.Diff(a, b, cmpopts.EquateEmpty(), unexported)
 }
 
 // change makes one random change, and gives an error only where the store has one.
@@ -33,7 +34,7 @@ func change(t *rapid.T, s *Store) error {
 	for range rapid.IntRange(0, 2).Draw(t, "settings") {
 		settings[fmt.Sprint("k", rapid.IntRange(0, 3).Draw(t, "key"))] = strings.Repeat("v", rapid.IntRange(0, 300).Draw(t, "value"))
 	}
-	topic := s.Image().Topics[name]
+	topic := s.Image().Topics.Get(name)
 	switch rapid.IntRange(0, 11).Draw(t, "change") {
 	case 0, 1:
 		if topic == nil {
@@ -158,7 +159,7 @@ func TestSnapshotBoundsTheLog(t *testing.T) {
 	if len(j.batches) > snapshotEvery+1 {
 		t.Errorf("%d batches after %d changes", len(j.batches), 5*snapshotEvery)
 	}
-	if got := open(t, j).Image().Topics["a"].Settings["k"]; got != fmt.Sprint(5*snapshotEvery-1) {
+	if got := open(t, j).Image().Topics.Get("a").Settings["k"]; got != fmt.Sprint(5*snapshotEvery-1) {
 		t.Errorf("k = %s", got)
 	}
 }
@@ -423,3 +424,6 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// unexported has cmp look into unexported fields, those of immutable maps too.
+var unexported = cmp.Exporter(func(reflect.Type) bool { return true })

@@ -27,7 +27,7 @@ func (t Topics) Create(ctx context.Context, name string, partitions int, setting
 	id := NewUUID()
 	settings = owned(settings)
 	err := t.d.change(ctx, func(i *Image) (record, error) {
-		if i.Topics[name] != nil {
+		if i.Topics.Get(name) != nil {
 			return record{}, fmt.Errorf("%w: %q", ErrExists, name)
 		}
 		return record{kind: topicCreated, id: id, name: name, partitions: uint32(partitions), settings: settings}, nil
@@ -35,7 +35,7 @@ func (t Topics) Create(ctx context.Context, name string, partitions int, setting
 	if err != nil {
 		return nil, err
 	}
-	return t.d.Image().ByID[id], nil
+	return t.d.Image().ByID.Get(id), nil
 }
 
 // Change sets all of a topic's own settings. Errors: ErrNoTopic, ErrTooLong, or the journal's.
@@ -51,7 +51,7 @@ func (t Topics) SetPartitions(ctx context.Context, id UUID, n int) error {
 
 func (t Topics) alter(ctx context.Context, r record) error {
 	return t.d.change(ctx, func(i *Image) (record, error) {
-		if i.ByID[r.id] == nil {
+		if i.ByID.Get(r.id) == nil {
 			return record{}, fmt.Errorf("%w: %v", ErrNoTopic, r.id)
 		}
 		return r, nil
@@ -62,7 +62,7 @@ func (t Topics) alter(ctx context.Context, r record) error {
 // or the journal's.
 func (t Topics) Delete(ctx context.Context, id UUID) error {
 	return t.d.change(ctx, func(i *Image) (record, error) {
-		if i.ByID[id] == nil {
+		if i.ByID.Get(id) == nil {
 			return record{}, fmt.Errorf("%w: %v", ErrNoTopic, id)
 		}
 		return record{kind: topicDeleted, id: id}, nil
@@ -78,7 +78,7 @@ func (t Topics) Dropped(ctx context.Context, id UUID) error {
 func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, settings map[string]string, place func(*Image) ([]Placed, error)) (*Topic, error) {
 	id := NewUUID()
 	err := t.d.changes(ctx, func(i *Image) ([]record, error) {
-		if i.Topics[name] != nil {
+		if i.Topics.Get(name) != nil {
 			return nil, fmt.Errorf("%w: %q", ErrExists, name)
 		}
 		placed, err := place(i)
@@ -87,13 +87,13 @@ func (t Topics) CreatePlaced(ctx context.Context, name string, partitions int, s
 	if err != nil {
 		return nil, err
 	}
-	return t.d.Image().ByID[id], nil
+	return t.d.Image().ByID.Get(id), nil
 }
 
 // GrowPlaced is SetPartitions of a cluster: place says where the new partitions are to be. Errors: place's, too.
 func (t Topics) GrowPlaced(ctx context.Context, id UUID, partitions int, place func(*Image) ([]Placed, error)) error {
 	return t.d.changes(ctx, func(i *Image) ([]record, error) {
-		if i.ByID[id] == nil {
+		if i.ByID.Get(id) == nil {
 			return nil, fmt.Errorf("%w: %v", ErrNoTopic, id)
 		}
 		placed, err := place(i)

@@ -96,8 +96,8 @@ func (r *Sources) cluster(here copies) (c cluster) {
 			c.brokers++
 		}
 	}
-	c.topics = len(i.Topics)
-	for _, t := range i.Topics {
+	c.topics = i.Topics.Len()
+	for t := range i.Topics.Values() {
 		c.partitions += t.Partitions
 		for n := range t.Replicas {
 			if t.Replicas[n].Leader == meta.NoBroker {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/config"
@@ -45,16 +44,16 @@ func (a *alone) begin(ctx context.Context) error {
 		}
 		a.log.Info("finished the deletion of a topic", "topic", t.Name, "id", t.ID)
 	}
-	all := slices.Collect(maps.Values(a.store.Image().Topics))
+	all := slices.Collect(a.store.Image().Topics.Values())
 	opened := make([]*Topic, len(all))
 	if err := each(len(all), atOnce, func(i int) (err error) { opened[i], err = a.open(all[i], nil); return err }); err != nil {
 		return err
 	}
-	view := make(map[string]*Topic, len(all))
+	var v view
 	for _, t := range opened {
-		view[t.Name] = t
+		v = v.with(t)
 	}
-	a.catalog.publish(view)
+	a.catalog.publish(v)
 	return nil
 }
 
@@ -112,7 +111,7 @@ func (a *alone) create(ctx context.Context, s Spec) (*Topic, error) {
 func (a *alone) show(made *Topic, kind Kind) (*Topic, error) {
 	<-a.catalog.turn
 	defer a.catalog.give()
-	t := describe(a.live.View(), a.store.Image().ByID[made.ID], made.slots)
+	t := describe(a.live.View(), a.store.Image().ByID.Get(made.ID), made.slots)
 	if t.options != made.options {
 		if err := setOptions([]*Topic{t}); err != nil {
 			return nil, err
@@ -175,7 +174,7 @@ func (a *alone) grow(ctx context.Context, old *Topic, total int, _ [][]int32) (*
 	if err := a.store.Topics().SetPartitions(ctx, old.ID, total); err != nil {
 		return nil, err
 	}
-	topic, err := a.open(a.store.Image().ByID[old.ID], old.slots)
+	topic, err := a.open(a.store.Image().ByID.Get(old.ID), old.slots)
 	if err == nil {
 		topic, err = a.show(topic, Grown)
 	}

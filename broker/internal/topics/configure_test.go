@@ -309,7 +309,7 @@ func TestAddPartitionsIsNotInTheWayOfAStranger(t *testing.T) {
 	if _, err := r.engine.OpenLog("a-1", engine.LogOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.AddPartitions(t.Context(), "a", 2, nil); !errors.Is(err, ErrInTheWay) || r.store.Image().Topics["a"].Partitions != 1 {
+	if _, err := r.AddPartitions(t.Context(), "a", 2, nil); !errors.Is(err, ErrInTheWay) || r.store.Image().Topics.Get("a").Partitions != 1 {
 		t.Errorf("T3: %v", err)
 	}
 }
@@ -505,7 +505,7 @@ func TestPartitionsThatCannotBeOpenedAreTakenBack(t *testing.T) {
 	if !errors.Is(err, engine.ErrFull) {
 		t.Fatalf("%v, want ErrFull", err)
 	}
-	if r.Topic("a") != a || r.store.Image().Topics["a"].Partitions != 1 {
+	if r.Topic("a") != a || r.store.Image().Topics.Get("a").Partitions != 1 {
 		t.Error("half of the partitions are left")
 	}
 	r.wantNames("a-0")

@@ -40,18 +40,18 @@ func (c *Configs) changeBroker(ctx context.Context, node int32, next map[string]
 // follow brings topics to what the metadata and the broker's settings say. The rules for producers come first, so that no batch is
 // taken by an old one once a log has changed. Callers have the turn. Errors: the disk's.
 func (c *Configs) follow(old []*Topic) error {
-	view := maps.Clone(*c.catalog.view.Load())
+	view := *c.catalog.view.Load()
 	var changed []*Topic
 	for _, o := range old {
 		now := o.Topic // in a cluster what else has changed of it is upkeep's to carry out
 		if !c.catalog.clustered() {
-			now = c.store.Image().ByID[o.ID]
+			now = c.store.Image().ByID.Get(o.ID)
 		}
 		t := describe(c.live.View(), now, o.slots)
 		if t.Topic == o.Topic && t.Rules == o.Rules && t.options == o.options {
 			continue
 		}
-		view[t.Name] = t
+		view = view.with(t)
 		changed = append(changed, t)
 	}
 	c.catalog.publish(view)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"strings"
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -91,17 +90,12 @@ func (k *Keeper) Check(s *Spec) error {
 	if fault := k.live.View().CheckTopic(s.Settings); fault != "" {
 		return fmt.Errorf("%w: %s", ErrSetting, fault)
 	}
-	view := *k.view.Load()
-	if view[s.Name] != nil {
+	view := k.view.Load()
+	if view.byName.Get(s.Name) != nil {
 		return fmt.Errorf("%w: %q", ErrExists, s.Name)
 	}
-	if !strings.ContainsAny(s.Name, "._") {
-		return nil
-	}
-	for other := range view {
-		if metricName(other) == metricName(s.Name) {
-			return &AlikeError{s.Name, other}
-		}
+	if other, collides := view.byMetric.Lookup(metricName(s.Name)); collides {
+		return &AlikeError{s.Name, other}
 	}
 	return nil
 }

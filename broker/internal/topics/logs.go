@@ -17,7 +17,7 @@ func logName(topic string, partition int) string { return fmt.Sprintf("%s-%d", t
 // reportStrangers names the logs that no topic has (T2).
 func reportStrangers(e *engine.Engine, i *meta.Image, log *slog.Logger) {
 	known := map[string]bool{logName(MetadataTopic, 0): true}
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		for n := range t.Partitions {
 			known[logName(t.Name, n)] = true
 		}

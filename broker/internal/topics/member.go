@@ -47,7 +47,7 @@ func OpenMember(ctx context.Context, e *engine.Engine, s *meta.Store, live *conf
 		engine: e, store: s, live: live, log: log, wake: make(chan struct{}, 1),
 	}
 	k.upkeep.replicas.free = k.upkeep.hurry
-	c.publish(map[string]*Topic{})
+	c.publish(view{})
 	held, err := s.Member().Held(ctx)
 	if err != nil {
 		return nil, err

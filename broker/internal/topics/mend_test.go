@@ -23,7 +23,7 @@ func TestCopiesThatCannotBeOpened(t *testing.T) {
 		{"it is to lead", meta.Replicas{Brokers: both, Leader: 1, ISR: both}, 0, 1},
 	} {
 		c := newCatalog(&progress{newer: make(chan struct{})})
-		c.publish(map[string]*Topic{"t": {Topic: &meta.Topic{ID: id, Name: "t", Partitions: 1, Replicas: []meta.Replicas{x.at}}, slots: []slot{{err: engine.ErrCorrupt}}}})
+		c.publish(view{}.with(&Topic{Topic: &meta.Topic{ID: id, Name: "t", Partitions: 1, Replicas: []meta.Replicas{x.at}}, slots: []slot{{err: engine.ErrCorrupt}}}))
 		u := &upkeep{catalog: c, replicas: &replicas{Member: Member{Node: 1}}}
 		copies, shut, stuck := u.damaged()
 		if len(copies) != x.copies || len(shut) != x.shut || len(stuck) > 0 {

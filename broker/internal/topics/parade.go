@@ -1,7 +1,6 @@
 package topics
 
 import (
-	"maps"
 	"sync"
 
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -17,8 +16,7 @@ type placed struct {
 	err   error
 }
 
-// parade has topics shown together that are ready at about the same time. To show one costs as much as there are topics, and after a failover all may have
-// changed.
+// parade has topics shown together that are ready at about the same time. After a failover all may have changed.
 type parade struct {
 	mu      sync.Mutex
 	waiting []*placed
@@ -38,17 +36,17 @@ func (x *parade) show(u *upkeep, p *placed) error {
 	all := x.waiting
 	x.waiting = nil
 	x.mu.Unlock()
-	view := maps.Clone(*u.catalog.view.Load())
+	view := *u.catalog.view.Load()
 	for _, p := range all {
 		next := describe(u.live.View(), p.Topic, p.slots) // the settings may be others by now
 		if p.shown, p.err = true, setOptions([]*Topic{next}); p.err == nil {
-			view[p.Name] = next
+			view = view.with(next)
 		}
 	}
 	u.catalog.publish(view)
 	for _, p := range all {
 		if p.err == nil {
-			p.tell(u.catalog, view[p.Name])
+			p.tell(u.catalog, view.byName.Get(p.Name))
 		}
 	}
 	return p.err

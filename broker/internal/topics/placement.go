@@ -59,7 +59,7 @@ func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placed) {
 
 func (p *placement) grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error) {
 	err := p.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placed, error) {
-		now := i.ByID[old.ID]
+		now := i.ByID.Get(old.ID)
 		if len(now.Replicas) != old.Partitions { // it grew by way of the last controller
 			return nil, fmt.Errorf("%w: %s has %d by now", ErrPartitions, old.Name, len(now.Replicas))
 		}

@@ -94,7 +94,7 @@ func (r *replicas) anew(t *Topic, p *partition.Partition, to meta.Replicas) bool
 // held are the topics of which it had any then. No log may be open.
 func (r *replicas) clear(i *meta.Image, held map[meta.UUID]string) error {
 	return dropAll(r.engine, func(topic string, n int) bool {
-		t := i.Topics[topic]
+		t := i.Topics.Get(topic)
 		gone := t != nil && held[t.ID] != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
 		if gone {
 			r.log.Info("what is here of a partition goes: others have it by now", "partition", logName(topic, n), "brokers", t.Replicas[n].Brokers)
@@ -106,7 +106,7 @@ func (r *replicas) clear(i *meta.Image, held map[meta.UUID]string) error {
 // open opens a partition for its role. One that is damaged, or for which something is lacking, is offline.
 func (r *replicas) open(t *Topic, n int, at control.Partition, role partition.Role) (slot, error) {
 	o := t.options
-	o.Earlier = len(*r.catalog.view.Load()) == 0
+	o.Earlier = r.catalog.view.Load().byName.Len() == 0
 	name := logName(t.Name, n)
 	peers := &partition.Peers{Lag: r.Lag, Ask: func(p *partition.Partition, was partition.Role, isr []int32) {
 		r.Propose(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.Version, ISR: isr}, partition.Lead{Partition: p}.Refused)

@@ -37,7 +37,7 @@ func TestCopiesThatWereMovedAway(t *testing.T) {
 			"back":  {Brokers: []int32{2, 1}, ISR: []int32{2}, Adding: []int32{1}, Leader: 2, Epoch: 3, Version: 4},
 			"stays": {Brokers: []int32{2, 1}, ISR: []int32{2}, Leader: 2, Epoch: 3, Version: 4},
 		} {
-			all = append(all, meta.Place(i.Topics[name].ID, meta.Placed{Replicas: at})...)
+			all = append(all, meta.Place(i.Topics.Get(name).ID, meta.Placed{Replicas: at})...)
 		}
 		return all
 	})

@@ -237,7 +237,7 @@ func TestTopicThatCannotBeOpenedIsTakenBack(t *testing.T) {
 	if !errors.Is(err, engine.ErrFull) {
 		t.Fatalf("%v, want ErrFull", err)
 	}
-	if r.Topic("a") != nil || len(r.store.Image().Topics) != 0 || len(r.store.Image().Deleted) != 0 {
+	if r.Topic("a") != nil || r.store.Image().Topics.Len() != 0 || len(r.store.Image().Deleted) != 0 {
 		t.Error("half a topic is left")
 	}
 	r.wantNames()

@@ -96,7 +96,7 @@ func (u *upkeep) behind() bool { return !u.catalog.progress.reached(u.store.Imag
 // tick has the leaders here look for followers that are behind. Only keepUp calls it.
 func (u *upkeep) tick(now time.Time) {
 	fit, late := u.store.Image().Fit, &u.late
-	for _, t := range *u.catalog.view.Load() {
+	for t := range u.catalog.view.Load().byName.Values() {
 		for n, s := range t.slots {
 			if s.p == nil {
 				continue
@@ -127,7 +127,7 @@ func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 		return err
 	}
 	hold := map[meta.UUID]string{}
-	for _, t := range i.Topics {
+	for t := range i.Topics.Values() {
 		if old := u.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.lacks() {
 			continue
 		}
@@ -174,7 +174,7 @@ func (u *upkeep) end(ctx context.Context, i *meta.Image) error {
 	var gone []meta.UUID
 	names := map[string]bool{}
 	for id, name := range held {
-		if i.ByID[id] == nil {
+		if i.ByID.Get(id) == nil {
 			gone, names[name] = append(gone, id), true
 		}
 	}
@@ -193,11 +193,11 @@ func (u *upkeep) forget(ctx context.Context, i *meta.Image) error {
 		return err
 	}
 	defer u.catalog.give()
-	view := maps.Clone(*u.catalog.view.Load())
+	view := *u.catalog.view.Load()
 	var gone []*Topic
-	for _, t := range view {
-		if i.ByID[t.ID] == nil {
-			delete(view, t.Name)
+	for t := range view.byName.Values() {
+		if i.ByID.Get(t.ID) == nil {
+			view = view.without(t)
 			gone = append(gone, t)
 		}
 	}

@@ -17,7 +17,7 @@ func TestYieldWhileTopicsComeAndGo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown, gone := map[string]*Topic{topic.Name: topic}, map[string]*Topic{}
+	shown, gone := view{}.with(topic), view{}
 	var over atomic.Bool
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -53,8 +53,8 @@ func TestTakes(t *testing.T) {
 	}
 	offline := *topic
 	offline.slots = []slot{{err: engine.ErrCorrupt}}
-	if r.publish(map[string]*Topic{"t": &offline}); r.Takes(at) {
+	if r.publish(view{}.with(&offline)); r.Takes(at) {
 		t.Error("it is offline")
 	}
-	r.publish(map[string]*Topic{"t": topic}) // which is closed in the end
+	r.publish(view{}.with(topic)) // which is closed in the end
 }
