@@ -84,7 +84,7 @@ var plantedDeals = []bug{
 
 // plantedDamage are bugs that only damaged copies, and full disks, can show.
 var plantedDamage = []bug{
-	{"a damaged copy goes that nobody can spare", []edit{{"broker/internal/control/surrender.go", "len(others) >= max(min(r.MinISR(t), len(at.Brokers)-1), 1)", "len(others) >= 0"}}},
+	{"a damaged copy goes that nobody can spare", []edit{{"broker/internal/control/surrender.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
 	{"who has no room is not waited for before the controller has taken him out", []edit{{core,
 		"case !c.role.inSync(b) && !slices.Contains(c.open, b):", "case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.open, b):",
 	}}},

@@ -1,11 +1,12 @@
 package api
 
 import (
+	"errors"
 	"path/filepath"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -16,6 +17,7 @@ func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	denied := r.command(acl.Alter)
+	r.current()
 	resp := new(wire.AlterReplicaLogDirsResponse)
 	for _, dir := range req.Dirs {
 		here := filepath.Clean(dir.Path) == filepath.Clean(r.s.Disk.Dir)
@@ -26,8 +28,7 @@ func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 				if denied != nil {
 					code = r.s.codeOf(denied)
 				} else if here {
-					_, _, err := r.led([]byte(t.Name), wire.UUID{}, false, p, batch.NoEpoch)
-					code = r.s.codeOf(err)
+					code = r.hostsReplica(t.Name, p)
 				}
 				out.Partitions[i] = wire.AlterReplicaLogDirsResponsePartition{PartitionIndex: p, ErrorCode: code}
 			}
@@ -35,4 +36,16 @@ func alterReplicaLogDirs(r *request) (listen.Pending, error) {
 		}
 	}
 	return r.answer(resp), nil
+}
+
+// hostsReplica returns no error if this broker has a replica of the partition, as its leader or as a follower.
+func (r *request) hostsReplica(topic string, index int32) wire.ErrorCode {
+	t, err := r.s.layout.topic([]byte(topic), wire.UUID{}, false)
+	if err == nil {
+		_, err = t.Partition(index)
+	}
+	if errors.Is(err, partition.ErrNotLeader) {
+		return wire.CodeReplicaNotAvailable
+	}
+	return r.s.codeOf(err)
 }

@@ -49,7 +49,7 @@ var clusterDefs = []Def{
 	{Name: "replica.selector.class", Kind: String, Nullable: true, Others: true, Check: oneOfSelectors,
 		Doc: "Set to " + rackSelector + ", consumers that say where they are (client.rack) read from a replica in their own rack (broker.rack) if it is in sync. Otherwise all read from the leader."},
 	{Name: "transaction.state.log.min.isr", Kind: Int, Default: "2", Lo: 1, Hi: maxInt32, Importance: High, Others: true,
-		Doc: "min.insync.replicas of __transaction_state."},
+		Doc: "min.insync.replicas of __transaction_state, unless that topic sets its own."},
 	{Name: "transaction.state.log.replication.factor", Kind: Short, Default: "3", Lo: 1, Hi: math.MaxInt16, Importance: High, Others: true,
 		Doc: "Replicas of __transaction_state, as offsets.topic.replication.factor."},
 	{Name: "unclean.leader.election.enable", Kind: Bool, Default: "false", Dynamic: true, Importance: High, Others: true,

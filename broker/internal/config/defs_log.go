@@ -59,7 +59,7 @@ var logDefs = []Def{
 	{Name: "log.segment.delete.delay.ms", Kind: Long, Default: "60000", Lo: 0, Hi: maxInt64, Dynamic: true, Importance: High, NoEffect: deleteDelay,
 		Doc: "How long the files of deleted segments stay. Default for file.delete.delay.ms of topics."},
 	{Name: "min.insync.replicas", Kind: Int, Default: "1", Lo: 1, Hi: maxInt32, Dynamic: true, Importance: High,
-		Doc: "How many replicas must have a record before acks=all is answered, or all that the topic has if these are fewer."},
+		Doc: "How many replicas must have a record before acks=all is answered, or all that the topic has if these are fewer. If it is not set, __consumer_offsets uses 2."},
 }
 
 // isUnit says that a key only gives another one in another way.

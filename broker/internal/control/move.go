@@ -128,7 +128,7 @@ func (r Rules) Astray(i *meta.Image, most int) (out []Partition) {
 			if at.Leader == meta.NoBroker { // there is nobody to catch up with
 				continue
 			}
-			for _, b := range minus(at.Brokers, at.ISR) {
+			for _, b := range minus(minus(at.Brokers, at.Adding), at.ISR) {
 				behind[b] = true
 			}
 		}
@@ -136,7 +136,7 @@ func (r Rules) Astray(i *meta.Image, most int) (out []Partition) {
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			preferred := at.Brokers[0]
-			if len(out) < most && at.Leader != preferred && at.Leader != meta.NoBroker && !behind[preferred] && c.alive(preferred) {
+			if len(out) < most && at.Leader != preferred && slices.Contains(at.ISR, preferred) && !behind[preferred] && c.alive(preferred) {
 				out = append(out, Partition{t.ID, int32(p)})
 			}
 		}

@@ -61,7 +61,7 @@ func (c *change) settle(t *meta.Topic, old, r meta.Replicas) meta.Replicas {
 	}
 	r.Leader = leader
 	r = finish(r)
-	if r.Eligible = nil; len(r.ISR) < min(c.rules.MinISR(t), len(r.Brokers)) {
+	if r.Eligible = nil; len(r.ISR) < min(c.rules.MinISR(t), r.Factor()) {
 		for _, b := range had {
 			if !slices.Contains(r.ISR, b) && slices.Contains(r.Brokers, b) && !slices.Contains(r.Eligible, b) {
 				r.Eligible = append(r.Eligible, b)
@@ -88,7 +88,9 @@ func (c *change) shut(at meta.Replicas) []int32 {
 
 // Least is how many must be in sync with a partition for new records to count, where its topic wants so many. Who is Eligible may lead, and lacks all
 // that counted after it left: as long as there is one, nothing may.
+// The replication factor caps the result, so a reassignment that adds replicas does not raise it before it completes.
 func Least(at meta.Replicas, minISR int) int {
+	minISR = min(minISR, at.Factor())
 	if len(at.Eligible) > 0 {
 		return max(minISR, len(at.ISR)+1)
 	}
@@ -102,7 +104,7 @@ func (r Rules) Tidy(i *meta.Image) []meta.Change {
 	c := r.on(i)
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
-			if !c.alive(at.Leader) || len(at.Eligible) > 0 && len(at.ISR) > 0 && len(at.ISR) >= r.MinISR(t) {
+			if !c.alive(at.Leader) || len(at.Eligible) > 0 && len(at.ISR) > 0 && len(at.ISR) >= min(r.MinISR(t), at.Factor()) {
 				c.set(t, int32(p), at)
 			}
 		}

@@ -15,7 +15,8 @@ func (r Rules) Spares(i *meta.Image, id int32, p Term) bool {
 	}
 	at, c := t.Replicas[p.Index], r.on(i)
 	others := slices.DeleteFunc(without(at.ISR, id), func(b int32) bool { return !c.alive(b) })
-	return slices.Contains(at.Brokers, id) && len(others) >= max(min(r.MinISR(t), len(at.Brokers)-1), 1)
+	remaining := len(without(minus(at.Brokers, at.Adding), id))
+	return slices.Contains(at.Brokers, id) && len(others) >= max(min(r.MinISR(t), remaining), 1)
 }
 
 // Surrender takes a broker out of those that may lead partitions, so that it can empty its copies of them. The new epoch ends what leaders know of them.

@@ -26,13 +26,14 @@ type cuts struct {
 
 // parted says what brings a copy back to its leader's log; nil when it goes the same way.
 func (s *source) parted(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartition) func() error {
-	start := batch.Offset(in.LogStartOffset)
+	start, reason := batch.Offset(in.LogStartOffset), "the fetch offset is outside the leader's log"
 	switch {
 	case in.Tags.DivergingEpoch != nil:
 		d := partition.Diverged{Epoch: batch.Epoch(in.Tags.DivergingEpoch.Epoch), End: batch.Offset(in.Tags.DivergingEpoch.EndOffset)}
 		if d.Keeps(c.Log(), start, engine.ReplicaOf(c.Log()).Cleaned()) {
-			return func() error { return c.Diverged(epoch, d) }
+			return func() error { return s.truncate(c, epoch, d) }
 		}
+		reason = "the log diverged from the leader's in a range that was deleted or compacted"
 	case in.ErrorCode == wire.CodeNone && len(in.Records) > 0 && c.Blank():
 		return func() error { return c.Begin(epoch) } // then they are sent again: of thousands of copies that would be too much to keep
 	case in.ErrorCode == wire.CodeNone && c.Within(in.Records):
@@ -48,7 +49,33 @@ func (s *source) parted(c *copied, epoch batch.Epoch, in *wire.FetchResponsePart
 	case in.ErrorCode != wire.CodeOffsetOutOfRange:
 		return nil
 	}
-	return func() error { return c.Restart(epoch, start) }
+	return func() error { return s.reset(c, epoch, start, reason) }
+}
+
+// truncate removes the records that the leader does not have, and logs that.
+func (s *source) truncate(c *copied, epoch batch.Epoch, d partition.Diverged) error {
+	end, high := c.Log().EndOffset(), c.HighWatermark()
+	if err := c.Diverged(epoch, d); err != nil || c.Log().EndOffset() == end {
+		return err
+	}
+	reason := "the log diverged from the leader's"
+	if c.Log().EndOffset() < high {
+		reason = "the leader lacks committed records, as after an unclean election"
+	}
+	s.f.states.Change("truncated log", c.Log().Name(), reason, "epoch", epoch, "leader", s.leader,
+		"old_end_offset", end, "end_offset", c.Log().EndOffset(), "old_high_watermark", high, "diverging_epoch", d.Epoch)
+	return nil
+}
+
+// reset empties the log so that it starts at an offset, and logs that.
+func (s *source) reset(c *copied, epoch batch.Epoch, at batch.Offset, reason string) error {
+	start, end := c.Start(), c.Log().EndOffset()
+	if err := c.Restart(epoch, at); err != nil {
+		return err
+	}
+	s.f.states.Change("reset log", c.Log().Name(), reason, "epoch", epoch, "leader", s.leader,
+		"old_start_offset", start, "old_end_offset", end, "start_offset", at)
+	return nil
 }
 
 // bringBack has a copy be worked on before it is asked about again. Callers hold mu.

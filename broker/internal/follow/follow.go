@@ -11,6 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/statelog"
 )
 
 // Options configure Followers. All are required.
@@ -42,6 +43,7 @@ type Followers struct {
 	wg     sync.WaitGroup
 
 	budget   *memory.Budget // of buffers
+	states   *statelog.Logger
 	throttle throttle
 	received atomic.Uint64
 
@@ -54,6 +56,7 @@ type Followers struct {
 // New makes Followers. The caller must call Close.
 func New(o Options) *Followers {
 	f := &Followers{o: o, budget: memory.NewBudget(o.BufferBytes), sources: map[int32]*source{}, of: map[*partition.Partition]*source{}}
+	f.states = statelog.New(o.Logger)
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }
@@ -100,4 +103,5 @@ func (f *Followers) Close() {
 	f.mu.Unlock()
 	f.cancel()
 	f.wg.Wait()
+	f.states.Flush()
 }

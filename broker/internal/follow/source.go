@@ -83,7 +83,9 @@ func (s *source) add(p *partition.Partition, at control.Partition, anew bool) {
 	s.copies[at], s.places[p] = c, at
 	if anew {
 		epoch := p.Epoch()
-		s.bringBack(c, func() error { return c.Restart(epoch, 0) })
+		s.bringBack(c, func() error {
+			return s.reset(c, epoch, 0, "the replica is corrupt or its initial sync was interrupted")
+		})
 		return
 	}
 	s.asking = append(s.asking, c)

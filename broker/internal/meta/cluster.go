@@ -62,6 +62,9 @@ type Replicas struct {
 	Version  int32       // counts all changes (Kafka: partition epoch)
 }
 
+// Factor is the replication factor. A replica that a reassignment is adding counts only when the reassignment completes.
+func (r Replicas) Factor() int { return max(len(r.Brokers)-len(r.Adding), 1) }
+
 // Equal compares all of it.
 func (r Replicas) Equal(o Replicas) bool {
 	return slices.Equal(r.Brokers, o.Brokers) && slices.Equal(r.ISR, o.ISR) && slices.Equal(r.Eligible, o.Eligible) && slices.Equal(r.Adding, o.Adding) &&

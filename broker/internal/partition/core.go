@@ -43,7 +43,18 @@ type follower struct {
 	unfit    bool         // its broker cannot be in sync now: it is going down, or gone
 	keeps    bool         // it has records that were deleted here, and would show them again if it led
 	full     bool         // it has no room for what follows
+	removal  Removal      // why the leader last proposed an ISR without it, in this version of the role
 }
+
+// Removal is why a leader proposes to remove a follower from the ISR.
+type Removal uint8
+
+// The reasons.
+const (
+	NotRemoved Removal = iota
+	Lagging            // it has been behind for longer than Core.Lag
+	Exhausted          // its disk is full, or it is out of file descriptors
+)
 
 // checkLag starts the follower's lag clock when the leader first sees it behind the log end. The time of its last fetch
 // cannot do that: fetches omit idle partitions, and appends carry no time.
@@ -242,6 +253,9 @@ func (c *Core) take(e Take) (resigned bool) {
 	same := c.taken && e.Epoch == c.role.Epoch
 	if !same || e.Version != c.role.Version {
 		c.open = nil // what was asked for before is in this role, or never will be
+		for _, f := range c.followers {
+			f.removal = NotRemoved
+		}
 	}
 	c.role, c.taken, c.asked, c.now = e.Role, true, nil, e.Now
 	if same { // also a follower's leader does not say again how far it has committed, and the log may have been cut since it was asked where it ends
@@ -373,7 +387,11 @@ func (c *Core) shrink(now time.Time) []int32 {
 	}
 	late := func(b int32) bool {
 		f := c.followers[b]
-		return f != nil && f.end < c.end && now.Sub(f.caughtUp) > c.Lag
+		if f == nil || f.end >= c.end || now.Sub(f.caughtUp) <= c.Lag {
+			return false
+		}
+		f.removal = Lagging
+		return true
 	}
 	keep := slices.DeleteFunc(slices.Clone(c.role.ISR), late)
 	spare := len(keep) - c.role.least()
@@ -383,6 +401,7 @@ func (c *Core) shrink(now time.Time) []int32 {
 			return false
 		}
 		spare--
+		f.removal = Exhausted
 		return true
 	})
 	if len(keep) == len(c.role.ISR) {

@@ -88,6 +88,16 @@ func (l Lead) Low(fit Fit) batch.Offset {
 	return l.core.Low(start, fit)
 }
 
+// Removal says why this leader has proposed to remove a follower from the ISR of its current role.
+func (l Lead) Removal(broker int32) Removal {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if f := l.core.followers[broker]; f != nil {
+		return f.removal
+	}
+	return NotRemoved
+}
+
 // Has says whether the disk of a follower holds all below an offset, as far as it has said.
 func (l Lead) Has(broker int32, end batch.Offset) bool {
 	l.mu.Lock()

@@ -58,18 +58,23 @@ func (c *copies) count(t *topics.Topic, i int) *partition.Partition {
 	return p
 }
 
-// underReplicated says whether a replica is not in sync. One that a move has just added is not missed yet, as in Kafka.
+// underReplicated says whether a replica is not in sync.
 func underReplicated(t *topics.Topic, i int, r *partition.Role) bool {
+	return len(r.ISR) < replicaCount(t, i, r)
+}
+
+// replicaCount is the number of replicas, without those that a reassignment is adding and that have not joined the ISR yet.
+func replicaCount(t *topics.Topic, i int, r *partition.Role) (n int) {
 	var adding []int32
 	if i < len(t.Replicas) {
 		adding = t.Replicas[i].Adding
 	}
 	for _, b := range r.Brokers {
-		if !slices.Contains(r.ISR, b) && !slices.Contains(adding, b) {
-			return true
+		if slices.Contains(r.ISR, b) || !slices.Contains(adding, b) {
+			n++
 		}
 	}
-	return false
+	return n
 }
 
 // cluster is what this broker knows of the cluster as a whole.

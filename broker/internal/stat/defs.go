@@ -167,7 +167,7 @@ var Kafka = []*Def{
 	def("kafka_topic_partition_oldest_offset", Gauge, "First offset kept.", "topic", "partition"),
 	def("kafka_topic_partition_leader", Gauge, "Id of the leader.", "topic", "partition"),
 	def("kafka_topic_partition_leader_is_preferred", Gauge, "1 when the leader is the preferred replica.", "topic", "partition"),
-	def("kafka_topic_partition_replicas", Gauge, "Replicas.", "topic", "partition"),
+	def("kafka_topic_partition_replicas", Gauge, "Replicas. One that a reassignment is adding counts once it is in sync.", "topic", "partition"),
 	def("kafka_topic_partition_in_sync_replica", Gauge, "Replicas in sync.", "topic", "partition"),
 	def("kafka_topic_partition_under_replicated_partition", Gauge, "1 when a replica is not in sync.", "topic", "partition"),
 	def("kafka_consumergroup_current_offset", Gauge, "Committed offset.", "consumergroup", "topic", "partition"),

@@ -94,7 +94,7 @@ func (c *Configs) findTopic(name string) (*target, error) {
 	v := c.live.View()
 	return &target{
 		table: config.TopicDefs, own: t.Settings, class: ErrSetting,
-		now: func(name string) config.Value { return v.Topic(t.Settings, name) },
+		now: func(name string) config.Value { return v.Topic(withDefaults(v, t.Topic), name) },
 		check: func(next map[string]string) string {
 			fault := v.CheckTopic(next)
 			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
@@ -103,7 +103,7 @@ func (c *Configs) findTopic(name string) (*target, error) {
 			return fault
 		},
 		set:  func(ctx context.Context, next map[string]string) error { return c.changeTopic(ctx, t, next) },
-		tell: func(names []string) []config.Entry { return v.DescribeTopic(t.Settings, names) },
+		tell: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },
 	}, nil
 }
 

@@ -22,8 +22,16 @@ func (c *Configs) setLive() {
 
 // changeTopic makes new settings of a topic durable, and then true. Callers have the turn.
 func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]string) error {
-	if err := c.store.Topics().Change(ctx, t.ID, next); err != nil || c.catalog.clustered() {
+	if err := c.store.Topics().Change(ctx, t.ID, next); err != nil {
 		return err
+	}
+	for name, why := range fixedForInternal {
+		if value, set := next[name]; t.Internal && set && value != t.Settings[name] {
+			c.log.Warn("setting has no effect on an internal topic", "topic", t.Name, "setting", name, "why", why)
+		}
+	}
+	if c.catalog.clustered() {
+		return nil
 	}
 	return c.follow([]*Topic{t})
 }

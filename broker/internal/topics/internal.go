@@ -2,6 +2,7 @@ package topics
 
 import (
 	"context"
+	"maps"
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -19,6 +20,48 @@ func Factor(v *config.View, t *meta.Topic) int {
 		return v.Int(keys.replicas)
 	}
 	return 0
+}
+
+const minISRKey = "min.insync.replicas"
+
+// withDefaults returns a topic's settings. For an internal topic without its own min.insync.replicas, it adds the default
+// where that is not the broker's min.insync.replicas.
+func withDefaults(v *config.View, t *meta.Topic) map[string]string {
+	var minISR string
+	switch _, own := t.Settings[minISRKey]; {
+	case own:
+		return t.Settings
+	case t.Name == TransactionsTopic:
+		minISR = v.Value("transaction.state.log.min.isr").Raw
+	case t.Name == OffsetsTopic && v.Value(minISRKey).Source == config.Default:
+		minISR = "2" // unless the operator chooses otherwise, committed offsets survive the loss of a disk
+	default:
+		return t.Settings
+	}
+	settings := map[string]string{minISRKey: minISR}
+	maps.Copy(settings, t.Settings)
+	return settings
+}
+
+// describeSettings lists a topic's settings as they are in effect. The default of an internal topic is shown as a default,
+// so that tools do not take it for an override.
+func describeSettings(v *config.View, t *meta.Topic, names []string) []config.Entry {
+	settings := withDefaults(v, t)
+	entries := v.DescribeTopic(settings, names)
+	for i, e := range entries {
+		if e.Name == minISRKey && len(settings) > len(t.Settings) {
+			entries[i].Origin = config.FromDefault
+			entries[i].Synonyms = []config.Synonym{{Name: e.Name, Value: e.Value, Origin: config.FromDefault}}
+		}
+	}
+	return entries
+}
+
+// fixedForInternal are the topic settings that internal topics do not follow, with the reason.
+var fixedForInternal = map[string]string{
+	"flush.messages":   "internal topics are flushed before every acknowledgement",
+	"flush.ms":         "internal topics are flushed before every acknowledgement",
+	"compression.type": "coordinators write uncompressed records",
 }
 
 // Internal says whether a topic is one of the broker's own.

@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/statelog"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -43,7 +44,7 @@ func OpenMember(ctx context.Context, e *engine.Engine, s *meta.Store, live *conf
 	k := newKeeper(c, s, live, log)
 	k.maker, k.elsewhere = &placement{catalog: c, store: s, live: live, notes: k.notes}, m.Create
 	k.upkeep = &upkeep{
-		catalog: c, configs: k.Configs, replicas: &replicas{Member: m, catalog: c, engine: e, live: live, log: log},
+		catalog: c, configs: k.Configs, replicas: &replicas{Member: m, catalog: c, engine: e, live: live, store: s, log: log, states: statelog.New(log)},
 		engine: e, store: s, live: live, log: log, wake: make(chan struct{}, 1),
 	}
 	k.upkeep.replicas.free = k.upkeep.hurry

@@ -66,7 +66,8 @@ func (p *placement) grow(ctx context.Context, old *Topic, total int, assignments
 		if assignments != nil {
 			return assigned(i, old.Partitions, assignments), nil
 		}
-		return control.Place(i, now, total-old.Partitions, len(old.Replicas[0].Brokers), rand.Uint64())
+		factor := len(now.Replicas[0].Brokers) - len(now.Replicas[0].Removing) // the target, during a reassignment
+		return control.Place(i, now, total-old.Partitions, factor, rand.Uint64())
 	})
 	if err != nil {
 		return nil, err

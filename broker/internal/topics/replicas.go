@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/statelog"
 	"github.com/streambus/streambus/engine"
 )
 
@@ -18,7 +19,9 @@ type replicas struct {
 	catalog *Catalog
 	engine  *engine.Engine
 	live    *config.Live
+	store   *meta.Store
 	log     *slog.Logger
+	states  *statelog.Logger
 	free    func() // a copy that could not be left may be
 }
 
@@ -37,6 +40,7 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 		if was.p != nil {
 			r.Leave(was.p, nil)
 			was.p.Close()
+			r.states.Change("deleting replica", logName(t.Name, n), "the partition was reassigned", "epoch", to.Epoch, "replicas", to.Brokers)
 			past := was.traffic()
 			return slot{past: &past}, true, dropLogs(r.engine, t.Name, n, n+1)
 		}
@@ -57,6 +61,7 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 			return was, false, err
 		}
 		moved = true
+		r.logRole(was.p, &unopened, &role)
 	} else {
 		if moved = role.Moved(was.p.Role()); moved && !r.Leave(was.p, r.free) { // whoever it was copied from: nothing of an older epoch may come now
 			was.err = errBeingCut
@@ -64,6 +69,7 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 		}
 		was.err = nil
 		r.catalog.Changes.note(was.p.Role(), &role)
+		r.logRole(was.p, was.p.Role(), &role)
 		was.p.Take(role)
 	}
 	if moved && role.Follows() {

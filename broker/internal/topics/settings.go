@@ -54,12 +54,9 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 	return o
 }
 
-// MinISR is how many replicas of a topic must be in sync, or all where it has fewer. The brokers' own topics are safe on two.
+// MinISR is how many replicas of a topic must be in sync, or all where it has fewer.
 func MinISR(v *config.View, t *meta.Topic) int {
-	if Internal(t.Name) {
-		return 2
-	}
-	return int(v.Topic(t.Settings, "min.insync.replicas").Num)
+	return int(v.Topic(withDefaults(v, t), minISRKey).Num)
 }
 
 // leastInternalBatch is what the broker's own records may need: a group goes into one batch, and a thousand members with many topics take some MiB.

@@ -32,6 +32,8 @@ type upkeep struct {
 	settings map[int32]map[string]string // of brokers, as they are in effect; guarded by the catalog's turn
 	late     lateness                    // keepUp's
 	placed   parade
+
+	staleRoles bool // broker settings have changed, so the min ISR of any partition may have; only make uses it
 }
 
 // again is how long a partition rests that could not be opened for want of something.
@@ -49,6 +51,7 @@ func (u *upkeep) start() {
 func (u *upkeep) stop() {
 	u.cancel()
 	u.wg.Wait()
+	u.replicas.states.Flush()
 }
 
 // keepUp makes what the metadata says so, each time that it says something else.
@@ -128,7 +131,7 @@ func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 	}
 	hold := map[meta.UUID]string{}
 	for t := range i.Topics.Values() {
-		if old := u.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.lacks() {
+		if old := u.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.lacks() && !u.staleRoles {
 			continue
 		}
 		changed = append(changed, t)
@@ -142,6 +145,7 @@ func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 	if err := each(len(changed), atOnce, func(n int) error { return u.place(changed[n]) }); err != nil {
 		return err
 	}
+	u.staleRoles = false
 	u.catalog.progress.turned(i.Index())
 	return nil
 }
@@ -157,7 +161,7 @@ func (u *upkeep) takeSettings(ctx context.Context) error {
 		_ = u.configs.makeUp() // for want of something still: nothing else waits for that
 		return nil
 	}
-	u.settings = now
+	u.settings, u.staleRoles = now, true
 	u.configs.setLive()
 	return u.configs.follow(u.catalog.All())
 }
