@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/topics/admit"
@@ -93,6 +94,17 @@ func describe(v *config.View, t *meta.Topic, slots []slot) *Topic {
 // lacks says that a partition could not be opened, for a reason that may be gone by now.
 func (t *Topic) lacks() bool {
 	return slices.ContainsFunc(t.slots, func(s slot) bool { return s.err != nil && !errors.Is(s.err, engine.ErrCorrupt) })
+}
+
+// staleMinISR says whether an open partition has another min ISR than the settings give it now.
+func (t *Topic) staleMinISR(v *config.View) bool {
+	minISR := MinISR(v, t.Topic)
+	for n, s := range t.slots {
+		if s.p != nil && s.p.Role().MinISR != control.Least(t.Replicas[n], minISR) {
+			return true
+		}
+	}
+	return false
 }
 
 func (t *Topic) close() { closeAll(t.slots) }

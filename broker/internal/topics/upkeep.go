@@ -131,7 +131,7 @@ func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 	}
 	hold := map[meta.UUID]string{}
 	for t := range i.Topics.Values() {
-		if old := u.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.lacks() && !u.staleRoles {
+		if old := u.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.lacks() && !(u.staleRoles && old.staleMinISR(u.live.View())) {
 			continue
 		}
 		changed = append(changed, t)
