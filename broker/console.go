@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -27,8 +26,10 @@ func openConsole(o Options, h *health, s *stat.Gatherer, x *certificate, a *audi
 		return nil, nil
 	}
 	token := o.Config.Value("http.token.file").Raw
-	if _, err := os.ReadFile(token); token != "" && err != nil {
-		return nil, fmt.Errorf("%w: http.token.file: %w", config.ErrInvalid, err)
+	if warning, err := checkHTTPToken(o.Config); err != nil {
+		return nil, err
+	} else if warning != "" {
+		o.Logger.Warn(warning)
 	}
 	certified := o.Config.Bool("http.client.certificates.enable")
 	if !e.Loopback() && !o.Insecure && (token == "" && !certified || e.Name != "HTTPS") {
@@ -61,6 +62,20 @@ func openConsole(o Options, h *health, s *stat.Gatherer, x *certificate, a *audi
 	served := console.Serve(ln, c)
 	o.Logger.Info("health and metrics are served", "http", served.Addr())
 	return served, nil
+}
+
+// checkHTTPToken reads http.token.file. An empty file is only a warning, because a token written later takes effect.
+func checkHTTPToken(c *config.Config) (warning string, err error) {
+	token := console.Token{File: c.Value("http.token.file").Raw}
+	if token.File == "" {
+		return "", nil
+	}
+	if _, err := token.Read(); errors.Is(err, console.ErrEmptyToken) {
+		return "http.token.file: " + err.Error(), nil
+	} else if err != nil {
+		return "", fmt.Errorf("%w: http.token.file: %w", config.ErrInvalid, err)
+	}
+	return "", nil
 }
 
 // consoleTimeout is how long a scrape under way may take when the broker is down.

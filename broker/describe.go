@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -13,7 +14,8 @@ import (
 )
 
 // Describe says in a line for each listener of a configuration where it is, what is spoken there, how clients show who they are, and what they
-// are told. It reads the certificates and opens no port. Warnings are those that a start would log; the error is a certificate that will not do.
+// are told. It reads the files that the settings name and opens no port. Warnings are those that a start would log; the error is a
+// file that would stop the start.
 func Describe(c *config.Config) (lines, warnings []string, err error) {
 	for _, l := range c.Listeners() {
 		spoken := "in the clear"
@@ -37,7 +39,29 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 		lines = append(lines, fmt.Sprintf("listener %s: %s, %s; %s; %s are told %s",
 			l.Name, l.Bind.Addr(), spoken, knows(c, l), told, net.JoinHostPort(hostTold(l), strconv.Itoa(port))))
 	}
-	return lines, warnings, nil
+	more, err := checkFiles(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	return lines, append(warnings, more...), nil
+}
+
+// checkFiles reads the files that a start reads, other than the certificates of the Kafka listeners.
+func checkFiles(c *config.Config) (warnings []string, err error) {
+	checks := []func(*config.Config) (string, error){checkBootstrapUsers}
+	if e, on, _ := c.HTTP(); on {
+		checks = append(checks, checkHTTPToken)
+		if e.Name == "HTTPS" {
+			_, err = loadCertificate(c, config.Listener{Name: httpName, Protocol: config.SASLSSL}, "", time.Now)
+		}
+	}
+	for _, check := range checks {
+		warning, failed := check(c)
+		if err = errors.Join(err, failed); warning != "" {
+			warnings = append(warnings, warning)
+		}
+	}
+	return warnings, err
 }
 
 // knows says how a listener's clients show who they are.

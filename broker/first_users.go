@@ -2,18 +2,53 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/login"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/tools/textfile"
 )
+
+const bootstrapUsersKey = "bootstrap.user.file"
+
+func readBootstrapUsers(path string) (all []meta.ScramUpsert, names []string, err error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %s: %w", config.ErrInvalid, bootstrapUsersKey, err)
+	}
+	if all, names, err = login.ParseUsers(string(text)); err != nil {
+		return nil, nil, fmt.Errorf("%w: %s: %s: %w", config.ErrInvalid, bootstrapUsersKey, path, err)
+	}
+	return all, names, nil
+}
+
+// checkBootstrapUsers reads the file as a first start does. A broker skips the file once users exist, so a problem is
+// only a warning if the data directory or the cluster may have users already.
+func checkBootstrapUsers(c *config.Config) (warning string, err error) {
+	path := c.Value(bootstrapUsersKey).Raw
+	if path == "" {
+		return "", nil
+	}
+	if _, _, err = readBootstrapUsers(path); err == nil {
+		return "", nil
+	}
+	_, statErr := os.Stat(filepath.Join(c.DataDir(), "commit"))
+	if firstStart := c.DataDir() == "" || errors.Is(statErr, fs.ErrNotExist); firstStart && len(c.Servers()) == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("the broker starts only if users exist already: %v", err), nil
+}
 
 // makeFirst makes the users of bootstrap.user.file where nobody can log in yet. A file that is not needed is not opened: a secret that was mounted for the
 // first start may be gone.
 func (l *logins) makeFirst(ctx context.Context) error {
-	const key = "bootstrap.user.file"
+	const key = bootstrapUsersKey
 	name := l.config.Value(key).Raw
 	if name == "" {
 		return nil
@@ -22,14 +57,9 @@ func (l *logins) makeFirst(ctx context.Context) error {
 		l.logger.Info("there are users already: "+key+" is not read", "file", name)
 		return nil
 	}
-	f, err := os.Open(name)
+	all, names, err := readBootstrapUsers(name)
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w", config.ErrInvalid, key, err)
-	}
-	defer f.Close()
-	all, names, err := login.ReadUsers(f)
-	if err != nil {
-		return fmt.Errorf("%w: %s: %s: %w", config.ErrInvalid, key, name, err)
+		return err
 	}
 	made, err := l.users.FirstUsers(ctx, all)
 	switch {

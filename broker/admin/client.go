@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/tools/textfile"
 	"github.com/streambus/streambus/wire/bearer"
 	"github.com/streambus/streambus/wire/scram"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -117,7 +117,7 @@ func (o *Options) security() (opts []kgo.Opt, err error) {
 	if o.TLS || o.CAFile != "" || o.CertFile != "" || o.ServerName != "" {
 		conf := &tls.Config{ServerName: o.ServerName}
 		if o.CAFile != "" {
-			pem, err := os.ReadFile(o.CAFile)
+			pem, err := textfile.Read(o.CAFile)
 			if err != nil {
 				return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 			}
@@ -127,7 +127,7 @@ func (o *Options) security() (opts []kgo.Opt, err error) {
 			}
 		}
 		if o.CertFile != "" {
-			pair, err := tls.LoadX509KeyPair(o.CertFile, o.KeyFile)
+			pair, err := loadKeyPair(o.CertFile, o.KeyFile)
 			if err != nil {
 				return nil, fmt.Errorf("%w: client certificate: %w", ErrOptions, err)
 			}
@@ -175,12 +175,26 @@ func (o *Options) password() (string, error) {
 	if o.User == "" || o.PasswordFile == "" {
 		return "", fmt.Errorf("%w: SASL needs a user and a file with the password", ErrOptions)
 	}
-	b, err := os.ReadFile(o.PasswordFile)
+	password, err := textfile.FirstLine(o.PasswordFile)
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	line, _, _ := strings.Cut(string(b), "\n")
-	return strings.TrimSuffix(line, "\r"), nil
+	if password == "" {
+		return "", fmt.Errorf("%w: %s: the first line is empty; it must be the password", ErrOptions, o.PasswordFile)
+	}
+	return password, nil
+}
+
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := textfile.Read(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := textfile.Read(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 // within bounds one call.

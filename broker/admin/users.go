@@ -112,7 +112,27 @@ func (c *Client) DeleteUser(ctx context.Context, user string) error {
 	return c.alterUsers(ctx, "delete "+user, del, nil)
 }
 
+// alterUsers applies the changes to one user's credentials, atomically if the cluster allows it. Apache Kafka rejects a
+// request that names a user twice, even for different mechanisms, so it gets one request for each mechanism.
 func (c *Client) alterUsers(ctx context.Context, what string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
+	err := c.alterCredentials(ctx, what, del, set)
+	if !errors.Is(err, kerr.DuplicateResource) {
+		return err
+	}
+	for i, d := range del {
+		if err := c.alterCredentials(ctx, what+" for "+d.Mechanism.String(), del[i:i+1], nil); err != nil {
+			return err
+		}
+	}
+	for i, s := range set {
+		if err := c.alterCredentials(ctx, what+" for "+s.Mechanism.String(), nil, set[i:i+1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Client) alterCredentials(ctx context.Context, what string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
 	ctx, done := c.within(ctx)
 	defer done()
 	all, err := c.kadm.AlterUserSCRAMs(ctx, del, set)

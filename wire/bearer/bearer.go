@@ -3,22 +3,49 @@ package bearer
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
+	"github.com/streambus/streambus/tools/textfile"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
 
+// ErrRejected reports that the broker did not accept the token.
+var ErrRejected = errors.New("the broker rejected the OAuth token")
+
 // File logs in with the token that is in a file at that moment.
 func File(name string) sasl.Mechanism {
-	return oauth.Oauth(func(context.Context) (oauth.Auth, error) {
+	return mechanism{name, oauth.Oauth(func(context.Context) (oauth.Auth, error) {
 		token, err := Read(name)
 		return oauth.Auth{Token: token}, err
-	})
+	})}
+}
+
+// mechanism is franz-go's, except that it explains a rejection, which franz-go reports as "unexpected data".
+type mechanism struct {
+	file string
+	sasl.Mechanism
+}
+
+func (m mechanism) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+	_, first, err := m.Mechanism.Authenticate(ctx, host)
+	return m, first, err
+}
+
+// Challenge implements sasl.Session. The response is empty on success and a JSON error otherwise (RFC 7628, 3.2.2).
+func (m mechanism) Challenge(response []byte) (done bool, next []byte, err error) {
+	if len(response) == 0 {
+		return true, nil, nil
+	}
+	var failure struct{ Status string }
+	if json.Unmarshal(response, &failure) != nil || failure.Status == "" {
+		failure.Status = "unknown"
+	}
+	return false, nil, fmt.Errorf("%w in %s (status %.40q): check its expiry, issuer and audience; the broker's log has the reason",
+		ErrRejected, m.file, failure.Status)
 }
 
 // most is how long a token may be. Kafka's brokers take less.
@@ -26,15 +53,14 @@ const most = 1 << 20
 
 // Read gives the token in a file. Errors never have what is in it.
 func Read(name string) (string, error) {
-	f, err := os.Open(name)
+	b, err := textfile.Read(name)
 	if err != nil {
 		return "", fmt.Errorf("the token for the login: %w", err)
 	}
-	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, most))
 	token := strings.TrimSpace(string(b))
 	switch {
-	case err != nil:
+	case len(token) > most:
+		err = errors.New("the token is larger than 1 MiB")
 	case token == "":
 		err = errors.New("the file is empty")
 	case strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):

@@ -1,6 +1,7 @@
 package bearer
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,5 +29,28 @@ func TestFile(t *testing.T) {
 	}
 	if _, _, err := File(name+"2").Authenticate(t.Context(), ""); err == nil || !strings.Contains(err.Error(), "no such file") {
 		t.Error(err)
+	}
+}
+
+func TestByteOrderMark(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(name, []byte("\ufeffa.b.c\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if token, err := Read(name); token != "a.b.c" || err != nil {
+		t.Errorf("%q, %v", token, err)
+	}
+}
+
+func TestRejectionIsExplained(t *testing.T) {
+	m := mechanism{file: "token.jwt"}
+	if done, _, err := m.Challenge(nil); !done || err != nil {
+		t.Errorf("an empty response: %t, %v", done, err)
+	}
+	for response, status := range map[string]string{`{"status":"invalid_token"}`: "invalid_token", "{": "unknown"} {
+		done, _, err := m.Challenge([]byte(response))
+		if done || !errors.Is(err, ErrRejected) || !strings.Contains(err.Error(), `token.jwt (status "`+status) {
+			t.Errorf("%s: %t, %v", response, done, err)
+		}
 	}
 }

@@ -141,6 +141,7 @@ func tellSystemd(log *slog.Logger, state string) {
 // hint adds what to do about a data directory that cannot be used.
 func hint(err error, dir string) error {
 	switch {
+	case errors.Is(err, config.ErrInvalid): // a file that a setting names, not the data directory
 	case errors.Is(err, engine.ErrLocked):
 		return fmt.Errorf("%w; stop that process, or choose another directory with --data-dir: two brokers cannot share one", err)
 	case errors.Is(err, fs.ErrNotExist):

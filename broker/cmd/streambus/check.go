@@ -18,7 +18,7 @@ func checkCommand() *cobra.Command {
 		Use:   "check [FILE]",
 		Short: "Say whether a broker could be started with a configuration; exit 78 if not",
 		Long: `Say whether a broker could be started with a configuration: what is wrong, what is missing, and what has no effect. The environment
-(STREAMBUS_NUM_PARTITIONS) counts as it does for a broker. Certificates are read; no port is opened and nothing is written.`,
+(STREAMBUS_NUM_PARTITIONS) counts as it does for a broker. Certificates and other files are read; no port is opened and nothing is written.`,
 		Example: "  streambus config check streambus.yaml\n  streambus config check server.properties --set num.partitions=3",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -1,18 +1,14 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"io"
 	"os"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/textfile"
 )
 
 func userCommand() *cobra.Command {
@@ -51,14 +47,13 @@ A terminal is asked for the password, and --password-file reads it from a file. 
 func (p *passwords) read(c *cobra.Command, user string) (password string, made bool, err error) {
 	switch {
 	case p.file == "-":
-		password, err = firstLine(c.InOrStdin())
-	case p.file != "":
-		f, ferr := os.Open(p.file)
-		if ferr != nil {
-			return "", false, fmt.Errorf("%w: --password-file: %w", errUsage, ferr)
+		if password, err = textfile.ReadLine(c.InOrStdin()); err != nil {
+			return "", false, fmt.Errorf("%w: --password-file -: %w", errUsage, err)
 		}
-		defer f.Close()
-		password, err = firstLine(f)
+	case p.file != "":
+		if password, err = textfile.FirstLine(p.file); err != nil {
+			return "", false, fmt.Errorf("%w: --password-file: %w", errUsage, err)
+		}
 	case isTerminal(os.Stdin):
 		if password, err = askPassword(c, "new password of "+user+" (empty: one is made): "); err == nil && password != "" {
 			var again string
@@ -76,21 +71,6 @@ func (p *passwords) read(c *cobra.Command, user string) (password string, made b
 		err = fmt.Errorf("%w: --password-file %s: the first line is empty; it must be the password", errUsage, p.file)
 	}
 	return password, false, err
-}
-
-// marks begin the files of some editors. As a part of a password they would keep every application out that has only what can be seen.
-var marks = []string{"\ufeff", "\xff\xfe", "\xfe\xff"}
-
-// firstLine reads a password, which may be the whole of a file without a line's end.
-func firstLine(r io.Reader) (string, error) {
-	line, err := bufio.NewReader(io.LimitReader(r, 64<<10)).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("read the password: %w", err)
-	}
-	if slices.ContainsFunc(marks, func(m string) bool { return strings.HasPrefix(line, m) }) {
-		return "", fmt.Errorf("%w: the password's file begins with a byte-order mark, which nobody could type: save it as UTF-8 without one", errUsage)
-	}
-	return strings.TrimRight(line, "\r\n"), nil
 }
 
 func (p *passwords) set(r *remote, isNew bool) func(*cobra.Command, []string) error {

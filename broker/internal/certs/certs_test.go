@@ -82,6 +82,9 @@ func TestWhatPeopleBring(t *testing.T) {
 		"a request":                  {files: Files{Identity: from("rsa.csr.pem", "rsa.key")}, refused: "holds a private key and a certificate request, but no certificate"},
 		"another's key":              {files: Files{Identity: from("rsa.pem", "ca.key")}, refused: "does not belong to CN=broker.example,O=Example,C=XX"},
 		"two keys":                   {files: Files{Identity: from("rsa.pem", "rsa.key", "ca.pem", "ca.key")}, refused: "2 private keys; leave one"},
+		"two keys in PKCS#12":        {files: Files{Identity: from("two-keys.p12"), Secrets: secret}, refused: "-srcalias ALIAS"},
+		"CR line endings":            {files: Files{Identity: written(t, strings.ReplaceAll(key+chain, "\n", "\r"))}},
+		"concatenated marks":         {files: Files{Identity: written(t, "\ufeff"+key+"\ufeff"+chain)}},
 		"the type is another":        {files: Files{Identity: from("openssl.p12"), Secrets: secret, Format: "PEM"}, refused: "openssl.p12 is PKCS12, and its type is said to be PEM"},
 		"no such file":               {files: Files{Identity: from("nowhere.pem")}, refused: "testdata/nowhere.pem cannot be read: no such file"},
 		"a folder":                   {files: Files{Identity: from("../testdata")}, refused: "is a folder"},
@@ -248,6 +251,8 @@ func TestRules(t *testing.T) {
 		{"RULE:(.)(.)(.*)/$21/", "abc", "b1"}, // there is no group 21
 		{"RULE:^CN=(.*?)/$1/", name, "Ann.Lee,OU=data,O=Example,C=DE"},
 		{`RULE:a\/b/c\/d/`, "a/b", "c/d"},
+		{"RULE:^CN=(?<name>[^,]+),OU=(?<unit>[^,]+).*$/${unit}-${name}-$1/L", name, "data-ann.lee-ann.lee"},
+		{`RULE:(?<name>.*)/\${name}/`, "a", "${name}"},
 		{"RULE:OU=data/x/", name, "(none)"}, // it must be the whole name
 		{"RULE:CN=admin/admin/", "CN=admin2", "(none)"},
 		{"RULE:CN=admin/admin/", `CN=x,OU=CN\=admin`, "(none)"},
@@ -268,6 +273,7 @@ func TestRules(t *testing.T) {
 	}
 	for bad, why := range map[string]string{
 		"RULE:a": "must be", "default": "must be", "RULE:(?=x)/y/": "look-ahead", "DEFAULT DEFAULT": "separated by commas", "RULE:a/b/X": "separated by commas",
+		"RULE:(?<name>.*)/${nmae}/": `no group named "nmae"`, "RULE:(.*)/${1}/": `no group named "1"`, "RULE:(?<name>.*)/${name/": "closing brace",
 	} {
 		if _, err := ParseRules(bad); err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v, want %q", bad, err, why)

@@ -138,6 +138,9 @@ func parseRule(s string) (r rule, rest string, err error) {
 	if r.pattern, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
 		return r, "", fmt.Errorf("%q: %w (look-ahead and references back, which Java has, are not taken)", pattern, err)
 	}
+	if _, err := expand(r.to, r.pattern, make([]string, r.pattern.NumSubexp()+1)); err != nil {
+		return r, "", fmt.Errorf("%q: %w", r.text, err)
+	}
 	return r, body, nil
 }
 
@@ -171,7 +174,7 @@ func (r Rules) Apply(name string) (user, by string, ok bool) {
 		if groups == nil {
 			continue
 		}
-		user = fill(x.to, groups)
+		user, _ = expand(x.to, x.pattern, groups) // parseRule has checked the group names
 		if x.change != nil {
 			user = x.change(user)
 		}
@@ -196,13 +199,26 @@ func (r Rules) User(c *tls.ConnectionState) (string, error) {
 	return user, nil
 }
 
-// fill puts groups in for $1 and the like. As in Java a number ends where no group has a longer one; a $ before no group stands for itself.
-func fill(to string, groups []string) string {
+// expand substitutes the pattern's groups for $1 and ${name} in a replacement. As in Java, a number ends where no group
+// has a longer one. As in Kafka, a $ before a number that is no group is literal. An unknown name is an error.
+func expand(to string, pattern *regexp.Regexp, groups []string) (string, error) {
 	var out strings.Builder
 	for i := 0; i < len(to); i++ {
 		if to[i] == '\\' && i+1 < len(to) {
 			i++
 			out.WriteByte(to[i])
+			continue
+		}
+		if rest, named := strings.CutPrefix(to[i:], "${"); named {
+			name, _, closed := strings.Cut(rest, "}")
+			n := pattern.SubexpIndex(name)
+			if !closed {
+				return "", errors.New("the replacement has ${ without a closing brace")
+			} else if n < 0 {
+				return "", fmt.Errorf("the pattern has no group named %q: write (?<name>...) for ${name}, or $1 for the first group", name)
+			}
+			out.WriteString(groups[n])
+			i += len("${") + len(name)
 			continue
 		}
 		n, end := 0, i+1
@@ -217,5 +233,5 @@ func fill(to string, groups []string) string {
 		out.WriteString(groups[n])
 		i = end - 1
 	}
-	return out.String()
+	return out.String(), nil
 }

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/tools/textfile"
 	"software.sslmate.com/src/go-pkcs12"
 )
 
@@ -100,11 +101,13 @@ func (p *pile) bytes(b []byte, s Source, secret Secrets, trust bool) error {
 		return p.keyStore(b, s, secret)
 	case b[0] == 0x30:
 		return p.der(b, s, secret)
-	case bytes.HasPrefix(b, []byte("\xff\xfe")), bytes.HasPrefix(b, []byte("\xfe\xff")):
-		return errors.New("is UTF-16, which some editors call Unicode: save it as UTF-8")
 	}
 	p.format = "PEM"
-	return p.pem(b, s, secret)
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return fmt.Errorf("is neither PEM nor PKCS#12: %w", err)
+	}
+	return p.pem(text, s, secret)
 }
 
 // isPKCS12 says whether DER begins as a PFX does, with version 3.
@@ -122,6 +125,10 @@ func (p *pile) keyStore(b []byte, s Source, secret Secrets) error {
 		if certs, other := pkcs12.DecodeTrustStore(b, secret.Store); other == nil {
 			p.certs = append(p.certs, certs...)
 			return nil // no key: what is missing is said of all together
+		}
+		if strings.Contains(err.Error(), "exactly one key bag") { // the library has no error value for it
+			return fmt.Errorf("holds more than one private key; list the aliases with `keytool -list -keystore %[1]s`, and copy "+
+				"the broker's to a new store: keytool -importkeystore -srckeystore %[1]s -srcalias ALIAS -destkeystore broker.p12", word(s.Path))
 		}
 		return storeError(err, secret)
 	}
@@ -189,7 +196,7 @@ var known = map[string]string{
 
 func (p *pile) pem(b []byte, s Source, secret Secrets) error {
 	found := false
-	for rest := bytes.TrimPrefix(b, []byte("\xef\xbb\xbf")); ; {
+	for rest := b; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
 			break
@@ -307,12 +314,10 @@ func (s Secrets) with(file string) (Secrets, error) {
 	if file == "" {
 		return s, nil
 	}
-	b, err := os.ReadFile(file)
-	if err != nil {
+	var err error
+	if s.Key, err = textfile.FirstLine(file); err != nil {
 		return s, fmt.Errorf("the password's file cannot be read: %w", err)
 	}
-	line, _, _ := strings.Cut(string(b), "\n")
-	s.Key = strings.TrimRight(line, "\r")
 	if s.Store == "" {
 		s.Store = s.Key
 	}

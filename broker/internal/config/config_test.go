@@ -77,6 +77,8 @@ func TestMessagesAreGolden(t *testing.T) {
 		{"two dirs", "", "", []string{"log.dirs=/a,/b"}, nil, `--set: log.dirs = "/a,/b": one data directory is served yet: name one; several disks can be joined below it (RAID, LVM)`},
 		{"across", "", "", []string{"group.min.session.timeout.ms=9", "group.max.session.timeout.ms=8"}, nil,
 			`group.min.session.timeout.ms = 9 (--set) is above group.max.session.timeout.ms = 8 (--set)`},
+		{"second document", "s.yaml", "node.id: 1\n---\nnum.partitions: 2\n", nil, nil,
+			`s.yaml:2: a second YAML document starts here, and the file must be a single document: remove the "---" line`},
 		{"all faults at once", "s.properties", "nod.id=1\nnum.partitions=0\n", nil, nil,
 			"s.properties:1: unknown key \"nod.id\"; did you mean \"node.id\"?\n  s.properties:2: num.partitions = \"0\": it must be a whole number from 1 to 10000"},
 	}
@@ -185,7 +187,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"byte-order mark": {"s.properties", "\ufeff" + text}, "CRLF": {"s.properties", strings.ReplaceAll(text, "\n", "\r\n")},
 		"CR": {"s.properties", strings.ReplaceAll(text, "\n", "\r")}, "Latin-1": {"s.properties", latin1}, "capitals": {"SERVER.PROPERTIES", text},
 		"another name": {"server.conf", text}, "appended": {"s.properties", "node.id=1\n" + text},
-		"YAML with a mark": {"s.yaml", "\ufeffnode.id: 7\r\nlog.dirs: /data\r\n"}, "YAML by another name": {"streambus.conf", "# a=b\nnode.id: 7\nlog.dirs: /data\n"},
+		"YAML with empty documents": {"s.yaml", "---\n# header\n---\nnode.id: 7\rlog.dirs: /data\n---\n"},
+		"YAML with a mark":          {"s.yaml", "\ufeffnode.id: 7\r\nlog.dirs: /data\r\n"}, "YAML by another name": {"streambus.conf", "# a=b\nnode.id: 7\nlog.dirs: /data\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, err := Load(Sources{File: write(t, f.file, f.text)})

@@ -12,15 +12,6 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// textOf takes a byte-order mark off a file, which Windows' editors write, and refuses UTF-16.
-func textOf(b []byte) (text []byte, fault string) {
-	b = bytes.TrimPrefix(b, []byte("\xef\xbb\xbf"))
-	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) || bytes.IndexByte(b, 0) >= 0 {
-		return nil, "it is not UTF-8, but probably UTF-16, which some editors call Unicode: save it as UTF-8"
-	}
-	return b, ""
-}
-
 // isProperties says whether a file is Java's rather than YAML: by its name or, where that says neither, by its first line that says something.
 func isProperties(path string, b []byte) bool {
 	switch strings.ToLower(filepath.Ext(path)) {
@@ -47,21 +38,27 @@ func readYAML(path string, b []byte) (entries []entry, faults []string) {
 			return nil, []string{fmt.Sprintf("%s:%d: it is not UTF-8: save it as UTF-8", path, at)}
 		}
 	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal(b, &doc); err != nil && !errors.Is(err, io.EOF) {
-		return nil, []string{fmt.Sprintf("%s: not YAML: %s%s", path, strings.TrimPrefix(err.Error(), "yaml: "), indentedByTab(b))}
-	}
-	if len(doc.Content) == 0 {
-		return nil, nil
-	}
 	w := yamlWalk{path: path}
-	root := doc.Content[0]
-	if root.Kind != yaml.MappingNode && root.Tag != "!!null" {
-		w.fault(root, "the file must hold key: value pairs")
-	} else {
-		w.mapping("", root, 0)
+	for decoder, seen := yaml.NewDecoder(bytes.NewReader(b)), false; ; {
+		var doc yaml.Node
+		if err := decoder.Decode(&doc); errors.Is(err, io.EOF) {
+			return w.entries, w.faults
+		} else if err != nil {
+			return nil, []string{fmt.Sprintf("%s: not YAML: %s%s", path, strings.TrimPrefix(err.Error(), "yaml: "), indentedByTab(b))}
+		}
+		if len(doc.Content) == 0 || doc.Content[0].Tag == "!!null" {
+			continue
+		}
+		switch root := doc.Content[0]; {
+		case seen:
+			w.fault(&doc, `a second YAML document starts here, and the file must be a single document: remove the "---" line`)
+		case root.Kind != yaml.MappingNode:
+			w.fault(root, "the file must hold key: value pairs")
+		default:
+			w.mapping("", root, 0)
+		}
+		seen = true
 	}
-	return w.entries, w.faults
 }
 
 // indentedByTab names the first line that a tab indents, which YAML does not take.

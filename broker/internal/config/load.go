@@ -3,10 +3,11 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/streambus/streambus/tools/textfile"
 )
 
 // Default is the Source of a Value that nobody has set.
@@ -101,14 +102,12 @@ func (l *loader) fault(format string, args ...any) {
 }
 
 func (l *loader) file(path string) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		l.fault("cannot read the configuration file: %v", err)
+	b, err := textfile.Read(path)
+	if errors.Is(err, textfile.ErrEncoding) {
+		l.fault("%v", err)
 		return
-	}
-	b, fault := textOf(b)
-	if fault != "" {
-		l.fault("%s: %s", path, fault)
+	} else if err != nil {
+		l.fault("cannot read the configuration file: %v", err)
 		return
 	}
 	if !isProperties(path, b) {

@@ -3,12 +3,15 @@ package console
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"errors"
+	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"runtime/debug"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/tools/textfile"
 )
 
 // Token is what whoever wants more than a probe has to show: the first line of a file, which is read for each request, so that a new one counts at
@@ -20,16 +23,26 @@ func (o Options) trusts(r *http.Request) bool {
 	return o.Token.File == "" && o.Knows == nil || o.Token.good(r) || o.Knows != nil && o.Knows(r)
 }
 
+// ErrEmptyToken reports a token file whose first line is blank.
+var ErrEmptyToken = errors.New("the first line is empty, so no token is accepted")
+
+// Read returns the current token. Errors: ErrEmptyToken, or those of textfile.FirstLine.
+func (t Token) Read() (string, error) {
+	line, err := textfile.FirstLine(t.File)
+	if line = strings.TrimSpace(line); err == nil && line == "" {
+		err = fmt.Errorf("%s: %w", t.File, ErrEmptyToken)
+	}
+	return line, err
+}
+
 // good says that a request has shown the token. A file that cannot be read, or is empty, lets nobody in.
 func (t Token) good(r *http.Request) bool {
 	if t.File == "" {
 		return false
 	}
-	b, err := os.ReadFile(t.File)
-	line, _, _ := strings.Cut(string(b), "\n")
-	want := strings.TrimSpace(line)
+	want, err := t.Read()
 	word, shown, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if err != nil || want == "" || !strings.EqualFold(word, "Bearer") {
+	if err != nil || !strings.EqualFold(word, "Bearer") {
 		return false
 	}
 	a, b2 := sha256.Sum256([]byte(want)), sha256.Sum256([]byte(strings.TrimSpace(shown)))

@@ -1,27 +1,21 @@
 package login
 
 import (
-	"bufio"
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// ReadUsers reads lines of NAME:PASSWORD, and makes what is kept of each password, for both of SCRAM's mechanisms. A password may have colons and
+// ParseUsers parses lines of NAME:PASSWORD, and makes what is kept of each password, for both of SCRAM's mechanisms. A password may have colons and
 // blanks. Empty lines and those that begin with # count for nothing. Errors name a line by its number, for it may hold a password.
-func ReadUsers(r io.Reader) (all []meta.ScramUpsert, names []string, err error) {
+func ParseUsers(text string) (all []meta.ScramUpsert, names []string, err error) {
 	seen := map[string]bool{}
-	lines := bufio.NewScanner(r)
-	for n := 1; lines.Scan(); n++ {
-		line := strings.TrimSuffix(lines.Text(), "\r")
-		if n == 1 {
-			line = strings.TrimPrefix(line, "\ufeff") // of an editor on Windows
-		}
+	for i, line := range strings.Split(text, "\n") {
+		n := i + 1
 		if strings.TrimSpace(line) == "" || line[0] == '#' {
 			continue
 		}
@@ -40,9 +34,6 @@ func ReadUsers(r io.Reader) (all []meta.ScramUpsert, names []string, err error) 
 			all = append(all, u)
 		}
 		seen[name], names = true, append(names, name)
-	}
-	if lines.Err() != nil {
-		return nil, nil, lines.Err()
 	}
 	if len(all) == 0 {
 		return nil, nil, errors.New("it names nobody: each line must be NAME:PASSWORD")

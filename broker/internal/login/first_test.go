@@ -9,7 +9,7 @@ import (
 
 // TestFirstUsers: what a file says is who can log in, by each mechanism; what is wrong with it is said without a password.
 func TestFirstUsers(t *testing.T) {
-	all, names, err := ReadUsers(strings.NewReader("\ufeff# first\r\nalice:wonder:land \r\n\r\n bob:builder"))
+	all, names, err := ParseUsers("# first\nalice:wonder:land \n\n bob:builder")
 	if err != nil || strings.Join(names, ",") != "alice,bob" {
 		t.Fatal(names, err)
 	}
@@ -29,16 +29,15 @@ func TestFirstUsers(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"":                         "it names nobody",
-		"\n#alice:secret\n":        "it names nobody",
-		"alice:x\nsecret\n":        "line 2 must be NAME:PASSWORD",
-		"alice:\n":                 "line 1 must be NAME:PASSWORD",
-		":secret":                  "line 1 must be NAME:PASSWORD",
-		"alice:secret\x00secret":   "line 1 must be NAME:PASSWORD",
-		"alice:a\nalice:secret":    `line 2 names "alice" again`,
-		strings.Repeat("a", 1<<17): "token too long",
+		"":                       "it names nobody",
+		"\n#alice:secret\n":      "it names nobody",
+		"alice:x\nsecret\n":      "line 2 must be NAME:PASSWORD",
+		"alice:\n":               "line 1 must be NAME:PASSWORD",
+		":secret":                "line 1 must be NAME:PASSWORD",
+		"alice:secret\x00secret": "line 1 must be NAME:PASSWORD",
+		"alice:a\nalice:secret":  `line 2 names "alice" again`,
 	} {
-		if _, _, err := ReadUsers(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
+		if _, _, err := ParseUsers(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%.20q: %v, want %q", text, err, want)
 		}
 	}

@@ -43,6 +43,8 @@ openssl pkcs12 -export -nokeys -in ca.pem -passout pass:secret -out certs-only.p
 keytool -importkeystore -srckeystore openssl.p12 -srcstorepass secret -destkeystore keytool.jks -deststorepass secret
 keytool -importkeystore -srckeystore openssl.p12 -srcstorepass secret -destkeystore real.jks -deststoretype JKS -deststorepass secret
 keytool -importkeystore -srckeystore openssl.p12 -srcstorepass secret -destkeystore real.jceks -deststoretype JCEKS -deststorepass secret
+cp keytool.jks two-keys.p12
+keytool -genkeypair -alias second -keyalg EC -dname CN=second -keystore two-keys.p12 -storepass secret
 keytool -importcert -noprompt -alias ca -file ca.pem -keystore truststore.jks -storepass secret
 
 java -Dstdout.encoding=UTF-8 -Dfile.encoding=UTF-8 -Dsun.stdout.encoding=UTF-8 Names.java >names.txt # as Java writes the names of certificates
