@@ -170,8 +170,10 @@ func codeOf(markdown string) string {
 	return strings.Join(code, "\n")
 }
 
-// TestWorkflowsGo: every workflow takes its Go version from go.mod.
+// TestWorkflowsGo: every workflow uses the newest patch release of the Go version in go.mod. With go-version-file, setup-go would install
+// exactly the patch release named there, without later security fixes.
 func TestWorkflowsGo(t *testing.T) {
+	minor := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(text(t, "../go.mod"))[1]
 	seen := 0
 	err := filepath.WalkDir("../.github/workflows", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -179,8 +181,8 @@ func TestWorkflowsGo(t *testing.T) {
 		}
 		seen++
 		s := text(t, name)
-		if strings.Count(s, "actions/setup-go@") != strings.Count(s, "go-version-file: go.mod") {
-			t.Errorf("%s: a step sets up another Go than go.mod says", name)
+		if strings.Count(s, "actions/setup-go@") != strings.Count(s, "go-version: "+minor+".x\n          check-latest: true") {
+			t.Errorf("%s: a step does not set up the newest Go %s", name, minor)
 		}
 		return nil
 	})

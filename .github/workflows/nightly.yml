@@ -19,7 +19,8 @@ jobs:
           fetch-depth: 0 # TestMixedVersions builds an earlier release from the history
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
       - run: sudo -E env "PATH=$PATH" make test-nightly
 
@@ -30,7 +31,8 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
       - run: make test-race TEST_NIGHTLY=1
 
   # A job may take six hours, which the default sizes exceed.
@@ -41,7 +43,8 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
       - run: sudo -E env "PATH=$PATH" .ci/install e2e
       - run: >-
           sudo -E env "PATH=$PATH" make crash CRASH_STATES=200000 LACKS=20000 KILLS=1000 POWERCUTS=20 FILLS=20
@@ -59,7 +62,8 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-clients PEER=${{ matrix.peer }}
 
@@ -70,7 +74,8 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
       - run: sudo -E env "PATH=$PATH" .ci/install e2e clients
       - run: sudo -E env "PATH=$PATH" make test-docs
 
@@ -81,7 +86,8 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x
+          check-latest: true
       - run: make demo
       - uses: actions/upload-artifact@v4
         if: always()
