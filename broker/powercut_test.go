@@ -208,11 +208,15 @@ func cutTransaction(ctx context.Context, t *testing.T, c *kgo.Client, n int64) o
 		}
 		return unknown
 	}
+	listed, err := kadm.NewClient(c).ListTopics(ctx, "in")
+	if err != nil {
+		return unknown
+	}
 	commit := kmsg.NewTxnOffsetCommitRequest()
 	commit.TransactionalID, commit.ProducerID, commit.ProducerEpoch, commit.Group, commit.Generation = "cut", id, epoch, "copy", -1
 	p := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	p.Offset = n + 1
-	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
+	commit.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "in", TopicID: listed["in"].ID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{p}}}
 	committing, err := commit.RequestWith(ctx, c)
 	if err != nil {
 		return unknown

@@ -150,6 +150,26 @@ func TestBytesHaveAQuota(t *testing.T) {
 	}
 }
 
+// TestFetchIsLimitedToTheQuotaWindow: at 1,000 bytes/s a response holds the ten seconds of the default window, however much is asked for.
+func TestFetchIsLimitedToTheQuotaWindow(t *testing.T) {
+	t.Parallel()
+	c := dial(t, start(t, memDir(t)).addr)
+	c.create("t", 1)
+	records := built(-1, 0, 0, strings.Repeat("x", 3000))
+	for range 20 {
+		c.call(9, produceRequest("t", 0, records), new(wire.ProduceResponse))
+	}
+	c.call(1, &wire.AlterClientQuotasRequest{Entries: []wire.AlterClientQuotasRequestEntry{{
+		Entity: []wire.AlterClientQuotasRequestEntity{{EntityType: "client-id", EntityName: ptr("raw")}},
+		Ops:    []wire.AlterClientQuotasRequestOp{{Key: "consumer_byte_rate", Value: 1000}},
+	}}}, new(wire.AlterClientQuotasResponse))
+	var fetched wire.FetchResponse
+	c.call(11, fetchRequest("t", 0, 0), &fetched)
+	if n := len(fetched.Topics[0].Partitions[0].Records); n < 3*len(records) || n > 10_000 || fetched.ThrottleTimeMs != 0 {
+		t.Errorf("%d bytes, throttled for %d ms; want three batches of %d bytes and no throttling", n, fetched.ThrottleTimeMs, len(records))
+	}
+}
+
 // throttles counts how often a client of franz-go's is held up.
 type throttles struct{ n atomic.Int32 }
 

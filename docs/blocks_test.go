@@ -43,7 +43,7 @@ var programs = map[string]program{
 	"python": {"bin/clients/python/bin/python3", `PATH=$PWD/bin/clients/python/bin:$PATH`},
 	"node":   {"bin/clients/node/node_modules/kafkajs", `export NODE_PATH=$PWD/bin/clients/node/node_modules`},
 	"go":     {"go.mod", `cp bin/../go.mod bin/../go.sum .`},
-	"java":   {"bin/clients/kafka-4/kafka-clients-4.3.1.jar", `ln -sfn bin/clients/kafka-4 libs`},
+	"java":   {"bin/clients/kafka-4/kafka-clients-4.4.0.jar", `ln -sfn bin/clients/kafka-4 libs`},
 }
 
 var (

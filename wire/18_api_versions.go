@@ -3,17 +3,19 @@ package wire
 import "github.com/streambus/streambus/wire/prim"
 
 // APIVersionsRequest is the first request on a connection, before login. It is
-// decoded by hand: both fields are views of the body, nothing is allocated.
+// decoded by hand: its strings are views of the body, nothing is allocated.
 type APIVersionsRequest struct {
 	ClientSoftwareName    []byte // 3+ (KIP-511)
 	ClientSoftwareVersion []byte // 3+
+	ClusterID             []byte // 5+ (KIP-1242); the cluster that the client expects; nil: unknown
+	NodeID                int32  // 5+; the broker that the client expects; -1: unknown
 }
 
 // Key returns KeyAPIVersions.
 func (*APIVersionsRequest) Key() Key { return KeyAPIVersions }
 
 // Default sets Kafka's defaults.
-func (r *APIVersionsRequest) Default() { *r = APIVersionsRequest{} }
+func (r *APIVersionsRequest) Default() { *r = APIVersionsRequest{NodeID: -1} }
 
 // Decode is the package's Decode without its pool.
 func (r *APIVersionsRequest) Decode(version int16, body []byte) error {
@@ -36,6 +38,14 @@ func (r *APIVersionsRequest) visit(v *visitor) {
 	if v.version >= 3 {
 		v.dst = prim.AppendString(v.dst, r.ClientSoftwareName, true)
 		v.dst = prim.AppendString(v.dst, r.ClientSoftwareVersion, true)
+		if v.version >= 5 {
+			if r.ClusterID == nil {
+				v.dst = prim.AppendLen(v.dst, -1, true)
+			} else {
+				v.dst = prim.AppendString(v.dst, r.ClusterID, true)
+			}
+			v.dst = prim.AppendInt32(v.dst, r.NodeID)
+		}
 		v.dst = append(v.dst, 0)
 	}
 }
@@ -45,6 +55,9 @@ func (r *APIVersionsRequest) read(rd *prim.Reader, version int16) {
 	if version >= 3 {
 		r.ClientSoftwareName = rd.StringView(true, false)
 		r.ClientSoftwareVersion = rd.StringView(true, false)
+		if version >= 5 {
+			r.ClusterID, r.NodeID = rd.StringView(true, true), rd.Int32()
+		}
 		rd.SkipTags()
 	}
 }

@@ -3,7 +3,7 @@ package wire
 // TxnOffsetCommitRequest stores a group's offsets as part of a transaction. From 3
 // on it says which member of which generation it is, so that one that was thrown
 // out is fenced (KIP-447); from 5 on it may be the transaction's first request
-// (KIP-890).
+// (KIP-890). From 6 on it names topics by ID (KIP-1319).
 type TxnOffsetCommitRequest struct {
 	TransactionalID string
 	GroupID         string
@@ -17,7 +17,8 @@ type TxnOffsetCommitRequest struct {
 
 // TxnOffsetCommitRequestTopic is one topic of a TxnOffsetCommitRequest.
 type TxnOffsetCommitRequestTopic struct {
-	Name       string
+	Name       string // 0 to 5
+	TopicID    UUID   // 6+
 	Partitions []TxnOffsetCommitRequestPartition
 }
 
@@ -50,7 +51,7 @@ func (r *TxnOffsetCommitRequest) visit(v *visitor) {
 }
 
 func (t *TxnOffsetCommitRequestTopic) visit(v *visitor) {
-	v.str(&t.Name)
+	v.topic(&t.Name, &t.TopicID, 6)
 	array(v, &t.Partitions, 14, (*TxnOffsetCommitRequestPartition).visit)
 	v.tags()
 }
@@ -81,7 +82,8 @@ type TxnOffsetCommitResponse struct {
 
 // TxnOffsetCommitResponseTopic is one topic of a TxnOffsetCommitResponse.
 type TxnOffsetCommitResponseTopic struct {
-	Name       string
+	Name       string // 0 to 5
+	TopicID    UUID   // 6+
 	Partitions []TxnOffsetCommitResponsePartition
 }
 
@@ -104,7 +106,7 @@ func (r *TxnOffsetCommitResponse) visit(v *visitor) {
 }
 
 func (t *TxnOffsetCommitResponseTopic) visit(v *visitor) {
-	v.str(&t.Name)
+	v.topic(&t.Name, &t.TopicID, 6)
 	array(v, &t.Partitions, 6, (*TxnOffsetCommitResponsePartition).visit)
 	v.tags()
 }

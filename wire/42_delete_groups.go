@@ -24,8 +24,9 @@ type DeleteGroupsResponse struct {
 
 // DeleteGroupsResponseResult is what became of one group.
 type DeleteGroupsResponseResult struct {
-	GroupID   string
-	ErrorCode ErrorCode
+	GroupID      string
+	ErrorCode    ErrorCode
+	ErrorMessage *string // 3+
 }
 
 // Key returns KeyDeleteGroups.
@@ -43,5 +44,8 @@ func (r *DeleteGroupsResponse) visit(v *visitor) {
 func (r *DeleteGroupsResponseResult) visit(v *visitor) {
 	v.str(&r.GroupID)
 	v.code(&r.ErrorCode)
+	if v.version >= 3 {
+		v.nullStr(&r.ErrorMessage)
+	}
 	v.tags()
 }

@@ -54,7 +54,7 @@ func hotPaths(t *testing.T, version int16, topics, partitions int) map[string]fu
 		paths["FetchResponse.Decode"] = func() { must(back.Decode(version, inMemory)) }
 	}
 	if Supported(KeyAPIVersions, version) == nil {
-		body := Append(nil, &APIVersionsRequest{[]byte("kcat"), []byte("1.7")}, version)
+		body := Append(nil, &APIVersionsRequest{ClientSoftwareName: []byte("kcat"), ClientSoftwareVersion: []byte("1.7")}, version)
 		var in APIVersionsRequest
 		paths["APIVersionsRequest.Decode"] = func() { must(in.Decode(version, body)) }
 	}

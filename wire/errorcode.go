@@ -6,7 +6,7 @@ import "fmt"
 // frozen by the protocol.
 type ErrorCode int16
 
-// Kafka's error codes, up to Kafka 4.3.
+// Kafka's error codes, up to Kafka 4.4.
 const (
 	CodeUnknownServerError                     ErrorCode = -1
 	CodeNone                                   ErrorCode = 0

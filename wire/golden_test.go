@@ -24,13 +24,13 @@ var goldenRequests = []struct {
 		`0012 0003 00000001 000a 636f6e73756d65722d31 00
 		 12 6170616368652d6b61666b612d6a617661 06 342e322e30 00`,
 		RequestHeader{KeyAPIVersions, 3, 1, "consumer-1", true},
-		&APIVersionsRequest{[]byte("apache-kafka-java"), []byte("4.2.0")},
+		&APIVersionsRequest{ClientSoftwareName: []byte("apache-kafka-java"), ClientSoftwareVersion: []byte("4.2.0"), NodeID: -1},
 	},
 	{
 		"ApiVersions 0",
 		`0012 0000 00000002 0003 6b6174`,
 		RequestHeader{KeyAPIVersions, 0, 2, "kat", true},
-		&APIVersionsRequest{},
+		&APIVersionsRequest{NodeID: -1},
 	},
 	{
 		"Produce 3, classic",

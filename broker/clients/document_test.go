@@ -67,7 +67,7 @@ Written by ` + "`make test-clients RECORD=1`" + `, which runs these clients agai
 const lostBrokers = `
 ## When a broker of three is lost
 
-franz-go, Java 3.9 and 4.3, librdkafka, kafka-python, kafkajs and Sarama write and read on with their default settings, as members of a group, if one
+franz-go, Java 3.9 and 4.4, librdkafka, kafka-python, kafkajs and Sarama write and read on with their default settings, as members of a group, if one
 broker is killed and another one is asked to stop. All that is acknowledged by all replicas is read. Most of them pause for 0.1 to 0.3 s longer than the
 cluster does. Some need another setting, or something of your program:
 

@@ -118,7 +118,7 @@ type steady struct {
 var steadies = []*steady{
 	{name: "franz-go"},
 	{name: "Java 3.9", cmd: steadyJava("kafka-3")},
-	{name: "Java 4.3", cmd: steadyJava("kafka-4")},
+	{name: "Java 4.4", cmd: steadyJava("kafka-4")},
 	{name: "librdkafka", cmd: steadyPython("confluent")},
 	{name: "kafka-python", cmd: steadyPython("kafka-python")},
 	{name: "kafkajs", cmd: func(ctx context.Context, t *testing.T, addresses, topic string) *exec.Cmd {

@@ -128,7 +128,7 @@ func inJAAS(s string) string {
 
 var visitors = []visitor{
 	{"Java 3.9", "java", inJAAS, javaVisit("kafka-3")},
-	{"Java 4.3", "java", inJAAS, javaVisit("kafka-4")},
+	{"Java 4.4", "java", inJAAS, javaVisit("kafka-4")},
 	{"kcat", "librdkafka", plainly, func(v *visit) (*exec.Cmd, error) {
 		cmd := exec.Command("kcat", "-F", v.file, "-P", "-t", "t", "-X", "message.timeout.ms=10000")
 		cmd.Stdin = strings.NewReader("kcat\n")

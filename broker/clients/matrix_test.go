@@ -42,7 +42,7 @@ var rows = []row{
 	{name: "kcat", from: "Debian", cells: features, run: runKcat},
 	{name: "franz-go", from: "go.mod", cells: features, run: runFranz},
 	{name: "Java 3.9", from: "Maven", cells: features, run: runJava("kafka-3")},
-	{name: "Java 4.3", from: "Maven", cells: features, run: runJava("kafka-4")},
+	{name: "Java 4.4", from: "Maven", cells: features, run: runJava("kafka-4")},
 	{name: "librdkafka", from: "PyPI: confluent-kafka", cells: features, run: runPython("confluent.py")},
 	{name: "kafka-python", from: "PyPI", cells: features, run: runPython("kafka_python.py")},
 	{name: "kafkajs", from: "npm", cells: features, run: runNode},

@@ -3,6 +3,8 @@ package clients
 // oddAdmin are about settings, quotas, users and what else administrators ask.
 var oddAdmin = []odd{
 	{ask: `ApiVersions/3 {ClientSoftwareName: a, ClientSoftwareVersion: 1}`, why: servedKeys},
+	{ask: `ApiVersions/5 {ClientSoftwareName: a, ClientSoftwareVersion: 1, ClusterID: other, NodeID: <1|-1>}`},
+	{ask: `ApiVersions/5 {ClientSoftwareName: a, ClientSoftwareVersion: 1, NodeID: 1}`},
 	{ask: `ApiVersions/3 {ClientSoftwareName: <""|"a b">, ClientSoftwareVersion: <""|"-1">}`},
 	{ask: `SASLHandshake {Mechanism: <PLAIN|"">}`},
 	{ask: `SASLAuthenticate {SASLAuthBytes: <x|"">}`},
@@ -54,7 +56,7 @@ var oddAdmin = []odd{
 	{ask: `DescribeClientQuotas {Strict: <true|false>, Components: [{EntityType: <user|nonsense|"">, MatchType: <0|1|2|3>, Match: <my-none|"">}]}`},
 	{ask: `DescribeClientQuotas {Strict: true, Components: <[{EntityType: user, MatchType: 0}]|[{EntityType: user, MatchType: 1}]|[{EntityType: user, MatchType: 0, Match: a}, {EntityType: user, MatchType: 0, Match: a}]|[{EntityType: ip, MatchType: 0, Match: 10.0.0.1}, {EntityType: user, MatchType: 0, Match: a}]>}`},
 	{ask: `AlterClientQuotas {ValidateOnly: true, Entries: [{Entity: [{Type: <user|nonsense|ip|"">, Name: <my-user|""|~>}], Ops: [{Key: <producer_byte_rate|request_percentage|connection_creation_rate|foo|"">, Value: <1|0|-1|0.5|Inf>}]}]}`},
-	{ask: `AlterClientQuotas {ValidateOnly: true, Entries: [{Entity: [{Type: user, Name: my-user}], Ops: [{Key: producer_byte_rate, Value: NaN}]}]}`, why: noNonsense},
+	{ask: `AlterClientQuotas {ValidateOnly: true, Entries: [{Entity: [{Type: user, Name: my-user}], Ops: [{Key: producer_byte_rate, Value: NaN}]}]}`},
 	{ask: `AlterClientQuotas {ValidateOnly: true, Entries: [{Entity: [{Type: user, Name: a}, {Type: user, Name: b}], Ops: [{Key: producer_byte_rate, Value: 1}]}]}`, why: noNonsense},
 	{ask: `AlterClientQuotas {ValidateOnly: true, Entries: [{Entity: [{Type: user, Name: a}], Ops: [{Key: producer_byte_rate, Value: 1}]}, {Entity: [{Type: user, Name: a}], Ops: [{Key: producer_byte_rate, Value: 2}]}]}`, why: eachAnswered},
 	{ask: `AlterClientQuotas {ValidateOnly: true, Entries: <[]|[{Entity: [], Ops: []}]|[{Entity: [{Type: user, Name: a}], Ops: []}]|[{Entity: [{Type: ip, Name: 10.0.0.1}, {Type: user, Name: a}], Ops: [{Key: connection_creation_rate, Value: 1}]}]|[{Entity: [{Type: user, Name: a}], Ops: [{Key: producer_byte_rate, Value: 1}, {Key: producer_byte_rate, Value: 2}]}]>}`},

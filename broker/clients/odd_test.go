@@ -26,7 +26,7 @@ type odd struct {
 // oddRows are all rows, by what they are about.
 var oddRows = slices.Concat(oddTopics, oddRecords, oddGroups, oddTransactions, oddAdmin)
 
-const kafkaVersion = "4.3.1" // of java/kafka-4.xml
+const kafkaVersion = "4.4.0" // of java/kafka-4.xml
 
 const (
 	kafkaAnswers = "testdata/odd.txt"    // what Apache Kafka answered, written by TestOddOfKafka

@@ -41,6 +41,7 @@ var oddTransactions = []odd{
 	{ask: `TxnOffsetCommit {TransactionalID: <my-none|"">, Group: my-group, ProducerID: <99|-1>, Generation: -1, Topics: [{Topic: our-one, Partitions: [{Offset: 1}]}]}`},
 	{ask: producer + `AddOffsetsToTxn {TransactionalID: my-transaction, ProducerID: $ProducerID, ProducerEpoch: $ProducerEpoch, Group: my-group}
 		TxnOffsetCommit/<2|3> {TransactionalID: my-transaction, Group: my-group, ProducerID: $ProducerID, ProducerEpoch: <$ProducerEpoch|$ProducerEpoch+1>, Generation: <-1|0|1>, MemberID: <""|nobody>, InstanceID: <~|me>, Topics: <[{Topic: our-one, Partitions: [{Offset: 1}]}]|[]|[{Topic: our-one, Partitions: []}]|[{Topic: our-one, Partitions: [{Offset: -1}]}]|[{Topic: our-one, Partitions: [{Partition: 9, Offset: 1}]}]|[{Topic: my-none, Partitions: [{Offset: 1}]}]|[{Topic: "", Partitions: [{Offset: 1}]}]>}`},
+	{ask: producer + `TxnOffsetCommit/6 {TransactionalID: my-transaction, Group: my-group, ProducerID: $ProducerID, ProducerEpoch: $ProducerEpoch, Generation: <-1|1>, Topics: [{Topic: <our-one|our-none>, Partitions: [{Partition: <0|99>, Offset: 1}]}]}`},
 	{ask: producer + `TxnOffsetCommit/5 {TransactionalID: my-transaction, Group: my-group, ProducerID: $ProducerID, ProducerEpoch: $ProducerEpoch, Generation: -1, Topics: [{Topic: our-one, Partitions: [{Offset: 1}]}]}`},
 	{ask: pending + `OffsetFetch/7 {Group: my-group, RequireStable: <true|false>, Topics: [{Topic: our-one, Partitions: [0]}]}`},
 	{ask: pending + `OffsetFetch/7 {Group: my-group, RequireStable: true}`, why: firstOffset},

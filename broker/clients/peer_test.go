@@ -23,7 +23,7 @@ import (
 
 // peer is a broker as a program, behind a proxy.
 type peer struct {
-	name    string // "StreamBus" or "Kafka 4.3.1"
+	name    string // "StreamBus" or "Kafka 4.4.0"
 	addr    string // of the proxy
 	dataDir string // where its logs are
 	proxy   *proxy

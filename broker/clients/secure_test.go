@@ -46,7 +46,7 @@ func (d door) environment() []string {
 // hello sends a record by a client of its name, and reads it back. The error is what the client says.
 var hellos = map[string]func(ctx context.Context, t *testing.T, d door, topic string) error{
 	"Java 3.9":     javaHello("kafka-3"),
-	"Java 4.3":     javaHello("kafka-4"),
+	"Java 4.4":     javaHello("kafka-4"),
 	"kcat":         kcatHello,
 	"librdkafka":   pythonHello("confluent"),
 	"kafka-python": pythonHello("kafka-python"),
@@ -63,7 +63,7 @@ func TestClientsOverTLS(t *testing.T) {
 	if only.MatchString("Sarama") {
 		buildSarama(t)
 	}
-	if only.MatchString("Java 3.9") || only.MatchString("Java 4.3") {
+	if only.MatchString("Java 3.9") || only.MatchString("Java 4.4") {
 		buildJava(t)
 	}
 	for name, hello := range hellos {

@@ -82,7 +82,8 @@ func structTree(v, defaults reflect.Value, all bool) object {
 		if !f.IsExported() || f.Name == "RecordsSize" { // of a broker that splices; never set by decoding
 			continue
 		}
-		if !all && !always[f.Name] && isDefault(v.Field(i), defaults.Field(i)) {
+		shown := always[f.Name] && t != reflect.TypeFor[wire.APIVersionsRequest]() // whose NodeID is optional
+		if !all && !shown && isDefault(v.Field(i), defaults.Field(i)) {
 			continue
 		}
 		value := value(f.Name, v.Field(i), all)

@@ -30,6 +30,7 @@ type fetching struct {
 	asked    asked         // what is read: of the request, or of its session
 	open     *fetchSession // nil: none, or one yet to be made
 	held     time.Duration // for how long the client is held up (throttle.go)
+	maxBytes int           // of records in the response
 	resp     wire.FetchResponse
 	spans    fetchedSpans
 	cuts     []wire.Cut
@@ -129,6 +130,7 @@ func (f *fetching) answer(ctx context.Context) error {
 	if f.open != nil {
 		f.asked = whole
 	}
+	f.maxBytes = max(min(int(f.req.MaxBytes), f.s.Limits.FetchBytes, f.s.Quotas.MaxFetchBytes(f.id.User(), f.client)), 0)
 	owed := f.debt(quota.Fetch)
 	if f.throttle(owed); owed > 0 {
 		f.resp.Topics = f.resp.Topics[:0]
@@ -199,9 +201,7 @@ func (f *fetching) poll(ctx context.Context) error {
 	}
 }
 
-func (f *fetching) limit() int { return max(min(int(f.req.MaxBytes), f.s.Limits.FetchBytes), 0) }
-
-func (f *fetching) enough() int { return min(int(f.req.MinBytes), f.limit()) }
+func (f *fetching) enough() int { return min(int(f.req.MinBytes), f.maxBytes) }
 
 // read fills the response from what is committed at this moment. again: something is wrong that the client knows already.
 func (f *fetching) read() (again bool) {
@@ -310,7 +310,7 @@ func (f *fetching) one(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition
 	if from > upper && (from <= high || !p.Role().Leads()) {
 		return engine.Span{}, nil, nil
 	}
-	fits := max(min(int(in.PartitionMaxBytes), f.limit()-f.spans.bytes), 0)
+	fits := max(min(int(in.PartitionMaxBytes), f.maxBytes-f.spans.bytes), 0)
 	if fits == 0 && f.spans.bytes > 0 {
 		return engine.Span{}, nil, nil
 	}

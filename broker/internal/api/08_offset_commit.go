@@ -73,17 +73,7 @@ func commitShape(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommitR
 		out := &resp.Topics[i]
 		out.Name, out.TopicID = t.Name, t.TopicID
 		out.Partitions = make([]wire.OffsetCommitResponsePartition, len(t.Partitions))
-		err := r.mayTopic(acl.Read, []byte(t.Name), t.TopicID, r.version >= 10)
-		var topic *topics.Topic
-		switch {
-		case err != nil:
-		case r.version >= 10:
-			topic, err = r.s.layout.topic(nil, t.TopicID, true)
-		default:
-			if topic = r.s.layout.known(t.Name); topic == nil {
-				err = noTopic(t.Name)
-			}
-		}
+		topic, err := commitTopic(r, t.Name, t.TopicID, r.version >= 10)
 		for j, p := range t.Partitions {
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
 			if err != nil {
@@ -102,10 +92,24 @@ func commitShape(r *request, req *wire.OffsetCommitRequest) (*wire.OffsetCommitR
 	return resp, all
 }
 
+// commitTopic authorizes and resolves a topic for which offsets are committed.
+func commitTopic(r *request, name string, id wire.UUID, byID bool) (*topics.Topic, error) {
+	if err := r.mayTopic(acl.Read, []byte(name), id, byID); err != nil {
+		return nil, err
+	}
+	if byID {
+		return r.s.layout.topic(nil, id, true)
+	}
+	if t := r.s.layout.known(name); t != nil {
+		return t, nil
+	}
+	return nil, noTopic(name)
+}
+
 // uncommittable says why an offset cannot be committed, for itself or in a transaction; none when it can.
 func uncommittable(topic *topics.Topic, c group.Committed, maxMetadata int) wire.ErrorCode {
 	switch {
-	case topic == nil || c.Partition < 0 || int(c.Partition) >= topic.Partitions:
+	case c.Partition < 0 || int(c.Partition) >= topic.Partitions:
 		return wire.CodeUnknownTopicOrPartition
 	case len(c.Metadata) > maxMetadata:
 		return wire.CodeOffsetMetadataTooLarge

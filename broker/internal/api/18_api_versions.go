@@ -22,8 +22,11 @@ func apiVersions(r *request) (listen.Pending, error) {
 		resp.ErrorCode = wire.CodeInvalidRequest
 		return r.answer(resp), nil
 	}
-	resp.APIKeys = r.s.ranges
 	image := r.s.Store.Image()
+	if resp.ErrorCode = checkDestination(&req, image.ClusterID, r.s.NodeID); resp.ErrorCode != wire.CodeNone {
+		return r.answer(resp), nil
+	}
+	resp.APIKeys = r.s.ranges
 	resp.FinalizedFeaturesEpoch = image.FeaturesEpoch
 	for _, f := range meta.Features {
 		if highest := highestLevel(r.s, f.Name); highest > 0 {
@@ -34,6 +37,17 @@ func apiVersions(r *request) (listen.Pending, error) {
 		}
 	}
 	return r.answer(resp), nil
+}
+
+// checkDestination sends a client back to its bootstrap servers if it expected another cluster or broker at this address (KIP-1242).
+func checkDestination(req *wire.APIVersionsRequest, cluster meta.UUID, node int32) wire.ErrorCode {
+	switch {
+	case (req.ClusterID == nil) != (req.NodeID == -1):
+		return wire.CodeInvalidRequest
+	case req.ClusterID != nil && (string(req.ClusterID) != cluster.String() || req.NodeID != node):
+		return wire.CodeRebootstrapRequired
+	}
+	return wire.CodeNone
 }
 
 // highestLevel is the highest level that a feature can have here, 0 for one that is not known. It is where a level is capped, so that no client

@@ -29,12 +29,12 @@ func txnOffsetCommit(r *request) (listen.Pending, error) {
 	resp, all := txnCommitShape(r, &req)
 	done := partition.NewFuture()
 	if err := txnCommit(r, &req, all, done); err != nil {
-		txnCommitFailed(r.s, resp, err)
+		txnCommitFailed(r, resp, err)
 		return r.answer(resp), nil
 	}
 	return r.recorded(done, func(err error) wire.Message {
 		if err != nil {
-			txnCommitFailed(r.s, resp, err)
+			txnCommitFailed(r, resp, err)
 		}
 		return resp
 	}), nil
@@ -57,7 +57,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	commit := func() error {
 		return g.CommitOffsets(r.ctx, group.CommitRequest{
 			Group: req.GroupID, Who: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)}, Generation: group.Generation(req.GenerationID),
-			Producer: &group.Producer{ID: who.ID, Epoch: who.Epoch}, Offsets: all,
+			Producer: &group.Producer{ID: who.ID, Epoch: who.Epoch}, Epochs: r.version >= 6, Offsets: all,
 		}, done)
 	}
 	if r.s.Txns.Afar != nil {
@@ -107,7 +107,7 @@ func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartitio
 func refusedTxnCommit(req *wire.TxnOffsetCommitRequest, code wire.ErrorCode) *wire.TxnOffsetCommitResponse {
 	resp := &wire.TxnOffsetCommitResponse{}
 	for _, t := range req.Topics {
-		out := wire.TxnOffsetCommitResponseTopic{Name: t.Name}
+		out := wire.TxnOffsetCommitResponseTopic{Name: t.Name, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			out.Partitions = append(out.Partitions, wire.TxnOffsetCommitResponsePartition{PartitionIndex: p.PartitionIndex, ErrorCode: code})
 		}
@@ -123,22 +123,20 @@ func txnCommitShape(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOffs
 	maxMetadata := maxOffsetMetadata(r.s)
 	for i, t := range req.Topics {
 		out := &resp.Topics[i]
-		out.Name = t.Name
+		out.Name, out.TopicID = t.Name, t.TopicID
 		out.Partitions = make([]wire.TxnOffsetCommitResponsePartition, len(t.Partitions))
-		denied := r.may(acl.Read, acl.Topic, t.Name)
-		topic := r.s.layout.known(t.Name)
+		topic, err := commitTopic(r, t.Name, t.TopicID, r.version >= 6)
 		for j, p := range t.Partitions {
 			out.Partitions[j].PartitionIndex = p.PartitionIndex
-			if denied != nil {
-				out.Partitions[j].ErrorCode = r.s.codeOf(denied)
+			if err != nil {
+				out.Partitions[j].ErrorCode = r.s.codeOf(err)
 				continue
 			}
 			c := group.Committed{
-				TopicPartition: group.TopicPartition{Topic: t.Name, Partition: p.PartitionIndex},
-				Offset:         batch.Offset(p.CommittedOffset), Epoch: batch.Epoch(p.CommittedLeaderEpoch), Metadata: deref(p.CommittedMetadata),
+				TopicPartition: group.TopicPartition{Topic: topic.Name, Partition: p.PartitionIndex}, TopicID: topic.ID,
+				Offset: batch.Offset(p.CommittedOffset), Epoch: batch.Epoch(p.CommittedLeaderEpoch), Metadata: deref(p.CommittedMetadata),
 			}
 			if out.Partitions[j].ErrorCode = uncommittable(topic, c, maxMetadata); out.Partitions[j].ErrorCode == wire.CodeNone {
-				c.TopicID = topic.ID
 				all = append(all, c)
 			}
 		}
@@ -147,12 +145,12 @@ func txnCommitShape(r *request, req *wire.TxnOffsetCommitRequest) (*wire.TxnOffs
 }
 
 // txnCommitFailed puts err in every partition that had no error of its own, as Kafka's coordinator names it.
-func txnCommitFailed(s *Server, resp *wire.TxnOffsetCommitResponse, err error) {
-	code := s.groupCode(err)
+func txnCommitFailed(r *request, resp *wire.TxnOffsetCommitResponse, err error) {
+	code := r.s.groupCode(err)
 	switch {
 	case errors.Is(err, group.ErrRebalanceInProgress): // clients of this request know no such thing
 		code = wire.CodeCoordinatorLoadInProgress
-	case errors.Is(err, group.ErrStaleEpoch): // nor member epochs
+	case errors.Is(err, group.ErrStaleEpoch) && r.version < 6: // nor member epochs, before KIP-1319
 		code = wire.CodeIllegalGeneration
 	}
 	for i := range resp.Topics {

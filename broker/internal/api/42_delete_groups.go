@@ -32,7 +32,7 @@ func deleteGroups(r *request) (listen.Pending, error) {
 		if err == nil {
 			gone[id] = f
 		}
-		resp.Results = append(resp.Results, wire.DeleteGroupsResponseResult{GroupID: id, ErrorCode: r.s.groupCode(err)})
+		resp.Results = append(resp.Results, wire.DeleteGroupsResponseResult{GroupID: id, ErrorCode: r.s.groupCode(err), ErrorMessage: message(err)})
 	}
 	ready := func() bool {
 		for _, f := range gone {
@@ -53,14 +53,14 @@ func deleteGroups(r *request) (listen.Pending, error) {
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
-			resp.Results[i].ErrorCode = r.s.groupCode(err)
+			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = r.s.groupCode(err), message(err)
 			told[resp.Results[i].GroupID] = true
 		}
 		return resp, nil
 	}, func(err error) wire.Message {
 		for i := range resp.Results {
 			if id := resp.Results[i].GroupID; gone[id] != nil && !told[id] {
-				resp.Results[i].ErrorCode = r.s.groupCode(err)
+				resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = r.s.groupCode(err), message(err)
 			}
 		}
 		return resp

@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestAnswersOfKafka: what Apache Kafka 4.3.1 answers to requests that are not quite whole.
+// TestAnswersOfKafka: what Apache Kafka 4.4.0 answers to requests that are not quite whole.
 func TestAnswersOfKafka(t *testing.T) {
 	f := newFixture(t)
 	f.create(t, "t")

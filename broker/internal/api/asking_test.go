@@ -18,7 +18,7 @@ func asking(p string, id wire.UUID) []wire.Message {
 	commit := []wire.OffsetCommitRequestTopic{{Name: t, TopicID: id, Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}
 	fetch := []wire.OffsetFetchRequestTopic{{Name: t, TopicID: id, PartitionIndexes: one}}
 	adding := []wire.AddPartitionsToTxnRequestTopic{{Name: t, Partitions: one}}
-	pending := []wire.TxnOffsetCommitRequestTopic{{Name: t, Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 1}}}}
+	pending := []wire.TxnOffsetCommitRequestTopic{{Name: t, TopicID: id, Partitions: []wire.TxnOffsetCommitRequestPartition{{CommittedOffset: 1}}}}
 	return []wire.Message{
 		producing4(t, id, x, true), producing4(t, id, "own", true), producing4(t, id, "", false),
 		&wire.FetchRequest{ReplicaID: -1, MaxBytes: 1000, SessionEpoch: -1, Topics: []wire.FetchRequestTopic{{Name: []byte(t), TopicID: id, Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1000}}}}},

@@ -24,10 +24,10 @@ type row struct {
 //
 // The ranges answer to what real clients check (KAFKA-18659, KAFKA-18648, KAFKA-19444): librdkafka before 2.11.1 turns
 // compression off unless Produce 0 is in range, so 0 to 2 are advertised, but nothing sends them and wire does not decode them.
-// Fetch 18 is for followers alone.
+// Fetch 18 adds a field that only Kafka's controllers read. InitProducerId 6 is unstable in Kafka 4.4, which does not advertise it.
 var table = map[wire.Key]row{
 	wire.KeyProduce:                      {produce, 0, 13, needs{topic(acl.Write), txnID(acl.Write, "of transactional batches")}},
-	wire.KeyFetch:                        {fetch, 4, 17, needs{topic(acl.Read)}},
+	wire.KeyFetch:                        {fetch, 4, 18, needs{topic(acl.Read)}},
 	wire.KeyListOffsets:                  {listOffsets, 1, 11, needs{topic(acl.Describe)}},
 	wire.KeyMetadata:                     {metadata, 0, 13, needs{topic(acl.Describe), cluster(acl.Create, either), topic(acl.Create, "to make one on demand"), cluster(acl.Describe, "to be told operations on it")}},
 	wire.KeyOffsetCommit:                 {offsetCommit, 2, 10, needs{ofGroup(acl.Read), topic(acl.Read)}},
@@ -40,7 +40,7 @@ var table = map[wire.Key]row{
 	wire.KeyDescribeGroups:               {describeGroups, 0, 6, needs{ofGroup(acl.Describe)}},
 	wire.KeyListGroups:                   {listGroups, 0, 5, needs{cluster(acl.Describe, either), ofGroup(acl.Describe, "to be shown one")}},
 	wire.KeySASLHandshake:                {saslHandshake, 0, 1, nothing},
-	wire.KeyAPIVersions:                  {apiVersions, 0, 4, nothing},
+	wire.KeyAPIVersions:                  {apiVersions, 0, 5, nothing},
 	wire.KeyCreateTopics:                 {createTopics, 2, 7, needs{cluster(acl.Create, either), topic(acl.Create), topic(acl.DescribeConfigs, "to be told the settings")}},
 	wire.KeyDeleteTopics:                 {deleteTopics, 1, 6, needs{cluster(acl.Delete, either), topic(acl.Delete)}},
 	wire.KeyDeleteRecords:                {deleteRecords, 0, 2, needs{topic(acl.Delete)}},
@@ -50,7 +50,7 @@ var table = map[wire.Key]row{
 	wire.KeyAddOffsetsToTxn:              {addOffsetsToTxn, 0, 4, needs{txnID(acl.Write), ofGroup(acl.Read)}},
 	wire.KeyEndTxn:                       {endTxn, 0, 5, needs{txnID(acl.Write)}},
 	wire.KeyWriteTxnMarkers:              {writeTxnMarkers, 1, 2, needs{cluster(acl.Alter, either), cluster(acl.ClusterAction)}},
-	wire.KeyTxnOffsetCommit:              {txnOffsetCommit, 0, 5, needs{txnID(acl.Write), ofGroup(acl.Read), topic(acl.Read)}},
+	wire.KeyTxnOffsetCommit:              {txnOffsetCommit, 0, 6, needs{txnID(acl.Write), ofGroup(acl.Read), topic(acl.Read)}},
 	wire.KeyDescribeACLs:                 {describeACLs, 1, 3, needs{cluster(acl.Describe)}},
 	wire.KeyCreateACLs:                   {createACLs, 1, 3, needs{cluster(acl.Alter)}},
 	wire.KeyDeleteACLs:                   {deleteACLs, 1, 3, needs{cluster(acl.Alter)}},
@@ -64,7 +64,7 @@ var table = map[wire.Key]row{
 	wire.KeyRenewDelegationToken:         {renewDelegationToken, 1, 2, nothing},
 	wire.KeyExpireDelegationToken:        {expireDelegationToken, 1, 2, nothing},
 	wire.KeyDescribeDelegationToken:      {describeDelegationToken, 1, 3, nothing},
-	wire.KeyDeleteGroups:                 {deleteGroups, 0, 2, needs{ofGroup(acl.Delete)}},
+	wire.KeyDeleteGroups:                 {deleteGroups, 0, 3, needs{ofGroup(acl.Delete)}},
 	wire.KeyElectLeaders:                 {electLeaders, 0, 2, needs{cluster(acl.Alter)}},
 	wire.KeyIncrementalAlterConfigs:      {incrementalAlterConfigs, 0, 1, needs{topic(acl.AlterConfigs), ofGroup(acl.AlterConfigs), cluster(acl.AlterConfigs, "for brokers")}},
 	wire.KeyAlterPartitionReassignments:  {alterPartitionReassignments, 0, 1, needs{cluster(acl.Alter)}},

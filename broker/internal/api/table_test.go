@@ -119,8 +119,8 @@ func TestRefusedVersionsAreExplained(t *testing.T) {
 		version byte
 		want    []string
 	}{
-		{wire.KeyFetch, 3, []string{`"telegraf"`, "Fetch 3", "4 to 17", "2.1 or newer"}},
-		{wire.KeyFetch, 18, []string{`"telegraf"`, "Fetch 18", "4 to 17", "ApiVersions"}},
+		{wire.KeyFetch, 3, []string{`"telegraf"`, "Fetch 3", "4 to 18", "2.1 or newer"}},
+		{wire.KeyFetch, 19, []string{`"telegraf"`, "Fetch 19", "4 to 18", "ApiVersions"}},
 		{wire.KeyProduce, 2, []string{`"telegraf"`, "Produce 2", "3 to 13", "2.1 or newer"}},
 	} {
 		frame := append([]byte{0, byte(c.key), 0, c.version, 0, 0, 0, 7, 0, 8}, "telegraf\x00"...) // and no tags, where the version has any
@@ -140,8 +140,8 @@ func TestFind(t *testing.T) {
 		version int16
 		want    error
 	}{
-		{wire.KeyFetch, 12, nil}, {wire.KeyFetch, 18, wire.ErrUnsupportedVersion}, {wire.KeyFetch, 3, wire.ErrUnsupportedVersion},
-		{wire.KeyAPIVersions, 5, wire.ErrUnsupportedVersion}, {99, 0, wire.ErrUnknownKey},
+		{wire.KeyFetch, 12, nil}, {wire.KeyFetch, 19, wire.ErrUnsupportedVersion}, {wire.KeyFetch, 3, wire.ErrUnsupportedVersion},
+		{wire.KeyAPIVersions, 6, wire.ErrUnsupportedVersion}, {99, 0, wire.ErrUnknownKey},
 	} {
 		if r, err := find(c.key, c.version); !errors.Is(err, c.want) || (r.handle == nil) != (c.want != nil) {
 			t.Errorf("%v %d: %v", c.key, c.version, err)

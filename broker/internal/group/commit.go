@@ -13,7 +13,7 @@ type CommitRequest struct {
 	Group      string
 	Who        Identity
 	Generation Generation // or the member epoch; NoGeneration is a client that is in no group
-	Epochs     bool       // OffsetCommit 9 and later: members of consumer groups commit by their epoch, an unknown group is ErrNotFound
+	Epochs     bool       // from OffsetCommit 9 and TxnOffsetCommit 6: members of consumer groups commit by their epoch, an unknown group is ErrNotFound
 	Producer   *Producer
 	Retention  time.Duration // OffsetCommit 2 to 4: how long the offsets last, whatever the broker's retention; 0: by the broker's
 	Offsets    []Committed

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"math"
 	"time"
 )
 
@@ -106,6 +107,18 @@ func (m *Manager) RecordTime(now time.Time, user, clientID string, d time.Durati
 // Debt is how long a client is to be held up for what it has used already: a fetch is answered empty for so long.
 func (m *Manager) Debt(now time.Time, k Kind, user, clientID string) time.Duration {
 	return m.Record(now, k, user, clientID, 0)
+}
+
+// MaxFetchBytes is the largest fetch response that a client's quota allows: what it may consume in all quota windows but the current one,
+// as in Kafka. Without a quota it is math.MaxInt32.
+func (m *Manager) MaxFetchBytes(user, clientID string) int {
+	if r := m.limiters[Fetch].rules.Load(); r != nil {
+		if rate, _, ok := r.find(user, clientID); ok {
+			window := m.window.Seconds()
+			return int(max(min(rate*max(m.seconds[Fetch]-window, window), math.MaxInt32), 1))
+		}
+	}
+	return math.MaxInt32
 }
 
 // Mutate asks for n partitions to be made or deleted (KIP-599). A client that has no debt may, whatever n is; one that has a debt may

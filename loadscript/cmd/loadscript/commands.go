@@ -136,7 +136,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
   loadscript run scripts/spike.star --brokers host1:9092,host2:9092 --out results/today
   loadscript run scripts/latency.star --ab base=./old,cand=bin/streambus
   loadscript run scripts/failover.star --nodes 3
-  loadscript run scripts/failover.star --nodes 3 --cluster kafka --kafka-home ~/kafka_2.13-4.3.1
+  loadscript run scripts/failover.star --nodes 3 --cluster kafka --kafka-home ~/kafka_2.13-4.4.0
   loadscript run scripts/spike.star --help
   loadscript run @std/spike.star                         # the one in the program, whatever files there are
   loadscript run --topic orders --rate 2k/s --duration 30s --size 1KiB

@@ -15,7 +15,7 @@
 // partition, and that one is not sticky either. The first of KIP-848 was, lost co-partitioning by it, and was rewritten to make each
 // assignment anew (KAFKA-16944, apache/kafka pull request 16504; that it is not sticky is said again in 23155). What stays where it is
 // stays by the order of the members: static ones come first, by instance id, and keep their ranges when they come back under another
-// member id. TestRangeIsKafkas of broker/clients holds Range against the RangeAssignor of Kafka 4.3.1 on random groups. Who wants little
+// member id. TestRangeIsKafkas of broker/clients holds Range against the RangeAssignor of Kafka 4.4.0 on random groups. Who wants little
 // moved takes uniform.
 //
 // # Invariants
