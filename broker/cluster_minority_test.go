@@ -54,6 +54,7 @@ func TestMinority(t *testing.T) {
 	testenv.Eventually(t, "well again", func() bool {
 		o, err := a.Overview(within(t, patience))
 		code, body := get(t, last.HTTPAddr(), "/readyz")
-		return err == nil && len(o.Remarks) == 1 && strings.Contains(o.Remarks[0], "Broker 1 is away") && code == 200 && !strings.Contains(body, "no_controller")
+		return err == nil && len(o.Remarks) == 2 && strings.Contains(o.Remarks[0], "Broker 1 is away") &&
+			strings.Contains(o.Remarks[1], "Quorum voter 1 is down") && code == 200 && !strings.Contains(body, "no_controller")
 	})
 }

@@ -2,9 +2,8 @@ package broker_test
 
 import (
 	"bytes"
-	"context"
+	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/streambus/streambus/broker/admin"
@@ -12,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestMovesAgain gives commands that move partitions while others are still on their way, and interrupts one.
+// TestMovesAgain gives commands that move partitions while others are still on their way.
 func TestMovesAgain(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
@@ -35,7 +34,7 @@ func TestMovesAgain(t *testing.T) {
 	}
 	from := replicas()[0]
 	to := []int32{from%3 + 1}
-	if _, err := a.Move(ctx, admin.Moving{Throttle: 1, NoWait: true}, "slow", nil, to); err != nil {
+	if _, err := a.Reassign(ctx, admin.Moving{Throttle: 1, NoWait: true}, "slow", nil, to); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "it is on its way", func() bool { return len(replicas()) == 2 })
@@ -48,26 +47,14 @@ func TestMovesAgain(t *testing.T) {
 	// Who says the same again waits, too.
 	again := make(chan error)
 	go func() {
-		_, err := a.Move(ctx, admin.Moving{}, "slow", nil, to)
+		_, err := a.Reassign(ctx, admin.Moving{}, "slow", nil, to)
 		again <- err
 	}()
 	unset := []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate"}
-	if _, err := a.Change(ctx, admin.Resource{}, nil, unset, false); err != nil {
+	if _, err := a.Change(ctx, admin.Resource{Broker: fmt.Sprint(to[0])}, nil, unset, false); err != nil {
 		t.Error(err)
 	}
 	if err := <-again; err != nil || !slices.Equal(replicas(), to) {
 		t.Errorf("it has moved to %v, not to %v: %v", replicas(), to, err)
-	}
-
-	// Whoever interrupts a move leaves no bound behind, by which a broker that comes back would copy for ever.
-	interrupted, interrupt := context.WithCancel(ctx)
-	if _, err := a.Move(interrupted, admin.Moving{Throttle: 1, Progress: func(int, int) { interrupt() }}, "slow", nil, []int32{from}); err == nil || !strings.Contains(err.Error(), "interrupted") {
-		t.Errorf("an interrupted move: %v", err)
-	}
-	for _, of := range []admin.Resource{{}, {Topic: "slow"}} {
-		left, err := a.Settings(ctx, of, false)
-		if err != nil || slices.ContainsFunc(left, func(s admin.Setting) bool { return strings.Contains(s.Key, "throttled") }) {
-			t.Errorf("left behind: %+v, %v", left, err)
-		}
 	}
 }

@@ -43,7 +43,7 @@ func TestShrinkToOne(t *testing.T) {
 	})
 	first.stop()
 	testenv.Eventually(t, "the broker is forgotten", func() bool {
-		_, err := c.Forget(ctx, 1)
+		_, err := c.Unregister(ctx, 1)
 		return err == nil
 	})
 	if _, err := c.CreateTopics(ctx, admin.NewTopic{Partitions: 3, Replication: 1}, "after"); err != nil {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -155,18 +157,100 @@ func checkValues(set map[string]string) error {
 	return nil
 }
 
-// sendChange sends a change of settings. franz-go would send that of a broker's to the broker itself, which may be away, while any other one passes it on.
+// sendChange sends a change of settings. Kafka accepts a change of one broker's settings at that broker only. If it is
+// unreachable another broker gets the request, which StreamBus accepts.
 func sendChange(ctx context.Context, c *Client, of Resource, what string, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
 	if of.Topic != "" || of.Broker == "" {
 		return call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, what, req)
 	}
-	_, knows, err := first[*kmsg.MetadataResponse](ctx, c, what, whoIsThere)
+	m, to, err := first[*kmsg.MetadataResponse](ctx, c, what, whoIsThere)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := req.RequestWith(ctx, knows)
+	id, _ := strconv.Atoi(of.Broker) // checked by the caller
+	if slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return int(b.NodeID) == id }) {
+		probe, cancel := context.WithTimeout(ctx, min(answerTime, c.o.Timeout/2))
+		defer cancel()
+		if own := (asked{c.kgo.Broker(id)}); responds(probe, own) {
+			to = own
+		}
+	}
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, c.explain(what, err)
 	}
 	return resp, nil
+}
+
+func responds(ctx context.Context, broker kmsg.Requestor) bool {
+	_, err := broker.Request(ctx, whoIsThere())
+	return err == nil
+}
+
+func brokerResource(id int32) Resource { return Resource{Broker: strconv.Itoa(int(id))} }
+
+// topicValues returns the effective values of some settings, by topic and key. Topics that do not exist are left out.
+func (c *Client) topicValues(ctx context.Context, from kmsg.Requestor, topics []string, keys ...string) (map[string]map[string]string, error) {
+	ctx, done := c.within(ctx)
+	defer done()
+	values := map[string]map[string]string{}
+	var refused error
+	for some := range slices.Chunk(topics, movesAtOnce) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, topic := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys})
+		}
+		resp, err := req.RequestWith(ctx, from)
+		if err != nil {
+			return values, c.explain("settings of topics", err)
+		}
+		for _, r := range resp.Resources {
+			if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+				continue
+			}
+			if err := c.refusal("settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage); err != nil {
+				refused = cmp.Or(refused, err)
+				continue
+			}
+			values[r.ResourceName] = map[string]string{}
+			for _, s := range r.Configs {
+				values[r.ResourceName][s.Name] = deref(s.Value, "")
+			}
+		}
+	}
+	return values, refused
+}
+
+// topicChange is one operation on one setting of a topic.
+type topicChange struct {
+	topic, key string
+	op         kmsg.IncrementalAlterConfigOp
+	value      string
+}
+
+// alterTopics applies changes, at most one per topic. It skips topics that were deleted.
+func (c *Client) alterTopics(ctx context.Context, changes []topicChange) error {
+	const topicsAtOnce = 50 // each is a write to the metadata log, and a request must finish within the timeout
+	var errs []error
+	for some := range slices.Chunk(changes, topicsAtOnce) {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		for _, ch := range some {
+			req.Resources = append(req.Resources, kmsg.IncrementalAlterConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: ch.topic,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: ch.key, Op: ch.op, Value: &ch.value}},
+			})
+		}
+		ctx, done := c.within(ctx)
+		resp, err := call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, "change settings of topics", req)
+		done()
+		if err != nil {
+			return errors.Join(append(errs, err)...)
+		}
+		for _, r := range resp.Resources {
+			if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+				errs = append(errs, c.refusal("change settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage))
+			}
+		}
+	}
+	return errors.Join(errs...)
 }

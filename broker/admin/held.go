@@ -10,7 +10,7 @@ import (
 )
 
 // held says for which brokers partitions wait on their way, and what to do; "" if it is for none that is away.
-func held(ctx context.Context, c *Client, under map[place][]int32) string {
+func held(ctx context.Context, c *Client, under map[place]reassignment) string {
 	ctx, done := c.within(ctx)
 	defer done()
 	nodes, _, err := c.nodes(ctx)
@@ -24,15 +24,15 @@ func held(ctx context.Context, c *Client, under map[place][]int32) string {
 	return heldBy(nodes, topics, under)
 }
 
-// heldBy is held, of a cluster as it is; under are the partitions on their way, with the brokers that let go of each.
-func heldBy(nodes []Node, topics []kmsg.MetadataResponseTopic, under map[place][]int32) string {
+// heldBy is held, of a cluster as it is; under are the reassignments in progress.
+func heldBy(nodes []Node, topics []kmsg.MetadataResponseTopic, under map[place]reassignment) string {
 	var cut named // partitions that nobody here has all of
 	var of, away []string
 	late := map[int32]bool{} // brokers that are to have a copy
 	for _, t := range topics {
 		topic := deref(t.Topic, "")
 		for _, p := range t.Partitions {
-			leaving, moves := under[place{topic, p.Partition}]
+			r, moves := under[place{topic, p.Partition}]
 			if !moves {
 				continue
 			}
@@ -43,7 +43,7 @@ func heldBy(nodes []Node, topics []kmsg.MetadataResponseTopic, under map[place][
 				continue
 			}
 			for _, b := range p.Replicas {
-				late[b] = late[b] || !slices.Contains(p.ISR, b) && !slices.Contains(leaving, b)
+				late[b] = late[b] || !slices.Contains(p.ISR, b) && !slices.Contains(r.removing, b)
 			}
 		}
 	}

@@ -27,7 +27,7 @@ func TestHeldBy(t *testing.T) {
 			{Partition: 0, Leader: c.leader, Replicas: c.replicas, ISR: c.isr},
 			{Partition: 1, Leader: -1, Replicas: []int32{2}}, // does not move
 		}}}
-		got := heldBy(nodes, topics, map[place][]int32{{"t", 0}: c.leaving})
+		got := heldBy(nodes, topics, map[place]reassignment{{"t", 0}: {removing: c.leaving}})
 		if len(c.says) == 0 && got != "" || strings.Contains(got, "t-1") {
 			t.Errorf("%s: %s", c.what, got)
 		}

@@ -12,11 +12,11 @@ import (
 
 // Moving says how copies get to other brokers.
 type Moving struct {
-	Throttle int64 // bytes a second that each broker copies; 0: as many as it can
+	Throttle int64 // bytes per second at which each broker replicates the replicas being added; 0: unlimited
 	NoWait   bool  // return when the moves have begun
 	DryRun   bool  // only say where what would be
 	Progress func(left, all int)
-	Held     func(why string) // told when copies wait for brokers that are away
+	Held     func(why string) // told when a reassignment waits for a broker that is down, or meets another throttle
 }
 
 // Placed is a partition, and where it is from now on.
@@ -69,8 +69,16 @@ func (c *Client) Balance(ctx context.Context, how Moving, topics ...string) ([]P
 	return moved, err
 }
 
-// Move has partitions of a topic be on these brokers, no partitions: all of it. The first broker leads the first of them, the second one the next.
+// Move is the former name of Reassign.
+//
+// Deprecated: Use [Client.Reassign].
 func (c *Client) Move(ctx context.Context, how Moving, topic string, partitions, to []int32) ([]Placed, error) {
+	return c.Reassign(ctx, how, topic, partitions, to)
+}
+
+// Reassign places the replicas of a topic's partitions on these brokers; no partitions means all. The brokers take turns
+// as preferred leader.
+func (c *Client) Reassign(ctx context.Context, how Moving, topic string, partitions, to []int32) ([]Placed, error) {
 	racks, all, err := c.layout(ctx, -1)
 	if err != nil {
 		return nil, err
@@ -127,24 +135,14 @@ func (c *Client) Drain(ctx context.Context, id int32, how Moving) ([]Placed, err
 	return moved, passVote(ctx, c, id)
 }
 
-// passVote has another broker vote in the place of the only one that does: when that one has stopped, nobody could even forget it. Where several vote,
-// the cluster sees to it when the broker is forgotten.
+// passVote moves the vote of a sole voter to another broker: once it has stopped, nothing could unregister it. With several
+// voters the controller replaces it when it is unregistered.
 func passVote(ctx context.Context, c *Client, id int32) error {
-	ctx, done := c.within(ctx)
-	defer done()
-	all := voters(ctx, c.kgo)
-	directory, votes := all[id]
-	if !votes || len(all) > 1 {
-		return nil
+	v, err := c.viewQuorum(ctx)
+	if err != nil || !v.votes(id) || len(v.CurrentVoters) > 1 {
+		return nil // not every cluster describes its quorum
 	}
-	req := kmsg.NewPtrRemoveRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID = id, directory
-	what := fmt.Sprintf("have another broker vote instead of broker %d, without which the cluster cannot be changed", id)
-	resp, err := call[*kmsg.RemoveRaftVoterResponse](ctx, c, what, req)
-	if err != nil {
-		return err
-	}
-	return c.refusal(what, resp.ErrorCode, resp.ErrorMessage)
+	return c.setVote(ctx, id, false)
 }
 
 // drained says where the partitions of a broker are to be without it. Where too few others are here, copies stay on those that are away, and the move
@@ -167,13 +165,18 @@ func drained(racks map[int32]string, all []Placed, id int32) []Placed {
 	return out
 }
 
-// Forget has the cluster do without a broker that has stopped for good, and has no partitions any more.
-func (c *Client) Forget(ctx context.Context, id int32) ([]Done, error) {
+// Forget is the former name of Unregister.
+//
+// Deprecated: Use [Client.Unregister].
+func (c *Client) Forget(ctx context.Context, id int32) ([]Done, error) { return c.Unregister(ctx, id) }
+
+// Unregister removes a broker from the cluster. The broker must be stopped and hold no replicas.
+func (c *Client) Unregister(ctx context.Context, id int32) ([]Done, error) {
 	ctx, done := c.within(ctx)
 	defer done()
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
-	what := fmt.Sprintf("forget broker %d", id)
+	what := fmt.Sprintf("unregister broker %d", id)
 	resp, err := call[*kmsg.UnregisterBrokerResponse](ctx, c, what, req)
 	if err != nil {
 		return nil, err
@@ -271,7 +274,7 @@ func (c *Client) layout(ctx context.Context, without int32) (racks map[int32]str
 	topics, err := topicsBy(ctx, c, knows)
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			leaving := under[place{deref(t.Topic, ""), p.Partition}]
+			leaving := under[place{deref(t.Topic, ""), p.Partition}].removing
 			at := slices.DeleteFunc(p.Replicas, func(b int32) bool { return slices.Contains(leaving, b) })
 			all = append(all, Placed{deref(t.Topic, ""), p.Partition, at, at})
 		}

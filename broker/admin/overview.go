@@ -3,9 +3,12 @@ package admin
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -20,7 +23,7 @@ type Node struct {
 	Controller bool   `json:"controller"`
 	Leads      int    `json:"leads"`  // partitions
 	Copies     int    `json:"copies"` // partitions that it has, or is to have
-	Behind     int    `json:"behind"` // of these, those that are not in sync
+	Behind     int    `json:"behind"` // of these, those that are out of sync, apart from those that a reassignment is adding
 }
 
 // Overview is how a cluster does.
@@ -54,18 +57,47 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 	if err != nil {
 		return o, err
 	}
-	by := map[int32]*Node{}
-	for i := range nodes {
-		by[nodes[i].ID] = &nodes[i]
+	settings, err := c.topicValues(ctx, knows, underReplicated(all), minISR, throttledReplicas)
+	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the rest is worth showing without that permission
+		return o, err
 	}
+	o.Brokers = nodes
+	running := o.passOn(ctx, c, knows)
+	o.count(all, running)
+	found := look(&o, all, running, settings)
+	found.heard = said
+	c.measureProgress(ctx, found.laggards, func(id int32) bool {
+		return !slices.Contains(found.away, fmt.Sprint(id)) && !slices.Contains(said.full, fmt.Sprint(id)) && !said.isSilent(id)
+	})
+	o.Remarks = found.remarks(&o)
+	return o, nil
+}
+
+// underReplicated names the topics that have a replica outside the ISR.
+func underReplicated(all []kmsg.MetadataResponseTopic) (topics []string) {
 	for _, t := range all {
-		o.Topics++
+		if slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(p.Replicas) }) {
+			topics = append(topics, deref(t.Topic, ""))
+		}
+	}
+	return topics
+}
+
+// count fills in the numbers of topics, partitions and replicas.
+func (o *Overview) count(all []kmsg.MetadataResponseTopic, running map[place]reassignment) {
+	by := map[int32]*Node{}
+	for i := range o.Brokers {
+		by[o.Brokers[i].ID] = &o.Brokers[i]
+	}
+	o.Topics, o.Moving = len(all), len(running)
+	for _, t := range all {
 		for _, p := range t.Partitions {
 			o.Partitions++
+			adding := running[place{deref(t.Topic, ""), p.Partition}].adding
 			for _, b := range p.Replicas {
 				if m := by[b]; m != nil {
 					m.Copies++
-					if !slices.Contains(p.ISR, b) {
+					if !slices.Contains(p.ISR, b) && !slices.Contains(adding, b) {
 						m.Behind++
 					}
 				}
@@ -75,27 +107,22 @@ func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
 			}
 		}
 	}
-	o.Brokers = nodes
-	found, err := c.look(ctx, knows, &o, all)
-	found.heard = said
-	o.passOn(ctx, c, knows)
-	o.Remarks = found.remarks(&o)
-	return o, err
 }
 
-// passOn asks for what a broker has the controller answer. That comes last: brokers answer in order, so one that does not reach the controller answers nothing
-// that is asked after it. Not every cluster says these things.
-func (o *Overview) passOn(ctx context.Context, c *Client, knows kmsg.Requestor) {
+// passOn fills in the voters and returns the reassignments in progress, as far as the cluster reports them. A broker
+// forwards these requests to the controller and responds in order, so they must be the last ones sent to it: if it
+// cannot reach the controller, nothing after them gets a response.
+func (o *Overview) passOn(ctx context.Context, c *Client, knows kmsg.Requestor) (running map[place]reassignment) {
 	soon, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	votes := voters(soon, knows)
+	q, _ := c.describeQuorum(soon, knows)
 	for i := range o.Brokers {
-		_, o.Brokers[i].Votes = votes[o.Brokers[i].ID]
+		o.Brokers[i].Votes = q.votes(o.Brokers[i].ID)
 	}
 	if o.controlled() {
-		moving, _ := c.moving(soon, knows)
-		o.Moving = len(moving)
+		running, _ = c.moving(soon, knows)
 	}
+	return running
 }
 
 // nodes lists the brokers, those that are away included, and the cluster's id.
@@ -132,27 +159,6 @@ func nodesBy(ctx context.Context, c *Client) (all []Node, cluster string, knows 
 	}
 	slices.SortFunc(all, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	return all, resp.ClusterID, knows, nil
-}
-
-// voters are the brokers that vote on the metadata, with their data directories; none where the cluster does not say.
-func voters(ctx context.Context, from kmsg.Requestor) map[int32][16]byte {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic, topic.Partitions = "__cluster_metadata", []kmsg.DescribeQuorumRequestTopicPartition{{}}
-	req.Topics = append(req.Topics, topic)
-	votes := map[int32][16]byte{}
-	resp, err := req.RequestWith(ctx, from)
-	if err != nil {
-		return votes
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			for _, v := range p.CurrentVoters {
-				votes[v.ReplicaID] = v.ReplicaDirectoryID
-			}
-		}
-	}
-	return votes
 }
 
 // topicsNow describes all topics, the cluster's own too, as they are at this moment.

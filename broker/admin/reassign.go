@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -18,18 +16,25 @@ import (
 // movesAtOnce bounds one request.
 const movesAtOnce = 1000
 
-// move begins to move partitions, and waits until they are there, and whatever else is on its way: an earlier command may have been interrupted.
+// pollInterval is how often a command looks whether a change has taken effect.
+const pollInterval = 200 * time.Millisecond
+
+// move starts reassignments and waits for them, and for all others in progress: an earlier command may have been interrupted.
 func (c *Client) move(ctx context.Context, how Moving, all []Placed) (moved []Placed, err error) {
 	if how.DryRun || how.NoWait && len(all) == 0 {
 		return all, nil
 	}
-	if how.Throttle > 0 && len(all) > 0 {
-		if !how.NoWait {
-			defer func() { // however it ends: a broker that comes back later would copy no faster, for ever
-				err = errors.Join(err, c.throttle(context.WithoutCancel(ctx), 0, all))
-			}()
+	var t *throttle
+	if how.Throttle > 0 {
+		if t, err = c.newThrottle(ctx, how, all); err != nil {
+			return nil, err
 		}
-		if err := c.throttle(ctx, how.Throttle, all); err != nil {
+		defer func() { // however it ends: a throttle left behind would slow the recovery of these replicas for ever
+			if err != nil || !how.NoWait {
+				err = errors.Join(err, t.release(context.WithoutCancel(ctx), err == nil))
+			}
+		}()
+		if err := t.apply(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -41,7 +46,7 @@ func (c *Client) move(ctx context.Context, how Moving, all []Placed) (moved []Pl
 	if how.NoWait {
 		return all, nil
 	}
-	if err := c.arrived(ctx, how, len(all)); err != nil {
+	if err := c.arrived(ctx, how, len(all), t); err != nil {
 		return nil, err
 	}
 	return all, nil
@@ -67,16 +72,17 @@ func (c *Client) begin(ctx context.Context, all []Placed) error {
 	return errors.Join(errs...)
 }
 
-// arrived waits until nothing is on its way.
-func (c *Client) arrived(ctx context.Context, how Moving, all int) error {
+// arrived waits until no reassignment is in progress, and keeps t in effect meanwhile. t may be nil.
+func (c *Client) arrived(ctx context.Context, how Moving, all int, t *throttle) error {
 	said, same := "", 0 // rounds without progress
+	applied := time.Now()
 	for last := -1; ; same++ {
 		under, err := c.moving(ctx, c.kgo)
 		left := len(under)
 		all = max(all, left)
 		switch {
 		case ctx.Err() != nil && how.Throttle > 0:
-			return advised{context.Cause(ctx), "interrupted; the brokers go on copying, as fast as they can, and `streambus cluster` shows how far they are"}
+			return advised{context.Cause(ctx), "interrupted; the reassignment continues without the throttle. Run the command again to throttle it and wait for it"}
 		case ctx.Err() != nil:
 			return advised{context.Cause(ctx), "interrupted; the brokers go on copying, and `streambus cluster` shows how far they are"}
 		case err != nil:
@@ -95,15 +101,19 @@ func (c *Client) arrived(ctx context.Context, how Moving, all int) error {
 				said = why
 			}
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if t != nil && time.Since(applied) >= time.Second {
+			_ = t.apply(ctx) // a broker may be restarting; the next round tries again
+			applied = time.Now()
 		}
+		wait(ctx, pollInterval)
 	}
 }
 
-// moving are the partitions on their way to other brokers, with the brokers that let go of each in the end.
-func (c *Client) moving(ctx context.Context, knows kmsg.Requestor) (map[place][]int32, error) {
+// reassignment is the change of a partition's replicas that is in progress.
+type reassignment struct{ adding, removing []int32 }
+
+// moving lists the reassignments in progress.
+func (c *Client) moving(ctx context.Context, knows kmsg.Requestor) (map[place]reassignment, error) {
 	ctx, done := c.within(ctx)
 	defer done()
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
@@ -113,39 +123,11 @@ func (c *Client) moving(ctx context.Context, knows kmsg.Requestor) (map[place][]
 	if err != nil {
 		return nil, c.explain(what, err)
 	}
-	under := map[place][]int32{}
+	under := map[place]reassignment{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			under[place{t.Topic, p.Partition}] = p.RemovingReplicas
+			under[place{t.Topic, p.Partition}] = reassignment{p.AddingReplicas, p.RemovingReplicas}
 		}
 	}
 	return under, c.refusal(what, resp.ErrorCode, resp.ErrorMessage)
-}
-
-// throttle bounds the bytes a second that each broker copies of partitions that are not in sync yet; 0 takes the bound away.
-func (c *Client) throttle(ctx context.Context, rate int64, all []Placed) error {
-	keys := func(what, value string) (set map[string]string, unset []string) {
-		leader, follower := "leader.replication.throttled."+what, "follower.replication.throttled."+what
-		if rate == 0 {
-			return nil, []string{leader, follower}
-		}
-		return map[string]string{leader: value, follower: value}, nil
-	}
-	set, unset := keys("rate", strconv.FormatInt(rate, 10))
-	_, failed := c.Change(ctx, Resource{}, set, unset, false)
-	set, unset = keys("replicas", "*")
-	last := ""
-	for _, m := range all {
-		if failed != nil && rate > 0 {
-			break // what is taken away goes as far as it can
-		}
-		if m.Topic == last {
-			continue
-		}
-		last = m.Topic
-		if _, err := c.Change(ctx, Resource{Topic: m.Topic}, set, unset, false); rate > 0 || !errors.Is(err, kerr.UnknownTopicOrPartition) { // deleted meanwhile
-			failed = errors.Join(failed, err)
-		}
-	}
-	return failed
 }

@@ -1,8 +1,8 @@
 package admin
 
 import (
-	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -19,15 +19,26 @@ type findings struct {
 	stuck  named // partitions whose leader is away, while nobody chooses another
 	few    named // partitions of which fewer copies are in sync than acks=all needs
 	single named // topics of one copy
-	behind int   // partitions that some broker still copies
+
+	internal map[string]named // as few, by internal topic
+	laggards []laggard
 
 	heard
-	away       []string // brokers
-	slow, idle named    // brokers that still copy, and those without partitions
+	away []string // brokers
+	idle named    // brokers without partitions
 }
 
-// look goes through the partitions and the brokers of a cluster.
-func (c *Client) look(ctx context.Context, knows kmsg.Requestor, o *Overview, all []kmsg.MetadataResponseTopic) (f findings, err error) {
+const minISR = "min.insync.replicas"
+
+// internalOutages says what fails while a partition of an internal topic is below its min ISR.
+var internalOutages = map[string]string{
+	"__consumer_offsets":  "the consumer groups stored there cannot commit offsets or rebalance",
+	"__transaction_state": "the transactional producers stored there cannot begin or commit transactions",
+}
+
+// look goes through the partitions and the brokers of a cluster. settings are those of the under-replicated topics.
+func look(o *Overview, all []kmsg.MetadataResponseTopic, running map[place]reassignment, settings map[string]map[string]string) findings {
+	f := findings{internal: map[string]named{}}
 	here, copies := map[int32]bool{}, 0
 	for _, b := range o.Brokers {
 		here[b.ID] = b.State == "here"
@@ -37,15 +48,14 @@ func (c *Client) look(ctx context.Context, knows kmsg.Requestor, o *Overview, al
 		switch id := fmt.Sprint(b.ID); {
 		case b.State == "away":
 			f.away = append(f.away, id)
-		case b.Behind > 0:
-			f.slow = append(f.slow, id)
 		case b.Copies == 0 && copies >= len(o.Brokers):
 			f.idle = append(f.idle, id)
 		}
 	}
-	least := map[string]int{}
 	for _, t := range all {
 		topic, alone := deref(t.Topic, ""), false
+		least, _ := strconv.Atoi(settings[topic][minISR]) // 0 if unknown
+		throttled := listItems(settings[topic][throttledReplicas])
 		for _, p := range t.Partitions {
 			name := fmt.Sprintf("%s-%d", topic, p.Partition)
 			shut := slices.IndexFunc(p.OfflineReplicas, func(b int32) bool { return here[b] })
@@ -62,15 +72,21 @@ func (c *Client) look(ctx context.Context, knows kmsg.Requestor, o *Overview, al
 			case !here[p.Leader]:
 				f.stuck = append(f.stuck, name)
 				continue
-			case len(p.ISR) < len(p.Replicas):
-				f.behind++
-				min, err := c.minISR(ctx, knows, topic, least)
-				if err != nil {
-					return f, err
+			}
+			at := place{topic, p.Partition}
+			adding := running[at].adding
+			for _, b := range p.Replicas {
+				if !slices.Contains(p.ISR, b) && !slices.Contains(adding, b) {
+					f.laggards = append(f.laggards, laggard{
+						place: at, broker: b, leader: p.Leader, offline: slices.Contains(p.OfflineReplicas, b),
+						throttled: slices.Contains(throttled, "*") || slices.Contains(throttled, fmt.Sprintf("%d:%d", p.Partition, b)),
+					})
 				}
-				if len(p.ISR) < min {
-					f.few = append(f.few, name)
-				}
+			}
+			if below := len(p.ISR) < min(least, len(p.Replicas)-len(adding)); below && internalOutages[topic] != "" {
+				f.internal[topic] = append(f.internal[topic], name)
+			} else if below {
+				f.few = append(f.few, name)
 			}
 			alone = alone || len(p.Replicas) == 1
 		}
@@ -78,7 +94,7 @@ func (c *Client) look(ctx context.Context, knows kmsg.Requestor, o *Overview, al
 			f.single = append(f.single, topic)
 		}
 	}
-	return f, nil
+	return f
 }
 
 // remarks says it in words, the worst first, and what to do.
@@ -89,6 +105,7 @@ func (f findings) remarks(o *Overview) []string {
 			out = append(out, fmt.Sprintf(format, args...))
 		}
 	}
+	lagging := f.lagRemarks()
 	if !o.controlled() {
 		say(true, "Nobody controls the cluster, for which more than half of the brokers that vote must be here and reach each other: nothing about it can be changed, and no broker takes over from one that is gone.")
 		say(len(f.away) > 0, "Start broker %s again, or look at the network between them. If the disks of most that vote are gone for good, `streambus log repair --new-quorum` lets one that is left decide alone.", strings.Join(f.away, " and broker "))
@@ -104,10 +121,14 @@ func (f findings) remarks(o *Overview) []string {
 	say(len(f.dead) > 0, "%s cannot be read or written: none of the brokers that have all of it is here. Start them again.", f.dead.of("partition"))
 	say(len(f.lost) > 0, "%s cannot be read or written: the disk that had all of it is gone. `streambus cluster elect --unclean TOPIC` goes on with what the other copies have, or with nothing.", f.lost.of("partition"))
 	say(len(f.few) > 0, "%s cannot be written with acks=all: fewer copies are in sync than min.insync.replicas asks for.", f.few.of("partition"))
-	say(len(f.away) == 1, "Broker %s is away. Start it again, or read its log if it runs; if it is gone for good, `streambus cluster drain %[1]s` and then `streambus cluster forget %[1]s` do without it.", strings.Join(f.away, ""))
-	say(len(f.away) > 1, "Brokers %s are away. Start them again, or read their logs if they run; for one that is gone for good there are `streambus cluster drain ID` and `streambus cluster forget ID`.", strings.Join(f.away, ", "))
+	for _, topic := range slices.Sorted(maps.Keys(f.internal)) {
+		say(true, "%s below min ISR: %s. Bring the missing replicas back, or accept less durability with `streambus config set --topic %s %s=1`.",
+			upperFirst(f.internal[topic].are("internal partition")), internalOutages[topic], topic, minISR)
+	}
+	say(len(f.away) == 1, "Broker %s is away. Start it again, or read its log if it runs; if it is gone for good, `streambus cluster drain %[1]s` and then `streambus cluster unregister %[1]s` do without it.", strings.Join(f.away, ""))
+	say(len(f.away) > 1, "Brokers %s are away. Start them again, or read their logs if they run; for one that is gone for good there are `streambus cluster drain ID` and `streambus cluster unregister ID`.", strings.Join(f.away, ", "))
+	out = slices.Concat(out, quorumRemarks(o.Brokers), lagging)
 	say(len(f.idle) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.idle.have("broker"))
-	say(f.behind > 0 && len(f.slow) > 0, "%s in sync on fewer brokers than wanted: %s still copying.", count(f.behind, "partition is", "partitions are"), f.slow.are("broker"))
 	say(len(f.single) > 0, "%s one copy only, which is gone with its broker. `streambus topic alter TOPIC --replication-factor %d` gives more.", f.single.have("topic"), min(3, len(o.Brokers)))
 	votes := 0
 	for _, b := range o.Brokers {
@@ -117,29 +138,6 @@ func (f findings) remarks(o *Overview) []string {
 	}
 	say(votes == 1 && len(o.Brokers) == 2, "One of two brokers votes, and the cluster cannot change anything while that one is away. With a third broker any one may be away.")
 	return out
-}
-
-// minISR is how many copies of a topic must be in sync for acks=all.
-func (c *Client) minISR(ctx context.Context, knows kmsg.Requestor, topic string, known map[string]int) (int, error) {
-	if n, there := known[topic]; there {
-		return n, nil
-	}
-	req, one := kmsg.NewPtrDescribeConfigsRequest(), kmsg.NewDescribeConfigsRequestResource()
-	one.ResourceType, one.ResourceName, one.ConfigNames = kmsg.ConfigResourceTypeTopic, topic, []string{"min.insync.replicas"}
-	req.Resources = append(req.Resources, one)
-	resp, err := req.RequestWith(ctx, knows)
-	if err != nil {
-		return 0, c.explain("settings of topic "+topic, err)
-	}
-	known[topic] = 1 // also where it was deleted meanwhile
-	for _, r := range resp.Resources {
-		for _, s := range r.Configs {
-			if n, err := strconv.Atoi(deref(s.Value, "")); s.Name == "min.insync.replicas" && err == nil {
-				known[topic] = n
-			}
-		}
-	}
-	return known[topic], nil
 }
 
 // named are things of which the first few are named.
@@ -158,12 +156,12 @@ func (n named) list(kind string) (text string, many bool) {
 
 func (n named) of(kind string) string {
 	text, _ := n.list(kind)
-	return strings.ToUpper(text[:1]) + text[1:]
+	return upperFirst(text)
 }
 
 func (n named) have(kind string) string {
 	text, many := n.list(kind)
-	text = strings.ToUpper(text[:1]) + text[1:]
+	text = upperFirst(text)
 	if many {
 		return text + " have"
 	}
@@ -186,9 +184,4 @@ func (n named) disks() string {
 	return "The disk of " + text + " is"
 }
 
-func count(n int, one, more string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, more)
-}
+func upperFirst(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

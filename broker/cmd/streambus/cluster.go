@@ -23,13 +23,13 @@ what has changed, or one if there are fewer than three: more than half of them m
 many of its copies are in sync as min.insync.replicas asks for.
 
 A broker joins when it is started with the cluster's controller.quorum.bootstrap.servers. New topics come to it by themselves; balance
-gives it its share of those that there are. To take a broker out for good: drain it, stop it, forget it.
+gives it its share of those that there are. To take a broker out for good: drain it, stop it, unregister it.
 `+connection,
 		show("info", "List the brokers", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Broker, error) { return a.Brokers(ctx) })),
 		featuresCommand(r, show),
 		show("log-dirs", "List the data directories", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.LogDir, error) { return a.LogDirs(ctx) })),
 		show("api-versions", "List the Kafka API keys and versions that each broker serves", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.API, error) { return a.APIs(ctx) })),
-		balanceCommand(r), moveCommand(r), drainCommand(r), forgetCommand(r), electCommand(r), quotasCommand(r),
+		balanceCommand(r), reassignCommand(r), drainCommand(r), unregisterCommand(r), electCommand(r), votersCommand(r), quotasCommand(r),
 	)
 	c.RunE = r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
 		o, err := a.Overview(ctx)
@@ -77,18 +77,18 @@ func count(n int, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-func forgetCommand(r *remote) *cobra.Command {
+func unregisterCommand(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use: "forget ID", Short: "Take a broker off the list that is gone for good", Args: cobra.ExactArgs(1),
-		Long: `Take a broker off the list that is gone for good. It must have been stopped, and have no partitions: ` + "`streambus cluster drain ID`" + ` moves
-them to the others, whether it is here or not. If it votes, another one does so in its place.`,
-		Example: "  streambus cluster forget 3",
+		Use: "unregister ID", Aliases: []string{"forget"}, Short: "Remove a decommissioned broker from the cluster", Args: cobra.ExactArgs(1),
+		Long: `Remove a decommissioned broker from the cluster. It must be stopped and hold no replicas: ` + "`streambus cluster drain ID`" + `
+reassigns them, whether the broker is running or not. If it is a quorum voter, another broker takes its vote.`,
+		Example: "  streambus cluster unregister 3",
 		RunE: listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Done, error) {
 			id, err := brokerID(args[0])
 			if err != nil {
 				return nil, err
 			}
-			return a.Forget(ctx, id)
+			return a.Unregister(ctx, id)
 		}),
 	}
 }

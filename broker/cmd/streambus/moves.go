@@ -31,14 +31,14 @@ It is for after a broker has joined. Otherwise the cluster sees to it by itself 
 	return c
 }
 
-func moveCommand(r *remote) *cobra.Command {
+func reassignCommand(r *remote) *cobra.Command {
 	var how admin.Moving
 	var to string
 	c := &cobra.Command{
-		Use: "move TOPIC[:PARTITION,...] --to ID,...", Short: "Have partitions be on certain brokers", Args: cobra.ExactArgs(1),
-		Long: `Have partitions be on certain brokers: a copy on each that --to names, and on no other. The first one leads. If there are several partitions
-they take turns. Clients go on meanwhile.`,
-		Example: "  streambus cluster move orders:0 --to 2,3,1\n  streambus cluster move orders --to 1,2,4 --throttle 50MB",
+		Use: "reassign TOPIC[:PARTITION,...] --to ID,...", Aliases: []string{"move"}, Short: "Reassign partitions to the given brokers", Args: cobra.ExactArgs(1),
+		Long: `Reassign partitions: each gets a replica on every broker that --to names, and on no other. The first broker is the preferred
+leader; with several partitions the brokers take turns. Clients keep working meanwhile.`,
+		Example: "  streambus cluster reassign orders:0 --to 2,3,1\n  streambus cluster reassign orders --to 1,2,4 --throttle 50MB",
 	}
 	throttle := movingFlags(c, &how)
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Placed, error) {
@@ -60,7 +60,7 @@ they take turns. Clients go on meanwhile.`,
 			}
 			brokers = append(brokers, id)
 		}
-		return a.Move(ctx, how, topic, partitions, brokers)
+		return a.Reassign(ctx, how, topic, partitions, brokers)
 	})
 	c.Flags().StringVar(&to, "to", "", "`ID,...` of the brokers that are to have it, as in 2,3,1")
 	return c
@@ -73,7 +73,7 @@ func drainCommand(r *remote) *cobra.Command {
 		Long: `Move all that a broker has to the others, and wait until it has arrived. Clients go on meanwhile. The broker may be away: then the others
 copy from each other. If another one is away that is to keep copies, it waits for that one.
 
-Stop the broker afterwards, and ` + "`streambus cluster forget ID`" + ` takes it off the list. New topics may still come to it until it is stopped.
+Stop the broker afterwards, and ` + "`streambus cluster unregister ID`" + ` removes it from the cluster. New topics may still come to it until it is stopped.
 If it is the only one that votes, as one of two is, another one does so from then on.`,
 		Example: "  streambus cluster drain 3 --throttle 50MB\n  streambus cluster drain 3 --dry-run",
 	}
@@ -94,7 +94,7 @@ If it is the only one that votes, as one of two is, another one does so from the
 // movingFlags gives a command the flags of one that moves partitions. throttle takes in the flag that is text.
 func movingFlags(c *cobra.Command, how *admin.Moving) (throttle func() error) {
 	var rate string
-	c.Flags().StringVar(&rate, "throttle", "", "copy at most so many `BYTES` a second to each broker, as in 50MB; what is in sync already is not held up")
+	c.Flags().StringVar(&rate, "throttle", "", "replicate at most so many `BYTES` per second to each broker, as in 50MB; applies only to the replicas being added")
 	c.Flags().BoolVar(&how.NoWait, "no-wait", false, "do not wait until the copies are in sync")
 	c.Flags().BoolVar(&how.DryRun, "dry-run", false, "only say what would be where")
 	how.Progress = func(left, all int) {
