@@ -58,6 +58,8 @@ type cut struct {
 	tail []batch.Batch // then the headers of what goes
 	all  bool          // nothing remains, and the log goes on at end (Restart)
 
+	emptied bool // no batch remains, so the checkpoint of the cut must save the producer state in recap.first
+
 	fresh  *part              // the same file, cut off at pos
 	learnt *memory.Memory     // what remains says so of producers and transactions; nil: what the log knows was put right
 	gone   []*segment.Segment // not part of the log any more; the first is the file that was cut, unless all goes
@@ -253,7 +255,7 @@ func (c *cut) switchOver() {
 	a.cuts++
 	a.lsn = max(a.lsn, a.trimmed) + 1 // frames of what was cut off are not to be replayed
 	a.cutting = true
-	a.newNames = a.newNames || c.all
+	a.newNames, a.beheaded = a.newNames || c.all, a.beheaded || c.emptied
 }
 
 // settle makes the cut durable. The first checkpoint is what makes it so; only then may bytes go, or recovery would miss

@@ -49,8 +49,10 @@
 //	Read       a follower reads what the leader is flushing, from memory (sendable.go)
 //	Receive    a follower takes batches as its leader has them. Offsets may be missing, which were compacted away there
 //	Log.Cut    what the new leader does not have goes
-//	Restart    the log is emptied and begins at an offset: where the leader's does, if that is above its end
-//	Committed  all below is on the replicas, and will never be cut off. Retention, compaction and recaps go no further
+//	Restart    the log is emptied and begins at an offset: where the leader's does, if that is above its end. RestartWith
+//	           also takes over the leader's ProducerSnapshot
+//	Committed  all below is on the replicas, and will never be cut off. Retention, compaction and recaps go no further. It is
+//	           checkpointed, and HighWatermark is a lower bound after a restart (watermarks.go)
 //	Leads      only a leader lets records go by its own clock; a follower lets go what its leader has (Trim)
 //	Begin      a copy has nothing yet. With another leader than that which it began with it may lack tombstones for ever (half.go)
 //

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ type Engine struct {
 	scrubber scrubber
 
 	checkpoints *checkpoints
+	watermarks  watermarks
 	errands     *agenda  // short work beside appends
 	cares       *agenda  // logs of which segments may be ready to be sealed or cleaned
 	count       counters // for Stats
@@ -92,8 +94,11 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	}
 	e.drops = drops{e, newTogether(), newTogether()}
 	e.tidier.e, e.tidier.forgot, e.scrubber.e = e, -forgetPause, e
-	e.checkpoints = newCheckpoints(e)
-	e.vol = volume.New(volume.Options{FS: o.FS, Dir: o.Dir, Reserve: o.ReserveBytes, Retry: o.lackRetry, Now: o.Now, Logger: o.Logger})
+	e.checkpoints, e.watermarks.e = newCheckpoints(e), e
+	e.vol = volume.New(volume.Options{
+		FS: o.FS, Dir: o.Dir, Reserve: o.ReserveBytes, Retry: o.lackRetry, Now: o.Now, Logger: o.Logger,
+		Filled: e.checkpoints.soon, // which deletes the segments that retention has given up
+	})
 	e.RememberProducers(o.ProducerExpiration)
 	if err := e.begin(ctx); err != nil {
 		return nil, errors.Join(err, lock.Close(), ring.Close())
@@ -112,6 +117,7 @@ func (e *Engine) begin(ctx context.Context) error {
 		return fmt.Errorf("recovery of %s: %w", e.o.Dir, err)
 	}
 	e.catalog = newCatalog(r)
+	e.watermarks.load()
 	e.summary = Summary{Logs: len(r.Logs), Frames: r.Frames, Clean: r.Clean, Torn: r.Torn}
 	e.behind = newBehind(e.o.CacheBytes)
 	if err := e.openCaches(); err != nil {
@@ -137,6 +143,7 @@ func (e *Engine) begin(ctx context.Context) error {
 	}
 	e.wg.Go(func() { e.behind.run(e.vol) })
 	e.wg.Go(e.checkpoints.run)
+	e.wg.Go(e.watermarks.run)
 	e.wg.Go(func() { e.errands.run(e.vol.Stopped()) })
 	e.wg.Go(e.tidier.run)
 	e.wg.Go(e.tidier.takeCare)
@@ -261,7 +268,7 @@ func (e *Engine) Close() error {
 		err = failed
 	}
 	if err == nil {
-		err = e.checkpoints.last()
+		err = cmp.Or(e.checkpoints.last(), e.watermarks.write())
 		e.errands.finish()
 		e.wg.Wait() // for the folders of logs that were dropped
 		if failed := e.Err(); errors.Is(failed, ErrFailed) {

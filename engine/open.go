@@ -61,6 +61,7 @@ func (x *opening) loadOrCreate() (*Log, error) {
 		return nil, errors.Join(x.e.vol.SortOne(err), l.close())
 	}
 	l.memory.Producers.Pass(x.e.vol.Passed(x.e.vol.Elapsed())) // who writes from now on is as old as that, whatever the records say
+	x.e.watermarks.restore(l)
 	return l, nil
 }
 

@@ -28,6 +28,7 @@ type Options struct {
 	LargeCacheBytes     int64            // memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
 	TidyInterval        time.Duration    // between two looks for what retention allows to delete; default 30 s
+	WatermarkInterval   time.Duration    // between two checkpoints of the high watermarks of replicated logs; default 5 s
 	ScrubInterval       time.Duration    // between two verifications of everything; default 24 h; -1 = none
 	ScrubBytesPerSecond int64            // how fast it reads; default 16 MiB
 	CleanerBytes        int              // memory of the map of keys while a log is compacted; default 128 MiB
@@ -64,6 +65,7 @@ func (o *Options) defaults() {
 	setDefault(&o.CleanBytesPerSecond, 64<<20)
 	setDefault(&o.ScrubBytesPerSecond, 16<<20)
 	setDefault(&o.TidyInterval, 30*time.Second)
+	setDefault(&o.WatermarkInterval, 5*time.Second)
 	setDefault(&o.ProducerExpiration, 24*time.Hour)
 	setDefault(&o.maxProducers, 2<<20)
 	wall := o.Now
@@ -90,6 +92,8 @@ func (o *Options) validate() error {
 		return fmt.Errorf("engine: a commit-log file of %d bytes: must be a multiple of %d and at least 64 KiB", o.CommitFileBytes, disk.PageSize)
 	case o.CommitFiles < 2:
 		return fmt.Errorf("engine: %d commit-log files: at least 2 are needed", o.CommitFiles)
+	case o.WatermarkInterval < 0:
+		return fmt.Errorf("engine: negative high watermark checkpoint interval (%v)", o.WatermarkInterval)
 	case o.GroupBytes < 0 || o.QueueBytes < 0:
 		return fmt.Errorf("engine: negative limit (group %d, queue %d bytes)", o.GroupBytes, o.QueueBytes)
 	}

@@ -2,10 +2,12 @@ package engine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/producer"
 )
 
 // ProducerState is what a log remembers of a producer.
@@ -49,6 +51,33 @@ func (r Replica) Numbered(id batch.ProducerID) bool {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
 	return r.l.memory.Producers.Numbered(id)
+}
+
+// ProducerSnapshot encodes what the log knows of the batches that producers wrote below an offset, for a replica that
+// starts there (RestartWith). It returns nil if there is nothing. It does no I/O.
+func (r Replica) ProducerSnapshot(below batch.Offset) []byte {
+	r.l.mu.Lock()
+	producers := r.l.memory.Producers.Below(below)
+	r.l.mu.Unlock()
+	if producers.Len() == 0 {
+		return nil
+	}
+	return producers.Append(nil)
+}
+
+// parseProducers decodes a ProducerSnapshot. Error: ErrCorrupt.
+func parseProducers(snapshot []byte) (producer.Table, error) {
+	if len(snapshot) == 0 {
+		return producer.Table{}, nil
+	}
+	producers, rest, err := producer.Parse(snapshot)
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%d bytes follow the producer snapshot", len(rest))
+	}
+	if err != nil {
+		return producer.Table{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	return producers, nil
 }
 
 // Over all logs at most Options.maxProducers are remembered, which takes 140 MiB when each wrote once, and 300 MiB when each goes on. When there are

@@ -10,6 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/memory"
+	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
@@ -190,8 +191,17 @@ func (r Replica) skip(to batch.Offset) error {
 // Restart empties the log, durably, and has it begin at an offset: what a replica must do that is to begin in the middle, or whose leader's log
 // begins above its end by now. It waits for the appends under way, as Cut does, and for a checkpoint. After an error the log is as it was, or
 // empty. Errors: ErrOffsetOutOfRange below 0, ErrFull, ErrScarce, ErrFailed, ErrClosed.
-func (r Replica) Restart(at batch.Offset) error {
+func (r Replica) Restart(at batch.Offset) error { return r.RestartWith(at, nil) }
+
+// RestartWith is Restart for a log that takes over its leader's producer state: a ProducerSnapshot, or nil if there is
+// none. The state is durable together with the restart. A log that is empty at that offset already stays as it is.
+// Errors: those of Restart, and ErrCorrupt for a malformed snapshot.
+func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
 	l := r.l
+	producers, err := parseProducers(snapshot)
+	if err != nil {
+		return err
+	}
 	if at < 0 {
 		return fmt.Errorf("%w: %s cannot begin at %d", ErrOffsetOutOfRange, l.name, at)
 	}
@@ -219,18 +229,18 @@ func (r Replica) Restart(at batch.Offset) error {
 		return err
 	}
 	if at <= last.seg.Base { // a file may have the name that the new one would get
-		if err := a.empty(first); err != nil || at == first.seg.Base {
+		if err := a.empty(first, &producers); err != nil || at == first.seg.Base {
 			return err
 		}
 		if first, _, err = l.shelf.ends(); err != nil {
 			return err
 		}
 	}
-	seg, err := a.create(at)
+	seg, err := a.create(at, true)
 	if err != nil {
 		return err
 	}
-	return a.replaceAll(cut{l: l, part: first, fresh: newPart(l, seg), end: at, all: true})
+	return a.replaceAll(cut{l: l, part: first, fresh: newPart(l, seg), end: at, all: true}, &producers)
 }
 
 // ends are the first and the last segment. Errors: ErrClosed.
@@ -244,13 +254,13 @@ func (x *shelf) ends() (first, last *part, err error) {
 }
 
 // empty leaves nothing of the log but its first segment, which is empty, and no file that has left it.
-func (a alone) empty(first *part) error {
+func (a alone) empty(first *part, producers *producer.Table) error {
 	l := a.l
 	c := cut{l: l, part: first, end: first.seg.Base}
 	if err := c.reopen(); err != nil {
 		return err
 	}
-	if err := a.replaceAll(c); err != nil {
+	if err := a.replaceAll(c, producers); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -268,12 +278,9 @@ func (a alone) empty(first *part) error {
 	})
 }
 
-// replaceAll has an empty segment take the place of all.
-func (a alone) replaceAll(c cut) error {
-	c.learnt = new(memory.Memory)
+// replaceAll has an empty segment take the place of all. The log then knows what producers wrote below it.
+func (a alone) replaceAll(c cut, producers *producer.Table) error {
+	c.learnt, c.emptied = &memory.Memory{Producers: producers.Below(c.end)}, true
 	c.switchOver()
-	a.l.mu.Lock()
-	a.l.account.beheaded = true
-	a.l.mu.Unlock()
 	return c.settle()
 }

@@ -95,9 +95,9 @@ func (x *shelf) makeRoom(n need) error {
 func (t turn) roll() error {
 	l := t.l
 	l.core.Hush()
-	base := l.core.Next
+	base, empty := l.core.Next, l.core.Start == l.core.Next
 	l.mu.Unlock()
-	seg, err := t.create(base)
+	seg, err := t.create(base, empty)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -113,10 +113,11 @@ func (t turn) roll() error {
 	return nil
 }
 
-func (t turn) create(base batch.Offset) (*segment.Segment, error) {
+// create makes an empty segment. One that replaces all others may use the reserve, since it lets their space be freed.
+func (t turn) create(base batch.Offset, replaces bool) (*segment.Segment, error) {
 	l := t.l
 	defer l.e.debts.Ask()()
-	if err := l.e.vol.Spare(minStep, l.opts().Reserve); err != nil {
+	if err := l.e.vol.Spare(minStep, l.opts().Reserve || replaces); err != nil {
 		return nil, err
 	}
 	seg, err := l.folder.Create(base, l.opts().IndexIntervalBytes)
@@ -212,6 +213,9 @@ func (x *shelf) tidy() {
 	if n > 0 {
 		l.account.beheaded = l.account.beheaded || l.memory.Producers.Len() > 0
 		l.e.checkpoints.due.Store(true)
+		if l.e.vol.Full() { // the files are deleted only after a checkpoint
+			l.e.checkpoints.soon()
+		}
 	}
 }
 

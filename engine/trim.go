@@ -8,7 +8,7 @@ import (
 )
 
 // Trim moves the log's start to an offset: what lies below cannot be read any more, durably, when it returns. Segments that are
-// wholly below go after the next checkpoint. A start that is there already is no error. Errors: ErrOffsetOutOfRange when to
+// wholly below go after the next checkpoint, which on a full disk follows at once. A start that is there already is no error. Errors: ErrOffsetOutOfRange when to
 // is above the flushed end, ErrFailed, ErrClosed.
 func (l *Log) Trim(to batch.Offset) error { return (&trimming{log: l, to: to}).run() }
 

@@ -17,6 +17,7 @@ const (
 	scrubName      = ".scrub"
 	socketName     = "broker.sock" // the broker's, while it runs
 	checkpointName = "checkpoint"
+	watermarkName  = "checkpoint.hwm"
 	commitName     = "commit"
 	metaName       = "log.meta"
 	recapName      = "recap"
@@ -127,6 +128,8 @@ func (r *run) fileOf(name, base string) error {
 	case base == checkpointName:
 		_, err := checkpoints{r}.checkpoint(name, false)
 		return err
+	case base == watermarkName:
+		return r.watermarks(name)
 	case base == metaName:
 		_, _, err := checkpoints{r}.meta(name)
 		return err

@@ -7,6 +7,7 @@ Usage:
 
 PATH is a data directory, a log's folder, or one file of them; its name says what it is, or else its first bytes:
   checkpoint                 how far each log is durable without the commit log
+  checkpoint.hwm             the high watermark of each replicated log
   commit/*.commit, *.spare   the commit log: frames and their entries
   LOG/log.meta               the id of a log
   LOG/*.log                  a segment: record batches as Kafka stores them

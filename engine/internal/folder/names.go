@@ -15,6 +15,7 @@ import (
 const (
 	LockFile       = ".lock"
 	CheckpointFile = "checkpoint"
+	WatermarkFile  = CheckpointFile + ".hwm"
 	CommitDir      = "commit"
 	ScrubFile      = ".scrub"
 	newSuffix      = ".new"     // of a log that is half created

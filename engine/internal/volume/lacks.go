@@ -1,7 +1,9 @@
 package volume
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,6 +66,11 @@ func (v *Volume) Lacks() (all []Lack) {
 	return all
 }
 
+// Full says whether the disk is full, or was a few seconds ago. It does no I/O.
+func (v *Volume) Full() bool {
+	return slices.ContainsFunc(v.Lacks(), func(l Lack) bool { return errors.Is(l.Err, fault.ErrFull) })
+}
+
 // lack wraps an error in the one that says what is lacking, and keeps it for Lacks.
 func (v *Volume) lack(kind error, format string, args ...any) error {
 	err := fmt.Errorf("%w: %w", kind, fmt.Errorf(format, args...))
@@ -79,6 +86,9 @@ func (v *Volume) lack(kind error, format string, args ...any) error {
 		}
 		x.Err, x.last = err, v.Elapsed()
 		v.lacks.mu.Unlock()
+		if fresh && kind == fault.ErrFull && v.o.Filled != nil {
+			v.o.Filled()
+		}
 		if fresh {
 			v.o.Logger.Warn(k.begin, "dir", v.o.Dir, "err", err)
 			select {

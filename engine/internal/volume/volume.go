@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// Options say which disk it is. All must be set.
+// Options say which disk it is. All but Filled must be set.
 type Options struct {
 	FS      disk.FS
 	Dir     string           // the data directory
@@ -25,6 +25,7 @@ type Options struct {
 	Retry   time.Duration    // how long what must be done, and cannot be for a lack, waits before it is tried again
 	Now     func() time.Time // the wall clock, without a monotonic reading
 	Logger  *slog.Logger
+	Filled  func() // called when the disk becomes full; must not block; may be nil
 }
 
 // Volume is safe for concurrent use. Its locks are leaves, and held across no I/O.

@@ -1,0 +1,107 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/commit"
+	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/watermark"
+)
+
+// HighWatermark is the last value given to Committed. Before the first call it is the lower bound that was checkpointed.
+func (r Replica) HighWatermark() batch.Offset { return batch.Offset(r.l.rank.high.Load()) }
+
+// watermarks checkpoints the high watermarks of replicated logs, periodically and at Close.
+type watermarks struct {
+	e       *Engine
+	loaded  map[uint64]watermark.Entry // by log id; read-only after load
+	written []watermark.Entry          // the file's content; owned by run, and then by Close
+}
+
+func (w *watermarks) file() string { return path.Join(w.e.o.Dir, folder.WatermarkFile) }
+
+// load reads the checkpoint. The engine can start without it.
+func (w *watermarks) load() {
+	b, err := disk.ReadFile(w.e.o.FS, w.file(), watermark.MaxBytes)
+	if err == nil {
+		w.written, err = watermark.Parse(b)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		w.e.o.Logger.Warn("cannot read the high watermark checkpoint; partitions below min ISR are unreadable until their ISR recovers",
+			"file", w.file(), "err", err)
+	}
+	w.loaded = make(map[uint64]watermark.Entry, len(w.written))
+	for _, entry := range w.written {
+		w.loaded[entry.Log] = entry
+	}
+}
+
+// restore gives a log that is being opened its checkpointed high watermark. Records below the log start were committed
+// before they were deleted.
+func (w *watermarks) restore(l *Log) {
+	if !l.rank.replicated {
+		return
+	}
+	high := l.core.Start
+	if entry, ok := w.loaded[l.id]; ok {
+		high = max(high, entry.Committed(&l.memory.Epochs, l.core.Flushed))
+	}
+	l.rank.high.Store(int64(high))
+}
+
+// run writes the checkpoint at every interval, until the engine stops.
+func (w *watermarks) run() {
+	tick := time.NewTicker(w.e.o.WatermarkInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-w.e.vol.Stopped():
+			return
+		case <-w.e.vol.Failed():
+			return
+		case <-tick.C:
+			_ = w.write() // the volume reports the error, and the next tick retries
+		}
+	}
+}
+
+// write replaces the file if a high watermark has moved. Errors: ErrFull, ErrScarce, ErrFailed.
+func (w *watermarks) write() error {
+	entries := w.collect()
+	if err := w.e.Err(); err != nil || slices.Equal(entries, w.written) {
+		return err
+	}
+	if err := commit.ReplaceFile(w.e.o.FS, w.file(), watermark.Encode(entries)); err != nil {
+		return w.e.vol.Sort(err)
+	}
+	w.written = entries
+	return nil
+}
+
+// collect returns the entries of all logs, by id. A log that has not been opened keeps the entry that it had.
+func (w *watermarks) collect() []watermark.Entry {
+	c, entries := w.e.catalog, maps.Clone(w.loaded)
+	c.mu.Lock()
+	maps.DeleteFunc(entries, func(id uint64, _ watermark.Entry) bool { _, exists := c.known[id]; return !exists })
+	c.mu.Unlock()
+	for _, l := range c.open() {
+		delete(entries, l.id)
+		if !l.rank.replicated {
+			continue
+		}
+		l.mu.Lock()
+		if entry, ok := watermark.Of(l.id, l.rank.ceiling(&l.core), &l.memory.Epochs); ok {
+			entries[l.id] = entry
+		}
+		l.mu.Unlock()
+	}
+	return slices.SortedFunc(maps.Values(entries), func(a, b watermark.Entry) int { return cmp.Compare(a.Log, b.Log) })
+}

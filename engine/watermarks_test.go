@@ -1,0 +1,100 @@
+package engine
+
+import (
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+func replicated() LogOptions { return LogOptions{Replicated: true, Observer: newWatcher()} }
+
+// committedLog has the offsets [0, 6) of epoch 1, of which those below 4 are committed.
+func committedLog(t *testing.T, e *Engine) *Log {
+	t.Helper()
+	l := mustLog(t, e, "t-0", replicated())
+	for at := batch.Offset(0); at < 6; at += 2 {
+		must(t, received(at)(e, l))
+	}
+	ReplicaOf(l).Committed(4)
+	return l
+}
+
+// restoredHigh opens a data directory, and returns the high watermark of its log.
+func restoredHigh(t *testing.T, fs disk.FS) batch.Offset {
+	t.Helper()
+	e := mustOpen(t, smallOptions(fs, "/d"))
+	high := ReplicaOf(mustLog(t, e, "t-0", replicated())).HighWatermark()
+	must(t, e.Close())
+	return high
+}
+
+func TestHighWatermarkSurvivesARestart(t *testing.T) {
+	mem := disk.NewMem()
+	e := mustOpen(t, smallOptions(mem, "/d"))
+	committedLog(t, e)
+	must(t, e.Close())
+	must(t, mustOpen(t, smallOptions(mem, "/d")).Close()) // a run in which the log is not opened
+	if high := restoredHigh(t, mem); high != 4 {
+		t.Errorf("high watermark %d after a clean stop, want 4", high)
+	}
+	must(t, disk.ReplaceFile(mem, "/d/checkpoint.hwm", []byte("garbage")))
+	if high := restoredHigh(t, mem); high != 0 {
+		t.Errorf("high watermark %d from a corrupt checkpoint, want 0", high)
+	}
+}
+
+func TestHighWatermarkIsCheckpointedPeriodically(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := disk.NewMem()
+		e := mustOpen(t, smallOptions(mem, "/d"))
+		committedLog(t, e)
+		time.Sleep(e.o.WatermarkInterval)
+		synctest.Wait()
+		if high := restoredHigh(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)); high != 4 {
+			t.Errorf("high watermark %d after a power failure, want 4", high)
+		}
+	})
+}
+
+// TestHighWatermarkCheckpointCrash cuts the power at each operation of a checkpoint that replaces an older one.
+func TestHighWatermarkCheckpointCrash(t *testing.T) {
+	for n, done := int64(0), false; !done; n++ {
+		mem, cut := disk.NewMem(), &cutter{}
+		cut.left.Store(never64)
+		o := smallOptions(disk.Inject(mem, cut.rule), "/d")
+		o.WatermarkInterval = 1000 * time.Hour
+		e := mustOpen(t, o)
+		l := committedLog(t, e)
+		must(t, e.watermarks.write())
+		ReplicaOf(l).Committed(6)
+		cut.left.Store(n)
+		done = e.watermarks.write() == nil
+		cut.off.Store(true)
+		_ = e.Close()
+		if high := restoredHigh(t, mem.Crash(rand.New(rand.NewPCG(uint64(n), 1)), 0.5)); high != 6 && (done || high != 4) {
+			t.Errorf("power failure at operation %d: high watermark %d", n, high)
+		}
+	}
+}
+
+// TestStaleHighWatermarkExposesNothing truncates below the checkpoint, as after an unclean election, and refills the log.
+func TestStaleHighWatermarkExposesNothing(t *testing.T) {
+	mem := disk.NewMem()
+	o := smallOptions(mem, "/d")
+	o.WatermarkInterval = 1000 * time.Hour
+	e := mustOpen(t, o)
+	l := committedLog(t, e)
+	must(t, e.watermarks.write())
+	must(t, cutAt(2)(e, l))
+	b := makeBatch("uncommitted", 4, 0)
+	b.Stamp(2, 2)
+	must(t, ReplicaOf(l).Receive(b, nil))
+	must(t, l.opts().Observer.(*watcher).wait(6))
+	if high := restoredHigh(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)); high > 2 {
+		t.Errorf("high watermark %d, but only the records below 2 are committed", high)
+	}
+}
