@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
+	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/api"
@@ -25,6 +26,9 @@ func openRules(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules
 			log.Warn("access rules do not count: no listener asks clients who they are, so everybody may do everything", "rules", there)
 		}
 		return nil
+	}
+	if there > 0 {
+		api.WarnUnmatchable(log, slices.Values(store.Image().ACLs.Rules))
 	}
 	if there == 0 && !c.Bool("allow.everyone.if.no.acl.found") {
 		log.Warn("there are no access rules yet: only super users may do anything; to let somebody in: streambus acl create --allow NAME --topic TOPIC --produce")

@@ -101,3 +101,37 @@ func TestUsersHaveRightsAndQuotas(t *testing.T) {
 	}
 	l.wantLog("access denied", "audit.principal=User:mallory", "audit.mechanism=SCRAM-SHA-512", "audit.listener=SASL_PLAINTEXT", "audit.client=alice")
 }
+
+// TestCIDRRules checks that a range is enforced after a restart, and that a rule with a host name is reported.
+func TestCIDRRules(t *testing.T) {
+	t.Parallel()
+	dir := memDir(t)
+	b := start(t, dir, guarded, "super.users=User:ANONYMOUS")
+	create := func(rule *kadm.ACLBuilder, topic string) error {
+		made, err := b.admin().CreateACLs(t.Context(), rule.Topics(topic).Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return made[0].Err
+	}
+	allow := func(host string) *kadm.ACLBuilder { return kadm.NewACLs().Allow("User:*").AllowHosts(host) }
+	deny := func(host string) *kadm.ACLBuilder { return kadm.NewACLs().Deny("User:*").DenyHosts(host) }
+	_, err := b.admin().CreateTopics(t.Context(), 1, 1, nil, "open", "closed")
+	if err := errors.Join(err, create(allow("127.0.0.0/8"), "*"), create(deny("127.0.0.0/24"), "closed"),
+		create(deny("10.0.0.0/8"), "open"), create(deny("localhost"), "open")); err != nil {
+		t.Fatal(err)
+	}
+	if err := create(deny("127.0.0.0/33"), "open"); !errors.Is(err, kerr.InvalidRequest) {
+		t.Errorf("a malformed range: %v", err)
+	}
+	b.wantLog("ACL matches no request", "from localhost")
+	b.stop()
+
+	b = start(t, dir, guarded)
+	b.wantLog("ACL matches no request", "from localhost")
+	for topic, want := range map[string]error{"open": nil, "closed": kerr.TopicAuthorizationFailed} {
+		if err := b.client().ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr(); !errors.Is(err, want) {
+			t.Errorf("produce to %s: %v, want %v", topic, err, want)
+		}
+	}
+}

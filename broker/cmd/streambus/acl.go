@@ -3,12 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/acl"
 )
 
 func aclCommand() *cobra.Command {
@@ -57,7 +57,7 @@ func (u *rules) flags(c *cobra.Command) {
 	f.StringArrayVar(&u.allow, "allow", nil, "`USER` that may: alice, which is User:alice, or User:* for all; may be given many times")
 	f.StringArrayVar(&u.deny, "deny", nil, "`USER` that may not; may be given many times, and wins over --allow")
 	f.StringArrayVar(&u.operations, "operation", nil, "`OPERATION`: read, write, create, delete, alter, describe, all, ...; may be given many times")
-	f.StringVar(&u.host, "host", "", "`ADDRESS` that it holds for; created for all (*) unless given")
+	f.StringVar(&u.host, "host", "", "client IP `ADDRESS` or CIDR range, such as 10.0.0.0/8; created for all hosts (*) unless given")
 	f.StringVar(&u.topic, "topic", "", "`NAME` of the topic, * for all")
 	f.StringVar(&u.group, "group", "", "`NAME` of the group, * for all")
 	f.StringVar(&u.transactionalID, "transactional-id", "", "`ID`, * for all")
@@ -148,10 +148,17 @@ func (u *rules) doubts() (all []string) {
 			all = append(all, fmt.Sprintf("%q is taken letter by letter; for all names that begin so say: %s --prefixed", name, strings.TrimRight(name, "*")))
 		}
 	}
-	if _, err := netip.ParseAddr(u.host); err != nil && u.host != "" && u.host != "*" {
-		all = append(all, fmt.Sprintf("%q is no address: rules know addresses, one each, and neither names nor networks", u.host))
-	}
 	return all
+}
+
+// warnUnmatchable prints a warning for each ACL that no request can match.
+func warnUnmatchable(c *cobra.Command, all []admin.ACL) {
+	for _, a := range all {
+		rule, err := acl.Parse(a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
+		if why := rule.Unmatchable(); err == nil && why != "" {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: ACL %q matches no request: %s\n", rule, why)
+		}
+	}
 }
 
 // strangers are users that nobody can log in as, as far as the cluster tells. Names of certificates are not among those that it knows.
@@ -173,14 +180,16 @@ func aclList(r *remote) *cobra.Command {
 	u := &rules{}
 	c := &cobra.Command{
 		Use: "list", Short: "List rules: all, or those that fit the flags", Args: cobra.NoArgs, Example: "  streambus acl list\n  streambus acl list --allow alice",
-		RunE: listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.ACL, error) {
-			filters, err := u.list(true)
-			if err != nil {
-				return nil, err
-			}
-			return each(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
-		}),
 	}
+	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.ACL, error) {
+		filters, err := u.list(true)
+		if err != nil {
+			return nil, err
+		}
+		all, err := each(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
+		warnUnmatchable(c, all)
+		return all, err
+	})
 	u.flags(c)
 	return c
 }
@@ -220,7 +229,9 @@ func aclCreate(r *remote) *cobra.Command {
 		for _, doubt := range append(u.doubts(), u.strangers(ctx, a)...) {
 			fmt.Fprintln(c.ErrOrStderr(), "warning:", doubt)
 		}
-		return a.CreateACLs(ctx, all)
+		created, err := a.CreateACLs(ctx, all)
+		warnUnmatchable(c, created)
+		return created, err
 	})
 	u.flags(c)
 	c.Flags().BoolVar(&u.produce, "produce", false, "what a producer needs: write, describe and create on the topic; write and describe on --transactional-id, if one is given")

@@ -47,7 +47,7 @@ so of everybody that a rule or super.users names, and of all others as User:*.`,
 		return rows(c, r.format, all)
 	})
 	f := c.Flags()
-	f.StringVar(&u.host, "host", "", "`ADDRESS` that the user comes from; without it rules for single addresses do not count")
+	f.StringVar(&u.host, "host", "", "`ADDRESS` that the user comes from; without it rules for addresses and CIDR ranges do not count")
 	f.StringVar(&u.group, "group", "", "`NAME` of a group, in place of the topic")
 	f.StringVar(&u.transactionalID, "transactional-id", "", "`ID`, in place of the topic")
 	f.BoolVar(&u.cluster, "cluster", false, "the cluster, in place of the topic")

@@ -28,6 +28,14 @@ func (m model) about(t Type, name string) (found []Rule) {
 	return found
 }
 
+func covered(ruleHost string, client netip.Addr) bool {
+	if network, err := netip.ParsePrefix(ruleHost); err == nil {
+		return network.Contains(client.Unmap())
+	}
+	addr, err := netip.ParseAddr(ruleHost)
+	return ruleHost == "*" || err == nil && addr.Unmap() == client.Unmap()
+}
+
 func (m model) may(principal string, host netip.Addr, o Op, t Type, name string) bool {
 	if slices.Contains(m.super, principal) {
 		return true
@@ -38,8 +46,7 @@ func (m model) may(principal string, host netip.Addr, o Op, t Type, name string)
 	}
 	allowed := false
 	for _, r := range about {
-		from, _ := netip.ParseAddr(r.Host)
-		if r.Principal != principal && r.Principal != "User:*" || r.Host != "*" && from.Unmap() != host.Unmap() {
+		if r.Principal != principal && r.Principal != "User:*" || !covered(r.Host, host) {
 			continue
 		}
 		if r.Permission == Deny && (r.Op == o || r.Op == All) {
@@ -60,9 +67,8 @@ func (m model) any(principal string, host netip.Addr, o Op, t Type) bool {
 	}
 	var allow, deny []Rule
 	for _, r := range m.rules {
-		from, _ := netip.ParseAddr(r.Host)
 		switch {
-		case r.Type != t || r.Principal != principal && r.Principal != "User:*" || r.Host != "*" && from.Unmap() != host.Unmap() || r.Op != o && r.Op != All:
+		case r.Type != t || r.Principal != principal && r.Principal != "User:*" || !covered(r.Host, host) || r.Op != o && r.Op != All:
 		case r.Permission == Allow:
 			allow = append(allow, r)
 		case r.Pattern == Literal && r.Name == "*":
@@ -80,8 +86,8 @@ func (m model) any(principal string, host netip.Addr, o Op, t Type) bool {
 
 var (
 	principals = []string{"User:a", "User:b", "User:*", "User:root"}
-	hosts      = []string{"*", "10.0.0.1", "::ffff:10.0.0.1", "0:0:0:0:0:0:0:1", "a.host"}
-	from       = []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::ffff:10.0.0.1"), netip.MustParseAddr("::1"), netip.MustParseAddr("10.0.0.2")}
+	hosts      = []string{"*", "10.0.0.1", "::ffff:10.0.0.1", "0:0:0:0:0:0:0:1", "a.host", "10.0.0.0/8", "10.0.0.2/31", "0.0.0.0/0", "::/0"}
+	from       = []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("::ffff:10.0.0.1"), netip.MustParseAddr("::1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("11.0.0.1"), {}}
 	kinds      = []Type{Topic, Group}
 	some       = []Op{Read, Write, Delete, Describe, AlterConfigs, DescribeConfigs}
 )

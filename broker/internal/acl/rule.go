@@ -151,7 +151,7 @@ type Rule struct {
 	Pattern    Pattern
 	Name       string
 	Principal  string // TYPE:NAME, as in User:alice; Everybody for all
-	Host       string // an address, or Wildcard
+	Host       string // an IP address, a CIDR range, or Wildcard
 	Op         Op
 	Permission Permission
 }
@@ -186,6 +186,11 @@ func (r Rule) Check() error {
 		return fmt.Errorf("%w: principal %q must be TYPE:NAME, as in User:alice", ErrRule, r.Principal)
 	case max(len(r.Name), len(r.Principal), len(r.Host)) > maxText:
 		return fmt.Errorf("%w: a name of more than %d bytes", ErrRule, maxText)
+	case r.Host == "":
+		return fmt.Errorf("%w: the host is empty; * means all hosts", ErrRule)
+	}
+	if _, ok := parseHost(r.Host); !ok && strings.Contains(r.Host, "/") {
+		return fmt.Errorf("%w: host %.100q is not a valid CIDR range, such as 10.0.0.0/8 or 2001:db8::/32", ErrRule, r.Host)
 	}
 	return nil
 }

@@ -17,20 +17,20 @@ type Options struct {
 type Set struct {
 	of    map[string][]Rule // by principal
 	super map[string]bool
-	hosts map[netip.Addr]bool // that rules name
-	ruled *names              // what rules are about; nil unless AllowUnruled
+	hosts networks
+	ruled *names // what rules are about; nil unless AllowUnruled
 
 	views sync.Map // viewKey to *View: at most one for each principal and host that rules name, and one for all others
 }
 
 type viewKey struct {
 	principal string
-	host      netip.Addr
+	host      netip.Prefix
 }
 
 // New makes a Set.
 func New(rules iter.Seq[Rule], o Options) *Set {
-	s := &Set{of: map[string][]Rule{}, super: map[string]bool{}, hosts: map[netip.Addr]bool{}}
+	s := &Set{of: map[string][]Rule{}, super: map[string]bool{}}
 	for _, p := range o.Super {
 		s.super[p] = true
 	}
@@ -39,9 +39,7 @@ func New(rules iter.Seq[Rule], o Options) *Set {
 	}
 	for r := range rules {
 		s.of[r.Principal] = append(s.of[r.Principal], r)
-		if a, ok := address(r.Host); ok {
-			s.hosts[a] = true
-		}
+		s.hosts.add(r.Host)
 		if s.ruled != nil {
 			s.ruled.add(r, true)
 		}
@@ -49,35 +47,14 @@ func New(rules iter.Seq[Rule], o Options) *Set {
 	return s
 }
 
-// address reads a rule's host. Addresses are compared, not texts: Java writes ::1 as 0:0:0:0:0:0:0:1.
-func address(host string) (netip.Addr, bool) {
-	if host == Wildcard {
-		return netip.Addr{}, false
-	}
-	a, err := netip.ParseAddr(host)
-	return a.Unmap(), err == nil
-}
-
-// applies says whether a rule counts for who comes from host. A name in place of an address fits nobody.
-func (r Rule) applies(host netip.Addr) bool {
-	if r.Host == Wildcard {
-		return true
-	}
-	a, ok := address(r.Host)
-	return ok && a == host
-}
-
 // View is what a principal may do who comes from host.
 func (s *Set) View(principal string, host netip.Addr) *View {
 	if s.super[principal] {
 		return Everything
 	}
-	key := viewKey{principal, host.Unmap()}
+	key := viewKey{principal, s.hosts.narrowest(host)}
 	if s.of[principal] == nil {
 		key.principal = Everybody // of whom there are no rules of his own: there are more of them than of rules
-	}
-	if !s.hosts[key.host] {
-		key.host = netip.Addr{}
 	}
 	if v, ok := s.views.Load(key); ok {
 		return v.(*View)

@@ -36,8 +36,9 @@ func (s *Set) Why(principal string, host netip.Addr, o Op, t Type, name string) 
 		return Verdict{Allowed: true, Unruled: true}
 	}
 	var v Verdict
+	network := s.hosts.narrowest(host)
 	for r := range s.about(principal) {
-		if r.Type != t || !r.covers(name) || !r.applies(host.Unmap()) {
+		if r.Type != t || !r.covers(name) || !r.applies(network) {
 			continue
 		}
 		m := maskOf(r)

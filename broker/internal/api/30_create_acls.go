@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/wire"
@@ -43,6 +45,7 @@ func createACLs(r *request) (listen.Pending, error) {
 	}
 	if err == nil {
 		noteRules(r, "access rule created", rules)
+		WarnUnmatchable(r.s.Logger, slices.Values(rules))
 	}
 	return r.answer(resp), nil
 }

@@ -2,6 +2,9 @@ package api
 
 import (
 	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -66,6 +69,22 @@ func (r *Rules) Follow(i *meta.Image) {
 
 // Set is what decides now.
 func (r *Rules) Set() *acl.Set { return r.now.Load().set() }
+
+// WarnUnmatchable logs the first few ACLs that no request can match, and how many more there are.
+func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule]) {
+	const maxLines = 10
+	n := 0
+	for rule := range rules {
+		if why := rule.Unmatchable(); why != "" {
+			if n++; n <= maxLines {
+				log.Warn("ACL matches no request", "rule", fmt.Sprintf("%.500s", rule), "why", why)
+			}
+		}
+	}
+	if n > maxLines {
+		log.Warn("more ACLs match no request; `streambus acl list` warns of each", "count", n-maxLines)
+	}
+}
 
 // caller is who has sent a request, and what it may do. Unlike the request it may be kept, and used by any goroutine.
 type caller struct {

@@ -1,0 +1,36 @@
+package acl
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Unmatchable explains why no request can ever match a rule, or returns "". Kafka stores such rules, so tools and
+// migrations create them and Check accepts them. Callers warn instead.
+func (r Rule) Unmatchable() string {
+	if _, ok := parseHost(r.Host); !ok && r.Host != Wildcard {
+		return fmt.Sprintf("%.100q is no address and no CIDR range, and host names are not resolved", r.Host)
+	}
+	if name, ok := strings.CutPrefix(r.Principal, "User:"); !ok || name == "" {
+		return fmt.Sprintf("every client's principal has the form User:NAME, and %.100q does not", r.Principal)
+	}
+	checked := r.Type.Operations()
+	if r.Type == Cluster {
+		checked |= bits(Delete) // permits deleting any topic
+	}
+	switch m := maskOf(r); {
+	case r.Type == DelegationToken || r.Type == User:
+		return "delegation tokens are not supported"
+	case r.Op == TwoPhaseCommit:
+		return "two-phase commit is not supported"
+	case (m.allow|m.deny)&checked == 0:
+		return fmt.Sprintf("no request needs the operation %v on a %v", r.Op, r.Type)
+	case r.Type == Topic && (r.Pattern == Prefixed || r.Name != Wildcard) && strings.ContainsFunc(r.Name, illegalInTopic):
+		return fmt.Sprintf("%.100q has characters that topic names cannot have; patterns are literal or prefixed, not globs", r.Name)
+	}
+	return ""
+}
+
+func illegalInTopic(c rune) bool {
+	return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("._-", c)
+}
