@@ -81,13 +81,19 @@ func (c *certificate) trusts() (names []string) {
 }
 
 // forPeers is how this broker shows itself to others, and whom it believes to be one: the same certificates count both ways.
-func (x *certificate) forPeers() *tls.Config {
+func (x *certificate) forPeers(peers *certs.Peers) *tls.Config {
 	id := x.keeper.Identity()
 	roots := x509.NewCertPool()
 	for _, c := range id.Trusted {
 		roots.AddCert(c)
 	}
-	return &tls.Config{Certificates: []tls.Certificate{id.Certificate}, RootCAs: roots, MinVersion: tls.VersionTLS12}
+	return &tls.Config{
+		Certificates: []tls.Certificate{id.Certificate}, RootCAs: roots, MinVersion: tls.VersionTLS12,
+		VerifyConnection: func(s tls.ConnectionState) error { // runs after the chain and the host name are verified
+			peers.Dialed(s.PeerCertificates[0])
+			return nil
+		},
+	}
 }
 
 // sources are the values given, in the order of keys. Those that are no files have PEM in them.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/control"
@@ -33,13 +35,23 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	}
 	o := &others{config: b.o.Config, logger: b.o.Logger, listener: l}
 	b.others = o
-	o.calls.Dialer = dialer(b.o, l, b.doors.certificate(l.Name))
+	settings, x := decreed(b.o.Config, store), b.doors.certificate(l.Name)
+	var peers *certs.Peers // nil without TLS
+	if x != nil {
+		peers = newPeers(b.o.Config, l, x, func() []string {
+			return append(brokerHosts(b.o.Config, settings.View().Value(allowedHostsKey), store.Image()), hostTold(l))
+		})
+		if warning := admissionWarning(b.o.Config, l, x, settings.View().Value(allowedHostsKey), store.Image()); warning != "" {
+			b.o.Logger.Warn(warning, "listener", l.Name)
+		}
+	}
+	o.calls.Dialer = dialer(b.o, l, x, peers)
 	cluster.GiveUpFenced(store, &o.calls)
-	membership := o.membership(store, decreed(b.o.Config, store))
+	membership := o.membership(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.doors.registered(), b.engine.Flushing, b.now
 	o.cluster = cluster.New(membership)
 	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, Brokers: l.Name, Logger: b.o.Logger, Draining: b.rounds.draining})
-	o.server = listen.Serve([]listen.Door{b.doors.forBrokers(o.calls.Dialer.Plain, func(p listen.Peer) listen.Session {
+	o.server = listen.Serve([]listen.Door{b.doors.forBrokers(o.calls.Dialer.Plain, peers, func(p listen.Peer) listen.Session {
 		if s := o.handlers.Load(); s != nil {
 			return s.Session(p)
 		}
@@ -56,11 +68,12 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 }
 
 // dialer is how other brokers are called, which listen on l. x is its certificate; nil: it has none.
-func dialer(o Options, l config.Listener, x *certificate) *peer.Dialer {
+func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *peer.Dialer {
 	c := o.Config
 	d := &peer.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Instead: c.Overrides()}
 	if x != nil {
-		d.TLS, d.Plain = x.forPeers, c.Value("inter.broker.tls.optional").On
+		d.TLS = func() *tls.Config { return x.forPeers(peers) }
+		d.Plain = c.Value("inter.broker.tls.optional").On
 	}
 	if d.Plain {
 		o.Logger.Warn("whoever reaches the brokers' listener gets in without TLS, too; when all brokers speak it, start them without inter.broker.tls.optional", "listener", l.Name)

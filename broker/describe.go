@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,6 +28,11 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 			id := x.keeper.Identity()
 			spoken = fmt.Sprintf("TLS, with a certificate for %s until %s", strings.Join(certs.Hosts(id.Certificate.Leaf), ", "), id.Certificate.Leaf.NotAfter.UTC().Format(time.DateOnly))
 			warnings = append(warnings, id.Warnings...)
+			if l.Brokers {
+				if warning := admissionWarning(c, l, x, c.Value(allowedHostsKey), nil); warning != "" {
+					warnings = append(warnings, warning)
+				}
+			}
 		}
 		port := l.Advertised.Port
 		if port == 0 {
@@ -68,7 +74,10 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 func knows(c *config.Config, l config.Listener) string {
 	switch {
 	case l.Brokers && l.Protocol.TLS():
-		return "for brokers, which show certificates"
+		hosts := append(brokerHosts(c, c.Value(allowedHostsKey), nil), hostTold(l))
+		slices.Sort(hosts)
+		return "for brokers, whose certificates must have this one's subject, belong to a super user, or be valid for " +
+			"a registered broker or for " + strings.Join(slices.Compact(hosts), ", ")
 	case l.Brokers:
 		return "for brokers, and whoever comes there is taken for one"
 	case l.Protocol.SASL():

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -166,35 +165,26 @@ func (d *doors) forListen(session func(listen.Peer) listen.Session) []listen.Doo
 	return out
 }
 
-// forBrokers is the one that is for other brokers. Who gets in there may do everything, so a certificate must be one that a broker could show to its
-// clients: those of clients are signed by the same authority. plain lets in who comes without TLS, too.
-func (d *doors) forBrokers(plain bool, session func(listen.Peer) listen.Session) listen.Door {
+// forBrokers returns the inter-broker listener. Its connections bypass ACLs, so with TLS it admits only the certificates
+// that peers accepts. If plain is set, it also admits connections without TLS.
+func (d *doors) forBrokers(plain bool, peers *certs.Peers, session func(listen.Peer) listen.Session) listen.Door {
 	out := d.door(len(d.listeners)-1, session)
 	out.Plain, out.Alerts = plain, true
 	if config := out.TLS; config != nil {
 		out.User = brokerName // rules of names are for clients, and may fit none of the brokers
 		out.TLS = func() *tls.Config {
 			c := config().Clone()
-			c.VerifyConnection = isBroker
+			// The listener requires a client certificate, and crypto/tls has verified its chain by now.
+			c.VerifyConnection = func(s tls.ConnectionState) error { return peers.Admit(s.PeerCertificates[0]) }
 			return c
 		}
 	}
 	return out
 }
 
-// errNoBroker: a client has come to the brokers' listener.
-var errNoBroker = errors.New("the certificate is not for servers (extended key usage), and this listener is for the brokers of the cluster: clients connect to another port")
-
-func isBroker(s tls.ConnectionState) error {
-	if len(s.PeerCertificates) == 0 || !certs.IsFor(s.PeerCertificates[0], x509.ExtKeyUsageServerAuth) {
-		return errNoBroker
-	}
-	return nil
-}
-
 // brokerName is a broker as the audit log has it. Its certificate may have nothing but hosts.
 func brokerName(s *tls.ConnectionState) (string, error) {
-	c := s.PeerCertificates[0] // isBroker has seen it
+	c := s.PeerCertificates[0] // the listener requires one
 	name, err := certs.Name(c.RawSubject)
 	if err != nil || name == "" {
 		name = strings.Join(certs.Hosts(c), ",")

@@ -35,7 +35,7 @@ func TestBrokersNeedNoName(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.close()
-	door, server := d.forBrokers(false, nil), d.certificate("BROKERS").keeper.Identity().Certificate.Leaf
+	door, server := d.forBrokers(false, nil, nil), d.certificate("BROKERS").keeper.Identity().Certificate.Leaf
 	for want, x := range map[string]*x509.Certificate{
 		"CN=" + server.Subject.CommonName: server, "kafka-1": {RawSubject: []byte{0x30, 0}, DNSNames: []string{"kafka-1"}},
 	} {

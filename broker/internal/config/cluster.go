@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -35,6 +36,17 @@ func checkOverrides(v Value) string {
 			if _, _, err := net.SplitHostPort(strings.TrimSpace(address)); err != nil {
 				return fmt.Sprintf("%q must be host:port=host:port: the address that a broker tells others, and the one to connect to", item)
 			}
+		}
+	}
+	return ""
+}
+
+var hostPattern = regexp.MustCompile(`^(\*\.)?[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$`)
+
+func checkAllowedHosts(v Value) string {
+	for _, host := range v.Items {
+		if net.ParseIP(host) == nil && !hostPattern.MatchString(host) {
+			return fmt.Sprintf("%q must be a host name, an IP address or *.domain, without a port", host)
 		}
 	}
 	return ""

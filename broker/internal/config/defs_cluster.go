@@ -25,6 +25,8 @@ var clusterDefs = []Def{
 		Doc: "Replicas of a topic that is created without saying how many. A broker that is alone can only have one."},
 	{Name: "follower.replication.throttled.rate", Kind: Long, Default: "9223372036854775807", Lo: 0, Hi: maxInt64, Dynamic: true, Others: true,
 		Doc: "The bytes a second that a broker copies of the partitions that a topic's follower.replication.throttled.replicas names, while they are not in sync."},
+	{Name: "inter.broker.allowed.hosts", Kind: List, Check: checkAllowedHosts, Dynamic: true, Others: true, Own: true,
+		Doc: "More hosts whose certificates the inter-broker listener admits: host names, IP addresses, or *.domain for every host directly in a domain. Bootstrap servers, registered brokers, super users and certificates with this broker's subject need no entry. Set it for all brokers before you add a broker that has its own certificate."},
 	{Name: "inter.broker.listener.name", Kind: String, Nullable: true, Others: true,
 		Doc: "The listener by which brokers reach each other, one of listeners. It is for nobody else."},
 	{Name: "inter.broker.tls.optional", Kind: Bool, Default: "false", Others: true,
