@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/login/jwks"
 )
 
 // Describe says in a line for each listener of a configuration where it is, what is spoken there, how clients show who they are, and what they
@@ -59,6 +60,13 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 		checks = append(checks, checkHTTPToken)
 		if e.Name == "HTTPS" {
 			_, err = loadCertificate(c, config.Listener{Name: httpName, Protocol: config.SASLSSL}, "", time.Now)
+		}
+	}
+	for _, l := range c.Listeners() {
+		if c.UsesOAuth(l) {
+			o, failed := jwksOptions(c, l)
+			err = errors.Join(err, failed)
+			warnings = append(warnings, jwks.CheckFile(o.URL)...)
 		}
 	}
 	for _, check := range checks {

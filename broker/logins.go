@@ -2,12 +2,16 @@ package broker
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
 	"log/slog"
+	"net/http"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/login"
 	"github.com/streambus/streambus/broker/internal/login/jwks"
@@ -21,7 +25,7 @@ type logins struct {
 	now    func() time.Time // the wall clock
 	store  *meta.Store
 	users  users
-	keys   *jwks.Keeper // of tokens; nil: nobody logs in by them
+	keys   []*jwks.Keeper // one for each listener that accepts OAUTHBEARER
 }
 
 // users are where credentials are made: in this broker's metadata or, among other brokers, by the controller.
@@ -34,15 +38,6 @@ type users interface {
 func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) {
 	c, out := l.config, map[string]*api.Login{}
 	var desk *login.Desk
-	var tokens *login.Tokens
-	for _, door := range c.Listeners() {
-		if door.Protocol.SASL() && tokens == nil && slices.Contains(c.For(door.Name, "sasl.enabled.mechanisms").Items, login.OAuthBearer) {
-			var err error
-			if tokens, err = l.tokens(ctx); err != nil {
-				return nil, err
-			}
-		}
-	}
 	for _, door := range c.Listeners() {
 		if !door.Protocol.SASL() {
 			continue
@@ -52,35 +47,75 @@ func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) 
 			if err != nil {
 				return nil, err
 			}
-			desk = login.New(login.Options{Verifiers: l.store, Secret: secret[:], Tokens: tokens, Hashings: max(runtime.GOMAXPROCS(0)/2, 1)})
+			desk = login.New(login.Options{Verifiers: l.store, Secret: secret[:], Hashings: max(runtime.GOMAXPROCS(0)/2, 1)})
 		}
-		out[door.Name] = &api.Login{
+		x := &api.Login{
 			Desk: desk, Protocol: string(door.Protocol), Mechanisms: c.For(door.Name, "sasl.enabled.mechanisms").Items,
-			MaxLife: durationOf(c.For(door.Name, "connections.max.reauth.ms").Num), MessageBytes: c.Int("sasl.server.max.receive.size"),
+			MaxLife: map[string]time.Duration{}, MessageBytes: c.Int("sasl.server.max.receive.size"),
 			Delay: millis(c, "connection.failed.authentication.delay.ms"),
 		}
+		for _, mechanism := range x.Mechanisms {
+			x.MaxLife[mechanism] = durationOf(c.ForMechanism(door.Name, mechanism, "connections.max.reauth.ms").Num)
+		}
+		if c.UsesOAuth(door) {
+			tokens, err := l.tokens(ctx, door)
+			if err != nil {
+				return nil, err
+			}
+			x.Desk = desk.WithTokens(tokens)
+		}
+		out[door.Name] = x
 	}
 	return out, nil
 }
 
-// tokens says which of OAUTHBEARER count. The keys of their provider are followed until the broker closes.
-func (l *logins) tokens(ctx context.Context) (*login.Tokens, error) {
-	c := l.config
-	keys, err := jwks.Open(ctx, jwks.Options{URL: c.Value("sasl.oauthbearer.jwks.endpoint.url").Raw, Refresh: millis(c, "sasl.oauthbearer.jwks.endpoint.refresh.ms"), Logger: l.logger})
+// tokens returns a listener's OAUTHBEARER validator. Its keys are refreshed until the broker closes.
+func (l *logins) tokens(ctx context.Context, listener config.Listener) (*login.Tokens, error) {
+	o, err := jwksOptions(l.config, listener)
 	if err != nil {
 		return nil, err
 	}
-	l.keys = keys
+	o.Logger = l.logger.With("listener", listener.Name)
+	keys, err := jwks.Open(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	l.keys = append(l.keys, keys)
+	get := func(key string) config.Value { return l.config.OAuth(listener, key) }
 	return &login.Tokens{
-		Keys: keys, Issuer: c.Value("sasl.oauthbearer.expected.issuer").Raw, Audiences: c.Value("sasl.oauthbearer.expected.audience").Items,
-		Subject: c.Value("sasl.oauthbearer.sub.claim.name").Raw, Prefix: c.Value("sasl.oauthbearer.principal.prefix").Raw,
-		Skew: time.Duration(c.Int("sasl.oauthbearer.clock.skew.seconds")) * time.Second, Now: l.now,
+		Keys: keys, Issuer: get("sasl.oauthbearer.expected.issuer").Raw, Audiences: get("sasl.oauthbearer.expected.audience").Items,
+		AnyIssuer: get("sasl.oauthbearer.allow.unverified.issuer").On, AnyAudience: get("sasl.oauthbearer.allow.unverified.audience").On,
+		Subject: get("sasl.oauthbearer.sub.claim.name").Raw, Prefix: get("sasl.oauthbearer.principal.prefix").Raw,
+		Skew: time.Duration(get("sasl.oauthbearer.clock.skew.seconds").Num) * time.Second, Now: l.now,
 	}, nil
+}
+
+// jwksOptions says where a listener's token keys come from. It reads the CA file, if one is set.
+func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, error) {
+	o := jwks.Options{
+		URL:     c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.url").Raw,
+		Refresh: durationOf(c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.refresh.ms").Num),
+	}
+	const key = "sasl.oauthbearer.jwks.ca.file"
+	path := c.OAuth(listener, key).Raw
+	if path == "" {
+		return o, nil
+	}
+	trusted, err := certs.Read(path, "")
+	if err != nil {
+		return o, fmt.Errorf("%w: %s: %w", config.ErrInvalid, key, err)
+	}
+	roots := x509.NewCertPool()
+	for _, ca := range trusted {
+		roots.AddCert(ca)
+	}
+	o.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}}
+	return o, nil
 }
 
 // close ends that the keys of tokens are followed.
 func (l *logins) close() {
-	if l.keys != nil {
-		l.keys.Close()
+	for _, keys := range l.keys {
+		keys.Close()
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,7 +44,11 @@ func issuer(t *testing.T) (settings []string, token func(audience string, life t
 		"sasl.oauthbearer.expected.audience=streambus", "sasl.oauthbearer.clock.skew.seconds=0"}
 	return settings, func(audience string, life time.Duration) string {
 		now := time.Now()
-		claims, err := json.Marshal(map[string]any{"iss": "https://id", "aud": audience, "sub": "alice", "iat": now.Unix() - 60, "exp": now.Add(life).Unix()})
+		all := map[string]any{"iss": "https://id", "aud": audience, "sub": "alice", "iat": now.Unix() - 60, "exp": now.Add(life).Unix()}
+		if audience == "" {
+			delete(all, "aud")
+		}
+		claims, err := json.Marshal(all)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -92,5 +99,67 @@ func TestTokenLogins(t *testing.T) {
 	c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("n,,\x01auth=Bearer " + token("streambus", time.Hour) + "\x01\x01")}, &resp)
 	if resp.ErrorCode != 0 || resp.SessionLifetimeMs <= 0 || resp.SessionLifetimeMs > time.Hour.Milliseconds() {
 		t.Errorf("%+v", resp)
+	}
+}
+
+// TestUnverifiedClaims checks that an opt-out applies only where no value is expected, as in Kafka 4.4.
+func TestUnverifiedClaims(t *testing.T) {
+	t.Parallel()
+	settings, token := issuer(t)
+	const own = "listener.name.sasl_plaintext.oauthbearer.sasl.oauthbearer."
+	for _, x := range []struct {
+		set, audience string
+		admitted      bool
+	}{
+		{"", "", false},
+		{own + "allow.unverified.audience=true", "", false},
+		{own + "allow.unverified.audience=true " + own + "expected.audience=", "", true},
+		{own + "allow.unverified.issuer=true " + own + "expected.issuer=another", "streambus", false},
+		{own + "allow.unverified.issuer=true " + own + "expected.issuer=", "streambus", true},
+	} {
+		b := startLocked(t, memDir(t), append(strings.Fields(x.set), settings...)...)
+		if err := b.logIn(oauth.Auth{Token: token(x.audience, time.Hour)}.AsMechanism()); (err == nil) != x.admitted {
+			t.Errorf("%s, audience %q: %v", x.set, x.audience, err)
+		}
+	}
+}
+
+func TestJWKSWithPrivateCA(t *testing.T) {
+	t.Parallel()
+	settings, token := issuer(t)
+	_, keys, _ := strings.Cut(settings[1], "file://")
+	provider := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, keys) }))
+	defer provider.Close()
+	ca := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	settings = append(settings, "sasl.oauthbearer.jwks.endpoint.url="+provider.URL)
+	startLocked(t, memDir(t), settings...).wantLog("set sasl.oauthbearer.jwks.ca.file")
+	b := startLocked(t, memDir(t), append(settings, "sasl.oauthbearer.jwks.ca.file="+ca)...)
+	if err := b.logIn(oauth.Auth{Token: token("streambus", time.Hour)}.AsMechanism()); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestReauthenticationPerMechanism(t *testing.T) {
+	t.Parallel()
+	settings, token := issuer(t)
+	b := startLocked(t, memDir(t), append(settings, "sasl.enabled.mechanisms=OAUTHBEARER,PLAIN", "connections.max.reauth.ms=70000",
+		"listener.name.sasl_plaintext.oauthbearer.connections.max.reauth.ms=60000")...)
+	b.user("alice", "secret")
+	for _, x := range []struct {
+		mechanism, message string
+		lifetime           int64
+	}{
+		{"OAUTHBEARER", "n,,\x01auth=Bearer " + token("streambus", time.Hour) + "\x01\x01", 60000},
+		{"PLAIN", "\x00alice\x00secret", 70000},
+	} {
+		c := dial(t, b.door)
+		c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(x.mechanism)}, &wire.SASLHandshakeResponse{})
+		var resp wire.SASLAuthenticateResponse
+		if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(x.message)}, &resp); resp.SessionLifetimeMs != x.lifetime {
+			t.Errorf("%s: %+v", x.mechanism, resp)
+		}
 	}
 }

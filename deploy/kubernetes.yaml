@@ -75,7 +75,7 @@ spec:
       labels: {app.kubernetes.io/name: streambus}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "9644"}
     spec:
-      enableServiceLinks: false # else STREAMBUS_PORT and its like are in the environment, which are no settings
+      enableServiceLinks: false # the broker does not use them
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 90 # others take over, requests are answered, and all is flushed
       securityContext:

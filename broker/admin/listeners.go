@@ -54,7 +54,9 @@ func listenersOf(value map[string]string) (all []Listener) {
 	for _, item := range list("listeners") {
 		name, address, _ := strings.Cut(item, "://")
 		l := Listener{Name: strings.ToUpper(name), Address: address}
-		if t := told[l.Name]; t != "" {
+		if t := told[l.Name]; strings.HasPrefix(t, ":") { // an empty advertised host is the listener's own
+			l.Address = address[:max(strings.LastIndexByte(address, ':'), 0)] + t
+		} else if t != "" {
 			l.Address = t
 		}
 		host, port, err := net.SplitHostPort(l.Address)

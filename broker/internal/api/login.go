@@ -25,11 +25,11 @@ import (
 // Login is how the clients of a listener log in.
 type Login struct {
 	Desk         *login.Desk
-	Protocol     string        // that the clients need, for the log
-	Mechanisms   []string      // that are taken, the best first
-	MaxLife      time.Duration // after which they log in again; 0: never
-	MessageBytes int           // the largest message of a mechanism that is taken
-	Delay        time.Duration // until a failed one is answered
+	Protocol     string                   // that the clients need, for the log
+	Mechanisms   []string                 // that are taken, the best first
+	MaxLife      map[string]time.Duration // until re-authentication, by mechanism; 0: never
+	MessageBytes int                      // the largest message of a mechanism that is taken
+	Delay        time.Duration            // until a failed one is answered
 }
 
 // patience is how long a client may take to log in.
@@ -144,7 +144,7 @@ func (c *session) enter(ctx context.Context, r *login.Result) (life time.Duratio
 	if e.user != "" && e.user != r.User {
 		return 0, &login.Refusal{User: r.User, Why: fmt.Sprintf("the connection was that of %.100q", e.user)}
 	}
-	life = e.MaxLife
+	life = e.MaxLife[e.mechanism]
 	if !r.Expires.IsZero() {
 		left := r.Expires.Sub(c.s.Now())
 		if left <= 0 {

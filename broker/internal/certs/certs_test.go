@@ -284,7 +284,7 @@ func TestRules(t *testing.T) {
 func TestSuitesAndVersions(t *testing.T) {
 	for list, want := range map[string]string{
 		"": "", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256": "", "TLS_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256": "",
-		"TLS_AES_128_GCM_SHA256": "TLS 1.3 only", "TLS_RSA_WITH_RC4_128_SHA": "not served",
+		"TLS_AES_128_GCM_SHA256": "", "TLS_RSA_WITH_RC4_128_SHA": "not served",
 	} {
 		names := strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 		if got := CheckSuites(names); (got == "") != (want == "") || !strings.Contains(got, want) {

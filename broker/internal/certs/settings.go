@@ -36,10 +36,29 @@ func CheckSuites(names []string) string {
 	if _, unknown := suites(names); unknown != "" {
 		return fmt.Sprintf("%s is not served; these are, beside those of TLS 1.3, which are always on: %s", unknown, strings.Join(served(), ", "))
 	}
-	if ids, _ := suites(names); len(names) > 0 && len(ids) == 0 {
-		return "it names suites of TLS 1.3 only, which are always on; name some of TLS 1.2 as well, or say ssl.enabled.protocols=TLSv1.3"
-	}
 	return ""
+}
+
+// CheckSuitesFor checks valid cipher suites against the enabled versions. Go cannot restrict the suites of TLS 1.3, so
+// the warning says when a list tries to.
+func CheckSuitesFor(names, enabled []string) (fault, warning string) {
+	on := func(version string) bool { return len(enabled) == 0 || slices.Contains(enabled, version) }
+	tls12, _ := suites(names)
+	if len(names) == 0 {
+		return "", ""
+	} else if on("TLSv1.2") && len(tls12) == 0 {
+		return "it names suites of TLS 1.3 only, which are always on; name some of TLS 1.2 as well, or say ssl.enabled.protocols=TLSv1.3", ""
+	}
+	var unlisted []string
+	for _, s := range tls.CipherSuites() {
+		if slices.Contains(s.SupportedVersions, tls.VersionTLS13) && !slices.Contains(names, s.Name) {
+			unlisted = append(unlisted, s.Name)
+		}
+	}
+	if on("TLSv1.3") && len(unlisted) > 0 && (len(tls12) < len(names) || !on("TLSv1.2")) {
+		return "", "the cipher suites of TLS 1.3 cannot be restricted: clients may also use " + strings.Join(unlisted, ", ")
+	}
+	return "", ""
 }
 
 func served() (names []string) {

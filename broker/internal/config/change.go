@@ -52,7 +52,8 @@ func Apply(table []Def, set map[string]string, now func(name string) Value, chan
 			return nil, fmt.Errorf("%w: %s must be given a value", ErrChange, c.Name)
 		case d == nil && strings.HasPrefix(c.Name, listenerPrefix):
 			_, key, _ := strings.Cut(c.Name[len(listenerPrefix):], ".")
-			return nil, fmt.Errorf("%w: %s: settings of a listener cannot be set while the broker runs%s", ErrSetting, c.Name, followed(defOfListener(key)))
+			d, _ = defOfListener(key)
+			return nil, fmt.Errorf("%w: %s: settings of a listener cannot be set while the broker runs%s", ErrSetting, c.Name, followed(d))
 		case d == nil && c.Op == OpDelete: // what another version set can be taken back
 		case d == nil:
 			return nil, fmt.Errorf("%w: unknown setting %s%s", ErrSetting, c.Name, nearest(table, c.Name))

@@ -75,7 +75,7 @@ var own = slices.Concat(brokerDefs, clusterDefs, tlsDefs, logDefs, coordinatorDe
 // brokerDefs are the keys of the broker as a whole.
 var brokerDefs = []Def{
 	{Name: "advertised.listeners", Kind: List, Check: checkAdvertised, Importance: High,
-		Doc: "The addresses that clients are told to connect to, if they differ from listeners (containers, NAT): NAME://host:port,… with the names of listeners. A client is told the address of the listener that it came by."},
+		Doc: "The addresses that clients are told to connect to, if they differ from listeners (containers, NAT): NAME://host:port,… with the names of listeners. An empty host is the listener's own, or this machine's host name if it listens on all addresses. A client is told the address of the listener that it came by."},
 	{Name: "auto.create.topics.enable", Kind: Bool, Default: "true", Importance: High,
 		Doc: "Create a topic with default settings when a client asks for the metadata of one that does not exist."},
 	{Name: "commit.log.file.bytes", Kind: Long, Default: "268435456", Lo: 1 * mib, Hi: 16 * gib, Own: true,

@@ -1,6 +1,10 @@
 package config
 
-import "github.com/streambus/streambus/broker/internal/certs"
+import (
+	"strings"
+
+	"github.com/streambus/streambus/broker/internal/certs"
+)
 
 // tlsDefs are about certificates, and what is spoken with them. Each may be given for one listener only.
 var tlsDefs = func() []Def {
@@ -51,7 +55,7 @@ var tlsDefs = func() []Def {
 }()
 
 func checkStore(v Value) string {
-	return oneOf("PEM", "PKCS12", "JKS")(Value{Raw: v.Raw})
+	return oneOf("PEM", "PKCS12", "JKS")(Value{Raw: strings.ToUpper(v.Raw)})
 }
 
 func checkRules(v Value) string {

@@ -77,7 +77,7 @@ func (v *View) ofListeners(names []string) []Entry {
 	values := map[string]Value{}
 	for listener, keys := range v.static.named {
 		for key, x := range keys {
-			if d := Find(key); d != nil {
+			if d, _ := defOfListener(key); d != nil {
 				of := *d
 				of.Name, of.Dynamic = listenerPrefix+strings.ToLower(listener)+"."+key, false
 				own, values[of.Name] = append(own, of), x

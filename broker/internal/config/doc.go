@@ -21,6 +21,7 @@
 //	C1  A key that is not in the table is an error that names file and line and the nearest key that exists. All of Kafka's settings
 //	    are in it, so that a server.properties is taken as it is: what does nothing here is kept and shown, and said once (Idle); what
 //	    asks for something that is not there is refused. Only names that Kafka itself does not know any more are passed over.
+//	    An unknown environment variable is a warning, unless it is a misspelled setting.
 //	C2  A Config that Load returned holds a value of the right type, within its limits, for every key of the table.
 //	C3  All faults are reported at once, not the first one only.
 //	C4  A sensitive value is never printed, nor described.

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/broker/internal/certs"
 )
 
 // Protocol is how a listener is spoken to, in Kafka's words.
@@ -46,6 +48,14 @@ func (c *Config) For(listener, key string) Value {
 		return v
 	}
 	return c.Value(key)
+}
+
+// ForMechanism is For with listener.name.<listener>.<mechanism>.<key> taking precedence.
+func (c *Config) ForMechanism(listener, mechanism, key string) Value {
+	if v, ok := c.named[listener][strings.ToLower(mechanism)+"."+key]; ok {
+		return v
+	}
+	return c.For(listener, key)
 }
 
 // Reachable says what a listener lacks though other machines can reach it; "" where nothing is wrong with that, or none can.
@@ -160,6 +170,7 @@ func (l *loader) certificates() {
 		if !x.Protocol.TLS() {
 			continue
 		}
+		l.cipherSuites(x.Name)
 		speaks = speaks || x.Protocol == SSL
 		if len(l.cfg.Together(x.Name, IdentityKeys...)) == 0 {
 			l.fault("listener %s speaks TLS (%s) and has no certificate: name the file with key and certificates in ssl.keystore.location, "+
@@ -172,6 +183,9 @@ func (l *loader) certificates() {
 	if e, on, _ := l.cfg.HTTP(); on && e.Name == "HTTPS" && len(l.cfg.Together("", IdentityKeys...)) == 0 {
 		l.fault("http.listeners speaks TLS and has no certificate: name one in tls.cert.file and tls.key.file, or ssl.keystore.location, without the prefix of a listener")
 	}
+	if e, on, _ := l.cfg.HTTP(); on && e.Name == "HTTPS" {
+		l.cipherSuites("http")
+	}
 	if v := l.cfg.Value(httpCertificates); v.On {
 		if e, on, _ := l.cfg.HTTP(); !on || e.Name != "HTTPS" {
 			l.fault("%s: %s: nobody can show a certificate in the clear: have http.listeners speak https://", v.Source, httpCertificates)
@@ -182,6 +196,18 @@ func (l *loader) certificates() {
 	if asks.Raw != "none" && !speaks {
 		l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("ssl.client.auth = %s (%s) does nothing: it is for listeners with SSL, and there is none; "+
 			"where clients log in it counts only for a listener by name: %sNAME.ssl.client.auth", asks.Raw, asks.Source, listenerPrefix))
+	}
+}
+
+// cipherSuites checks a listener's cipher suites against its TLS versions.
+func (l *loader) cipherSuites(listener string) {
+	v := l.cfg.For(listener, "ssl.cipher.suites")
+	fault, warning := certs.CheckSuitesFor(v.Items, l.cfg.For(listener, "ssl.enabled.protocols").Items)
+	if fault != "" {
+		l.fault("%s: ssl.cipher.suites = %q for listener %s: %s", v.Source, v.Raw, listener, fault)
+	}
+	if warning != "" {
+		l.cfg.Warnings = append(l.cfg.Warnings, fmt.Sprintf("ssl.cipher.suites (%s) for listener %s: %s", v.Source, listener, warning))
 	}
 }
 
@@ -257,25 +283,33 @@ func (l *loader) perListener(controllers map[string]bool) {
 	}
 }
 
-// defOfListener finds a key behind its prefix. The settings of a login may have the mechanism before them, as in scram-sha-512.sasl.jaas.config.
-func defOfListener(key string) *Def {
-	d := Find(key)
-	if at := strings.Index(key, ".sasl."); d == nil && at >= 0 {
-		d = Find(key[at+1:])
+// defOfListener looks up a key without its listener prefix. A SASL mechanism may precede it, as in
+// scram-sha-512.connections.max.reauth.ms, and is returned in upper case.
+func defOfListener(key string) (d *Def, mechanism string) {
+	if d = Find(key); d != nil {
+		return d, ""
 	}
-	return d
+	mechanism, rest, _ := strings.Cut(key, ".")
+	if mechanism = strings.ToUpper(mechanism); slices.Contains(Mechanisms, mechanism) || strings.HasPrefix(rest, "sasl.") {
+		return Find(rest), mechanism
+	}
+	return nil, ""
 }
 
 // ofListener reads a key behind its prefix.
 func (l *loader) ofListener(e entry, key string) (name string, v Value, ok bool) {
-	d := defOfListener(key)
+	d, mechanism := defOfListener(key)
 	if d == nil {
 		l.fault("%s: %s: unknown key %q%s", e.source, e.key, key, didYouMean(key))
 		return "", v, false
 	}
 	v, fault := d.parse(e.raw, e.source)
-	if fault == "" && !d.PerListener && d.NoEffect == "" {
-		fault = "all listeners share this setting: give it as " + key
+	switch {
+	case fault != "" || d.NoEffect != "":
+	case !d.PerListener:
+		fault = "all listeners share this setting: give it as " + d.Name
+	case mechanism != "" && d.Name != reauthKey && (mechanism != oauthBearer || !strings.HasPrefix(d.Name, oauthPrefix)):
+		fault = "it is not a setting of that mechanism: give it as " + strings.TrimSuffix(e.key, key) + d.Name
 	}
 	if fault != "" {
 		l.fault("%s: %s = %q: %s", e.source, e.key, d.shown(v.Raw), fault)
@@ -284,7 +318,7 @@ func (l *loader) ofListener(e entry, key string) (name string, v Value, ok bool)
 	if d.NoEffect != "" {
 		l.cfg.Idle = append(l.cfg.Idle, Idle{e.key, d.NoEffect, e.source})
 	}
-	return key, v, true
+	return strings.ToLower(key), v, true
 }
 
 // owner is the name with which rest begins, the longest of names; "" where none fits.

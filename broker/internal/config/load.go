@@ -74,6 +74,7 @@ func Load(s Sources) (*Config, error) {
 	l.listeners()
 	l.access()
 	l.logins()
+	l.inapplicable()
 	l.faults = append(l.faults, across(l.cfg.Value)...)
 	l.cfg.Warnings = append(l.cfg.Warnings, outOfReach(l.cfg)...)
 	if e, on, _ := l.cfg.HTTP(); on && !e.Loopback() && l.cfg.Bool("http.pprof.enable") {
@@ -134,30 +135,6 @@ func (l *loader) batch(entries []entry, lastCounts bool) {
 		seen[e.key] = e.source
 		l.put(e)
 	}
-}
-
-// FailpointsVariable is in the environment of brokers that are to be broken (package failpoint). It is no setting: no file has it.
-const FailpointsVariable = "STREAMBUS_FAILPOINTS"
-
-// environ takes STREAMBUS_NODE_ID and the like.
-func (l *loader) environ(env []string) {
-	for _, kv := range env {
-		name, raw, _ := strings.Cut(kv, "=")
-		rest, ok := strings.CutPrefix(name, "STREAMBUS_")
-		if !ok || rest == "" || name == FailpointsVariable {
-			continue
-		}
-		l.put(entry{EnvKey(rest), raw, "environment " + name})
-	}
-}
-
-// EnvKey turns the part after STREAMBUS_ into a key: _ is '.', __ is '_', ___ is '-'.
-func EnvKey(s string) string {
-	s = strings.ToLower(s)
-	s = strings.ReplaceAll(s, "___", "-")
-	s = strings.ReplaceAll(s, "__", "\x00")
-	s = strings.ReplaceAll(s, "_", ".")
-	return strings.ReplaceAll(s, "\x00", "_")
 }
 
 // put looks the key up and parses the value (C1).

@@ -41,7 +41,8 @@ func (c *Config) Dump(w io.Writer) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.named)) {
 		for _, key := range slices.Sorted(maps.Keys(c.named[name])) {
-			if err := defOfListener(key).dump(w, listenerPrefix+strings.ToLower(name)+"."+strings.TrimSuffix(key, defOfListener(key).Name), c.named[name][key]); err != nil {
+			d, _ := defOfListener(key)
+			if err := d.dump(w, listenerPrefix+strings.ToLower(name)+"."+strings.TrimSuffix(key, d.Name), c.named[name][key]); err != nil {
 				return err
 			}
 		}

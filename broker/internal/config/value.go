@@ -157,7 +157,7 @@ func checkAdvertised(v Value) string {
 	for _, item := range v.Items {
 		if e, fault := ParseEndpoint(item); fault != "" {
 			return fault
-		} else if e.Everywhere() {
+		} else if e.Host != "" && e.Everywhere() {
 			return "clients must be told an address that they can reach, not all addresses"
 		}
 	}

@@ -70,6 +70,13 @@ func New(o Options) *Desk {
 	return &Desk{o: o, passwords: newPasswords(max(o.Hashings, 1))}
 }
 
+// WithTokens returns a Desk for a listener with its own OAuth settings. Both share the limit on password hashing.
+func (d *Desk) WithTokens(t *Tokens) *Desk {
+	o := d.o
+	o.Tokens = t
+	return &Desk{o: o, passwords: d.passwords}
+}
+
 // Begin starts a login by one of Mechanisms. Errors: ErrMechanism.
 func (d *Desk) Begin(mechanism string) (Conversation, error) {
 	switch mechanism {

@@ -16,13 +16,14 @@ const OAuthBearer = "OAUTHBEARER"
 
 // Tokens say which tokens count, and who they are. All are required, but where it says otherwise.
 type Tokens struct {
-	Keys      Keys
-	Issuer    string
-	Audiences []string         // of which a token names at least one
-	Subject   string           // the claim that has the user's name
-	Prefix    string           // put before it, so that nobody's subject is the name of somebody else; "": none
-	Skew      time.Duration    // by which clocks may differ
-	Now       func() time.Time // the wall clock
+	Keys                   Keys
+	Issuer                 string
+	Audiences              []string         // of which a token names at least one
+	AnyIssuer, AnyAudience bool             // accept any value, or none, where Issuer or Audiences is empty
+	Subject                string           // the claim that has the user's name
+	Prefix                 string           // put before it, so that nobody's subject is the name of somebody else; "": none
+	Skew                   time.Duration    // by which clocks may differ
+	Now                    func() time.Time // the wall clock
 }
 
 // Keys are the provider's.
@@ -62,9 +63,9 @@ func (t *Tokens) check(ctx context.Context, token string) (r Result, err error) 
 	name, _ := all[t.Subject].(string)
 	now := t.Now()
 	switch {
-	case claims.Issuer != t.Issuer:
+	case claims.Issuer != t.Issuer && (t.Issuer != "" || !t.AnyIssuer):
 		return r, fmt.Errorf("the token's issuer is %.200q; sasl.oauthbearer.expected.issuer is %q", claims.Issuer, t.Issuer)
-	case !named(claims.Audience, t.Audiences):
+	case !named(claims.Audience, t.Audiences) && (len(t.Audiences) > 0 || !t.AnyAudience):
 		return r, fmt.Errorf("the token is for %.200q; sasl.oauthbearer.expected.audience is %q", []string(claims.Audience), t.Audiences)
 	case claims.Expiry == nil || claims.IssuedAt == nil:
 		return r, errors.New("the token does not say from when and until when it is good (iat, exp)")

@@ -8,6 +8,7 @@ package jwks
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -15,12 +16,12 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/go-jose/go-jose/v4/json"
 )
 
 // Options configure a Keeper.
@@ -39,13 +40,14 @@ const (
 
 // Keeper has the keys. Any goroutine may use it.
 type Keeper struct {
-	o     Options
-	at    *url.URL
-	http  http.Client
-	keys  atomic.Pointer[[]jose.JSONWebKey]
-	turn  chan struct{} // who has put the token in may fetch
-	asked time.Time     // when it was fetched last; owned by who has the turn
-	ill   bool          // the last fetch failed, and it was said so; likewise
+	o       Options
+	at      *url.URL
+	http    http.Client
+	keys    atomic.Pointer[[]jose.JSONWebKey]
+	turn    chan struct{} // who has put the token in may fetch
+	asked   time.Time     // when it was fetched last; owned by who has the turn
+	ill     bool          // the last fetch failed, and it was said so; likewise
+	skipped []Skipped     // by the last fetch; likewise
 
 	ctx  context.Context // of all fetches: others may wait for one than who began it
 	stop context.CancelFunc
@@ -133,8 +135,11 @@ func (k *Keeper) renew(ctx context.Context, ago time.Duration) {
 	}
 	ctx, cancel := context.WithTimeout(k.ctx, limit)
 	defer cancel()
-	keys, err := k.fetch(ctx)
+	keys, skipped, err := k.fetch(ctx)
 	k.asked = time.Now()
+	if err == nil || len(skipped) > 0 {
+		k.logSkipped(skipped)
+	}
 	switch {
 	case err == nil:
 		k.keys.Store(&keys)
@@ -147,18 +152,30 @@ func (k *Keeper) renew(ctx context.Context, ago time.Duration) {
 	k.ill = err != nil
 }
 
-func (k *Keeper) fetch(ctx context.Context) ([]jose.JSONWebKey, error) {
+// logSkipped logs each key that the previous fetch did not skip for the same reason.
+func (k *Keeper) logSkipped(skipped []Skipped) {
+	const maxLogged = 100 // a response of 1 MiB can hold far more
+	skipped = skipped[:min(len(skipped), maxLogged)]
+	for _, s := range skipped {
+		if !slices.Contains(k.skipped, s) {
+			k.o.Logger.Warn("JWKS key skipped; tokens signed with it are rejected", "url", k.o.URL, "kid", s.ID, "why", s.Why)
+		}
+	}
+	k.skipped = slices.Clone(skipped)
+}
+
+func (k *Keeper) fetch(ctx context.Context) ([]jose.JSONWebKey, []Skipped, error) {
 	body, err := k.open(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer body.Close()
 	b, err := io.ReadAll(io.LimitReader(body, maxBody+1))
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, nil, err
 	case len(b) > maxBody:
-		return nil, fmt.Errorf("more than %d bytes", maxBody)
+		return nil, nil, fmt.Errorf("more than %d bytes", maxBody)
 	}
 	return Parse(b)
 }
@@ -172,7 +189,9 @@ func (k *Keeper) open(ctx context.Context) (io.ReadCloser, error) {
 		return nil, err
 	}
 	resp, err := k.http.Do(req)
-	if err != nil {
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		return nil, fmt.Errorf("%w; if the provider uses a private CA, set sasl.oauthbearer.jwks.ca.file", err)
+	} else if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
@@ -182,28 +201,18 @@ func (k *Keeper) open(ctx context.Context) (io.ReadCloser, error) {
 	return resp.Body, nil
 }
 
-// Parse reads a set of keys. Those that are not known, or are secrets shared with the provider, are left out; the private part of others, too.
-func Parse(b []byte) (keys []jose.JSONWebKey, err error) {
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
+// CheckFile returns the warnings that a Keeper would log for a file:// address. It does not contact other addresses.
+func CheckFile(address string) (warnings []string) {
+	at, err := url.Parse(address)
+	if err != nil || at.Scheme != "file" {
+		return nil
 	}
-	if err := json.Unmarshal(b, &set); err != nil {
-		return nil, errors.New("it is no set of keys (JWKS)") // the parser's words could quote a key
+	_, skipped, err := (&Keeper{at: at}).fetch(context.Background())
+	for _, s := range skipped {
+		warnings = append(warnings, fmt.Sprintf("%s: key %q is skipped: %s", address, s.ID, s.Why))
 	}
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil {
-			continue
-		}
-		if !key.IsPublic() {
-			key = key.Public()
-		}
-		if key.Valid() {
-			keys = append(keys, key)
-		}
+	if err != nil {
+		warnings = append(warnings, fmt.Sprintf("%s: %v; all OAuth tokens are rejected until that is fixed", address, err))
 	}
-	if len(keys) == 0 {
-		return nil, errors.New("there is no public key of RSA, ECDSA or EdDSA in it")
-	}
-	return keys, nil
+	return warnings
 }

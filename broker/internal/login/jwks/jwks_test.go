@@ -104,7 +104,7 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 			t.Errorf("J1: %.40q took the old keys away", bad)
 		}
 	}
-	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "502") {
+	if strings.Count(log.String(), "cannot be had") != 1 || !strings.Contains(log.String(), "502") {
 		t.Errorf("log:\n%s", log)
 	}
 }
@@ -141,12 +141,35 @@ func TestFile(t *testing.T) {
 	}
 }
 
+// TestMalformedOptionalMembers checks that only unusable keys are skipped, each with one log line.
+func TestMalformedOptionalMembers(t *testing.T) {
+	const point = `"kty":"EC","crv":"P-256","x":"MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4","y":"4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM`
+	name := filepath.Join(t.TempDir(), "keys.json")
+	if err := os.WriteFile(name, []byte("\ufeff"+`{"keys":[
+		{"kid":"thumbprint",`+point+`","x5t":"AA==","x5t#S256":"twice","x5c":["?"]},
+		{"kid":"padded",`+point+`="},
+		{"kid":"curve","kty":"EC","crv":"secp256k1","x":"AA","y":"AA"},
+		{"kid":"shared","kty":"oct","k":"c2VjcmV0"}]}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	k, log := open(t, Options{URL: "file://" + name})
+	k.renew(t.Context(), 0)
+	for kid, usable := range map[string]int{"thumbprint": 1, "padded": 1, "curve": 0, "shared": 0} {
+		if keys, lines := len(k.find(kid)), strings.Count(log.String(), "kid="+kid); keys != usable || lines != 1-usable {
+			t.Errorf("%s: %d keys, %d log lines:\n%s", kid, keys, lines, log)
+		}
+	}
+	if warnings := CheckFile("file://" + name); len(warnings) != 2 || strings.Contains(log.String(), "c2VjcmV0") {
+		t.Errorf("%q\n%s", warnings, log)
+	}
+}
+
 // FuzzParse: whatever a provider answers, there are keys that can check a signature, or an error.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(`{"keys":[{"kty":"EC","crv":"P-256","x":"MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4","y":"4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM","kid":"1"}]}`))
 	f.Add([]byte(`{"keys":[{"kty":"oct","k":"AyM1SysPpbyDfgZld3umj1qzKObwVMkoqQ"},7,null]}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		keys, err := Parse(b)
+		keys, _, err := Parse(b)
 		if (len(keys) == 0) != (err != nil) {
 			t.Fatalf("%v, %v", keys, err)
 		}
