@@ -43,6 +43,9 @@ func offsetCommit(r *request) (listen.Pending, error) {
 		commitFailed(r.s, resp, err)
 		return r.answer(resp), nil
 	}
+	if req.GenerationID < 0 && len(all) > 0 {
+		r.auditCommit(req.GroupID, all)
+	}
 	return r.recorded(done, func(err error) wire.Message {
 		if err != nil {
 			commitFailed(r.s, resp, err)

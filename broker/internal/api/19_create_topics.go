@@ -96,7 +96,7 @@ func createOne(r *request, in wire.CreateTopicsRequestTopic, validateOnly bool, 
 			return err
 		}
 		out.TopicID = wire.UUID(t.ID)
-		r.s.Logger.Info("topic created", "topic", t.Name, "partitions", t.Partitions, "client", r.client)
+		r.changed("topic created", "topic", t.Name, "partitions", t.Partitions)
 	}
 	if denied := r.may(acl.DescribeConfigs, acl.Topic, in.Name); denied != nil {
 		out.TopicConfigErrorCode = r.s.codeOf(denied)

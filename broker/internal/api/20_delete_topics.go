@@ -51,7 +51,7 @@ func deleteTopics(r *request) (listen.Pending, error) {
 			}
 		}
 		if err == nil {
-			r.s.Logger.Info("topic deleted", "topic", t.Name, "client", r.client)
+			r.changed("topic deleted", "topic", t.Name)
 		}
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
 		resp.Topics = append(resp.Topics, out)

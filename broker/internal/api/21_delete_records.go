@@ -33,11 +33,13 @@ func deleteRecords(r *request) (listen.Pending, error) {
 			resp.Topics[i].Partitions[j] = wire.DeleteRecordsResponsePartition{PartitionIndex: p.PartitionIndex, LowWatermark: -1, ErrorCode: r.s.codeOf(denied)}
 		}
 	}
+	client := r.caller
 	go func() { // ends with the last flush, which engine.Close brings about if nothing else; the response waits for it
 		defer close(done)
 		ctx, cancel := context.WithTimeout(r.ctx, time.Duration(req.TimeoutMs)*time.Millisecond) // for other replicas; a flush here is waited for
 		defer cancel()
 		trim(ctx, r.s, allowed, resp.Topics)
+		client.auditDeleteRecords(resp.Topics)
 	}()
 	ready := func() bool {
 		select {

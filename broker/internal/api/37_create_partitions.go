@@ -46,7 +46,7 @@ func growOne(r *request, in wire.CreatePartitionsRequestTopic, validateOnly bool
 	}
 	t, err := r.s.Topics.AddPartitions(r.ctx, in.Name, int(in.Count), assignments)
 	if err == nil {
-		r.s.Logger.Info("topic has more partitions", "topic", t.Name, "partitions", t.Partitions, "client", r.client)
+		r.changed("topic has more partitions", "topic", t.Name, "partitions", t.Partitions)
 	}
 	return err
 }

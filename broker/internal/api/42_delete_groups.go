@@ -31,6 +31,7 @@ func deleteGroups(r *request) (listen.Pending, error) {
 		}
 		if err == nil {
 			gone[id] = f
+			r.changed("group deleted", "group", auditGroup(id))
 		}
 		resp.Results = append(resp.Results, wire.DeleteGroupsResponseResult{GroupID: id, ErrorCode: r.s.groupCode(err), ErrorMessage: message(err)})
 	}

@@ -59,6 +59,9 @@ func electLeaders(r *request) (listen.Pending, error) {
 		for _, p := range in.Partitions {
 			err := errs[0]
 			errs = errs[1:]
+			if err == nil && req.ElectionType == wire.ElectionUnclean {
+				r.changed("unclean leader election", "topic", in.Name, "partition", p)
+			}
 			if all && (errors.Is(err, errElected) || errors.Is(err, control.ErrNoElection)) {
 				continue // who asks for all wants to hear of those alone that changed, or could not
 			}

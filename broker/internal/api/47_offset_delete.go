@@ -32,6 +32,7 @@ func offsetDelete(r *request) (listen.Pending, error) {
 	if err != nil {
 		return r.answer(&wire.OffsetDeleteResponse{ErrorCode: r.s.groupCode(err)}), nil
 	}
+	r.auditOffsetDelete(req.GroupID, all, errs)
 	for i, err := range errs {
 		places[i].ErrorCode = r.s.codeOf(err)
 	}

@@ -1,10 +1,11 @@
-// Package audit writes down who was refused what, and who changed what: users, access rules, quotas, settings.
+// Package audit writes down who was refused what, and who changed what: users, access rules, quotas, settings,
+// topics, records, groups and offsets.
 //
 // It decides nothing (acl does), and it is told who somebody is by package api. Its lines are fields in the group audit of the broker's log, so that a
 // client can put no words into them.
 //
 //	denied    one line at once, and then one a minute with how many more there were, for each user, operation and thing
-//	changed   always
+//	changed   always, except that repeated offset commits are counted
 //	logged in once an hour, for each user and address
 //
 // A denial ends with the command that would allow it, if every word of it can be pasted into a shell.
@@ -56,6 +57,7 @@ type Log struct {
 	allowed bool
 	denied  [8][16]atomic.Uint64 // by type and operation
 	entered entered
+	commits commits
 
 	mu    sync.Mutex
 	told  map[told]*more
@@ -82,11 +84,17 @@ func New(log *slog.Logger, allowed bool) *Log {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Log{log: log.WithGroup("audit"), allowed: allowed, told: map[told]*more{}}
+	return &Log{
+		log: log.WithGroup("audit"), allowed: allowed, told: map[told]*more{},
+		commits: commits{sources: map[commitSource]*commitCounts{}},
+	}
 }
 
 // Close writes down what is counted yet. The Log goes on, as if it were new.
-func (l *Log) Close() { l.flush(true) }
+func (l *Log) Close() {
+	l.flush(true)
+	l.flushCommits(true)
+}
 
 // Changed writes down that somebody has changed something.
 func (l *Log) Changed(who Who, what string, args ...any) {
