@@ -137,6 +137,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 		TidyInterval: max(millis(c, "log.retention.check.interval.ms"), 10*time.Millisecond), Failpoints: b.points.Disk(), Now: b.now,
 		CacheBytes: b.memory.Cache, LargeCacheBytes: cmp.Or(b.memory.LargeCache, -1), CleanerBytes: int(b.memory.Cleaner),
 		WriteOnceBytes:     cmp.Or(c.Long("write.once.min.bytes"), 1),
+		WatermarkInterval:  max(millis(c, "replica.high.watermark.checkpoint.interval.ms"), 100*time.Millisecond),
 		ProducerExpiration: millis(c, "producer.id.expiration.ms"),
 	})
 	if err != nil {

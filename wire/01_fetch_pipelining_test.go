@@ -35,3 +35,21 @@ func TestPipeliningTags(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestProducersTag pins the encoding of the producer state that a leader sends to a follower.
+func TestProducersTag(t *testing.T) {
+	const version = 17
+	response := Append(nil, &FetchResponse{Topics: []FetchResponseTopic{{Partitions: []FetchResponsePartition{
+		{Tags: &FetchResponseTags{Producers: "state"}},
+	}}}}, version)
+	if tags := "\x01\x91\x4e\x05state"; !bytes.Contains(response, []byte(tags)) {
+		t.Errorf("the response % x lacks % x", response, tags)
+	}
+	var resp FetchResponse
+	if err := resp.Decode(version, response); err != nil || resp.Topics[0].Partitions[0].Tags.Producers != "state" {
+		t.Errorf("%+v, %v", resp, err)
+	}
+	if err := (&kmsg.FetchResponse{Version: version}).ReadFrom(response); err != nil {
+		t.Error(err)
+	}
+}

@@ -57,6 +57,9 @@ type FetchRequestPartition struct {
 // send. It is far above Kafka's tags, and a broker that does not know it skips it.
 const tagPipelining = 10000
 
+// tagProducers is the tag of FetchResponseTags.Producers, which is StreamBus's own, too.
+const tagProducers = 10001
+
 // FetchRequestForgottenTopic leaves the session.
 type FetchRequestForgottenTopic struct {
 	Name       []byte // 7 to 12; a view

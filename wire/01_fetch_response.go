@@ -71,6 +71,7 @@ type FetchResponseTags struct {
 	CurrentLeader  *LeaderIDAndEpoch // tag 1
 	SnapshotID     *EpochEndOffset   // tag 2
 	Covers         OffsetRange       // tagPipelining; the part of the leader's log that Records covers; zero is not sent
+	Producers      string            // tagProducers; the leader's producer state below LogStartOffset, opaque; empty is not sent
 }
 
 // OffsetRange is the offsets from From up to, but not including, Next.
@@ -300,6 +301,10 @@ func (p *FetchResponsePartition) appendTags(dst []byte, flexible bool) []byte {
 		dst[at]++
 		dst = append(prim.AppendUvarint(dst, tagPipelining), 8+8)
 		dst = prim.AppendInt64(prim.AppendInt64(dst, t.Covers.From), t.Covers.Next)
+	}
+	if t.Producers != "" {
+		dst[at]++
+		dst = append(prim.AppendUvarint(prim.AppendUvarint(dst, tagProducers), uint32(len(t.Producers))), t.Producers...)
 	}
 	return dst
 }

@@ -114,7 +114,7 @@ func (p *FetchResponsePartition) readTags(rd *prim.Reader) {
 	for n := rd.TagCount(); n > 0; n-- {
 		tag, size := rd.Tag()
 		outer := rd.Enter(size)
-		if tag > 2 && tag != tagPipelining || !p.readTag(tag, rd) {
+		if tag > 2 && tag != tagPipelining && tag != tagProducers || !p.readTag(tag, size, rd) {
 			rd.Span(size)
 		}
 		rd.Leave(outer)
@@ -123,7 +123,7 @@ func (p *FetchResponsePartition) readTags(rd *prim.Reader) {
 
 // readTag reads one of the known tags. A false means the budget is spent; the
 // reader has failed then.
-func (p *FetchResponsePartition) readTag(tag uint32, rd *prim.Reader) bool {
+func (p *FetchResponsePartition) readTag(tag uint32, size int, rd *prim.Reader) bool {
 	if p.Tags == nil {
 		if !rd.Charge(int(unsafe.Sizeof(FetchResponseTags{}))) {
 			return false
@@ -136,6 +136,12 @@ func (p *FetchResponsePartition) readTag(tag uint32, rd *prim.Reader) bool {
 		return true
 	case tagPipelining:
 		p.Tags.Covers = OffsetRange{From: rd.Int64(), Next: rd.Int64()}
+		return true
+	case tagProducers:
+		if !rd.Charge(size) {
+			return false
+		}
+		p.Tags.Producers = string(rd.Span(size))
 		return true
 	}
 	if !rd.Charge(int(unsafe.Sizeof(EpochEndOffset{}))) {

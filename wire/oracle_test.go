@@ -181,6 +181,7 @@ var oursAlone = map[string]bool{
 	"WriteTxnMarkersRequest.Number":     true,
 	"FetchRequestPartition.WindowBytes": true,
 	"FetchResponseTags.Covers":          true,
+	"FetchResponseTags.Producers":       true,
 }
 
 func isBookkeeping(name string) bool { return name == "Version" || name == "UnknownTags" }

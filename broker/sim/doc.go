@@ -57,6 +57,7 @@
 //	V35  What a leader has acknowledged alone is committed, if it makes way by plan.
 //	V36  What a client was told is deleted no later leader has.
 //	V37  A healthy cluster refuses no write and changes no ISR, however long a partition was idle.
+//	V38  After a restart a replica shows at least what it had checkpointed as committed, also below min ISR.
 //
 // (V23, that no two members consume a partition, is held by TestGroupInvariants of group/consumer.)
 //

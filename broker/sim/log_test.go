@@ -23,7 +23,8 @@ type log struct {
 	fence               batch.Epoch
 	entries             []entry
 	epochs              []epochStart
-	cuts                int // a flush that began before one says nothing
+	cuts                int          // a flush that began before one says nothing
+	high                batch.Offset // the checkpointed high watermark
 	damaged             bool
 	shut                bool      // it cannot be opened
 	topic               meta.UUID // whose it is, which its name does not say
@@ -110,6 +111,7 @@ func (l *log) cut(to batch.Offset) {
 	}
 	l.entries = l.entries[:n:n]
 	l.end, l.flushed, l.sending, l.cuts = to, to, 0, l.cuts+1
+	l.high = min(l.high, to)
 	l.start = min(l.start, to) // it may lie within the batch that goes
 	l.epochs = slices.DeleteFunc(slices.Clone(l.epochs), func(s epochStart) bool { return s.at >= to })
 }

@@ -30,9 +30,10 @@ func (p *process) keep() {
 	if p.keeper != nil && p.keeper.over() {
 		p.close()
 	}
-	if p.keeper != nil || r == nil || !r.role.Leads() || !r.core.Settled() {
+	if p.keeper != nil || r == nil || !r.role.Leads() || !r.core.Readable() {
 		return
 	}
+	p.w.plays(loadBelowMinISR, !r.core.Settled())
 	k := &keeper{r: r, epoch: r.role.Epoch}
 	offsets, err := group.OpenOffsets(context.Background(), func(context.Context, bool) ([]group.Log, error) { return []group.Log{k}, nil }, p.w.time)
 	if err != nil {
@@ -91,7 +92,7 @@ func (k *keeper) Append(b batch.Batch, _ engine.Owner, waits partition.Waiter) (
 
 // Replay implements group.Log.
 func (k *keeper) Replay(f func(batch.Batch) error) error {
-	for _, e := range k.r.log.read(0, k.r.core.HighWatermark(), 1<<30) {
+	for _, e := range k.r.log.read(0, k.r.core.ReplayEnd(), 1<<30) {
 		if b, ok := k.r.p.w.means[e.value].(batch.Batch); ok {
 			if err := f(b); err != nil {
 				return err

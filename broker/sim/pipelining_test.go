@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// schedule is an order of events that replication during the leader's flush makes possible.
+// schedule is an order of events that the seeds of a game must reach.
 type schedule string
 
 const (
@@ -21,11 +21,14 @@ const (
 	responseGap    schedule = "a follower rejects a response that follows a dropped one"
 	oldLeader      schedule = "a pipelining follower fetches from a leader without pipelining"
 	oldFollower    schedule = "a follower without pipelining receives unflushed records"
+
+	loadBelowMinISR schedule = "a group coordinator loads an uncommitted tail while its partition is below min ISR"
 )
 
 // schedules lists what the seeds of a game must play. Without it, a change of the model could silently stop testing them.
 var schedules = map[game][]schedule{
-	pipelining: {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
+	pipelining:   {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
+	transactions: {loadBelowMinISR},
 }
 
 // TestPipelining plays seeds in which leaders fail while followers are ahead of their flush.

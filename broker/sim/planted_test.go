@@ -21,7 +21,6 @@ const (
 	follower  = "broker/sim/copy_test.go"
 	following = "broker/sim/replica_test.go"
 	begins    = "broker/sim/coordinator_test.go"
-	offsets   = "broker/sim/offsets_test.go"
 )
 
 // bug is a change of the source that must not pass.
@@ -66,6 +65,8 @@ var planted = []bug{
 	{"a follower goes on to ask the leader that it had", []edit{{"broker/internal/partition/role.go", "r.Epoch != was.Epoch || r.Leader != was.Leader", "r.Follows() != was.Follows()"}}},
 	{"two disks vote as one member", []edit{{"broker/internal/cluster/wires.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
 	{"a follower passes over a batch", []edit{{follower, "		if e.next <= r.log.end {", "		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
+	{"the high watermark is forgotten at a restart", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
+	{"a restarted replica takes its whole log for committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},
 	{"votes are forgotten", []edit{{"broker/internal/quorum/core.go",
 		"len(parts) > 0 || old.GetTerm() != vote.GetTerm() || old.GetVote() != vote.GetVote() ||", "len(parts) > 0 ||",
 	}}},
@@ -74,7 +75,7 @@ var planted = []bug{
 // plantedDeals are bugs that only transactions, and committed offsets, can show.
 var plantedDeals = []bug{
 	{"a coordinator loads before it is known what was acknowledged", []edit{{begins, "p.office == nil && !r.core.Settled()", "false"}}},
-	{"so does who has the committed offsets", []edit{{offsets, " || !r.core.Settled()", ""}}},
+	{"a group coordinator below min ISR loads only up to the high watermark", []edit{{core, "return max(c.high, c.start)", "return c.high"}}},
 	{"offsets of aborted transactions count", []edit{{"broker/internal/group/ledger.go", "if commit && g.offsets", "if g.offsets"}}},
 	{"the next coordinator writes no markers", []edit{{"broker/internal/txn/core.go", "		if t.meta.State.ends() {\n			t.mark()\n		}\n	case Tick", "	case Tick"}}},
 	{"a producer is fenced in its own epoch", []edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},

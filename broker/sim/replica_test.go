@@ -57,9 +57,11 @@ func (p *process) look() {
 		p.make(i)
 		p.opened = true
 		for _, at := range p.partitions() {
-			if r := p.replicas[at]; r.role.Leads() {
+			r := p.replicas[at]
+			if r.role.Leads() {
 				r.step(partition.Tick{Now: p.w.time(), Fit: p.store.Image().Fit})
 			}
+			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
 		}
 		if i != p.store.Image() {
 			p.look()
@@ -155,6 +157,9 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 		}
 		was = &replica{p: p, at: at, log: l, core: partition.Core{Lag: p.w.limits.lag}}
 		p.replicas[at] = was
+		if !counts(r, p.n.id) { // it serves no reader before it has compared its log with the leader's and joined the ISR
+			was.shown = l.high
+		}
 	} else if moved {
 		p.unfollow(was)
 	}
@@ -175,7 +180,10 @@ func (r *replica) take(role partition.Role) {
 		r.p.w.say("broker %d: %d is led by %d in epoch %d, ISR %v; it has [%d, %d, %d)", r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
-	r.step(partition.Take{Role: role, End: r.log.end, Flushed: r.log.flushed, Now: r.p.w.time()})
+	r.step(partition.Take{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.w.time()})
+	if high := r.core.HighWatermark(); high < r.log.high {
+		r.p.w.broken("V38: broker %d shows %d up to %d, and has checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
+	}
 }
 
 // leave ends a replica that is not to be here any more.

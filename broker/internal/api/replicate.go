@@ -41,7 +41,8 @@ type copied struct {
 
 type refusedCopy struct {
 	copied
-	start    batch.Offset // of the leader's log
+	p        *partition.Partition // nil: it is not here
+	start    batch.Offset         // of the leader's log
 	diverged *partition.Diverged
 	err      error
 }
@@ -116,7 +117,7 @@ func (f *feed) ask(p *partition.Partition, c copied, at partition.Position, wind
 	diverged, err := partition.Lead{Partition: p}.At(at, fit)
 	if err != nil || diverged != nil {
 		f.forget(p)
-		f.answer = append(f.answer, refusedCopy{copied: c, start: p.Start(), diverged: diverged, err: err})
+		f.answer = append(f.answer, refusedCopy{copied: c, p: p, start: p.Start(), diverged: diverged, err: err})
 		return
 	}
 	known := f.asked[p]
@@ -256,11 +257,15 @@ func (x *replicating) fill() {
 	f := x.feed
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, r := range f.answer {
-		x.refuse(r)
+	bytes := 0
+	for i, r := range f.answer {
+		if bytes > 0 && bytes >= x.most { // the rest go first in the next response: no records may overtake a refusal
+			f.answer = f.answer[i:]
+			return
+		}
+		bytes += x.refuse(r)
 	}
 	f.answer = nil
-	bytes := 0
 	for _, p := range f.reader.More(copiedAtOnce) {
 		c := f.asked[p]
 		if c == nil {
@@ -278,7 +283,7 @@ func (x *replicating) fill() {
 		span, err := partition.Lead{Partition: p}.ReadForFollower(c.epoch, from, min(c.most, x.most-bytes))
 		if err != nil {
 			f.forget(p)
-			x.refuse(refusedCopy{copied: *c, start: p.Start(), err: err})
+			bytes += x.refuse(refusedCopy{copied: *c, p: p, start: p.Start(), err: err})
 			continue
 		}
 		if span.Size() == 0 {
@@ -350,8 +355,9 @@ func (x *replicating) highsLocked() {
 	}
 }
 
-// refuse says what is wrong with what was asked for.
-func (x *replicating) refuse(r refusedCopy) {
+// refuse says what is wrong with what was asked for. A follower that may have to restart its log at this log's start
+// also gets the producer state below that; refuse returns its size.
+func (x *replicating) refuse(r refusedCopy) (bytes int) {
 	var out wire.FetchResponsePartition
 	out.Default()
 	out.PartitionIndex, out.HighWatermark, out.LogStartOffset = r.index, -1, int64(r.start)
@@ -361,5 +367,9 @@ func (x *replicating) refuse(r refusedCopy) {
 	} else if out.ErrorCode = x.s.codeOf(r.err); errors.Is(r.err, errTopicID) {
 		out.ErrorCode = wire.CodeUnknownTopicID
 	}
+	if r.p != nil && r.start > 0 && (r.diverged != nil || out.ErrorCode == wire.CodeOffsetOutOfRange) {
+		out.Tags.Producers = string(engine.ReplicaOf(r.p.Log()).ProducerSnapshot(r.start))
+	}
 	x.say(r.topic, out)
+	return len(out.Tags.Producers)
 }

@@ -36,28 +36,10 @@ func TestFollowerWindow(t *testing.T) {
 	c.become(&Identity{Broker: true})
 	// fetch sends a fetch that does not wait, and returns the ranges in its response.
 	fetch := func(partitions ...wire.FetchRequestPartition) (covered []wire.OffsetRange) {
-		frame := listen.NewFrame(frameOf(17, &wire.FetchRequest{
+		resp := replicaFetch(t, c, &wire.FetchRequest{
 			ReplicaID: 1, MaxBytes: 1 << 20, SessionEpoch: 1,
 			Topics: []wire.FetchRequestTopic{{TopicID: wire.UUID(topic.ID), Partitions: partitions}},
-		}))
-		defer frame.Release()
-		pending, err := c.Serve(t.Context(), frame)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var out listen.Out
-		var resp wire.FetchResponse
-		err = pending.Finish(t.Context(), &out)
-		body, _ := out.Flatten()
-		if err == nil {
-			_, body, err = wire.DecodeResponseHeader(body[wire.SizePrefixBytes:], wire.KeyFetch, 17)
-		}
-		if err == nil {
-			err = wire.Decode(&resp, 17, body)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		})
 		for _, topic := range resp.Topics {
 			for _, in := range topic.Partitions {
 				if len(in.Records) > 0 {
@@ -92,4 +74,28 @@ func TestFollowerWindow(t *testing.T) {
 			t.Fatalf("the follower acknowledged %d, and the high watermark is %d", step.offset, high)
 		}
 	}
+}
+
+// replicaFetch serves a follower's fetch, and decodes the response.
+func replicaFetch(t *testing.T, c *session, req *wire.FetchRequest) (resp wire.FetchResponse) {
+	t.Helper()
+	frame := listen.NewFrame(frameOf(17, req))
+	defer frame.Release()
+	pending, err := c.Serve(t.Context(), frame)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out listen.Out
+	err = pending.Finish(t.Context(), &out)
+	body, _ := out.Flatten()
+	if err == nil {
+		_, body, err = wire.DecodeResponseHeader(body[wire.SizePrefixBytes:], wire.KeyFetch, 17)
+	}
+	if err == nil {
+		err = wire.Decode(&resp, 17, body)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp
 }

@@ -45,6 +45,8 @@ var clusterDefs = []Def{
 		Doc: "The most bytes that are copied at once, of all partitions of a leader. A larger batch is copied all the same."},
 	{Name: "replica.fetch.wait.max.ms", Kind: Int, Default: "500", Lo: 1, Hi: maxInt32, Importance: High, Others: true,
 		Doc: "How long a leader waits for something to copy before it answers that there is nothing."},
+	{Name: "replica.high.watermark.checkpoint.interval.ms", Kind: Long, Default: "5000", Lo: math.MinInt64, Hi: maxInt64, Importance: High, Others: true,
+		Doc: "How often changed high watermarks are written to disk, but at most every 100 ms. After a crash, a partition below min ISR is readable up to its last checkpoint."},
 	{Name: "replica.lag.time.max.ms", Kind: Long, Default: "10000", Lo: 100, Hi: maxInt64, Importance: High, Others: true,
 		Doc: "A replica that has not had everything for so long is not in sync any more, and acks=all does not wait for it. One whose disk is full leaves at once if `min.insync.replicas` can do without it.",
 		Why: "Kafka's 30000 make producers wait for half a minute for a broker whose disk hangs."},

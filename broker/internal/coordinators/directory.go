@@ -47,6 +47,10 @@ type Options[C Coordinator] struct {
 	Due    func(id string) bool                                     // the metadata says that this broker leads the partition of an id, though Take may not yet
 	Led    func() []int32                                           // the partitions that it leads by the metadata
 	Logger *slog.Logger
+
+	// BelowMinISR lets a coordinator load while its partition is below min ISR. It then also reads writes that were never
+	// acknowledged and may yet be lost. That is harmless for an offset commit, but not for the outcome of a transaction.
+	BelowMinISR bool
 }
 
 // New makes a Directory that has a coordinator for each partition that Take gives it. The caller must call Close.

@@ -7,10 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/streambus/streambus/broker/internal/overdue"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"go.uber.org/goleak"
 )
@@ -169,5 +171,41 @@ func TestWhoWaitsWhereTheDiskHangs(t *testing.T) {
 	d.Take(0, p)
 	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 3 {
 		t.Errorf("it leads again: %+v, %v", c, err)
+	}
+}
+
+// TestLoadBelowMinISR gives two coordinators a partition that is below min ISR and ends with an uncommitted batch.
+func TestLoadBelowMinISR(t *testing.T) {
+	p := opened(t)
+	role := partition.Role{Epoch: 2, Brokers: []int32{0, 1}, ISR: []int32{0}, MinISR: 2}
+	p.Take(role)
+	var b batch.Builder
+	b.Add(time.UnixMilli(1), nil, []byte("x"))
+	if _, err := p.AppendHere(b.Batch(), nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	role.Epoch++
+	p.Take(role)
+	loaded := map[bool]chan int{false: make(chan int, 1), true: make(chan int, 1)}
+	var all []*Directory[*fake]
+	for _, below := range []bool{false, true} {
+		d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), BelowMinISR: below, Open: func(_ context.Context, log partition.Term) (*fake, error) {
+			batches, c := 0, &fake{open: new(sync.Mutex)}
+			c.open.Lock()
+			err := log.Replay(func(batch.Batch) error { batches++; return nil })
+			loaded[below] <- batches
+			return c, err
+		}})
+		d.Take(0, p)
+		all = append(all, d)
+	}
+	if batches := <-loaded[true]; batches != 1 {
+		t.Errorf("the coordinator read %d batches, want 1", batches)
+	}
+	for _, d := range all {
+		d.Close()
+	}
+	if len(loaded[false]) > 0 {
+		t.Error("a coordinator that must not see uncommitted records has loaded")
 	}
 }

@@ -64,7 +64,11 @@ func (t *term[C]) run(d *Directory[C], before <-chan struct{}) {
 }
 
 func (t *term[C]) open(d *Directory[C]) (c C, err error) {
-	if err := t.log.Settle(t.ctx); err != nil {
+	await := t.log.Settle
+	if d.BelowMinISR {
+		await = t.log.AwaitReadable
+	}
+	if err := await(t.ctx); err != nil {
 		return c, err
 	}
 	return d.Open(t.ctx, t.log)

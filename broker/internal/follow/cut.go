@@ -49,7 +49,8 @@ func (s *source) parted(c *copied, epoch batch.Epoch, in *wire.FetchResponsePart
 	case in.ErrorCode != wire.CodeOffsetOutOfRange:
 		return nil
 	}
-	return func() error { return s.reset(c, epoch, start, reason) }
+	producers := []byte(in.Tags.Producers) // empty from a leader of an older release
+	return func() error { return s.reset(c, epoch, start, producers, reason) }
 }
 
 // truncate removes the records that the leader does not have, and logs that.
@@ -68,9 +69,9 @@ func (s *source) truncate(c *copied, epoch batch.Epoch, d partition.Diverged) er
 }
 
 // reset empties the log so that it starts at an offset, and logs that.
-func (s *source) reset(c *copied, epoch batch.Epoch, at batch.Offset, reason string) error {
+func (s *source) reset(c *copied, epoch batch.Epoch, at batch.Offset, producers []byte, reason string) error {
 	start, end := c.Start(), c.Log().EndOffset()
-	if err := c.Restart(epoch, at); err != nil {
+	if err := c.Restart(epoch, at, producers); err != nil {
 		return err
 	}
 	s.f.states.Change("reset log", c.Log().Name(), reason, "epoch", epoch, "leader", s.leader,

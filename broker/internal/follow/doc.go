@@ -26,6 +26,11 @@
 // or new leader epoch returns the partition to a probe. A throttled partition only probes. A leader of a release
 // without pipelining ignores the window, and treats every fetch as a probe.
 //
+// # Producer state
+//
+// A follower that restarts its log at the leader's start offset never sees the batches below it, which producers may
+// still retry. So the response that causes the restart carries the leader's producer state below that offset.
+//
 // # Invariants
 //
 //	F1  A fetch offset is an acknowledgement, so it is never above this broker's flushed end.

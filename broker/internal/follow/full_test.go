@@ -8,6 +8,7 @@ import (
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
 )
 
 // TestALeaderIsToldOfAFullDisk: the leader hears at once that there is no room for what it has sent, since producers wait for this copy, and as soon as
@@ -63,4 +64,30 @@ func TestALeaderIsToldOfAFullDisk(t *testing.T) {
 	gets(2)
 	f.all.o.Partition = 0 // as it may be set: that is no full disk
 	says(3, 0)
+}
+
+// TestFullFollowerDeletesWhatItsLeaderHas checks that a response for which there is no space still moves the log start.
+func TestFullFollowerDeletesWhatItsLeaderHas(t *testing.T) {
+	var full atomic.Bool
+	f := newFollower(t, disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
+		if full.Load() && (op == "create" || op == "allocate") {
+			return syscall.ENOSPC
+		}
+		return nil
+	}))
+	log := f.of[0].Log()
+	if err := log.SetOptions(engine.LogOptions{SegmentBytes: 1}); err != nil { // each batch needs a new file
+		t.Fatal(err)
+	}
+	f.take(told(0, 5, 1, batchAt(0, 5)))
+	f.has(0, 1, 1)
+	full.Store(true)
+	next := told(0, 5, 2, batchAt(1, 5))
+	next.LogStartOffset = 1
+	f.take(next)
+	testenv.Eventually(t, "the log starts where the leader's does", func() bool { return log.StartOffset() == 1 })
+	if log.EndOffset() != 1 {
+		t.Error("the disk was not full")
+	}
+	full.Store(false)
 }

@@ -84,7 +84,7 @@ func (s *source) add(p *partition.Partition, at control.Partition, anew bool) {
 	if anew {
 		epoch := p.Epoch()
 		s.bringBack(c, func() error {
-			return s.reset(c, epoch, 0, "the replica is corrupt or its initial sync was interrupted")
+			return s.reset(c, epoch, 0, nil, "the replica is corrupt or its initial sync was interrupted")
 		})
 		return
 	}
@@ -357,6 +357,9 @@ func (s *source) rewind(c *copied) {
 // take takes in what the leader says of one partition: records, and how far they count. Callers hold mu.
 func (s *source) take(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartition, buf *buffer) {
 	err := s.receive(c, epoch, in, buf)
+	if errors.Is(err, engine.ErrFull) { // deleting what the leader has deleted may be the only way to free space
+		c.Begins(epoch, batch.Offset(in.LogStartOffset))
+	}
 	if err != nil {
 		s.rest(c, err)
 		return

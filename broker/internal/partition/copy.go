@@ -82,7 +82,7 @@ func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
 			continue // a read begins with the whole batch that holds its offset
 		}
 		if c.within(b) {
-			if err := c.Restart(epoch, b.BaseOffset()); err != nil {
+			if err := c.Restart(epoch, b.BaseOffset(), engine.ReplicaOf(c.log).ProducerSnapshot(b.BaseOffset())); err != nil {
 				return err
 			}
 		}
@@ -146,11 +146,12 @@ func (c Copy) Diverged(epoch batch.Epoch, d Diverged) error {
 }
 
 // Restart has the copy begin anew at an offset, where the leader's log begins: what is there is older, or went another way.
-func (c Copy) Restart(epoch batch.Epoch, at batch.Offset) error {
+// producers is the leader's producer state below that offset (engine.Replica.ProducerSnapshot); nil: none is known.
+func (c Copy) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
 	if err := c.check(epoch); err != nil {
 		return err
 	}
-	if err := engine.ReplicaOf(c.log).Restart(at); err != nil {
+	if err := engine.ReplicaOf(c.log).RestartWith(at, producers); err != nil {
 		return err
 	}
 	c.step(Restarted{at}, nil)

@@ -78,6 +78,7 @@ type Event interface{ event() }
 type Take struct {
 	Role
 	End, Flushed batch.Offset // of the log, and of what is on the disk, when an epoch begins
+	High         batch.Offset // the checkpointed high watermark; it counts only with the first role
 	Now          time.Time
 }
 
@@ -249,6 +250,9 @@ func (c *Core) take(e Take) (resigned bool) {
 	led := c.taken && c.role.Leads()
 	if e.Leads() && e.Epoch < c.from {
 		e.depose()
+	}
+	if !c.taken {
+		c.high = min(e.High, e.Flushed)
 	}
 	same := c.taken && e.Epoch == c.role.Epoch
 	if !same || e.Version != c.role.Version {
@@ -461,3 +465,12 @@ func (c *Core) HighWatermark() batch.Offset { return c.high }
 
 // Settled says that all that was ever acknowledged is below the high watermark. A new leader learns only from its followers how much that is.
 func (c *Core) Settled() bool { return c.taken && c.role.Leads() && c.high >= c.start }
+
+// Readable says that the leader has flushed all that was ever acknowledged, and that waiting will not tell it how much
+// that is: either it is Settled, or the partition is below min ISR, where the high watermark stands still.
+func (c *Core) Readable() bool {
+	return c.Settled() || c.taken && c.role.Leads() && !c.role.Enough() && c.flushed >= c.start
+}
+
+// ReplayEnd is how far a coordinator reads its log: at least all that this leader inherited.
+func (c *Core) ReplayEnd() batch.Offset { return max(c.high, c.start) }

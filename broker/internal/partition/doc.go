@@ -23,7 +23,7 @@
 // # Invariants
 //
 //	P1  The high watermark never goes back, and never passes what the in-sync replicas have flushed. With one replica it is
-//	    the leader's flushed end.
+//	    the leader's flushed end. After a restart it resumes from the engine's checkpoint, which is a lower bound.
 //	P2  A waiter for offset o is completed with success only when the high watermark is at or above o, with an error only when
 //	    the partition has failed, is closed or is in another epoch; once, in order of offsets.
 //	P3  After Failed nothing is completed with success.

@@ -52,9 +52,12 @@ const replayBytes = 1 << 20
 
 // Replay calls f with every committed batch from the start, in order. The batch is valid during the call only.
 // Errors: the engine's, f's, and engine.ErrCorrupt where stored bytes are no batches.
-func (p *Partition) Replay(f func(batch.Batch) error) error {
+func (p *Partition) Replay(f func(batch.Batch) error) error { return p.replay(p.HighWatermark(), f) }
+
+// replay calls f with every batch below end.
+func (p *Partition) replay(end batch.Offset, f func(batch.Batch) error) error {
 	var buf []byte
-	for at, end := p.Start(), p.HighWatermark(); at < end; {
+	for at := p.Start(); at < end; {
 		span, err := p.Read(at, end, replayBytes)
 		if err != nil {
 			return fmt.Errorf("replay at offset %d: %w", at, err)

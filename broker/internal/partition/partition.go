@@ -84,7 +84,8 @@ func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", en
 func (p *Partition) Take(r Role) {
 	engine.ReplicaOf(p.log).Fence(r.Epoch) // first: nothing that an older leader appends may come between
 	old, held := p.Role(), p.gate.now()    // not what is shut in the new role
-	p.step(Take{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), Now: time.Now()}, nil)
+	high := engine.ReplicaOf(p.log).HighWatermark()
+	p.step(Take{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 	now := p.Role()
 	engine.ReplicaOf(p.log).Leads(now.Leads())
 	engine.ReplicaOf(p.log).Whole(now.whole())

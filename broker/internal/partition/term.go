@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
@@ -67,4 +68,45 @@ func (t Term) Settle(ctx context.Context) error {
 	}
 	t.mu.Unlock()
 	return f.Wait(ctx)
+}
+
+// AwaitReadable is Settle that also returns if the partition is below min ISR (Core.Readable). Replay may then give
+// records that were never acknowledged, and that a later leader may lack.
+func (t Term) AwaitReadable(ctx context.Context) error {
+	r := NewReader()
+	defer t.Forget(r)
+	for {
+		if readable, err := t.readable(r); readable || err != nil {
+			return err
+		}
+		select {
+		case <-r.C:
+		case <-ctx.Done():
+			return fmt.Errorf("wait for the replicas of a partition: %w", context.Cause(ctx))
+		}
+	}
+}
+
+// readable is Core.Readable. If that is false, the next commit, flush or role wakes r.
+func (t Term) readable(r *Reader) (bool, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case t.err != nil:
+		return false, t.err
+	case t.core.role.Epoch != t.epoch || !t.core.role.Leads():
+		return false, ErrNotLeader
+	case t.core.Readable():
+		return true, nil
+	}
+	t.waiters.readers[r], t.waiters.followers[r] = t.core.high, t.core.flushed
+	return false, nil
+}
+
+// Replay is Partition.Replay up to Core.ReplayEnd. Call it after Settle or AwaitReadable.
+func (t Term) Replay(f func(batch.Batch) error) error {
+	t.mu.Lock()
+	end := t.core.ReplayEnd()
+	t.mu.Unlock()
+	return t.replay(end, f)
 }

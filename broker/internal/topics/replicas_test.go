@@ -110,7 +110,7 @@ func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 	next("it is in sync", false)
 	at.ISR = other
 	next("it was", false)
-	if err := (partition.Copy{Partition: p}).Restart(at.Epoch, 5); err != nil {
+	if err := (partition.Copy{Partition: p}).Restart(at.Epoch, 5, nil); err != nil {
 		t.Fatal(err)
 	}
 	next("it is empty", false)
