@@ -127,7 +127,7 @@ func (f findings) remarks(o *Overview) []string {
 	}
 	say(len(f.away) == 1, "Broker %s is away. Start it again, or read its log if it runs; if it is gone for good, `streambus cluster drain %[1]s` and then `streambus cluster unregister %[1]s` do without it.", strings.Join(f.away, ""))
 	say(len(f.away) > 1, "Brokers %s are away. Start them again, or read their logs if they run; for one that is gone for good there are `streambus cluster drain ID` and `streambus cluster unregister ID`.", strings.Join(f.away, ", "))
-	out = slices.Concat(out, quorumRemarks(o.Brokers), lagging)
+	out = append(append(out, quorumRemarks(o.Brokers)...), lagging...)
 	say(len(f.idle) > 0, "%s no partitions. `streambus cluster balance` gives each broker its share.", f.idle.have("broker"))
 	say(len(f.single) > 0, "%s one copy only, which is gone with its broker. `streambus topic alter TOPIC --replication-factor %d` gives more.", f.single.have("topic"), min(3, len(o.Brokers)))
 	votes := 0
