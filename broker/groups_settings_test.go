@@ -48,7 +48,7 @@ func TestGroupSettings(t *testing.T) {
 	if got.Now == nil || got.Steady == nil {
 		t.Error("no clocks")
 	}
-	got.Settings, got.Topics, got.Now, got.Steady = nil, nil, nil, nil
+	got.Settings, got.Topics, got.Now, got.Steady, got.Log = nil, nil, nil, nil, nil
 	if want := (group.Limits{
 		MinSession: time.Second, MaxSession: 2 * time.Second, MaxSize: 3, InitialDelay: 4 * time.Millisecond,
 		ConsumerMaxSize: 5, Assignors: []string{"range"}, Migration: group.OnlyDowngrade, Retention: 8 * time.Minute, CheckInterval: 9 * time.Millisecond,

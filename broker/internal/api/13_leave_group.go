@@ -21,15 +21,16 @@ func leaveGroup(r *request) (listen.Pending, error) {
 	if r.version <= 2 {
 		req.Members = []wire.LeaveGroupRequestMember{{MemberID: req.MemberID}}
 	}
-	who := make([]group.Identity, len(req.Members))
+	who, reasons := make([]group.Identity, len(req.Members)), make([]string, len(req.Members))
 	for i, m := range req.Members {
 		who[i] = group.Identity{Member: m.MemberID, Instance: deref(m.GroupInstanceID)}
+		reasons[i] = deref(m.Reason)
 	}
 	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
 	if err != nil {
 		return r.answer(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
-	reply := g.LeaveLater(req.GroupID, who)
+	reply := g.LeaveLater(req.GroupID, who, reasons...)
 	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if err != nil {

@@ -52,6 +52,7 @@ func (c *Coordinator) Close() {
 	for _, e := range all {
 		e.close()
 	}
+	c.limits.Log.flush()
 }
 
 // step runs the core on one event, answers whom it says, and arms the clock. It is false when the group is gone.
@@ -75,9 +76,13 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) 
 	return true
 }
 
-// settle arms the clock after a step, and lets go of a group that never was one. Callers hold e.mu, which it releases.
+// settle logs rebalances and arms the clock after a step, and lets go of a group that never was one. Callers hold e.mu, which it releases.
 func (c *Coordinator) settle(e *entry) {
-	e.group.noteLeft(c.limits.wall(time.Now()))
+	now := time.Now()
+	e.group.noteLeft(c.limits.wall(now))
+	for _, t := range e.group.transitions(now) { // under the lock, so that a group's lines are in order
+		c.limits.Log.record(now, t)
+	}
 	at, arm := e.arm()
 	unused := e.group.unused() && !arm && e.armed.IsZero()
 	e.mu.Unlock()
@@ -173,8 +178,8 @@ func (c *Coordinator) Leave(id string, members []Identity) []error {
 	return (<-c.LeaveLater(id, members).c).Errs
 }
 
-// LeaveLater is Leave for who must not wait.
-func (c *Coordinator) LeaveLater(id string, members []Identity) *Reply[LeaveAnswer] {
+// LeaveLater is Leave for who must not wait. reasons are the client's own, by member.
+func (c *Coordinator) LeaveLater(id string, members []Identity, reasons ...string) *Reply[LeaveAnswer] {
 	same := func(err error) LeaveAnswer {
 		errs := make([]error, len(members))
 		for i := range errs {
@@ -183,7 +188,7 @@ func (c *Coordinator) LeaveLater(id string, members []Identity) *Reply[LeaveAnsw
 		return LeaveAnswer{errs}
 	}
 	missing := same(noGroup(ErrUnknownMember, id))
-	return ask(c, id, same(ErrNotAvailable), &missing, func(t Ticket) Event { return Leave{t, members} })
+	return ask(c, id, same(ErrNotAvailable), &missing, func(t Ticket) Event { return Leave{t, members, reasons} })
 }
 
 // restore makes the groups that were loaded.

@@ -16,6 +16,9 @@ type core struct {
 	classic  *Group          // a group of the classic protocol, or
 	consumer *consumer.Group // a consumer group: one of them is nil
 	left     time.Time       // when the last member of a consumer group left; zero: it has some
+
+	reported       phase     // as transitions saw it last
+	rebalanceBegan time.Time // of the rebalance in progress
 }
 
 // noteLeft notes since when a consumer group is empty, which it does not know itself.

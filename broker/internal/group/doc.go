@@ -16,12 +16,14 @@
 //	step.go           step: the time of an event, and the answers that it brings.
 //	consumer        the package of groups of KIP-848; assign is what shares partitions out.
 //	mixed.go        what both protocols ask of a consumer group; migrate.go: the way between the protocols.
+//	transition.go   the starts and completions of rebalances in either protocol, with their reasons.
 //	embedded.go     what consumers put into their opaque bytes, where it must be known.
 //
 // The shell has them act on __consumer_offsets, for many at once:
 //
 //	coordinator.go  Coordinator: what members ask for, and the clock that ticks their groups (clock.go). modern.go, commit.go: more of it.
 //	admin.go        Admin: what administrators, and metrics (census.go), ask for.
+//	rebalance_log.go  RebalanceLog: logs those transitions at a bounded rate.
 //	expire.go       expirer: takes out what has expired.
 //	table.go        table: the groups by name; entry.go: one group with its lock, and the answers that wait for its records (queue.go late.go).
 //	offsets.go      Offsets: what groups commit, written and read, or on its way (coming.go); ledger.go: what that amounts to.
@@ -60,7 +62,7 @@
 // # Locks
 //
 // table.mu (the groups by name) before entry.mu (one group) before lane.mu (a partition of __consumer_offsets, held while
-// something is appended to it). Offsets.mu, lanes.mu, queue.mu, answer.mu and clock.mu stand alone. What the engine calls when records are
+// something is appended to it). Offsets.mu, lanes.mu, queue.mu, answer.mu, RebalanceLog.mu and clock.mu stand alone. What the engine calls when records are
 // durable takes Offsets.mu, queue.mu and answer.mu only, so an append may wait for the engine under the other locks. No lock is held across a channel
 // operation that can block.
 //

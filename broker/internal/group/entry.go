@@ -23,7 +23,10 @@ type entry struct {
 	out     queue                       // answers that wait for what they depend on to be durable
 }
 
-func newEntry(g core) *entry { return &entry{group: g, parked: map[Ticket]func(any){}} }
+func newEntry(g core) *entry {
+	g.reported = g.phase()
+	return &entry{group: g, parked: map[Ticket]func(any){}}
+}
 
 // hold locks an entry; it is false, and nothing locked, where the group is gone.
 func (e *entry) hold() bool {

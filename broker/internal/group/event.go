@@ -41,8 +41,9 @@ type Join struct {
 	Protocols        []Protocol // most wanted first
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
-	RequireKnownID   bool // KIP-394: JoinGroup v4 and later
-	CanSkip          bool // KIP-814: JoinGroup v9
+	RequireKnownID   bool   // KIP-394: JoinGroup v4 and later
+	CanSkip          bool   // KIP-814: JoinGroup v9
+	Reason           string // KIP-800: why the client joins, for the log
 }
 
 // Sync asks for the assignment; the leader brings those of all. Answered by SyncAnswer.
@@ -66,6 +67,14 @@ type Heartbeat struct {
 type Leave struct {
 	Ticket  Ticket
 	Members []Identity
+	Reasons []string // KIP-800: why each leaves, for the log; may be shorter than Members
+}
+
+func (e Leave) reason(member int) string {
+	if member < len(e.Reasons) {
+		return e.Reasons[member]
+	}
+	return ""
 }
 
 // Commit asks whether offsets may be committed. Answered by ErrAnswer.

@@ -130,8 +130,15 @@ func (g *Group) onTick() {
 			continue
 		}
 		if t, counts := m.due(); counts && !t.After(g.now) {
+			reason := fmt.Sprintf("%s timed out: no heartbeat within the session timeout of %v", m.label(), m.sessionTimeout)
+			if m.fresh {
+				reason = fmt.Sprintf("%s timed out: its first JoinGroup was pending for %v", m.label(), newMemberTimeout)
+			}
+			if g.State() == PreparingRebalance {
+				g.rebalance.evicted.Add(reason)
+			}
 			g.rebalance.remove(m)
-			g.rebalance.proceed()
+			g.rebalance.proceed(reason)
 		}
 	}
 	g.rebalance.tick()

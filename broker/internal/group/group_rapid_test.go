@@ -207,7 +207,7 @@ func TestGroupInvariants(t *testing.T) {
 				m.ask(t, func(ticket Ticket) Event { return Commit{ticket, m.who(t), m.gen(t), false} })
 			},
 			"leave": func(t *rapid.T) {
-				m.ask(t, func(ticket Ticket) Event { return Leave{ticket, []Identity{m.who(t)}} })
+				m.ask(t, func(ticket Ticket) Event { return Leave{Ticket: ticket, Members: []Identity{m.who(t)}} })
 			},
 			"time": func(t *rapid.T) {
 				m.now = m.now.Add(time.Duration(rapid.IntRange(1, 20000).Draw(t, "ms")) * time.Millisecond)

@@ -92,9 +92,28 @@ func (g *Group) joinKnown(e Join) {
 		m.fresh = false
 		g.answer(e.Ticket, g.rebalance.joined(m))
 	default:
+		did := g.rejoinCause(m, e, same)
 		g.park(m, e)
-		g.rebalance.proceed()
+		g.rebalance.proceed(because(m, did, e.Reason))
 	}
+}
+
+// rejoinCause says what is new about the join of a known member. A consumer's metadata also holds the partitions that it
+// owns, so it changes in the second round of every cooperative rebalance.
+func (g *Group) rejoinCause(m *member, e Join, same bool) string {
+	if same {
+		return "rejoined as the leader"
+	}
+	if g.rebalance.protocolType == ConsumerType && g.State() != PreparingRebalance {
+		was, err1 := parseSubscription(m.protocols[0].Metadata)
+		now, err2 := parseSubscription(e.Protocols[0].Metadata)
+		slices.Sort(was.topics)
+		slices.Sort(now.topics)
+		if err1 == nil && err2 == nil && !slices.Equal(was.topics, now.topics) {
+			return "changed its subscription"
+		}
+	}
+	return "rejoined with new metadata"
 }
 
 func (g *Group) addMember(e Join, id string) {
@@ -106,7 +125,7 @@ func (g *Group) addMember(e Join, id string) {
 	g.members.add(m)
 	g.rebalance.newcomer = true
 	g.park(m, e)
-	g.rebalance.proceed()
+	g.rebalance.proceed(because(m, "joined", e.Reason))
 }
 
 // replaceStatic lets a restarted static member take over under a new id (KIP-345). In a stable group nothing else changes
@@ -118,7 +137,7 @@ func (g *Group) replaceStatic(e Join, m *member) {
 	g.members.rename(m, e.NewID)
 	g.park(m, e)
 	if g.State() != Stable || g.members.choose() != g.rebalance.protocol {
-		g.rebalance.proceed()
+		g.rebalance.proceed(because(m, "replaced the static member of that instance", e.Reason))
 		return
 	}
 	g.rebalance.save() // the member's new id

@@ -1,41 +1,46 @@
 package group
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/streambus/streambus/broker/internal/group/consumer"
+)
 
 func (g *Group) onLeave(e Leave) {
 	errs := make([]error, len(e.Members))
-	gone := false
+	var left consumer.Reasons
 	for i, who := range e.Members {
-		var left bool
-		left, errs[i] = g.leave(who)
-		gone = gone || left
+		var m *member
+		if m, errs[i] = g.leave(who); m != nil {
+			left.Add(because(m, "left", e.reason(i)))
+		}
 	}
 	g.answer(e.Ticket, LeaveAnswer{errs})
-	if gone || g.State() == PreparingRebalance { // an id given out and never used may have held up the others
-		g.rebalance.proceed()
+	if left.Count > 0 || g.State() == PreparingRebalance { // an id given out and never used may have held up the others
+		g.rebalance.proceed(left.String())
 	}
 }
 
 // leave takes one out. A static member may be named by its instance id alone (KIP-345, the admin's way).
-func (g *Group) leave(who Identity) (gone bool, err error) {
+func (g *Group) leave(who Identity) (gone *member, err error) {
 	if g.State() == Dead {
-		return false, ErrNotAvailable
+		return nil, ErrNotAvailable
 	}
 	if who.Member == "" && who.Instance != "" {
 		m, ok := g.members.static[who.Instance]
 		if !ok {
-			return false, fmt.Errorf("%w: no static member %q", ErrUnknownMember, who.Instance)
+			return nil, fmt.Errorf("%w: no static member %q", ErrUnknownMember, who.Instance)
 		}
 		who.Member = m.Member
 	}
 	if _, ok := g.members.pending[who.Member]; ok && who.Instance == "" {
 		delete(g.members.pending, who.Member)
-		return false, nil
+		return nil, nil
 	}
 	m, err := g.members.know(who)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	g.rebalance.remove(m)
-	return true, nil
+	return m, nil
 }

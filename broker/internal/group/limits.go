@@ -26,6 +26,8 @@ type Limits struct {
 
 	Patience time.Duration // how long an answer waits for other brokers to have what it depends on; 0: there are none, and it waits
 
+	Log *RebalanceLog // nil: rebalances are not logged
+
 	// Now is the wall clock, for when a group came into its state; nil: the time of the step. Sessions and rebalances do not follow it.
 	// Steady is the time by which offsets expire, and should not jump as Now may; default Now.
 	Now, Steady func() time.Time

@@ -138,7 +138,7 @@ func (c *core) downgrade(now time.Time) []pair {
 			back.protocols = append(back.protocols, Protocol(p))
 		}
 	}
-	c.classic.rebalance.prepare() // nobody waits for anything, so there are no effects
+	c.classic.rebalance.prepare("the last member of the consumer protocol is gone; the group returns to the classic protocol") // nobody waits for anything, so there are no effects
 	return pairs
 }
 

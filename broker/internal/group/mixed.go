@@ -47,7 +47,7 @@ func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []pair)
 		errs := make([]error, len(ev.Members))
 		for i, who := range ev.Members {
 			var records []consumer.Record
-			records, errs[i] = c.consumer.Leave(now, who.Member, who.Instance)
+			records, errs[i] = c.consumer.Leave(now, who.Member, who.Instance, ev.reason(i))
 			pairs = append(pairs, c.pairs(records)...)
 		}
 		return []Effect{{ev.Ticket, LeaveAnswer{errs}}}, append(pairs, c.downgrade(now)...)

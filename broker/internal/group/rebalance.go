@@ -3,6 +3,8 @@ package group
 import (
 	"slices"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
 // rebalance takes the members of a group from one generation to the next: by a join phase, which ends when all have joined or time is up,
@@ -22,6 +24,10 @@ type rebalance struct {
 	initial     bool          // this join phase is the first: it ends by time only
 	initialLeft time.Duration // how much longer it may be drawn out
 	newcomer    bool          // somebody joined since it was last drawn out
+
+	// For the log; core.transitions takes them.
+	reasons consumer.Reasons // why a rebalance was started
+	evicted consumer.Reasons // members that timed out while it was in progress
 }
 
 func (r *rebalance) enter(s State) { r.state, r.since = s, r.limits.wall(r.now) }
@@ -41,16 +47,17 @@ func (r *rebalance) remove(m *member) {
 }
 
 // proceed starts a rebalance after members have come, gone or changed, or moves on the one that there is.
-func (r *rebalance) proceed() {
+func (r *rebalance) proceed(reason string) {
 	if r.state == PreparingRebalance {
 		r.maybeCompleteJoin()
 		return
 	}
-	r.prepare()
+	r.prepare(reason)
 }
 
 // prepare starts the join phase.
-func (r *rebalance) prepare() {
+func (r *rebalance) prepare(reason string) {
+	r.reasons.Add(reason)
 	first := r.state == Empty
 	for _, m := range r.members.order {
 		r.failSync(m, ErrRebalanceInProgress)
@@ -83,6 +90,7 @@ func (r *rebalance) maybeCompleteJoin() {
 func (r *rebalance) completeJoin() {
 	for _, m := range slices.Clone(r.members.order) {
 		if m.join == 0 && m.Instance == "" {
+			r.evicted.Add(m.label() + " did not rejoin within the rebalance timeout")
 			r.remove(m)
 		}
 	}
@@ -146,14 +154,15 @@ func (r *rebalance) tick() {
 
 // dropUnsynced takes out those who never asked for their assignment.
 func (r *rebalance) dropUnsynced() {
-	before := len(r.members.order)
+	var dropped consumer.Reasons
 	for _, m := range slices.Clone(r.members.order) {
 		if !m.synced {
+			dropped.Add(m.label() + " did not send SyncGroup within the rebalance timeout")
 			r.remove(m)
 		}
 	}
-	if len(r.members.order) < before {
-		r.proceed()
+	if dropped.Count > 0 {
+		r.proceed(dropped.String())
 	}
 }
 

@@ -53,11 +53,10 @@ func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined,
 	if err != nil {
 		return ClassicJoined{}, nil, err
 	}
-	m, changed := g.enter(p)
+	m, joined := g.enter(p)
 	was := m.value()
 	m.updateClassic(j)
-	changed = g.renew(m, was) || changed
-	g.advance(m, changed, j.Owned, true)
+	g.advance(m, joined, g.renew(m, was), j.Owned, true)
 	m.deadline, m.classicBy = now.Add(m.session), now.Add(m.rebalance) // until it syncs
 	return ClassicJoined{m.id, m.epoch, j.Protocols[0].Name}, g.records, nil
 }
@@ -95,7 +94,7 @@ func (g *Group) Beat(now time.Time, image *Image, id, instance string, epoch int
 	m.deadline = now.Add(m.session)
 	*g.step = step{now: now, image: image}
 	if g.subscriptions.refresh(false) { // members of the other protocol may be few, or late, to notice that topics have changed
-		g.bump()
+		g.bump(topicsChanged)
 	}
 	if m.epoch < g.epoch || m.state == unrevoked || m.state == unreleased && !g.assignments.waits(m) {
 		m.joinWithin(now)
@@ -106,7 +105,7 @@ func (g *Group) Beat(now time.Time, image *Image, id, instance string, epoch int
 
 // Leave takes a member out, whatever it speaks: Kafka's Admin removes members with the LeaveGroup of the classic protocol. A static one may be
 // named by its instance id alone. Errors: ErrUnknownMember, ErrFencedInstance.
-func (g *Group) Leave(now time.Time, id, instance string) ([]Record, error) {
+func (g *Group) Leave(now time.Time, id, instance, clientReason string) ([]Record, error) {
 	if holder := g.members.static[instance]; holder != nil && id == "" {
 		id = holder.id
 	}
@@ -115,7 +114,11 @@ func (g *Group) Leave(now time.Time, id, instance string) ([]Record, error) {
 		return nil, err
 	}
 	*g.step = step{now: now}
-	g.remove(m)
+	did := "left"
+	if clientReason != "" {
+		did = fmt.Sprintf("left; client reason: %.255s", clientReason)
+	}
+	g.remove(m, did)
 	return g.records, nil
 }
 

@@ -36,6 +36,7 @@ type Group struct {
 	members       *roster
 	subscriptions *subscriptions
 	assignments   *assignments
+	reasons       Reasons // for TakeReasons
 }
 
 // New gives an empty group.
@@ -106,15 +107,15 @@ func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Answer, []R
 	if err != nil {
 		return Answer{}, nil, err
 	}
-	m, changed := g.enter(p)
+	m, joined := g.enter(p)
 	before, was := m.assigned, m.value()
 	m.update(e)
 	if compiled != nil {
 		g.subscriptions.add(m.regex, compiled)
 	}
-	changed = g.renew(m, was) || changed
+	changed := g.renew(m, was)
 	g.subscriptions.look(m, e.Sight)
-	g.advance(m, changed, e.Owned, e.OwnedTold || e.Epoch == JoinEpoch) // who joins has nothing
+	g.advance(m, joined, changed, e.Owned, e.OwnedTold || e.Epoch == JoinEpoch) // who joins has nothing
 	m.session = e.Session
 	m.deadline = now.Add(m.session)
 	a := Answer{Member: m.id, Epoch: m.epoch, Assigned: m.assigned}
@@ -141,16 +142,24 @@ func (g *Group) enter(p place) (m *Member, changed bool) {
 }
 
 // advance has the group take in what its members and the topics have come to, and moves a member on that told what it owns, if told.
-func (g *Group) advance(m *Member, changed bool, owned []TopicPartition, told bool) {
-	if g.subscriptions.refresh(changed) {
-		g.bump()
+func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition, told bool) {
+	switch bump := g.subscriptions.refresh(joined || changed); {
+	case joined:
+		g.bump(m.label() + " joined")
+	case changed:
+		g.bump(m.label() + " changed its subscription, assignor or rack")
+	case bump:
+		g.bump(topicsChanged)
 	}
 	g.assignments.retarget(g.epoch, g.subscriptions, g.assignors)
 	g.assignments.reconcile(m, owned, told)
 }
 
+const topicsChanged = "a subscribed topic was created, deleted or given more partitions"
+
 // bump begins the next group epoch.
-func (g *Group) bump() {
+func (g *Group) bump(reason string) {
+	g.reasons.Add(reason)
 	g.epoch++
 	g.emit(record.Consumer, "", &record.ConsumerValue{Epoch: g.epoch, MetadataHash: g.subscriptions.hash})
 }
@@ -162,7 +171,7 @@ func (g *Group) leave(e Heartbeat) error {
 	case err != nil:
 		return err
 	case e.Epoch == LeaveEpoch:
-		g.remove(m)
+		g.remove(m, "left")
 		return nil
 	case m.instance == "":
 		return fmt.Errorf("%w: %q is no static member", ErrInvalidRequest, e.Member)
@@ -172,20 +181,26 @@ func (g *Group) leave(e Heartbeat) error {
 	return nil
 }
 
-// remove takes a member out.
-func (g *Group) remove(m *Member) {
+// remove takes a member out because of what it did.
+func (g *Group) remove(m *Member, did string) {
 	g.assignments.remove(m)
 	g.members.remove(m)
 	g.subscriptions.dropRegexes()
-	g.bump()
+	g.bump(m.label() + " " + did)
 }
 
 // Tick takes out the members that are due. The records are the caller's.
 func (g *Group) Tick(now time.Time) []Record {
 	*g.step = step{now: now}
+	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
 	for _, m := range g.members.order() {
-		if slices.ContainsFunc(m.deadlines(), func(t time.Time) bool { return !t.IsZero() && !t.After(now) }) {
-			g.remove(m)
+		switch {
+		case due(m.deadline):
+			g.remove(m, fmt.Sprintf("timed out: no heartbeat within the session timeout of %v", m.session))
+		case due(m.revokeBy):
+			g.remove(m, fmt.Sprintf("timed out: it did not revoke its partitions within the rebalance timeout of %v", m.rebalance))
+		case due(m.classicBy):
+			g.remove(m, fmt.Sprintf("timed out: it did not rejoin or sync within the rebalance timeout of %v", m.rebalance))
 		}
 	}
 	return g.records

@@ -207,12 +207,12 @@ func TestAnOperatorRemovesMembers(t *testing.T) {
 	for who, want := range map[[2]string]error{
 		{"d", ""}: ErrUnknownMember, {"", "instance of d"}: ErrUnknownMember, {"", ""}: ErrUnknownMember, {"a", "instance of b"}: ErrFencedInstance,
 	} {
-		if _, err := b.g.Leave(b.now, who[0], who[1]); !errors.Is(err, want) || len(b.g.members.byID) != 3 {
+		if _, err := b.g.Leave(b.now, who[0], who[1], ""); !errors.Is(err, want) || len(b.g.members.byID) != 3 {
 			t.Errorf("%q: %v", who, err)
 		}
 	}
 	for _, who := range [][2]string{{"", "instance of b"}, {"a", "instance of a"}, {"c", ""}} {
-		if records, err := b.g.Leave(b.now, who[0], who[1]); err != nil || len(records) == 0 {
+		if records, err := b.g.Leave(b.now, who[0], who[1], ""); err != nil || len(records) == 0 {
 			t.Errorf("%s: %v, %v", who, records, err)
 		}
 	}

@@ -1,0 +1,88 @@
+package group
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/group/consumer"
+)
+
+// phase is a group's state at one moment.
+type phase struct {
+	state   string
+	classic bool
+	epoch   int32 // the generation of a classic group
+	members int
+}
+
+// settled says that no rebalance is in progress. Both protocols have these two states.
+func (p phase) settled() bool { return p.state == Stable.String() || p.state == Empty.String() }
+
+// transition is the start or the completion of a rebalance.
+type transition struct {
+	group     string
+	completed bool
+	from, to  phase
+	reason    string        // of a start
+	took      time.Duration // of a completion; 0 if the rebalance began under another coordinator
+	evicted   string        // of a completion: the members that timed out during the rebalance
+}
+
+func (c *core) phase() phase {
+	if c.consumer != nil {
+		return phase{c.state(), false, c.consumer.Epoch(), c.consumer.Len()}
+	}
+	return phase{c.state(), true, int32(c.classic.rebalance.generation), len(c.classic.members.order)}
+}
+
+// transitions returns how rebalances have started or completed since the last call. A rebalance that is restarted has
+// several starts and one completion.
+func (c *core) transitions(now time.Time) (out []transition) {
+	var reasons consumer.Reasons
+	if c.consumer != nil {
+		reasons = c.consumer.TakeReasons()
+	} else {
+		reasons, c.classic.rebalance.reasons = c.classic.rebalance.reasons, reasons
+	}
+	if reasons.Count == 0 && c.reported.settled() {
+		return nil
+	}
+	from, to := c.reported, c.phase()
+	c.reported = to
+	if reasons.Count > 0 {
+		if from.settled() {
+			c.rebalanceBegan = now
+		}
+		started := to
+		if to.classic { // a step may pass through this state and beyond
+			started.state = PreparingRebalance.String()
+		} else if to.settled() {
+			started.state = string(consumer.Assigning)
+		}
+		out = append(out, transition{group: c.id, from: from, to: started, reason: reasons.String()})
+		from = started
+	}
+	if !to.settled() {
+		return out
+	}
+	done := transition{group: c.id, completed: true, from: from, to: to}
+	if !c.rebalanceBegan.IsZero() {
+		done.took = now.Sub(c.rebalanceBegan)
+	}
+	if c.classic != nil {
+		done.evicted, c.classic.rebalance.evicted = c.classic.rebalance.evicted.String(), consumer.Reasons{}
+	}
+	return append(out, done)
+}
+
+func (m *member) label() string {
+	return consumer.Label(m.Member, m.Instance, m.clientID, m.clientHost)
+}
+
+// because describes what a member did, with the reason that its client gave, if any (KIP-800).
+func because(m *member, did, clientReason string) string {
+	if clientReason == "" {
+		return m.label() + " " + did
+	}
+	return fmt.Sprintf("%s %s; client reason: %.255s", m.label(), did, clientReason)
+}
