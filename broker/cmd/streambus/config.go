@@ -95,7 +95,7 @@ func setCommand() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		return change(ctx, a, of, args, nil, dry)
+		return change(ctx, c, a, of, args, nil, dry)
 	})
 	r.flags(c)
 	c.Flags().BoolVar(&dry, "dry-run", false, "only ask whether it could be done")
@@ -115,7 +115,7 @@ func unsetCommand() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		return change(ctx, a, of, nil, args, dry)
+		return change(ctx, c, a, of, nil, args, dry)
 	})
 	r.flags(c)
 	c.Flags().BoolVar(&dry, "dry-run", false, "only ask whether it could be done")

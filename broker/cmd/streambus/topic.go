@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/config"
 )
 
 func topicCommand() *cobra.Command {
@@ -53,14 +56,18 @@ func topicCreate(r *remote) *cobra.Command {
 		Use: "create TOPIC...", Short: "Create topics", Args: cobra.MinimumNArgs(1),
 		Example: `  streambus topic create orders --partitions 6
   streambus topic create latest --config cleanup.policy=compact --if-not-exists`,
-		RunE: listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Topic, error) {
-			var err error
-			if n.Settings, err = pairs("config", settings); err != nil {
-				return nil, err
-			}
-			return a.CreateTopics(ctx, n, args...)
-		}),
 	}
+	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Topic, error) {
+		var err error
+		if n.Settings, err = pairs("config", settings); err != nil {
+			return nil, err
+		}
+		created, err := a.CreateTopics(ctx, n, args...)
+		if err == nil && !n.DryRun {
+			warnNoEffect(ctx, c, a, admin.Resource{Topic: args[0]}, n.Settings)
+		}
+		return created, err
+	})
 	c.Flags().Int32VarP(&n.Partitions, "partitions", "p", -1, "how many partitions; -1: the cluster's default")
 	c.Flags().Int16Var(&n.Replication, "replication-factor", -1, "how many replicas; -1: the cluster's default")
 	c.Flags().StringArrayVar(&settings, "config", nil, "set one `KEY=VALUE` of the topic; may be given many times")
@@ -91,7 +98,7 @@ in other racks if there are some; the command waits until they are in sync.`,
 	throttle := movingFlags(c, &how)
 	c.RunE = r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		if factor == 0 && !all {
-			done, err := change(ctx, a, admin.Resource{Topic: args[0]}, set, unset, how.DryRun)
+			done, err := change(ctx, c, a, admin.Resource{Topic: args[0]}, set, unset, how.DryRun)
 			return printed(c, r, done, err)
 		}
 		switch err := throttle(); {
@@ -120,7 +127,7 @@ func printed[T any](c *cobra.Command, r *remote, all []T, err error) error {
 	return errors.Join(rows(c, r.format, all), err)
 }
 
-func change(ctx context.Context, a *admin.Client, of admin.Resource, set, unset []string, dry bool) ([]admin.Done, error) {
+func change(ctx context.Context, c *cobra.Command, a *admin.Client, of admin.Resource, set, unset []string, dry bool) ([]admin.Done, error) {
 	values, err := pairs("set", set)
 	if err != nil {
 		return nil, err
@@ -128,7 +135,25 @@ func change(ctx context.Context, a *admin.Client, of admin.Resource, set, unset 
 	if len(set)+len(unset) == 0 {
 		return nil, fmt.Errorf("%w: say what to change, with --set KEY=VALUE or --unset KEY", errUsage)
 	}
-	return a.Change(ctx, of, values, unset, dry)
+	done, err := a.Change(ctx, of, values, unset, dry)
+	if err == nil {
+		warnNoEffect(ctx, c, a, of, values)
+	}
+	return done, err
+}
+
+// warnNoEffect prints a warning for each of the settings that the cluster stores but does not use.
+func warnNoEffect(ctx context.Context, c *cobra.Command, a *admin.Client, of admin.Resource, set map[string]string) {
+	// Only keys that this release knows as unused are worth a request. The change has succeeded, so an error here, such
+	// as a missing permission to describe settings, is not the command's.
+	var keys []string
+	for _, d := range slices.Concat(config.WithoutEffect(config.TopicDefs, set), config.WithoutEffect(config.Defs, set)) {
+		keys = append(keys, d.Name)
+	}
+	reasons, _ := a.WithoutEffect(ctx, of, keys)
+	for _, key := range slices.Sorted(maps.Keys(reasons)) {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: %s is stored but has no effect: %s\n", key, reasons[key])
+	}
 }
 
 func topicDelete(r *remote) *cobra.Command {

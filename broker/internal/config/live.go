@@ -131,6 +131,10 @@ func (v *View) CheckBroker(broker, cluster map[string]string) (fault string) {
 	var faults []string
 	next.broker, faults = parseAll(broker, dynamicBroker, nil)
 	next.cluster, faults = parseAll(cluster, dynamicCluster, faults)
+	const factor = "default.replication.factor"
+	if n := next.Int(factor); !v.static.clustered && n > 1 && n != v.Int(factor) { // a stored value must not block other changes
+		faults = append(faults, fmt.Sprintf("%s = %d: a standalone broker holds one replica of each partition", factor, n))
+	}
 	return strings.Join(append(faults, across(next.Value)...), "; ")
 }
 
