@@ -214,7 +214,9 @@ func (b *Broker) serve(ctx context.Context) error {
 	endpoints := b.doors.endpoints()
 	bound, told := b.doors.addresses(endpoints)
 	requests := &stat.Requests{}
+	responses := memory.NewPool(b.memory.Responses)
 	handlers := api.New(api.Options{
+		Memory: responses,
 		NodeID: int32(c.Int("node.id")), Endpoints: endpoints, AutoCreate: c.Bool("auto.create.topics.enable"),
 		Limits: api.Limits{
 			FetchBytes: c.Int("fetch.max.bytes"), FetchSessions: c.Int("max.incremental.fetch.session.cache.slots"),
@@ -251,7 +253,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.stats.Attach(&stat.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.doors.listeners[0].Name].String(),
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests, Certificates: b.doors.ends, Audit: b.audit,
-		Cluster: b.others.counted(),
+		Cluster: b.others.counted(), Responses: responses,
 	})
 	if b.others != nil {
 		b.others.handlers.Store(handlers)

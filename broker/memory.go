@@ -18,6 +18,9 @@ const (
 	cleanerBytes = 128 << 20
 )
 
+// responseBytes allows one request 2 GiB, which is also the largest frame of the protocol.
+const responseBytes = 4 << 30
+
 // replicationBytes is the memory for fetch responses from leaders. A standalone broker needs none.
 func replicationBytes(c *config.Config) int64 {
 	if _, clustered := c.BrokersListener(); !clustered {
@@ -45,7 +48,7 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	}
 	asked := requestBytes(c)
 	wish := memory.Wish{
-		Requests: asked, Opening: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
+		Requests: asked, Responses: responseBytes, Opening: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
 		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"),
 	}
 	plan := memory.Divide(bound.Bytes, wish)

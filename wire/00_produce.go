@@ -1,6 +1,10 @@
 package wire
 
-import "github.com/streambus/streambus/wire/prim"
+import (
+	"math"
+
+	"github.com/streambus/streambus/wire/prim"
+)
 
 // ProduceRequest appends record batches to partitions. It is decoded by hand:
 // names, the transactional ID and records are views of the body, and a struct
@@ -52,16 +56,22 @@ func (r *ProduceRequest) Reset() {
 
 // Decode is the package's Decode without its pool: the produce path.
 func (r *ProduceRequest) Decode(version int16, body []byte) error {
+	_, err := r.DecodeCounted(version, body, math.MaxInt)
+	return err
+}
+
+// DecodeCounted is Decode of a body whose arrays have at most so many elements together; more are ErrBudget. It returns their number.
+func (r *ProduceRequest) DecodeCounted(version int16, body []byte, most int) (elements int, err error) {
 	if !KeyProduce.codes(version) {
-		return refused(KeyProduce, version)
+		return 0, refused(KeyProduce, version)
 	}
-	rd := prim.NewReader(body)
+	rd := prim.NewBoundedReader(body, most)
 	r.Reset()
 	r.read(&rd, version)
 	if err := rd.End(); err != nil {
-		return decodeError(KeyProduce, version, err)
+		return 0, decodeError(KeyProduce, version, err)
 	}
-	return nil
+	return rd.Steps(), nil
 }
 
 func (r *ProduceRequest) visit(v *visitor) {

@@ -105,16 +105,22 @@ func (p *FetchRequestPartition) Default() {
 
 // Decode is the package's Decode without its pool: the fetch path.
 func (r *FetchRequest) Decode(version int16, body []byte) error {
+	_, err := r.DecodeCounted(version, body, math.MaxInt)
+	return err
+}
+
+// DecodeCounted is Decode of a body whose arrays have at most so many elements together; more are ErrBudget. It returns their number.
+func (r *FetchRequest) DecodeCounted(version int16, body []byte, most int) (elements int, err error) {
 	if !KeyFetch.codes(version) {
-		return refused(KeyFetch, version)
+		return 0, refused(KeyFetch, version)
 	}
-	rd := prim.NewReader(body)
+	rd := prim.NewBoundedReader(body, most)
 	r.Reset()
 	r.read(&rd, version)
 	if err := rd.End(); err != nil {
-		return decodeError(KeyFetch, version, err)
+		return 0, decodeError(KeyFetch, version, err)
 	}
-	return nil
+	return rd.Steps(), nil
 }
 
 func (r *FetchRequest) visit(v *visitor) {

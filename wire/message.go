@@ -54,21 +54,37 @@ func DecodePrefix(m Message, version int16, body []byte) (left int, err error) {
 // DecodeBounded is DecodePrefix of a body whose arrays may have so many elements together; more are ErrBudget. It is for who answers each of them: four bytes
 // name a partition, and to say what is wrong with it takes some hundred.
 func DecodeBounded(m Message, version int16, body []byte, elements int) (left int, err error) {
+	left, _, err = decodeCounting(m, version, body, elements)
+	return left, err
+}
+
+// Counts describe a decoded body.
+type Counts struct {
+	Elements      int // of its arrays, and its tagged fields
+	LongestString int // in bytes, of those that cannot be null, such as names
+}
+
+// DecodeCounted is DecodeBounded that returns what it has counted.
+func DecodeCounted(m Message, version int16, body []byte, most int) (Counts, error) {
+	_, counts, err := decodeCounting(m, version, body, most)
+	return counts, err
+}
+
+func decodeCounting(m Message, version int16, body []byte, most int) (left int, counts Counts, err error) {
 	if err := Supported(m.Key(), version); err != nil {
-		return 0, err
+		return 0, Counts{}, err
 	}
 	v := visitors.Get().(*visitor)
 	v.version, v.flexible = version, m.Key().flexible(version)
-	v.decoding, v.r = true, prim.NewBoundedReader(body, elements)
+	v.decoding, v.r = true, prim.NewBoundedReader(body, most)
 	m.Default()
 	m.visit(v)
-	left, err = v.r.Len(), v.r.Err()
-	*v = visitor{}
-	visitors.Put(v)
+	left, counts, err = v.r.Len(), Counts{v.r.Steps(), v.longest}, v.r.Err()
+	v.recycle()
 	if err != nil {
-		return 0, decodeError(m.Key(), version, err)
+		return 0, Counts{}, decodeError(m.Key(), version, err)
 	}
-	return left, nil
+	return left, counts, nil
 }
 
 // Append appends the encoding of m to dst and returns it. The version must be
@@ -81,8 +97,7 @@ func Append(dst []byte, m Message, version int16) []byte {
 	v.dst = dst
 	m.visit(v)
 	dst = v.dst
-	*v = visitor{}
-	visitors.Put(v)
+	v.recycle()
 	return dst
 }
 

@@ -30,11 +30,22 @@ type visitor struct {
 	flexible bool
 	decoding bool
 	r        prim.Reader // when decoding
+	longest  int         // string that was decoded
 	dst      []byte      // when encoding
+
+	measuring bool // encoding only to count the bytes (Measure)
+	measured  Footprint
+	scratch   []byte // dst of the last measurement, emptied
 
 	// audit is called by tests for every array that was encoded, with the
 	// minimum size its description claims and the bytes its elements took.
 	audit func(minSize, n, size int)
+}
+
+// recycle puts v back into the pool.
+func (v *visitor) recycle() {
+	*v = visitor{scratch: v.scratch}
+	visitors.Put(v)
 }
 
 func (v *visitor) boolean(p *bool) {
@@ -110,6 +121,7 @@ func (v *visitor) code(p *ErrorCode) { v.int16((*int16)(p)) }
 func (v *visitor) str(p *string) {
 	if v.decoding {
 		*p = v.r.String(v.flexible)
+		v.longest = max(v.longest, len(*p))
 		return
 	}
 	v.dst = prim.AppendString(v.dst, *p, v.flexible)
@@ -168,6 +180,11 @@ func (v *visitor) topic(name *string, id *UUID, byID int16) {
 func (v *visitor) bytes(p *[]byte) {
 	if v.decoding {
 		*p = v.r.BytesView(v.flexible, false)
+		return
+	}
+	if v.measuring {
+		v.dst = prim.AppendLen(v.dst, len(*p), v.flexible)
+		v.measured.Encoded += len(*p)
 		return
 	}
 	v.dst = prim.AppendBytes(v.dst, *p, v.flexible)
@@ -230,6 +247,8 @@ func (v *visitor) appendTags(t tagger) {
 		}
 	}
 	v.dst = prim.AppendUvarint(v.dst, n)
+	measuring := v.measuring
+	v.measuring = false // insertSize needs the whole field
 	for tag := range t.tagEnd() {
 		if !t.sends(tag) {
 			continue
@@ -239,6 +258,7 @@ func (v *visitor) appendTags(t tagger) {
 		t.visitTag(tag, v)
 		v.dst = insertSize(v.dst, start)
 	}
+	v.measuring = measuring
 }
 
 // insertSize puts the size of dst[start:] before it, as a uvarint. Its width is
@@ -275,6 +295,14 @@ func arrayOf[T any](v *visitor, p *[]T, minSize int, nullable bool, each func(*T
 		return
 	}
 	v.dst = prim.AppendLen(v.dst, len(s), v.flexible)
+	if v.measuring {
+		for i := range s {
+			v.measured.Arrays += int(unsafe.Sizeof(s[i]))
+			each(&s[i], v)
+			v.discard()
+		}
+		return
+	}
 	start := len(v.dst)
 	for i := range s {
 		each(&s[i], v)

@@ -68,7 +68,7 @@ var oddTopics = []odd{
 	{ask: `CreatePartitions {Topics: []}`},
 	{ask: `CreatePartitions {Topics: [{Topic: <my-none|""|a/b>, Count: 2}]}`},
 	{ask: `CreatePartitions {ValidateOnly: true, Topics: [{Topic: our-three, Count: <4|3|2|0|-1>}]}`},
-	{ask: `CreatePartitions {ValidateOnly: true, Topics: [{Topic: our-three, Count: 10004}]}`, why: clearError},
+	{ask: `CreatePartitions {ValidateOnly: true, Topics: [{Topic: our-three, Count: 10004}]}`, why: tooManyAdded},
 	{ask: `CreatePartitions {ValidateOnly: true, Topics: [{Topic: our-three, Count: 4}, {Topic: our-three, Count: 5}]}`},
 	{ask: `CreatePartitions {ValidateOnly: true, Topics: [{Topic: our-three, Count: <4|5>, Assignment: [{Replicas: <[1]|[]|[2]|[1, 1]|[1, 2]|[-1]>}]}]}`},
 	{ask: `CreatePartitions {ValidateOnly: true, Topics: [{Topic: our-three, Count: 4, Assignment: <[]|[{Replicas: [1]}, {Replicas: [1]}]>}]}`},

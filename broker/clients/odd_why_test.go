@@ -13,6 +13,7 @@ import (
 
 // Why StreamBus answers otherwise than Apache Kafka on purpose, in the words of docs/API.md.
 const (
+	tooManyAdded   = "Kafka refuses to add more than 10,000 partitions at once with POLICY_VIOLATION, StreamBus with INVALID_PARTITIONS."
 	clearError     = "Kafka answers with UNKNOWN_SERVER_ERROR, or closes the connection. StreamBus says what is wrong, or does what was meant."
 	noNonsense     = "Kafka takes a request that contradicts itself, or a value that means nothing. StreamBus refuses it."
 	eachAnswered   = "A partition or quota that one request names twice is answered twice, and two batches for one partition are both stored. Kafka answers once, and stores one of the batches."

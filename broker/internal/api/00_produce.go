@@ -209,6 +209,14 @@ func refuseBatch(s *Server, part *wire.ProduceResponsePartition, err error) {
 	}
 }
 
+// refuseBatch refuses a batch of the request, and leaves out the explanation if there is no memory for it.
+func (r *request) refuseBatch(part *wire.ProduceResponsePartition, err error) {
+	refuseBatch(r.s, part, err)
+	if !r.memory.tryResize(r.memory.bytes + 2*len(*part.ErrorMessage) + len(part.RecordErrors)*elementBytes/2) {
+		part.ErrorMessage, part.RecordErrors = nil, nil
+	}
+}
+
 func produceCode(s *Server, err error) wire.ErrorCode {
 	switch {
 	case errors.Is(err, errNotOneBatch), errors.Is(err, errRecords), errors.Is(err, batch.ErrMagic):
@@ -245,7 +253,15 @@ func produce(r *request) (listen.Pending, error) {
 		req.Reset()
 		produceRequests.Put(req)
 	}()
-	if err := req.Decode(r.version, r.body); err != nil {
+	err := r.decodeWithin(0, elementBytes, func(most int) (int, error) { return req.DecodeCounted(r.version, r.body, most) })
+	if err != nil {
+		return nil, err
+	}
+	names := 0
+	for i := range req.Topics {
+		names += len(req.Topics[i].Name)
+	}
+	if err := r.reserve(2 * names); err != nil { // the response echoes them
 		return nil, err
 	}
 	if n := partitionsIn(req); n > mostEmpty && n*batch.HeaderSize > len(r.body) {
@@ -298,7 +314,7 @@ func partitionsIn(req *wire.ProduceRequest) (n int) {
 // nothing was appended.
 func appendAll(r *request, req *wire.ProduceRequest, p *producing) (failed, err error) {
 	if denied := mayTransact(r, req); denied != nil {
-		p.refuseAll(denied)
+		p.refuseAll(r, denied)
 		return denied, nil
 	}
 	if string(req.TransactionalID) == MirrorID {
@@ -323,7 +339,7 @@ func appendAll(r *request, req *wire.ProduceRequest, p *producing) (failed, err 
 				err = r.session.refused.judge(r.s, t, &t.Partitions[j], err)
 			}
 			if err != nil {
-				refuseBatch(r.s, a.part, err)
+				r.refuseBatch(a.part, err)
 				failed = err
 			}
 		}
@@ -352,10 +368,10 @@ func mayTransact(r *request, req *wire.ProduceRequest) error {
 }
 
 // refuseAll puts err in every partition.
-func (p *producing) refuseAll(err error) {
+func (p *producing) refuseAll(r *request, err error) {
 	for i := range p.resp.Topics {
 		for j := range p.resp.Topics[i].Partitions {
-			refuseBatch(p.s, &p.resp.Topics[i].Partitions[j], err)
+			r.refuseBatch(&p.resp.Topics[i].Partitions[j], err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/quota"
@@ -31,6 +32,9 @@ type fetching struct {
 	open     *fetchSession // nil: none, or one yet to be made
 	held     time.Duration // for how long the client is held up (throttle.go)
 	maxBytes int           // of records in the response
+	memory   reservation
+	listed   int // aborted transactions in the response
+	listable int // those for which memory is reserved
 	resp     wire.FetchResponse
 	spans    fetchedSpans
 	cuts     []wire.Cut
@@ -50,7 +54,8 @@ func fetch(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	f := fetchings.Get().(*fetching)
-	if err := f.req.Decode(r.version, r.body); err != nil {
+	err := r.decodeWithin(0, elementBytes, func(most int) (int, error) { return f.req.DecodeCounted(r.version, r.body, most) })
+	if err != nil {
 		return nil, err
 	}
 	if f.req.ReplicaID >= 0 && r.id.Broker {
@@ -60,6 +65,15 @@ func fetch(r *request) (listen.Pending, error) {
 		}()
 		return replicate(r, &f.req)
 	}
+	names := 0
+	for i := range f.req.Topics {
+		names += len(f.req.Topics[i].Name)
+	}
+	if err := r.reserve(2 * names); err != nil { // the response echoes them
+		return nil, err
+	}
+	f.memory, r.memory = r.memory, reservation{} // it may grow while the fetch is answered
+	f.memory.stallsAfter(memory.StallTime)
 	f.asked.topics, f.caller = f.req.Topics, r.caller
 	f.s, f.corr, f.version, f.frame = r.s, r.corr, r.version, r.frame
 	f.deadline = time.Now().Add(time.Duration(f.req.MaxWaitMs) * time.Millisecond)
@@ -74,7 +88,7 @@ func (f *fetching) throttle(d time.Duration) { f.held = max(f.held, d) }
 
 // Finish implements listen.Pending.
 func (f *fetching) Finish(ctx context.Context, o *listen.Out) error {
-	defer f.recycle()
+	defer f.recycle(o)
 	if code := checkFetch(f.s, &f.req); code != wire.CodeNone {
 		f.shape(code)
 		f.resp.ErrorCode = code
@@ -94,13 +108,17 @@ func (f *fetching) Finish(ctx context.Context, o *listen.Out) error {
 	return nil
 }
 
-// recycle lets go of everything.
-func (f *fetching) recycle() {
+// recycle lets go of everything. The reservation lasts until o is sent.
+func (f *fetching) recycle(o *listen.Out) {
+	if f.memory.lease != nil {
+		f.memory.stallsAfter(memory.StallTime)
+		o.Hold(f.memory.lease)
+	}
 	f.spans.drop()
 	f.frame.Release()
 	f.req.Reset()
 	f.resp.Reset()
-	if f.room > mostRoom {
+	if f.room > mostRoom || cap(f.left) > mostRoom {
 		return
 	}
 	*f = fetching{req: f.req, resp: f.resp, spans: f.spans, cuts: f.cuts, left: f.left, room: f.room}
@@ -123,6 +141,12 @@ func checkFetch(s *Server, req *wire.FetchRequest) wire.ErrorCode {
 func (f *fetching) answer(ctx context.Context) error {
 	var code wire.ErrorCode
 	var whole asked
+	if f.req.SessionEpoch > 0 {
+		if err := f.memory.resize(ctx, f.memory.bytes+f.s.sessions.size(f.id.Principal, f.req.SessionID)*elementBytes); err != nil {
+			return err
+		}
+		f.memory.stallsAfter(memory.StallTime)
+	}
 	if f.open, whole, code = f.s.sessions.begin(f.id.Principal, &f.req, f.version >= 13, time.Now()); code != wire.CodeNone {
 		f.resp.ErrorCode, f.resp.Topics = code, f.resp.Topics[:0]
 		return nil
@@ -207,7 +231,7 @@ func (f *fetching) enough() int { return min(int(f.req.MinBytes), f.maxBytes) }
 func (f *fetching) read() (again bool) {
 	f.spans.drop()
 	f.shape(wire.CodeNone)
-	f.ahead = false
+	f.ahead, f.listed = false, 0
 	for i := range f.asked.topics {
 		t := &f.asked.topics[i]
 		denied := f.mayTopic(acl.Read, t.Name, t.TopicID, f.version >= 13)
@@ -323,8 +347,7 @@ func (f *fetching) one(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition
 		return engine.Span{}, nil, nil
 	}
 	if f.req.IsolationLevel == readCommitted {
-		if err := f.aborted(p, from, span.Next(), out); err != nil {
-			span.Release()
+		if span, err = f.aborted(p, span, from, upper, out); err != nil {
 			return engine.Span{}, nil, err
 		}
 	}
@@ -340,16 +363,35 @@ const (
 
 var errIsolation = errors.New("the isolation level must be 0 (read_uncommitted) or 1 (read_committed)")
 
-// aborted tells of the transactions that the consumer is to leave out of [from, next).
-func (f *fetching) aborted(p *partition.Partition, from, next batch.Offset, out *wire.FetchResponsePartition) (err error) {
-	if f.left, err = p.Log().Aborted(f.left[:0], from, next); err != nil {
-		return err
+// abortedBytes is the memory for one aborted transaction in a response: found, listed and encoded.
+const abortedBytes = 96
+
+// aborted lists the transactions that the consumer must skip in span. If there is no memory for that list, it shortens the span to its first
+// batch. It releases the span on an error.
+func (f *fetching) aborted(p *partition.Partition, span engine.Span, from, upper batch.Offset, out *wire.FetchResponsePartition) (_ engine.Span, err error) {
+	f.left, err = p.Log().Aborted(f.left[:0], from, span.Next())
+	if more := f.listed + len(f.left) - f.listable; err == nil && more > 0 {
+		if f.memory.tryResize(f.memory.bytes + more*abortedBytes) {
+			f.listable += more
+			f.memory.stallsAfter(memory.StallTime)
+		} else {
+			span.Release()
+			if span, err = p.Read(from, upper, 1); err != nil {
+				return engine.Span{}, err
+			}
+			f.left, err = p.Log().Aborted(nil, from, span.Next())
+		}
 	}
+	if err != nil {
+		span.Release()
+		return engine.Span{}, err
+	}
+	f.listed += len(f.left)
 	out.AbortedTransactions = make([]wire.AbortedTransaction, 0, len(f.left)) // none is not null
 	for _, a := range f.left {
 		out.AbortedTransactions = append(out.AbortedTransactions, wire.AbortedTransaction{ProducerID: int64(a.ProducerID), FirstOffset: int64(a.First)})
 	}
-	return nil
+	return span, nil
 }
 
 func (f *fetching) partition(t *wire.FetchRequestTopic, i int32) (*partition.Partition, error) {

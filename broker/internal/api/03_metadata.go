@@ -26,6 +26,9 @@ func metadata(r *request) (listen.Pending, error) {
 		return r.answer(resp), nil
 	}
 	req.Topics = distinct(req.Topics, askedTopic)
+	if err := r.reserve(metadataBytes(r, &req)); err != nil {
+		return nil, err
+	}
 	if leaders, known := r.s.layout.leadersOf(req.Topics); r.s.Cluster == nil || len(leaders) == 0 && known {
 		describeAll(r, &req, resp)
 		return r.answer(resp), nil
@@ -52,6 +55,28 @@ func metadata(r *request) (listen.Pending, error) {
 		}
 		return resp, context.Cause(r.ctx)
 	}), nil
+}
+
+// metadataBytes estimates the memory for describing the existing topics that a request asks for.
+func metadataBytes(r *request, req *wire.MetadataRequest) (n int) {
+	add := func(t *topics.Topic) {
+		if t != nil && r.sees(acl.Describe, acl.Topic, t.Name) {
+			n += (1+t.Partitions)*partitionBytes + 2*len(t.Name)
+		}
+	}
+	if req.AllTopics(r.version) {
+		for _, t := range r.s.Topics.All() {
+			add(t)
+		}
+	}
+	for _, t := range req.Topics {
+		if key := askedTopic(t); key.name != "" {
+			add(r.s.layout.known(key.name))
+		} else {
+			add(r.s.Topics.ByID(meta.UUID(key.id)))
+		}
+	}
+	return n
 }
 
 // describeAll tells of the brokers and of the topics that are asked for.

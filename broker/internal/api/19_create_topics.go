@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
+	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -24,6 +25,9 @@ var (
 func createTopics(r *request) (listen.Pending, error) {
 	var req wire.CreateTopicsRequest
 	if err := r.decode(&req); err != nil {
+		return nil, err
+	}
+	if err := r.reserve(len(req.Topics) * len(config.TopicDefs) * settingBytes / 2); err != nil { // listed without synonyms
 		return nil, err
 	}
 	times := map[string]int{}

@@ -29,6 +29,9 @@ func deleteACLs(r *request) (listen.Pending, error) {
 			resp.Results[i] = wire.DeleteACLsResponseResult{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}
 			continue
 		}
+		if err := r.reserve(len(r.s.Store.Image().ACLs.Find(filter)) * elementBytes); err != nil { // every filter may match every ACL
+			return nil, err
+		}
 		filters, at = append(filters, filter), append(at, i)
 	}
 	if len(filters) == 0 {

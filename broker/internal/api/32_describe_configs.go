@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,17 +22,27 @@ func describeConfigs(r *request) (listen.Pending, error) {
 	req.Resources = distinct(req.Resources, askedSettings)
 	resp := new(wire.DescribeConfigsResponse)
 	others := map[int]int32{} // the brokers whose own settings are asked for, by the place in the answer
+	each := settingBytes
+	if req.IncludeDocumentation {
+		each *= 2
+	}
 	for _, in := range req.Resources {
 		out := wire.DescribeConfigsResponseResult{ResourceType: in.ResourceType, ResourceName: in.ResourceName}
 		var entries []config.Entry
 		of := resourceOf(in.ResourceType, in.ResourceName)
 		err := r.maySet(acl.DescribeConfigs, of)
+		described := 0
 		if id, other := otherBroker(r.s, of); err == nil && other {
-			others[len(resp.Results)] = id
+			others[len(resp.Results)], described = id, len(config.Defs)
 		} else if err == nil {
 			entries, err = r.s.Topics.Configs.Describe(of, in.ConfigurationKeys)
+			described = len(entries)
 		}
 		out.ErrorCode, out.ErrorMessage = r.s.codeOf(err), message(err)
+		if err := r.reserve(described * each); err != nil {
+			return nil, err
+		}
+		out.Configs = slices.Grow(out.Configs, len(entries))
 		for _, e := range entries {
 			out.Configs = append(out.Configs, settingOf(e, &req))
 		}

@@ -49,7 +49,7 @@ func carry(ctx context.Context, r *request, so wire.Message, ask func(request []
 // remainder is the request for what is left to do, as a frame without its size.
 func remainder(r *request, so wire.Message) ([]byte, filling) {
 	ask := wire.NewRequest(r.key)
-	if r.decode(ask) != nil {
+	if _, err := wire.DecodeBounded(ask, r.version, r.body, mostNamed); err != nil { // within the forwarded request's reservation
 		return nil, nil // which who has answered it could not do either
 	}
 	fill := left(ask, so)

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	members "github.com/streambus/streambus/broker/internal/cluster"
@@ -209,6 +210,8 @@ func message(err error) *string {
 		return nil
 	}
 	s := err.Error()
-	s = s[:min(len(s), maxMessage)]
+	if len(s) > maxMessage {
+		s = strings.Clone(s[:maxMessage]) // a slice would keep all of it alive
+	}
 	return &s
 }

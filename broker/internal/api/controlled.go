@@ -94,6 +94,9 @@ const forwardTimeout = 15 * time.Second
 // before it gives up.
 const controllerTime = forwardTimeout - 3*time.Second
 
+// forwardedFactor estimates the memory for the controller's response from the size of a request that is not decoded here.
+const forwardedFactor = 64
+
 // forward has the controller answer a request that changes what all brokers share. There clients' requests share memory with what brokers say to each other:
 // a few that are as large as any request may be would have the quorum, and replicas, wait for them. So not many bytes are on their way at a time.
 // so is what was answered already, as for carry.
@@ -101,6 +104,9 @@ func forward(r *request, so wire.Message) (listen.Pending, error) {
 	size, most := int64(len(r.frame.Body)), r.s.forwards.Size()
 	if size > most {
 		return nil, fmt.Errorf("the request has %d bytes, and another broker, the controller, has to answer it, which takes %d: ask for less at once", size, most)
+	}
+	if err := r.resize(min(max(r.memory.bytes, forwardedFactor*len(r.body)), r.largest())); err != nil {
+		return nil, err
 	}
 	who := r.forwardedBy()
 	r.frame.Retain()

@@ -9,6 +9,7 @@
 //	table.go     which keys and versions are served, by which handlers, to whom
 //	identity.go, access.go, needs.go   who a client is, and what it may do
 //	pending.go   responses that are there, or that wait
+//	reservation.go   the memory that a request reserves until its response is sent
 //	layout.go    where topics, partitions and brokers are, as clients are told
 //	leaders.go   who leads, for clients that ask the wrong broker, or too early
 //	peers.go     what brokers ask of each other
@@ -35,4 +36,6 @@
 //	    probe for; Produce 0 to 2 are advertised and refused.
 //	A6  Nobody is answered what he has no right to: a handler asks for each thing that it does or shows (access.go), in the order right,
 //	    existence, validity. A key that does not say what it needs is not served.
+//	A7  A client's request reserves the heap that it and its response need, and holds it until the response is sent. One that needs more than
+//	    the memory limit allows closes its connection, with one log line. Requests of brokers reserve nothing.
 package api

@@ -28,7 +28,7 @@ type fetchSessions struct {
 	byID  map[int32]*fetchSession
 }
 
-// maxSessionParts bounds what all sessions hold to about 100 MB.
+// maxSessionParts bounds what all sessions hold to about 100 MB. A low memory limit lowers it.
 const maxSessionParts = 500_000
 
 // sessionIdle is how long a session must have been idle to make room for another one (Kafka: min.incremental.fetch.session.eviction.ms).
@@ -78,6 +78,22 @@ func (s *fetchSessions) of(owner string, id int32) *fetchSession {
 	return nil
 }
 
+// size is the number of partitions in a session; 0 if there is none.
+func (s *fetchSessions) size(owner string, id int32) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f := s.of(owner, id); f != nil {
+		return len(f.parts)
+	}
+	return 0
+}
+
+// hasLongName says whether a request has a name that is too long for a topic. A session would keep a copy of it for each partition.
+func hasLongName(r *wire.FetchRequest) bool {
+	const longest = 249
+	return slices.ContainsFunc(r.Topics, func(t wire.FetchRequestTopic) bool { return len(t.Name) > longest })
+}
+
 // begin looks at what a request says of a session. whole is what the session asks for, in memory of its own; without one it is a full fetch of what the
 // request names.
 func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool, now time.Time) (session *fetchSession, whole asked, code wire.ErrorCode) {
@@ -95,6 +111,9 @@ func (s *fetchSessions) begin(owner string, r *wire.FetchRequest, byTopicID bool
 		return nil, asked{}, wire.CodeFetchSessionIDNotFound
 	case r.SessionEpoch != f.epoch:
 		return nil, asked{}, wire.CodeInvalidFetchSessionEpoch
+	case hasLongName(r):
+		s.end(f)
+		return nil, asked{}, wire.CodeFetchSessionIDNotFound
 	case f.byTopicID != byTopicID:
 		s.end(f)
 		return nil, asked{}, wire.CodeFetchSessionTopicIDError
@@ -122,6 +141,9 @@ func (s *fetchSessions) end(f *fetchSession) {
 
 // create makes a session of a full fetch that was answered; nil where there is no room.
 func (s *fetchSessions) create(owner string, r *wire.FetchRequest, resp *wire.FetchResponse, byTopicID bool, now time.Time) *fetchSession {
+	if hasLongName(r) {
+		return nil
+	}
 	f := &fetchSession{owner: owner, epoch: 1, used: now, byTopicID: byTopicID, index: map[partKey]*sessionPart{}}
 	f.change(r)
 	s.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -16,7 +17,8 @@ type measured struct {
 	s     *Server
 	key   wire.Key
 	begin time.Time
-	order *order // that counts it as untold; nil: none does
+	order *order        // that counts it as untold; nil: none does
+	lease *memory.Lease // nil: none
 }
 
 var measureds = sync.Pool{New: func() any { return new(measured) }}
@@ -46,6 +48,9 @@ func (m *measured) Inline() bool {
 // Finish implements listen.Pending.
 func (m *measured) Finish(ctx context.Context, o *listen.Out) error {
 	defer m.end()
+	if m.lease != nil {
+		o.Hold(m.lease)
+	}
 	err := m.Pending.Finish(ctx, o)
 	if err != nil {
 		m.s.Requests.Unanswered.Add(1)

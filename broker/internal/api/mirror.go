@@ -38,7 +38,7 @@ func adoptAll(r *request, req *wire.ProduceRequest, p *producing) (failed error)
 				err = adopt(r, t, &t.Partitions[j], a)
 			}
 			if err != nil {
-				refuseBatch(r.s, a.part, err)
+				r.refuseBatch(a.part, err)
 				failed = err
 			}
 		}

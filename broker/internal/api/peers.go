@@ -107,6 +107,11 @@ func (s *Server) Forwarded(ctx context.Context, who rpc.Caller, frame []byte) (_
 	id := &Identity{Principal: who.Principal, Super: who.Super, Listener: who.Listener, Mechanism: who.Mechanism, Via: who.Broker}
 	id.Host, _ = netip.ParseAddr(who.Host) // a client by a socket has none
 	c := &session{s: s, bound: who.Bound}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if s.Memory != nil {
+		c.account = s.Memory.Account(func(int64) { cancel() })
+	}
 	c.become(id)
 	f := listen.NewFrame(slices.Clone(frame))
 	defer f.Release()
@@ -115,6 +120,7 @@ func (s *Server) Forwarded(ctx context.Context, who rpc.Caller, frame []byte) (_
 		return nil, err
 	}
 	var out listen.Out
+	defer out.Discard()
 	if err := p.Finish(ctx, &out); err != nil {
 		return nil, err
 	}

@@ -2,12 +2,15 @@ package api
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/wire"
 )
@@ -19,6 +22,8 @@ type answered struct {
 	version int16
 	m       wire.Message
 	held    time.Duration
+	memory  reservation
+	size    int // of its frame, at most; 0: not measured
 }
 
 func (r *request) answer(m wire.Message) listen.Pending {
@@ -33,8 +38,11 @@ func (a *answered) Finish(_ context.Context, o *listen.Out) error {
 	if at := throttleOf(a.m); at != nil && a.held > 0 {
 		*at = max(*at, throttleMs(a.held))
 	}
-	o.SetBytes(wire.AppendResponseFrame(o.Bytes(), a.corr, a.m, a.version))
+	o.SetBytes(wire.AppendResponseFrame(slices.Grow(o.Bytes(), a.size), a.corr, a.m, a.version))
 	a.s.Requests.Response(a.m.Key(), a.m)
+	a.m = nil
+	a.memory.tryResize(a.size) // only the encoding is left
+	a.memory.stallsAfter(memory.StallTime)
 	return nil
 }
 
@@ -45,6 +53,7 @@ type waiting struct {
 	version int16
 	ready   func() bool
 	held    time.Duration
+	memory  reservation
 
 	once    sync.Once // guards what follows
 	wait    func(ctx context.Context) (wire.Message, error)
@@ -106,5 +115,9 @@ func (w *waiting) Finish(ctx context.Context, o *listen.Out) error {
 	}
 	m := w.m
 	w.m = nil // the connection may remember w for longer
-	return (&answered{w.s, w.corr, w.version, m, w.held}).Finish(ctx, o)
+	total, size := w.memory.footprint(m, w.version)
+	if err := w.memory.resize(ctx, total); err != nil {
+		return fmt.Errorf("%v %d: %w", m.Key(), w.version, err)
+	}
+	return (&answered{s: w.s, corr: w.corr, version: w.version, m: m, held: w.held, memory: w.memory, size: size}).Finish(ctx, o)
 }

@@ -29,6 +29,7 @@ type Options struct {
 	Endpoints  map[string]Endpoint // that clients are told, by the listener that they came by
 	AutoCreate bool
 	Limits     Limits
+	Memory     *memory.Pool // for decoded requests and their responses; nil: unbounded
 	Store      *meta.Store
 	Topics     *topics.Keeper
 	Groups     *coordinators.Directory[*group.Coordinator]
@@ -81,7 +82,8 @@ type Server struct {
 	began    time.Time                // what times are counted from that the wall clock must not move
 	failures *failures
 	present  *present
-	forwards *memory.Budget // of clients' requests on their way to the controller
+	forwards *memory.Budget             // of clients' requests on their way to the controller
+	listings map[wire.Key]chan struct{} // turns to list the broker's state
 }
 
 // New makes a Server.
@@ -98,10 +100,14 @@ func New(o Options) *Server {
 	if o.Quotas == nil {
 		o.Quotas = quota.New(quota.Windows{})
 	}
+	sessions := newFetchSessions(o.Limits.FetchSessions)
+	if o.Memory != nil {
+		sessions.parts = min(sessions.parts, int(o.Memory.Largest()/elementBytes))
+	}
 	return &Server{
 		Options: o, ranges: Served(),
 		layout:   layout{node: o.NodeID, endpoints: o.Endpoints, store: o.Store, topics: o.Topics, cluster: o.Cluster},
-		sessions: newFetchSessions(o.Limits.FetchSessions), began: time.Now(),
+		sessions: sessions, began: time.Now(), listings: newListings(),
 		failures: &failures{logger: o.Logger}, present: &present{store: o.Store, byUser: map[string]map[*session]struct{}{}},
 		forwards: memory.NewBudget(o.Limits.ForwardBytes),
 	}
@@ -121,6 +127,13 @@ func (e Endpoint) String() string { return net.JoinHostPort(e.Host, strconv.Itoa
 // Session gives the listen.Session of a new connection.
 func (s *Server) Session(peer listen.Peer) listen.Session {
 	c := &session{s: s, order: order{ready: peer.Ready}}
+	if s.Memory != nil {
+		c.account = s.Memory.Account(func(bytes int64) {
+			s.Logger.Warn("closing a connection that holds response memory while other requests wait; its client does not read, or reads slowly",
+				"remote", peer.Remote, "listener", peer.Listener, "bytes", bytes)
+			peer.Close()
+		})
+	}
 	if l := s.Security.Logins[peer.Listener]; l != nil {
 		c.entry = &entry{Login: l, hangUp: peer.Close, began: time.Now()}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -26,6 +27,9 @@ type session struct {
 	other  *int32             // the broker that answers in this one's place; nil: none (through.go)
 
 	refused pipelines // of its producers
+
+	account *memory.Account // nil: requests reserve nothing
+	lease   *memory.Lease   // of the request that is being begun
 }
 
 // become has the requests from now on be those of id. It is the reader's, too.
@@ -45,6 +49,9 @@ type request struct {
 	frame   *listen.Frame
 	held    time.Duration // for what the request itself asks for, beside the time that it takes
 
+	memory  reservation
+	listing bool // it has a turn to list the broker's state
+
 	patience time.Time     // until then it waits for a change of leaders; zero: it has not had to
 	waited   time.Duration // for that, so far
 }
@@ -60,6 +67,10 @@ func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, e
 		if panicked { // the connection contains it
 			c.s.Requests.End(c.header.Key, time.Since(begin))
 		}
+		if c.lease != nil { // no response has taken it over
+			c.lease.Release()
+			c.lease = nil
+		}
 	}()
 	p, err := c.serve(ctx, f, begin)
 	panicked = false
@@ -71,9 +82,13 @@ func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, e
 		c.s.Requests.End(c.header.Key, time.Since(begin))
 		return nil, err
 	}
-	if p, err = c.s.measure(c.header.Key, begin, p, err); err == nil && p != nil && long(c.header.Key) {
-		c.order.untold.Add(1)
-		p.(*measured).order = &c.order
+	p, err = c.s.measure(c.header.Key, begin, p, err)
+	if m, ok := p.(*measured); ok {
+		m.lease, c.lease = c.lease, nil
+		if long(c.header.Key) {
+			c.order.untold.Add(1)
+			m.order = &c.order
+		}
 	}
 	return p, err
 }
@@ -121,6 +136,11 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	} else if waited {
 		begin = time.Now() // a client pays for work, not for waiting
 	}
+	r.memory = c.reservation(r.key)
+	defer func() {
+		r.endListing()
+		c.lease = r.memory.lease
+	}()
 	var p listen.Pending
 	if c.leadsOn(r); c.other != nil {
 		p, err = pass(r, *c.other)
@@ -128,6 +148,9 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 		p, err = forward(r, nil)
 	} else {
 		p, err = answerHere(r, row.handle)
+	}
+	if err == nil {
+		err = r.settleMemory(p)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%v %d: %w", r.key, r.version, err)
@@ -153,13 +176,3 @@ func (c *session) explain(err error) error {
 
 // clientHost is the address that the client comes from, as Kafka writes it for those who describe groups.
 func (c *caller) clientHost() string { return "/" + c.id.address() }
-
-// mostNamed is how many topics, partitions, groups and the like one request may name. Each gets an answer of its own, so without a limit the largest request
-// would take gigabytes.
-const mostNamed = 1_000_000
-
-// decode reads the body.
-func (r *request) decode(m wire.Message) error {
-	_, err := wire.DecodeBounded(m, r.version, r.body, mostNamed) // like Kafka it does not mind what follows
-	return err
-}

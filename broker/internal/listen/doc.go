@@ -26,6 +26,7 @@
 //	L5  A Frame goes back to the pool when the last of its owners has released it, and not before.
 //	L6  Shutdown returns when every goroutine of the package has.
 //	L7  Frames that wait for memory never wait for each other in a circle: as long as bytes come and requests are answered, each gets its turn.
+//	L8  The buffers that make sending faster have a common bound (scratch.go). What a response holds is released when it is sent or discarded.
 //
 // # Locks
 //

@@ -64,6 +64,7 @@ func (c *conn) greet() (err error) {
 	}
 	c.session = c.door.NewSession(peer)
 	if c.send, err = newSender(c.stream, &c.s.Sent, c.s.o.WriteTimeout); err == nil {
+		c.send.scratch = &c.s.scratch
 		c.send.gather = c.gather
 	}
 	return err

@@ -72,7 +72,8 @@ func (c *conn) ready() {
 	if err := c.guard(func() error { return p.Finish(c.ctx, o) }); err != nil {
 		c.push(&remainder{err: err})
 	} else if rest := c.send.try(o.buf); len(rest) > 0 {
-		c.push(&remainder{bytes: slices.Clone(rest)})
+		c.push(&remainder{bytes: slices.Clone(rest), held: o.held})
+		o.held = nil
 	} else {
 		c.waiting.Add(-1)
 	}
@@ -81,6 +82,7 @@ func (c *conn) ready() {
 // remainder is what an inline response leaves to the writer: the bytes that the socket did not take, or an error.
 type remainder struct {
 	bytes []byte
+	held  []Releaser
 	err   error
 }
 
@@ -88,5 +90,6 @@ func (r *remainder) Ready() bool { return true }
 
 func (r *remainder) Finish(_ context.Context, o *Out) error {
 	o.SetBytes(append(o.Bytes(), r.bytes...))
+	o.held = append(o.held, r.held...)
 	return r.err
 }

@@ -24,7 +24,11 @@ type Out struct {
 	home   *[]byte // of outs, where buf goes when it is empty; nil: nothing was asked for yet
 	spans  []splice
 	inSpan int // bytes of all spans
+	held   []Releaser
 }
+
+// Releaser is memory that a response has reserved.
+type Releaser interface{ Release() }
 
 type splice struct {
 	at   int // position in buf before which the span goes
@@ -42,7 +46,7 @@ var outs = sync.Pool{New: func() any { return new([]byte) }}
 func (o *Out) Bytes() []byte {
 	if o.home == nil {
 		o.home = outs.Get().(*[]byte)
-		o.buf = *o.home
+		o.buf, *o.home = *o.home, nil
 	}
 	return o.buf
 }
@@ -55,6 +59,23 @@ func (o *Out) SetBytes(buf []byte) { o.buf = buf }
 func (o *Out) Splice(at int, s Span) {
 	o.spans = append(o.spans, splice{at, s})
 	o.inSpan += s.Size()
+}
+
+// Hold releases r when what has been collected is sent or discarded.
+func (o *Out) Hold(r Releaser) { o.held = append(o.held, r) }
+
+// Discard forgets all that was collected.
+func (o *Out) Discard() { o.reset() }
+
+// flatBytes is the size of the buffer that flattenBelow makes.
+func (o *Out) flatBytes(size int) int {
+	n := len(o.buf)
+	for _, s := range o.spans {
+		if s.span.Size() < size {
+			n += s.span.Size()
+		}
+	}
+	return n
 }
 
 // pending says how many bytes wait to be sent.
@@ -103,6 +124,9 @@ func (o *Out) flattenBelow(size int) error {
 	return nil
 }
 
+// maxKeptSpans bounds what an idle connection keeps of a fetch of many partitions.
+const maxKeptSpans = 256
+
 // reset forgets all, releasing the spans not sent, and leaves a buffer of modest size to others.
 func (o *Out) reset() {
 	for _, s := range o.spans {
@@ -112,7 +136,14 @@ func (o *Out) reset() {
 		*o.home = reusable(o.buf)
 		outs.Put(o.home)
 	}
-	*o = Out{spans: o.spans[:0]}
+	for _, r := range o.held {
+		r.Release()
+	}
+	clear(o.held)
+	if cap(o.spans) > maxKeptSpans {
+		o.spans = nil
+	}
+	*o = Out{spans: o.spans[:0], held: o.held[:0]}
 }
 
 // reusable is b emptied, or nil if it is too large to keep.

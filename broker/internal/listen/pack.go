@@ -20,26 +20,36 @@ const (
 
 var (
 	unsealed = sync.Pool{New: func() any { return new([pieceBytes]byte) }}
+	records  = sync.Pool{New: func() any { return new([recordBytes]byte) }}
 	sealed   = sync.Pool{New: func() any { return new([sealedBytes]byte) }}
 )
 
 // packer fills pieces and sends them.
 type packer struct {
 	s    *sender
-	buf  *[pieceBytes]byte
+	buf  []byte
 	full int
 }
 
-// sendPieces sends everything in o.
+// sendPieces sends everything in o. Its pieces are single records if it is small, or if there is no scratch memory.
 func (s *sender) sendPieces(o *Out) (err error) {
-	p := packer{s: s, buf: unsealed.Get().(*[pieceBytes]byte)}
-	defer unsealed.Put(p.buf)
+	if o.pending() <= recordBytes || !s.borrow(pieceBytes+sealedBytes) {
+		buf := records.Get().(*[recordBytes]byte)
+		defer records.Put(buf)
+		return (&packer{s: s, buf: buf[:]}).all(o)
+	}
+	piece := unsealed.Get().(*[pieceBytes]byte)
+	defer unsealed.Put(piece)
 	if s.gather != nil {
 		buf := sealed.Get().(*[sealedBytes]byte)
 		defer sealed.Put(buf)
 		s.gather.hold(buf[:])
 		defer func() { err = errors.Join(err, s.gather.release()) }()
 	}
+	return (&packer{s: s, buf: piece[:]}).all(o)
+}
+
+func (p *packer) all(o *Out) error {
 	from := 0
 	for _, sp := range o.spans {
 		if err := p.bytes(o.buf[from:sp.at]); err != nil {
@@ -79,14 +89,11 @@ func (p *packer) span(sp Span) error {
 	}
 	fd, pos, ok := sp.File()
 	if !ok {
-		b, err := sp.AppendTo(nil)
-		if err == nil && len(b) != sp.Size() {
-			err = fmt.Errorf("span of %d bytes gave %d: %w", sp.Size(), len(b), io.ErrUnexpectedEOF)
-		}
+		b, err := readSpan(sp)
 		return errors.Join(err, p.bytes(b))
 	}
 	for left := sp.Size(); left > 0; {
-		n, err := unix.Pread(int(fd), p.buf[p.full:min(p.full+left, pieceBytes)], pos)
+		n, err := unix.Pread(int(fd), p.buf[p.full:min(p.full+left, len(p.buf))], pos)
 		switch {
 		case errors.Is(err, unix.EINTR):
 			continue
@@ -104,9 +111,18 @@ func (p *packer) span(sp Span) error {
 	return nil
 }
 
+// readSpan copies a span that has neither a descriptor nor buffers.
+func readSpan(sp Span) ([]byte, error) {
+	b, err := sp.AppendTo(nil)
+	if err == nil && len(b) != sp.Size() {
+		err = fmt.Errorf("span of %d bytes gave %d: %w", sp.Size(), len(b), io.ErrUnexpectedEOF)
+	}
+	return b, err
+}
+
 // add counts n bytes that were put into the piece, and sends it when it is full.
 func (p *packer) add(n int) error {
-	if p.full += n; p.full < pieceBytes {
+	if p.full += n; p.full < len(p.buf) {
 		return nil
 	}
 	return p.flush()

@@ -94,3 +94,18 @@ func TestLargeFramesTakeAllAtOnceWhileThereIsMuch(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallFramesDoNotQueueBehindLargeOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // which fails if the read blocks
+		room := newRoom(1 << 20)
+		room.whole.TryAcquire(room.whole.Size())
+		fr := &frameReader{r: bytes.NewReader([]byte{0, 0, 0, 1, 7}), limit: 1, room: room, arm: func(int) {}}
+		f, err := fr.next(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f.Release(); room.usage().Used != room.whole.Size() {
+			t.Errorf("%+v at the end", room.usage())
+		}
+	})
+}

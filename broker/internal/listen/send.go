@@ -37,6 +37,9 @@ type sender struct {
 	timeout time.Duration // for each step; a peer that takes nothing for so long is gone (L3)
 	armed   bool          // the connection has a write deadline
 
+	scratch  *scratch // nil: unbounded
+	borrowed int64    // of it
+
 	// The callback of raw.Write for bytes, with its arguments and result, kept here so that a response allocates nothing.
 	callback func(uintptr) bool
 	unsent   []byte
@@ -62,14 +65,20 @@ func newSender(c net.Conn, count *Counters, timeout time.Duration) (*sender, err
 // send writes everything in o and resets it.
 func (s *sender) send(o *Out) error {
 	defer o.reset()
+	defer s.repay()
+	if s.raw != nil && len(o.spans) > 0 && s.borrow(o.flatBytes(copyBelow)) {
+		if err := o.flattenBelow(copyBelow); err != nil {
+			return err
+		}
+	}
+	if !s.borrow(cap(o.buf) - len(o.buf)) {
+		o.buf = slices.Clone(o.buf)
+	}
 	if s.raw == nil {
 		s.arm()
 		return s.sendPieces(o)
 	}
 	defer s.disarm()
-	if err := o.flattenBelow(copyBelow); err != nil {
-		return err
-	}
 	from := 0
 	for _, sp := range o.spans {
 		if err := s.bytes(o.buf[from:sp.at], unix.MSG_MORE); err != nil {
@@ -145,8 +154,15 @@ func (s *sender) write(fd uintptr) bool {
 // span sends a file's bytes without bringing them here.
 func (s *sender) span(sp Span) error {
 	in, pos, ok := sp.File()
-	if !ok {
+	if !ok && sp.Buffers() != nil {
 		return s.buffers(sp)
+	}
+	if !ok {
+		b, err := readSpan(sp)
+		if err != nil {
+			return err
+		}
+		return s.bytes(b, 0)
 	}
 	left := sp.Size()
 	s.count.SendfileBytes.Add(int64(left))

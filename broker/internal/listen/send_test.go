@@ -93,3 +93,45 @@ func TestWriteTimesOutInAnyPartOfAResponse(t *testing.T) {
 		}
 	}
 }
+
+type countedRelease struct{ n int }
+
+func (r *countedRelease) Release() { r.n++ }
+
+// Without scratch memory a response is sent from its spans, without a copy, and is the same on the wire (L8).
+func TestSendWithAndWithoutScratch(t *testing.T) {
+	const spans, size = 40, 20 << 10
+	data := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
+	file := t.TempDir() + "/segment"
+	if err := os.WriteFile(file, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, pieces := range []bool{false, true} {
+		for _, free := range []int64{0, 16 << 20} {
+			s, _, there := senderPair(t, time.Hour)
+			if s.scratch = (&scratch{size: free}); pieces {
+				s.raw = nil
+			}
+			var o Out
+			var want []byte
+			var held countedRelease
+			o.Hold(&held)
+			for i := range spans {
+				o.SetBytes(append(o.Bytes(), byte(i)))
+				o.Splice(i+1, openSpan(t, file, size))
+				want = append(append(want, byte(i)), data...)
+			}
+			sent := make(chan error, 1)
+			go func() { sent <- s.send(&o) }()
+			got := make([]byte, len(want))
+			if _, err := io.ReadFull(there, got); errors.Join(err, <-sent) != nil || !bytes.Equal(got, want) {
+				t.Fatalf("pieces %v, %d bytes of scratch: the response differs: %v", pieces, free, err)
+			}
+			if uncopied := s.count.SendfileBytes.Load() > 0; uncopied != (free == 0 && !pieces) || s.scratch.used.Load() != 0 || held.n != 1 {
+				t.Errorf("pieces %v, %d bytes of scratch: sendfile %v, %d bytes still borrowed, released %d times",
+					pieces, free, uncopied, s.scratch.used.Load(), held.n)
+			}
+		}
+	}
+}

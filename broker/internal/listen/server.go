@@ -72,15 +72,16 @@ func setDefault[T int | int64 | time.Duration](p *T, v T) {
 
 // Server serves the connections of all doors.
 type Server struct {
-	o      Options
-	doors  []*door
-	room   *room
-	lines  limiter
-	ctx    context.Context // of all connections
-	cancel context.CancelCauseFunc
-	wg     sync.WaitGroup
-	limits atomic.Pointer[Limits]
-	inline atomic.Int32 // connections that wait for an inline response
+	o       Options
+	doors   []*door
+	room    *room
+	scratch scratch
+	lines   limiter
+	ctx     context.Context // of all connections
+	cancel  context.CancelCauseFunc
+	wg      sync.WaitGroup
+	limits  atomic.Pointer[Limits]
+	inline  atomic.Int32 // connections that wait for an inline response
 
 	accepting context.Context // ends when the server drains
 	drained   context.CancelFunc
@@ -107,7 +108,7 @@ var ErrShutdown = errors.New("the broker is shutting down")
 func Serve(doors []Door, o Options) *Server {
 	o.defaults()
 	s := &Server{o: o, room: newRoom(o.BudgetBytes), conns: map[*conn]struct{}{}, perIP: map[string]int{}}
-	s.lines.log = o.Logger
+	s.lines.log, s.scratch.size = o.Logger, o.BudgetBytes/16
 	s.SetLimits(Limits{Conns: o.MaxConns, ConnsPerIP: o.MaxConnsPerIP})
 	s.accepting, s.drained = context.WithCancel(context.Background())
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())

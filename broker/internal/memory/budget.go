@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Budget is how many bytes may be taken at once over all who take some. Who asks first is served first. It may be used by any goroutine.
@@ -29,21 +30,38 @@ func NewBudget(bytes int64) *Budget {
 }
 
 // Acquire takes n bytes, waiting until they are free or ctx ends. More than there are in all are taken as all.
-func (b *Budget) Acquire(ctx context.Context, n int64) error {
+func (b *Budget) Acquire(ctx context.Context, n int64) error { return b.acquire(ctx, n, nil, nil) }
+
+// acquire is Acquire that calls onTick at every tick while it waits, without losing its place in the queue.
+func (b *Budget) acquire(ctx context.Context, n int64, ticks <-chan time.Time, onTick func()) error {
 	c, ok := b.claim(n)
 	if ok {
 		return nil
 	}
-	select {
-	case <-c.granted:
-		return nil
-	case <-ctx.Done():
+	for {
+		select {
+		case <-c.granted:
+			return nil
+		case <-ticks:
+			onTick()
+		case <-ctx.Done():
+			if !b.withdraw(c) {
+				b.Release(n) // granted in the same moment
+			}
+			return fmt.Errorf("wait for %d of %d bytes of memory: %w", n, b.size, context.Cause(ctx))
+		}
 	}
-	if b.withdraw(c) {
-		return fmt.Errorf("wait for %d of %d bytes of memory: %w", n, b.size, context.Cause(ctx))
+}
+
+// shortfall is how many more bytes the waiting claims need than are free.
+func (b *Budget) shortfall() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	n := -b.free
+	for _, c := range b.waiting {
+		n += c.bytes
 	}
-	b.Release(n) // granted in the same moment
-	return fmt.Errorf("wait for %d of %d bytes of memory: %w", n, b.size, context.Cause(ctx))
+	return n
 }
 
 // TryAcquire takes n bytes where they are free and nobody waits.

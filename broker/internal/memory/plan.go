@@ -4,10 +4,11 @@ import "math"
 
 // Wish is what each may have where there is enough for all. Bytes.
 type Wish struct {
-	Requests int64 // in work, over all connections
-	Opening  int64 // of compressed batches
-	Cache    int64 // of the newest small batches
-	Cleaner  int64 // of a compaction's keys
+	Requests  int64 // in work, over all connections
+	Responses int64 // of decoded requests and unsent responses, in the heap (Pool)
+	Opening   int64 // of compressed batches
+	Cache     int64 // of the newest small batches
+	Cleaner   int64 // of a compaction's keys
 
 	Replication int64 // of fetch responses that a follower has not written yet
 	LargeCache  int64 // of the newest large batches
@@ -28,10 +29,11 @@ func Divide(limit int64, w Wish) Plan {
 		return Plan{w, math.MaxInt64}
 	}
 	p := Plan{Wish: Wish{
-		Requests: min(w.Requests, limit/2),
-		Opening:  min(w.Opening, limit/8),
-		Cache:    min(w.Cache, limit/16),
-		Cleaner:  min(w.Cleaner, limit/8),
+		Requests:  min(w.Requests, limit/2),
+		Responses: min(w.Responses, limit/4),
+		Opening:   min(w.Opening, limit/8),
+		Cache:     min(w.Cache, limit/16),
+		Cleaner:   min(w.Cleaner, limit/8),
 
 		Replication: min(w.Replication, limit/16),
 		LargeCache:  min(w.LargeCache, limit/16),

@@ -14,6 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/timing"
@@ -36,15 +37,16 @@ var states = []State{Starting, Recovering, Ready, Draining, Failed}
 // Sources are where the numbers come from. They are attached when they are there, which is after recovery; until then there is little
 // to show.
 type Sources struct {
-	NodeID   int32
-	Address  string // that clients are told
-	Engine   *engine.Engine
-	Topics   *topics.Catalog
-	Groups   *coordinators.Directory[*group.Coordinator]
-	Listen   *listen.Server
-	Requests *Requests
-	Audit    *audit.Log
-	Cluster  *Cluster // nil: this broker is alone
+	NodeID    int32
+	Address   string // that clients are told
+	Engine    *engine.Engine
+	Topics    *topics.Catalog
+	Groups    *coordinators.Directory[*group.Coordinator]
+	Listen    *listen.Server
+	Requests  *Requests
+	Responses *memory.Pool
+	Audit     *audit.Log
+	Cluster   *Cluster // nil: this broker is alone
 
 	Certificates func() []Certificate // of listeners with TLS; nil: none
 }

@@ -68,6 +68,14 @@ func (e *emitter) listener(r *Sources) {
 	e.num("streambus_request_memory_bytes", float64(s.BudgetUsed))
 	e.num("streambus_request_memory_limit_bytes", float64(s.BudgetBytes))
 	e.num("streambus_request_memory_waiting", float64(s.BudgetWaiting))
+	if r.Responses != nil {
+		m := r.Responses.Stats()
+		e.num("streambus_response_memory_bytes", float64(m.Used))
+		e.num("streambus_response_memory_limit_bytes", float64(m.Size))
+		e.num("streambus_response_memory_waiting", float64(m.Waiting))
+		e.num("streambus_response_memory_refusals_total", float64(m.Refusals))
+		e.num("streambus_response_memory_evictions_total", float64(m.Evictions))
+	}
 	for _, h := range s.Handshakes {
 		e.num("streambus_tls_handshakes_total", float64(h.Done), h.Listener, "done")
 		e.num("streambus_tls_handshakes_total", float64(h.Failed), h.Listener, "failed")

@@ -1,0 +1,297 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/memory"
+	"github.com/streambus/streambus/wire"
+)
+
+// A request reserves heap before it uses it, and holds it until its response is sent (A7):
+//
+//	decoding    for its bytes and for each element that it names (decodeWithin)
+//	handling    for what it multiplies, such as settings by topics (reserve), or a turn to list the broker's state (beginListing)
+//	encoding    for the response as measured (footprint)
+
+// Estimates of heap, in bytes. TestReservationsCoverResponses compares them with what responses take.
+const (
+	elementBytes   = 512                         // a topic, partition or group: decoded, looked up, answered and encoded
+	explainedBytes = elementBytes + 2*maxMessage // one whose result has an error message
+	bodyCopies     = 3                           // of a request's strings: decoded, echoed or quoted, encoded
+	quoteFactor    = 8                           // a name in the error of each of its partitions: escaped, and wrapped once
+	settingBytes   = 256                         // a described setting with its synonyms
+	partitionBytes = 256                         // a described topic or partition
+
+	// prepaidBytes are free for Produce and Fetch. They keep their frames, which are charged more than they take.
+	prepaidBytes = 4 << 10
+)
+
+// reservation is the heap that one request has reserved. The zero value reserves nothing and always succeeds.
+type reservation struct {
+	account *memory.Account
+	lease   *memory.Lease // nil until more than prepaid is reserved
+	class   memory.Class
+	prepaid int
+	bytes   int
+}
+
+// reservation begins that of a request. Brokers never wait: replication and the quorum must not depend on clients.
+func (c *session) reservation(k wire.Key) reservation {
+	if c.who.id.Broker {
+		return reservation{}
+	}
+	m := reservation{account: c.account}
+	switch {
+	case k == wire.KeyProduce:
+		m.class, m.prepaid = memory.Urgent, prepaidBytes
+	case k == wire.KeyFetch:
+		m.class, m.prepaid = memory.Poll, prepaidBytes
+	case !long(k):
+		m.class = memory.Urgent
+	}
+	return m
+}
+
+// leased says whether n bytes need a lease, and makes it.
+func (m *reservation) leased(n int) bool {
+	if m.lease == nil && m.account != nil && n > m.prepaid {
+		m.lease = m.account.Lease(m.class)
+	}
+	return m.lease != nil
+}
+
+// resize sets the reservation to n bytes. An error closes the connection.
+func (m *reservation) resize(ctx context.Context, n int) error {
+	if m.leased(n) {
+		if err := m.lease.Resize(ctx, int64(n)); err != nil {
+			return err
+		}
+	}
+	m.bytes = n
+	return nil
+}
+
+// tryResize is resize for what a response can do without.
+func (m *reservation) tryResize(n int) bool {
+	if m.leased(n) && !m.lease.TryResize(int64(n)) {
+		return false
+	}
+	m.bytes = n
+	return true
+}
+
+// stallsAfter lets the connection be closed if the response is unsent after d while other requests wait for memory.
+func (m *reservation) stallsAfter(d time.Duration) {
+	if m.lease != nil {
+		m.lease.StallsAfter(d)
+	}
+}
+
+// footprint is the memory that a response and its encoding take, and the size of the encoding. Both are 0 if nothing is reserved.
+func (m *reservation) footprint(resp wire.Message, version int16) (total, encoded int) {
+	if m.account == nil {
+		return 0, 0
+	}
+	const header = 16
+	f := wire.Measure(resp, version)
+	return f.Arrays + f.Arrays/4 + 2*(f.Encoded+header), f.Encoded + header
+}
+
+// reserve adds n bytes to the request's reservation.
+func (r *request) reserve(n int) error { return r.resize(r.memory.bytes + n) }
+
+// resize sets it to n bytes. Time spent waiting does not count against the client's request quota.
+func (r *request) resize(n int) error {
+	if r.memory.tryResize(n) {
+		return nil
+	}
+	defer r.waitedSince(time.Now())
+	return r.memory.resize(r.ctx, n)
+}
+
+func (r *request) waitedSince(begin time.Time) { r.waited += time.Since(begin) }
+
+// largest is the most that the request may reserve.
+func (r *request) largest() int {
+	if r.memory.account == nil {
+		return math.MaxInt
+	}
+	return int(r.s.Memory.Largest())
+}
+
+// mostNamed is how many topics, partitions, groups and the like one request may name, however much memory there is.
+const mostNamed = 1_000_000
+
+// A request of at most smallBody bytes, or Produce and Fetch, may decode fewElements before it reserves anything.
+const (
+	smallBody   = 2 << 10
+	fewElements = 128
+)
+
+// decode reads the body and reserves memory for a result for each of its elements. Like Kafka, it ignores trailing bytes.
+func (r *request) decode(m wire.Message) error {
+	each := elementBytes
+	if explained[r.key] {
+		each = explainedBytes
+	}
+	var counts wire.Counts
+	err := r.decodeWithin(bodyCopies*len(r.body), each, func(most int) (_ int, err error) {
+		if counts, err = wire.DecodeCounted(m, r.version, r.body, most); err != nil {
+			m.Default()
+		}
+		return counts.Elements, err
+	})
+	if quoted := quoteFactor * counts.LongestString; err == nil && quoted > each {
+		err = r.reserve(counts.Elements * (quoted - each))
+	}
+	if err == nil && listsState(m) {
+		err = r.beginListing()
+	}
+	return err
+}
+
+// decodeWithin decodes a request that needs fixed bytes, and each bytes for every element. The number of elements is known only afterwards,
+// so it retries with a growing bound. It releases its memory before it waits for more, and so keeps its priority.
+func (r *request) decodeWithin(fixed, each int, decode func(most int) (elements int, err error)) error {
+	if r.memory.account == nil {
+		_, err := decode(mostNamed)
+		return err
+	}
+	most := min(max((r.largest()-fixed)/each, 0), mostNamed)
+	for bound := fewElements; ; bound *= 4 {
+		bound = min(bound, most, len(r.body))
+		if bound > fewElements || fixed > bodyCopies*smallBody {
+			r.memory.tryResize(0)
+			if err := r.resize(fixed + bound*each); err != nil {
+				return err
+			}
+		}
+		elements, err := decode(bound)
+		switch {
+		case err == nil:
+			return r.resize(fixed + min(elements, bound)*each)
+		case !errors.Is(err, wire.ErrBudget) || bound == len(r.body) || bound == mostNamed:
+			return err
+		case bound == most:
+			r.s.Memory.Refused()
+			return fmt.Errorf("%w: %w; ask for less at once, or raise the broker's memory limit", memory.ErrTooLarge, err)
+		}
+	}
+}
+
+// explained has the keys whose responses carry an error message for each element. A message may quote a long name again and again.
+var explained = func() map[wire.Key]bool {
+	var inArray func(t reflect.Type, nested bool) bool
+	inArray = func(t reflect.Type, nested bool) bool {
+		if t.Kind() == reflect.Slice {
+			return inArray(t.Elem(), true)
+		}
+		for i := 0; t.Kind() == reflect.Struct && i < t.NumField(); i++ {
+			if f := t.Field(i); nested && f.Name == "ErrorMessage" || inArray(f.Type, nested) {
+				return true
+			}
+		}
+		return false
+	}
+	keys := map[wire.Key]bool{}
+	for _, c := range wire.Codecs() {
+		keys[c.Key] = inArray(reflect.TypeOf(wire.NewResponse(c.Key)).Elem(), false)
+	}
+	return keys
+}()
+
+// listsState says whether the response grows with the broker's state rather than with the request. Such a response holds each thing at most
+// once, and its size is known only when it is built.
+func listsState(m wire.Message) bool {
+	switch m := m.(type) {
+	case *wire.OffsetFetchRequest:
+		for _, g := range m.Groups {
+			if g.Topics == nil {
+				return true
+			}
+		}
+		return len(m.Groups) == 0 && m.Topics == nil
+	case *wire.ElectLeadersRequest:
+		return m.Topics == nil
+	case *wire.DescribeGroupsRequest, *wire.ConsumerGroupDescribeRequest, *wire.ListGroupsRequest,
+		*wire.DescribeProducersRequest, *wire.DescribeTransactionsRequest, *wire.ListTransactionsRequest,
+		*wire.DescribeACLsRequest, *wire.DescribeClientQuotasRequest, *wire.DescribeUserSCRAMCredentialsRequest,
+		*wire.DescribeLogDirsRequest, *wire.DescribeTopicPartitionsRequest, *wire.ListConfigResourcesRequest,
+		*wire.ListPartitionReassignmentsRequest:
+		return true
+	}
+	return false
+}
+
+// listingsAtOnce is how many responses of one key may list the broker's state before they are measured and reserved.
+const listingsAtOnce = 2
+
+func newListings() map[wire.Key]chan struct{} {
+	turns := map[wire.Key]chan struct{}{}
+	for _, c := range wire.Codecs() {
+		turns[c.Key] = make(chan struct{}, listingsAtOnce)
+	}
+	return turns
+}
+
+// beginListing waits for a turn to list the broker's state. A request that has a turn may wait for memory, so one that holds shared memory
+// must not wait for a turn: it takes the exclusive lease instead.
+func (r *request) beginListing() error {
+	defer r.waitedSince(time.Now())
+	switch m := &r.memory; {
+	case m.account == nil:
+		return nil
+	case m.lease != nil && m.lease.Shared():
+		return m.lease.Exclusive(r.ctx)
+	}
+	timer := time.NewTimer(memory.MaxWait)
+	defer timer.Stop()
+	select {
+	case r.s.listings[r.key] <- struct{}{}:
+		r.listing = true
+		return nil
+	case <-timer.C:
+		r.s.Memory.Refused()
+		return memory.ErrExhausted
+	case <-r.ctx.Done():
+		return context.Cause(r.ctx)
+	}
+}
+
+func (r *request) endListing() {
+	if r.listing {
+		r.listing = false
+		<-r.s.listings[r.key]
+	}
+}
+
+// ownDelay is how long a response may wait for the disk, replicas or the controller before that counts as a stall.
+const ownDelay = 15 * time.Second
+
+// settleMemory is called when the handler has returned. It reserves what a finished response takes, and starts the clock for eviction.
+func (r *request) settleMemory(p listen.Pending) (err error) {
+	grace := time.Duration(0)
+	switch p := p.(type) {
+	case *answered:
+		var total int
+		total, p.size = r.memory.footprint(p.m, p.version)
+		err = r.resize(total)
+		p.memory = r.memory
+	case *waiting:
+		if r.key == wire.KeyJoinGroup || r.key == wire.KeySyncGroup {
+			r.memory.tryResize(0) // a rebalance may take minutes, and the group owns what was decoded
+		}
+		r.memory.leased(1)
+		p.memory, grace = r.memory, ownDelay
+	case *producing:
+		grace = ownDelay
+	}
+	r.memory.stallsAfter(grace + memory.StallTime)
+	return err
+}

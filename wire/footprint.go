@@ -1,0 +1,35 @@
+package wire
+
+// Footprint is the memory that a message takes, in bytes.
+type Footprint struct {
+	Encoded int // as Append writes it
+	Arrays  int // the elements of its arrays in memory, without the strings and bytes that they point to
+}
+
+// measureChunk is how many encoded bytes Measure collects before it counts and discards them.
+const measureChunk = 4 << 10
+
+// Measure gives the footprint of m without keeping its encoding, so that a caller can reserve memory first. Produce and Fetch, which are coded
+// by hand, are encoded whole, and their arrays are not counted. It panics like Append.
+func Measure(m Message, version int16) Footprint {
+	mustSupport(m.Key(), version)
+	v := visitors.Get().(*visitor)
+	v.version, v.flexible = version, m.Key().flexible(version)
+	v.measuring, v.dst = true, v.scratch
+	m.visit(v)
+	f := v.measured
+	f.Encoded += len(v.dst)
+	if cap(v.dst) <= 4*measureChunk {
+		v.scratch = v.dst[:0]
+	}
+	v.recycle()
+	return f
+}
+
+// discard counts and drops what was encoded so far.
+func (v *visitor) discard() {
+	if len(v.dst) >= measureChunk {
+		v.measured.Encoded += len(v.dst)
+		v.dst = v.dst[:0]
+	}
+}
