@@ -85,7 +85,7 @@ func (s scenario) missedFaults() (missed []string) {
 // invalid returns why the measurement is invalid, apart from an overloaded generator and from missedFaults.
 func (s scenario) invalid() (reasons []string) {
 	for _, f := range s.Validity.Findings {
-		overload := strings.HasPrefix(f.Name, "generator ") || f.Name == "records handed over"
+		overload := strings.HasPrefix(f.Name, "generator ") || f.Name == "records sent"
 		// A broker that does not come back is a failure of the broker, and not a fault that missed.
 		missed := strings.HasPrefix(f.Name, "fault ") && !strings.HasPrefix(f.Measured, "it could not be healed")
 		if !f.Pass && !overload && !missed {
@@ -112,7 +112,7 @@ func TestFaultAccounting(t *testing.T) {
 		"one never ended":      {events: two + `, {"kind": "fault"}`, missed: true},
 		"one had no effect":    {events: two + "," + hit + `, {"kind": "fault", "error": "it had no effect"}`, missed: true},
 		"generator overloaded": {events: two + "," + hit, finding: `{"name": "generator lag p99"}`},
-		"disk full":            {events: two + "," + hit, finding: `{"name": "room for the brokers' data"}`, invalid: true},
+		"disk full":            {events: two + "," + hit, finding: `{"name": "free space for the brokers' data"}`, invalid: true},
 		"broker stays down": {
 			events: two + "," + hit, finding: `{"name": "fault kill", "measured": "it could not be healed: exit status 1"}`, invalid: true,
 		},

@@ -124,7 +124,7 @@ func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progr
 
 // use points the engine at a cluster of our own.
 func use(c *cluster.Cluster, o *drive.Options) {
-	o.Brokers, o.Dead, o.Control, o.Peers, o.Room = c.Addrs(), c.Dead(), c, c.Peers(), c.Room
+	o.Brokers, o.Dead, o.Control, o.Peers, o.FreeSpace = c.Addrs(), c.Dead(), c, c.Peers(), c.Room
 	o.BrokerPIDs = func() map[int32]int {
 		pids := map[int32]int{}
 		for _, n := range c.Nodes() {
@@ -138,7 +138,7 @@ func use(c *cluster.Cluster, o *drive.Options) {
 			o.BrokerHTTP[n.ID] = n.HTTP
 		}
 	}
-	o.Cluster.Embedded, o.Cluster.Shared, o.Alone = true, true, true
+	o.Cluster.Embedded, o.Cluster.Shared, o.Dedicated = true, true, true
 }
 
 // asked says whether an error of Start is one of what was asked for.

@@ -102,7 +102,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	defer out.close(opts.Stderr) // a second time does nothing
 	if out.parcel != nil {
-		options.Segment.Parcel = out.parcel
+		options.Segment.Partial = out.parcel
 	}
 	options.Sink = out.sink
 	preflight := checks.Quick(ctx) // while this machine is still as the load will find it

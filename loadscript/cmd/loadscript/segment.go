@@ -66,7 +66,7 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 	case many.asked():
 		return g, 0, usagef("--segment and --repeat exclude each other: give each run a --run-id of its own")
 	}
-	if err := g.Refuse(p); err != nil {
+	if err := g.Validate(p); err != nil {
 		return g, 0, usagef("%v", err)
 	}
 	return g, runID, nil
@@ -130,7 +130,7 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		fmt.Fprintf(opts.Stderr, "loadscript: "+format+"\n", a...)
 		return code
 	}
-	var parcels []*drive.Parcel
+	var parcels []*drive.Partial
 	for _, dir := range dirs {
 		f, err := os.Open(filepath.Join(dir, parcelFile))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -144,7 +144,7 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		if err != nil {
 			return fail(plan.ExitConfig, "%s: %v", f.Name(), err)
 		}
-		p, err := drive.ReadParcel(unzipped)
+		p, err := drive.ReadPartial(unzipped)
 		if err != nil {
 			return fail(plan.ExitConfig, "%s: %v", f.Name(), err)
 		}

@@ -19,39 +19,39 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// audit closes the accounts of the topics: of each somebody has to have read everything.
-type audit struct {
-	plan    *plan.Scenario
-	opts    Options
-	admin   *kadm.Client
-	clocks  *clocks
-	fields  map[string]*field
-	readers readers
-	book    *logbook
+// verifier completes the ledger of each topic after the load. At least one reader must have read the whole topic.
+type verifier struct {
+	plan      *plan.Scenario
+	opts      Options
+	admin     *kadm.Client
+	clocks    *Clocks
+	topics    map[string]*topicState
+	consumers consumers
+	outcome   *logbook
 }
 
-func newAudit(s *scenario) *audit {
-	return &audit{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, fields: s.fields, readers: s.readers, book: s.book}
+func newVerifier(s *scenario) *verifier {
+	return &verifier{plan: s.plan, opts: s.opts, admin: s.admin, clocks: s.clocks, topics: s.topics, consumers: s.consumers, outcome: s.outcome}
 }
 
-// topics closes all accounts.
-func (a *audit) topics(work context.Context) error {
-	settings := settingsOf(work, a.admin, slices.Collect(maps.Keys(a.fields))...)
+// run verifies all topics and stores their verdicts in the outcome.
+func (a *verifier) run(work context.Context) error {
+	settings := TopicSettings(work, a.admin, slices.Collect(maps.Keys(a.topics))...)
 	list := a.plan.Topics()
-	a.book.verdict = make([]ledger.Verdict, len(list))
+	a.outcome.verdict = make([]ledger.Verdict, len(list))
 	errs := make([]error, len(list))
 	var wg sync.WaitGroup
-	turns := make(chan struct{}, verifiedAtOnce)
+	slots := make(chan struct{}, maxConcurrentVerify)
 	for i, t := range list {
-		turns <- struct{}{}
+		slots <- struct{}{}
 		wg.Go(func() {
-			defer func() { <-turns }()
-			f := a.fields[t.Name]
-			if real := settings[t.Name]; real != nil { // they may have been changed
-				f.real = real
+			defer func() { <-slots }()
+			f := a.topics[t.Name]
+			if actual := settings[t.Name]; actual != nil { // the settings may have changed during the run
+				f.settings = actual
 			}
-			if a.book.verdict[i], errs[i] = a.topic(work, f); errs[i] != nil {
-				errs[i] = fmt.Errorf("topic %s could not be verified: %w", t.Name, errs[i])
+			if a.outcome.verdict[i], errs[i] = a.topic(work, f); errs[i] != nil {
+				errs[i] = fmt.Errorf("cannot verify topic %s: %w", t.Name, errs[i])
 			}
 		})
 	}
@@ -59,43 +59,45 @@ func (a *audit) topics(work context.Context) error {
 	return errors.Join(errs...)
 }
 
-// verifyEach is how much longer the verification may take for each topic.
-const verifyEach = 200 * time.Millisecond
+// verifyTimePerTopic extends the verification timeout for each topic.
+const verifyTimePerTopic = 200 * time.Millisecond
 
-// verifiedAtOnce bounds the topics that are read back at the same time.
-const verifiedAtOnce = 8
+// maxConcurrentVerify limits how many topics are read back concurrently.
+const maxConcurrentVerify = 8
 
-func (a *audit) topic(ctx context.Context, f *field) (ledger.Verdict, error) {
-	expires := f.real.expires(a.clocks.load.Now() + farthest(a.plan.Faults))
-	err := a.account(ctx, f, expires)
+func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, error) {
+	expires := f.settings.Expires(a.clocks.Load.Now() + maxClockSkew(a.plan.Faults))
+	err := a.ensureRead(ctx, f, expires)
 	var starts []int64
 	if expires {
-		starts, _ = startsOf(ctx, a.admin, f.plan.Name, f.partitions) // without them nothing counts as expired: the strict side
+		// on error, no record counts as expired, which is the strict choice
+		starts, _ = StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
 		for p := range starts {
-			starts[p] += f.life.Load()
+			starts[p] += f.base.Load()
 		}
 	}
 	f.logStart = starts
 	return f.ledger.Judge(starts), err
 }
 
-// farthest is how wrong faults make the clock of a broker at most: retention goes by it.
-func farthest(faults []plan.Fault) (skew time.Duration) {
+// maxClockSkew returns the largest skew that the faults apply to a broker's clock, on which retention depends.
+func maxClockSkew(faults []plan.Fault) (skew time.Duration) {
 	for _, f := range faults {
-		skew = max(skew, f.Skew.Abs(), farthest(f.Choices))
+		skew = max(skew, f.Skew.Abs(), maxClockSkew(f.Choices))
 	}
 	return skew
 }
 
-// account finds a reader that saw everything, or reads the topic back. expires says whether retention may have removed records.
-func (a *audit) account(ctx context.Context, f *field, expires bool) error {
+// ensureRead finds a consumer that read the whole topic, or else reads the topic back. expires reports whether
+// retention may have deleted records.
+func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) error {
 	if died(a.opts.Dead) {
-		return fmt.Errorf("%w: the broker is gone", ErrUnreachable)
+		return fmt.Errorf("%w: the broker has exited", ErrUnreachable)
 	}
-	ends, err := endsOf(ctx, a.admin, f.plan.Name, f.partitions)
-	if err != nil && !a.opts.Segment.split() && a.deleted(ctx, f) {
+	ends, err := EndOffsets(ctx, a.admin, f.plan.Name, f.partitions)
+	if err != nil && !a.opts.Segment.Distributed() && a.deleted(ctx, f) {
 		f.deleted = true
-		reader := f.ledger.LogReader("reading back", a.transactional(f)) // it has read all that there is
+		reader := f.ledger.LogReader("reading back", a.transactional(f)) // a deleted topic has nothing left to read
 		for p := range f.partitions {
 			reader.Complete(p)
 		}
@@ -104,77 +106,77 @@ func (a *audit) account(ctx context.Context, f *field, expires bool) error {
 	if err != nil {
 		return refusal(a.opts, a.plan.Drain, err)
 	}
-	if a.opts.Segment.split() {
+	if a.opts.Segment.Distributed() {
 		if len(a.plan.Verify) == 0 {
 			return nil
 		}
-		return a.readBack(ctx, f, ends) // some partitions each: who knows all records is Merge
+		return a.readBack(ctx, f, ends) // each segment reads some partitions; the merge sees them all
 	}
 	complete := false
-	back := f.ledger.Doubtful()
+	mustReadBack := f.ledger.Doubtful()
 	for p, end := range ends {
-		// What readers got before proves nothing of a log that ends before its last acknowledged record.
-		back = back || f.life.Load()+end < f.ledger.End(int32(p))
+		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
+		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))
 	}
-	for _, flow := range a.readers {
-		if flow.field != f || back {
+	for _, flow := range a.consumers {
+		if flow.topic != f || mustReadBack {
 			continue
 		}
 		all := flow.reader.Behind() == 0
 		for p, end := range ends {
-			// A reader that saw nothing of an old topic because nothing was written is at its end, too.
-			if life := f.life.Load(); flow.reader.Position(int32(p)) >= life+end || life == 0 && end == f.begin[p] {
+			// A consumer that read nothing because nothing was written to an existing topic is also at the end.
+			if base := f.base.Load(); flow.reader.Position(int32(p)) >= base+end || base == 0 && end == f.begin[p] {
 				flow.reader.Complete(int32(p))
 			} else {
 				all = false
 			}
 		}
-		// Only a reader of committed records can tell what became of transactions.
+		// Only a read_committed consumer can tell the outcome of transactions.
 		complete = complete || all && (flow.plan.Isolation == "read_committed" || !a.transactional(f))
 	}
 	if len(a.plan.Verify) == 0 {
-		return nil // nobody asks what became of the records: reading them back would only cost
+		return nil // the script verifies no invariant, so skip the cost of reading back
 	}
-	if !expires && f.life.Load() == 0 { // what readers got before it was removed is gone all the same
-		starts, err := startsOf(ctx, a.admin, f.plan.Name, f.partitions)
+	if !expires && f.base.Load() == 0 { // a record that was delivered and then deleted still counts as lost
+		starts, err := StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
 		if err != nil {
 			return refusal(a.opts, a.plan.Drain, err)
 		}
 		for p, start := range starts {
-			back = back || start > f.begin[p]
+			mustReadBack = mustReadBack || start > f.begin[p]
 		}
 	}
-	if !back && (complete || !a.written(f) && len(a.readers.of(f)) > 0) {
+	if !mustReadBack && (complete || !a.written(f) && len(a.consumers.of(f)) > 0) {
 		return nil
 	}
 	return a.readBack(ctx, f, ends)
 }
 
-// deleted says whether the topic is not there any more. A broker that has just come back may not have heard of it yet, so the cluster has to
-// say so for a while.
-func (a *audit) deleted(ctx context.Context, f *field) bool {
-	for range deletedAsked {
+// deleted reports whether the topic no longer exists. A broker that has just restarted may have stale metadata, so
+// several consecutive responses must agree.
+func (a *verifier) deleted(ctx context.Context, f *topicState) bool {
+	for range deletedChecks {
 		details, err := a.admin.ListTopics(ctx, f.plan.Name)
-		if d, there := details[f.plan.Name]; err != nil || there && !errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
+		if d, ok := details[f.plan.Name]; err != nil || ok && !errors.Is(d.Err, kerr.UnknownTopicOrPartition) {
 			return false
 		}
-		if pace.Sleep(ctx, lastPause/2) != nil {
+		if pace.Sleep(ctx, MaxBackoff/2) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// deletedAsked is how often the cluster must say that a topic is not there.
-const deletedAsked = 6
+// deletedChecks is the number of metadata responses that must report a topic as unknown.
+const deletedChecks = 6
 
-// written says whether the scenario writes to the topic.
-func (a *audit) written(f *field) bool {
+// written reports whether the scenario writes to the topic.
+func (a *verifier) written(f *topicState) bool {
 	return a.plan.Processed(f.plan.Name) || slices.ContainsFunc(a.plan.Produce, func(p plan.Produce) bool { return p.Topic.Name == f.plan.Name })
 }
 
-// transactional says whether the scenario writes to the topic in transactions.
-func (a *audit) transactional(f *field) bool {
+// transactional reports whether the scenario writes to the topic in transactions.
+func (a *verifier) transactional(f *topicState) bool {
 	for _, p := range a.plan.Produce {
 		if p.Transaction != nil && p.Topic.Name == f.plan.Name {
 			return true
@@ -183,19 +185,19 @@ func (a *audit) transactional(f *field) bool {
 	return a.plan.Processed(f.plan.Name)
 }
 
-// readBack reads a topic from where the scenario began to its present end, with a reader of its own.
-func (a *audit) readBack(ctx context.Context, f *field, ends []int64) error {
+// readBack reads a topic with a new client, from where the scenario began to the current end offsets.
+func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) error {
 	var reader *ledger.Reader
 	isolation := kgo.ReadUncommitted()
 	if a.transactional(f) {
 		isolation = kgo.ReadCommitted()
 	}
 	reader = f.ledger.LogReader("reading back", a.transactional(f))
-	starts, err := startsOf(ctx, a.admin, f.plan.Name, f.partitions)
+	starts, err := StartOffsets(ctx, a.admin, f.plan.Name, f.partitions)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
 	}
-	life := f.life.Load()
+	base := f.base.Load()
 	next, position := unread(f, reader, starts, ends, a.opts.Segment)
 	left := len(next)
 	if left == 0 {
@@ -213,35 +215,35 @@ func (a *audit) readBack(ctx context.Context, f *field, ends []int64) error {
 	}
 	defer client.Close()
 	var last error
-	damaged := map[int32]time.Time{} // since when a partition cannot be read
+	failingSince := map[int32]time.Time{} // when each partition first returned a storage error
 	for left > 0 {
 		fetches := client.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("reading back: %s not read to the end in time (%w)", plural(left, "partition"), cmp.Or(last, ctx.Err()))
+			return fmt.Errorf("reading back: timed out before the end of %s (%w)", plural(left, "partition"), cmp.Or(last, ctx.Err()))
 		}
-		rest(client, fetches)
+		BackOff(client, fetches)
 		stuck := false
 		fetches.EachError(func(_ string, p int32, err error) {
 			last = err
 			if p < 0 || p >= f.partitions {
 				return
 			}
-			if storage(err) && damaged[p].IsZero() {
-				damaged[p] = time.Now()
+			if isStorageError(err) && failingSince[p].IsZero() {
+				failingSince[p] = time.Now()
 			}
-			if unreadable(err) || storage(err) && time.Since(damaged[p]) > damagePatience {
+			if isCorruptBatch(err) || isStorageError(err) && time.Since(failingSince[p]) > storageErrorTimeout {
 				reader.Unreadable(p, err.Error())
 				stuck = true
 			}
 		})
 		fetches.EachRecord(func(r *kgo.Record) {
 			if r.Offset >= ends[r.Partition] {
-				return // it came later
+				return // written after the end offsets were listed
 			}
 			if r.Attrs.IsControl() {
-				reader.Skip(r.Partition, r.Offset+life)
+				reader.Skip(r.Partition, r.Offset+base)
 			} else {
-				read(reader, r, life)
+				read(reader, r, base)
 			}
 			if p := r.Partition; position[p] < ends[p] && r.Offset+1 >= ends[p] {
 				reader.Complete(p)
@@ -250,25 +252,27 @@ func (a *audit) readBack(ctx context.Context, f *field, ends []int64) error {
 			position[r.Partition] = r.Offset + 1
 		})
 		if stuck {
-			return nil // what lies behind a broken batch cannot be read: the verdict says corrupt, and the rest is unseen
+			// records after a corrupt batch are unreadable: the verdict reports the corruption and counts them as
+			// unseen
+			return nil
 		}
 	}
 	return nil
 }
 
-// damagePatience is how long reading back waits for another copy.
-const damagePatience = 3 * time.Second
+// storageErrorTimeout is how long readBack waits for another replica to take over after a storage error.
+const storageErrorTimeout = 3 * time.Second
 
-// unread is where each partition is to be read from that is not at its end there: as an offset for the client, and as a number, which the
-// others have too. Those are complete.
-func unread(f *field, reader *ledger.Reader, starts, ends []int64, segment Segment) (next map[int32]kgo.Offset, position []int64) {
+// unread returns the offsets at which to start reading the partitions that hold unread records, and the position of
+// every partition. It marks the segment's other partitions as complete.
+func unread(f *topicState, reader *ledger.Reader, starts, ends []int64, segment Segment) (next map[int32]kgo.Offset, position []int64) {
 	next, position = map[int32]kgo.Offset{}, make([]int64, f.partitions)
 	for p := range f.partitions {
 		position[p] = starts[p]
-		if !segment.takes(int(p)) {
+		if !segment.Owns(int(p)) {
 			continue
 		}
-		if f.life.Load() == 0 {
+		if f.base.Load() == 0 {
 			position[p] = max(starts[p], f.begin[p])
 		}
 		if position[p] >= ends[p] {

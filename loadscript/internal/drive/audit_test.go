@@ -11,10 +11,10 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// readTo says when what is before an offset has been read of so many partitions: a reader asks for more only then.
+// readTo returns a channel that closes once the given number of partitions have been fetched up to offset.
 func readTo(c *kfake.Cluster, partitions int, offset int64) <-chan struct{} {
 	done, read := make(chan struct{}), map[int32]bool{}
-	c.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) { // one at a time
+	c.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) { // kfake calls this serially
 		c.KeepControl()
 		for _, t := range r.(*kmsg.FetchRequest).Topics {
 			for _, p := range t.Partitions {
@@ -31,7 +31,7 @@ func readTo(c *kfake.Cluster, partitions int, offset int64) <-chan struct{} {
 	return done
 }
 
-// Records that were delivered and then vanished from the beginning of the log are lost, although its end is where it should be.
+// Records that were delivered and then deleted from the start of the log are lost, even though the end offset is right.
 func TestLostAfterTheyWereDelivered(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -60,13 +60,13 @@ func TestLostAfterTheyWereDelivered(t *testing.T) {
 	})
 }
 
-// Retention goes by the broker's clock. What it removes while that is wrong is not lost.
-func TestRetentionByAWrongClock(t *testing.T) {
+// Retention uses the broker's clock, so records that it deletes under clock skew are not lost.
+func TestRetentionUnderClockSkew(t *testing.T) {
 	t.Parallel()
-	week := settings{"retention.ms": "604800000", "cleanup.policy": "delete", "retention.bytes": "-1"}
+	week := Settings{"retention.ms": "604800000", "cleanup.policy": "delete", "retention.bytes": "-1"}
 	for skew, want := range map[time.Duration]bool{0: false, time.Hour: false, 8 * 24 * time.Hour: true, -8 * 24 * time.Hour: true} {
 		faults := []plan.Fault{{Kind: "kill"}, {Kind: "random", Choices: []plan.Fault{{Kind: "clock_skew", Skew: skew}}}}
-		if got := week.expires(time.Minute + farthest(faults)); got != want {
+		if got := week.Expires(time.Minute + maxClockSkew(faults)); got != want {
 			t.Errorf("a clock that is %s ahead: retention may remove records: %t, want %t", skew, got, want)
 		}
 	}

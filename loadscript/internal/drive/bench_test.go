@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// broker starts the streambus program that `make build` made, with its settings as they are.
+// broker starts the streambus binary from `make build` with default settings.
 func broker(b *testing.B) *cluster.Cluster {
 	b.Helper()
 	c, err := cluster.Start(b.Context(), cluster.Options{Log: filepath.Join(b.TempDir(), "broker.log")})
@@ -28,8 +28,8 @@ func broker(b *testing.B) *cluster.Cluster {
 	return c
 }
 
-// drive1 runs one scenario of records of 1 KiB, as small as a scenario can be.
-func drive1(b *testing.B, c *cluster.Cluster, size int, change func(*plan.Scenario)) report.Scenario {
+// runScenario runs a minimal scenario with values of the given size.
+func runScenario(b *testing.B, c *cluster.Cluster, size int, change func(*plan.Scenario)) report.Scenario {
 	b.Helper()
 	p := load(change, func(sc *plan.Scenario) {
 		f := &sc.Produce[0]
@@ -44,12 +44,12 @@ func drive1(b *testing.B, c *cluster.Cluster, size int, change func(*plan.Scenar
 	return res.Scenarios[0]
 }
 
-// BenchmarkPace measures how well the schedule is kept with the broker on the same cores: the aim is that 99 % of the records
-// leave within 1 ms of their time, up to 200,000 a second on two cores. Two producers send records of 100 bytes with a linger of
-// 5 ms, for who sends so many does not want a batch for each half millisecond. An iteration is five seconds. On a machine with
-// other work the tail is the machine's: `chrt -r 1` shows what the generator would do without.
+// BenchmarkPace measures how well the generator keeps its schedule with the broker on the same cores. The goal is to
+// send 99 % of the records within 1 ms of their intended time, at up to 200,000 a second on two cores. Two producers
+// send 100-byte records with a linger of 5 ms, as is usual at such rates. An iteration lasts five seconds. On a busy
+// machine, `chrt -r 1` removes the scheduler's share of the tail.
 //
-//	delay-p50-us, delay-p99-us, delay-p99.9-us   from the intended time of a record to when the client gets it
+//	delay-p50-us, delay-p99-us, delay-p99.9-us   from a record's intended time until the client receives it
 //	generator-us/op                              CPU time of this process per record
 func BenchmarkPace(b *testing.B) {
 	for _, rate := range []float64{1e3, 10e3, 50e3, 100e3, 200e3} {
@@ -59,7 +59,7 @@ func BenchmarkPace(b *testing.B) {
 			cpu, records := 0.0, int64(0)
 			for b.Loop() {
 				before := cpuOf(b, os.Getpid())
-				sc := drive1(b, c, 100, func(sc *plan.Scenario) {
+				sc := runScenario(b, c, 100, func(sc *plan.Scenario) {
 					sc.Warmup, sc.Produce[0].Linger = time.Second, 5*time.Millisecond
 					sc.Stages = []plan.Stage{{Kind: "hold", Name: "pace", Duration: 6 * time.Second, From: rate, To: rate}}
 				})
@@ -79,7 +79,7 @@ func BenchmarkPace(b *testing.B) {
 	}
 }
 
-// cpuOf is the CPU time of a process so far, in seconds, with all its threads.
+// cpuOf returns the CPU seconds that a process has used.
 func cpuOf(b *testing.B, pid int) float64 {
 	b.Helper()
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
@@ -95,13 +95,14 @@ func cpuOf(b *testing.B, pid int) float64 {
 	return (user + system) / 100 // USER_HZ
 }
 
-// BenchmarkFullSpeed drives one broker as fast as it goes, by loadscript and by Apache Kafka's kafka-producer-perf-test in turn,
-// with the same records, batches and acknowledgements. It needs Kafka's jars in bin/clients/kafka-4 (broker/clients/install.sh),
-// or in the folder that KAFKA_JARS names; without them loadscript is measured alone. An iteration is one run of each.
+// BenchmarkFullSpeed drives one broker at full speed, alternating between loadscript and Apache Kafka's
+// kafka-producer-perf-test with the same records, batches and acks. It needs Kafka's jars in bin/clients/kafka-4
+// (broker/clients/install.sh) or in KAFKA_JARS; without them it measures only loadscript. An iteration is one run of
+// each.
 //
-//	records/s, perf-records/s    acknowledged, of loadscript and of kafka-producer-perf-test
-//	us/op, perf-us/op            CPU time of the load generator per record; the JVM's start is in it, as it is in the program's use
-//	x-perf, x-perf-cpu           loadscript's over the other's
+//	records/s, perf-records/s    acknowledged throughput of loadscript and of kafka-producer-perf-test
+//	us/op, perf-us/op            the generator's CPU time per record, including JVM startup
+//	x-perf, x-perf-cpu           ratio of loadscript to kafka-producer-perf-test
 func BenchmarkFullSpeed(b *testing.B) {
 	jars := os.Getenv("KAFKA_JARS")
 	if jars == "" {
@@ -115,7 +116,7 @@ func BenchmarkFullSpeed(b *testing.B) {
 			n := 0
 			for b.Loop() {
 				before := cpuOf(b, os.Getpid())
-				sc := drive1(b, c, size, func(sc *plan.Scenario) {
+				sc := runScenario(b, c, size, func(sc *plan.Scenario) {
 					sc.Produce[0].Producers, sc.Produce[0].BatchBytes = 1, 64<<10
 					sc.Stages, sc.Executor = nil, &plan.Executor{Kind: "records", Records: records}
 				})
@@ -140,7 +141,7 @@ func BenchmarkFullSpeed(b *testing.B) {
 	}
 }
 
-// perfTest runs kafka-producer-perf-test and returns its own figure of records a second, and the CPU seconds that it took.
+// perfTest runs kafka-producer-perf-test and returns its reported records per second and its CPU seconds.
 func perfTest(b *testing.B, jars, addr string, records int64, size int) (rate, cpu float64) {
 	b.Helper()
 	topic := fmt.Sprintf("perf-%d-%d", size, time.Now().UnixNano())
@@ -158,7 +159,7 @@ func perfTest(b *testing.B, jars, addr string, records int64, size int) (rate, c
 	out, cmd := run("org.apache.kafka.tools.ProducerPerformance", "--topic", topic, "--num-records", fmt.Sprint(records), "--record-size", fmt.Sprint(size),
 		"--throughput", "-1", "--producer-props", "bootstrap.servers="+addr, "acks=all", "batch.size=65536", "linger.ms=0", "compression.type=none")
 	lines := bufio.NewScanner(strings.NewReader(out))
-	for lines.Scan() { // the last such line is the sum: "3000000 records sent, 412000.5 records/sec (39.29 MB/sec), …"
+	for lines.Scan() { // the last such line is the total: "3000000 records sent, 412000.5 records/sec (39.29 MB/sec), …"
 		if _, after, ok := strings.Cut(lines.Text(), " records sent, "); ok {
 			if v, err := strconv.ParseFloat(strings.Fields(after)[0], 64); err == nil {
 				rate = v

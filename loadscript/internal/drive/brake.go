@@ -8,7 +8,7 @@ import (
 
 // brake stops the offering before the stages are over.
 type brake struct {
-	timeline *timeline
+	timeline *Timeline
 	once     sync.Once
 	pulled   chan struct{} // closed when a threshold stops the offering
 }
@@ -16,7 +16,7 @@ type brake struct {
 // pull stops the offering, once: a threshold that must abort cannot hold any more.
 func (b *brake) pull(why string) {
 	b.once.Do(func() {
-		b.timeline.event(report.Event{Kind: "abort", Name: why})
+		b.timeline.Start(report.Event{Kind: "abort", Name: why})
 		close(b.pulled)
 	})
 }

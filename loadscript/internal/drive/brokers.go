@@ -15,48 +15,48 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// brokers measures the cluster's processes once a second: those of this machine by procfs, and StreamBus brokers also by their
-// /metrics, wherever they are.
-type brokers struct {
-	pids  func() map[int32]int // nil: none is known
-	https map[int32]string     // host:port
+// brokerSampler measures the broker processes once a second: local ones through procfs, and StreamBus brokers on any
+// host through /metrics.
+type brokerSampler struct {
+	pids  func() map[int32]int // nil if no process is known
+	addrs map[int32]string     // host:port of /metrics, by broker ID
 	procs map[int32]*process
 	http  http.Client
 
-	mu     sync.Mutex
-	told   map[int32]exposed // by /metrics the last time, zero if there was no answer; guarded by mu
-	before map[int32]exposed // the newest answers before that
+	mu       sync.Mutex
+	latest   map[int32]scraped // guarded by mu; the last scrape, zero if it failed
+	previous map[int32]scraped // guarded by mu; the last successful scrape before latest
 }
 
-// exposed is what a broker's /metrics said.
-type exposed struct {
-	at               time.Time
-	received, sent   float64 // bytes since it started
-	cpu              float64 // seconds
-	rss, fds, gorout float64
+// scraped holds the values of one /metrics response.
+type scraped struct {
+	at                   time.Time
+	received, sent       float64 // bytes since the broker started
+	cpu                  float64 // seconds
+	rss, fds, goroutines float64
 }
 
-// scrapeLimit bounds how long /metrics may take, and how much of it is read.
+// Limits on the duration and the size of a /metrics response.
 const (
-	scrapeLimit = 2 * time.Second
-	scrapeBytes = 16 << 20
+	scrapeTimeout = 2 * time.Second
+	scrapeBytes   = 16 << 20
 )
 
-func newBrokers(opts Options) *brokers {
-	b := &brokers{pids: opts.BrokerPIDs, https: opts.BrokerHTTP, procs: map[int32]*process{}, told: map[int32]exposed{}, before: map[int32]exposed{}}
-	b.http.Timeout = scrapeLimit
+func newBrokerSampler(opts Options) *brokerSampler {
+	b := &brokerSampler{pids: opts.BrokerPIDs, addrs: opts.BrokerHTTP, procs: map[int32]*process{}, latest: map[int32]scraped{}, previous: map[int32]scraped{}}
+	b.http.Timeout = scrapeTimeout
 	return b
 }
 
-// scrape asks every broker's /metrics once. It is called in a goroutine of its own: a broker that hangs must not hold up the
-// rows.
-func (b *brokers) scrape(ctx context.Context) {
-	for id, addr := range b.https {
+// scrape requests every broker's /metrics once. It runs in its own goroutine, so that a hung broker does not delay the
+// samples.
+func (b *brokerSampler) scrape(ctx context.Context) {
+	for id, addr := range b.addrs {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
 		if err != nil {
 			continue
 		}
-		var now exposed
+		var now scraped
 		if resp, err := b.http.Do(req); err == nil {
 			if resp.StatusCode == http.StatusOK {
 				now = parseMetrics(io.LimitReader(resp.Body, scrapeBytes))
@@ -65,19 +65,18 @@ func (b *brokers) scrape(ctx context.Context) {
 			_ = resp.Body.Close()
 		}
 		b.mu.Lock()
-		if last := b.told[id]; !last.at.IsZero() { // one answer that is missing costs one second, and not the next as well
-			b.before[id] = last
+		if last := b.latest[id]; !last.at.IsZero() { // a failed scrape leaves a gap of one sample, not two
+			b.previous[id] = last
 		}
-		b.told[id] = now
+		b.latest[id] = now
 		b.mu.Unlock()
 	}
 }
 
-// close lets go of the connections.
-func (b *brokers) close() { b.http.CloseIdleConnections() }
+func (b *brokerSampler) close() { b.http.CloseIdleConnections() }
 
-// parseMetrics reads the few lines that count from the Prometheus text format.
-func parseMetrics(r io.Reader) (e exposed) {
+// parseMetrics extracts the values that loadscript reports from the Prometheus text format.
+func parseMetrics(r io.Reader) (e scraped) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
@@ -89,7 +88,7 @@ func parseMetrics(r io.Reader) (e exposed) {
 			continue
 		}
 		name, _, _ = strings.Cut(name, "{")
-		value, _, _ = strings.Cut(value, " ") // a time may follow
+		value, _, _ = strings.Cut(value, " ") // a timestamp may follow
 		v, err := strconv.ParseFloat(value, 64)
 		if err != nil {
 			continue
@@ -97,7 +96,7 @@ func parseMetrics(r io.Reader) (e exposed) {
 		switch name {
 		case "streambus_received_bytes_total":
 			e.received += v
-		case "streambus_sent_bytes_total": // from memory, and from files
+		case "streambus_sent_bytes_total": // sum over all sources
 			e.sent += v
 		case "process_cpu_seconds_total":
 			e.cpu = v
@@ -106,14 +105,14 @@ func parseMetrics(r io.Reader) (e exposed) {
 		case "process_open_fds":
 			e.fds = v
 		case "go_goroutines":
-			e.gorout = v
+			e.goroutines = v
 		}
 	}
 	return e
 }
 
-// sample is one row of every broker that is known, in order of their ids.
-func (b *brokers) sample() (rows []report.Broker) {
+// sample returns one row for each known broker, sorted by ID.
+func (b *brokerSampler) sample() (rows []report.Broker) {
 	byID := map[int32]report.Broker{}
 	unknown := report.Broker{CPU: -1, RSS: -1, DiskRead: -1, DiskWrite: -1, NetIn: -1, NetOut: -1, FDs: -1, Goroutines: -1}
 	if b.pids != nil {
@@ -124,23 +123,23 @@ func (b *brokers) sample() (rows []report.Broker) {
 				b.procs[id] = p
 			}
 			u, row := p.sample(pid), unknown
-			row.CPU, row.RSS, row.DiskRead, row.DiskWrite, row.FDs = u.cpu, u.rss, u.diskRead, u.diskOut, u.fds
+			row.CPU, row.RSS, row.DiskRead, row.DiskWrite, row.FDs = u.cpu, u.rss, u.diskRead, u.diskWrite, u.fds
 			byID[id] = row
 		}
 	}
 	b.mu.Lock()
-	for id, now := range b.told {
-		row, there := byID[id]
-		if !there {
+	for id, now := range b.latest {
+		row, ok := byID[id]
+		if !ok {
 			row = unknown
 		}
 		if !now.at.IsZero() {
-			row.Goroutines = int64(now.gorout)
+			row.Goroutines = int64(now.goroutines)
 			if row.RSS < 0 {
 				row.RSS, row.FDs = int64(now.rss), int64(now.fds)
 			}
-			// A counter that went back belongs to a broker that was restarted.
-			if was := b.before[id]; !was.at.IsZero() && now.at.After(was.at) && now.received >= was.received && now.sent >= was.sent {
+			// A counter that decreased means that the broker restarted.
+			if was := b.previous[id]; !was.at.IsZero() && now.at.After(was.at) && now.received >= was.received && now.sent >= was.sent {
 				width := now.at.Sub(was.at).Seconds()
 				row.NetIn, row.NetOut = (now.received-was.received)/width, (now.sent-was.sent)/width
 				if row.CPU < 0 && now.cpu >= was.cpu {
@@ -159,8 +158,8 @@ func (b *brokers) sample() (rows []report.Broker) {
 	return rows
 }
 
-// busy is how many cores all brokers use together; -1 when one of them is not known, or none.
-func busy(rows []report.Broker) float64 {
+// totalCPU returns the cores used by all brokers together, or -1 if there are no brokers or a value is unknown.
+func totalCPU(rows []report.Broker) float64 {
 	if len(rows) == 0 {
 		return -1
 	}

@@ -4,27 +4,28 @@ import (
 	"sync/atomic"
 )
 
-// A scenario of consumers alone asks how fast they read what is there. They join their groups in the preparation, and read from the first
-// stage on. What the topics held when it began is their work; whoever goes on writing meanwhile adds to their lag, and not to that.
+// A consume-only scenario measures how fast consumers read existing records. They join their groups during preparation
+// and start reading with the first stage. Their backlog is what the topics held at the start; records written later add
+// to their lag but not to the backlog.
 
-// catchUp is how far a flow is with the records that were there.
+// catchUp is a flow's progress through its initial backlog.
 type catchUp struct {
-	size atomic.Int64 // offsets between where the flow began and where the logs ended
-	took atomic.Int64 // nanoseconds until they were read; 0: they are not
-	told atomic.Bool  // the lag that it began with was measured
+	size     atomic.Int64 // offsets between the flow's start position and the initial log end
+	took     atomic.Int64 // nanoseconds needed to read the backlog; 0 until it is read
+	reported atomic.Bool  // the initial lag has been reported
 }
 
-// backlog is how many offsets are left of what was there.
+// backlog returns how many offsets of the initial backlog are unread.
 func (f *consumeFlow) backlog() (n int64) {
-	for p, end := range f.field.begin {
+	for p, end := range f.topic.begin {
 		n += max(end-max(f.reader.Position(int32(p)), f.from[p]), 0)
 	}
 	return n
 }
 
-// progressed notes when the flow has read what was there.
-func (f *consumeFlow) progressed() {
-	if f.run.course.alone() && f.caught.took.Load() == 0 && f.backlog() == 0 {
-		f.caught.took.CompareAndSwap(0, max(int64(f.run.clocks.load.Now()), 1))
+// checkCaughtUp records the time at which the flow finished its initial backlog.
+func (f *consumeFlow) checkCaughtUp() {
+	if f.run.schedule.ConsumeOnly() && f.catchUp.took.Load() == 0 && f.backlog() == 0 {
+		f.catchUp.took.CompareAndSwap(0, max(int64(f.run.clocks.Load.Now()), 1))
 	}
 }

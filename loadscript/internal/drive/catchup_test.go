@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Consumers alone read what others wrote before, under the clock, and how long that takes is judged.
-func TestConsumersAlone(t *testing.T) {
+// A consume-only scenario reads existing records, and a threshold can limit how long that takes.
+func TestConsumeOnly(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, b *mock.Broker, opts Options) {
 		if err := b.CreateTopic("clicks", 3, nil); err != nil {
@@ -42,12 +42,12 @@ func TestConsumersAlone(t *testing.T) {
 			}}}
 		}
 		if problems := scenario(flow).Check(); len(problems) > 0 {
-			t.Errorf("consumers alone are refused: %v", problems)
+			t.Errorf("a consume-only scenario is rejected: %v", problems)
 		}
 		res := Run(t.Context(), scenario(flow), opts)
 		expect(t, res, plan.ExitPass)
 		sc := res.Scenarios[0]
-		if sc.Totals.Delivered != clicks || sc.Peaks["lag"] != clicks || !noted(res, "group readers read the 900 records that were there in") {
+		if sc.Totals.Delivered != clicks || sc.Peaks["lag"] != clicks || !noted(res, "group readers read its backlog of 900 records in") {
 			t.Errorf("%d delivered, lag at most %v, notes %q: want %d and %[4]d", sc.Totals.Delivered, sc.Peaks["lag"], sc.Notes, clicks)
 		}
 

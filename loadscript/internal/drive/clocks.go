@@ -7,34 +7,34 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// clocks are the run's one clock, and the load's, whose zero is when the first stage begins.
-type clocks struct {
-	epoch  *pace.Wall    // from before the first client
-	load   *pace.Wall    // nil before the load; set before shards run
-	zeroNs atomic.Int64  // load's zero, nanoseconds since 1970, for consumers, which run earlier
-	begun  chan struct{} // closed when the load's clock starts
-	agreed time.Time     // when segments begin together; zero: there are none
+// Clocks holds a scenario's two views of one monotonic clock.
+type Clocks struct {
+	Epoch   *pace.Wall    // zero is before the first client opens
+	Load    *pace.Wall    // zero is the start of the first stage; nil until Start
+	ZeroNs  atomic.Int64  // Load's zero in Unix nanoseconds, for consumers, which start earlier
+	Started chan struct{} // closed when the load starts
+	Agreed  time.Time     // the common start time of a distributed run; zero otherwise
 }
 
-func newClocks() *clocks { return &clocks{epoch: pace.NewWall(), begun: make(chan struct{})} }
+func NewClocks() *Clocks { return &Clocks{Epoch: pace.NewWall(), Started: make(chan struct{})} }
 
-// nowNs is the time by the run's one clock, as it stands in stamps.
-func (c *clocks) nowNs() int64 { return c.epoch.Unix(c.epoch.Now()) }
+// NowNs returns the current time in Unix nanoseconds, as written into record stamps.
+func (c *Clocks) NowNs() int64 { return c.Epoch.Unix(c.Epoch.Now()) }
 
-// since is the time since the first record was due; ok is false as long as that is not settled.
-func (c *clocks) since() (t time.Duration, ok bool) {
-	zero := c.zeroNs.Load()
+// Elapsed returns the time since the first record was due. ok is false until that time is known.
+func (c *Clocks) Elapsed() (t time.Duration, ok bool) {
+	zero := c.ZeroNs.Load()
 	if zero == 0 {
 		return 0, false
 	}
-	return time.Duration(c.nowNs() - zero), true
+	return time.Duration(c.NowNs() - zero), true
 }
 
-// start starts the load's clock; after is how long after the agreed time the scenario begins.
-func (c *clocks) start(after time.Duration) {
-	c.load = c.epoch.Restart()
-	if !c.agreed.IsZero() {
-		c.load = pace.NewWallAt(c.agreed.Add(after))
+// Start starts the load clock. In a distributed run, its zero is the agreed start time plus after.
+func (c *Clocks) Start(after time.Duration) {
+	c.Load = c.Epoch.Restart()
+	if !c.Agreed.IsZero() {
+		c.Load = pace.NewWallAt(c.Agreed.Add(after))
 	}
-	c.zeroNs.Store(c.load.Unix(0))
+	c.ZeroNs.Store(c.Load.Unix(0))
 }

@@ -23,41 +23,41 @@ import (
 type consumeFlow struct {
 	run       *execution
 	plan      *plan.Consume
-	group     string // on the cluster: see groups.go
-	total     int    // members that it has at first, those of other segments included
-	field     *field
+	group     string // the group's name on the cluster, which may differ from the script's
+	total     int    // initial member count across all segments
+	topic     *topicState
 	reader    *ledger.Reader
 	recorders []*hist.Recorder // shared by the members
-	from      []int64          // where it began to read each partition
-	limiter   *limiter         // nil: no rate
-	work      context.Context  // of the members
+	from      []int64          // start offset of each partition
+	limiter   *limiter         // nil if the flow has no rate limit
+	work      context.Context  // parent context of the members
 	cancel    context.CancelFunc
 	delivered atomic.Int64
-	bytes     atomic.Int64 // of the values delivered
-	started   atomic.Bool  // the preparation is over
-	caught    catchUp
-	process   *processing // nil: it only reads
+	bytes     atomic.Int64 // value bytes delivered
+	started   atomic.Bool  // preparation has finished
+	catchUp   catchUp
+	process   *pipeline // nil if the flow only consumes
 
 	membership sync.Mutex
-	members    []*member // guarded by membership, as joined
-	joined     int       // members so far
+	members    []*member // guarded by membership
+	joined     int       // guarded by membership; members started so far
 
-	holdings holdings
+	assignment assignment
 }
 
-// holdings is which partitions the members of a flow hold, what these have shown, and how often they were dealt out anew.
-type holdings struct {
-	mu         sync.Mutex
-	assigned   map[int32]int // guarded by mu, as below: partition -> members that hold it
-	held       map[int]int   // member -> partitions it holds
-	probed     map[int32]bool
-	seen       map[int32]bool // partitions that have shown any record
-	running    bool
-	whole      bool // of a segment: all members of all segments have joined
-	rebalances []rebalance
-	over       func(detail string) // ends the event of the open rebalance; nil when there is none
-	moving     int                 // partitions given up in it
-	lastErr    error
+// assignment tracks which partitions a flow's members own, which of them have delivered records, and the rebalances.
+type assignment struct {
+	mu           sync.Mutex
+	owners       map[int32]int // partition -> number of owners; mu guards this and all fields below
+	held         map[int]int   // member -> number of partitions
+	probed       map[int32]bool
+	seen         map[int32]bool // partitions that have delivered any record
+	running      bool
+	allJoined    bool // in a distributed run, the members of all segments have joined
+	rebalances   []Rebalance
+	endRebalance func(detail string) // ends the event of the rebalance in progress; nil if there is none
+	revoked      int                 // partitions revoked in that rebalance
+	lastErr      error
 }
 
 func (f *consumeFlow) name() string {
@@ -67,47 +67,47 @@ func (f *consumeFlow) name() string {
 	return "direct reader"
 }
 
-// openConsumers starts the members of all consume flows; they read from now on.
-func (s *scenario) openConsumers(ctx *patience) error {
-	s.fixtures.groups.lookAll(ctx, s.plan)
+// openConsumers starts the members of all consume flows. They begin to fetch at once.
+func (s *scenario) openConsumers(ctx *IdleContext) error {
+	s.fixtures.Groups.DescribeAll(ctx, s.plan)
 	for i := range s.plan.Consume {
 		flow := &s.plan.Consume[i]
-		field := s.fields[flow.Topic.Name]
+		state := s.topics[flow.Topic.Name]
 		f := &consumeFlow{
-			run: s.execution, plan: flow, field: field,
-			holdings: holdings{assigned: map[int32]int{}, held: map[int]int{}, probed: map[int32]bool{}, seen: map[int32]bool{}},
+			run: s.execution, plan: flow, topic: state,
+			assignment: assignment{owners: map[int32]int{}, held: map[int]int{}, probed: map[int32]bool{}, seen: map[int32]bool{}},
 		}
 		if flow.Isolation == "read_committed" {
-			f.reader = field.ledger.CommittedReader(f.name())
+			f.reader = state.ledger.CommittedReader(f.name())
 		} else {
-			f.reader = field.ledger.Reader(f.name())
+			f.reader = state.ledger.Reader(f.name())
 		}
 		if flow.Rate > 0 {
 			f.limiter = &limiter{every: float64(time.Second) / flow.Rate}
 		}
-		s.readers = append(s.readers, f)
+		s.consumers = append(s.consumers, f)
 		members := 1
-		if !s.opts.Segment.takes(i) {
-			members = 0 // a direct reader cannot be divided
+		if !s.opts.Segment.Owns(i) {
+			members = 0 // a direct reader runs in one segment only
 		}
 		if flow.Group != "" {
-			members = s.opts.Segment.deal(max(flow.Members, 1))
+			members = s.opts.Segment.Count(max(flow.Members, 1))
 			f.total = max(flow.Members, 1)
-			f.group = s.fixtures.groups.ready(ctx, flow.Group, flow.Topic.Name, field.partitions, field.ours)
+			f.group = s.fixtures.Groups.Prepare(ctx, flow.Group, flow.Topic.Name, state.partitions, state.created)
 		}
 		var err error
-		fresh := flow.Group == "" || s.fixtures.groups.created[f.group]
-		if f.from, err = f.startsAt(ctx, fresh); err != nil {
-			return fmt.Errorf("%w: looking up where %s begins in %s: %w", ErrUnreachable, f.name(), flow.Topic.Name, err)
+		fresh := flow.Group == "" || s.fixtures.Groups.created[f.group]
+		if f.from, err = f.startOffsets(ctx, fresh); err != nil {
+			return fmt.Errorf("%w: looking up the start offsets of %s in %s: %w", ErrUnreachable, f.name(), flow.Topic.Name, err)
 		}
-		f.caught.size.Store(f.backlog())
+		f.catchUp.size.Store(f.backlog())
 		if flow.Process != nil {
-			f.process = newProcessing(f, s.fields[flow.Process.To.Name])
+			f.process = newPipeline(f, s.topics[flow.Process.To.Name])
 		}
 		f.work, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
-		topic, group := s.meter.part(flow.Topic.Name, ""), s.meter.part("", flow.Group)
+		topic, group := s.meter.Submetric(flow.Topic.Name, ""), s.meter.Submetric("", flow.Group)
 		for range 2 * runtime.GOMAXPROCS(0) {
-			f.recorders = append(f.recorders, s.meter.recorder(s.meter.e2e, topic.e2e, group.e2e))
+			f.recorders = append(f.recorders, s.meter.Recorder(s.meter.E2E, topic.E2E, group.E2E))
 		}
 		f.membership.Lock()
 		for range members {
@@ -117,7 +117,7 @@ func (s *scenario) openConsumers(ctx *patience) error {
 			}
 		}
 		f.membership.Unlock()
-		ctx.moved(i+1, len(s.plan.Consume), "consume flows are open")
+		ctx.Progress(i+1, len(s.plan.Consume), "consume flows are open")
 	}
 	return nil
 }
@@ -134,23 +134,23 @@ func (m *member) clientOpts() []kgo.Opt {
 	}
 	opts := append(f.run.links.clientOpts(fmt.Sprintf("consume-%d", m.number), "consume", f.plan.Topic.Name, f.plan.Group),
 		kgo.FetchMaxWait(500*time.Millisecond), // Kafka's default; franz-go's is 5 s
-		kgo.KeepRetryableFetchErrors(),         // some are more than weather: see trouble
+		kgo.KeepRetryableFetchErrors(),         // some need handling: see noteError
 		kgo.FetchIsolationLevel(isolation),
-		kgo.KeepControlRecords(), // they take up offsets: without them every transaction would leave a gap
+		kgo.KeepControlRecords(), // markers occupy offsets, so every transaction would otherwise leave a gap
 	)
 	if f.plan.Group == "" {
 		partitions := map[int32]kgo.Offset{}
-		for p := range f.field.partitions {
+		for p := range f.topic.partitions {
 			partitions[p] = start
-			f.holdings.assigned[p] = 1
+			f.assignment.owners[p] = 1
 		}
-		return append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.field.plan.Name: partitions}))
+		return append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{f.topic.plan.Name: partitions}))
 	}
 	opts = append(opts,
 		kgo.ConsumerGroup(f.group),
-		kgo.ConsumeTopics(f.field.plan.Name),
+		kgo.ConsumeTopics(f.topic.plan.Name),
 		kgo.ConsumeResetOffset(start),
-		kgo.DisableAutoCommit(), // the members commit what they have taken, when the plan says so
+		kgo.DisableAutoCommit(), // members commit consumed offsets on the plan's schedule
 		kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, got map[string][]int32) { m.assigned(f.known(got)) }),
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) { m.revoked(f.known(gone)) }),
@@ -162,74 +162,76 @@ func (m *member) clientOpts() []kgo.Opt {
 	return opts
 }
 
-// known leaves out the partitions that the topic has got under the load. A group deals them out, too, but nothing of the run is there.
-func (f *consumeFlow) known(dealt map[string][]int32) map[string][]int32 {
+// known filters out partitions that were added during the run. The group assigns them, but the run writes nothing to
+// them.
+func (f *consumeFlow) known(assigned map[string][]int32) map[string][]int32 {
 	var list []int32
-	for _, p := range dealt[f.field.plan.Name] {
-		if p < f.field.partitions {
+	for _, p := range assigned[f.topic.plan.Name] {
+		if p < f.topic.partitions {
 			list = append(list, p)
 		} else {
-			f.field.grown.Store(true)
+			f.topic.grown.Store(true)
 		}
 	}
-	return map[string][]int32{f.field.plan.Name: list}
+	return map[string][]int32{f.topic.plan.Name: list}
 }
 
-// ready says whether every partition is held by exactly one member and every member that can hold one does, and whether every
-// partition has shown a probe, or at least some record. A member that joins later would cost a rebalance under load.
+// ready reports three conditions. assigned: every partition has exactly one owner and every member that can own one
+// does, so no late join causes a rebalance under load. probed: every partition has delivered a probe. alive: every
+// partition has delivered some record.
 func (f *consumeFlow) ready() (assigned, probed, alive bool) {
-	f.holdings.mu.Lock()
-	defer f.holdings.mu.Unlock()
-	partitions := int(f.field.partitions)
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
+	partitions := int(f.topic.partitions)
 	holders, parts := 0, 0
-	for _, n := range f.holdings.held {
+	for _, n := range f.assignment.held {
 		if n > 0 {
 			holders, parts = holders+1, parts+n
 		}
 	}
-	if f.run.opts.Segment.split() { // the others hold the rest
+	if f.run.opts.Segment.Distributed() { // other segments own the remaining partitions
 		probed, alive = true, true
-		for p := range f.holdings.assigned {
-			probed, alive = probed && f.holdings.probed[p], alive && f.holdings.seen[p]
+		for p := range f.assignment.owners {
+			probed, alive = probed && f.assignment.probed[p], alive && f.assignment.seen[p]
 		}
-		return f.holdings.whole, probed, alive
+		return f.assignment.allJoined, probed, alive
 	}
-	all := len(f.holdings.assigned) >= partitions
+	all := len(f.assignment.owners) >= partitions
 	if f.plan.Group != "" {
 		all = all && parts == partitions && holders >= min(max(f.plan.Members, 1), partitions)
 	}
-	return all, len(f.holdings.probed) >= partitions, len(f.holdings.seen) >= partitions
+	return all, len(f.assignment.probed) >= partitions, len(f.assignment.seen) >= partitions
 }
 
-// take accounts for one record of a topic's life, delivered at nowNs.
-func (f *consumeFlow) take(r *kgo.Record, life, nowNs int64, e2e *hist.Recorder) gen.Stamp {
-	stamp, first := read(f.reader, r, life)
+// deliver accounts for a record delivered at nowNs. base is the offset base of the topic's incarnation.
+func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Recorder) gen.Stamp {
+	stamp, first := read(f.reader, r, base)
 	if !f.started.Load() {
-		f.holdings.mu.Lock()
-		f.holdings.seen[r.Partition] = true
-		f.holdings.mu.Unlock()
+		f.assignment.mu.Lock()
+		f.assignment.seen[r.Partition] = true
+		f.assignment.mu.Unlock()
 	}
 	if stamp.RunID == f.run.probeID {
-		f.holdings.mu.Lock()
-		f.holdings.probed[r.Partition] = true
-		f.holdings.mu.Unlock()
+		f.assignment.mu.Lock()
+		f.assignment.probed[r.Partition] = true
+		f.assignment.mu.Unlock()
 		return stamp
 	}
 	f.delivered.Add(1)
 	f.bytes.Add(int64(len(r.Value)))
-	if first && f.limiter == nil { // a reader that is slow on purpose says nothing about the cluster
-		e2e.Record(f.run.metrics.slot(time.Duration(stamp.IntendedNs-f.run.clocks.zeroNs.Load())), time.Duration(nowNs-stamp.IntendedNs))
+	if first && f.limiter == nil { // the latency of a rate-limited consumer says nothing about the cluster
+		e2e.Record(f.run.metrics.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), time.Duration(nowNs-stamp.IntendedNs))
 	}
 	return stamp
 }
 
-// read hands a record to the ledger.
-func read(reader *ledger.Reader, r *kgo.Record, life int64) (gen.Stamp, bool) {
-	return reader.Read(r.Partition, r.Offset+life, r.Key, r.Value, stampHeader(r))
+// read passes a record to the ledger.
+func read(reader *ledger.Reader, r *kgo.Record, base int64) (gen.Stamp, bool) {
+	return reader.Read(r.Partition, r.Offset+base, r.Key, r.Value, StampHeader(r))
 }
 
-// stampHeader is the value of the header with the stamp; nil if there is none.
-func stampHeader(r *kgo.Record) (header []byte) {
+// StampHeader returns the value of a record's stamp header, or nil if it has none.
+func StampHeader(r *kgo.Record) (header []byte) {
 	for _, h := range r.Headers {
 		if h.Key == gen.StampHeader {
 			header = h.Value
@@ -241,50 +243,52 @@ func stampHeader(r *kgo.Record) (header []byte) {
 	return header
 }
 
-// troubles notes what went wrong with a fetch, and says whether the topic was made anew.
-func (f *consumeFlow) troubles(fetches kgo.Fetches) (remade bool) {
+// noteErrors records the errors of a poll and reports whether the topic was re-created.
+func (f *consumeFlow) noteErrors(fetches kgo.Fetches) (recreated bool) {
 	fetches.EachError(func(_ string, p int32, err error) {
-		remade = remade || anew(err)
-		f.trouble(p, err)
+		recreated = recreated || isRecreated(err)
+		f.noteError(p, err)
 	})
-	return remade
+	return recreated
 }
 
-// trouble notes a fetch error. A batch whose checksum does not match is corruption; the rest is weather, as the client retries.
-func (f *consumeFlow) trouble(partition int32, err error) {
-	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || kerr.IsRetriable(err) && !anew(err) && !storage(err) {
+// noteError records a fetch error. A CRC mismatch is corruption. Most retriable errors are ignored, because the client
+// retries.
+func (f *consumeFlow) noteError(partition int32, err error) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed) || kerr.IsRetriable(err) && !isRecreated(err) && !isStorageError(err) {
 		return
 	}
-	if unreadable(err) && partition >= 0 && partition < f.field.partitions {
+	if isCorruptBatch(err) && partition >= 0 && partition < f.topic.partitions {
 		f.reader.Unreadable(partition, err.Error())
 	}
-	f.holdings.mu.Lock()
-	f.holdings.lastErr = err
-	f.holdings.mu.Unlock()
-	f.run.metrics.fault(err)
+	f.assignment.mu.Lock()
+	f.assignment.lastErr = err
+	f.assignment.mu.Unlock()
+	f.run.metrics.CountError(err)
 }
 
-// unreadable says whether the client could not make sense of a batch. franz-go has no error value for it.
-func unreadable(err error) bool {
+// isCorruptBatch reports whether the client failed to decode a batch. franz-go exports no error value for this.
+func isCorruptBatch(err error) bool {
 	text := err.Error()
 	return strings.Contains(text, "encoded crc") || strings.Contains(text, "too short to allow for a crc")
 }
 
-// storage says whether a broker cannot read what it has: its disk has failed, or the log is damaged. Another copy may take over.
-func storage(err error) bool {
+// isStorageError reports whether a broker cannot read its log because of a disk failure or corruption. Another replica
+// may take over.
+func isStorageError(err error) bool {
 	return errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, kerr.CorruptMessage)
 }
 
-// stop ends the members. Stopping twice does no harm.
+// stop closes the members. It is idempotent.
 func (f *consumeFlow) stop() {
 	if f.cancel == nil {
 		return
 	}
-	f.holdings.mu.Lock()
-	ran := f.holdings.running
-	f.holdings.running = false
-	f.holdings.mu.Unlock()
-	f.cancel() // nobody joins any more
+	f.assignment.mu.Lock()
+	ran := f.assignment.running
+	f.assignment.running = false
+	f.assignment.mu.Unlock()
+	f.cancel() // prevents further joins
 	f.membership.Lock()
 	defer f.membership.Unlock()
 	leaveAll(f.members)
@@ -294,31 +298,32 @@ func (f *consumeFlow) stop() {
 	}
 }
 
-// behind is the number of acknowledged records that the flow still has to see before the run is over. A flow with a rate is slow
-// on purpose: nobody waits for it.
+// behind returns the number of acknowledged records that the flow must still consume before the run can end. The run
+// does not wait for a rate-limited flow.
 func (f *consumeFlow) behind() int64 {
 	if f.limiter != nil {
 		return 0
 	}
-	if f.run.course.alone() {
+	if f.run.schedule.ConsumeOnly() {
 		return f.backlog()
 	}
-	if f.run.opts.Segment.split() {
-		return f.left()
+	if f.run.opts.Segment.Distributed() {
+		return f.segmentBacklog()
 	}
 	if f.process != nil {
-		return f.reader.Behind() + f.process.left()
+		return f.reader.Behind() + f.process.uncommitted()
 	}
 	return f.reader.Behind()
 }
 
-// left is how many offsets the members of this segment have still to read, and notes the partitions that they have read to their ends.
-func (f *consumeFlow) left() (n int64) {
-	before := f.takenOver()
-	f.holdings.mu.Lock()
-	defer f.holdings.mu.Unlock()
-	for p := range f.holdings.assigned {
-		rest := max(f.field.ends.high[p].Load()-max(f.reader.Position(p), f.from[p], before[p]), 0)
+// segmentBacklog returns how many offsets this segment's members have yet to read. It marks fully read partitions as
+// complete.
+func (f *consumeFlow) segmentBacklog() (n int64) {
+	before := f.committedOffsets()
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
+	for p := range f.assignment.owners {
+		rest := max(f.topic.ends.high[p].Load()-max(f.reader.Position(p), f.from[p], before[p]), 0)
 		if n += rest; rest == 0 {
 			f.reader.Complete(p)
 		}
@@ -326,8 +331,9 @@ func (f *consumeFlow) left() (n int64) {
 	return n
 }
 
-// takenOver is where the members began to read partitions that those of other segments had before: what lies in front is theirs.
-func (f *consumeFlow) takenOver() map[int32]int64 {
+// committedOffsets returns the offsets from which the members resumed. Members in other segments consumed the records
+// before them.
+func (f *consumeFlow) committedOffsets() map[int32]int64 {
 	f.membership.Lock()
 	defer f.membership.Unlock()
 	at := map[int32]int64{}
@@ -335,25 +341,26 @@ func (f *consumeFlow) takenOver() map[int32]int64 {
 		if f.plan.Group == "" {
 			break
 		}
-		for p, o := range m.client.CommittedOffsets()[f.field.plan.Name] {
-			at[p] = max(at[p], o.Offset+f.field.life.Load())
+		for p, o := range m.client.CommittedOffsets()[f.topic.plan.Name] {
+			at[p] = max(at[p], o.Offset+f.topic.base.Load())
 		}
 	}
 	return at
 }
 
-// lookAround asks whether the members of all segments are there. Their partitions are dealt out anew until then.
-func (f *consumeFlow) lookAround(ctx context.Context) {
-	if !f.run.opts.Segment.split() {
+// checkAllJoined checks whether the members of all segments have joined. Until then the group keeps rebalancing.
+func (f *consumeFlow) checkAllJoined(ctx context.Context) {
+	if !f.run.opts.Segment.Distributed() {
 		return
 	}
-	whole := f.group == "" || len(membersOf(ctx, f.run.admin, []string{f.group})[f.group]) >= f.total
-	f.holdings.mu.Lock()
-	f.holdings.whole = whole
-	f.holdings.mu.Unlock()
+	whole := f.group == "" || len(GroupMembers(ctx, f.run.admin, []string{f.group})[f.group]) >= f.total
+	f.assignment.mu.Lock()
+	f.assignment.allJoined = whole
+	f.assignment.mu.Unlock()
 }
 
-// checkProtocol makes sure that a group runs by the protocol that the script asks for: the client falls back without a word.
+// checkProtocol verifies that the group uses the protocol that the script asks for, because the client falls back
+// silently.
 func (f *consumeFlow) checkProtocol(ctx context.Context) error {
 	if f.plan.Group == "" || f.plan.Protocol != "consumer" {
 		return nil
@@ -363,19 +370,19 @@ func (f *consumeFlow) checkProtocol(ctx context.Context) error {
 		err = described[f.group].Err
 	}
 	if err != nil {
-		return fmt.Errorf(`%w: the cluster runs %s by the classic protocol, not by KIP-848 (%w): use a cluster that knows it, or protocol = "classic"`,
+		return fmt.Errorf(`%w: the cluster runs %s with the classic protocol, not KIP-848 (%w): use a cluster that supports KIP-848, or set protocol = "classic"`,
 			ErrUnreachable, f.name(), err)
 	}
 	return nil
 }
 
-// produces says whether the scenario writes to the topic.
-func (p *probing) produces(f *field) bool {
+// produces reports whether the scenario writes to the topic.
+func (p *prober) produces(f *topicState) bool {
 	if p.plan.Processed(f.plan.Name) {
 		return true
 	}
 	for _, sh := range p.shards {
-		if sh.field == f {
+		if sh.topic == f {
 			return true
 		}
 	}

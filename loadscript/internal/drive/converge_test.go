@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// Readers that catch up have caught up, also while nobody can say where a partition ends.
+// The drain converges when the consumers catch up, even while end offsets are unavailable.
 func TestConvergesWithoutKnowingTheEnds(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {

@@ -9,51 +9,52 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// course is what the load follows: the plan's stages, and how executors, a warm-up and an interruption change them on the way.
-type course struct {
-	plan    *plan.Scenario // its stages and warm-up follow what the run does: see reshape
-	asked   *plan.Scenario // as the script wrote it
-	segment Segment        // whose part of the load this is
-	shape   atomic.Pointer[shape]
-	cutAt   time.Duration // when the stages were left before their end; 0: they were not
+// Schedule holds the stages that a scenario follows. It starts as the plan's stages; an executor, a warm-up or an
+// interruption changes it during the run.
+type Schedule struct {
+	Plan      *plan.Scenario // a copy whose stages and warm-up follow the run: see SetStages
+	Script    *plan.Scenario // as the script defined it
+	Segment   Segment        // this generator's share of the load
+	layout    atomic.Pointer[layout]
+	StoppedAt time.Duration // when the load stopped early; 0 if it did not
 }
 
-// newCourse lays the course of a scenario as the script wrote it.
-func newCourse(asked *plan.Scenario, segment Segment) *course {
-	sc := *asked
-	c := &course{plan: &sc, asked: asked, segment: segment}
-	c.lay()
+// NewSchedule returns the schedule of a scenario. It does not modify the scenario.
+func NewSchedule(script *plan.Scenario, segment Segment) *Schedule {
+	sc := *script
+	c := &Schedule{Plan: &sc, Script: script, Segment: segment}
+	c.addImplicitStages()
 	return c
 }
 
-// shape is what a moment is worth: the part of the schedule that consumers, too, must know while it changes.
-type shape struct {
+// layout is the part of the schedule that consumers read while it changes.
+type layout struct {
 	stages []plan.Stage
 	warmup time.Duration
 }
 
-// openEnd is the length of a stage whose end nobody knows.
-const openEnd = plan.MaxDuration
+// OpenEnded is the duration of a stage whose end is not known in advance.
+const OpenEnded = plan.MaxDuration
 
-// always is a warm-up that has not ended yet.
-const always = time.Duration(1<<63 - 1)
+// EndlessWarmup is the duration of a warm-up that has not ended yet.
+const EndlessWarmup = time.Duration(1<<63 - 1)
 
-// reshape sets the stages and the warm-up. The meter and the pacers must not be running; consumers may.
-func (c *course) reshape(stages []plan.Stage, warmup time.Duration) {
-	c.plan.Stages, c.plan.Warmup = stages, warmup
-	c.shape.Store(&shape{stages, warmup})
+// SetStages replaces the stages and the warm-up. Consumers may be running; the sampler and the pacers must not be.
+func (c *Schedule) SetStages(stages []plan.Stage, warmup time.Duration) {
+	c.Plan.Stages, c.Plan.Warmup = stages, warmup
+	c.layout.Store(&layout{stages, warmup})
 }
 
-// lay gives stages to what has none: one named after the executor, and one for a warm-up of unknown length.
-func (c *course) lay() {
-	sc := c.plan
+// addImplicitStages adds a stage for an executor, and one for a warm-up of unknown length.
+func (c *Schedule) addImplicitStages() {
+	sc := c.Plan
 	stages, warmup := sc.Stages, sc.Warmup
 	if e := sc.Executor; e != nil {
 		stage := plan.Stage{Kind: "hold", Name: e.Kind, Pos: e.Pos, Duration: e.Duration}
-		if e.Kind == recordsKind {
-			stage.Duration = openEnd
+		if e.Kind == ExecutorRecords {
+			stage.Duration = OpenEnded
 		}
-		if e.Kind == findMaxRate {
+		if e.Kind == ExecutorFindMaxRate {
 			stage.Duration, stage.From, stage.To = e.Hold, e.StartRate, e.StartRate
 			sc.Thresholds = slices.Concat(e.SLO, sc.Thresholds)
 		}
@@ -62,96 +63,96 @@ func (c *course) lay() {
 	if sc.Steady != nil && len(stages) > 0 {
 		first := plan.RateAt(stages, 0)
 		stages = slices.Concat([]plan.Stage{{Kind: "hold", Name: "warm-up", Pos: sc.Steady.Pos, Duration: sc.Steady.Timeout, From: first, To: first}}, stages)
-		warmup = always
+		warmup = EndlessWarmup
 	}
-	c.reshape(stages, warmup)
+	c.SetStages(stages, warmup)
 }
 
-// closed says whether load follows the answers instead of a schedule.
-func (c *course) closed() bool {
-	return c.plan.Executor != nil && c.plan.Executor.Kind != findMaxRate
+// Closed reports whether the scenario is a closed model, in which responses rather than a schedule pace the load.
+func (c *Schedule) Closed() bool {
+	return c.Plan.Executor != nil && c.Plan.Executor.Kind != ExecutorFindMaxRate
 }
 
-// window is how many records of a closed model are on their way at most: those of this segment, if the run has several.
-func (c *course) window() int {
-	if !c.closed() {
+// Concurrency returns this segment's limit on records in flight in a closed model, and 0 in an open model.
+func (c *Schedule) Concurrency() int {
+	if !c.Closed() {
 		return 0
 	}
-	return c.segment.deal(c.wholeWindow())
+	return c.Segment.Count(c.totalConcurrency())
 }
 
-func (c *course) wholeWindow() int {
-	e := c.plan.Executor
+func (c *Schedule) totalConcurrency() int {
+	e := c.Plan.Executor
 	switch {
-	case e.Kind == clientsKind:
+	case e.Kind == ExecutorClients:
 		return max(e.Clients, 1)
 	case e.InFlight > 0:
 		return e.InFlight
-	case c.plan.MaxInFlight > 0:
-		return c.plan.MaxInFlight
+	case c.Plan.MaxInFlight > 0:
+		return c.Plan.MaxInFlight
 	default:
-		return defaultWindow
+		return defaultConcurrency
 	}
 }
 
-// alone says whether the scenario has consumers and no producers.
-func (c *course) alone() bool { return len(c.plan.Produce) == 0 }
+// ConsumeOnly reports whether the scenario has no producers.
+func (c *Schedule) ConsumeOnly() bool { return len(c.Plan.Produce) == 0 }
 
-// window is the measured part of the schedule, [from, to), in time.
-type window struct{ from, to time.Duration }
+// Window is the interval [From, To) on the load clock.
+type Window struct{ From, To time.Duration }
 
-func (c *course) whole() window { return window{c.plan.Warmup, c.plan.Duration()} }
+func (c *Schedule) Measured() Window { return Window{c.Plan.Warmup, c.Plan.Duration()} }
 
-// stage is the window of a stage, without the warm-up.
-func (c *course) stage(i int) window {
+// Stage returns the window of stage i, excluding the warm-up.
+func (c *Schedule) Stage(i int) Window {
 	var at time.Duration
-	for _, st := range c.plan.Stages[:i] {
+	for _, st := range c.Plan.Stages[:i] {
 		at += st.Duration
 	}
-	return window{max(at, min(c.plan.Warmup, at+c.plan.Stages[i].Duration)), at + c.plan.Stages[i].Duration}
+	return Window{max(at, min(c.Plan.Warmup, at+c.Plan.Stages[i].Duration)), at + c.Plan.Stages[i].Duration}
 }
 
-// clip leaves out what a run that was stopped did not come to.
-func (c *course) clip(w window) window {
-	if c.cutAt > 0 {
-		w.from, w.to = min(w.from, c.cutAt), min(w.to, c.cutAt)
+// Clip removes the part of w that lies after an early stop.
+func (c *Schedule) Clip(w Window) Window {
+	if c.StoppedAt > 0 {
+		w.From, w.To = min(w.From, c.StoppedAt), min(w.To, c.StoppedAt)
 	}
 	return w
 }
 
-// offeredRate is the plan's mean rate over the window, as far as the run got.
-func (c *course) offeredRate(r *report.Scenario, w window) float64 {
+// OfferedRate returns the mean planned rate over the part of w that the run reached.
+func (c *Schedule) OfferedRate(r *report.Scenario, w Window) float64 {
 	if n := len(r.Series); n > 0 {
-		w.to = min(w.to, time.Duration(r.Series[n-1].TNs))
+		w.To = min(w.To, time.Duration(r.Series[n-1].TNs))
 	}
-	if w.to <= w.from {
+	if w.To <= w.From {
 		return 0
 	}
-	return (plan.CumulativeRecords(c.plan.Stages, w.to) - plan.CumulativeRecords(c.plan.Stages, w.from)) / (w.to - w.from).Seconds() * c.segment.part()
+	return (plan.CumulativeRecords(c.Plan.Stages, w.To) - plan.CumulativeRecords(c.Plan.Stages, w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
 }
 
-// offeredTo is the mean rate at which the plan sends to a topic in the window; 0 for load that follows no schedule.
-func (c *course) offeredTo(topic string, w window) (rate float64) {
-	if c.plan.Executor != nil || w.to <= w.from {
+// TopicRate returns the mean planned rate of a topic over w, or 0 if an executor drives the load.
+func (c *Schedule) TopicRate(topic string, w Window) (rate float64) {
+	if c.Plan.Executor != nil || w.To <= w.From {
 		return 0
 	}
-	for i, f := range c.plan.Produce {
+	for i, f := range c.Plan.Produce {
 		if f.Topic.Name == topic {
-			rate += (c.plan.FlowRecords(i, w.to) - c.plan.FlowRecords(i, w.from)) / (w.to - w.from).Seconds() * c.segment.part()
+			rate += (c.Plan.FlowRecords(i, w.To) - c.Plan.FlowRecords(i, w.From)) / (w.To - w.From).Seconds() * c.Segment.Fraction()
 		}
 	}
 	return rate
 }
 
 // fill gives the last stage, whose length is known, the rate at which it was sent.
-func (c *course) fill(stages []plan.Stage, m *meter) {
+func (c *Schedule) fill(stages []plan.Stage, m *meter) {
 	last := &stages[len(stages)-1]
 	first := 0
-	if c.plan.Steady != nil { // what was sent before counts for the warm-up
+	if c.Plan.Steady != nil { // what was sent before counts for the warm-up
 		first = 1
 	}
-	handed := m.sum(first, m.slotCount(), "").handed
+	handed := m.Sum(first, m.SlotCount(), "").Sent
 	last.From = float64(handed) / last.Duration.Seconds()
 	last.To = last.From
-	c.reshape(stages, c.plan.Warmup)
+	c.SetStages(stages, c.Plan.Warmup)
 }

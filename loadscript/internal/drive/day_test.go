@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// counting is a sink that adds up.
+// counting is a sink that counts what it receives.
 type counting struct {
 	begun, seconds, events int
 	acked, latencies       int64
@@ -36,12 +36,11 @@ func (c *counting) Second(_ string, row report.Second, latencies map[string]*his
 	c.last = row.TNs
 }
 
-// A soak of 24 hours, with all its clients, on a clock that stands still while anything runs: what the engine keeps does not grow
-// with the hours. The sink has seen every second, windows and trends were judged over all of them, and retention has taken
-// records in between without anybody calling them lost.
-func TestADayTakesNoMemory(t *testing.T) {
+// A 24-hour soak in virtual time uses constant memory. The sink sees every second, windows and trends cover all of
+// them, and records deleted by retention do not count as lost.
+func TestSoakUsesConstantMemory(t *testing.T) {
 	if testing.Short() {
-		t.Skip("a day is long, though its clock is quick")
+		t.Skip("a simulated day is too slow for -short")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		const every, day = 10 * time.Second, 24 * time.Hour
@@ -54,7 +53,8 @@ func TestADayTakesNoMemory(t *testing.T) {
 		rate := 1 / every.Seconds()
 		p := load(func(sc *plan.Scenario) {
 			sc.Produce[0].Topic.Partitions = 1
-			sc.Produce[0].Topic.Config = []plan.Config{{Name: "retention.ms", Value: "3600000"}, {Name: "segment.bytes", Value: "65536"}} // the broker in this process keeps its log in memory
+			// the mock broker keeps its log in this process's memory
+			sc.Produce[0].Topic.Config = []plan.Config{{Name: "retention.ms", Value: "3600000"}, {Name: "segment.bytes", Value: "65536"}}
 			sc.Produce[0].Producers = 1
 			sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: day, From: rate, To: rate}}
 			sc.Thresholds = []plan.Threshold{
@@ -66,7 +66,7 @@ func TestADayTakesNoMemory(t *testing.T) {
 		heaps := map[time.Duration]int64{}
 		hours := time.Duration(0)
 		opts := Options{
-			Virtual: true, Alone: true,
+			Virtual: true, Dedicated: true,
 			Brokers: b.ListenAddrs(), Dial: network.DialContext, LagFloor: time.Hour, CPUShare: 100, Sink: sink, Note: t.Logf,
 			Progress: func(s report.Snapshot) {
 				if h := s.Elapsed / time.Hour; h > hours {
@@ -90,7 +90,7 @@ func TestADayTakesNoMemory(t *testing.T) {
 		if sink.begun != 1 || sink.seconds < int((day-every)/time.Second) || sink.acked != records || sink.latencies != records || sink.events == 0 {
 			t.Errorf("the sink saw %+v", sink)
 		}
-		if len(sc.Series) > maxRows || len(sc.Heat.Columns) > heatColumns {
+		if len(sc.Series) > MaxRows || len(sc.Heat.Columns) > MaxHeatmapColumns {
 			t.Errorf("%d rows, %d columns", len(sc.Series), len(sc.Heat.Columns))
 		}
 		if th := sc.Thresholds[0]; !th.Pass || th.Shown[:5] != "1,440" {

@@ -11,15 +11,15 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// describe fills in what is known before the first record.
-func describe(c *course, topics map[string]*field) report.Scenario {
+// Describe returns a scenario's report with the fields that are known before the first record. topics may be nil.
+func Describe(c *Schedule, topics map[string]*topicState) report.Scenario {
 	r := report.Scenario{
-		Name: c.plan.Name, Seed: c.plan.Seed, WarmupNs: int64(c.plan.Warmup), Config: config(c.asked, topics),
-		// Lists of results.json are empty rather than null.
+		Name: c.Plan.Name, Seed: c.Plan.Seed, WarmupNs: int64(c.Plan.Warmup), Config: config(c.Script, topics),
+		// Lists in results.json are empty rather than null.
 		Flows: []string{}, Stages: []report.Stage{}, Metrics: []report.Metric{}, Ledger: []ledger.Verdict{}, Invariants: []report.Invariant{},
 		Thresholds: []report.Threshold{}, Series: []report.Second{}, Curves: []report.Curve{}, Validity: report.Validity{Findings: []report.Finding{}},
 	}
-	for _, f := range c.plan.Produce {
+	for _, f := range c.Plan.Produce {
 		text := fmt.Sprintf("produce %s: %s, %s, keys %s, acks=%s, idempotent=%t, compression %s, linger %s",
 			f.Topic.Name, producersText(f), valueText(f.Value), keyText(f.Key), f.Acks,
 			f.Idempotent, f.Compression, plan.FormatDuration(f.Linger))
@@ -31,16 +31,16 @@ func describe(c *course, topics map[string]*field) report.Scenario {
 		}
 		r.Flows = append(r.Flows, text)
 	}
-	for _, f := range c.plan.Consume {
+	for _, f := range c.Plan.Consume {
 		if f.Process != nil {
 			r.Flows = append(r.Flows, processText(&f))
 			continue
 		}
-		who := "direct reader"
+		reader := "direct reader"
 		if f.Group != "" {
-			who = fmt.Sprintf("group %s, %s", f.Group, plural(max(f.Members, 1), "member"))
+			reader = fmt.Sprintf("group %s, %s", f.Group, plural(max(f.Members, 1), "member"))
 		}
-		text := fmt.Sprintf("consume %s: %s, from %s, %s", f.Topic.Name, who, f.Start, f.Isolation)
+		text := fmt.Sprintf("consume %s: %s, from %s, %s", f.Topic.Name, reader, f.Start, f.Isolation)
 		if f.ThinkTime > 0 {
 			text += ", think time " + plan.FormatDuration(f.ThinkTime)
 		}
@@ -61,11 +61,11 @@ func describe(c *course, topics map[string]*field) report.Scenario {
 		r.Flows = append(r.Flows, text)
 	}
 	var at time.Duration
-	for _, st := range c.plan.Stages {
+	for _, st := range c.Plan.Stages {
 		r.Stages = append(r.Stages, report.Stage{Name: st.Name, StartNs: int64(at), EndNs: int64(at + st.Duration), From: st.From, To: st.To})
 		at += st.Duration
 	}
-	for _, w := range c.plan.Watch {
+	for _, w := range c.Plan.Watch {
 		text := "watch group " + w.Group
 		if w.Topic != "" {
 			text += " in topic " + w.Topic
@@ -75,20 +75,20 @@ func describe(c *course, topics map[string]*field) report.Scenario {
 	return r
 }
 
-// config is the scenario as the script wrote it, with its topics as they are.
-func config(asked *plan.Scenario, topics map[string]*field) plan.Scenario {
-	c := *asked
+// config returns the scenario as the script defined it, with the actual settings of its topics.
+func config(script *plan.Scenario, topics map[string]*topicState) plan.Scenario {
+	c := *script
 	c.Produce, c.Consume = slices.Clone(c.Produce), slices.Clone(c.Consume)
 	for i := range c.Produce {
-		c.Produce[i].Topic = asItIs(c.Produce[i].Topic, topics[c.Produce[i].Topic.Name])
+		c.Produce[i].Topic = actualTopic(c.Produce[i].Topic, topics[c.Produce[i].Topic.Name])
 	}
 	for i := range c.Consume {
-		c.Consume[i].Topic = asItIs(c.Consume[i].Topic, topics[c.Consume[i].Topic.Name])
+		c.Consume[i].Topic = actualTopic(c.Consume[i].Topic, topics[c.Consume[i].Topic.Name])
 	}
 	return c
 }
 
-// producersText says how many there are, and their rate if it is one of their own.
+// producersText describes a flow's producers, with their rate if the flow has its own.
 func producersText(f plan.Produce) string {
 	text := plural(max(f.Producers, 1), "producer")
 	if f.Rate > 0 {

@@ -10,117 +10,118 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// drain waits, after the last stage, until everything that was offered is answered and seen.
-type drain struct {
-	plan     *plan.Scenario
-	opts     Options
-	fixtures *fixtures
-	clocks   *clocks
-	fields   map[string]*field
-	readers  readers
-	flight   *flight
-	meter    *meter
-	book     *logbook
+// drainer waits after the last stage until every record is acknowledged and consumed.
+type drainer struct {
+	plan      *plan.Scenario
+	opts      Options
+	fixtures  *Fixtures
+	clocks    *Clocks
+	topics    map[string]*topicState
+	consumers consumers
+	inFlight  *inFlight
+	meter     *meter
+	outcome   *logbook
 }
 
-// newDrain is one for a scenario whose clients are open.
-func newDrain(s *scenario) *drain {
-	return &drain{
-		plan: s.plan, opts: s.opts, fixtures: s.fixtures, clocks: s.clocks, fields: s.fields, readers: s.readers, flight: s.flight, meter: s.meter, book: s.book,
+// newDrainer requires that the scenario's clients are open.
+func newDrainer(s *scenario) *drainer {
+	return &drainer{
+		plan: s.plan, opts: s.opts, fixtures: s.fixtures, clocks: s.clocks, topics: s.topics, consumers: s.consumers, inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
 	}
 }
 
-// grace is how long a phase after the last stage may take: limit, or less where nobody waits for it.
-func grace(ctx context.Context, opts Options, limit time.Duration) time.Duration {
+// phaseTimeout returns the timeout of a phase after the last stage: limit, or less after an interrupt or the broker's
+// exit.
+func phaseTimeout(ctx context.Context, opts Options, limit time.Duration) time.Duration {
 	if ctx.Err() != nil || died(opts.Dead) {
-		return min(opts.Brief, limit)
+		return min(opts.Grace, limit)
 	}
 	return limit
 }
 
-// settle ends the offering and waits until every record handed over has an outcome.
-func (d *drain) settle(ctx context.Context) {
+// settle enters the drain phase and waits until every sent record has an outcome.
+func (d *drainer) settle(ctx context.Context) {
 	d.meter.phase.Store("draining")
-	d.answered(ctx)
+	d.awaitOutcomes(ctx)
 }
 
-// answered waits until every record handed over has an outcome.
-func (d *drain) answered(ctx context.Context) {
-	end := time.Now().Add(grace(ctx, d.opts, d.plan.Drain))
-	for d.flight.records.Load() > 0 && time.Now().Before(end) && !died(d.opts.Dead) {
+// awaitOutcomes waits until every sent record has an outcome.
+func (d *drainer) awaitOutcomes(ctx context.Context) {
+	end := time.Now().Add(phaseTimeout(ctx, d.opts, d.plan.Drain))
+	for d.inFlight.records.Load() > 0 && time.Now().Before(end) && !died(d.opts.Dead) {
 		_ = pace.Sleep(context.WithoutCancel(ctx), 5*time.Millisecond)
-		if ctx.Err() != nil && time.Until(end) > d.opts.Brief {
-			end = time.Now().Add(d.opts.Brief)
+		if ctx.Err() != nil && time.Until(end) > d.opts.Grace {
+			end = time.Now().Add(d.opts.Grace)
 		}
 	}
 }
 
-// converge waits until every reader has seen every acknowledged record and is at the end of the log.
-func (d *drain) converge(ctx context.Context) {
+// converge waits until every consumer has read every acknowledged record or has reached the log end.
+func (d *drainer) converge(ctx context.Context) {
 	begun := time.Now()
-	limit := grace(ctx, d.opts, d.plan.Drain)
-	if d.flight.records.Load() > 0 { // settle has waited that long already
-		limit = min(limit, d.opts.Brief)
+	limit := phaseTimeout(ctx, d.opts, d.plan.Drain)
+	if d.inFlight.records.Load() > 0 { // settle has already used up the timeout
+		limit = min(limit, d.opts.Grace)
 	}
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	if ctx.Err() == nil {
-		defer context.AfterFunc(ctx, func() { time.AfterFunc(d.opts.Brief, cancel) })()
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(d.opts.Grace, cancel) })()
 	}
 	var behind int64
-	asked := time.Now()
+	checked := time.Now()
 	for {
-		if behind = d.readers.behind(); behind == 0 && d.flight.records.Load() == 0 {
+		if behind = d.consumers.behind(); behind == 0 && d.inFlight.records.Load() == 0 {
 			break
 		}
-		if d.flight.records.Load() == 0 && time.Since(asked) >= time.Second {
-			if d.readers.atEnd(work) {
-				behind = 0 // what they miss is lost, and does not come however long they wait: the audit finds it
+		if d.inFlight.records.Load() == 0 && time.Since(checked) >= time.Second {
+			if d.consumers.atEnd(work) {
+				behind = 0 // the missing records are lost, so waiting is pointless; the verifier reports them
 				break
 			}
-			asked = time.Now()
+			checked = time.Now()
 		}
 		if died(d.opts.Dead) || pace.Sleep(work, 20*time.Millisecond) != nil {
 			break
 		}
 	}
-	d.book.drain.TookNs = int64(d.clocks.load.Now() - d.plan.Duration())
-	if took := int64(time.Since(begun)); d.book.drain.TookNs < took { // interrupted: the stages were cut short
-		d.book.drain.TookNs = took
+	d.outcome.drain.TookNs = int64(d.clocks.Load.Now() - d.plan.Duration())
+	if took := int64(time.Since(begun)); d.outcome.drain.TookNs < took { // an interrupt cut the stages short
+		d.outcome.drain.TookNs = took
 	}
-	d.book.drain.Converged = behind == 0 && d.flight.records.Load() == 0
+	d.outcome.drain.Converged = behind == 0 && d.inFlight.records.Load() == 0
 	switch {
-	case d.flight.records.Load() > 0:
-		d.book.drain.Detail = fmt.Sprintf("%d records had no answer after %s", d.flight.records.Load(), round(time.Duration(d.book.drain.TookNs)))
+	case d.inFlight.records.Load() > 0:
+		d.outcome.drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(), roundTime(time.Duration(d.outcome.drain.TookNs)))
 	case behind > 0:
-		d.book.drain.Detail = fmt.Sprintf("readers were still %d records behind after %s", behind, round(time.Duration(d.book.drain.TookNs)))
+		d.outcome.drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind, roundTime(time.Duration(d.outcome.drain.TookNs)))
 	}
 }
 
-// convergeTogether waits until the records of all segments are answered, until they are delivered here, and until they are everywhere: whoever
-// left a group earlier would have its partitions dealt out anew.
-func (d *drain) convergeTogether(ctx context.Context) {
-	limit := grace(ctx, d.opts, d.plan.Drain)
-	meeting := newMeeting(d.fixtures, d.plan)
-	meet := func(what string, step int) {
-		missing, err := meeting.await(ctx, step, d.clocks.agreed, limit)
+// convergeSegments waits until all segments have their responses, then for the local consumers, then for those of all
+// segments. A member that left its group earlier would cause a rebalance.
+func (d *drainer) convergeSegments(ctx context.Context) {
+	limit := phaseTimeout(ctx, d.opts, d.plan.Drain)
+	barrier := newMeeting(d.fixtures, d.plan)
+	await := func(what string, step int) {
+		missing, err := barrier.Await(ctx, step, d.clocks.Agreed, limit)
 		if err != nil {
-			d.book.notes = append(d.book.notes, err.Error())
+			d.outcome.notes = append(d.outcome.notes, err.Error())
 		}
 		if len(missing) > 0 {
-			d.book.findings = append(d.book.findings, report.Finding{Name: "all segments " + what, Required: "within " + plan.FormatDuration(limit), Measured: fmt.Sprintf("not %v", missing)})
+			d.outcome.findings = append(d.outcome.findings, report.Finding{Name: "all segments " + what, Required: "within " + plan.FormatDuration(limit), Measured: fmt.Sprintf("not %v", missing)})
 		}
 	}
-	meet("have their answers", stepAnswered)
+	await("have their responses", StepAcked)
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
-	for _, f := range d.fields {
-		if ends, err := endsOf(work, d.fixtures.admin, f.plan.Name, f.partitions); err == nil {
+	for _, f := range d.topics {
+		if ends, err := EndOffsets(work, d.fixtures.admin, f.plan.Name, f.partitions); err == nil {
 			for p, end := range ends {
-				f.ends.high[p].Store(max(f.life.Load()+end, f.ends.high[p].Load()))
+				f.ends.high[p].Store(max(f.base.Load()+end, f.ends.high[p].Load()))
 			}
 		}
 	}
 	d.converge(ctx)
-	meet("have read everything", stepDelivered)
+	await("have read everything", StepDelivered)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// all is every invariant.
+// all lists the invariants that every scenario can verify.
 var all = []plan.Invariant{plan.NoLoss, plan.NoDuplicates, plan.InOrder, plan.NoCorruption}
 
 // load is a small scenario: one flow into "orders", 1,500 records in 1.5 s.
@@ -53,8 +53,8 @@ func withGroup(members int) func(*plan.Scenario) {
 	}
 }
 
-// runDuring is Run with something that happens when the load has flowed for so long. It returns when that is over, too. On a real clock the load
-// may be over before: see virtual.
+// runDuring calls Run, and calls happens after the load has run for the given time. It waits for both. In real time the
+// load may end first: see virtual.
 func runDuring(t *testing.T, opts Options, p *plan.Plan, after time.Duration, happens func()) *report.Results {
 	t.Helper()
 	d := &during{ctx: t.Context(), after: after, happens: happens}
@@ -63,7 +63,7 @@ func runDuring(t *testing.T, opts Options, p *plan.Plan, after time.Duration, ha
 	return Run(t.Context(), p, opts)
 }
 
-// during is a sink that has something happen.
+// during is a sink that calls a function some time after the load starts.
 type during struct {
 	ctx     context.Context
 	after   time.Duration
@@ -83,7 +83,7 @@ func (d *during) End(string)                                               {}
 func (d *during) Event(string, report.Event)                               {}
 func (d *during) Second(string, report.Second, map[string]*hist.Histogram) {}
 
-// expect fails unless the run ended with the code; it prints the reasons.
+// expect fails the test unless the run ended with the exit code.
 func expect(t *testing.T, res *report.Results, code plan.ExitCode) {
 	t.Helper()
 	if res.Verdict.ExitCode != int(code) {
@@ -185,7 +185,7 @@ func TestEveryKindOfFlow(t *testing.T) {
 	}
 }
 
-// With acks=0 nobody confirms anything: every outcome is unknown, and what is missing is no loss.
+// With acks=0 every outcome is unknown, so a missing record is not a loss.
 func TestAcksZeroConfirmsNothing(t *testing.T) {
 	t.Parallel()
 	p := load(func(sc *plan.Scenario) {
@@ -199,10 +199,10 @@ func TestAcksZeroConfirmsNothing(t *testing.T) {
 	}
 }
 
-// How many of the records without confirmation are there is said by the log, and not by a reader that has not got to its end.
+// The count of unconfirmed records that arrived comes from the log, not from a consumer that is still behind.
 func TestAcksZeroWithASlowReader(t *testing.T) {
 	t.Parallel()
-	res := runVirtual(t, load(withGroup(1), plain, func(sc *plan.Scenario) {
+	res := runVirtual(t, load(withGroup(1), nonIdempotent, func(sc *plan.Scenario) {
 		sc.Produce[0].Acks, sc.Verify = "0", []plan.Invariant{plan.NoCorruption}
 		sc.Consume[0].Rate = 50
 	}))
@@ -231,7 +231,7 @@ func TestScenariosShareATopic(t *testing.T) {
 	})
 }
 
-// A topic that was there before keeps its records, and stays (D5).
+// An existing topic keeps its records and is not deleted (D5).
 func TestExistingTopicStays(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -263,51 +263,50 @@ func TestExistingTopicStays(t *testing.T) {
 	})
 }
 
-// Who has to read first what the topic held before is not waited for, where that is the load, or longer than there is time; who
-// reads nothing is.
+// Preparation waits for a consumer that reads nothing. It does not wait long for one that is reading a backlog.
 func TestReadersThatAreBehind(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		backlog, limited, alive bool
-		patient                 bool // there is time
+		waiting                 bool // the context has not expired
 		notes                   int
 		want                    string
 	}{
 		"there is no time left":     {alive: true, notes: 1},
-		"the load is the backlog":   {alive: true, patient: true, backlog: true, notes: 1},
-		"it is slow on purpose":     {alive: true, patient: true, limited: true},
+		"the load is the backlog":   {alive: true, waiting: true, backlog: true, notes: 1},
+		"it is slow on purpose":     {alive: true, waiting: true, limited: true},
 		"it reads nothing":          {want: "a probe record was not seen by group g"},
 		"it reads nothing, limited": {limited: true, backlog: true, want: "a probe record was not seen by group g"},
 	} {
 		sc := load().Scenarios[0]
 		sc.Backlog = c.backlog
-		f := &field{partitions: 2}
-		r := &consumeFlow{plan: &plan.Consume{Group: "g"}, field: f, holdings: holdings{seen: map[int32]bool{0: true}}}
-		if r.holdings.seen[1] = c.alive; !c.alive {
-			delete(r.holdings.seen, 1)
+		f := &topicState{partitions: 2}
+		r := &consumeFlow{plan: &plan.Consume{Group: "g"}, topic: f, assignment: assignment{seen: map[int32]bool{0: true}}}
+		if r.assignment.seen[1] = c.alive; !c.alive {
+			delete(r.assignment.seen, 1)
 		}
 		if c.limited {
 			r.limiter = &limiter{every: 1}
 		}
-		ctx, cancel := newPatience(t.Context(), time.Hour, nil)
-		if !c.patient {
+		ctx, cancel := NewIdleContext(t.Context(), time.Hour, nil)
+		if !c.waiting {
 			cancel()
 		}
-		s := &scenario{execution: &execution{plan: &sc}, book: &logbook{}, readers: []*consumeFlow{r}, shards: []*shard{{field: f}}}
+		s := &scenario{execution: &execution{plan: &sc}, outcome: &logbook{}, consumers: []*consumeFlow{r}, shards: []*shard{{topic: f}}}
 		r.run = s.execution
-		err := (&probing{s.plan, s.shards, s.readers, s.book}).run(ctx)
+		err := (&prober{s.plan, s.shards, s.consumers, s.outcome}).run(ctx)
 		cancel()
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		if len(s.book.notes) != c.notes || r.started.Load() != (err == nil) {
-			t.Errorf("%s: notes %q, started %v", name, s.book.notes, r.started.Load())
+		if len(s.outcome.notes) != c.notes || r.started.Load() != (err == nil) {
+			t.Errorf("%s: notes %q, started %v", name, s.outcome.notes, r.started.Load())
 		}
 	}
 }
 
-// Offsets that a group committed for an earlier topic of the same name point into nowhere: the group must not skip records. It goes with the
-// topic, unless it has got to somewhere in others.
+// A group's offsets for an earlier topic of the same name must not make it skip records. The group is deleted with the
+// topic, unless it has offsets in other topics.
 func TestOldCommitsOfANewTopic(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -338,8 +337,8 @@ func TestOldCommitsOfANewTopic(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, there := groups["billing"]; there != elsewhere {
-				t.Errorf("the group is there afterwards: %t; it had offsets elsewhere: %t", there, elsewhere)
+			if _, ok := groups["billing"]; ok != elsewhere {
+				t.Errorf("the group is there afterwards: %t; it had offsets elsewhere: %t", ok, elsewhere)
 			}
 		}
 	})
@@ -351,12 +350,12 @@ func TestKeepKeepsTheTopic(t *testing.T) {
 		c := fake(t)
 		expect(t, run(t, c, load(func(sc *plan.Scenario) { sc.Produce[0].Topic.Keep = true })), plan.ExitPass)
 		if c.TopicInfo("orders") == nil {
-			t.Error("the topic was to be kept")
+			t.Error("the topic was deleted despite keep")
 		}
 	})
 }
 
-func TestThresholdsAreJudged(t *testing.T) {
+func TestThresholdsAreEvaluated(t *testing.T) {
 	t.Parallel()
 	th := func(expr, metric, stat, op string, value float64, during string) plan.Threshold {
 		return plan.Threshold{Expr: expr, Metric: metric, Stat: stat, Op: op, Value: value, During: during}

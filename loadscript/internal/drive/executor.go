@@ -9,25 +9,26 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// The kinds of executor.
+// Executor kinds, as in plan.Executor.Kind.
 const (
-	clientsKind = "clients"
-	recordsKind = "records"
-	findMaxRate = "find_max_rate"
+	ExecutorClients     = "clients"
+	ExecutorRecords     = "records"
+	ExecutorFindMaxRate = "find_max_rate"
 )
 
-// defaultWindow is the number of records on their way at full speed where the script does not say: enough to fill batches of
-// a few dozen partitions, and a latency of some hundredths of a second at a million records a second.
-const defaultWindow = 20_000
+// defaultConcurrency is the number of records in flight at full speed if the script sets none. It fills the batches of
+// a few dozen partitions, at tens of milliseconds of latency for a million records a second.
+const defaultConcurrency = 20_000
 
-// deal is worker i's part of n things for of workers.
-func deal(n int64, i, of int) int64 { return n*int64(i+1)/int64(of) - n*int64(i)/int64(of) }
+// Split returns worker i's share when n items are divided evenly among the given number of workers.
+func Split(n int64, i, of int) int64 { return n*int64(i+1)/int64(of) - n*int64(i)/int64(of) }
 
-// phases runs everything from the first record to the last answer. An error means that it could not begin.
-func (s *scenario) phases(ctx context.Context) error {
+// runLoad runs the scenario from the first record to the last response. It returns an error only if the load could not
+// start.
+func (s *scenario) runLoad(ctx context.Context) error {
 	work := context.WithoutCancel(ctx)
-	s.clocks.start(s.plan.Start)
-	close(s.clocks.begun)
+	s.clocks.Start(s.plan.Start)
+	close(s.clocks.Started)
 	for _, sh := range s.shards {
 		for _, p := range sh.clients {
 			if p.txn != nil {
@@ -35,40 +36,40 @@ func (s *scenario) phases(ctx context.Context) error {
 			}
 		}
 	}
-	if s.plan.Executor != nil && s.plan.Executor.Kind == findMaxRate {
-		newSearch(s).run(ctx) // a plan has no faults then
+	if s.plan.Executor != nil && s.plan.Executor.Kind == ExecutorFindMaxRate {
+		newSearch(s).run(ctx) // a plan with find_max_rate has no faults
 		return nil
 	}
-	offering, drain := newOffering(s), newDrain(s)
+	executor, drain := newExecutor(s), newDrainer(s)
 	s.meter.rebase()
-	s.timeline.begin(s.plan.Name, time.Now())
+	s.timeline.Begin(s.plan.Name, time.Now())
 	stages, begin := s.plan.Stages, time.Duration(0)
 	if s.plan.Steady != nil {
 		stages = stages[1:]
-		begin = offering.warmUp(ctx, s.plan.Stages[:1])
+		begin = executor.warmUp(ctx, s.plan.Stages[:1])
 	}
-	heal, err := s.strike(ctx)
+	heal, err := s.injectFaults(ctx)
 	if err != nil {
 		return err
 	}
 	stop := s.meter.start(work)
-	if s.course.closed() {
-		offering.offerClosed(ctx, begin)
+	if s.schedule.Closed() {
+		executor.runClosed(ctx, begin)
 		heal()
-		if s.plan.Executor.Kind == recordsKind { // they have been sent when the last one is answered
-			drain.answered(ctx)
+		if s.plan.Executor.Kind == ExecutorRecords { // the stage lasts until the last record is acknowledged
+			drain.awaitOutcomes(ctx)
 		}
 		stop()
-		offering.measured(begin)
+		executor.recordClosedStage(begin)
 		stop = s.meter.start(work)
 	} else {
-		offering.offer(ctx, stages, begin)
-		offering.cut(ctx)
+		executor.runOpen(ctx, stages, begin)
+		executor.recordEarlyStop(ctx)
 		heal()
 	}
 	drain.settle(ctx)
-	if s.opts.Segment.split() {
-		drain.convergeTogether(ctx)
+	if s.opts.Segment.Distributed() {
+		drain.convergeSegments(ctx)
 	} else {
 		drain.converge(ctx)
 	}
@@ -79,21 +80,21 @@ func (s *scenario) phases(ctx context.Context) error {
 // modelNotes says what latencies mean where that is not plain.
 func (s *scenario) modelNotes() {
 	for _, t := range s.plan.Topics() {
-		switch f := s.fields[t.Name]; {
+		switch f := s.topics[t.Name]; {
 		case f.deleted:
-			s.book.notes = append(s.book.notes, "topic "+t.Name+" was deleted under the load: all that it held is gone")
-		case f.life.Load() > 0:
-			s.book.notes = append(s.book.notes, "topic "+t.Name+" was deleted and made anew under the load: what it held before is gone")
+			s.outcome.notes = append(s.outcome.notes, "topic "+t.Name+" was deleted during the run: all its records are gone")
+		case f.base.Load() > 0:
+			s.outcome.notes = append(s.outcome.notes, "topic "+t.Name+" was deleted and re-created during the run: its earlier records are gone")
 		}
-		if s.fields[t.Name].grown.Load() {
-			s.book.notes = append(s.book.notes, fmt.Sprintf("topic %s got more partitions under the load: what is in others than the first %d is neither the run's nor measured", t.Name, s.fields[t.Name].partitions))
+		if s.topics[t.Name].grown.Load() {
+			s.outcome.notes = append(s.outcome.notes, fmt.Sprintf("topic %s gained partitions during the run: only the first %d are used and measured", t.Name, s.topics[t.Name].partitions))
 		}
 	}
 	if slices.ContainsFunc(s.plan.Produce, func(f plan.Produce) bool { return f.Transaction != nil }) {
-		s.book.notes = append(s.book.notes, "a record in a transaction is acknowledged when its transaction is committed: its latency goes until then")
+		s.outcome.notes = append(s.outcome.notes, "a transactional record counts as acknowledged when its transaction commits, and its latency includes that wait")
 	}
-	if s.course.closed() {
-		s.book.notes = append(s.book.notes, fmt.Sprintf(
-			"%s is a closed model: the next record waits for an answer, so latency counts from the real send and a slow moment slows the load down with it", s.plan.Executor.Kind))
+	if s.schedule.Closed() {
+		s.outcome.notes = append(s.outcome.notes, fmt.Sprintf(
+			"%s is a closed model: each record waits for a response, so latency counts from the actual send and a slow broker slows the load down", s.plan.Executor.Kind))
 	}
 }

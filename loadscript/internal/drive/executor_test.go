@@ -37,8 +37,8 @@ func TestRecordsAreCounted(t *testing.T) {
 	}
 }
 
-// Twenty clients that think for 50 ms send less than 400 records a second, and no schedule makes them late.
-func TestClientsWaitForTheirAnswers(t *testing.T) {
+// Twenty clients with 50 ms of think time send at most 400 records a second, and have no schedule to be late for.
+func TestClientsWaitForResponses(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(under(plan.Executor{Kind: "clients", Clients: 20, Think: 50 * time.Millisecond, Duration: time.Second}), withGroup(1), newProtocol))
 	expect(t, res, plan.ExitPass)
@@ -47,11 +47,11 @@ func TestClientsWaitForTheirAnswers(t *testing.T) {
 		t.Errorf("%d records in a second, want 20 to 400", n)
 	}
 	if sc.Peaks["in_flight"] > 20 {
-		t.Errorf("%v records on their way, want 20 at most", sc.Peaks["in_flight"])
+		t.Errorf("%v records in flight, want at most 20", sc.Peaks["in_flight"])
 	}
 	for _, m := range sc.Metrics {
 		if m.Name == "produce.delay" && m.Whole.MaxNs > int64(time.Microsecond) {
-			t.Errorf("delay %+v, want none: nobody had planned a time", m.Whole)
+			t.Errorf("delay %+v, want none: a closed model has no intended times", m.Whole)
 		}
 	}
 	if !strings.Contains(strings.Join(sc.Notes, "\n"), "closed model") {
@@ -61,23 +61,23 @@ func TestClientsWaitForTheirAnswers(t *testing.T) {
 
 func TestFullSpeedKeepsItsWindow(t *testing.T) {
 	t.Parallel()
-	// It ends when records were acknowledged in a second after the warm-up.
+	// The run ends once a second after the warm-up has acknowledged records.
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	res := Run(ctx, load(under(plan.Executor{Kind: "full_speed", InFlight: 300, Duration: time.Hour}), func(sc *plan.Scenario) {
 		sc.Warmup = 200 * time.Millisecond
-	}), options(loopback(t), Options{Note: t.Logf, Brief: time.Minute, Sink: &calm{since: int64(time.Second), come: cancel}}))
+	}), options(loopback(t), Options{Note: t.Logf, Grace: time.Minute, Sink: &recoverySink{since: int64(time.Second), recovered: cancel}}))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	if sc.Totals.Acked < 300 || sc.Peaks["in_flight"] > 300 {
-		t.Errorf("%d records, %v in flight; want more than the window of 300, and never more on their way", sc.Totals.Acked, sc.Peaks["in_flight"])
+		t.Errorf("%d records, %v in flight; want at least 300 records and at most 300 in flight", sc.Totals.Acked, sc.Peaks["in_flight"])
 	}
 	if n := sc.Metrics[0].Whole.Count; n == 0 || n >= sc.Totals.Acked {
 		t.Errorf("%d of %d records measured, want those after the warm-up", n, sc.Totals.Acked)
 	}
 }
 
-// Transactions and a closed model: each client waits for the commit, so a transaction cannot be longer than there are clients.
+// In a closed model each client waits for the commit, so a transaction cannot have more records than there are clients.
 func TestClientsInTransactions(t *testing.T) {
 	t.Parallel()
 	res := run(t, loopback(t), load(under(plan.Executor{Kind: "clients", Clients: 10, Duration: 500 * time.Millisecond}), transactional(0.2)))
@@ -100,7 +100,7 @@ func TestStartPauses(t *testing.T) {
 	})
 }
 
-// The warm-up ends when the rate is steady; the stages come after it and alone are measured.
+// The warm-up ends when the rate is steady. Only the stages after it are measured.
 func TestSteadyWarmUp(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(withGroup(1), func(sc *plan.Scenario) {
@@ -126,21 +126,21 @@ func TestNeverSteadyIsInvalid(t *testing.T) {
 	}))
 	expect(t, res, plan.ExitInvalid)
 	if n := res.Scenarios[0].Metrics[0].Whole.Count; n != 1500 {
-		t.Errorf("%d records measured, want the 1,500 of the stages all the same", n)
+		t.Errorf("%d records measured, want the 1,500 of the stages", n)
 	}
 }
 
-func TestLevel(t *testing.T) {
+func TestStability(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
-	series := func(f func(i int) float64) (list []sample) {
+	series := func(f func(i int) float64) (list []point) {
 		for i := range 60 {
-			list = append(list, sample{time.Duration(i+1) * time.Second, time.Second, f(i)})
+			list = append(list, point{time.Duration(i+1) * time.Second, time.Second, f(i)})
 		}
 		return list
 	}
 	for name, c := range map[string]struct {
-		samples []sample
+		samples []point
 		over    time.Duration
 		within  float64
 		want    bool
@@ -157,50 +157,50 @@ func TestLevel(t *testing.T) {
 		"nothing happens":    {series(func(int) float64 { return 0 }), 30 * time.Second, 0.02, true},
 		"none":               {nil, time.Second, 1, false},
 	} {
-		if l := levelOf(c.samples, c.over); l.within(c.within) != c.want {
+		if l := stabilityOf(c.samples, c.over); l.within(c.within) != c.want {
 			t.Errorf("%s: %+v within %v is not %t", name, l, c.within, c.want)
 		}
 	}
 }
 
-// The search finds any bound to its tolerance, in as many steps as doubling and halving take.
-func TestBounds(t *testing.T) {
+// The search finds any limit within its tolerance, in a logarithmic number of trials.
+func TestBisection(t *testing.T) {
 	t.Parallel()
 	for _, limit := range []float64{1.5, 900, 10_000, 10_001, 123_456, 5e8} {
-		b := bounds{start: 10_000, tolerance: 0.05}
+		b := bisection{start: 10_000, tolerance: 0.05}
 		for {
 			rate, ok := b.next()
 			if !ok {
 				break
 			}
-			b.tell(rate, rate <= limit)
+			b.record(rate, rate <= limit)
 		}
 		if b.low > limit || b.low < limit*0.95 || b.high <= limit {
 			t.Errorf("limit %v: found [%v, %v)", limit, b.low, b.high)
 		}
-		if most := int(math.Abs(math.Log2(limit/10_000))) + 8; b.probes > most {
-			t.Errorf("limit %v: %d probes, want %d at most", limit, b.probes, most)
+		if most := int(math.Abs(math.Log2(limit/10_000))) + 8; b.trials > most {
+			t.Errorf("limit %v: %d probes, want %d at most", limit, b.trials, most)
 		}
 	}
-	b := bounds{start: 8, tolerance: 0.05} // nothing holds
+	b := bisection{start: 8, tolerance: 0.05} // every rate fails
 	for {
 		rate, ok := b.next()
 		if !ok {
 			break
 		}
-		b.tell(rate, false)
+		b.record(rate, false)
 	}
-	if b.low != 0 || b.probes != 4 {
+	if b.low != 0 || b.trials != 4 {
 		t.Errorf("%+v, want no rate that holds after 8, 4, 2 and 1", b)
 	}
-	b = bounds{start: plan.MaxRate, tolerance: 0.05} // everything does
-	b.tell(plan.MaxRate, true)
+	b = bisection{start: plan.MaxRate, tolerance: 0.05} // every rate passes
+	b.record(plan.MaxRate, true)
 	if _, ok := b.next(); ok {
 		t.Error("there is no rate above the largest")
 	}
 }
 
-// The limit is made up: less than 400 records a second.
+// The SLO imposes an artificial limit of 400 records a second.
 func TestFindMaxRate(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
@@ -213,7 +213,7 @@ func TestFindMaxRate(t *testing.T) {
 		for _, p := range sc.Probes {
 			held = append(held, p.Pass)
 		}
-		// 150, 300 and 600 by doubling, 450 and 375 by halving what is between: 375 to 450 is close enough.
+		// Doubling tries 150, 300 and 600; bisection tries 450 and 375, which are within the tolerance.
 		if want := []bool{true, true, false, false, true}; sc.MaxRate != 375 || !slices.Equal(held, want) {
 			t.Errorf("found %v/s; probes %+v; want 375/s, after %v", sc.MaxRate, sc.Probes, want)
 		}

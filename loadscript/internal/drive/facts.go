@@ -13,12 +13,12 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// maxBrokerSettings bounds what is kept of a cluster's configuration.
+// maxBrokerSettings limits how many broker settings the report keeps.
 const maxBrokerSettings = 300
 
-// brokerConfig is what somebody set on the brokers: not the defaults, no secrets, and once what all brokers have alike. Nil where
-// the cluster does not tell, as one that lets only administrators ask: a run is no less valid for it.
-func brokerConfig(ctx context.Context, admin *kadm.Client, ids []int32) []report.BrokerSetting {
+// BrokerConfig returns the brokers' non-default settings, without secrets. A setting that all brokers share appears
+// once. The result is nil if the cluster refuses the request, which does not invalidate a run.
+func BrokerConfig(ctx context.Context, admin *kadm.Client, ids []int32) []report.BrokerSetting {
 	described, err := admin.DescribeBrokerConfigs(ctx, ids...)
 	if err != nil {
 		return nil
@@ -27,7 +27,7 @@ func brokerConfig(ctx context.Context, admin *kadm.Client, ids []int32) []report
 	brokers := map[setting][]string{}
 	for _, r := range described {
 		for _, c := range r.Configs {
-			if r.Err != nil || c.Sensitive || c.Value == nil || *c.Value == "" || c.Source == kmsg.ConfigSourceDefaultConfig || secret(c.Key) {
+			if r.Err != nil || c.Sensitive || c.Value == nil || *c.Value == "" || c.Source == kmsg.ConfigSourceDefaultConfig || isSecret(c.Key) {
 				continue
 			}
 			s := setting{c.Key, *c.Value}
@@ -52,8 +52,8 @@ func brokerConfig(ctx context.Context, admin *kadm.Client, ids []int32) []report
 	return out[:min(len(out), maxBrokerSettings)]
 }
 
-// secret says whether a setting's name sounds as if its value were one, for brokers that do not mark them.
-func secret(name string) bool {
+// isSecret reports whether a setting's name suggests a secret, for brokers that do not mark sensitive settings.
+func isSecret(name string) bool {
 	for _, word := range []string{"password", "secret", "jaas", "credential", "private", "token"} {
 		if strings.Contains(strings.ToLower(name), word) {
 			return true

@@ -42,7 +42,7 @@ func TestBrokerConfigIsWhatWasSet(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	got := brokerConfig(t.Context(), kadm.NewClient(client), []int32{0, 1})
+	got := BrokerConfig(t.Context(), kadm.NewClient(client), []int32{0, 1})
 	if len(got) != 3 || got[0].Name != "broker.rack" || got[0].Value != "rack-0" || got[0].Broker != 0 || got[1].Broker != 1 ||
 		got[2].Name != "log.flush.interval.messages" || got[2].Value != "1" || got[2].Broker != -1 {
 		t.Errorf("%+v", got)

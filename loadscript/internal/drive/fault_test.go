@@ -17,11 +17,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// plain switches idempotence off: kfake refuses the broken sequences that some faults leave behind.
-func plain(sc *plan.Scenario) { sc.Produce[0].Idempotent = false }
+// nonIdempotent disables idempotence, because kfake rejects the sequence gaps that some injected bugs cause.
+func nonIdempotent(sc *plan.Scenario) { sc.Produce[0].Idempotent = false }
 
-// often has the records come in 50 requests or more, however many wait at once on a busy machine: brokers do their misdeeds at the fortieth.
-func often(sc *plan.Scenario) { sc.Produce[0].BatchBytes = 2000 }
+// smallBatches forces at least 50 produce requests, even on a busy machine. The mock broker misbehaves at the fortieth.
+func smallBatches(sc *plan.Scenario) { sc.Produce[0].BatchBytes = 2000 }
 
 // broken lists the invariants that a scenario violated.
 func broken(sc report.Scenario) (names []string) {
@@ -41,13 +41,13 @@ func expectBroken(t *testing.T, res *report.Results, want ...string) {
 	}
 	for _, v := range res.Scenarios[0].Invariants {
 		if v.Count > 0 && len(v.Examples) == 0 {
-			t.Errorf("%s: no example proves it", v.Name)
+			t.Errorf("%s: the violation has no example", v.Name)
 		}
 	}
 }
 
-// What each misdeed breaks, in this package's own terms; `loadscript selftest` tries them as well.
-func TestMisdeeds(t *testing.T) {
+// Each bug of the mock broker violates exactly the expected invariants. `loadscript selftest` checks the same.
+func TestBrokerBugsAreDetected(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		misdeed mock.Misdeed
@@ -72,18 +72,18 @@ func TestMisdeeds(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := load(plain, often, change)
+			p := load(nonIdempotent, smallBatches, change)
 			p.Scenarios[0].Drain = 2 * time.Second
 			expectBroken(t, runMocked(t, mock.Options{Misdeed: c.misdeed}, p), c.broken...)
 		})
 	}
 }
 
-// A leader that acknowledges alone may lose what it has acknowledged. The report says so; the run does not fail for it, nor because readers
-// wait for what is gone.
+// With acks=1 acknowledged records may be lost. The report shows the loss, but the run passes and does not wait for the
+// lost records.
 func TestLossThatIsAllowed(t *testing.T) {
 	t.Parallel()
-	p := load(plain, often, withGroup(2), func(sc *plan.Scenario) {
+	p := load(nonIdempotent, smallBatches, withGroup(2), func(sc *plan.Scenario) {
 		sc.Produce[0].Acks = "1"
 		sc.Verify = []plan.Invariant{plan.NoCorruption}
 		sc.Drain = 15 * time.Second
@@ -92,14 +92,14 @@ func TestLossThatIsAllowed(t *testing.T) {
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	if v := sc.Invariants[0]; v.Name != "no_loss" || v.Judged || v.Count == 0 || len(v.Examples) == 0 {
-		t.Errorf("%+v: want a loss that is told and not judged", v)
+		t.Errorf("%+v: want a loss that is reported but not evaluated", v)
 	}
 	if !sc.Drain.Converged {
 		t.Errorf("drain %+v", sc.Drain)
 	}
 }
 
-// A definite refusal is a failed record: an error, no loss, and no phantom as it is not there.
+// A rejected record is an error. It is neither lost nor a phantom.
 func TestRefusedRecordsAreFailed(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -109,7 +109,7 @@ func TestRefusedRecordsAreFailed(t *testing.T) {
 			Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.InvalidRecord, Count: 3,
 			When: func(kmsg.Request) bool { return seen.Add(1) > 40 },
 		})
-		p := load(plain, often)
+		p := load(nonIdempotent, smallBatches)
 		p.Scenarios[0].Thresholds = []plan.Threshold{{Expr: "errors.rate < 0.01%", Metric: "errors.rate", Op: "<", Value: 0.0001}}
 		res := run(t, c, p)
 		expect(t, res, plan.ExitThreshold)
@@ -123,10 +123,10 @@ func TestRefusedRecordsAreFailed(t *testing.T) {
 	})
 }
 
-// A load that the broker refuses in part is no pass, though the script asks for nothing; and bytes are those of what was taken.
+// Rejected records fail the run even without a threshold, and only acknowledged bytes count.
 func TestRefusedLoadIsNoPass(t *testing.T) {
 	t.Parallel()
-	p := load(plain, func(sc *plan.Scenario) {
+	p := load(nonIdempotent, func(sc *plan.Scenario) {
 		sc.Produce[0].Topic.Config = []plan.Config{{Name: "max.message.bytes", Value: "3000"}}
 		sc.Produce[0].Value = plan.Value{Kind: "bytes", Size: 1000, Sizes: &plan.Sizes{Kind: "mix", Values: []int{100, 8000}, Weights: []float64{3, 1}}}
 	})
@@ -141,8 +141,8 @@ func TestRefusedLoadIsNoPass(t *testing.T) {
 	}
 }
 
-// NOT_ENOUGH_REPLICAS_AFTER_APPEND: the record is there, the broker says it does not know. The client sends it again; without
-// idempotence that is a duplicate, with idempotence it is none.
+// After NOT_ENOUGH_REPLICAS_AFTER_APPEND the record is in the log and the client retries it. That creates a duplicate
+// only without idempotence.
 func TestRetriesWithoutIdempotenceDuplicate(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -153,7 +153,7 @@ func TestRetriesWithoutIdempotenceDuplicate(t *testing.T) {
 				Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.NotEnoughReplicasAfterAppend, Count: 1,
 				When: func(kmsg.Request) bool { return seen.Add(1) > 40 },
 			})
-			res := run(t, c, load(often, func(sc *plan.Scenario) { sc.Produce[0].Idempotent = idempotent }))
+			res := run(t, c, load(smallBatches, func(sc *plan.Scenario) { sc.Produce[0].Idempotent = idempotent }))
 			dups := res.Scenarios[0].Ledger[0].Duplicates
 			if idempotent && dups != 0 || !idempotent && dups == 0 {
 				t.Errorf("idempotent=%t: %d duplicates", idempotent, dups)
@@ -165,8 +165,8 @@ func TestRetriesWithoutIdempotenceDuplicate(t *testing.T) {
 	})
 }
 
-// A broker that freezes for a second must show in the latency from the intended time, although few records were sent to it
-// meanwhile: with an in-flight limit of 8, measuring from the real send would hide the freeze from all but eight of them.
+// A one-second broker freeze must show in the latency from the intended time. With an in-flight limit of 8, measuring
+// from the actual send would hide it from all but eight records.
 func TestCoordinatedOmission(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{Misdeed: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
@@ -182,8 +182,8 @@ func TestCoordinatedOmission(t *testing.T) {
 			t.Fatalf("totals %+v, want all 1,200 records", sc.Totals)
 		}
 		latency, service := sc.Metrics[0].Whole, sc.Metrics[1].Whole
-		// A second of 400/s was due during the freeze: a third of all records waited, evenly from 0 to 1 s. So the p90 of all is
-		// at about 700 ms; a tenth of that is enough to tell it from the eight that were in flight.
+		// A third of all records were due during the freeze and waited between 0 and 1 s, so p90 is about 700 ms. A
+		// much lower bound is enough to show that more than the eight in flight were affected.
 		if latency.P90Ns < int64(70*time.Millisecond)*3 {
 			t.Errorf("p90 from the intended time is %s: the freeze is hidden", report.FormatLatency(latency.P90Ns))
 		}
@@ -194,7 +194,7 @@ func TestCoordinatedOmission(t *testing.T) {
 			t.Errorf("pressed %d, unavailable %v: want the freeze in both", sc.Totals.Pressed, time.Duration(sc.Peaks["unavailable_ns"]))
 		}
 		for _, f := range sc.Validity.Findings {
-			if !f.Pass && f.Name == "records handed over" {
+			if !f.Pass && f.Name == "records sent" {
 				t.Errorf("the broker pushed back, and the generator is blamed: %+v", f)
 			}
 		}
@@ -253,7 +253,7 @@ func TestBrokerDiesUnderLoad(t *testing.T) {
 		dead := make(chan struct{})
 		p := load(withGroup(1), func(sc *plan.Scenario) { sc.Stages[0].Duration = time.Hour })
 		res := Run(t.Context(), p, options(c, Options{
-			Dead: dead, Brief: 300 * time.Millisecond,
+			Dead: dead, Grace: 300 * time.Millisecond,
 			Progress: func(s report.Snapshot) {
 				if s.Elapsed >= time.Second && s.Phase == "running" && !died(dead) {
 					c.Close()
@@ -278,7 +278,7 @@ func TestSlowConsumerDoesNotConverge(t *testing.T) {
 	t.Parallel()
 	p := load(withGroup(1), func(sc *plan.Scenario) {
 		sc.Consume[0].ThinkTime = 5 * time.Millisecond
-		sc.Drain = 3 * time.Second // records that are late by more are not sent
+		sc.Drain = 3 * time.Second // records later than this are dropped
 	})
 	newProtocol(&p.Scenarios[0])
 	res := runVirtual(t, p)

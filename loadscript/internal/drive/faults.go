@@ -11,9 +11,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
 
-// strike applies the scenario's faults from now on, when the first stage begins, until heal is called: that returns when
-// everything is healed.
-func (s *scenario) strike(ctx context.Context) (heal func(), err error) {
+// injectFaults starts the scenario's faults, timed from now. heal stops them and returns once all are healed.
+func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 	if len(s.plan.Faults) == 0 {
 		return func() {}, nil
 	}
@@ -21,14 +20,14 @@ func (s *scenario) strike(ctx context.Context) (heal func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	end, known := s.course.asked.Length()
+	end, known := s.schedule.Script.Length()
 	if !known {
-		end = plan.MaxDuration // the load ends when it has sent its records, and the faults with it
+		end = plan.MaxDuration // the faults end when the load has sent all its records
 	}
 	engine := fault.Engine{
-		Clock: s.clocks.load.Restart(), Seed: s.plan.Seed, Event: s.timeline.event, Control: s.opts.Control, Members: s.readers.changeMembers, Seeds: s.opts.Brokers,
+		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control, Members: s.consumers.changeMembers, Seeds: s.opts.Brokers,
 		Look: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
-			return s.fixtures.groups.lookAt(ctx, client, f)
+			return s.fixtures.Groups.FaultView(ctx, client, f)
 		},
 	}
 	for _, n := range []*proxy.Net{s.links.net, s.opts.Peers} {

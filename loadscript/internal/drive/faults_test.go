@@ -22,40 +22,40 @@ func withFaults(d time.Duration, faults ...plan.Fault) func(*plan.Scenario) {
 	}
 }
 
-// untilCalm runs a plan until its faults are over and records are acknowledged again, and ends it then as a user would: how long all that takes
-// is the machine's affair. The exit code is that of a signal if there is nothing worse to say.
-func untilCalm(t *testing.T, p *plan.Plan, opts Options) *report.Results {
+// runUntilRecovered runs a plan until its faults have ended and records are acknowledged again, however long that takes, and
+// then interrupts it. Unless something worse happens, the exit code is that of a signal.
+func runUntilRecovered(t *testing.T, p *plan.Plan, opts Options) *report.Results {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	sc := &p.Scenarios[0]
 	sc.Stages[0].Duration = time.Hour
-	opts.Sink, opts.Brief = &calm{faults: len(sc.Faults), come: cancel}, sc.Drain
+	opts.Sink, opts.Grace = &recoverySink{faults: len(sc.Faults), recovered: cancel}, sc.Drain
 	return Run(ctx, p, opts)
 }
 
-// calm is a sink that tells when it has come.
-type calm struct {
-	faults int // that are not over
-	since  int64
-	come   func()
+// recoverySink is a sink that calls come once all faults have ended and records are acknowledged.
+type recoverySink struct {
+	faults    int // not yet ended
+	since     int64
+	recovered func()
 }
 
-func (c *calm) Event(_ string, e report.Event) {
+func (c *recoverySink) Event(_ string, e report.Event) {
 	if e.Kind == "fault" && e.EndNs > 0 {
 		c.faults--
 		c.since = e.EndNs
 	}
 }
 
-func (c *calm) Second(_ string, row report.Second, _ map[string]*hist.Histogram) {
+func (c *recoverySink) Second(_ string, row report.Second, _ map[string]*hist.Histogram) {
 	if c.faults <= 0 && row.TNs-row.WidthNs >= c.since && row.Acked > 0 {
-		c.come()
+		c.recovered()
 	}
 }
 
-func (c *calm) Begin(string, time.Time) {}
-func (c *calm) End(string)              {}
+func (c *recoverySink) Begin(string, time.Time) {}
+func (c *recoverySink) End(string)              {}
 
 var everyBroker = []plan.Target{{Kind: "brokers"}}
 
@@ -69,10 +69,10 @@ func faultEvents(sc report.Scenario) (list []report.Event) {
 	return list
 }
 
-// Latency on the clients' links is in the latencies, is over when its time is, and costs no record.
+// A latency fault on the client links shows in the latencies, ends on time, and loses no record.
 func TestLatencyFault(t *testing.T) {
 	t.Parallel()
-	res := untilCalm(t, load(withGroup(1), withFaults(0,
+	res := runUntilRecovered(t, load(withGroup(1), withFaults(0,
 		plan.Fault{Kind: "latency", Targets: everyBroker, At: 300 * time.Millisecond, Duration: 600 * time.Millisecond, Delay: 60 * time.Millisecond})), options(loopback(t), Options{Note: t.Logf}))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
@@ -88,10 +88,10 @@ func TestLatencyFault(t *testing.T) {
 	}
 }
 
-// A group whose only reader is cut off reads what it has missed once it is back.
+// A group whose only member is partitioned catches up when the partition heals.
 func TestCutOffReader(t *testing.T) {
 	t.Parallel()
-	res := untilCalm(t, load(withGroup(1), withFaults(0, plan.Fault{
+	res := runUntilRecovered(t, load(withGroup(1), withFaults(0, plan.Fault{
 		Kind: "partition", Symmetric: true, At: 200 * time.Millisecond, Duration: 700 * time.Millisecond,
 		Targets: []plan.Target{{Kind: "client", Flow: "consume:orders:billing"}},
 	})), options(loopback(t), Options{Note: t.Logf}))
@@ -117,11 +117,11 @@ func TestRebalanceFault(t *testing.T) {
 		}
 	}
 	if rebalances == 0 {
-		t.Errorf("nobody noticed that a member left and came back: %+v", sc.Events)
+		t.Errorf("no rebalance after a member left and rejoined: %+v", sc.Events)
 	}
 }
 
-// A quiet stage at the end lasts as long as it says, though the last record is long gone, and what is planned in it happens.
+// An idle final stage lasts its full duration, and its faults are injected.
 func TestFaultInQuietLastStage(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(withGroup(2), withFaults(300*time.Millisecond,
@@ -138,7 +138,7 @@ func TestFaultInQuietLastStage(t *testing.T) {
 	}
 }
 
-// A fault that could not be applied makes the run invalid: what it measured is not what the script says.
+// A fault that cannot be applied invalidates the run.
 func TestFaultThatCannotBeApplied(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(withFaults(500*time.Millisecond, plan.Fault{Kind: "kill", Targets: everyBroker, At: 100 * time.Millisecond})))
@@ -148,14 +148,14 @@ func TestFaultThatCannotBeApplied(t *testing.T) {
 	}
 }
 
-// Clients of a cluster that wants TLS and a login go through proxies too: those see the frames, and TLS begins behind them.
-func TestLatencyFaultWithTLSAndLogin(t *testing.T) {
+// Network faults also work with TLS and SASL: TLS starts at the proxy.
+func TestLatencyFaultWithTLSAndSASL(t *testing.T) {
 	t.Parallel()
 	conf, roots := certified(t)
 	c := loopback(t, kfake.Superuser("SCRAM-SHA-256", "alice", "secret"), kfake.EnableSASL(), kfake.TLS(conf))
 	p := load(withGroup(1), withFaults(0,
 		plan.Fault{Kind: "latency", Targets: everyBroker, At: 200 * time.Millisecond, Duration: 500 * time.Millisecond, Delay: 30 * time.Millisecond}))
-	res := untilCalm(t, p, options(c, Options{Note: t.Logf, Security: Security{&tls.Config{RootCAs: roots}, "SCRAM-SHA-256", "alice", "secret", ""}}))
+	res := runUntilRecovered(t, p, options(c, Options{Note: t.Logf, Security: Security{&tls.Config{RootCAs: roots}, "SCRAM-SHA-256", "alice", "secret", ""}}))
 	expect(t, res, plan.ExitSignal)
 	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || !strings.Contains(e[0].Detail, "pings took from") {
 		t.Errorf("events %+v", e)

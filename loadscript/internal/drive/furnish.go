@@ -16,31 +16,32 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// atOnce is how many partitions one request creates. A broker may answer nothing else meanwhile, and a request whose answer nobody waits
-// for any more is carried out all the same: so a large topic grows in steps, and giving up leaves nothing that appears later.
-const atOnce = 200
+// partitionsPerRequest limits how many partitions one request creates. A broker may serve nothing else meanwhile, and
+// it completes a request even after the client gives up. A large topic therefore grows in steps, so that a cancelled
+// run leaves nothing that appears later.
+const partitionsPerRequest = 200
 
-// Pauses between two questions whose answer is to change: short at first, and no burden for a cluster that has much to do.
+// Bounds of the backoff between polls of the cluster's state.
 const (
-	firstPause = 50 * time.Millisecond
-	lastPause  = time.Second
+	MinBackoff = 50 * time.Millisecond
+	MaxBackoff = time.Second
 )
 
-func longer(pause time.Duration) time.Duration { return min(pause*3/2, lastPause) }
+func NextBackoff(pause time.Duration) time.Duration { return min(pause*3/2, MaxBackoff) }
 
-// topics are those that scenarios use.
+// topics creates and tracks the topics that scenarios use.
 type topics struct {
-	admin      *kadm.Client
-	brokers    int
-	created    map[string]bool // by this run, and there
-	used       map[string]bool // or in use before, since the last clean-up; value: to be kept
-	copies     map[string]int  // of the partitions of topics that were looked at
-	partitions map[string]int  // of them
+	admin       *kadm.Client
+	brokers     int
+	created     map[string]bool // created by this run and not yet deleted
+	used        map[string]bool // used since the last cleanup; true if the script keeps the topic
+	replication map[string]int  // replication factor by topic
+	partitions  map[string]int  // partition count by topic
 }
 
-// furnish makes sure that the scenario's topics are there. One that takes what a group makes of another's records has as many partitions as that,
-// unless the script says how many.
-func (ts *topics) furnish(ctx *patience, sc *plan.Scenario) ([]plan.Topic, error) {
+// provision ensures that the scenario's topics exist. The output topic of a processing flow gets as many partitions as
+// its input, unless the script sets a count.
+func (ts *topics) provision(ctx *IdleContext, sc *plan.Scenario) ([]plan.Topic, error) {
 	var first []plan.Topic
 	list := sc.Topics()
 	for _, t := range list {
@@ -59,17 +60,17 @@ func (ts *topics) furnish(ctx *patience, sc *plan.Scenario) ([]plan.Topic, error
 			return nil, err
 		}
 		if have := ts.partitions[to.Name]; have < from {
-			return nil, fmt.Errorf("topic %s has %s and %s has %d, and a record that is processed goes to the partition of the same number: give the script another topic, or that one more partitions",
+			return nil, fmt.Errorf("topic %s has %s but %s has %d, and a processed record keeps its partition number: use another output topic, or add partitions to it",
 				to.Name, plural(have, "partition"), f.Topic.Name, from)
 		}
 	}
 	return list, nil
 }
 
-// ensure creates the topics that are missing, and waits until every partition of all of them has a leader.
-func (ts *topics) ensure(ctx *patience, list []plan.Topic) error {
+// ensure creates the missing topics and waits until every partition has a leader.
+func (ts *topics) ensure(ctx *IdleContext, list []plan.Topic) error {
 	if len(list) == 0 {
-		return nil // without names all topics are listed
+		return nil // an empty list would request all topics
 	}
 	names := make([]string, len(list))
 	for i, t := range list {
@@ -90,10 +91,10 @@ func (ts *topics) ensure(ctx *patience, list []plan.Topic) error {
 	}
 	created := func(partitions int) {
 		done += partitions
-		ctx.moved(done, total, "partitions are created")
+		ctx.Progress(done, total, "partitions are created")
 	}
 	for len(missing) > 0 {
-		n := alike(missing)
+		n := batchSize(missing)
 		if err := ts.create(ctx, missing[:n], created); err != nil {
 			return err
 		}
@@ -106,24 +107,24 @@ func topicsNamed(names []string) string {
 	if len(names) == 1 {
 		return "topic " + names[0]
 	}
-	return fmt.Sprintf("%d topics from %s on", len(names), names[0])
+	return fmt.Sprintf("%d topics starting with %s", len(names), names[0])
 }
 
-// alike says how many topics, from the first on, one request can create.
-func alike(list []plan.Topic) int {
+// batchSize returns how many topics from the front of list one request can create.
+func batchSize(list []plan.Topic) int {
 	first, partitions := list[0], 0
 	for i, t := range list {
 		partitions += max(t.Partitions, 1)
 		same := t.Partitions == first.Partitions && t.Replication == first.Replication && t.MinInsync == first.MinInsync && slices.Equal(t.Config, first.Config)
-		if i > 0 && (!same || partitions > atOnce) {
+		if i > 0 && (!same || partitions > partitionsPerRequest) {
 			return i
 		}
 	}
 	return len(list)
 }
 
-// create makes topics that are alike. made is told of partitions as they come to be.
-func (ts *topics) create(ctx context.Context, list []plan.Topic, made func(partitions int)) error {
+// create creates topics that have the same configuration, and calls progress as partitions are created.
+func (ts *topics) create(ctx context.Context, list []plan.Topic, progress func(partitions int)) error {
 	t := list[0]
 	partitions, replication := int32(t.Partitions), int16(t.Replication)
 	if partitions == 0 {
@@ -146,52 +147,52 @@ func (ts *topics) create(ctx context.Context, list []plan.Topic, made func(parti
 	failed := func(name string, err error, message string) error {
 		return fmt.Errorf("%w: creating topic %s (%d partitions, %d replicas): %w %s", ErrUnreachable, name, partitions, replication, err, message)
 	}
-	answers, err := ts.admin.CreateTopics(ctx, min(partitions, atOnce), replication, configs, names...)
+	responses, err := ts.admin.CreateTopics(ctx, min(partitions, partitionsPerRequest), replication, configs, names...)
 	if err != nil {
-		for _, name := range names { // without an answer they may be there all the same
+		for _, name := range names { // without a response, the topics may exist anyway
 			ts.created[name] = true
 		}
 		return failed(names[0], err, "")
 	}
-	var refused error
+	var rejected error
 	for _, name := range names {
-		switch r := answers[name]; {
+		switch r := responses[name]; {
 		case r.Err == nil:
 			ts.created[name] = true
-		case !errors.Is(r.Err, kerr.TopicAlreadyExists): // else somebody was faster: it is theirs
-			refused = errors.Join(refused, failed(name, r.Err, r.ErrMessage))
+		case !errors.Is(r.Err, kerr.TopicAlreadyExists): // otherwise another client created it first and owns it
+			rejected = errors.Join(rejected, failed(name, r.Err, r.ErrMessage))
 		}
 	}
-	if refused != nil {
-		return refused
+	if rejected != nil {
+		return rejected
 	}
-	made(len(list) * min(max(t.Partitions, 1), atOnce))
+	progress(len(list) * min(max(t.Partitions, 1), partitionsPerRequest))
 	if !ts.created[t.Name] {
 		return nil
 	}
-	for have := atOnce; have < t.Partitions; { // then it is alone
-		next := min(have+atOnce, t.Partitions)
+	for have := partitionsPerRequest; have < t.Partitions; { // batchSize puts such a topic in a request of its own
+		next := min(have+partitionsPerRequest, t.Partitions)
 		grown, err := ts.admin.UpdatePartitions(ctx, next, t.Name)
 		if err = cmp.Or(err, grown[t.Name].Err); err != nil {
 			return failed(t.Name, err, grown[t.Name].ErrMessage)
 		}
-		made(next - have)
+		progress(next - have)
 		have = next
 	}
 	return nil
 }
 
-// awaitLeaders waits until all partitions are there and led, and notes how many they are.
-func (ts *topics) awaitLeaders(ctx *patience, list []plan.Topic, names []string) error {
+// awaitLeaders waits until all partitions exist and have a leader, and records their number.
+func (ts *topics) awaitLeaders(ctx *IdleContext, list []plan.Topic, names []string) error {
 	most := 0
-	for pause := firstPause; ; pause = longer(pause) {
+	for pause := MinBackoff; ; pause = NextBackoff(pause) {
 		details, err := ts.admin.ListTopics(ctx, names...)
 		led, all, waiting := 0, 0, names[0]
 		ready := err == nil
 		for _, t := range list {
 			d := details[t.Name]
 			want := max(len(d.Partitions), 1)
-			if ts.created[t.Name] { // a broker hears of them one after another
+			if ts.created[t.Name] { // a broker's metadata may list only some of them yet
 				want = max(want, t.Partitions)
 			}
 			n := 0
@@ -204,14 +205,14 @@ func (ts *topics) awaitLeaders(ctx *patience, list []plan.Topic, names []string)
 				ready, waiting, err = false, t.Name, d.Err
 			}
 			led, all = led+n, all+want
-			ts.copies[t.Name], ts.partitions[t.Name] = d.Partitions.NumReplicas(), len(d.Partitions)
+			ts.replication[t.Name], ts.partitions[t.Name] = d.Partitions.NumReplicas(), len(d.Partitions)
 		}
 		if ready {
 			return nil
 		}
 		if led > most {
 			most = led
-			ctx.moved(led, all, "partitions have a leader")
+			ctx.Progress(led, all, "partitions have a leader")
 		}
 		if pace.Sleep(ctx, pause) != nil {
 			return fmt.Errorf("%w: topic %s has partitions without a leader (%w)", ErrUnreachable, waiting, cmp.Or(err, ctx.Err()))
@@ -219,20 +220,20 @@ func (ts *topics) awaitLeaders(ctx *patience, list []plan.Topic, names []string)
 	}
 }
 
-// begins is where each partition of the topics ends before the load.
-func (ts *topics) begins(ctx *patience, list []plan.Topic) (map[string][]int64, error) {
+// endOffsets returns the end offset of each partition before the load.
+func (ts *topics) endOffsets(ctx *IdleContext, list []plan.Topic) (map[string][]int64, error) {
 	if len(list) == 0 {
-		return nil, nil // as above
+		return nil, nil // an empty list would request all topics
 	}
 	topics, all, most := map[string]int32{}, 0, 0
 	for _, t := range list {
 		topics[t.Name] = int32(ts.partitions[t.Name])
 		all += ts.partitions[t.Name]
 	}
-	found, err := offsets(ctx, ts.admin.ListEndOffsets, topics, func(known int) {
+	found, err := ListOffsets(ctx, ts.admin.ListEndOffsets, topics, func(known int) {
 		if known > most {
 			most = known
-			ctx.moved(known, all, "partitions are ready")
+			ctx.Progress(known, all, "partitions are ready")
 		}
 	})
 	if err != nil {

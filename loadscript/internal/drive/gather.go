@@ -10,22 +10,22 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// gather collects one statistic of one metric over seconds.
-type gather struct {
+// aggregate accumulates one statistic of one metric over samples.
+type aggregate struct {
 	metric, stat, topic, group string
 
-	latencies   *hist.Histogram // latencies only
-	sum, width  float64         // value times seconds, and seconds; of counts the sum alone
-	least, most float64
-	n           int     // seconds in which there was a value
-	of          float64 // errors.rate: records handed over
+	latencies  *hist.Histogram // latency metrics only
+	sum, width float64         // value × seconds, and seconds; counters use sum only
+	min, max   float64
+	n          int     // samples that had a value
+	sent       float64 // records sent, for errors.rate
 }
 
-func newGather(metric, stat, topic, group string) *gather {
-	return &gather{metric: metric, stat: stat, topic: topic, group: group, least: math.Inf(1), most: math.Inf(-1)}
+func newAggregate(metric, stat, topic, group string) *aggregate {
+	return &aggregate{metric: metric, stat: stat, topic: topic, group: group, min: math.Inf(1), max: math.Inf(-1)}
 }
 
-// isLatency says whether a metric is a distribution of latencies.
+// isLatency reports whether a metric is a latency distribution.
 func isLatency(metric string) bool {
 	switch metric {
 	case "produce.latency", "produce.service_time", "produce.delay", "e2e.latency", "generator.lag", "process.latency":
@@ -34,61 +34,62 @@ func isLatency(metric string) bool {
 	return false
 }
 
-// add takes what of the second lies in the window.
-func (g *gather) add(t tick, w window) {
-	lo, hi := max(time.Duration(t.TNs-t.WidthNs), w.from), min(time.Duration(t.TNs), w.to)
+// add accumulates the part of the sample that lies in the window.
+func (g *aggregate) add(t Sample, w Window) {
+	lo, hi := max(time.Duration(t.TNs-t.WidthNs), w.From), min(time.Duration(t.TNs), w.To)
 	if hi <= lo || t.WidthNs <= 0 {
 		return
 	}
 	part := float64(hi-lo) / float64(t.WidthNs)
 	switch {
 	case isLatency(g.metric):
-		if h := t.latency(g.metric, g.topic, g.group); h != nil && h.Count() > 0 && part >= 0.5 { // a second belongs to where most of it lies
+		// a histogram goes to the window that covers most of it
+		if h := t.Latency(g.metric, g.topic, g.group); h != nil && h.Count() > 0 && part >= 0.5 {
 			if g.latencies == nil {
 				g.latencies = hist.New()
 			}
 			g.latencies.Merge(h)
 		}
 	case g.metric == "errors.rate":
-		of := t.of(g.topic, g.group)
-		g.sum, g.of = g.sum+float64(of.errors)*part, g.of+float64(of.handed)*part
+		of := t.Traffic(g.topic, g.group)
+		g.sum, g.sent = g.sum+float64(of.Errors)*part, g.sent+float64(of.Sent)*part
 		g.n++
 	case g.metric == "dropped":
-		g.sum += float64(t.of(g.topic, g.group).dropped) * part
+		g.sum += float64(t.Traffic(g.topic, g.group).Dropped) * part
 		g.n++
 	case g.metric == "late":
-		g.sum += float64(t.late) * part
+		g.sum += float64(t.Late) * part
 		g.n++
 	default:
-		v, ok := t.gauge(g.metric, g.topic, g.group)
+		v, ok := t.Gauge(g.metric, g.topic, g.group)
 		if !ok {
 			return
 		}
 		g.n++
 		g.sum, g.width = g.sum+v*(hi-lo).Seconds(), g.width+(hi-lo).Seconds()
-		g.most = max(g.most, v)
-		// A rate's slowest second must be a whole one: the ends of a window cut seconds up.
+		g.max = max(g.max, v)
+		// Only a full second can be a rate's minimum, because window edges split samples.
 		if part > 0.95 && t.WidthNs >= int64(time.Second)/2 || !isRate(g.metric) {
-			g.least = min(g.least, v)
+			g.min = min(g.min, v)
 		}
 	}
 }
 
-// isRate says whether a metric is a number of things per second.
+// isRate reports whether a metric is measured per second.
 func isRate(metric string) bool {
 	return strings.HasSuffix(metric, ".rate") || strings.HasSuffix(metric, ".bytes")
 }
 
-// empty says that there was nothing to judge.
-func (g *gather) empty() bool {
+// empty reports whether no sample had a value.
+func (g *aggregate) empty() bool {
 	if isLatency(g.metric) {
 		return g.latencies == nil
 	}
 	return g.n == 0
 }
 
-// value writes the statistic to out; it is false when it does not exist or was not measured.
-func (g *gather) value(out *report.Threshold) bool {
+// value writes the statistic to out. It returns false if the statistic is unknown or was not measured.
+func (g *aggregate) value(out *report.Threshold) bool {
 	switch {
 	case isLatency(g.metric):
 		h := g.latencies
@@ -97,8 +98,8 @@ func (g *gather) value(out *report.Threshold) bool {
 		}
 		return latencyStat(out, h, g.stat)
 	case g.metric == "errors.rate":
-		if g.of > 0 {
-			out.Value = g.sum / g.of
+		if g.sent > 0 {
+			out.Value = g.sum / g.sent
 		}
 		return true
 	case g.metric == "dropped", g.metric == "late":
@@ -109,9 +110,9 @@ func (g *gather) value(out *report.Threshold) bool {
 	}
 	switch g.stat {
 	case "max":
-		out.Value = g.most
+		out.Value = g.max
 	case "min":
-		if out.Value = g.least; math.IsInf(g.least, 1) { // no whole second: a short stage
+		if out.Value = g.min; math.IsInf(g.min, 1) { // a short stage has no full second
 			out.Value = g.sum / g.width
 		}
 	case "mean", "":
@@ -122,7 +123,7 @@ func (g *gather) value(out *report.Threshold) bool {
 	return true
 }
 
-// latencyStat writes a statistic of the histogram to out; it is false for an unknown one.
+// latencyStat writes a statistic of the histogram to out. It returns false for an unknown statistic.
 func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
 	out.Samples = h.Count()
 	switch stat {
@@ -142,7 +143,7 @@ func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
 	return true
 }
 
-// quantileOf reads "p99.9" as 0.999.
+// quantileOf parses "p99.9" as 0.999.
 func quantileOf(stat string) (q float64, ok bool) {
 	var p float64
 	if _, err := fmt.Sscanf(strings.TrimPrefix(stat, "p"), "%g", &p); err != nil || !strings.HasPrefix(stat, "p") || p <= 0 || p >= 100 {
@@ -151,21 +152,22 @@ func quantileOf(stat string) (q float64, ok bool) {
 	return p / 100, true
 }
 
-// gauge is a metric that has one value a second; ok is false when it is not known. Of several brokers the busiest counts.
-func (t *tick) gauge(metric, topic, group string) (v float64, ok bool) {
+// Gauge returns a metric that has one value per sample; ok is false if the value is unknown. A broker metric is the
+// maximum over all brokers.
+func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
 	row := &t.Second
 	width := time.Duration(row.WidthNs).Seconds()
 	switch metric {
 	case "produce.rate":
-		return float64(t.of(topic, group).acked) / width, true
+		return float64(t.Traffic(topic, group).Acked) / width, true
 	case "consume.rate":
-		return float64(t.of(topic, group).delivered) / width, true
+		return float64(t.Traffic(topic, group).Delivered) / width, true
 	case "process.rate":
 		return float64(row.Processed) / width, true
 	case "produce.bytes":
-		return float64(t.of(topic, group).bytes) / width, true
+		return float64(t.Traffic(topic, group).Bytes) / width, true
 	case "consume.bytes":
-		return float64(t.of(topic, group).readBytes) / width, true
+		return float64(t.Traffic(topic, group).ReadBytes) / width, true
 	case "consume.lag":
 		if group == "" {
 			return float64(row.Lag), true

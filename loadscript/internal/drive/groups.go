@@ -18,17 +18,17 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A script names its consumer groups as an application would, and on a cluster in use that application may be there. A member of the run
-// in its group would take records that are the application's, and commit them. So a group that has members or commits that are not of
-// this run's making is left alone, and the run reads as a group of its own beside it, from where the other has got to. Everything else,
-// thresholds, faults and the report, goes on calling it by the script's name.
+// On a shared cluster, an application may use the same group name as the script. A member of the run in that group
+// would consume and commit the application's records. So the run never joins a group that has foreign members or
+// commits. It uses a substitute group that starts from the original's committed offsets. Thresholds, faults and the
+// report keep the script's name.
 
-// commitMark begins the metadata of every offset that a run commits. Runs that did not write it have a member id there, which begins with
-// their client's name: the same.
+// commitMark is the prefix of the metadata of every offset that a run commits. Older releases wrote the member ID
+// there, which has the same prefix.
 const commitMark = "loadscript"
 
-// marked lets a member's commit carry the mark.
-func marked(ctx context.Context) context.Context {
+// MarkCommits returns a context that marks a member's offset commits as made by loadscript.
+func MarkCommits(ctx context.Context) context.Context {
 	return kgo.PreCommitFnContext(ctx, func(r *kmsg.OffsetCommitRequest) error {
 		for _, t := range r.Topics {
 			for i := range t.Partitions {
@@ -39,7 +39,7 @@ func marked(ctx context.Context) context.Context {
 	})
 }
 
-// groupsOf lists the groups that scenarios read as, each once, in script order.
+// groupsOf lists the scenarios' consumer groups in script order, without duplicates.
 func groupsOf(scenarios ...plan.Scenario) (list []string) {
 	for i := range scenarios {
 		for _, f := range scenarios[i].Consume {
@@ -51,49 +51,49 @@ func groupsOf(scenarios ...plan.Scenario) (list []string) {
 	return list
 }
 
-// groups are the consumer groups that a run reads as.
-type groups struct {
-	admin      *kadm.Client
-	opts       Options
-	notices    *notices
-	neighbours *neighbours
-	topics     *topics
+// Groups manages the consumer groups of a run.
+type Groups struct {
+	admin     *kadm.Client
+	opts      Options
+	notices   *notices
+	otherRuns *otherRuns
+	topics    *topics
 
-	names     map[string]string // of the script's groups on the cluster
-	created   map[string]bool   // groups that did not exist before
+	names     map[string]string // name in the script -> name on the cluster
+	created   map[string]bool   // groups to delete at cleanup
 	described map[string]kadm.DescribedGroup
 }
 
-// beside is the name of the run's own group where the script's is somebody else's.
-func (g *groups) beside(group string) string {
+// substitute returns the name of the group that the run uses when the script's group belongs to another client.
+func (g *Groups) substitute(group string) string {
 	return fmt.Sprintf("%s-loadscript-%08x", group, uint32(g.opts.RunID>>32))
 }
 
-// lodge settles as which groups a scenario reads. It returns what the report should say of it.
-func (g *groups) lodge(ctx context.Context, sc *plan.Scenario) (notes []string) {
+// resolve chooses the name on the cluster of each of the scenario's groups. It returns notes for the report.
+func (g *Groups) resolve(ctx context.Context, sc *plan.Scenario) (notes []string) {
 	var open []string
 	for _, group := range groupsOf(*sc) {
 		if _, settled := g.names[group]; !settled {
 			open = append(open, group)
 			g.names[group] = group
-			if g.opts.Segment.split() { // all segments must join the same one, without asking each other
-				g.names[group] = g.beside(group)
+			if g.opts.Segment.Distributed() { // all segments must choose the same name without coordinating
+				g.names[group] = g.substitute(group)
 			}
 		}
 	}
-	if g.opts.Segment.split() {
+	if g.opts.Segment.Distributed() {
 		g.claim(ctx, sc)
 		return nil
 	}
-	if g.opts.Alone || len(open) == 0 {
+	if g.opts.Dedicated || len(open) == 0 {
 		return nil
 	}
-	g.claim(ctx, sc) // before looking: of two runs that begin together, at least one sees the other
+	g.claim(ctx, sc) // claim first, so that at least one of two simultaneous runs sees the other
 	moved := false
-	for group, why := range g.taken(ctx, open) {
-		g.names[group], moved = g.beside(group), true
-		note := g.besideNote(group, why)
-		g.notices.say(note)
+	for group, why := range g.inUse(ctx, open) {
+		g.names[group], moved = g.substitute(group), true
+		note := g.substituteNote(group, why)
+		g.notices.show(note)
 		notes = append(notes, note)
 	}
 	if moved {
@@ -103,13 +103,13 @@ func (g *groups) lodge(ctx context.Context, sc *plan.Scenario) (notes []string) 
 	return notes
 }
 
-func (g *groups) besideNote(group, why string) string {
-	return fmt.Sprintf("group %s %s: it is left alone, and this run reads as group %s, from where that one has got to", group, why, g.beside(group))
+func (g *Groups) substituteNote(group, why string) string {
+	return fmt.Sprintf("group %s %s: this run does not join it and reads as group %s, starting from its committed offsets", group, why, g.substitute(group))
 }
 
-// claim writes into the register as which groups the scenario reads.
-func (g *groups) claim(ctx context.Context, sc *plan.Scenario) {
-	g.neighbours.sign(ctx, func(mine map[string]entry) {
+// claim records the scenario's groups in the registry.
+func (g *Groups) claim(ctx context.Context, sc *plan.Scenario) {
+	g.otherRuns.update(ctx, func(mine map[string]Entry) {
 		for _, f := range sc.Consume {
 			if e, name := mine[f.Topic.Name], g.names[f.Group]; f.Group != "" && !slices.Contains(e.Groups, name) {
 				e.Groups = append(slices.Clone(e.Groups), name)
@@ -119,13 +119,13 @@ func (g *groups) claim(ctx context.Context, sc *plan.Scenario) {
 	})
 }
 
-// taken says of the groups that this run must not join what speaks against it.
-func (g *groups) taken(ctx context.Context, groups []string) map[string]string {
-	taken := map[string]string{}
+// inUse returns the groups that this run must not join, each with the reason.
+func (g *Groups) inUse(ctx context.Context, groups []string) map[string]string {
+	reasons := map[string]string{}
 	if len(groups) == 0 {
-		return taken
+		return reasons
 	}
-	clients := membersOf(ctx, g.admin, groups)
+	clients := GroupMembers(ctx, g.admin, groups)
 	offsets := g.admin.FetchManyOffsets(ctx, groups...)
 	for _, group := range groups {
 		fetched := offsets[group]
@@ -138,37 +138,37 @@ func (g *groups) taken(ctx context.Context, groups []string) map[string]string {
 		runs := len(clients[group]) > 0 && !slices.ContainsFunc(clients[group], func(id string) bool { return !strings.HasPrefix(id, "loadscript-") })
 		switch {
 		case runs && foreign == 0:
-			taken[group] = "has members of another run, or of one that was killed a moment ago"
+			reasons[group] = "has members from another run, which may have just been killed"
 		case len(clients[group]) > 0:
-			taken[group] = "is in use by " + plural(len(clients[group]), "member")
+			reasons[group] = "is in use by " + plural(len(clients[group]), "member")
 		case foreign > 0:
-			taken[group] = "has committed offsets that are not a run's"
-		case fetched.Err != nil && !absent(fetched.Err):
-			taken[group] = fmt.Sprintf("could not be looked at (%v)", fetched.Err)
+			reasons[group] = "has committed offsets from another application"
+		case fetched.Err != nil && !IsGroupNotFound(fetched.Err):
+			reasons[group] = fmt.Sprintf("could not be described (%v)", fetched.Err)
 		}
 	}
-	others, err := g.neighbours.list(ctx)
+	others, err := g.otherRuns.list(ctx)
 	if err != nil {
-		return taken // a cluster that does not let runs see each other: members and commits must do
+		return reasons // the registry is unreadable, so members and commits must suffice
 	}
 	for _, other := range others {
-		for topic, e := range other.topics {
-			present, _ := g.neighbours.register.presence(other, topic)
+		for topic, e := range other.Topics {
+			present, _ := g.otherRuns.registry.Presence(other, topic)
 			for _, group := range e.Groups {
-				if present && taken[group] == "" && slices.Contains(groups, group) {
-					taken[group] = "is that of another run that goes on"
+				if present && reasons[group] == "" && slices.Contains(groups, group) {
+					reasons[group] = "belongs to another active run"
 				}
 			}
 		}
 	}
-	return taken
+	return reasons
 }
 
-// membersOf lists the client ids of the groups' members, whichever protocol they speak.
-func membersOf(ctx context.Context, admin *kadm.Client, groups []string) map[string][]string {
+// GroupMembers returns the client IDs of the groups' members, for both the classic and the KIP-848 protocol.
+func GroupMembers(ctx context.Context, admin *kadm.Client, groups []string) map[string][]string {
 	clients := map[string][]string{}
 	var other []string
-	described, _ := admin.DescribeGroups(ctx, groups...) // what there is no answer for, the other question is asked about
+	described, _ := admin.DescribeGroups(ctx, groups...) // groups without a response are retried below
 	for _, group := range groups {
 		d, answered := described[group]
 		for _, m := range d.Members {
@@ -181,7 +181,7 @@ func membersOf(ctx context.Context, admin *kadm.Client, groups []string) map[str
 	if len(other) == 0 {
 		return clients
 	}
-	newer, _ := admin.DescribeConsumerGroups(ctx, other...) // a cluster that does not know the question has no such groups
+	newer, _ := admin.DescribeConsumerGroups(ctx, other...) // a cluster without this API has no such groups
 	for group, d := range newer {
 		for _, m := range d.Members {
 			clients[group] = append(clients[group], m.ClientID)
@@ -190,24 +190,24 @@ func membersOf(ctx context.Context, admin *kadm.Client, groups []string) map[str
 	return clients
 }
 
-// absent says whether an error means that there is no such group.
-func absent(err error) bool { return errors.Is(err, kerr.GroupIDNotFound) }
+// IsGroupNotFound reports whether err means that the group does not exist.
+func IsGroupNotFound(err error) bool { return errors.Is(err, kerr.GroupIDNotFound) }
 
-// ready readies the group that the run reads a topic as, and returns its name on the cluster. One that did not exist is remembered for the
-// clean-up. Offsets that an earlier run committed for a topic that we have just created point into the old topic, so they are set back.
-func (g *groups) ready(ctx context.Context, group, topic string, partitions int32, freshTopic bool) string {
+// Prepare readies a group for reading a topic and returns its name on the cluster. A new group is deleted at cleanup.
+// If the topic was just created, offsets that an earlier run committed refer to the old topic, so Prepare resets them.
+func (g *Groups) Prepare(ctx context.Context, group, topic string, partitions int32, freshTopic bool) string {
 	name := g.names[group]
 	if name != group {
 		g.created[name] = true
-		if !freshTopic && !g.opts.Segment.split() {
-			g.follow(ctx, group, name, topic)
+		if !freshTopic && !g.opts.Segment.Distributed() {
+			g.copyOffsets(ctx, group, name, topic)
 		}
 		return name
 	}
 	abandoned := false
-	if there, err := g.look(ctx, name); err == nil {
-		abandoned = there.Err == nil && there.State == "Empty"
-		if errors.Is(there.Err, kerr.GroupIDNotFound) || there.Err == nil && (there.State == "Dead" || there.State == "") {
+	if described, err := g.describe(ctx, name); err == nil {
+		abandoned = described.Err == nil && described.State == "Empty"
+		if errors.Is(described.Err, kerr.GroupIDNotFound) || described.Err == nil && (described.State == "Dead" || described.State == "") {
 			g.created[name] = true
 			return name
 		}
@@ -217,40 +217,40 @@ func (g *groups) ready(ctx context.Context, group, topic string, partitions int3
 	}
 	committed, err := g.admin.FetchOffsets(ctx, name)
 	if err != nil {
-		return name // a group without offsets, as far as we can know
+		return name // assume that the group has no offsets
 	}
-	if abandoned && g.holdsNothing(committed) { // what a killed run left: the cluster would keep it for days
+	if abandoned && g.onlyStaleOffsets(committed) { // left by a killed run; the cluster would keep it for days
 		g.created[name] = true
 	}
-	back := kadm.Offsets{}
+	reset := kadm.Offsets{}
 	for p := range partitions {
 		if o, ok := committed.Lookup(topic, p); ok && o.Err == nil && o.At > 0 {
-			back.Add(kadm.Offset{Topic: topic, Partition: p, LeaderEpoch: -1, Metadata: commitMark})
+			reset.Add(kadm.Offset{Topic: topic, Partition: p, LeaderEpoch: -1, Metadata: commitMark})
 		}
 	}
-	if len(back) > 0 {
-		if _, err := g.admin.CommitOffsets(ctx, name, back); err != nil {
-			g.opts.Note("group %s has old offsets for the new topic %s, and they could not be set back: %v", name, topic, err)
+	if len(reset) > 0 {
+		if _, err := g.admin.CommitOffsets(ctx, name, reset); err != nil {
+			g.opts.Note("cannot reset the stale offsets of group %s for the new topic %s: %v", name, topic, err)
 		}
 	}
 	return name
 }
 
-// look describes a group: as lookAll has found it, else by asking.
-func (g *groups) look(ctx context.Context, name string) (kadm.DescribedGroup, error) {
+// describe returns a group's description, from the DescribeAll cache if possible.
+func (g *Groups) describe(ctx context.Context, name string) (kadm.DescribedGroup, error) {
 	if found, known := g.described[name]; known {
-		delete(g.described, name) // it is about to change
+		delete(g.described, name) // the group is about to change
 		return found, nil
 	}
 	described, err := g.admin.DescribeGroups(ctx, name)
 	return described[name], err
 }
 
-// groupsAtOnce bounds the groups that one request asks for.
-const groupsAtOnce = 200
+// groupsPerRequest limits how many groups one request describes.
+const groupsPerRequest = 200
 
-// lookAll asks for all groups of a scenario together: a workload may have thousands.
-func (g *groups) lookAll(ctx context.Context, sc *plan.Scenario) {
+// DescribeAll describes the scenario's groups in batches and caches the result. A workload may have thousands.
+func (g *Groups) DescribeAll(ctx context.Context, sc *plan.Scenario) {
 	var names []string
 	for _, group := range groupsOf(*sc) {
 		names = append(names, g.names[group])
@@ -259,15 +259,15 @@ func (g *groups) lookAll(ctx context.Context, sc *plan.Scenario) {
 		return
 	}
 	g.described = map[string]kadm.DescribedGroup{}
-	for some := range slices.Chunk(names, groupsAtOnce) {
+	for some := range slices.Chunk(names, groupsPerRequest) {
 		if described, err := g.admin.DescribeGroups(ctx, some...); err == nil {
 			maps.Copy(g.described, described)
 		}
 	}
 }
 
-// holdsNothing says whether nobody can miss what a group has committed: runs did, for topics that this run had to create.
-func (g *groups) holdsNothing(committed kadm.OffsetResponses) bool {
+// onlyStaleOffsets reports whether runs made all of a group's commits, for topics that this run had to create again.
+func (g *Groups) onlyStaleOffsets(committed kadm.OffsetResponses) bool {
 	nothing := true
 	committed.Each(func(o kadm.OffsetResponse) {
 		nothing = nothing && (o.Err != nil || o.At < 0 || g.topics.created[o.Topic] && strings.HasPrefix(o.Metadata, commitMark))
@@ -275,8 +275,8 @@ func (g *groups) holdsNothing(committed kadm.OffsetResponses) bool {
 	return nothing
 }
 
-// follow lets the group name begin where the other one has got to: a load on a topic in use is then what it would be in the other's place.
-func (g *groups) follow(ctx context.Context, group, name, topic string) {
+// copyOffsets copies a group's committed offsets to its substitute, so that the run reads what the original would read.
+func (g *Groups) copyOffsets(ctx context.Context, group, name, topic string) {
 	committed, err := g.admin.FetchOffsetsForTopics(ctx, group, topic)
 	start := kadm.Offsets{}
 	committed.Each(func(o kadm.OffsetResponse) {
@@ -288,22 +288,22 @@ func (g *groups) follow(ctx context.Context, group, name, topic string) {
 		_, err = g.admin.CommitOffsets(ctx, name, start)
 	}
 	if err != nil {
-		g.opts.Note("group %s begins where the script says, and not where %s has got to: %v", name, group, err)
+		g.opts.Note("group %s starts where the script says, because the offsets of %s could not be copied: %v", name, group, err)
 	}
 }
 
-// lookAt asks the cluster what a fault needs to know. A group of the script is found under the name that it has on the cluster.
-func (g *groups) lookAt(ctx context.Context, client *kgo.Client, f *plan.Fault) (*fault.View, error) {
-	there := *f
-	there.Targets, there.To = slices.Clone(f.Targets), slices.Clone(f.To)
-	for _, targets := range [][]plan.Target{there.Targets, there.To} {
+// FaultView fetches the cluster state that a fault needs, translating the script's group names to those on the cluster.
+func (g *Groups) FaultView(ctx context.Context, client *kgo.Client, f *plan.Fault) (*fault.View, error) {
+	renamed := *f
+	renamed.Targets, renamed.To = slices.Clone(f.Targets), slices.Clone(f.To)
+	for _, targets := range [][]plan.Target{renamed.Targets, renamed.To} {
 		for i, t := range targets {
 			if name, ok := g.names[t.Group]; ok && t.Kind == "coordinator" {
 				targets[i].Group = name
 			}
 		}
 	}
-	view, err := fault.Look(ctx, client, &there)
+	view, err := fault.Look(ctx, client, &renamed)
 	if err != nil {
 		return nil, err
 	}
@@ -315,13 +315,14 @@ func (g *groups) lookAt(ctx context.Context, client *kgo.Client, f *plan.Fault) 
 	return view, nil
 }
 
-// delete removes the groups that the run created.
-func (g *groups) delete(ctx context.Context) {
+// delete deletes the groups that the run created.
+func (g *Groups) delete(ctx context.Context) {
 	for _, group := range slices.Sorted(maps.Keys(g.created)) {
 		delete(g.created, group)
 		r, err := g.admin.DeleteGroup(ctx, group)
-		if err = cmp.Or(err, r.Err); err != nil && !absent(err) && !(g.opts.Segment.split() && errors.Is(err, kerr.NonEmptyGroup)) { // the last segment does
-			g.opts.Note("group %s, which this run created, could not be deleted: %v", group, err)
+		// the last segment deletes it
+		if err = cmp.Or(err, r.Err); err != nil && !IsGroupNotFound(err) && !(g.opts.Segment.Distributed() && errors.Is(err, kerr.NonEmptyGroup)) {
+			g.opts.Note("cannot delete group %s, which this run created: %v", group, err)
 		}
 	}
 }

@@ -9,20 +9,20 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A group that the run reads beside an application's has a coordinator of its own, on whichever end of a link a fault wants it.
-func TestCoordinatorOfAGroupBeside(t *testing.T) {
+// A fault that targets a group's coordinator finds the substitute group's coordinator, at either end of a link.
+func TestCoordinatorOfSubstituteGroup(t *testing.T) {
 	t.Parallel()
 	c := loopback(t, kfake.NumBrokers(3))
 	client := c.client(t)
 	billing := []plan.Target{{Kind: "coordinator", Group: "billing"}}
 	seen := map[int32]bool{}
 	for i := range 20 {
-		g := &groups{names: map[string]string{"billing": fmt.Sprint("billing-loadscript-", i)}}
-		one, err := g.lookAt(t.Context(), client, &plan.Fault{Targets: billing})
+		g := &Groups{names: map[string]string{"billing": fmt.Sprint("billing-loadscript-", i)}}
+		one, err := g.FaultView(t.Context(), client, &plan.Fault{Targets: billing})
 		if err != nil {
 			t.Fatal(err)
 		}
-		other, err := g.lookAt(t.Context(), client, &plan.Fault{To: billing})
+		other, err := g.FaultView(t.Context(), client, &plan.Fault{To: billing})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,6 +32,6 @@ func TestCoordinatorOfAGroupBeside(t *testing.T) {
 		seen[one.Coordinators["billing"]] = true
 	}
 	if len(seen) < 2 {
-		t.Error("all groups have the same coordinator: nothing was tried")
+		t.Error("all groups have the same coordinator, so the test proves nothing")
 	}
 }

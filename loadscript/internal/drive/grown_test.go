@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A topic may get more partitions under a running load, and records of others in them. The group of the run is dealt those, too.
+// A topic may gain partitions during a run, with foreign records in them. The run's group is assigned those too.
 func TestPartitionsAddedUnderTheLoad(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
@@ -30,7 +30,7 @@ func partitionsAdded(t *testing.T, opts Options, p *plan.Plan, more ...kgo.Opt) 
 		t.Fatal(err)
 	}
 	defer client.Close()
-	// Clients look for new partitions as often as a run with faults has them do, and a new member lets the group look at once.
+	// A scenario with faults refreshes metadata often, and a new member triggers a rebalance at once.
 	p.Scenarios[0].Faults = []plan.Fault{{Kind: "rebalance", Group: "billing", Join: 1, At: 2 * time.Second}}
 	res := runDuring(t, opts, p, time.Second, func() {
 		if _, err := kadm.NewClient(client).UpdatePartitions(t.Context(), 6, "orders"); err != nil {
@@ -44,7 +44,7 @@ func partitionsAdded(t *testing.T, opts Options, p *plan.Plan, more ...kgo.Opt) 
 			}
 		}
 	})
-	if notes := strings.Join(res.Scenarios[0].Notes, "\n"); !strings.Contains(notes, "more partitions") {
+	if notes := strings.Join(res.Scenarios[0].Notes, "\n"); !strings.Contains(notes, "gained partitions") {
 		t.Errorf("notes %q do not say what happened", notes)
 	}
 	if sc := res.Scenarios[0]; sc.Totals.Delivered != sc.Totals.Offered || sc.Ledger[0].Corrupt != 3 {

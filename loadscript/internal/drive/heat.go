@@ -8,12 +8,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// The heat map's edges go up by a third from 10 µs to beyond the longest latency: eight rows for each power of ten. Below the
-// first edge lies one row more.
+// The heatmap has eight logarithmic rows per decade, from 10 µs to beyond the highest latency, and one row below 10 µs.
 const (
-	heatColumns = 600
-	heatFirst   = 10 * time.Microsecond
-	heatDecade  = 8
+	MaxHeatmapColumns = 600
+	heatFirst         = 10 * time.Microsecond
+	heatDecade        = 8
 )
 
 // heatEdges are the upper edges of the rows.
@@ -27,28 +26,29 @@ var heatEdges = func() (edges []time.Duration) {
 	}
 }()
 
-// heat is the map as it grows: a column a second, and when there are too many, neighbours are added up.
-type heat struct {
+// Heatmap counts latencies over time. It adds a column per second and merges adjacent columns when it has too many. The
+// zero value is ready to use.
+type Heatmap struct {
 	columns [][]int64
-	stride  int // seconds in a column
-	filled  int // seconds in the last one
+	stride  int // seconds per column
+	filled  int // seconds in the last column
 }
 
-// add takes a second's latencies.
-func (h *heat) add(second *hist.Histogram) {
+// Add adds the latencies of one second, which may be nil.
+func (h *Heatmap) Add(second *hist.Histogram) {
 	if h.stride == 0 {
 		h.stride, h.filled = 1, 1
 	}
 	if h.filled == h.stride {
-		if len(h.columns) == heatColumns {
-			for i := range heatColumns / 2 {
+		if len(h.columns) == MaxHeatmapColumns {
+			for i := range MaxHeatmapColumns / 2 {
 				for row, n := range h.columns[2*i+1] {
 					h.columns[2*i][row] += n
 				}
 				h.columns[i] = h.columns[2*i]
 			}
-			clear(h.columns[heatColumns/2:])
-			h.columns = h.columns[:heatColumns/2]
+			clear(h.columns[MaxHeatmapColumns/2:])
+			h.columns = h.columns[:MaxHeatmapColumns/2]
 			h.stride *= 2
 		}
 		h.columns = append(h.columns, make([]int64, len(heatEdges)))
@@ -65,8 +65,8 @@ func (h *heat) add(second *hist.Histogram) {
 	}
 }
 
-// result is the map without the rows below the fastest and above the slowest record; nil when there was none.
-func (h *heat) result() *report.Heat {
+// Result returns the heatmap without the empty rows at its top and bottom, or nil if it is empty.
+func (h *Heatmap) Result() *report.Heat {
 	lo, hi := len(heatEdges), -1
 	for _, column := range h.columns {
 		for row, n := range column {

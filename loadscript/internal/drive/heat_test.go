@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/hist"
 )
 
-// Every record is in the map, once, at its time and latency, however long the run.
-func TestHeat(t *testing.T) {
+// The heatmap counts every record once, at its time and latency, however long the run.
+func TestHeatmap(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
 	none, usual, slowest := hist.New(), hist.New(), hist.New()
@@ -17,8 +17,8 @@ func TestHeat(t *testing.T) {
 		h.Record(time.Microsecond)
 	}
 	slowest.Record(2 * hist.Max)
-	for _, seconds := range []int{1, heatColumns, heatColumns + 1, 7 * heatColumns} {
-		var h heat
+	for _, seconds := range []int{1, MaxHeatmapColumns, MaxHeatmapColumns + 1, 7 * MaxHeatmapColumns} {
+		var h Heatmap
 		slow := seconds/2 + 1
 		if slow%3 == 0 {
 			slow++
@@ -26,15 +26,15 @@ func TestHeat(t *testing.T) {
 		for s := 1; s <= seconds; s++ {
 			switch {
 			case s == slow:
-				h.add(slowest)
+				h.Add(slowest)
 			case s%3 == 0:
-				h.add(none)
+				h.Add(none)
 			default:
-				h.add(usual)
+				h.Add(usual)
 			}
 		}
-		out := h.result()
-		if len(out.Columns) > heatColumns || seconds <= heatColumns && len(out.Columns) != seconds {
+		out := h.Result()
+		if len(out.Columns) > MaxHeatmapColumns || seconds <= MaxHeatmapColumns && len(out.Columns) != seconds {
 			t.Errorf("%d seconds: %d columns", seconds, len(out.Columns))
 		}
 		if covered := time.Duration(out.WidthNs) * time.Duration(len(out.Columns)); covered < time.Duration(seconds)*time.Second || covered-time.Duration(out.WidthNs) >= time.Duration(seconds)*time.Second {
@@ -69,7 +69,7 @@ func TestHeat(t *testing.T) {
 			}
 		}
 	}
-	if (&heat{}).result() != nil {
-		t.Error("a map of nothing")
+	if (&Heatmap{}).Result() != nil {
+		t.Error("an empty heatmap has a result")
 	}
 }

@@ -11,36 +11,35 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// hostFacts describes this machine as far as it can be known.
-func hostFacts() report.Host {
+// HostFacts describes this machine. Unknown fields are left empty.
+func HostFacts() report.Host {
 	h := report.Host{OS: runtime.GOOS, Arch: runtime.GOARCH, Cores: runtime.NumCPU(), Go: runtime.Version()}
 	h.Name, _ = os.Hostname()
 	h.Kernel, h.CPU, h.Memory = machine()
 	return h
 }
 
-// process measures one process of this machine from one sample to the next.
+// process measures the resource usage of a local process between samples.
 type process struct {
 	pid         int
-	proc        *procfs.Proc // nil: not there
-	last        time.Time    // of the last sample; zero when it failed
+	proc        *procfs.Proc // nil if the process does not exist
+	last        time.Time    // time of the last sample; zero if it failed
 	cpu         float64      // seconds
 	read, write uint64       // bytes
-	called      uint64       // bytes given to write(2), of sockets, too
+	called      uint64       // bytes passed to write(2), including sockets
 }
 
-// usage is what a process used in a stretch of time; what cannot be known is -1.
+// usage is a process's resource usage over an interval. Unknown values are -1.
 type usage struct {
-	cpu               float64 // cores
-	rss               int64   // bytes
-	diskRead, diskOut float64 // bytes per second
-	fds               int64
+	cpu                 float64 // cores
+	rss                 int64   // bytes
+	diskRead, diskWrite float64 // bytes per second
+	fds                 int64
 }
 
-// sample is the usage since the last sample. The first one, and the first after a process was replaced by another (a broker
-// that was restarted), has no rates.
+// sample returns the usage since the last sample. The first sample of a PID, as after a broker restart, has no rates.
 func (p *process) sample(pid int) usage {
-	u := usage{cpu: -1, rss: -1, diskRead: -1, diskOut: -1, fds: -1}
+	u := usage{cpu: -1, rss: -1, diskRead: -1, diskWrite: -1, fds: -1}
 	now := time.Now()
 	width := now.Sub(p.last).Seconds()
 	fresh := pid != p.pid || p.last.IsZero() || width <= 0
@@ -50,9 +49,9 @@ func (p *process) sample(pid int) usage {
 			p.proc = &proc
 		}
 	}
-	p.last = time.Time{} // until there is something to count from
+	p.last = time.Time{} // until this sample succeeds
 	if p.proc == nil {
-		if cpu, ok := ownCPU(); ok && pid == os.Getpid() { // not on Linux: of ourselves some is known all the same
+		if cpu, ok := ownCPU(); ok && pid == os.Getpid() { // without procfs, only our own CPU time is available
 			if !fresh {
 				u.cpu = (cpu - p.cpu) / width
 			}
@@ -72,12 +71,12 @@ func (p *process) sample(pid int) usage {
 	}
 	p.cpu = cpu
 	if pid == os.Getpid() {
-		return u // nobody asks for our own files
+		return u // the report has no I/O figures for the generator
 	}
 	if io, err := p.proc.IO(); err == nil {
 		if !fresh {
 			u.diskRead = float64(io.ReadBytes-p.read) / width
-			u.diskOut = float64(written(io.WriteBytes-p.write, io.WChar-p.called)) / width
+			u.diskWrite = float64(diskWrites(io.WriteBytes-p.write, io.WChar-p.called)) / width
 		}
 		p.read, p.write, p.called = io.ReadBytes, io.WriteBytes, io.WChar
 	}
@@ -87,12 +86,12 @@ func (p *process) sample(pid int) usage {
 	return u
 }
 
-// written is what went to the disk in a stretch of time, as far as a process can tell. Kernels with large folios charge write_bytes with
-// all of a folio, up to 2 MiB, for each small write that dirties it; what was given to write(2) is a bound then, though it has what went
-// to sockets in it.
-func written(charged, called uint64) uint64 { return min(charged, called) }
+// diskWrites estimates the bytes that a process wrote to disk. A kernel with large folios charges write_bytes for a
+// whole folio, up to 2 MiB, for each small write that dirties it. The bytes passed to write(2) are then the tighter
+// bound, although they include sockets.
+func diskWrites(charged, called uint64) uint64 { return min(charged, called) }
 
-// gcPauses is how long the garbage collector has stopped this process, all together.
+// gcPauses returns the total stop-the-world time of this process.
 func gcPauses() time.Duration {
 	var st debug.GCStats
 	debug.ReadGCStats(&st)

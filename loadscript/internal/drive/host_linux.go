@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// machine tells the kernel's version, the processor's name and the size of the memory, each as far as it can be known.
+// machine returns the kernel version, the CPU model and the memory size, or zero values where unknown.
 func machine() (kernel, cpu string, memory int64) {
 	if b, err := os.ReadFile("/proc/sys/kernel/osrelease"); err == nil {
 		kernel = strings.TrimSpace(string(b))
@@ -25,5 +25,5 @@ func machine() (kernel, cpu string, memory int64) {
 	return kernel, cpu, memory
 }
 
-// ownCPU is for systems without procfs.
+// ownCPU is needed only on systems without procfs.
 func ownCPU() (seconds float64, ok bool) { return 0, false }

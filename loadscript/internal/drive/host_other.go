@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// machine tells the kernel's version, the processor's name and the size of the memory, each as far as it can be known.
+// machine returns the kernel version, the CPU model and the memory size, or zero values where unknown.
 func machine() (kernel, cpu string, memory int64) {
-	kernel, _ = syscall.Sysctl("kern.osrelease") // an unknown name is an empty text, as below
+	kernel, _ = syscall.Sysctl("kern.osrelease") // an unknown name yields ""
 	cpu, _ = syscall.Sysctl("machdep.cpu.brand_string")
 	var size [8]byte
-	raw, _ := syscall.Sysctl("hw.memsize") // a number, of which a last byte of zero was taken for the end of a text
+	raw, _ := syscall.Sysctl("hw.memsize") // a binary number, from which Sysctl strips a trailing zero byte
 	copy(size[:], raw)
 	return kernel, cpu, int64(binary.LittleEndian.Uint64(size[:]))
 }
 
-// ownCPU is the processor time that this process has used.
+// ownCPU returns the CPU time that this process has used.
 func ownCPU() (seconds float64, ok bool) {
 	var use syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// shop is an application in the group "billing" on the topic "orders": names that scripts use, too.
+// shop is an application with the same group ("billing") and topic ("orders") as the test scripts.
 type shop struct {
 	client *kgo.Client
 	admin  *kadm.Client
@@ -61,7 +61,7 @@ func (s *shop) order(t *testing.T, n int) {
 	}
 }
 
-// await waits until the shop has billed so many orders.
+// await waits until the shop has billed the given number of orders.
 func (s *shop) await(t *testing.T, orders int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -94,8 +94,7 @@ func noted(res *report.Results, words ...string) bool {
 	return false
 }
 
-// An application whose topic and group have the names that the script uses misses none of its records, and the run goes on under the
-// script's names all the same.
+// An application with the script's topic and group names misses no records, and the report keeps the script's names.
 func TestAnApplicationMissesNothing(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -106,7 +105,7 @@ func TestAnApplicationMissesNothing(t *testing.T) {
 		const orders = 60
 		opts := options(c, Options{Note: t.Logf})
 		next := 1
-		opts.Progress = func(snap report.Snapshot) { // from one goroutine at a time
+		opts.Progress = func(snap report.Snapshot) { // called serially
 			for ; next < orders*2/3 && snap.Phase == "running"; next++ {
 				s.order(t, next)
 			}
@@ -133,7 +132,7 @@ func TestAnApplicationMissesNothing(t *testing.T) {
 	})
 }
 
-// The offsets of an application that is not running stay where they are; those of an earlier run are gone on from.
+// The run leaves an idle application's offsets unchanged, and resumes from those of an earlier run.
 func TestCommittedOffsetsOfOthersStay(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -182,7 +181,7 @@ func TestOnlyNewTopics(t *testing.T) {
 	})
 }
 
-// Two runs on one topic: who ends first leaves it to the other, whoever has created it, and in the end it is gone.
+// Of two runs that share a topic, the last one deletes it, regardless of which created it.
 func TestTheLastRunDeletesTheTopic(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -200,7 +199,7 @@ func TestTheLastRunDeletesTheTopic(t *testing.T) {
 		var first, second *report.Results
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			defer once.Do(func() { close(started) }) // also if it was not ready
+			defer once.Do(func() { close(started) }) // also if preparation failed
 			first = Run(t.Context(), load(withGroup(1)), opts)
 		})
 		<-started
@@ -214,7 +213,7 @@ func TestTheLastRunDeletesTheTopic(t *testing.T) {
 	})
 }
 
-// What a killed run left is known as a run's, used again at once, and removed in the end.
+// A topic left by a killed run is recognized, reused at once, and deleted at the end.
 func TestAfterAKilledRun(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -227,9 +226,9 @@ func TestAfterAKilledRun(t *testing.T) {
 			if err := b.CreateTopic("orders", 3, nil); err != nil {
 				t.Fatal(err)
 			}
-			dead := newRegister(kadm.NewClient(client), 7)
-			dead.where += "1" // a process of this machine that is not there
-			if err := dead.sign(t.Context(), func(mine map[string]entry) { mine["orders"] = entry{Made: true, Groups: []string{"billing"}} }); err != nil {
+			dead := NewRegistry(kadm.NewClient(client), 7)
+			dead.Process += "1" // a local process that does not exist
+			if err := dead.Update(t.Context(), func(mine map[string]Entry) { mine["orders"] = Entry{Created: true, Groups: []string{"billing"}} }); err != nil {
 				t.Fatal(err)
 			}
 			if c.value != "" {
@@ -238,8 +237,8 @@ func TestAfterAKilledRun(t *testing.T) {
 				}
 			}
 			expect(t, run(t, b, load(withGroup(1))), plan.ExitPass)
-			if there := b.TopicInfo("orders") != nil; there != c.stays {
-				t.Errorf("%q: the topic is there: %v", name, there)
+			if ok := b.TopicInfo("orders") != nil; ok != c.stays {
+				t.Errorf("%q: the topic is there: %v", name, ok)
 			}
 		}
 	})
@@ -251,7 +250,7 @@ func TestSurvey(t *testing.T) {
 		c := fake(t, kfake.SeedTopics(3, "orders"))
 		p := load(withGroup(1))
 		if notes, err := Survey(t.Context(), p, options(c, Options{})); err != nil || len(notes) != 0 {
-			t.Errorf("%q, %v: nobody is there", notes, err)
+			t.Errorf("%q, %v: want no notes for an unused cluster", notes, err)
 		}
 		s := openShop(t, c)
 		s.order(t, 0)

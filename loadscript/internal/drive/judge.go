@@ -12,87 +12,87 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// judge decides on a scenario, by what was measured and written down.
-type judge struct {
-	plan     *plan.Scenario
-	course   *course
-	opts     Options
-	clocks   *clocks
-	fields   map[string]*field
-	readers  readers
-	lookout  *lookout
-	meter    *meter
-	timeline *timeline
-	brake    *brake
-	book     *logbook
+// Evaluator decides on a scenario, by what was measured and written down.
+type Evaluator struct {
+	plan       *plan.Scenario
+	schedule   *Schedule
+	opts       Options
+	clocks     *Clocks
+	topics     map[string]*topicState
+	consumers  consumers
+	lagWatcher *lagWatcher
+	meter      *meter
+	timeline   *Timeline
+	brake      *brake
+	outcome    *logbook
 }
 
 // newJudge is one for a scenario whose clients are open, or that was put together from segments.
-func newJudge(s *scenario) *judge {
-	return &judge{
-		plan: s.plan, course: s.course, opts: s.opts, clocks: s.clocks, fields: s.fields, readers: s.readers, lookout: s.lookout, meter: s.meter,
-		timeline: s.timeline, brake: s.brake, book: s.book,
+func newJudge(s *scenario) *Evaluator {
+	return &Evaluator{
+		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, consumers: s.consumers, lagWatcher: s.lagWatcher, meter: s.meter,
+		timeline: s.timeline, brake: s.brake, outcome: s.outcome,
 	}
 }
 
 // decide fills in everything that was measured and decides. verifyErr is what kept verification from finishing.
-func (j *judge) decide(ctx context.Context, r *report.Scenario, verifyErr error) {
-	r.Drain, r.Series = j.book.drain, j.meter.series()
-	r.Ledger = append(r.Ledger, j.book.verdict...)
-	r.Notes = append(r.Notes, j.book.notes...)
-	for _, f := range j.fields {
-		for i := range f.silence {
-			f.silence[i].close(j.clocks.load.Now())
+func (j *Evaluator) decide(ctx context.Context, r *report.Scenario, verifyErr error) {
+	r.Drain, r.Series = j.outcome.drain, j.meter.series()
+	r.Ledger = append(r.Ledger, j.outcome.verdict...)
+	r.Notes = append(r.Notes, j.outcome.notes...)
+	for _, f := range j.topics {
+		for i := range f.stalls {
+			f.stalls[i].Close(j.clocks.Load.Now())
 		}
 	}
-	r.Events, r.Silences = j.timeline.list(), j.silences()
-	r.Heat = j.meter.monitor.heat.result()
+	r.Events, r.Silences = j.timeline.Events(), j.stalls()
+	r.Heat = j.meter.monitor.heat.Result()
 	for _, series := range j.meter.all() {
-		series.Fold() // what clients gave up when they were closed came after the last second
+		series.Fold() // records abandoned when the clients closed came after the last sample
 	}
 	r.Recoveries = j.meter.monitor.recoveries.results(r.Silences)
-	j.totals(r)
-	j.metrics(r)
-	r.Parts = j.partTotals(r)
-	if g := j.opts.Segment; g.split() { // it does not know enough
+	j.Totals(r)
+	j.latencies(r)
+	r.Parts = j.submetricTotals(r)
+	if g := j.opts.Segment; g.Distributed() { // a segment has only part of the data
 		r.Ledger = []ledger.Verdict{}
-		r.Notes = append(r.Notes, fmt.Sprintf("this is segment %d of %d: `loadscript merge` judges thresholds and records, of all segments together", g.Index, g.Of))
+		r.Notes = append(r.Notes, fmt.Sprintf("this is segment %d of %d: `loadscript merge` evaluates thresholds and invariants over all segments", g.Index, g.Of))
 	} else {
 		j.invariants(r, verifyErr)
 		for _, t := range j.meter.monitor.trends {
-			r.Trends = append(r.Trends, t.judge())
+			r.Trends = append(r.Trends, t.result())
 		}
 		for _, t := range j.plan.Thresholds {
-			r.Thresholds = append(r.Thresholds, j.threshold(r, t))
+			r.Thresholds = append(r.Thresholds, j.Threshold(r, t))
 		}
-		j.implied(r, ctx.Err() != nil)
+		j.addImplied(r, ctx.Err() != nil)
 	}
-	notes, findings := j.lookout.tell()
-	r.Notes, j.book.findings = append(r.Notes, notes...), append(j.book.findings, findings...)
+	notes, findings := j.lagWatcher.tell()
+	r.Notes, j.outcome.findings = append(r.Notes, notes...), append(j.outcome.findings, findings...)
 	r.Validity = j.validity(r, ctx.Err() != nil)
-	texts, counts := j.meter.faults()
+	texts, counts := j.meter.Errors()
 	for _, t := range texts {
 		r.Notes = append(r.Notes, fmt.Sprintf("%d times: %s", counts[t], t))
 	}
-	if j.course.alone() {
-		r.Notes = append(r.Notes, j.readers.catchUps()...)
+	if j.schedule.ConsumeOnly() {
+		r.Notes = append(r.Notes, j.consumers.catchUpNotes()...)
 	}
 	for _, v := range r.Ledger {
 		for _, view := range v.Views {
 			if view.Redelivered > 0 {
-				r.Notes = append(r.Notes, fmt.Sprintf("%s got records of %s again, %s in all, as it had not committed them when partitions changed hands; they are in the log once",
+				r.Notes = append(r.Notes, fmt.Sprintf("%s got records of %s again, %s in all, because they were uncommitted at a rebalance; the log holds them once",
 					view.Name, v.Topic, plan.FormatCount(view.Redelivered)))
 			}
 		}
 	}
-	for _, f := range j.readers {
-		if n := len(f.holdings.rebalances); n > 0 {
+	for _, f := range j.consumers {
+		if n := len(f.assignment.rebalances); n > 0 {
 			var out report.Threshold
-			longest(&out, "max", j.readers.rebalanceTimes(f.plan.Group, window{0, j.clocks.load.Now()}))
-			r.Notes = append(r.Notes, fmt.Sprintf("%s was rebalanced %s during the run, for %s at the longest", f.name(), times(n), report.FormatLatency(int64(out.Value))))
+			longest(&out, "max", j.consumers.rebalanceTimes(f.plan.Group, Window{0, j.clocks.Load.Now()}))
+			r.Notes = append(r.Notes, fmt.Sprintf("%s was rebalanced %s during the run; the longest rebalance took %s", f.name(), times(n), report.FormatLatency(int64(out.Value))))
 		}
 		if f.limiter != nil {
-			r.Notes = append(r.Notes, fmt.Sprintf("%s reads at most %s: nobody waits for it to catch up, and it does not count in e2e.latency", f.name(), plan.FormatRate(f.plan.Rate)))
+			r.Notes = append(r.Notes, fmt.Sprintf("%s reads at most %s: the run does not wait for it to catch up, and it does not count in e2e.latency", f.name(), plan.FormatRate(f.plan.Rate)))
 		}
 	}
 	code, reasons := plan.ExitPass, []string(nil)
@@ -115,7 +115,7 @@ type failure struct {
 	text string
 }
 
-// failures lists why the scenario is not a pass, the worst first.
+// failures lists the reasons why the scenario fails, the most severe first.
 func failures(r *report.Scenario, interrupted bool) (list []failure) {
 	for _, v := range r.Invariants {
 		if v.Judged && !v.Pass && v.Count > 0 {
@@ -125,7 +125,7 @@ func failures(r *report.Scenario, interrupted bool) (list []failure) {
 	var unverified []string
 	why := ""
 	for _, v := range r.Invariants {
-		if v.Judged && !v.Pass && v.Count == 0 { // all for the same reason
+		if v.Judged && !v.Pass && v.Count == 0 { // all share one reason
 			unverified, why = append(unverified, v.Name), v.Detail
 		}
 	}
@@ -143,7 +143,7 @@ func failures(r *report.Scenario, interrupted bool) (list []failure) {
 		}
 	}
 	for _, t := range r.Trends {
-		if !t.Pass && !t.Weak { // a weak one is shown, and proves nothing
+		if !t.Pass && !t.Weak { // a weak trend is reported but proves nothing
 			list = append(list, failure{plan.ExitThreshold, fmt.Sprintf("trend failed: %s: %s", t.Expr, t.Shown)})
 		}
 	}
@@ -160,13 +160,12 @@ func label(t report.Threshold) string {
 	return t.Expr
 }
 
-// rates are means over the window, by the seconds that end in it; count weighs a second that sticks out over an edge by the
-// part inside.
-func rate(rows []report.Second, w window, count func(report.Second) float64) float64 {
+// meanRate returns the mean of count per second over the window. A row that crosses an edge is weighted by its overlap.
+func meanRate(rows []report.Second, w Window, count func(report.Second) float64) float64 {
 	sum, width := 0.0, 0.0
 	for _, row := range rows {
 		lo, hi := time.Duration(row.TNs-row.WidthNs), time.Duration(row.TNs)
-		inside := min(hi, w.to) - max(lo, w.from)
+		inside := min(hi, w.To) - max(lo, w.From)
 		if inside <= 0 || row.WidthNs <= 0 {
 			continue
 		}
@@ -180,22 +179,22 @@ func rate(rows []report.Second, w window, count func(report.Second) float64) flo
 }
 
 func acked(r report.Second) float64     { return float64(r.Acked) }
-func handed(r report.Second) float64    { return float64(r.Handed) }
+func sent(r report.Second) float64      { return float64(r.Handed) }
 func delivered(r report.Second) float64 { return float64(r.Delivered) }
 
-// totals fills in counts and rates.
-func (j *judge) totals(r *report.Scenario) {
+// Totals fills in the counts and rates. r.Series must be set.
+func (j *Evaluator) Totals(r *report.Scenario) {
 	t := &r.Totals
-	t.Offered, t.Handed, t.Dropped, t.Pressed = j.book.counts.Offered, j.book.counts.Handed, j.book.counts.Dropped, j.book.counts.Pressed
-	all := j.meter.sum(0, j.meter.slotCount(), "")
-	t.Acked, t.Failed, t.Unknown, t.Late, t.Aborted = all.acked, all.failed, all.unknown, all.late, all.aborted
-	t.Bytes, t.Unconfirmed = all.bytes, all.unconfirmed
+	t.Offered, t.Handed, t.Dropped, t.Pressed = j.outcome.counts.Offered, j.outcome.counts.Handed, j.outcome.counts.Dropped, j.outcome.counts.Pressed
+	all := j.meter.Sum(0, j.meter.SlotCount(), "")
+	t.Acked, t.Failed, t.Unknown, t.Late, t.Aborted = all.Acked, all.Failed, all.Unknown, all.Late, all.Aborted
+	t.Bytes, t.Unconfirmed = all.Bytes, all.Unconfirmed
 	for i := range r.Stages {
-		c := j.meter.sum(i+1, i+2, "")
-		r.Stages[i].Records, r.Stages[i].Errors = c.acked, c.failed+c.unknown
+		c := j.meter.Sum(i+1, i+2, "")
+		r.Stages[i].Records, r.Stages[i].Errors = c.Acked, c.Failed+c.Unknown
 	}
-	for _, f := range j.readers {
-		if j.course.alone() { // what others wrote
+	for _, f := range j.consumers {
+		if j.schedule.ConsumeOnly() { // the ledger does not count records from other producers
 			t.Delivered += f.delivered.Load()
 			continue
 		}
@@ -205,43 +204,43 @@ func (j *judge) totals(r *report.Scenario) {
 	if t.Handed > 0 {
 		t.ErrorsRate = float64(t.Failed+t.Unknown) / float64(t.Handed)
 	}
-	w := j.course.clip(j.course.whole())
-	t.OfferedRate, t.HandedRate = j.course.offeredRate(r, w), rate(r.Series, w, handed)
-	t.AckedRate, t.ConsumeRate = rate(r.Series, w, acked), rate(r.Series, w, delivered)
-	if j.meter.process != nil {
-		t.ProcessRate = rate(r.Series, w, func(row report.Second) float64 { return float64(row.Processed) })
+	w := j.schedule.Clip(j.schedule.Measured())
+	t.OfferedRate, t.HandedRate = j.schedule.OfferedRate(r, w), meanRate(r.Series, w, sent)
+	t.AckedRate, t.ConsumeRate = meanRate(r.Series, w, acked), meanRate(r.Series, w, delivered)
+	if j.meter.Process != nil {
+		t.ProcessRate = meanRate(r.Series, w, func(row report.Second) float64 { return float64(row.Processed) })
 	}
 	for i := range r.Stages {
-		w, st := j.course.clip(j.course.stage(i)), &r.Stages[i]
-		whole := j.course.clip(window{time.Duration(st.StartNs), time.Duration(st.EndNs)})
-		st.StartNs, st.EndNs = int64(whole.from), int64(whole.to)
-		st.OfferedRate, st.AckedRate = j.course.offeredRate(r, w), rate(r.Series, w, acked)
-		st.ConsumeRate = rate(r.Series, w, delivered)
+		w, st := j.schedule.Clip(j.schedule.Stage(i)), &r.Stages[i]
+		whole := j.schedule.Clip(Window{time.Duration(st.StartNs), time.Duration(st.EndNs)})
+		st.StartNs, st.EndNs = int64(whole.From), int64(whole.To)
+		st.OfferedRate, st.AckedRate = j.schedule.OfferedRate(r, w), meanRate(r.Series, w, acked)
+		st.ConsumeRate = meanRate(r.Series, w, delivered)
 	}
 	r.Peaks = map[string]float64{}
 	for _, row := range r.Series {
 		r.Peaks["in_flight"] = max(r.Peaks["in_flight"], float64(row.InFlight))
 		r.Peaks["lag"] = max(r.Peaks["lag"], float64(row.Lag))
 	}
-	for _, f := range j.fields {
-		for i := range f.silence {
-			r.Peaks["unavailable_ns"] = max(r.Peaks["unavailable_ns"], float64(f.silence[i].max()))
+	for _, f := range j.topics {
+		for i := range f.stalls {
+			r.Peaks["unavailable_ns"] = max(r.Peaks["unavailable_ns"], float64(f.stalls[i].Longest()))
 		}
 	}
 }
 
-// metrics fills in latencies and percentile curves.
-func (j *judge) metrics(r *report.Scenario) {
+// latencies fills in the latency metrics and their percentile curves.
+func (j *Evaluator) latencies(r *report.Scenario) {
 	for _, m := range []struct {
 		name   string
 		series *hist.Series
 		have   bool
 	}{
-		{"produce.latency", j.meter.latency, len(j.plan.Produce) > 0},
-		{"produce.service_time", j.meter.service, len(j.plan.Produce) > 0},
-		{"produce.delay", j.meter.delay, len(j.plan.Produce) > 0 && !j.course.closed()}, // a closed model plans no times
-		{"process.latency", j.meter.process, j.meter.process != nil},
-		{"e2e.latency", j.meter.e2e, len(j.plan.Consume) > 0 && !j.course.alone()},
+		{"produce.latency", j.meter.Latency, len(j.plan.Produce) > 0},
+		{"produce.service_time", j.meter.Service, len(j.plan.Produce) > 0},
+		{"produce.delay", j.meter.Delay, len(j.plan.Produce) > 0 && !j.schedule.Closed()}, // a closed model has no intended times
+		{"process.latency", j.meter.Process, j.meter.Process != nil},
+		{"e2e.latency", j.meter.E2E, len(j.plan.Consume) > 0 && !j.schedule.ConsumeOnly()},
 	} {
 		if !m.have {
 			continue
@@ -270,10 +269,10 @@ func curve(metric, stage string, h *hist.Histogram) report.Curve {
 	return c
 }
 
-// total adds the accounts of all topics up, and sorts their examples.
-func total(accounts []ledger.Verdict) (sum ledger.Verdict, examples map[ledger.Kind][]string) {
+// sumVerdicts adds up the verdicts of several topics and groups their examples by kind.
+func sumVerdicts(verdicts []ledger.Verdict) (sum ledger.Verdict, examples map[ledger.Kind][]string) {
 	examples = map[ledger.Kind][]string{}
-	for _, v := range accounts {
+	for _, v := range verdicts {
 		sum.Acked += v.Acked
 		sum.Lost += v.Lost
 		sum.Duplicates += v.Duplicates
@@ -299,14 +298,14 @@ func total(accounts []ledger.Verdict) (sum ledger.Verdict, examples map[ledger.K
 	return sum, examples
 }
 
-// invariants turns the ledger's accounts into judgements.
-func (j *judge) invariants(r *report.Scenario, verifyErr error) {
+// invariants evaluates the invariants from the ledger's verdicts.
+func (j *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	want := map[plan.Invariant]bool{}
 	for _, v := range j.plan.Verify {
 		want[v] = true
 	}
 	any := len(j.plan.Verify) > 0 && len(j.plan.Produce) > 0
-	sum, examples, once := j.outcomes(r.Ledger)
+	sum, examples, once := j.verdictTotals(r.Ledger)
 	lost := fmt.Sprintf("%s acknowledged, %d lost", plan.FormatCount(sum.Acked), sum.Lost)
 	if sum.Lost > 0 && sum.Gone > 0 {
 		lost += fmt.Sprintf(" (%d no longer in the log, %d never delivered)", sum.Gone, sum.Undelivered)
@@ -321,14 +320,14 @@ func (j *judge) invariants(r *report.Scenario, verifyErr error) {
 		lost += fmt.Sprintf(", %s aborted", plan.FormatCount(sum.Aborted))
 	}
 	if sum.Unknown > 0 {
-		lost += fmt.Sprintf(", %d without a known outcome (%d of them are there)", sum.Unknown, sum.UnknownSeen)
+		lost += fmt.Sprintf(", %d with an unknown outcome (%d of them are in the log)", sum.Unknown, sum.UnknownSeen)
 	}
 	unverified := ""
 	switch {
 	case verifyErr != nil:
 		unverified = verifyErr.Error()
 	case sum.Unseen > 0:
-		unverified = fmt.Sprintf("of %d acknowledged records no reader can say whether they are there", sum.Unseen)
+		unverified = fmt.Sprintf("no consumer could confirm whether %d acknowledged records are in the log", sum.Unseen)
 	}
 	add := func(name string, judged bool, count int64, detail string, kinds ...ledger.Kind) {
 		v := report.Invariant{Name: name, Judged: judged, Pass: count == 0, Count: count, Detail: detail}
@@ -344,7 +343,7 @@ func (j *judge) invariants(r *report.Scenario, verifyErr error) {
 	add("no_duplicates", want[plan.NoDuplicates], sum.Duplicates, fmt.Sprintf("%d duplicates", sum.Duplicates), ledger.Duplicate)
 	add("in_order", want[plan.InOrder], sum.Reordered, fmt.Sprintf("%d out of order", sum.Reordered), ledger.Reordered)
 	add("no_corruption", want[plan.NoCorruption], sum.Corrupt, fmt.Sprintf("%d corrupt", sum.Corrupt), ledger.Corrupt)
-	add("no_phantoms", any, sum.Phantom, fmt.Sprintf("%d never sent, or refused, and yet there", sum.Phantom), ledger.Phantom)
+	add("no_phantoms", any, sum.Phantom, fmt.Sprintf("%d in the log although never sent or rejected", sum.Phantom), ledger.Phantom)
 	add("consistent_offsets", any && want[plan.NoLoss], sum.Inconsistent, fmt.Sprintf("%d offsets with two records", sum.Inconsistent), ledger.Inconsistent)
 	if once != nil {
 		once.Judged = want[plan.ExactlyOnce]
@@ -355,16 +354,16 @@ func (j *judge) invariants(r *report.Scenario, verifyErr error) {
 	}
 	if want[plan.ReadCommitted] || sum.AbortedRead+sum.Torn > 0 {
 		add("read_committed", want[plan.ReadCommitted], sum.AbortedRead+sum.Torn,
-			fmt.Sprintf("%d records of aborted transactions delivered, %d transactions in part", sum.AbortedRead, sum.Torn), ledger.AbortedRead, ledger.Torn)
+			fmt.Sprintf("%d records of aborted transactions delivered, %d partial transactions", sum.AbortedRead, sum.Torn), ledger.AbortedRead, ledger.Torn)
 	}
 	if want[plan.CommittedOffsets] || sum.Offsets > 0 {
 		add("committed_offsets", want[plan.CommittedOffsets], sum.Offsets,
-			fmt.Sprintf("%d commits beyond what was delivered, or gone back behind", sum.Offsets), ledger.Offsets)
+			fmt.Sprintf("%d commits beyond the delivered offset, or rolled back", sum.Offsets), ledger.Offsets)
 	}
 }
 
-// finish decides the verdict of the whole run.
-func finish(res *report.Results, code plan.ExitCode) {
+// Finish sets the verdict of the whole run from its scenarios and from code, the exit code of any error outside them.
+func Finish(res *report.Results, code plan.ExitCode) {
 	for _, s := range res.Scenarios {
 		code = plan.Worse(code, plan.ExitCode(s.ExitCode))
 		for _, reason := range s.Reasons {

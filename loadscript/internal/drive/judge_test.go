@@ -9,24 +9,24 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// judged is a scenario whose measurements a test writes itself: p99 of latency and of the generator's lag, and counts.
-func judged(latency, lag time.Duration, counts pace.Counts, rows []report.Second, thresholds ...bool) (*scenario, *report.Scenario) {
+// measured returns an evaluator with the given p99 latency, generator lag, counts and rows.
+func measured(latency, lag time.Duration, counts pace.Counts, rows []report.Second, thresholds ...bool) (*scenario, *report.Scenario) {
 	p := load()
 	opts := Options{}
 	opts.defaults()
 	s := newScenario(p, 0, nil, nil, opts)
-	s.book.counts = counts
+	s.outcome.counts = counts
 	for i, row := range rows {
 		row.TNs = int64(i+1) * int64(time.Second)
-		s.meter.monitor.see(tick{Second: row}, "running")
+		s.meter.monitor.see(Sample{Second: row}, "running")
 	}
-	l, g := s.meter.latency.Recorder(), s.meter.lag.Recorder()
+	l, g := s.meter.Latency.Recorder(), s.meter.Lag.Recorder()
 	for range 1000 {
 		l.Record(1, latency)
 		g.Record(1, lag)
 	}
-	s.meter.latency.Fold()
-	s.meter.lag.Fold()
+	s.meter.Latency.Fold()
+	s.meter.Lag.Fold()
 	r := &report.Scenario{Series: rows, Totals: report.Totals{Acked: 1000}}
 	for _, pass := range thresholds {
 		s.plan.Thresholds = append(s.plan.Thresholds, plan.Threshold{Metric: "produce.latency", Stat: "p99", Op: "<"})
@@ -53,19 +53,19 @@ func TestValidity(t *testing.T) {
 		thresholds   []bool
 		valid        bool
 	}{
-		"a quiet generator":                          {50 * ms, 2 * ms, full, nil, nil, true},
-		"lag below the floor, large beside the p99":  {20 * ms, 15 * ms, full, nil, nil, true},
-		"lag above the floor, small beside the p99":  {800 * ms, 60 * ms, full, nil, nil, true},
-		"lag above both, no latency is judged":       {100 * ms, 60 * ms, full, nil, nil, true},
-		"schedule not kept, no latency is judged":    {900 * ms, 600 * ms, full, nil, nil, false},
-		"lag above both, thresholds hold in spite":   {100 * ms, 60 * ms, full, nil, []bool{true}, true},
-		"lag above both, a threshold failed":         {100 * ms, 60 * ms, full, nil, []bool{true, false}, false},
-		"generator takes the machine":                {50 * ms, 2 * ms, full, seconds(100, 1e6), nil, false},
-		"generator took the machine for one second":  {50 * ms, 2 * ms, full, append(seconds(9, 0.1), seconds(1, 1e6)...), nil, true},
-		"not handed over, broker did not push back":  {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Handed: 900}, nil, nil, false},
-		"not handed over because broker pushed back": {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Handed: 900, Pressed: 10}, nil, nil, true},
+		"a quiet generator":                         {50 * ms, 2 * ms, full, nil, nil, true},
+		"lag below the floor, large beside the p99": {20 * ms, 15 * ms, full, nil, nil, true},
+		"lag above the floor, small beside the p99": {800 * ms, 60 * ms, full, nil, nil, true},
+		"lag above both, no latency threshold":      {100 * ms, 60 * ms, full, nil, nil, true},
+		"schedule not kept, no latency threshold":   {900 * ms, 600 * ms, full, nil, nil, false},
+		"lag above both, thresholds still pass":     {100 * ms, 60 * ms, full, nil, []bool{true}, true},
+		"lag above both, a threshold failed":        {100 * ms, 60 * ms, full, nil, []bool{true, false}, false},
+		"generator takes the machine":               {50 * ms, 2 * ms, full, seconds(100, 1e6), nil, false},
+		"generator took the machine for one second": {50 * ms, 2 * ms, full, append(seconds(9, 0.1), seconds(1, 1e6)...), nil, true},
+		"not sent, no backpressure":                 {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Handed: 900}, nil, nil, false},
+		"not sent because of backpressure":          {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Handed: 900, Pressed: 10}, nil, nil, true},
 	} {
-		s, r := judged(c.latency, c.lag, c.counts, c.rows, c.thresholds...)
+		s, r := measured(c.latency, c.lag, c.counts, c.rows, c.thresholds...)
 		if v := newJudge(s).validity(r, false); v.Valid != c.valid {
 			t.Errorf("%s: valid %t, want %t: %+v", name, v.Valid, c.valid, v.Findings)
 		}
@@ -75,21 +75,21 @@ func TestValidity(t *testing.T) {
 		errors float64
 		valid  bool
 	}{{64 << 20, 0.5, false}, {64 << 20, 0, true}, {1 << 30, 0.5, true}} {
-		s, r := judged(50*ms, ms, full, nil)
-		s.opts.Room = func() (int64, string, error) { return c.free, "/tmp/data", nil }
+		s, r := measured(50*ms, ms, full, nil)
+		s.opts.FreeSpace = func() (int64, string, error) { return c.free, "/tmp/data", nil }
 		r.Totals.ErrorsRate = c.errors
 		if v := newJudge(s).validity(r, false); v.Valid != c.valid {
 			t.Errorf("%d bytes are left, and of the records %v were refused: valid %t, want %t: %+v", c.free, c.errors, v.Valid, c.valid, v.Findings)
 		}
 	}
-	s, r := judged(50*ms, ms, full, nil)
+	s, r := measured(50*ms, ms, full, nil)
 	r.Totals.Acked = 0
 	if newJudge(s).validity(r, false).Valid {
 		t.Error("a run without one acknowledged record was called valid")
 	}
 }
 
-func TestWorstHarmWins(t *testing.T) {
+func TestMostSevereFailureWins(t *testing.T) {
 	t.Parallel()
 	bad := report.Invariant{Name: "no_loss", Judged: true, Count: 3}
 	unverified := report.Invariant{Name: "no_loss", Judged: true}
@@ -100,13 +100,13 @@ func TestWorstHarmWins(t *testing.T) {
 		interrupted bool
 		want        plan.ExitCode
 	}{
-		"nothing":                    {report.Scenario{}, false, plan.ExitPass},
-		"signal":                     {report.Scenario{}, true, plan.ExitSignal},
-		"threshold over signal":      {report.Scenario{Thresholds: []report.Threshold{threshold}}, true, plan.ExitThreshold},
-		"invalid over threshold":     {report.Scenario{Thresholds: []report.Threshold{threshold}, Validity: invalid}, false, plan.ExitInvalid},
-		"unverified over invalid":    {report.Scenario{Invariants: []report.Invariant{unverified}, Validity: invalid}, false, plan.ExitUnreachable},
-		"invariant over all":         {report.Scenario{Invariants: []report.Invariant{unverified, bad}, Validity: invalid, Thresholds: []report.Threshold{threshold}}, true, plan.ExitInvariant},
-		"not asked for is no reason": {report.Scenario{Invariants: []report.Invariant{{Name: "in_order", Count: 9}}}, false, plan.ExitPass},
+		"nothing":                            {report.Scenario{}, false, plan.ExitPass},
+		"signal":                             {report.Scenario{}, true, plan.ExitSignal},
+		"threshold over signal":              {report.Scenario{Thresholds: []report.Threshold{threshold}}, true, plan.ExitThreshold},
+		"invalid over threshold":             {report.Scenario{Thresholds: []report.Threshold{threshold}, Validity: invalid}, false, plan.ExitInvalid},
+		"unverified over invalid":            {report.Scenario{Invariants: []report.Invariant{unverified}, Validity: invalid}, false, plan.ExitUnreachable},
+		"invariant over all":                 {report.Scenario{Invariants: []report.Invariant{unverified, bad}, Validity: invalid, Thresholds: []report.Threshold{threshold}}, true, plan.ExitInvariant},
+		"unrequested invariants are ignored": {report.Scenario{Invariants: []report.Invariant{{Name: "in_order", Count: 9}}}, false, plan.ExitPass},
 	} {
 		code := plan.ExitPass
 		for _, f := range failures(&c.scenario, c.interrupted) {
@@ -123,18 +123,18 @@ func TestRateWeighsSecondsAtTheEdges(t *testing.T) {
 	rows := []report.Second{
 		{TNs: 1e9, WidthNs: 1e9, Acked: 100}, {TNs: 2e9, WidthNs: 1e9, Acked: 200}, {TNs: 3e9, WidthNs: 1e9, Acked: 300},
 	}
-	if got := rate(rows, window{500 * time.Millisecond, 2 * time.Second}, acked); got < 166 || got > 167 {
+	if got := meanRate(rows, Window{500 * time.Millisecond, 2 * time.Second}, acked); got < 166 || got > 167 {
 		t.Errorf("rate %v, want 50 and 200 in 1.5 s", got)
 	}
-	g := newGather("produce.rate", "min", "", "")
+	g := newAggregate("produce.rate", "min", "", "")
 	for _, row := range append(rows, report.Second{TNs: 3.1e9, WidthNs: 1e8, Acked: 1}) {
-		g.add(tick{Second: row}, window{0, 4 * time.Second})
+		g.add(Sample{Second: row}, Window{0, 4 * time.Second})
 	}
 	var out report.Threshold
 	if known := g.value(&out); !known || out.Value != 100 {
 		t.Errorf("slowest whole second %v, want 100", out.Value)
 	}
-	if got := rate(nil, window{0, time.Second}, acked); got != 0 {
+	if got := meanRate(nil, Window{0, time.Second}, acked); got != 0 {
 		t.Errorf("rate of nothing is %v", got)
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// threeKafkas is a cluster of Apache Kafka, from the jars that broker/clients/install.sh fetches, or those in KAFKA_HOME. A
-// dead broker is noticed after four seconds in place of nine, to keep the test short.
+// threeKafkas starts three Apache Kafka brokers with the given session timeout, from KAFKA_HOME or the jars that
+// broker/clients/install.sh fetches.
 func threeKafkas(t *testing.T, session time.Duration) *cluster.Cluster {
 	t.Helper()
 	home := os.Getenv("KAFKA_HOME")
@@ -38,8 +38,8 @@ func threeKafkas(t *testing.T, session time.Duration) *cluster.Cluster {
 	return c
 }
 
-// failover is the scenario of scripts/failover.star, shortened: leaders are killed, frozen and cut off, then the controller,
-// then all links are slow, while records are written to three replicas in transactions and read in a group.
+// failover is a short form of scripts/failover.star: transactional producers and a consumer group on a topic with three
+// replicas, under the given faults.
 func failover(faults ...plan.Fault) *plan.Plan {
 	return load(withGroup(2), func(sc *plan.Scenario) {
 		sc.Produce[0].Topic = plan.Topic{Name: "payments", Partitions: 6, Replication: 3, MinInsync: 2}
@@ -50,7 +50,7 @@ func failover(faults ...plan.Fault) *plan.Plan {
 		end := last.End(last.At, 0) + 10*time.Second
 		sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: end, From: 300, To: 300}}
 		sc.Faults, sc.Drain = faults, time.Minute
-		// A transaction of 50 whose end got lost with its broker has no answer.
+		// A transaction whose EndTxn is lost with its broker leaves 50 records with an unknown outcome.
 		sc.Thresholds = []plan.Threshold{{Expr: "errors.rate <= 1%", Metric: "errors.rate", Op: "<=", Value: 0.01}}
 	})
 }
@@ -68,11 +68,11 @@ func TestFailoverOnKafka(t *testing.T) {
 		plan.Fault{Kind: "kill", Targets: controller, At: 85 * s, RestartAfter: 5 * s},
 		plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, At: 105 * s, Duration: 5 * s, Delay: 40 * time.Millisecond, Jitter: 10 * time.Millisecond},
 	)
-	opts := onOwn(t, c)
+	opts := clusterOptions(t, c)
 	opts.Peers = c.Peers()
 	res := Run(t.Context(), p, opts)
 	if len(res.Scenarios) > 0 {
-		tell(t, res.Scenarios[0])
+		logFaults(t, res.Scenarios[0])
 	}
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
@@ -93,8 +93,8 @@ func TestFailoverOnKafka(t *testing.T) {
 	}
 }
 
-// tell logs what the faults did.
-func tell(t *testing.T, sc report.Scenario) {
+// logFaults logs what the faults did.
+func logFaults(t *testing.T, sc report.Scenario) {
 	t.Helper()
 	for _, e := range faultEvents(sc) {
 		t.Logf("%8s to %8s  %s of %s: %s %s", time.Duration(e.TNs).Round(time.Millisecond), time.Duration(e.EndNs).Round(time.Millisecond), e.Name, e.Target, e.Detail, e.Error)
@@ -105,9 +105,9 @@ func tell(t *testing.T, sc report.Scenario) {
 	t.Logf("%d offered, %d acknowledged, %d unknown, %d failed, %d dropped; drain %+v", sc.Totals.Offered, sc.Totals.Acked, sc.Totals.Unknown, sc.Totals.Failed, sc.Totals.Dropped, sc.Drain)
 }
 
-// Whoever reads, processes and writes on Apache Kafka does so exactly once, too, while a leader dies and an instance leaves.
+// Processing on Apache Kafka is exactly-once while a leader is killed and a member leaves.
 func TestProcessingOnKafka(t *testing.T) {
-	c := threeKafkas(t, 9*time.Second) // Kafka's default: on a busy machine a broker that starts is silent for long, and no topic gets three copies then
+	c := threeKafkas(t, 9*time.Second) // Kafka's default; with less, a slow-starting broker is fenced and topic creation fails
 	three := func(sc *plan.Scenario) {
 		sc.Produce[0].Topic = plan.Topic{Name: "orders", Partitions: 6, Replication: 3, MinInsync: 2}
 	}
@@ -116,7 +116,7 @@ func TestProcessingOnKafka(t *testing.T) {
 		plan.Fault{Kind: "rebalance", Group: "billing", Leave: 1, At: 18 * time.Second},
 	), func(sc *plan.Scenario) {
 		sc.Stages[0].From, sc.Stages[0].To, sc.Drain = 200, 200, 2*time.Minute
-	}), onOwn(t, c))
+	}), clusterOptions(t, c))
 	sc := res.Scenarios[0]
 	t.Logf("%+v", res.Verdict)
 	if v := once(t, &sc); !v.Judged || !v.Pass || sc.Totals.Processed < 4500 {

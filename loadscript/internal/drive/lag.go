@@ -6,80 +6,81 @@ import (
 	"sync/atomic"
 )
 
-// Lag is what the broker would say: the end of the log less what the group has read. So records of others and of before the run count,
-// too. The ends are asked for once a second; in between, and while nobody answers, what the run itself had acknowledged is known.
+// Lag is the log end offset minus the consumer's position, so it includes records from other producers and from before
+// the run. End offsets are polled once a second. Between polls, and when polling fails, the run's own acknowledged
+// records give a lower bound.
 
-// logEnds are where the partitions of a topic end, as the cluster said last.
-type logEnds struct{ high, stable []atomic.Int64 } // stable: for readers of committed records
+// logEnds holds the last polled end offsets of a topic's partitions.
+type logEnds struct{ high, stable []atomic.Int64 } // high watermarks and last stable offsets
 
 func newLogEnds(partitions int32) logEnds {
 	return logEnds{make([]atomic.Int64, partitions), make([]atomic.Int64, partitions)}
 }
 
-// startsAt is where a flow begins to read each partition: where its group has committed, or where the script says. A fresh one has committed
-// nothing.
-func (f *consumeFlow) startsAt(ctx context.Context, fresh bool) ([]int64, error) {
-	empty := !slices.ContainsFunc(f.field.begin, func(end int64) bool { return end > 0 })
-	if f.field.ours && empty && fresh { // both are new: there is nothing to ask for
-		return make([]int64, f.field.partitions), nil
+// startOffsets returns where the flow starts in each partition: at the group's committed offset, or else where the
+// script says. fresh means that the group has no commits.
+func (f *consumeFlow) startOffsets(ctx context.Context, fresh bool) ([]int64, error) {
+	empty := !slices.ContainsFunc(f.topic.begin, func(end int64) bool { return end > 0 })
+	if f.topic.created && empty && fresh { // the topic and the group are both new
+		return make([]int64, f.topic.partitions), nil
 	}
-	list := startsOf
+	list := StartOffsets
 	if f.plan.Start == "latest" {
-		list = endsOf
+		list = EndOffsets
 	}
-	from, err := list(ctx, f.run.admin, f.field.plan.Name, f.field.partitions)
+	from, err := list(ctx, f.run.admin, f.topic.plan.Name, f.topic.partitions)
 	if err != nil || f.plan.Group == "" {
 		return from, err
 	}
 	committed, err := f.run.admin.FetchOffsets(ctx, f.group)
 	if err != nil {
-		return from, nil // a group without offsets, as far as can be known
+		return from, nil // assume that the group has no offsets
 	}
 	for p := range from {
-		if o, ok := committed.Lookup(f.field.plan.Name, int32(p)); ok && o.Err == nil && o.At >= 0 {
+		if o, ok := committed.Lookup(f.topic.plan.Name, int32(p)); ok && o.Err == nil && o.At >= 0 {
 			from[p] = o.At
 		}
 	}
 	return from, nil
 }
 
-// atEnd says whether the flow has read each partition of its topic to the end that it has now. Who processes what he reads, or reads for himself
-// or with other segments, has more to do than that.
+// atEnd reports whether the flow has read every partition to its current end. It is always false for processing,
+// consume-only and distributed flows, which have other completion conditions.
 func (f *consumeFlow) atEnd(ctx context.Context) bool {
-	if f.process != nil || f.run.course.alone() || f.run.opts.Segment.split() {
+	if f.process != nil || f.run.schedule.ConsumeOnly() || f.run.opts.Segment.Distributed() {
 		return false
 	}
 	list := f.run.admin.ListEndOffsets
 	if f.plan.Isolation == "read_committed" {
 		list = f.run.admin.ListCommittedOffsets
 	}
-	topic, life := f.field.plan.Name, f.field.life.Load()
-	ends, err := offsets(ctx, list, map[string]int32{topic: f.field.partitions}, nil)
+	topic, base := f.topic.plan.Name, f.topic.base.Load()
+	ends, err := ListOffsets(ctx, list, map[string]int32{topic: f.topic.partitions}, nil)
 	if err != nil {
 		return false
 	}
 	for p, end := range ends[topic] {
-		if max(f.reader.Position(int32(p)), f.from[p]) < life+end {
+		if max(f.reader.Position(int32(p)), f.from[p]) < base+end {
 			return false
 		}
 	}
 	return true
 }
 
-// lag is how many records the flow is behind the end of the log.
+// lag returns how many records the flow is behind the log end.
 func (f *consumeFlow) lag() (n int64) {
-	if f.run.course.alone() && !f.caught.told.Swap(true) { // much may be read before the first second is over
-		return f.caught.size.Load()
+	if f.run.schedule.ConsumeOnly() && !f.catchUp.reported.Swap(true) { // the flow may read much of it before the first sample
+		return f.catchUp.size.Load()
 	}
-	ends := f.field.ends.high
+	ends := f.topic.ends.high
 	if f.plan.Isolation == "read_committed" {
-		ends = f.field.ends.stable
+		ends = f.topic.ends.stable
 	}
-	if f.run.opts.Segment.split() {
-		before := f.takenOver()
-		f.holdings.mu.Lock()
-		defer f.holdings.mu.Unlock()
-		for p := range f.holdings.assigned {
+	if f.run.opts.Segment.Distributed() {
+		before := f.committedOffsets()
+		f.assignment.mu.Lock()
+		defer f.assignment.mu.Unlock()
+		for p := range f.assignment.owners {
 			n += max(ends[p].Load()-max(f.reader.Position(p), f.from[p], before[p]), 0)
 		}
 		return n

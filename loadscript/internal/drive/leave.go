@@ -15,41 +15,41 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Limits of the clean-up.
+// Cleanup limits.
 const (
-	tidyLimit    = 10 * time.Second
-	tidyEach     = 20 * time.Millisecond // more for each partition that goes
-	deletedAtOne = 100                   // topics, by one request
+	cleanupTimeout          = 10 * time.Second
+	cleanupTimePerPartition = 20 * time.Millisecond // added to the timeout for each partition to delete
+	topicsPerDelete         = 100
 )
 
-// leave deletes what the run created if no later scenario of the plan uses any of it.
-func (fx *fixtures) leave(ctx context.Context, p *plan.Plan, done map[int]bool) {
+// Release deletes what the run created, unless a scenario that is not done yet uses one of the created topics.
+func (fx *Fixtures) Release(ctx context.Context, p *plan.Plan, done map[int]bool) {
 	for i := range p.Scenarios {
 		if done[i] {
 			continue
 		}
 		for _, t := range p.Scenarios[i].Topics() {
 			if _, ok := fx.topics.created[t.Name]; ok {
-				return // simplest: clean up once nothing of ours is needed any more
+				return // clean up everything together later
 			}
 		}
 	}
 	fx.cleanUp(ctx)
 }
 
-// close cleans up and takes this run out of the register.
-func (fx *fixtures) close(ctx context.Context) {
+// Close cleans up and removes this run from the registry.
+func (fx *Fixtures) Close(ctx context.Context) {
 	fx.cleanUp(ctx)
-	ctx, cancel := context.WithTimeout(ctx, max(tidyLimit, fx.opts.Brief))
+	ctx, cancel := context.WithTimeout(ctx, max(cleanupTimeout, fx.opts.Grace))
 	defer cancel()
-	if err := fx.neighbours.register.close(ctx); err != nil && !died(fx.opts.Dead) {
-		fx.opts.Note("group %s, by which other runs know of this one, could not be deleted: %v; it holds no records, and the cluster forgets it", fx.neighbours.register.group, err)
+	if err := fx.otherRuns.registry.Close(ctx); err != nil && !died(fx.opts.Dead) {
+		fx.opts.Note("cannot delete this run's registry group %s: %v; it holds no records and will expire", fx.otherRuns.registry.Group, err)
 	}
 }
 
-// cleanUp deletes the groups and topics that the run created, and topics that runs before it left. A topic that another run still uses is
-// left to that one.
-func (fx *fixtures) cleanUp(ctx context.Context) {
+// cleanUp deletes the groups and topics that this run created, and topics that earlier runs left behind. A topic that
+// another run still uses is left for that run to delete.
+func (fx *Fixtures) cleanUp(ctx context.Context) {
 	if died(fx.opts.Dead) {
 		return
 	}
@@ -57,96 +57,97 @@ func (fx *fixtures) cleanUp(ctx context.Context) {
 	for topic := range fx.topics.created {
 		partitions += fx.topics.partitions[topic]
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(tidyLimit, fx.opts.Brief)+time.Duration(partitions)*tidyEach)
+	ctx, cancel := context.WithTimeout(ctx, max(cleanupTimeout, fx.opts.Grace)+time.Duration(partitions)*cleanupTimePerPartition)
 	defer cancel()
-	fx.groups.delete(ctx)
+	fx.Groups.delete(ctx)
 	used := fx.topics.used
 	fx.topics.used = map[string]bool{}
-	var going []string
+	var remove []string
 	for topic, keep := range used {
 		if _, ours := fx.topics.created[topic]; ours && !keep {
-			going = append(going, topic)
+			remove = append(remove, topic)
 		}
 	}
-	if !fx.opts.Alone {
-		going = fx.last(ctx, used)
+	if !fx.opts.Dedicated {
+		remove = fx.releaseTopics(ctx, used)
 	}
-	slices.Sort(going)
-	for some := range slices.Chunk(going, deletedAtOne) {
+	slices.Sort(remove)
+	for some := range slices.Chunk(remove, topicsPerDelete) {
 		fx.deleteTopics(ctx, some)
 	}
 	clear(fx.topics.created)
 }
 
-func (fx *fixtures) deleteTopics(ctx context.Context, names []string) {
+func (fx *Fixtures) deleteTopics(ctx context.Context, names []string) {
 	deleted, err := fx.admin.DeleteTopics(ctx, names...)
 	for _, topic := range names {
 		if err := cmp.Or(err, deleted[topic].Err); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			fx.opts.Note("topic %s, which this run created, could not be deleted: %v", topic, err)
+			fx.opts.Note("cannot delete topic %s, which this run created: %v", topic, err)
 		}
 	}
 }
 
-// last returns the topics that this run is to delete: those that a run created, and that no other one uses any more.
-func (fx *fixtures) last(ctx context.Context, used map[string]bool) (going []string) {
-	fx.neighbours.sign(ctx, func(mine map[string]entry) {
+// releaseTopics marks the used topics as released and returns those to delete: topics that a run created and no other
+// run uses.
+func (fx *Fixtures) releaseTopics(ctx context.Context, used map[string]bool) (remove []string) {
+	fx.otherRuns.update(ctx, func(mine map[string]Entry) {
 		for topic := range used {
-			if e, signed := mine[topic]; signed {
-				e.Left = true
+			if e, ok := mine[topic]; ok {
+				e.Released = true
 				mine[topic] = e
 			}
 		}
 	})
-	others, err := fx.whoStays(ctx, used)
-	stays := map[string]bool{} // ours, and left to another run
+	others, err := fx.awaitLiveness(ctx, used)
+	stays := map[string]bool{} // created by this run and left to another
 	for topic, keep := range used {
 		_, ours := fx.topics.created[topic]
-		made, present := ours, false
+		created, present := ours, false
 		for _, g := range others {
-			if e, uses := g.topics[topic]; uses {
-				there, _ := fx.neighbours.register.presence(g, topic)
-				made, present = made || e.Made, present || there
+			if e, uses := g.Topics[topic]; uses {
+				alive, _ := fx.otherRuns.registry.Presence(g, topic)
+				created, present = created || e.Created, present || alive
 			}
 		}
 		switch {
-		case keep || !made:
-		case present, err != nil && fx.opts.Segment.split(): // there are others, who may still read it back
+		case keep || !created:
+		case present, err != nil && fx.opts.Segment.Distributed(): // other segments may still be reading it back
 			stays[topic] = ours
-		case ours || err == nil && fx.onlyRuns(ctx, topic):
-			going = append(going, topic)
+		case ours || err == nil && fx.onlyRunRecords(ctx, topic):
+			remove = append(remove, topic)
 		}
 	}
-	fx.neighbours.sign(ctx, func(mine map[string]entry) {
-		maps.DeleteFunc(mine, func(topic string, _ entry) bool { _, was := used[topic]; return was && !stays[topic] })
+	fx.otherRuns.update(ctx, func(mine map[string]Entry) {
+		maps.DeleteFunc(mine, func(topic string, _ Entry) bool { _, was := used[topic]; return was && !stays[topic] })
 	})
-	for _, g := range others { // of those that were killed nothing is to stay
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(g.topics)), func(topic string) bool {
-			there, _ := fx.neighbours.register.presence(g, topic)
-			return there || !slices.Contains(going, topic)
+	for _, g := range others { // remove what killed runs left behind
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(g.Topics)), func(topic string) bool {
+			alive, _ := fx.otherRuns.registry.Presence(g, topic)
+			return alive || !slices.Contains(remove, topic)
 		}) {
-			for _, e := range g.topics {
+			for _, e := range g.Topics {
 				for _, group := range e.Groups {
-					_, _ = fx.admin.DeleteGroup(ctx, group) // refused as long as the dead members count: the cluster forgets it by itself
+					_, _ = fx.admin.DeleteGroup(ctx, group) // fails until the dead members expire; the group then expires too
 				}
 			}
-			_ = fx.neighbours.register.strike(ctx, g.group) // as above
+			_ = fx.otherRuns.registry.Remove(ctx, g.Group) // the group expires otherwise
 		}
 	}
-	return going
+	return remove
 }
 
-// whoStays lists the other runs. While only time can tell whether one that uses the same topics is still there, it waits, unless the run was
-// interrupted: then the other counts as present.
-func (fx *fixtures) whoStays(ctx context.Context, used map[string]bool) ([]guest, error) {
+// awaitLiveness lists the other runs. It waits until it knows whether each run that shares a topic is alive. After an
+// interrupt it returns at once, and such a run counts as alive.
+func (fx *Fixtures) awaitLiveness(ctx context.Context, used map[string]bool) ([]Peer, error) {
 	for {
-		others, err := fx.neighbours.list(ctx)
+		others, err := fx.otherRuns.list(ctx)
 		unsure := ""
 		for _, g := range others {
-			for topic := range g.topics {
+			for topic := range g.Topics {
 				if _, shared := used[topic]; !shared {
 					continue
 				}
-				if _, sure := fx.neighbours.register.presence(g, topic); !sure {
+				if _, sure := fx.otherRuns.registry.Presence(g, topic); !sure {
 					unsure = topic
 				}
 			}
@@ -154,20 +155,20 @@ func (fx *fixtures) whoStays(ctx context.Context, used map[string]bool) ([]guest
 		if err != nil || unsure == "" || fx.interrupted() {
 			return others, err
 		}
-		fx.notices.say(fmt.Sprintf("another run has used topic %s: waiting up to %s to see whether it still does, before the topic is deleted", unsure, silent))
+		fx.notices.show(fmt.Sprintf("another run has used topic %s: waiting up to %s to see whether that run is alive before deleting the topic", unsure, SessionTimeout))
 		if pace.Sleep(ctx, 500*time.Millisecond) != nil {
 			return others, err
 		}
 	}
 }
 
-// onlyRuns says whether a topic that an earlier run created holds nothing that somebody else wrote since.
-func (fx *fixtures) onlyRuns(ctx context.Context, topic string) bool {
+// onlyRunRecords reports whether a topic that an earlier run created still holds only records written by runs.
+func (fx *Fixtures) onlyRunRecords(ctx context.Context, topic string) bool {
 	starts, err := fx.admin.ListStartOffsets(ctx, topic)
 	ends, err2 := fx.admin.ListEndOffsets(ctx, topic)
 	if errors.Join(err, err2) != nil {
 		return false
 	}
-	heads, tails := samples(starts, ends)
-	return len(heads) == 0 || wrote(ctx, fx.opts, heads)[topic] && wrote(ctx, fx.opts, tails)[topic]
+	heads, tails := sampleOffsets(starts, ends)
+	return len(heads) == 0 || writtenByRuns(ctx, fx.opts, heads)[topic] && writtenByRuns(ctx, fx.opts, tails)[topic]
 }

@@ -14,23 +14,23 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
 
-// links is how the clients of a scenario reach the cluster.
+// links connects a scenario's clients to the cluster, through proxies if the scenario has network faults.
 type links struct {
 	plan   *plan.Scenario
 	opts   Options
-	net    *proxy.Net // nil: they connect directly
+	net    *proxy.Net // nil if the clients connect directly
 	fronts map[string]*proxy.Front
 }
 
-// open puts a front of proxies between each flow and the cluster if a fault of the scenario strikes links. The run's own
-// questions to the cluster go past them: who is asked for a leader must answer although its clients are cut off. The notes say what
-// that, and other faults, did to the clients.
+// open puts a proxy front between each flow and the cluster if the scenario has network faults. Admin requests bypass
+// the proxies, so that leader lookups work while clients are partitioned. The notes describe how the faults changed the
+// setup.
 func (l *links) open() (notes []string, err error) {
 	if len(l.plan.Faults) > 0 {
-		notes = append(notes, "clients asked for the cluster's state every "+plan.FormatDuration(metadataAge)+", as this scenario has faults")
+		notes = append(notes, "clients refreshed metadata every "+plan.FormatDuration(metadataAge)+", because this scenario has faults")
 	}
 	if l.opts.Control != nil && fault.NeedsFailpoints(l.plan.Faults) {
-		notes = append(notes, "the broker ran with failpoints over its disk and clock from the start, as this scenario has faults that need them")
+		notes = append(notes, "the broker ran with disk and clock failpoints from the start, because this scenario's faults need them")
 	}
 	if !fault.NeedsLinks(l.plan.Faults) {
 		return notes, nil
@@ -43,7 +43,7 @@ func (l *links) open() (notes []string, err error) {
 		}
 		l.fronts[flow] = front
 	}
-	notes = append(notes, "clients went through proxies on this machine, from the first record on, as this scenario has faults on links")
+	notes = append(notes, "clients connected through local proxies from the first record on, because this scenario has network faults")
 	return notes, nil
 }
 
@@ -53,7 +53,8 @@ func (l *links) close() {
 	}
 }
 
-// upstream is how proxies reach the brokers. A proxy could not see the frames inside of TLS, so that begins behind it.
+// upstream returns the dialer from the proxies to the brokers. TLS starts at the proxy, which must see plaintext
+// frames.
 func upstream(opts Options) proxy.Dial {
 	if opts.Dial != nil || opts.Security.TLS == nil {
 		return proxy.Dial(opts.Dial)
@@ -67,7 +68,7 @@ func upstream(opts Options) proxy.Dial {
 	}
 }
 
-// clientOpts are the options that all clients of a flow share. They go through the flow's front if it has one.
+// clientOpts returns the options that all clients of a flow share. They connect through the flow's front if it has one.
 func (l *links) clientOpts(client string, flow ...string) []kgo.Opt {
 	opts := l.opts
 	if front := l.fronts[flowName(flow...)]; front != nil {
@@ -75,36 +76,37 @@ func (l *links) clientOpts(client string, flow ...string) []kgo.Opt {
 	}
 	list := clientOpts(opts, client)
 	if len(l.plan.Faults) > 0 {
-		// A request that a frozen or cut off broker has swallowed is waited for, by default for 10 to 20 s (Kafka's Java client:
-		// 30 s), long after another broker has taken over. Who asks often, and not for long, learns that the broker is gone,
-		// gives its requests up and goes to the new leader: so what is measured is how long the cluster takes.
-		list = append(list, kgo.MetadataMaxAge(metadataAge), kgo.RequestTimeoutOverhead(metadataLimit+4*slowest(l.plan.Faults)))
+		// By default the client waits 10 to 20 s (Kafka's Java client: 30 s) for a paused or partitioned broker, long
+		// after failover. With frequent metadata refreshes and a short timeout it moves to the new leader quickly, so
+		// the run measures the cluster's failover time and not the client's.
+		list = append(list, kgo.MetadataMaxAge(metadataAge), kgo.RequestTimeoutOverhead(metadataTimeout+4*maxAddedDelay(l.plan.Faults)))
 	}
 	return list
 }
 
-// metadataAge is how old what a client knows of the cluster may grow in a scenario with faults, and metadataLimit how long it
-// waits for the answer when nothing slows the links: a broker that does not answer is not asked again soon.
+// In a scenario with faults, metadataAge is the metadata refresh interval and metadataTimeout the request timeout on
+// links without added latency.
 const (
-	metadataAge   = time.Second
-	metadataLimit = 2 * time.Second
+	metadataAge     = time.Second
+	metadataTimeout = 2 * time.Second
 )
 
-// slowest is the most that one of the faults adds to one direction of a link; four times as much to an answer counts as slow, not as none.
-func slowest(faults []plan.Fault) (d time.Duration) {
+// maxAddedDelay returns the longest one-way delay that a fault adds. A response that takes four times as long is slow,
+// not lost.
+func maxAddedDelay(faults []plan.Fault) (d time.Duration) {
 	for _, f := range faults {
-		d = max(d, slowest(f.Choices))
+		d = max(d, maxAddedDelay(f.Choices))
 		switch f.Kind {
 		case "latency":
 			d = max(d, f.Delay+f.Jitter)
-		case "slow_disk": // an answer may wait for the group of records before, its mark, and its own group: five writes and flushes
+		case "slow_disk": // a response may wait for five writes and flushes: the previous group commit, its mark, and its own
 			d = max(d, 5*f.Delay/4)
 		}
 	}
 	return d
 }
 
-// flowName is how faults name a flow, as plan.Scenario.FlowNames does.
+// flowName returns the name by which faults target a flow. It must match plan.Scenario.FlowNames.
 func flowName(words ...string) string {
 	if words[len(words)-1] == "" {
 		words = words[:len(words)-1]

@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A workload with more topics than there are workers: they share what they measure with, and every record is accounted for.
+// With more topics than recorders, workers share recorders and every record is still counted.
 func TestManyTopics(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
@@ -28,6 +28,6 @@ func TestManyTopics(t *testing.T) {
 	expect(t, res, plan.ExitPass)
 	s := res.Scenarios[0]
 	if s.Totals.Acked != 1500 || s.Totals.Delivered != 500 || s.Metrics[0].Whole.Count != 1500 || len(s.Parts) != 0 {
-		t.Errorf("%+v, %d latencies, %d parts: want 1,500 records, 500 of them read, and nothing told apart", s.Totals, s.Metrics[0].Whole.Count, len(s.Parts))
+		t.Errorf("%+v, %d latencies, %d submetrics: want 1,500 records, 500 of them read, and no submetrics", s.Totals, s.Metrics[0].Whole.Count, len(s.Parts))
 	}
 }

@@ -16,64 +16,65 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// member is one consumer of a flow: a client, and the goroutine that polls it. Rebalances wait for the end of a poll's work, as
-// in Kafka's own consumer, so that a partition is never given up with records of it half done.
+// member is one consumer of a flow: a client and the goroutine that polls it. As in Kafka's consumer, a rebalance waits
+// until the polled records are handled, so a partition is never revoked with records half processed.
 //
-//	poll --> take each record (think, keep to the rate) --> done: what may be committed --> commit when due --> rebalance?
+//	poll --> deliver each record (think time, rate limit) --> mark as committable --> commit when due --> allow rebalance
 type member struct {
 	flow   *consumeFlow
 	number int
 	client *kgo.Client
 	e2e    *hist.Recorder
 	cancel context.CancelFunc
-	ended  chan struct{} // closed when the goroutine is gone
-	life   int64         // of the topic that it reads: see remade.go
+	ended  chan struct{} // closed when the goroutine exits
+	base   int64         // offset base of the topic's incarnation: see recreate.go
 
-	processor *processor // nil: it only reads
+	processor *processor // nil if the member only consumes
 
 	mu         sync.Mutex
-	done       map[int32]kgo.EpochOffset // what was taken and not committed, by partition; guarded by mu
+	done       map[int32]kgo.EpochOffset // guarded by mu; consumed but uncommitted offsets by partition
 	committing bool
 }
 
-// Limits of consumers.
+// Consumer limits.
 const (
-	// maxPoll bounds what one poll returns, so that a slow consumer commits at a fine grain; it is Kafka's max.poll.records.
-	maxPoll = 500
-	// pollWork bounds the time that the work on one poll takes, as a rebalance waits for it.
-	pollWork = time.Second
-	// autoCommit is Kafka's auto.commit.interval.ms.
-	autoCommit = 5 * time.Second
-	// commitPatience is how long a commit may wait until it is sent, and commitAgain when one that was not is tried again.
-	commitPatience = 5 * time.Millisecond
-	commitAgain    = 100 * time.Millisecond
-	// leaveLimit bounds the last commit and the leaving of a group; a broker that is gone expires the member by itself.
-	leaveLimit = 3 * time.Second
+	// maxPollRecords is Kafka's max.poll.records. It lets a slow consumer commit in small steps.
+	maxPollRecords = 500
+	// maxPollWork limits the time spent on one poll's records, because a rebalance waits for it.
+	maxPollWork = time.Second
+	// autoCommitInterval is Kafka's auto.commit.interval.ms.
+	autoCommitInterval = 5 * time.Second
+	// commitSendTimeout is how long a commit may wait to be sent. One that times out is retried after commitRetryDelay.
+	commitSendTimeout = 5 * time.Millisecond
+	commitRetryDelay  = 100 * time.Millisecond
+	// leaveTimeout limits the final commit and leaving the group. If it expires, the member's session times out on the
+	// broker.
+	leaveTimeout = 3 * time.Second
 )
 
-// commitEvery is how often a flow's offsets are committed; 0 = never.
-func commitEvery(f *plan.Consume) time.Duration {
+// commitInterval returns how often a flow commits its offsets, or 0 if it never does.
+func commitInterval(f *plan.Consume) time.Duration {
 	switch {
 	case f.Group == "" || f.Commit.Kind == "none":
 		return 0
 	case f.Commit.Kind == "every":
 		return f.Commit.Every
 	case f.Commit.Kind == "poll":
-		return commitAgain // of what a poll could not commit, as an earlier commit was on its way
+		return commitRetryDelay // for offsets that a poll could not commit because another commit was in flight
 	}
-	return autoCommit
+	return autoCommitInterval
 }
 
-// AddMembers lets n more members join the group while the scenario runs.
+// AddMembers adds n members to the group while the scenario runs.
 func (f *consumeFlow) AddMembers(n int) error {
 	if f.plan.Group == "" {
-		return fmt.Errorf("a direct reader of %s has no group that members could join", f.field.plan.Name)
+		return fmt.Errorf("cannot add members: the direct reader of %s has no group", f.topic.plan.Name)
 	}
 	f.membership.Lock()
 	defer f.membership.Unlock()
 	for range n {
 		if f.work.Err() != nil {
-			return fmt.Errorf("%s has stopped: no member can join", f.name())
+			return fmt.Errorf("cannot add members: %s has stopped", f.name())
 		}
 		if err := f.join(); err != nil {
 			return err
@@ -82,21 +83,21 @@ func (f *consumeFlow) AddMembers(n int) error {
 	return nil
 }
 
-// RemoveMembers lets n members leave the group, the newest first: each commits what it has done, as its flow does, and says
-// good-bye. It returns once they are gone.
+// RemoveMembers removes the n newest members. Each commits, if the flow commits, and leaves the group. RemoveMembers
+// returns once they are closed.
 func (f *consumeFlow) RemoveMembers(n int) error {
 	f.membership.Lock()
 	defer f.membership.Unlock()
 	if n > len(f.members) {
-		return fmt.Errorf("%s has %d members: %d cannot leave", f.name(), len(f.members), n)
+		return fmt.Errorf("%s has %d members: cannot remove %d", f.name(), len(f.members), n)
 	}
-	going := f.members[len(f.members)-n:]
+	remove := f.members[len(f.members)-n:]
 	f.members = f.members[: len(f.members)-n : len(f.members)-n]
-	leaveAll(going)
+	leaveAll(remove)
 	return nil
 }
 
-// join starts one member. Caller holds membership.
+// join starts one member. The caller holds membership.
 func (f *consumeFlow) join() error {
 	m := &member{flow: f, number: f.joined, ended: make(chan struct{}), done: map[int32]kgo.EpochOffset{}, e2e: f.recorders[f.joined%len(f.recorders)]}
 	var err error
@@ -106,7 +107,7 @@ func (f *consumeFlow) join() error {
 		m.client, err = kgo.NewClient(m.clientOpts()...)
 	}
 	if err != nil {
-		return fmt.Errorf("consumer of %s: %w", f.field.plan.Name, err)
+		return fmt.Errorf("consumer of %s: %w", f.topic.plan.Name, err)
 	}
 	f.joined++
 	ctx, cancel := context.WithCancel(f.work)
@@ -119,12 +120,12 @@ func (f *consumeFlow) join() error {
 		} else {
 			m.poll(ctx)
 		}
-		m.client.AllowRebalance() // or it could not leave
+		m.client.AllowRebalance() // leaving the group needs a rebalance
 	}()
 	return nil
 }
 
-// leaveAll ends members, all at once: they leave their group, so that it can be deleted.
+// leaveAll closes members concurrently. They leave their group, so that it can be deleted.
 func leaveAll(members []*member) {
 	var wg sync.WaitGroup
 	for _, m := range members {
@@ -132,7 +133,7 @@ func leaveAll(members []*member) {
 		wg.Go(func() {
 			<-m.ended
 			if m.flow.plan.Group != "" {
-				ctx, cancel := context.WithTimeout(context.Background(), leaveLimit)
+				ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 				_ = m.client.LeaveGroupContext(ctx)
 				cancel()
 			}
@@ -142,7 +143,7 @@ func leaveAll(members []*member) {
 	wg.Wait()
 }
 
-// pollLimit is how many records one poll may return; 0 = as many as there are.
+// pollLimit returns the maximum number of records per poll, or 0 for no limit.
 func (m *member) pollLimit() int {
 	f := m.flow
 	each := f.plan.ThinkTime
@@ -152,21 +153,21 @@ func (m *member) pollLimit() int {
 	if each <= 0 {
 		return 0
 	}
-	return int(min(max(pollWork/each, 1), maxPoll))
+	return int(min(max(maxPollWork/each, 1), maxPollRecords))
 }
 
-// poll is the life of one member.
+// poll is the member's main loop.
 func (m *member) poll(ctx context.Context) {
 	f := m.flow
-	limit, every := m.pollLimit(), commitEvery(f.plan)
-	var owed time.Duration    // think time not yet slept: sleeping less than a millisecond is not to be had
-	if f.run.course.alone() { // they are to read under the clock
+	limit, every := m.pollLimit(), commitInterval(f.plan)
+	var owed time.Duration            // accumulated think time, because sleeps under a millisecond are inaccurate
+	if f.run.schedule.ConsumeOnly() { // reading the backlog is what is timed
 		select {
-		case <-f.run.clocks.begun:
+		case <-f.run.clocks.Started:
 		case <-ctx.Done():
 			return
 		}
-		f.progressed()
+		f.checkCaughtUp()
 	}
 	due := time.Now().Add(every)
 	for {
@@ -175,63 +176,63 @@ func (m *member) poll(ctx context.Context) {
 			wait, cancel = context.WithDeadline(ctx, due)
 		}
 		fetches := m.client.PollRecords(wait, limit)
-		late := wait.Err() != nil // it was only time to commit
+		late := wait.Err() != nil // the poll ended because a commit is due
 		if cancel != nil {
 			cancel()
 		}
 		if ctx.Err() != nil || fetches.IsClientClosed() {
 			return
 		}
-		remade := !late && f.troubles(fetches)
-		rest(m.client, fetches)
+		recreated := !late && f.noteErrors(fetches)
+		BackOff(m.client, fetches)
 		ended := false
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			if len(p.Records) == 0 || ended || p.Partition >= f.field.partitions {
+			if len(p.Records) == 0 || ended || p.Partition >= f.topic.partitions {
 				return
 			}
-			f.reader.Resumed(m.number, p.Partition, p.Records[0].Offset+m.life)
-			now := f.run.clocks.nowNs()
+			f.reader.Resumed(m.number, p.Partition, p.Records[0].Offset+m.base)
+			now := f.run.clocks.NowNs()
 			for _, r := range p.Records {
 				if r.Attrs.IsControl() {
-					f.reader.Skip(r.Partition, r.Offset+m.life)
+					f.reader.Skip(r.Partition, r.Offset+m.base)
 					continue
 				}
 				if waited, err := m.pause(ctx, &owed); err != nil {
 					ended = true
 					return
 				} else if waited {
-					now = f.run.clocks.nowNs()
+					now = f.run.clocks.NowNs()
 				}
-				f.take(r, m.life, now, m.e2e)
+				f.deliver(r, m.base, now, m.e2e)
 			}
-			m.finished(p.Records[len(p.Records)-1], every > 0)
+			m.markConsumed(p.Records[len(p.Records)-1], every > 0)
 		})
-		f.progressed()
+		f.checkCaughtUp()
 		if ended {
 			return
 		}
-		if remade {
-			m.renew(ctx)
+		if recreated {
+			m.switchTopic(ctx)
 			continue
 		}
 		if every > 0 && (!time.Now().Before(due) || f.plan.Commit.Kind == "poll") {
 			if m.commit() {
 				due = time.Now().Add(every)
 			} else {
-				due = time.Now().Add(min(every, commitAgain))
+				due = time.Now().Add(min(every, commitRetryDelay))
 			}
 		}
 		m.client.AllowRebalance()
 	}
 }
 
-// pause lets a record have its think time and keeps to the flow's rate; it says whether time has passed.
+// pause applies one record's think time and the flow's rate limit. It reports whether it slept.
 func (m *member) pause(ctx context.Context, owed *time.Duration) (waited bool, err error) {
 	f := m.flow
 	*owed += f.plan.ThinkTime
 	wait := *owed
 	if f.limiter != nil {
-		wait = max(wait, f.limiter.take(f.run.clocks.epoch.Now()))
+		wait = max(wait, f.limiter.reserve(f.run.clocks.Epoch.Now()))
 	}
 	if wait < time.Millisecond {
 		return false, nil
@@ -240,8 +241,8 @@ func (m *member) pause(ctx context.Context, owed *time.Duration) (waited bool, e
 	return true, pace.Sleep(ctx, wait)
 }
 
-// finished notes that everything up to and with the record was taken.
-func (m *member) finished(r *kgo.Record, commits bool) {
+// markConsumed records that all offsets up to and including r are ready to commit.
+func (m *member) markConsumed(r *kgo.Record, commits bool) {
 	if !commits {
 		return
 	}
@@ -256,8 +257,8 @@ func (m *member) uncommitted() bool {
 	return len(m.done) > 0
 }
 
-// commit asks for a commit of what is done, without waiting for the answer. While one is on its way there is no second one, and
-// while the group rebalances there is none, as the client would hold up what this member reads on with: then it says false.
+// commit commits the consumed offsets asynchronously, with at most one commit in flight. It returns false if the commit
+// could not be sent promptly, as during a rebalance, when waiting would block the member's polling.
 func (m *member) commit() bool {
 	m.mu.Lock()
 	if m.committing || len(m.done) == 0 {
@@ -265,40 +266,40 @@ func (m *member) commit() bool {
 		return true
 	}
 	m.committing = true
-	asked := maps.Clone(m.done)
+	offsets := maps.Clone(m.done)
 	m.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
-	patience := time.AfterFunc(commitPatience, cancel)
-	m.client.CommitOffsets(marked(ctx), m.ask(asked), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		m.answered(asked, resp, err)
+	timeout := time.AfterFunc(commitSendTimeout, cancel)
+	m.client.CommitOffsets(MarkCommits(ctx), m.beginCommit(offsets), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+		m.handleCommit(offsets, resp, err)
 		m.mu.Lock()
 		m.committing = false
 		m.mu.Unlock()
 		cancel()
 	})
-	return patience.Stop()
+	return timeout.Stop()
 }
 
-// ask notes what is about to be committed.
-func (m *member) ask(offsets map[int32]kgo.EpochOffset) map[string]map[int32]kgo.EpochOffset {
+// beginCommit tells the ledger which offsets are about to be committed, and returns them in the client's format.
+func (m *member) beginCommit(offsets map[int32]kgo.EpochOffset) map[string]map[int32]kgo.EpochOffset {
 	for p, o := range offsets {
-		m.flow.reader.Committing(p, o.Offset+m.life)
+		m.flow.reader.Committing(p, o.Offset+m.base)
 	}
-	return map[string]map[int32]kgo.EpochOffset{m.flow.field.plan.Name: offsets}
+	return map[string]map[int32]kgo.EpochOffset{m.flow.topic.plan.Name: offsets}
 }
 
-// answered notes what the broker says to a commit.
-func (m *member) answered(asked map[int32]kgo.EpochOffset, resp *kmsg.OffsetCommitResponse, err error) {
+// handleCommit records the broker's response to a commit.
+func (m *member) handleCommit(offsets map[int32]kgo.EpochOffset, resp *kmsg.OffsetCommitResponse, err error) {
 	if err != nil {
-		return // it may count, or not; the next commit asks for more
+		return // the outcome is unknown; the next commit supersedes it
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			at, ours := asked[p.Partition]
+			at, ours := offsets[p.Partition]
 			if p.ErrorCode != 0 || !ours {
 				continue
 			}
-			m.flow.reader.Committed(p.Partition, at.Offset+m.life)
+			m.flow.reader.Committed(p.Partition, at.Offset+m.base)
 			m.mu.Lock()
 			if m.done[p.Partition].Offset == at.Offset {
 				delete(m.done, p.Partition)
@@ -308,11 +309,11 @@ func (m *member) answered(asked map[int32]kgo.EpochOffset, resp *kmsg.OffsetComm
 	}
 }
 
-// revoked commits what is done of the partitions that go away, so that the next owner begins where this one ends.
+// revoked commits the consumed offsets of revoked partitions, so that the next owner resumes from them.
 func (m *member) revoked(gone map[string][]int32) {
 	last := map[int32]kgo.EpochOffset{}
 	m.mu.Lock()
-	for _, p := range gone[m.flow.field.plan.Name] {
+	for _, p := range gone[m.flow.topic.plan.Name] {
 		if o, ok := m.done[p]; ok {
 			last[p] = o
 			delete(m.done, p)
@@ -320,106 +321,109 @@ func (m *member) revoked(gone map[string][]int32) {
 	}
 	m.mu.Unlock()
 	if len(last) > 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), leaveLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
-		m.client.CommitOffsetsSync(marked(ctx), m.ask(last), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-			m.answered(last, resp, err)
+		m.client.CommitOffsetsSync(MarkCommits(ctx), m.beginCommit(last), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+			m.handleCommit(last, resp, err)
 		})
 	}
 	m.flow.reassign(m.number, gone, -1)
 }
 
-// lost gives up partitions that somebody else has by now: there is nothing to commit any more.
+// lost drops partitions that another member already owns. Their offsets can no longer be committed.
 func (m *member) lost(gone map[string][]int32) {
 	m.mu.Lock()
-	for _, p := range gone[m.flow.field.plan.Name] {
+	for _, p := range gone[m.flow.topic.plan.Name] {
 		delete(m.done, p)
 	}
 	m.mu.Unlock()
 	m.flow.reassign(m.number, gone, -1)
 }
 
-// assigned takes partitions over.
+// assigned records newly assigned partitions.
 func (m *member) assigned(got map[string][]int32) {
-	for _, p := range got[m.flow.field.plan.Name] {
+	for _, p := range got[m.flow.topic.plan.Name] {
 		m.flow.reader.Assigned(m.number, p)
 	}
 	m.flow.reassign(m.number, got, 1)
 }
 
-// reassign follows who holds what. A rebalance lasts from the first partition given up until all are held again.
+// reassign updates the assignment; by is 1 for assigned partitions and -1 for revoked ones. A rebalance lasts from the
+// first revocation until every partition has an owner again.
 func (f *consumeFlow) reassign(member int, changed map[string][]int32, by int) {
-	f.holdings.mu.Lock()
-	defer f.holdings.mu.Unlock()
+	f.assignment.mu.Lock()
+	defer f.assignment.mu.Unlock()
 	n := 0
-	for _, p := range changed[f.field.plan.Name] {
+	for _, p := range changed[f.topic.plan.Name] {
 		n++
-		f.holdings.held[member] += by
-		if f.holdings.assigned[p] += by; f.holdings.assigned[p] <= 0 {
-			delete(f.holdings.assigned, p)
+		f.assignment.held[member] += by
+		if f.assignment.owners[p] += by; f.assignment.owners[p] <= 0 {
+			delete(f.assignment.owners, p)
 		}
 	}
-	if n == 0 || !f.holdings.running {
+	if n == 0 || !f.assignment.running {
 		return
 	}
-	at, _ := f.run.clocks.since()
+	at, _ := f.run.clocks.Elapsed()
 	if by < 0 {
-		if f.holdings.over == nil {
-			f.holdings.over = f.run.timeline.event(report.Event{Kind: "rebalance", Name: f.name(), Target: f.plan.Group})
-			f.holdings.rebalances = append(f.holdings.rebalances, rebalance{at: at, took: -1})
+		if f.assignment.endRebalance == nil {
+			f.assignment.endRebalance = f.run.timeline.Start(report.Event{Kind: "rebalance", Name: f.name(), Target: f.plan.Group})
+			f.assignment.rebalances = append(f.assignment.rebalances, Rebalance{At: at, Took: -1})
 		}
-		f.holdings.moving += n
+		f.assignment.revoked += n
 		return
 	}
-	if f.holdings.over != nil && len(f.holdings.assigned) == int(f.field.partitions) {
-		last := &f.holdings.rebalances[len(f.holdings.rebalances)-1]
-		last.took = at - last.at
-		f.holdings.over(fmt.Sprintf("%d of %d partitions moved", f.holdings.moving, f.field.partitions))
-		f.holdings.over, f.holdings.moving = nil, 0
+	if f.assignment.endRebalance != nil && len(f.assignment.owners) == int(f.topic.partitions) {
+		last := &f.assignment.rebalances[len(f.assignment.rebalances)-1]
+		last.Took = at - last.At
+		f.assignment.endRebalance(fmt.Sprintf("%d of %d partitions moved", f.assignment.revoked, f.topic.partitions))
+		f.assignment.endRebalance, f.assignment.revoked = nil, 0
 	}
 }
 
-// rebalance is one of a group; took is -1 as long as it lasts.
-type rebalance struct{ at, took time.Duration }
+// Rebalance is one rebalance of a group. Took is -1 while it is in progress.
+type Rebalance struct{ At, Took time.Duration }
 
-// limiter hands out turns at a rate, on an absolute schedule: what one turn is late, the next ones make up for, but no more
-// than limiterCredit, so that a reader that was starved does not rush.
+// limiter is a rate limiter with an absolute schedule. It makes up for lost time, but only by limiterBurst, so that a
+// starved consumer does not rush.
 type limiter struct {
-	every float64 // ns
+	every float64 // nanoseconds per record
 	mu    sync.Mutex
-	next  float64 // ns on the run's clock; guarded by mu
+	next  float64 // guarded by mu; nanoseconds on the epoch clock
 }
 
-const limiterCredit = 100 * time.Millisecond
+const limiterBurst = 100 * time.Millisecond
 
-// take is how long the caller has to wait for its turn; negative when it is late already.
-func (l *limiter) take(now time.Duration) time.Duration {
+// reserve returns how long the caller must wait for its next record. The result is negative if the caller is behind
+// schedule.
+func (l *limiter) reserve(now time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.next = max(l.next, float64(now-limiterCredit))
+	l.next = max(l.next, float64(now-limiterBurst))
 	at := l.next
 	l.next += l.every
 	return time.Duration(at) - now
 }
 
-// checkCommits compares what the broker says is committed with what it acknowledged, when the group is at rest.
+// checkCommits compares the offsets that the broker stores with the commits that it acknowledged. The members must have
+// stopped.
 func (f *consumeFlow) checkCommits(ctx context.Context) {
-	if commitEvery(f.plan) == 0 || f.run.opts.Segment.split() || died(f.run.opts.Dead) {
+	if commitInterval(f.plan) == 0 || f.run.opts.Segment.Distributed() || died(f.run.opts.Dead) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaveLimit)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	stored, err := f.run.admin.FetchOffsets(ctx, f.group)
 	if err != nil {
-		return // nothing is known, so nothing is judged
+		return // without a response there is nothing to check
 	}
-	for p := range f.field.partitions {
-		o, there := stored.Lookup(f.field.plan.Name, p)
+	for p := range f.topic.partitions {
+		o, ok := stored.Lookup(f.topic.plan.Name, p)
 		switch {
-		case !there:
+		case !ok:
 			f.reader.Stored(p, -1)
 		case o.Err == nil:
-			f.reader.Stored(p, placed(o.At, f.field.life.Load()))
+			f.reader.Stored(p, ledgerOffset(o.At, f.topic.base.Load()))
 		}
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// conduct runs the first scenario of a plan as Run does, and calls during once, in a goroutine of its own, when load flows.
-func conduct(t *testing.T, opts Options, p *plan.Plan, during func(s *scenario)) report.Scenario {
+// runWithHook runs a plan's first scenario like Run, and calls during in a new goroutine once the load has started.
+func runWithHook(t *testing.T, opts Options, p *plan.Plan, during func(s *scenario)) report.Scenario {
 	t.Helper()
 	started := make(chan struct{})
 	var once atomic.Bool
@@ -49,7 +49,7 @@ func conduct(t *testing.T, opts Options, p *plan.Plan, during func(s *scenario))
 			t.Error("the load was over before it was seen to flow")
 		}
 	}()
-	results, err := together{s}.run(t.Context())
+	results, err := round{s}.run(t.Context())
 	if err != nil {
 		t.Errorf("%v", err)
 	}
@@ -58,12 +58,12 @@ func conduct(t *testing.T, opts Options, p *plan.Plan, during func(s *scenario))
 	return results[0]
 }
 
-// commits counts the broker's acknowledged commits of members.
+// commits counts the OffsetCommit requests of group members.
 func commits(c *kfake.Cluster) *atomic.Int32 {
 	var n atomic.Int32
 	c.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		if req.(*kmsg.OffsetCommitRequest).MemberID != "" { // else of the register
+		if req.(*kmsg.OffsetCommitRequest).MemberID != "" { // the registry commits without a member ID
 			n.Add(1)
 		}
 		return nil, nil, false
@@ -79,7 +79,7 @@ func TestCommit(t *testing.T) {
 	}{
 		"none":        {plan.Commit{Kind: "none"}, 0, 0},
 		"every 100ms": {plan.Commit{Kind: "every", Every: 100 * time.Millisecond}, 4, 100},
-		"auto":        {plan.Commit{Kind: "auto"}, 1, 4}, // at the end: the run is shorter than the interval
+		"auto":        {plan.Commit{Kind: "auto"}, 1, 4}, // only at the end, because the run is shorter than the interval
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, mock.Options{}, func(t *testing.T, b *mock.Broker, opts Options) {
@@ -97,7 +97,7 @@ func TestCommit(t *testing.T) {
 	}
 }
 
-// A broker that acknowledges commits and forgets them breaks committed_offsets, and nothing else.
+// A broker that acknowledges commits but drops them violates only committed_offsets.
 func TestForgottenCommits(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -124,7 +124,7 @@ func TestForgottenCommits(t *testing.T) {
 	})
 }
 
-// A broker that refuses commits breaks no promise.
+// A broker that rejects commits violates no invariant.
 func TestRefusedCommits(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -136,15 +136,15 @@ func TestRefusedCommits(t *testing.T) {
 	})
 }
 
-// Two groups on one topic, one of them slow on purpose: each has its own lag, nobody waits for the slow one, and it never gets
-// more than its rate allows.
+// Of two groups on a topic, one is rate-limited. Each has its own lag; the limited one stays within its rate, and the
+// run does not wait for it.
 func TestRateOfAGroup(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		const limit = 200
 		var s *scenario
-		sc := conduct(t, opts, load(withGroup(2), func(sc *plan.Scenario) {
+		sc := runWithHook(t, opts, load(withGroup(2), func(sc *plan.Scenario) {
 			sc.Consume = append(sc.Consume, plan.Consume{
 				Topic: sc.Produce[0].Topic, Group: "audit", Members: 2, Start: "earliest", Isolation: "read_uncommitted", Rate: limit,
 			})
@@ -154,8 +154,8 @@ func TestRateOfAGroup(t *testing.T) {
 			t.Fatalf("exit code %d: %v, drain %+v", sc.ExitCode, sc.Reasons, sc.Drain)
 		}
 		end := sc.Series[len(sc.Series)-1]
-		slow, elapsed := s.readers[1], s.clocks.epoch.Now()
-		if got, most := slow.delivered.Load(), int64(limit*(elapsed+limiterCredit).Seconds())+1; got > most || got < limit*10 {
+		slow, elapsed := s.consumers[1], s.clocks.Epoch.Now()
+		if got, most := slow.delivered.Load(), int64(limit*(elapsed+limiterBurst).Seconds())+1; got > most || got < limit*10 {
 			t.Errorf("the slow group got %d records, want %d to %d", got, limit*10, most)
 		}
 		if end.Lags["billing"] != 0 || end.Lags["audit"] < 8000 || end.Lag != end.Lags["audit"] {
@@ -167,8 +167,9 @@ func TestRateOfAGroup(t *testing.T) {
 	})
 }
 
-// Members come and go under load: what was committed is taken over, nothing is lost, and each rebalance has a duration. The
-// classic protocol is tried on real time: its client waits for a mutex while a group rebalances, and a virtual clock with it.
+// Members join and leave under load. New owners resume from the commits, nothing is lost, and each rebalance is timed.
+// The classic protocol runs in real time, because its client waits on a mutex during a rebalance, which stops a virtual
+// clock.
 func TestMembersComeAndGo(t *testing.T) {
 	t.Parallel()
 	t.Run("classic", func(t *testing.T) {
@@ -185,14 +186,14 @@ func TestMembersComeAndGo(t *testing.T) {
 func membersComeAndGo(t *testing.T, opts Options, protocol string, length, between time.Duration) {
 	const rate = 50
 	var errs []error
-	sc := conduct(t, opts, load(withGroup(2), func(sc *plan.Scenario) {
+	sc := runWithHook(t, opts, load(withGroup(2), func(sc *plan.Scenario) {
 		sc.Consume[0].Protocol = protocol
 		sc.Consume[0].Commit = plan.Commit{Kind: "every", Every: 50 * time.Millisecond}
 		sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: length, From: rate, To: rate}}
 		sc.Verify = append(slices.Clone(sc.Verify), plan.CommittedOffsets)
 		sc.Thresholds = []plan.Threshold{{Expr: "rebalance.duration.max < 1m", Metric: "rebalance.duration", Stat: "max", Op: "<", Value: 60e9}}
 	}), func(s *scenario) {
-		f := s.readers[0]
+		f := s.consumers[0]
 		errs = append(errs, f.RemoveMembers(1), f.AddMembers(2))
 		_ = pace.Sleep(t.Context(), between)
 		errs = append(errs, f.RemoveMembers(1))
@@ -222,7 +223,7 @@ func membersComeAndGo(t *testing.T, opts Options, protocol string, length, betwe
 	}
 }
 
-// What a group did not commit is delivered again when its partitions change hands. That is said, and it is no duplicate.
+// Uncommitted records are redelivered after a rebalance. The report notes that, and does not count them as duplicates.
 func TestDeliveredAgain(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(withGroup(2), func(sc *plan.Scenario) {
@@ -235,13 +236,14 @@ func TestDeliveredAgain(t *testing.T) {
 	}
 }
 
-// A freeze of the broker, told as a fault: its silence, its recovery, and a threshold that leaves it out.
+// A broker freeze that is recorded as a fault yields stalls and a recovery time, and thresholds outside faults exclude
+// it.
 func TestAFaultIsMeasured(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
 	const pause = 3 * time.Second
 	virtual(t, mock.Options{Misdeed: mock.Freeze, At: 2000, Pause: pause}, func(t *testing.T, b *mock.Broker, opts Options) {
-		sc := conduct(t, opts, load(withGroup(1), func(sc *plan.Scenario) {
+		sc := runWithHook(t, opts, load(withGroup(1), func(sc *plan.Scenario) {
 			sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 60 * time.Second, From: 100, To: 100}}
 			sc.Thresholds = []plan.Threshold{
 				{Expr: "max", Metric: "produce.latency", Stat: "max", Op: "<", Value: 1e9},
@@ -253,7 +255,7 @@ func TestAFaultIsMeasured(t *testing.T) {
 			for b.Done() == 0 && t.Context().Err() == nil {
 				_ = pace.Sleep(t.Context(), time.Millisecond)
 			}
-			over := s.timeline.event(report.Event{Kind: "fault", Name: "pause the broker", Target: "broker 0"})
+			over := s.timeline.Start(report.Event{Kind: "fault", Name: "pause the broker", Target: "broker 0"})
 			_ = pace.Sleep(t.Context(), pause)
 			over("")
 		})
@@ -276,8 +278,8 @@ func TestAFaultIsMeasured(t *testing.T) {
 	})
 }
 
-// A threshold that cannot hold any more and is to abort ends the offering; what was sent is still verified.
-func TestAbortEndsTheOffering(t *testing.T) {
+// A threshold with abort stops the load once it cannot pass. The records already sent are still verified.
+func TestAbortStopsTheLoad(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		res := Run(t.Context(), load(withGroup(1), func(sc *plan.Scenario) {
@@ -290,7 +292,7 @@ func TestAbortEndsTheOffering(t *testing.T) {
 			t.Errorf("totals %+v, ledger %+v: want the records of the first second or two, all of them seen", sc.Totals, sc.Ledger[0])
 		}
 		if !slices.ContainsFunc(sc.Events, func(e report.Event) bool { return e.Kind == "abort" && strings.Contains(e.Name, "consume.rate.min") }) || sc.Thresholds[0].Detail == "" {
-			t.Errorf("events %+v, threshold %+v: nobody says that the run was stopped", sc.Events, sc.Thresholds[0])
+			t.Errorf("events %+v, threshold %+v: the abort is not reported", sc.Events, sc.Thresholds[0])
 		}
 		if first, second := sc.Stages[0], sc.Stages[1]; first.EndNs > 3e9 || second.StartNs != first.EndNs || second.EndNs != first.EndNs || first.AckedRate < 900 || second.AckedRate != 0 {
 			t.Errorf("stages %+v: want what there was of them", sc.Stages)
@@ -303,7 +305,7 @@ func TestAbortEndsTheOffering(t *testing.T) {
 	})
 }
 
-// A cluster without KIP-848 is no place for protocol = "consumer": the client would fall back without a word.
+// protocol = "consumer" fails on a cluster without KIP-848, where the client would fall back silently.
 func TestProtocolThatTheClusterDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -326,7 +328,7 @@ func TestProtocolThatTheClusterDoesNotKnow(t *testing.T) {
 	})
 }
 
-// Consumers that commit after each poll do so far more often than every 5 s, and never beyond what they were given.
+// Consumers that commit after each poll commit often, and never beyond the delivered offset.
 func TestCommitsAfterEachPoll(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, func(t *testing.T, b *mock.Broker, opts Options) {

@@ -15,39 +15,39 @@ import (
 
 // Merge judges a run that was carried out in segments as if one generator had done all of it. It plays the seconds of all segments, added up,
 // to the same meters, thresholds and trends, and joins what they know of the records. sink gets the run's seconds; nil: nobody does.
-func Merge(parcels []*Parcel, sink report.Sink) (*report.Results, error) {
-	return merge(parcels, Options{Sink: sink})
+func Merge(partials []*Partial, sink report.Sink) (*report.Results, error) {
+	return merge(partials, Options{Sink: sink})
 }
 
-func merge(parcels []*Parcel, opts Options) (*report.Results, error) {
-	if err := checkParcels(parcels); err != nil {
+func merge(partials []*Partial, opts Options) (*report.Results, error) {
+	if err := checkPartials(partials); err != nil {
 		return nil, err
 	}
-	first := parcels[0].head
+	first := partials[0].head
 	res := &report.Results{
 		Schema: report.SchemaVersion, RunID: first.RunID, Script: first.Plan.Script, Title: first.Plan.Title, Params: first.Plan.Params,
 		Started: first.Started, Host: first.Host, Cluster: first.Cluster,
 	}
-	for _, p := range parcels {
+	for _, p := range partials {
 		if p.head.Started.Before(res.Started) {
 			res.Started = p.head.Started
 		}
-		if len(parcels) > 1 {
+		if len(partials) > 1 {
 			res.Generators = append(res.Generators, p.head.Host)
 		}
 	}
 	opts.defaults()
 	var mergers []*merger
 	for i := range first.Plan.Scenarios {
-		mergers = append(mergers, newMerger(first.Plan, i, len(parcels), opts))
+		mergers = append(mergers, newMerger(first.Plan, i, len(partials), opts))
 	}
-	if err := playSeconds(parcels, mergers); err != nil {
+	if err := replaySamples(partials, mergers); err != nil {
 		return nil, err
 	}
 	for _, g := range mergers {
 		s := g.scenario
-		if n := slices.IndexFunc(g.ends, func(e parcelEnd) bool { return e.Tallies == nil }); n >= 0 {
-			return nil, fmt.Errorf("segment %d did not come to the end of scenario %q: its own report says why", n+1, s.plan.Name)
+		if n := slices.IndexFunc(g.ends, func(e endLine) bool { return e.Tallies == nil }); n >= 0 {
+			return nil, fmt.Errorf("segment %d did not finish scenario %q: see its report for the reason", n+1, s.plan.Name)
 		}
 		result, err := g.result()
 		if err != nil {
@@ -56,16 +56,17 @@ func merge(parcels []*Parcel, opts Options) (*report.Results, error) {
 		res.Scenarios = append(res.Scenarios, result)
 		res.ElapsedNs = max(res.ElapsedNs, int64(s.plan.Duration())+result.Drain.TookNs)
 	}
-	finish(res, plan.ExitPass)
+	Finish(res, plan.ExitPass)
 	return res, nil
 }
 
-// playSeconds reads all parcels side by side, and plays each second once all of them have told theirs. What is told at the end the mergers keep.
-func playSeconds(parcels []*Parcel, mergers []*merger) error {
-	open := len(parcels)
-	done := make([]bool, len(parcels))
+// replaySamples reads all partial results in lockstep and replays each second once every segment has reported it. The
+// mergers keep the final records.
+func replaySamples(partials []*Partial, mergers []*merger) error {
+	open := len(partials)
+	done := make([]bool, len(partials))
 	for open > 0 {
-		for n, p := range parcels {
+		for n, p := range partials {
 			if done[n] {
 				continue
 			}
@@ -76,7 +77,7 @@ func playSeconds(parcels []*Parcel, mergers []*merger) error {
 				continue
 			}
 			if err == nil {
-				err = handOut(l, n, mergers)
+				err = dispatch(l, n, mergers)
 			}
 			if err != nil {
 				return fmt.Errorf("segment %d: %w", p.head.Index, err)
@@ -96,8 +97,8 @@ func playSeconds(parcels []*Parcel, mergers []*merger) error {
 	return nil
 }
 
-// handOut gives a line of a segment to the merger of its scenario.
-func handOut(l *parcelLine, segment int, mergers []*merger) error {
+// dispatch passes a line from a segment to the merger of its scenario.
+func dispatch(l *line, segment int, mergers []*merger) error {
 	of := func(i int) *merger {
 		if i < 0 || i >= len(mergers) {
 			return nil
@@ -108,19 +109,19 @@ func handOut(l *parcelLine, segment int, mergers []*merger) error {
 	case l.End != nil:
 		g := of(l.End.Scenario)
 		if g == nil || len(l.End.Tallies) == 0 || g.ends[segment].Tallies != nil {
-			return ErrParcel
+			return ErrInvalid
 		}
 		g.ends[segment] = *l.End
 	case l.Event != nil:
 		g := of(l.Event.Scenario)
 		if g == nil {
-			return ErrParcel
+			return ErrInvalid
 		}
-		g.happen(segment, l.Event.Event)
+		g.addFault(segment, l.Event.Event)
 	case l.Second != nil:
 		g := of(l.Second.Scenario)
 		if g == nil || l.Second.Row.WidthNs < 0 || l.Second.Row.TNs < 0 {
-			return ErrParcel
+			return ErrInvalid
 		}
 		l.Second.segment = segment
 		g.queues[segment] = append(g.queues[segment], *l.Second)
@@ -131,26 +132,26 @@ func handOut(l *parcelLine, segment int, mergers []*merger) error {
 // merger puts one scenario together from what the segments left of it. Scenarios at the same time tell their seconds in turn, and not in the same
 // order everywhere. So each is merged by itself, by number.
 type merger struct {
-	scenario *scenario        // with what all segments measured
-	queues   [][]parcelSecond // by segment: not yet played
-	at       int64            // number of the newest second
-	waiting  []parcelSecond   // of that second, of those that have told it
-	ends     []parcelEnd      // by segment
+	scenario *scenario      // with what all segments measured
+	queues   [][]secondLine // by segment: not yet played
+	at       int64          // number of the newest second
+	waiting  []secondLine   // of that second, of those that have told it
+	ends     []endLine      // by segment
 }
 
 func newMerger(p *plan.Plan, index, segments int, opts Options) *merger {
-	g := &merger{scenario: newScenario(p, index, nil, nil, opts), queues: make([][]parcelSecond, segments), ends: make([]parcelEnd, segments)}
-	g.scenario.clocks.load = g.scenario.clocks.epoch
+	g := &merger{scenario: newScenario(p, index, nil, nil, opts), queues: make([][]secondLine, segments), ends: make([]endLine, segments)}
+	g.scenario.clocks.Load = g.scenario.clocks.Epoch
 	return g
 }
 
-// advance plays the seconds that every segment has told, or is done.
+// advance replays the seconds that every unfinished segment has reported.
 func (g *merger) advance(done []bool) error {
 	for {
 		next, ready := int64(math.MaxInt64), true
 		for n, q := range g.queues {
 			if len(q) > 0 {
-				next = min(next, number(q[0].Row))
+				next = min(next, secondOf(q[0].Row))
 			} else {
 				ready = ready && done[n]
 			}
@@ -165,7 +166,7 @@ func (g *merger) advance(done []bool) error {
 			g.at = next
 		}
 		for n := range g.queues {
-			for len(g.queues[n]) > 0 && number(g.queues[n][0].Row) == next {
+			for len(g.queues[n]) > 0 && secondOf(g.queues[n][0].Row) == next {
 				g.waiting = append(g.waiting, g.queues[n][0])
 				g.queues[n] = g.queues[n][1:]
 			}
@@ -173,18 +174,19 @@ func (g *merger) advance(done []bool) error {
 	}
 }
 
-// flush plays the newest second.
+// flush replays the pending second.
 func (g *merger) flush() error {
 	if len(g.waiting) == 0 {
 		return nil
 	}
-	err := g.play(g.waiting)
+	err := g.replay(g.waiting)
 	g.waiting = nil
 	return err
 }
 
-// number is which second of the run a row is. The last one is short, and is no part of the second before: there the load may have ended.
-func number(row report.Second) int64 {
+// secondOf returns which second of the run a row belongs to. A short final row counts as a second of its own, because
+// the load may have ended before it.
+func secondOf(row report.Second) int64 {
 	near := func(ns int64) int64 { return (ns + int64(time.Second)/2) / int64(time.Second) }
 	n := near(row.TNs)
 	if near(row.TNs-row.WidthNs) == n {
@@ -193,20 +195,21 @@ func number(row report.Second) int64 {
 	return n
 }
 
-// play is one second of all segments.
-func (g *merger) play(seconds []parcelSecond) error {
+// replay combines the segments' samples of one second and passes the result to the monitor.
+func (g *merger) replay(seconds []secondLine) error {
 	s, m := g.scenario, g.scenario.meter
 	g.beginOnce()
-	t := tick{Second: report.Second{BrokerCPU: -1, GenCPU: -1}}
-	for _, p := range m.parts {
-		t.parts = append(t.parts, partTick{part: p})
+	t := Sample{Second: report.Second{BrokerCPU: -1, GenCPU: -1}}
+	for _, p := range m.Submetrics {
+		t.Submetrics = append(t.Submetrics, SubmetricSample{Submetric: p})
 	}
 	row := &t.Second
 	for i, from := range seconds {
 		a := from.Row
 		for _, old := range slices.Backward(seconds[:i]) {
-			if old.segment == from.segment { // the end of a load is a row of its own: how much there is of something counts once
-				g.takeBack(row, old.Row)
+			// a segment has two rows in the second in which its load ends: count its gauges once
+			if old.segment == from.segment {
+				g.subtractGauges(row, old.Row)
 				break
 			}
 		}
@@ -215,39 +218,39 @@ func (g *merger) play(seconds []parcelSecond) error {
 		row.Delivered, row.InFlight = row.Delivered+a.Delivered, row.InFlight+a.InFlight
 		row.Bytes, row.ReadBytes = row.Bytes+a.Bytes, row.ReadBytes+a.ReadBytes
 		row.GenCPU, row.GenRSS, row.GCPauseNs = max(row.GenCPU, a.GenCPU), max(row.GenRSS, a.GenRSS), max(row.GCPauseNs, a.GCPauseNs)
-		if len(row.Brokers) == 0 { // whoever can see the brokers sees the same
+		if len(row.Brokers) == 0 { // all segments that can see the brokers see the same values
 			row.Brokers, row.BrokerCPU = a.Brokers, a.BrokerCPU
 		}
 		for group, n := range a.Lags {
 			if row.Lags == nil {
 				row.Lags = map[string]int64{}
 			}
-			if s.course.asked.Watches(group) { // each segment sees all of it
+			if s.schedule.Script.Watches(group) { // each segment sees the group's whole lag
 				row.Lags[group] = max(row.Lags[group], n)
 			} else {
 				row.Lags[group] += n
 			}
 		}
-		t.late += from.Late
-		if len(from.Parts) != len(t.parts) {
-			return ErrParcel
+		t.Late += from.Late
+		if len(from.Parts) != len(t.Submetrics) {
+			return ErrInvalid
 		}
 		for i, v := range from.Parts {
-			p := &t.parts[i].amounts
-			*p = amounts{p.handed + v[0], p.acked + v[1], p.errors + v[2], p.dropped + v[3], p.delivered + v[4], p.bytes + v[5], p.readBytes + v[6]}
+			p := &t.Submetrics[i].Traffic
+			*p = Traffic{p.Sent + v[0], p.Acked + v[1], p.Errors + v[2], p.Dropped + v[3], p.Delivered + v[4], p.Bytes + v[5], p.ReadBytes + v[6]}
 		}
 	}
 	for _, n := range row.Lags {
 		row.Lag = max(row.Lag, n)
 	}
-	begin := m.last.TNs // not all look at the same moment: a second ends when the last of them has looked
+	begin := m.last.TNs // segments sample at slightly different times; the latest ends the second
 	row.TNs = max(row.TNs, begin+1)
 	row.WidthNs = row.TNs - begin
 	row.Offered = plan.CumulativeRecords(s.plan.Stages, time.Duration(row.TNs)) - plan.CumulativeRecords(s.plan.Stages, time.Duration(begin))
-	if s.course.closed() {
+	if s.schedule.Closed() {
 		row.Offered = float64(row.Handed)
 	}
-	for name, series := range m.named() {
+	for name, series := range m.Latencies() {
 		var states []hist.SecondState
 		for _, from := range seconds {
 			if state, ok := from.Latencies[name]; ok {
@@ -270,21 +273,21 @@ func (g *merger) play(seconds []parcelSecond) error {
 			row.E2E = quantiles
 		}
 	}
-	partLines(row, t.parts)
+	addSubmetricLines(row, t.Submetrics)
 	m.close(t)
 	return nil
 }
 
-// beginOnce tells the sink of the scenario before anything else of it.
+// beginOnce announces the scenario to the sink before its first sample or event.
 func (g *merger) beginOnce() {
 	if s := g.scenario; s.timeline.name == "" {
-		s.timeline.begin(s.plan.Name, time.Now())
+		s.timeline.Begin(s.plan.Name, time.Now())
 	}
 }
 
-// happen notes a fault. All segments have the same ones at the same moments, so the first one's stand for all, and those that others could not
-// apply beside them.
-func (g *merger) happen(segment int, e report.Event) {
+// addFault records a fault. All segments inject the same faults at the same times, so the first segment's events stand
+// for all. From other segments only failures are added.
+func (g *merger) addFault(segment int, e report.Event) {
 	g.beginOnce()
 	timeline := g.scenario.timeline
 	if segment > 0 {
@@ -293,20 +296,21 @@ func (g *merger) happen(segment int, e report.Event) {
 		}
 		e.Name += fmt.Sprintf(" in segment %d", segment+1)
 	}
-	for i, begun := range timeline.faults() {
+	for i, begun := range timeline.Faults() {
 		if begun.TNs == e.TNs && begun.Name == e.Name && begun.Target == e.Target {
-			timeline.end(i, e)
+			timeline.End(i, e)
 			return
 		}
 	}
-	timeline.add(e)
+	timeline.Add(e)
 }
 
-// takeBack leaves out of a row what a segment had on its way, and had to read, in a row that a newer one replaces.
-func (g *merger) takeBack(row *report.Second, old report.Second) {
+// subtractGauges removes from row the in-flight count and lags of a sample that a newer one from the same segment
+// replaces.
+func (g *merger) subtractGauges(row *report.Second, old report.Second) {
 	row.InFlight -= old.InFlight
 	for group, n := range old.Lags {
-		if !g.scenario.course.asked.Watches(group) {
+		if !g.scenario.schedule.Script.Watches(group) {
 			row.Lags[group] -= n
 		}
 	}
@@ -317,10 +321,10 @@ func (g *merger) result() (report.Scenario, error) {
 	s, m, ends := g.scenario, g.scenario.meter, g.ends
 	m.monitor.seconds, m.monitor.busy = 0, 0 // of each machine by its own cores
 	started := ends[0].Started
-	s.book.drain = report.Drain{Converged: true}
+	s.outcome.drain = report.Drain{Converged: true}
 	for i, e := range ends {
-		if len(e.Series) != len(m.all()) || len(e.Tallies) != len(m.tallies) || len(e.Topics) != len(s.plan.Topics()) || len(e.Flows) != len(s.plan.Consume) {
-			return report.Scenario{}, ErrParcel
+		if len(e.Series) != len(m.all()) || len(e.Tallies) != len(m.counters) || len(e.Topics) != len(s.plan.Topics()) || len(e.Flows) != len(s.plan.Consume) {
+			return report.Scenario{}, ErrInvalid
 		}
 		for n, series := range m.all() {
 			if err := series.Add(e.Series[n]); err != nil {
@@ -328,75 +332,75 @@ func (g *merger) result() (report.Scenario, error) {
 			}
 		}
 		for n, slots := range e.Tallies {
-			if len(slots) != len(m.tallies[n]) {
-				return report.Scenario{}, ErrParcel
+			if len(slots) != len(m.counters[n]) {
+				return report.Scenario{}, ErrInvalid
 			}
 			for slot, v := range slots {
-				m.tallies[n][slot].add(v)
+				m.counters[n][slot].add(v)
 			}
 		}
-		s.book.counts.Offered += e.Counts.Offered
-		s.book.counts.Handed += e.Counts.Handed
-		s.book.counts.Dropped += e.Counts.Dropped
-		s.book.counts.Pressed += e.Counts.Pressed
-		s.book.drain.TookNs = max(s.book.drain.TookNs, e.Drain.TookNs)
+		s.outcome.counts.Offered += e.Counts.Offered
+		s.outcome.counts.Handed += e.Counts.Handed
+		s.outcome.counts.Dropped += e.Counts.Dropped
+		s.outcome.counts.Pressed += e.Counts.Pressed
+		s.outcome.drain.TookNs = max(s.outcome.drain.TookNs, e.Drain.TookNs)
 		if !e.Drain.Converged {
-			s.book.drain.Converged, s.book.drain.Detail = false, fmt.Sprintf("segment %d: %s", i+1, e.Drain.Detail)
+			s.outcome.drain.Converged, s.outcome.drain.Detail = false, fmt.Sprintf("segment %d: %s", i+1, e.Drain.Detail)
 		}
 		for _, f := range e.Findings {
 			if f.Pass {
 				continue
 			}
 			f.Name = fmt.Sprintf("segment %d: %s", i+1, f.Name)
-			s.book.findings = append(s.book.findings, f)
+			s.outcome.findings = append(s.outcome.findings, f)
 		}
 		for _, note := range e.Notes {
-			if !slices.Contains(s.book.notes, note) {
-				s.book.notes = append(s.book.notes, note)
+			if !slices.Contains(s.outcome.notes, note) {
+				s.outcome.notes = append(s.outcome.notes, note)
 			}
 		}
 		for text, n := range e.Errors {
 			m.errors[text] += n
 		}
 		m.monitor.seconds, m.monitor.busy = m.monitor.seconds+e.Seconds, m.monitor.busy+e.Busy
-		s.book.cores = max(s.book.cores, e.Cores)
-		if e.CutNs > 0 && (s.course.cutAt == 0 || time.Duration(e.CutNs) < s.course.cutAt) {
-			s.course.cutAt = time.Duration(e.CutNs)
+		s.outcome.cores = max(s.outcome.cores, e.Cores)
+		if e.CutNs > 0 && (s.schedule.StoppedAt == 0 || time.Duration(e.CutNs) < s.schedule.StoppedAt) {
+			s.schedule.StoppedAt = time.Duration(e.CutNs)
 		}
 		for group, seen := range e.Watched {
-			have := s.lookout.seen[group]
+			have := s.lagWatcher.seen[group]
 			if have == nil {
-				have = &sight{}
-				s.lookout.seen[group] = have
+				have = &GroupLag{}
+				s.lagWatcher.seen[group] = have
 			}
-			have.last, have.most = max(have.last, seen[0]), max(have.most, seen[1])
+			have.Last, have.Max = max(have.Last, seen[0]), max(have.Max, seen[1])
 		}
 	}
-	if s.course.closed() {
+	if s.schedule.Closed() {
 		stages := slices.Clone(s.plan.Stages)
 		longest := time.Millisecond
 		for _, e := range ends {
 			longest = max(longest, time.Duration(e.LoadNs))
 		}
 		stages[0].Duration = longest
-		s.course.fill(stages, m)
+		s.schedule.fill(stages, m)
 	}
 	if err := g.joinTopics(); err != nil {
 		return report.Scenario{}, err
 	}
 	g.joinReaders()
 	if len(s.plan.Consume) > 0 && len(ends) > 1 {
-		s.book.notes = append(s.book.notes, "e2e.latency counts from the clock of one generator to that of another: it is wrong by as much as they differ")
+		s.outcome.notes = append(s.outcome.notes, "e2e.latency compares the clocks of different generators: it is off by as much as they differ")
 	}
 	s.modelNotes()
-	result := describe(s.course, s.fields)
+	result := Describe(s.schedule, s.topics)
 	result.Started, result.Ran = started, true
 	newJudge(s).decide(context.Background(), &result, nil)
 	return result, nil
 }
 
-func (c *slotCounts) add(v [9]int64) {
-	for i, n := range []interface{ Add(int64) int64 }{&c.handed, &c.acked, &c.failed, &c.unknown, &c.aborted, &c.dropped, &c.late, &c.bytes, &c.unconfirmed} {
+func (c *Counters) add(v [9]int64) {
+	for i, n := range []interface{ Add(int64) int64 }{&c.Sent, &c.Acked, &c.Failed, &c.Unknown, &c.Aborted, &c.Dropped, &c.Late, &c.Bytes, &c.Unconfirmed} {
 		n.Add(v[i])
 	}
 }
@@ -405,12 +409,12 @@ func (c *slotCounts) add(v [9]int64) {
 func (g *merger) joinTopics() error {
 	s, ends := g.scenario, g.ends
 	for n, t := range s.plan.Topics() {
-		f := &field{plan: t, ours: true}
+		f := &topicState{plan: t, created: true}
 		var states []ledger.State
 		for _, e := range ends {
 			from := e.Topics[n]
 			states = append(states, from.Ledger)
-			f.ours, f.replication, f.real = f.ours && from.Exclusive, from.Replication, from.Settings
+			f.created, f.replication, f.settings = f.created && from.Exclusive, from.Replication, from.Settings
 			for p, at := range from.LogStart {
 				if len(f.logStart) < len(from.LogStart) {
 					f.logStart = make([]int64, len(from.LogStart))
@@ -418,28 +422,28 @@ func (g *merger) joinTopics() error {
 				f.logStart[p] = max(f.logStart[p], at)
 			}
 		}
-		joined, err := ledger.Join(states, ledger.Options{Exclusive: f.ours, Compacted: f.real.compacts()})
+		joined, err := ledger.Join(states, ledger.Options{Exclusive: f.created, Compacted: f.settings.Compacts()})
 		if err != nil {
 			return err
 		}
 		if joined.Name() != t.Name {
-			return ErrParcel
+			return ErrInvalid
 		}
 		f.ledger, f.partitions = joined, joined.Partitions()
 		f.ends = newLogEnds(f.partitions)
-		f.silence = make([]silence, f.partitions)
+		f.stalls = make([]StallTracker, f.partitions)
 		for _, e := range ends {
 			from := e.Topics[n]
-			if len(from.Silences) != len(f.silence) || len(from.LongestNs) != len(f.silence) {
-				return ErrParcel
+			if len(from.Silences) != len(f.stalls) || len(from.LongestNs) != len(f.stalls) {
+				return ErrInvalid
 			}
-			for p := range f.silence {
-				f.silence[p].longest = max(f.silence[p].longest, time.Duration(from.LongestNs[p]))
-				f.silence[p].list = append(f.silence[p].list, from.Silences[p]...)
+			for p := range f.stalls {
+				f.stalls[p].longest = max(f.stalls[p].longest, time.Duration(from.LongestNs[p]))
+				f.stalls[p].list = append(f.stalls[p].list, from.Silences[p]...)
 			}
 		}
-		s.fields[t.Name] = f
-		s.book.verdict = append(s.book.verdict, joined.Judge(f.logStart))
+		s.topics[t.Name] = f
+		s.outcome.verdict = append(s.outcome.verdict, joined.Judge(f.logStart))
 	}
 	return nil
 }
@@ -449,21 +453,21 @@ func (g *merger) joinReaders() {
 	s, ends := g.scenario, g.ends
 	for n := range s.plan.Consume {
 		flow := &s.plan.Consume[n]
-		f := &consumeFlow{run: s.execution, plan: flow, field: s.fields[flow.Topic.Name]}
-		f.reader = f.field.ledger.Find(f.name())
+		f := &consumeFlow{run: s.execution, plan: flow, topic: s.topics[flow.Topic.Name]}
+		f.reader = f.topic.ledger.Find(f.name())
 		for _, e := range ends {
 			f.delivered.Add(e.Flows[n].Delivered)
 			f.bytes.Add(e.Flows[n].Bytes)
-			if list := e.Flows[n].Rebalances; len(list) > len(f.holdings.rebalances) { // all members feel each of them
-				f.holdings.rebalances = nil
+			if list := e.Flows[n].Rebalances; len(list) > len(f.assignment.rebalances) { // every member sees every rebalance
+				f.assignment.rebalances = nil
 				for _, r := range list {
-					f.holdings.rebalances = append(f.holdings.rebalances, rebalance{time.Duration(r[0]), time.Duration(r[1])})
+					f.assignment.rebalances = append(f.assignment.rebalances, Rebalance{time.Duration(r[0]), time.Duration(r[1])})
 				}
 			}
 		}
 		if flow.Rate > 0 {
 			f.limiter = &limiter{every: float64(time.Second) / flow.Rate}
 		}
-		s.readers = append(s.readers, f)
+		s.consumers = append(s.consumers, f)
 	}
 }

@@ -14,69 +14,71 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// LateTolerance is how late a record may be handed over without being called late: a goroutine that has used up its turn is
-// rescheduled after 10 ms.
+// LateTolerance is how late a record may be sent without counting as late. It equals the Go scheduler's time slice.
 const LateTolerance = 10 * time.Millisecond
 
-// slotCounts counts records by the slot (0: warm-up, i+1: stage i) of their intended time.
-type slotCounts struct {
-	handed, acked, failed, unknown, aborted, dropped, late atomic.Int64
+// Counters counts the records of one slot. A record's slot follows from its intended time: 0 is the warm-up, i+1 is
+// stage i.
+type Counters struct {
+	Sent, Acked, Failed, Unknown, Aborted, Dropped, Late atomic.Int64
 
-	bytes       atomic.Int64 // of the values of those acknowledged
-	unconfirmed atomic.Int64 // of those acknowledged: sent with acks=0, so that nobody said so
+	Bytes       atomic.Int64 // value bytes of acknowledged records
+	Unconfirmed atomic.Int64 // the part of Acked that was sent with acks=0
 }
 
-// metrics are what the workers of a scenario count and time, by slot.
-type metrics struct {
-	course  *course
-	tallies []tally // the first of what is not told apart, then one for each topic that is
-	parts   []*part
-	shared  map[recorderOf][]*hist.Recorder
-	latency *hist.Series
-	service *hist.Series
-	delay   *hist.Series
-	lag     *hist.Series // delay of records that the in-flight limit did not hold back: the generator's own fault
-	e2e     *hist.Series
-	process *hist.Series // nil: nobody processes what he reads
+// Metrics holds a scenario's counters and latency histograms, by slot. Workers may record concurrently once they have
+// their counters and recorders.
+type Metrics struct {
+	schedule   *Schedule
+	counters   []counterSet // index 0 for topics without a submetric, then one per topic with one
+	Submetrics []*Submetric
+	shared     map[recorderKey][]*hist.Recorder
+	Latency    *hist.Series
+	Service    *hist.Series
+	Delay      *hist.Series
+	Lag        *hist.Series // Delay of records not blocked by the in-flight limit: the generator's own lag
+	E2E        *hist.Series
+	Process    *hist.Series // nil if the scenario has no processing flow
 
-	faultsMu sync.Mutex
-	errors   map[string]int64 // how often each error was seen; guarded by faultsMu
+	errorsMu sync.Mutex
+	errors   map[string]int64 // guarded by errorsMu; occurrences by error text
 }
 
-// maxErrors bounds the number of different error texts kept.
+// maxErrors limits the number of distinct error texts kept.
 const maxErrors = 20
 
-func newMetrics(c *course) *metrics {
-	n := len(c.plan.Stages) + 1
-	m := &metrics{
-		course: c, tallies: []tally{make(tally, n)}, shared: map[recorderOf][]*hist.Recorder{}, errors: map[string]int64{},
-		latency: hist.NewSeries(n), service: hist.NewSeries(n), delay: hist.NewSeries(n), lag: hist.NewSeries(n), e2e: hist.NewSeries(n),
+func NewMetrics(c *Schedule) *Metrics {
+	n := len(c.Plan.Stages) + 1
+	m := &Metrics{
+		schedule: c, counters: []counterSet{make(counterSet, n)}, shared: map[recorderKey][]*hist.Recorder{}, errors: map[string]int64{},
+		Latency: hist.NewSeries(n), Service: hist.NewSeries(n), Delay: hist.NewSeries(n), Lag: hist.NewSeries(n), E2E: hist.NewSeries(n),
 	}
-	if len(c.plan.Processes()) > 0 {
-		m.process = hist.NewSeries(n)
+	if len(c.Plan.Processes()) > 0 {
+		m.Process = hist.NewSeries(n)
 	}
-	m.divide(c.plan)
+	m.addSubmetrics(c.Plan)
 	return m
 }
 
-// slot is where a record intended at t belongs.
-func (m *metrics) slot(t time.Duration) int {
-	shape := m.course.shape.Load()
+// Slot returns the slot of a record intended at t: 0 in the warm-up, i+1 in stage i. It is safe for concurrent use.
+func (m *Metrics) Slot(t time.Duration) int {
+	shape := m.schedule.layout.Load()
 	if t < shape.warmup {
 		return 0
 	}
 	return plan.StageAt(shape.stages, t) + 1
 }
 
-// recorderOf is what a recorder records.
-type recorderOf struct {
+// recorderKey identifies the histograms that a recorder writes to.
+type recorderKey struct {
 	series *hist.Series
 	parts  [2]*hist.Part
 }
 
-// recorder is one for a worker. Where there are many workers they share some: each takes a histogram of its own once a second.
-func (m *metrics) recorder(series *hist.Series, parts ...*hist.Part) *hist.Recorder {
-	of := recorderOf{series: series}
+// Recorder returns a recorder for a worker. Beyond a limit, workers share recorders, because each needs its own
+// histogram every second.
+func (m *Metrics) Recorder(series *hist.Series, parts ...*hist.Part) *hist.Recorder {
+	of := recorderKey{series: series}
 	copy(of.parts[:], parts)
 	most := 8 * runtime.GOMAXPROCS(0)
 	if n := len(m.shared[of]); n < most {
@@ -84,31 +86,31 @@ func (m *metrics) recorder(series *hist.Series, parts ...*hist.Part) *hist.Recor
 		return m.shared[of][n]
 	}
 	first := m.shared[of][0]
-	copy(m.shared[of], m.shared[of][1:]) // in turn
+	copy(m.shared[of], m.shared[of][1:]) // round-robin
 	m.shared[of][most-1] = first
 	return first
 }
 
-// slotCount is how many slots there are.
-func (m *metrics) slotCount() int { return len(m.tallies[0]) }
+// SlotCount returns the number of slots.
+func (m *Metrics) SlotCount() int { return len(m.counters[0]) }
 
-// fault counts an error.
-func (m *metrics) fault(err error) {
+// CountError counts an error by its text.
+func (m *Metrics) CountError(err error) {
 	text := err.Error()
 	if errors.Is(err, kgo.ErrClientClosed) {
-		text = "no answer by the end of the run"
+		text = "no response by the end of the run"
 	}
-	m.faultsMu.Lock()
-	defer m.faultsMu.Unlock()
+	m.errorsMu.Lock()
+	defer m.errorsMu.Unlock()
 	if _, known := m.errors[text]; known || len(m.errors) < maxErrors {
 		m.errors[text]++
 	}
 }
 
-// faults lists the errors, the most frequent first.
-func (m *metrics) faults() (texts []string, counts map[string]int64) {
-	m.faultsMu.Lock()
-	defer m.faultsMu.Unlock()
+// Errors returns the error texts, the most frequent first, and their counts.
+func (m *Metrics) Errors() (texts []string, counts map[string]int64) {
+	m.errorsMu.Lock()
+	defer m.errorsMu.Unlock()
 	counts = map[string]int64{}
 	for text, n := range m.errors {
 		counts[text] = n
@@ -126,26 +128,26 @@ func (m *metrics) faults() (texts []string, counts map[string]int64) {
 	return texts, counts
 }
 
-// all is the metrics that are histograms.
-func (m *metrics) all() []*hist.Series {
-	list := []*hist.Series{m.latency, m.service, m.delay, m.lag, m.e2e}
-	if m.process != nil {
-		list = append(list, m.process)
+// all returns the latency series in a fixed order.
+func (m *Metrics) all() []*hist.Series {
+	list := []*hist.Series{m.Latency, m.Service, m.Delay, m.Lag, m.E2E}
+	if m.Process != nil {
+		list = append(list, m.Process)
 	}
 	return list
 }
 
 // sums adds up the slots.
-func (m *metrics) sums() (handed, acked, errors, dropped int64) {
-	c := m.sum(0, m.slotCount(), "")
-	return c.handed, c.acked, c.failed + c.unknown, c.dropped
+func (m *Metrics) sums() (handed, acked, errors, dropped int64) {
+	c := m.Sum(0, m.SlotCount(), "")
+	return c.Sent, c.Acked, c.Failed + c.Unknown, c.Dropped
 }
 
-// named is the metrics that are histograms, by their names.
-func (m *metrics) named() map[string]*hist.Series {
-	named := map[string]*hist.Series{"produce.latency": m.latency, "produce.service_time": m.service, "produce.delay": m.delay, "e2e.latency": m.e2e, "generator.lag": m.lag}
-	if m.process != nil {
-		named["process.latency"] = m.process
+// Latencies returns the latency series by metric name.
+func (m *Metrics) Latencies() map[string]*hist.Series {
+	named := map[string]*hist.Series{"produce.latency": m.Latency, "produce.service_time": m.Service, "produce.delay": m.Delay, "e2e.latency": m.E2E, "generator.lag": m.Lag}
+	if m.Process != nil {
+		named["process.latency"] = m.Process
 	}
 	return named
 }

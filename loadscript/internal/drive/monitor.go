@@ -7,98 +7,98 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// monitor looks at each second when it ends, and keeps what the verdict needs of it (D6). Only the goroutine that takes the rows uses it, until
+// Monitor looks at each second when it ends, and keeps what the verdict needs of it (D6). Only the goroutine that takes the rows uses it, until
 // the meter's stop has returned.
-type monitor struct {
-	course   *course
-	timeline *timeline
+type Monitor struct {
+	schedule *Schedule
+	timeline *Timeline
 	brake    *brake
 	cpuShare float64 // of all cores, above which the generator is too busy
 
-	watches    []*watch
+	trackers   []*tracker
 	trends     []*trend
 	recoveries recoveries
-	heat       heat
+	heat       Heatmap
 	stage      int    // whose begin was told, -1 before the first
-	told       string // phase
+	phase      string // phase
 	seconds    int    // with a known CPU time of the generator
 	busy       int    // of them: the generator took most of the machine
 }
 
-func newMonitor(s *scenario) *monitor {
-	m := &monitor{course: s.course, timeline: s.timeline, brake: s.brake, cpuShare: s.opts.CPUShare, recoveries: recoveries{faults: map[int]*recoverer{}}, stage: -1, told: "running"}
-	m.expect()
+func newMonitor(s *scenario) *Monitor {
+	m := &Monitor{schedule: s.schedule, timeline: s.timeline, brake: s.brake, cpuShare: s.opts.CPUShare, recoveries: recoveries{faults: map[int]*faultTracker{}}, stage: -1, phase: "running"}
+	m.Rearm()
 	return m
 }
 
-// expect begins to follow thresholds and trends, by the stages as they are now.
-func (m *monitor) expect() {
-	m.watches, m.trends = nil, nil
-	for _, t := range m.course.plan.Thresholds {
-		m.watches = append(m.watches, newWatch(m.course, t))
+// Rearm restarts the tracking of thresholds and trends with the current stages. Call it after the schedule changes.
+func (m *Monitor) Rearm() {
+	m.trackers, m.trends = nil, nil
+	for _, t := range m.schedule.Plan.Thresholds {
+		m.trackers = append(m.trackers, newTracker(m.schedule, t))
 	}
-	if e := m.course.plan.Executor; e != nil {
+	if e := m.schedule.Plan.Executor; e != nil {
 		for _, t := range e.SLO {
-			w := newWatch(m.course, t)
-			w.probe = true
-			m.watches = append(m.watches, w)
+			w := newTracker(m.schedule, t)
+			w.slo = true
+			m.trackers = append(m.trackers, w)
 		}
 	}
-	for _, t := range m.course.plan.Trends {
+	for _, t := range m.schedule.Plan.Trends {
 		m.trends = append(m.trends, &trend{plan: t})
 	}
 }
 
 // renew begins anew, for the next rate of a search.
-func (m *monitor) renew() {
-	m.seconds, m.busy, m.stage, m.told, m.heat = 0, 0, -1, "running", heat{}
-	m.expect()
+func (m *Monitor) renew() {
+	m.seconds, m.busy, m.stage, m.phase, m.heat = 0, 0, -1, "running", Heatmap{}
+	m.Rearm()
 }
 
 // see hands a second to everybody who wants to see each of them. phase is the one that goes on.
-func (m *monitor) see(t tick, phase string) {
-	m.tell(t, phase)
-	t.disturbed = m.recoveries.feed(t.Second, m.timeline.faults())
+func (m *Monitor) see(t Sample, phase string) {
+	m.recordTransitions(t, phase)
+	t.Disturbed = m.recoveries.observe(t.Second, m.timeline.Faults())
 	if t.GenCPU >= 0 && t.WidthNs >= int64(time.Second)/2 {
 		m.seconds++
 		if t.GenCPU/float64(runtime.NumCPU()) > m.cpuShare {
 			m.busy++
 		}
 	}
-	for _, w := range m.watches {
-		w.feed(t)
-		if w.plan.Abort && !w.probe {
-			if why := w.hopeless(); why != "" {
+	for _, w := range m.trackers {
+		w.observe(t)
+		if w.plan.Abort && !w.slo {
+			if why := w.abortReason(); why != "" {
 				m.brake.pull(w.plan.Expr + ": " + why)
 			}
 		}
 	}
-	m.heat.add(t.latencies["produce.latency"])
+	m.heat.Add(t.Latencies["produce.latency"])
 	for _, tr := range m.trends {
-		tr.feed(t, m.course.whole())
+		tr.observe(t, m.schedule.Measured())
 	}
-	m.timeline.second(t.Second, t.latencies)
+	m.timeline.Publish(t.Second, t.Latencies)
 }
 
-// tell notes the stages that began and the phases that followed since the last second.
-func (m *monitor) tell(t tick, phase string) {
-	sc := m.course.plan
-	for i := m.stage + 1; i < len(sc.Stages) && sc.Warmup != always; i++ {
-		w := m.course.stage(i)
-		if int64(w.from) >= t.TNs {
+// recordTransitions adds events for the stages and phases that began since the last sample.
+func (m *Monitor) recordTransitions(t Sample, phase string) {
+	sc := m.schedule.Plan
+	for i := m.stage + 1; i < len(sc.Stages) && sc.Warmup != EndlessWarmup; i++ {
+		w := m.schedule.Stage(i)
+		if int64(w.From) >= t.TNs {
 			break
 		}
 		m.stage = i
 		switch {
-		case w.from == w.to: // all of it was warm-up
-		case sc.Stages[i].Duration == openEnd:
-			m.timeline.add(report.Event{TNs: int64(w.from), Kind: "stage", Name: sc.Stages[i].Name})
+		case w.From == w.To: // the warm-up covers the whole stage
+		case sc.Stages[i].Duration == OpenEnded:
+			m.timeline.Add(report.Event{TNs: int64(w.From), Kind: "stage", Name: sc.Stages[i].Name})
 		default:
-			m.timeline.add(report.Event{TNs: int64(w.from), EndNs: int64(w.to), Kind: "stage", Name: sc.Stages[i].Name})
+			m.timeline.Add(report.Event{TNs: int64(w.From), EndNs: int64(w.To), Kind: "stage", Name: sc.Stages[i].Name})
 		}
 	}
-	if phase != m.told {
-		m.told = phase
-		m.timeline.add(report.Event{TNs: t.TNs, Kind: "phase", Name: phase})
+	if phase != m.phase {
+		m.phase = phase
+		m.timeline.Add(report.Event{TNs: t.TNs, Kind: "phase", Name: phase})
 	}
 }

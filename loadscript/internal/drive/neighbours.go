@@ -5,26 +5,26 @@ import (
 	"strings"
 )
 
-// neighbours are the other runs on the cluster, as far as it lets runs see each other.
-type neighbours struct {
-	register *register
-	alone    bool // there are none: the cluster was started for this run
-	unsigned bool // the cluster does not let runs write the register
+// otherRuns is this run's view of the registry. It tolerates a cluster that does not authorize the registry's use.
+type otherRuns struct {
+	registry  *Registry
+	dedicated bool // the cluster was started for this run, so there are no others
+	denied    bool // the cluster refused a registry update
 }
 
-// sign changes what the register says of this run. A cluster that does not let it be written is one on which runs do not see each other.
-func (n *neighbours) sign(ctx context.Context, change func(mine map[string]entry)) {
-	if n.alone || n.unsigned {
+// update changes this run's registry entries. It stops trying after an authorization error.
+func (n *otherRuns) update(ctx context.Context, change func(mine map[string]Entry)) {
+	if n.dedicated || n.denied {
 		return
 	}
-	if err := n.register.sign(ctx, change); err != nil && ctx.Err() == nil {
-		n.unsigned = strings.Contains(err.Error(), "AUTHORIZATION")
+	if err := n.registry.Update(ctx, change); err != nil && ctx.Err() == nil {
+		n.denied = strings.Contains(err.Error(), "AUTHORIZATION")
 	}
 }
 
-func (n *neighbours) list(ctx context.Context) ([]guest, error) {
-	if n.alone {
+func (n *otherRuns) list(ctx context.Context) ([]Peer, error) {
+	if n.dedicated {
 		return nil, nil
 	}
-	return n.register.others(ctx)
+	return n.registry.Others(ctx)
 }

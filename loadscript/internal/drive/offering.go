@@ -10,31 +10,31 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// offering has the shards send what the course says.
-type offering struct {
+// executor makes the shards send the load that the schedule describes.
+type executor struct {
 	plan     *plan.Scenario
-	course   *course
+	schedule *Schedule
 	opts     Options
-	clocks   *clocks
+	clocks   *Clocks
 	shards   []*shard
 	meter    *meter
-	timeline *timeline
+	timeline *Timeline
 	brake    *brake
-	book     *logbook
+	outcome  *logbook
 }
 
-// newOffering is one for a scenario whose clients are open.
-func newOffering(s *scenario) *offering {
-	return &offering{
-		plan: s.plan, course: s.course, opts: s.opts, clocks: s.clocks, shards: s.shards, meter: s.meter, timeline: s.timeline, brake: s.brake, book: s.book,
+// newExecutor requires that the scenario's clients are open.
+func newExecutor(s *scenario) *executor {
+	return &executor{
+		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, shards: s.shards, meter: s.meter, timeline: s.timeline, brake: s.brake, outcome: s.outcome,
 	}
 }
 
-// offer runs the stages to their end, or to the end of ctx; they start at begin.
-func (o *offering) offer(ctx context.Context, stages []plan.Stage, begin time.Duration) {
+// runOpen runs the stages of an open model, starting at begin, until they end or ctx is cancelled.
+func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.Duration) {
 	sc := &plan.Scenario{Stages: stages, Arrivals: o.plan.Arrivals, Seed: o.plan.Seed}
 	end := begin + sc.Duration()
-	o.each(ctx, end, func(ctx context.Context, sh *shard) pace.Counts {
+	o.runShards(ctx, end, func(ctx context.Context, sh *shard) pace.Counts {
 		clock, done := o.pacerClock()
 		defer done()
 		own := *sc
@@ -47,31 +47,32 @@ func (o *offering) offer(ctx context.Context, stages []plan.Stage, begin time.Du
 	})
 }
 
-// offerClosed runs the executor, which starts at begin.
-func (o *offering) offerClosed(ctx context.Context, begin time.Duration) {
+// runClosed runs a closed model, starting at begin.
+func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 	e := o.plan.Executor
-	until, records := time.Duration(0), int64(o.opts.Segment.deal(int(e.Records)))
+	until, records := time.Duration(0), int64(o.opts.Segment.Count(int(e.Records)))
 	if e.Duration > 0 {
 		until = begin + e.Duration
 	}
-	o.each(ctx, until, func(ctx context.Context, sh *shard) pace.Counts {
-		p := pace.Closed{Clock: o.clocks.load, Clients: sh.window, Think: e.Think, Until: until, Records: deal(records, sh.index, len(o.shards))}
-		if sh.window == 0 || e.Kind == recordsKind && p.Records == 0 {
-			return pace.Counts{} // more workers than clients, or records
+	o.runShards(ctx, until, func(ctx context.Context, sh *shard) pace.Counts {
+		p := pace.Closed{Clock: o.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: until, Records: Split(records, sh.index, len(o.shards))}
+		if sh.concurrency == 0 || e.Kind == ExecutorRecords && p.Records == 0 {
+			return pace.Counts{} // there are more shards than clients or records
 		}
-		sh.answers = pace.NewAnswers()
-		return p.Run(ctx, windowed{sh}, sh.answers)
+		sh.responses = pace.NewAnswers()
+		return p.Run(ctx, closedSender{sh}, sh.responses)
 	})
 }
 
-// each runs load on every shard at the same time and adds up what they did. It does not return before end: a schedule is used up
-// with its last record, while a quiet stage, or a scenario that only consumes, lasts as long as it says.
-func (o *offering) each(ctx context.Context, end time.Duration, load func(context.Context, *shard) pace.Counts) {
+// runShards runs load on all shards concurrently and sums their counts. Unless the run is stopped, it does not return
+// before end: a pacer finishes with its last record, but an idle stage or a consume-only scenario lasts its full
+// duration.
+func (o *executor) runShards(ctx context.Context, end time.Duration, load func(context.Context, *shard) pace.Counts) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { // ends with each: cancel is deferred
+	go func() { // exits through the deferred cancel
 		select {
-		case <-o.opts.Dead: // never, when nobody watches
+		case <-o.opts.Dead: // blocks forever if nil
 		case <-o.brake.pulled:
 		case <-ctx.Done():
 		}
@@ -84,10 +85,10 @@ func (o *offering) each(ctx context.Context, end time.Duration, load func(contex
 	}
 	wg.Wait()
 	for _, c := range counts {
-		o.book.counts.Offered += c.Offered
-		o.book.counts.Handed += c.Handed
-		o.book.counts.Dropped += c.Dropped
-		o.book.counts.Pressed += c.Pressed
+		o.outcome.counts.Offered += c.Offered
+		o.outcome.counts.Handed += c.Handed
+		o.outcome.counts.Dropped += c.Dropped
+		o.outcome.counts.Pressed += c.Pressed
 	}
 	for _, sh := range o.shards {
 		for _, p := range sh.clients {
@@ -96,45 +97,45 @@ func (o *offering) each(ctx context.Context, end time.Duration, load func(contex
 			}
 		}
 	}
-	_ = o.clocks.load.Sleep(ctx, end-o.clocks.load.Now())
+	_ = o.clocks.Load.Sleep(ctx, end-o.clocks.Load.Now())
 }
 
-// pacerClock is a clock for one pacer; done frees it.
-func (o *offering) pacerClock() (clock pace.Clock, done func()) {
+// pacerClock returns a clock for one pacer, and a function that releases it.
+func (o *executor) pacerClock() (clock pace.Clock, done func()) {
 	if o.opts.Virtual {
-		return o.clocks.load, func() {}
+		return o.clocks.Load, func() {}
 	}
-	fine, err := pace.NewFine(o.clocks.load)
+	fine, err := pace.NewFine(o.clocks.Load)
 	if err != nil {
-		o.meter.fault(err) // the coarse clock will do; the lag shows it
-		return o.clocks.load, func() {}
+		o.meter.CountError(err) // fall back to the coarse clock; generator.lag shows the effect
+		return o.clocks.Load, func() {}
 	}
 	return fine, func() { _ = fine.Close() }
 }
 
-// windowed is a shard as the sender of a closed model.
-type windowed struct{ *shard }
+// closedSender adapts a shard to a closed model.
+type closedSender struct{ *shard }
 
 // Send implements pace.Sender.
-func (w windowed) Send(h pace.Handover) {
-	w.run.flight.records.Add(1)
+func (w closedSender) Send(h pace.Handover) {
+	w.run.inFlight.records.Add(1)
 	w.shard.Send(h)
 }
 
-// measured gives the stage of a closed model the length and the rate that came out of it.
-func (o *offering) measured(begin time.Duration) {
+// recordClosedStage sets the stage of a closed model to the duration and the rate that it achieved.
+func (o *executor) recordClosedStage(begin time.Duration) {
 	stages := slices.Clone(o.plan.Stages)
 	last := &stages[len(stages)-1]
-	last.Duration = max((o.clocks.load.Now() - begin).Round(time.Millisecond), time.Millisecond)
+	last.Duration = max((o.clocks.Load.Now() - begin).Round(time.Millisecond), time.Millisecond)
 	if o.plan.Executor.Duration > 0 {
 		last.Duration = min(last.Duration, o.plan.Executor.Duration)
 	}
-	o.course.fill(stages, o.meter)
+	o.schedule.fill(stages, o.meter)
 }
 
-// cut notes when the stages were left before their end.
-func (o *offering) cut(ctx context.Context) {
-	if now := o.clocks.load.Now(); (ctx.Err() != nil || o.brake.isPulled() || died(o.opts.Dead)) && now < o.plan.Duration() {
-		o.course.cutAt = max(now.Round(time.Millisecond), time.Millisecond)
+// recordEarlyStop records the time at which the load stopped, if that was before the end of the stages.
+func (o *executor) recordEarlyStop(ctx context.Context) {
+	if now := o.clocks.Load.Now(); (ctx.Err() != nil || o.brake.isPulled() || died(o.opts.Dead)) && now < o.plan.Duration() {
+		o.schedule.StoppedAt = max(now.Round(time.Millisecond), time.Millisecond)
 	}
 }

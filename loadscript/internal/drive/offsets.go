@@ -12,22 +12,23 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// endsOf lists where the partitions of a topic end; startsOf lists where they begin.
-func endsOf(ctx context.Context, admin *kadm.Client, topic string, partitions int32) ([]int64, error) {
-	found, err := offsets(ctx, admin.ListEndOffsets, map[string]int32{topic: partitions}, nil)
+// EndOffsets returns the end offset of each partition of a topic.
+func EndOffsets(ctx context.Context, admin *kadm.Client, topic string, partitions int32) ([]int64, error) {
+	found, err := ListOffsets(ctx, admin.ListEndOffsets, map[string]int32{topic: partitions}, nil)
 	return found[topic], err
 }
 
-func startsOf(ctx context.Context, admin *kadm.Client, topic string, partitions int32) ([]int64, error) {
-	found, err := offsets(ctx, admin.ListStartOffsets, map[string]int32{topic: partitions}, nil)
+func StartOffsets(ctx context.Context, admin *kadm.Client, topic string, partitions int32) ([]int64, error) {
+	found, err := ListOffsets(ctx, admin.ListStartOffsets, map[string]int32{topic: partitions}, nil)
 	return found[topic], err
 }
 
-// offsets asks for an offset of each partition of some topics, and again, until ctx ends, while a broker has not heard yet that it leads one, or
-// does not lead it any more. heard is told how many are known; it may be nil.
-func offsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics map[string]int32, heard func(known int)) (map[string][]int64, error) {
+// ListOffsets returns an offset for each partition of the topics, which are given with their partition counts. It
+// retries retriable errors, such as a leader change, until ctx ends. progress, if not nil, receives the number of
+// offsets found so far.
+func ListOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics map[string]int32, progress func(known int)) (map[string][]int64, error) {
 	names := slices.Sorted(maps.Keys(topics))
-	for pause := firstPause; ; pause = longer(pause) {
+	for pause := MinBackoff; ; pause = NextBackoff(pause) {
 		listed, err := list(ctx, names...)
 		if err == nil {
 			found, known := map[string][]int64{}, 0
@@ -41,8 +42,8 @@ func offsets(ctx context.Context, list func(context.Context, ...string) (kadm.Li
 			if err == nil {
 				return found, nil
 			}
-			if heard != nil {
-				heard(known)
+			if progress != nil {
+				progress(known)
 			}
 		}
 		if !kerr.IsRetriable(err) || pace.Sleep(ctx, pause) != nil {
@@ -51,13 +52,13 @@ func offsets(ctx context.Context, list func(context.Context, ...string) (kadm.Li
 	}
 }
 
-// lookup finds the offsets of a topic, says how many there are, and what is wrong with one of the others.
+// lookup returns a topic's offsets, how many were found, and the error of a missing one.
 func lookup(listed kadm.ListedOffsets, topic string, partitions int32) (list []int64, known int, err error) {
 	list = make([]int64, partitions)
 	for p := range partitions {
 		o, ok := listed.Lookup(topic, p)
 		switch {
-		case !ok && known > 0: // a broker hears of partitions one after another
+		case !ok && known > 0: // a broker's metadata may list only some partitions yet
 			err = fmt.Errorf("no offset listed for %s/%d: %w", topic, p, kerr.UnknownTopicOrPartition)
 		case !ok:
 			return list, known, fmt.Errorf("no offset listed for %s/%d", topic, p)

@@ -9,38 +9,39 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// part is what one topic, or one consumer group, has of all that is measured. Where there is only one, it is the whole, and nobody tells it
-// apart unless a threshold names it.
-type part struct {
-	topic, group string // one of them
-	tally        int    // of a topic that is written to: its counts in metrics; -1: none
+// Submetric is the share of one topic or one consumer group in all metrics. A scenario's only topic or group has none,
+// unless a threshold names it.
+type Submetric struct {
+	Topic, Group string // exactly one is set
+	counterSet   int    // index of the topic's counter set; -1 if nothing is produced to it
 
-	latency, service, delay, e2e, process *hist.Part // nil: it has none
-	before                                amounts
+	Latency, Service, Delay, E2E, Process *hist.Part // nil where not applicable
+	before                                Traffic
 }
 
-// maxParts is how many topics, and how many groups, are told apart without a threshold that names them: each takes a few MB.
-const maxParts = 20
+// maxSubmetrics is the number of topics, and of groups, above which only those named by a threshold get a submetric.
+// Each takes a few MB.
+const maxSubmetrics = 20
 
-// maxPartLines is how many of them have a line in the seconds that are kept.
-const maxPartLines = 8
+// maxSubmetricLines limits how many topics, and how many groups, appear in each row.
+const maxSubmetricLines = 8
 
-// amounts are what was counted in a stretch of time.
-type amounts struct{ handed, acked, errors, dropped, delivered, bytes, readBytes int64 }
+// Traffic counts records and bytes over an interval.
+type Traffic struct{ Sent, Acked, Errors, Dropped, Delivered, Bytes, ReadBytes int64 }
 
-func (a amounts) since(b amounts) amounts {
-	return amounts{a.handed - b.handed, a.acked - b.acked, a.errors - b.errors, a.dropped - b.dropped, a.delivered - b.delivered, a.bytes - b.bytes,
-		a.readBytes - b.readBytes}
+func (a Traffic) since(b Traffic) Traffic {
+	return Traffic{a.Sent - b.Sent, a.Acked - b.Acked, a.Errors - b.Errors, a.Dropped - b.Dropped, a.Delivered - b.Delivered, a.Bytes - b.Bytes,
+		a.ReadBytes - b.ReadBytes}
 }
 
-// divide decides which topics and groups are told apart.
-func (m *metrics) divide(sc *plan.Scenario) {
+// addSubmetrics decides which topics and groups get a submetric.
+func (m *Metrics) addSubmetrics(sc *plan.Scenario) {
 	limits := slices.Clone(sc.Thresholds)
 	if sc.Executor != nil {
 		limits = append(limits, sc.Executor.SLO...)
 	}
-	add := func(names []string, named func(t plan.Threshold) string, make func(name string) *part) {
-		all := len(names) > 1 && len(names) <= maxParts
+	add := func(names []string, named func(t plan.Threshold) string, make func(name string) *Submetric) {
+		all := len(names) > 1 && len(names) <= maxSubmetrics
 		for _, name := range names {
 			p, wanted := make(name), all
 			var slots []int
@@ -65,150 +66,151 @@ func (m *metrics) divide(sc *plan.Scenario) {
 	for _, t := range sc.Topics() {
 		all = append(all, t.Name)
 	}
-	add(all, func(t plan.Threshold) string { return t.Topic }, func(name string) *part {
-		p := &part{topic: name, tally: -1}
+	add(all, func(t plan.Threshold) string { return t.Topic }, func(name string) *Submetric {
+		p := &Submetric{Topic: name, counterSet: -1}
 		if slices.Contains(written, name) {
-			p.tally = len(m.tallies)
+			p.counterSet = len(m.counters)
 		}
 		return p
 	})
-	add(sc.GroupNames(), func(t plan.Threshold) string { return t.Group }, func(name string) *part { return &part{group: name, tally: -1} })
+	add(sc.GroupNames(), func(t plan.Threshold) string { return t.Group }, func(name string) *Submetric { return &Submetric{Group: name, counterSet: -1} })
 }
 
-// open gives a part its counts and histograms.
-func (m *metrics) open(p *part, sc *plan.Scenario, slots []int) {
-	if p.tally >= 0 {
-		m.tallies = append(m.tallies, make(tally, len(m.tallies[0])))
-		p.latency, p.service, p.delay = m.latency.Part(slots...), m.service.Part(slots...), m.delay.Part(slots...)
+// open allocates a submetric's counters and histograms.
+func (m *Metrics) open(p *Submetric, sc *plan.Scenario, slots []int) {
+	if p.counterSet >= 0 {
+		m.counters = append(m.counters, make(counterSet, len(m.counters[0])))
+		p.Latency, p.Service, p.Delay = m.Latency.Part(slots...), m.Service.Part(slots...), m.Delay.Part(slots...)
 	}
-	if slices.ContainsFunc(sc.Consume, func(f plan.Consume) bool { return p.reads(&f) }) {
-		p.e2e = m.e2e.Part(slots...)
+	if slices.ContainsFunc(sc.Consume, func(f plan.Consume) bool { return p.Includes(&f) }) {
+		p.E2E = m.E2E.Part(slots...)
 	}
-	if p.group != "" && slices.ContainsFunc(sc.Processes(), p.reads) {
-		p.process = m.process.Part(slots...)
+	if p.Group != "" && slices.ContainsFunc(sc.Processes(), p.Includes) {
+		p.Process = m.Process.Part(slots...)
 	}
-	m.parts = append(m.parts, p)
+	m.Submetrics = append(m.Submetrics, p)
 }
 
-// reads says whether what the flow reads belongs to the part.
-func (p *part) reads(f *plan.Consume) bool {
-	return p.topic != "" && f.Topic.Name == p.topic || p.group != "" && f.Group == p.group
+// Includes reports whether a consume flow counts toward the submetric.
+func (p *Submetric) Includes(f *plan.Consume) bool {
+	return p.Topic != "" && f.Topic.Name == p.Topic || p.Group != "" && f.Group == p.Group
 }
 
-// part finds the part of a topic or group; one that nobody tells apart is an empty one.
-func (m *metrics) part(topic, group string) *part {
-	for _, p := range m.parts {
-		if p.topic == topic && p.group == group {
+// Submetric returns the submetric of a topic or group, or an empty one if it has none.
+func (m *Metrics) Submetric(Topic, Group string) *Submetric {
+	for _, p := range m.Submetrics {
+		if p.Topic == Topic && p.Group == Group {
 			return p
 		}
 	}
-	return &part{tally: -1}
+	return &Submetric{counterSet: -1}
 }
 
-// series is the part's of a metric that is a distribution; nil if it has none.
-func (p *part) series(metric string) *hist.Part {
+// Histograms returns the submetric's share of a latency metric, or nil if it has none.
+func (p *Submetric) Histograms(metric string) *hist.Part {
 	switch metric {
 	case "produce.latency":
-		return p.latency
+		return p.Latency
 	case "produce.service_time":
-		return p.service
+		return p.Service
 	case "produce.delay":
-		return p.delay
+		return p.Delay
 	case "e2e.latency":
-		return p.e2e
+		return p.E2E
 	case "process.latency":
-		return p.process
+		return p.Process
 	}
 	return nil
 }
 
 // amounts adds up what the part has until now.
-func (m *meter) amounts(p *part) (a amounts) {
-	if p.tally >= 0 {
-		a = m.tallies[p.tally].sum(0, len(m.tallies[0])).amounts()
+func (m *meter) amounts(p *Submetric) (a Traffic) {
+	if p.counterSet >= 0 {
+		a = m.counters[p.counterSet].sum(0, len(m.counters[0])).traffic()
 	}
 	for _, f := range *m.readers {
-		if p.reads(f.plan) {
-			a.delivered, a.readBytes = a.delivered+f.delivered.Load(), a.readBytes+f.bytes.Load()
+		if p.Includes(f.plan) {
+			a.Delivered, a.ReadBytes = a.Delivered+f.delivered.Load(), a.ReadBytes+f.bytes.Load()
 		}
 	}
 	return a
 }
 
-// partTick is what a part has of a second; its histograms are valid while it is looked at only.
-type partTick struct {
-	*part
-	amounts
+// SubmetricSample is a submetric's share of a Sample.
+type SubmetricSample struct {
+	*Submetric
+	Traffic
 }
 
 // takeParts closes the second of all parts, and gives the row its lines.
-func (m *meter) takeParts(row *report.Second) (list []partTick) {
-	for _, p := range m.parts {
+func (m *meter) takeParts(row *report.Second) (list []SubmetricSample) {
+	for _, p := range m.Submetrics {
 		now := m.amounts(p)
-		t := partTick{p, now.since(p.before)}
+		t := SubmetricSample{p, now.since(p.before)}
 		p.before = now
 		list = append(list, t)
 	}
-	partLines(row, list)
+	addSubmetricLines(row, list)
 	return list
 }
 
-// partLines gives the row a line for each of the first parts.
-func partLines(row *report.Second, parts []partTick) {
+// addSubmetricLines adds the first submetrics to a row.
+func addSubmetricLines(row *report.Second, parts []SubmetricSample) {
 	for _, t := range parts {
-		p := t.part
+		p := t.Submetric
 		switch {
-		case p.tally >= 0 && len(row.Topics) < maxPartLines:
+		case p.counterSet >= 0 && len(row.Topics) < maxSubmetricLines:
 			if row.Topics == nil {
 				row.Topics = map[string]report.PartSecond{}
 			}
-			row.Topics[p.topic] = report.PartSecond{Records: t.acked, Errors: t.errors, Bytes: t.bytes, P99Ns: int64(p.latency.Second().Quantile(.99))}
-		case p.group != "" && len(row.Groups) < maxPartLines:
+			row.Topics[p.Topic] = report.PartSecond{Records: t.Acked, Errors: t.Errors, Bytes: t.Bytes, P99Ns: int64(p.Latency.Second().Quantile(.99))}
+		case p.Group != "" && len(row.Groups) < maxSubmetricLines:
 			if row.Groups == nil {
 				row.Groups = map[string]report.PartSecond{}
 			}
-			line := report.PartSecond{Records: t.delivered, Bytes: t.readBytes}
-			if p.e2e != nil {
-				line.P99Ns = int64(p.e2e.Second().Quantile(.99))
+			line := report.PartSecond{Records: t.Delivered, Bytes: t.ReadBytes}
+			if p.E2E != nil {
+				line.P99Ns = int64(p.E2E.Second().Quantile(.99))
 			}
-			row.Groups[p.group] = line
+			row.Groups[p.Group] = line
 		}
 	}
 }
 
-// of is what was counted in the second: of all, or of a topic or group.
-func (t *tick) of(topic, group string) amounts {
+// Traffic returns the sample's counts for a topic or group, or the totals if both are empty.
+func (t *Sample) Traffic(topic, group string) Traffic {
 	if topic == "" && group == "" {
 		s := &t.Second
-		return amounts{s.Handed, s.Acked, s.Errors, s.Dropped, s.Delivered, s.Bytes, s.ReadBytes}
+		return Traffic{s.Handed, s.Acked, s.Errors, s.Dropped, s.Delivered, s.Bytes, s.ReadBytes}
 	}
-	for _, p := range t.parts {
-		if p.topic == topic && p.group == group {
-			return p.amounts
+	for _, p := range t.Submetrics {
+		if p.Topic == topic && p.Group == group {
+			return p.Traffic
 		}
 	}
-	return amounts{}
+	return Traffic{}
 }
 
-// latency is a distribution in the second: of all, or of a topic or group; nil if there is none.
-func (t *tick) latency(metric, topic, group string) *hist.Histogram {
+// Latency returns the sample's histogram for a topic or group, or the total if both are empty. It may be nil.
+func (t *Sample) Latency(metric, topic, group string) *hist.Histogram {
 	if topic == "" && group == "" {
-		return t.latencies[metric]
+		return t.Latencies[metric]
 	}
-	for _, p := range t.parts {
-		if h := p.series(metric); p.topic == topic && p.group == group && h != nil {
+	for _, p := range t.Submetrics {
+		if h := p.Histograms(metric); p.Topic == topic && p.Group == group && h != nil {
 			return h.Second()
 		}
 	}
 	return nil
 }
 
-// distribution is a metric over the slots [lo, hi), which are all that count or a single one: of all, or of what the threshold is about.
-func (j *judge) distribution(t plan.Threshold, lo, hi int) *hist.Histogram {
+// distribution returns the histogram of a threshold's metric over the slots [lo, hi), which are either one stage or all
+// stages.
+func (j *Evaluator) distribution(t plan.Threshold, lo, hi int) *hist.Histogram {
 	if t.Topic == "" && t.Group == "" {
 		return j.series(t.Metric).Merged(lo, hi)
 	}
-	h := j.meter.part(t.Topic, t.Group).series(t.Metric)
+	h := j.meter.Submetric(t.Topic, t.Group).Histograms(t.Metric)
 	switch {
 	case h == nil:
 		return hist.New()
@@ -218,35 +220,35 @@ func (j *judge) distribution(t plan.Threshold, lo, hi int) *hist.Histogram {
 	return cmp.Or(h.Slot(lo), hist.New())
 }
 
-// partTotals says what became of each topic and group.
-func (j *judge) partTotals(r *report.Scenario) (list []report.Part) {
-	w := j.course.clip(j.course.whole())
-	length := (w.to - w.from).Seconds()
+// submetricTotals returns the totals of each topic and group that has a submetric.
+func (j *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
+	w := j.schedule.Clip(j.schedule.Measured())
+	length := (w.To - w.From).Seconds()
 	m := j.meter
-	for _, p := range m.parts {
-		out := report.Part{Topic: p.topic, Group: p.group}
-		if p.tally >= 0 {
-			all, measured := m.tallies[p.tally].sum(0, len(m.tallies[0])), m.tallies[p.tally].sum(1, len(m.tallies[0]))
-			out.Acked, out.Failed, out.Unknown, out.Dropped, out.Bytes = all.acked, all.failed, all.unknown, all.dropped, all.bytes
-			if all.handed > 0 {
-				out.ErrorsRate = float64(all.failed+all.unknown) / float64(all.handed)
+	for _, p := range m.Submetrics {
+		out := report.Part{Topic: p.Topic, Group: p.Group}
+		if p.counterSet >= 0 {
+			all, measured := m.counters[p.counterSet].sum(0, len(m.counters[0])), m.counters[p.counterSet].sum(1, len(m.counters[0]))
+			out.Acked, out.Failed, out.Unknown, out.Dropped, out.Bytes = all.Acked, all.Failed, all.Unknown, all.Dropped, all.Bytes
+			if all.Sent > 0 {
+				out.ErrorsRate = float64(all.Failed+all.Unknown) / float64(all.Sent)
 			}
-			if acked, bytes, known := topicRates(r.Series, w, p.topic); known {
+			if acked, bytes, known := topicRates(r.Series, w, p.Topic); known {
 				out.AckedRate, out.BytesRate = acked, bytes
 			} else if length > 0 {
-				out.AckedRate, out.BytesRate = float64(measured.acked)/length, float64(measured.bytes)/length
+				out.AckedRate, out.BytesRate = float64(measured.Acked)/length, float64(measured.Bytes)/length
 			}
-			out.OfferedRate = j.course.offeredTo(p.topic, w)
-			produce := report.NewLatency(p.latency.Whole())
+			out.OfferedRate = j.schedule.TopicRate(p.Topic, w)
+			produce := report.NewLatency(p.Latency.Whole())
 			out.Produce = &produce
 		}
 		read := m.amounts(p)
-		out.Delivered, out.ReadBytes = read.delivered, read.readBytes
+		out.Delivered, out.ReadBytes = read.Delivered, read.ReadBytes
 		for _, row := range r.Series {
-			out.Lag = max(out.Lag, row.Lags[p.group])
+			out.Lag = max(out.Lag, row.Lags[p.Group])
 		}
-		if p.e2e != nil && !j.course.alone() {
-			e2e := report.NewLatency(p.e2e.Whole())
+		if p.E2E != nil && !j.schedule.ConsumeOnly() {
+			e2e := report.NewLatency(p.E2E.Whole())
 			out.E2E = &e2e
 		}
 		list = append(list, out)
@@ -254,13 +256,13 @@ func (j *judge) partTotals(r *report.Scenario) (list []report.Part) {
 	return list
 }
 
-// topicRates are a topic's means by time of acknowledgement, as those of the whole are: what is answered after the load has ended was not achieved
-// during it. They are not known of topics that have no line in the seconds.
-func topicRates(rows []report.Second, w window, topic string) (acked, bytes float64, known bool) {
+// topicRates returns a topic's mean rates by acknowledgement time, like the overall rates: a record acknowledged after
+// the load ended does not count. known is false if the rows do not list the topic.
+func topicRates(rows []report.Second, w Window, topic string) (acked, bytes float64, known bool) {
 	of := func(count func(report.PartSecond) int64) float64 {
-		return rate(rows, w, func(row report.Second) float64 {
-			line, there := row.Topics[topic]
-			known = known || there
+		return meanRate(rows, w, func(row report.Second) float64 {
+			line, ok := row.Topics[topic]
+			known = known || ok
 			return float64(count(line))
 		})
 	}
@@ -269,56 +271,56 @@ func topicRates(rows []report.Second, w window, topic string) (acked, bytes floa
 	return acked, bytes, known
 }
 
-// tally counts records by the slot of their intended time: all of them, or those of one topic.
-type tally []slotCounts
+// counterSet holds the counters of each slot.
+type counterSet []Counters
 
-// outcomes is what became of the records of some slots.
-type outcomes struct {
-	handed, acked, failed, unknown, aborted, dropped, late, bytes, unconfirmed int64
+// Counts is a sum of Counters.
+type Counts struct {
+	Sent, Acked, Failed, Unknown, Aborted, Dropped, Late, Bytes, Unconfirmed int64
 }
 
-func (c outcomes) amounts() amounts {
-	return amounts{handed: c.handed, acked: c.acked, errors: c.failed + c.unknown, dropped: c.dropped, bytes: c.bytes}
+func (c Counts) traffic() Traffic {
+	return Traffic{Sent: c.Sent, Acked: c.Acked, Errors: c.Failed + c.Unknown, Dropped: c.Dropped, Bytes: c.Bytes}
 }
 
 // sum adds up the slots [lo, hi).
-func (t tally) sum(lo, hi int) (sum outcomes) {
+func (t counterSet) sum(lo, hi int) (sum Counts) {
 	for i := lo; i < hi; i++ {
 		c := &t[i]
-		sum.handed += c.handed.Load()
-		sum.acked += c.acked.Load()
-		sum.failed += c.failed.Load()
-		sum.unknown += c.unknown.Load()
-		sum.aborted += c.aborted.Load()
-		sum.dropped += c.dropped.Load()
-		sum.late += c.late.Load()
-		sum.bytes += c.bytes.Load()
-		sum.unconfirmed += c.unconfirmed.Load()
+		sum.Sent += c.Sent.Load()
+		sum.Acked += c.Acked.Load()
+		sum.Failed += c.Failed.Load()
+		sum.Unknown += c.Unknown.Load()
+		sum.Aborted += c.Aborted.Load()
+		sum.Dropped += c.Dropped.Load()
+		sum.Late += c.Late.Load()
+		sum.Bytes += c.Bytes.Load()
+		sum.Unconfirmed += c.Unconfirmed.Load()
 	}
 	return sum
 }
 
-// sum adds up the slots [lo, hi) of a topic, or with "" of all.
-func (m *metrics) sum(lo, hi int, topic string) (sum outcomes) {
+// Sum adds up the slots [lo, hi) of a topic, or with "" of all.
+func (m *Metrics) Sum(lo, hi int, topic string) (sum Counts) {
 	if topic != "" {
-		if p := m.part(topic, ""); p.tally >= 0 {
-			return m.tallies[p.tally].sum(lo, hi)
+		if p := m.Submetric(topic, ""); p.counterSet >= 0 {
+			return m.counters[p.counterSet].sum(lo, hi)
 		}
-		return outcomes{}
+		return Counts{}
 	}
-	for _, t := range m.tallies {
+	for _, t := range m.counters {
 		c := t.sum(lo, hi)
-		sum = outcomes{sum.handed + c.handed, sum.acked + c.acked, sum.failed + c.failed, sum.unknown + c.unknown, sum.aborted + c.aborted,
-			sum.dropped + c.dropped, sum.late + c.late, sum.bytes + c.bytes, sum.unconfirmed + c.unconfirmed}
+		sum = Counts{sum.Sent + c.Sent, sum.Acked + c.Acked, sum.Failed + c.Failed, sum.Unknown + c.Unknown, sum.Aborted + c.Aborted,
+			sum.Dropped + c.Dropped, sum.Late + c.Late, sum.Bytes + c.Bytes, sum.Unconfirmed + c.Unconfirmed}
 	}
 	return sum
 }
 
-// emptyTallies is as many, with as many slots, at zero.
-func emptyTallies(like []tally) []tally {
-	out := make([]tally, len(like))
+// emptyCounterSets returns zeroed counter sets of the same shape.
+func emptyCounterSets(like []counterSet) []counterSet {
+	out := make([]counterSet, len(like))
 	for i := range like {
-		out[i] = make(tally, len(like[i]))
+		out[i] = make(counterSet, len(like[i]))
 	}
 	return out
 }

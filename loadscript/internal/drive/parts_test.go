@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// Two topics side by side, one of them at a rate of its own, each read by a group.
+// twoTopics adds a second topic with its own rate, and a group for each topic.
 func twoTopics(sc *plan.Scenario) {
 	payments := sc.Produce[0]
 	payments.Topic.Name, payments.Producers, payments.Rate, payments.Value.Size = "payments", 3, 200, 1000
@@ -21,7 +21,7 @@ func twoTopics(sc *plan.Scenario) {
 	}
 }
 
-func TestTopicsAreToldApart(t *testing.T) {
+func TestSubmetrics(t *testing.T) {
 	t.Parallel()
 	limit := func(metric, stat, op string, value float64, topic, group, during string) plan.Threshold {
 		return plan.Threshold{Expr: metric + topic + group + during, Metric: metric, Stat: stat, Op: op, Value: value, Topic: topic, Group: group, During: during}
@@ -68,24 +68,24 @@ func TestTopicsAreToldApart(t *testing.T) {
 	}
 }
 
-// What a topic achieved is told as that of the whole is: by when it was answered, and not by when it was due.
+// A topic's rate counts by acknowledgement time, like the overall rate.
 func TestTopicRates(t *testing.T) {
 	t.Parallel()
 	second := func(at time.Duration, orders int64) report.Second {
 		return report.Second{TNs: int64(at), WidthNs: int64(time.Second), Acked: orders, Topics: map[string]report.PartSecond{"orders": {Records: orders, Bytes: 10 * orders}}}
 	}
 	rows := []report.Second{second(time.Second, 100), second(2*time.Second, 300), second(3*time.Second, 1600)} // the last came after the load
-	w := window{0, 2 * time.Second}
-	if records, bytes, known := topicRates(rows, w, "orders"); !known || records != 200 || bytes != 2000 || records != rate(rows, w, acked) {
+	w := Window{0, 2 * time.Second}
+	if records, bytes, known := topicRates(rows, w, "orders"); !known || records != 200 || bytes != 2000 || records != meanRate(rows, w, acked) {
 		t.Errorf("%v/s, %v B/s, known: %v; want 200/s and 2,000 B/s, as the whole", records, bytes, known)
 	}
 	if _, _, known := topicRates(rows, w, "payments"); known {
-		t.Error("the rate of a topic is known that has no line")
+		t.Error("a topic that the rows do not list has a rate")
 	}
 }
 
-// One topic and one group are the whole: nothing is told apart.
-func TestOneTopicIsNotToldApart(t *testing.T) {
+// A scenario with one topic and one group has no submetrics.
+func TestSingleTopicHasNoSubmetrics(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(withGroup(1)))
 	if n := len(res.Scenarios[0].Parts); n != 0 {
@@ -93,8 +93,8 @@ func TestOneTopicIsNotToldApart(t *testing.T) {
 	}
 }
 
-// Two scenarios at the same time: each has stages, records and a verdict of its own, and the sink hears of both.
-func TestScenariosSideBySide(t *testing.T) {
+// Concurrent scenarios have their own stages, records and verdicts, and the sink receives both.
+func TestConcurrentScenarios(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		p := load(withGroup(1))
@@ -118,7 +118,7 @@ func TestScenariosSideBySide(t *testing.T) {
 			t.Errorf("they began at %s, %s and %s: want the first and the third, and then the second", small, between, beside)
 		}
 		if got := sink.order(); got != "begin small, begin second, end small, end second, begin last" {
-			t.Errorf("the sink heard: %s", got)
+			t.Errorf("the sink received: %s", got)
 		}
 		if c.TopicInfo("orders") != nil || c.TopicInfo("payments") != nil {
 			t.Error("topics are left")
@@ -129,17 +129,17 @@ func TestScenariosSideBySide(t *testing.T) {
 // naming is a sink that notes which scenarios begin and end.
 type naming struct {
 	mu    sync.Mutex
-	heard []string
+	calls []string
 }
 
 func (n *naming) note(what string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.heard = append(n.heard, what)
+	n.calls = append(n.calls, what)
 }
 
 func (n *naming) Begin(scenario string, _ time.Time)                       { n.note("begin " + scenario) }
 func (n *naming) End(scenario string)                                      { n.note("end " + scenario) }
 func (n *naming) Event(string, report.Event)                               {}
 func (n *naming) Second(string, report.Second, map[string]*hist.Histogram) {}
-func (n *naming) order() string                                            { return strings.Join(n.heard, ", ") }
+func (n *naming) order() string                                            { return strings.Join(n.calls, ", ") }

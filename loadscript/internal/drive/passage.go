@@ -12,35 +12,35 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/hist"
 )
 
-// processing is what the members of a flow that processes have in common: where the records go, and those that were read and are in no committed
-// transaction yet. A record that is read again after an abort, by whomever, counts from the first time.
-type processing struct {
+// pipeline is the state that the members of a processing flow share: the output topic, and the records that were read
+// but not yet committed. The latency of a record that is read again after an abort counts from its first read.
+type pipeline struct {
 	flow    *consumeFlow
-	out     *field
+	out     *topicState
 	latency *hist.Recorder
-	done    atomic.Int64 // records whose transaction was committed
-	doubt   atomic.Bool  // what became of a transaction is known to the cluster alone
+	done    atomic.Int64 // records in committed transactions
+	inDoubt atomic.Bool  // a transaction's outcome must be looked up on the cluster
 
 	mu        sync.Mutex
-	open      map[int32][]reading // by partition and offset; guarded by mu, as below
-	committed map[int32]int64     // the offset to be read next
+	open      map[int32][]pendingRecord // guarded by mu; by partition, in offset order
+	committed map[int32]int64           // guarded by mu; the next offset to read, by partition
 }
 
-// reading is a record that was read.
-type reading struct {
+// pendingRecord is a record that was read and not yet committed.
+type pendingRecord struct {
 	offset int64
-	at     int64 // when, as it stands in stamps
+	at     int64 // time of the first read, in Unix nanoseconds
 	stamp  gen.Stamp
 }
 
-// newProcessing readies a flow that processes, and writes to out. The producers of what it reads are known by now.
-func newProcessing(f *consumeFlow, out *field) *processing {
+// newPipeline returns the pipeline of a flow that writes to out. The producers of its input topic must be open.
+func newPipeline(f *consumeFlow, out *topicState) *pipeline {
 	m := f.run.metrics
-	out.ledger.Follow(f.field.ledger)
-	return &processing{flow: f, out: out, latency: m.recorder(m.process, m.part("", f.plan.Group).process), open: map[int32][]reading{}, committed: map[int32]int64{}}
+	out.ledger.Follow(f.topic.ledger)
+	return &pipeline{flow: f, out: out, latency: m.Recorder(m.Process, m.Submetric("", f.plan.Group).Process), open: map[int32][]pendingRecord{}, committed: map[int32]int64{}}
 }
 
-func (p *processing) read(r reading) {
+func (p *pipeline) read(r pendingRecord) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	partition := r.stamp.Partition
@@ -51,8 +51,8 @@ func (p *processing) read(r reading) {
 	p.open[partition] = append(list, r)
 }
 
-// left is how many records were read and are not committed.
-func (p *processing) left() (n int64) {
+// uncommitted returns how many records were read and not yet committed.
+func (p *pipeline) uncommitted() (n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, list := range p.open {
@@ -61,16 +61,16 @@ func (p *processing) left() (n int64) {
 	return n
 }
 
-// total is how many records are in committed transactions; 0 of a flow that only reads.
-func (p *processing) total() int64 {
+// total returns how many records are in committed transactions. It returns 0 on a nil pipeline.
+func (p *pipeline) total() int64 {
 	if p == nil {
 		return 0
 	}
 	return p.done.Load()
 }
 
-// settled notes that the group has committed the offset: what lies before it is processed.
-func (p *processing) settled(partition int32, next int64) {
+// markCommitted records that the group has committed the offset next, so all earlier records are processed.
+func (p *pipeline) markCommitted(partition int32, next int64) {
 	run := p.flow.run
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,31 +79,31 @@ func (p *processing) settled(partition int32, next int64) {
 	}
 	p.committed[partition] = next
 	p.flow.reader.Committed(partition, next)
-	now, list := run.clocks.nowNs(), p.open[partition]
+	now, list := run.clocks.NowNs(), p.open[partition]
 	for len(list) > 0 && list[0].offset < next {
 		r := list[0]
 		list = list[1:]
 		p.out.ledger.Processed(r.stamp.Producer, partition, r.stamp.Sequence)
-		p.latency.Record(run.metrics.slot(time.Duration(r.stamp.IntendedNs-run.clocks.zeroNs.Load())), time.Duration(now-r.at))
+		p.latency.Record(run.metrics.Slot(time.Duration(r.stamp.IntendedNs-run.clocks.ZeroNs.Load())), time.Duration(now-r.at))
 		p.done.Add(1)
 	}
 	p.open[partition] = list
 }
 
-// lookUpCommits asks the cluster how far the group has committed, when nothing of that is open any more.
-func (p *processing) lookUpCommits(ctx context.Context) (at map[int32]int64, known bool) {
+// fetchCommits fetches the group's stable committed offsets and applies them. known is false if any is unavailable.
+func (p *pipeline) fetchCommits(ctx context.Context) (at map[int32]int64, known bool) {
 	f := p.flow
-	ctx, cancel := context.WithTimeout(ctx, leaveLimit)
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	committed, err := f.run.admin.FetchOffsets(kadm.RequireStable(ctx), f.group)
 	at, known = map[int32]int64{}, err == nil
-	for partition := range f.field.partitions {
-		switch o, there := committed.Lookup(f.field.plan.Name, partition); {
-		case there && o.Err != nil:
+	for partition := range f.topic.partitions {
+		switch o, ok := committed.Lookup(f.topic.plan.Name, partition); {
+		case ok && o.Err != nil:
 			known = false
-		case there && o.At >= 0:
+		case ok && o.At >= 0:
 			at[partition] = o.At
-			p.settled(partition, o.At+f.field.life.Load())
+			p.markCommitted(partition, o.At+f.topic.base.Load())
 		}
 	}
 	return at, known

@@ -10,27 +10,28 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// patience is a context that ends once nothing has moved for a while: how long a preparation takes depends on how much there is to prepare,
-// and on the cluster, but one that stands still is to end soon.
-type patience struct {
+// IdleContext is a context that expires after a period without progress. Preparation has no fixed deadline, because its
+// duration depends on the workload and the cluster, but it must fail soon once it stalls.
+type IdleContext struct {
 	context.Context
-	limit time.Duration
-	timer *time.Timer
-	out   atomic.Bool // it was the standstill that ended it
-	begun time.Time
+	limit    time.Duration
+	timer    *time.Timer
+	timedOut atomic.Bool // the idle timeout expired
+	begun    time.Time
 
 	mu    sync.Mutex
 	shown time.Time // guarded by mu
 	show  func(detail string, since time.Duration)
 }
 
-// newPatience waits for limit at most each time; show is told about once a second what has moved.
-func newPatience(ctx context.Context, limit time.Duration, show func(detail string, since time.Duration)) (*patience, context.CancelFunc) {
+// NewIdleContext returns a context that expires after limit without a call to Progress. It passes progress to show at
+// most once a second.
+func NewIdleContext(ctx context.Context, limit time.Duration, show func(detail string, since time.Duration)) (*IdleContext, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	now := time.Now()
-	p := &patience{Context: ctx, limit: limit, begun: now, shown: now, show: show}
+	p := &IdleContext{Context: ctx, limit: limit, begun: now, shown: now, show: show}
 	p.timer = time.AfterFunc(limit, func() {
-		p.out.Store(true)
+		p.timedOut.Store(true)
 		cancel()
 	})
 	return p, func() {
@@ -39,18 +40,18 @@ func newPatience(ctx context.Context, limit time.Duration, show func(detail stri
 	}
 }
 
-// Err is that of a deadline when nothing has moved for too long.
-func (p *patience) Err() error {
+// Err returns context.DeadlineExceeded after an idle timeout.
+func (p *IdleContext) Err() error {
 	err := p.Context.Err()
-	if err != nil && p.out.Load() {
+	if err != nil && p.timedOut.Load() {
 		return context.DeadlineExceeded
 	}
 	return err
 }
 
-// moved gives the work another while. What it says is shown: how much is done of how much there is. Any goroutine may call it.
-func (p *patience) moved(done, of int, what string) {
-	if p.timer.Stop() { // else it is over, or was: nothing brings it back
+// Progress resets the idle timeout and reports how much of the work is done. It is safe for concurrent use.
+func (p *IdleContext) Progress(done, of int, what string) {
+	if p.timer.Stop() { // an expired context stays expired
 		p.timer.Reset(p.limit)
 	}
 	p.mu.Lock()

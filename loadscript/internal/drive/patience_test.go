@@ -14,32 +14,31 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-func TestPatienceEndsWhenNothingMoves(t *testing.T) {
+func TestIdleContextExpiresWithoutProgress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		begun, shown := time.Now(), 0
-		ctx, cancel := newPatience(t.Context(), 10*time.Second, func(string, time.Duration) { shown++ })
+		ctx, cancel := NewIdleContext(t.Context(), 10*time.Second, func(string, time.Duration) { shown++ })
 		defer cancel()
 		for i := range 6 {
 			time.Sleep(9 * time.Second)
-			ctx.moved(i, 6, "steps")
+			ctx.Progress(i, 6, "steps")
 		}
 		if ctx.Err() != nil || shown != 6 {
-			t.Errorf("while it moved: %v, shown %d times", ctx.Err(), shown)
+			t.Errorf("while progressing: %v, shown %d times", ctx.Err(), shown)
 		}
 		<-ctx.Done()
 		if took := time.Since(begun); took != 64*time.Second || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			t.Errorf("it ended after %s with %v: want 10s after the last step, by its deadline", took, ctx.Err())
 		}
-		ctx.moved(6, 6, "steps")
+		ctx.Progress(6, 6, "steps")
 		if ctx.Err() == nil {
-			t.Error("what is over began again")
+			t.Error("an expired context was revived")
 		}
 	})
 }
 
-// Many topics, and one of many partitions, are created by few requests, none of which is large; a preparation as a whole may take longer than
-// the limit.
+// Many topics and one very wide topic are created with a few bounded requests.
 func TestManyTopicsArePrepared(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
@@ -55,7 +54,7 @@ func TestManyTopicsArePrepared(t *testing.T) {
 					n += int(t.NumPartitions)
 				}
 			case *kmsg.CreatePartitionsRequest:
-				n = atOnce
+				n = partitionsPerRequest
 			default:
 				return nil, nil, false
 			}
@@ -79,10 +78,10 @@ func TestManyTopicsArePrepared(t *testing.T) {
 		res := run(t, c, p)
 		expect(t, res, plan.ExitPass)
 		if n := len(res.Scenarios[0].Ledger); n != 301 || res.Scenarios[0].Totals.Acked != 1500 {
-			t.Errorf("%d topics were judged, %d records acknowledged: want 301 and 1500", n, res.Scenarios[0].Totals.Acked)
+			t.Errorf("%d topics were verified, %d records acknowledged: want 301 and 1500", n, res.Scenarios[0].Totals.Acked)
 		}
-		if requests.Load() != 7 || largest.Load() > atOnce { // 200 and 100 topics; 200 partitions and 4 times 200 more
-			t.Errorf("%d requests, the largest for %d partitions: want 7, of at most %d", requests.Load(), largest.Load(), atOnce)
+		if requests.Load() != 7 || largest.Load() > partitionsPerRequest { // 200 and 100 topics; 200 partitions and 4 times 200 more
+			t.Errorf("%d requests, the largest for %d partitions: want 7, of at most %d", requests.Load(), largest.Load(), partitionsPerRequest)
 		}
 	})
 }

@@ -14,22 +14,23 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// warmProbes bounds the probes that warm up connections: producers times partitions.
-const warmProbes = 256
+// maxWarmProbes limits the probes, one per producer and partition, that warm up connections.
+const maxWarmProbes = 256
 
-// probing makes sure that load can flow before the clock starts.
-type probing struct {
-	plan    *plan.Scenario
-	shards  []*shard
-	readers readers
-	book    *logbook
+// prober checks that records flow from producers to consumers before the clock starts.
+type prober struct {
+	plan      *plan.Scenario
+	shards    []*shard
+	consumers consumers
+	outcome   *logbook
 }
 
-// run sends a marked record to partitions until every consumer has seen one on each: connections are open, producer ids are
-// given out and positions are fixed before the clock starts. (A group that is assigned may still be looking up its offsets.)
-// Readers that have to read first what the topic held before are waited for in the first round only, about a second, and not at all where
-// that is what the scenario is about: then it is enough that they do read, and what they are behind shows as their lag.
-func (p *probing) run(ctx *patience) error {
+// run sends probe records until every consumer has received one from each partition. Connections are then open,
+// producer IDs assigned and positions fixed; an assignment alone does not prove that the offsets were fetched.
+//
+// A consumer that is still reading older records gets one round, about a second, or none if the scenario measures a
+// backlog. It only has to be reading, and its backlog shows as lag.
+func (p *prober) run(ctx *IdleContext) error {
 	most := 0
 	for round := 0; ; round++ {
 		if err := p.send(ctx, round > 0); err != nil && (round == 0 || ctx.Err() == nil) {
@@ -37,12 +38,12 @@ func (p *probing) run(ctx *patience) error {
 		}
 		for range 50 {
 			late, silent := p.notReady()
-			if seen, all := p.readers.probed(); seen > most {
+			if seen, all := p.consumers.probed(); seen > most {
 				most = seen
-				ctx.moved(seen, all, "partitions have shown a record")
+				ctx.Progress(seen, all, "partitions have delivered a record")
 			}
 			if len(silent) > 0 || len(late) > 0 && !p.plan.Backlog && round == 0 {
-				if err := p.readers.denied(); err != nil {
+				if err := p.consumers.denied(); err != nil {
 					return err
 				}
 				if pace.Sleep(ctx, 20*time.Millisecond) == nil {
@@ -53,26 +54,26 @@ func (p *probing) run(ctx *patience) error {
 				}
 			}
 			for _, name := range late {
-				p.book.notes = append(p.book.notes, name+" was still at what the topic held before when the load began: its lag and latencies have that in them")
+				p.outcome.notes = append(p.outcome.notes, name+" was still reading older records when the load began: its lag and latencies include that backlog")
 			}
-			for _, f := range p.readers {
+			for _, f := range p.consumers {
 				f.started.Store(true)
-				f.holdings.mu.Lock()
-				f.holdings.running = true
-				f.holdings.mu.Unlock()
+				f.assignment.mu.Lock()
+				f.assignment.running = true
+				f.assignment.mu.Unlock()
 			}
 			return nil
 		}
 	}
 }
 
-// notReady names the consumers that have not seen a probe on every partition: late are those that read, silent those that do not
-// on some partition.
-func (p *probing) notReady() (late, silent []string) {
-	for _, f := range p.readers {
+// notReady names the consumers that lack a probe from some partition. The late ones are reading all partitions; the
+// silent ones have received nothing from at least one.
+func (p *prober) notReady() (late, silent []string) {
+	for _, f := range p.consumers {
 		switch _, probed, alive := f.ready(); {
-		case probed || !p.produces(f.field):
-		case alive && f.limiter != nil: // slow on purpose: nobody waits for it
+		case probed || !p.produces(f.topic):
+		case alive && f.limiter != nil: // the run does not wait for a rate-limited consumer
 		case alive:
 			late = append(late, f.name())
 		default:
@@ -82,10 +83,11 @@ func (p *probing) notReady() (late, silent []string) {
 	return late, silent
 }
 
-// send lets every producer send a probe: to all partitions as long as that is not much, else to one. again is for
-// consumers that missed the first ones: then one producer per topic sends to all partitions.
-func (p *probing) send(ctx *patience, again bool) error {
-	done := map[*field]bool{}
+// send makes every producer send a probe: to all partitions within maxWarmProbes, or else to one. The first producer of
+// a topic always covers all partitions. If again is set, only that producer sends, for consumers that missed the first
+// probes.
+func (p *prober) send(ctx *IdleContext, again bool) error {
+	done := map[*topicState]bool{}
 	var wg sync.WaitGroup
 	errs := make(chan error, 1)
 	var sent, answered atomic.Int64
@@ -93,17 +95,17 @@ func (p *probing) send(ctx *patience, again bool) error {
 		if len(sh.clients) == 0 {
 			continue
 		}
-		probes, err := newProbes(sh.run, sh.flow)
+		probes, err := newProbeBuilder(sh.run, sh.flow)
 		if err != nil {
 			return err
 		}
 		for _, p := range sh.clients {
-			n := sh.field.partitions
-			all := !done[sh.field] || len(sh.run.plan.Produce)*max(sh.flow.Producers, 1)*int(n) <= warmProbes
-			if again && done[sh.field] {
+			n := sh.topic.partitions
+			all := !done[sh.topic] || len(sh.run.plan.Produce)*max(sh.flow.Producers, 1)*int(n) <= maxWarmProbes
+			if again && done[sh.topic] {
 				continue
 			}
-			done[sh.field] = true
+			done[sh.topic] = true
 			if p.txn != nil {
 				if err := p.client.BeginTransaction(); err != nil {
 					return fmt.Errorf("%w: beginning a transaction: %w", ErrUnreachable, err)
@@ -118,12 +120,12 @@ func (p *probing) send(ctx *patience, again bool) error {
 				p.client.Produce(ctx, probes.record(sh, part), func(_ *kgo.Record, err error) {
 					defer wg.Done()
 					if n := answered.Add(1); !again {
-						ctx.moved(int(n), int(sent.Load()), "first records are answered")
+						ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")
 					}
 					if err != nil {
 						select {
-						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", ErrUnreachable, sh.field.plan.Name, part, err):
-						default: // one is enough
+						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", ErrUnreachable, sh.topic.plan.Name, part, err):
+						default: // keep the first error
 						}
 					}
 				})
@@ -137,7 +139,7 @@ func (p *probing) send(ctx *patience, again bool) error {
 				continue
 			}
 			if err := p.client.EndTransaction(ctx, kgo.TryCommit); err != nil {
-				return fmt.Errorf("%w: a transaction with a probe could not be committed: %w", ErrUnreachable, err)
+				return fmt.Errorf("%w: cannot commit the transaction of a probe record: %w", ErrUnreachable, err)
 			}
 		}
 	}
@@ -149,16 +151,16 @@ func (p *probing) send(ctx *patience, again bool) error {
 	}
 }
 
-// probes makes records like those of a flow, so that they are taken where those are, and trip nobody who reads the topic, too. Their stamp
-// alone says what they are, in a header if the flow's stand there.
-type probes struct {
+// probeBuilder builds probes that look like a flow's records, so that the broker accepts them and other consumers of
+// the topic can parse them. Only the stamp identifies a probe.
+type probeBuilder struct {
 	run     *execution
 	keys    *gen.Keys
 	values  *gen.Values
 	headers []*gen.Values
 }
 
-func newProbes(run *execution, flow *plan.Produce) (*probes, error) {
+func newProbeBuilder(run *execution, flow *plan.Produce) (*probeBuilder, error) {
 	keys, err := gen.NewKeys(flow.Key, run.plan.Seed, 0, 1)
 	if err != nil {
 		return nil, err
@@ -167,7 +169,7 @@ func newProbes(run *execution, flow *plan.Produce) (*probes, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &probes{run: run, keys: keys, values: values}
+	g := &probeBuilder{run: run, keys: keys, values: values}
 	for _, h := range flow.Headers {
 		v, err := gen.NewValues(h.Value, run.plan.Seed, 0, 1)
 		if err != nil {
@@ -178,12 +180,12 @@ func newProbes(run *execution, flow *plan.Produce) (*probes, error) {
 	return g, nil
 }
 
-// keyTries is how many keys are looked at for one that belongs to a partition: small sets of keys have none for some.
+// keyTries limits the search for a key that maps to a given partition. A small key set may have none.
 const keyTries = 100
 
-func (g *probes) record(sh *shard, partition int32) *kgo.Record {
-	now := g.run.clocks.nowNs()
-	r := &kgo.Record{Topic: sh.field.plan.Name, Partition: partition}
+func (g *probeBuilder) record(sh *shard, partition int32) *kgo.Record {
+	now := g.run.clocks.NowNs()
+	r := &kgo.Record{Topic: sh.topic.plan.Name, Partition: partition}
 	value := func() {
 		if r.Value = g.values.Append([]byte{}, now); g.values.Null() {
 			r.Value = nil
@@ -199,7 +201,7 @@ func (g *probes) record(sh *shard, partition int32) *kgo.Record {
 		if !keyed {
 			break
 		}
-		if r.Key = key; gen.Partition(key, sh.field.partitions) == partition {
+		if r.Key = key; gen.Partition(key, sh.topic.partitions) == partition {
 			break
 		}
 	}

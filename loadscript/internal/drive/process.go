@@ -16,47 +16,49 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A member of a flow that processes reads records, writes new ones, and commits both in one transaction, as Kafka Streams does:
+// A member of a processing flow consumes records, produces new ones, and commits both in one transaction, like Kafka
+// Streams:
 //
-//	poll --> work on each record, write what comes of it --> commit.interval.ms over, or enough records? --> flush, offsets, end --> rebalance?
-//	   ^                                                                                                        |
-//	   +---- aborted: from the group's last commit on ----------------------------------------------------------+
+//	poll --> process and produce --> interval over, or enough records? --> flush, commit offsets, end --> allow rebalance
+//	  ^                                                                                            |
+//	  +---- aborted: resume from the group's last commit ------------------------------------------+
 //
-// The records keep the stamp of those that they come from, so whoever reads them measures from the time at which the first ones were due, and the
-// ledger can say whether each came out once (ledger.Topic.Follow).
+// An output record keeps the stamp of its input. Its consumers therefore measure from the input's intended time, and
+// the ledger can check that each record was processed exactly once (ledger.Topic.Follow).
 
-// processor is what such a member has beyond others. Only the member's goroutine uses it, but for its hook.
+// processor is the transactional state of such a member. Except for its client hook, only the member's goroutine uses
+// it.
 type processor struct {
-	member  *member
-	session *kgo.GroupTransactSession
-	asked   atomic.Int64 // requests to end the transaction that were written
-	values  *gen.Values  // nil: they are passed on as they are
-	rng     *rand.Rand
+	member      *member
+	session     *kgo.GroupTransactSession
+	endRequests atomic.Int64 // EndTxn requests written for this transaction
+	values      *gen.Values  // nil passes input values through
+	rng         *rand.Rand
 
-	begun   time.Time             // of the open transaction; zero between two
-	records int                   // in it
-	next    map[int32]int64       // how far it has read, by partition
-	broken  bool                  // it could not be begun
-	partly  bool                  // something of a poll was left undone: its end would commit that, too
-	writing sync.WaitGroup        // records whose promise has not been called
-	refused atomic.Pointer[error] // of the first record that was not written
+	begun      time.Time             // start of the open transaction; zero if there is none
+	records    int                   // records in the open transaction
+	next       map[int32]int64       // next offset by partition
+	broken     bool                  // the transaction failed to begin
+	incomplete bool                  // some polled records were skipped, and a commit would include their offsets
+	writing    sync.WaitGroup        // records whose promise is pending
+	produceErr atomic.Pointer[error] // the first produce error
 }
 
-// processTimeout is how long a transaction may be open before the cluster aborts it: Kafka Streams' default. Whoever takes over from an instance
-// that is gone has to wait for that.
+// processTimeout is the transaction timeout, with the default of Kafka Streams. A member that takes over from a dead
+// one must wait that long.
 const processTimeout = 10 * time.Second
 
-// askPatience is how long the end of a transaction may take before the member lets its partitions go.
-const askPatience = time.Second
+// rebalanceBlockTimeout is how long ending a transaction may block a rebalance.
+const rebalanceBlockTimeout = time.Second
 
-// OnBrokerWrite implements kgo.HookBrokerWrite, as transactor does.
+// OnBrokerWrite implements kgo.HookBrokerWrite. It counts EndTxn requests, like txnProducer.
 func (x *processor) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
-	if key == endTxn {
-		x.asked.Add(1)
+	if key == endTxnKey {
+		x.endRequests.Add(1)
 	}
 }
 
-// openProcessor gives a member its session.
+// openProcessor opens the member's transactional session.
 func (m *member) openProcessor() error {
 	f := m.flow
 	plan, seed := f.plan.Process, f.run.plan.Seed^uint64(m.number+1)<<40
@@ -72,7 +74,7 @@ func (m *member) openProcessor() error {
 	return x.open()
 }
 
-// open opens a session, the first one or the next.
+// open opens a new session.
 func (x *processor) open() error {
 	m, f := x.member, x.member.flow
 	session, err := kgo.NewGroupTransactSession(append(m.clientOpts(),
@@ -85,7 +87,7 @@ func (x *processor) open() error {
 	return nil
 }
 
-// limit is how many more records the open transaction may take; 0 = as many as there are.
+// limit returns how many more records the open transaction may take, or 0 for no limit.
 func (x *processor) limit() int {
 	most := x.member.pollLimit()
 	if t := x.member.flow.plan.Process.Transaction; t != nil {
@@ -96,12 +98,13 @@ func (x *processor) limit() int {
 	return most
 }
 
-// run is the life of the member.
+// run is the member's main loop.
 func (x *processor) run(ctx context.Context) {
 	m, f := x.member, x.member.flow
-	// The new id ends a transaction that a predecessor has left open. Until that is over nobody hears how far the group has got.
+	// InitProducerId aborts any transaction that a predecessor left open. Until then the group's offsets are unstable
+	// and cannot be fetched.
 	if _, _, err := m.client.ProducerID(ctx); err != nil {
-		f.trouble(-1, err)
+		f.noteError(-1, err)
 	}
 	var owed time.Duration
 	for ctx.Err() == nil {
@@ -115,30 +118,30 @@ func (x *processor) run(ctx context.Context) {
 		if fetches.IsClientClosed() {
 			return
 		}
-		remade := !late && f.troubles(fetches)
-		rest(m.client, fetches)
+		recreated := !late && f.noteErrors(fetches)
+		BackOff(m.client, fetches)
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			if len(p.Records) == 0 || p.Partition >= f.field.partitions {
+			if len(p.Records) == 0 || p.Partition >= f.topic.partitions {
 				return
 			}
 			if ctx.Err() != nil {
-				x.partly = true
+				x.incomplete = true
 				return
 			}
-			f.reader.Resumed(m.number, p.Partition, p.Records[0].Offset+m.life)
+			f.reader.Resumed(m.number, p.Partition, p.Records[0].Offset+m.base)
 			for _, r := range p.Records {
 				if _, err := m.pause(ctx, &owed); err != nil {
-					x.partly = true
+					x.incomplete = true
 					return
 				}
-				x.take(r)
+				x.process(r)
 			}
 		})
 		switch t := f.plan.Process.Transaction; {
-		case remade:
-			x.renew(ctx)
-			m.life += ledger.Life
-			f.field.noteLife(m.life)
+		case recreated:
+			x.reopen(ctx)
+			m.base += ledger.Life
+			f.topic.raiseBase(m.base)
 		case ctx.Err() != nil || !x.begun.IsZero() && (time.Since(x.begun) >= f.plan.Commit.Every || t != nil && x.records >= t.Records):
 			x.end(ctx)
 		}
@@ -149,28 +152,28 @@ func (x *processor) run(ctx context.Context) {
 	x.end(ctx)
 }
 
-// take processes one record. Those of others, and transaction markers, are passed over.
-func (x *processor) take(r *kgo.Record) {
+// process processes one record. It skips transaction markers and records from other producers.
+func (x *processor) process(r *kgo.Record) {
 	m, f := x.member, x.member.flow
 	if x.begun.IsZero() {
 		x.begin()
 	}
 	x.next[r.Partition] = r.Offset + 1
 	if r.Attrs.IsControl() {
-		f.reader.Skip(r.Partition, r.Offset+m.life)
+		f.reader.Skip(r.Partition, r.Offset+m.base)
 		return
 	}
 	x.records++
-	now := f.run.clocks.nowNs()
-	stamp := f.take(r, m.life, now, m.e2e)
+	now := f.run.clocks.NowNs()
+	stamp := f.deliver(r, m.base, now, m.e2e)
 	out := f.process.out.ledger
 	switch {
-	case stamp.RunID == f.run.probeID: // readers of the other topic wait for one in each partition, and it may have more of them
-		for p := r.Partition + f.field.partitions; p < f.process.out.partitions; p += f.field.partitions {
+	case stamp.RunID == f.run.probeID: // the output topic may have more partitions, and each needs a probe
+		for p := r.Partition + f.topic.partitions; p < f.process.out.partitions; p += f.topic.partitions {
 			x.write(r, stamp, p)
 		}
 	case stamp.RunID == f.run.runID && stamp.Partition == r.Partition && out.Processing(stamp.Producer, stamp.Partition, stamp.Sequence):
-		f.process.read(reading{offset: r.Offset + m.life, at: now, stamp: stamp})
+		f.process.read(pendingRecord{offset: r.Offset + m.base, at: now, stamp: stamp})
 	default:
 		return
 	}
@@ -180,18 +183,18 @@ func (x *processor) take(r *kgo.Record) {
 func (x *processor) begin() {
 	x.begun, x.records = time.Now(), 0
 	clear(x.next)
-	x.refused.Store(nil)
+	x.produceErr.Store(nil)
 	if err := x.session.Begin(); err != nil {
 		x.broken = true
-		x.refused.Store(&err)
+		x.produceErr.Store(&err)
 	}
 }
 
-// write writes what comes of a record.
+// write produces the output record for r.
 func (x *processor) write(r *kgo.Record, stamp gen.Stamp, partition int32) {
 	value := r.Value
 	if x.values != nil {
-		if value = x.values.Append([]byte{}, x.member.flow.run.clocks.nowNs()); x.values.Null() {
+		if value = x.values.Append([]byte{}, x.member.flow.run.clocks.NowNs()); x.values.Null() {
 			value = nil
 		}
 	}
@@ -207,14 +210,14 @@ func (x *processor) write(r *kgo.Record, stamp gen.Stamp, partition int32) {
 	x.writing.Add(1)
 	x.session.Produce(context.Background(), out, func(_ *kgo.Record, err error) {
 		if err != nil {
-			x.refused.CompareAndSwap(nil, &err)
+			x.produceErr.CompareAndSwap(nil, &err)
 		}
 		x.writing.Done()
 	})
 }
 
-// end ends the open transaction. If it was aborted, the member reads on from the group's last commit. If that is not certain, only the cluster
-// knows where that is, and a new session asks for it.
+// end ends the open transaction. After an abort the member resumes from the group's last commit. If the outcome is
+// unknown, it fetches the committed offsets from the cluster, with a new session if necessary.
 func (x *processor) end(ctx context.Context) {
 	if x.begun.IsZero() {
 		return
@@ -222,101 +225,102 @@ func (x *processor) end(ctx context.Context) {
 	m, f := x.member, x.member.flow
 	x.begun = time.Time{}
 	stopped := ctx.Err() != nil
-	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), endLimit)
+	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTxnTimeout)
 	defer cancel()
-	// Who leaves lets what is done count, if that goes quickly.
+	// A member that is leaving still commits its work, if it can within leaveTimeout.
 	defer context.AfterFunc(ctx, func() {
-		if pace.Sleep(work, leaveLimit) == nil {
+		if pace.Sleep(work, leaveTimeout) == nil {
 			cancel()
 		}
 	})()
 	for p, next := range x.next {
-		f.reader.Committing(p, next+m.life)
+		f.reader.Committing(p, next+m.base)
 	}
 	t := f.plan.Process.Transaction
-	commit := !x.partly && (t == nil || stopped || x.rng.Float64() >= t.Abort)
-	x.partly = false
-	x.asked.Store(0)
+	commit := !x.incomplete && (t == nil || stopped || x.rng.Float64() >= t.Abort)
+	x.incomplete = false
+	x.endRequests.Store(0)
 	committed, err := false, m.client.Flush(work)
 	if err == nil {
 		x.writing.Wait()
-		refused := x.refused.Load()
-		if refused != nil {
-			f.run.metrics.fault(fmt.Errorf("processing %s: %w", f.field.plan.Name, *refused))
+		produceErr := x.produceErr.Load()
+		if produceErr != nil {
+			f.run.metrics.CountError(fmt.Errorf("processing %s: %w", f.topic.plan.Name, *produceErr))
 		}
-		// It asks the group whether this is still a member. If nobody answers, the client wants to give its partitions up first, and waits for leave.
-		defer time.AfterFunc(askPatience, x.session.AllowRebalance).Stop()
-		committed, err = x.session.End(work, kgo.TransactionEndTry(commit && refused == nil))
+		// End heartbeats to confirm membership. If that fails, the client revokes its partitions first and blocks until
+		// rebalancing is allowed.
+		defer time.AfterFunc(rebalanceBlockTimeout, x.session.AllowRebalance).Stop()
+		committed, err = x.session.End(work, kgo.TransactionEndTry(commit && produceErr == nil))
 	}
 	switch {
 	case committed:
 		for p, next := range x.next {
-			f.process.settled(p, next+m.life)
+			f.process.markCommitted(p, next+m.base)
 		}
-	case err != nil || x.broken || commit && x.asked.Load() > 1: // a commit that was asked for again as an abort may count
+	case err != nil || x.broken || commit && x.endRequests.Load() > 1: // a commit that was retried as an abort may have succeeded
 		if err != nil {
-			f.run.metrics.fault(fmt.Errorf("ending a transaction of %s: %w", f.name(), err))
+			f.run.metrics.CountError(fmt.Errorf("ending a transaction of %s: %w", f.name(), err))
 		}
 		if x.broken || !x.recover(work) {
-			x.renew(ctx)
+			x.reopen(ctx)
 		}
 	}
 }
 
-// recover gets out of a transaction whose end went wrong: if it is still open, it is aborted. Whether a commit counted the cluster knows then, and the
-// member reads on from there. It is false if this client cannot go on.
+// recover aborts a transaction that failed to end, if it is still open, and rewinds to the group's committed offsets.
+// It returns false if the client is no longer usable.
 func (x *processor) recover(ctx context.Context) bool {
 	m, f := x.member, x.member.flow
 	for {
 		err := m.client.EndTransaction(ctx, kgo.TryAbort)
-		if err == nil { // or so the client says, while the cluster cannot be reached: a new epoch of its id makes it so
+		if err == nil { // the client may report success while the cluster is unreachable; an epoch bump makes the abort certain
 			_, _, err = m.client.ProducerID(ctx)
 		}
 		if err == nil {
 			break
 		}
-		if ended(err) || pace.Sleep(ctx, clearEvery) != nil {
+		if abortedByBroker(err) || pace.Sleep(ctx, inDoubtPollInterval) != nil {
 			return false
 		}
 	}
 	for {
-		committed, known := f.process.lookUpCommits(ctx)
+		committed, known := f.process.fetchCommits(ctx)
 		if known {
 			back := map[int32]kgo.EpochOffset{}
 			for p := range x.next {
-				at, there := committed[p]
-				if !there {
+				at, ok := committed[p]
+				if !ok {
 					at = f.from[p]
 				}
 				back[p] = kgo.EpochOffset{Epoch: -1, Offset: at}
 			}
-			m.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{f.field.plan.Name: back})
+			m.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{f.topic.plan.Name: back})
 			return true
 		}
-		if pace.Sleep(ctx, clearEvery) != nil {
+		if pace.Sleep(ctx, inDoubtPollInterval) != nil {
 			return false
 		}
 	}
 }
 
-// renew replaces the session. The new one's id ends a transaction that the old one has left open.
-func (x *processor) renew(ctx context.Context) {
+// reopen replaces the session. The new session's InitProducerId ends any transaction that the old one left open.
+func (x *processor) reopen(ctx context.Context) {
 	m, f := x.member, x.member.flow
 	x.begun, x.broken = time.Time{}, false
-	brief, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveLimit)
+	brief, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveTimeout)
 	defer cancel()
 	old := m.client
 	old.AllowRebalance()
 	_ = old.LeaveGroupContext(brief)
 	old.CloseAllowingRebalance()
 	x.writing.Wait()
-	f.process.doubt.Store(true)
-	if err := x.open(); err == nil { // the same options were good before
-		_, _, _ = m.client.ProducerID(brief) // or with the first record
+	f.process.inDoubt.Store(true)
+	if err := x.open(); err == nil { // the same options worked before
+		_, _, _ = m.client.ProducerID(brief) // on error, the first record retries it
 	}
 }
 
-// processText says in the report what the flow does.
+// processText describes a processing flow for the report.
 func processText(f *plan.Consume) string {
 	text := fmt.Sprintf("process %s: group %s, %s, writes to %s, commits every %s", f.Topic.Name, f.Group, plural(max(f.Members, 1), "member"), f.Process.To.Name, plan.FormatDuration(f.Commit.Every))
 	if t := f.Process.Transaction; t != nil {

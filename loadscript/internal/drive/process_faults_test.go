@@ -33,7 +33,7 @@ func streambus(t *testing.T, failpoints bool) *cluster.Cluster {
 	return c
 }
 
-// A broker that is killed, frozen and shut down under load comes back each time and has lost nothing that it acknowledged.
+// A broker that is killed, paused and restarted under load recovers each time and loses no acknowledged record.
 func TestBrokerIsKilledAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	c := streambus(t, false)
@@ -42,7 +42,7 @@ func TestBrokerIsKilledAndLosesNothing(t *testing.T) {
 		plan.Fault{Kind: "pause", Targets: []plan.Target{{Kind: "coordinator", Group: "billing"}}, At: 2500 * time.Millisecond, Duration: 500 * time.Millisecond},
 		plan.Fault{Kind: "restart", Targets: []plan.Target{{Kind: "controller"}}, At: 4 * time.Second},
 	))
-	res := untilCalm(t, p, onOwn(t, c))
+	res := runUntilRecovered(t, p, clusterOptions(t, c))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
@@ -60,8 +60,8 @@ func TestBrokerIsKilledAndLosesNothing(t *testing.T) {
 	}
 }
 
-// onOwn are the options for a cluster of our own.
-func onOwn(t *testing.T, c *cluster.Cluster) Options {
+// clusterOptions returns the options for a cluster that the test started.
+func clusterOptions(t *testing.T, c *cluster.Cluster) Options {
 	return lenient(Options{Brokers: c.Addrs(), Control: c, Dead: c.Dead(), Note: t.Logf})
 }
 
@@ -73,14 +73,14 @@ func allArrived(t *testing.T, sc *report.Scenario) {
 	}
 }
 
-// Records go on to be acknowledged by a broker whose disk is slow, and each of them has waited for it.
+// A broker with a slow disk keeps acknowledging records, and each waits for the disk.
 func TestSlowDisk(t *testing.T) {
 	t.Parallel()
 	const delay = 100 * time.Millisecond
 	c := streambus(t, true)
-	res := untilCalm(t, load(withGroup(1), withFaults(0, plan.Fault{
+	res := runUntilRecovered(t, load(withGroup(1), withFaults(0, plan.Fault{
 		Kind: "slow_disk", Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}, At: time.Second, Delay: delay, Duration: 5 * time.Second,
-	})), onOwn(t, c))
+	})), clusterOptions(t, c))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
@@ -90,7 +90,7 @@ func TestSlowDisk(t *testing.T) {
 	}
 	within := int64(0)
 	for _, row := range sc.Series {
-		// What is acknowledged a second after the beginning was written and flushed on the slow disk, or took that second.
+		// A record acknowledged a second into the fault either went through the slow disk or waited that second.
 		if row.TNs < events[0].TNs+int64(time.Second) || row.TNs+row.WidthNs > events[0].EndNs || row.Acked == 0 {
 			continue
 		}
@@ -109,15 +109,17 @@ func TestSlowDisk(t *testing.T) {
 	}
 }
 
-// A broker whose disk is full refuses records, lives, and takes them when there is room: none that it acknowledged is lost.
+// A broker with a full disk rejects records, stays up, and resumes when space is freed. It loses no acknowledged
+// record.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	c := streambus(t, true)
 	pid := c.Nodes()[0].PID
-	res := untilCalm(t, load(func(sc *plan.Scenario) {
+	res := runUntilRecovered(t, load(func(sc *plan.Scenario) {
 		sc.Produce[0].Value.Size = 10_000
-		sc.Produce[0].Topic.Config = []plan.Config{{Name: "segment.bytes", Value: "1048576"}} // so that room is asked for, however slow the machine
-	}, withGroup(2), withFaults(0, plan.Fault{Kind: "disk_full", Targets: everyBroker, At: time.Second, Duration: 4 * time.Second})), onOwn(t, c))
+		// forces new segments, however slow the machine
+		sc.Produce[0].Topic.Config = []plan.Config{{Name: "segment.bytes", Value: "1048576"}}
+	}, withGroup(2), withFaults(0, plan.Fault{Kind: "disk_full", Targets: everyBroker, At: time.Second, Duration: 4 * time.Second})), clusterOptions(t, c))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
@@ -135,15 +137,14 @@ func TestDiskFull(t *testing.T) {
 		}
 	}
 	if after == 0 {
-		t.Error("nothing was acknowledged when there was room again")
+		t.Error("nothing was acknowledged after space was freed")
 	}
 	if now := c.Nodes()[0].PID; now != pid || c.Exit() != "" || died(c.Dead()) {
 		t.Errorf("process %d instead of %d; %s", now, pid, c.Exit())
 	}
 }
 
-// A clock that is ahead and behind for a while, by seconds to a year, also when the broker is killed meanwhile, costs no record, no order and
-// no member of a group.
+// Clock skew of seconds to a year in either direction, even with a kill, loses no records, ordering or group members.
 func TestClockSkew(t *testing.T) {
 	t.Parallel()
 	const year = 365 * 24 * time.Hour
@@ -155,12 +156,12 @@ func TestClockSkew(t *testing.T) {
 		plan.Fault{Kind: "kill", Targets: everyBroker, At: 6 * time.Second, RestartAfter: 500 * time.Millisecond},
 		plan.Fault{Kind: "clock_skew", Targets: everyBroker, At: 8500 * time.Millisecond, Skew: 5 * time.Second, Duration: time.Second},
 	), func(sc *plan.Scenario) {
-		// Without this records come from the future by more than a topic lets them, when the broker is a year behind.
+		// Otherwise a broker that is a year behind rejects the records' timestamps as too far in the future.
 		late := plan.Config{Name: "message.timestamp.after.max.ms", Value: "9223372036854775807"}
 		sc.Produce[0].Topic.Config = append(sc.Produce[0].Topic.Config, late)
 		sc.Consume[0].Topic.Config = append(sc.Consume[0].Topic.Config, late)
 	})
-	res := untilCalm(t, p, onOwn(t, c))
+	res := runUntilRecovered(t, p, clusterOptions(t, c))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
@@ -175,19 +176,19 @@ func TestClockSkew(t *testing.T) {
 	allArrived(t, &sc)
 }
 
-// A broker that is killed while its disk is full comes back when there is room, with all that it had acknowledged.
+// A broker that is killed while its disk is full restarts once there is space, with all acknowledged records.
 func TestKilledOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	c := streambus(t, true)
-	res := untilCalm(t, load(withGroup(1), withFaults(0,
+	res := runUntilRecovered(t, load(withGroup(1), withFaults(0,
 		plan.Fault{Kind: "disk_full", Targets: everyBroker, At: time.Second, Duration: 3 * time.Second},
 		plan.Fault{Kind: "kill", Targets: everyBroker, At: 2 * time.Second, RestartAfter: 500 * time.Millisecond},
-	)), onOwn(t, c))
+	)), clusterOptions(t, c))
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
 	if len(events) != 2 || events[0].Error != "" || events[1].Error != "" || events[1].EndNs < int64(4*time.Second) {
-		t.Errorf("events %+v: want two, and the broker back when there was room", events)
+		t.Errorf("events %+v: want two, and the broker back after space was freed", events)
 	}
 	allArrived(t, &sc)
 }

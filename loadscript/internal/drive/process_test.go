@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// processed lets a group make invoices of what is sent, with an instance that comes late and one that leaves, and others read those.
+// processed adds a group that turns orders into invoices, and two groups that read the invoices.
 func processed(abort float64) func(*plan.Scenario) {
 	return func(sc *plan.Scenario) {
 		to := sc.Produce[0].Topic
@@ -28,7 +28,7 @@ func processed(abort float64) func(*plan.Scenario) {
 	}
 }
 
-// once is the judgement of what was processed.
+// once returns the exactly_once invariant.
 func once(t *testing.T, sc *report.Scenario) report.Invariant {
 	t.Helper()
 	for _, v := range sc.Invariants {
@@ -36,17 +36,17 @@ func once(t *testing.T, sc *report.Scenario) report.Invariant {
 			return v
 		}
 	}
-	t.Fatalf("nobody judged what was processed: %v", sc.Invariants)
+	t.Fatalf("exactly_once was not evaluated: %v", sc.Invariants)
 	return report.Invariant{}
 }
 
 func TestProcessing(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		more   int // partitions that the other topic has beyond the first one's
+		more   int // extra partitions of the output topic
 		abort  float64
 		faults []plan.Fault
-		ends   []*kerr.Error // answers to the first requests to end a transaction of the group; nil: the connection breaks
+		ends   []*kerr.Error // responses to the group's first EndTxn requests; nil closes the connection
 	}{
 		"committed": {},
 		"aborted":   {abort: 0.4},
@@ -55,9 +55,9 @@ func TestProcessing(t *testing.T) {
 			{Kind: "rebalance", Group: "billing", Join: 1, At: 300 * time.Millisecond},
 			{Kind: "rebalance", Group: "billing", Leave: 1, At: 900 * time.Millisecond},
 		}},
-		"fenced":                   {ends: []*kerr.Error{kerr.ProducerFenced}},
-		"no answer to the commit":  {ends: []*kerr.Error{nil}},
-		"who knows what became of": {ends: []*kerr.Error{kerr.UnknownServerError}},
+		"fenced":                  {ends: []*kerr.Error{kerr.ProducerFenced}},
+		"no answer to the commit": {ends: []*kerr.Error{nil}},
+		"unknown server error":    {ends: []*kerr.Error{kerr.UnknownServerError}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -99,8 +99,8 @@ func TestProcessing(t *testing.T) {
 	}
 }
 
-// A cluster that shows aborted records, or undoes a commit, breaks the promise and no other.
-func TestProcessingIsJudged(t *testing.T) {
+// A cluster that exposes aborted records or undoes a commit violates only exactly_once.
+func TestProcessingViolationsAreDetected(t *testing.T) {
 	t.Parallel()
 	for _, misdeed := range []mock.Misdeed{mock.ShowAborted, mock.UndoCommit} {
 		t.Run(string(misdeed), func(t *testing.T) {

@@ -18,80 +18,81 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// shard is one goroutine's part of a produce flow: some of its clients and their share of the schedule. It is the pace.Sink.
+// shard is one goroutine's part of a produce flow: some of its clients and their share of the schedule. It implements
+// pace.Sink.
 type shard struct {
-	run     *execution
-	flow    *plan.Produce
-	field   *field
-	index   int           // among the scenario's shards
-	number  int           // of the flow in the plan
-	tally   int           // where metrics counts its records
-	share   pace.Share    // of the schedule
-	window  int           // of a closed model: records on their way at most
-	answers *pace.Answers // of a closed model: of the run that goes on
-	clients []*producer
-	turn    int
-	values  *gen.Values
-	keys    *gen.Keys
-	headers []*gen.Values // of the flow's record headers
-	pool    sync.Pool     // of *item
-	closed  atomic.Bool   // what fails now stays so
+	run         *execution
+	flow        *plan.Produce
+	topic       *topicState
+	index       int           // among the scenario's shards
+	number      int           // index of the flow in the plan
+	counterSet  int           // index of its counter set in the metrics
+	share       pace.Share    // of the schedule
+	concurrency int           // closed model: limit on records in flight
+	responses   *pace.Answers // closed model: responses of the current run
+	clients     []*producer
+	turn        int
+	values      *gen.Values
+	keys        *gen.Keys
+	headers     []*gen.Values // one generator per record header
+	pool        sync.Pool     // of *record
+	closed      atomic.Bool   // errors are final from now on
 
-	delay, lag       *hist.Recorder // lag: delay without what the in-flight limit caused
+	delay, lag       *hist.Recorder // lag excludes delay caused by the in-flight limit
 	latency, service *hist.Recorder // used by the clients' callbacks
 }
 
-// producer is one client with its own numbering.
+// producer is one client, with its own sequence numbers.
 type producer struct {
-	id     uint32
-	client *kgo.Client
-	txn    *transactor    // nil: no transactions
-	lanes  []*ledger.Lane // by partition
-	sticky int32          // partition of keyless records now
-	stuck  int            // bytes given to it
-	failed []bool         // by partition: the last outcome was a refusal; of the goroutine that calls the client's promises
+	id          uint32
+	client      *kgo.Client
+	txn         *txnProducer   // nil without transactions
+	streams     []*ledger.Lane // by partition
+	sticky      int32          // current partition for keyless records
+	stickyBytes int            // bytes sent to that partition
+	failed      []bool         // by partition: the last record was rejected; used only in the client's promises
 
-	renewal renewal
+	resend resendQueue
 }
 
-// item is a record on its way. It is recycled once the client is done with it.
-type item struct {
-	record   kgo.Record
-	shard    *shard
-	lane     *ledger.Lane
-	seq      int64
-	intended time.Duration
-	handed   time.Duration
-	slot     int
-	answers  *pace.Answers
-	txn      *transactor
-	from     *producer
-	life     int64 // of the topic that it was sent to
-	err      error // of a transaction: what the broker said to the record itself, and its offset
-	offset   int64
-	buf      []byte // stamp header, key, value, values of the headers
-	ends     []int  // where in buf the header values end
-	headers  []kgo.RecordHeader
-	done     func(*kgo.Record, error) // bound once
+// record is a record in flight. It returns to the shard's pool when the client is done with it.
+type record struct {
+	kafka     kgo.Record
+	shard     *shard
+	stream    *ledger.Lane
+	seq       int64
+	intended  time.Duration
+	sent      time.Duration
+	slot      int
+	responses *pace.Answers
+	txn       *txnProducer
+	from      *producer
+	base      int64 // offset base of the topic's incarnation
+	err       error // in a transaction: the record's own produce error and offset
+	offset    int64
+	buf       []byte // stamp header, key, value, header values
+	ends      []int  // end of each header value in buf
+	headers   []kgo.RecordHeader
+	done      func(*kgo.Record, error) // bound once, to avoid an allocation per record
 }
 
 // openProducers builds the shards and clients of all produce flows.
 func (s *scenario) openProducers() error {
-	sharing := 0 // of the flows that share the stages' rate, those before this one
-	id := s.opts.Segment.firstProducer()
+	sharing := 0 // number of earlier flows that share the stages' rate
+	id := s.opts.Segment.FirstProducerID()
 	for f := range s.plan.Produce {
 		flow := &s.plan.Produce[f]
-		field := s.fields[flow.Topic.Name]
-		n := max(s.opts.Segment.deal(flow.Producers), 1)
+		state := s.topics[flow.Topic.Name]
+		n := max(s.opts.Segment.Count(flow.Producers), 1)
 		shards := shardCount(n)
-		first, of := 0, 1 // among all who take records of the same schedule
+		first, of := 0, 1 // position among the flows that share the schedule
 		if flow.Rate == 0 {
 			first, of = sharing, s.plan.Sharing()
 			sharing++
 		}
-		part := s.meter.part(flow.Topic.Name, "")
+		part := s.meter.Submetric(flow.Topic.Name, "")
 		for i := range shards {
-			worker, workers := s.opts.Segment.worker(i, shards)
+			worker, workers := s.opts.Segment.Worker(i, shards)
 			keys, err := gen.NewKeys(flow.Key, s.plan.Seed+uint64(f), worker, workers)
 			if err != nil {
 				return err
@@ -101,11 +102,11 @@ func (s *scenario) openProducers() error {
 				return err
 			}
 			sh := &shard{
-				run: s.execution, flow: flow, field: field, keys: keys,
-				index: len(s.shards), number: f, tally: max(part.tally, 0), share: s.opts.Segment.share(first, of, i, shards),
+				run: s.execution, flow: flow, topic: state, keys: keys,
+				index: len(s.shards), number: f, counterSet: max(part.counterSet, 0), share: s.opts.Segment.Share(first, of, i, shards),
 				values: values,
-				delay:  s.meter.recorder(s.meter.delay, part.delay), lag: s.meter.recorder(s.meter.lag),
-				latency: s.meter.recorder(s.meter.latency, part.latency), service: s.meter.recorder(s.meter.service, part.service),
+				delay:  s.meter.Recorder(s.meter.Delay, part.Delay), lag: s.meter.Recorder(s.meter.Lag),
+				latency: s.meter.Recorder(s.meter.Latency, part.Latency), service: s.meter.Recorder(s.meter.Service, part.Service),
 			}
 			for h, header := range flow.Headers {
 				v, err := gen.NewValues(header.Value, s.plan.Seed^uint64(f)<<32^uint64(h+1)<<48, worker, workers)
@@ -114,15 +115,15 @@ func (s *scenario) openProducers() error {
 				}
 				sh.headers = append(sh.headers, v)
 			}
-			sh.pool.New = func() any { return sh.newItem() }
+			sh.pool.New = func() any { return sh.newRecord() }
 			s.shards = append(s.shards, sh)
 			for c := i; c < n; c += shards {
-				p := &producer{id: id, failed: make([]bool, field.partitions), sticky: int32(c) % field.partitions}
+				p := &producer{id: id, failed: make([]bool, state.partitions), sticky: int32(c) % state.partitions}
 				if err := sh.open(p, c); err != nil {
 					return fmt.Errorf("producer of %s: %w", flow.Topic.Name, err)
 				}
-				for part := range field.partitions {
-					p.lanes = append(p.lanes, field.ledger.Lane(id, part))
+				for part := range state.partitions {
+					p.streams = append(p.streams, state.ledger.Lane(id, part))
 				}
 				id++
 				sh.clients = append(sh.clients, p)
@@ -130,16 +131,16 @@ func (s *scenario) openProducers() error {
 		}
 	}
 	for i, sh := range s.shards {
-		sh.window = int(deal(int64(s.course.window()), i, len(s.shards)))
+		sh.concurrency = int(Split(int64(s.schedule.Concurrency()), i, len(s.shards)))
 	}
 	return nil
 }
 
-// open opens the client of a flow's producer number n.
+// open opens the client of the flow's nth producer.
 func (sh *shard) open(p *producer, n int) (err error) {
 	opts := sh.clientOpts(n)
 	if sh.flow.Transaction != nil {
-		p.txn = newTransactor(sh, p)
+		p.txn = newTxnProducer(sh, p)
 		opts = append(opts, kgo.WithHooks(p.txn), kgo.TransactionTimeout(transactionTimeout),
 			kgo.TransactionalID(fmt.Sprintf("loadscript-%016x-%d", sh.run.runID, p.id)))
 		p.txn.reopen = func() (*kgo.Client, error) { return kgo.NewClient(opts...) }
@@ -148,18 +149,17 @@ func (sh *shard) open(p *producer, n int) (err error) {
 	return err
 }
 
-// clientOpts sets everything that franz-go has a default for and a plan has an opinion on.
+// clientOpts overrides every franz-go default that a plan can set.
 func (sh *shard) clientOpts(n int) []kgo.Opt {
 	run, flow := sh.run, sh.flow
 	opts := append(run.links.clientOpts(fmt.Sprintf("produce-%d", n), "produce", flow.Topic.Name),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(flow.Linger),
 		kgo.ProducerBatchCompression(codec(flow.Compression)),
-		kgo.MaxBufferedRecords(int(run.flight.limit)+1024), // our own limit comes first; probes come on top
-		// An answer that does not come makes the outcome unknown. With idempotence the client waits on while a record may be
-		// in a broker's hands.
+		kgo.MaxBufferedRecords(int(run.inFlight.limit)+1024), // our in-flight limit applies first; the margin is for probes
+		// A timeout makes the outcome unknown. An idempotent client keeps waiting while a broker may have the record.
 		kgo.RecordDeliveryTimeout(30*time.Second+flow.Linger),
-		kgo.UnknownTopicRetries(-1), // a topic that was deleted may come back until then, as to Kafka's own producer
+		kgo.UnknownTopicRetries(-1), // like Kafka's producer, wait for a deleted topic until the delivery timeout
 	)
 	if flow.BatchBytes > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(flow.BatchBytes)))
@@ -173,7 +173,7 @@ func (sh *shard) clientOpts(n int) []kgo.Opt {
 		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()))
 	}
 	if !flow.Idempotent {
-		// franz-go would allow one request in flight; the Java client allows five, and that is what people measure.
+		// franz-go allows one request in flight. The Java client, with which results are compared, allows five.
 		opts = append(opts, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(5))
 	}
 	return opts
@@ -194,88 +194,88 @@ func codec(name string) kgo.CompressionCodec {
 	}
 }
 
-func (sh *shard) newItem() *item {
-	it := &item{shard: sh}
-	it.buf = make([]byte, gen.StampSize, gen.StampSize+gen.MaxKeySize+sh.values.Size())
-	it.ends = make([]int, len(sh.headers))
-	it.headers = make([]kgo.RecordHeader, 0, len(sh.headers)+1)
-	it.done = it.finish
+func (sh *shard) newRecord() *record {
+	rec := &record{shard: sh}
+	rec.buf = make([]byte, gen.StampSize, gen.StampSize+gen.MaxKeySize+sh.values.Size())
+	rec.ends = make([]int, len(sh.headers))
+	rec.headers = make([]kgo.RecordHeader, 0, len(sh.headers)+1)
+	rec.done = rec.finish
 	if sh.flow.Transaction != nil {
-		it.done = it.produced
+		rec.done = rec.produced
 	}
-	return it
+	return rec
 }
 
 // Acquire implements pace.Sink.
 func (sh *shard) Acquire() bool {
-	if x := sh.clients[sh.turn].txn; x != nil && !x.room() {
+	if x := sh.clients[sh.turn].txn; x != nil && !x.hasSpace() {
 		return false
 	}
-	return sh.run.flight.takeOff()
+	return sh.run.inFlight.tryAcquire()
 }
 
-// Idle implements pace.Sink: at low rates keyless records go round the partitions, as a sticky partitioner does that lets go
-// when its batch leaves.
+// Idle implements pace.Sink. At low rates, keyless records rotate through the partitions, as with a sticky partitioner
+// that switches after each batch.
 func (sh *shard) Idle() {
 	for _, p := range sh.clients {
-		if p.stuck > 0 {
-			p.next(sh.field.partitions)
+		if p.stickyBytes > 0 {
+			p.next(sh.topic.partitions)
 		}
 	}
 }
 
 func (p *producer) next(partitions int32) {
-	p.sticky, p.stuck = (p.sticky+1)%partitions, 0
+	p.sticky, p.stickyBytes = (p.sticky+1)%partitions, 0
 }
 
 // Drop implements pace.Sink.
 func (sh *shard) Drop(_ int64, intended time.Duration) {
-	sh.slot(sh.run.metrics.slot(intended)).dropped.Add(1)
+	sh.slot(sh.run.metrics.Slot(intended)).Dropped.Add(1)
 }
 
-// slot is where the records of a slot are counted.
-func (sh *shard) slot(i int) *slotCounts { return &sh.run.metrics.tallies[sh.tally][i] }
+// slot returns the shard's counters for slot i.
+func (sh *shard) slot(i int) *Counters { return &sh.run.metrics.counters[sh.counterSet][i] }
 
 // Send implements pace.Sink.
 func (sh *shard) Send(h pace.Handover) {
 	p := sh.clients[sh.turn]
 	sh.turn = (sh.turn + 1) % len(sh.clients)
-	it := sh.pool.Get().(*item)
-	sh.fill(it, p, h)
+	rec := sh.pool.Get().(*record)
+	sh.fill(rec, p, h)
 	if !h.Pressed {
-		sh.lag.Record(it.slot, h.Now-h.Intended)
+		sh.lag.Record(rec.slot, h.Now-h.Intended)
 	}
 	if p.txn != nil {
-		p.txn.queue <- it // there is room: Acquire looked
+		p.txn.queue <- rec // cannot block: Acquire checked for space
 		return
 	}
-	it.hand(h.Now)
-	it.life = p.renewal.life.Load()
-	if p.renewal.active.Load() && p.renewal.keep(it, false) {
+	rec.markSent(h.Now)
+	rec.base = p.resend.base.Load()
+	if p.resend.active.Load() && p.resend.hold(rec, false) {
 		return
 	}
-	// The client's own limit is above ours, so this never blocks and never refuses for want of room.
-	p.client.TryProduce(context.Background(), &it.record, it.done)
+	// The client's buffer limit is above ours, so this neither blocks nor fails on a full buffer.
+	p.client.TryProduce(context.Background(), &rec.kafka, rec.done)
 }
 
-// hand notes that the record goes to the client now.
-func (it *item) hand(now time.Duration) {
-	sh := it.shard
-	it.handed = now
-	late := now - it.intended
-	sh.delay.Record(it.slot, late)
-	slot := sh.slot(it.slot)
-	slot.handed.Add(1)
+// markSent records that the record is passed to the client now.
+func (rec *record) markSent(now time.Duration) {
+	sh := rec.shard
+	rec.sent = now
+	late := now - rec.intended
+	sh.delay.Record(rec.slot, late)
+	slot := sh.slot(rec.slot)
+	slot.Sent.Add(1)
 	if late > LateTolerance {
-		slot.late.Add(1)
+		slot.Late.Add(1)
 	}
 }
 
-// fill builds the next record, stamp and all. It allocates nothing once the item's buffer has room.
-func (sh *shard) fill(it *item, p *producer, h pace.Handover) {
+// fill builds the next record and its stamp. It does not allocate once the record's buffer is large enough.
+func (sh *shard) fill(rec *record, p *producer, h pace.Handover) {
 	run := sh.run
-	now := run.clocks.load.Unix(h.Now)
-	buf, keyed := sh.keys.Append(it.buf[:gen.StampSize])
+	now := run.clocks.Load.Unix(h.Now)
+	buf, keyed := sh.keys.Append(rec.buf[:gen.StampSize])
 	keyAt, keyEnd := gen.StampSize, len(buf)
 	buf = sh.values.Append(buf, now)
 	valueAt, valueEnd := keyEnd, len(buf)
@@ -286,168 +286,169 @@ func (sh *shard) fill(it *item, p *producer, h pace.Handover) {
 	headerAt := len(buf)
 	for i, v := range sh.headers {
 		buf = v.Append(buf, now)
-		it.ends[i] = len(buf)
+		rec.ends[i] = len(buf)
 	}
-	it.buf = buf // it may have grown; from here on it stays where it is
+	rec.buf = buf // buf may have grown; it is not reallocated below
 	stamp, key, value := buf[:gen.StampSize:gen.StampSize], buf[keyAt:keyEnd:keyEnd], buf[valueAt:valueEnd:valueEnd]
 	if sh.values.Null() {
 		value = nil
 	}
 	partition := p.sticky
 	if keyed {
-		partition = gen.Partition(key, sh.field.partitions)
+		partition = gen.Partition(key, sh.topic.partitions)
 	} else {
 		key = nil
-		if p.stuck += len(value); p.stuck >= max(sh.flow.BatchBytes, 16<<10) {
-			p.next(sh.field.partitions)
+		if p.stickyBytes += len(value); p.stickyBytes >= max(sh.flow.BatchBytes, 16<<10) {
+			p.next(sh.topic.partitions)
 		}
 	}
-	it.headers = it.headers[:0]
-	for i, end := range it.ends {
+	rec.headers = rec.headers[:0]
+	for i, end := range rec.ends {
 		header := kgo.RecordHeader{Key: sh.flow.Headers[i].Key, Value: buf[headerAt:end:end]}
 		if sh.headers[i].Null() {
 			header.Value = nil
 		}
-		it.headers = append(it.headers, header)
+		rec.headers = append(rec.headers, header)
 		headerAt = end
 	}
 	if sh.values.Stamped() && len(value) >= gen.StampSize {
 		stamp = nil
 	} else {
-		it.headers = append(it.headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})
+		rec.headers = append(rec.headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})
 	}
-	it.lane, it.slot, it.intended, it.answers = p.lanes[partition], run.metrics.slot(h.Intended), h.Intended, sh.answers
-	it.txn, it.from = p.txn, p
-	it.seq = it.lane.Sent()
+	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.metrics.Slot(h.Intended), h.Intended, sh.responses
+	rec.txn, rec.from = p.txn, p
+	rec.seq = rec.stream.Sent()
 	gen.Encode(gen.Stamp{
-		RunID: run.runID, IntendedNs: run.clocks.load.Unix(h.Intended), Sequence: it.seq, Producer: p.id, Partition: partition,
+		RunID: run.runID, IntendedNs: run.clocks.Load.Unix(h.Intended), Sequence: rec.seq, Producer: p.id, Partition: partition,
 	}, key, value, stamp)
-	it.record = kgo.Record{Topic: sh.field.plan.Name, Partition: partition, Key: key, Value: value, Headers: it.headers}
+	rec.kafka = kgo.Record{Topic: sh.topic.plan.Name, Partition: partition, Key: key, Value: value, Headers: rec.headers}
 }
 
-// finish is the client's promise: the record's outcome.
-func (it *item) finish(r *kgo.Record, err error) {
+// finish is the client's promise. It records the record's outcome.
+func (rec *record) finish(r *kgo.Record, err error) {
 	switch {
 	case err == nil:
-		now := it.shard.run.clocks.load.Now()
-		it.from.failed[r.Partition] = false
-		it.heard(r.Partition, now)
-		it.acked(r.Offset, now)
-	case refused(err):
-		it.failed(err)
-	case anew(err) && !it.shard.closed.Load():
-		it.from.renewal.keep(it, true)
+		now := rec.shard.run.clocks.Load.Now()
+		rec.from.failed[r.Partition] = false
+		rec.noteResponse(r.Partition, now)
+		rec.acked(r.Offset, now)
+	case isRejected(err):
+		rec.failed(err)
+	case isRecreated(err) && !rec.shard.closed.Load():
+		rec.from.resend.hold(rec, true)
 	default:
-		it.unknown(err)
+		rec.unknown(err)
 	}
 }
 
-// produced is the promise of a record in a transaction: its outcome is that of the transaction, which waits for it.
-func (it *item) produced(r *kgo.Record, err error) {
-	switch it.err, it.offset = err, r.Offset; {
+// produced is the promise of a transactional record, whose outcome is decided when the transaction ends.
+func (rec *record) produced(r *kgo.Record, err error) {
+	switch rec.err, rec.offset = err, r.Offset; {
 	case err == nil:
-		it.heard(r.Partition, it.shard.run.clocks.load.Now())
-	case !refused(err):
-		it.shard.field.silence[r.Partition].unanswered(it.handed)
+		rec.noteResponse(r.Partition, rec.shard.run.clocks.Load.Now())
+	case !isRejected(err):
+		rec.shard.topic.stalls[r.Partition].Abandoned(rec.sent)
 	}
-	it.txn.pending.Done()
+	rec.txn.pending.Done()
 }
 
-// heard notes that the partition's leader answered.
-func (it *item) heard(partition int32, now time.Duration) {
-	if it.shard.flow.Acks != "0" {
-		it.shard.field.silence[partition].answered(it.handed, now)
+// noteResponse records that the partition's leader responded.
+func (rec *record) noteResponse(partition int32, now time.Duration) {
+	if rec.shard.flow.Acks != "0" {
+		rec.shard.topic.stalls[partition].Acked(rec.sent, now)
 	}
 }
 
-// acked, failed, unknown and aborted are the outcomes. Each record gets one of them, once (D2).
-func (it *item) acked(offset int64, now time.Duration) {
-	sh := it.shard
-	sh.latency.Record(it.slot, now-it.intended)
-	sh.service.Record(it.slot, now-it.handed)
-	slot := sh.slot(it.slot)
-	slot.acked.Add(1)
-	slot.bytes.Add(int64(len(it.record.Value)))
+// acked, failed, unknown and aborted are the outcomes. Each record gets exactly one (D2).
+func (rec *record) acked(offset int64, now time.Duration) {
+	sh := rec.shard
+	sh.latency.Record(rec.slot, now-rec.intended)
+	sh.service.Record(rec.slot, now-rec.sent)
+	slot := sh.slot(rec.slot)
+	slot.Acked.Add(1)
+	slot.Bytes.Add(int64(len(rec.kafka.Value)))
 	if sh.flow.Acks == "0" {
-		slot.unconfirmed.Add(1)
-	} else { // nobody confirmed a record sent with acks=0: its outcome stays unknown
-		offset = placed(offset, it.life)
-		it.lane.Acked(it.seq, offset)
-		sh.field.ledger.Keyed(it.record.Partition, it.record.Key, offset, it.record.Value == nil, true)
+		slot.Unconfirmed.Add(1)
+	} else { // with acks=0, the outcome stays unknown to the ledger
+		offset = ledgerOffset(offset, rec.base)
+		rec.stream.Acked(rec.seq, offset)
+		sh.topic.ledger.Keyed(rec.kafka.Partition, rec.kafka.Key, offset, rec.kafka.Value == nil, true)
 	}
-	it.end(true)
+	rec.release(true)
 }
 
-// placed is where the ledger has an offset of a topic's life; -1 stays unknown.
-func placed(offset, life int64) int64 {
+// ledgerOffset converts an offset in a topic's incarnation to the ledger's offset space. -1 (unknown) is unchanged.
+func ledgerOffset(offset, base int64) int64 {
 	if offset < 0 {
 		return offset
 	}
-	return offset + life
+	return offset + base
 }
 
-func (it *item) failed(err error) {
-	it.shard.slot(it.slot).failed.Add(1)
-	// With the batch that was refused, franz-go gives up all others of the partition. A broker refuses those, too, if they are numbered.
-	// If not, they may be there: then only the first record is known to be refused, and the outcome of the others is unknown.
-	if it.shard.flow.Idempotent {
-		it.lane.Failed(it.seq)
-	} else if failed := &it.from.failed[it.record.Partition]; !*failed {
+func (rec *record) failed(err error) {
+	rec.shard.slot(rec.slot).Failed.Add(1)
+	// When a batch is rejected, franz-go fails all other batches of the partition. With idempotence the broker rejects
+	// those too. Without it they may have been appended, so only the first record is known to have failed.
+	if rec.shard.flow.Idempotent {
+		rec.stream.Failed(rec.seq)
+	} else if failed := &rec.from.failed[rec.kafka.Partition]; !*failed {
 		*failed = true
-		it.lane.Failed(it.seq)
+		rec.stream.Failed(rec.seq)
 	}
-	it.shard.run.metrics.fault(err)
-	it.end(false)
+	rec.shard.run.metrics.CountError(err)
+	rec.release(false)
 }
 
-func (it *item) unknown(err error) {
-	it.shard.field.silence[it.record.Partition].unanswered(it.handed)
-	it.shard.slot(it.slot).unknown.Add(1)
-	it.waited()
-	it.shard.run.metrics.fault(err)
-	it.end(false)
+func (rec *record) unknown(err error) {
+	rec.shard.topic.stalls[rec.kafka.Partition].Abandoned(rec.sent)
+	rec.shard.slot(rec.slot).Unknown.Add(1)
+	rec.recordWait()
+	rec.shard.run.metrics.CountError(err)
+	rec.release(false)
 }
 
-// waited notes how long a record waited at least for an acknowledgement that did not come. Left out, the records that fared worst would make the
-// percentiles better.
-func (it *item) waited() {
-	sh := it.shard
-	now := sh.run.clocks.load.Now()
-	sh.latency.Record(it.slot, now-it.intended)
-	sh.service.Record(it.slot, now-it.handed)
+// recordWait records the time that an unacknowledged record waited, as a lower bound on its latency. Omitting the worst
+// records would flatter the percentiles.
+func (rec *record) recordWait() {
+	sh := rec.shard
+	now := sh.run.clocks.Load.Now()
+	sh.latency.Record(rec.slot, now-rec.intended)
+	sh.service.Record(rec.slot, now-rec.sent)
 }
 
-func (it *item) aborted(meant bool) {
-	if slot := it.shard.slot(it.slot); meant {
-		slot.aborted.Add(1)
+func (rec *record) aborted(intended bool) {
+	if slot := rec.shard.slot(rec.slot); intended {
+		slot.Aborted.Add(1)
 	} else {
-		slot.failed.Add(1)
-		it.waited()
+		slot.Failed.Add(1)
+		rec.recordWait()
 	}
-	offset := placed(it.offset, it.life)
-	if it.err != nil {
+	offset := ledgerOffset(rec.offset, rec.base)
+	if rec.err != nil {
 		offset = -1
-		it.shard.run.metrics.fault(it.err)
+		rec.shard.run.metrics.CountError(rec.err)
 	}
-	it.lane.Aborted(it.seq, offset)
-	it.end(it.err == nil)
+	rec.stream.Aborted(rec.seq, offset)
+	rec.release(rec.err == nil)
 }
 
-// end lets the record go. After a failure a request with its bytes may still be on its way, so they are not used again.
-func (it *item) end(again bool) {
-	sh, answers := it.shard, it.answers
-	if again {
-		it.record = kgo.Record{}
-		sh.pool.Put(it)
+// release frees the record's in-flight slot. After a failure a request may still refer to its bytes, so reuse must be
+// false.
+func (rec *record) release(reuse bool) {
+	sh, responses := rec.shard, rec.responses
+	if reuse {
+		rec.kafka = kgo.Record{}
+		sh.pool.Put(rec)
 	}
-	sh.run.flight.records.Add(-1)
-	if answers != nil {
-		answers.Add()
+	sh.run.inFlight.records.Add(-1)
+	if responses != nil {
+		responses.Add()
 	}
 }
 
-// refused says whether the error proves that the broker did not, and will not, append the record (D3).
-func refused(err error) bool {
+// isRejected reports whether the error proves that the broker did not and will not append the record (D3).
+func isRejected(err error) bool {
 	for _, definite := range []error{
 		kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidTopicException, kerr.TopicAuthorizationFailed,
 		kerr.ClusterAuthorizationFailed, kerr.UnsupportedForMessageFormat, kerr.PolicyViolation, kerr.InvalidRecord,
@@ -460,16 +461,16 @@ func refused(err error) bool {
 	return false
 }
 
-// close ends the clients; records without an answer get an unknown outcome.
+// close closes the clients. Records without a response get an unknown outcome.
 func (sh *shard) close() {
 	sh.closed.Store(true)
 	for _, p := range sh.clients {
 		if p.txn != nil {
 			p.txn.stop()
 		}
-		if p.client != nil { // nil: it could not be opened
+		if p.client != nil { // nil if opening it failed
 			p.client.Close()
-			p.renewal.run.Wait()
+			p.resend.run.Wait()
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// order is a small document with a header beside it.
+// order makes the records small JSON documents with two headers.
 func order(sc *plan.Scenario) {
 	sc.Produce[0].Value = plan.Value{Kind: "json", Size: 150, Fields: []plan.Field{
 		{Name: "id", Value: plan.Value{Kind: "uuid"}}, {Name: "at", Value: plan.Value{Kind: "now"}}, {Name: "pad", Value: plan.Value{Kind: "filler"}},
@@ -24,8 +24,8 @@ func order(sc *plan.Scenario) {
 	}
 }
 
-// A value that means something arrives as it was made, with its headers, and is verified all the same (G5). So do the probes: whoever
-// reads the topic, too, takes them for records like the others.
+// Structured values and their headers arrive unchanged and are still verified (G5). Probes have the same form, so other
+// consumers can parse them.
 func TestDocumentsWithHeaders(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestDocumentsWithHeaders(t *testing.T) {
 	})
 }
 
-// The path of a record from the schedule to the client allocates nothing; what the client does is the client's.
+// Building a record does not allocate.
 func TestMakingARecordAllocatesNothing(t *testing.T) {
 	for name, change := range map[string]func(*plan.Scenario){
 		"bytes": func(*plan.Scenario) {}, "document": order,
@@ -65,10 +65,10 @@ func TestMakingARecordAllocatesNothing(t *testing.T) {
 		},
 	} {
 		sc := load(change).Scenarios[0]
-		sh := bare(t, &sc)
-		it := sh.newItem()
+		sh := shardWithoutClient(t, &sc)
+		rec := sh.newRecord()
 		n := testing.AllocsPerRun(500, func() {
-			sh.fill(it, sh.clients[0], pace.Handover{Intended: time.Second, Now: time.Second})
+			sh.fill(rec, sh.clients[0], pace.Handover{Intended: time.Second, Now: time.Second})
 		})
 		if n != 0 {
 			t.Errorf("%s: %v allocations per record, want none", name, n)
@@ -76,15 +76,15 @@ func TestMakingARecordAllocatesNothing(t *testing.T) {
 	}
 }
 
-// bare is a shard without a client.
-func bare(t testing.TB, sc *plan.Scenario) *shard {
+// shardWithoutClient is a shard without a client.
+func shardWithoutClient(t testing.TB, sc *plan.Scenario) *shard {
 	t.Helper()
-	c := newCourse(sc, Segment{})
-	c.reshape(sc.Stages, 0)
-	run := &execution{plan: c.plan, course: c, clocks: &clocks{load: pace.NewWall()}, metrics: newMetrics(c), runID: 1}
+	c := NewSchedule(sc, Segment{})
+	c.SetStages(sc.Stages, 0)
+	run := &execution{plan: c.Plan, schedule: c, clocks: &Clocks{Load: pace.NewWall()}, metrics: NewMetrics(c), runID: 1}
 	flow := &sc.Produce[0]
 	sh := &shard{
-		run: run, flow: flow, field: &field{plan: flow.Topic, partitions: 1, ledger: ledger.NewTopic("orders", 1, 1, ledger.Options{})},
+		run: run, flow: flow, topic: &topicState{plan: flow.Topic, partitions: 1, ledger: ledger.NewTopic("orders", 1, 1, ledger.Options{})},
 		pool: sync.Pool{},
 	}
 	var err error
@@ -101,7 +101,7 @@ func bare(t testing.TB, sc *plan.Scenario) *shard {
 		}
 		sh.headers = append(sh.headers, v)
 	}
-	sh.pool.New = func() any { return sh.newItem() }
-	sh.clients = []*producer{{lanes: []*ledger.Lane{sh.field.ledger.Lane(0, 0)}}}
+	sh.pool.New = func() any { return sh.newRecord() }
+	sh.clients = []*producer{{streams: []*ledger.Lane{sh.topic.ledger.Lane(0, 0)}}}
 	return sh
 }

@@ -14,32 +14,32 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// readers is the consume flows of a scenario, in script order.
-type readers []*consumeFlow
+// consumers holds the consume flows of a scenario, in script order.
+type consumers []*consumeFlow
 
-// held is how many partitions the groups have given to members of the run.
-func (fs readers) held() (n int) {
+// assignedPartitions returns how many partitions are assigned to the run's members.
+func (fs consumers) assignedPartitions() (n int) {
 	for _, f := range fs {
-		f.holdings.mu.Lock()
-		n += len(f.holdings.assigned)
-		f.holdings.mu.Unlock()
+		f.assignment.mu.Lock()
+		n += len(f.assignment.owners)
+		f.assignment.mu.Unlock()
 	}
 	return n
 }
 
-// probed is how many partitions have shown a probe to each reader, and how many there are.
-func (fs readers) probed() (seen, all int) {
+// probed returns how many partitions have delivered a probe, and how many there are, summed over all flows.
+func (fs consumers) probed() (seen, all int) {
 	for _, f := range fs {
-		f.holdings.mu.Lock()
-		seen += len(f.holdings.probed)
-		f.holdings.mu.Unlock()
-		all += int(f.field.partitions)
+		f.assignment.mu.Lock()
+		seen += len(f.assignment.probed)
+		f.assignment.mu.Unlock()
+		all += int(f.topic.partitions)
 	}
 	return seen, all
 }
 
 // taken is how many records were delivered to all of them, how many bytes these had, and how many were processed.
-func (fs readers) taken() (delivered, bytes, processed int64) {
+func (fs consumers) taken() (delivered, bytes, processed int64) {
 	for _, f := range fs {
 		delivered += f.delivered.Load()
 		bytes += f.bytes.Load()
@@ -48,31 +48,31 @@ func (fs readers) taken() (delivered, bytes, processed int64) {
 	return delivered, bytes, processed
 }
 
-// followEnds asks for the ends of the topics that are read, until ctx ends.
-func (fs readers) followEnds(ctx context.Context, admin *kadm.Client) {
+// pollEndOffsets polls the end offsets of the consumed topics once a second until ctx ends.
+func (fs consumers) pollEndOffsets(ctx context.Context, admin *kadm.Client) {
 	for ctx.Err() == nil {
-		done := map[*field]map[bool]bool{}
+		done := map[*topicState]map[bool]bool{}
 		for _, f := range fs {
 			committed := f.plan.Isolation == "read_committed"
-			if done[f.field][committed] {
+			if done[f.topic][committed] {
 				continue
 			}
-			if done[f.field] == nil {
-				done[f.field] = map[bool]bool{}
+			if done[f.topic] == nil {
+				done[f.topic] = map[bool]bool{}
 			}
-			done[f.field][committed] = true
-			list, ends := admin.ListEndOffsets, f.field.ends.high
+			done[f.topic][committed] = true
+			list, ends := admin.ListEndOffsets, f.topic.ends.high
 			if committed {
-				list, ends = admin.ListCommittedOffsets, f.field.ends.stable
+				list, ends = admin.ListCommittedOffsets, f.topic.ends.stable
 			}
-			life := f.field.life.Load()
-			listed, err := list(ctx, f.field.plan.Name)
+			base := f.topic.base.Load()
+			listed, err := list(ctx, f.topic.plan.Name)
 			if err != nil {
 				continue
 			}
 			listed.Each(func(o kadm.ListedOffset) {
 				if o.Err == nil && int(o.Partition) < len(ends) {
-					ends[o.Partition].Store(life + o.Offset)
+					ends[o.Partition].Store(base + o.Offset)
 				}
 			})
 		}
@@ -80,9 +80,9 @@ func (fs readers) followEnds(ctx context.Context, admin *kadm.Client) {
 	}
 }
 
-// lags is how far each group, or direct reader, is behind; a group with several topics is behind in all of them together. others are groups
-// that the run does not answer for.
-func (fs readers) lags(others map[string]int64) (by map[string]int64, worst int64) {
+// lags returns the lag of each group or direct reader, summed over a group's topics, and the maximum. watched holds the
+// lags of watched groups, which count toward the maximum only if the scenario has no consumers.
+func (fs consumers) lags(watched map[string]int64) (by map[string]int64, worst int64) {
 	for _, f := range fs {
 		if by == nil {
 			by = map[string]int64{}
@@ -91,13 +91,13 @@ func (fs readers) lags(others map[string]int64) (by map[string]int64, worst int6
 		if f.plan.Group != "" {
 			by[f.plan.Group] += lag
 		} else {
-			by[f.field.plan.Name] = max(by[f.field.plan.Name], lag)
+			by[f.topic.plan.Name] = max(by[f.topic.plan.Name], lag)
 		}
 	}
 	for _, lag := range by {
 		worst = max(worst, lag)
 	}
-	for group, lag := range others {
+	for group, lag := range watched {
 		if by == nil {
 			by = map[string]int64{}
 		}
@@ -109,27 +109,27 @@ func (fs readers) lags(others map[string]int64) (by map[string]int64, worst int6
 	return by, worst
 }
 
-// clearDoubts asks the cluster how far groups have committed, where no member knows. It goes on until ctx ends.
-func (fs readers) clearDoubts(ctx context.Context) {
-	for pace.Sleep(ctx, clearEvery) == nil {
+// resolveInDoubt fetches the committed offsets of groups with a transaction in doubt, until ctx ends.
+func (fs consumers) resolveInDoubt(ctx context.Context) {
+	for pace.Sleep(ctx, inDoubtPollInterval) == nil {
 		for _, f := range fs {
-			if f.process == nil || !f.process.doubt.Swap(false) {
+			if f.process == nil || !f.process.inDoubt.Swap(false) {
 				continue
 			}
-			if _, known := f.process.lookUpCommits(ctx); !known {
-				f.process.doubt.Store(true)
+			if _, known := f.process.fetchCommits(ctx); !known {
+				f.process.inDoubt.Store(true)
 			}
 		}
 	}
 }
 
-// clearEvery is how often, and so how much later than it was, a commit may be noticed.
-const clearEvery = 200 * time.Millisecond
+// inDoubtPollInterval is also the longest delay with which such a commit is noticed.
+const inDoubtPollInterval = 200 * time.Millisecond
 
-// catchUpTimes lists how long the flows took; known is false if one of them has not read all.
-func (fs readers) catchUpTimes() (list []time.Duration, known bool) {
+// catchUpTimes returns how long each flow took to read its backlog. known is false if one has not finished.
+func (fs consumers) catchUpTimes() (list []time.Duration, known bool) {
 	for _, f := range fs {
-		took := f.caught.took.Load()
+		took := f.catchUp.took.Load()
 		if took == 0 {
 			return nil, false
 		}
@@ -138,47 +138,47 @@ func (fs readers) catchUpTimes() (list []time.Duration, known bool) {
 	return list, true
 }
 
-// catchUps says for people how fast each flow read what was there.
-func (fs readers) catchUps() (notes []string) {
+// catchUpNotes describes how fast each flow read its backlog.
+func (fs consumers) catchUpNotes() (notes []string) {
 	for _, f := range fs {
-		size, took := f.caught.size.Load(), f.caught.took.Load()
+		size, took := f.catchUp.size.Load(), f.catchUp.took.Load()
 		switch {
 		case size == 0:
-			notes = append(notes, f.name()+" found nothing to read: it had got to the end of the log before")
+			notes = append(notes, f.name()+" found nothing to read: it was already at the log end")
 		case took == 0:
-			notes = append(notes, fmt.Sprintf("%s has read %s of the %s records that were there", f.name(), plan.FormatCount(size-f.backlog()), plan.FormatCount(size)))
+			notes = append(notes, fmt.Sprintf("%s has read %s of its backlog of %s records", f.name(), plan.FormatCount(size-f.backlog()), plan.FormatCount(size)))
 		default:
-			notes = append(notes, fmt.Sprintf("%s read the %s records that were there in %s: %s", f.name(), plan.FormatCount(size), report.FormatLatency(took),
+			notes = append(notes, fmt.Sprintf("%s read its backlog of %s records in %s: %s", f.name(), plan.FormatCount(size), report.FormatLatency(took),
 				report.FormatRate(float64(size)/time.Duration(took).Seconds())))
 		}
 	}
 	return notes
 }
 
-// rebalanceTimes lists how long the rebalances that began in the window took: of one group, or (group empty) of all. One that
-// did not end counts until the end of the window.
-func (fs readers) rebalanceTimes(group string, w window) (list []time.Duration) {
+// rebalanceTimes returns the durations of the rebalances that began in the window, for one group or, if group is empty,
+// for all. An unfinished rebalance lasts until the end of the window.
+func (fs consumers) rebalanceTimes(group string, w Window) (list []time.Duration) {
 	for _, f := range fs {
 		if group != "" && f.plan.Group != group {
 			continue
 		}
-		f.holdings.mu.Lock()
-		for _, r := range f.holdings.rebalances {
-			if r.at < w.from || r.at > w.to {
+		f.assignment.mu.Lock()
+		for _, r := range f.assignment.rebalances {
+			if r.At < w.From || r.At > w.To {
 				continue
 			}
-			if r.took < 0 {
-				r.took = max(w.to-r.at, 0)
+			if r.Took < 0 {
+				r.Took = max(w.To-r.At, 0)
 			}
-			list = append(list, r.took)
+			list = append(list, r.Took)
 		}
-		f.holdings.mu.Unlock()
+		f.assignment.mu.Unlock()
 	}
 	return list
 }
 
-// changeMembers lets members of a group come and go, for fault.rebalance.
-func (fs readers) changeMembers(_ context.Context, group string, join, leave int) error {
+// changeMembers adds and removes members of a group, for fault.rebalance.
+func (fs consumers) changeMembers(_ context.Context, group string, join, leave int) error {
 	for _, f := range fs {
 		if f.plan.Group != group {
 			continue
@@ -188,66 +188,66 @@ func (fs readers) changeMembers(_ context.Context, group string, join, leave int
 		}
 		return f.AddMembers(join)
 	}
-	return fmt.Errorf("no consumers of this scenario are in group %s", group)
+	return fmt.Errorf("this scenario has no consumers in group %s", group)
 }
 
-func (fs readers) of(f *field) (flows []*consumeFlow) {
+func (fs consumers) of(f *topicState) (flows []*consumeFlow) {
 	for _, flow := range fs {
-		if flow.field == f {
+		if flow.topic == f {
 			flows = append(flows, flow)
 		}
 	}
 	return flows
 }
 
-// behind is how many acknowledged records they still have to see before the run is over.
-func (fs readers) behind() (n int64) {
+// behind returns how many acknowledged records the flows must still consume.
+func (fs consumers) behind() (n int64) {
 	for _, f := range fs {
 		n += f.behind()
 	}
 	return n
 }
 
-// atEnd says whether those that are behind have read all that is in the logs. A partition without a leader cannot say where it ends: nobody waits
-// for that, as the others go on.
-func (fs readers) atEnd(ctx context.Context) bool {
+// atEnd reports whether every flow that is behind has reached the log end. It gives up after a second, because a
+// leaderless partition cannot report its end offset.
+func (fs consumers) atEnd(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return !slices.ContainsFunc(fs, func(f *consumeFlow) bool { return f.behind() > 0 && !f.atEnd(ctx) })
 }
 
-// stop ends them. Stopping twice does no harm.
-func (fs readers) stop() {
+// stop closes all flows. It is idempotent.
+func (fs consumers) stop() {
 	for _, f := range fs {
 		f.stop()
 	}
 }
 
 // awaitAssignment waits until every partition is assigned in every group.
-func (fs readers) awaitAssignment(ctx *patience) error {
+func (fs consumers) awaitAssignment(ctx *IdleContext) error {
 	all, most := 0, 0
 	for _, f := range fs {
-		all += int(f.field.partitions)
+		all += int(f.topic.partitions)
 	}
 	for _, f := range fs {
 		for {
-			f.lookAround(ctx)
+			f.checkAllJoined(ctx)
 			if assigned, _, _ := f.ready(); assigned {
 				break
 			}
 			if err := fs.denied(); err != nil {
 				return err
 			}
-			if held := fs.held(); held > most {
+			if held := fs.assignedPartitions(); held > most {
 				most = held
-				ctx.moved(held, all, "partitions are assigned")
+				ctx.Progress(held, all, "partitions are assigned")
 			}
 			if pace.Sleep(ctx, 10*time.Millisecond) != nil {
-				f.holdings.mu.Lock()
-				held, last := len(f.holdings.assigned), f.holdings.lastErr
-				f.holdings.mu.Unlock()
-				return fmt.Errorf("%w: %s holds %d of the %d partitions of %s (%w)",
-					ErrUnreachable, f.name(), held, f.field.partitions, f.field.plan.Name, cmp.Or(last, ctx.Err()))
+				f.assignment.mu.Lock()
+				held, last := len(f.assignment.owners), f.assignment.lastErr
+				f.assignment.mu.Unlock()
+				return fmt.Errorf("%w: %s was assigned %d of the %d partitions of %s (%w)",
+					ErrUnreachable, f.name(), held, f.topic.partitions, f.topic.plan.Name, cmp.Or(last, ctx.Err()))
 			}
 		}
 		if err := f.checkProtocol(ctx); err != nil {

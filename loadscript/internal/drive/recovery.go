@@ -11,44 +11,44 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// How a recovery is judged, from rows of a second:
+// Recovery time is measured from the per-second rows:
 //
-//	rate   ------.              .-----------   band of the 30 s before the fault
+//	rate   ------.              .-----------   baseline: the 30 s before the fault
 //	              \            /|  |  |
-//	               \__________/ |1 |2 |3       three seconds in a row are inside
+//	               \__________/ |1 |2 |3       three consecutive seconds within the baseline
 //	p99    ______/~~~~~~~~~~~~\_|__________
 //	             ^begin   ^end  ^
 //	                      |-----| recovery.time
 //
-// The rate is held against what was offered in the same second, so that a fault on a ramp or at the edge of a spike is judged
-// fairly, and the backlog that is worked off after a fault is not yet a recovery. Seconds in which nothing was offered are
-// inside when nothing is in flight.
+// The acknowledged rate is compared with the rate offered in the same second. A fault on a ramp or at the edge of a
+// spike is thus evaluated fairly, and working off a backlog does not count as recovered. A second without load is
+// within the baseline if nothing is in flight.
 //
-// A fault is watched until the next one begins: what is silent or slow from then on is the next one's doing. Faults that overlap
-// share what happens, for nobody can tell them apart; of the recovery, what passed until the other one was over is left out.
+// A fault is tracked until the next one begins; later stalls belong to the next fault. Overlapping faults cannot be
+// told apart, so they share their effects, and recovery time counts from the end of the later one.
 const (
-	calmRows     = 30   // of before the fault
-	leastCalm    = 3    // fewer make no band
-	steadyRows   = 3    // in a row inside the band
-	rateSlack    = 0.05 // of the mean, beyond what was seen
-	latencySlack = 1.2  // times the highest p99 that was seen, and at least latencyFloor above it
-	latencyFloor = 2 * time.Millisecond
+	baselineRows    = 30   // seconds before the fault
+	minBaselineRows = 3    // with fewer there is no baseline
+	steadyRows      = 3    // consecutive seconds within the baseline
+	rateSlack       = 0.05 // fraction of the mean
+	latencySlack    = 1.2  // factor on the highest p99; it adds at least latencyFloor
+	latencyFloor    = 2 * time.Millisecond
 )
 
-// band is what is normal.
-type band struct {
-	low, high float64 // acknowledged of an offered record
-	rate      float64 // offered per second, for people
+// baseline is the range of normal throughput and latency.
+type baseline struct {
+	low, high float64 // acknowledged records per offered record
+	rate      float64 // offered records per second, for display
 	p99       int64   // ns
 	known     bool
 }
 
-// newBand is the band of the calm rows.
-func newBand(calm []report.Second) band {
-	b := band{low: math.Inf(1)}
+// newBaseline computes the baseline of undisturbed rows.
+func newBaseline(rows []report.Second) baseline {
+	b := baseline{low: math.Inf(1)}
 	var acked, offered, width float64
 	n := 0
-	for _, row := range calm {
+	for _, row := range rows {
 		if row.Offered <= 0 || row.WidthNs <= 0 {
 			continue
 		}
@@ -58,8 +58,8 @@ func newBand(calm []report.Second) band {
 		b.p99 = max(b.p99, row.Produce.P99Ns)
 		acked, offered, width = acked+float64(row.Acked), offered+row.Offered, width+time.Duration(row.WidthNs).Seconds()
 	}
-	if n < leastCalm || acked == 0 {
-		return band{}
+	if n < minBaselineRows || acked == 0 {
+		return baseline{}
 	}
 	mean := acked / offered
 	b.low, b.high = min(b.low, mean*(1-rateSlack)), max(b.high, mean*(1+rateSlack))
@@ -68,8 +68,8 @@ func newBand(calm []report.Second) band {
 	return b
 }
 
-// holds says whether the row is inside.
-func (b band) holds(row report.Second) bool {
+// contains reports whether the row is within the baseline.
+func (b baseline) contains(row report.Second) bool {
 	if row.Offered <= 0 {
 		return row.InFlight == 0
 	}
@@ -77,30 +77,30 @@ func (b band) holds(row report.Second) bool {
 	return share >= b.low && share <= b.high && row.Produce.P99Ns <= b.p99
 }
 
-func (b band) String() string {
+func (b baseline) String() string {
 	if !b.known {
-		return fmt.Sprintf("no band: fewer than %d calm seconds before the fault", leastCalm)
+		return fmt.Sprintf("no baseline: fewer than %d undisturbed seconds before the fault", minBaselineRows)
 	}
 	return fmt.Sprintf("rate %s to %s, p99 up to %s", plan.FormatRate(b.low*b.rate), plan.FormatRate(b.high*b.rate), report.FormatLatency(b.p99))
 }
 
-// recoverer follows one fault.
-type recoverer struct {
-	event     report.Event // of kind "fault", as it is known now
-	band      band
-	inside    int   // rows in a row
-	since     int64 // begin of the first of them
+// faultTracker tracks the recovery from one fault.
+type faultTracker struct {
+	event     report.Event // the latest state of the fault's event
+	baseline  baseline
+	inside    int   // consecutive rows within the baseline
+	since     int64 // start of the first of them
 	recovered bool
-	next      *report.Event // the fault that began before this one was recovered; nil: none
+	next      *report.Event // the fault that began before recovery, if any
 }
 
-// feed judges a row that ended after the fault did.
-func (r *recoverer) feed(row report.Second) {
+// observe checks a row against the baseline once the fault has ended.
+func (r *faultTracker) observe(row report.Second) {
 	begin := row.TNs - row.WidthNs
 	if r.event.EndNs == 0 || row.TNs <= r.event.EndNs {
 		return
 	}
-	if !r.band.known || !r.band.holds(row) {
+	if !r.baseline.known || !r.baseline.contains(row) {
 		r.inside = 0
 		return
 	}
@@ -110,11 +110,11 @@ func (r *recoverer) feed(row report.Second) {
 	r.recovered = r.inside >= steadyRows
 }
 
-// result is what became of it when no more rows come: then what is inside counts as it is. others are all faults that were
-// applied, and may hold this one too.
-func (r *recoverer) result(others []report.Event, silences []report.Silence) report.Recovery {
+// result returns the recovery after the last row; an unfinished streak within the baseline counts as recovered. others
+// lists all applied faults and may include this one.
+func (r *faultTracker) result(others []report.Event, stalls []report.Silence) report.Recovery {
 	out := report.Recovery{
-		Fault: r.event.Name, Target: r.event.Target, BeginNs: r.event.TNs, EndNs: r.event.EndNs, RecoveryNs: -1, Detail: r.band.String(),
+		Fault: r.event.Name, Target: r.event.Target, BeginNs: r.event.TNs, EndNs: r.event.EndNs, RecoveryNs: -1, Detail: r.baseline.String(),
 	}
 	until := int64(math.MaxInt64)
 	switch {
@@ -133,7 +133,7 @@ func (r *recoverer) result(others []report.Event, silences []report.Silence) rep
 	if next := nextFault(r.event, others); next != nil {
 		window = next.TNs
 	}
-	for _, q := range silences {
+	for _, q := range stalls {
 		if q.BeginNs < until {
 			out.UnavailableNs = max(out.UnavailableNs, min(q.EndNs, window)-max(q.BeginNs, r.event.TNs))
 		}
@@ -141,7 +141,7 @@ func (r *recoverer) result(others []report.Event, silences []report.Silence) rep
 	return out
 }
 
-// nextFault is the first of the others that began after e was over.
+// nextFault returns the first fault that began after e ended.
 func nextFault(e report.Event, others []report.Event) (next *report.Event) {
 	for i, o := range others {
 		if e.EndNs > 0 && o.TNs >= e.EndNs && (next == nil || o.TNs < next.TNs) && o.TNs > e.TNs {
@@ -151,22 +151,22 @@ func nextFault(e report.Event, others []report.Event) (next *report.Event) {
 	return next
 }
 
-// recoveries follows the faults of a scenario. One goroutine uses it.
+// recoveries tracks the recovery from each of a scenario's faults. It is not safe for concurrent use.
 type recoveries struct {
-	calm   []report.Second    // the newest rows that no fault has touched
-	faults map[int]*recoverer // by index in the timeline
+	undisturbed []report.Second       // the latest undisturbed rows
+	faults      map[int]*faultTracker // by index in the timeline
 }
 
-// feed takes a row, and the faults as they are known at its end; it says whether one of them disturbs the row. A disturbance
-// begins with the fault and ends with the row that shows that the recovery lasts.
-func (rs *recoveries) feed(row report.Second, faults map[int]report.Event) (disturbed bool) {
+// observe takes a row and the faults known at its end, and reports whether a fault disturbs the row. A disturbance
+// lasts from the start of the fault through the row that confirms recovery.
+func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (disturbed bool) {
 	for i, e := range faults {
 		r := rs.faults[i]
 		if r == nil && e.Error == "" {
-			r = &recoverer{band: newBand(rs.calm)}
+			r = &faultTracker{baseline: newBaseline(rs.undisturbed)}
 			rs.faults[i] = r
 		}
-		if r != nil { // it was applied
+		if r != nil { // the fault was applied
 			r.event = e
 		}
 	}
@@ -180,19 +180,19 @@ func (rs *recoveries) feed(row report.Second, faults map[int]report.Event) (dist
 			began = rs.events(row.TNs)
 		}
 		if r.next = nextFault(r.event, began); r.next == nil {
-			r.feed(row)
+			r.observe(row)
 		}
 	}
 	if !disturbed {
-		if len(rs.calm) == calmRows {
-			rs.calm = slices.Delete(rs.calm, 0, 1)
+		if len(rs.undisturbed) == baselineRows {
+			rs.undisturbed = slices.Delete(rs.undisturbed, 0, 1)
 		}
-		rs.calm = append(rs.calm, row)
+		rs.undisturbed = append(rs.undisturbed, row)
 	}
 	return disturbed
 }
 
-// events lists the faults that were applied and began before a time.
+// events returns the applied faults that began before the given time.
 func (rs *recoveries) events(before int64) (list []report.Event) {
 	for _, r := range rs.faults {
 		if r.event.TNs < before {
@@ -202,11 +202,11 @@ func (rs *recoveries) events(before int64) (list []report.Event) {
 	return list
 }
 
-// results lists the recoveries in order of time.
-func (rs *recoveries) results(silences []report.Silence) (list []report.Recovery) {
+// results returns the recoveries in time order.
+func (rs *recoveries) results(stalls []report.Silence) (list []report.Recovery) {
 	others := rs.events(math.MaxInt64)
 	for _, r := range rs.faults {
-		list = append(list, r.result(others, silences))
+		list = append(list, r.result(others, stalls))
 	}
 	slices.SortFunc(list, func(a, b report.Recovery) int { return cmp.Compare(a.BeginNs, b.BeginNs) })
 	return list

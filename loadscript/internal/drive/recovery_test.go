@@ -16,10 +16,10 @@ func second(end int, offered float64, acked int64, p99 int64) report.Second {
 	}
 }
 
-// faulty feeds rows of 1,000/s with a fault from second 40 to second 50; row gives what differs. It returns the recovery and
-// the seconds that count as disturbed.
+// faulty observes the given rows with a fault from second 40 to second 50. It returns the recovery and the disturbed
+// seconds.
 func faulty(seconds int, row func(end int) report.Second) (report.Recovery, []int) {
-	rs := recoveries{faults: map[int]*recoverer{}}
+	rs := recoveries{faults: map[int]*faultTracker{}}
 	var disturbed []int
 	for end := 1; end <= seconds; end++ {
 		fault := report.Event{TNs: 40e9, Kind: "fault", Name: "kill leader", Target: "broker 2"}
@@ -30,12 +30,12 @@ func faulty(seconds int, row func(end int) report.Second) (report.Recovery, []in
 		if end > 40 {
 			faults = map[int]report.Event{7: fault}
 		}
-		if rs.feed(row(end), faults) {
+		if rs.observe(row(end), faults) {
 			disturbed = append(disturbed, end)
 		}
 	}
-	silences := []report.Silence{{BeginNs: 10e9, EndNs: 39e9}, {BeginNs: 41e9, EndNs: 47e9}, {BeginNs: 49e9, EndNs: 52e9}, {BeginNs: 80e9, EndNs: 99e9}}
-	list := rs.results(silences)
+	stalls := []report.Silence{{BeginNs: 10e9, EndNs: 39e9}, {BeginNs: 41e9, EndNs: 47e9}, {BeginNs: 49e9, EndNs: 52e9}, {BeginNs: 80e9, EndNs: 99e9}}
+	list := rs.results(stalls)
 	if len(list) != 1 {
 		return report.Recovery{Detail: "no recovery at all"}, disturbed
 	}
@@ -116,10 +116,10 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-// Without a calm time before it nobody can say when a fault is over; and what could not be applied has no recovery.
-func TestNoBandNoRecovery(t *testing.T) {
+// Without a baseline no recovery can be measured, and a fault that was not applied has none.
+func TestNoBaselineNoRecovery(t *testing.T) {
 	t.Parallel()
-	rs := recoveries{faults: map[int]*recoverer{}}
+	rs := recoveries{faults: map[int]*faultTracker{}}
 	for end := 1; end <= 20; end++ {
 		faults := map[int]report.Event{
 			0: {TNs: 1e9, EndNs: 2e9, Kind: "fault", Name: "early"},
@@ -128,7 +128,7 @@ func TestNoBandNoRecovery(t *testing.T) {
 		if end == 1 {
 			delete(faults, 0)
 		}
-		rs.feed(second(end, 1000, 1000, 10), faults)
+		rs.observe(second(end, 1000, 1000, 10), faults)
 	}
 	list := rs.results(nil)
 	if len(list) != 1 || list[0].Fault != "early" || list[0].RecoveryNs != -1 {
@@ -136,10 +136,10 @@ func TestNoBandNoRecovery(t *testing.T) {
 	}
 }
 
-// A second fault that strikes before the first is over is held against the band of before the first.
-func TestFaultsThatFollowShareTheCalm(t *testing.T) {
+// A fault that begins before recovery from the previous one uses the same baseline.
+func TestConsecutiveFaultsShareBaseline(t *testing.T) {
 	t.Parallel()
-	rs := recoveries{faults: map[int]*recoverer{}}
+	rs := recoveries{faults: map[int]*faultTracker{}}
 	for end := 1; end <= 60; end++ {
 		faults := map[int]report.Event{}
 		row := second(end, 1000, 1000, 10)
@@ -152,7 +152,7 @@ func TestFaultsThatFollowShareTheCalm(t *testing.T) {
 		if end > 30 && end <= 45 {
 			row = second(end, 1000, 300, 900)
 		}
-		rs.feed(row, faults)
+		rs.observe(row, faults)
 	}
 	list := rs.results(nil)
 	if len(list) != 2 || list[0].Next != "second" || list[1].RecoveryNs != 5e9 || list[0].Detail != list[1].Detail {
@@ -160,14 +160,14 @@ func TestFaultsThatFollowShareTheCalm(t *testing.T) {
 	}
 }
 
-// What happens after the next fault began is not the doing of the one before, neither the silence nor the time until all is well.
+// Stalls and recovery time after the next fault begins are not attributed to the previous one.
 func TestNextFaultEndsTheWindow(t *testing.T) {
 	t.Parallel()
-	rs := recoveries{faults: map[int]*recoverer{}}
+	rs := recoveries{faults: map[int]*faultTracker{}}
 	list := []report.Event{
 		{TNs: 30e9, EndNs: 31e9, Kind: "fault", Name: "pause"},
 		{TNs: 33e9, EndNs: 35e9, Kind: "fault", Name: "kill"},
-		{TNs: 60e9, EndNs: 70e9, Kind: "fault", Name: "latency"}, // and within it, and beyond it:
+		{TNs: 60e9, EndNs: 70e9, Kind: "fault", Name: "latency"}, // overlaps the next fault
 		{TNs: 65e9, EndNs: 75e9, Kind: "fault", Name: "restart"},
 	}
 	var disturbed []int
@@ -185,7 +185,7 @@ func TestNextFaultEndsTheWindow(t *testing.T) {
 				known[i] = e
 			}
 		}
-		if rs.feed(row, known) {
+		if rs.observe(row, known) {
 			disturbed = append(disturbed, end)
 		}
 	}
@@ -209,7 +209,7 @@ func TestNextFaultEndsTheWindow(t *testing.T) {
 	}
 }
 
-// A threshold on recoveries that were cut short says that it knows a lower bound.
+// A threshold reports that a recovery cut short by the next fault is a lower bound.
 func TestThresholdOnRecoveryCutShort(t *testing.T) {
 	t.Parallel()
 	r := &report.Scenario{Recoveries: []report.Recovery{{Fault: "a", EndNs: 10e9, RecoveryNs: -1, Next: "b", NextNs: 14e9}, {Fault: "b", EndNs: 16e9, RecoveryNs: 1e9}}}

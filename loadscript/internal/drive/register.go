@@ -17,81 +17,77 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// register tells the runs on a cluster of each other, so that none deletes a topic that another still uses, or joins its groups, and so
-// that what a killed run left is known to be a run's. It needs no service beside the cluster, and no clocks that agree: each run has a
-// consumer group that nobody joins, whose committed offsets are the entries.
-//
-//	group loadscript-run-9f3a4c0b…    topic orders    partition 0    offset: beats so far    metadata: the entry, as JSON
-//
-// A run is there as long as its beats go on, or, on this machine, as long as its process is. Who is done with a topic marks the entry as
-// left before it looks who else has one: of two that end together, at least one sees that it is the last.
-type register struct {
-	admin *kadm.Client
-	group string // of this run
-	where string // this process: see here
-	stop  context.CancelFunc
-	ended chan struct{} // closed when the beats have ended
+// Registry is one run's handle on the registry. Its methods must be called from one goroutine at a time; the heartbeat
+// runs concurrently with them.
+type Registry struct {
+	admin   *kadm.Client
+	Group   string // this run's group
+	Process string // identifies this process: see processID
+	stop    context.CancelFunc
+	ended   chan struct{} // closed when the heartbeat has stopped
 
-	turn  chan struct{} // held by who commits; a mutex would keep a test's clock from moving
-	beats int64         // held with turn
-	heard map[string]heard
+	commitLock chan struct{} // serializes commits; a mutex would block a synctest clock
+	beats      int64         // guarded by commitLock
+	heartbeats map[string]heartbeat
 
 	mu   sync.Mutex
-	mine map[string]entry // guarded by mu: by topic
+	mine map[string]Entry // guarded by mu; by topic
 }
 
-// entry is what a run says of a topic that it uses.
-type entry struct {
-	Made   bool     `json:"made,omitempty"`   // a run created it, and the last that uses it deletes it
-	Left   bool     `json:"left,omitempty"`   // the run is done with it
-	Groups []string `json:"groups,omitempty"` // as which the run reads it
-	Where  string   `json:"where,omitempty"`  // the run's process
-	Step   int      `json:"step,omitempty"`   // of a segment: how far it is
-	Start  int64    `json:"start,omitempty"`  // … and when its load begins, in nanoseconds since 1970
+// Entry is what a run publishes about a topic that it uses. Runs of other releases read this JSON.
+type Entry struct {
+	Created  bool     `json:"made,omitempty"`   // a run created the topic, so its last user deletes it
+	Released bool     `json:"left,omitempty"`   // the run is done with the topic
+	Groups   []string `json:"groups,omitempty"` // the groups with which the run reads it
+	Process  string   `json:"where,omitempty"`  // identifies the run's process
+	Step     int      `json:"step,omitempty"`   // the barrier step that a segment has reached
+	Start    int64    `json:"start,omitempty"`  // when the segment's load starts, in Unix nanoseconds
 }
 
-// guest is another run, as the register has it.
-type guest struct {
-	group  string
+// Peer is another run, as the registry lists it.
+type Peer struct {
+	Group  string
 	beats  int64
-	topics map[string]entry
+	Topics map[string]Entry
 }
 
-// heard is the last that was heard of another run.
-type heard struct {
-	beats int64
-	at    time.Time // when it was first heard
-	moved bool      // it has beaten since this run began
+// heartbeat is the last observed heartbeat of another run.
+type heartbeat struct {
+	beats    int64
+	at       time.Time // when this count was first observed
+	advanced bool      // the count has changed since this run first saw it
 }
 
 const (
-	registerPrefix = "loadscript-run-"
-	beatEvery      = 3 * time.Second
-	silent         = 10 * time.Second // without a beat for so long a run counts as gone
-	maxEntry       = 4000             // bytes; Kafka's offset.metadata.max.bytes is 4096
+	groupPrefix       = "loadscript-run-"
+	heartbeatInterval = 3 * time.Second
+	SessionTimeout    = 10 * time.Second // a run without a heartbeat for this long is dead
+	maxEntry          = 4000             // bytes; Kafka's offset.metadata.max.bytes is 4096
 )
 
-func newRegister(admin *kadm.Client, runID uint64) *register {
-	return &register{admin: admin, group: fmt.Sprintf("%s%016x", registerPrefix, runID), where: here(), turn: make(chan struct{}, 1),
-		heard: map[string]heard{}, mine: map[string]entry{}}
+func NewRegistry(admin *kadm.Client, runID uint64) *Registry {
+	return &Registry{admin: admin, Group: fmt.Sprintf("%s%016x", groupPrefix, runID), Process: processID(), commitLock: make(chan struct{}, 1),
+		heartbeats: map[string]heartbeat{}, mine: map[string]Entry{}}
 }
 
-// here names this process so that any other on this machine can tell whether it is still there; "" if that cannot be said.
-func here() string {
+// processID returns a string by which other processes on this machine can tell whether this one is alive, or "" if
+// there is none.
+func processID() string {
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	space, err2 := os.Readlink("/proc/self/ns/pid") // the same number is another process in another container
+	space, err2 := os.Readlink("/proc/self/ns/pid") // PIDs are unique only within a namespace
 	if err != nil || err2 != nil {
 		return ""
 	}
-	began, ok := processBegan(os.Getpid())
+	began, ok := processStartTime(os.Getpid())
 	if !ok {
 		return ""
 	}
 	return fmt.Sprintf("%s %s %d %d", strings.TrimSpace(string(boot)), space, os.Getpid(), began)
 }
 
-// processBegan is when a process started, in ticks since the machine did; false if there is none, or only what is left of one.
-func processBegan(pid int) (uint64, bool) {
+// processStartTime returns when a process started, in ticks since boot. It returns false for a missing or zombie
+// process.
+func processStartTime(pid int) (uint64, bool) {
 	proc, err := procfs.NewProc(pid)
 	if err != nil {
 		return 0, false
@@ -103,50 +99,51 @@ func processBegan(pid int) (uint64, bool) {
 	return stat.Starttime, true
 }
 
-// gone says whether the process that here named has ended; known is false if it is one of another machine.
-func gone(where, self string) (gone, known bool) {
+// processExited reports whether the process with the given ID has exited. known is false if it ran on another machine
+// or in another PID namespace.
+func processExited(id, self string) (gone, known bool) {
 	var boot, space, myBoot, mySpace string
 	var pid, myPID int
 	var began, myBegan uint64
-	if n, _ := fmt.Sscan(where, &boot, &space, &pid, &began); n < 4 {
+	if n, _ := fmt.Sscan(id, &boot, &space, &pid, &began); n < 4 {
 		return false, false
 	}
 	if n, _ := fmt.Sscan(self, &myBoot, &mySpace, &myPID, &myBegan); n < 4 || boot != myBoot || space != mySpace {
 		return false, false
 	}
-	now, there := processBegan(pid)
-	return !there || now != began, true
+	now, ok := processStartTime(pid)
+	return !ok || now != began, true
 }
 
-// sign changes this run's entries and writes them down.
-func (r *register) sign(ctx context.Context, change func(mine map[string]entry)) error {
+// Update changes this run's entries and commits them.
+func (r *Registry) Update(ctx context.Context, change func(mine map[string]Entry)) error {
 	r.mu.Lock()
 	change(r.mine)
 	r.mu.Unlock()
 	return r.commit(ctx)
 }
 
-// beat begins to write the entries down again and again, until close.
-func (r *register) beat(ctx context.Context) {
+// StartHeartbeat commits the entries periodically until Close.
+func (r *Registry) StartHeartbeat(ctx context.Context) {
 	ctx, r.stop = context.WithCancel(context.WithoutCancel(ctx))
 	r.ended = make(chan struct{})
 	go func() {
 		defer close(r.ended)
-		for pace.Sleep(ctx, beatEvery) == nil {
-			limited, cancel := context.WithTimeout(ctx, beatEvery)
-			_ = r.commit(limited) // the next beat tries again
+		for pace.Sleep(ctx, heartbeatInterval) == nil {
+			limited, cancel := context.WithTimeout(ctx, heartbeatInterval)
+			_ = r.commit(limited) // the next heartbeat retries
 			cancel()
 		}
 	}()
 }
 
-func (r *register) commit(ctx context.Context) error {
+func (r *Registry) commit(ctx context.Context) error {
 	select {
-	case r.turn <- struct{}{}:
+	case r.commitLock <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-r.turn }()
+	defer func() { <-r.commitLock }()
 	r.mu.Lock()
 	mine := maps.Clone(r.mine)
 	r.mu.Unlock()
@@ -156,9 +153,9 @@ func (r *register) commit(ctx context.Context) error {
 	r.beats++
 	offsets := kadm.Offsets{}
 	for topic, e := range mine {
-		e.Where = r.where
+		e.Process = r.Process
 		text, err := json.Marshal(e)
-		for err == nil && len(text) > maxEntry { // names that do not fit are guarded by their members alone
+		for err == nil && len(text) > maxEntry { // groups that do not fit are protected only by having members
 			e.Groups = e.Groups[:len(e.Groups)/2]
 			text, err = json.Marshal(e)
 		}
@@ -167,71 +164,72 @@ func (r *register) commit(ctx context.Context) error {
 		}
 		offsets.Add(kadm.Offset{Topic: topic, Partition: 0, At: r.beats, LeaderEpoch: -1, Metadata: string(text)})
 	}
-	committed, err := r.admin.CommitOffsets(ctx, r.group, offsets)
+	committed, err := r.admin.CommitOffsets(ctx, r.Group, offsets)
 	if err != nil {
 		return err
 	}
 	return committed.Error()
 }
 
-// others lists the other runs that have signed.
-func (r *register) others(ctx context.Context) ([]guest, error) {
+// Others lists the other registered runs.
+func (r *Registry) Others(ctx context.Context) ([]Peer, error) {
 	listed, err := r.admin.ListGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var groups []string
 	for _, group := range listed.Groups() {
-		if strings.HasPrefix(group, registerPrefix) && group != r.group {
+		if strings.HasPrefix(group, groupPrefix) && group != r.Group {
 			groups = append(groups, group)
 		}
 	}
 	if len(groups) == 0 {
 		return nil, nil
 	}
-	var list []guest
+	var list []Peer
 	for group, fetched := range r.admin.FetchManyOffsets(ctx, groups...) {
-		if absent(fetched.Err) { // that run has left since they were listed
+		if IsGroupNotFound(fetched.Err) { // the run left after it was listed
 			continue
 		}
 		if fetched.Err != nil {
 			return nil, fetched.Err
 		}
-		g := guest{group: group, topics: map[string]entry{}}
+		g := Peer{Group: group, Topics: map[string]Entry{}}
 		fetched.Fetched.Each(func(o kadm.OffsetResponse) {
-			var e entry
+			var e Entry
 			if o.Err == nil && json.Unmarshal([]byte(o.Metadata), &e) == nil {
-				g.topics[o.Topic] = e
+				g.Topics[o.Topic] = e
 				g.beats = max(g.beats, o.At)
 			}
 		})
-		was, known := r.heard[group]
+		was, known := r.heartbeats[group]
 		if !known || was.beats != g.beats {
-			r.heard[group] = heard{beats: g.beats, at: time.Now(), moved: known}
+			r.heartbeats[group] = heartbeat{beats: g.beats, at: time.Now(), advanced: known}
 		}
 		list = append(list, g)
 	}
 	return list, nil
 }
 
-// presence says whether a run is done with a topic that it has signed for, or gone altogether; sure is false as long as only time can tell.
-func (r *register) presence(g guest, topic string) (present, sure bool) {
-	e := g.topics[topic]
-	if e.Left {
+// Presence reports whether another run still uses a topic that it registered. sure is false until a heartbeat or
+// SessionTimeout decides.
+func (r *Registry) Presence(g Peer, topic string) (present, sure bool) {
+	e := g.Topics[topic]
+	if e.Released {
 		return false, true
 	}
-	if gone, known := gone(e.Where, r.where); known {
+	if gone, known := processExited(e.Process, r.Process); known {
 		return !gone, true
 	}
-	last := r.heard[g.group]
-	if time.Since(last.at) >= silent {
+	last := r.heartbeats[g.Group]
+	if time.Since(last.at) >= SessionTimeout {
 		return false, true
 	}
-	return true, last.moved
+	return true, last.advanced
 }
 
-// close ends what beat began, and removes this run from the register unless entries are to stay for those who come after.
-func (r *register) close(ctx context.Context) error {
+// Close stops the heartbeat. It removes this run from the registry, unless entries remain for later runs to clean up.
+func (r *Registry) Close(ctx context.Context) error {
 	if r.stop == nil {
 		return nil
 	}
@@ -244,13 +242,13 @@ func (r *register) close(ctx context.Context) error {
 	if stay || r.beats == 0 {
 		return nil
 	}
-	return r.strike(ctx, r.group)
+	return r.Remove(ctx, r.Group)
 }
 
-// strike removes a run from the register.
-func (r *register) strike(ctx context.Context, group string) error {
+// Remove deletes a run's group from the registry.
+func (r *Registry) Remove(ctx context.Context, group string) error {
 	deleted, err := r.admin.DeleteGroup(ctx, group)
-	if err = cmp.Or(err, deleted.Err); err != nil && !absent(err) {
+	if err = cmp.Or(err, deleted.Err); err != nil && !IsGroupNotFound(err) {
 		return err
 	}
 	return nil

@@ -17,60 +17,60 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// A topic may be deleted and made anew under a running load. Kafka's own clients go on with the new one. franz-go refuses it until it
-// is told to forget the old one, so that is done here. Offsets begin again at 0 then: to the ledger each later life of the topic is a
-// stretch of offsets of its own (ledger.Life).
+// A topic may be deleted and re-created during a run. Kafka's own clients continue with the new topic. franz-go refuses
+// it until the old one is purged, which this file does. Offsets restart at 0, so the ledger gives each incarnation of
+// the topic its own offset range (ledger.IncarnationStride).
 
-// remadeWait is how long a client waits before it looks a topic up again that was not there, or was another one.
-const remadeWait = 100 * time.Millisecond
+// recreateBackoff is how long a client waits before it looks up a deleted or re-created topic again.
+const recreateBackoff = 100 * time.Millisecond
 
-// anew says whether an error of a client means that the topic is not the one that it knows.
-func anew(err error) bool {
-	// The second has no value in franz-go: what was buffered at the moment of forgetting.
+// isRecreated reports whether a client error means that the topic was re-created.
+func isRecreated(err error) bool {
+	// franz-go exports no value for the error of records that were buffered during the purge.
 	return errors.Is(err, kerr.UnknownTopicID) || err != nil && strings.Contains(err.Error(), "topic purged while buffered")
 }
 
-// lives counts how often the field's topic was made anew, as far as any client has noticed.
-func (f *field) noteLife(life int64) {
+// raiseBase records the offset base of the newest incarnation that any client has seen.
+func (f *topicState) raiseBase(base int64) {
 	for {
-		have := f.life.Load()
-		if life <= have || f.life.CompareAndSwap(have, life) {
+		have := f.base.Load()
+		if base <= have || f.base.CompareAndSwap(have, base) {
 			return
 		}
 	}
 }
 
-// renewal keeps a producer's records while the client is made to forget the topic, and sends them to the new one in their order.
-type renewal struct {
-	active atomic.Bool // records are to be kept, not sent
-	life   atomic.Int64
+// resendQueue holds a producer's records while its client purges a re-created topic, and then resends them in order.
+type resendQueue struct {
+	active atomic.Bool // new records must be queued
+	base   atomic.Int64
 	run    sync.WaitGroup
 
 	mu      sync.Mutex
-	waiting []*item // guarded by mu
+	waiting []*record // guarded by mu
 }
 
-// keep takes a record that is to go to the new topic; false: there is nothing to wait for, it can be sent. begin says that the record
-// itself showed that the topic is another one.
-func (r *renewal) keep(it *item, begin bool) bool {
+// hold queues a record for the new topic. It returns false if no purge is in progress and the caller should send the
+// record. begin means that this record's error revealed the re-creation.
+func (r *resendQueue) hold(rec *record, begin bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !begin && !r.active.Load() {
 		return false
 	}
-	r.waiting = append(r.waiting, it)
+	r.waiting = append(r.waiting, rec)
 	if !r.active.Swap(true) {
-		r.run.Go(func() { it.from.renew(it.shard.field) })
+		r.run.Go(func() { rec.from.switchTopic(rec.shard.topic) })
 	}
 	return true
 }
 
-// renew makes the client forget the topic and sends what was kept, until nothing is.
-func (p *producer) renew(f *field) {
-	r := &p.renewal
-	r.life.Add(ledger.Life)
-	f.noteLife(r.life.Load())
-	_ = pace.Sleep(p.client.Context(), remadeWait)
+// switchTopic purges the old topic from the client and resends queued records until none is left.
+func (p *producer) switchTopic(f *topicState) {
+	r := &p.resend
+	r.base.Add(ledger.Life)
+	f.raiseBase(r.base.Load())
+	_ = pace.Sleep(p.client.Context(), recreateBackoff)
 	p.client.PurgeTopicsFromProducing(f.plan.Name)
 	for {
 		r.mu.Lock()
@@ -82,37 +82,37 @@ func (p *producer) renew(f *field) {
 			return
 		}
 		r.mu.Unlock()
-		slices.SortStableFunc(list, func(a, b *item) int {
-			return cmp.Or(cmp.Compare(a.record.Partition, b.record.Partition), cmp.Compare(a.seq, b.seq))
+		slices.SortStableFunc(list, func(a, b *record) int {
+			return cmp.Or(cmp.Compare(a.kafka.Partition, b.kafka.Partition), cmp.Compare(a.seq, b.seq))
 		})
-		for _, it := range list {
-			it.life = r.life.Load()
-			p.client.TryProduce(context.Background(), &it.record, it.done)
+		for _, rec := range list {
+			rec.base = r.base.Load()
+			p.client.TryProduce(context.Background(), &rec.kafka, rec.done)
 		}
 	}
 }
 
-// renew lets a member go on with the topic that has its old one's name. Between polls, with nothing left of the last one.
-func (m *member) renew(ctx context.Context) {
+// switchTopic moves a member to the re-created topic. The member calls it between polls.
+func (m *member) switchTopic(ctx context.Context) {
 	f := m.flow
 	m.mu.Lock()
-	clear(m.done) // of a topic that is gone
+	clear(m.done) // these offsets belong to the deleted topic
 	m.mu.Unlock()
 	m.client.AllowRebalance()
-	if pace.Sleep(ctx, remadeWait) != nil {
+	if pace.Sleep(ctx, recreateBackoff) != nil {
 		return
 	}
-	m.life += ledger.Life
-	f.field.noteLife(m.life)
-	topic := f.field.plan.Name
+	m.base += ledger.Life
+	f.topic.raiseBase(m.base)
+	topic := f.topic.plan.Name
 	m.client.PurgeTopicsFromConsuming(topic)
 	if f.plan.Group != "" {
 		m.client.AddConsumeTopics(topic)
 		return
 	}
 	partitions := map[int32]kgo.Offset{}
-	for p := range f.field.partitions {
-		partitions[p] = kgo.NewOffset().AtStart() // all of it is new
+	for p := range f.topic.partitions {
+		partitions[p] = kgo.NewOffset().AtStart() // every record in the new topic is unread
 	}
 	m.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: partitions})
 }

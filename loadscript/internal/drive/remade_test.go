@@ -11,9 +11,9 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A topic that is deleted and made anew under the load costs what it held, and nothing more: producers and consumers go on with the
-// new one, as Kafka's do, and what they find there is no riddle to the verdict.
-func TestTopicMadeAnewUnderTheLoad(t *testing.T) {
+// Re-creating a topic during a run loses only its earlier records. Producers and consumers continue with the new topic,
+// and the verdict reports no other violation.
+func TestTopicRecreatedUnderLoad(t *testing.T) {
 	t.Parallel()
 	for name, reader := range map[string]func(*plan.Scenario){
 		"group": withGroup(2),
@@ -24,25 +24,25 @@ func TestTopicMadeAnewUnderTheLoad(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, mock.Options{}, func(t *testing.T, c *mock.Broker, opts Options) {
-				madeAnew(t, c.Cluster, opts, load(reader, newProtocol, lasting(4*time.Second)))
+				recreateTopic(t, c.Cluster, opts, load(reader, newProtocol, lasting(4*time.Second)))
 			})
 		})
 	}
 	t.Run("group of the old protocol", func(t *testing.T) {
 		t.Parallel()
 		c := loopback(t)
-		madeAnew(t, c.Cluster, options(c, Options{Note: t.Logf}), load(withGroup(2), lasting(12*time.Second)))
+		recreateTopic(t, c.Cluster, options(c, Options{Note: t.Logf}), load(withGroup(2), lasting(12*time.Second)))
 	})
 }
 
-// lasting makes the load that long.
+// lasting sets the duration of the load.
 func lasting(d time.Duration) func(*plan.Scenario) {
 	return func(sc *plan.Scenario) {
 		sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: d, From: 500, To: 500}}
 	}
 }
 
-func madeAnew(t *testing.T, c *kfake.Cluster, opts Options, p *plan.Plan) {
+func recreateTopic(t *testing.T, c *kfake.Cluster, opts Options, p *plan.Plan) {
 	p.Scenarios[0].Drain = 20 * time.Second
 	res := runDuring(t, opts, p, 1500*time.Millisecond, func() {
 		if err := c.DeleteTopic("orders"); err != nil {
@@ -61,9 +61,9 @@ func madeAnew(t *testing.T, c *kfake.Cluster, opts Options, p *plan.Plan) {
 		t.Errorf("%+v: want nothing but losses", v)
 	}
 	if !sc.Drain.Converged && v.Lost == 0 {
-		t.Errorf("drain %+v: want it to converge, or the lost records to be said", sc.Drain)
+		t.Errorf("drain %+v: want convergence or reported losses", sc.Drain)
 	}
-	if !strings.Contains(strings.Join(sc.Notes, "\n"), "made anew") {
+	if !strings.Contains(strings.Join(sc.Notes, "\n"), "re-created") {
 		t.Errorf("notes %q do not say what happened", sc.Notes)
 	}
 	if len(sc.Config.Consume) == 0 && res.Verdict.ExitCode != int(plan.ExitInvariant) {
@@ -71,7 +71,7 @@ func madeAnew(t *testing.T, c *kfake.Cluster, opts Options, p *plan.Plan) {
 	}
 }
 
-// Of a topic that is deleted for good nothing is left: its records are lost, and the cluster can be reached all the same.
+// The records of a deleted topic are reported as lost, not as an unreachable cluster.
 func TestTopicDeletedUnderTheLoad(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, topicDeleted)
@@ -88,7 +88,7 @@ func topicDeleted(t *testing.T, c *mock.Broker, opts Options) {
 	if v := sc.Ledger[0]; v.Lost != v.Acked || v.Gone != v.Acked || v.Acked == 0 {
 		t.Errorf("%d acknowledged, %d lost, %d of them gone; want all", v.Acked, v.Lost, v.Gone)
 	}
-	if !noted(res, "was deleted under the load") {
+	if !noted(res, "was deleted during the run") {
 		t.Errorf("notes %q do not say what happened", sc.Notes)
 	}
 }

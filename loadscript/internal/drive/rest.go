@@ -6,11 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// restFor is how long a partition that could not be read is left alone. It adds to what consumers wait after a fault, so it is short.
-const restFor = 20 * time.Millisecond
+// FetchBackoff is how long a partition is paused after a fetch error. It is short because it adds to the measured
+// recovery time.
+const FetchBackoff = 20 * time.Millisecond
 
-// rest lets a client leave alone for a while what it could not read. It hands out all errors, and asks again at once after those.
-func rest(client *kgo.Client, fetches kgo.Fetches) {
+// BackOff pauses the partitions that returned errors. A client that keeps retriable fetch errors would otherwise retry
+// them at once.
+func BackOff(client *kgo.Client, fetches kgo.Fetches) {
 	failed := map[string][]int32{}
 	fetches.EachError(func(topic string, p int32, _ error) {
 		if topic != "" && p >= 0 {
@@ -21,5 +23,5 @@ func rest(client *kgo.Client, fetches kgo.Fetches) {
 		return
 	}
 	client.PauseFetchPartitions(failed)
-	time.AfterFunc(restFor, func() { client.ResumeFetchPartitions(failed) })
+	time.AfterFunc(FetchBackoff, func() { client.ResumeFetchPartitions(failed) })
 }

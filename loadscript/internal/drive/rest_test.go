@@ -14,18 +14,18 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Whoever reads a partition that its broker refuses to read asks again, but not without a pause: that would be load that nobody has asked for.
-func TestReadersRestWhereNothingCanBeRead(t *testing.T) {
+// Consumers back off from a partition that returns errors, because immediate retries would add unplanned load.
+func TestConsumersBackOffAfterErrors(t *testing.T) {
 	t.Parallel()
-	virtual(t, mock.Options{}, readersRest)
+	virtual(t, mock.Options{}, consumersBackOff)
 }
 
-func readersRest(t *testing.T, c *mock.Broker, opts Options) {
-	var damaged atomic.Bool
+func consumersBackOff(t *testing.T, c *mock.Broker, opts Options) {
+	var failing atomic.Bool
 	var refused atomic.Int64
 	c.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
-		if !damaged.Load() {
+		if !failing.Load() {
 			return nil, nil, false
 		}
 		req := r.(*kmsg.FetchRequest)
@@ -44,9 +44,9 @@ func readersRest(t *testing.T, c *mock.Broker, opts Options) {
 		return resp, nil, len(resp.Topics) > 0
 	})
 	begun := time.Now()
-	runDuring(t, opts, load(withGroup(1), newProtocol, func(sc *plan.Scenario) { sc.Drain = time.Second }), time.Second, func() { damaged.Store(true) })
+	runDuring(t, opts, load(withGroup(1), newProtocol, func(sc *plan.Scenario) { sc.Drain = time.Second }), time.Second, func() { failing.Store(true) })
 	const partitions, readers = 3, 2
-	most := int64(time.Since(begun)/restFor+1) * partitions * readers
+	most := int64(time.Since(begun)/FetchBackoff+1) * partitions * readers
 	if n := refused.Load(); n == 0 || n > most {
 		t.Errorf("%d partitions refused in %v, want %d at most", n, time.Since(begun).Round(time.Millisecond), most)
 	}
@@ -58,12 +58,12 @@ func TestSamplingBacksOff(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := fake(t, kfake.SeedTopics(1, "orders"))
 		var fetches atomic.Int64
-		most := 10 + 2*int64(sampleLimit/restFor)
+		most := 10 + 2*int64(sampleTimeout/FetchBackoff)
 		c.Fault(kfake.Fault{
 			Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.UnknownTopicID, Count: int(2 * most),
 			When: func(kmsg.Request) bool { return fetches.Add(1) > 0 },
 		})
-		own := wrote(t.Context(), options(c, Options{}), map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(0)}})
+		own := writtenByRuns(t.Context(), options(c, Options{}), map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(0)}})
 		if n := fetches.Load(); own["orders"] || n == 0 || n > most {
 			t.Errorf("%d fetches, want at most %d; written by runs: %t", n, most, own["orders"])
 		}

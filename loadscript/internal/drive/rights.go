@@ -12,26 +12,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errUnreadable is that access rules let a run write to a topic, and not read it.
-var errUnreadable = errors.New("the records could not be verified")
+// ErrUnreadable means that ACLs do not allow the run to read a topic that it must verify.
+var ErrUnreadable = errors.New("the records could not be verified")
 
-// readable makes sure, before anything is sent, that what the topics get can be read back. A cluster that does not say who may do what is believed.
-func readable(ctx context.Context, admin *kadm.Client, names []string) error {
+// checkReadable checks, before anything is sent, that the run may read the topics back. A cluster that does not report
+// authorized operations passes.
+func checkReadable(ctx context.Context, admin *kadm.Client, names []string) error {
 	details, err := admin.ListTopics(kadm.WithAuthorizedOps(ctx), names...)
 	if err != nil {
-		return fmt.Errorf("%w: asking who may read %s: %w", ErrUnreachable, topicsNamed(names), err)
+		return fmt.Errorf("%w: checking read access to %s: %w", ErrUnreachable, topicsNamed(names), err)
 	}
 	for _, name := range names {
 		if may := details[name].AuthorizedOperations; len(may) > 0 && !slices.Contains(may, kmsg.ACLOperationRead) {
-			return fmt.Errorf("%w: access rules do not let this run read topic %s", errUnreadable, name)
+			return fmt.Errorf("%w: ACLs do not let this run read topic %s", ErrUnreadable, name)
 		}
 	}
 	return nil
 }
 
-// denied says whether an error is that access rules do not allow something.
-func denied(err error) bool {
-	for _, e := range []error{errUnreadable, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed} {
+// IsDenied reports whether err is an authorization failure.
+func IsDenied(err error) bool {
+	for _, e := range []error{ErrUnreadable, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed, kerr.ClusterAuthorizationFailed} {
 		if errors.Is(err, e) {
 			return true
 		}
@@ -39,21 +40,21 @@ func denied(err error) bool {
 	return false
 }
 
-// denied is what access rules do not let one of them do: nothing comes of waiting for it.
-func (fs readers) denied() error {
+// denied returns the authorization error of any flow. Waiting does not resolve such an error.
+func (fs consumers) denied() error {
 	for _, f := range fs {
-		f.holdings.mu.Lock()
-		last := f.holdings.lastErr
-		f.holdings.mu.Unlock()
-		if denied(last) {
+		f.assignment.mu.Lock()
+		last := f.assignment.lastErr
+		f.assignment.mu.Unlock()
+		if IsDenied(last) {
 			return fmt.Errorf("%w: %s: %w", ErrUnreachable, f.name(), last)
 		}
 	}
 	return nil
 }
 
-// needed says which rights a run needs.
-func needed(s Security) string {
-	return fmt.Sprintf("a run makes, writes, reads and deletes its topics, and reads as its groups. This allows it for all whose names begin with loadscript-: "+
+// ACLAdvice explains which ACLs a run needs.
+func ACLAdvice(s Security) string {
+	return fmt.Sprintf("a run creates, writes, reads and deletes its topics, and reads as its groups. This ACL allows that for all names that begin with loadscript-: "+
 		"streambus acl create --allow %s --topic loadscript- --group loadscript- --transactional-id loadscript- --prefixed --operation all", cmp.Or(s.User, "USER"))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// TestRights: a run that lacks a right ends before it has sent anything, and says which rights runs need.
-func TestRights(t *testing.T) {
+// A run that lacks a permission ends before it sends anything, and names the ACL that it needs.
+func TestMissingACLs(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		allow := func(kind kmsg.ACLResourceType, operations ...kmsg.ACLOperation) (list []kfake.ACL) {

@@ -6,42 +6,41 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// maxRows bounds the rows that are kept in memory, and stand in the results: an hour of seconds. Of a longer run neighbours
-// are merged into rows of two seconds, then four, and so on, so that memory is flat however long it goes. The sink has seen
-// every second.
-const maxRows = 3600
+// MaxRows limits the rows kept in memory and in the results to an hour of seconds. A longer run merges adjacent rows
+// into rows of two seconds, then four, and so on, which bounds memory. The sink still receives every second.
+const MaxRows = 3600
 
-// rowList is the series as it is kept.
-type rowList struct {
-	rows   []report.Second
-	stride int // seconds in a row; the last row may have fewer
+// TimeSeries holds a scenario's rows, downsampled to at most MaxRows. The zero value is ready to use.
+type TimeSeries struct {
+	Rows   []report.Second
+	stride int // seconds per row; the last row may have fewer
 	filled int // seconds in the last row
 }
 
-func (l *rowList) add(row report.Second) {
+func (l *TimeSeries) Add(row report.Second) {
 	if l.stride == 0 {
 		l.stride = 1
 	}
-	if n := len(l.rows); n > 0 && l.filled < l.stride {
-		l.rows[n-1] = merged(l.rows[n-1], row)
+	if n := len(l.Rows); n > 0 && l.filled < l.stride {
+		l.Rows[n-1] = mergeRows(l.Rows[n-1], row)
 		l.filled++
 		return
 	}
-	if len(l.rows) == maxRows {
-		for i := range maxRows / 2 {
-			l.rows[i] = merged(l.rows[2*i], l.rows[2*i+1])
+	if len(l.Rows) == MaxRows {
+		for i := range MaxRows / 2 {
+			l.Rows[i] = mergeRows(l.Rows[2*i], l.Rows[2*i+1])
 		}
-		clear(l.rows[maxRows/2:])
-		l.rows = l.rows[:maxRows/2]
+		clear(l.Rows[MaxRows/2:])
+		l.Rows = l.Rows[:MaxRows/2]
 		l.stride *= 2
 	}
-	l.rows = append(l.rows, row)
+	l.Rows = append(l.Rows, row)
 	l.filled = 1
 }
 
-// merged is one row for two neighbours, b after a. Counts add up; of latencies, lags and memory the worst is kept, so that no
-// peak is smoothed away (percentiles cannot be averaged); rates of use are means over time.
-func merged(a, b report.Second) report.Second {
+// mergeRows merges row b into the preceding row a. Counts are summed and utilization is averaged over time. Latency,
+// lag and memory keep the maximum, because percentiles cannot be averaged and peaks must stay visible.
+func mergeRows(a, b report.Second) report.Second {
 	m := b
 	m.WidthNs = a.WidthNs + b.WidthNs
 	m.Offered += a.Offered
@@ -56,7 +55,7 @@ func merged(a, b report.Second) report.Second {
 	m.Delay, m.E2E = worse(a.Delay, b.Delay), worse(a.E2E, b.E2E)
 	wa, wb := float64(a.WidthNs), float64(b.WidthNs)
 	mean := func(x, y float64) float64 {
-		if x < 0 || y < 0 || wa+wb == 0 { // not known in one of them
+		if x < 0 || y < 0 || wa+wb == 0 { // unknown in one of the rows
 			return max(x, y)
 		}
 		return (x*wa + y*wb) / (wa + wb)

@@ -13,11 +13,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// However many seconds come, at most maxRows rows are kept, counts add up to what was fed, and no peak is lost.
-func TestRowsAreThinned(t *testing.T) {
+// However long the run, at most MaxRows rows are kept, counts add up, and no peak is lost.
+func TestTimeSeriesIsDownsampled(t *testing.T) {
 	t.Parallel()
-	for _, seconds := range []int{1, 10, maxRows, maxRows + 1, 2*maxRows + 3, 86_400} {
-		var l rowList
+	for _, seconds := range []int{1, 10, MaxRows, MaxRows + 1, 2*MaxRows + 3, 86_400} {
+		var l TimeSeries
 		for end := 1; end <= seconds; end++ {
 			row := second(end, 10, 10, 5)
 			row.GenCPU, row.BrokerCPU, row.Lags = 0.5, -1, map[string]int64{"ledger": 1}
@@ -26,12 +26,12 @@ func TestRowsAreThinned(t *testing.T) {
 				row.Lag, row.Produce.P99Ns, row.Brokers[0].RSS, row.Lags["ledger"] = 900, 77, 500, 900
 				row.Produce.MaxNs = 99
 			}
-			l.add(row)
+			l.Add(row)
 		}
 		var acked, lag, p99, peak, rss, group int64
 		var width, at int64
 		var offered float64
-		for _, r := range l.rows {
+		for _, r := range l.Rows {
 			if r.TNs-r.WidthNs != at {
 				t.Fatalf("%d seconds: a row begins at %d ns, the one before ended at %d ns", seconds, r.TNs-r.WidthNs, at)
 			}
@@ -43,7 +43,7 @@ func TestRowsAreThinned(t *testing.T) {
 				t.Fatalf("%d seconds: %+v: want the means", seconds, r)
 			}
 		}
-		if n := len(l.rows); n > maxRows || seconds <= maxRows && n != seconds {
+		if n := len(l.Rows); n > MaxRows || seconds <= MaxRows && n != seconds {
 			t.Errorf("%d seconds: %d rows", seconds, n)
 		}
 		if acked != int64(seconds)*10 || offered != float64(acked) || width != int64(seconds)*1e9 {
@@ -55,64 +55,64 @@ func TestRowsAreThinned(t *testing.T) {
 	}
 }
 
-func TestSilence(t *testing.T) {
+func TestStallTracker(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
-	show := func(q *silence) string {
+	show := func(q *StallTracker) string {
 		var text []string
-		for _, s := range q.stretches() {
+		for _, s := range q.Stalls() {
 			text = append(text, fmt.Sprintf("%d-%d", s.BeginNs/1e6, s.EndNs/1e6))
 		}
-		return fmt.Sprintf("%s longest %d", strings.Join(text, " "), q.max()/ms)
+		return fmt.Sprintf("%s longest %d", strings.Join(text, " "), q.Longest()/ms)
 	}
 	for name, c := range map[string]struct {
-		then func(q *silence)
+		then func(q *StallTracker)
 		want string
 	}{
-		"everyday": {func(q *silence) {
+		"everyday": {func(q *StallTracker) {
 			for i := time.Duration(1); i < 50; i++ {
-				q.answered(i*10*ms, i*10*ms+15*ms)
+				q.Acked(i*10*ms, i*10*ms+15*ms)
 			}
 		}, " longest 15"},
-		"nothing was sent for a while: no silence": {func(q *silence) {
-			q.answered(10*ms, 12*ms)
-			q.answered(5000*ms, 5003*ms)
+		"idle time is not a stall": {func(q *StallTracker) {
+			q.Acked(10*ms, 12*ms)
+			q.Acked(5000*ms, 5003*ms)
 		}, " longest 3"},
-		"records waited": {func(q *silence) {
-			q.answered(10*ms, 12*ms)
-			q.answered(20*ms, 1500*ms)
-			q.answered(30*ms, 1501*ms)
-			q.answered(2000*ms, 2300*ms)
+		"records waited": {func(q *StallTracker) {
+			q.Acked(10*ms, 12*ms)
+			q.Acked(20*ms, 1500*ms)
+			q.Acked(30*ms, 1501*ms)
+			q.Acked(2000*ms, 2300*ms)
 		}, "20-1500 2000-2300 longest 1480"},
-		"a record that was given up had waited": {func(q *silence) {
-			q.answered(10*ms, 12*ms)
-			q.unanswered(40 * ms)
-			q.unanswered(30 * ms)
-			q.answered(900*ms, 1000*ms)
-			q.answered(1010*ms, 1011*ms)
+		"a record that was given up had waited": {func(q *StallTracker) {
+			q.Acked(10*ms, 12*ms)
+			q.Abandoned(40 * ms)
+			q.Abandoned(30 * ms)
+			q.Acked(900*ms, 1000*ms)
+			q.Acked(1010*ms, 1011*ms)
 		}, "30-1000 longest 970"},
-		"until the end": {func(q *silence) {
-			q.answered(10*ms, 12*ms)
-			q.unanswered(40 * ms)
-			q.close(3000 * ms)
-			q.close(4000 * ms)
+		"until the end": {func(q *StallTracker) {
+			q.Acked(10*ms, 12*ms)
+			q.Abandoned(40 * ms)
+			q.Close(3000 * ms)
+			q.Close(4000 * ms)
 		}, "40-3000 longest 2960"},
 	} {
-		var q silence
+		var q StallTracker
 		c.then(&q)
 		if got := show(&q); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
-	// A partition that flickers for a day keeps its longest silences, in order of time.
-	var q silence
+	// A partition that stalls repeatedly keeps its longest stalls, in time order.
+	var q StallTracker
 	at := time.Duration(0)
 	for i := range time.Duration(10_000) {
 		gap := 100*ms + i%1000*ms
-		q.answered(at, at+gap)
+		q.Acked(at, at+gap)
 		at += gap
 	}
-	list := q.stretches()
+	list := q.Stalls()
 	long := 0
 	for i, s := range list {
 		if i > 0 && s.BeginNs < list[i-1].EndNs {
@@ -122,34 +122,34 @@ func TestSilence(t *testing.T) {
 			long++
 		}
 	}
-	if len(list) > 2*maxSilences || long < 60 || q.max() != 1099*ms {
-		t.Errorf("%d kept, %d of them among the longest hundred, the longest %v", len(list), long, q.max())
+	if len(list) > 2*maxStalls || long < 60 || q.Longest() != 1099*ms {
+		t.Errorf("%d kept, %d of them among the longest hundred, the longest %v", len(list), long, q.Longest())
 	}
 }
 
-// The rate holds over any stretch, what is late is made up for, and what was not used is gone.
+// The limiter keeps its rate, makes up for short delays, and does not save up idle time.
 func TestLimiter(t *testing.T) {
 	t.Parallel()
 	l := limiter{every: float64(time.Second) / 1000}
 	now, taken := time.Duration(0), 0
 	for now < 10*time.Second {
-		if wait := l.take(now); wait > 0 {
+		if wait := l.reserve(now); wait > 0 {
 			now += wait
 		}
 		taken++
 		if taken%100 == 0 {
-			now += 7 * time.Millisecond // the reader was held up
+			now += 7 * time.Millisecond // the consumer was delayed
 		}
 	}
-	if taken < 9_990 || taken > 10_010+int(limiterCredit/time.Millisecond) {
+	if taken < 9_990 || taken > 10_010+int(limiterBurst/time.Millisecond) {
 		t.Errorf("%d records in 10 s, want 10,000", taken)
 	}
 	now += time.Hour
 	burst := 0
-	for l.take(now) <= 0 {
+	for l.reserve(now) <= 0 {
 		burst++
 	}
-	if want := int(limiterCredit / time.Millisecond); burst < want || burst > want+2 {
+	if want := int(limiterBurst / time.Millisecond); burst < want || burst > want+2 {
 		t.Errorf("%d records at once after an idle hour, want %d", burst, want)
 	}
 }
@@ -172,11 +172,11 @@ func TestBrokersByMetrics(t *testing.T) {
 	}))
 	defer srv.Close()
 	const gone = "127.0.0.1:1"
-	b := newBrokers(Options{BrokerHTTP: map[int32]string{3: strings.TrimPrefix(srv.URL, "http://"), 9: gone}, BrokerPIDs: func() map[int32]int {
+	b := newBrokerSampler(Options{BrokerHTTP: map[int32]string{3: strings.TrimPrefix(srv.URL, "http://"), 9: gone}, BrokerPIDs: func() map[int32]int {
 		return map[int32]int{1: os.Getppid(), 2: 1 << 30}
 	}})
 	defer b.close()
-	b.http.Timeout = time.Minute // a busy machine is no silent broker
+	b.http.Timeout = time.Minute // so that a busy machine does not cause a timeout
 	b.sample()
 	b.scrape(t.Context())
 	rows := b.sample()
@@ -193,11 +193,11 @@ func TestBrokersByMetrics(t *testing.T) {
 	}
 	for _, r := range []report.Broker{rows[1], rows[3]} {
 		if r.CPU != -1 || r.RSS != -1 || r.NetIn != -1 || r.Goroutines != -1 {
-			t.Errorf("a broker that nobody can see: %+v", r)
+			t.Errorf("an unobservable broker: %+v", r)
 		}
 	}
-	if busy(rows) != -1 || busy(rows[2:3]) != 0 || busy(nil) != -1 {
-		t.Errorf("busy: %v, %v, %v", busy(rows), busy(rows[2:3]), busy(nil))
+	if totalCPU(rows) != -1 || totalCPU(rows[2:3]) != 0 || totalCPU(nil) != -1 {
+		t.Errorf("busy: %v, %v, %v", totalCPU(rows), totalCPU(rows[2:3]), totalCPU(nil))
 	}
 	silent.Store(true)
 	b.scrape(t.Context())

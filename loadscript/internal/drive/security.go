@@ -21,19 +21,19 @@ import (
 	"github.com/streambus/streambus/wire/scram"
 )
 
-// Security is how clients come in. The zero value is plain TCP without a login.
+// Security configures TLS and SASL. The zero value is plaintext without authentication.
 type Security struct {
-	TLS       *tls.Config // nil: no TLS
-	Mechanism string      // one of Mechanisms; empty: no login
+	TLS       *tls.Config // nil for plaintext
+	Mechanism string      // one of Mechanisms; empty for no authentication
 	User      string
 	Password  string
-	TokenFile string // in place of both, for OAuthBearer
+	TokenFile string // replaces User and Password for OAuthBearer
 }
 
-// OAuthBearer is the login by a token of an identity provider.
+// OAuthBearer is the SASL mechanism that authenticates with a token from an identity provider.
 const OAuthBearer = "OAUTHBEARER"
 
-// Mechanisms are the ways to log in, by their names in Kafka.
+// Mechanisms lists the supported SASL mechanisms.
 var Mechanisms = []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", OAuthBearer}
 
 func (s Security) opts() (list []kgo.Opt) {
@@ -53,8 +53,8 @@ func (s Security) opts() (list []kgo.Opt) {
 	return list
 }
 
-// refusal says in words what kept the cluster from being used within the limit, and what would help. It wraps ErrUnreachable
-// and err.
+// Explain turns a connection error into one that names the likely cause and a remedy. limit is the timeout that
+// applied. The result wraps ErrUnreachable and err.
 func refusal(opts Options, limit time.Duration, err error) error {
 	s, hint := opts.Security, ""
 	var record tls.RecordHeaderError
@@ -64,33 +64,33 @@ func refusal(opts Options, limit time.Duration, err error) error {
 	var early *kgo.ErrFirstReadEOF
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && s.Mechanism == OAuthBearer:
-		hint = "the login was refused: the token of --sasl-token-file must be one that the cluster takes, and not have ended; a broker's log says what is wrong with it"
+		hint = "authentication failed: the token in --sasl-token-file must be valid for this cluster and not expired; the broker's log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
-		hint = fmt.Sprintf("the login of %q was refused: --sasl-user and --sasl-password-file must be those of a user that the cluster knows for %s", s.User, s.Mechanism)
+		hint = fmt.Sprintf("authentication of %q failed: --sasl-user and --sasl-password-file must match a %s user of the cluster", s.User, s.Mechanism)
 	case errors.As(err, &early):
-		hint = "the connection was closed at once, as is done to who comes without TLS or a login where they are wanted, or with them where not (--tls, --sasl-mechanism)"
+		hint = "the broker closed the connection at once, which usually means a TLS or SASL mismatch: check --tls and --sasl-mechanism"
 	case s.Mechanism != "" && errors.Is(err, io.EOF):
-		hint = fmt.Sprintf("the connection was closed during the login of %q: look at --sasl-user, --sasl-password-file and --sasl-mechanism", s.User)
+		hint = fmt.Sprintf("the broker closed the connection during authentication of %q: check --sasl-user, --sasl-password-file and --sasl-mechanism", s.User)
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		hint = fmt.Sprintf("the brokers do not take %s: choose another --sasl-mechanism", s.Mechanism)
+		hint = fmt.Sprintf("the brokers do not support %s: choose another --sasl-mechanism", s.Mechanism)
 	case errors.As(err, &authority):
-		hint = "nobody vouches for the brokers' certificate: name the file with its authority by --tls-ca"
+		hint = "the brokers' certificate is signed by an unknown authority: pass the CA certificate with --tls-ca"
 	case errors.As(err, &host):
-		hint = "the brokers' certificate is for another name: say which by --tls-server-name"
+		hint = "the brokers' certificate is for another host name: pass that name with --tls-server-name"
 	case errors.As(err, &record):
-		hint = "there is no TLS at this address: leave --tls away, or use the port of the listener with TLS"
+		hint = "this listener does not use TLS: omit --tls, or use the port of a TLS listener"
 	case s.TLS != nil && strings.Contains(err.Error(), "tls: "):
-		hint = "the brokers want another kind of TLS: a client certificate, perhaps (--tls-cert, --tls-key)"
-	case strings.Contains(err.Error(), "the beginning of an HTTP response"): // franz-go has words for it, and no error
-		hint = "HTTP is spoken there, as where a broker serves metrics: name the port of one of its listeners, 9092 as a rule"
+		hint = "the TLS handshake failed: the brokers may require a client certificate (--tls-cert, --tls-key)"
+	case strings.Contains(err.Error(), "the beginning of an HTTP response"): // franz-go exports no error value for this
+		hint = "this port serves HTTP, like a broker's metrics endpoint: use the port of a Kafka listener, usually 9092"
 	case errors.As(err, &dns):
-		hint = fmt.Sprintf("nobody knows the name %s: --brokers wants addresses that this machine can resolve", dns.Name)
+		hint = fmt.Sprintf("cannot resolve %s: --brokers needs addresses that this machine can resolve", dns.Name)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		hint = "nobody listens there: is the broker running, and is the port right?"
+		hint = "nothing listens there: is the broker running, and is the port right?"
 	case errors.Is(err, context.DeadlineExceeded) && s.TLS != nil:
-		hint = fmt.Sprintf("no answer within %s: is there a broker at this address, with TLS (--tls)?", plan.FormatDuration(limit))
+		hint = fmt.Sprintf("no response within %s: is there a broker with TLS (--tls) at this address?", plan.FormatDuration(limit))
 	case errors.Is(err, context.DeadlineExceeded):
-		hint = fmt.Sprintf("no answer within %s: is there a broker of the Kafka protocol at this address, and no firewall in between?", plan.FormatDuration(limit))
+		hint = fmt.Sprintf("no response within %s: is there a Kafka broker at this address, and no firewall in between?", plan.FormatDuration(limit))
 	}
 	at := strings.Join(opts.Brokers, ",")
 	if hint == "" {

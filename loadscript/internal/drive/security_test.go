@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/tools/standins"
 )
 
-// certified returns a certificate for 127.0.0.1, and who vouches for it.
+// certified returns a TLS configuration for 127.0.0.1 and a pool that trusts it.
 func certified(t *testing.T) (server *tls.Config, roots *x509.CertPool) {
 	s := httptest.NewTLSServer(nil)
 	defer s.Close()
@@ -27,10 +27,10 @@ func certified(t *testing.T) (server *tls.Config, roots *x509.CertPool) {
 	return &tls.Config{Certificates: s.TLS.Certificates}, roots
 }
 
-// secured runs a small load with the given Security, on a topic of its own: others use the same broker.
+// secured runs a small load with the given Security. It uses its own topic, because tests share the broker.
 func secured(t *testing.T, addrs []string, s Security, prepare time.Duration) *report.Results {
 	topic := "orders" + strings.Map(func(r rune) rune {
-		if (r < '0' || r > '9') && (r < 'A' || r > 'z') { // SCRAM-SHA-256 and -512 run side by side
+		if (r < '0' || r > '9') && (r < 'A' || r > 'z') { // keep digits: SCRAM-SHA-256 and -512 run concurrently
 			return '-'
 		}
 		return r
@@ -42,7 +42,7 @@ func secured(t *testing.T, addrs []string, s Security, prepare time.Duration) *r
 	return Run(t.Context(), p, lenient(Options{Brokers: addrs, Security: s, Prepare: prepare, Note: t.Logf}))
 }
 
-func TestLogin(t *testing.T) {
+func TestAuthentication(t *testing.T) {
 	t.Parallel()
 	conf, roots := certified(t)
 	var opts []kfake.Opt
@@ -51,7 +51,7 @@ func TestLogin(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range Mechanisms {
-		if m == OAuthBearer { // kfake knows users with passwords
+		if m == OAuthBearer { // kfake supports only passwords
 			continue
 		}
 		opts = append(opts, kfake.Superuser(m, "alice", "secret"))
@@ -61,25 +61,25 @@ func TestLogin(t *testing.T) {
 	for name, c := range map[string]struct {
 		broker   fakeBroker
 		security Security
-		refused  string // what the reason says; empty: the run passes
+		refused  string // expected in the reason; empty if the run passes
 	}{
-		"PLAIN":             {closed, Security{encrypted, "PLAIN", "alice", "secret", ""}, ""},
-		"SCRAM-SHA-256":     {closed, Security{encrypted, "SCRAM-SHA-256", "alice", "secret", ""}, ""},
-		"SCRAM-SHA-512":     {closed, Security{encrypted, "SCRAM-SHA-512", "alice", "secret", ""}, ""},
-		"wrong password":    {closed, Security{encrypted, "PLAIN", "alice", "guess", ""}, `the login of "alice"`},
-		"wrong SCRAM":       {closed, Security{encrypted, "SCRAM-SHA-256", "alice", "guess", ""}, `the login of "alice"`},
-		"nobody":            {closed, Security{encrypted, "SCRAM-SHA-512", "bob", "secret", ""}, `the login of "bob"`},
-		"a token":           {closed, Security{TLS: encrypted, Mechanism: OAuthBearer, TokenFile: token}, "do not take OAUTHBEARER"},
-		"no login":          {closed, Security{TLS: encrypted}, "--sasl-mechanism"},
-		"no TLS":            {closed, Security{nil, "PLAIN", "alice", "secret", ""}, "--tls"},
-		"unknown authority": {closed, Security{&tls.Config{RootCAs: x509.NewCertPool()}, "PLAIN", "alice", "secret", ""}, "--tls-ca"},
-		"another name":      {closed, Security{&tls.Config{RootCAs: roots, ServerName: "kafka.invalid"}, "PLAIN", "alice", "secret", ""}, "--tls-server-name"},
-		"TLS for nothing":   {open, Security{TLS: encrypted}, "--tls"},
+		"PLAIN":                       {closed, Security{encrypted, "PLAIN", "alice", "secret", ""}, ""},
+		"SCRAM-SHA-256":               {closed, Security{encrypted, "SCRAM-SHA-256", "alice", "secret", ""}, ""},
+		"SCRAM-SHA-512":               {closed, Security{encrypted, "SCRAM-SHA-512", "alice", "secret", ""}, ""},
+		"wrong password":              {closed, Security{encrypted, "PLAIN", "alice", "guess", ""}, `authentication of "alice"`},
+		"wrong SCRAM":                 {closed, Security{encrypted, "SCRAM-SHA-256", "alice", "guess", ""}, `authentication of "alice"`},
+		"nobody":                      {closed, Security{encrypted, "SCRAM-SHA-512", "bob", "secret", ""}, `authentication of "bob"`},
+		"a token":                     {closed, Security{TLS: encrypted, Mechanism: OAuthBearer, TokenFile: token}, "do not support OAUTHBEARER"},
+		"no SASL":                     {closed, Security{TLS: encrypted}, "--sasl-mechanism"},
+		"no TLS":                      {closed, Security{nil, "PLAIN", "alice", "secret", ""}, "--tls"},
+		"unknown authority":           {closed, Security{&tls.Config{RootCAs: x509.NewCertPool()}, "PLAIN", "alice", "secret", ""}, "--tls-ca"},
+		"another name":                {closed, Security{&tls.Config{RootCAs: roots, ServerName: "kafka.invalid"}, "PLAIN", "alice", "secret", ""}, "--tls-server-name"},
+		"TLS to a plaintext listener": {open, Security{TLS: encrypted}, "--tls"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			prepare := time.Duration(0)
-			if c.broker.Cluster == open.Cluster { // it has no answer, and that takes all of the time
+			if c.broker.Cluster == open.Cluster { // the broker never responds, so the run waits for the whole timeout
 				prepare = 3 * time.Second
 			}
 			res := secured(t, c.broker.ListenAddrs(), c.security, prepare)
@@ -95,8 +95,8 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// What keeps a run from its cluster is said with what to do about it.
-func TestNobodyThere(t *testing.T) {
+// Each connection failure is reported with advice.
+func TestConnectionAdvice(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts, by its backlog, and never answers
 	if err != nil {
@@ -107,11 +107,11 @@ func TestNobodyThere(t *testing.T) {
 		addr, want string
 		prepare    time.Duration
 	}{
-		"nobody listens": {"127.0.0.1:1", "is the broker running", DefaultPrepare},
-		"nobody answers": {silent.Addr().String(), "no answer within 1s", time.Second},
-		"HTTP":           {standins.HTTP(t), "HTTP is spoken there", DefaultPrepare},
+		"connection refused": {"127.0.0.1:1", "is the broker running", DefaultPrepare},
+		"no response":        {silent.Addr().String(), "no response within 1s", time.Second},
+		"HTTP":               {standins.HTTP(t), "this port serves HTTP", DefaultPrepare},
 		// The resolver rejects the empty label itself, so the test does not depend on a name server.
-		"no such host": {"no-such-host..invalid:9092", "nobody knows the name no-such-host..invalid", DefaultPrepare},
+		"no such host": {"no-such-host..invalid:9092", "cannot resolve no-such-host..invalid", DefaultPrepare},
 	} {
 		res := Run(t.Context(), load(), Options{Brokers: []string{c.addr}, Prepare: c.prepare})
 		expect(t, res, plan.ExitUnreachable)

@@ -17,8 +17,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// Whatever the numbers of workers, all segments together take every record once.
-func TestSegmentsDealOutTheSchedule(t *testing.T) {
+// For any numbers of workers, the segments together send every record exactly once.
+func TestSegmentsDivideTheSchedule(t *testing.T) {
 	t.Parallel()
 	sc := &plan.Scenario{Stages: []plan.Stage{{Kind: "hold", Duration: time.Second, From: 997, To: 997}}}
 	seen := map[time.Duration]int{}
@@ -26,7 +26,7 @@ func TestSegmentsDealOutTheSchedule(t *testing.T) {
 		g := Segment{Index: index + 1, Of: 3}
 		for flow := range 2 {
 			for i := range index + 1 { // the first has one worker, the last three
-				schedule := pace.NewSchedule(sc, g.share(flow, 2, i, index+1))
+				schedule := pace.NewSchedule(sc, g.Share(flow, 2, i, index+1))
 				for due, ok := schedule.Peek(); ok; due, ok = schedule.Peek() {
 					seen[due]++
 					schedule.Pop()
@@ -44,18 +44,18 @@ func TestSegmentsDealOutTheSchedule(t *testing.T) {
 	}
 }
 
-// testLead is longer than a busy machine keeps one of the generators from running.
+// testLead exceeds any scheduling delay of a generator on a busy machine.
 const testLead = 10 * time.Second
 
-// inSegments carries a plan out by several generators, and merges what they leave.
+// inSegments runs a plan on several generators and merges their results.
 func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Results {
 	t.Helper()
-	parcels := make([]bytes.Buffer, of)
+	partials := make([]bytes.Buffer, of)
 	var wg sync.WaitGroup
 	for i := range of {
 		wg.Go(func() {
 			opts := opts
-			opts.RunID, opts.Segment = 4711, Segment{Index: i + 1, Of: of, Lead: testLead, Parcel: &parcels[i]}
+			opts.RunID, opts.Segment = 4711, Segment{Index: i + 1, Of: of, Lead: testLead, Partial: &partials[i]}
 			opts.Note = func(format string, a ...any) { t.Logf("segment %d: %s", i+1, fmt.Sprintf(format, a...)) }
 			res := Run(t.Context(), p, opts)
 			if !res.Verdict.Pass {
@@ -64,9 +64,9 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 		})
 	}
 	wg.Wait()
-	var read []*Parcel
-	for i := range parcels {
-		r, err := ReadParcel(&parcels[i])
+	var read []*Partial
+	for i := range partials {
+		r, err := ReadPartial(&partials[i])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +79,7 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 	return res
 }
 
-// Four generators here, and one: the same records, the same account of them, and thresholds judged over all.
+// Four segments give the same counts, ledger and threshold samples as a single generator.
 func TestFourSegmentsAreOneRun(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
@@ -127,7 +127,7 @@ func TestFourSegmentsAreOneRun(t *testing.T) {
 		}
 		one, four := a.Ledger[0], b.Ledger[0]
 		if one.Sent != four.Sent || one.Acked != four.Acked || four.Lost+four.Duplicates+four.Phantom+four.Unseen != 0 {
-			t.Errorf("account of one generator: %+v\nof four: %+v", one, four)
+			t.Errorf("ledger of one generator: %+v\nof four: %+v", one, four)
 		}
 		if len(four.Views) != 2 || four.Views[0].Seen != 1500 || four.Views[1].Seen != 1500 || !four.Views[1].Complete {
 			t.Errorf("views %+v: want the group, and the log read back, each with all records", four.Views)
@@ -138,7 +138,7 @@ func TestFourSegmentsAreOneRun(t *testing.T) {
 	})
 }
 
-// The rows of a segment end about when a second does, and the last one at any time: what it has must not thin out the second before.
+// A segment's rows end near full seconds, except the last, which must not dilute the second before it.
 func TestSecondsOfSegments(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -148,13 +148,13 @@ func TestSecondsOfSegments(t *testing.T) {
 		{0, time.Second, 1}, {0, 1010 * time.Millisecond, 1}, {1010 * time.Millisecond, 2 * time.Second, 2}, {5 * time.Second, 6005 * time.Millisecond, 6},
 		{6005 * time.Millisecond, 6200 * time.Millisecond, 7}, {6 * time.Second, 6800 * time.Millisecond, 7}, {0, 300 * time.Millisecond, 1},
 	} {
-		if n := number(report.Second{TNs: int64(c.end), WidthNs: int64(c.end - c.begin)}); n != c.want {
+		if n := secondOf(report.Second{TNs: int64(c.end), WidthNs: int64(c.end - c.begin)}); n != c.want {
 			t.Errorf("%s to %s is second %d, want %d", c.begin, c.end, n, c.want)
 		}
 	}
 }
 
-// Segments end at different seconds: the one that has least to tell is at its end first.
+// Segments may report different numbers of seconds.
 func TestSegmentsOfDifferentLengthAreMerged(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
@@ -164,29 +164,29 @@ func TestSegmentsOfDifferentLengthAreMerged(t *testing.T) {
 		var wg sync.WaitGroup
 		for i, to := range []*bytes.Buffer{&long, &short} {
 			wg.Go(func() {
-				Run(t.Context(), p, options(c, Options{RunID: 4712, Segment: Segment{Index: i + 1, Of: 2, Lead: testLead, Parcel: to}, Note: t.Logf}))
+				Run(t.Context(), p, options(c, Options{RunID: 4712, Segment: Segment{Index: i + 1, Of: 2, Lead: testLead, Partial: to}, Note: t.Logf}))
 			})
 		}
 		wg.Wait()
 		lines := bytes.SplitAfter(short.Bytes(), []byte("\n"))
 		cut := slices.DeleteFunc(lines, func(l []byte) bool { return bytes.HasPrefix(l, []byte(`{"second"`)) })
-		var parcels []*Parcel
+		var partials []*Partial
 		for _, text := range [][]byte{long.Bytes(), bytes.Join(cut, nil)} {
-			r, err := ReadParcel(bytes.NewReader(text))
+			r, err := ReadPartial(bytes.NewReader(text))
 			if err != nil {
 				t.Fatal(err)
 			}
-			parcels = append(parcels, r)
+			partials = append(partials, r)
 		}
-		res, err := Merge(parcels, nil)
+		res, err := Merge(partials, nil)
 		if err != nil || res.Scenarios[0].Totals.Acked != 1500 {
 			t.Errorf("%v: want 1,500 records of both", err)
 		}
 	})
 }
 
-// A segment that hears of the beginning when that is over does not wait for it: it begins late, which makes the run invalid.
-func TestASegmentThatHearsLate(t *testing.T) {
+// A segment that learns the start time after it has passed starts at once.
+func TestLateSegmentStartsAtOnce(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		c := fake(t, kfake.SeedTopics(3, "orders"))
@@ -194,23 +194,23 @@ func TestASegmentThatHearsLate(t *testing.T) {
 		sc := load().Scenarios[0]
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		meet := func(index int) *meeting {
+		meet := func(index int) *Barrier {
 			opts := options(c, Options{RunID: 4713, Segment: Segment{Index: index, Of: 2}})
 			return newMeeting(newFixtures(kadm.NewClient(client), opts, 1), &sc)
 		}
 		begun := time.Unix(time.Now().Unix()-1, 0)
-		for _, step := range []int{stepReady, stepAnswered} { // the first one may be at its end already
-			if err := meet(1).step(ctx, step, begun); err != nil {
+		for _, step := range []int{StepReady, StepAcked} { // segment 1 may already have finished
+			if err := meet(1).publish(ctx, step, begun); err != nil {
 				t.Fatal(err)
 			}
-			if at, err := meet(2).muster(ctx, func(int) {}); err != nil || !at.Equal(begun) {
+			if at, err := meet(2).AwaitStart(ctx, func(int) {}); err != nil || !at.Equal(begun) {
 				t.Errorf("step %d: it begins at %s, %v; want %s, when the first one began", step, at, err, begun)
 			}
 		}
 	})
 }
 
-// Load that follows the answers is dealt out by its clients, or by its records.
+// A closed model is divided among segments by clients or by records.
 func TestSegmentsShareClosedModels(t *testing.T) {
 	t.Parallel()
 	for _, e := range []plan.Executor{
@@ -222,7 +222,7 @@ func TestSegmentsShareClosedModels(t *testing.T) {
 				sc.Stages, sc.Executor, sc.Drain = nil, &e, time.Minute
 				sc.Thresholds = []plan.Threshold{{Expr: "rate", Metric: "produce.rate", Op: ">", Value: 1}}
 			})
-			sc := inSegments(t, options(loopback(t), Options{}), p, 3).Scenarios[0] // of the two clients one segment has none
+			sc := inSegments(t, options(loopback(t), Options{}), p, 3).Scenarios[0] // with two clients, one segment has none
 			if !sc.Validity.Valid || sc.ExitCode != 0 || sc.Totals.Acked == 0 || sc.Totals.Acked != sc.Totals.Delivered || sc.Totals.Acked != sc.Totals.Offered {
 				t.Errorf("%q: %+v", sc.Reasons, sc.Totals)
 			}
@@ -233,13 +233,13 @@ func TestSegmentsShareClosedModels(t *testing.T) {
 				t.Errorf("stage %+v: want one of %s with the rate that came out", st, e.Duration)
 			}
 			if most := sc.Peaks["in_flight"]; e.InFlight > 0 && most > float64(e.InFlight) || e.Clients > 0 && most > float64(e.Clients) {
-				t.Errorf("%v records were on their way at once, more than all segments may have", most)
+				t.Errorf("%v records were in flight, more than the limit for all segments", most)
 			}
 		})
 	}
 }
 
-// A fault on links strikes in all segments at the same moment, and is one fault.
+// A network fault is injected in all segments at once and reported as one fault.
 func TestSegmentsShareFaultsOnLinks(t *testing.T) {
 	t.Parallel()
 	p := load(withGroup(2), withFaults(6*time.Second, plan.Fault{Kind: "latency", Targets: everyBroker, At: time.Second, Duration: 4 * time.Second, Delay: 100 * time.Millisecond}))

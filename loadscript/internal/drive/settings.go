@@ -13,13 +13,13 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// settings are those of a topic as the cluster has them; nil when it does not tell.
-type settings map[string]string
+// Settings is a topic's configuration on the cluster. It is nil if the cluster does not report it.
+type Settings map[string]string
 
-// settingsOf asks the cluster for the settings of topics.
-func settingsOf(ctx context.Context, admin *kadm.Client, topics ...string) map[string]settings {
-	found := map[string]settings{}
-	for some := range slices.Chunk(topics, describedAtOnce) {
+// TopicSettings fetches the configuration of topics. Topics that cannot be described are omitted.
+func TopicSettings(ctx context.Context, admin *kadm.Client, topics ...string) map[string]Settings {
+	found := map[string]Settings{}
+	for some := range slices.Chunk(topics, configsPerRequest) {
 		described, err := admin.DescribeTopicConfigs(ctx, some...)
 		if err != nil {
 			return found
@@ -28,7 +28,7 @@ func settingsOf(ctx context.Context, admin *kadm.Client, topics ...string) map[s
 			if r.Err != nil {
 				continue
 			}
-			found[r.Name] = settings{}
+			found[r.Name] = Settings{}
 			for _, c := range r.Configs {
 				found[r.Name][c.Key] = c.MaybeValue()
 			}
@@ -37,22 +37,22 @@ func settingsOf(ctx context.Context, admin *kadm.Client, topics ...string) map[s
 	return found
 }
 
-// describedAtOnce bounds the topics whose settings one request asks for: each has some 40.
-const describedAtOnce = 200
+// configsPerRequest limits how many topics one request describes. Each has about 40 settings.
+const configsPerRequest = 200
 
-// asked are the settings that the script gives to a topic: what counts if the cluster does not tell.
-func asked(t plan.Topic) settings {
-	list := settings{}
+// scriptSettings returns the settings that the script gives a topic, as a fallback when the cluster reports none.
+func scriptSettings(t plan.Topic) Settings {
+	list := Settings{}
 	for _, c := range t.Config {
 		list[c.Name] = c.Value
 	}
 	return list
 }
 
-func (l settings) compacts() bool { return strings.Contains(l["cleanup.policy"], "compact") }
+func (l Settings) Compacts() bool { return strings.Contains(l["cleanup.policy"], "compact") }
 
-// expires says whether retention may have removed records that are no older than age.
-func (l settings) expires(age time.Duration) bool {
+// Expires reports whether retention may have deleted records that are no older than age.
+func (l Settings) Expires(age time.Duration) bool {
 	if policy, known := l["cleanup.policy"]; known && !strings.Contains(policy, "delete") {
 		return false
 	}
@@ -63,28 +63,28 @@ func (l settings) expires(age time.Duration) bool {
 	return err == nil && ms >= 0 && time.Duration(ms) <= age/time.Millisecond
 }
 
-// differences says where a topic that was there before is not as the script wants it.
-func differences(t plan.Topic, partitions int32, real settings) (list []string) {
+// differences describes how an existing topic differs from the script.
+func differences(t plan.Topic, partitions int32, actual Settings) (list []string) {
 	if t.Partitions > 0 && t.Partitions != int(partitions) {
-		list = append(list, fmt.Sprintf("it has %s, and not %d", plural(int(partitions), "partition"), t.Partitions))
+		list = append(list, fmt.Sprintf("it has %s, not %d", plural(int(partitions), "partition"), t.Partitions))
 	}
 	for _, c := range t.Config {
-		if have, known := real[c.Name]; known && have != c.Value {
-			list = append(list, fmt.Sprintf("%s is %s, and not %s", c.Name, have, c.Value))
+		if have, known := actual[c.Name]; known && have != c.Value {
+			list = append(list, fmt.Sprintf("%s is %s, not %s", c.Name, have, c.Value))
 		}
 	}
 	return list
 }
 
-// asItIs is the topic of a plan as the cluster has it, for the report.
-func asItIs(t plan.Topic, f *field) plan.Topic {
-	if f == nil || f.ours {
+// actualTopic returns t with the partition count, replication factor and settings that it has on the cluster.
+func actualTopic(t plan.Topic, f *topicState) plan.Topic {
+	if f == nil || f.created {
 		return t
 	}
 	t.Partitions, t.Replication = int(f.partitions), f.replication
 	t.Config = append([]plan.Config(nil), t.Config...)
 	for i, c := range t.Config {
-		if have, known := f.real[c.Name]; known {
+		if have, known := f.settings[c.Name]; known {
 			t.Config[i].Value = have
 		}
 	}

@@ -10,47 +10,48 @@ import (
 )
 
 const (
-	// silenceFloor is the shortest stretch that is listed; shorter ones are everyday waits, which the latencies show.
-	silenceFloor = 100 * time.Millisecond
-	// maxSilences bounds the stretches that are kept of a partition: the longest ones.
-	maxSilences = 64
+	// MinStall is the shortest stall that is listed. Shorter ones are ordinary waits, which the latencies show.
+	MinStall = 100 * time.Millisecond
+	// maxStalls is how many of a partition's longest stalls are always kept.
+	maxStalls = 64
 )
 
-// silence follows one partition: stretches in which records waited and none was acknowledged.
+// StallTracker records a partition's stalls: intervals in which records were waiting and none was acknowledged. The
+// zero value is ready to use, and it is safe for concurrent use.
 //
-//	handed   a  b              c
+//	sent     a  b              c
 //	acked       .  a   b       .        c
-//	silence     |--|           |--------|      from the later of the last answer and the first record that waits
-type silence struct {
+//	stall       |--|           |--------|      from the later of the last response and the oldest waiting send
+type StallTracker struct {
 	mu      sync.Mutex
-	last    time.Duration // time of the last answer; guarded by mu, as below
-	waiting time.Duration // oldest hand-over of a record that ended without an answer since then; 0 = none
+	last    time.Duration // time of the last response; mu guards this and all fields below
+	waiting time.Duration // earliest send since then that got no response; 0 if none
 	longest time.Duration
 	list    []report.Silence
 }
 
-// answered notes an acknowledgement of a record handed over at handed. Times count from the first record due.
-func (q *silence) answered(handed, now time.Duration) {
+// Acked records the acknowledgement of a record sent at the given time. All times are on the load clock.
+func (q *StallTracker) Acked(sent, now time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting > 0 && q.waiting < handed {
-		handed = q.waiting
+	if q.waiting > 0 && q.waiting < sent {
+		sent = q.waiting
 	}
-	q.note(max(q.last, handed), now)
+	q.note(max(q.last, sent), now)
 	q.last, q.waiting = max(q.last, now), 0
 }
 
-// unanswered notes that a record handed over at handed was given up.
-func (q *silence) unanswered(handed time.Duration) {
+// Abandoned records that the client gave up on a record sent at the given time.
+func (q *StallTracker) Abandoned(sent time.Duration) {
 	q.mu.Lock()
-	if q.waiting == 0 || handed < q.waiting {
-		q.waiting = max(handed, 1)
+	if q.waiting == 0 || sent < q.waiting {
+		q.waiting = max(sent, 1)
 	}
 	q.mu.Unlock()
 }
 
-// close ends what was still silent.
-func (q *silence) close(now time.Duration) {
+// Close ends a stall that is still open.
+func (q *StallTracker) Close(now time.Duration) {
 	q.mu.Lock()
 	if q.waiting > 0 {
 		q.note(max(q.last, q.waiting), now)
@@ -59,22 +60,22 @@ func (q *silence) close(now time.Duration) {
 	q.mu.Unlock()
 }
 
-// note keeps a stretch. Caller holds mu.
-func (q *silence) note(since, now time.Duration) {
+// note records a stall. The caller holds mu.
+func (q *StallTracker) note(since, now time.Duration) {
 	gap := now - since
 	q.longest = max(q.longest, gap)
-	if gap < silenceFloor {
+	if gap < MinStall {
 		return
 	}
-	if len(q.list) == 2*maxSilences {
+	if len(q.list) == 2*maxStalls {
 		slices.SortFunc(q.list, func(a, b report.Silence) int { return cmp.Compare(b.EndNs-b.BeginNs, a.EndNs-a.BeginNs) })
-		q.list = q.list[:maxSilences]
+		q.list = q.list[:maxStalls]
 	}
 	q.list = append(q.list, report.Silence{BeginNs: int64(since), EndNs: int64(now)})
 }
 
-// stretches lists the silences in order of time.
-func (q *silence) stretches() []report.Silence {
+// Stalls returns the listed stalls in time order.
+func (q *StallTracker) Stalls() []report.Silence {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	list := slices.Clone(q.list)
@@ -82,22 +83,22 @@ func (q *silence) stretches() []report.Silence {
 	return list
 }
 
-// max is the longest one, listed or not.
-func (q *silence) max() time.Duration {
+// Longest returns the longest stall, even if it is shorter than MinStall.
+func (q *StallTracker) Longest() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.longest
 }
 
-// silences lists those of all partitions, by topic in script order.
-func (j *judge) silences() (list []report.Silence) {
+// stalls returns the stalls of all partitions, by topic in script order.
+func (j *Evaluator) stalls() (list []report.Silence) {
 	for _, t := range j.plan.Topics() {
-		f := j.fields[t.Name]
+		f := j.topics[t.Name]
 		if f == nil {
 			continue
 		}
-		for p := range f.silence {
-			for _, q := range f.silence[p].stretches() {
+		for p := range f.stalls {
+			for _, q := range f.stalls[p].Stalls() {
 				q.Topic, q.Partition = t.Name, int32(p)
 				list = append(list, q)
 			}

@@ -7,24 +7,24 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// snapshot is the state for the live display.
+// snapshot returns the scenario's state for the live display.
 func (s *scenario) snapshot(phase string) report.Snapshot {
 	snap := report.Snapshot{
-		Scenario: s.plan.Name, Index: s.place.index, Count: s.place.count, Round: s.place.round, Phase: phase, Total: s.plan.Duration(),
-		InFlight: s.flight.records.Load(), Reads: len(s.plan.Consume) > 0, Alone: s.course.alone(),
+		Scenario: s.plan.Name, Index: s.position.index, Count: s.position.count, Round: s.position.round, Phase: phase, Total: s.plan.Duration(),
+		InFlight: s.inFlight.records.Load(), Reads: len(s.plan.Consume) > 0, Alone: s.schedule.ConsumeOnly(),
 	}
-	if snap.Total >= openEnd {
+	if snap.Total >= OpenEnded {
 		snap.Total = 0
 	}
-	if s.clocks.load == nil {
+	if s.clocks.Load == nil {
 		return snap
 	}
-	snap.Elapsed = s.clocks.load.Now()
+	snap.Elapsed = s.clocks.Load.Now()
 	if i := plan.StageAt(s.plan.Stages, snap.Elapsed); i >= 0 && snap.Elapsed < s.plan.Duration() {
 		snap.Stage = s.plan.Stages[i].Name
 	}
 	_, _, snap.Errors, snap.Dropped = s.meter.sums()
-	snap.Fault = s.timeline.inForce()
+	snap.Fault = s.timeline.ActiveFaults()
 	s.meter.mu.Lock()
 	defer s.meter.mu.Unlock()
 	if last := s.meter.last; last.WidthNs > 0 {

@@ -11,32 +11,32 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// sample is a metric's value in a stretch of time that ends at at.
-type sample struct {
+// point is a metric's value over the interval of the given width that ends at at.
+type point struct {
 	at, width time.Duration
 	value     float64
 }
 
-// level is how even a metric was over a window.
-type level struct {
-	full   bool    // the window is as long as it should be
-	slope  float64 // of the least-squares line over the whole window, as a fraction of the mean
-	spread float64 // the largest distance of a sample from the mean, as a fraction of it
+// stability describes how constant a metric was over a window.
+type stability struct {
+	full   bool    // the samples cover the whole window
+	slope  float64 // change of the least-squares line over the window, as a fraction of the mean
+	spread float64 // largest deviation from the mean, as a fraction of the mean
 }
 
-// within says whether both stay inside the fraction.
-func (l level) within(fraction float64) bool {
+// within reports whether the window is full and both slope and spread are within the fraction.
+func (l stability) within(fraction float64) bool {
 	return l.full && math.Abs(l.slope) <= fraction && l.spread <= fraction
 }
 
-// leastSamples is how many samples a window needs: through two points any line fits.
-const leastSamples = 3
+// minPoints is the number of points that a window needs, because a line fits any two.
+const minPoints = 3
 
-// levelOf looks at the newest samples, as many as over is long. These are fio's two criteria for a steady state, slope and
-// deviation: a metric that creeps has a slope, one that swings a spread.
-func levelOf(samples []sample, over time.Duration) level {
+// stabilityOf examines the newest points that cover the duration over. It uses fio's two steady-state criteria: slope
+// detects drift, and deviation detects oscillation.
+func stabilityOf(samples []point, over time.Duration) stability {
 	if len(samples) == 0 {
-		return level{}
+		return stability{}
 	}
 	from := len(samples)
 	var have time.Duration
@@ -45,7 +45,7 @@ func levelOf(samples []sample, over time.Duration) level {
 		have += samples[from].width
 	}
 	recent := samples[from:]
-	l := level{full: have >= over && len(recent) >= leastSamples}
+	l := stability{full: have >= over && len(recent) >= minPoints}
 	n := float64(len(recent))
 	var meanT, meanV float64
 	for _, p := range recent {
@@ -71,7 +71,7 @@ func levelOf(samples []sample, over time.Duration) level {
 	return l
 }
 
-// rowValue is a metric's value in one row of the series; ok is false for one that rows do not hold, or that had no samples.
+// rowValue returns a metric's value in one row. ok is false if rows do not hold the metric or it had no samples.
 func rowValue(row report.Second, metric, stat string) (v float64, ok bool) {
 	width := time.Duration(row.WidthNs).Seconds()
 	var q report.Quantiles
@@ -100,34 +100,34 @@ func rowValue(row report.Second, metric, stat string) (v float64, ok bool) {
 	return float64(ns), known && q.N > 0
 }
 
-// watcher collects a metric while the warm-up runs and says when it is steady. The meter calls see, from one goroutine.
-type watcher struct {
+// SteadyDetector watches a metric during the warm-up and detects when it is steady.
+type SteadyDetector struct {
 	steady *plan.Steady
-	done   chan struct{} // closed when steady
+	done   chan struct{} // closed once the metric is steady
 
 	mu      sync.Mutex
-	samples []sample // guarded by mu, as below
-	last    level
+	samples []point // mu guards this and all fields below
+	last    stability
 	over    bool
 }
 
-func (w *watcher) see(row report.Second) {
+func (w *SteadyDetector) Observe(row report.Second) {
 	v, ok := rowValue(row, w.steady.Metric, w.steady.Stat)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !ok || w.over || row.WidthNs < int64(time.Second)/2 { // the end of the warm-up cuts a second off
+	if !ok || w.over || row.WidthNs < int64(time.Second)/2 { // the warm-up's last row is partial
 		return
 	}
-	w.samples = append(w.samples, sample{time.Duration(row.TNs), time.Duration(row.WidthNs), v})
-	w.last = levelOf(w.samples, w.steady.Over)
+	w.samples = append(w.samples, point{time.Duration(row.TNs), time.Duration(row.WidthNs), v})
+	w.last = stabilityOf(w.samples, w.steady.Over)
 	if w.last.within(w.steady.Within) {
 		w.over = true
 		close(w.done)
 	}
 }
 
-// text says how even it got.
-func (w *watcher) text() string {
+// String describes how steady the metric became.
+func (w *SteadyDetector) String() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
@@ -139,38 +139,38 @@ func (w *watcher) text() string {
 	return fmt.Sprintf("slope %.1f %%, spread %.1f %%", w.last.slope*100, w.last.spread*100)
 }
 
-// tidy is what times that the run itself sets are rounded to.
-const tidy = 10 * time.Millisecond
+// timeGranularity is the unit to which the run rounds the times that it chooses.
+const timeGranularity = 10 * time.Millisecond
 
-// warmUp offers the first stage's rate, or what the executor offers, until the metric is steady; it returns when that was. What
-// it measured belongs to the warm-up: the stages begin now.
-func (o *offering) warmUp(ctx context.Context, stages []plan.Stage) (begin time.Duration) {
-	w := &watcher{steady: o.plan.Steady, done: make(chan struct{})}
+// warmUp offers the first stage's rate, or the executor's load, until the metric is steady or the timeout expires. It
+// returns the time at which the measured stages begin.
+func (o *executor) warmUp(ctx context.Context, stages []plan.Stage) (begin time.Duration) {
+	w := &SteadyDetector{steady: o.plan.Steady, done: make(chan struct{})}
 	o.meter.steady = w
-	over := o.timeline.event(report.Event{Kind: "phase", Name: "warm-up"})
+	over := o.timeline.Start(report.Event{Kind: "phase", Name: "warm-up"})
 	stop := o.meter.start(context.WithoutCancel(ctx))
 	limited, cancel := context.WithTimeout(ctx, o.plan.Steady.Timeout)
 	defer cancel()
-	go func() { // ends with warmUp: cancel is deferred
+	go func() { // exits through the deferred cancel
 		select {
 		case <-w.done:
 			cancel()
 		case <-limited.Done():
 		}
 	}()
-	if o.course.closed() {
-		o.offerClosed(limited, 0)
+	if o.schedule.Closed() {
+		o.runClosed(limited, 0)
 	} else {
-		o.offer(limited, stages, 0)
+		o.runOpen(limited, stages, 0)
 	}
 	stop()
 	o.meter.steady = nil
-	over(w.text())
-	begin = o.clocks.load.Now().Round(tidy) + tidy // soon, at a time that people can read
+	over(w.String())
+	begin = o.clocks.Load.Now().Round(timeGranularity) + timeGranularity // the next round time
 	measured := stages[0]
 	measured.Duration = begin
-	o.course.reshape(append([]plan.Stage{measured}, o.plan.Stages[1:]...), begin)
-	o.meter.monitor.expect()
+	o.schedule.SetStages(append([]plan.Stage{measured}, o.plan.Stages[1:]...), begin)
+	o.meter.monitor.Rearm()
 	name := o.plan.Steady.Metric
 	if o.plan.Steady.Stat != "" {
 		name += "." + o.plan.Steady.Stat
@@ -179,12 +179,12 @@ func (o *offering) warmUp(ctx context.Context, stages []plan.Stage) (begin time.
 		plan.FormatDuration(o.plan.Steady.Over), plan.FormatDuration(o.plan.Steady.Timeout))
 	select {
 	case <-w.done:
-		o.book.findings = append(o.book.findings, report.Finding{Name: "steady before the first stage", Required: required,
-			Measured: fmt.Sprintf("after %s: %s", round(begin), w.text()), Pass: true})
+		o.outcome.findings = append(o.outcome.findings, report.Finding{Name: "steady before the first stage", Required: required,
+			Measured: fmt.Sprintf("after %s: %s", roundTime(begin), w.String()), Pass: true})
 	default:
 		if ctx.Err() == nil {
-			o.book.findings = append(o.book.findings, report.Finding{Name: "steady before the first stage", Required: required,
-				Measured: fmt.Sprintf("not within %s: %s", round(begin), w.text())})
+			o.outcome.findings = append(o.outcome.findings, report.Finding{Name: "steady before the first stage", Required: required,
+				Measured: fmt.Sprintf("not within %s: %s", roundTime(begin), w.String())})
 		}
 	}
 	return begin

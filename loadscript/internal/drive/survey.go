@@ -17,27 +17,28 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// ErrOccupied is why a run with Options.OnlyNewTopics does not begin.
+// ErrOccupied means that Options.OnlyNewTopics refused an existing topic.
 var ErrOccupied = errors.New("topics are in use")
 
-// origin is where what a topic holds comes from.
+// origin classifies a topic by who wrote its records.
 type origin int
 
 const (
-	missing origin = iota // the run creates it
-	ofRuns                // a run created it, or all that it holds is runs'
-	empty                 // somebody made it, and it holds nothing yet
-	foreign               // it holds records that no run wrote
+	originMissing origin = iota // the run will create it
+	originRuns                  // a run created it, or runs wrote all its records
+	originEmpty                 // another client created it, and it is empty
+	originForeign               // it holds records that no run wrote
 )
 
-// Limits of the look at what topics hold.
+// Limits on sampling a topic's records.
 const (
-	sampled     = 16 // partitions of a topic, at most
-	sampledTail = 5  // records: the last may be the mark of a transaction
-	sampleLimit = 3 * time.Second
+	sampledPartitions = 16 // per topic
+	sampledTail       = 5  // more than one, because the last may be a transaction marker
+	sampleTimeout     = 3 * time.Second
 )
 
-// Survey says what a run of the plan would do to a cluster that is in use, and changes nothing there. Nothing to say is nil.
+// Survey describes how a run of the plan would affect a shared cluster, without changing the cluster. It returns nil if
+// there is nothing to report.
 func Survey(ctx context.Context, p *plan.Plan, opts Options) ([]string, error) {
 	opts.defaults()
 	client, err := kgo.NewClient(append(clientOpts(opts, "plan"), kgo.RequestRetries(1), kgo.RequestTimeoutOverhead(opts.Prepare))...)
@@ -49,20 +50,20 @@ func Survey(ctx context.Context, p *plan.Plan, opts Options) ([]string, error) {
 	if _, err := fx.admin.BrokerMetadata(ctx); err != nil {
 		return nil, err
 	}
-	if err := fx.survey(ctx, p); err != nil {
+	if err := fx.inspect(ctx, p); err != nil {
 		return nil, err
 	}
-	notes := slices.Collect(maps.Values(fx.strange))
-	for group, why := range fx.groups.taken(ctx, groupsOf(p.Scenarios...)) {
-		notes = append(notes, strings.ReplaceAll(fx.groups.besideNote(group, why), fx.groups.beside(group), group+"-loadscript-RUN"))
+	notes := slices.Collect(maps.Values(fx.warnings))
+	for group, why := range fx.Groups.inUse(ctx, groupsOf(p.Scenarios...)) {
+		notes = append(notes, strings.ReplaceAll(fx.Groups.substituteNote(group, why), fx.Groups.substitute(group), group+"-loadscript-RUN"))
 	}
 	slices.Sort(notes)
 	return notes, nil
 }
 
-// survey looks, before anything is sent, at the topics that the plan sends to.
-func (fx *fixtures) survey(ctx context.Context, p *plan.Plan) error {
-	if fx.opts.Alone {
+// inspect classifies the topics that the plan writes to, and records a warning for each that holds foreign records.
+func (fx *Fixtures) inspect(ctx context.Context, p *plan.Plan) error {
+	if fx.opts.Dedicated {
 		return nil
 	}
 	var names []string
@@ -80,58 +81,58 @@ func (fx *fixtures) survey(ctx context.Context, p *plan.Plan) error {
 	}
 	origins, err := fx.origins(ctx, names)
 	if err != nil {
-		return fmt.Errorf("%w: looking at the topics: %w", ErrUnreachable, err)
+		return fmt.Errorf("%w: inspecting the topics: %w", ErrUnreachable, err)
 	}
 	var occupied []string
 	for _, name := range names {
-		if origins[name] == foreign {
-			fx.strange[name] = fmt.Sprintf("topic %s holds records that no run wrote: what this run sends stays among them, and whoever reads the topic gets it; "+
-				"to leave it alone, give the script a topic of its own, such as %s (--only-new-topics refuses such a run)", name, ownTopic(name))
+		if origins[name] == originForeign {
+			fx.warnings[name] = fmt.Sprintf("topic %s holds records that no run wrote: this run's records will stay among them and reach the topic's consumers; "+
+				"to avoid that, give the script its own topic, such as %s (--only-new-topics refuses such a run)", name, suggestTopic(name))
 		}
-		if origins[name] == foreign || origins[name] == empty {
+		if origins[name] == originForeign || origins[name] == originEmpty {
 			occupied = append(occupied, name)
 		}
 	}
 	if fx.opts.OnlyNewTopics && len(occupied) > 0 {
-		return fmt.Errorf("%w: nothing was sent, as --only-new-topics is given and these were there already, made by no run: %s; give the script topics of its own, such as %s",
-			ErrOccupied, strings.Join(occupied, ", "), ownTopic(occupied[0]))
+		return fmt.Errorf("%w: nothing was sent, because --only-new-topics is set and no run created these existing topics: %s; give the script its own topics, such as %s",
+			ErrOccupied, strings.Join(occupied, ", "), suggestTopic(occupied[0]))
 	}
 	return nil
 }
 
-// ownTopic is a name that no application has.
-func ownTopic(name string) string {
+// suggestTopic returns a topic name that no application is likely to use.
+func suggestTopic(name string) string {
 	if strings.HasPrefix(name, "loadscript-") {
 		return name + "-2"
 	}
 	return "loadscript-" + name
 }
 
-// origins tells where what the topics hold comes from.
-func (fx *fixtures) origins(ctx context.Context, names []string) (map[string]origin, error) {
+// origins classifies the named topics.
+func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]origin, error) {
 	origins := map[string]origin{}
 	if len(names) == 0 {
-		return origins, nil // without names all topics are listed
+		return origins, nil // an empty list would request all topics
 	}
 	details, err := fx.admin.ListTopics(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
-	made := map[string]bool{}
-	if others, err := fx.neighbours.list(ctx); err == nil { // else the records must tell
+	created := map[string]bool{}
+	if others, err := fx.otherRuns.list(ctx); err == nil { // without the registry, the records decide
 		for _, g := range others {
-			for topic, e := range g.topics {
-				made[topic] = made[topic] || e.Made
+			for topic, e := range g.Topics {
+				created[topic] = created[topic] || e.Created
 			}
 		}
 	}
 	var old []string
 	for _, name := range names {
-		d, there := details[name]
+		d, ok := details[name]
 		switch {
-		case !there || errors.Is(d.Err, kerr.UnknownTopicOrPartition):
-		case made[name]:
-			origins[name] = ofRuns
+		case !ok || errors.Is(d.Err, kerr.UnknownTopicOrPartition):
+		case created[name]:
+			origins[name] = originRuns
 		default:
 			old = append(old, name)
 		}
@@ -147,17 +148,17 @@ func (fx *fixtures) origins(ctx context.Context, names []string) (map[string]ori
 	if err != nil {
 		return nil, err
 	}
-	heads, tails := samples(starts, ends)
+	heads, tails := sampleOffsets(starts, ends)
 	for _, name := range old {
-		origins[name] = empty
+		origins[name] = originEmpty
 		if len(heads[name]) > 0 {
-			origins[name] = ofRuns
+			origins[name] = originRuns
 		}
 	}
 	for _, part := range []map[string]map[int32]kgo.Offset{heads, tails} {
-		for name, own := range wrote(ctx, fx.opts, part) {
+		for name, own := range writtenByRuns(ctx, fx.opts, part) {
 			if !own {
-				origins[name] = foreign
+				origins[name] = originForeign
 				delete(tails, name)
 			}
 		}
@@ -165,8 +166,8 @@ func (fx *fixtures) origins(ctx context.Context, names []string) (map[string]ori
 	return origins, nil
 }
 
-// samples chooses where to look: at the first and at the last records of some partitions that hold any.
-func samples(starts, ends kadm.ListedOffsets) (heads, tails map[string]map[int32]kgo.Offset) {
+// sampleOffsets chooses where to sample: the first and the last records of some non-empty partitions.
+func sampleOffsets(starts, ends kadm.ListedOffsets) (heads, tails map[string]map[int32]kgo.Offset) {
 	heads, tails = map[string]map[int32]kgo.Offset{}, map[string]map[int32]kgo.Offset{}
 	for topic, partitions := range ends {
 		var filled []int32
@@ -180,8 +181,8 @@ func samples(starts, ends kadm.ListedOffsets) (heads, tails map[string]map[int32
 		}
 		slices.Sort(filled)
 		heads[topic], tails[topic] = map[int32]kgo.Offset{}, map[int32]kgo.Offset{}
-		for i := range min(len(filled), sampled) {
-			p := filled[i*len(filled)/min(len(filled), sampled)]
+		for i := range min(len(filled), sampledPartitions) {
+			p := filled[i*len(filled)/min(len(filled), sampledPartitions)]
 			start, _ := starts.Lookup(topic, p)
 			heads[topic][p] = kgo.NewOffset().At(start.Offset)
 			tails[topic][p] = kgo.NewOffset().At(max(start.Offset, partitions[p].Offset-sampledTail))
@@ -190,8 +191,9 @@ func samples(starts, ends kadm.ListedOffsets) (heads, tails map[string]map[int32
 	return heads, tails
 }
 
-// wrote says of each topic whether runs wrote the records found from the given offsets on. A topic that shows none counts as somebody else's.
-func wrote(ctx context.Context, opts Options, from map[string]map[int32]kgo.Offset) map[string]bool {
+// writtenByRuns reports for each topic whether runs wrote the records at the given offsets. A topic that returns no
+// records counts as foreign.
+func writtenByRuns(ctx context.Context, opts Options, from map[string]map[int32]kgo.Offset) map[string]bool {
 	own := map[string]bool{}
 	left := 0
 	for topic, partitions := range from {
@@ -207,12 +209,12 @@ func wrote(ctx context.Context, opts Options, from map[string]map[int32]kgo.Offs
 		return own
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, sampleLimit)
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	seen, strange := map[string]map[int32]bool{}, map[string]bool{}
+	seen, foreign := map[string]map[int32]bool{}, map[string]bool{}
 	for left > 0 && ctx.Err() == nil {
 		fetches := client.PollFetches(ctx)
-		rest(client, fetches) // another run may have deleted the topic
+		BackOff(client, fetches) // another run may have deleted the topic
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if len(p.Records) == 0 || seen[p.Topic][p.Partition] {
 				return
@@ -226,13 +228,13 @@ func wrote(ctx context.Context, opts Options, from map[string]map[int32]kgo.Offs
 				if r.Attrs.IsControl() {
 					continue
 				}
-				_, condition := gen.Decode(r.Key, r.Value, stampHeader(r))
-				strange[p.Topic] = strange[p.Topic] || condition == gen.Unknown
+				_, condition := gen.Decode(r.Key, r.Value, StampHeader(r))
+				foreign[p.Topic] = foreign[p.Topic] || condition == gen.Unknown
 			}
 		})
 	}
 	for topic := range own {
-		own[topic] = len(seen[topic]) > 0 && !strange[topic]
+		own[topic] = len(seen[topic]) > 0 && !foreign[topic]
 	}
 	return own
 }

@@ -10,53 +10,52 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// watch follows one threshold second by second: that is how thresholds on windows, outside of faults and of metrics that are
-// taken once a second are judged, in a run of any length. Percentiles of a whole stage are not: the slots have them exactly, by
+// tracker evaluates one threshold incrementally, in constant memory. It serves windowed thresholds, thresholds outside
+// faults, and per-second gauges. Percentiles of a whole stage come from the slots instead, which hold them exactly by
 // intended time.
-type watch struct {
+type tracker struct {
 	plan    plan.Threshold
-	probe   bool // of find_max_rate's SLO: it decides on a probe, and stops nothing
-	w       window
-	planned float64 // records due in w
-	whole   *gather // nil where the slots say it
+	slo     bool // part of find_max_rate's SLO: it can fail a trial but never aborts the run
+	w       Window
+	planned float64    // records scheduled in w
+	whole   *aggregate // nil if the slots provide the value
 
-	cut    window // the open one of Window's windows
-	open   *gather
-	handed int64 // in the open window
-	judged int   // windows
-	held   int
-	weak   int
-	worst  report.Threshold
+	current   Window // the current window of a windowed threshold
+	open      *aggregate
+	sent      int64 // records sent in the current window
+	evaluated int   // windows evaluated
+	passed    int
+	weak      int
+	worst     report.Threshold
 }
 
-// newWatch readies the judgement of a threshold.
-func newWatch(c *course, t plan.Threshold) *watch {
-	w := &watch{plan: t, w: c.whole()}
-	for i, st := range c.plan.Stages {
+func newTracker(c *Schedule, t plan.Threshold) *tracker {
+	w := &tracker{plan: t, w: c.Measured()}
+	for i, st := range c.Plan.Stages {
 		if t.During != "" && st.Name == t.During {
-			w.w = c.stage(i)
+			w.w = c.Stage(i)
 		}
 	}
-	w.planned = plan.CumulativeRecords(c.plan.Stages, w.w.to) - plan.CumulativeRecords(c.plan.Stages, w.w.from)
+	w.planned = plan.CumulativeRecords(c.Plan.Stages, w.w.To) - plan.CumulativeRecords(c.Plan.Stages, w.w.From)
 	if t.Window > 0 {
-		w.cut = window{w.w.from, w.w.from + t.Window}
-		w.open = w.gather()
+		w.current = Window{w.w.From, w.w.From + t.Window}
+		w.open = w.newAggregate()
 	}
 	if t.OutsideFaults || t.Abort || !bySlot(t.Metric) {
-		w.whole = w.gather()
+		w.whole = w.newAggregate()
 	}
 	return w
 }
 
-func (w *watch) gather() *gather {
+func (w *tracker) newAggregate() *aggregate {
 	stat := w.plan.Stat
 	if stat == "" && w.plan.Metric == "consume.lag" {
 		stat = "max"
 	}
-	return newGather(w.plan.Metric, stat, w.plan.Topic, w.plan.Group)
+	return newAggregate(w.plan.Metric, stat, w.plan.Topic, w.plan.Group)
 }
 
-// bySlot says whether the slots, which sort records by their intended time, have the metric.
+// bySlot reports whether the slots, which group records by intended time, provide the metric.
 func bySlot(metric string) bool {
 	switch metric {
 	case "errors.rate", "dropped", "late":
@@ -65,78 +64,78 @@ func bySlot(metric string) bool {
 	return isLatency(metric)
 }
 
-// feed takes a second.
-func (w *watch) feed(t tick) {
-	left := w.plan.OutsideFaults && t.disturbed
-	if w.whole != nil && !left {
+// observe accumulates a sample.
+func (w *tracker) observe(t Sample) {
+	excluded := w.plan.OutsideFaults && t.Disturbed
+	if w.whole != nil && !excluded {
 		w.whole.add(t, w.w)
 	}
 	if w.open == nil {
 		return
 	}
-	// A second that lies in two windows belongs to both, by its parts.
-	for time.Duration(t.TNs) > w.cut.from && w.cut.to <= w.w.to {
-		if !left {
-			w.open.add(t, w.cut)
-			w.handed += t.Handed
+	// A sample that spans two windows is divided between them.
+	for time.Duration(t.TNs) > w.current.From && w.current.To <= w.w.To {
+		if !excluded {
+			w.open.add(t, w.current)
+			w.sent += t.Handed
 		}
-		if time.Duration(t.TNs) < w.cut.to {
+		if time.Duration(t.TNs) < w.current.To {
 			return
 		}
 		w.close()
 	}
 }
 
-// close judges the open window and opens the next.
-func (w *watch) close() {
+// close evaluates the current window and opens the next.
+func (w *tracker) close() {
 	var out report.Threshold
 	switch known := w.open.value(&out); {
-	case w.open.empty() && w.handed == 0: // nothing happened in it, or a fault had all of it
-	case w.open.empty(): // records were sent, and there is nothing to show for it
-		w.judged++
+	case w.open.empty() && w.sent == 0: // the window was idle, or a fault covered all of it
+	case w.open.empty(): // records were sent but none was measured
+		w.evaluated++
 		out.Value = math.Inf(1)
-		w.keep(out)
+		w.keepWorst(out)
 	case known:
-		w.judged++
+		w.evaluated++
 		if compare(out.Value, w.plan.Op, w.plan.Value) {
-			w.held++
+			w.passed++
 		}
 		if out.Weak {
 			w.weak++
 		}
-		w.keep(out)
+		w.keepWorst(out)
 	}
-	w.cut = window{w.cut.to, w.cut.to + w.plan.Window}
-	w.open, w.handed = w.gather(), 0
+	w.current = Window{w.current.To, w.current.To + w.plan.Window}
+	w.open, w.sent = w.newAggregate(), 0
 }
 
-// keep remembers the window that is furthest on the wrong side.
-func (w *watch) keep(out report.Threshold) {
+// keepWorst remembers the window with the worst value.
+func (w *tracker) keepWorst(out report.Threshold) {
 	upper := w.plan.Op == "<" || w.plan.Op == "<="
-	if w.judged == 1 || upper && out.Value > w.worst.Value || !upper && out.Value < w.worst.Value {
+	if w.evaluated == 1 || upper && out.Value > w.worst.Value || !upper && out.Value < w.worst.Value {
 		w.worst = out
 	}
 }
 
-// need is the fraction of the windows that must hold.
-func (w *watch) need() float64 {
+// required returns the fraction of the windows that must pass.
+func (w *tracker) required() float64 {
 	if w.plan.OfWindows <= 0 {
 		return 1
 	}
 	return w.plan.OfWindows
 }
 
-// hopeless says why the threshold cannot hold any more whatever still comes; empty as long as it can.
-func (w *watch) hopeless() string {
+// abortReason explains why the threshold can no longer pass. It returns "" while it still can.
+func (w *tracker) abortReason() string {
 	if w.plan.Window > 0 {
-		all := float64((w.w.to - w.w.from) / w.plan.Window)
-		if lost := w.judged - w.held; float64(lost) > (1-w.need())*all+1e-9 {
-			return fmt.Sprintf("%d windows did not hold, worst %s", lost, w.show(w.worst.Value))
+		all := float64((w.w.To - w.w.From) / w.plan.Window)
+		if lost := w.evaluated - w.passed; float64(lost) > (1-w.required())*all+1e-9 {
+			return fmt.Sprintf("%d windows did not hold, worst %s", lost, w.format(w.worst.Value))
 		}
 		return ""
 	}
 	g, limit := w.whole, w.plan.Value
-	if g == nil || g.empty() || w.plan.OutsideFaults { // what a fault will take away is not known
+	if g == nil || g.empty() || w.plan.OutsideFaults { // future faults may exclude any sample
 		return ""
 	}
 	upper := w.plan.Op == "<" || w.plan.Op == "<="
@@ -146,28 +145,28 @@ func (w *watch) hopeless() string {
 	case !known:
 	case isLatency(w.plan.Metric) && upper:
 		if w.plan.Stat == "max" && !compare(out.Value, w.plan.Op, limit) {
-			return "already " + w.show(out.Value)
+			return "already " + w.format(out.Value)
 		}
-		// So many of all records may be slower. If more than that are already, the others cannot make it good.
-		if q, ok := quantileOf(w.plan.Stat); ok && w.planned > 0 { // an executor may not know how many there will be
+		// A fraction 1-q of all planned records may exceed the limit. Once more have, the rest cannot compensate.
+		if q, ok := quantileOf(w.plan.Stat); ok && w.planned > 0 { // an executor may not know the total in advance
 			may, n := (1-q)*max(w.planned, float64(g.latencies.Count())), float64(g.latencies.Count())
 			if now := 1 - may/n; now > 0 && !compare(float64(g.latencies.Quantile(now)), w.plan.Op, limit) {
 				return fmt.Sprintf("more than %s of the %s records have been slower", plan.FormatPercent(1-q), plan.FormatCount(int64(w.planned)))
 			}
 		}
 	case w.plan.Metric == "errors.rate" && upper && w.planned > 0:
-		if least := g.sum / max(w.planned, g.of, 1); !compare(least, w.plan.Op, limit) {
+		if least := g.sum / max(w.planned, g.sent, 1); !compare(least, w.plan.Op, limit) {
 			return fmt.Sprintf("%s errors already", plan.FormatCount(int64(g.sum)))
 		}
-	case (w.plan.Metric == "dropped" || w.plan.Metric == "late" || g.stat == "max") && upper, g.stat == "min" && !upper && !math.IsInf(g.least, 1):
+	case (w.plan.Metric == "dropped" || w.plan.Metric == "late" || g.stat == "max") && upper, g.stat == "min" && !upper && !math.IsInf(g.min, 1):
 		if !compare(out.Value, w.plan.Op, limit) {
-			return "already " + w.show(out.Value)
+			return "already " + w.format(out.Value)
 		}
 	}
 	return ""
 }
 
-func (w *watch) show(v float64) string { return show(unitOf(w.plan.Metric), v) }
+func (w *tracker) format(v float64) string { return formatValue(unitOf(w.plan.Metric), v) }
 
 func unitOf(metric string) plan.Unit {
 	if m, ok := plan.LookupMetric(metric); ok {
@@ -176,8 +175,8 @@ func unitOf(metric string) plan.Unit {
 	return plan.UnitCount
 }
 
-// show is a measured value for people.
-func show(unit plan.Unit, v float64) string {
+// formatValue formats a measured value for display.
+func formatValue(unit plan.Unit, v float64) string {
 	switch {
 	case math.IsInf(v, 0):
 		return "none"
@@ -187,23 +186,23 @@ func show(unit plan.Unit, v float64) string {
 	return plan.FormatValue(unit, v)
 }
 
-// threshold judges one threshold of the script, or one that a prober made up (then by the rows of r).
-func (j *judge) threshold(r *report.Scenario, t plan.Threshold) report.Threshold {
+// Threshold evaluates one threshold. One that the monitor did not track is evaluated from r.Series.
+func (j *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Threshold {
 	out := report.Threshold{Expr: t.Expr, During: t.During}
-	var w *watch
-	for _, have := range j.meter.monitor.watches {
+	var w *tracker
+	for _, have := range j.meter.monitor.trackers {
 		if have.plan == t {
 			w = have
 		}
 	}
 	if w == nil {
-		w = newWatch(j.course, t)
+		w = newTracker(j.schedule, t)
 		for _, row := range r.Series {
-			w.feed(tick{Second: row})
+			w.observe(Sample{Second: row})
 		}
 	}
 	if t.Window > 0 {
-		w.windows(&out)
+		w.windowResult(&out)
 		return out
 	}
 	known, why := true, ""
@@ -221,13 +220,13 @@ func (j *judge) threshold(r *report.Scenario, t plan.Threshold) report.Threshold
 		known = why == ""
 	case t.Metric == "consume.catch_up":
 		var times []time.Duration
-		if times, known = j.readers.catchUpTimes(); known {
+		if times, known = j.consumers.catchUpTimes(); known {
 			longest(&out, t.Stat, times)
 		} else {
-			why = "not all that was there had been read when the run ended"
+			why = "the backlog was not fully read when the run ended"
 		}
 	case t.Metric == "rebalance.duration":
-		longest(&out, t.Stat, j.readers.rebalanceTimes(t.Group, w.w))
+		longest(&out, t.Stat, j.consumers.rebalanceTimes(t.Group, w.w))
 	case t.OutsideFaults || !bySlot(t.Metric):
 		known = w.whole.value(&out)
 	case isLatency(t.Metric):
@@ -236,7 +235,7 @@ func (j *judge) threshold(r *report.Scenario, t plan.Threshold) report.Threshold
 		out.Value, known = j.countStat(t.Metric, t.Topic, lo, hi)
 	}
 	unit := unitOf(t.Metric)
-	out.Shown = show(unit, out.Value)
+	out.Shown = formatValue(unit, out.Value)
 	switch {
 	case why != "":
 		out.Detail, out.Shown = why, "not measured"
@@ -256,31 +255,31 @@ func (j *judge) threshold(r *report.Scenario, t plan.Threshold) report.Threshold
 	if !out.Pass && t.Abort {
 		select {
 		case <-j.brake.pulled:
-			out.Detail = "the run was stopped before its end, as the script asks (abort = True)"
+			out.Detail = "the run was aborted early, as the script asks (abort = True)"
 		default:
 		}
 	}
 	return out
 }
 
-// unmeasured says why a metric has no value.
+// unmeasured explains why a metric has no value.
 func unmeasured(metric string) string {
 	if len(metric) > 7 && metric[:7] == "broker." {
-		return "no broker runs on this machine, or says it under /metrics: start the cluster with the run, or name a broker's process"
+		return "no local broker process or /metrics endpoint reports it: start the cluster with the run, or name a broker's process"
 	}
 	return "this engine does not measure it"
 }
 
-// windows writes the judgement of a threshold on windows.
-func (w *watch) windows(out *report.Threshold) {
-	if w.judged == 0 {
+// windowResult writes the result of a windowed threshold to out.
+func (w *tracker) windowResult(out *report.Threshold) {
+	if w.evaluated == 0 {
 		out.Shown, out.Detail = "no samples", fmt.Sprintf("no whole window of %s was measured", plan.FormatDuration(w.plan.Window))
 		return
 	}
-	share := float64(w.held) / float64(w.judged)
+	share := float64(w.passed) / float64(w.evaluated)
 	out.Value, out.Samples = w.worst.Value, w.worst.Samples
-	out.Pass = share >= w.need()-1e-9
-	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.held)), plan.FormatCount(int64(w.judged)), w.show(w.worst.Value))
+	out.Pass = share >= w.required()-1e-9
+	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.passed)), plan.FormatCount(int64(w.evaluated)), w.format(w.worst.Value))
 	if out.Weak = w.weak > 0; out.Weak {
 		out.Detail = fmt.Sprintf("%d windows have too few samples: %s means little in them", w.weak, w.plan.Stat)
 	}
@@ -304,24 +303,24 @@ func compare(v float64, op string, limit float64) bool {
 }
 
 // series is the measurement of a latency.
-func (j *judge) series(metric string) *hist.Series {
+func (j *Evaluator) series(metric string) *hist.Series {
 	switch metric {
 	case "produce.latency":
-		return j.meter.latency
+		return j.meter.Latency
 	case "produce.service_time":
-		return j.meter.service
+		return j.meter.Service
 	case "produce.delay":
-		return j.meter.delay
+		return j.meter.Delay
 	case "generator.lag":
-		return j.meter.lag
+		return j.meter.Lag
 	case "process.latency":
-		return j.meter.process
+		return j.meter.Process
 	default:
-		return j.meter.e2e
+		return j.meter.E2E
 	}
 }
 
-// longest writes the longest of the durations, or their mean. Where there is none, it is 0.
+// longest writes the maximum of the durations to out, or their mean if stat is "mean". It writes 0 for an empty list.
 func longest(out *report.Threshold, stat string, list []time.Duration) {
 	var sum, most time.Duration
 	for _, d := range list {
@@ -333,27 +332,27 @@ func longest(out *report.Threshold, stat string, list []time.Duration) {
 	}
 }
 
-// unavailable lists the stretches without an answer that touch the window.
-func (j *judge) unavailable(w window) (list []time.Duration) {
-	for _, q := range j.silences() {
-		if time.Duration(q.EndNs) > w.from && time.Duration(q.BeginNs) < w.to {
+// unavailable returns the durations of the stalls that overlap the window.
+func (j *Evaluator) unavailable(w Window) (list []time.Duration) {
+	for _, q := range j.stalls() {
+		if time.Duration(q.EndNs) > w.From && time.Duration(q.BeginNs) < w.To {
 			list = append(list, time.Duration(q.EndNs-q.BeginNs))
 		}
 	}
-	if len(list) == 0 { // none that is worth a line: the longest of the short ones
-		for _, f := range j.fields {
-			for i := range f.silence {
-				list = append(list, f.silence[i].max())
+	if len(list) == 0 { // none was long enough to be listed: use the longest short one
+		for _, f := range j.topics {
+			for i := range f.stalls {
+				list = append(list, f.stalls[i].Longest())
 			}
 		}
 		var out report.Threshold
 		longest(&out, "max", list)
-		list = []time.Duration{min(time.Duration(out.Value), silenceFloor)}
+		list = []time.Duration{min(time.Duration(out.Value), MinStall)}
 	}
 	return list
 }
 
-// recoveryTimes judges the recoveries of r; why says what kept it from being measured.
+// recoveryTimes writes a statistic of r's recovery times to out, or returns why there is none.
 func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) (why string) {
 	var list []time.Duration
 	never, bound := "", 0
@@ -382,38 +381,38 @@ func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) 
 	return ""
 }
 
-// countStat is one of the metrics that count records by the slot of their intended time.
-func (j *judge) countStat(metric, topic string, lo, hi int) (v float64, known bool) {
-	c := j.meter.sum(lo, hi, topic)
+// countStat returns a counter metric over the slots [lo, hi).
+func (j *Evaluator) countStat(metric, topic string, lo, hi int) (v float64, known bool) {
+	c := j.meter.Sum(lo, hi, topic)
 	switch metric {
 	case "errors.rate":
-		if c.handed == 0 {
+		if c.Sent == 0 {
 			return 0, true
 		}
-		return float64(c.failed+c.unknown) / float64(c.handed), true
+		return float64(c.Failed+c.Unknown) / float64(c.Sent), true
 	case "dropped":
-		return float64(c.dropped), true
+		return float64(c.Dropped), true
 	case "late":
-		return float64(c.late), true
+		return float64(c.Late), true
 	}
 	return 0, false
 }
 
-// impliedErrors is the part of the records that may be refused, or be without an answer, in a run whose script sets no limit.
-const impliedErrors = 0.001
+// impliedErrorRate is the highest rate of rejected and timed-out records if the script sets no limit.
+const impliedErrorRate = 0.001
 
-// implied adds the thresholds that hold without being written: the load was answered, nothing is dropped, and the run converges.
-// An interrupted run had little time to get its answers and to converge: then its verdict stands on what was read.
-func (j *judge) implied(r *report.Scenario, interrupted bool) {
+// addImplied adds the implied thresholds that failed: few errors, no dropped records, and convergence. An interrupted
+// run had little time to drain, so it is exempt from the first and the last.
+func (j *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
 	own := map[string]bool{}
 	for _, t := range j.plan.Thresholds {
 		own[t.Metric] = true
 	}
-	if t := &r.Totals; !own["errors.rate"] && !interrupted && t.ErrorsRate > impliedErrors {
+	if t := &r.Totals; !own["errors.rate"] && !interrupted && t.ErrorsRate > impliedErrorRate {
 		r.Thresholds = append(r.Thresholds, report.Threshold{
-			Expr: "errors.rate <= " + plan.FormatPercent(impliedErrors), Value: t.ErrorsRate,
-			Shown:  fmt.Sprintf("%s: %s refused, %s without an answer", plan.FormatPercent(t.ErrorsRate), plan.FormatCount(t.Failed), plan.FormatCount(t.Unknown)),
-			Detail: "implied: a load that was not answered fails the run unless the script sets a limit",
+			Expr: "errors.rate <= " + plan.FormatPercent(impliedErrorRate), Value: t.ErrorsRate,
+			Shown:  fmt.Sprintf("%s: %s rejected, %s without a response", plan.FormatPercent(t.ErrorsRate), plan.FormatCount(t.Failed), plan.FormatCount(t.Unknown)),
+			Detail: "implied: unacknowledged records fail the run unless the script sets a limit",
 		})
 	}
 	if !own["dropped"] && r.Totals.Dropped > 0 {
@@ -425,7 +424,7 @@ func (j *judge) implied(r *report.Scenario, interrupted bool) {
 	if !r.Drain.Converged && !interrupted {
 		r.Thresholds = append(r.Thresholds, report.Threshold{
 			Expr: "converged within " + plan.FormatDuration(j.plan.Drain), Shown: r.Drain.Detail,
-			Detail: "implied: after the last stage every record is answered and seen",
+			Detail: "implied: after the last stage every record is acknowledged and consumed",
 		})
 	}
 }

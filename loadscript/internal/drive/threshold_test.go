@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// minute is a scenario of 60 s at 1,000/s, the first 10 s of them the warm-up, that a test feeds with rows of its own.
+// minute returns an evaluator for 60 s at 1,000/s, including 10 s of warm-up. The test supplies the samples.
 func minute(t *testing.T, thresholds ...plan.Threshold) *scenario {
 	t.Helper()
 	p := load(func(sc *plan.Scenario) {
@@ -28,21 +28,21 @@ func minute(t *testing.T, thresholds ...plan.Threshold) *scenario {
 	return newScenario(p, 0, nil, nil, opts)
 }
 
-// feed lets the scenario look at a second whose latencies are all the same.
+// feed passes the monitor a sample whose latencies are all equal.
 func (s *scenario) feed(row report.Second, latency time.Duration) {
 	h := hist.New()
 	for range row.Acked {
 		h.Record(latency)
 	}
-	s.meter.monitor.see(tick{Second: row, latencies: map[string]*hist.Histogram{"produce.latency": h}}, "running")
+	s.meter.monitor.see(Sample{Second: row, Latencies: map[string]*hist.Histogram{"produce.latency": h}}, "running")
 	s.meter.mu.Lock()
-	s.meter.rows.add(row)
+	s.meter.rows.Add(row)
 	s.meter.mu.Unlock()
 }
 
-// judged is the first threshold's judgement.
+// judged evaluates the first threshold.
 func (s *scenario) judged() report.Threshold {
-	return newJudge(s).threshold(&report.Scenario{Series: s.meter.series(), Recoveries: s.meter.monitor.recoveries.results(nil)}, s.plan.Thresholds[0])
+	return newJudge(s).Threshold(&report.Scenario{Series: s.meter.series(), Recoveries: s.meter.monitor.recoveries.results(nil)}, s.plan.Thresholds[0])
 }
 
 func TestWindows(t *testing.T) {
@@ -85,7 +85,7 @@ func TestWindows(t *testing.T) {
 			t.Errorf("%s: %+v, want pass %t and %q", name, out, c.pass, c.shown)
 		}
 	}
-	// Windows in which records were sent and none was acknowledged do not hold; those with too few samples are weak.
+	// A window with sends but no acknowledgement fails; one with too few samples is weak.
 	s := minute(t, p99)
 	for end := 1; end <= 60; end++ {
 		acked := int64(1000)
@@ -107,7 +107,7 @@ func TestWindows(t *testing.T) {
 	}
 }
 
-// A whole second is split between the two windows that it lies in.
+// A second that spans two windows is divided between them.
 func TestWindowsOfRates(t *testing.T) {
 	t.Parallel()
 	s := minute(t, plan.Threshold{Expr: "rate > 900", Metric: "produce.rate", Op: ">", Value: 900, Window: 2500 * time.Millisecond})
@@ -137,7 +137,7 @@ func TestOutsideFaults(t *testing.T) {
 				latency = 800 * time.Millisecond
 			}
 			if c.fault && end == 41 {
-				s.timeline.add(report.Event{Kind: "fault", Name: "pause", TNs: 40e9, EndNs: 42e9})
+				s.timeline.Add(report.Event{Kind: "fault", Name: "pause", TNs: 40e9, EndNs: 42e9})
 			}
 			s.feed(second(end, 1000, 1000, int64(latency/time.Millisecond)), latency)
 		}
@@ -158,7 +158,7 @@ func TestDroppedOutsideFaults(t *testing.T) {
 		for end := 1; end <= 60; end++ {
 			row := second(end, 1000, 1000, 5)
 			if end == 41 {
-				s.timeline.add(report.Event{Kind: "fault", Name: "pause", TNs: 40e9, EndNs: 42e9})
+				s.timeline.Add(report.Event{Kind: "fault", Name: "pause", TNs: 40e9, EndNs: 42e9})
 			}
 			if end == droppedAt {
 				row.Dropped = 7
@@ -171,7 +171,7 @@ func TestDroppedOutsideFaults(t *testing.T) {
 	}
 }
 
-// What the metrics of brokers, generator and groups say in rows is what thresholds on them judge.
+// Thresholds on broker, generator and group metrics use the values in the rows.
 func TestGauges(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
@@ -214,7 +214,7 @@ func TestGauges(t *testing.T) {
 	}
 }
 
-// A threshold with abort stops the run in the first second in which it cannot hold any more, and no earlier.
+// A threshold with abort stops the run in the first second in which it can no longer pass.
 func TestAbort(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
@@ -259,13 +259,13 @@ func TestAbort(t *testing.T) {
 	}
 }
 
-// What find_max_rate asks of a rate may be on windows, too; that it does not hold ends a probe and not the run.
-func TestProbesAreJudgedByWindows(t *testing.T) {
+// The SLO of find_max_rate may be windowed. Failing it ends the trial, not the run.
+func TestWindowedSLO(t *testing.T) {
 	t.Parallel()
 	slo := plan.Threshold{Expr: "p99", Metric: "produce.latency", Stat: "p99", Op: "<", Value: 50e6, Window: 10 * time.Second, Abort: true}
 	s := minute(t)
 	s.plan.Executor = &plan.Executor{Kind: "find_max_rate", SLO: []plan.Threshold{slo}}
-	s.meter.monitor.expect()
+	s.meter.monitor.Rearm()
 	for end := 1; end <= 60; end++ {
 		latency := 5 * time.Millisecond
 		if end > 30 && end <= 40 {
@@ -273,7 +273,7 @@ func TestProbesAreJudgedByWindows(t *testing.T) {
 		}
 		s.feed(second(end, 1000, 1000, 5), latency)
 	}
-	if out := newJudge(s).threshold(&report.Scenario{Series: s.meter.series()}, slo); out.Pass || !strings.HasPrefix(out.Shown, "4 of 5 windows") {
+	if out := newJudge(s).Threshold(&report.Scenario{Series: s.meter.series()}, slo); out.Pass || !strings.HasPrefix(out.Shown, "4 of 5 windows") {
 		t.Errorf("%+v, want one window that did not hold", out)
 	}
 	select {
@@ -286,7 +286,7 @@ func TestProbesAreJudgedByWindows(t *testing.T) {
 func TestTrends(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
-	var rng *rand.Rand // anew for each case, so that they can come in any order
+	var rng *rand.Rand // reseeded for each case, so that their order does not matter
 	side := -200.0
 	for name, c := range map[string]struct {
 		trend   plan.Trend
@@ -307,21 +307,22 @@ func TestTrends(t *testing.T) {
 		"too short": {plan.Trend{Op: "<", Value: 1 << 20, Per: time.Hour}, 50,
 			func(h float64) float64 { return 100 + 100*h }, false, true, 100 << 20},
 		"too noisy to tell from the limit": {plan.Trend{Op: "<", Value: 1 << 20, Per: time.Hour}, 600,
-			func(h float64) float64 { side = -side; return 300 + h + side }, false, true, math.NaN()}, // at random it would have a slope now and then
+			// random noise would sometimes have a slope
+			func(h float64) float64 { side = -side; return 300 + h + side }, false, true, math.NaN()},
 	} {
 		rng = rand.New(rand.NewPCG(seed, 1))
 		c.trend.Metric = "broker.memory.rss"
 		tr := &trend{plan: c.trend}
 		for end := 1; end <= c.seconds; end++ {
 			row := report.Second{TNs: int64(end) * 1e9, WidthNs: 1e9, Brokers: []report.Broker{{RSS: int64(c.rss(float64(end)/3600) * (1 << 20))}}}
-			tr.feed(tick{Second: row}, window{0, time.Hour})
+			tr.observe(Sample{Second: row}, Window{0, time.Hour})
 		}
-		out := tr.judge()
+		out := tr.result()
 		if !math.IsNaN(c.slope) && (out.Pass != c.pass || math.Abs(out.Slope-c.slope) > max(math.Abs(c.slope)*0.1, 200<<10)) || out.Weak != c.weak {
 			t.Errorf("%s: %+v, want slope %v, pass %t, weak %t; again: rand.NewPCG(%#x, 1)", name, out, c.slope, c.pass, c.weak, seed)
 		}
 	}
-	if out := (&trend{plan: plan.Trend{Metric: "broker.memory.rss", Per: time.Hour}}).judge(); out.Pass || out.Weak || out.Shown != "not measured" {
+	if out := (&trend{plan: plan.Trend{Metric: "broker.memory.rss", Per: time.Hour}}).result(); out.Pass || out.Weak || out.Shown != "not measured" {
 		t.Errorf("without a value: %+v", out)
 	}
 }

@@ -11,23 +11,23 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// maxEvents bounds the events that are kept for the results; the sink gets all of them.
+// maxEvents limits the events kept for the results. The sink receives all events.
 const maxEvents = 10_000
 
-// timeline keeps what happened while a scenario ran and tells the sink, one call at a time.
-type timeline struct {
-	sink   report.Sink // nil: nobody writes along
-	clocks *clocks
-	packet *packet // gets the faults
+// Timeline records a scenario's events and serializes its calls to the sink. It is safe for concurrent use.
+type Timeline struct {
+	sink   report.Sink // may be nil
+	clocks *Clocks
+	packet *packet // called at the start and the end of each fault
 
 	mu     sync.Mutex
-	name   string         // as the sink knows it; guarded by mu, as below
-	events []report.Event // in the order in which they were told
+	name   string         // the scenario's name in the sink; guarded by mu
+	events []report.Event // guarded by mu; in the order added
 }
 
-// begin tells the sink that a scenario starts.
-func (t *timeline) begin(name string, started time.Time) {
-	t.finish()
+// Begin tells the sink that a scenario starts.
+func (t *Timeline) Begin(name string, started time.Time) {
+	t.Finish()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.name = name
@@ -36,8 +36,8 @@ func (t *timeline) begin(name string, started time.Time) {
 	}
 }
 
-// finish tells the sink that the scenario is over. A second time does nothing.
-func (t *timeline) finish() {
+// Finish tells the sink that the scenario has ended. It is idempotent.
+func (t *Timeline) Finish() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sink != nil && t.name != "" {
@@ -46,8 +46,8 @@ func (t *timeline) finish() {
 	t.name = ""
 }
 
-// second hands a row to the sink.
-func (t *timeline) second(row report.Second, latencies map[string]*hist.Histogram) {
+// Publish passes a row to the sink.
+func (t *Timeline) Publish(row report.Second, latencies map[string]*hist.Histogram) {
 	if t.sink != nil {
 		t.mu.Lock()
 		t.sink.Second(t.name, row, latencies)
@@ -55,8 +55,8 @@ func (t *timeline) second(row report.Second, latencies map[string]*hist.Histogra
 	}
 }
 
-// add keeps an event and tells the sink. The index is for end; -1 when the list is full.
-func (t *timeline) add(e report.Event) int {
+// Add records an event and passes it to the sink. It returns an index for End, or -1 if the list is full.
+func (t *Timeline) Add(e report.Event) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sink != nil {
@@ -69,8 +69,8 @@ func (t *timeline) add(e report.Event) int {
 	return len(t.events) - 1
 }
 
-// end says when an event was over, and tells the sink again.
-func (t *timeline) end(i int, e report.Event) {
+// End replaces event i with its finished form e and passes that to the sink.
+func (t *Timeline) End(i int, e report.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.sink != nil {
@@ -81,22 +81,22 @@ func (t *timeline) end(i int, e report.Event) {
 	}
 }
 
-// count is how many events there are.
-func (t *timeline) count() int {
+// Len returns the number of events.
+func (t *Timeline) Len() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.events)
 }
 
-// keep forgets all events but [lo, hi): those that came in that order. Nothing that has begun may end later.
-func (t *timeline) keep(lo, hi int) {
+// Keep discards all events but those with indexes in [lo, hi). No event may be in progress.
+func (t *Timeline) Keep(lo, hi int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.events = slices.Clone(t.events[lo:hi])
 }
 
-// list is what happened so far, in order of time.
-func (t *timeline) list() []report.Event {
+// Events returns the events in time order.
+func (t *Timeline) Events() []report.Event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	events := slices.Clone(t.events)
@@ -104,8 +104,8 @@ func (t *timeline) list() []report.Event {
 	return events
 }
 
-// faults is what is known of the faults, by index of the event.
-func (t *timeline) faults() map[int]report.Event {
+// Faults returns the fault events by index.
+func (t *Timeline) Faults() map[int]report.Event {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var faults map[int]report.Event
@@ -120,8 +120,8 @@ func (t *timeline) faults() map[int]report.Event {
 	return faults
 }
 
-// inForce names the faults that are not over.
-func (t *timeline) inForce() string {
+// ActiveFaults names the faults in progress.
+func (t *Timeline) ActiveFaults() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var names []string
@@ -133,27 +133,26 @@ func (t *timeline) inForce() string {
 	return strings.Join(names, ", ")
 }
 
-// event notes that something begins to happen now; over notes its end, with what is to be added to it. A moment's caller leaves
-// over alone. Before the first record is due nothing is noted. Events of kind "fault" that have an end and no error are judged:
-// thresholds that count outside of faults leave them out, and the recovery from each is measured. It may be called from any
-// goroutine.
-func (t *timeline) event(e report.Event) (over func(detail string)) {
-	now, ok := t.clocks.since()
+// Start records that an event begins now. The caller calls over when it ends, with optional detail, or never for an
+// instantaneous event. Events before the load starts are ignored. A "fault" event without an error has its recovery
+// measured and is excluded from thresholds outside faults.
+func (t *Timeline) Start(e report.Event) (over func(detail string)) {
+	now, ok := t.clocks.Elapsed()
 	if !ok {
 		return func(string) {}
 	}
 	e.TNs = max(int64(now), 1)
-	i := t.add(e)
+	i := t.Add(e)
 	t.packet.fault(e)
 	var once sync.Once
 	return func(detail string) {
 		once.Do(func() {
-			end, _ := t.clocks.since()
+			end, _ := t.clocks.Elapsed()
 			e.EndNs = max(int64(end), e.TNs)
 			if detail != "" {
 				e.Detail = detail
 			}
-			t.end(i, e)
+			t.End(i, e)
 			t.packet.fault(e)
 		})
 	}

@@ -15,65 +15,64 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 )
 
-// transactor is the transactional side of a producer. A client has one transaction at a time and nothing may be produced while
-// it ends, so records wait in a queue meanwhile; the wait is part of their delay and latency.
+// txnProducer runs a producer's transactions. A client has one transaction at a time and cannot produce while it ends,
+// so records wait in a queue. The wait counts toward their delay and latency.
 //
-//	shard --queue--> transactor: begin, Records records, flush, commit or abort --> outcome of every record
+//	shard --queue--> txnProducer: begin, produce, flush, commit or abort --> outcome of every record
 //
-// A record's outcome, and its latency, is that of its transaction: before the commit nobody who reads committed records sees it.
+// A record has the outcome and latency of its transaction, because read_committed consumers see it only after the
+// commit.
 //
-//	committed   the commit was acknowledged                               acked
-//	aborted     on purpose, after an error, or by the broker (a fenced    aborted: a read_committed consumer must not see it
-//	            producer, a transaction that took too long); also when
-//	            the client ended before it had asked for a commit
-//	undecided   a commit was asked for and nobody knows the answer        unknown: all of its records are there or none
+//	committed   the commit was acknowledged                                acked
+//	aborted     on purpose, after an error, by the broker (fencing or      aborted: read_committed must not see it
+//	            timeout), or the client closed before sending the commit
+//	undecided   the commit was sent and its result is unknown              unknown: all records are visible, or none
 //
-// Records of a transaction that was aborted, and not on purpose, were refused: they are errors of the load.
-type transactor struct {
+// The records of a transaction that was aborted unintentionally count as errors.
+type txnProducer struct {
 	shard    *shard
 	producer *producer
 	reopen   func() (*kgo.Client, error)
-	records  int // of one transaction
+	records  int // per transaction
 	abort    float64
 	rng      *rand.Rand
-	queue    chan *item
+	queue    chan *record
 	finish   chan struct{}
 	ctx      context.Context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 	once     sync.Once
 
-	open    []*item        // of the transaction that is open; nil between two
-	begun   time.Time      // of that transaction
-	pending sync.WaitGroup // records whose promise has not been called
-	asked   atomic.Int64   // requests to end the transaction that were written
+	open        []*record      // records of the open transaction
+	begun       time.Time      // start of the open transaction
+	pending     sync.WaitGroup // records whose promise is pending
+	endRequests atomic.Int64   // EndTxn requests written for this transaction
 }
 
 const (
-	// longestTransaction bounds how long a transaction waits for its next record: at a low rate it ends with fewer than asked
-	// for, rather than by the broker's transaction timeout.
-	longestTransaction = 10 * time.Second
+	// maxTransactionAge ends a transaction early at a low rate, before the broker's transaction timeout would abort it.
+	maxTransactionAge  = 10 * time.Second
 	transactionTimeout = time.Minute
-	// endLimit bounds a flush or the request to end a transaction.
-	endLimit = 45 * time.Second
-	// queueLeast is the least number of records that may wait for a producer.
-	queueLeast = 1024
+	// endTxnTimeout limits the flush and the EndTxn request.
+	endTxnTimeout = 45 * time.Second
+	// minQueueSize is the minimum capacity of a producer's queue.
+	minQueueSize = 1024
 )
 
-// endTxn is the key of the EndTxn request.
-const endTxn = 26
+// endTxnKey is the API key of EndTxn.
+const endTxnKey = 26
 
-// OnBrokerWrite implements kgo.HookBrokerWrite: a commit that was never written was never asked for, and one that was written
-// twice may have been answered twice.
-func (x *transactor) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
-	if key == endTxn {
-		x.asked.Add(1)
+// OnBrokerWrite implements kgo.HookBrokerWrite. A commit that was never written cannot have succeeded. One that was
+// written twice may have succeeded the first time, whatever the second response says.
+func (x *txnProducer) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == endTxnKey {
+		x.endRequests.Add(1)
 	}
 }
 
-func newTransactor(sh *shard, p *producer) *transactor {
+func newTxnProducer(sh *shard, p *producer) *txnProducer {
 	t := sh.flow.Transaction
-	x := &transactor{
+	x := &txnProducer{
 		shard: sh, producer: p, records: max(t.Records, 1), abort: t.Abort,
 		rng:    rand.New(rand.NewPCG(sh.run.plan.Seed, 0x94d049bb133111eb^uint64(p.id))),
 		finish: make(chan struct{}, 1),
@@ -82,97 +81,97 @@ func newTransactor(sh *shard, p *producer) *transactor {
 	return x
 }
 
-// start begins to take records. The client of the producer belongs to the transactor from now on, until stop.
-func (x *transactor) start() {
-	w := x.shard.window
-	if w > 0 { // of a closed model: more than its clients never come
+// start starts the goroutine, which owns the producer's client until stop.
+func (x *txnProducer) start() {
+	w := x.shard.concurrency
+	if w > 0 { // a closed model never has more than w records in flight
 		x.records = min(x.records, max(w/len(x.shard.clients), 1))
 	}
-	x.queue = make(chan *item, max(2*x.records, queueLeast, w))
+	x.queue = make(chan *record, max(2*x.records, minQueueSize, w))
 	x.wg.Go(x.run)
 }
 
-// room says whether the queue takes one more; only the shard's goroutine puts records in.
-func (x *transactor) room() bool { return len(x.queue) < cap(x.queue) }
+// hasSpace reports whether the queue accepts another record. Only the shard's goroutine enqueues.
+func (x *txnProducer) hasSpace() bool { return len(x.queue) < cap(x.queue) }
 
-// flush asks to end the open transaction when the queue is empty.
-func (x *transactor) flush() {
+// flush asks the goroutine to end the open transaction once the queue is empty.
+func (x *txnProducer) flush() {
 	select {
 	case x.finish <- struct{}{}:
-	default: // asked already
+	default: // already requested
 	}
 }
 
-// stop ends the transactor, and with it an open transaction; records that never went to the client have failed.
-func (x *transactor) stop() {
+// stop ends the goroutine and aborts any open transaction. Queued records fail.
+func (x *txnProducer) stop() {
 	x.once.Do(func() {
 		x.cancel()
 		x.wg.Wait()
 	})
 }
 
-func (x *transactor) run() {
-	timer := time.NewTimer(longestTransaction)
+func (x *txnProducer) run() {
+	timer := time.NewTimer(maxTransactionAge)
 	defer timer.Stop()
 	for {
 		var late <-chan time.Time
 		if len(x.open) > 0 {
-			timer.Reset(time.Until(x.begun.Add(longestTransaction)))
+			timer.Reset(time.Until(x.begun.Add(maxTransactionAge)))
 			late = timer.C
 		}
 		select {
 		case <-x.ctx.Done():
 			x.end()
-			x.refuse()
+			x.failQueued()
 			return
-		case it := <-x.queue:
-			x.take(it)
+		case rec := <-x.queue:
+			x.send(rec)
 		case <-late:
 			x.end()
 		case <-x.finish:
 			for range len(x.queue) {
-				x.take(<-x.queue)
+				x.send(<-x.queue)
 			}
 			x.end()
 		}
 	}
 }
 
-// refuse answers what is left in the queue: it never left this process.
-func (x *transactor) refuse() {
+// failQueued fails the queued records, which never left this process.
+func (x *txnProducer) failQueued() {
 	for {
 		select {
-		case it := <-x.queue:
-			it.failed(kgo.ErrClientClosed)
+		case rec := <-x.queue:
+			rec.failed(kgo.ErrClientClosed)
 		default:
 			return
 		}
 	}
 }
 
-// take hands one record to the client and ends the transaction when it is full.
-func (x *transactor) take(it *item) {
+// send passes one record to the client and ends the transaction when it is full.
+func (x *txnProducer) send(rec *record) {
 	if len(x.open) == 0 {
 		if err := x.begin(); err != nil {
-			it.failed(err)
+			rec.failed(err)
 			return
 		}
 	}
-	it.hand(x.shard.run.clocks.load.Now())
+	rec.markSent(x.shard.run.clocks.Load.Now())
 	x.pending.Add(1)
-	x.open = append(x.open, it)
-	x.producer.client.TryProduce(context.Background(), &it.record, it.done)
+	x.open = append(x.open, rec)
+	x.producer.client.TryProduce(context.Background(), &rec.kafka, rec.done)
 	if len(x.open) >= x.records {
 		x.end()
 	}
 }
 
-func (x *transactor) begin() error {
+func (x *txnProducer) begin() error {
 	x.begun = time.Now()
-	x.asked.Store(0)
+	x.endRequests.Store(0)
 	err := x.producer.client.BeginTransaction()
-	if err != nil { // the last transaction left the client in a state that only a new one gets out of
-		x.renew()
+	if err != nil { // the last transaction left the client in a fatal state
+		x.replaceClient()
 		err = x.producer.client.BeginTransaction()
 	}
 	if err != nil {
@@ -181,104 +180,104 @@ func (x *transactor) begin() error {
 	return nil
 }
 
-// renew replaces the client; the new one's InitProducerId ends whatever the old one left open.
-func (x *transactor) renew() {
-	if client, err := x.reopen(); err == nil { // the same options were good before
+// replaceClient replaces the client. The new client's InitProducerId ends any transaction that the old one left open.
+func (x *txnProducer) replaceClient() {
+	if client, err := x.reopen(); err == nil { // the same options worked before
 		x.producer.client.Close()
 		x.producer.client = client
 	}
 }
 
-// end ends the open transaction and tells every record its outcome.
-func (x *transactor) end() {
+// end ends the open transaction and gives every record its outcome.
+func (x *txnProducer) end() {
 	if len(x.open) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(x.ctx, endLimit)
+	ctx, cancel := context.WithTimeout(x.ctx, endTxnTimeout)
 	defer cancel()
 	stopped := x.ctx.Err() != nil
-	if stopped { // the end of the run: one last try, as an abort asks for little
+	if stopped { // the run is over: make one short attempt to abort
 		ctx, cancel = context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 	}
 	client := x.producer.client
-	meant := !stopped && x.rng.Float64() < x.abort // to be aborted
-	commit := !stopped && !meant
+	intended := !stopped && x.rng.Float64() < x.abort // an intentional abort
+	commit := !stopped && !intended
 	err := client.Flush(ctx)
 	if err == nil {
 		x.pending.Wait()
-		for _, it := range x.open {
-			commit = commit && it.err == nil
+		for _, rec := range x.open {
+			commit = commit && rec.err == nil
 		}
-		asked := x.shard.run.clocks.load.Now()
+		since := x.shard.run.clocks.Load.Now()
 		err = client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
-		x.waited(asked, err)
+		x.recordStall(since, err)
 	}
 	if err != nil {
-		x.shard.run.metrics.fault(fmt.Errorf("ending a transaction: %w", err))
-		x.renew() // closing the old client calls the promises that are left
+		x.shard.run.metrics.CountError(fmt.Errorf("ending a transaction: %w", err))
+		x.replaceClient() // closing the old client calls the remaining promises
 		x.pending.Wait()
 	}
-	x.conclude(commit, meant, err)
+	x.conclude(commit, intended, err)
 	x.open = x.open[:0]
 }
 
-// waited notes that the partitions of the open transaction have waited for its end since it was asked for. Nothing is sent to them meanwhile, so
-// without this a coordinator that is lost would show as no silence at all.
-func (x *transactor) waited(asked time.Duration, err error) {
-	now, last := x.shard.run.clocks.load.Now(), int32(-1)
-	for _, it := range x.open {
-		if it.record.Partition == last {
+// recordStall records that the transaction's partitions waited for EndTxn since the given time. Nothing is produced
+// meanwhile, so the loss of a coordinator would otherwise show no stall.
+func (x *txnProducer) recordStall(since time.Duration, err error) {
+	now, last := x.shard.run.clocks.Load.Now(), int32(-1)
+	for _, rec := range x.open {
+		if rec.kafka.Partition == last {
 			continue
 		}
-		last = it.record.Partition
-		if q := &x.shard.field.silence[last]; err == nil {
-			q.answered(asked, now)
+		last = rec.kafka.Partition
+		if q := &x.shard.topic.stalls[last]; err == nil {
+			q.Acked(since, now)
 		} else {
-			q.unanswered(asked)
+			q.Abandoned(since)
 		}
 	}
 }
 
-// conclude tells the records of the open transaction what became of it. commit says whether a commit was asked for, meant whether it was to be
-// aborted, and err what came of asking.
-func (x *transactor) conclude(commit, meant bool, err error) {
-	aborted := !commit || err != nil && (x.asked.Load() == 0 || x.asked.Load() == 1 && ended(err))
+// conclude gives the open transaction's records their outcome. commit reports whether a commit was attempted, intended
+// whether the abort was on purpose, and err is the result of ending the transaction.
+func (x *txnProducer) conclude(commit, intended bool, err error) {
+	aborted := !commit || err != nil && (x.endRequests.Load() == 0 || x.endRequests.Load() == 1 && abortedByBroker(err))
 	undecided := err != nil && !aborted
-	now := x.shard.run.clocks.load.Now()
+	now := x.shard.run.clocks.Load.Now()
 	if undecided {
-		x.shard.field.ledger.Undecided(parts(x.open))
+		x.shard.topic.ledger.Undecided(sequenceRanges(x.open))
 	}
-	for _, it := range x.open {
+	for _, rec := range x.open {
 		switch {
 		case undecided:
-			it.unknown(err)
+			rec.unknown(err)
 		case !aborted:
-			it.acked(it.offset, now)
-		case it.err != nil && refused(it.err):
-			it.failed(it.err)
+			rec.acked(rec.offset, now)
+		case rec.err != nil && isRejected(rec.err):
+			rec.failed(rec.err)
 		default:
-			it.aborted(meant)
+			rec.aborted(intended)
 		}
 	}
 }
 
-// ended says whether the error proves that the broker aborted the transaction in place of committing it.
-func ended(err error) bool {
+// abortedByBroker reports whether the error proves that the broker aborted the transaction.
+func abortedByBroker(err error) bool {
 	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch) || errors.Is(err, kerr.TransactionAbortable)
 }
 
-// parts is what the records of a transaction are to the ledger: a row of sequences in each lane.
-func parts(items []*item) (list []ledger.Part) {
-	for _, it := range items {
+// sequenceRanges returns the range of sequence numbers that a transaction covers in each stream.
+func sequenceRanges(records []*record) (list []ledger.Part) {
+	for _, rec := range records {
 		known := false
 		for i := range list {
-			if list[i].Lane == it.lane {
-				list[i].Hi, known = it.seq+1, true
+			if list[i].Lane == rec.stream {
+				list[i].Hi, known = rec.seq+1, true
 			}
 		}
 		if !known {
-			list = append(list, ledger.Part{Lane: it.lane, Lo: it.seq, Hi: it.seq + 1})
+			list = append(list, ledger.Part{Lane: rec.stream, Lo: rec.seq, Hi: rec.seq + 1})
 		}
 	}
 	return list

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// transactional makes the flow one of transactions of 50 records, and reads it back with two isolations.
+// transactional produces in transactions of 50 records, and adds a group for each isolation level.
 func transactional(abort float64) func(*plan.Scenario) {
 	return func(sc *plan.Scenario) {
 		sc.Produce[0].Transaction = &plan.Txn{Records: 50, Abort: abort}
@@ -43,7 +43,7 @@ func TestTransactionsAreCommitted(t *testing.T) {
 	}
 }
 
-// Which transactions are aborted is the seed's choice: the same run again aborts the same number.
+// The seed decides which transactions abort, so a repeated run aborts the same number.
 func TestTransactionsAreAborted(t *testing.T) {
 	t.Parallel()
 	var aborted [2]int64
@@ -67,22 +67,22 @@ func TestTransactionsAreAborted(t *testing.T) {
 	}
 }
 
-// A commit that the broker refuses because the producer is fenced has aborted the transaction; the producer goes on with a new
-// client. One whose answer never comes leaves the outcome open, whatever happened.
+// If a commit fails because the producer is fenced, the transaction is aborted and the producer continues with a new
+// client. If the response is lost, the outcome is unknown.
 func TestCommitsThatFail(t *testing.T) {
 	t.Parallel()
 	refused := func(n report.Totals) bool { return n.Failed == 50 && n.Aborted+n.Unknown == 0 }
 	unknown := func(n report.Totals) bool { return n.Aborted == 0 && n.Unknown == 50 }
 	committed := func(n report.Totals) bool { return n.Acked == 1500 }
 	for name, fault := range map[string]struct {
-		answers []*kerr.Error // to the requests to end the first transaction; nil: the connection breaks
-		want    func(report.Totals) bool
+		responses []*kerr.Error // responses to EndTxn for the first transaction; nil closes the connection
+		want      func(report.Totals) bool
 	}{
-		"fenced":              {[]*kerr.Error{kerr.ProducerFenced}, refused},
-		"timed out":           {[]*kerr.Error{kerr.InvalidProducerEpoch}, refused},
-		"no answer, fenced":   {[]*kerr.Error{nil, kerr.ProducerFenced}, unknown},
-		"who knows":           {[]*kerr.Error{kerr.UnknownServerError}, unknown},
-		"no answer, repeated": {[]*kerr.Error{nil}, committed},
+		"fenced":               {[]*kerr.Error{kerr.ProducerFenced}, refused},
+		"timed out":            {[]*kerr.Error{kerr.InvalidProducerEpoch}, refused},
+		"no answer, fenced":    {[]*kerr.Error{nil, kerr.ProducerFenced}, unknown},
+		"unknown server error": {[]*kerr.Error{kerr.UnknownServerError}, unknown},
+		"no answer, repeated":  {[]*kerr.Error{nil}, committed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -92,19 +92,19 @@ func TestCommitsThatFail(t *testing.T) {
 				c.ControlKey(int16(kmsg.EndTxn), func(req kmsg.Request) (kmsg.Response, error, bool) {
 					c.KeepControl()
 					n := int(seen.Add(1)) - 2 // the first ends the probes
-					if n < 0 || n >= len(fault.answers) {
+					if n < 0 || n >= len(fault.responses) {
 						return nil, nil, false
 					}
-					if fault.answers[n] == nil {
+					if fault.responses[n] == nil {
 						return nil, errors.New("hang up"), true
 					}
 					resp := req.ResponseKind().(*kmsg.EndTxnResponse)
-					resp.ErrorCode = fault.answers[n].Code
+					resp.ErrorCode = fault.responses[n].Code
 					return resp, nil, true
 				})
 				res := Run(t.Context(), load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 }), options(c, Options{Note: t.Logf}))
 				sc := res.Scenarios[0]
-				if sc.Totals.Unknown+sc.Totals.Failed > 0 { // a load that was refused, or has no answer, is no pass
+				if sc.Totals.Unknown+sc.Totals.Failed > 0 { // rejected and unknown records fail the run
 					expect(t, res, plan.ExitThreshold)
 				} else {
 					expect(t, res, plan.ExitPass)
@@ -114,7 +114,7 @@ func TestCommitsThatFail(t *testing.T) {
 				}
 				counted(t, sc, 1500)
 				if v := sc.Ledger[0]; v.Aborted != sc.Totals.Failed || v.Unknown != sc.Totals.Unknown {
-					t.Errorf("the account has %d aborted and %d unknown, the totals are %+v", v.Aborted, v.Unknown, sc.Totals)
+					t.Errorf("the ledger has %d aborted and %d unknown, the totals are %+v", v.Aborted, v.Unknown, sc.Totals)
 				}
 				if !fault.want(sc.Totals) {
 					t.Errorf("totals %+v", sc.Totals)
@@ -124,8 +124,8 @@ func TestCommitsThatFail(t *testing.T) {
 	}
 }
 
-// Records wait for the end of their transaction, and that is a silence of their partitions.
-func TestSlowCommitIsSilence(t *testing.T) {
+// Waiting for EndTxn counts as a stall of the transaction's partitions.
+func TestSlowCommitIsAStall(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T) {
 		const slow = time.Second
@@ -144,7 +144,7 @@ func TestSlowCommitIsSilence(t *testing.T) {
 	})
 }
 
-// A producer whose next record does not come ends its transaction all the same, at the latest at the end of the run.
+// A transaction that never fills still ends, at the latest with the run.
 func TestUnfilledTransactionsEnd(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(transactional(0), func(sc *plan.Scenario) {

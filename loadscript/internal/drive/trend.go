@@ -8,9 +8,9 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// trend follows a metric by least squares as the seconds come: five sums, whatever the length of the run.
+// trend fits a least-squares line to a metric incrementally, in constant memory.
 //
-//	slope = (n·Σty - Σt·Σy) / (n·Σtt - (Σt)²)      t in hours, around the first second; y around the first value
+//	slope = (n·Σty - Σt·Σy) / (n·Σtt - (Σt)²)      t in hours; t and y relative to the first sample
 type trend struct {
 	plan                plan.Trend
 	n, t, y, tt, ty, yy float64
@@ -18,19 +18,19 @@ type trend struct {
 	firstY              float64
 }
 
-// How long a run must be for its slope to mean something: short ones follow caches that fill and the collector's cycle.
+// Minimum run length for a meaningful slope. Shorter runs mostly show caches filling and GC cycles.
 const (
 	trendRows  = 60   // seconds with a value
-	trendShare = 0.05 // of the time that the slope is per: 3 minutes for "per hour"
+	trendShare = 0.05 // of the slope's time unit: 3 minutes for "per hour"
 )
 
-// feed takes a second of the measured part.
-func (tr *trend) feed(t tick, w window) {
+// observe accumulates a sample if it lies in the measured window.
+func (tr *trend) observe(t Sample, w Window) {
 	at := time.Duration(t.TNs)
-	if at <= w.from || at > w.to+time.Second/2 {
+	if at <= w.From || at > w.To+time.Second/2 {
 		return
 	}
-	y, ok := instant(t, tr.plan.Metric, tr.plan.Stat)
+	y, ok := sampleValue(t, tr.plan.Metric, tr.plan.Stat)
 	if !ok {
 		return
 	}
@@ -44,12 +44,12 @@ func (tr *trend) feed(t tick, w window) {
 	tr.t, tr.y, tr.tt, tr.ty, tr.yy = tr.t+x, tr.y+y, tr.tt+x*x, tr.ty+x*y, tr.yy+y*y
 }
 
-// instant is the value of a metric in one second.
-func instant(t tick, metric, stat string) (v float64, ok bool) {
+// sampleValue returns a metric's value in one sample.
+func sampleValue(t Sample, metric, stat string) (v float64, ok bool) {
 	if !isLatency(metric) {
-		return t.gauge(metric, "", "")
+		return t.Gauge(metric, "", "")
 	}
-	h := t.latencies[metric]
+	h := t.Latencies[metric]
 	if h == nil || h.Count() == 0 {
 		return 0, false
 	}
@@ -58,21 +58,21 @@ func instant(t tick, metric, stat string) (v float64, ok bool) {
 	return out.Value, known
 }
 
-// slope is the slope per hour, its standard error and the mean; ok is false with fewer than three points.
+// slope returns the slope per hour, its standard error, and the mean. ok is false with fewer than three points.
 func (tr *trend) slope() (perHour, deviation, mean float64, ok bool) {
 	spread := tr.n*tr.tt - tr.t*tr.t
 	if tr.n < 3 || spread <= 0 {
 		return 0, 0, 0, false
 	}
 	perHour = (tr.n*tr.ty - tr.t*tr.y) / spread
-	left := tr.yy - tr.y*tr.y/tr.n - perHour*perHour*spread/tr.n // squares that the line does not explain
+	left := tr.yy - tr.y*tr.y/tr.n - perHour*perHour*spread/tr.n // residual sum of squares
 	deviation = math.Sqrt(max(left, 0) / (tr.n - 2) * tr.n / spread)
 	return perHour, deviation, tr.y/tr.n + tr.firstY, true
 }
 
-// judge closes the trend. Weak says that the run was too short, or too noisy to tell the slope from its limit: then it does
+// result evaluates the trend. A weak result, from a run too short or too noisy to tell the slope from its limit, does
 // not fail the run.
-func (tr *trend) judge() report.Trend {
+func (tr *trend) result() report.Trend {
 	p := tr.plan
 	out := report.Trend{Expr: p.Expr, Shown: "not measured"}
 	perHour, deviation, mean, ok := tr.slope()
@@ -93,13 +93,13 @@ func (tr *trend) judge() report.Trend {
 	}
 	out.Slope = perHour * scale
 	out.Pass = compare(out.Slope, p.Op, p.Value)
-	out.Shown = show(unit, out.Slope) + per
+	out.Shown = formatValue(unit, out.Slope) + per
 	out.Weak = tr.n < trendRows || tr.lastT-tr.firstT < time.Duration(float64(p.Per)*trendShare) ||
 		math.Abs(out.Slope-p.Value) < 2*deviation*scale
 	return out
 }
 
-// perText prints "h" for an hour, "10m" for ten minutes.
+// perText formats a slope's time unit: "h" for an hour, "10m" for ten minutes.
 func perText(d time.Duration) string {
 	switch d {
 	case time.Hour:

@@ -11,22 +11,22 @@ import (
 
 // The conditions of a valid measurement.
 const (
-	// A generator that is late by more than a tenth of the reported p99 measures itself. But Go and Linux hand out a core in
-	// turns of up to 10 ms each, so on a machine that broker and generator share a lag of one turn of both is the machine's,
-	// is inside every latency reported (they count from the intended time) and is shown as produce.delay. Below this floor no
-	// run is called invalid, and above it only if the lag can have turned the verdict: see harmless.
+	// A generator that lags by more than a tenth of the reported p99 measures itself. But Go and Linux each schedule in
+	// slices of up to 10 ms, so a lag of one slice each is normal when broker and generator share a machine. That lag
+	// is included in every latency and shown as produce.delay. Lag below the floor never invalidates a run; above it,
+	// only if it could have changed the verdict (see lagIsHarmless).
 	lagShare        = 0.10
 	DefaultLagFloor = 20 * time.Millisecond
-	lagBearable     = 250 * time.Millisecond
-	// A generator that takes most of the machine leaves nothing to notice lateness with.
+	maxHarmlessLag  = 250 * time.Millisecond
+	// A generator that uses most of the machine has no headroom to keep its schedule.
 	DefaultCPUShare = 0.85
-	cpuTime         = 0.05
-	// Fewer records than planned although the broker did not push back.
-	handedShare = 0.99
+	maxBusyShare    = 0.05
+	// The generator must send this fraction of the plan, unless the broker applied backpressure.
+	sentShare = 0.99
 )
 
-// validity says whether the numbers are about the broker.
-func (j *judge) validity(r *report.Scenario, interrupted bool) report.Validity {
+// validity checks that the results describe the broker and not the generator.
+func (j *Evaluator) validity(r *report.Scenario, interrupted bool) report.Validity {
 	v := report.Validity{Valid: true, Findings: []report.Finding{}}
 	find := func(f report.Finding) {
 		v.Findings = append(v.Findings, f)
@@ -35,86 +35,86 @@ func (j *judge) validity(r *report.Scenario, interrupted bool) report.Validity {
 	add := func(name, required, measured string, pass bool) {
 		find(report.Finding{Name: name, Required: required, Measured: measured, Pass: pass})
 	}
-	for _, e := range j.timeline.list() {
+	for _, e := range j.timeline.Events() {
 		if e.Kind == "fault" && e.Error != "" {
-			add("fault "+e.Name, "applied, and seen to work", e.Error, false)
+			add("fault "+e.Name, "applied and confirmed", e.Error, false)
 		}
 	}
-	for _, f := range j.book.findings {
+	for _, f := range j.outcome.findings {
 		find(f)
 	}
-	if j.course.alone() {
-		if r.Totals.Delivered == 0 && len(j.readers) > 0 && !interrupted {
+	if j.schedule.ConsumeOnly() {
+		if r.Totals.Delivered == 0 && len(j.consumers) > 0 && !interrupted {
 			add("records read", "> 0", "0: nothing was measured", false)
 		}
 		return v
 	}
 	n := len(j.plan.Stages)
-	lag := j.meter.lag.Merged(1, n+1).Quantile(.99)
-	limit := max(time.Duration(float64(j.meter.latency.Merged(1, n+1).Quantile(.99))*lagShare), j.opts.LagFloor)
+	lag := j.meter.Lag.Merged(1, n+1).Quantile(.99)
+	limit := max(time.Duration(float64(j.meter.Latency.Merged(1, n+1).Quantile(.99))*lagShare), j.opts.LagFloor)
 	late := report.Finding{Name: "generator lag p99", Required: "<= " + report.FormatLatency(int64(limit)), Measured: report.FormatLatency(int64(lag)), Pass: lag <= limit}
-	if !late.Pass && j.harmless(r, lag) {
+	if !late.Pass && j.lagIsHarmless(r, lag) {
 		late.Pass, late.Warn = true, true
-		late.Detail = "the machine was busy; the lag is inside the latencies, which are too high rather than too low"
+		late.Detail = "the machine was busy; the latencies include the lag, so they err on the high side"
 	}
-	if !j.course.closed() { // who follows no schedule is never behind it
+	if !j.schedule.Closed() { // a closed model has no schedule to lag behind
 		find(late)
 	}
 
 	if rows := j.meter.monitor.seconds; rows > 0 {
 		busy := j.meter.monitor.busy
 		share := float64(busy) / float64(rows)
-		// One second in a short run is no share of anything: the start of the process would condemn every smoke test.
-		ok := share <= cpuTime || busy <= 1
-		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %d cores", j.opts.CPUShare*100, j.book.cores),
-			Required: fmt.Sprintf("<= %.0f %% of the seconds", cpuTime*100), Measured: fmt.Sprintf("%.0f %% (%d of %d s)", share*100, busy, rows), Pass: ok}
-		if !ok && j.course.closed() {
+		// Allow one busy second, or process startup would invalidate every short run.
+		ok := share <= maxBusyShare || busy <= 1
+		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %d cores", j.opts.CPUShare*100, j.outcome.cores),
+			Required: fmt.Sprintf("<= %.0f %% of the seconds", maxBusyShare*100), Measured: fmt.Sprintf("%.0f %% (%d of %d s)", share*100, busy, rows), Pass: ok}
+		if !ok && j.schedule.Closed() {
 			f.Pass, f.Warn, f.Detail = true, true, "a closed model sends as much as it can: the rate may be the generator's limit rather than the broker's"
 		}
 		find(f)
 	}
 
-	if c := j.book.counts; c.Offered > 0 {
+	if c := j.outcome.counts; c.Offered > 0 {
 		share := float64(c.Handed) / float64(c.Offered)
 		pressed := c.Pressed > 0 || died(j.opts.Dead)
 		text := fmt.Sprintf("%.2f %%", share*100)
-		if pressed && share < handedShare {
+		if pressed && share < sentShare {
 			text += ": the broker pushed back"
 		}
-		add("records handed over", fmt.Sprintf(">= %.0f %% of the plan", handedShare*100), text, share >= handedShare || pressed)
+		add("records sent", fmt.Sprintf(">= %.0f %% of the plan", sentShare*100), text, share >= sentShare || pressed)
 	}
-	if free, folder, err := j.room(); err == nil && free < leastRoom && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
-		add("room for the brokers' data", ">= "+plan.FormatSize(leastRoom), fmt.Sprintf("%s left in %s: free some, or name another folder with TMPDIR", plan.FormatSize(float64(free)), folder), false)
+	if free, dir, err := j.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
+		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace), fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)
 	}
-	if r.Totals.Acked == 0 && !interrupted && !j.opts.Segment.split() { // a segment may have no client at all
+	if r.Totals.Acked == 0 && !interrupted && !j.opts.Segment.Distributed() { // a segment may have no clients
 		add("records acknowledged", "> 0", "0: nothing was measured", false)
 	}
 	return v
 }
 
-// leastRoom is a little more than what a broker keeps free (log.reserve.bytes): with less it refuses records, and a run that started it has
-// tried the disk of this machine.
-const leastRoom = 96 << 20
+// minFreeSpace is slightly more than a broker's reserve (log.reserve.bytes). With less, the broker rejects records, and
+// the run has measured the local disk's capacity.
+const minFreeSpace = 96 << 20
 
-func (j *judge) room() (free int64, folder string, err error) {
-	if j.opts.Room == nil {
-		return leastRoom, "", nil
+func (j *Evaluator) freeSpace() (free int64, dir string, err error) {
+	if j.opts.FreeSpace == nil {
+		return minFreeSpace, "", nil
 	}
-	return j.opts.Room()
+	return j.opts.FreeSpace()
 }
 
-// harmless says whether a late generator cannot have turned the verdict: the latencies that count from the intended time only
-// ever get worse by it. So thresholds on them that hold, hold in spite of it. Where there are none, nobody judges a latency,
-// and lateness up to lagBearable leaves counts and rates alone; more than that means that the schedule was not kept.
-func (j *judge) harmless(r *report.Scenario, lag time.Duration) bool {
+// lagIsHarmless reports whether generator lag cannot have changed the verdict. Lag only increases latencies measured
+// from the intended time, so upper limits on them that pass would also pass without it. Without such thresholds, lag up
+// to maxHarmlessLag leaves counts and rates intact.
+func (j *Evaluator) lagIsHarmless(r *report.Scenario, lag time.Duration) bool {
 	n := 0
 	for i, t := range j.plan.Thresholds {
 		if i == len(r.Thresholds) {
-			break // of a segment: nobody has judged them
+			break // a segment does not evaluate thresholds
 		}
 		switch t.Metric {
 		case "produce.service_time":
-			return false // counts from the real send: a late generator may even flatter it
+			return false // measured from the actual send, so lag may improve it
 		case "produce.latency", "e2e.latency", "produce.delay":
 			if !r.Thresholds[i].Pass || !strings.HasPrefix(t.Op, "<") {
 				return false
@@ -122,5 +122,5 @@ func (j *judge) harmless(r *report.Scenario, lag time.Duration) bool {
 			n++
 		}
 	}
-	return n > 0 || lag <= lagBearable
+	return n > 0 || lag <= maxHarmlessLag
 }

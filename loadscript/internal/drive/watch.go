@@ -14,30 +14,30 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// lookout follows groups that are not the run's: it asks where they have got to, and never joins. What a group has read and not yet
-// committed counts as unread, as for everybody who asks the cluster.
-type lookout struct {
+// lagWatcher polls the lag of other applications' groups without joining them. It sees only committed offsets, so
+// records that are consumed but uncommitted count as lag.
+type lagWatcher struct {
 	plan []plan.Watch
 
 	mu   sync.Mutex
-	seen map[string]*sight // guarded by mu: by group; those that have committed
+	seen map[string]*GroupLag // guarded by mu; only groups that have committed offsets
 }
 
-// sight is how far behind a group was.
-type sight struct{ last, most int64 }
+// GroupLag is the last and the maximum lag of a watched group.
+type GroupLag struct{ Last, Max int64 }
 
-// follow asks about the groups once a second, until ctx ends.
-func (w *lookout) follow(ctx context.Context, admin *kadm.Client) {
+// run polls the groups once a second until ctx ends.
+func (w *lagWatcher) run(ctx context.Context, admin *kadm.Client) {
 	for ctx.Err() == nil {
 		for _, g := range w.plan {
-			w.look(ctx, admin, g)
+			w.poll(ctx, admin, g)
 		}
 		_ = pace.Sleep(ctx, time.Second)
 	}
 }
 
-// look asks about one group. Without an answer what was known last stands.
-func (w *lookout) look(ctx context.Context, admin *kadm.Client, g plan.Watch) {
+// poll updates one group's lag. On error the last value stays.
+func (w *lagWatcher) poll(ctx context.Context, admin *kadm.Client, g plan.Watch) {
 	committed, err := admin.FetchOffsets(ctx, g.Group)
 	if err != nil {
 		return
@@ -59,19 +59,19 @@ func (w *lookout) look(ctx context.Context, admin *kadm.Client, g plan.Watch) {
 	if err != nil {
 		return
 	}
-	lag := behindIn(committed, starts, ends)
+	lag := committedLag(committed, starts, ends)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	have := w.seen[g.Group]
 	if have == nil {
-		have = &sight{}
+		have = &GroupLag{}
 		w.seen[g.Group] = have
 	}
-	have.last, have.most = lag, max(have.most, lag)
+	have.Last, have.Max = lag, max(have.Max, lag)
 }
 
-// behindIn is how many offsets lie between what is committed and the ends. A partition without a commit has all that it holds to be read.
-func behindIn(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (lag int64) {
+// committedLag sums the offsets between the commits and the log ends. A partition without a commit counts in full.
+func committedLag(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (lag int64) {
 	ends.Each(func(end kadm.ListedOffset) {
 		start, ok := starts.Lookup(end.Topic, end.Partition)
 		if end.Err != nil || !ok || start.Err != nil {
@@ -86,24 +86,24 @@ func behindIn(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (
 	return lag
 }
 
-// lags is what is known now, by group.
-func (w *lookout) lags() map[string]int64 {
+// lags returns the latest lag of each group.
+func (w *lagWatcher) lags() map[string]int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	by := map[string]int64{}
 	for group, s := range w.seen {
-		by[group] = s.last
+		by[group] = s.Last
 	}
 	return by
 }
 
-// tell says for people what became of each group, and what could not be measured.
-func (w *lookout) tell() (notes []string, findings []report.Finding) {
+// watchedGroups returns a note on each watched group's lag, and a finding for each group that could not be measured.
+func (w *lagWatcher) tell() (notes []string, findings []report.Finding) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, g := range w.plan {
 		if s := w.seen[g.Group]; s != nil {
-			notes = append(notes, fmt.Sprintf("group %s, which was watched, was at most %s records behind, and %s at the end", g.Group, plan.FormatCount(s.most), plan.FormatCount(s.last)))
+			notes = append(notes, fmt.Sprintf("watched group %s was at most %s records behind, and %s at the end", g.Group, plan.FormatCount(s.Max), plan.FormatCount(s.Last)))
 			continue
 		}
 		where := "on this cluster"

@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// The lag of a group of others is measured by what it has committed, and the group is not touched.
+// The lag of a watched group is measured from its commits, without changing the group.
 func TestWatchedGroup(t *testing.T) {
 	t.Parallel()
 	virtual(t, mock.Options{}, watchedGroup)
@@ -55,7 +55,7 @@ func watchedGroup(t *testing.T, c *mock.Broker, opts Options) {
 	}
 	res := Run(t.Context(), watch("billing", "other", 131), opts)
 	expect(t, res, plan.ExitPass)
-	if !noted(res, "group billing, which was watched, was at most 130 records behind, and 130 at the end") {
+	if !noted(res, "watched group billing was at most 130 records behind, and 130 at the end") {
 		t.Errorf("notes %q", res.Scenarios[0].Notes)
 	}
 	expect(t, Run(t.Context(), watch("billing", "", 131), opts), plan.ExitThreshold) // the run's own records count, too
