@@ -12,6 +12,7 @@
 //	survival_test.go one broker decides alone, and those that it gave up come back: TestSurvival
 //	pipelining_test.go leaders fail while followers are ahead of their flush, also among brokers of two releases: TestPipelining
 //	bursts_test.go   partitions of a healthy cluster idle between bursts of writes: TestBursts
+//	full_test.go     disks stay full: TestFullDisks
 //	log_test.go      the model of a log, which TestModel holds against engine.Log
 //	faults_test.go   what goes wrong
 //	truth_test.go    what must hold, after each step and when all is well again
@@ -58,6 +59,7 @@
 //	V36  What a client was told is deleted no later leader has.
 //	V37  A healthy cluster refuses no write and changes no ISR, however long a partition was idle.
 //	V38  After a restart a replica shows at least what it had checkpointed as committed, also below min ISR.
+//	V39  A broker with a full disk leads only what healthy replicas cannot serve, and leadership does not flap.
 //
 // (V23, that no two members consume a partition, is held by TestGroupInvariants of group/consumer.)
 //

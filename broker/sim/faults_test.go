@@ -111,8 +111,8 @@ func (w *world) pause(n, _ *node) {
 func (w *world) fill() {
 	n := w.nodes[w.rng.IntN(len(w.nodes))]
 	w.say("the disk of broker %d is full", n.id)
-	n.full = true
-	w.after(w.between(0, 20*time.Second), nil, func() { n.full = false })
+	n.setFull(true)
+	w.after(w.between(0, 20*time.Second), nil, func() { n.setFull(false) })
 }
 
 // trim has a leader let go of old records.

@@ -21,16 +21,17 @@ import (
 type node struct {
 	legacy bool // it runs a release without pipelining, which sends only flushed records
 
-	w       *world
-	id      int32
-	journal *journal
-	logs    map[string]*log
-	disk    meta.UUID     // names its data directory; zero: it is empty
-	p       *process      // nil: none runs
-	slow    time.Duration // how long a flush may take
-	dead    bool          // its disk takes nothing any more
-	full    bool          // its disk has no room for records
-	away    bool          // it must not start now
+	w            *world
+	id           int32
+	journal      *journal
+	logs         map[string]*log
+	disk         meta.UUID     // names its data directory; zero: it is empty
+	p            *process      // nil: none runs
+	slow         time.Duration // how long a flush may take
+	dead         bool          // its disk takes nothing any more
+	full         bool          // its disk has no room for records
+	reportedFull bool          // as far as the controller knows
+	away         bool          // it must not start now
 }
 
 // known says that the disk of a broker is the one that it has registered. With another one it is out before it can do anything.
@@ -334,6 +335,7 @@ func (p *process) reign() {
 	}
 	p.handed = w.now
 	p.handOver(i, w.rules().Due(i, 10))
+	p.handOver(i, w.rules().Unwritable(i, 10))
 	if w.now-p.balanced > 5*time.Second {
 		p.balanced = w.now
 		p.handOver(i, w.rules().Astray(i, 10))
@@ -555,7 +557,10 @@ func (p *process) stall(most time.Duration) {
 }
 
 func (w *world) rules() control.Rules {
-	return control.Rules{MinISR: func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false }}
+	return control.Rules{
+		MinISR: func(*meta.Topic) int { return w.limits.minISR }, Unclean: func(*meta.Topic) bool { return false },
+		Exhausted: func(id int32) bool { return w.nodes[id-1].reportedFull },
+	}
 }
 
 // sumOf is a checksum of an Image.

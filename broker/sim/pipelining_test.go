@@ -23,12 +23,15 @@ const (
 	oldFollower    schedule = "a follower without pipelining receives unflushed records"
 
 	loadBelowMinISR schedule = "a group coordinator loads an uncommitted tail while its partition is below min ISR"
+	allFull         schedule = "the disks of all in-sync replicas are full"
+	fullPreferred   schedule = "a healthy replica leads in place of a preferred leader whose disk is full"
 )
 
 // schedules lists what the seeds of a game must play. Without it, a change of the model could silently stop testing them.
 var schedules = map[game][]schedule{
 	pipelining:   {ackAhead, leaderLoses, leaderReturns, flushFails, severalFetches, responseGap, oldLeader, oldFollower},
 	transactions: {loadBelowMinISR},
+	fullDisks:    {allFull, fullPreferred},
 }
 
 // TestPipelining plays seeds in which leaders fail while followers are ahead of their flush.

@@ -18,6 +18,8 @@ const (
 	progress  = "broker/internal/partition/progress.go"
 	brokers   = "broker/internal/control/brokers.go"
 	replicas  = "broker/internal/control/partitions.go"
+	exhausted = "broker/internal/control/exhausted.go"
+	moves     = "broker/internal/control/move.go"
 	follower  = "broker/sim/copy_test.go"
 	following = "broker/sim/replica_test.go"
 	begins    = "broker/sim/coordinator_test.go"
@@ -129,13 +131,21 @@ var plantedBursts = []bug{
 	{"a partial acknowledgement sets the lag clock back", []edit{{core, " && f.at.After(f.caughtUp) {", " {"}}},
 }
 
+// plantedFull are bugs that show when disks stay full.
+var plantedFull = []bug{
+	{"a leader with a full disk keeps its partitions", []edit{{exhausted, "at.Leader == id && c.replacement", "false && c.replacement"}}},
+	{"a full broker gets its leadership back", []edit{
+		{moves, " && !c.exhausted(preferred) {", " {"}, {moves, "case c.exhausted(preferred) &&", "case false &&"},
+	}},
+}
+
 // plans say which tests are to find which bugs.
 var plans = []struct {
 	tests string
 	bugs  []bug
 }{
 	{"^(TestLosses|TestSeeds)$", planted}, {"^TestTransactions$", plantedDeals}, {"^TestDamage$", plantedDamage}, {"^TestChanges$", plantedChanges}, {"^TestSurvival$", plantedSurvival},
-	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts},
+	{"^TestPipelining$", plantedPipelining}, {"^TestBursts$", plantedBursts}, {"^TestFullDisks$", plantedFull},
 }
 
 // TestPlantedBugsApply checks that each bug still matches the source. TestPlanted, which rebuilds the simulator for each

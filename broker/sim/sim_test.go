@@ -33,6 +33,7 @@ const (
 	survival     game = "survival"     // one decides alone, and the others come back
 	pipelining   game = "pipelining"   // leaders fail while followers are ahead of their flush
 	bursts       game = "bursts"       // no faults; partitions idle between bursts of writes
+	fullDisks    game = "full"         // disks are full for a long time, and nothing else goes wrong
 )
 
 // play plays a seed to its end. It gives what did not hold; "": all did.
@@ -74,12 +75,19 @@ func play(t *testing.T, seed uint64, with game, loud bool) (w *world, wrong stri
 	if with == transactions {
 		w.deals = newDeals(w)
 	}
-	w.calm = with == bursts
+	w.calm = with == bursts || with == fullDisks
 	w.found()
 	if with == bursts {
 		for range 5 {
 			w.burst()
 		}
+		return w, ""
+	}
+	if with == fullDisks {
+		for range 3 {
+			w.fillSome()
+		}
+		w.heal()
 		return w, ""
 	}
 	if with != transactions {
@@ -136,7 +144,7 @@ func (w *world) heal() {
 	w.calm = true
 	clear(w.cut)
 	for _, n := range w.nodes {
-		n.slow, n.journal.fail, n.full = 0, 0, false
+		n.slow, n.journal.fail, n.full, n.reportedFull = 0, 0, false, false
 		if n.p != nil && (n.p.leaving || n.dead) {
 			n.p.stop("it was about to")
 		}
@@ -169,7 +177,7 @@ func (w *world) heal() {
 var known = testenv.Size(350, 7000)
 
 // shares say how many times fewer seeds are played with something than with nothing: each takes longer, or has less to find.
-var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5, pipelining: 2, bursts: 20}
+var shares = map[game]int{plain: 1, transactions: 5, damage: 2, changes: 2, survival: 5, pipelining: 2, bursts: 20, fullDisks: 15}
 
 // TestSeeds plays seeds, new ones if it is asked to.
 func TestSeeds(t *testing.T) { seeds(t, plain) }
@@ -257,7 +265,7 @@ func TestRepeats(t *testing.T) {
 		return h.Sum64()
 	}
 	for seed := range uint64(6) {
-		for _, with := range []game{plain, transactions, damage, changes, survival, pipelining, bursts} {
+		for _, with := range []game{plain, transactions, damage, changes, survival, pipelining, bursts, fullDisks} {
 			if a, b := sum(seed, with), sum(seed, with); a != b {
 				t.Errorf("seed %d was played twice, and went another way (%s)", seed, with)
 			}

@@ -101,13 +101,15 @@ func (r Rules) Due(i *meta.Image, most int) (out []Partition) {
 // ErrNoElection, ErrNoPreferred, ErrNoLeader.
 func (r Rules) Elect(i *meta.Image, t *meta.Topic, partition int32, unclean bool) ([]meta.Change, error) {
 	at, c := t.Replicas[partition], r.on(i)
-	switch preferred := at.Brokers[0]; {
+	switch preferred := c.preferred(at); {
 	case unclean && at.Leader != meta.NoBroker, !unclean && at.Leader == preferred:
 		return nil, fmt.Errorf("%w: broker %d leads %s-%d", ErrNoElection, at.Leader, t.Name, partition)
 	case unclean:
 		c.rules.Unclean = func(*meta.Topic) bool { return true }
 	case !c.alive(preferred) || !slices.Contains(at.ISR, preferred):
 		return nil, fmt.Errorf("%w: broker %d is not in sync with %s-%d", ErrNoPreferred, preferred, t.Name, partition)
+	case c.exhausted(preferred) && !slices.Contains(at.Removing, at.Leader):
+		return nil, fmt.Errorf("%w: broker %d is out of disk space or file descriptors", ErrNoPreferred, preferred)
 	default:
 		at.Leader = preferred
 	}
@@ -136,7 +138,8 @@ func (r Rules) Astray(i *meta.Image, most int) (out []Partition) {
 	for t := range i.Topics.Values() {
 		for p, at := range t.Replicas {
 			preferred := at.Brokers[0]
-			if len(out) < most && at.Leader != preferred && slices.Contains(at.ISR, preferred) && !behind[preferred] && c.alive(preferred) {
+			if len(out) < most && at.Leader != preferred && slices.Contains(at.ISR, preferred) && !behind[preferred] &&
+				c.alive(preferred) && !c.exhausted(preferred) {
 				out = append(out, Partition{t.ID, int32(p)})
 			}
 		}

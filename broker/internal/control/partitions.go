@@ -10,6 +10,10 @@ import (
 type Rules struct {
 	MinISR  func(*meta.Topic) int  // min.insync.replicas
 	Unclean func(*meta.Topic) bool // unclean.leader.election.enable
+
+	// Exhausted says that a broker is out of disk space or file descriptors. It then leads only what no healthy in-sync
+	// replica can. nil: no broker is.
+	Exhausted func(broker int32) bool
 }
 
 // change is what a decision does to partitions, on top of an Image.
@@ -112,14 +116,19 @@ func (r Rules) Tidy(i *meta.Image) []meta.Change {
 	return c.changes()
 }
 
-// first is the first of brokers that is one of some, and alive.
+// first is the first of brokers that is one of some, and alive. It is an exhausted one only if there is no other.
 func (c *change) first(brokers, some []int32) int32 {
+	fallback := meta.NoBroker
 	for _, b := range brokers {
-		if slices.Contains(some, b) && c.alive(b) {
+		switch {
+		case !slices.Contains(some, b) || !c.alive(b):
+		case !c.exhausted(b):
 			return b
+		case fallback == meta.NoBroker:
+			fallback = b
 		}
 	}
-	return meta.NoBroker
+	return fallback
 }
 
 // each looks at all partitions that a broker has.

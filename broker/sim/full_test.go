@@ -1,0 +1,42 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// TestFullDisks plays a cluster under load whose only fault is that disks are full for a long time.
+func TestFullDisks(t *testing.T) { seeds(t, fullDisks) }
+
+// setFull fills or frees a disk. The controller learns of it a little later.
+func (n *node) setFull(full bool) {
+	n.full = full
+	n.w.after(n.w.between(0, time.Second), nil, func() { n.reportedFull = n.full })
+}
+
+// fillSome fills the disks of some brokers, or of all, and frees the others.
+func (w *world) fillSome() {
+	all := w.chance(4)
+	for _, n := range w.nodes {
+		n.setFull(all || w.chance(3))
+	}
+	for range 80 {
+		w.produce(int32(w.rng.IntN(w.limits.partitions)), true, func(bool) {})
+		w.sleep(100 * time.Millisecond)
+	}
+	before := w.newest.ByID.Get(w.topic).Replicas
+	w.sleep(12 * time.Second) // two rounds of preferred elections
+	full := func(id int32) bool { return w.nodes[id-1].full }
+	for index, at := range w.newest.ByID.Get(w.topic).Replicas {
+		if was := before[index]; at.Epoch != was.Epoch && (full(at.Leader) || at.Epoch > was.Epoch+1) {
+			w.broken("V39: leadership of %d flaps, or went to a full broker: %+v, then %+v", index, was, at)
+		}
+		healthy := len(slices.DeleteFunc(slices.Clone(at.ISR), full))
+		w.plays(allFull, healthy == 0)
+		w.plays(fullPreferred, full(at.Brokers[0]) && !full(at.Leader))
+		if full(at.Leader) && healthy >= w.limits.minISR {
+			w.broken("V39: a full broker leads %d, although enough healthy replicas are in sync: %+v", index, at)
+		}
+	}
+}
