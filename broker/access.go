@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/netip"
-	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
 	"github.com/streambus/streambus/broker/internal/api"
@@ -17,10 +16,8 @@ import (
 // openRules has access rules count where the settings say so; nil: everybody may do everything. The metadata that holds them is recovered, and no door
 // is open yet: there is no moment at which a lost or late rule lets somebody in.
 func openRules(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules {
-	there := 0
-	if rules := store.Image().ACLs; rules != nil {
-		there = len(rules.Rules)
-	}
+	rules := store.Image().ACLs.Index()
+	there := rules.Len()
 	if !c.Guarded() {
 		if there > 0 {
 			log.Warn("access rules do not count: no listener asks clients who they are, so everybody may do everything", "rules", there)
@@ -28,7 +25,7 @@ func openRules(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules
 		return nil
 	}
 	if there > 0 {
-		api.WarnUnmatchable(log, slices.Values(store.Image().ACLs.Rules))
+		api.WarnUnmatchable(log, rules.All())
 	}
 	if there == 0 && !c.Bool("allow.everyone.if.no.acl.found") {
 		log.Warn("there are no access rules yet: only super users may do anything; to let somebody in: streambus acl create --allow NAME --topic TOPIC --produce")

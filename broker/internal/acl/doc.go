@@ -5,7 +5,8 @@
 //	rule.go    Rule, its words and numbers, and what can be a rule
 //	filter.go  Filter: which rules are meant, when they are listed or deleted
 //	host.go    IP addresses and CIDR ranges in rules
-//	set.go     Set: all rules, by whom they are about
+//	index.go   Index: all rules, by principal, host and resource; immutable
+//	set.go     Set: an Index with options, and the Views made of it
 //	view.go    View: what one principal may do from one address
 //	why.go     the rule that decides, for people
 //

@@ -2,7 +2,6 @@ package acl
 
 import (
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -56,39 +55,4 @@ func (r Rule) applies(clients netip.Prefix) bool {
 	}
 	network, ok := parseHost(r.Host)
 	return ok && network.Bits() <= clients.Bits() && network.Contains(clients.Addr())
-}
-
-// networks is the set of addresses and ranges that rules name.
-type networks struct {
-	named   map[netip.Prefix]bool
-	lengths []int // distinct prefix lengths, ascending
-}
-
-func (n *networks) add(host string) {
-	if host == Wildcard {
-		return
-	}
-	network, ok := parseHost(host)
-	if !ok {
-		return
-	}
-	if n.named == nil {
-		n.named = map[netip.Prefix]bool{}
-	}
-	n.named[network] = true
-	if at, found := slices.BinarySearch(n.lengths, network.Bits()); !found {
-		n.lengths = slices.Insert(n.lengths, at, network.Bits())
-	}
-}
-
-// narrowest returns the longest prefix that contains a client, or the zero Prefix. Prefixes nest, so the same rules
-// apply to all clients with the same result.
-func (n *networks) narrowest(client netip.Addr) netip.Prefix {
-	client = client.Unmap()
-	for _, bits := range slices.Backward(n.lengths) {
-		if network, err := client.Prefix(bits); err == nil && n.named[network] {
-			return network
-		}
-	}
-	return netip.Prefix{}
 }

@@ -15,10 +15,9 @@ type Options struct {
 
 // Set is all rules. Any goroutine may use it.
 type Set struct {
-	of    map[string][]Rule // by principal
+	index Index
 	super map[string]bool
-	hosts networks
-	ruled *names // what rules are about; nil unless AllowUnruled
+	ruled *resources // what rules are about; nil unless AllowUnruled
 
 	views sync.Map // viewKey to *View: at most one for each principal and host that rules name, and one for all others
 }
@@ -30,19 +29,21 @@ type viewKey struct {
 
 // New makes a Set.
 func New(rules iter.Seq[Rule], o Options) *Set {
-	s := &Set{of: map[string][]Rule{}, super: map[string]bool{}}
+	var x Index
+	for r := range rules {
+		x = x.With(r)
+	}
+	return x.Set(o)
+}
+
+// Set makes a Set of the rules. Its cost does not depend on their number.
+func (x Index) Set(o Options) *Set {
+	s := &Set{index: x, super: map[string]bool{}}
 	for _, p := range o.Super {
 		s.super[p] = true
 	}
 	if o.AllowUnruled {
-		s.ruled = new(names)
-	}
-	for r := range rules {
-		s.of[r.Principal] = append(s.of[r.Principal], r)
-		s.hosts.add(r.Host)
-		if s.ruled != nil {
-			s.ruled.add(r, true)
-		}
+		s.ruled = new(x.resources) // a copy, so that a View does not keep the whole index alive
 	}
 	return s
 }
@@ -52,8 +53,8 @@ func (s *Set) View(principal string, host netip.Addr) *View {
 	if s.super[principal] {
 		return Everything
 	}
-	key := viewKey{principal, s.hosts.narrowest(host)}
-	if s.of[principal] == nil {
+	key := viewKey{principal, s.index.networks.narrowest(host)}
+	if s.index.byPrincipal.Get(principal).Len() == 0 {
 		key.principal = Everybody // of whom there are no rules of his own: there are more of them than of rules
 	}
 	if v, ok := s.views.Load(key); ok {
@@ -62,7 +63,7 @@ func (s *Set) View(principal string, host netip.Addr) *View {
 	v := &View{ruled: s.ruled}
 	for r := range s.about(key.principal) {
 		if r.applies(key.host) {
-			v.names.add(r, false)
+			v.names.add(r)
 		}
 	}
 	kept, _ := s.views.LoadOrStore(key, v)
@@ -72,7 +73,7 @@ func (s *Set) View(principal string, host netip.Addr) *View {
 // about gives the rules of a principal, and those of all.
 func (s *Set) about(principal string) iter.Seq[Rule] {
 	return func(yield func(Rule) bool) {
-		for _, r := range s.of[principal] {
+		for r := range s.index.byPrincipal.Get(principal).Keys() {
 			if !yield(r) {
 				return
 			}
@@ -80,7 +81,7 @@ func (s *Set) about(principal string) iter.Seq[Rule] {
 		if principal == Everybody {
 			return
 		}
-		for _, r := range s.of[Everybody] {
+		for r := range s.index.byPrincipal.Get(Everybody).Keys() {
 			if !yield(r) {
 				return
 			}
@@ -90,5 +91,5 @@ func (s *Set) about(principal string) iter.Seq[Rule] {
 
 // Names says whether any rule is about a principal of this name, for those who ask whether he is known.
 func (s *Set) Names(principal string) bool {
-	return len(s.of[principal]) > 0 && !strings.HasSuffix(principal, ":*")
+	return s.index.byPrincipal.Get(principal).Len() > 0 && !strings.HasSuffix(principal, ":*")
 }

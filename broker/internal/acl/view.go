@@ -5,7 +5,7 @@ import "slices"
 // View is what one principal may do from one address. Any goroutine may use it.
 type View struct {
 	names names
-	ruled *names // what rules of anybody are about; nil where that makes no difference
+	ruled *resources // what rules of anybody are about; nil where that makes no difference
 	super bool
 }
 
@@ -43,15 +43,12 @@ func maskOf(r Rule) masks {
 	return masks{allow: of}
 }
 
-// add takes a rule in; named notes only that there is one.
-func (n *names) add(r Rule, named bool) {
+// add takes a rule in.
+func (n *names) add(r Rule) {
 	if r.Type < 0 || r.Type >= types {
 		return
 	}
-	m := masks{allow: every}
-	if !named {
-		m = maskOf(r)
-	}
+	m := maskOf(r)
 	of := &n[r.Type]
 	if r.Pattern != Prefixed && r.Name == Wildcard {
 		of.all.add(m)
@@ -94,7 +91,7 @@ func (v *View) Ops(t Type, name string) Ops {
 	if v.super {
 		return every
 	}
-	if v.ruled != nil && v.ruled.of(t, name) == (masks{}) {
+	if v.ruled != nil && !v.ruled.covers(t, name) {
 		return every
 	}
 	m := v.names.of(t, name)

@@ -32,11 +32,11 @@ func (s *Set) Why(principal string, host netip.Addr, o Op, t Type, name string) 
 	switch {
 	case s.super[principal]:
 		return Verdict{Allowed: true, Super: true}
-	case s.ruled != nil && s.ruled.of(t, name) == (masks{}):
+	case s.ruled != nil && !s.ruled.covers(t, name):
 		return Verdict{Allowed: true, Unruled: true}
 	}
 	var v Verdict
-	network := s.hosts.narrowest(host)
+	network := s.index.networks.narrowest(host)
 	for r := range s.about(principal) {
 		if r.Type != t || !r.covers(name) || !r.applies(network) {
 			continue

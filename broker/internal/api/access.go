@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
-	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/acl"
@@ -43,7 +41,7 @@ type Rules struct {
 type ruling struct {
 	number uint64 // from 1 on
 	rules  *meta.ACLs
-	set    func() *acl.Set // made when it is first asked for: of a thousand changes in a row most are never asked
+	set    *acl.Set
 }
 
 // NewRules gives rules that hold once Follow was called.
@@ -54,21 +52,15 @@ func (r *Rules) Follow(i *meta.Image) {
 	if old := r.now.Load(); old != nil && old.rules == i.ACLs {
 		return
 	}
-	n := &ruling{rules: i.ACLs, number: 1}
+	n := &ruling{rules: i.ACLs, number: 1, set: i.ACLs.Index().Set(r.options)}
 	if old := r.now.Load(); old != nil {
 		n.number = old.number + 1
 	}
-	n.set = sync.OnceValue(func() *acl.Set {
-		if n.rules == nil {
-			return acl.New(slices.Values[[]acl.Rule](nil), r.options)
-		}
-		return acl.New(slices.Values(n.rules.Rules), r.options)
-	})
 	r.now.Store(n)
 }
 
 // Set is what decides now.
-func (r *Rules) Set() *acl.Set { return r.now.Load().set() }
+func (r *Rules) Set() *acl.Set { return r.now.Load().set }
 
 // WarnUnmatchable logs the first few ACLs that no request can match, and how many more there are.
 func WarnUnmatchable(log *slog.Logger, rules iter.Seq[acl.Rule]) {
@@ -116,7 +108,7 @@ func (c *caller) renew() bool {
 	if now.number == c.ruling {
 		return false
 	}
-	c.ruling, c.view = now.number, now.set().View(c.id.Principal, c.id.Host)
+	c.ruling, c.view = now.number, now.set.View(c.id.Principal, c.id.Host)
 	return true
 }
 

@@ -18,37 +18,21 @@ var ErrOverlap = errors.New("the filters fit the same access rules too often; as
 const maxOverlap = 10_000
 
 // ACLs are all access rules. Like an Image they never change, so that who has made something of them can tell by the pointer.
-type ACLs struct {
-	Rules []acl.Rule // in the order of acl.Compare, each once
-}
+type ACLs struct{ index acl.Index }
 
-func (a *ACLs) all() []acl.Rule {
+// Index returns the rules. A nil ACLs has none.
+func (a *ACLs) Index() acl.Index {
 	if a == nil {
-		return nil
+		return acl.Index{}
 	}
-	return a.Rules
+	return a.index
 }
 
-func (a *ACLs) has(r acl.Rule) bool {
-	_, there := slices.BinarySearchFunc(a.all(), r, acl.Compare)
-	return there
-}
+// all lists the rules in the order of acl.Compare.
+func (a *ACLs) all() []acl.Rule { return slices.SortedFunc(a.Index().All(), acl.Compare) }
 
 // Find lists the rules that fit a filter, in the order of acl.Compare.
-func (a *ACLs) Find(f acl.Filter) (found []acl.Rule) {
-	if r, one := f.One(); one {
-		if a.has(r) {
-			return []acl.Rule{r}
-		}
-		return nil
-	}
-	for _, r := range a.all() {
-		if f.Fits(r) {
-			found = append(found, r)
-		}
-	}
-	return found
-}
+func (a *ACLs) Find(f acl.Filter) []acl.Rule { return a.Index().Find(f) }
 
 // CreateACLs adds rules; one that is there already is no error. The caller has checked them (acl.Rule.Check). Many are written in several
 // batches, of which a crash may leave the first. Errors: the journal's.
@@ -56,7 +40,7 @@ func (s *Store) CreateACLs(ctx context.Context, rules []acl.Rule) error {
 	return s.steps(ctx, func(i *Image) ([]record, error) {
 		fresh := map[acl.Rule]bool{}
 		return aclRecords(aclsCreated, slices.DeleteFunc(slices.Clone(rules), func(r acl.Rule) bool {
-			there := fresh[r] || i.ACLs.has(r)
+			there := fresh[r] || i.ACLs.Index().Has(r)
 			fresh[r] = true
 			return there
 		})), nil
@@ -100,31 +84,18 @@ func aclRecords(k kind, rules []acl.Rule) (out []record) {
 
 // setACLs changes the rules.
 func (d *draft) setACLs(r record) error {
-	rules := d.ACLs.all()
-	if !d.thawed {
-		rules = slices.Clone(rules)
-	}
+	rules := d.ACLs.Index()
 	for _, rule := range r.acls {
 		if err := rule.CheckNumbers(); err != nil {
 			return fmt.Errorf("%w: %w", errRecord, err)
 		}
-	}
-	switch some := slices.SortedFunc(slices.Values(r.acls), acl.Compare); {
-	case r.kind == aclsDeleted:
-		rules = slices.DeleteFunc(rules, func(rule acl.Rule) bool {
-			_, gone := slices.BinarySearchFunc(some, rule, acl.Compare)
-			return gone
-		})
-	case len(some) == 1:
-		if at, there := slices.BinarySearchFunc(rules, some[0], acl.Compare); !there {
-			rules = slices.Insert(rules, at, some[0])
+		if r.kind == aclsDeleted {
+			rules = rules.Without(rule)
+		} else {
+			rules = rules.With(rule)
 		}
-	default:
-		rules = append(rules, some...)
-		slices.SortFunc(rules, acl.Compare)
-		rules = slices.Compact(rules)
 	}
-	if d.ACLs = nil; len(rules) > 0 {
+	if d.ACLs = nil; rules.Len() > 0 {
 		d.ACLs = &ACLs{rules}
 	}
 	return nil

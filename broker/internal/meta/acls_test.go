@@ -52,7 +52,7 @@ func TestAlterACLs(t *testing.T) {
 	j := &memory{}
 	s := open(t, j)
 	rules := rulesOf(3)
-	if err := s.CreateACLs(t.Context(), append(rules, rules...)); err != nil || len(s.Image().ACLs.Rules) != 3 {
+	if err := s.CreateACLs(t.Context(), append(rules, rules...)); err != nil || len(s.Image().ACLs.all()) != 3 {
 		t.Fatal(err, s.Image().ACLs)
 	}
 	before, batches := s.Image().ACLs, len(j.batches)
@@ -81,8 +81,8 @@ func TestACLsOfAnySize(t *testing.T) {
 	for i := range 20 {
 		rules = append(rules, acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: fmt.Sprint(i, long), Principal: "User:" + long, Host: long, Op: acl.Read, Permission: acl.Deny})
 	}
-	if err := s.CreateACLs(t.Context(), rules); err != nil || len(s.Image().ACLs.Rules) != len(rules) {
-		t.Errorf("%v, %d rules", err, len(s.Image().ACLs.Rules))
+	if err := s.CreateACLs(t.Context(), rules); err != nil || len(s.Image().ACLs.all()) != len(rules) {
+		t.Errorf("%v, %d rules", err, len(s.Image().ACLs.all()))
 	}
 }
 

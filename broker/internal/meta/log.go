@@ -61,11 +61,8 @@ func (l *log) add(recs []record) error {
 // shorten writes a snapshot when the log holds several times what there is to say, and cuts off what was before it. When there
 // is no room for that the next change tries again; what is left of the attempt counts for nothing.
 func (l *log) shorten(i *Image) {
-	if l.since < snapshotEvery {
-		return
-	}
-	if recs := i.records(); l.since >= 2*len(recs) {
-		_ = l.rewrite(recs)
+	if l.since >= max(snapshotEvery, 2*i.size()) {
+		_ = l.rewrite(i.records())
 	}
 }
 

@@ -27,7 +27,7 @@ const (
 
 // records say all that the Image holds, in an order that does not change.
 func (i *Image) records() []record {
-	out := append(make([]record, 0, i.size()+3), record{ // and a clusterFormed, and a loginSecret; the access rules are few records
+	out := append(make([]record, 0, i.size()+3), record{ // and a clusterFormed, and a loginSecret
 		kind: clusterState, id: i.ClusterID, starts: uint32(i.starts), next: uint64(i.NextProducerID), epoch: uint64(i.FeaturesEpoch),
 	})
 	if i.clustered {
@@ -75,9 +75,15 @@ func (i *Image) records() []record {
 	return append(out, aclRecords(aclsCreated, i.ACLs.all())...)
 }
 
-// size is about how many records say all that the Image holds.
+// size is about how many records say all that the Image holds, without building them.
 func (i *Image) size() int {
-	return i.Topics.Len()*2 + len(i.Brokers) + len(i.Groups) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered)
+	const aclsPerRecord = 256 // fewer than fit, so that snapshots get rarer as the rules grow
+	topics := i.Topics.Len()
+	if i.clustered {
+		topics *= 2 // and their replicas
+	}
+	return topics + len(i.Deleted) + len(i.Brokers) + len(i.Groups) + len(i.Quotas) + len(i.Scram) + len(i.features) + len(i.Registered) +
+		i.ACLs.Index().Len()/aclsPerRecord
 }
 
 // State is all of the Image, for Machine.Restore.

@@ -344,7 +344,7 @@ func TestOneDenyOfTwo(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, when := range []string{"at once", "after a restart", "after a snapshot"} {
-		if rules := s.Image().ACLs.Rules; len(rules) != 2 || rules[0].Host != "*" || rules[1].Host != "*" || rules[0].Permission == rules[1].Permission {
+		if rules := s.Image().ACLs.all(); len(rules) != 2 || rules[0].Host != "*" || rules[1].Host != "*" || rules[0].Permission == rules[1].Permission {
 			t.Errorf("%s: %v", when, rules)
 		}
 		if when == "after a restart" {
