@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/statelog"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/wire"
@@ -139,5 +141,23 @@ func TestACopyBeginsWhenTheDiskSaysSo(t *testing.T) {
 		asks(1000)
 		f.take(told(0, 5, 1, batchAt(0, 5)))
 		f.has(0, 1, 1)
+	})
+}
+
+func TestTruncationIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		f := newFollower(t, disk.NewMem())
+		f.all.states = statelog.New(slog.New(slog.NewTextHandler(&out, nil)))
+		f.take(told(0, 5, 1, batchAt(0, 4), batchAt(1, 4), batchAt(2, 4)))
+		f.has(0, 3, 1)
+		diverged := told(0, 5, -1)
+		diverged.Tags.DivergingEpoch = &wire.EpochEndOffset{Epoch: 4, EndOffset: 2}
+		f.hear(diverged)
+		synctest.Wait()
+		want := `level=INFO msg="truncated log" partition=t-0 epoch=5 leader=2 old_end_offset=3 end_offset=2 old_high_watermark=1`
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("logged %q, want %q", &out, want)
+		}
 	})
 }

@@ -43,6 +43,15 @@ func TestIdleTimeIsNotLag(t *testing.T) {
 			if !slices.Equal(got, c.want) {
 				t.Errorf("proposed ISR %v, want %v", got, c.want)
 			}
+			want := NotRemoved
+			if last, ok := c.events[len(c.events)-1].(Fetched); ok && last.Full {
+				want = Exhausted
+			} else if c.want != nil {
+				want = Lagging
+			}
+			if why := core.followers[3].removal; why != want {
+				t.Errorf("reason for removing broker 3 is %d, want %d", why, want)
+			}
 		})
 	}
 }

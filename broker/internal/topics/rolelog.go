@@ -34,7 +34,11 @@ func (r *replicas) logRole(p *partition.Partition, was, now *partition.Role) {
 		}
 	}
 	for _, b := range now.ISR {
-		if !slices.Contains(was.ISR, b) {
+		switch {
+		case slices.Contains(was.ISR, b):
+		case b == now.Leader:
+			joined = append(joined, fmt.Sprintf("broker %d was elected from outside the ISR", b))
+		default:
 			joined = append(joined, fmt.Sprintf("broker %d caught up", b))
 		}
 	}
