@@ -101,7 +101,7 @@ func TestUsersByKafkaConfigs(t *testing.T) {
 		{"--alter --delete-config SCRAM-SHA-512", "Completed updating config for user bob", "out "},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-		args := append([]string{"kafka.admin.ConfigCommand", "--bootstrap-server", g.broker.Address("S512").String(), "--command-config", file, "--entity-type", "users", "--entity-name", "bob"}, strings.Fields(c.args)...)
+		args := append([]string{"org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", g.broker.Address("S512").String(), "--command-config", file, "--entity-type", "users", "--entity-name", "bob"}, strings.Fields(c.args)...)
 		out, err := exec.CommandContext(ctx, "java", jvm(jars, args...)...).CombinedOutput()
 		cancel()
 		if err != nil || !strings.Contains(string(out), c.want) {

@@ -37,7 +37,7 @@ var tools = []cell{
 
 // mains are the main classes behind bin/kafka-*.sh.
 var mains = map[string]string{
-	"kafka-topics": "TopicCommand", "kafka-configs": "kafka.admin.ConfigCommand", "kafka-console-producer": "ConsoleProducer",
+	"kafka-topics": "TopicCommand", "kafka-configs": "ConfigCommand", "kafka-console-producer": "ConsoleProducer",
 	"kafka-console-consumer": "consumer.ConsoleConsumer", "kafka-producer-perf-test": "ProducerPerformance",
 	"kafka-consumer-perf-test": "ConsumerPerformance", "kafka-get-offsets": "GetOffsetShell",
 	"kafka-consumer-groups": "consumer.group.ConsumerGroupCommand", "kafka-delete-records": "DeleteRecordsCommand",

@@ -12,7 +12,6 @@ import org.apache.kafka.common.errors.RebalanceInProgressException;
 import org.apache.kafka.common.errors.TopicExistsException;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.*;
-import org.apache.kafka.common.utils.AppInfoParser;
 
 /** The cells of Kafka's Java clients: Clients ADDRESS PREFIX. Compiled against each version that has a row. */
 public class Clients {
@@ -28,7 +27,9 @@ public class Clients {
     }
 
     public static void main(String[] args) throws Exception {
-        System.out.println("version\t" + AppInfoParser.getVersion());
+        java.util.Properties release = new java.util.Properties();
+        release.load(ClassLoader.getSystemResourceAsStream("kafka/kafka-version.properties"));
+        System.out.println("version\t" + release.getProperty("version"));
         new Clients(args[0], args[1]).all();
         System.out.flush();
         Runtime.getRuntime().halt(0); // a producer that could not be closed must not keep the row

@@ -4,7 +4,6 @@ import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.serialization.*;
-import org.apache.kafka.common.utils.AppInfoParser;
 import org.apache.kafka.streams.*;
 import org.apache.kafka.streams.kstream.*;
 
@@ -20,7 +19,9 @@ public class WordCount {
             application(args[0], args[1], args[2]);
             return;
         }
-        System.out.println("version\t" + AppInfoParser.getVersion());
+        java.util.Properties release = new java.util.Properties();
+        release.load(ClassLoader.getSystemResourceAsStream("kafka/kafka-version.properties"));
+        System.out.println("version\t" + release.getProperty("version"));
         Process app = null;
         try {
             create(args[0], args[1]);
