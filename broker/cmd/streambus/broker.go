@@ -38,7 +38,8 @@ flushes, and exits with 0; a second SIGINT stops it at once.
 
 Settings have Kafka's names ("streambus config docs" lists them). A value comes from, the strongest first: --set, the
 environment (STREAMBUS_NUM_PARTITIONS), the file given by --config, the default. What "streambus config set" has changed in
-the running cluster is stronger than all of these.`,
+the running cluster is stronger than all of these. An unknown STREAMBUS_ variable is ignored with a warning, unless it is
+a misspelled setting, which stops the start.`,
 		Example: `  streambus broker --data-dir ./data
   streambus broker --data-dir ./data --set listeners=PLAINTEXT://127.0.0.1:19092 --set num.partitions=3
   streambus broker --data-dir ./data --nodes 3              # a cluster of three on this machine: 9092, 9192 and 9292
