@@ -5,24 +5,25 @@ import (
 	"slices"
 )
 
-// Ability is what a run can do to the cluster that it is about to use.
+// Capabilities describes what a run can do to its target cluster.
 type Ability struct {
-	Name    string   // in messages: "one StreamBus broker of its own", "the brokers of --brokers"
-	Brokers int      // how many there are; 0 = not known
-	Starts  int      // the most brokers that local(brokers = …) may ask for; 0 = the run starts none
-	Faults  []string // kinds that can be applied
-	Roles   []string // kinds of targets that can be found
-	Cuts    bool     // a broker can be cut off from all others, or there is only one
-	Instead string   // what would help: "run it with --cluster kafka:3"
+	Name    string   // for messages: "one local StreamBus broker", "the brokers of --brokers"
+	Brokers int      // broker count; 0 = unknown
+	Starts  int      // limit for local(brokers = …); 0 = the run starts no brokers
+	Faults  []string // supported fault kinds
+	Roles   []string // supported target kinds
+	Cuts    bool     // a broker can be isolated from its peers, or there is only one
+	Instead string   // suggested fix: "run it with --cluster kafka:3"
 }
 
-// CheckOn returns what of the plan cannot be done on this cluster: a fault that cannot be applied is an error, never skipped.
+// CheckOn returns the parts of the plan that the cluster does not support. An unsupported fault is an error and is
+// never skipped.
 func (p *Plan) CheckOn(a Ability) []Problem {
 	var found problems
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
 		if l := s.Cluster; l != nil && l.Brokers > a.Starts {
-			found.add(l.Pos, "brokers", fmt.Sprintf("local(brokers = %d) cannot be had on %s", l.Brokers, a.Name), a.Instead)
+			found.add(l.Pos, "brokers", fmt.Sprintf("local(brokers = %d) is not available on %s", l.Brokers, a.Name), a.Instead)
 		}
 		for j := range s.Faults {
 			checkPossible(&found, &s.Faults[j], a)
@@ -31,7 +32,7 @@ func (p *Plan) CheckOn(a Ability) []Problem {
 	return found
 }
 
-// checkPossible refuses a fault that cannot be applied there.
+// checkSupported reports a fault that the cluster does not support.
 func checkPossible(found *problems, f *Fault, a Ability) {
 	for i := range f.Choices {
 		checkPossible(found, &f.Choices[i], a)
@@ -50,14 +51,14 @@ func checkPossible(found *problems, f *Fault, a Ability) {
 	}
 	for _, t := range slices.Concat(f.Targets, f.To) {
 		if f.Kind == "partition" && t.Kind != "client" && !a.Cuts {
-			found.add(t.Pos, "", fmt.Sprintf("fault.partition must cut target.%s off from the other brokers as well, and on %s their links do not go through a proxy of this run", t.Kind, a.Name),
-				`fault.partition([target.client("produce:orders")], …) cuts a client off on any cluster; `+a.Instead)
+			found.add(t.Pos, "", fmt.Sprintf("fault.partition must also isolate target.%s from the other brokers, but on %s inter-broker traffic does not pass through this run's proxy", t.Kind, a.Name),
+				`fault.partition([target.client("produce:orders")], …) isolates a client on any cluster; `+a.Instead)
 			continue
 		}
 		if t.Kind == "broker" && a.Brokers > 0 && (t.ID < 1 || t.ID > a.Brokers) {
-			have := "its only one has id 1"
+			have := "the only broker ID is 1"
 			if a.Brokers > 1 {
-				have = fmt.Sprintf("they have ids 1 to %d", a.Brokers)
+				have = fmt.Sprintf("broker IDs are 1 to %d", a.Brokers)
 			}
 			found.add(t.Pos, "", fmt.Sprintf("target.broker(%d) cannot be found on %s: %s", t.ID, a.Name, have), "target.broker(1)")
 			continue

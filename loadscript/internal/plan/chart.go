@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Chart prints the plan for people: per scenario the offered rate over time with its stages, the totals, and what the
-// cluster must allow. Plain ASCII, at most width columns wide (at least 60), so that it survives mail and CI logs.
+// Chart prints each scenario's offered rate over time, stages and totals, followed by the cluster requirements. The
+// output is plain ASCII and at most width columns wide (minimum 60), so it survives email and CI logs.
 func (p *Plan) Chart(w io.Writer, width int) error {
 	out := &strings.Builder{}
 	fmt.Fprintf(out, "%s", p.Script)
@@ -24,7 +24,7 @@ func (p *Plan) Chart(w io.Writer, width int) error {
 		s := &p.Scenarios[i]
 		beside := ""
 		if s.Beside != "" {
-			beside = fmt.Sprintf(", beside %q", s.Beside)
+			beside = fmt.Sprintf(", concurrent with %q", s.Beside)
 		}
 		fmt.Fprintf(out, "\nscenario %q%s\n\n", s.Name, beside)
 		s.chartRate(out, max(width, 60))
@@ -48,7 +48,7 @@ func (p *Plan) chartParams(out *strings.Builder) {
 	fmt.Fprintf(out, "with %s\n", strings.Join(words, " "))
 }
 
-// shown quotes a parameter value that a reader could not tell apart from its surroundings.
+// quoteIfNeeded quotes a parameter value that is empty or contains whitespace or quotes.
 func shown(v string) string {
 	if v == "" || strings.ContainsAny(v, " \t\n\"'") {
 		return fmt.Sprintf("%q", v)
@@ -58,8 +58,7 @@ func shown(v string) string {
 
 const chartHeight = 10
 
-// chartRate draws the offered rate. A column shows the highest rate inside its stretch of time, so that a spike shorter than
-// a column is still seen.
+// chartRate draws the offered rate. Each column shows the peak rate of its interval, so short spikes stay visible.
 //
 //	10k/s |      ####
 //	 5k/s |     #####
@@ -78,7 +77,7 @@ func (s *Scenario) chartRate(out *strings.Builder, width int) {
 		r := s.peakBetween(columnTime(total, c, columns), columnTime(total, c+1, columns))
 		heights[c] = int(math.Round(r / peak * chartHeight))
 		if r > 0 && heights[c] == 0 {
-			heights[c] = 1 // little load is not no load
+			heights[c] = 1 // keep a low rate distinguishable from zero
 		}
 	}
 	for row := chartHeight; row >= 1; row-- {
@@ -121,7 +120,7 @@ func (s *Scenario) peakBetween(from, to time.Duration) float64 {
 	return peak
 }
 
-// stageLetter names stages a…z, then 'aa' would be too wide: '*'.
+// stageLetter labels the first 26 stages a…z and the rest '*'.
 func stageLetter(i int) byte {
 	if i < 26 {
 		return byte('a' + i)
@@ -165,7 +164,7 @@ func (s *Scenario) chartStages(out *strings.Builder) {
 		return
 	}
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "  \tstage\tstart\tlasts\trate\trecords")
+	fmt.Fprintln(tw, "  \tstage\tstart\tduration\trate\trecords")
 	var start time.Duration
 	for i, st := range s.Stages {
 		n := CumulativeRecords(s.Stages, start+st.Duration) - CumulativeRecords(s.Stages, start)
@@ -177,14 +176,14 @@ func (s *Scenario) chartStages(out *strings.Builder) {
 	out.WriteString("\n")
 }
 
-// chartFaults lists the faults; their numbers stand in the chart too.
+// chartFaults lists the faults under the numbers that mark them in the chart.
 func (s *Scenario) chartFaults(out *strings.Builder) {
 	if len(s.Faults) == 0 {
 		return
 	}
 	length, known := s.Length()
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "  \tfault\tat\tlasts\ttimes")
+	fmt.Fprintln(tw, "  \tfault\tat\tduration\ttimes")
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		lasts, times := "-", "1"
@@ -214,7 +213,7 @@ func faultDigit(i int) byte {
 	return '*'
 }
 
-// faultMarks draws when faults strike, and for how long: 1==== 2= 1====.
+// faultMarks draws the start and duration of each fault: 1==== 2= 1====.
 func (s *Scenario) faultMarks(total time.Duration, columns int) string {
 	line := []byte(strings.Repeat(" ", columns))
 	column := func(t time.Duration) int {
@@ -229,7 +228,7 @@ func (s *Scenario) faultMarks(total time.Duration, columns int) string {
 			}
 		}
 	}
-	for i := range s.Faults { // beginnings over all else
+	for i := range s.Faults { // start marks overwrite duration marks
 		for _, at := range s.Faults[i].Beats(total, maxBeats) {
 			line[column(at)] = faultDigit(i)
 		}
@@ -250,7 +249,7 @@ func (s *Scenario) chartTotals(out *strings.Builder) {
 		row("duration", "%s, then up to %s to drain", FormatDuration(d), FormatDuration(s.Drain))
 	}
 	if s.Start > 0 {
-		row("start", "%s after the preparation", FormatDuration(s.Start))
+		row("start", "%s after setup", FormatDuration(s.Start))
 	}
 	if s.Warmup > 0 {
 		row("warm-up", "the first %s are not measured", FormatDuration(s.Warmup))
@@ -322,14 +321,14 @@ func (s *Scenario) Topics() []Topic {
 	return topics
 }
 
-// chartCluster says what the cluster must allow, topics first: whoever runs the plan against a cluster that is not his own
-// can see beforehand what it will be asked.
+// chartCluster prints the cluster requirements, topics first, so the user can review them before running against a
+// shared cluster.
 func (p *Plan) chartCluster(out *strings.Builder) {
 	topics := p.Topics()
 	if len(topics) == 0 {
 		return
 	}
-	out.WriteString("\nthe cluster must allow (topics that are missing are created)\n\n")
+	out.WriteString("\ncluster requirements (missing topics are created)\n\n")
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "  topic\tpartitions\treplication\tconfig")
 	brokers, largest := 1, 0

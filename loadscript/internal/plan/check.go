@@ -6,32 +6,31 @@ import (
 	"time"
 )
 
-// Problem is one thing wrong with a plan, with the place in the script to point at.
+// Problem is a validation error in a plan, with its position in the script.
 type Problem struct {
-	Pos     Pos      `json:"pos"`               // the call (scenario, produce, hold, …) or threshold that is wrong
-	Arg     string   `json:"arg,omitempty"`     // the keyword of that call that is wrong; empty = the call itself
-	Message string   `json:"message"`           // what is wrong
-	Wrong   string   `json:"wrong,omitempty"`   // the name that matches nothing, …
-	Among   []string `json:"among,omitempty"`   // … and those it could have been: the printer suggests the nearest
-	Example string   `json:"example,omitempty"` // what is right, as code
+	Pos     Pos      `json:"pos"`           // the offending call (scenario, produce, hold, …) or threshold
+	Arg     string   `json:"arg,omitempty"` // the offending keyword argument; empty = the whole call
+	Message string   `json:"message"`
+	Wrong   string   `json:"wrong,omitempty"`   // an unknown name
+	Among   []string `json:"among,omitempty"`   // candidates for Wrong; the printer suggests the closest
+	Example string   `json:"example,omitempty"` // correct usage, as code
 }
 
-// Limits of a plan. They keep arithmetic exact and typing errors ("1000h" for "1000s") from filling a disk.
+// Plan limits. They keep arithmetic exact and stop a typo ("1000h" for "1000s") from filling a disk.
 const (
 	MaxDuration   = 366 * 24 * time.Hour
-	MaxRate       = 1e9 // records per second of a scenario
+	MaxRate       = 1e9 // records per second, per scenario
 	MaxValueBytes = 100 << 20
-	MaxClients    = 10_000 // producers of a flow, members of a group
+	MaxClients    = 10_000 // producers per flow, members per group
 	MaxPartitions = 100_000
 	MaxScenarios  = 1_000
 	MaxFaults     = 1_000
-	BatchOverhead = 512 // bytes that a batch of one record needs beside the value: headers, key, record headers
+	BatchOverhead = 512 // bytes that a one-record batch needs besides the value: batch header, key, record headers
 
-	MaxLocalBrokers = 9 // of a cluster that the run starts itself
+	MaxLocalBrokers = 9 // brokers in a cluster that the run starts
 )
 
-// Check returns everything that is wrong with the plan, in script order; nil means it can be driven (P1). It needs no
-// network and is cheap.
+// Check returns all problems in script order; nil means that the plan can run (P1). It is cheap and does no I/O.
 func (p *Plan) Check() []Problem {
 	var found problems
 	if len(p.Scenarios) == 0 {
@@ -51,7 +50,7 @@ func (p *Plan) Check() []Problem {
 	return found
 }
 
-// problems are what is wrong with a plan. Each checker adds those of its part.
+// problems collects the findings of all checkers.
 type problems []Problem
 
 func (p *problems) add(pos Pos, arg, message, example string) {
@@ -60,7 +59,7 @@ func (p *problems) add(pos Pos, arg, message, example string) {
 
 func (p *problems) report(found Problem) { *p = append(*p, found) }
 
-// knownGroup reports a group that no consumer of the scenario belongs to.
+// knownGroup reports whether the scenario has the consumer group, and records a problem if not.
 func (p *problems) knownGroup(pos Pos, arg, group string, s *Scenario) bool {
 	names := s.GroupNames()
 	if slices.Contains(names, group) {
@@ -75,11 +74,11 @@ func (p *problems) knownGroup(pos Pos, arg, group string, s *Scenario) bool {
 	return false
 }
 
-// checkName refuses a name that a scenario before has.
+// checkName rejects a duplicate scenario name.
 func checkName(found *problems, before []Scenario, s *Scenario) {
 	for _, b := range before {
 		if b.Name == s.Name {
-			found.add(s.Pos, "name", fmt.Sprintf("a scenario named %q exists already (%s:%d): the report could not tell them apart",
+			found.add(s.Pos, "name", fmt.Sprintf("duplicate scenario name %q (first used at %s:%d)",
 				s.Name, b.Pos.File, b.Pos.Line), `scenario("cap-acks=%s" % acks, …)`)
 			return
 		}
@@ -91,7 +90,7 @@ func checkScenario(found *problems, flows *flowChecker, s *Scenario) {
 		found.add(s.Pos, "name", "a scenario needs a name", `scenario("smoke", …)`)
 	}
 	if len(s.Produce) == 0 && (len(s.Consume)+len(s.Watch) == 0 || s.Executor != nil || s.PeakRate() > 0) {
-		found.add(s.Pos, "", fmt.Sprintf("scenario %q has no produce(…): its rate has nothing to go to", s.Name),
+		found.add(s.Pos, "", fmt.Sprintf("scenario %q has no produce(…) to apply its rate to", s.Name),
 			`scenario("smoke", produce("orders"), rate = "1k/s", duration = "30s")`)
 	}
 	flows.scenario(s)
@@ -100,7 +99,7 @@ func checkScenario(found *problems, flows *flowChecker, s *Scenario) {
 	(&thresholdChecker{found, s}).scenario()
 }
 
-// Watches says whether the group is an application's, whose lag the scenario measures.
+// Watches reports whether the scenario monitors the lag of this external consumer group.
 func (s *Scenario) Watches(group string) bool {
 	return slices.ContainsFunc(s.Watch, func(w Watch) bool { return w.Group == group })
 }

@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// The kinds of faults, by what they do it to.
+// Fault kinds, grouped by what they affect.
 var (
 	processFaults = []string{"kill", "pause", "restart"}
 	linkFaults    = []string{"partition", "latency", "packet_loss", "bandwidth"}
-	brokerFaults  = []string{"slow_disk", "disk_full", "clock_skew"} // by failpoints in the broker
+	brokerFaults  = []string{"slow_disk", "disk_full", "clock_skew"} // injected through broker failpoints
 )
 
-// faultNeeds says what a fault needs that most clusters do not have, or none.
+// faultNeeds explains the requirements of faults that most clusters do not support.
 var faultNeeds = map[string]string{
-	"slow_disk":  "a StreamBus broker that the run starts itself, as its failpoints are what makes it write slowly; with another, a delaying device below its data folder, which only root can make",
-	"disk_full":  "a StreamBus broker that the run starts itself, as its failpoints are what refuses it room; with another, a data folder on a small file system of its own, which only root can mount",
-	"clock_skew": "a StreamBus broker that the run starts itself, as its failpoints are what moves its clock; the processes of a machine share one, which only root can set, and for all of them",
+	"slow_disk":  "a StreamBus broker that the run starts itself, because failpoints inject the delay; other brokers need a delaying block device under the data directory, which requires root",
+	"disk_full":  "a StreamBus broker that the run starts itself, because failpoints inject the disk-full error; other brokers need a small dedicated file system for the data directory, which requires root",
+	"clock_skew": "a StreamBus broker that the run starts itself, because failpoints shift its clock; changing the system clock requires root and affects every process",
 }
 
-// maxDiskDelay is the most that one write of a slow disk may take longer: StreamBus takes no more.
+// maxDiskDelay is the largest delay per write that StreamBus failpoints accept.
 const maxDiskDelay = time.Hour
 
-// maxSkew is the most that a clock may be ahead, or behind: StreamBus takes no more.
+// maxSkew is the largest clock offset, in either direction, that StreamBus failpoints accept.
 const maxSkew = 10 * 365 * 24 * time.Hour
 
-// TargetKinds are who can be struck.
+// TargetKinds lists the valid values of Target.Kind.
 var TargetKinds = []string{"leader", "follower", "controller", "coordinator", "broker", "brokers", "random", "rolling", "client"}
 
-// End is when a fault that began at f.At, or at one of its repetitions, is over; a kill without a restart lasts until end.
+// End returns when the occurrence that started at begin is over. A kill without a restart lasts until end.
 func (f Fault) End(begin, end time.Duration) time.Duration {
 	switch {
 	case f.Kind == "kill" && f.RestartAfter == 0:
@@ -49,10 +49,10 @@ func (f Fault) End(begin, end time.Duration) time.Duration {
 	return begin + f.Duration
 }
 
-// maxBeats bounds how often one fault comes in a run.
+// maxOccurrences limits how often one fault repeats in a run.
 const maxBeats = 100_000
 
-// Beats are the times at which the fault begins, at most limit of them, all before end.
+// Occurrences returns up to limit start times of the fault, all before end.
 func (f Fault) Beats(end time.Duration, limit int) []time.Duration {
 	var beats []time.Duration
 	for at := f.At; at < end && len(beats) < limit; at += f.Every {
@@ -64,7 +64,7 @@ func (f Fault) Beats(end time.Duration, limit int) []time.Duration {
 	return beats
 }
 
-// faultChecker checks what goes wrong in a scenario, when, and to whom.
+// faultChecker validates a scenario's faults, their timing and their targets.
 type faultChecker struct {
 	*problems
 	s *Scenario
@@ -76,7 +76,7 @@ func (c *faultChecker) scenario() {
 		return
 	}
 	if len(c.s.Faults) > 0 && c.s.Executor != nil && c.s.Executor.Kind == "find_max_rate" {
-		c.add(c.s.Pos, "faults", "find_max_rate(…) tries one rate after the other: faults would strike some and not others", `executor = full_speed("1m"), or stages`)
+		c.add(c.s.Pos, "faults", "find_max_rate(…) cannot be combined with faults: they would affect only some of the probed rates", `executor = full_speed("1m"), or stages`)
 	}
 	length, known := c.s.Length()
 	for i := range c.s.Faults {
@@ -97,24 +97,25 @@ func (c *faultChecker) scenario() {
 	}
 }
 
-// beats checks a fault that comes again and again.
+// repetition validates a recurring fault.
 func (c *faultChecker) beats(f *Fault, length time.Duration) {
 	if f.Every <= 0 {
 		return
 	}
 	if lasts := f.End(f.At, length) - f.At; lasts > f.Every && !(f.Kind == "kill" && f.RestartAfter == 0 && f.At+f.Every >= length) {
-		c.add(f.Pos, "every", fmt.Sprintf("fault.%s comes every %s but lasts %s: the next would begin before this one is over", f.Kind, FormatDuration(f.Every), FormatDuration(lasts)),
+		c.add(f.Pos, "every", fmt.Sprintf("fault.%s repeats every %s but lasts %s: its occurrences would overlap", f.Kind, FormatDuration(f.Every), FormatDuration(lasts)),
 			fmt.Sprintf("every = %q", FormatDuration(2*lasts)))
 	}
 	if length/f.Every > maxBeats {
-		c.add(f.Pos, "every", fmt.Sprintf("fault.%s would come more than %s times", f.Kind, FormatCount(maxBeats)), `every = "1m"`)
+		c.add(f.Pos, "every", fmt.Sprintf("fault.%s would repeat more than %s times", f.Kind, FormatCount(maxBeats)), `every = "1m"`)
 	}
 }
 
-// overlaps refuses a fault that strikes who certainly is down already, or that would replace one of its kind: a broker that is
-// dead cannot be paused, and a link has one delay. Leaders and the like may be another broker by then, so they are let through.
+// overlaps rejects a fault whose target is certainly down already, or that would replace an active fault of the same
+// kind: a killed broker cannot be paused, and a link has one delay. Role targets such as leaders are allowed, because
+// they may resolve to another broker by then.
 func (c *faultChecker) overlaps(before []Fault, f *Fault, length time.Duration) {
-	const looked = 200 // beats of each; those of a pattern repeat
+	const looked = 200 // occurrences compared per fault; the pattern repeats after that
 	for i := range before {
 		o := &before[i]
 		if !sameVictim(o, f) {
@@ -123,7 +124,7 @@ func (c *faultChecker) overlaps(before []Fault, f *Fault, length time.Duration) 
 		for _, a := range o.Beats(length, looked) {
 			for _, b := range f.Beats(length, looked) {
 				if a < f.End(b, length) && b < o.End(a, length) || a == b {
-					c.add(f.Pos, "", fmt.Sprintf("fault.%s at %s strikes while fault.%s (%s:%d) still does, from %s to %s, on the same %s", f.Kind, FormatDuration(b), o.Kind,
+					c.add(f.Pos, "", fmt.Sprintf("fault.%s at %s overlaps fault.%s (%s:%d), active from %s to %s, on the same %s", f.Kind, FormatDuration(b), o.Kind,
 						o.Pos.File, o.Pos.Line, FormatDuration(a), FormatDuration(o.End(a, length)), victimWord(f)), fmt.Sprintf("at = %q", FormatDuration(o.End(a, length)+10*time.Second)))
 					return
 				}
@@ -159,7 +160,7 @@ func victimWord(f *Fault) string {
 	return "broker"
 }
 
-// fault checks one fault, without its time.
+// fault validates one fault, ignoring its place in the schedule.
 func (c *faultChecker) fault(f *Fault) {
 	if f.At < 0 || f.Every < 0 || f.Duration < 0 || f.RestartAfter < 0 || f.RejoinAfter < 0 || f.Delay < 0 || f.Jitter < 0 {
 		c.add(f.Pos, "", fmt.Sprintf("fault.%s has a negative time", f.Kind), "")
@@ -171,7 +172,7 @@ func (c *faultChecker) fault(f *Fault) {
 		}
 		for i := range f.Choices {
 			if f.Choices[i].Kind == "random" {
-				c.add(f.Pos, "choices", "fault.random cannot hold another fault.random", "")
+				c.add(f.Pos, "choices", "fault.random cannot contain another fault.random", "")
 				continue
 			}
 			c.fault(&f.Choices[i])
@@ -182,7 +183,7 @@ func (c *faultChecker) fault(f *Fault) {
 		return
 	case slices.Contains(processFaults, f.Kind), slices.Contains(linkFaults, f.Kind), slices.Contains(brokerFaults, f.Kind):
 	default:
-		c.add(f.Pos, "", fmt.Sprintf("%q is no fault", f.Kind), "fault.kill(target.random(), at = \"30s\")")
+		c.add(f.Pos, "", fmt.Sprintf("unknown fault %q", f.Kind), "fault.kill(target.random(), at = \"30s\")")
 		return
 	}
 	if f.Kind != "kill" && f.Kind != "restart" && f.Duration == 0 {
@@ -190,7 +191,7 @@ func (c *faultChecker) fault(f *Fault) {
 	}
 	c.faultStrength(f)
 	if len(f.Targets) == 0 {
-		c.add(f.Pos, "target", fmt.Sprintf("fault.%s strikes nobody", f.Kind), "target.random()")
+		c.add(f.Pos, "target", fmt.Sprintf("fault.%s has no target", f.Kind), "target.random()")
 	}
 	for _, t := range slices.Concat(f.Targets, f.To) {
 		c.target(t, f)
@@ -201,23 +202,23 @@ func (c *faultChecker) faultStrength(f *Fault) {
 	switch f.Kind {
 	case "latency":
 		if f.Delay == 0 || f.Jitter > f.Delay {
-			c.add(f.Pos, "jitter", fmt.Sprintf("a delay of %s with a jitter of %s: the delay must be above 0s, and the jitter at most as much", FormatDuration(f.Delay), FormatDuration(f.Jitter)), `delay = "80ms", jitter = "20ms"`)
+			c.add(f.Pos, "jitter", fmt.Sprintf("delay %s with jitter %s: the delay must be above 0s, and the jitter must not exceed it", FormatDuration(f.Delay), FormatDuration(f.Jitter)), `delay = "80ms", jitter = "20ms"`)
 		}
 	case "slow_disk":
 		if f.Delay == 0 || f.Delay > maxDiskDelay {
-			c.add(f.Pos, "delay", fmt.Sprintf("a delay of %s: must be above 0s, and at most %s", FormatDuration(f.Delay), FormatDuration(maxDiskDelay)), `delay = "200ms"`)
+			c.add(f.Pos, "delay", fmt.Sprintf("delay %s: must be above 0s and at most %s", FormatDuration(f.Delay), FormatDuration(maxDiskDelay)), `delay = "200ms"`)
 		}
 	case "packet_loss":
 		if !(f.Loss > 0 && f.Loss < 1) {
-			c.add(f.Pos, "loss", fmt.Sprintf("a loss of %s: must be above 0%% and below 100%% (fault.partition cuts all)", FormatPercent(f.Loss)), `loss = "1%"`)
+			c.add(f.Pos, "loss", fmt.Sprintf("loss %s: must be above 0%% and below 100%% (use fault.partition to drop all traffic)", FormatPercent(f.Loss)), `loss = "1%"`)
 		}
 	case "bandwidth":
 		if !(f.Bandwidth >= 1) {
-			c.add(f.Pos, "limit", "the limit must be at least 1B/s (fault.partition cuts all)", `limit = "1MiB/s"`)
+			c.add(f.Pos, "limit", "the limit must be at least 1B/s (use fault.partition to drop all traffic)", `limit = "1MiB/s"`)
 		}
 	case "clock_skew":
 		if f.Skew == 0 || f.Skew.Abs() > maxSkew {
-			c.add(f.Pos, "skew", fmt.Sprintf("a skew of %s: must not be 0s, and at most %s ahead or behind", FormatDuration(f.Skew), FormatDuration(maxSkew)), `skew = "-5s"`)
+			c.add(f.Pos, "skew", fmt.Sprintf("skew %s: must not be 0s, and at most %s ahead or behind", FormatDuration(f.Skew), FormatDuration(maxSkew)), `skew = "-5s"`)
 		}
 	}
 }
@@ -230,7 +231,7 @@ func (c *faultChecker) target(t Target, f *Fault) {
 		c.knownGroup(t.Pos, "group", t.Group, c.s)
 	case "client":
 		if !slices.Contains(linkFaults, f.Kind) {
-			c.add(t.Pos, "", fmt.Sprintf("fault.%s strikes brokers: of a client, only its links can be struck", f.Kind), "fault.latency(target.client(\"produce:orders\"), …), or fault.rebalance(\"billing\", leave = 1, …)")
+			c.add(t.Pos, "", fmt.Sprintf("fault.%s applies only to brokers: a client target accepts only network faults", f.Kind), "fault.latency(target.client(\"produce:orders\"), …), or fault.rebalance(\"billing\", leave = 1, …)")
 			return
 		}
 		names := c.s.FlowNames()
@@ -240,7 +241,7 @@ func (c *faultChecker) target(t Target, f *Fault) {
 		}
 	default:
 		if !slices.Contains(TargetKinds, t.Kind) {
-			c.add(t.Pos, "", fmt.Sprintf("%q is no target", t.Kind), "target.random()")
+			c.add(t.Pos, "", fmt.Sprintf("unknown target %q", t.Kind), "target.random()")
 		}
 	}
 }
@@ -253,10 +254,10 @@ func (c *faultChecker) targetTopic(t Target) {
 			continue
 		}
 		if topic.Partitions > 0 && t.Partition >= topic.Partitions || t.Partition < 0 {
-			c.add(t.Pos, "partition", fmt.Sprintf("topic %q has partitions 0 to %d, there is no %d", t.Topic, topic.Partitions-1, t.Partition), "partition = 0")
+			c.add(t.Pos, "partition", fmt.Sprintf("topic %q has partitions 0 to %d; partition %d does not exist", t.Topic, topic.Partitions-1, t.Partition), "partition = 0")
 		}
 		if t.Kind == "follower" && topic.Replication == 1 {
-			c.add(t.Pos, "", fmt.Sprintf("topic %q has one copy of each partition: there are no followers", t.Topic), fmt.Sprintf("topic(%q, replication = 3)", t.Topic))
+			c.add(t.Pos, "", fmt.Sprintf("topic %q has replication factor 1, so it has no followers", t.Topic), fmt.Sprintf("topic(%q, replication = 3)", t.Topic))
 		}
 		return
 	}
@@ -296,7 +297,7 @@ func firstOr(names []string, other string) string {
 	return other
 }
 
-// FlowNames are the names that target.client knows: "produce:orders", "consume:orders", "consume:orders:billing".
+// FlowNames returns the names that target.client accepts: "produce:orders", "consume:orders", "consume:orders:billing".
 func (s *Scenario) FlowNames() []string {
 	var names []string
 	add := func(words ...string) {
@@ -317,7 +318,7 @@ func (s *Scenario) FlowNames() []string {
 	return names
 }
 
-// GroupNames are the consumer groups of the scenario, once each.
+// GroupNames returns the scenario's distinct consumer groups.
 func (s *Scenario) GroupNames() []string {
 	var names []string
 	for _, f := range s.Consume {

@@ -7,11 +7,11 @@ import (
 	"slices"
 )
 
-// flowChecker checks who writes what, and who reads it.
+// flowChecker validates topics, producers and consumers.
 type flowChecker struct {
 	*problems
 	topics   []Topic         // first use of each name
-	produced map[string]bool // topics, by this scenario or an earlier one
+	produced map[string]bool // topics written by this scenario or an earlier one
 }
 
 func (c *flowChecker) scenario(s *Scenario) {
@@ -34,14 +34,14 @@ func (c *flowChecker) topic(t Topic) {
 			continue
 		}
 		if !sameTopic(first, t) && first.Pos != t.Pos {
-			c.add(t.Pos, "name", fmt.Sprintf("topic %q is described differently at %s:%d: one topic, one description", t.Name, first.Pos.File, first.Pos.Line),
+			c.add(t.Pos, "name", fmt.Sprintf("topic %q is defined differently at %s:%d: define it once and reuse the value", t.Name, first.Pos.File, first.Pos.Line),
 				`orders = topic("orders", partitions = 12), then produce(orders) and consume(orders)`)
 		}
 		return
 	}
 	c.topics = append(c.topics, t)
 	if !topicName.MatchString(t.Name) || t.Name == "." || t.Name == ".." {
-		c.add(t.Pos, "name", fmt.Sprintf("%q is no topic name: 1 to 249 of a-z A-Z 0-9 . _ -", t.Name), `topic("orders")`)
+		c.add(t.Pos, "name", fmt.Sprintf("invalid topic name %q: use 1 to 249 characters from a-z A-Z 0-9 . _ -", t.Name), `topic("orders")`)
 	}
 	if t.Partitions < 0 || t.Partitions > MaxPartitions {
 		c.add(t.Pos, "partitions", fmt.Sprintf("%d partitions: must be between 1 and %d", t.Partitions, MaxPartitions), "partitions = 12")
@@ -54,7 +54,7 @@ func (c *flowChecker) topic(t Topic) {
 			c.add(t.Pos, "config", `"min.insync.replicas" is given twice: in config and as min_insync`, "min_insync = 2")
 		}
 		if slices.ContainsFunc(t.Config[:i], func(o Config) bool { return o.Name == kv.Name }) {
-			c.add(t.Pos, "config", fmt.Sprintf("%q stands twice", kv.Name), "")
+			c.add(t.Pos, "config", fmt.Sprintf("%q is given twice", kv.Name), "")
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (c *flowChecker) produce(p *Produce) {
 			c.add(p.Pos, "transaction", fmt.Sprintf("transactions need acks = \"all\" and idempotent = True, this flow has acks = %q, idempotent = %s", p.Acks, starlarkBool(p.Idempotent)),
 				`produce("payments", acks = "all", transaction = txn(records = 50))`)
 		case t.Records < 1 || !(t.Abort >= 0 && t.Abort <= 1):
-			c.add(t.Pos, "", fmt.Sprintf("transactions of %d records, %s aborted", t.Records, FormatPercent(t.Abort)), "txn(records = 50, abort = 0.05)")
+			c.add(t.Pos, "", fmt.Sprintf("invalid transaction settings: %d records, %s aborted", t.Records, FormatPercent(t.Abort)), "txn(records = 50, abort = 0.05)")
 		}
 	}
 	c.key(p)
@@ -115,15 +115,15 @@ func (c *flowChecker) key(p *Produce) {
 		return
 	case "sequential":
 		if k.N >= 0 {
-			return // 0 = every record has a key of its own
+			return // 0 = a unique key per record
 		}
 	case "round_robin", "uniform":
 	case "field":
 		if k.Path == "" {
-			c.add(p.Pos, "key", "which member of the value is the key?", `keys.field("customer")`)
+			c.add(p.Pos, "key", "keys.field needs the name of the field that holds the key", `keys.field("customer")`)
 		}
 		if !slices.Contains([]string{"json", "template", "pool", "pick", "const"}, p.Value.Kind) {
-			c.add(p.Pos, "key", fmt.Sprintf("keys.field(%q) needs values of JSON, and these are %s", k.Path, p.Value.describe()), `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
+			c.add(p.Pos, "key", fmt.Sprintf("keys.field(%q) needs JSON values, got %s", k.Path, p.Value.describe()), `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
 		}
 		return
 	case "file":
@@ -137,10 +137,10 @@ func (c *flowChecker) key(p *Produce) {
 		}
 	case "hot":
 		if !(k.Hot > 0 && k.Hot < 1 && k.Share > 0 && k.Share < 1) {
-			c.add(p.Pos, "key", fmt.Sprintf("keys.hot with hot = %v, share = %v: both must lie between 0 and 1", k.Hot, k.Share), "keys.hot(keys = 100000, hot = 0.01, share = 0.8)")
+			c.add(p.Pos, "key", fmt.Sprintf("keys.hot with hot = %v, share = %v: both must be between 0 and 1", k.Hot, k.Share), "keys.hot(keys = 100000, hot = 0.01, share = 0.8)")
 		}
 	default:
-		c.add(p.Pos, "key", fmt.Sprintf("%q is no way to choose keys", k.Kind), "key = keys.zipf(100000)")
+		c.add(p.Pos, "key", fmt.Sprintf("unknown key distribution %q", k.Kind), "key = keys.zipf(100000)")
 		return
 	}
 	if k.N < 1 {
@@ -154,7 +154,7 @@ func (c *flowChecker) consume(f *Consume, s *Scenario) {
 		c.add(f.Pos, "members", fmt.Sprintf("%d members: must be between 1 and %d", f.Members, MaxClients), "members = 4")
 	}
 	if f.Group == "" && f.Members > 1 {
-		c.add(f.Pos, "members", fmt.Sprintf("%d members but no group: without one, a single reader takes all partitions", f.Members),
+		c.add(f.Pos, "members", fmt.Sprintf("%d members but no group: without a group, a single consumer reads all partitions", f.Members),
 			fmt.Sprintf(`consume(%q, group = "billing", members = %d)`, f.Topic.Name, f.Members))
 	}
 	if !slices.Contains(IsolationChoices, f.Isolation) {
@@ -170,7 +170,7 @@ func (c *flowChecker) consume(f *Consume, s *Scenario) {
 		c.add(f.Pos, "protocol", fmt.Sprintf("protocol = %q: must be one of %q", f.Protocol, ProtocolChoices), `protocol = "classic"`)
 	}
 	if k := f.Commit.Kind; k != "" && k != "auto" && k != "none" && k != "poll" && !(k == "every" && f.Commit.Every > 0) {
-		c.add(f.Pos, "commit", fmt.Sprintf("commit = %q every %s makes no sense", k, FormatDuration(f.Commit.Every)), `commit = "1s"`)
+		c.add(f.Pos, "commit", fmt.Sprintf("invalid commit policy %q with interval %s", k, FormatDuration(f.Commit.Every)), `commit = "1s"`)
 	}
 	if !c.produced[f.Topic.Name] && len(s.Produce) > 0 {
 		names := make([]string, 0, len(s.Produce))
@@ -178,12 +178,12 @@ func (c *flowChecker) consume(f *Consume, s *Scenario) {
 			names = append(names, p.Topic.Name)
 		}
 		c.report(Problem{Pos: f.Pos, Arg: "topic", Wrong: f.Topic.Name, Among: names,
-			Message: fmt.Sprintf("nothing produces to topic %q: this consumer would wait for ever", f.Topic.Name),
+			Message: fmt.Sprintf("nothing produces to topic %q: this consumer would wait forever", f.Topic.Name),
 			Example: fmt.Sprintf("produce(%q), consume(%[1]q)", names[0])})
 	}
 }
 
-// The words that enumerated fields may hold.
+// Valid values of the enumerated fields.
 var (
 	AcksChoices        = []string{"all", "1", "0"}
 	CompressionChoices = []string{"none", "gzip", "snappy", "lz4", "zstd"}
@@ -193,16 +193,16 @@ var (
 	Operators          = []string{"<", "<=", ">", ">="}
 )
 
-// watch checks the groups of others.
+// watch validates the watched external groups.
 func (c *flowChecker) watch(s *Scenario) {
 	for i, w := range s.Watch {
 		switch {
 		case w.Group == "":
 			c.add(w.Pos, "group", "must not be empty", `watch("billing")`)
 		case slices.Contains(s.GroupNames(), w.Group):
-			c.add(w.Pos, "group", fmt.Sprintf("group %q is the run's own, by consume(…): its lag is measured anyway", w.Group), "")
+			c.add(w.Pos, "group", fmt.Sprintf("group %q belongs to a consume(…) of this run: its lag is already measured", w.Group), "")
 		case slices.ContainsFunc(s.Watch[:i], func(b Watch) bool { return b.Group == w.Group }):
-			c.add(w.Pos, "group", fmt.Sprintf("group %q is watched already", w.Group), "")
+			c.add(w.Pos, "group", fmt.Sprintf("group %q is already watched", w.Group), "")
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// loadChecker checks how much load a scenario offers, when, and what it asks of the run.
+// loadChecker validates a scenario's executor or stages, and its run settings.
 type loadChecker struct {
 	*problems
 	s *Scenario
@@ -22,18 +22,18 @@ func (c *loadChecker) scenario() {
 	c.settings()
 }
 
-// executor checks load that follows no stages.
+// executor validates load that has no stages.
 func (c *loadChecker) executor() {
 	e := c.s.Executor
 	if len(c.s.Stages) > 0 {
 		c.add(c.s.Pos, "stages", "the load is given twice: by executor and by stages", `executor = full_speed("1m"), or stages = [hold("30s", "2k/s")]`)
 	}
 	if c.s.Arrivals == Poisson {
-		c.add(c.s.Pos, "arrivals", fmt.Sprintf("%s(…) follows no schedule, so its arrivals cannot be chosen", e.Kind), "")
+		c.add(c.s.Pos, "arrivals", fmt.Sprintf("%s(…) has no rate schedule, so arrivals cannot be set", e.Kind), "")
 	}
 	for _, p := range c.s.Produce {
 		if p.Rate > 0 {
-			c.add(p.Pos, "rate", fmt.Sprintf("%s(…) follows no schedule, so a flow cannot keep a rate of its own beside it", e.Kind), `duration = "30s" in place of the executor`)
+			c.add(p.Pos, "rate", fmt.Sprintf("%s(…) has no rate schedule, so a flow cannot set its own rate", e.Kind), `duration = "30s" instead of the executor`)
 		}
 	}
 	switch e.Kind {
@@ -54,10 +54,10 @@ func (c *loadChecker) executor() {
 	case "find_max_rate":
 		c.findMaxRate(e)
 	default:
-		c.add(e.Pos, "", fmt.Sprintf("%q is no executor", e.Kind), `full_speed("1m")`)
+		c.add(e.Pos, "", fmt.Sprintf("unknown executor %q", e.Kind), `full_speed("1m")`)
 	}
 	if e.Kind == "find_max_rate" && (c.s.Warmup > 0 || c.s.Steady != nil) {
-		c.add(c.s.Pos, "warmup", "find_max_rate(…) has no part to leave out: each rate it tries is judged as a whole", "")
+		c.add(c.s.Pos, "warmup", "find_max_rate(…) does not support a warm-up: each probed rate is evaluated in full", "")
 	} else if c.s.Steady != nil {
 		c.add(c.s.Steady.Pos, "", fmt.Sprintf("steady(…) warms up at the rate of the first stage, and %s(…) has none", e.Kind), `warmup = "10s"`)
 	}
@@ -68,13 +68,13 @@ func (c *loadChecker) findMaxRate(e *Executor) {
 		c.add(e.Pos, "start", fmt.Sprintf("%s: must be above 0/s and at most %s", FormatRate(e.StartRate), FormatRate(MaxRate)), `start = "10k/s"`)
 	}
 	if e.Hold < time.Second {
-		c.add(e.Pos, "hold", fmt.Sprintf("%s is too short to judge a rate: at least 1s", FormatDuration(e.Hold)), `hold = "30s"`)
+		c.add(e.Pos, "hold", fmt.Sprintf("%s is too short to evaluate a rate: use at least 1s", FormatDuration(e.Hold)), `hold = "30s"`)
 	}
 	if !(e.Tolerance > 0 && e.Tolerance < 1) {
 		c.add(e.Pos, "tolerance", "must be between 0% and 100%", `tolerance = "5%"`)
 	}
 	if len(e.SLO) == 0 {
-		c.add(e.Pos, "slo", "without a threshold there is no limit to find", `find_max_rate("produce.latency.p99 < 20ms")`)
+		c.add(e.Pos, "slo", "find_max_rate needs at least one threshold", `find_max_rate("produce.latency.p99 < 20ms")`)
 	}
 	for i := range e.SLO {
 		(&thresholdChecker{c.problems, c.s}).threshold(&e.SLO[i])
@@ -83,7 +83,7 @@ func (c *loadChecker) findMaxRate(e *Executor) {
 
 func (c *loadChecker) stages() {
 	if len(c.s.Stages) == 0 {
-		c.add(c.s.Pos, "stages", fmt.Sprintf("scenario %q has no stages: say how much load, and for how long", c.s.Name),
+		c.add(c.s.Pos, "stages", fmt.Sprintf("scenario %q has no stages: give a rate and a duration", c.s.Name),
 			`rate = "1k/s", duration = "30s"`)
 		return
 	}
@@ -91,7 +91,7 @@ func (c *loadChecker) stages() {
 	seen := map[string]int{}
 	for i, st := range c.s.Stages {
 		if j, ok := seen[st.Name]; ok {
-			c.add(st.Pos, "name", fmt.Sprintf("stage %d is named %q, as stage %d is: a threshold could not tell them apart", i+1, st.Name, j+1),
+			c.add(st.Pos, "name", fmt.Sprintf("stage %d has the name %q, which stage %d already uses: thresholds refer to stages by name", i+1, st.Name, j+1),
 				`hold("30s", "2k/s", name = "after")`)
 		}
 		seen[st.Name] = i
@@ -99,7 +99,7 @@ func (c *loadChecker) stages() {
 			c.add(st.Pos, "duration", fmt.Sprintf("stage %q must last longer than %s", st.Name, FormatDuration(st.Duration)), `hold("30s", "2k/s")`)
 		}
 		if st.Kind == "wave" && (st.Period <= 0 || !(st.Amplitude >= 0 && st.Amplitude <= st.From)) {
-			c.add(st.Pos, "amplitude", fmt.Sprintf("stage %q swings by %s around %s every %s: the amplitude must lie between 0/s and the mean, the period above 0s", st.Name,
+			c.add(st.Pos, "amplitude", fmt.Sprintf("stage %q oscillates by %s around %s every %s: the amplitude must be between 0/s and the mean, and the period above 0s", st.Name,
 				FormatRate(st.Amplitude), FormatRate(st.From), FormatDuration(st.Period)), `wave("2k/s", "1k/s", period = "10m", duration = "1h")`)
 			continue
 		}
@@ -112,25 +112,25 @@ func (c *loadChecker) stages() {
 		}
 	}
 	if len(*c.problems) > before {
-		return // what follows would only be a consequence
+		return // avoid follow-on errors
 	}
 	if d := c.s.Duration(); d > MaxDuration {
 		c.add(c.s.Pos, "", fmt.Sprintf("scenario %q would last %s, more than %s", c.s.Name, FormatDuration(d), FormatDuration(MaxDuration)), "")
 	} else if c.s.Records() < 1 && len(c.s.Produce) > 0 {
-		c.add(c.s.Pos, "", fmt.Sprintf("scenario %q offers less than one record in all", c.s.Name), `rate = "1k/s", duration = "30s"`)
+		c.add(c.s.Pos, "", fmt.Sprintf("scenario %q offers less than one record in total", c.s.Name), `rate = "1k/s", duration = "30s"`)
 	}
 }
 
 func (c *loadChecker) settings() {
 	if c.s.Arrivals != Uniform && c.s.Arrivals != Poisson {
-		c.add(c.s.Pos, "arrivals", fmt.Sprintf("%q is no arrival process", c.s.Arrivals), `arrivals = "poisson"`)
+		c.add(c.s.Pos, "arrivals", fmt.Sprintf("unknown arrival process %q", c.s.Arrivals), `arrivals = "poisson"`)
 	}
 	if d, known := c.s.Length(); known && d > 0 && c.s.Warmup >= d {
-		c.add(c.s.Pos, "warmup", fmt.Sprintf("the warm-up of %s takes up all of scenario %q, which lasts %s: nothing would be measured",
+		c.add(c.s.Pos, "warmup", fmt.Sprintf("the warm-up of %s covers all of scenario %q, which lasts %s: nothing would be measured",
 			FormatDuration(c.s.Warmup), c.s.Name, FormatDuration(d)), fmt.Sprintf("warmup = %q", FormatDuration(d/10)))
 	}
 	if c.s.Drain <= 0 && len(c.s.Verify) > 0 {
-		c.add(c.s.Pos, "drain", "without time to drain, records still under way at the end would count as lost", `drain = "60s"`)
+		c.add(c.s.Pos, "drain", "without time to drain, records still in flight at the end would count as lost", `drain = "60s"`)
 	}
 	producers := 0
 	for _, p := range c.s.Produce {
@@ -142,38 +142,38 @@ func (c *loadChecker) settings() {
 	}
 	for i, v := range c.s.Verify {
 		if !slices.Contains(Invariants, v) {
-			c.add(c.s.Pos, "verify", fmt.Sprintf("%q is no invariant", v), `verify = [no_loss(), in_order()]`)
+			c.add(c.s.Pos, "verify", fmt.Sprintf("unknown invariant %q", v), `verify = [no_loss(), in_order()]`)
 		}
 		if slices.Contains(c.s.Verify[:i], v) {
-			c.add(c.s.Pos, "verify", fmt.Sprintf("%s() stands twice", v), "")
+			c.add(c.s.Pos, "verify", fmt.Sprintf("%s() is listed twice", v), "")
 		}
 	}
 	if slices.Contains(c.s.Verify, ReadCommitted) && !c.s.ReadsTransactions() {
-		c.add(c.s.Pos, "verify", "read_committed() needs a flow with transactions, and a consumer of its topic that reads them so", `produce("pay", transaction = txn(records = 50)), consume("pay", isolation = "read_committed")`)
+		c.add(c.s.Pos, "verify", "read_committed() needs a transactional producer and a read_committed consumer of its topic", `produce("pay", transaction = txn(records = 50)), consume("pay", isolation = "read_committed")`)
 	}
 	if slices.Contains(c.s.Verify, ExactlyOnce) && len(c.s.Processes()) == 0 {
-		c.add(c.s.Pos, "verify", "exactly_once() needs a group that processes what it reads", `process("orders", to = "invoices", group = "billing")`)
+		c.add(c.s.Pos, "verify", "exactly_once() needs a process(…) flow", `process("orders", to = "invoices", group = "billing")`)
 	}
 	commits := slices.ContainsFunc(c.s.Consume, func(f Consume) bool { return f.Group != "" && f.Commit.Kind != "none" })
 	if slices.Contains(c.s.Verify, CommittedOffsets) && !commits {
-		c.add(c.s.Pos, "verify", "committed_offsets() needs a group that commits", `consume("orders", group = "billing", commit = "1s")`)
+		c.add(c.s.Pos, "verify", "committed_offsets() needs a group that commits offsets", `consume("orders", group = "billing", commit = "1s")`)
 	}
 	if c.s.Start < 0 || c.s.Start > MaxDuration {
-		c.add(c.s.Pos, "start", fmt.Sprintf("a pause of %s before the first record", FormatDuration(c.s.Start)), `start = "5s"`)
+		c.add(c.s.Pos, "start", fmt.Sprintf("invalid start delay %s", FormatDuration(c.s.Start)), `start = "5s"`)
 	}
 	if st := c.s.Steady; st != nil {
 		(&thresholdChecker{c.problems, c.s}).followed(st.Pos, st.Metric, st.Stat)
 		if !(st.Within > 0) || st.Over <= 0 || st.Timeout < st.Over {
-			c.add(st.Pos, "", "steady(…) needs a part above 0%, a window, and a timeout that is not shorter", `steady("produce.rate", within = "2%", over = "60s", timeout = "10m")`)
+			c.add(st.Pos, "", "steady(…) needs a tolerance above 0%, a window, and a timeout at least as long as the window", `steady("produce.rate", within = "2%", over = "60s", timeout = "10m")`)
 		}
 		if len(c.s.Stages) > 0 && c.s.Stages[0].From == 0 {
-			c.add(st.Pos, "", fmt.Sprintf("steady(…) warms up at the rate at which the first stage begins, and stage %q begins at 0/s", c.s.Stages[0].Name), `stages = [hold("30s", "2k/s"), …]`)
+			c.add(st.Pos, "", fmt.Sprintf("steady(…) warms up at the first stage's initial rate, but stage %q starts at 0/s", c.s.Stages[0].Name), `stages = [hold("30s", "2k/s"), …]`)
 		}
 	}
 	if l := c.s.Cluster; l != nil && (l.Brokers < 1 || l.Brokers > MaxLocalBrokers) {
-		c.add(l.Pos, "brokers", fmt.Sprintf("%d brokers on this machine: must be between 1 and %d", l.Brokers, MaxLocalBrokers), "local(brokers = 3)")
+		c.add(l.Pos, "brokers", fmt.Sprintf("%d local brokers: must be between 1 and %d", l.Brokers, MaxLocalBrokers), "local(brokers = 3)")
 	}
 	if slices.Contains(c.s.Verify, NoLoss) && len(c.s.Produce) > 0 && !slices.ContainsFunc(c.s.Produce, func(p Produce) bool { return p.Acks != "0" }) {
-		c.add(c.s.Pos, "verify", `no_loss() needs acknowledgements, and every flow has acks = "0": nothing is promised that could be lost`, `produce("orders", acks = "all")`)
+		c.add(c.s.Pos, "verify", `no_loss() needs acknowledgements, but every flow has acks = "0", which guarantees no delivery`, `produce("orders", acks = "all")`)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// thresholdChecker checks what is asked of the results of a scenario.
+// thresholdChecker validates a scenario's thresholds and trends.
 type thresholdChecker struct {
 	*problems
 	s *Scenario
@@ -23,12 +23,12 @@ func (c *thresholdChecker) scenario() {
 	}
 }
 
-// followed checks a metric that steady() or trend() looks at every second.
+// sampled validates a metric that steady() or trend() samples every second.
 func (c *thresholdChecker) followed(pos Pos, metric, stat string) {
 	m, ok := LookupMetric(metric)
 	switch {
 	case !ok || !m.HasStat(stat) || !m.Slopes:
-		c.add(pos, "metric", fmt.Sprintf("%s.%s cannot be followed over time", metric, stat), "")
+		c.add(pos, "metric", fmt.Sprintf("%s.%s has no per-second series", metric, stat), "")
 	case m.Reads && len(c.s.Consume) == 0:
 		c.add(pos, "metric", fmt.Sprintf("%s needs a consumer, and scenario %q has none", m.Name, c.s.Name), `scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
 	case m.Writes && len(c.s.Processes()) == 0:
@@ -36,7 +36,7 @@ func (c *thresholdChecker) followed(pos Pos, metric, stat string) {
 	}
 }
 
-// unprocessed reports a metric that only groups have that process what they read.
+// needsProcess reports a metric that requires a process(…) flow.
 func (c *thresholdChecker) unprocessed(pos Pos, arg string, m Metric) {
 	c.add(pos, arg, fmt.Sprintf("%s needs a process(…), and scenario %q has none", m.Name, c.s.Name), `scenario("bills", produce("orders"), process("orders", to = "invoices", group = "billing"), …)`)
 }
@@ -44,7 +44,7 @@ func (c *thresholdChecker) unprocessed(pos Pos, arg string, m Metric) {
 func (c *thresholdChecker) threshold(t *Threshold) {
 	m, ok := LookupMetric(t.Metric)
 	if !ok || !m.HasStat(t.Stat) || !slices.Contains(Operators, t.Op) || math.IsNaN(t.Value) || t.Value < 0 {
-		c.add(t.Pos, "", fmt.Sprintf("threshold %q: %s.%s %s %v cannot be judged", t.Expr, t.Metric, t.Stat, t.Op, t.Value), `"produce.latency.p99 < 50ms"`)
+		c.add(t.Pos, "", fmt.Sprintf("threshold %q: %s.%s %s %v cannot be evaluated", t.Expr, t.Metric, t.Stat, t.Op, t.Value), `"produce.latency.p99 < 50ms"`)
 		return
 	}
 	watched := m.Groups && c.s.Watches(t.Group)
@@ -55,14 +55,14 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		c.unprocessed(t.Pos, "", m)
 	}
 	if m.Alone && len(c.s.Produce) > 0 {
-		c.add(t.Pos, "", fmt.Sprintf("%s needs a scenario of consumers alone, and scenario %q has a produce(…)", t.Metric, c.s.Name), `scenario("catch up", consume("orders", group = "g"), duration = "1m")`)
+		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer-only scenario, but scenario %q has a produce(…)", t.Metric, c.s.Name), `scenario("catch up", consume("orders", group = "g"), duration = "1m")`)
 	}
 	if m.Faults && len(c.s.Faults) == 0 {
 		c.add(t.Pos, "", fmt.Sprintf("%s needs a fault, and scenario %q has none", t.Metric, c.s.Name), `faults = [fault.kill(target.random(), at = "30s", restart_after = "10s")]`)
 	}
 	if t.Group != "" {
 		if !m.Groups {
-			c.add(t.Pos, "", fmt.Sprintf("%s is not measured for one group", t.Metric), `"consume.lag.max{group=billing} < 50k"`)
+			c.add(t.Pos, "", fmt.Sprintf("%s is not measured per group", t.Metric), `"consume.lag.max{group=billing} < 50k"`)
 		} else if len(c.s.Consume) > 0 && !watched {
 			c.knownGroup(t.Pos, "", t.Group, c.s)
 		}
@@ -73,7 +73,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 	c.windows(t)
 	peak := c.s.PeakRate()
 	if m.Unit == UnitRate && (t.Op == ">" && t.Value >= peak || t.Op == ">=" && t.Value > peak) && m.Name == "produce.rate" && peak > 0 {
-		c.add(t.Pos, "", fmt.Sprintf("%q can never hold: the stages offer %s at most", t.Expr, FormatRate(peak)), fmt.Sprintf("%q", "produce.rate > "+FormatRate(peak*0.95)))
+		c.add(t.Pos, "", fmt.Sprintf("%q can never pass: the stages offer at most %s", t.Expr, FormatRate(peak)), fmt.Sprintf("%q", "produce.rate > "+FormatRate(peak*0.95)))
 	}
 	if t.During == "" {
 		return
@@ -101,10 +101,10 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		Example: `hold("20s", "20k/s", name = "peak") and threshold("…", during = "peak")`})
 }
 
-// ofTopic checks the topic of a threshold.
+// topicLabel validates a threshold's topic label.
 func (c *thresholdChecker) ofTopic(t *Threshold, m Metric) {
 	if !m.Topics {
-		c.add(t.Pos, "", fmt.Sprintf("%s is not measured for one topic", t.Metric), `"produce.latency.p99{topic=orders} < 50ms"`)
+		c.add(t.Pos, "", fmt.Sprintf("%s is not measured per topic", t.Metric), `"produce.latency.p99{topic=orders} < 50ms"`)
 		return
 	}
 	var names []string
@@ -115,24 +115,24 @@ func (c *thresholdChecker) ofTopic(t *Threshold, m Metric) {
 		}
 		names = append(names, topic.Name)
 	}
-	if slices.Contains(names, t.Topic) || len(names) == 0 { // without any, that is reported already
+	if slices.Contains(names, t.Topic) || len(names) == 0 { // a missing flow is reported elsewhere
 		return
 	}
-	what := "sends nothing to"
+	what := "does not produce to"
 	if m.Reads {
-		what = "reads nothing of"
+		what = "does not consume"
 	}
 	c.report(Problem{Pos: t.Pos, Wrong: t.Topic, Among: names,
 		Message: fmt.Sprintf("scenario %q %s topic %q, only %s", c.s.Name, what, t.Topic, quoteList(names)), Example: fmt.Sprintf("%q", strings.Replace(t.Expr, t.Topic, names[0], 1))})
 }
 
-// windows checks the settings of a threshold on windows.
+// windows validates the settings of a windowed threshold.
 func (c *thresholdChecker) windows(t *Threshold) {
 	if t.Window == 0 && t.OfWindows == 0 {
 		return
 	}
 	if t.Window < time.Second || !(t.OfWindows > 0 && t.OfWindows <= 1) {
-		c.add(t.Pos, "window", fmt.Sprintf("%s of the windows of %s: a window lasts at least 1s, and more than 0%% of them must hold", FormatPercent(t.OfWindows), FormatDuration(t.Window)), `window = "1m", of_windows = 0.999`)
+		c.add(t.Pos, "window", fmt.Sprintf("%s of the %s windows: a window must last at least 1s, and more than 0%% of the windows must pass", FormatPercent(t.OfWindows), FormatDuration(t.Window)), `window = "1m", of_windows = 0.999`)
 		return
 	}
 	length, known := c.s.Length()
@@ -142,7 +142,7 @@ func (c *thresholdChecker) windows(t *Threshold) {
 		}
 	}
 	if known && t.Window > length {
-		c.add(t.Pos, "window", fmt.Sprintf("a window of %s is longer than what it looks at, which lasts %s", FormatDuration(t.Window), FormatDuration(length)), fmt.Sprintf("window = %q", FormatDuration(max(length/20, time.Second))))
+		c.add(t.Pos, "window", fmt.Sprintf("a window of %s is longer than the evaluated period of %s", FormatDuration(t.Window), FormatDuration(length)), fmt.Sprintf("window = %q", FormatDuration(max(length/20, time.Second))))
 	}
 }
 

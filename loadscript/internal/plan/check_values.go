@@ -6,18 +6,18 @@ import (
 	"slices"
 )
 
-// ValueKinds are how values, and parts of them, are made.
+// ValueKinds lists the valid values of Value.Kind.
 var ValueKinds = []string{"bytes", "text", "json", "template", "pool", "seq", "uuid", "now", "pick", "int", "filler", "const"}
 
-// maxDepth bounds the tree of a value.
+// maxDepth limits the nesting of a value.
 const maxDepth = 32
 
-// value checks what a flow sends.
+// value validates a flow's value and header generators.
 func (c *flowChecker) value(p *Produce) {
 	v := p.Value
 	before := len(*c.problems)
 	if v.Kind == "filler" {
-		c.add(p.Pos, "value", "a filler alone fills nothing: it stands inside gen.json or gen.template", `value = gen.bytes("1KiB")`)
+		c.add(p.Pos, "value", "a filler is valid only inside gen.json or gen.template", `value = gen.bytes("1KiB")`)
 	}
 	c.valueTree(v, p.Pos, "value", 0)
 	largest := v.LargestSize()
@@ -43,7 +43,7 @@ func (c *flowChecker) valueTree(v Value, pos Pos, arg string, depth int) {
 		c.add(pos, arg, "is nested too deeply", "")
 		return
 	case !slices.Contains(ValueKinds, v.Kind):
-		c.add(pos, arg, fmt.Sprintf("%q is no way to make values", v.Kind), `gen.bytes("1KiB")`)
+		c.add(pos, arg, fmt.Sprintf("unknown value generator %q", v.Kind), `gen.bytes("1KiB")`)
 	case v.Compressible < 0 || v.Compressible > 1 || math.IsNaN(v.Compressible):
 		c.add(pos, arg, fmt.Sprintf("compressible = %v: must be between 0 and 1", v.Compressible), `value = gen.bytes("1KiB", compressible = 0.5)`)
 	case v.Kind == "pool" && len(v.Pool) == 0:
@@ -51,9 +51,9 @@ func (c *flowChecker) valueTree(v Value, pos Pos, arg string, depth int) {
 	case v.Kind == "pick" && len(v.List) == 0:
 		c.add(pos, arg, "there is nothing to pick", `gen.pick(["de", "fr"])`)
 	case v.Kind == "int" && v.Lo > v.Hi:
-		c.add(pos, arg, fmt.Sprintf("a number from %d to %d: there is none", v.Lo, v.Hi), "gen.int(1, 100)")
+		c.add(pos, arg, fmt.Sprintf("the range from %d to %d is empty", v.Lo, v.Hi), "gen.int(1, 100)")
 	case v.Kind == "text" && v.Size < 1 && depth > 0:
-		c.add(pos, arg, "a text of 0B: at least 1B", `gen.text("300B")`)
+		c.add(pos, arg, "text size must be at least 1B", `gen.text("300B")`)
 	}
 	if v.Sizes != nil {
 		c.sizes(*v.Sizes, pos, arg)
@@ -81,6 +81,6 @@ func (c *flowChecker) sizes(s Sizes, pos Pos, arg string) {
 		ok = len(s.Values) > 0 && len(s.Values) == len(s.Weights) && slices.Min(s.Values) >= 1 && slices.Min(s.Weights) > 0
 	}
 	if !ok {
-		c.add(pos, arg, fmt.Sprintf("sizes.%s with %v and %v make no sizes", s.Kind, s.A, s.B), `sizes.lognormal(p50 = "600B", p99 = "8KiB")`)
+		c.add(pos, arg, fmt.Sprintf("invalid size distribution: sizes.%s with %v and %v", s.Kind, s.A, s.B), `sizes.lognormal(p50 = "600B", p99 = "8KiB")`)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// The parts of a plan in a few words each, for people.
+// Short human-readable descriptions of the parts of a plan.
 
 func (st Stage) describeRate() string {
 	switch {
@@ -74,7 +74,7 @@ func (t Target) describe() string {
 	case "random":
 		return "a random broker"
 	case "rolling":
-		return "one broker after the other"
+		return "each broker in sequence"
 	case "client":
 		return "client " + t.Flow
 	}
@@ -86,7 +86,7 @@ func (e *Executor) describe() string {
 	case "clients":
 		s := fmt.Sprintf("%s, each with one record in flight", plural(e.Clients, "client"))
 		if e.Think > 0 {
-			s += ", pausing for " + FormatDuration(e.Think)
+			s += ", think time " + FormatDuration(e.Think)
 		}
 		return s
 	case "full_speed":
@@ -95,17 +95,17 @@ func (e *Executor) describe() string {
 		}
 		return "full speed"
 	case "records":
-		return FormatCount(e.Records) + " records, as fast as they go"
+		return FormatCount(e.Records) + " records at full speed"
 	}
-	return fmt.Sprintf("the highest rate that holds, from %s, each tried for %s, to within %s", FormatRate(e.StartRate), FormatDuration(e.Hold), FormatPercent(e.Tolerance))
+	return fmt.Sprintf("search for the highest passing rate, from %s, %s per probe, to within %s", FormatRate(e.StartRate), FormatDuration(e.Hold), FormatPercent(e.Tolerance))
 }
 
-// judgements are the thresholds and trends, a line each.
+// criteria returns one line per threshold and trend.
 func (s *Scenario) judgements() []string {
 	var lines []string
 	if s.Executor != nil {
 		for _, t := range s.Executor.SLO {
-			lines = append(lines, t.Expr+", at each rate tried")
+			lines = append(lines, t.Expr+", at each probed rate")
 		}
 	}
 	for _, t := range s.Thresholds {
@@ -114,13 +114,13 @@ func (s *Scenario) judgements() []string {
 			line += ", during stage " + t.During
 		}
 		if t.Window > 0 {
-			line += fmt.Sprintf(", in %s of the windows of %s", FormatPercent(t.OfWindows), FormatDuration(t.Window))
+			line += fmt.Sprintf(", in %s of the %s windows", FormatPercent(t.OfWindows), FormatDuration(t.Window))
 		}
 		if t.OutsideFaults {
 			line += ", outside faults"
 		}
 		if t.Abort {
-			line += ", or the run ends"
+			line += ", aborts the run on failure"
 		}
 		lines = append(lines, line)
 	}
@@ -151,7 +151,7 @@ func describeVerify(v []Invariant) string {
 func (p Produce) describe() string {
 	s := fmt.Sprintf("%s: %s of %s", p.Topic.Name, plural(p.Producers, "producer"), p.Value.describe())
 	if p.Rate > 0 {
-		s += ", " + FormatRate(p.Rate) + " of its own"
+		s += ", " + FormatRate(p.Rate) + " (own rate)"
 	}
 	s += fmt.Sprintf(", keys %s, acks=%s", p.Key.describe(), p.Acks)
 	if p.Idempotent {
@@ -205,7 +205,7 @@ func (w Watch) describe() string {
 }
 
 func (c Consume) describe() string {
-	s := fmt.Sprintf("%s: one direct reader of all partitions", c.Topic.Name)
+	s := fmt.Sprintf("%s: one consumer of all partitions, no group", c.Topic.Name)
 	if c.Group != "" {
 		s = fmt.Sprintf("%s: group %s, %s", c.Topic.Name, c.Group, plural(c.Members, "member"))
 	}
@@ -216,7 +216,7 @@ func (c Consume) describe() string {
 		s += ", read_committed"
 	}
 	if c.ThinkTime > 0 {
-		s += ", pausing for " + FormatDuration(c.ThinkTime) + " at each record"
+		s += ", think time " + FormatDuration(c.ThinkTime) + " per record"
 	}
 	if c.Rate > 0 {
 		s += ", at most " + FormatRate(c.Rate)
@@ -227,10 +227,10 @@ func (c Consume) describe() string {
 	case "poll":
 		s += ", commits after each poll"
 	case "none":
-		s += ", commits nothing"
+		s += ", no offset commits"
 	}
 	if c.Protocol == "consumer" {
-		s += ", new protocol"
+		s += ", KIP-848 protocol"
 	}
 	return s
 }
@@ -242,7 +242,7 @@ func plural(n int, word string) string {
 	return fmt.Sprintf("%d %ss", n, word)
 }
 
-// needs are what the plan asks for beyond topics and connections.
+// needs returns the plan's requirements beyond topics and connections.
 func (p *Plan) needs() []string {
 	var started int
 	var transactions, groups bool
@@ -295,7 +295,7 @@ func (p *Plan) needs() []string {
 	for _, n := range []struct {
 		what  string
 		kinds []string
-	}{{"control of the brokers' processes", process}, {"a proxy before the brokers", link}, {"a StreamBus broker that the run starts, with failpoints", broker}} {
+	}{{"control of the brokers' processes", process}, {"a proxy in front of the brokers", link}, {"a StreamBus broker that the run starts, with failpoints", broker}} {
 		if len(n.kinds) > 0 {
 			needs = append(needs, fmt.Sprintf("%s, for %s", n.what, strings.Join(n.kinds, ", ")))
 		}

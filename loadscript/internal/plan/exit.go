@@ -2,22 +2,22 @@ package plan
 
 import "fmt"
 
-// ExitCode is what the process says to the shell. The numbers follow k6, which users' pipelines know; 94 to 96 are our own.
-// When several apply, the worst harm wins: see Worse.
+// ExitCode is the process exit status. The numbers follow k6, so existing pipelines recognize them; 94 to 96 are
+// specific to loadscript. When several apply, the most severe wins: see Worse.
 type ExitCode int
 
-// The exit codes of loadscript. 1 is left to faults of loadscript itself (a bug, a full disk), 130 to a second interrupt.
+// The exit codes of loadscript.
 const (
-	ExitPass        ExitCode = 0   // every threshold and every invariant held
-	ExitInternal    ExitCode = 1   // loadscript itself failed
+	ExitPass        ExitCode = 0   // all thresholds and invariants passed
+	ExitInternal    ExitCode = 1   // loadscript itself failed (a bug, a full disk)
 	ExitUnreachable ExitCode = 94  // the cluster could not be reached, or a fault could not be applied
-	ExitInvalid     ExitCode = 95  // the measurement is invalid: the generator was the limit, or a fault did not come about
-	ExitInvariant   ExitCode = 96  // records were lost, repeated, reordered or changed: the worst, it wins
+	ExitInvalid     ExitCode = 95  // the generator was the bottleneck, or a fault did not take effect
+	ExitInvariant   ExitCode = 96  // records were lost, duplicated, reordered or corrupted; the most severe
 	ExitThreshold   ExitCode = 99  // a threshold failed
-	ExitConfig      ExitCode = 104 // bad flags or configuration
+	ExitConfig      ExitCode = 104 // invalid flags or configuration
 	ExitSignal      ExitCode = 105 // stopped by a signal; the report is still written
-	ExitScript      ExitCode = 107 // the script is wrong
-	ExitKilled      ExitCode = 130 // a second signal: stopped at once, nothing written
+	ExitScript      ExitCode = 107 // the script has errors
+	ExitKilled      ExitCode = 130 // a second signal: stopped immediately, nothing written
 )
 
 // exitDocs is in the order in which `loadscript doc exit-codes` prints it.
@@ -27,17 +27,17 @@ var exitDocs = []struct {
 }{
 	{ExitPass, "passed: every threshold and every invariant held"},
 	{ExitUnreachable, "the cluster could not be reached"},
-	{ExitInvalid, "the measurement is invalid: loadscript was the limit, or a fault did not come about"},
-	{ExitInvariant, "an invariant was violated: records lost, repeated, reordered or changed (wins over all others)"},
+	{ExitInvalid, "the measurement is invalid: loadscript was the bottleneck, or a fault did not take effect"},
+	{ExitInvariant, "an invariant was violated: records lost, duplicated, reordered or corrupted (overrides all other codes)"},
 	{ExitThreshold, "a threshold failed"},
 	{ExitConfig, "bad flags or configuration"},
 	{ExitSignal, "stopped by a signal; the report is still written"},
-	{ExitScript, "the script is wrong: every mistake is listed with its place"},
-	{ExitKilled, "a second signal: stopped at once, no report"},
+	{ExitScript, "the script has errors: each is listed with its position"},
+	{ExitKilled, "a second signal: stopped immediately, no report"},
 	{ExitInternal, "loadscript itself failed"},
 }
 
-// ExitCodes lists every exit code with its meaning, the usual one first.
+// ExitCodes lists every exit code with its meaning, success first.
 func ExitCodes() (codes []ExitCode, docs []string) {
 	for _, e := range exitDocs {
 		codes, docs = append(codes, e.Code), append(docs, e.Doc)
@@ -45,7 +45,7 @@ func ExitCodes() (codes []ExitCode, docs []string) {
 	return codes, docs
 }
 
-// String says what the code means.
+// String returns the code's meaning.
 func (c ExitCode) String() string {
 	for _, e := range exitDocs {
 		if e.Code == c {
@@ -55,11 +55,11 @@ func (c ExitCode) String() string {
 	return fmt.Sprintf("exit code %d", int(c))
 }
 
-// harm orders the verdicts from harmless to worst.
+// bySeverity orders the exit codes from least to most severe.
 var harm = []ExitCode{ExitPass, ExitSignal, ExitThreshold, ExitInvalid, ExitUnreachable, ExitInternal, ExitKilled, ExitConfig, ExitScript, ExitInvariant}
 
-// Worse returns the code that wins when both apply: a violated invariant beats everything, an invalid measurement beats a
-// failed threshold (its numbers cannot be trusted), and a failed threshold beats a signal.
+// Worse returns the more severe code. A violated invariant outranks everything, an invalid measurement outranks a
+// failed threshold (its numbers cannot be trusted), and a failed threshold outranks a signal.
 func Worse(a, b ExitCode) ExitCode {
 	if rank(b) > rank(a) {
 		return b
@@ -73,5 +73,5 @@ func rank(c ExitCode) int {
 			return i
 		}
 	}
-	return len(harm) // unknown codes are worst: nobody planned for them
+	return len(harm) // unknown codes rank as most severe
 }

@@ -2,15 +2,15 @@ package plan
 
 import "time"
 
-// A scenario's stages say what all of its produce flows offer together. A flow with a rate of its own takes that out of them, steadily from
-// beginning to end, and the others share the rest evenly:
+// A scenario's stages give the combined rate of all its produce flows. A flow with its own rate takes that constant
+// amount out of the total, and the other flows share the rest evenly:
 //
 //	rate     ______ 10k/s + 50/s
 //	        /      \            orders    10k/s in the middle stage
 //	  _____/        \_____
 //	  _____________________     payments  50/s
 
-// OwnRate is what the flows with rates of their own offer together, in records per second.
+// OwnRate returns the combined rate of the flows that set their own, in records per second.
 func (s *Scenario) OwnRate() float64 {
 	sum := 0.0
 	for _, p := range s.Produce {
@@ -30,7 +30,8 @@ func (s *Scenario) Sharing() int {
 	return n
 }
 
-// FlowStages is the load of produce flow i. Flows that share get what they offer together, and of it every Sharing()th record each.
+// FlowStages returns the stages of produce flow i. Flows that share the rate all get the combined stages, and each
+// sends every Sharing()th record.
 func (s *Scenario) FlowStages(i int, stages []Stage) []Stage {
 	own := s.OwnRate()
 	if own == 0 {
@@ -60,7 +61,7 @@ func (s *Scenario) FlowRecords(i int, t time.Duration) float64 {
 	return n
 }
 
-// ShareOf is the part of all records that produce flow i offers.
+// ShareOf returns the fraction of all records that produce flow i offers.
 func (s *Scenario) ShareOf(i int) float64 {
 	if all := CumulativeRecords(s.Stages, s.Duration()); all > 0 && s.OwnRate() > 0 {
 		return s.FlowRecords(i, s.Duration()) / all

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// What the flows offer adds up to the stages, at any time.
+// The flows' records add up to the stages' records at any time.
 func TestFlowsAddUp(t *testing.T) {
 	s := Scenario{
 		Produce: []Produce{{Rate: 50}, {}, {Rate: 0.1}, {}},

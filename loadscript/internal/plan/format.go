@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The formats below are those that scripts are written in, for people: a script reads them back, rounded to two decimals
-// (durations are exact).
+// These formats use script syntax, so a script can parse them back. Values are rounded to two decimals; durations are
+// exact.
 
 // FormatDuration prints "5m", "1m30s", "2d", "1.5s": as time.Duration does, without trailing zero units and with whole days.
 func FormatDuration(d time.Duration) string {
@@ -52,7 +52,7 @@ func FormatSize(bytes float64) string {
 	return trimFloat(bytes) + "B"
 }
 
-// FormatCount prints a whole number with thin groups: "1,234,567".
+// FormatCount prints an integer with thousands separators: "1,234,567".
 func FormatCount(n int64) string {
 	s := strconv.FormatInt(n, 10)
 	sign := ""
@@ -88,7 +88,8 @@ func FormatValue(unit Unit, v float64) string {
 
 func trimFloat(f float64) string { return trimDecimals(f, 2) }
 
-// trimDecimals prints at most so many decimals, and none that are zero. What would round to 0 gets its first two digits.
+// trimDecimals prints at most the given number of decimals, without trailing zeros. A value that would round to 0 keeps
+// two significant digits.
 func trimDecimals(f float64, decimals int) string {
 	s := strconv.FormatFloat(f, 'f', decimals, 64)
 	if f != 0 && strings.Trim(s, "-0.") == "" {

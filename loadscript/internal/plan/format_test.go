@@ -68,13 +68,13 @@ func TestWorse(t *testing.T) {
 	}
 }
 
-// The metrics are the contract with the engine: a new one is a change there too.
+// The metric list is a contract with the engine, which must measure every new one.
 func TestMetrics(t *testing.T) {
 	var names []string
 	for _, m := range Metrics() {
 		names = append(names, m.Name)
 		if !m.Bare && len(m.Stats) == 0 {
-			t.Errorf("%s can be written in no way", m.Name)
+			t.Errorf("%s has no valid threshold form", m.Name)
 		}
 	}
 	const want = "produce.latency produce.service_time produce.delay e2e.latency produce.rate consume.rate produce.bytes consume.bytes consume.lag consume.catch_up process.latency process.rate errors.rate late dropped " +

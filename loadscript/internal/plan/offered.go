@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// The offered load of a scenario is piecewise linear or a sine wave in time, so the number of records due has a closed form: no
-// step size, no drift over a 24-hour soak. Its inverse has one too, but for waves, where a few steps of Newton find it.
+// A scenario's offered rate is piecewise linear or sinusoidal, so the number of records due has a closed form and does
+// not drift over a 24-hour soak test. The inverse has a closed form too, except for waves, which take a few Newton
+// iterations.
 //
 //	rate                 To
 //	  |             ____/
@@ -16,10 +17,10 @@ import (
 //	  +------+----+-----+---- t
 //	         hold  ramp
 //
-// Records are numbered from 0 and record i is due at TimeOf(i). So a hold of one second at 1000/s has the records 0 to 999,
-// at 0 ms to 999 ms; record 1000 opens the next stage, after any stretch of rate zero between them.
+// Records are numbered from 0, and record i is due at TimeOf(i). A one-second hold at 1000/s has records 0 to 999, at 0
+// ms to 999 ms. Record 1000 opens the next stage with a non-zero rate.
 
-// Duration is the length of all stages together. Warm-up lies inside it; the drain after the last stage does not.
+// Duration is the total length of the stages. It includes the warm-up but not the drain.
 func (s Scenario) Duration() time.Duration {
 	var sum time.Duration
 	for _, st := range s.Stages {
@@ -28,8 +29,7 @@ func (s Scenario) Duration() time.Duration {
 	return sum
 }
 
-// Length is how long the load lasts: its stages, or what its executor says. It is not known for a fixed number of records and
-// for the search for a rate.
+// Length returns the duration of the stages or the executor. It is unknown for the records and find_max_rate executors.
 func (s Scenario) Length() (d time.Duration, known bool) {
 	if e := s.Executor; e != nil {
 		return e.Duration, e.Kind == "clients" || e.Kind == "full_speed"
@@ -74,7 +74,8 @@ func (st Stage) RateAt(t time.Duration) float64 {
 	return st.From + (st.To-st.From)*(float64(t)/float64(max(st.Duration, 1)))
 }
 
-// angle is how far a wave has turned at t. Whole periods are taken off in integers, so that a day of short waves stays exact.
+// angle returns a wave's phase at t. Whole periods are removed in integer arithmetic, so a day of short waves stays
+// exact.
 func (st Stage) angle(t time.Duration) float64 {
 	return 2 * math.Pi * float64(t%st.Period) / float64(st.Period)
 }
@@ -91,8 +92,8 @@ func (s Scenario) MeanValueSize() float64 {
 	return sum
 }
 
-// StageAt is the index of the stage that holds t, stages being half open [start, end). Before the first it is 0, after
-// the last it is len(stages)-1, and -1 when there is none.
+// StageAt returns the index of the stage whose interval [start, end) contains t, clamped to the first and last stage.
+// It returns -1 if there are no stages.
 func StageAt(stages []Stage, t time.Duration) int {
 	for i, st := range stages {
 		if t < st.Duration {
@@ -178,17 +179,17 @@ func (st Stage) inverse(m float64) time.Duration {
 	if st.From == st.To {
 		x = m / st.From
 	} else {
-		// a·x² + From·x - m = 0 with a = (To-From)/2d. The root as 2m/(b+√(b²+4am)) adds two numbers >= 0, whereas the
-		// schoolbook form subtracts near-equal ones on a gentle ramp. At the end of a ramp to zero the root of a rounded
-		// difference can fall a hair below zero.
+		// Solve a·x² + From·x - m = 0 with a = (To-From)/2d. The form 2m/(b+√(b²+4am)) adds two non-negative numbers
+		// and so avoids the cancellation that the usual formula suffers on a gentle ramp. At the end of a ramp to zero,
+		// rounding can make the discriminant slightly negative.
 		a := (st.To - st.From) / (2 * st.Duration.Seconds())
 		x = 2 * m / (st.From + math.Sqrt(max(st.From*st.From+4*a*m, 0)))
 	}
 	return min(max(time.Duration(math.Round(x*1e9)), 0), st.Duration)
 }
 
-// inverseWave finds the time between two bounds that it narrows: a step of Newton where that stays between them, else the
-// middle. A wave only adds to its mean line, and at most two amplitudes' worth of a half period, which gives the first bounds.
+// inverseWave narrows a bracket around the time, by Newton's method where the step stays inside it and by bisection
+// otherwise. A wave's integral exceeds that of its mean by at most Amplitude·Period/π, which gives the initial bracket.
 func (st Stage) inverseWave(m float64) time.Duration {
 	line := m / st.From * 1e9
 	hi := min(time.Duration(math.Ceil(line)), st.Duration)
@@ -227,7 +228,8 @@ func wholeRecords(total float64) float64 {
 	return math.Ceil(total)
 }
 
-// ReadsTransactions says whether a consumer of the scenario reads transactions that it produces, and only committed ones.
+// ReadsTransactions reports whether a read_committed consumer reads a topic that the scenario produces to
+// transactionally.
 func (s Scenario) ReadsTransactions() bool {
 	for _, p := range s.Produce {
 		for _, c := range s.Consume {

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// stagesGen draws schedules as scripts write them: holds and ramps, with stretches of rate zero, from milliseconds to days.
+// stagesGen generates realistic schedules: holds, ramps and waves, including zero rates, from milliseconds to days.
 func stagesGen() *rapid.Generator[[]Stage] {
 	return rapid.Custom(func(t *rapid.T) []Stage {
 		rate := rapid.OneOf(rapid.Just(0.0), rapid.Float64Range(0.001, 1e6), rapid.SampledFrom([]float64{1, 1000, 20_000, 1e6}))
@@ -74,7 +74,7 @@ func TestCumulativeAgreesWithRate(t *testing.T) {
 			start += st.Duration
 		}
 		if st := s.Stages[i]; st.Kind == "wave" {
-			start = max(start, at-st.Period/1000) // so short that a sine is straight
+			start = max(start, at-st.Period/1000) // short enough that the sine is nearly linear
 		}
 		// Inside one stage the rate is linear, so the midpoint rule is exact.
 		got := CumulativeRecords(s.Stages, at) - CumulativeRecords(s.Stages, start)

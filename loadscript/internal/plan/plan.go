@@ -1,26 +1,27 @@
-// Package plan is the immutable description of a load run: what a script says, resolved and checked, with nothing left to
-// evaluate. Package script writes it once, before the clock starts; the engine only reads it. It is not a scheduler (pace
-// is), it opens no connection, and it knows no Starlark: `loadscript plan --json` prints exactly this.
+// Package plan is the immutable, resolved and validated description of a load run. Package script builds it before the
+// run starts, and the engine only reads it. It does no scheduling (see pace) and no I/O, and does not depend on
+// Starlark. `loadscript plan --json` prints it.
 //
 //	script (Starlark) --> Plan --> drive (engine) --> report
 //
 // Invariants:
 //
-//	P1  A Plan that Check accepts can be driven: every reference is resolved, every number is in range.
-//	P2  The offered load (offered.go) is a pure function of the plan: the same script, parameters and seed give the same schedule.
-//	P3  Durations are nanoseconds (time.Duration), rates records per second over all producers of a flow, sizes bytes.
+//	P1  A Plan that Check accepts can run: every reference is resolved and every number is in range.
+//	P2  The offered load (offered.go) is a pure function of the plan: the same script, parameters and seed give
+//	    the same schedule.
+//	P3  Durations are nanoseconds, rates are records per second over all producers of a flow, sizes are bytes.
 package plan
 
 import "time"
 
-// Pos is a place in a script, for messages that point at it. Line and Column count from 1; zero means unknown.
+// Pos is a position in a script. Line and Column count from 1; zero means unknown.
 type Pos struct {
 	File   string `json:"file"`
 	Line   int    `json:"line"`
 	Column int    `json:"column"`
 }
 
-// Plan is one run: its scenarios are driven in the order in which the script declared them, one after another but for those beside others.
+// Plan is one run. Its scenarios run sequentially in declaration order, except those that set Beside.
 type Plan struct {
 	Script    string     `json:"script"`           // path as given
 	Title     string     `json:"title,omitempty"`  // first line of the script's docstring
@@ -39,27 +40,29 @@ type Param struct {
 
 // Scenario is one load shape over one or more flows.
 type Scenario struct {
-	Name        string        `json:"name"`
-	Pos         Pos           `json:"pos"`
-	Beside      string        `json:"beside,omitempty"` // an earlier scenario that this one goes on with at the same time
-	Produce     []Produce     `json:"produce"`
-	Consume     []Consume     `json:"consume,omitempty"`
-	Watch       []Watch       `json:"watch,omitempty"` // groups of others, whose lag is measured
-	Stages      []Stage       `json:"stages"`          // of all produce flows together
-	Arrivals    Arrivals      `json:"arrivals"`
-	Warmup      time.Duration `json:"warmup_ns"`          // excluded from metrics, still verified
-	Drain       time.Duration `json:"drain_ns"`           // limit of the drain-and-converge phase after the last stage
-	Start       time.Duration `json:"start_ns,omitempty"` // pause between the preparation and the first record
-	Steady      *Steady       `json:"steady,omitempty"`   // warm-up that ends when a metric is steady; the stages begin after it
-	Executor    *Executor     `json:"executor,omitempty"` // nil: the open model, by Stages
-	Faults      []Fault       `json:"faults,omitempty"`   // in script order
-	Trends      []Trend       `json:"trends,omitempty"`   // slopes that must hold
-	Cluster     *Local        `json:"cluster,omitempty"`  // a cluster that the run starts itself; nil: --brokers, or one broker of its own
-	Backlog     bool          `json:"backlog,omitempty"`  // what the topics hold before is part of the load: nobody waits until it is read
-	MaxInFlight int           `json:"max_in_flight"`      // unacknowledged records of the whole scenario; 0 = engine's choice
-	Verify      []Invariant   `json:"verify"`             // resolved: "auto" is gone by now
-	Thresholds  []Threshold   `json:"thresholds,omitempty"`
-	Seed        uint64        `json:"seed"`
+	Name     string        `json:"name"`
+	Pos      Pos           `json:"pos"`
+	Beside   string        `json:"beside,omitempty"` // an earlier scenario that this one runs concurrently with
+	Produce  []Produce     `json:"produce"`
+	Consume  []Consume     `json:"consume,omitempty"`
+	Watch    []Watch       `json:"watch,omitempty"` // external groups whose lag is measured
+	Stages   []Stage       `json:"stages"`          // combined rate of all produce flows
+	Arrivals Arrivals      `json:"arrivals"`
+	Warmup   time.Duration `json:"warmup_ns"`          // excluded from metrics, still verified
+	Drain    time.Duration `json:"drain_ns"`           // timeout of the drain phase after the last stage
+	Start    time.Duration `json:"start_ns,omitempty"` // delay between setup and the first record
+	Steady   *Steady       `json:"steady,omitempty"`   // warm-up that ends when a metric is steady; the stages begin after it
+	Executor *Executor     `json:"executor,omitempty"` // nil: the open model, by Stages
+	Faults   []Fault       `json:"faults,omitempty"`   // in script order
+	Trends   []Trend       `json:"trends,omitempty"`   // limits on metric slopes
+	// a cluster that the run starts; nil: --brokers, or one embedded broker
+	Cluster *Local `json:"cluster,omitempty"`
+	// existing records are part of the load; setup does not wait for consumers to read them
+	Backlog     bool        `json:"backlog,omitempty"`
+	MaxInFlight int         `json:"max_in_flight"` // unacknowledged records of the whole scenario; 0 = engine's choice
+	Verify      []Invariant `json:"verify"`        // "auto" is already resolved
+	Thresholds  []Threshold `json:"thresholds,omitempty"`
+	Seed        uint64      `json:"seed"`
 }
 
 // Topic is a topic that the run creates if it is missing. Two uses of the same name share one Topic value.
@@ -67,7 +70,7 @@ type Topic struct {
 	Name        string   `json:"name"`
 	Pos         Pos      `json:"pos"`
 	Partitions  int      `json:"partitions"`           // 0 = the broker's default
-	Replication int      `json:"replication"`          // 0 = as many as min(3, brokers)
+	Replication int      `json:"replication"`          // 0 = min(3, brokers)
 	MinInsync   int      `json:"min_insync,omitempty"` // 0 = the broker's default
 	Config      []Config `json:"config,omitempty"`     // in script order
 	Keep        bool     `json:"keep,omitempty"`       // do not delete after the run (only topics the run created are deleted)
@@ -79,8 +82,8 @@ type Config struct {
 	Value string `json:"value"`
 }
 
-// Produce is a flow of records into a topic. Flows with a rate of their own keep it for as long as the stages last; the others share
-// evenly what is left of the stages' rate.
+// Produce is a flow of records into a topic. A flow with its own rate keeps it throughout the stages; the other flows
+// share the remaining rate evenly.
 type Produce struct {
 	Topic       Topic         `json:"topic"`
 	Pos         Pos           `json:"pos"`
@@ -93,7 +96,7 @@ type Produce struct {
 	Compression string        `json:"compression"` // "none", "gzip", "snappy", "lz4", "zstd"
 	Linger      time.Duration `json:"linger_ns"`
 	BatchBytes  int           `json:"batch_bytes"`
-	Headers     []Header      `json:"headers,omitempty"`     // in script order; the stamp's header comes on top
+	Headers     []Header      `json:"headers,omitempty"`     // in script order, in addition to the stamp header
 	Transaction *Txn          `json:"transaction,omitempty"` // nil: no transactions
 }
 
@@ -106,11 +109,12 @@ type Header struct {
 // Txn is how a producer groups its records into transactions.
 type Txn struct {
 	Pos     Pos     `json:"pos"`
-	Records int     `json:"records"`         // of one transaction, > 0
+	Records int     `json:"records"`         // per transaction, > 0
 	Abort   float64 `json:"abort,omitempty"` // fraction of the transactions that are aborted on purpose, [0, 1]
 }
 
-// Consume is a flow of records out of a topic, by a group or (Group empty) by one direct reader of all partitions.
+// Consume is a flow of records out of a topic, read by a group or, if Group is empty, by one consumer of all
+// partitions.
 type Consume struct {
 	Topic     Topic         `json:"topic"`
 	Pos       Pos           `json:"pos"`
@@ -119,47 +123,50 @@ type Consume struct {
 	ThinkTime time.Duration `json:"think_time_ns,omitempty"`
 	Isolation string        `json:"isolation"`          // "read_uncommitted", "read_committed"
 	Start     string        `json:"start"`              // "earliest", "latest"
-	Rate      float64       `json:"rate,omitempty"`     // at most so many records per second, all members together; 0 = no limit
+	Rate      float64       `json:"rate,omitempty"`     // limit in records per second over all members; 0 = no limit
 	Commit    Commit        `json:"commit,omitzero"`    // how a group's offsets are committed
 	Protocol  string        `json:"protocol,omitempty"` // "classic", or "consumer" for KIP-848
-	Process   *Process      `json:"process,omitempty"`  // nil: it only reads
+	Process   *Process      `json:"process,omitempty"`  // nil: consume only
 }
 
-// Watch is a consumer group that is not the run's. Its lag is measured, and nothing else is done to it.
+// Watch is an external consumer group. The run measures its lag and never modifies it.
 type Watch struct {
 	Pos   Pos    `json:"pos"`
 	Group string `json:"group"`
-	Topic string `json:"topic,omitempty"` // empty: all that the group has committed offsets for
+	Topic string `json:"topic,omitempty"` // empty: every topic for which the group has committed offsets
 }
 
-// Commit says when a group commits what it has read.
+// Commit is a group's offset commit policy.
 type Commit struct {
-	Kind  string        `json:"kind"`               // "auto" or empty: by the client, every 5 s and at the end; "every"; "poll": after each one; "none"
+	// "auto" or empty (every 5 s and at the end), "every", "poll" (after each poll), "none"
+	Kind  string        `json:"kind"`
 	Every time.Duration `json:"every_ns,omitempty"` // Kind "every"
 }
 
-// Value says how record values are made, and parts of values: a tree, whose leaves draw from the flow's seeded generator.
+// Value is a tree of generators for a record value. Its leaves draw from the flow's seeded random source.
 type Value struct {
-	Kind         string   `json:"kind"`             // "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int", "filler", "const"
-	Size         int      `json:"size"`             // bytes of the whole value; with Sizes, their mean; json, template: 0 = as long as it comes, else a "filler" inside fills it up; pool: the mean
-	Sizes        *Sizes   `json:"sizes,omitempty"`  // nil: every value has Size
-	Compressible float64  `json:"compressible"`     // bytes: the part that compresses away
-	Fields       []Field  `json:"fields,omitempty"` // json: an object's members in script order
-	List         []Value  `json:"list,omitempty"`   // json: an array; pick: what to pick from, or Text of each as a constant
-	Text         string   `json:"text,omitempty"`   // template: with {{0}}, {{1}} … where the List's values go; const: JSON of a constant, whose strings stand without quotes outside json
-	Lo           int64    `json:"lo,omitempty"`     // int: smallest
-	Hi           int64    `json:"hi,omitempty"`     // int: largest
-	Path         string   `json:"path,omitempty"`   // pool: where it came from
-	Pool         [][]byte `json:"-"`                // pool: the values, in turn
-	Schema       *Schema  `json:"schema,omitempty"` // pool: by which they are encoded
+	Kind string `json:"kind"` // "bytes", "text", "json", "template", "pool" (a file's lines, gen.custom), "seq", "uuid", "now", "pick", "int", "filler", "const"
+	// total bytes; the mean for Sizes and pool; json, template: 0 = natural length, otherwise a "filler" pads to it
+	Size         int     `json:"size"`
+	Sizes        *Sizes  `json:"sizes,omitempty"`  // nil: every value has Size
+	Compressible float64 `json:"compressible"`     // bytes: the compressible fraction
+	Fields       []Field `json:"fields,omitempty"` // json: an object's members in script order
+	List         []Value `json:"list,omitempty"`   // json: array elements; pick: the choices
+	// template: text with {{0}}, {{1}} … for List's values; const: JSON, with strings unquoted outside json
+	Text   string   `json:"text,omitempty"`
+	Lo     int64    `json:"lo,omitempty"`     // int: smallest
+	Hi     int64    `json:"hi,omitempty"`     // int: largest
+	Path   string   `json:"path,omitempty"`   // pool: source file
+	Pool   [][]byte `json:"-"`                // pool: the values, used round-robin
+	Schema *Schema  `json:"schema,omitempty"` // pool: the schema that encodes them
 }
 
-// Schema is what a schema registry knows of values.
+// Schema is a value schema as registered in a schema registry.
 type Schema struct {
 	Kind    string `json:"kind"`              // "avro", "protobuf"
-	Subject string `json:"subject,omitempty"` // empty: that of the topic's values
+	Subject string `json:"subject,omitempty"` // empty: the topic's value subject
 	Text    string `json:"text,omitempty"`    // avro
-	Place   []byte `json:"place,omitempty"`   // protobuf: of the message in its file
+	Place   []byte `json:"place,omitempty"`   // protobuf: the message indexes within its file
 }
 
 // Field is one member of a JSON object.
@@ -175,7 +182,7 @@ type Sizes struct {
 	B       float64   `json:"b,omitempty"`       // uniform: largest; normal: standard deviation; lognormal: p99
 	Values  []int     `json:"values,omitempty"`  // mix
 	Weights []float64 `json:"weights,omitempty"` // mix: of the values, > 0
-	Max     int       `json:"max,omitempty"`     // larger draws are cut to it
+	Max     int       `json:"max,omitempty"`     // larger draws are clamped
 }
 
 // Key says how record keys are chosen.
@@ -185,12 +192,12 @@ type Key struct {
 	S     float64  `json:"s,omitempty"`     // zipf exponent, > 0
 	Hot   float64  `json:"hot,omitempty"`   // hot: fraction of the keys that is hot, (0, 1)
 	Share float64  `json:"share,omitempty"` // hot: fraction of the records that go to hot keys, (0, 1)
-	Path  string   `json:"path,omitempty"`  // file: where the keys came from; field: the member of the value, "customer.id"
-	Pool  [][]byte `json:"-"`               // file: the keys, in turn
+	Path  string   `json:"path,omitempty"`  // file: source file; field: path within the value, "customer.id"
+	Pool  [][]byte `json:"-"`               // file: the keys, used round-robin
 }
 
-// Stage is a stretch of the schedule: the rate goes in a straight line from From to To (hold: From == To), or as a sine wave
-// around From (wave: To is where it ends). Whoever needs the rate, the records or the times asks offered.go.
+// Stage is an interval of the schedule. The rate changes linearly from From to To (hold: From == To), or oscillates
+// around From (wave: To is the final rate). offered.go computes rates, record counts and due times.
 type Stage struct {
 	Kind      string        `json:"kind"` // "hold", "ramp", "wave"
 	Name      string        `json:"name"` // given, or "hold-1", "ramp-2", …
@@ -211,24 +218,26 @@ const (
 	Poisson Arrivals = "poisson"
 )
 
-// Invariant is something that must hold of the records whatever the speed.
+// Invariant is a correctness property of the records, independent of performance.
 type Invariant string
 
-// The invariants that this engine can judge.
+// The invariants that the engine can verify.
 const (
-	NoLoss           Invariant = "no_loss"
-	NoDuplicates     Invariant = "no_duplicates"
-	InOrder          Invariant = "in_order"
-	NoCorruption     Invariant = "no_corruption"
-	ExactlyOnce      Invariant = "exactly_once"      // every record that a process(…) reads has come out of it once, to readers of committed records
-	ReadCommitted    Invariant = "read_committed"    // nothing of an aborted transaction is delivered to a read_committed reader, nothing of a committed one missing
-	CommittedOffsets Invariant = "committed_offsets" // a group never commits beyond what was delivered, and never goes back behind a commit
+	NoLoss       Invariant = "no_loss"
+	NoDuplicates Invariant = "no_duplicates"
+	InOrder      Invariant = "in_order"
+	NoCorruption Invariant = "no_corruption"
+	// read_committed consumers see exactly one output record per input record of a process(…)
+	ExactlyOnce   Invariant = "exactly_once"
+	ReadCommitted Invariant = "read_committed" // read_committed consumers see every committed record and no aborted one
+	// a group never commits beyond the delivered offset and never resumes before a committed one
+	CommittedOffsets Invariant = "committed_offsets"
 )
 
 // Invariants lists them all.
 var Invariants = []Invariant{NoLoss, NoDuplicates, InOrder, NoCorruption, ExactlyOnce, ReadCommitted, CommittedOffsets}
 
-// Threshold is `metric.stat op value`, judged over the whole run or one stage.
+// Threshold is `metric.stat op value`, evaluated over the whole run or one stage.
 type Threshold struct {
 	Expr          string        `json:"expr"` // as written
 	Pos           Pos           `json:"pos"`
@@ -237,12 +246,12 @@ type Threshold struct {
 	Op            string        `json:"op"`                       // "<", "<=", ">", ">="
 	Value         float64       `json:"value"`                    // in the metric's base unit: nanoseconds, records/s, fraction, count
 	During        string        `json:"during,omitempty"`         // stage name; empty = whole run after warm-up
-	Group         string        `json:"group,omitempty"`          // "consume.lag.max{group=ledger}": of one group
-	Topic         string        `json:"topic,omitempty"`          // "produce.latency.p99{topic=payments}": of one topic
-	Window        time.Duration `json:"window_ns,omitempty"`      // judge windows of this length, each on its own
-	OfWindows     float64       `json:"of_windows,omitempty"`     // fraction of the windows that must hold, (0, 1]
-	OutsideFaults bool          `json:"outside_faults,omitempty"` // leave out the time from a fault's begin to its recovery
-	Abort         bool          `json:"abort,omitempty"`          // stop the run as soon as it cannot hold any more
+	Group         string        `json:"group,omitempty"`          // label: "consume.lag.max{group=ledger}"
+	Topic         string        `json:"topic,omitempty"`          // label: "produce.latency.p99{topic=payments}"
+	Window        time.Duration `json:"window_ns,omitempty"`      // evaluate each window of this length separately
+	OfWindows     float64       `json:"of_windows,omitempty"`     // fraction of the windows that must pass, (0, 1]
+	OutsideFaults bool          `json:"outside_faults,omitempty"` // exclude the time from a fault's start to its recovery
+	Abort         bool          `json:"abort,omitempty"`          // abort the run as soon as the threshold can no longer pass
 }
 
 // Trend is a limit on a metric's slope over the run after the warm-up, by least squares.
@@ -267,19 +276,19 @@ type Steady struct {
 	Timeout time.Duration `json:"timeout_ns"` // not steady by then: the measurement is invalid
 }
 
-// Executor is load that does not follow a schedule of rates.
+// Executor is load without a rate schedule.
 type Executor struct {
 	Kind      string        `json:"kind"` // "clients", "full_speed", "records", "find_max_rate"
 	Pos       Pos           `json:"pos"`
 	Clients   int           `json:"clients,omitempty"`       // clients: each has one record in flight
-	Think     time.Duration `json:"think_time_ns,omitempty"` // clients: pause after each answer
+	Think     time.Duration `json:"think_time_ns,omitempty"` // clients: pause after each acknowledgement
 	Duration  time.Duration `json:"duration_ns,omitempty"`   // clients, full_speed
 	InFlight  int           `json:"in_flight,omitempty"`     // full_speed: unacknowledged records; 0 = engine's choice
-	Records   int64         `json:"records,omitempty"`       // records: so many, as fast as they go
-	SLO       []Threshold   `json:"slo,omitempty"`           // find_max_rate: what must hold at a rate
+	Records   int64         `json:"records,omitempty"`       // records: the number to send at full speed
+	SLO       []Threshold   `json:"slo,omitempty"`           // find_max_rate: thresholds that a rate must pass
 	StartRate float64       `json:"start_rate,omitempty"`    // find_max_rate
-	Hold      time.Duration `json:"hold_ns,omitempty"`       // find_max_rate: how long each rate is tried
-	Tolerance float64       `json:"tolerance,omitempty"`     // find_max_rate: stop when the bounds are so close, a fraction
+	Hold      time.Duration `json:"hold_ns,omitempty"`       // find_max_rate: duration of each probe
+	Tolerance float64       `json:"tolerance,omitempty"`     // find_max_rate: stop when the bounds are within this fraction
 }
 
 // Local is a cluster that the run starts on this machine.
@@ -288,31 +297,33 @@ type Local struct {
 	Brokers int `json:"brokers"`
 }
 
-// Fault is one disturbance, or with Every a row of them. At counts from the first record of the stages.
+// Fault is one injected fault, or a recurring one if Every is set. At counts from the start of the stages.
 type Fault struct {
 	Kind         string        `json:"kind"` // "kill", "pause", "restart", "partition", "latency", "packet_loss", "bandwidth", "slow_disk", "disk_full", "clock_skew", "rebalance", "random"
 	Pos          Pos           `json:"pos"`
-	Targets      []Target      `json:"targets,omitempty"`          // what is struck; partition: one side, cut off from everything else
+	Targets      []Target      `json:"targets,omitempty"`          // partition: the side that is isolated from everything else
 	To           []Target      `json:"to,omitempty"`               // partition, latency, packet_loss, bandwidth: only the links to these
-	At           time.Duration `json:"at_ns"`                      // "peak+5s" is resolved by now
-	Every        time.Duration `json:"every_ns,omitempty"`         // again and again from At (or Every, when At is not given) until the last stage ends
+	At           time.Duration `json:"at_ns"`                      // "peak+5s" is already resolved
+	Every        time.Duration `json:"every_ns,omitempty"`         // repeat from At (default: Every) until the last stage ends
 	Duration     time.Duration `json:"duration_ns,omitempty"`      // of pause, partition, latency, packet_loss, bandwidth, slow_disk, disk_full, clock_skew
 	RestartAfter time.Duration `json:"restart_after_ns,omitempty"` // kill: 0 = when the stages have ended
 	Symmetric    bool          `json:"symmetric,omitempty"`        // partition: both directions; else only what the target sends is lost
-	Delay        time.Duration `json:"delay_ns,omitempty"`         // latency, slow_disk: added to each direction, each write and flush
-	Jitter       time.Duration `json:"jitter_ns,omitempty"`        // latency: uniform, plus or minus
-	Loss         float64       `json:"loss,omitempty"`             // packet_loss: fraction; played as stalls of a retransmission, since TCP loses nothing
-	Bandwidth    float64       `json:"bandwidth,omitempty"`        // bandwidth: bytes per second and direction
-	Skew         time.Duration `json:"skew_ns,omitempty"`          // clock_skew
-	Group        string        `json:"group,omitempty"`            // rebalance
-	Join         int           `json:"join,omitempty"`             // rebalance: members that come
-	Leave        int           `json:"leave,omitempty"`            // rebalance: members that go
-	RejoinAfter  time.Duration `json:"rejoin_after_ns,omitempty"`  // rebalance: 0 = they stay away
-	Choices      []Fault       `json:"choices,omitempty"`          // random: one of them at each beat of Every
-	Seed         uint64        `json:"seed,omitempty"`             // random
+	// latency: added per direction; slow_disk: added per write and flush
+	Delay  time.Duration `json:"delay_ns,omitempty"`
+	Jitter time.Duration `json:"jitter_ns,omitempty"` // latency: uniform, plus or minus
+	// packet_loss: fraction; simulated as TCP retransmission stalls
+	Loss        float64       `json:"loss,omitempty"`
+	Bandwidth   float64       `json:"bandwidth,omitempty"`       // bandwidth: bytes per second and direction
+	Skew        time.Duration `json:"skew_ns,omitempty"`         // clock_skew
+	Group       string        `json:"group,omitempty"`           // rebalance
+	Join        int           `json:"join,omitempty"`            // rebalance: members to add
+	Leave       int           `json:"leave,omitempty"`           // rebalance: members to remove
+	RejoinAfter time.Duration `json:"rejoin_after_ns,omitempty"` // rebalance: 0 = never rejoin
+	Choices     []Fault       `json:"choices,omitempty"`         // random: one is chosen at each occurrence
+	Seed        uint64        `json:"seed,omitempty"`            // random
 }
 
-// Target is who is struck. It is resolved when the fault begins: a leader then may be another broker than now.
+// Target selects the broker or client that a fault affects. Roles such as leader are resolved when the fault starts.
 type Target struct {
 	Kind      string `json:"kind"` // "leader", "follower", "controller", "coordinator", "broker", "brokers", "random", "rolling", "client"
 	Pos       Pos    `json:"pos"`

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// processing is a plan in which orders become invoices, and those mails.
+// processingPlan returns a plan that processes orders into invoices, and invoices into mails.
 func processing() *Plan {
 	p := good()
 	s := &p.Scenarios[0]
@@ -25,7 +25,7 @@ func processing() *Plan {
 func TestProcessing(t *testing.T) {
 	p := processing()
 	if problems := p.Check(); problems != nil {
-		t.Fatalf("a good plan is refused: %+v", problems)
+		t.Fatalf("valid plan rejected: %+v", problems)
 	}
 	if names := p.Topics(); len(names) != 3 || !p.Scenarios[0].Processed("mails") || p.Scenarios[0].Processed("orders") {
 		t.Errorf("topics %v, want orders, invoices and mails, of which the latter two are written by groups", names)
@@ -34,16 +34,16 @@ func TestProcessing(t *testing.T) {
 		want, arg string
 		spoil     func(s *Scenario)
 	}{
-		{"could not be compared", "topic", func(s *Scenario) { s.Consume = s.Consume[1:] }},
-		{"could not be compared", "topic", func(s *Scenario) { s.Consume[0], s.Consume[1] = s.Consume[1], s.Consume[0] }},
-		{"round in circles", "to", func(s *Scenario) { s.Consume[0].Process.To.Name = "orders" }},
-		{"round in circles", "to", func(s *Scenario) { s.Consume[1].Process.To.Name = "orders" }},
-		{"could not be told from it", "to", func(s *Scenario) { s.Consume[1].Topic, s.Consume[1].Process.To.Name = s.Consume[0].Topic, "invoices" }},
+		{"cannot be verified", "topic", func(s *Scenario) { s.Consume = s.Consume[1:] }},
+		{"cannot be verified", "topic", func(s *Scenario) { s.Consume[0], s.Consume[1] = s.Consume[1], s.Consume[0] }},
+		{"form a cycle", "to", func(s *Scenario) { s.Consume[0].Process.To.Name = "orders" }},
+		{"form a cycle", "to", func(s *Scenario) { s.Consume[1].Process.To.Name = "orders" }},
+		{"cannot be identified", "to", func(s *Scenario) { s.Consume[1].Topic, s.Consume[1].Process.To.Name = s.Consume[0].Topic, "invoices" }},
 		{"partition of the same number", "to", func(s *Scenario) { s.Consume[0].Process.To.Partitions = 3 }},
 		{"must come from idempotent", "idempotent", func(s *Scenario) { s.Produce[0].Idempotent = false }},
-		{"nothing ever comes out", "", func(s *Scenario) { s.Consume[0].Process.Transaction.Abort = 1 }},
-		{"as a group", "", func(s *Scenario) { s.Consume[0].Isolation = "read_uncommitted" }},
-		{"no way to make values", "value", func(s *Scenario) { s.Consume[0].Process.Value = &Value{Kind: "magic", Size: 10} }},
+		{"must commit", "", func(s *Scenario) { s.Consume[0].Process.Transaction.Abort = 1 }},
+		{"needs a group", "", func(s *Scenario) { s.Consume[0].Isolation = "read_uncommitted" }},
+		{"unknown value generator", "value", func(s *Scenario) { s.Consume[0].Process.Value = &Value{Kind: "magic", Size: 10} }},
 		{"needs a process(…)", "", func(s *Scenario) { s.Consume, s.Verify = good().Scenarios[0].Consume, nil }},
 		{"exactly_once() needs", "verify", func(s *Scenario) { s.Consume, s.Thresholds = nil, nil }},
 	} {
@@ -54,7 +54,7 @@ func TestProcessing(t *testing.T) {
 			found = found || strings.Contains(problem.Message, c.want) && problem.Arg == c.arg
 		}
 		if !found {
-			t.Errorf("nothing says %q of %q: %+v", c.want, c.arg, p.Check())
+			t.Errorf("no problem with %q at %q: %+v", c.want, c.arg, p.Check())
 		}
 	}
 }

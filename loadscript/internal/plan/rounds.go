@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Rounds are the scenarios that go on at the same time, by their places in the plan: one round after another, in the order in which their
-// first ones were declared.
+// Rounds groups the indexes of scenarios that run concurrently. Rounds run sequentially, in the order of their first
+// scenarios.
 func (p *Plan) Rounds() (rounds [][]int) {
 	at := map[string]int{} // the round of a scenario
 	for i := range p.Scenarios {
@@ -23,7 +23,7 @@ func (p *Plan) Rounds() (rounds [][]int) {
 	return rounds
 }
 
-// Length is how long the load of all scenarios lasts, as far as it is known: of those side by side the longest counts.
+// Length returns the known load duration of the plan: the sum of each round's longest scenario.
 func (p *Plan) Length() (sum time.Duration) {
 	for _, round := range p.Rounds() {
 		var longest time.Duration
@@ -36,7 +36,8 @@ func (p *Plan) Length() (sum time.Duration) {
 	return sum
 }
 
-// checkRounds checks who goes on beside whom. What one scenario sends would be unknown to the other, so they share no topic and no group.
+// checkRounds validates the beside references. Concurrent scenarios cannot verify each other's records, so they must
+// not share a topic or group.
 func checkRounds(found *problems, p *Plan) {
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
@@ -52,7 +53,7 @@ func checkRounds(found *problems, p *Plan) {
 			has = "there are " + quoteList(names)
 		}
 		found.report(Problem{Pos: s.Pos, Arg: "beside", Wrong: s.Beside, Among: names,
-			Message: fmt.Sprintf("no scenario before this one is named %q; %s", s.Beside, has), Example: `scenario("payments", …, beside = "orders")`})
+			Message: fmt.Sprintf("no earlier scenario is named %q; %s", s.Beside, has), Example: `scenario("payments", …, beside = "orders")`})
 	}
 	for _, round := range p.Rounds() {
 		for n, i := range round {
@@ -63,18 +64,18 @@ func checkRounds(found *problems, p *Plan) {
 	}
 }
 
-// checkApart reports what two scenarios that go on at the same time share.
+// checkDisjoint reports a topic or group that two concurrent scenarios share.
 func checkApart(found *problems, a, b *Scenario) {
 	const instead = `scenario("both", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`
 	for _, t := range b.Topics() {
 		if slices.ContainsFunc(a.Topics(), func(o Topic) bool { return o.Name == t.Name }) {
-			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q go on at the same time, and both use topic %q: put its flows into one scenario", a.Name, b.Name, t.Name), instead)
+			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use topic %q: put its flows into one scenario", a.Name, b.Name, t.Name), instead)
 			return
 		}
 	}
 	for _, g := range b.GroupNames() {
 		if slices.Contains(a.GroupNames(), g) {
-			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q go on at the same time, and both read as group %q: put its flows into one scenario", a.Name, b.Name, g), instead)
+			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use group %q: put its flows into one scenario", a.Name, b.Name, g), instead)
 			return
 		}
 	}

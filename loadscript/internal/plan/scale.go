@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// ScaleRate makes perSecond the highest rate of the plan. All other rates keep their ratio to it, and so do limits on rates.
+// ScaleRate scales all rates and rate thresholds so that the plan's peak rate is perSecond.
 func (p *Plan) ScaleRate(perSecond float64) error {
 	peak := 0.0
 	for i := range p.Scenarios {
 		peak = max(peak, p.Scenarios[i].PeakRate())
 	}
 	if peak == 0 {
-		return fmt.Errorf("%s has no rate that could be changed: it does not send by a schedule", p.Script)
+		return fmt.Errorf("cannot scale the rate of %s: it has no rate schedule", p.Script)
 	}
 	by := perSecond / peak
 	for i := range p.Scenarios {
@@ -42,11 +42,11 @@ func (p *Plan) ScaleRate(perSecond float64) error {
 	return nil
 }
 
-// ScaleDuration makes the load last d, all scenarios together. Stages, warm-ups and faults keep their part of it.
+// ScaleDuration scales stages, warm-ups and faults so that the whole plan's load lasts d.
 func (p *Plan) ScaleDuration(d time.Duration) error {
 	for i := range p.Scenarios {
 		if _, known := p.Scenarios[i].Length(); !known {
-			return fmt.Errorf("%s has no length that could be changed: scenario %q ends when its work is done", p.Script, p.Scenarios[i].Name)
+			return fmt.Errorf("cannot scale the duration of %s: scenario %q has no fixed duration", p.Script, p.Scenarios[i].Name)
 		}
 	}
 	by := float64(d) / float64(max(p.Length(), 1))
@@ -56,7 +56,7 @@ func (p *Plan) ScaleDuration(d time.Duration) error {
 	return nil
 }
 
-// stretch changes all times of the scenario that belong to its course, to whole milliseconds. What a client waits for stays.
+// scaleTimes scales the scenario's schedule, rounding to milliseconds. Client timeouts are unchanged.
 func (s *Scenario) stretch(by float64) {
 	scale := func(times ...*time.Duration) {
 		for _, d := range times {
@@ -83,7 +83,7 @@ func (s *Scenario) stretch(by float64) {
 	for i := range s.Thresholds {
 		if t := &s.Thresholds[i]; t.Window > 0 {
 			scale(&t.Window)
-			t.Window = max(t.Window, time.Second) // the shortest that can be judged
+			t.Window = max(t.Window, time.Second) // the minimum window
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (f *Fault) stretch(scale func(...*time.Duration)) {
 	}
 }
 
-// roundTo keeps so many digits of v.
+// roundTo rounds v to the given number of significant digits.
 func roundTo(v float64, digits int) float64 {
 	if v == 0 {
 		return 0

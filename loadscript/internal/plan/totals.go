@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// Totals is what a scenario adds up to, as far as it is known before it runs: a fixed number of records has no known duration,
-// and load without a schedule no known number of records. What is not known is zero, and named in Unknown.
+// Totals holds a scenario's expected totals. A fixed record count has no known duration, and load without a schedule
+// has no known record count. Unknown values are zero and are listed in Unknown.
 type Totals struct {
 	Records    int64           `json:"records"`
 	Duration   time.Duration   `json:"duration_ns"`
 	PeakRate   float64         `json:"peak_rate"` // records per second
-	Bytes      int64           `json:"bytes"`     // of values
+	Bytes      int64           `json:"bytes"`     // value bytes
 	FaultTimes []time.Duration `json:"fault_times_ns,omitempty"`
 	Unknown    []string        `json:"unknown,omitempty"` // "records", "duration", "peak_rate"
 }
 
-// maxFaultTimes bounds the list of a fault that comes again and again.
+// maxFaultTimes limits the start times listed for a recurring fault.
 const maxFaultTimes = 10_000
 
-// Totals adds the scenario up.
+// Totals computes the scenario's expected totals.
 func (s *Scenario) Totals() Totals {
 	t := Totals{Records: s.Records(), PeakRate: s.PeakRate()}
 	var known bool
@@ -40,7 +40,7 @@ func (s *Scenario) Totals() Totals {
 	for _, f := range s.Faults {
 		limit := maxFaultTimes
 		if !known {
-			limit = 1 // how often is not known either
+			limit = 1 // the number of repetitions is unknown too
 		}
 		t.FaultTimes = append(t.FaultTimes, f.Beats(end, limit)...)
 	}

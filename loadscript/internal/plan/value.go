@@ -13,11 +13,11 @@ const z99 = 2.3263478740408408
 // Sigma is the standard deviation of the logarithm of a lognormal distribution, from its p50 and p99.
 func (s Sizes) Sigma() float64 { return math.Log(s.B/s.A) / z99 }
 
-// below is the part of a standard normal distribution that lies below x, and density its height there.
+// normalCDF and normalPDF are the distribution and density functions of the standard normal distribution.
 func below(x float64) float64   { return math.Erfc(-x/math.Sqrt2) / 2 }
 func density(x float64) float64 { return math.Exp(-x*x/2) / math.Sqrt(2*math.Pi) }
 
-// Mean is the mean size in bytes of what is drawn: no draw is below 0 or above Max.
+// Mean returns the mean size in bytes, with draws clamped to [0, Max].
 func (s Sizes) Mean() float64 {
 	most := float64(MaxValueBytes)
 	if s.Max > 0 {
@@ -47,14 +47,14 @@ func (s Sizes) Mean() float64 {
 	return min(mean, most)
 }
 
-// What a leaf takes up in bytes when it is written as JSON, about: for totals and for rates in bytes only.
+// Approximate JSON sizes of leaves in bytes, used only for totals and byte rates.
 const (
 	aboutSeq  = 8
 	aboutUUID = 38
 	aboutNow  = 19
 )
 
-// MeanSize is the mean size in bytes: exact where the plan says the size, an estimate for values that are as long as they come.
+// MeanSize returns the mean size in bytes: exact if the plan gives a size, otherwise an estimate.
 func (v Value) MeanSize() float64 {
 	switch {
 	case v.Sizes != nil:
@@ -100,7 +100,7 @@ func (v Value) MeanSize() float64 {
 	return 0
 }
 
-// Placeholder is what stands in a template for its List's value i.
+// Placeholder returns the template marker for List[i].
 func Placeholder(i int) string { return fmt.Sprintf("{{%d}}", i) }
 
 func commaBefore(i int) float64 {
@@ -137,7 +137,7 @@ func (v Value) LargestSize() int {
 	return max(v.Size, int(math.Ceil(v.MeanSize())))
 }
 
-// HasFiller says whether a part of the value grows to fill it up.
+// HasFiller reports whether the value contains a filler that pads it to its size.
 func (v Value) HasFiller() bool {
 	if v.Kind == "filler" {
 		return true
@@ -155,7 +155,7 @@ func (v Value) HasFiller() bool {
 	return false
 }
 
-// describe is the value in a few words for people: "1KiB", "json of about 300B", "lognormal 600B to 8KiB".
+// describe returns a short description: "1KiB", "json of about 300B".
 func (v Value) describe() string {
 	size := FormatSize(math.Round(v.MeanSize()))
 	switch {

@@ -63,7 +63,7 @@ func WriteBench(w io.Writer, r *Results) error {
 	return err
 }
 
-// benchUnits are the units in the order in which a line has them.
+// benchUnits lists the units in output order.
 var benchUnits = []struct{ unit, better, metric string }{
 	{"records/s", "higher", ""}, {"consumed/s", "higher", ""}, {"max-rate/s", "higher", ""}, {"errors/op", "lower", ""}, {"max-lag", "lower", ""},
 	{"p50-ns", "lower", "produce.latency"}, {"p99-ns", "lower", "produce.latency"}, {"p99.9-ns", "lower", "produce.latency"}, {"max-ns", "lower", "produce.latency"},
@@ -94,7 +94,8 @@ func benchLine(b *strings.Builder, scenario, stage string, n int64, rates map[st
 	b.WriteByte('\n')
 }
 
-// benchStage is the last word of the name. There benchstat takes a dash and a number for GOMAXPROCS, and would make one of step-1 and step-2.
+// benchStage formats the last element of a benchmark name. benchstat reads a trailing "-N" as GOMAXPROCS and would
+// merge step-1 and step-2, so the dash becomes an underscore.
 func benchStage(s string) string {
 	word := benchWord(s)
 	name := strings.TrimRight(word, "0123456789")
@@ -104,7 +105,7 @@ func benchStage(s string) string {
 	return word
 }
 
-// benchWord makes a name one word of a benchmark's name: no blanks, no slashes.
+// benchWord replaces the spaces and slashes that a benchmark name element must not contain.
 func benchWord(s string) string {
 	s = strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || r == '/' || !unicode.IsPrint(r) {

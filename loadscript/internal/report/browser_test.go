@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// dump opens the page in Chromium and returns the document as it is after its scripts ran.
+// dump opens the page in Chromium and returns the DOM after its scripts have run.
 func dump(t *testing.T, r *Results) string {
 	t.Helper()
 	browser := ""
@@ -39,7 +39,7 @@ func dump(t *testing.T, r *Results) string {
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--host-resolver-rules=MAP * ~NOTFOUND",
 		"--user-data-dir="+filepath.Join(dir, "profile"),
 		"--window-size=1280,2000", "--enable-logging=stderr", "--virtual-time-budget=3000", "--dump-dom", "file://"+path)
-	cmd.WaitDelay = 10 * time.Second // its own processes may outlive it, and hold its output
+	cmd.WaitDelay = 10 * time.Second // child processes may outlive Chromium and keep its output open
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -89,7 +89,7 @@ func TestPageOfAPlausibleRun(t *testing.T) {
 	if strings.Contains(dom, `<p class="empty">`) {
 		t.Error("a plot has nothing to draw")
 	}
-	for _, want := range []string{"kill leader(orders/0)", "4.20 s", "broker 3", "billing", "audit", "Slowest recovery", "SHA-256", "too short a run"} {
+	for _, want := range []string{"kill leader(orders/0)", "4.20 s", "broker 3", "billing", "audit", "Slowest recovery", "SHA-256", "run too short"} {
 		if !strings.Contains(dom, want) {
 			t.Errorf("the page does not show %q", want)
 		}

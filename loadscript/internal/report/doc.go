@@ -1,18 +1,18 @@
-// Package report is what a run found, and how people and programs get to see it: the results file (Results, schema version
-// below), the files written while it goes, the verdict on the terminal, the live progress and the page report.html. It measures nothing
-// and decides nothing: drive fills Results in.
+// Package report defines the results of a run and renders them: results.json, the files streamed during the run, the
+// terminal summary, live progress and report.html. It measures and evaluates nothing; the engine fills in Results.
 //
 //	drive --> Sink (once a second) --> series.csv, latency.hlog, events.jsonl (Recorder)
 //	      --> Snapshot (once a second) --> Progress (stderr)
 //	      --> Results --> Verdict  (text, stdout)
 //	                  --> results.json
-//	                  --> report.html (one file, no network: uPlot, data and style are inside)
+//	                  --> report.html (self-contained: uPlot, data and style are inlined)
 //	                  --> bench.txt (benchstat), junit.xml (CI systems)
 //
 // Invariants:
 //
-//	R1  results.json holds everything the other outputs show; a reader of schema n can read every later file of schema n.
-//	R2  Nothing that a script, a broker or an operating system named reaches the page unescaped.
-//	R3  A percentile with fewer than 10/(1-p) samples is never shown as if it meant something.
-//	R4  report.html needs no network and runs no code but its own (Content-Security-Policy).
+//	R1  results.json holds everything the other outputs show; a reader of schema n can read every later file of
+//	    schema n.
+//	R2  Every string from a script, a broker or the operating system is escaped in the page.
+//	R3  A percentile with fewer than 10/(1-p) samples is omitted or marked as unreliable.
+//	R4  report.html needs no network and runs only its own code (Content-Security-Policy).
 package report

@@ -12,7 +12,7 @@ import (
 	"strconv"
 )
 
-// Names of the files in the results folder.
+// File names in the results directory.
 const (
 	ResultsFile = "results.json"
 	SeriesFile  = "series.csv"
@@ -23,8 +23,8 @@ const (
 	PageFile    = "report.html"
 )
 
-// WriteFiles writes results.json and what is made from it into the folder, which is created if need be. Each file appears whole
-// or not at all. series.csv and events.jsonl of a Recorder are left alone: they hold every second, and the results may not.
+// WriteFiles atomically writes results.json and each derived file into dir, creating it if needed. It keeps a
+// Recorder's series.csv and events.jsonl, because they hold every second and the results may be downsampled.
 func WriteFiles(dir string, r *Results) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("report: %w", err)
@@ -32,7 +32,7 @@ func WriteFiles(dir string, r *Results) error {
 	for _, f := range []struct {
 		name     string
 		write    func(io.Writer, *Results) error
-		recorded bool // keep a file that is there
+		recorded bool // keep an existing file
 	}{
 		{ResultsFile, WriteJSON, false}, {SeriesFile, WriteCSV, true}, {EventsFile, WriteEvents, true},
 		{BenchFile, WriteBench, false}, {JUnitFile, WriteJUnit, false}, {PageFile, WritePage, false},
@@ -48,12 +48,12 @@ func WriteFiles(dir string, r *Results) error {
 	return nil
 }
 
-// ReadResults reads results.json of a results folder (R1).
+// ReadResults reads results.json from a results directory (R1).
 func ReadResults(dir string) (*Results, error) {
 	b, err := os.ReadFile(filepath.Join(dir, ResultsFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, e := os.Stat(filepath.Join(dir, SeriesFile)); e == nil {
-			return nil, fmt.Errorf("report: the run in %s ended before its %s was written; %s, %s and %s hold what was measured until then",
+			return nil, fmt.Errorf("report: the run in %s ended before %s was written; %s, %s and %s hold the partial measurements",
 				dir, ResultsFile, SeriesFile, LatencyFile, EventsFile)
 		}
 	}
@@ -62,7 +62,7 @@ func ReadResults(dir string) (*Results, error) {
 	}
 	var r Results
 	if err := json.Unmarshal(b, &r); err != nil {
-		return nil, fmt.Errorf("report: %s is damaged, or no results of loadscript: %w", filepath.Join(dir, ResultsFile), err)
+		return nil, fmt.Errorf("report: %s is corrupt or is not a loadscript results file: %w", filepath.Join(dir, ResultsFile), err)
 	}
 	if r.Schema != SchemaVersion {
 		return nil, fmt.Errorf("report: %s has schema %d; this loadscript reads schema %d", filepath.Join(dir, ResultsFile), r.Schema, SchemaVersion)
@@ -94,7 +94,7 @@ func writeFile(path string, r *Results, write func(io.Writer, *Results) error) (
 	}
 	defer func() {
 		if err != nil {
-			_ = os.Remove(f.Name()) // the error at hand is the one to tell
+			_ = os.Remove(f.Name()) // report the original error
 		}
 	}()
 	if err = write(f, r); err == nil {
@@ -127,7 +127,7 @@ var csvHead = []string{
 	"broker_cores", "broker_rss_bytes", "broker_disk_read", "broker_disk_write", "broker_net_in", "broker_net_out",
 }
 
-// WriteCSV writes series.csv: one row per scenario and second. Unknown values are empty; those of brokers are of all together.
+// WriteCSV writes series.csv: one row per scenario and second. Unknown values are empty; broker values are summed.
 func WriteCSV(w io.Writer, r *Results) error {
 	out := csv.NewWriter(w)
 	if err := out.Write(csvHead); err != nil {
@@ -181,7 +181,7 @@ func csvRow(scenario, stage string, row Second) []string {
 	}
 }
 
-// sumBrokers adds up all brokers; what none of them knows stays -1.
+// sumBrokers sums the brokers' samples. A field that is unknown for all of them stays -1.
 func sumBrokers(list []Broker) Broker {
 	sum := Broker{ID: -1, CPU: -1, RSS: -1, DiskRead: -1, DiskWrite: -1, NetIn: -1, NetOut: -1, FDs: -1, Goroutines: -1}
 	for _, b := range list {
@@ -193,7 +193,7 @@ func sumBrokers(list []Broker) Broker {
 	return sum
 }
 
-// plus adds what is known.
+// addKnown adds two values, ignoring a negative (unknown) one.
 func plus[T int64 | float64](a, b T) T {
 	if a < 0 || b < 0 {
 		return max(a, b)
@@ -201,7 +201,7 @@ func plus[T int64 | float64](a, b T) T {
 	return a + b
 }
 
-// stageAt names the stage that holds the moment; after the last one it is "drain".
+// stageAt returns the name of the stage at ns, or "drain" after the last stage.
 func (s *Scenario) stageAt(ns int64) string {
 	for _, st := range s.Stages {
 		if ns < st.EndNs {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// junitSuites is junit.xml: a suite per scenario, a case per threshold, invariant, trend and condition of validity.
+// junitSuites is junit.xml: one suite per scenario, and one case per threshold, invariant, trend and validity check.
 type junitSuites struct {
 	XMLName  xml.Name     `xml:"testsuites"`
 	Name     string       `xml:"name,attr"`
@@ -41,8 +41,8 @@ type junitText struct {
 	Text    string `xml:",chardata"`
 }
 
-// WriteJUnit writes junit.xml, for CI systems that show tests. A scenario that did not run, and a run that failed for a reason
-// outside all scenarios, are errors.
+// WriteJUnit writes junit.xml for CI systems. A scenario that did not run, or a failure outside any scenario, is
+// reported as an error.
 func WriteJUnit(w io.Writer, r *Results) error {
 	out := junitSuites{Name: "loadscript " + r.Script, Time: fmt.Sprintf("%.3f", float64(r.ElapsedNs)/1e9)}
 	for i := range r.Scenarios {
@@ -83,7 +83,7 @@ func junitScenario(s *Scenario) junitSuite {
 		if c.Class == "info" {
 			continue
 		}
-		// The class keeps the kinds of a scenario apart where a CI system shows classes as folders.
+		// CI systems group cases by class, so the class includes the kind of check.
 		jc := junitCase{Class: s.Name + "." + c.Kind, Name: c.Name, Out: strings.TrimSpace(c.Measured + "\n" + c.Detail)}
 		if c.Class == "bad" {
 			jc.Failure = &junitText{c.Measured, strings.TrimSpace(c.Detail + "\n" + strings.Join(c.Examples, "\n"))}

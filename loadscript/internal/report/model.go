@@ -10,7 +10,8 @@ import (
 	preflight "github.com/streambus/streambus/tools/checks"
 )
 
-// SchemaVersion is the version of results.json. Fields are added without changing it; it changes when one goes or turns.
+// SchemaVersion is the version of results.json. It changes when a field is removed or changes meaning, not when one is
+// added.
 const SchemaVersion = 1
 
 // Results is results.json. Times ending in _ns are nanoseconds, rates records per second, sizes bytes.
@@ -18,22 +19,22 @@ type Results struct {
 	Schema      int                `json:"schema"`
 	RunID       string             `json:"run_id"`
 	Script      string             `json:"script"`
-	Sources     []Source           `json:"sources,omitempty"` // the script and the modules it loads, as they were
-	Version     string             `json:"version,omitempty"` // of loadscript, with its commit
+	Sources     []Source           `json:"sources,omitempty"` // the script and the modules it loads
+	Version     string             `json:"version,omitempty"` // loadscript's version and commit
 	Title       string             `json:"title,omitempty"`
 	Params      []plan.Param       `json:"params,omitempty"`
 	Started     time.Time          `json:"started"`
 	ElapsedNs   int64              `json:"elapsed_ns"`
 	Host        Host               `json:"host"`
-	Generators  []Host             `json:"generators,omitempty"` // of a run in segments: the machine of each
-	Preflight   []preflight.Result `json:"preflight,omitempty"`  // whether that machine was fit, just before the load
+	Generators  []Host             `json:"generators,omitempty"` // distributed run: the host of each segment
+	Preflight   []preflight.Result `json:"preflight,omitempty"`  // host checks made just before the load
 	Cluster     Cluster            `json:"cluster"`
 	Interrupted bool               `json:"interrupted"`
 	Scenarios   []Scenario         `json:"scenarios"`
 	Verdict     Verdict            `json:"verdict"`
 }
 
-// Source is a file that the plan was made from.
+// Source is a file that the plan was built from.
 type Source struct {
 	Path   string `json:"path"`
 	SHA256 string `json:"sha256"` // hexadecimal
@@ -51,21 +52,21 @@ type Host struct {
 	Go     string `json:"go"`
 }
 
-// Cluster is what was under load.
+// Cluster describes the system under test.
 type Cluster struct {
 	Brokers  []string        `json:"brokers"`
 	Nodes    int             `json:"nodes"`
 	Embedded bool            `json:"embedded"`         // started by loadscript itself
-	Shared   bool            `json:"shared"`           // on this machine: broker and generator share its cores
-	Config   []BrokerSetting `json:"config,omitempty"` // what is not a default, secrets left out
-	Exit     string          `json:"exit,omitempty"`   // how the embedded broker died, if it did, with the end of its log
+	Shared   bool            `json:"shared"`           // broker and generator share this machine's cores
+	Config   []BrokerSetting `json:"config,omitempty"` // non-default settings, without secrets
+	Exit     string          `json:"exit,omitempty"`   // if the embedded broker crashed: its exit status and log tail
 }
 
-// BrokerSetting is a setting of the brokers that somebody chose.
+// BrokerSetting is a non-default broker setting.
 type BrokerSetting struct {
 	Name   string `json:"name"`
 	Value  string `json:"value"`
-	Broker int32  `json:"broker"` // -1: of all of them
+	Broker int32  `json:"broker"` // -1: all brokers
 }
 
 // Verdict is the outcome of the whole run.
@@ -73,7 +74,7 @@ type Verdict struct {
 	Pass     bool     `json:"pass"`
 	ExitCode int      `json:"exit_code"`
 	Meaning  string   `json:"meaning"`
-	Reasons  []string `json:"reasons,omitempty"` // why it is not a pass, worst first
+	Reasons  []string `json:"reasons,omitempty"` // failure reasons, most severe first
 }
 
 // Scenario is one scenario's outcome.
@@ -84,7 +85,7 @@ type Scenario struct {
 	Flows      []string           `json:"flows"` // "produce orders: 2 producers, 1KiB values, acks=all, …"
 	Stages     []Stage            `json:"stages"`
 	WarmupNs   int64              `json:"warmup_ns"`
-	Ran        bool               `json:"ran"` // false: it never got to the first record; Error says why
+	Ran        bool               `json:"ran"` // false: it failed before the first record; see Error
 	Error      string             `json:"error,omitempty"`
 	Totals     Totals             `json:"totals"`
 	Metrics    []Metric           `json:"metrics"`
@@ -99,18 +100,18 @@ type Scenario struct {
 	Notes      []string           `json:"notes,omitempty"`
 	Curves     []Curve            `json:"curves"`
 	Config     plan.Scenario      `json:"plan"`
-	Parts      []Part             `json:"parts,omitempty"`      // by topic, then by group; where there is only one of each, nothing
+	Parts      []Part             `json:"parts,omitempty"`      // by topic, then by group; empty if there is only one of each
 	Peaks      map[string]float64 `json:"peaks,omitempty"`      // "in_flight", "lag", "unavailable_ns"
-	Events     []Event            `json:"events,omitempty"`     // in order of time: faults, rebalances, leader changes
+	Events     []Event            `json:"events,omitempty"`     // in time order: faults, rebalances, leader changes
 	Recoveries []Recovery         `json:"recoveries,omitempty"` // one for each fault that was applied
-	Silences   []Silence          `json:"silences,omitempty"`   // stretches without an answer, by partition
+	Silences   []Silence          `json:"silences,omitempty"`   // intervals without acknowledgements, by partition
 	Heat       *Heat              `json:"heat,omitempty"`       // produce.latency over time
 	Trends     []Trend            `json:"trends,omitempty"`
-	Probes     []Probe            `json:"probes,omitempty"`   // find_max_rate: the rates that were tried
-	MaxRate    float64            `json:"max_rate,omitempty"` // find_max_rate: the highest that held
+	Probes     []Probe            `json:"probes,omitempty"`   // find_max_rate: the probed rates
+	MaxRate    float64            `json:"max_rate,omitempty"` // find_max_rate: the highest passing rate
 }
 
-// Stage is a stretch of the schedule with what happened in it. The warm-up, if any, is left out of every number.
+// Stage holds the results of one stage. All numbers exclude the warm-up.
 type Stage struct {
 	Name        string  `json:"name"`
 	StartNs     int64   `json:"start_ns"`
@@ -120,35 +121,35 @@ type Stage struct {
 	OfferedRate float64 `json:"offered_rate"` // mean
 	AckedRate   float64 `json:"acked_rate"`   // mean, by time of acknowledgement
 	ConsumeRate float64 `json:"consume_rate"`
-	Records     int64   `json:"records"` // acknowledged, of those intended in the stage
+	Records     int64   `json:"records"` // acknowledged records whose intended send time is in the stage
 	Errors      int64   `json:"errors"`  // failed and unknown
 }
 
 // Totals counts records, warm-up included.
 type Totals struct {
-	Offered     int64   `json:"offered"` // what the schedule asked for until the end, or the interrupt
-	Handed      int64   `json:"handed"`  // given to the client
+	Offered     int64   `json:"offered"` // scheduled until the end or the interrupt
+	Handed      int64   `json:"handed"`  // sent to the client
 	Acked       int64   `json:"acked"`   // for acks=0: written
 	Failed      int64   `json:"failed"`
-	Unknown     int64   `json:"unknown"`           // timed out, or the connection broke: may be there or not
-	Aborted     int64   `json:"aborted,omitempty"` // their transaction was
-	Dropped     int64   `json:"dropped"`           // never given to the client
+	Unknown     int64   `json:"unknown"`           // timeout or broken connection: may or may not be in the log
+	Aborted     int64   `json:"aborted,omitempty"` // in aborted transactions
+	Dropped     int64   `json:"dropped"`           // never sent to the client
 	Late        int64   `json:"late"`
-	Pressed     int64   `json:"pressed"` // held back by the in-flight limit
+	Pressed     int64   `json:"pressed"` // delayed by backpressure from the in-flight limit
 	Delivered   int64   `json:"delivered"`
-	Bytes       int64   `json:"bytes"`                 // of the values acknowledged, as they were sent
-	Unconfirmed int64   `json:"unconfirmed,omitempty"` // of the acknowledged: sent with acks=0
-	OfferedRate float64 `json:"offered_rate"`          // mean over the stages after the warm-up, as all rates here
+	Bytes       int64   `json:"bytes"`                 // acknowledged value bytes, as sent
+	Unconfirmed int64   `json:"unconfirmed,omitempty"` // the part of Acked sent with acks=0
+	OfferedRate float64 `json:"offered_rate"`          // like all rates here, the mean after the warm-up
 	HandedRate  float64 `json:"handed_rate"`
 	AckedRate   float64 `json:"acked_rate"`
 	ConsumeRate float64 `json:"consume_rate"`
-	ErrorsRate  float64 `json:"errors_rate"` // fraction of the handed
+	ErrorsRate  float64 `json:"errors_rate"` // fraction of the records sent to the client
 
-	Processed   int64   `json:"processed,omitempty"` // by process(…), and committed
+	Processed   int64   `json:"processed,omitempty"` // committed by process(…)
 	ProcessRate float64 `json:"process_rate,omitempty"`
 }
 
-// Part is what became of one topic, or of what one group read. Counts include the warm-up, rates and latencies do not.
+// Part holds the results of one topic or consumer group. Counts include the warm-up; rates and latencies do not.
 type Part struct {
 	Topic       string   `json:"topic,omitempty"`
 	Group       string   `json:"group,omitempty"`
@@ -156,14 +157,14 @@ type Part struct {
 	Failed      int64    `json:"failed,omitempty"`
 	Unknown     int64    `json:"unknown,omitempty"`
 	Dropped     int64    `json:"dropped,omitempty"`
-	Bytes       int64    `json:"bytes,omitempty"` // of the values acknowledged
+	Bytes       int64    `json:"bytes,omitempty"` // acknowledged value bytes
 	OfferedRate float64  `json:"offered_rate,omitempty"`
 	AckedRate   float64  `json:"acked_rate,omitempty"`
 	BytesRate   float64  `json:"bytes_rate,omitempty"`
-	ErrorsRate  float64  `json:"errors_rate,omitempty"` // fraction of the handed
+	ErrorsRate  float64  `json:"errors_rate,omitempty"` // fraction of the records sent to the client
 	Delivered   int64    `json:"delivered,omitempty"`
 	ReadBytes   int64    `json:"read_bytes,omitempty"`
-	Lag         int64    `json:"lag,omitempty"`     // of a group, at most
+	Lag         int64    `json:"lag,omitempty"`     // the group's maximum
 	Produce     *Latency `json:"produce,omitempty"` // produce.latency
 	E2E         *Latency `json:"e2e,omitempty"`
 }
@@ -178,7 +179,7 @@ type Metric struct {
 // Latency is the distribution of one latency.
 type Latency struct {
 	Count   int64 `json:"count"`
-	Clamped int64 `json:"clamped,omitempty"` // above a minute, counted as a minute
+	Clamped int64 `json:"clamped,omitempty"` // samples above one minute, recorded as one minute
 	MinNs   int64 `json:"min_ns"`
 	MeanNs  int64 `json:"mean_ns"`
 	P50Ns   int64 `json:"p50_ns"`
@@ -215,28 +216,28 @@ type CurvePoint struct {
 // Drain is the phase after the last stage.
 type Drain struct {
 	TookNs    int64  `json:"took_ns"`
-	Converged bool   `json:"converged"` // every acknowledged record was seen and no reader was behind
+	Converged bool   `json:"converged"` // every acknowledged record was consumed and no consumer lagged
 	Detail    string `json:"detail,omitempty"`
 }
 
-// Invariant is the judgement of one promise.
+// Invariant is the result of verifying one invariant.
 type Invariant struct {
 	Name     string   `json:"name"`
-	Judged   bool     `json:"judged"` // false: the script does not ask for it; the count is for information
+	Judged   bool     `json:"judged"` // false: the script did not request it, and Count is informational
 	Pass     bool     `json:"pass"`
 	Count    int64    `json:"count"`
 	Detail   string   `json:"detail,omitempty"`
 	Examples []string `json:"examples,omitempty"`
 }
 
-// Threshold is the judgement of one threshold.
+// Threshold is the result of evaluating one threshold.
 type Threshold struct {
 	Expr    string  `json:"expr"`
 	During  string  `json:"during,omitempty"`
-	Value   float64 `json:"value"`   // measured, in the metric's base unit
-	Shown   string  `json:"shown"`   // the same for people
-	Pass    bool    `json:"pass"`    //
-	Samples int64   `json:"samples"` // latencies: how many there were
+	Value   float64 `json:"value"` // measured, in the metric's base unit
+	Shown   string  `json:"shown"` // Value, formatted for display
+	Pass    bool    `json:"pass"`
+	Samples int64   `json:"samples"` // sample count, for latencies
 	Weak    bool    `json:"weak"`    // too few samples for that percentile
 	Detail  string  `json:"detail,omitempty"`
 }
@@ -244,29 +245,31 @@ type Threshold struct {
 // Event is something that happened while a scenario ran. It is also a line of events.jsonl.
 type Event struct {
 	TNs    int64  `json:"t_ns"`             // since the first record was due
-	EndNs  int64  `json:"end_ns,omitempty"` // 0: a moment, or not over
+	EndNs  int64  `json:"end_ns,omitempty"` // 0: instantaneous, or still active
 	Kind   string `json:"kind"`             // "stage", "fault", "rebalance", "leader", "phase", "abort"
 	Name   string `json:"name"`             // "kill leader(payments/0)", a stage, a group
-	Target string `json:"target,omitempty"` // who was struck: "broker 2 (127.0.0.1:9092)"
+	Target string `json:"target,omitempty"` // the resolved target: "broker 2 (127.0.0.1:9092)"
 	Detail string `json:"detail,omitempty"`
-	Error  string `json:"error,omitempty"` // a fault that could not be applied
+	Error  string `json:"error,omitempty"` // why a fault could not be applied
 }
 
-// Recovery is how the cluster took a fault.
+// Recovery describes how the cluster recovered from a fault.
 type Recovery struct {
 	Fault         string `json:"fault"`
 	Target        string `json:"target"`
 	BeginNs       int64  `json:"begin_ns"`
 	EndNs         int64  `json:"end_ns"`         // when the fault was healed
-	UnavailableNs int64  `json:"unavailable_ns"` // longest silence of a partition from BeginNs on, until the next fault began
-	RecoveryNs    int64  `json:"recovery_ns"`    // from EndNs until rate and p99 were back inside the band of before; -1: never, or see Next
-	Next          string `json:"next,omitempty"` // the fault that began before this one was recovered: how long it would have taken is not known
-	NextNs        int64  `json:"next_ns,omitempty"`
-	Detail        string `json:"detail,omitempty"` // the band: "rate 2.9k to 3.1k/s, p99 below 24ms"
+	UnavailableNs int64  `json:"unavailable_ns"` // longest partition unavailability between BeginNs and the next fault
+	// from EndNs until rate and p99 returned to their pre-fault range; -1: never, or see Next
+	RecoveryNs int64 `json:"recovery_ns"`
+	// the fault that started before recovery finished, leaving the recovery time unknown
+	Next   string `json:"next,omitempty"`
+	NextNs int64  `json:"next_ns,omitempty"`
+	Detail string `json:"detail,omitempty"` // the pre-fault range: "rate 2.9k to 3.1k/s, p99 below 24ms"
 }
 
-// Took is how long the recovery took; known is false where that is no more than a lower bound, for the next fault began before it
-// was over. It is -1 if there was none to the end.
+// Took returns the recovery time, or -1 if the cluster never recovered. If the next fault started first, known is false
+// and the time is a lower bound.
 func (r *Recovery) Took() (ns int64, known bool) {
 	if r.Next != "" {
 		return r.NextNs - r.EndNs, false
@@ -274,7 +277,7 @@ func (r *Recovery) Took() (ns int64, known bool) {
 	return r.RecoveryNs, true
 }
 
-// Silence is a stretch in which records of a partition waited and none was acknowledged.
+// Silence is an interval in which a partition was unavailable: records were pending and none was acknowledged.
 type Silence struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -282,30 +285,30 @@ type Silence struct {
 	EndNs     int64  `json:"end_ns"`
 }
 
-// Heat is a latency heat map: how many records had a latency between two edges in each stretch of time. At most 600 columns.
+// Heat is a latency heat map: record counts by latency bucket and time interval, in at most 600 columns.
 type Heat struct {
 	EdgesNs []int64   `json:"edges_ns"` // ascending; row i is [EdgesNs[i], EdgesNs[i+1])
 	WidthNs int64     `json:"width_ns"` // of a column
 	Columns [][]int64 `json:"columns"`  // counts by row
 }
 
-// Trend is the judgement of a slope.
+// Trend is the result of evaluating a limit on a slope.
 type Trend struct {
 	Expr  string  `json:"expr"`
 	Slope float64 `json:"slope"` // in the trend's unit
 	Shown string  `json:"shown"`
 	Pass  bool    `json:"pass"`
-	Weak  bool    `json:"weak"` // too short a run to say
+	Weak  bool    `json:"weak"` // the run was too short for a reliable slope
 }
 
 // Probe is one rate that find_max_rate tried.
 type Probe struct {
 	Rate   float64 `json:"rate"`
 	Pass   bool    `json:"pass"`
-	Detail string  `json:"detail"` // what held or did not: "produce.latency.p99 = 12ms < 20ms"
+	Detail string  `json:"detail"` // the deciding threshold: "produce.latency.p99 = 12ms < 20ms"
 }
 
-// Broker is one second of one broker's process. Fields that cannot be known are -1.
+// Broker is a one-second sample of a broker process. Unknown fields are -1.
 type Broker struct {
 	ID         int32   `json:"id"`
 	CPU        float64 `json:"cpu"` // cores in use
@@ -318,34 +321,34 @@ type Broker struct {
 	Goroutines int64   `json:"goroutines"`
 }
 
-// Sink takes what a run measures while it goes, so that memory does not grow with the length of the run and what was measured
-// survives a run that ends badly. Scenarios may go on side by side, and call it from their goroutines. The histograms belong to the
-// caller and are valid during the call only; errors are kept and returned by whoever closes the sink.
+// Sink receives measurements during the run, so memory stays bounded and the data survives a crash. Concurrent
+// scenarios call it from their own goroutines. The caller owns the histograms, which are valid only during the call. An
+// implementation keeps its errors and returns them when it is closed.
 type Sink interface {
 	Begin(scenario string, started time.Time)
 	Second(scenario string, row Second, latencies map[string]*hist.Histogram) // by metric: "produce.latency", …
 	Event(scenario string, e Event)
-	End(scenario string) // it is over; of the last ones nobody may tell
+	End(scenario string) // may not be called for the last scenarios
 }
 
-// Validity says whether the numbers are about the broker.
+// Validity states whether the results measure the broker rather than the generator.
 type Validity struct {
 	Valid    bool      `json:"valid"`
 	Findings []Finding `json:"findings"`
 }
 
-// Finding is one condition of validity.
+// Finding is the result of one validity check.
 type Finding struct {
 	Name     string `json:"name"`
 	Required string `json:"required"`
 	Measured string `json:"measured"`
 	Pass     bool   `json:"pass"`
-	Warn     bool   `json:"warn,omitempty"` // passes, but something is worth knowing: Detail
+	Warn     bool   `json:"warn,omitempty"` // passed with a warning; see Detail
 	Detail   string `json:"detail,omitempty"`
 }
 
-// Second is one row of the time series. TNs is its end; it is WidthNs long, a second as a rule. Latencies are those of records
-// acknowledged or delivered in it.
+// Second is one row of the time series. It ends at TNs and lasts WidthNs, normally one second. Its latencies cover the
+// records acknowledged or delivered in that interval.
 type Second struct {
 	TNs       int64            `json:"t_ns"`
 	WidthNs   int64            `json:"width_ns"`
@@ -364,19 +367,19 @@ type Second struct {
 	GenCPU    float64          `json:"generator_cpu"` // cores in use
 	BrokerCPU float64          `json:"broker_cpu"`    // cores in use, all brokers; -1: not known
 	Brokers   []Broker         `json:"brokers,omitempty"`
-	Lags      map[string]int64 `json:"lags,omitempty"` // by group, or topic for a direct reader
+	Lags      map[string]int64 `json:"lags,omitempty"` // by group, or by topic for a consumer without a group
 	GenRSS    int64            `json:"generator_rss_bytes,omitempty"`
-	GCPauseNs int64            `json:"gc_pause_ns,omitempty"` // of the generator in this second, all together
-	Bytes     int64            `json:"bytes,omitempty"`       // of the values acknowledged
-	ReadBytes int64            `json:"read_bytes,omitempty"`  // of the values delivered
-	Processed int64            `json:"processed,omitempty"`   // by process(…), and committed
+	GCPauseNs int64            `json:"gc_pause_ns,omitempty"` // the generator's total in this second
+	Bytes     int64            `json:"bytes,omitempty"`       // acknowledged value bytes
+	ReadBytes int64            `json:"read_bytes,omitempty"`  // delivered value bytes
+	Processed int64            `json:"processed,omitempty"`   // committed by process(…)
 	Process   Quantiles        `json:"process,omitzero"`
 
-	Topics map[string]PartSecond `json:"topics,omitempty"` // of those that Scenario.Parts tells apart, some: what was acknowledged
-	Groups map[string]PartSecond `json:"groups,omitempty"` // … and what was delivered
+	Topics map[string]PartSecond `json:"topics,omitempty"` // acknowledged, for some of the topics in Scenario.Parts
+	Groups map[string]PartSecond `json:"groups,omitempty"` // delivered, likewise
 }
 
-// PartSecond is what one topic or group has of a row.
+// PartSecond is one topic's or group's share of a Second.
 type PartSecond struct {
 	Records int64 `json:"records"`
 	Errors  int64 `json:"errors,omitempty"`
@@ -384,12 +387,12 @@ type PartSecond struct {
 	P99Ns   int64 `json:"p99_ns,omitempty"` // of produce.latency, or e2e.latency
 }
 
-// And is both together: counts add up, and the worse latency stands for both.
+// And merges two samples: counts are summed and the higher latency is kept.
 func (p PartSecond) And(q PartSecond) PartSecond {
 	return PartSecond{p.Records + q.Records, p.Errors + q.Errors, p.Bytes + q.Bytes, max(p.P99Ns, q.P99Ns)}
 }
 
-// AddParts is what two neighbouring rows have together; neither changes.
+// AddParts merges the parts of two adjacent rows without modifying either.
 func AddParts(a, b map[string]PartSecond) map[string]PartSecond {
 	if len(a) == 0 {
 		return b
@@ -401,7 +404,7 @@ func AddParts(a, b map[string]PartSecond) map[string]PartSecond {
 	return out
 }
 
-// Quantiles is a closed second of one latency.
+// Quantiles summarizes one latency metric over one second.
 type Quantiles struct {
 	N      int64 `json:"n"`
 	P50Ns  int64 `json:"p50_ns"`
@@ -419,9 +422,9 @@ func NewQuantiles(s hist.Summary) Quantiles {
 // Snapshot is the state of a scenario while it runs.
 type Snapshot struct {
 	Scenario string
-	Index    int // of Count scenarios
+	Index    int // among Count scenarios
 	Count    int
-	Round    int    // those of one round go on at the same time
+	Round    int    // scenarios of the same round run concurrently
 	Phase    string // "preparing", "running", "draining", "verifying"
 	Stage    string
 	Elapsed  time.Duration // since the first record was due
@@ -434,10 +437,10 @@ type Snapshot struct {
 	Dropped  int64
 	InFlight int64
 	Lag      int64
-	Reads    bool   // there is a consumer
-	Alone    bool   // … and no producer
-	Fault    string // in force now
+	Reads    bool   // the scenario has a consumer
+	Alone    bool   // the scenario has consumers only
+	Fault    string // the active fault
 
-	Detail string        // of the preparation: how far it is; may be empty
-	Since  time.Duration // the preparation began
+	Detail string        // setup progress; may be empty
+	Since  time.Duration // time since setup started
 }

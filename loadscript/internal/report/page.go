@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// The page's own parts. uPlot 1.6.32 (MIT, assets/uPlot.LICENSE) draws the plots.
+// Embedded assets. uPlot 1.6.32 (MIT, assets/uPlot.LICENSE) draws the plots.
 var (
 	//go:embed assets/uPlot.iife.min.js
 	uplotJS string
@@ -31,7 +31,8 @@ var (
 // Style is the style sheet of the pages, light and dark.
 func Style() string { return pageCSS }
 
-// page is what the template sees. Everything of type string is escaped by html/template; the typed ones are ours (R2).
+// page is the template's data. html/template escapes every string field; the typed fields hold only embedded assets
+// (R2).
 type page struct {
 	*Results
 	CSP      string
@@ -49,7 +50,7 @@ type page struct {
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{"n": formatCount}).Parse(pageHTML))
 
-// pagePoints bounds how many points of time all scenarios of a page have together per series, so that it stays below 500 KB.
+// pagePoints limits the points per series, summed over all scenarios, to keep the page below 500 KB.
 const pagePoints = 3600
 
 // WritePage writes report.html (R2, R3, R4).
@@ -57,7 +58,7 @@ func WritePage(w io.Writer, r *Results) error {
 	style, library, code := uplotCSS+pageCSS, uplotJS, pageJS
 	p := page{
 		Results: r, Style: template.CSS(style), Library: template.JS(library), Code: template.JS(code), License: uplotLicense,
-		// Hashes instead of 'unsafe-inline': even markup that slipped through could not run.
+		// With hashes instead of 'unsafe-inline', injected markup cannot run even if escaping fails.
 		CSP: fmt.Sprintf("default-src 'none'; script-src %s %s; style-src %s; img-src data:; base-uri 'none'; form-action 'none'",
 			SourceHash(library), SourceHash(code), SourceHash(style)),
 		Word: "PASS", Facts: facts(r), More: environment(r),
@@ -66,7 +67,7 @@ func WritePage(w io.Writer, r *Results) error {
 		p.Word = "FAIL"
 	}
 	if r.Cluster.Shared {
-		p.Shared = fmt.Sprintf("Broker and generator share the %d cores of this machine and compete for them: compare runs of this machine with each other, not with a cluster.", r.Host.Cores)
+		p.Shared = fmt.Sprintf("The broker and the load generator compete for this machine's %d cores. Compare these results only with other runs on this machine.", r.Host.Cores)
 	}
 	points := max(pagePoints/max(len(r.Scenarios), 1), 60)
 	var data []plotData
@@ -77,7 +78,7 @@ func WritePage(w io.Writer, r *Results) error {
 	}
 	var err error
 	if p.Data, err = pack(data); err != nil {
-		return fmt.Errorf("report: packing the data of the page: %w", err)
+		return fmt.Errorf("report: encode page data: %w", err)
 	}
 	return pageTemplate.Execute(w, p)
 }
@@ -88,7 +89,7 @@ func SourceHash(s string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// facts are the lines about the run that everybody needs; environment has the rest.
+// facts returns the header's key facts about the run; environment returns the rest.
 func facts(r *Results) [][2]string {
 	cluster := fmt.Sprintf("%s (%s)", strings.Join(r.Cluster.Brokers, ", "), count(r.Cluster.Nodes, "broker"))
 	if r.Cluster.Embedded {
@@ -96,7 +97,7 @@ func facts(r *Results) [][2]string {
 	}
 	list := [][2]string{
 		{"Script", r.Script},
-		{"Took", clock(time.Duration(r.ElapsedNs))},
+		{"Duration", clock(time.Duration(r.ElapsedNs))},
 		{"Cluster", cluster},
 		{"Generator", generator(r)},
 	}
@@ -111,7 +112,7 @@ func facts(r *Results) [][2]string {
 	return list
 }
 
-// generator is who made the load.
+// generator describes the hosts that generated the load.
 func generator(r *Results) string {
 	if len(r.Generators) == 0 {
 		return fmt.Sprintf("%s, %s", r.Host.Name, count(r.Host.Cores, "core"))
@@ -127,7 +128,7 @@ func generator(r *Results) string {
 func environment(r *Results) [][2]string {
 	list := [][2]string{
 		{"Run", r.RunID}, {"loadscript", r.Version}, {"Started", r.Started.Format("2006-01-02 15:04:05.000 MST")}, {"Machine", r.Host.Name},
-		{"Processor", oneLine(fmt.Sprintf("%s %s, %s", r.Host.CPU, r.Host.Arch, count(r.Host.Cores, "core")))},
+		{"CPU", oneLine(fmt.Sprintf("%s %s, %s", r.Host.CPU, r.Host.Arch, count(r.Host.Cores, "core")))},
 	}
 	if r.Host.Memory > 0 {
 		list = append(list, [2]string{"Memory", formatBytes(r.Host.Memory)})

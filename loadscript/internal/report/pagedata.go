@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// plotData is what page.js draws. Times are seconds, latencies milliseconds, rates per second, sizes bytes; null = not known.
-// It travels as JSON, gzip and base64 (URL alphabet): an hour of seconds takes some 300 KB.
+// plotData is the input of page.js. Times are in seconds, latencies in milliseconds, rates per second and sizes in
+// bytes; null means unknown. It is embedded as gzipped JSON in URL-safe base64, about 300 KB per hour of run.
 type plotData struct {
 	Name     string       `json:"name"`
 	Warmup   float64      `json:"warmup"`
@@ -22,9 +22,9 @@ type plotData struct {
 	Reads    bool         `json:"reads"`
 	Stages   []span       `json:"stages"`
 	Faults   []span       `json:"faults"`
-	Marks    []mark       `json:"marks"` // moments: rebalances, leader changes, aborts
+	Marks    []mark       `json:"marks"` // point events: rebalances, leader changes, aborts
 	Silences []span       `json:"silences"`
-	Hidden   int          `json:"hidden"` // partitions with silences beyond maxLanes
+	Hidden   int          `json:"hidden"` // unavailable partitions omitted beyond maxLanes
 	T        []float64    `json:"t"`
 	Series   []namedData  `json:"series"`
 	Lags     []namedData  `json:"lags"` // by group
@@ -32,7 +32,7 @@ type plotData struct {
 	Brokers  []brokerData `json:"brokers"`
 	Curves   []curveData  `json:"curves"`
 	Heat     *heatData    `json:"heat"`
-	Bucket   float64      `json:"bucket"` // seconds per point, when seconds were put together; else 0
+	Bucket   float64      `json:"bucket"` // seconds per point if downsampled, otherwise 0
 }
 
 type span struct {
@@ -70,9 +70,9 @@ type heatData struct {
 	Counts []int64   `json:"counts"`
 }
 
-// Limits of what a plot can show.
+// Limits on what one plot shows.
 const (
-	maxLanes  = 24 // partitions with silences
+	maxLanes  = 24 // rows in the partition unavailability plot
 	maxGroups = 8
 	maxNodes  = 8
 	maxMarks  = 400
@@ -110,7 +110,7 @@ func newPlotData(s *Scenario, points int) plotData {
 
 func seconds(ns int64) float64 { return float64(ns) / 1e9 }
 
-// events sorts what happened into stretches and moments. A fault that is not over lasts to the end.
+// events splits the events into intervals and points. A fault that is still active lasts to the end.
 func (d *plotData) events(s *Scenario) {
 	for _, e := range s.Events {
 		switch {
@@ -131,7 +131,7 @@ func (d *plotData) events(s *Scenario) {
 	}
 }
 
-// silences keeps the partitions that were silent longest, in order of their names.
+// silences keeps the partitions with the longest unavailability, sorted by name.
 func (d *plotData) silences(s *Scenario) {
 	type lane struct {
 		topic     string
@@ -254,7 +254,7 @@ func newHeat(h *Heat) *heatData {
 	return d
 }
 
-// column takes one value of each row; a negative one is not known.
+// column extracts one value from each row; a negative value becomes null.
 func column(rows []Second, digits int, of func(*Second) float64) []*float64 {
 	values := make([]*float64, len(rows))
 	for i := range rows {
@@ -266,7 +266,7 @@ func column(rows []Second, digits int, of func(*Second) float64) []*float64 {
 	return values
 }
 
-// plotColumns are the series of the page; a negative value is one that is not known. digits is what a plot can show of them.
+// plotColumns defines the page's series. A negative value means unknown; digits is the precision that a plot needs.
 var plotColumns = []struct {
 	key    string
 	digits int
@@ -325,12 +325,12 @@ func ms(q Quantiles, ns int64) float64 {
 	return float64(ns) / 1e6
 }
 
-// short keeps so many significant digits.
+// significant rounds v to the given number of significant digits.
 func short(v float64, digits int) float64 {
 	if v == 0 || math.IsInf(v, 0) || math.IsNaN(v) {
 		return 0
 	}
-	// By a power of ten that is exact: dividing by 1e-3 would leave a tail of digits.
+	// Scale by an exactly representable power of ten: dividing by 1e-3 would leave rounding noise.
 	if e := digits - 1 - int(math.Floor(math.Log10(math.Abs(v)))); e >= 0 {
 		scale := math.Pow(10, float64(e))
 		return math.Round(v*scale) / scale
@@ -340,9 +340,9 @@ func short(v float64, digits int) float64 {
 	}
 }
 
-// squeeze puts neighbouring seconds together until there are at most n points. Counts add up; of percentiles, queues and CPU
-// the worst second stands for all: percentiles of several seconds cannot be averaged. The last, short second is dropped when it
-// would distort rates.
+// downsample merges adjacent rows until at most n remain. Counts are summed. Percentiles, queue lengths and CPU keep
+// the worst second, because percentiles cannot be averaged. A very short final row is dropped, since it would distort
+// rates.
 func squeeze(rows []Second, n int) (out []Second, size int) {
 	if k := len(rows); k > 1 && rows[k-1].WidthNs < int64(time.Second)/5 {
 		rows = rows[:k-1]
@@ -362,7 +362,7 @@ func squeeze(rows []Second, n int) (out []Second, size int) {
 	return out, size
 }
 
-// add puts the next second to this one.
+// add merges the next row into r.
 func (r *Second) add(next *Second) {
 	r.TNs, r.WidthNs = next.TNs, r.WidthNs+next.WidthNs
 	r.Offered += next.Offered
@@ -398,7 +398,7 @@ func (r *Second) add(next *Second) {
 	}
 }
 
-// worst takes the larger of each percentile, and the smaller number of samples that stands behind one.
+// worst returns the higher of each percentile and the lower sample count.
 func worst(a, b Quantiles) Quantiles {
 	if a.N == 0 || b.N == 0 {
 		return Quantiles{a.N + b.N, a.P50Ns + b.P50Ns, a.P90Ns + b.P90Ns, a.P99Ns + b.P99Ns, a.P999Ns + b.P999Ns, a.MaxNs + b.MaxNs}
@@ -408,7 +408,7 @@ func worst(a, b Quantiles) Quantiles {
 	}
 }
 
-// pack is the data as the page carries it.
+// pack encodes the data for embedding in the page.
 func pack(data []plotData) (string, error) {
 	var b bytes.Buffer
 	zw, err := gzip.NewWriterLevel(&b, gzip.BestCompression)

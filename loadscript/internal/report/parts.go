@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// partTable is what became of each topic, or of what each group read.
+// partTable holds the results by topic or by consumer group.
 type partTable struct {
 	Heads []string
 	Rows  []partRow
@@ -15,11 +15,11 @@ type partTable struct {
 
 type partRow struct {
 	Name  string
-	Bad   bool // something went wrong with its records
+	Bad   bool // some records failed or were dropped
 	Cells []cell
 }
 
-// topicTable and groupTable are empty where nothing was told apart.
+// topicTable and groupTable return empty tables if the scenario has no breakdown.
 func topicTable(s *Scenario) partTable {
 	t := partTable{Heads: []string{"Topic", "Offered", "Achieved", "Bytes", "p50", "p99", "max", "Errors", "Dropped"}}
 	for i := range s.Parts {
@@ -27,7 +27,7 @@ func topicTable(s *Scenario) partTable {
 		if p.Produce == nil {
 			continue
 		}
-		offered := cell{Text: "–", Title: "it follows no schedule", Weak: true}
+		offered := cell{Text: "–", Title: "no rate schedule", Weak: true}
 		if p.OfferedRate > 0 {
 			offered = cell{Text: FormatRate(p.OfferedRate)}
 		}
@@ -50,14 +50,14 @@ func groupTable(s *Scenario) partTable {
 		if e2e == nil {
 			e2e = &Latency{}
 		}
-		row := partRow{Name: p.Group, Cells: []cell{{Text: formatCount(p.Delivered)}, {Text: formatBytes(p.ReadBytes)}, {Text: formatCount(p.Lag), Title: "at most"}}}
+		row := partRow{Name: p.Group, Cells: []cell{{Text: formatCount(p.Delivered)}, {Text: formatBytes(p.ReadBytes)}, {Text: formatCount(p.Lag), Title: "maximum"}}}
 		row.Cells = append(row.Cells, ends(e2e)...)
 		t.Rows = append(t.Rows, row)
 	}
 	return t
 }
 
-// ends are p50, p99 and max.
+// keyPercentiles returns p50, p99 and max.
 func ends(l *Latency) []cell {
 	c := cells(l)
 	return []cell{c[0], c[2], c[4]}
@@ -89,12 +89,12 @@ func (t *text) parts(s *Scenario) {
 	}
 }
 
-// partData is the course of a topic or group.
+// partData is the time series of a topic or group.
 type partData struct {
 	Name  string     `json:"name"`
 	Group bool       `json:"group"`
-	Rate  []*float64 `json:"rate"` // acknowledged; of a group: delivered
-	P99   []*float64 `json:"p99"`  // of produce.latency; of a group: of e2e.latency
+	Rate  []*float64 `json:"rate"` // acknowledged for a topic, delivered for a group
+	P99   []*float64 `json:"p99"`  // produce.latency for a topic, e2e.latency for a group
 }
 
 func (d *plotData) parts(rows []Second) {

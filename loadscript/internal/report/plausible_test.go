@@ -15,10 +15,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// pages is where the tests leave the pages that they make: go test ./loadscript/internal/report -run Page -args -pages DIR
-var pages = flag.String("pages", "", "leave the pages in this folder, to look at")
+// pages is the directory in which tests keep their pages: go test ./loadscript/internal/report -run Page -args -pages
+// DIR
+var pages = flag.String("pages", "", "keep the rendered pages in this directory")
 
-// keepPage writes a page to where -pages says.
+// keepPage writes a page to the -pages directory.
 func keepPage(t *testing.T, name, html string) {
 	t.Helper()
 	if *pages == "" {
@@ -29,8 +30,8 @@ func keepPage(t *testing.T, name, html string) {
 	}
 }
 
-// plausible is a run as one sees them: secs seconds against three brokers, a spike in the middle, a broker killed in it, two
-// groups of which one falls behind. The same seed gives the same run.
+// realisticRun returns deterministic results of secs seconds against three brokers, with a spike, a broker kill during
+// the spike, and two groups of which one lags.
 func plausible(secs int, seed uint64) *Results {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	started := time.Unix(1_795_000_000, 0).UTC()

@@ -8,7 +8,7 @@ import (
 	preflight "github.com/streambus/streambus/tools/checks"
 )
 
-// TestPreflight: a machine that was not fit is in the text, on the page and in the results; one that was, only in the results.
+// Failed preflight checks appear in the summary and the page header; passed ones appear only in the details.
 func TestPreflight(t *testing.T) {
 	r := sample("x", 1, 2)
 	fit := preflight.Result{Condition: "clock source", Required: "a quick one", Current: "tsc", Severity: preflight.Warning, Passed: true}
@@ -25,9 +25,9 @@ func TestPreflight(t *testing.T) {
 		if err := WritePage(&page, r); err != nil {
 			t.Fatal(err)
 		}
-		const want = "1 of 2 preflight conditions did not hold: CPU used by others 95.0 % (required"
+		const want = "1 of 2 preflight checks failed: CPU used by others 95.0 % (required"
 		if strings.Contains(text.String(), want) != c.says || strings.Contains(page.String(), want) != c.says {
-			t.Errorf("%v: the text or the page says it, or not, wrongly:\n%s", c.all, text.String())
+			t.Errorf("%v: wrong preflight warning in the summary or the page:\n%s", c.all, text.String())
 		}
 		if there := strings.Contains(page.String(), "clock source"); there != (len(c.all) > 0) {
 			t.Errorf("the page has the conditions: %t", there)

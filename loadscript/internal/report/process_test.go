@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// What a group processed has its place in the terminal and on the page, plot and all; a run without one has none of it.
+// The summary and the page show process(…) results only if the run has such a flow.
 func TestProcessedRecordsAreShown(t *testing.T) {
 	r := sample("bills", 1, 60)
 	show := func() (page, text string) {
@@ -19,7 +19,7 @@ func TestProcessedRecordsAreShown(t *testing.T) {
 		return render(t, r), b.String()
 	}
 	if page, text := show(); strings.Contains(page, `data-plot="process"`) || strings.Contains(text, "processed") {
-		t.Error("nobody processed anything, and the report shows it")
+		t.Error("the report shows processing for a run without process(…)")
 	}
 	addProcessing(&r.Scenarios[0])
 	page, text := show()
@@ -29,7 +29,7 @@ func TestProcessedRecordsAreShown(t *testing.T) {
 		}
 	}
 	if !strings.Contains(text, "19,000 committed") || !strings.Contains(text, "process.latency") {
-		t.Errorf("the terminal says nothing of it:\n%s", text)
+		t.Errorf("the summary omits processing:\n%s", text)
 	}
 }
 

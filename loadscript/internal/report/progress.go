@@ -11,28 +11,28 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Progress shows a running scenario: on a terminal a few lines that are drawn again and again, elsewhere a plain line every
-// few seconds and at every change of stage. Its methods may be called from different goroutines.
+// Progress displays the running scenarios. On a terminal it redraws a few lines in place; elsewhere it prints a line
+// every few seconds and at each stage change. It is safe for concurrent use.
 type Progress struct {
 	mu      sync.Mutex
 	w       io.Writer
 	columns int // 0: not a terminal
 	paint   paint
-	drawn   int              // lines on the screen that belong to us
+	drawn   int              // lines currently drawn
 	last    map[string]plain // by scenario
-	round   []Snapshot       // the newest of each scenario that goes on
+	round   []Snapshot       // latest snapshot of each running scenario
 }
 
-// plain is when and about what the last plain line was written.
+// plain records the subject and time of the last non-terminal line.
 type plain struct {
 	key     string
 	elapsed time.Duration
 }
 
-// plainEvery is how much time of the run lies between two plain lines of the same stage.
+// plainEvery is the interval between non-terminal lines within a stage.
 const plainEvery = 5 * time.Second
 
-// NewProgress writes to w. columns is the width of the terminal, 0 when w is none.
+// NewProgress returns a Progress that writes to w. columns is the terminal width, or 0 if w is not a terminal.
 func NewProgress(w io.Writer, columns int, color bool) *Progress {
 	return &Progress{w: w, columns: columns, paint: paint(color), last: map[string]plain{}}
 }
@@ -66,7 +66,7 @@ func (p *Progress) Show(s Snapshot) {
 	p.write(b.String())
 }
 
-// Note prints a line that stays.
+// Note prints a permanent line.
 func (p *Progress) Note(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -76,7 +76,7 @@ func (p *Progress) Note(text string) {
 	p.write(b.String())
 }
 
-// Done removes what was drawn.
+// Done erases the progress display.
 func (p *Progress) Done() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,7 +93,7 @@ func (p *Progress) erase(b *strings.Builder) {
 	}
 }
 
-// write ignores errors: a terminal that went away is no reason to end a measurement.
+// write ignores errors, because a closed terminal must not abort a measurement.
 func (p *Progress) write(s string) { _, _ = io.WriteString(p.w, s) }
 
 func (p *Progress) showPlain(s Snapshot) {
@@ -124,7 +124,7 @@ func (p *Progress) showPlain(s Snapshot) {
 	p.write(text + "\n")
 }
 
-// latency is a percentile of the last moments; "-": nothing was answered in them.
+// latency formats a recent percentile, or "-" if no record was acknowledged.
 func latency(d time.Duration) string {
 	if d == 0 {
 		return "-"
@@ -139,7 +139,7 @@ func where(s Snapshot) string {
 	return s.Phase
 }
 
-// detail is how far the preparation is.
+// detail formats the setup progress.
 func detail(s Snapshot) string {
 	if s.Detail == "" {
 		return ""
@@ -147,7 +147,7 @@ func detail(s Snapshot) string {
 	return fmt.Sprintf(" for %s, %s", clock(s.Since), s.Detail)
 }
 
-// lines is the picture on a terminal.
+// lines renders a snapshot for a terminal.
 func (p *Progress) lines(s Snapshot) []string {
 	head := p.paint.bold(s.Scenario)
 	if s.Count > 1 {
@@ -187,12 +187,12 @@ func (p *Progress) lines(s Snapshot) []string {
 	}
 	lines = append(lines, errors)
 	if s.Fault != "" {
-		lines = append(lines, "  "+p.paint.with("33;1", "fault in force: "+s.Fault))
+		lines = append(lines, "  "+p.paint.with("33;1", "active fault: "+s.Fault))
 	}
 	return lines
 }
 
-// against colors what was achieved by how much of the plan it is.
+// achieved formats the achieved rate, in red if it is below 90% of the offered rate.
 func (p *Progress) against(s Snapshot) string {
 	text := "achieved " + FormatRate(s.Achieved)
 	if s.Offered <= 0 {
@@ -208,7 +208,7 @@ func (p *Progress) against(s Snapshot) string {
 
 func clock(d time.Duration) string { return plan.FormatDuration(d.Round(time.Second)) }
 
-// clip cuts a line to the columns of the terminal, so that it takes one row; escape sequences take no room.
+// clip truncates a line to the terminal width. Escape sequences have zero width.
 func clip(s string, columns int) string {
 	var b strings.Builder
 	n, escape := 0, false
@@ -219,7 +219,7 @@ func clip(s string, columns int) string {
 		case escape:
 			escape = r != 'm'
 		case n >= columns:
-			continue // keep going for the escapes that end a color
+			continue // keep the escapes that reset the color
 		default:
 			n++
 		}

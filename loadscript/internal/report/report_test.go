@@ -19,10 +19,10 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// hostile is a name that breaks out of markup, of scripts and of attributes, if anything lets it.
+// hostile is a name that breaks out of markup, scripts and attributes unless it is escaped.
 const hostile = `<img src=x onerror="document.documentElement.dataset.owned=1"></script><script>document.documentElement.dataset.owned=2</script>'"&` + "\u2028"
 
-// sample is a run of n scenarios of secs seconds each; name goes wherever somebody else chooses a name.
+// sample returns a run of n scenarios of secs seconds each, with name in every externally supplied string.
 func sample(name string, n, secs int) *Results {
 	r := &Results{
 		Schema: SchemaVersion, RunID: "0123456789abcdef", Script: name, Title: name, Started: time.Unix(1_795_000_000, 0).UTC(), ElapsedNs: int64(secs) * 1e9,
@@ -227,7 +227,7 @@ func TestVerdictTextOfFaultsAndProbes(t *testing.T) {
 	for _, want := range []string{
 		`kill leader\(orders/0\), broker 2 \(10.0.0.2:9092\) +27s +6.00 s +2.31 s +4.20 s`, `pause controller, broker 1 +50s +5.00 s +0 ns +never`,
 		`restart broker, broker 3 +45s +1.00 s +0 ns +not recovered before the next fault, 4.00 s later`,
-		`FAIL  20,000/s  produce.latency.p99 = 31 ms, not < 20 ms`, `highest rate that held: 10,000/s`, `warn  trend      broker.memory.rss < 1MiB/h: 1.03 GiB/h \(too short`,
+		`FAIL  20,000/s  produce.latency.p99 = 31 ms, not < 20 ms`, `highest passing rate: 10,000/s`, `warn  trend      broker.memory.rss < 1MiB/h: 1.03 GiB/h \(run too short`,
 	} {
 		if !regexp.MustCompile(want).MatchString(b.String()) {
 			t.Errorf("no %s in\n%s", want, b.String())
@@ -235,7 +235,7 @@ func TestVerdictTextOfFaultsAndProbes(t *testing.T) {
 	}
 }
 
-// A stage of nothing but warm-up, or that the run did not come to, has no rates.
+// A stage that is all warm-up, or that the run never reached, has no rates.
 func TestStageWithoutRates(t *testing.T) {
 	s := Scenario{WarmupNs: 10e9}
 	for _, c := range []struct {
@@ -248,7 +248,7 @@ func TestStageWithoutRates(t *testing.T) {
 	}
 }
 
-// Why nothing could be verified is said once.
+// The reason why verification failed is shown once.
 func TestNotVerifiedIsToldOnce(t *testing.T) {
 	list := onceTold([]Invariant{
 		{Name: "no_loss", Judged: true, Detail: "no broker"}, {Name: "in_order", Judged: true, Count: 2, Detail: "2 out of order"},
@@ -368,24 +368,24 @@ func TestTerminalProgressRedrawsItself(t *testing.T) {
 		}
 	}
 	if !strings.Contains(b.String(), "achieved 998/s (100%)") {
-		t.Errorf("the rate is not held against the plan: %q", b.String())
+		t.Errorf("the achieved rate lacks its percentage: %q", b.String())
 	}
 	b.Reset()
 	struck := snapshot(11*time.Second, "before")
 	struck.Fault = "kill leader(orders/0)"
 	p.Show(struck)
-	if !strings.Contains(b.String(), "fault in force: kill leader(orders/0)") || strings.Count(b.String(), "\n") != first+1 {
+	if !strings.Contains(b.String(), "active fault: kill leader(orders/0)") || strings.Count(b.String(), "\n") != first+1 {
 		t.Errorf("no fault: %q", b.String())
 	}
 	first = strings.Count(b.String(), "\n")
 	b.Reset()
 	p.Show(snapshot(11*time.Second, "before"))
 	if !strings.HasPrefix(b.String(), fmt.Sprintf("\x1b[%dA\r\x1b[J", first)) {
-		t.Errorf("the second picture does not replace the first: %q", b.String())
+		t.Errorf("the second frame does not replace the first: %q", b.String())
 	}
 	b.Reset()
 	p.Done()
-	if b.String() != fmt.Sprintf("\x1b[%dA\r\x1b[J", first-1) { // the last picture had no fault
+	if b.String() != fmt.Sprintf("\x1b[%dA\r\x1b[J", first-1) { // the last frame had no fault
 		t.Errorf("Done left something: %q", b.String())
 	}
 }

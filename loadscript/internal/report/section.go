@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// section is a scenario as the template shows it.
+// section is the template's view of a scenario.
 type section struct {
 	*Scenario
 	Index   int
@@ -19,7 +19,7 @@ type section struct {
 	Pass    bool
 	Reads   bool
 	Writes  bool // there are producers
-	Passes  bool // a group processes what it reads
+	Passes  bool // there is a process(…) flow
 	Cards   []card
 	Checks  []check
 	Heads   []string
@@ -30,11 +30,11 @@ type section struct {
 	Happens []eventRow
 	Plan    [][2]string
 	Heat    bool
-	Lagged  bool // there is a lag per group
+	Lagged  bool // lag is known per group
 	Parts   []partTable
-	Courses bool // of topics or groups
-	Bytes   bool // per second they are known
-	Memory  bool // what the brokers used of it is known, as below
+	Courses bool // there are series by topic or group
+	Bytes   bool // byte rates are known
+	Memory  bool // broker memory, disk and network usage are known, respectively
 	Disk    bool
 	Net     bool
 }
@@ -47,7 +47,7 @@ type check struct {
 	Examples                     []string
 }
 
-// shownExamples is how many examples of what is wrong the page shows at once; the others unfold.
+// shownExamples is the number of violation examples shown before the rest are collapsed.
 const shownExamples = 3
 
 func (c check) Shown() []string  { return c.Examples[:min(len(c.Examples), shownExamples)] }
@@ -68,7 +68,7 @@ type stageRow struct {
 	Cells                                             []cell
 }
 
-// recoveryRow is a fault with what became of it.
+// recoveryRow is a fault and its recovery.
 type recoveryRow struct{ Fault, Target, At, Lasted, Unavailable, Recovery, Detail, Class string }
 
 type probeRow struct {
@@ -128,7 +128,7 @@ func newSection(i int, s *Scenario, n int) section {
 	return sec
 }
 
-// stageRate is a rate of a stage; one that was all warm-up, or was not come to, has none.
+// stageRate formats a stage's rate, or "-" if the stage was all warm-up or was never reached.
 func (s *Scenario) stageRate(st *Stage, rate float64) string {
 	if st.EndNs <= max(s.WarmupNs, st.StartNs) {
 		return "-"
@@ -144,7 +144,7 @@ func cells(l *Latency) (list []cell) {
 			list = append(list, cell{Text: "–", Title: "no samples", Weak: true})
 		case !hist.Enough(l.Count, c.q):
 			need := int64(math.Ceil(10/(1-c.q) - 1e-6))
-			list = append(list, cell{FormatLatency(c.of(l)), fmt.Sprintf("%s samples; %s needs %s to mean something", formatCount(l.Count), c.name, formatCount(need)), true})
+			list = append(list, cell{FormatLatency(c.of(l)), fmt.Sprintf("%s samples; a reliable %s needs %s", formatCount(l.Count), c.name, formatCount(need)), true})
 		default:
 			list = append(list, cell{FormatLatency(c.of(l)), fmt.Sprintf("%s samples", formatCount(l.Count)), false})
 		}
@@ -152,22 +152,22 @@ func cells(l *Latency) (list []cell) {
 	return list
 }
 
-// cards are the numbers that people look for first.
+// cards returns the headline figures.
 func cards(s *Scenario) []card {
 	if !s.Ran {
 		return nil
 	}
 	t := &s.Totals
 	if s.alone() {
-		lag := card{"Lag", formatCount(int64(s.Peaks["lag"])), "at most", ""}
+		lag := card{"Lag", formatCount(int64(s.Peaks["lag"])), "maximum", ""}
 		if len(s.Config.Consume) == 0 {
 			return []card{lag}
 		}
-		return []card{{"Consumed", FormatRate(t.ConsumeRate), "mean of the whole load", ""}, {"Records", formatCount(t.Delivered), "read", ""}, lag}
+		return []card{{"Consumed", FormatRate(t.ConsumeRate), "mean over the run", ""}, {"Records", formatCount(t.Delivered), "read", ""}, lag}
 	}
 	list := []card{{"Achieved", FormatRate(t.AckedRate), "of " + FormatRate(t.OfferedRate) + " offered", ""}}
 	if s.MaxRate > 0 {
-		list = append(list, card{"Highest rate", FormatRate(s.MaxRate), "that held, of " + formatCount(int64(len(s.Probes))) + " tried", ""})
+		list = append(list, card{"Maximum rate", FormatRate(s.MaxRate), "highest passing of " + formatCount(int64(len(s.Probes))) + " probes", ""})
 	}
 	for _, m := range []struct{ metric, name string }{{"produce.latency", "Produce"}, {"process.latency", "Process"}, {"e2e.latency", "End to end"}} {
 		if v := s.metric(m.metric); v != nil {
@@ -183,7 +183,7 @@ func cards(s *Scenario) []card {
 		}
 	}
 	if judged {
-		c := card{"Broken promises", formatCount(bad), "lost, repeated, reordered, changed", "good"}
+		c := card{"Invariant violations", formatCount(bad), "lost, duplicated, reordered, corrupted", "good"}
 		if bad > 0 {
 			c.Class = "bad"
 		}
@@ -218,7 +218,7 @@ func checks(s *Scenario) (list []check) {
 		case v.Judged:
 			list = append(list, check{"invariant", v.Name, v.Detail, "", class(v.Pass), v.Examples})
 		case v.Count > 0:
-			list = append(list, check{"invariant", v.Name, v.Detail, "not asked for", "info", v.Examples})
+			list = append(list, check{"invariant", v.Name, v.Detail, "not requested", "info", v.Examples})
 		}
 	}
 	for i, t := range s.Thresholds {
@@ -227,7 +227,7 @@ func checks(s *Scenario) (list []check) {
 	for _, t := range s.Trends {
 		c := check{"trend", t.Expr, t.Shown, "", class(t.Pass), nil}
 		if t.Weak {
-			c.Detail = "too short a run to say"
+			c.Detail = "run too short for a reliable trend"
 			if t.Pass {
 				c.Class = "warn"
 			}
@@ -244,7 +244,7 @@ func checks(s *Scenario) (list []check) {
 	return list
 }
 
-// onceTold leaves out of those that could not be verified why not, but for the first: it is the same for all.
+// dedupeUnverified keeps the reason for a failed verification only on the first invariant that shares it.
 func onceTold(list []Invariant) []Invariant {
 	list = slices.Clone(list)
 	told := ""
@@ -276,7 +276,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 		never = never || took < 0
 		worst = max(worst, took)
 	}
-	c := card{"Slowest recovery", after(worst), "of " + count(len(s.Recoveries), "fault") + ", silent at most " + FormatLatency(silent), ""}
+	c := card{"Slowest recovery", after(worst), "of " + count(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
 	if unknown > 0 {
 		c.Note += fmt.Sprintf("; %d not recovered before the next fault", unknown)
 	}
@@ -289,10 +289,11 @@ func recoveryCard(s *Scenario) (card, bool) {
 	return c, true
 }
 
-// after is how long a recovery took. What was over with the fault itself took no time of its own, which is not to say that nobody felt the fault.
+// formatRecovery formats a recovery time. Zero means recovery by the end of the fault, not that the fault had no
+// effect.
 func after(ns int64) string {
 	if ns == 0 {
-		return "at once"
+		return "immediate"
 	}
 	return FormatLatency(ns)
 }
@@ -352,7 +353,7 @@ func events(s *Scenario) (list []eventRow) {
 	return list
 }
 
-// planRows says in words what the engine was given.
+// planRows describes the scenario's plan.
 func planRows(s *Scenario) [][2]string {
 	c := &s.Config
 	list := [][2]string{{"Seed", fmt.Sprint(s.Seed)}, {"Arrivals", string(c.Arrivals)}}
@@ -361,10 +362,10 @@ func planRows(s *Scenario) [][2]string {
 		add("Executor", c.Executor.Kind)
 	}
 	if c.Beside != "" {
-		add("At the same time as", c.Beside)
+		add("Concurrent with", c.Beside)
 	}
 	if c.Warmup > 0 {
-		add("Warm-up", plan.FormatDuration(c.Warmup)+", left out of every number")
+		add("Warm-up", plan.FormatDuration(c.Warmup)+", excluded from metrics")
 	}
 	add("Drain", "at most "+plan.FormatDuration(c.Drain))
 	if c.MaxInFlight > 0 {
@@ -378,7 +379,7 @@ func planRows(s *Scenario) [][2]string {
 		seen[t.Name] = true
 		text := count(t.Partitions, "partition")
 		if t.Partitions == 0 {
-			text = "the broker's number of partitions"
+			text = "the broker's default partition count"
 		}
 		if t.Replication > 0 {
 			text += fmt.Sprintf(", replication %d", t.Replication)
@@ -410,7 +411,7 @@ func planRows(s *Scenario) [][2]string {
 	return list
 }
 
-// stage is the metric of one stage; an empty one if there is none.
+// stage returns the latency of stage i, or an empty one if there is none.
 func (m *Metric) stage(i int) *Latency {
 	if i < len(m.Stages) {
 		return &m.Stages[i]
@@ -418,7 +419,7 @@ func (m *Metric) stage(i int) *Latency {
 	return &Latency{}
 }
 
-// thresholdName is a threshold with what it was judged over.
+// thresholdName returns a threshold's expression with its evaluation scope.
 func (s *Scenario) thresholdName(i int) string {
 	t := &s.Thresholds[i]
 	name := t.Expr
@@ -426,7 +427,7 @@ func (s *Scenario) thresholdName(i int) string {
 		name += " during " + t.During
 	}
 	if i >= len(s.Config.Thresholds) || s.Config.Thresholds[i].Expr != t.Expr {
-		return name // implied, or of results that somebody else wrote
+		return name // a default threshold, or results written by another tool
 	}
 	p := &s.Config.Thresholds[i]
 	if p.Window > 0 {

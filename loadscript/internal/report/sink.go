@@ -19,8 +19,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// logInterval is how long an interval of latency.hlog is: a second, or for scenarios of more than an hour ten, since an
-// interval takes some kilobytes.
+// logInterval returns the interval length of latency.hlog: one second, or ten for scenarios longer than an hour,
+// because each interval takes a few kilobytes.
 func logInterval(s *plan.Scenario) time.Duration {
 	if s != nil && s.Duration() > time.Hour {
 		return 10 * time.Second
@@ -28,9 +28,9 @@ func logInterval(s *plan.Scenario) time.Duration {
 	return time.Second
 }
 
-// Recorder is the Sink that appends to series.csv, latency.hlog and events.jsonl in a results folder while the run goes. What
-// was written is there whatever becomes of the process: each second goes to the files as a whole. A file that cannot be written
-// is given up at its first error, the others go on; Close tells.
+// Recorder is the Sink that appends to series.csv, latency.hlog and events.jsonl during the run. It flushes every
+// second, so the data survives a crash of the process. After a write error it abandons that file and continues with the
+// others; Close returns the error.
 type Recorder struct {
 	plan *plan.Plan
 
@@ -40,19 +40,19 @@ type Recorder struct {
 	events  *appender
 	log     *hist.Log
 	rows    int64
-	courses map[string]*course // of the scenarios that go on
+	courses map[string]*course // by scenario name
 }
 
-// course is what a Recorder knows of a scenario that goes on.
+// recording is a Recorder's state for one running scenario.
 type course struct {
-	planned *plan.Scenario // nil if the plan does not know it
+	planned *plan.Scenario // nil if the scenario is not in the plan
 	started time.Time
 	open    map[string]*hist.Histogram // latencies of the open interval, by metric
 	begin   time.Duration              // of the open interval
 	every   time.Duration
 }
 
-// NewRecorder creates the files in the folder, which must exist. Files of an earlier run in it are emptied.
+// NewRecorder creates or truncates the files in dir, which must exist.
 func NewRecorder(dir string, p *plan.Plan) (*Recorder, error) {
 	r := &Recorder{plan: p, courses: map[string]*course{}}
 	for _, f := range []struct {
@@ -112,7 +112,7 @@ func (r *Recorder) Second(scenario string, row Second, latencies map[string]*his
 	}
 }
 
-// closeInterval writes what is open, in the metrics' order of names. Caller holds mu.
+// closeInterval writes the open interval's histograms, sorted by metric name. The caller holds mu.
 func (r *Recorder) closeInterval(c *course, end time.Duration) {
 	var metrics []string
 	for m, h := range c.open {
@@ -130,18 +130,18 @@ func (r *Recorder) closeInterval(c *course, end time.Duration) {
 	c.begin = end
 }
 
-// End closes what is open of a scenario.
+// End writes the scenario's last interval.
 func (r *Recorder) End(scenario string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c := r.courses[scenario]; c != nil {
-		r.closeInterval(c, c.begin+c.every) // as long as an interval is
+		r.closeInterval(c, c.begin+c.every) // assume a full interval
 		delete(r.courses, scenario)
 	}
 }
 
-// Planned is the scenario of the plan that a sink is told of; nil if the plan has none. The probes of find_max_rate are told as
-// "NAME at RATE".
+// Planned returns the plan's scenario for a name passed to a Sink, or nil. Probes of find_max_rate are named "NAME at
+// RATE".
 func Planned(p *plan.Plan, name string) *plan.Scenario {
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
@@ -152,7 +152,7 @@ func Planned(p *plan.Plan, name string) *plan.Scenario {
 	return nil
 }
 
-// PlannedStage names the stage that holds the moment; "drain" after the last.
+// PlannedStage returns the name of the stage at the given time, or "drain" after the last stage.
 func PlannedStage(s *plan.Scenario, at time.Duration) string {
 	if s.Executor != nil {
 		return s.Executor.Kind
@@ -191,7 +191,7 @@ func (r *Recorder) Rows() int64 {
 	return r.rows
 }
 
-// Close ends the files and returns what kept any of them from being whole.
+// Close closes the files and returns the first error of each.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
 	open := slices.Sorted(maps.Keys(r.courses))
@@ -208,7 +208,7 @@ func (r *Recorder) Close() error {
 	return errors.Join(errs...)
 }
 
-// appender is a file that grows. Its first error is its last.
+// appender is an append-only file. It stops writing after the first error.
 type appender struct {
 	f   *os.File
 	w   *bufio.Writer
@@ -223,7 +223,7 @@ func newAppender(path string) (*appender, error) {
 	return &appender{f: f, w: bufio.NewWriterSize(f, 64<<10)}, nil
 }
 
-// do lets write add something and hands it to the operating system.
+// do calls write and flushes the buffer to the operating system.
 func (a *appender) do(write func(io.Writer) error) {
 	if a.err != nil {
 		return
@@ -252,31 +252,31 @@ func writeCSVRow(w io.Writer, row []string) error {
 	return out.Error()
 }
 
-// Tee is a Sink that passes everything on, in order.
+// Tee is a Sink that forwards every call to each of its sinks in order.
 type Tee []Sink
 
-// Begin passes on.
+// Begin implements Sink.
 func (t Tee) Begin(scenario string, started time.Time) {
 	for _, s := range t {
 		s.Begin(scenario, started)
 	}
 }
 
-// Second passes on.
+// Second implements Sink.
 func (t Tee) Second(scenario string, row Second, latencies map[string]*hist.Histogram) {
 	for _, s := range t {
 		s.Second(scenario, row, latencies)
 	}
 }
 
-// Event passes on.
+// Event implements Sink.
 func (t Tee) Event(scenario string, e Event) {
 	for _, s := range t {
 		s.Event(scenario, e)
 	}
 }
 
-// End passes on.
+// End implements Sink.
 func (t Tee) End(scenario string) {
 	for _, s := range t {
 		s.End(scenario)

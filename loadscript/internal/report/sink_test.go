@@ -55,7 +55,7 @@ func TestRecorderKeepsWhatWasMeasuredSoFar(t *testing.T) {
 		t.Fatal(err)
 	}
 	record(rec, "spike", 4)
-	// Nobody has called Close: the process may be gone now.
+	// Close has not been called, as after a crash.
 	rows, err := csv.NewReader(strings.NewReader(strings.Join(lines(t, filepath.Join(dir, SeriesFile)), "\n"))).ReadAll()
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +76,7 @@ func TestRecorderKeepsWhatWasMeasuredSoFar(t *testing.T) {
 	if err := json.Unmarshal([]byte(events[len(events)-1]), &e); err != nil || len(events) != 2 || e["scenario"] != "spike" || e["name"] != "kill broker 1" || e["end_ns"] != 2e9 {
 		t.Errorf("events %q: %v", events, err)
 	}
-	record(rec, "soak", 25) // of two hours: intervals of ten seconds, the last one of what there is
+	record(rec, "soak", 25) // a two-hour scenario: ten-second intervals, the last one partial
 	if err := rec.Close(); err != nil || rec.Rows() != 29 {
 		t.Errorf("%d rows, %v", rec.Rows(), err)
 	}

@@ -11,15 +11,14 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// WriteVerdict prints the outcome for people. files are the written outputs, for the last lines; color switches on ANSI
-// colors, as on a terminal without NO_COLOR.
+// WriteVerdict prints the end-of-run summary. files lists the written outputs, and color enables ANSI colors.
 func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
 	t := &text{paint: paint(color)}
 	for i := range r.Scenarios {
 		t.scenario(&r.Scenarios[i])
 	}
 	if r.Cluster.Exit != "" {
-		t.line("%s", t.paint.bad("the embedded broker died: "+r.Cluster.Exit))
+		t.line("%s", t.paint.bad("the embedded broker crashed: "+r.Cluster.Exit))
 		t.line("")
 	}
 	if unfit := Unfit(r); unfit != "" {
@@ -42,7 +41,7 @@ func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
 	return err
 }
 
-// Unfit says which conditions of a fit machine did not hold before the load; nothing if all did.
+// FailedPreflight describes the failed preflight checks, or returns "" if all passed.
 func Unfit(r *Results) string {
 	var not []string
 	for _, c := range r.Preflight {
@@ -53,7 +52,7 @@ func Unfit(r *Results) string {
 	if len(not) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d preflight conditions did not hold: %s", len(not), len(r.Preflight), strings.Join(not, "; "))
+	return fmt.Sprintf("%d of %d preflight checks failed: %s", len(not), len(r.Preflight), strings.Join(not, "; "))
 }
 
 type paint bool
@@ -91,7 +90,7 @@ func (t *text) table(indent string, rows [][]string) {
 		head := row[0] + strings.Repeat(" ", width-len([]rune(row[0])))
 		fmt.Fprintln(tw, head+"\t"+strings.Join(row[1:], "\t")+"\t")
 	}
-	_ = tw.Flush() // into memory
+	_ = tw.Flush() // cannot fail: writes to memory
 	for _, l := range strings.Split(strings.TrimRight(b.String(), "\n"), "\n") {
 		t.line("%s%s", indent, l)
 	}
@@ -104,7 +103,7 @@ func (t *text) list(rows [][]string) {
 	for _, row := range rows {
 		fmt.Fprintln(tw, strings.Join(row, "\t"))
 	}
-	_ = tw.Flush() // into memory
+	_ = tw.Flush() // cannot fail: writes to memory
 	for _, l := range strings.Split(strings.TrimRight(b.String(), "\n"), "\n") {
 		t.line("  %s", l)
 	}
@@ -128,7 +127,7 @@ func (t *text) scenario(s *Scenario) {
 	}
 	if !s.Validity.Valid {
 		t.line("")
-		t.line("  %s", t.paint.bad("INVALID MEASUREMENT: the numbers below are not what the plan asked to measure"))
+		t.line("  %s", t.paint.bad("INVALID MEASUREMENT: the numbers below do not reflect the planned load"))
 	}
 	t.line("")
 	t.totals(s)
@@ -146,7 +145,7 @@ func (t *text) scenario(s *Scenario) {
 	t.line("")
 }
 
-// outcome says how many records were acknowledged, and, as nobody acknowledges what is sent with acks=0, how many of those are there.
+// outcome describes how many records were acknowledged and, for acks=0, how many were found in the log.
 func (s *Scenario) outcome() string {
 	n := &s.Totals
 	if n.Unconfirmed == 0 {
@@ -156,17 +155,17 @@ func (s *Scenario) outcome() string {
 	for i := range s.Ledger {
 		there += s.Ledger[i].UnknownSeen
 	}
-	sent := fmt.Sprintf("%s sent with acks=0, %s found there", formatCount(n.Unconfirmed), formatCount(there))
+	sent := fmt.Sprintf("%s sent with acks=0, %s found in the log", formatCount(n.Unconfirmed), formatCount(there))
 	if n.Acked > n.Unconfirmed {
 		return formatCount(n.Acked-n.Unconfirmed) + " acknowledged, " + sent
 	}
 	return sent
 }
 
-// processes says whether a group made new records of those that it read.
+// processes reports whether the scenario has a process(…) flow.
 func (s *Scenario) processes() bool { return len(s.Config.Processes()) > 0 }
 
-// alone says whether the scenario had consumers and no producers.
+// consumerOnly reports whether the scenario had consumers and no producers.
 func (s *Scenario) alone() bool {
 	return len(s.Config.Produce) == 0 && len(s.Config.Consume)+len(s.Config.Watch) > 0 && s.Totals.Handed == 0
 }
@@ -273,12 +272,12 @@ func (s *Scenario) metric(name string) *Metric {
 	return nil
 }
 
-// recoveries says how the cluster took each fault.
+// recoveries prints the recovery from each fault.
 func (t *text) recoveries(s *Scenario) {
 	if len(s.Recoveries) == 0 {
 		return
 	}
-	rows := [][]string{{"fault", "at", "lasted", "silent", "recovered after"}}
+	rows := [][]string{{"fault", "at", "duration", "unavailable", "recovered after"}}
 	for _, r := range recoveries(s) {
 		rows = append(rows, []string{r.Fault + ", " + r.Target, r.At, r.Lasted, r.Unavailable, r.Recovery})
 	}
@@ -286,13 +285,13 @@ func (t *text) recoveries(s *Scenario) {
 	t.line("")
 }
 
-// probes says which rates find_max_rate tried.
+// probes prints the rates that find_max_rate probed.
 func (t *text) probes(s *Scenario) {
 	for _, p := range s.Probes {
 		t.line("  %s  %s  %s", t.mark(p.Pass), FormatRate(p.Rate), p.Detail)
 	}
 	if s.MaxRate > 0 {
-		t.line("  %s", t.paint.bold("highest rate that held: "+FormatRate(s.MaxRate)))
+		t.line("  %s", t.paint.bold("highest passing rate: "+FormatRate(s.MaxRate)))
 	}
 	if len(s.Probes) > 0 {
 		t.line("")
@@ -312,7 +311,7 @@ func (t *text) checks(s *Scenario) {
 		case v.Judged:
 			t.line("  %s  invariant  %-18s  %s", t.mark(v.Pass), v.Name, v.Detail)
 		case v.Count > 0:
-			t.line("  %s  invariant  %-18s  %s (not asked for)", t.paint.dim("info"), v.Name, v.Detail)
+			t.line("  %s  invariant  %-18s  %s (not requested)", t.paint.dim("info"), v.Name, v.Detail)
 		}
 		for _, e := range v.Examples {
 			t.line("                      %s", e)
@@ -328,7 +327,7 @@ func (t *text) checks(s *Scenario) {
 	for _, tr := range s.Trends {
 		mark, weak := t.mark(tr.Pass), ""
 		if tr.Weak {
-			weak = " (too short a run to say)"
+			weak = " (run too short for a reliable trend)"
 			if tr.Pass {
 				mark = t.paint.with("33;1", "warn")
 			}
@@ -350,7 +349,7 @@ func (t *text) checks(s *Scenario) {
 	}
 }
 
-// WriteBrief prints a line per scenario, for one run of many; dir is where its files are.
+// WriteBrief prints one line per scenario for one of several repeated runs; dir is its results directory.
 func WriteBrief(w io.Writer, r *Results, dir string, color bool) error {
 	p := paint(color)
 	mark := p.good("PASS")

@@ -21,10 +21,10 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// patience ends a hang, and judges no speed.
+// timeout only guards against hangs; it asserts nothing about speed.
 const patience = time.Minute
 
-// open opens the page of a plausible run in a browser that can be used.
+// open loads the page of a realistic run in an interactive browser.
 func open(t *testing.T) context.Context {
 	t.Helper()
 	if _, err := exec.LookPath("chromium"); err != nil {
@@ -58,7 +58,7 @@ func js[T any](t *testing.T, ctx context.Context, expression string) T {
 	return v
 }
 
-// drawn says whether the page comes to be as it should. It answers what was done to it with one of the next frames.
+// eventually polls cond until it holds or the timeout expires. The page reacts to input on a later frame.
 func drawn(so func() bool) bool {
 	for end := time.Now().Add(patience); !so(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -83,7 +83,7 @@ func TestPageCanBeUsed(t *testing.T) {
 		}
 	}
 
-	// The keyboard moves one cursor over all plots, and what is under it is said.
+	// The keyboard moves one cursor across all plots, and the live region announces the values.
 	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
 	at := func(plot string) string { return legendTime(t, ctx, plot) }
 	said := func() string { return js[string](t, ctx, `document.querySelector(".live").textContent`) }
@@ -113,7 +113,7 @@ func TestPageCanBeUsed(t *testing.T) {
 		t.Errorf("zoomed out, the left edge is at %s", at("memory"))
 	}
 
-	// The heat map says what is under the pointer.
+	// The heat map shows the cell under the pointer.
 	heat := js[box](t, ctx, `(() => { const e = document.querySelector('[data-plot="heat"] .u-over'); e.scrollIntoView({block: "center"}); const r = e.getBoundingClientRect(); return {X: r.left, Y: r.bottom - r.height * .2, W: r.width}; })()`)
 	do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, heat.X+heat.W*.4, heat.Y))
 	readout := func() string {
@@ -129,7 +129,7 @@ func TestPageCanBeUsed(t *testing.T) {
 		t.Error("Enter on a legend's entry does not switch its line off")
 	}
 
-	// No screen needs sideways scrolling, down to a phone's; dark mode is dark, and draws again.
+	// The page needs no horizontal scrolling, even at phone width, and redraws in dark mode.
 	wide := func() int { return js[int](t, ctx, `document.documentElement.scrollWidth`) }
 	for _, width := range []int{1200, 800, 390} {
 		do(chromedp.EmulateViewport(int64(width), 800))

@@ -34,7 +34,7 @@
       const a = at(s.from), b = at(s.to);
       if (i % 2 == 0) { ctx.fillStyle = color("band"); ctx.fillRect(a, top, b - a, height); }
     });
-    // Faults: a tinted stretch between two lines.
+    // Faults: a tinted interval between two lines.
     d.faults.forEach(f => {
       const a = at(f.from), b = Math.max(at(f.to), a + px);
       if (a >= left + width || b <= left) return;
@@ -79,7 +79,7 @@
         label(f.name, at(f.from), next ? at(next.from) : left + width, 17);
       });
     }
-    // Moments: small triangles on the time axis.
+    // Point events: small triangles on the time axis.
     ctx.fillStyle = color("soft");
     const {height} = u.bbox;
     d.marks.forEach(m => {
@@ -94,7 +94,7 @@
   const present = values => values.some(v => v != null);
 
   const axis = extra => Object.assign({stroke: color("soft"), grid: {stroke: color("grid"), width: 1}, ticks: {stroke: color("grid"), width: 1}, font: "12px system-ui,sans-serif"}, extra);
-  // Without a cursor the legend says how high a line goes: so does a page that was printed.
+  // Without a cursor, as in print, the legend shows each line's maximum.
   const highest = values => (values || []).reduce((most, v) => v != null && (most == null || v > most) ? v : most, null);
   const line = (label, c, value, extra) => Object.assign({label, stroke: color(c), width: 1.6, points: {show: false},
     value: (u, v, s, i) => { const most = i == null ? highest(u.data && u.data[s]) : null; return most == null ? value(v) : "≤ " + value(most); }}, extra);
@@ -255,8 +255,8 @@
     silences(d, el) {
       const lanes = [...new Set(d.silences.map(s => s.name))];
       if (!lanes.length) return null;
-      const one = new Set(lanes.map(l => l.slice(0, l.lastIndexOf("/")))).size == 1; // then the topic goes without saying
-      // Their names as far as there is room, without what all have in front.
+      const one = new Set(lanes.map(l => l.slice(0, l.lastIndexOf("/")))).size == 1; // a single topic needs no label
+      // Labels drop the common prefix and are truncated to fit.
       let front = lanes[0];
       lanes.forEach(l => { while (!l.startsWith(front)) front = front.slice(0, -1); });
       front = front.slice(0, Math.max(front.lastIndexOf("-"), front.lastIndexOf("."), front.lastIndexOf("_")) + 1);
@@ -283,7 +283,7 @@
         const out = el.parentElement.querySelector(".readout"), t = u.cursor.left < 0 ? -1 : u.posToVal(u.cursor.left, "x");
         const name = lanes[Math.floor(u.posToVal(u.cursor.top, "y"))];
         const s = d.silences.find(s => s.name == name && s.from <= t && t <= s.to);
-        out.textContent = s ? `${s.name}: silent for ${latency((s.to - s.from) * 1e3)} from ${clock(s.from)}` : d.hidden ? `and ${d.hidden} more partitions with shorter silences` : "";
+        out.textContent = s ? `${s.name}: unavailable for ${latency((s.to - s.from) * 1e3)} from ${clock(s.from)}` : d.hidden ? `and ${d.hidden} more partitions with shorter outages` : "";
       };
       const y = {scales: {y: {dir: -1, range: () => [0, lanes.length]}}, axes: [axis({size: 68, splits: () => lanes.map((l, i) => i + .5), values: () => lanes.map(l => one ? "partition " + l.slice(l.lastIndexOf("/") + 1) : short(l)), font: "11px system-ui,sans-serif", grid: {show: false}, ticks: {show: false}})]};
       const made = time(d, el, [{label: "silence", stroke: "transparent", points: {show: false}}], [d.t.map(() => 0)], y, {
@@ -327,7 +327,7 @@
     if (!made) { el.append(Object.assign(document.createElement("p"), {className: "empty", textContent: "nothing to draw"})); return; }
     const u = new uPlot(made.options, made.values, el);
     plots.set(el, u);
-    // The legend's entries switch lines on and off: also from the keyboard.
+    // Legend entries also toggle lines from the keyboard.
     el.querySelectorAll(".u-legend .u-series").forEach((row, i) => {
       if (i == 0 || row.classList.contains("quiet")) return;
       row.tabIndex = 0;
