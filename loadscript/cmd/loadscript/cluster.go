@@ -63,16 +63,16 @@ func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 }
 
 // ability is what can be done to the cluster of a run, for plan.CheckOn.
-func ability(brokers []string, o cluster.Options) plan.Ability {
+func ability(brokers []string, o cluster.Options) plan.Capabilities {
 	links := []string{"latency", "packet_loss", "bandwidth", "partition", "rebalance", "random"}
 	if len(brokers) > 0 {
 		// --brokers wins over local(…): the script then runs on what it was given.
-		return plan.Ability{Name: "the brokers of --brokers, whose processes are not ours", Starts: plan.MaxClients, Faults: links, Roles: plan.TargetKinds,
-			Instead: "loadscript run --cluster local:3 …"}
+		return plan.Capabilities{Name: "the brokers of --brokers, whose processes are not ours", MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds,
+			Hint: "loadscript run --cluster local:3 …"}
 	}
-	a := plan.Ability{
-		Name: "one StreamBus broker", Brokers: o.Nodes, Starts: o.Nodes, Faults: append(links, "kill", "pause", "restart"), Roles: plan.TargetKinds, Cuts: true,
-		Instead: fmt.Sprintf("loadscript run --cluster local:%d …", o.Nodes+1),
+	a := plan.Capabilities{
+		Name: "one StreamBus broker", Brokers: o.Nodes, MaxLocal: o.Nodes, Faults: append(links, "kill", "pause", "restart"), Roles: plan.TargetKinds, CanIsolate: true,
+		Hint: fmt.Sprintf("loadscript run --cluster local:%d …", o.Nodes+1),
 	}
 	if o.Nodes > 1 {
 		a.Name = fmt.Sprintf("%d StreamBus brokers", o.Nodes)
@@ -81,7 +81,7 @@ func ability(brokers []string, o cluster.Options) plan.Ability {
 		a.Faults = append(a.Faults, "slow_disk", "disk_full", "clock_skew")
 	}
 	if o.Kind == cluster.Kafka {
-		a.Name, a.Instead = fmt.Sprintf("%d brokers of Apache Kafka", o.Nodes), fmt.Sprintf("loadscript run --cluster kafka:%d …", o.Nodes+1)
+		a.Name, a.Hint = fmt.Sprintf("%d brokers of Apache Kafka", o.Nodes), fmt.Sprintf("loadscript run --cluster kafka:%d …", o.Nodes+1)
 	}
 	return a
 }

@@ -29,7 +29,7 @@ func Rows(faults []plan.Fault, seed uint64, end time.Duration) [][]Beat {
 		f := &faults[i]
 		rng := rand.New(rand.NewPCG(f.Seed, 0xfa17))
 		var row []Beat
-		for turn, at := range f.Beats(end, maxBeats) {
+		for turn, at := range f.Occurrences(end, maxBeats) {
 			b := Beat{At: at, Fault: f, After: -1, Seed: seed + uint64(i)<<32 + uint64(turn)}
 			if f.Kind == "random" {
 				b.Fault = &f.Choices[rng.IntN(len(f.Choices))]

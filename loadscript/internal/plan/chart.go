@@ -43,13 +43,13 @@ func (p *Plan) chartParams(out *strings.Builder) {
 	}
 	var words []string
 	for _, prm := range p.Params {
-		words = append(words, fmt.Sprintf("%s=%s", prm.Name, shown(prm.Value)))
+		words = append(words, fmt.Sprintf("%s=%s", prm.Name, quoteIfNeeded(prm.Value)))
 	}
 	fmt.Fprintf(out, "with %s\n", strings.Join(words, " "))
 }
 
 // quoteIfNeeded quotes a parameter value that is empty or contains whitespace or quotes.
-func shown(v string) string {
+func quoteIfNeeded(v string) string {
 	if v == "" || strings.ContainsAny(v, " \t\n\"'") {
 		return fmt.Sprintf("%q", v)
 	}
@@ -196,7 +196,7 @@ func (s *Scenario) chartFaults(out *strings.Builder) {
 		if f.Every > 0 {
 			times = "every " + FormatDuration(f.Every)
 			if known {
-				times = fmt.Sprintf("%s: %s", times, FormatCount(int64(len(f.Beats(length, maxBeats)))))
+				times = fmt.Sprintf("%s: %s", times, FormatCount(int64(len(f.Occurrences(length, maxOccurrences)))))
 			}
 		}
 		fmt.Fprintf(tw, "  %c\t%s\t%s\t%s\t%s\n", faultDigit(i), f.describe(), FormatDuration(f.At), lasts, times)
@@ -220,7 +220,7 @@ func (s *Scenario) faultMarks(total time.Duration, columns int) string {
 		return min(max(int(float64(t)/float64(total)*float64(columns)), 0), columns-1)
 	}
 	for i := range s.Faults {
-		for _, at := range s.Faults[i].Beats(total, maxBeats) {
+		for _, at := range s.Faults[i].Occurrences(total, maxOccurrences) {
 			for c := column(at); c <= column(s.Faults[i].End(at, total)-1); c++ {
 				if line[c] == ' ' {
 					line[c] = '='
@@ -229,7 +229,7 @@ func (s *Scenario) faultMarks(total time.Duration, columns int) string {
 		}
 	}
 	for i := range s.Faults { // start marks overwrite duration marks
-		for _, at := range s.Faults[i].Beats(total, maxBeats) {
+		for _, at := range s.Faults[i].Occurrences(total, maxOccurrences) {
 			line[column(at)] = faultDigit(i)
 		}
 	}
@@ -281,7 +281,7 @@ func (s *Scenario) chartTotals(out *strings.Builder) {
 	}
 	row("verify", "%s", describeVerify(s.Verify))
 	name := "thresholds"
-	for _, line := range s.judgements() {
+	for _, line := range s.criteria() {
 		row(name, "%s", line)
 		name = ""
 	}

@@ -50,18 +50,18 @@ func (f Fault) End(begin, end time.Duration) time.Duration {
 }
 
 // maxOccurrences limits how often one fault repeats in a run.
-const maxBeats = 100_000
+const maxOccurrences = 100_000
 
 // Occurrences returns up to limit start times of the fault, all before end.
-func (f Fault) Beats(end time.Duration, limit int) []time.Duration {
-	var beats []time.Duration
-	for at := f.At; at < end && len(beats) < limit; at += f.Every {
-		beats = append(beats, at)
+func (f Fault) Occurrences(end time.Duration, limit int) []time.Duration {
+	var starts []time.Duration
+	for at := f.At; at < end && len(starts) < limit; at += f.Every {
+		starts = append(starts, at)
 		if f.Every <= 0 {
 			break
 		}
 	}
-	return beats
+	return starts
 }
 
 // faultChecker validates a scenario's faults, their timing and their targets.
@@ -91,14 +91,14 @@ func (c *faultChecker) scenario() {
 			continue
 		}
 		if known {
-			c.beats(f, length)
+			c.repetition(f, length)
 			c.overlaps(c.s.Faults[:i], f, length)
 		}
 	}
 }
 
 // repetition validates a recurring fault.
-func (c *faultChecker) beats(f *Fault, length time.Duration) {
+func (c *faultChecker) repetition(f *Fault, length time.Duration) {
 	if f.Every <= 0 {
 		return
 	}
@@ -106,8 +106,8 @@ func (c *faultChecker) beats(f *Fault, length time.Duration) {
 		c.add(f.Pos, "every", fmt.Sprintf("fault.%s repeats every %s but lasts %s: its occurrences would overlap", f.Kind, FormatDuration(f.Every), FormatDuration(lasts)),
 			fmt.Sprintf("every = %q", FormatDuration(2*lasts)))
 	}
-	if length/f.Every > maxBeats {
-		c.add(f.Pos, "every", fmt.Sprintf("fault.%s would repeat more than %s times", f.Kind, FormatCount(maxBeats)), `every = "1m"`)
+	if length/f.Every > maxOccurrences {
+		c.add(f.Pos, "every", fmt.Sprintf("fault.%s would repeat more than %s times", f.Kind, FormatCount(maxOccurrences)), `every = "1m"`)
 	}
 }
 
@@ -115,17 +115,17 @@ func (c *faultChecker) beats(f *Fault, length time.Duration) {
 // kind: a killed broker cannot be paused, and a link has one delay. Role targets such as leaders are allowed, because
 // they may resolve to another broker by then.
 func (c *faultChecker) overlaps(before []Fault, f *Fault, length time.Duration) {
-	const looked = 200 // occurrences compared per fault; the pattern repeats after that
+	const compared = 200 // occurrences compared per fault; the pattern repeats after that
 	for i := range before {
 		o := &before[i]
-		if !sameVictim(o, f) {
+		if !sameTarget(o, f) {
 			continue
 		}
-		for _, a := range o.Beats(length, looked) {
-			for _, b := range f.Beats(length, looked) {
+		for _, a := range o.Occurrences(length, compared) {
+			for _, b := range f.Occurrences(length, compared) {
 				if a < f.End(b, length) && b < o.End(a, length) || a == b {
 					c.add(f.Pos, "", fmt.Sprintf("fault.%s at %s overlaps fault.%s (%s:%d), active from %s to %s, on the same %s", f.Kind, FormatDuration(b), o.Kind,
-						o.Pos.File, o.Pos.Line, FormatDuration(a), FormatDuration(o.End(a, length)), victimWord(f)), fmt.Sprintf("at = %q", FormatDuration(o.End(a, length)+10*time.Second)))
+						o.Pos.File, o.Pos.Line, FormatDuration(a), FormatDuration(o.End(a, length)), targetNoun(f)), fmt.Sprintf("at = %q", FormatDuration(o.End(a, length)+10*time.Second)))
 					return
 				}
 			}
@@ -133,7 +133,7 @@ func (c *faultChecker) overlaps(before []Fault, f *Fault, length time.Duration) 
 	}
 }
 
-func sameVictim(a, b *Fault) bool {
+func sameTarget(a, b *Fault) bool {
 	process := slices.Contains(processFaults, a.Kind) && slices.Contains(processFaults, b.Kind)
 	if !process && a.Kind != b.Kind {
 		return false
@@ -150,7 +150,7 @@ func sameVictim(a, b *Fault) bool {
 	return a.Kind == "rebalance" && a.Group == b.Group
 }
 
-func victimWord(f *Fault) string {
+func targetNoun(f *Fault) string {
 	switch {
 	case f.Kind == "rebalance":
 		return "group"
@@ -189,7 +189,7 @@ func (c *faultChecker) fault(f *Fault) {
 	if f.Kind != "kill" && f.Kind != "restart" && f.Duration == 0 {
 		c.add(f.Pos, "duration", fmt.Sprintf("fault.%s must last longer than 0s", f.Kind), `duration = "30s"`)
 	}
-	c.faultStrength(f)
+	c.faultParams(f)
 	if len(f.Targets) == 0 {
 		c.add(f.Pos, "target", fmt.Sprintf("fault.%s has no target", f.Kind), "target.random()")
 	}
@@ -198,7 +198,7 @@ func (c *faultChecker) fault(f *Fault) {
 	}
 }
 
-func (c *faultChecker) faultStrength(f *Fault) {
+func (c *faultChecker) faultParams(f *Fault) {
 	switch f.Kind {
 	case "latency":
 		if f.Delay == 0 || f.Jitter > f.Delay {

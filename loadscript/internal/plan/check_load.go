@@ -162,7 +162,7 @@ func (c *loadChecker) settings() {
 		c.add(c.s.Pos, "start", fmt.Sprintf("invalid start delay %s", FormatDuration(c.s.Start)), `start = "5s"`)
 	}
 	if st := c.s.Steady; st != nil {
-		(&thresholdChecker{c.problems, c.s}).followed(st.Pos, st.Metric, st.Stat)
+		(&thresholdChecker{c.problems, c.s}).sampled(st.Pos, st.Metric, st.Stat)
 		if !(st.Within > 0) || st.Over <= 0 || st.Timeout < st.Over {
 			c.add(st.Pos, "", "steady(…) needs a tolerance above 0%, a window, and a timeout at least as long as the window", `steady("produce.rate", within = "2%", over = "60s", timeout = "10m")`)
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // validPlan returns a plan that Check accepts; each test case breaks one thing in it.
-func good() *Plan {
+func validPlan() *Plan {
 	orders := Topic{Name: "orders", Partitions: 12, Replication: 3, MinInsync: 2}
 	return &Plan{Script: "x.star", Scenarios: []Scenario{{
 		Name:     "spike",
@@ -22,16 +22,16 @@ func good() *Plan {
 }
 
 func TestCheckAcceptsGoodPlan(t *testing.T) {
-	if problems := good().Check(); problems != nil {
+	if problems := validPlan().Check(); problems != nil {
 		t.Fatalf("valid plan rejected: %+v", problems)
 	}
 }
 
 func TestCheckFinds(t *testing.T) {
 	for _, tc := range []struct {
-		want  string // part of the message
-		arg   string
-		spoil func(p *Plan, s *Scenario)
+		want   string // part of the message
+		arg    string
+		mutate func(p *Plan, s *Scenario)
 	}{
 		{"declares no scenario", "", func(p *Plan, _ *Scenario) { p.Scenarios = nil }},
 		{"duplicate scenario name", "name", func(p *Plan, s *Scenario) { p.Scenarios = append(p.Scenarios, *s) }},
@@ -160,8 +160,8 @@ func TestCheckFinds(t *testing.T) {
 		{"longer than the evaluated period", "window", func(_ *Plan, s *Scenario) { s.Thresholds[0].Window, s.Thresholds[0].OfWindows = time.Hour, 1 }},
 		{"is not measured per group", "", func(_ *Plan, s *Scenario) { s.Thresholds[0].Group = "g" }},
 	} {
-		p := good()
-		tc.spoil(p, &p.Scenarios[0])
+		p := validPlan()
+		tc.mutate(p, &p.Scenarios[0])
 		problems := p.Check()
 		if len(problems) != 1 || !strings.Contains(problems[0].Message, tc.want) || problems[0].Arg != tc.arg {
 			t.Errorf("want one problem with %q at %q, got %+v", tc.want, tc.arg, problems)
@@ -174,8 +174,8 @@ func fault(f Fault) func(*Plan, *Scenario) {
 }
 
 // Check accepts faults that do not overlap, or whose role targets may resolve to different brokers.
-func TestCheckLetsFaultsBe(t *testing.T) {
-	p := good()
+func TestCheckAcceptsDisjointFaults(t *testing.T) {
+	p := validPlan()
 	one, leader := []Target{{Kind: "broker", ID: 1}}, []Target{{Kind: "leader", Topic: "orders"}}
 	p.Scenarios[0].Faults = []Fault{
 		{Kind: "pause", At: time.Second, Every: 10 * time.Second, Duration: time.Second, Targets: one},
@@ -221,7 +221,7 @@ func TestMeanSize(t *testing.T) {
 
 // Check reports all problems in one pass.
 func TestCheckFindsAll(t *testing.T) {
-	p := good()
+	p := validPlan()
 	p.Scenarios[0].Produce[0].Producers = 0
 	p.Scenarios[0].Consume[0].Members = 0
 	p.Scenarios[0].Warmup = time.Hour
@@ -231,8 +231,8 @@ func TestCheckFindsAll(t *testing.T) {
 }
 
 // A consumer may read what an earlier scenario produced.
-func TestCheckLooksBack(t *testing.T) {
-	p := good()
+func TestCheckAcceptsEarlierProducer(t *testing.T) {
+	p := validPlan()
 	second := p.Scenarios[0]
 	second.Name = "second"
 	second.Produce = []Produce{second.Produce[0]}

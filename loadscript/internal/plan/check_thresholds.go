@@ -19,25 +19,25 @@ func (c *thresholdChecker) scenario() {
 		c.threshold(&c.s.Thresholds[i])
 	}
 	for _, t := range c.s.Trends {
-		c.followed(t.Pos, t.Metric, t.Stat)
+		c.sampled(t.Pos, t.Metric, t.Stat)
 	}
 }
 
 // sampled validates a metric that steady() or trend() samples every second.
-func (c *thresholdChecker) followed(pos Pos, metric, stat string) {
+func (c *thresholdChecker) sampled(pos Pos, metric, stat string) {
 	m, ok := LookupMetric(metric)
 	switch {
-	case !ok || !m.HasStat(stat) || !m.Slopes:
+	case !ok || !m.HasStat(stat) || !m.PerSecond:
 		c.add(pos, "metric", fmt.Sprintf("%s.%s has no per-second series", metric, stat), "")
 	case m.Reads && len(c.s.Consume) == 0:
 		c.add(pos, "metric", fmt.Sprintf("%s needs a consumer, and scenario %q has none", m.Name, c.s.Name), `scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
 	case m.Writes && len(c.s.Processes()) == 0:
-		c.unprocessed(pos, "metric", m)
+		c.needsProcess(pos, "metric", m)
 	}
 }
 
 // needsProcess reports a metric that requires a process(…) flow.
-func (c *thresholdChecker) unprocessed(pos Pos, arg string, m Metric) {
+func (c *thresholdChecker) needsProcess(pos Pos, arg string, m Metric) {
 	c.add(pos, arg, fmt.Sprintf("%s needs a process(…), and scenario %q has none", m.Name, c.s.Name), `scenario("bills", produce("orders"), process("orders", to = "invoices", group = "billing"), …)`)
 }
 
@@ -52,9 +52,9 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer, and scenario %q has none", t.Metric, c.s.Name), `scenario("e2e", produce("orders"), consume("orders", group = "g"), …)`)
 	}
 	if m.Writes && len(c.s.Consume) > 0 && len(c.s.Processes()) == 0 {
-		c.unprocessed(t.Pos, "", m)
+		c.needsProcess(t.Pos, "", m)
 	}
-	if m.Alone && len(c.s.Produce) > 0 {
+	if m.ConsumerOnly && len(c.s.Produce) > 0 {
 		c.add(t.Pos, "", fmt.Sprintf("%s needs a consumer-only scenario, but scenario %q has a produce(…)", t.Metric, c.s.Name), `scenario("catch up", consume("orders", group = "g"), duration = "1m")`)
 	}
 	if m.Faults && len(c.s.Faults) == 0 {
@@ -68,7 +68,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 		}
 	}
 	if t.Topic != "" {
-		c.ofTopic(t, m)
+		c.topicLabel(t, m)
 	}
 	c.windows(t)
 	peak := c.s.PeakRate()
@@ -102,7 +102,7 @@ func (c *thresholdChecker) threshold(t *Threshold) {
 }
 
 // topicLabel validates a threshold's topic label.
-func (c *thresholdChecker) ofTopic(t *Threshold, m Metric) {
+func (c *thresholdChecker) topicLabel(t *Threshold, m Metric) {
 	if !m.Topics {
 		c.add(t.Pos, "", fmt.Sprintf("%s is not measured per topic", t.Metric), `"produce.latency.p99{topic=orders} < 50ms"`)
 		return

@@ -101,7 +101,7 @@ func (e *Executor) describe() string {
 }
 
 // criteria returns one line per threshold and trend.
-func (s *Scenario) judgements() []string {
+func (s *Scenario) criteria() []string {
 	var lines []string
 	if s.Executor != nil {
 		for _, t := range s.Executor.SLO {

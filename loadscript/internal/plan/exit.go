@@ -56,7 +56,7 @@ func (c ExitCode) String() string {
 }
 
 // bySeverity orders the exit codes from least to most severe.
-var harm = []ExitCode{ExitPass, ExitSignal, ExitThreshold, ExitInvalid, ExitUnreachable, ExitInternal, ExitKilled, ExitConfig, ExitScript, ExitInvariant}
+var bySeverity = []ExitCode{ExitPass, ExitSignal, ExitThreshold, ExitInvalid, ExitUnreachable, ExitInternal, ExitKilled, ExitConfig, ExitScript, ExitInvariant}
 
 // Worse returns the more severe code. A violated invariant outranks everything, an invalid measurement outranks a
 // failed threshold (its numbers cannot be trusted), and a failed threshold outranks a signal.
@@ -68,10 +68,10 @@ func Worse(a, b ExitCode) ExitCode {
 }
 
 func rank(c ExitCode) int {
-	for i, h := range harm {
+	for i, h := range bySeverity {
 		if h == c {
 			return i
 		}
 	}
-	return len(harm) // unknown codes rank as most severe
+	return len(bySeverity) // unknown codes rank as most severe
 }

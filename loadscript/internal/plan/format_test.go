@@ -86,7 +86,7 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestChartSurvivesOddPlans(t *testing.T) {
-	for _, p := range []*Plan{{}, {Scenarios: []Scenario{{}}}, good()} {
+	for _, p := range []*Plan{{}, {Scenarios: []Scenario{{}}}, validPlan()} {
 		for _, width := range []int{0, 1, 60, 80, 500} {
 			var b strings.Builder
 			if err := p.Chart(&b, width); err != nil {
@@ -99,7 +99,7 @@ func TestChartSurvivesOddPlans(t *testing.T) {
 			}
 		}
 	}
-	many := good()
+	many := validPlan()
 	for range 40 {
 		many.Scenarios[0].Stages = append(many.Scenarios[0].Stages, Stage{Kind: "ramp", Duration: time.Second, From: 5, To: 0})
 	}

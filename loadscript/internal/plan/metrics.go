@@ -16,18 +16,18 @@ const (
 
 // Metric is a measured quantity that thresholds can refer to.
 type Metric struct {
-	Name   string
-	Unit   Unit
-	Stats  []string // the statistics it has; a threshold names one of them unless Bare
-	Bare   bool     // may be written without a statistic: "errors.rate < 0.1%"
-	Reads  bool     // needs a consume flow in the scenario
-	Groups bool     // accepts a group label: "consume.lag.max{group=ledger}"
-	Topics bool     // accepts a topic label: "produce.latency.p99{topic=payments}"
-	Alone  bool     // needs a consumer-only scenario
-	Faults bool     // needs a fault in the scenario
-	Writes bool     // needs a process(…) flow
-	Slopes bool     // has a per-second series, as trend() and steady() require
-	Doc    string
+	Name         string
+	Unit         Unit
+	Stats        []string // the statistics it has; a threshold names one of them unless Bare
+	Bare         bool     // may be written without a statistic: "errors.rate < 0.1%"
+	Reads        bool     // needs a consume flow in the scenario
+	Groups       bool     // accepts a group label: "consume.lag.max{group=ledger}"
+	Topics       bool     // accepts a topic label: "produce.latency.p99{topic=payments}"
+	ConsumerOnly bool     // needs a consumer-only scenario
+	Faults       bool     // needs a fault in the scenario
+	Writes       bool     // needs a process(…) flow
+	PerSecond    bool     // has a per-second series, as trend() and steady() require
+	Doc          string
 }
 
 var (
@@ -39,29 +39,29 @@ var (
 
 // metrics is the fixed set that the engine measures. Any other name in a script is an error.
 var metrics = []Metric{
-	{Name: "produce.latency", Unit: UnitDuration, Stats: latencyStats, Slopes: true, Topics: true,
+	{Name: "produce.latency", Unit: UnitDuration, Stats: latencyStats, PerSecond: true, Topics: true,
 		Doc: "from the intended send time to the acknowledgement, as an application sees it; an unacknowledged record counts with the time that it waited"},
-	{Name: "produce.service_time", Unit: UnitDuration, Stats: latencyStats, Slopes: true, Topics: true,
+	{Name: "produce.service_time", Unit: UnitDuration, Stats: latencyStats, PerSecond: true, Topics: true,
 		Doc: "from the actual send to the acknowledgement; excludes queueing in the generator"},
-	{Name: "produce.delay", Unit: UnitDuration, Stats: latencyStats, Slopes: true, Topics: true,
+	{Name: "produce.delay", Unit: UnitDuration, Stats: latencyStats, PerSecond: true, Topics: true,
 		Doc: "from the intended to the actual send time: how far the generator was behind schedule"},
-	{Name: "e2e.latency", Unit: UnitDuration, Stats: latencyStats, Reads: true, Slopes: true, Topics: true, Groups: true,
+	{Name: "e2e.latency", Unit: UnitDuration, Stats: latencyStats, Reads: true, PerSecond: true, Topics: true, Groups: true,
 		Doc: "from the intended send time to delivery at a consumer"},
-	{Name: "produce.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Slopes: true, Topics: true,
+	{Name: "produce.rate", Unit: UnitRate, Stats: rateStats, Bare: true, PerSecond: true, Topics: true,
 		Doc: "acknowledged records per second; min is the slowest whole second"},
-	{Name: "consume.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, Slopes: true, Topics: true, Groups: true,
+	{Name: "consume.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, PerSecond: true, Topics: true, Groups: true,
 		Doc: "delivered records per second; min is the slowest whole second"},
 	{Name: "produce.bytes", Unit: UnitBytesRate, Stats: rateStats, Bare: true, Topics: true,
 		Doc: "bytes of acknowledged values per second"},
 	{Name: "consume.bytes", Unit: UnitBytesRate, Stats: rateStats, Bare: true, Reads: true, Topics: true, Groups: true,
 		Doc: "bytes of delivered values per second"},
-	{Name: "consume.lag", Unit: UnitCount, Stats: []string{"max"}, Reads: true, Groups: true, Slopes: true,
+	{Name: "consume.lag", Unit: UnitCount, Stats: []string{"max"}, Reads: true, Groups: true, PerSecond: true,
 		Doc: "records between a consumer's position and the log end offset, including records from other producers and from before the run"},
-	{Name: "consume.catch_up", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true, Alone: true,
+	{Name: "consume.catch_up", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true, ConsumerOnly: true,
 		Doc: "consumer-only scenarios: time to consume the backlog that existed when the load started; without a statistic, the slowest group's"},
-	{Name: "process.latency", Unit: UnitDuration, Stats: latencyStats, Reads: true, Writes: true, Slopes: true, Groups: true,
+	{Name: "process.latency", Unit: UnitDuration, Stats: latencyStats, Reads: true, Writes: true, PerSecond: true, Groups: true,
 		Doc: "process(…): from a record's first delivery to the commit of the transaction that processed it"},
-	{Name: "process.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, Writes: true, Slopes: true,
+	{Name: "process.rate", Unit: UnitRate, Stats: rateStats, Bare: true, Reads: true, Writes: true, PerSecond: true,
 		Doc: "process(…): committed records per second; min is the slowest whole second"},
 	{Name: "errors.rate", Unit: UnitPercent, Bare: true, Topics: true,
 		Doc: "fraction of sent records that were rejected or never acknowledged; the default threshold is \"errors.rate <= 0.1%\""},
@@ -75,29 +75,29 @@ var metrics = []Metric{
 		Doc: "from the end of a fault until rate and p99 return to their pre-fault range; without a statistic, the longest"},
 	{Name: "rebalance.duration", Unit: UnitDuration, Stats: longestStats, Bare: true, Reads: true,
 		Doc: "from a group's first revoked partition until all partitions are assigned again; without a statistic, the longest"},
-	{Name: "broker.cpu", Unit: UnitCores, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.cpu", Unit: UnitCores, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "CPU cores used by a broker; all broker metrics report the busiest broker; without a statistic, the mean"},
-	{Name: "broker.memory.rss", Unit: UnitSize, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.memory.rss", Unit: UnitSize, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "resident memory of a broker process; without a statistic, the mean"},
-	{Name: "broker.disk.read", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.disk.read", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "bytes per second that a broker reads from its disks; without a statistic, the mean"},
-	{Name: "broker.disk.write", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.disk.write", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "bytes per second that a broker writes to its disks; without a statistic, the mean"},
-	{Name: "broker.net.in", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.net.in", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "bytes per second that a broker receives; without a statistic, the mean"},
-	{Name: "broker.net.out", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.net.out", Unit: UnitBytesRate, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "bytes per second that a broker sends; without a statistic, the mean"},
-	{Name: "broker.fds", Unit: UnitCount, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.fds", Unit: UnitCount, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "open file descriptors of a broker; without a statistic, the mean"},
-	{Name: "broker.goroutines", Unit: UnitCount, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "broker.goroutines", Unit: UnitCount, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "goroutines of a broker that reports them (StreamBus does); without a statistic, the mean"},
-	{Name: "generator.cpu", Unit: UnitCores, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "generator.cpu", Unit: UnitCores, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "CPU cores used by loadscript; without a statistic, the mean"},
-	{Name: "generator.lag", Unit: UnitDuration, Stats: latencyStats, Slopes: true,
+	{Name: "generator.lag", Unit: UnitDuration, Stats: latencyStats, PerSecond: true,
 		Doc: "how far loadscript was behind schedule, excluding delays caused by backpressure"},
-	{Name: "generator.gc_pause", Unit: UnitDuration, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "generator.gc_pause", Unit: UnitDuration, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "total garbage collector pause time of loadscript per second; without a statistic, the mean"},
-	{Name: "generator.memory.rss", Unit: UnitSize, Stats: gaugeStats, Bare: true, Slopes: true,
+	{Name: "generator.memory.rss", Unit: UnitSize, Stats: gaugeStats, Bare: true, PerSecond: true,
 		Doc: "resident memory of loadscript; without a statistic, the mean"},
 }
 

@@ -7,8 +7,8 @@ import (
 )
 
 // processingPlan returns a plan that processes orders into invoices, and invoices into mails.
-func processing() *Plan {
-	p := good()
+func processingPlan() *Plan {
+	p := validPlan()
 	s := &p.Scenarios[0]
 	s.Consume = nil
 	from := s.Produce[0].Topic
@@ -23,7 +23,7 @@ func processing() *Plan {
 }
 
 func TestProcessing(t *testing.T) {
-	p := processing()
+	p := processingPlan()
 	if problems := p.Check(); problems != nil {
 		t.Fatalf("valid plan rejected: %+v", problems)
 	}
@@ -32,7 +32,7 @@ func TestProcessing(t *testing.T) {
 	}
 	for _, c := range []struct {
 		want, arg string
-		spoil     func(s *Scenario)
+		mutate    func(s *Scenario)
 	}{
 		{"cannot be verified", "topic", func(s *Scenario) { s.Consume = s.Consume[1:] }},
 		{"cannot be verified", "topic", func(s *Scenario) { s.Consume[0], s.Consume[1] = s.Consume[1], s.Consume[0] }},
@@ -44,11 +44,11 @@ func TestProcessing(t *testing.T) {
 		{"must commit", "", func(s *Scenario) { s.Consume[0].Process.Transaction.Abort = 1 }},
 		{"needs a group", "", func(s *Scenario) { s.Consume[0].Isolation = "read_uncommitted" }},
 		{"unknown value generator", "value", func(s *Scenario) { s.Consume[0].Process.Value = &Value{Kind: "magic", Size: 10} }},
-		{"needs a process(…)", "", func(s *Scenario) { s.Consume, s.Verify = good().Scenarios[0].Consume, nil }},
+		{"needs a process(…)", "", func(s *Scenario) { s.Consume, s.Verify = validPlan().Scenarios[0].Consume, nil }},
 		{"exactly_once() needs", "verify", func(s *Scenario) { s.Consume, s.Thresholds = nil, nil }},
 	} {
-		p := processing()
-		c.spoil(&p.Scenarios[0])
+		p := processingPlan()
+		c.mutate(&p.Scenarios[0])
 		found := false
 		for _, problem := range p.Check() {
 			found = found || strings.Contains(problem.Message, c.want) && problem.Arg == c.arg

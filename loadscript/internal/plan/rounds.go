@@ -58,24 +58,24 @@ func checkRounds(found *problems, p *Plan) {
 	for _, round := range p.Rounds() {
 		for n, i := range round {
 			for _, j := range round[:n] {
-				checkApart(found, &p.Scenarios[j], &p.Scenarios[i])
+				checkDisjoint(found, &p.Scenarios[j], &p.Scenarios[i])
 			}
 		}
 	}
 }
 
 // checkDisjoint reports a topic or group that two concurrent scenarios share.
-func checkApart(found *problems, a, b *Scenario) {
-	const instead = `scenario("both", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`
+func checkDisjoint(found *problems, a, b *Scenario) {
+	const hint = `scenario("both", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`
 	for _, t := range b.Topics() {
 		if slices.ContainsFunc(a.Topics(), func(o Topic) bool { return o.Name == t.Name }) {
-			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use topic %q: put its flows into one scenario", a.Name, b.Name, t.Name), instead)
+			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use topic %q: put its flows into one scenario", a.Name, b.Name, t.Name), hint)
 			return
 		}
 	}
 	for _, g := range b.GroupNames() {
 		if slices.Contains(a.GroupNames(), g) {
-			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use group %q: put its flows into one scenario", a.Name, b.Name, g), instead)
+			found.add(b.Pos, "beside", fmt.Sprintf("scenarios %q and %q run concurrently and both use group %q: put its flows into one scenario", a.Name, b.Name, g), hint)
 			return
 		}
 	}

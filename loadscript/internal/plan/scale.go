@@ -51,13 +51,13 @@ func (p *Plan) ScaleDuration(d time.Duration) error {
 	}
 	by := float64(d) / float64(max(p.Length(), 1))
 	for i := range p.Scenarios {
-		p.Scenarios[i].stretch(by)
+		p.Scenarios[i].scaleTimes(by)
 	}
 	return nil
 }
 
 // scaleTimes scales the scenario's schedule, rounding to milliseconds. Client timeouts are unchanged.
-func (s *Scenario) stretch(by float64) {
+func (s *Scenario) scaleTimes(by float64) {
 	scale := func(times ...*time.Duration) {
 		for _, d := range times {
 			if *d > 0 {
@@ -77,7 +77,7 @@ func (s *Scenario) stretch(by float64) {
 	scale(&s.Warmup)
 	s.Faults = slices.Clone(s.Faults)
 	for i := range s.Faults {
-		s.Faults[i].stretch(scale)
+		s.Faults[i].scaleTimes(scale)
 	}
 	s.Thresholds = slices.Clone(s.Thresholds)
 	for i := range s.Thresholds {
@@ -88,11 +88,11 @@ func (s *Scenario) stretch(by float64) {
 	}
 }
 
-func (f *Fault) stretch(scale func(...*time.Duration)) {
+func (f *Fault) scaleTimes(scale func(...*time.Duration)) {
 	scale(&f.At, &f.Every, &f.Duration, &f.RestartAfter, &f.RejoinAfter)
 	f.Choices = slices.Clone(f.Choices)
 	for i := range f.Choices {
-		f.Choices[i].stretch(scale)
+		f.Choices[i].scaleTimes(scale)
 	}
 }
 

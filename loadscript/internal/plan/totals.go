@@ -42,7 +42,7 @@ func (s *Scenario) Totals() Totals {
 		if !known {
 			limit = 1 // the number of repetitions is unknown too
 		}
-		t.FaultTimes = append(t.FaultTimes, f.Beats(end, limit)...)
+		t.FaultTimes = append(t.FaultTimes, f.Occurrences(end, limit)...)
 	}
 	slices.Sort(t.FaultTimes)
 	return t

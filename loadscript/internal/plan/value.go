@@ -14,14 +14,14 @@ const z99 = 2.3263478740408408
 func (s Sizes) Sigma() float64 { return math.Log(s.B/s.A) / z99 }
 
 // normalCDF and normalPDF are the distribution and density functions of the standard normal distribution.
-func below(x float64) float64   { return math.Erfc(-x/math.Sqrt2) / 2 }
-func density(x float64) float64 { return math.Exp(-x*x/2) / math.Sqrt(2*math.Pi) }
+func normalCDF(x float64) float64 { return math.Erfc(-x/math.Sqrt2) / 2 }
+func normalPDF(x float64) float64 { return math.Exp(-x*x/2) / math.Sqrt(2*math.Pi) }
 
 // Mean returns the mean size in bytes, with draws clamped to [0, Max].
 func (s Sizes) Mean() float64 {
-	most := float64(MaxValueBytes)
+	limit := float64(MaxValueBytes)
 	if s.Max > 0 {
-		most = min(most, float64(s.Max))
+		limit = min(limit, float64(s.Max))
 	}
 	mean := s.A
 	switch s.Kind {
@@ -29,13 +29,13 @@ func (s Sizes) Mean() float64 {
 		mean = (s.A + s.B) / 2
 	case "normal":
 		if s.B > 0 {
-			least, top := -s.A/s.B, (most-s.A)/s.B
-			mean = s.A*(below(top)-below(least)) - s.B*(density(top)-density(least)) + most*(1-below(top))
+			least, top := -s.A/s.B, (limit-s.A)/s.B
+			mean = s.A*(normalCDF(top)-normalCDF(least)) - s.B*(normalPDF(top)-normalPDF(least)) + limit*(1-normalCDF(top))
 		}
 	case "lognormal":
 		sigma := s.Sigma()
-		top := math.Log(most/s.A) / sigma
-		mean = s.A*math.Exp(sigma*sigma/2)*below(top-sigma) + most*(1-below(top))
+		top := math.Log(limit/s.A) / sigma
+		mean = s.A*math.Exp(sigma*sigma/2)*normalCDF(top-sigma) + limit*(1-normalCDF(top))
 	case "mix":
 		sum, weights := 0.0, 0.0
 		for i, v := range s.Values {
@@ -44,14 +44,14 @@ func (s Sizes) Mean() float64 {
 		}
 		mean = sum / weights
 	}
-	return min(mean, most)
+	return min(mean, limit)
 }
 
 // Approximate JSON sizes of leaves in bytes, used only for totals and byte rates.
 const (
-	aboutSeq  = 8
-	aboutUUID = 38
-	aboutNow  = 19
+	approxSeq  = 8
+	approxUUID = 38
+	approxNow  = 19
 )
 
 // MeanSize returns the mean size in bytes: exact if the plan gives a size, otherwise an estimate.
@@ -89,11 +89,11 @@ func (v Value) MeanSize() float64 {
 	case "const":
 		return float64(len(v.Text))
 	case "seq":
-		return aboutSeq
+		return approxSeq
 	case "uuid":
-		return aboutUUID
+		return approxUUID
 	case "now":
-		return aboutNow
+		return approxNow
 	case "filler":
 		return 2
 	}

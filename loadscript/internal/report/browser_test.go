@@ -79,8 +79,8 @@ func TestPageDrawsItsPlots(t *testing.T) { // R2, R4
 	}
 }
 
-func TestPageOfAPlausibleRun(t *testing.T) {
-	r := plausible(180, 1)
+func TestPageOfRealisticRun(t *testing.T) {
+	r := realisticRun(180, 1)
 	keepPage(t, "spike", render(t, r))
 	dom := dump(t, r)
 	if e := attribute(dom, "data-error"); e != "" || attribute(dom, "data-plots") != "13" {

@@ -185,16 +185,16 @@ func csvRow(scenario, stage string, row Second) []string {
 func sumBrokers(list []Broker) Broker {
 	sum := Broker{ID: -1, CPU: -1, RSS: -1, DiskRead: -1, DiskWrite: -1, NetIn: -1, NetOut: -1, FDs: -1, Goroutines: -1}
 	for _, b := range list {
-		sum.CPU, sum.RSS = plus(sum.CPU, b.CPU), plus(sum.RSS, b.RSS)
-		sum.DiskRead, sum.DiskWrite = plus(sum.DiskRead, b.DiskRead), plus(sum.DiskWrite, b.DiskWrite)
-		sum.NetIn, sum.NetOut = plus(sum.NetIn, b.NetIn), plus(sum.NetOut, b.NetOut)
-		sum.FDs, sum.Goroutines = plus(sum.FDs, b.FDs), plus(sum.Goroutines, b.Goroutines)
+		sum.CPU, sum.RSS = addKnown(sum.CPU, b.CPU), addKnown(sum.RSS, b.RSS)
+		sum.DiskRead, sum.DiskWrite = addKnown(sum.DiskRead, b.DiskRead), addKnown(sum.DiskWrite, b.DiskWrite)
+		sum.NetIn, sum.NetOut = addKnown(sum.NetIn, b.NetIn), addKnown(sum.NetOut, b.NetOut)
+		sum.FDs, sum.Goroutines = addKnown(sum.FDs, b.FDs), addKnown(sum.Goroutines, b.Goroutines)
 	}
 	return sum
 }
 
 // addKnown adds two values, ignoring a negative (unknown) one.
-func plus[T int64 | float64](a, b T) T {
+func addKnown[T int64 | float64](a, b T) T {
 	if a < 0 || b < 0 {
 		return max(a, b)
 	}

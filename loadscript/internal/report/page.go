@@ -101,8 +101,8 @@ func facts(r *Results) [][2]string {
 		{"Cluster", cluster},
 		{"Generator", generator(r)},
 	}
-	if unfit := Unfit(r); unfit != "" {
-		list = append(list, [2]string{"Machine", unfit})
+	if failed := FailedPreflight(r); failed != "" {
+		list = append(list, [2]string{"Machine", failed})
 	}
 	for _, p := range r.Params {
 		if p.Set {

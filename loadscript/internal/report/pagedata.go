@@ -91,12 +91,12 @@ func newPlotData(s *Scenario, points int) plotData {
 	}
 	d.events(s)
 	d.silences(s)
-	rows, size := squeeze(s.Series, points)
+	rows, size := downsample(s.Series, points)
 	if size > 1 {
 		d.Bucket = float64(size)
 	}
 	for _, row := range rows {
-		d.T = append(d.T, short(seconds(row.TNs), 5))
+		d.T = append(d.T, significant(seconds(row.TNs), 5))
 	}
 	for _, c := range plotColumns {
 		d.Series = append(d.Series, namedData{c.key, column(rows, c.digits, c.of)})
@@ -226,8 +226,8 @@ func (d *plotData) curves(s *Scenario) {
 		}
 		cd := curveData{Metric: c.Metric, Stage: c.Stage}
 		for _, p := range c.Points {
-			v := short(float64(p.ValueNs)/1e6, 4)
-			cd.X, cd.Y = append(cd.X, short(p.Inverse, 5)), append(cd.Y, &v)
+			v := significant(float64(p.ValueNs)/1e6, 4)
+			cd.X, cd.Y = append(cd.X, significant(p.Inverse, 5)), append(cd.Y, &v)
 		}
 		d.Curves = append(d.Curves, cd)
 	}
@@ -239,7 +239,7 @@ func newHeat(h *Heat) *heatData {
 	}
 	d := &heatData{Width: seconds(h.WidthNs)}
 	for _, e := range h.EdgesNs {
-		d.Edges = append(d.Edges, short(float64(e)/1e6, 4))
+		d.Edges = append(d.Edges, significant(float64(e)/1e6, 4))
 	}
 	rows := len(h.EdgesNs) - 1
 	for _, c := range h.Columns {
@@ -259,7 +259,7 @@ func column(rows []Second, digits int, of func(*Second) float64) []*float64 {
 	values := make([]*float64, len(rows))
 	for i := range rows {
 		if v := of(&rows[i]); v >= 0 {
-			v = short(v, digits)
+			v = significant(v, digits)
 			values[i] = &v
 		}
 	}
@@ -326,7 +326,7 @@ func ms(q Quantiles, ns int64) float64 {
 }
 
 // significant rounds v to the given number of significant digits.
-func short(v float64, digits int) float64 {
+func significant(v float64, digits int) float64 {
 	if v == 0 || math.IsInf(v, 0) || math.IsNaN(v) {
 		return 0
 	}
@@ -343,7 +343,7 @@ func short(v float64, digits int) float64 {
 // downsample merges adjacent rows until at most n remain. Counts are summed. Percentiles, queue lengths and CPU keep
 // the worst second, because percentiles cannot be averaged. A very short final row is dropped, since it would distort
 // rates.
-func squeeze(rows []Second, n int) (out []Second, size int) {
+func downsample(rows []Second, n int) (out []Second, size int) {
 	if k := len(rows); k > 1 && rows[k-1].WidthNs < int64(time.Second)/5 {
 		rows = rows[:k-1]
 	}

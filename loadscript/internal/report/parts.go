@@ -32,7 +32,7 @@ func topicTable(s *Scenario) partTable {
 			offered = cell{Text: FormatRate(p.OfferedRate)}
 		}
 		row := partRow{Name: p.Topic, Bad: p.Failed+p.Unknown+p.Dropped > 0, Cells: []cell{offered, {Text: FormatRate(p.AckedRate)}, {Text: formatBytes(int64(p.BytesRate)) + "/s"}}}
-		row.Cells = append(row.Cells, ends(p.Produce)...)
+		row.Cells = append(row.Cells, keyPercentiles(p.Produce)...)
 		row.Cells = append(row.Cells, cell{Text: formatCount(p.Failed + p.Unknown)}, cell{Text: formatCount(p.Dropped)})
 		t.Rows = append(t.Rows, row)
 	}
@@ -51,14 +51,14 @@ func groupTable(s *Scenario) partTable {
 			e2e = &Latency{}
 		}
 		row := partRow{Name: p.Group, Cells: []cell{{Text: formatCount(p.Delivered)}, {Text: formatBytes(p.ReadBytes)}, {Text: formatCount(p.Lag), Title: "maximum"}}}
-		row.Cells = append(row.Cells, ends(e2e)...)
+		row.Cells = append(row.Cells, keyPercentiles(e2e)...)
 		t.Rows = append(t.Rows, row)
 	}
 	return t
 }
 
 // keyPercentiles returns p50, p99 and max.
-func ends(l *Latency) []cell {
+func keyPercentiles(l *Latency) []cell {
 	c := cells(l)
 	return []cell{c[0], c[2], c[4]}
 }

@@ -14,8 +14,8 @@ func TestPreflight(t *testing.T) {
 	fit := preflight.Result{Condition: "clock source", Required: "a quick one", Current: "tsc", Severity: preflight.Warning, Passed: true}
 	busy := preflight.Result{Condition: "CPU used by others", Required: "<= 10 %", Current: "95.0 %", Severity: preflight.Warning}
 	for _, c := range []struct {
-		all  []preflight.Result
-		says bool
+		all   []preflight.Result
+		warns bool
 	}{{[]preflight.Result{fit, busy}, true}, {[]preflight.Result{fit}, false}, {nil, false}} {
 		r.Preflight = c.all
 		var text, page bytes.Buffer
@@ -26,7 +26,7 @@ func TestPreflight(t *testing.T) {
 			t.Fatal(err)
 		}
 		const want = "1 of 2 preflight checks failed: CPU used by others 95.0 % (required"
-		if strings.Contains(text.String(), want) != c.says || strings.Contains(page.String(), want) != c.says {
+		if strings.Contains(text.String(), want) != c.warns || strings.Contains(page.String(), want) != c.warns {
 			t.Errorf("%v: wrong preflight warning in the summary or the page:\n%s", c.all, text.String())
 		}
 		if there := strings.Contains(page.String(), "clock source"); there != (len(c.all) > 0) {

@@ -174,7 +174,7 @@ func (p *Progress) lines(s Snapshot) []string {
 	lines := []string{
 		head,
 		fmt.Sprintf("  %s%s %3.0f%%  %s, %s left", strings.Repeat("█", full), p.paint.dim(strings.Repeat("░", bar-full)), share*100, clock(min(s.Elapsed, s.Total)), clock(left)),
-		fmt.Sprintf("  offered %s  %s", FormatRate(s.Offered), p.against(s)),
+		fmt.Sprintf("  offered %s  %s", FormatRate(s.Offered), p.achieved(s)),
 		fmt.Sprintf("  p50 %s  p99 %s  in flight %s", latency(s.P50), latency(s.P99), formatCount(s.InFlight)),
 	}
 	if s.Reads {
@@ -193,7 +193,7 @@ func (p *Progress) lines(s Snapshot) []string {
 }
 
 // achieved formats the achieved rate, in red if it is below 90% of the offered rate.
-func (p *Progress) against(s Snapshot) string {
+func (p *Progress) achieved(s Snapshot) string {
 	text := "achieved " + FormatRate(s.Achieved)
 	if s.Offered <= 0 {
 		return text

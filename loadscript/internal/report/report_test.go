@@ -128,11 +128,11 @@ func TestPageStaysSmall(t *testing.T) {
 	}
 }
 
-func TestSqueezeKeepsTheWorst(t *testing.T) {
+func TestDownsampleKeepsWorstValues(t *testing.T) {
 	s := sampleScenario("x", 5000)
 	s.Series[1234].Produce.MaxNs = 9e9
 	s.Series[1234].Lag = 777
-	rows, size := squeeze(s.Series, 100)
+	rows, size := downsample(s.Series, 100)
 	var most, lag, acked int64
 	for _, r := range rows {
 		most, lag, acked = max(most, r.Produce.MaxNs), max(lag, r.Lag), acked+r.Acked
@@ -215,7 +215,7 @@ func TestVerdictText(t *testing.T) {
 }
 
 func TestVerdictTextOfFaultsAndProbes(t *testing.T) {
-	r := plausible(60, 1)
+	r := realisticRun(60, 1)
 	r.Scenarios[0].Recoveries = append(r.Scenarios[0].Recoveries, Recovery{Fault: "pause controller", Target: "broker 1", BeginNs: 5e10, EndNs: 55e9, RecoveryNs: -1},
 		Recovery{Fault: "restart broker", Target: "broker 3", BeginNs: 45e9, EndNs: 46e9, RecoveryNs: -1, Next: "pause controller", NextNs: 5e10})
 	r.Scenarios[0].Probes = []Probe{{10_000, true, "produce.latency.p99 = 12 ms < 20 ms"}, {20_000, false, "produce.latency.p99 = 31 ms, not < 20 ms"}}
@@ -249,8 +249,8 @@ func TestStageWithoutRates(t *testing.T) {
 }
 
 // The reason why verification failed is shown once.
-func TestNotVerifiedIsToldOnce(t *testing.T) {
-	list := onceTold([]Invariant{
+func TestUnverifiedReasonShownOnce(t *testing.T) {
+	list := dedupeUnverified([]Invariant{
 		{Name: "no_loss", Judged: true, Detail: "no broker"}, {Name: "in_order", Judged: true, Count: 2, Detail: "2 out of order"},
 		{Name: "no_duplicates", Judged: true, Detail: "no broker"}, {Name: "no_phantoms", Judged: true, Pass: true, Detail: "0 phantoms"},
 	})
@@ -263,7 +263,7 @@ func TestNotVerifiedIsToldOnce(t *testing.T) {
 	}
 }
 
-func TestThresholdsSayWhatTheyWereJudgedOver(t *testing.T) {
+func TestThresholdNamesIncludeScope(t *testing.T) {
 	s := Scenario{Thresholds: []Threshold{{Expr: "a < 1", During: "peak"}, {Expr: "b < 1"}, {Expr: "c < 1"}, {Expr: "late < 1%"}}}
 	s.Config.Thresholds = []plan.Threshold{
 		{Expr: "a < 1", OutsideFaults: true}, {Expr: "b < 1", Window: time.Minute, OfWindows: .999}, {Expr: "c < 1", Window: 10 * time.Second, OfWindows: 1},
@@ -338,9 +338,9 @@ func TestPlainProgress(t *testing.T) {
 		}
 		p.Show(snapshot(time.Duration(i)*time.Second, stage))
 	}
-	struck := snapshot(12*time.Second, "peak")
-	struck.Fault = "kill leader(orders/0)"
-	p.Show(struck)
+	faulted := snapshot(12*time.Second, "peak")
+	faulted.Fault = "kill leader(orders/0)"
+	p.Show(faulted)
 	done := snapshot(13*time.Second, "peak")
 	done.Phase, done.P50, done.P99 = "verifying", 0, 0
 	p.Show(done)
@@ -371,9 +371,9 @@ func TestTerminalProgressRedrawsItself(t *testing.T) {
 		t.Errorf("the achieved rate lacks its percentage: %q", b.String())
 	}
 	b.Reset()
-	struck := snapshot(11*time.Second, "before")
-	struck.Fault = "kill leader(orders/0)"
-	p.Show(struck)
+	faulted := snapshot(11*time.Second, "before")
+	faulted.Fault = "kill leader(orders/0)"
+	p.Show(faulted)
 	if !strings.Contains(b.String(), "active fault: kill leader(orders/0)") || strings.Count(b.String(), "\n") != first+1 {
 		t.Errorf("no fault: %q", b.String())
 	}

@@ -14,29 +14,29 @@ import (
 // section is the template's view of a scenario.
 type section struct {
 	*Scenario
-	Index   int
-	Open    bool
-	Pass    bool
-	Reads   bool
-	Writes  bool // there are producers
-	Passes  bool // there is a process(…) flow
-	Cards   []card
-	Checks  []check
-	Heads   []string
-	Metrics []latencyRow
-	Rows    []stageRow
-	Faults  []recoveryRow
-	Tries   []probeRow
-	Happens []eventRow
-	Plan    [][2]string
-	Heat    bool
-	Lagged  bool // lag is known per group
-	Parts   []partTable
-	Courses bool // there are series by topic or group
-	Bytes   bool // byte rates are known
-	Memory  bool // broker memory, disk and network usage are known, respectively
-	Disk    bool
-	Net     bool
+	Index      int
+	Open       bool
+	Pass       bool
+	Reads      bool
+	Writes     bool // there are producers
+	Processes  bool // there is a process(…) flow
+	Cards      []card
+	Checks     []check
+	Heads      []string
+	Metrics    []latencyRow
+	Rows       []stageRow
+	Faults     []recoveryRow
+	ProbeRows  []probeRow
+	EventRows  []eventRow
+	Plan       [][2]string
+	Heat       bool
+	Lagged     bool // lag is known per group
+	Parts      []partTable
+	PartSeries bool // there are series by topic or group
+	Bytes      bool // byte rates are known
+	Memory     bool // broker memory, disk and network usage are known, respectively
+	Disk       bool
+	Net        bool
 }
 
 type card struct{ Name, Value, Note, Class string }
@@ -73,7 +73,7 @@ type recoveryRow struct{ Fault, Target, At, Lasted, Unavailable, Recovery, Detai
 
 type probeRow struct {
 	Rate, Detail, Class string
-	Value, Most         float64 // for the bar
+	Value, Max          float64 // for the bar
 }
 
 type eventRow struct{ At, Kind, Name, Detail, Class string }
@@ -83,14 +83,14 @@ const maxEventRows = 200
 
 func newSection(i int, s *Scenario, n int) section {
 	sec := section{
-		Scenario: s, Index: i, Pass: s.Ran && s.ExitCode == 0, Reads: len(s.Config.Consume) > 0, Writes: !s.alone(), Passes: s.processes(),
+		Scenario: s, Index: i, Pass: s.Ran && s.ExitCode == 0, Reads: len(s.Config.Consume) > 0, Writes: !s.consumerOnly(), Processes: s.processes(),
 		Open: n <= 3 || i == 0 || s.ExitCode != 0,
 	}
 	for _, c := range quantileColumns {
 		sec.Heads = append(sec.Heads, c.name)
 	}
 	sec.Cards, sec.Checks = cards(s), checks(s)
-	sec.Faults, sec.Tries, sec.Happens, sec.Plan = recoveries(s), probes(s), events(s), planRows(s)
+	sec.Faults, sec.ProbeRows, sec.EventRows, sec.Plan = recoveries(s), probes(s), events(s), planRows(s)
 	sec.Heat = newHeat(s.Heat) != nil
 	sec.Lagged = slices.ContainsFunc(s.Series, func(r Second) bool { return len(r.Lags) > 0 })
 	for _, t := range []partTable{topicTable(s), groupTable(s)} {
@@ -99,7 +99,7 @@ func newSection(i int, s *Scenario, n int) section {
 		}
 	}
 	for i := range s.Series {
-		sec.Courses = sec.Courses || len(s.Series[i].Topics)+len(s.Series[i].Groups) > 0
+		sec.PartSeries = sec.PartSeries || len(s.Series[i].Topics)+len(s.Series[i].Groups) > 0
 		sec.Bytes = sec.Bytes || s.Series[i].Bytes+s.Series[i].ReadBytes > 0
 		all := sumBrokers(s.Series[i].Brokers)
 		sec.Memory = sec.Memory || all.RSS >= 0
@@ -158,7 +158,7 @@ func cards(s *Scenario) []card {
 		return nil
 	}
 	t := &s.Totals
-	if s.alone() {
+	if s.consumerOnly() {
 		lag := card{"Lag", formatCount(int64(s.Peaks["lag"])), "maximum", ""}
 		if len(s.Config.Consume) == 0 {
 			return []card{lag}
@@ -213,7 +213,7 @@ func checks(s *Scenario) (list []check) {
 		}
 		return "bad"
 	}
-	for _, v := range onceTold(s.Invariants) {
+	for _, v := range dedupeUnverified(s.Invariants) {
 		switch {
 		case v.Judged:
 			list = append(list, check{"invariant", v.Name, v.Detail, "", class(v.Pass), v.Examples})
@@ -245,16 +245,16 @@ func checks(s *Scenario) (list []check) {
 }
 
 // dedupeUnverified keeps the reason for a failed verification only on the first invariant that shares it.
-func onceTold(list []Invariant) []Invariant {
+func dedupeUnverified(list []Invariant) []Invariant {
 	list = slices.Clone(list)
-	told := ""
+	reason := ""
 	for i := range list {
 		switch v := &list[i]; {
 		case !v.Judged || v.Pass || v.Count > 0:
-		case v.Detail == told:
+		case v.Detail == reason:
 			v.Detail = "not verified, as above"
 		default:
-			told = v.Detail
+			reason = v.Detail
 		}
 	}
 	return list
@@ -276,7 +276,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 		never = never || took < 0
 		worst = max(worst, took)
 	}
-	c := card{"Slowest recovery", after(worst), "of " + count(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
+	c := card{"Slowest recovery", formatRecovery(worst), "of " + count(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
 	if unknown > 0 {
 		c.Note += fmt.Sprintf("; %d not recovered before the next fault", unknown)
 	}
@@ -291,7 +291,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 
 // formatRecovery formats a recovery time. Zero means recovery by the end of the fault, not that the fault had no
 // effect.
-func after(ns int64) string {
+func formatRecovery(ns int64) string {
 	if ns == 0 {
 		return "immediate"
 	}
@@ -302,7 +302,7 @@ func recoveries(s *Scenario) (list []recoveryRow) {
 	for _, r := range s.Recoveries {
 		row := recoveryRow{
 			Fault: r.Fault, Target: r.Target, At: clock(time.Duration(r.BeginNs)), Lasted: FormatLatency(r.EndNs - r.BeginNs),
-			Unavailable: FormatLatency(r.UnavailableNs), Recovery: after(r.RecoveryNs), Detail: r.Detail, Class: "ok",
+			Unavailable: FormatLatency(r.UnavailableNs), Recovery: formatRecovery(r.RecoveryNs), Detail: r.Detail, Class: "ok",
 		}
 		switch took, known := r.Took(); {
 		case !known:

@@ -40,11 +40,11 @@ type Recorder struct {
 	events  *appender
 	log     *hist.Log
 	rows    int64
-	courses map[string]*course // by scenario name
+	running map[string]*recording // by scenario name
 }
 
 // recording is a Recorder's state for one running scenario.
-type course struct {
+type recording struct {
 	planned *plan.Scenario // nil if the scenario is not in the plan
 	started time.Time
 	open    map[string]*hist.Histogram // latencies of the open interval, by metric
@@ -54,7 +54,7 @@ type course struct {
 
 // NewRecorder creates or truncates the files in dir, which must exist.
 func NewRecorder(dir string, p *plan.Plan) (*Recorder, error) {
-	r := &Recorder{plan: p, courses: map[string]*course{}}
+	r := &Recorder{plan: p, running: map[string]*recording{}}
 	for _, f := range []struct {
 		name string
 		to   **appender
@@ -74,7 +74,7 @@ func (r *Recorder) Begin(scenario string, started time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	planned := Planned(r.plan, scenario)
-	r.courses[scenario] = &course{planned: planned, started: started, every: logInterval(planned), open: map[string]*hist.Histogram{}}
+	r.running[scenario] = &recording{planned: planned, started: started, every: logInterval(planned), open: map[string]*hist.Histogram{}}
 	if r.log == nil {
 		r.hlog.do(func(w io.Writer) (err error) {
 			r.log, err = hist.NewLog(w, started)
@@ -88,7 +88,7 @@ func (r *Recorder) Begin(scenario string, started time.Time) {
 func (r *Recorder) Second(scenario string, row Second, latencies map[string]*hist.Histogram) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := r.courses[scenario]
+	c := r.running[scenario]
 	if c == nil {
 		return
 	}
@@ -113,7 +113,7 @@ func (r *Recorder) Second(scenario string, row Second, latencies map[string]*his
 }
 
 // closeInterval writes the open interval's histograms, sorted by metric name. The caller holds mu.
-func (r *Recorder) closeInterval(c *course, end time.Duration) {
+func (r *Recorder) closeInterval(c *recording, end time.Duration) {
 	var metrics []string
 	for m, h := range c.open {
 		if h.Count() > 0 {
@@ -134,9 +134,9 @@ func (r *Recorder) closeInterval(c *course, end time.Duration) {
 func (r *Recorder) End(scenario string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if c := r.courses[scenario]; c != nil {
+	if c := r.running[scenario]; c != nil {
 		r.closeInterval(c, c.begin+c.every) // assume a full interval
-		delete(r.courses, scenario)
+		delete(r.running, scenario)
 	}
 }
 
@@ -194,7 +194,7 @@ func (r *Recorder) Rows() int64 {
 // Close closes the files and returns the first error of each.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
-	open := slices.Sorted(maps.Keys(r.courses))
+	open := slices.Sorted(maps.Keys(r.running))
 	r.mu.Unlock()
 	for _, scenario := range open {
 		r.End(scenario)

@@ -132,10 +132,10 @@ func TestDesignFailover(t *testing.T) {
 
 // A plan for a cluster that cannot do what it asks is refused at its line; without a cluster in mind it is not judged.
 func TestAbility(t *testing.T) {
-	own := &plan.Ability{Name: "one StreamBus broker of its own", Brokers: 1, Starts: 1, Faults: []string{"kill", "pause", "restart"}, Roles: []string{"leader", "random"}, Instead: "loadscript run --cluster kafka:3"}
+	own := &plan.Capabilities{Name: "one StreamBus broker of its own", Brokers: 1, MaxLocal: 1, Faults: []string{"kill", "pause", "restart"}, Roles: []string{"leader", "random"}, Hint: "loadscript run --cluster kafka:3"}
 	_, err := Load(context.Background(), Options{Path: "testdata/design/failover.star", On: own})
 	var mistakes Errors
-	if !errors.As(err, &mistakes) || len(mistakes) != 4 || mistakes[0].Pos.Line != 11 || !strings.Contains(mistakes[0].Message, "cannot be had on one StreamBus broker") || mistakes[0].Example != own.Instead {
+	if !errors.As(err, &mistakes) || len(mistakes) != 4 || mistakes[0].Pos.Line != 11 || !strings.Contains(mistakes[0].Message, "cannot be had on one StreamBus broker") || mistakes[0].Example != own.Hint {
 		t.Fatalf("got %v", err)
 	}
 	for i, want := range []string{"fault.partition cannot be applied", "fault.latency cannot be applied", "fault.slow_disk cannot be applied"} {

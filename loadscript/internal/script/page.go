@@ -157,7 +157,7 @@ trend() and steady() follow those with a course.
 			stats = strings.TrimSpace("alone " + stats)
 		}
 		course := ""
-		if m.Slopes {
+		if m.PerSecond {
 			course = "yes"
 		}
 		fmt.Fprintf(w, "| `%s` | %s | %s | %s | %s | %s |\n", m.Name, m.Unit, stats, strings.Join(m.Labels(), " "), course, cell(m.Doc))

@@ -18,14 +18,14 @@ import (
 
 // Options say which script to read, and with what. The zero value of each field but Path is its default.
 type Options struct {
-	Path     string        // the script; also its name in messages
-	Source   []byte        // its text; nil = read Path. With text, modules are still found beside Path if its folder exists.
-	Shipped  bool          // Path is the name of a script that is part of the program, in package scripts
-	Settings []Setting     // what the command line says, in order
-	Print    io.Writer     // where print() writes; nil = nowhere
-	MaxSteps uint64        // of each file; 0 = 10 million, some 100 ms
-	Timeout  time.Duration // of all files together; 0 = 10 s
-	On       *plan.Ability // the cluster that the plan is for: what cannot be done there is a mistake; nil = not judged
+	Path     string             // the script; also its name in messages
+	Source   []byte             // its text; nil = read Path. With text, modules are still found beside Path if its folder exists.
+	Shipped  bool               // Path is the name of a script that is part of the program, in package scripts
+	Settings []Setting          // what the command line says, in order
+	Print    io.Writer          // where print() writes; nil = nowhere
+	MaxSteps uint64             // of each file; 0 = 10 million, some 100 ms
+	Timeout  time.Duration      // of all files together; 0 = 10 s
+	On       *plan.Capabilities // the cluster that the plan is for: what cannot be done there is a mistake; nil = not judged
 
 	MaxMemory uint64 // bytes, of the process that Read starts; 0 = 512 MiB
 	trace     *tracer

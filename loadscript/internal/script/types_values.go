@@ -381,7 +381,7 @@ func unpackFollowed(c *conv, v starlark.Value) any {
 	switch {
 	case err != nil:
 		c.bad(problem{text: s, off: err.off, width: err.width, msg: err.msg, suggest: err.suggest, note: err.note})
-	case !m.Slopes:
+	case !m.PerSecond:
 		c.bad(problem{text: s, width: len(s), msg: fmt.Sprintf("%s is one number for the whole run: it has no course to follow", name)})
 	}
 	return followed{metric: e.metric, stat: e.stat, text: name, unit: m.Unit}

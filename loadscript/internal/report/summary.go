@@ -21,8 +21,8 @@ func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
 		t.line("%s", t.paint.bad("the embedded broker crashed: "+r.Cluster.Exit))
 		t.line("")
 	}
-	if unfit := Unfit(r); unfit != "" {
-		t.line("machine  %s", unfit)
+	if failed := FailedPreflight(r); failed != "" {
+		t.line("machine  %s", failed)
 		t.line("")
 	}
 	for _, f := range files {
@@ -42,7 +42,7 @@ func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
 }
 
 // FailedPreflight describes the failed preflight checks, or returns "" if all passed.
-func Unfit(r *Results) string {
+func FailedPreflight(r *Results) string {
 	var not []string
 	for _, c := range r.Preflight {
 		if !c.Passed {
@@ -132,7 +132,7 @@ func (t *text) scenario(s *Scenario) {
 	t.line("")
 	t.totals(s)
 	t.line("")
-	if !s.alone() {
+	if !s.consumerOnly() {
 		t.latencies(s)
 		t.line("")
 		t.stages(s)
@@ -166,7 +166,7 @@ func (s *Scenario) outcome() string {
 func (s *Scenario) processes() bool { return len(s.Config.Processes()) > 0 }
 
 // consumerOnly reports whether the scenario had consumers and no producers.
-func (s *Scenario) alone() bool {
+func (s *Scenario) consumerOnly() bool {
 	return len(s.Config.Produce) == 0 && len(s.Config.Consume)+len(s.Config.Watch) > 0 && s.Totals.Handed == 0
 }
 
@@ -177,7 +177,7 @@ func (t *text) totals(s *Scenario) {
 		drain = "did not converge: " + s.Drain.Detail
 	}
 	last := []string{"drain", FormatLatency(s.Drain.TookNs), drain}
-	if s.alone() {
+	if s.consumerOnly() {
 		var rows [][]string
 		if len(s.Config.Consume) > 0 {
 			rows = append(rows, []string{"consumed", FormatRate(n.ConsumeRate), fmt.Sprintf("%s delivered, lag at most %s", formatCount(n.Delivered), formatCount(int64(s.Peaks["lag"])))})
@@ -306,7 +306,7 @@ func (t *text) mark(pass bool) string {
 }
 
 func (t *text) checks(s *Scenario) {
-	for _, v := range onceTold(s.Invariants) {
+	for _, v := range dedupeUnverified(s.Invariants) {
 		switch {
 		case v.Judged:
 			t.line("  %s  invariant  %-18s  %s", t.mark(v.Pass), v.Name, v.Detail)
@@ -342,7 +342,7 @@ func (t *text) checks(s *Scenario) {
 		t.line("  %s  validity   %s: %s (required %s)%s", mark, f.Name, f.Measured, f.Required, detail)
 	}
 	for _, n := range s.Notes {
-		if s.alone() { // totals has them
+		if s.consumerOnly() { // totals has them
 			break
 		}
 		t.line("  %s  %s", t.paint.dim("note"), n)

@@ -6,53 +6,53 @@ import (
 )
 
 // Capabilities describes what a run can do to its target cluster.
-type Ability struct {
-	Name    string   // for messages: "one local StreamBus broker", "the brokers of --brokers"
-	Brokers int      // broker count; 0 = unknown
-	Starts  int      // limit for local(brokers = …); 0 = the run starts no brokers
-	Faults  []string // supported fault kinds
-	Roles   []string // supported target kinds
-	Cuts    bool     // a broker can be isolated from its peers, or there is only one
-	Instead string   // suggested fix: "run it with --cluster kafka:3"
+type Capabilities struct {
+	Name       string   // for messages: "one local StreamBus broker", "the brokers of --brokers"
+	Brokers    int      // broker count; 0 = unknown
+	MaxLocal   int      // limit for local(brokers = …); 0 = the run starts no brokers
+	Faults     []string // supported fault kinds
+	Roles      []string // supported target kinds
+	CanIsolate bool     // a broker can be isolated from its peers, or there is only one
+	Hint       string   // suggested fix: "run it with --cluster kafka:3"
 }
 
 // CheckOn returns the parts of the plan that the cluster does not support. An unsupported fault is an error and is
 // never skipped.
-func (p *Plan) CheckOn(a Ability) []Problem {
+func (p *Plan) CheckOn(a Capabilities) []Problem {
 	var found problems
 	for i := range p.Scenarios {
 		s := &p.Scenarios[i]
-		if l := s.Cluster; l != nil && l.Brokers > a.Starts {
-			found.add(l.Pos, "brokers", fmt.Sprintf("local(brokers = %d) is not available on %s", l.Brokers, a.Name), a.Instead)
+		if l := s.Cluster; l != nil && l.Brokers > a.MaxLocal {
+			found.add(l.Pos, "brokers", fmt.Sprintf("local(brokers = %d) is not available on %s", l.Brokers, a.Name), a.Hint)
 		}
 		for j := range s.Faults {
-			checkPossible(&found, &s.Faults[j], a)
+			checkSupported(&found, &s.Faults[j], a)
 		}
 	}
 	return found
 }
 
 // checkSupported reports a fault that the cluster does not support.
-func checkPossible(found *problems, f *Fault, a Ability) {
+func checkSupported(found *problems, f *Fault, a Capabilities) {
 	for i := range f.Choices {
-		checkPossible(found, &f.Choices[i], a)
+		checkSupported(found, &f.Choices[i], a)
 	}
 	if f.Kind != "random" && !slices.Contains(a.Faults, f.Kind) {
 		msg := fmt.Sprintf("fault.%s cannot be applied to %s", f.Kind, a.Name)
-		instead := a.Instead
+		hint := a.Hint
 		if what, ok := faultNeeds[f.Kind]; ok {
-			msg, instead = msg+": it needs "+what, ""
+			msg, hint = msg+": it needs "+what, ""
 		}
 		if slices.Contains(brokerFaults, f.Kind) {
-			instead = "loadscript run --cluster local:1 …"
+			hint = "loadscript run --cluster local:1 …"
 		}
-		found.add(f.Pos, "", msg, instead)
+		found.add(f.Pos, "", msg, hint)
 		return
 	}
 	for _, t := range slices.Concat(f.Targets, f.To) {
-		if f.Kind == "partition" && t.Kind != "client" && !a.Cuts {
+		if f.Kind == "partition" && t.Kind != "client" && !a.CanIsolate {
 			found.add(t.Pos, "", fmt.Sprintf("fault.partition must also isolate target.%s from the other brokers, but on %s inter-broker traffic does not pass through this run's proxy", t.Kind, a.Name),
-				`fault.partition([target.client("produce:orders")], …) isolates a client on any cluster; `+a.Instead)
+				`fault.partition([target.client("produce:orders")], …) isolates a client on any cluster; `+a.Hint)
 			continue
 		}
 		if t.Kind == "broker" && a.Brokers > 0 && (t.ID < 1 || t.ID > a.Brokers) {
@@ -64,7 +64,7 @@ func checkPossible(found *problems, f *Fault, a Ability) {
 			continue
 		}
 		if !slices.Contains(a.Roles, t.Kind) {
-			found.add(t.Pos, "", fmt.Sprintf("target.%s cannot be found on %s", t.Kind, a.Name), a.Instead)
+			found.add(t.Pos, "", fmt.Sprintf("target.%s cannot be found on %s", t.Kind, a.Name), a.Hint)
 		}
 	}
 }

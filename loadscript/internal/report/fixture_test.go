@@ -32,7 +32,7 @@ func keepPage(t *testing.T, name, html string) {
 
 // realisticRun returns deterministic results of secs seconds against three brokers, with a spike, a broker kill during
 // the spike, and two groups of which one lags.
-func plausible(secs int, seed uint64) *Results {
+func realisticRun(secs int, seed uint64) *Results {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	started := time.Unix(1_795_000_000, 0).UTC()
 	end := int64(secs) * 1e9
@@ -192,7 +192,7 @@ func plausible(secs int, seed uint64) *Results {
 }
 
 func TestPageOfAnHour(t *testing.T) {
-	html := render(t, plausible(3600, 1))
+	html := render(t, realisticRun(3600, 1))
 	keepPage(t, "hour", html)
 	if n := len(html); n > 500_000 {
 		t.Errorf("an hour of seconds with three brokers takes %d bytes, want less than 500,000", n)

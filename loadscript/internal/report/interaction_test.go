@@ -22,7 +22,7 @@ import (
 )
 
 // timeout only guards against hangs; it asserts nothing about speed.
-const patience = time.Minute
+const timeout = time.Minute
 
 // open loads the page of a realistic run in an interactive browser.
 func open(t *testing.T) context.Context {
@@ -32,16 +32,16 @@ func open(t *testing.T) context.Context {
 	}
 	dir := testenv.MemDir(t)
 	path := filepath.Join(dir, "report.html")
-	if err := os.WriteFile(path, []byte(render(t, plausible(180, 1))), 0o644); err != nil {
+	if err := os.WriteFile(path, []byte(render(t, realisticRun(180, 1))), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	opts := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath("chromium"), chromedp.NoSandbox, chromedp.UserDataDir(filepath.Join(dir, "profile")), chromedp.WindowSize(1200, 900),
-		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND"), chromedp.WSURLReadTimeout(patience))
+		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND"), chromedp.WSURLReadTimeout(timeout))
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), opts...)
 	t.Cleanup(stop)
 	ctx, stop = chromedp.NewContext(ctx)
 	t.Cleanup(stop)
-	ctx, stop = context.WithTimeout(ctx, 3*patience)
+	ctx, stop = context.WithTimeout(ctx, 3*timeout)
 	t.Cleanup(stop)
 	if err := chromedp.Do(ctx, chromedp.Navigate("file://"+path), chromedp.WaitReady(`html[data-ready="yes"]`)); err != nil {
 		t.Fatal(err)
@@ -59,8 +59,8 @@ func js[T any](t *testing.T, ctx context.Context, expression string) T {
 }
 
 // eventually polls cond until it holds or the timeout expires. The page reacts to input on a later frame.
-func drawn(so func() bool) bool {
-	for end := time.Now().Add(patience); !so(); time.Sleep(20 * time.Millisecond) {
+func eventually(cond func() bool) bool {
+	for end := time.Now().Add(timeout); !cond(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
 			return false
 		}
@@ -74,7 +74,7 @@ func legendTime(t *testing.T, ctx context.Context, plot string) string {
 	return js[string](t, ctx, fmt.Sprintf(`document.querySelector('[data-plot="%s"] .u-series .u-value').textContent`, plot))
 }
 
-func TestPageCanBeUsed(t *testing.T) {
+func TestPageInteraction(t *testing.T) {
 	ctx := open(t)
 	do := func(actions ...chromedp.Action[chromedp.Void]) {
 		t.Helper()
@@ -86,9 +86,11 @@ func TestPageCanBeUsed(t *testing.T) {
 	// The keyboard moves one cursor across all plots, and the live region announces the values.
 	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
 	at := func(plot string) string { return legendTime(t, ctx, plot) }
-	said := func() string { return js[string](t, ctx, `document.querySelector(".live").textContent`) }
-	if !drawn(func() bool { return at("rate") == "3 s" && at("cpu") == "3 s" && strings.Contains(said(), "offered") }) {
-		t.Errorf("after three steps the rate is at %q, the processor at %q; said: %q", at("rate"), at("cpu"), said())
+	announced := func() string { return js[string](t, ctx, `document.querySelector(".live").textContent`) }
+	if !eventually(func() bool {
+		return at("rate") == "3 s" && at("cpu") == "3 s" && strings.Contains(announced(), "offered")
+	}) {
+		t.Errorf("after three steps the rate is at %q, the processor at %q; said: %q", at("rate"), at("cpu"), announced())
 	}
 
 	// A drag zooms all plots, Escape zooms out.
@@ -104,12 +106,12 @@ func TestPageCanBeUsed(t *testing.T) {
 	do(move(left(.5)), chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, left(.5), over.Y, chromedp.ButtonLeft), drag(left(.6)), drag(left(.75)),
 		chromedp.MouseEvent(input.DispatchMouseEventTypeMouseReleased, left(.75), over.Y, chromedp.ButtonLeft), move(left(.01)))
 	for _, plot := range []string{"rate", "produce", "memory"} {
-		if !drawn(func() bool { return strings.HasPrefix(at(plot), "1m3") }) {
+		if !eventually(func() bool { return strings.HasPrefix(at(plot), "1m3") }) {
 			t.Errorf("zoomed into [1m30s, 2m15s), the left edge of %s is at %s", plot, at(plot))
 		}
 	}
 	do(chromedp.Focus(`[data-plot="rate"]`), chromedp.KeyEvent(kb.Escape), move(left(.02)))
-	if !drawn(func() bool { return !strings.HasPrefix(at("memory"), "1m") }) {
+	if !eventually(func() bool { return !strings.HasPrefix(at("memory"), "1m") }) {
 		t.Errorf("zoomed out, the left edge is at %s", at("memory"))
 	}
 
@@ -119,7 +121,7 @@ func TestPageCanBeUsed(t *testing.T) {
 	readout := func() string {
 		return js[string](t, ctx, `document.querySelector('[data-plot="heat"]').parentElement.querySelector(".readout").textContent`)
 	}
-	if !drawn(func() bool { return strings.HasSuffix(readout(), "records") && strings.Contains(readout(), "ms") }) {
+	if !eventually(func() bool { return strings.HasSuffix(readout(), "records") && strings.Contains(readout(), "ms") }) {
 		t.Errorf("the heat map says %q", readout())
 	}
 
@@ -133,7 +135,7 @@ func TestPageCanBeUsed(t *testing.T) {
 	wide := func() int { return js[int](t, ctx, `document.documentElement.scrollWidth`) }
 	for _, width := range []int{1200, 800, 390} {
 		do(chromedp.EmulateViewport(int64(width), 800))
-		if !drawn(func() bool { return wide() <= width }) {
+		if !eventually(func() bool { return wide() <= width }) {
 			t.Errorf("on a screen of %d points the page is %d wide", width, wide())
 		}
 	}
@@ -143,7 +145,7 @@ func TestPageCanBeUsed(t *testing.T) {
 		return err
 	}))
 	color := func() string { return js[string](t, ctx, `getComputedStyle(document.body).backgroundColor`) }
-	if !drawn(func() bool { return color() == "rgb(15, 20, 26)" }) {
+	if !eventually(func() bool { return color() == "rgb(15, 20, 26)" }) {
 		t.Errorf("the dark page is %s", color())
 	}
 	if e := js[string](t, ctx, `document.documentElement.dataset.error || ""`); e != "" {
