@@ -57,7 +57,7 @@ SEQUENTIAL := bench deploy docs scripts tools wire \
 	$(addprefix broker/internal/,acl config control freeport topics/admit group/assign group/consumer group/record) \
 	$(addprefix engine/,batch codec inspect proof repair) \
 	$(addprefix engine/internal/,compact core epochs folder index memory producer recovery seal txn) \
-	loadscript/cmd $(addprefix loadscript/internal/,compare gen omb plan report saved schema script)
+	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen omb plan report saved schema script workload)
 CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -find ./...)))
 
 # atexit_sleep_ms: a binary built with -race would sleep for a second when it exits.

@@ -40,8 +40,9 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 		"engine/disk/x.go":                     {Module + "/engine/batch", "engine/disk may import"},
 		"wire/x_test.go":                       {Module + "/engine/disk", "wire may import"},
 		"wire/x.go":                            {Module + "/engine/batch", "wire may import"}, // its tests may
-		"loadscript/internal/drive/x.go":       {Module + "/broker", "loadscript may import"},
-		"loadscript/internal/drive/y.go":       {Module + "/engine", "loadscript may import"},
+		"loadscript/internal/drive/x.go":       {Module + "/broker", "drive may import"},
+		"loadscript/internal/drive/y.go":       {Module + "/engine", "drive may import"},
+		"loadscript/internal/measure/x.go":     {Module + "/loadscript/internal/evaluate", "measure may import"},
 		"broker/x.go":                          {Module + "/loadscript/internal/plan", "broker may import"},
 		"newplace/x.go":                        {Module + "/engine", "no line"},
 		"broker/internal/api/x.go":             {"github.com/twmb/franz-go/pkg/kmsg", "may be imported only in"},

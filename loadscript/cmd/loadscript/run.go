@@ -14,9 +14,11 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 	"github.com/streambus/streambus/tools/checks"
 	"github.com/streambus/streambus/tools/columns"
 )
@@ -32,14 +34,14 @@ type runOptions struct {
 	Brief     bool     // a line instead of the verdict: one run of many
 	Live      liveOptions
 	Sources   []report.Source // of the plan
-	Security  drive.Security
-	NewTopics bool          // --only-new-topics
-	Prepare   time.Duration // --prepare-limit
-	Segment   drive.Segment // --segment
-	RunID     uint64        // --run-id; 0: a random one
-	Registry  string        // --schema-registry; empty: none
-	Cluster   clusterFlags  // what to start when Brokers is empty
-	Streambus string        // path of the streambus binary for the embedded cluster; empty = look for it
+	Security  kclient.Security
+	NewTopics bool             // --only-new-topics
+	Prepare   time.Duration    // --prepare-limit
+	Segment   workload.Segment // --segment
+	RunID     uint64           // --run-id; 0: a random one
+	Registry  string           // --schema-registry; empty: none
+	Cluster   clusterFlags     // what to start when Brokers is empty
+	Streambus string           // path of the streambus binary for the embedded cluster; empty = look for it
 	Stdout    io.Writer
 	Stderr    io.Writer
 }

@@ -124,7 +124,7 @@ func TestRunPlanWithAWrongPassword(t *testing.T) {
 		text string
 	}{
 		"secret": {plan.ExitPass, "300 acknowledged, 0 lost"},
-		"guess":  {plan.ExitUnreachable, `the login of "alice"`},
+		"guess":  {plan.ExitUnreachable, `authentication of "alice"`},
 	} {
 		file := filepath.Join(t.TempDir(), "password")
 		if err := os.WriteFile(file, []byte(password+"\n"), 0o600); err != nil {

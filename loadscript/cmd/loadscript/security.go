@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/wire/bearer"
 )
@@ -61,7 +61,7 @@ func (f *securityFlags) orElse(environment func(string) string) error {
 }
 
 // security reads the files that the flags name. brokers is what --brokers said: a broker of our own wants no login, whatever the environment has.
-func (f *securityFlags) security(brokers []string) (s drive.Security, err error) {
+func (f *securityFlags) security(brokers []string) (s kclient.Security, err error) {
 	if len(brokers) > 0 {
 		if err := f.orElse(os.Getenv); err != nil {
 			return s, err
@@ -83,17 +83,17 @@ func (f *securityFlags) security(brokers []string) (s drive.Security, err error)
 	}
 	usual := "SCRAM-SHA-512"
 	if f.tokenFile != "" {
-		usual = drive.OAuthBearer
+		usual = kclient.OAuthBearer
 	}
 	s.Mechanism, s.User = strings.ToUpper(cmp.Or(f.mechanism, usual)), f.user
-	if !slices.Contains(drive.Mechanisms, s.Mechanism) {
-		msg := fmt.Sprintf("--sasl-mechanism %s: must be one of %s", f.mechanism, strings.Join(drive.Mechanisms, ", "))
-		if n := script.Nearest(s.Mechanism, drive.Mechanisms); n != "" {
+	if !slices.Contains(kclient.Mechanisms, s.Mechanism) {
+		msg := fmt.Sprintf("--sasl-mechanism %s: must be one of %s", f.mechanism, strings.Join(kclient.Mechanisms, ", "))
+		if n := script.Nearest(s.Mechanism, kclient.Mechanisms); n != "" {
 			msg += fmt.Sprintf("; did you mean %s?", n)
 		}
 		return s, usagef("%s", msg)
 	}
-	if s.Mechanism == drive.OAuthBearer {
+	if s.Mechanism == kclient.OAuthBearer {
 		if f.tokenFile == "" || f.user != "" || f.passwordFile != "" {
 			return s, usagef("--sasl-mechanism %s needs --sasl-token-file, and neither user nor password: the token says who it is", s.Mechanism)
 		}

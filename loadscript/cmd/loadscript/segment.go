@@ -14,9 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/distributed"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // segmentFlags are --segment and what belongs to it.
@@ -34,7 +35,7 @@ func (f *segmentFlags) add(flags *pflag.FlagSet) {
 }
 
 // read checks the flags. The run id is 0 where none was given.
-func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string, many *manyRuns) (g drive.Segment, runID uint64, err error) {
+func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string, many *manyRuns) (g workload.Segment, runID uint64, err error) {
 	if f.runID != "" {
 		sum := fnv.New64a()
 		_, _ = io.WriteString(sum, f.runID) // cannot fail
@@ -47,8 +48,8 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 		return g, runID, nil
 	}
 	var rest string
-	if n, _ := fmt.Sscanf(f.segment+" .", "%d/%d %s", &g.Index, &g.Of, &rest); n != 3 || rest != "." || g.Index < 1 || g.Index > g.Of || g.Of > drive.MaxSegments {
-		return g, 0, usagef("--segment %s: want which part of how many, from 1/4 to 4/4, and at most %d", f.segment, drive.MaxSegments)
+	if n, _ := fmt.Sscanf(f.segment+" .", "%d/%d %s", &g.Index, &g.Of, &rest); n != 3 || rest != "." || g.Index < 1 || g.Index > g.Of || g.Of > workload.MaxSegments {
+		return g, 0, usagef("--segment %s: want which part of how many, from 1/4 to 4/4, and at most %d", f.segment, workload.MaxSegments)
 	}
 	if f.start != "" {
 		if g.Start, err = time.Parse(time.RFC3339, f.start); err != nil {
@@ -130,7 +131,7 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		fmt.Fprintf(opts.Stderr, "loadscript: "+format+"\n", a...)
 		return code
 	}
-	var parcels []*drive.Partial
+	var parcels []*distributed.Partial
 	for _, dir := range dirs {
 		f, err := os.Open(filepath.Join(dir, parcelFile))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -144,7 +145,7 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		if err != nil {
 			return fail(plan.ExitConfig, "%s: %v", f.Name(), err)
 		}
-		p, err := drive.ReadPartial(unzipped)
+		p, err := distributed.ReadPartial(unzipped)
 		if err != nil {
 			return fail(plan.ExitConfig, "%s: %v", f.Name(), err)
 		}
@@ -157,7 +158,7 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 	if err != nil {
 		return fail(plan.ExitConfig, "the results folder %s: %s", opts.Out, fileTrouble(err))
 	}
-	res, err := drive.Merge(parcels, files)
+	res, err := distributed.Merge(parcels, distributed.MergeOptions{Sink: files})
 	if e := files.Close(); e != nil && err == nil {
 		return fail(plan.ExitInternal, "%s", fileTrouble(e))
 	}

@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/drive"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 )
 
 // surveyLimit is how long plan waits for a cluster: the plan is there without it.
 const surveyLimit = 5 * time.Second
 
 // survey prints what a run would meet on the cluster.
-func survey(ctx context.Context, w io.Writer, l *loaded, security drive.Security) error {
+func survey(ctx context.Context, w io.Writer, l *loaded, security kclient.Security) error {
 	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
 	notes, err := drive.Survey(ctx, l.plan, drive.Options{Brokers: l.brokers, Security: security, Prepare: surveyLimit})

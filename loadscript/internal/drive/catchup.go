@@ -1,8 +1,6 @@
 package drive
 
-import (
-	"sync/atomic"
-)
+import "sync/atomic"
 
 // A consume-only scenario measures how fast consumers read existing records. They join their groups during preparation
 // and start reading with the first stage. Their backlog is what the topics held at the start; records written later add

@@ -13,10 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // consumeFlow is one consume flow: the members of a group, or one direct reader.
@@ -54,21 +58,16 @@ type assignment struct {
 	seen         map[int32]bool // partitions that have delivered any record
 	running      bool
 	allJoined    bool // in a distributed run, the members of all segments have joined
-	rebalances   []Rebalance
+	rebalances   []evaluate.Rebalance
 	endRebalance func(detail string) // ends the event of the rebalance in progress; nil if there is none
 	revoked      int                 // partitions revoked in that rebalance
 	lastErr      error
 }
 
-func (f *consumeFlow) name() string {
-	if f.plan.Group != "" {
-		return "group " + f.plan.Group
-	}
-	return "direct reader"
-}
+func (f *consumeFlow) name() string { return workload.ConsumerName(f.plan) }
 
 // openConsumers starts the members of all consume flows. They begin to fetch at once.
-func (s *scenario) openConsumers(ctx *IdleContext) error {
+func (s *scenario) openConsumers(ctx *setup.IdleContext) error {
 	s.fixtures.Groups.DescribeAll(ctx, s.plan)
 	for i := range s.plan.Consume {
 		flow := &s.plan.Consume[i]
@@ -96,18 +95,18 @@ func (s *scenario) openConsumers(ctx *IdleContext) error {
 			f.group = s.fixtures.Groups.Prepare(ctx, flow.Group, flow.Topic.Name, state.partitions, state.created)
 		}
 		var err error
-		fresh := flow.Group == "" || s.fixtures.Groups.created[f.group]
+		fresh := flow.Group == "" || s.fixtures.Groups.IsNew(f.group)
 		if f.from, err = f.startOffsets(ctx, fresh); err != nil {
-			return fmt.Errorf("%w: looking up the start offsets of %s in %s: %w", ErrUnreachable, f.name(), flow.Topic.Name, err)
+			return fmt.Errorf("%w: looking up the start offsets of %s in %s: %w", kclient.ErrUnreachable, f.name(), flow.Topic.Name, err)
 		}
 		f.catchUp.size.Store(f.backlog())
 		if flow.Process != nil {
 			f.process = newPipeline(f, s.topics[flow.Process.To.Name])
 		}
 		f.work, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
-		topic, group := s.meter.Submetric(flow.Topic.Name, ""), s.meter.Submetric("", flow.Group)
+		topic, group := s.metrics.Submetric(flow.Topic.Name, ""), s.metrics.Submetric("", flow.Group)
 		for range 2 * runtime.GOMAXPROCS(0) {
-			f.recorders = append(f.recorders, s.meter.Recorder(s.meter.E2E, topic.E2E, group.E2E))
+			f.recorders = append(f.recorders, s.metrics.Recorder(s.metrics.E2E, topic.E2E, group.E2E))
 		}
 		f.membership.Lock()
 		for range members {
@@ -220,27 +219,14 @@ func (f *consumeFlow) deliver(r *kgo.Record, base, nowNs int64, e2e *hist.Record
 	f.delivered.Add(1)
 	f.bytes.Add(int64(len(r.Value)))
 	if first && f.limiter == nil { // the latency of a rate-limited consumer says nothing about the cluster
-		e2e.Record(f.run.metrics.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), time.Duration(nowNs-stamp.IntendedNs))
+		e2e.Record(f.run.schedule.Slot(time.Duration(stamp.IntendedNs-f.run.clocks.ZeroNs.Load())), time.Duration(nowNs-stamp.IntendedNs))
 	}
 	return stamp
 }
 
 // read passes a record to the ledger.
 func read(reader *ledger.Reader, r *kgo.Record, base int64) (gen.Stamp, bool) {
-	return reader.Read(r.Partition, r.Offset+base, r.Key, r.Value, StampHeader(r))
-}
-
-// StampHeader returns the value of a record's stamp header, or nil if it has none.
-func StampHeader(r *kgo.Record) (header []byte) {
-	for _, h := range r.Headers {
-		if h.Key == gen.StampHeader {
-			header = h.Value
-			if header == nil {
-				header = []byte{}
-			}
-		}
-	}
-	return header
+	return reader.Read(r.Partition, r.Offset+base, r.Key, r.Value, kclient.StampHeader(r))
 }
 
 // noteErrors records the errors of a poll and reports whether the topic was re-created.
@@ -264,7 +250,7 @@ func (f *consumeFlow) noteError(partition int32, err error) {
 	f.assignment.mu.Lock()
 	f.assignment.lastErr = err
 	f.assignment.mu.Unlock()
-	f.run.metrics.CountError(err)
+	f.run.countError(err)
 }
 
 // isCorruptBatch reports whether the client failed to decode a batch. franz-go exports no error value for this.
@@ -353,7 +339,7 @@ func (f *consumeFlow) checkAllJoined(ctx context.Context) {
 	if !f.run.opts.Segment.Distributed() {
 		return
 	}
-	whole := f.group == "" || len(GroupMembers(ctx, f.run.admin, []string{f.group})[f.group]) >= f.total
+	whole := f.group == "" || len(kclient.GroupMembers(ctx, f.run.admin, []string{f.group})[f.group]) >= f.total
 	f.assignment.mu.Lock()
 	f.assignment.allJoined = whole
 	f.assignment.mu.Unlock()
@@ -371,7 +357,7 @@ func (f *consumeFlow) checkProtocol(ctx context.Context) error {
 	}
 	if err != nil {
 		return fmt.Errorf(`%w: the cluster runs %s with the classic protocol, not KIP-848 (%w): use a cluster that supports KIP-848, or set protocol = "classic"`,
-			ErrUnreachable, f.name(), err)
+			kclient.ErrUnreachable, f.name(), err)
 	}
 	return nil
 }

@@ -5,28 +5,36 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/registry"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/setup"
 )
 
 // drainer waits after the last stage until every record is acknowledged and consumed.
 type drainer struct {
 	plan      *plan.Scenario
 	opts      Options
-	fixtures  *Fixtures
-	clocks    *Clocks
+	fixtures  *setup.Fixtures
+	admin     *kadm.Client
+	clocks    *measure.Clocks
 	topics    map[string]*topicState
 	consumers consumers
 	inFlight  *inFlight
 	meter     *meter
-	outcome   *logbook
+	outcome   *evaluate.Outcome
 }
 
 // newDrainer requires that the scenario's clients are open.
 func newDrainer(s *scenario) *drainer {
 	return &drainer{
-		plan: s.plan, opts: s.opts, fixtures: s.fixtures, clocks: s.clocks, topics: s.topics, consumers: s.consumers, inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
+		plan: s.plan, opts: s.opts, fixtures: s.fixtures, admin: s.admin, clocks: s.clocks, topics: s.topics, consumers: s.consumers, inFlight: s.inFlight, meter: s.meter, outcome: s.outcome,
 	}
 }
 
@@ -85,16 +93,16 @@ func (d *drainer) converge(ctx context.Context) {
 			break
 		}
 	}
-	d.outcome.drain.TookNs = int64(d.clocks.Load.Now() - d.plan.Duration())
-	if took := int64(time.Since(begun)); d.outcome.drain.TookNs < took { // an interrupt cut the stages short
-		d.outcome.drain.TookNs = took
+	d.outcome.Drain.TookNs = int64(d.clocks.Load.Now() - d.plan.Duration())
+	if took := int64(time.Since(begun)); d.outcome.Drain.TookNs < took { // an interrupt cut the stages short
+		d.outcome.Drain.TookNs = took
 	}
-	d.outcome.drain.Converged = behind == 0 && d.inFlight.records.Load() == 0
+	d.outcome.Drain.Converged = behind == 0 && d.inFlight.records.Load() == 0
 	switch {
 	case d.inFlight.records.Load() > 0:
-		d.outcome.drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(), roundTime(time.Duration(d.outcome.drain.TookNs)))
+		d.outcome.Drain.Detail = fmt.Sprintf("%d records had no response after %s", d.inFlight.records.Load(), roundTime(time.Duration(d.outcome.Drain.TookNs)))
 	case behind > 0:
-		d.outcome.drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind, roundTime(time.Duration(d.outcome.drain.TookNs)))
+		d.outcome.Drain.Detail = fmt.Sprintf("consumers were still %d records behind after %s", behind, roundTime(time.Duration(d.outcome.Drain.TookNs)))
 	}
 }
 
@@ -102,26 +110,26 @@ func (d *drainer) converge(ctx context.Context) {
 // segments. A member that left its group earlier would cause a rebalance.
 func (d *drainer) convergeSegments(ctx context.Context) {
 	limit := phaseTimeout(ctx, d.opts, d.plan.Drain)
-	barrier := newMeeting(d.fixtures, d.plan)
+	barrier := d.fixtures.Barrier(d.plan)
 	await := func(what string, step int) {
 		missing, err := barrier.Await(ctx, step, d.clocks.Agreed, limit)
 		if err != nil {
-			d.outcome.notes = append(d.outcome.notes, err.Error())
+			d.outcome.Notes = append(d.outcome.Notes, err.Error())
 		}
 		if len(missing) > 0 {
-			d.outcome.findings = append(d.outcome.findings, report.Finding{Name: "all segments " + what, Required: "within " + plan.FormatDuration(limit), Measured: fmt.Sprintf("not %v", missing)})
+			d.outcome.Findings = append(d.outcome.Findings, report.Finding{Name: "all segments " + what, Required: "within " + plan.FormatDuration(limit), Measured: fmt.Sprintf("not %v", missing)})
 		}
 	}
-	await("have their responses", StepAcked)
+	await("have their responses", registry.StepAcked)
 	work, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	for _, f := range d.topics {
-		if ends, err := EndOffsets(work, d.fixtures.admin, f.plan.Name, f.partitions); err == nil {
+		if ends, err := kclient.EndOffsets(work, d.admin, f.plan.Name, f.partitions); err == nil {
 			for p, end := range ends {
 				f.ends.high[p].Store(max(f.base.Load()+end, f.ends.high[p].Load()))
 			}
 		}
 	}
 	d.converge(ctx)
-	await("have read everything", StepDelivered)
+	await("have read everything", registry.StepDelivered)
 }

@@ -11,10 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/setup"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -288,19 +290,19 @@ func TestReadersThatAreBehind(t *testing.T) {
 		if c.limited {
 			r.limiter = &limiter{every: 1}
 		}
-		ctx, cancel := NewIdleContext(t.Context(), time.Hour, nil)
+		ctx, cancel := setup.NewIdleContext(t.Context(), time.Hour, nil)
 		if !c.waiting {
 			cancel()
 		}
-		s := &scenario{execution: &execution{plan: &sc}, outcome: &logbook{}, consumers: []*consumeFlow{r}, shards: []*shard{{topic: f}}}
+		s := &scenario{execution: &execution{plan: &sc}, outcome: &evaluate.Outcome{}, consumers: []*consumeFlow{r}, shards: []*shard{{topic: f}}}
 		r.run = s.execution
 		err := (&prober{s.plan, s.shards, s.consumers, s.outcome}).run(ctx)
 		cancel()
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
-		if len(s.outcome.notes) != c.notes || r.started.Load() != (err == nil) {
-			t.Errorf("%s: notes %q, started %v", name, s.outcome.notes, r.started.Load())
+		if len(s.outcome.Notes) != c.notes || r.started.Load() != (err == nil) {
+			t.Errorf("%s: notes %q, started %v", name, s.outcome.Notes, r.started.Load())
 		}
 	}
 }

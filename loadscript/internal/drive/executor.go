@@ -3,98 +3,191 @@ package drive
 import (
 	"context"
 	"fmt"
-	"slices"
+	"sync"
 	"time"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
-// Executor kinds, as in plan.Executor.Kind.
-const (
-	ExecutorClients     = "clients"
-	ExecutorRecords     = "records"
-	ExecutorFindMaxRate = "find_max_rate"
-)
+// executor makes the shards send the load that the schedule describes.
+type executor struct {
+	plan     *plan.Scenario
+	schedule *workload.Schedule
+	opts     Options
+	clocks   *measure.Clocks
+	shards   []*shard
+	meter    *meter
+	timeline *measure.Timeline
+	outcome  *evaluate.Outcome
+}
 
-// defaultConcurrency is the number of records in flight at full speed if the script sets none. It fills the batches of
-// a few dozen partitions, at tens of milliseconds of latency for a million records a second.
-const defaultConcurrency = 20_000
+// newExecutor requires that the scenario's clients are open.
+func newExecutor(s *scenario) *executor {
+	return &executor{
+		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, shards: s.shards, meter: s.meter, timeline: s.timeline, outcome: s.outcome,
+	}
+}
 
-// Split returns worker i's share when n items are divided evenly among the given number of workers.
-func Split(n int64, i, of int) int64 { return n*int64(i+1)/int64(of) - n*int64(i)/int64(of) }
+// runOpen runs the stages of an open model, starting at begin, until they end or ctx is cancelled.
+func (o *executor) runOpen(ctx context.Context, stages []plan.Stage, begin time.Duration) {
+	sc := &plan.Scenario{Stages: stages, Arrivals: o.plan.Arrivals, Seed: o.plan.Seed}
+	end := begin + sc.Duration()
+	o.runShards(ctx, end, func(ctx context.Context, sh *shard) pace.Counts {
+		clock, done := o.pacerClock()
+		defer done()
+		own := *sc
+		own.Stages = o.plan.FlowStages(sh.number, stages)
+		p := pace.Pacer{
+			Clock: clock, Schedule: pace.NewSchedule(&own, sh.share), Begin: begin, LateLimit: o.opts.LateLimit,
+			Deadline: end + o.plan.Drain,
+		}
+		return p.Run(ctx, sh)
+	})
+}
 
-// runLoad runs the scenario from the first record to the last response. It returns an error only if the load could not
-// start.
-func (s *scenario) runLoad(ctx context.Context) error {
-	work := context.WithoutCancel(ctx)
-	s.clocks.Start(s.plan.Start)
-	close(s.clocks.Started)
-	for _, sh := range s.shards {
+// runClosed runs a closed model, starting at begin.
+func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
+	e := o.plan.Executor
+	until, records := time.Duration(0), int64(o.opts.Segment.Count(int(e.Records)))
+	if e.Duration > 0 {
+		until = begin + e.Duration
+	}
+	o.runShards(ctx, until, func(ctx context.Context, sh *shard) pace.Counts {
+		p := pace.Closed{Clock: o.clocks.Load, Clients: sh.concurrency, Think: e.Think, Until: until, Records: workload.Split(records, sh.index, len(o.shards))}
+		if sh.concurrency == 0 || e.Kind == workload.ExecutorRecords && p.Records == 0 {
+			return pace.Counts{} // there are more shards than clients or records
+		}
+		sh.responses = pace.NewAnswers()
+		return p.Run(ctx, closedSender{sh}, sh.responses)
+	})
+}
+
+// runShards runs load on all shards concurrently and sums their counts. Unless the run is stopped, it does not return
+// before end: a pacer finishes with its last record, but an idle stage or a consume-only scenario lasts its full
+// duration.
+func (o *executor) runShards(ctx context.Context, end time.Duration, load func(context.Context, *shard) pace.Counts) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // exits through the deferred cancel
+		select {
+		case <-o.opts.Dead: // blocks forever if nil
+		case <-o.meter.monitor.Aborted():
+		case <-ctx.Done():
+		}
+		cancel()
+	}()
+	counts := make([]pace.Counts, len(o.shards))
+	var wg sync.WaitGroup
+	for i, sh := range o.shards {
+		wg.Go(func() { counts[i] = load(ctx, sh) })
+	}
+	wg.Wait()
+	for _, c := range counts {
+		o.outcome.Counts.Offered += c.Offered
+		o.outcome.Counts.Handed += c.Handed
+		o.outcome.Counts.Dropped += c.Dropped
+		o.outcome.Counts.Pressed += c.Pressed
+	}
+	for _, sh := range o.shards {
 		for _, p := range sh.clients {
 			if p.txn != nil {
-				p.txn.start()
+				p.txn.flush()
 			}
 		}
 	}
-	if s.plan.Executor != nil && s.plan.Executor.Kind == ExecutorFindMaxRate {
-		newSearch(s).run(ctx) // a plan with find_max_rate has no faults
-		return nil
-	}
-	executor, drain := newExecutor(s), newDrainer(s)
-	s.meter.rebase()
-	s.timeline.Begin(s.plan.Name, time.Now())
-	stages, begin := s.plan.Stages, time.Duration(0)
-	if s.plan.Steady != nil {
-		stages = stages[1:]
-		begin = executor.warmUp(ctx, s.plan.Stages[:1])
-	}
-	heal, err := s.injectFaults(ctx)
-	if err != nil {
-		return err
-	}
-	stop := s.meter.start(work)
-	if s.schedule.Closed() {
-		executor.runClosed(ctx, begin)
-		heal()
-		if s.plan.Executor.Kind == ExecutorRecords { // the stage lasts until the last record is acknowledged
-			drain.awaitOutcomes(ctx)
-		}
-		stop()
-		executor.recordClosedStage(begin)
-		stop = s.meter.start(work)
-	} else {
-		executor.runOpen(ctx, stages, begin)
-		executor.recordEarlyStop(ctx)
-		heal()
-	}
-	drain.settle(ctx)
-	if s.opts.Segment.Distributed() {
-		drain.convergeSegments(ctx)
-	} else {
-		drain.converge(ctx)
-	}
-	stop()
-	return nil
+	_ = o.clocks.Load.Sleep(ctx, end-o.clocks.Load.Now())
 }
 
-// modelNotes says what latencies mean where that is not plain.
-func (s *scenario) modelNotes() {
-	for _, t := range s.plan.Topics() {
-		switch f := s.topics[t.Name]; {
-		case f.deleted:
-			s.outcome.notes = append(s.outcome.notes, "topic "+t.Name+" was deleted during the run: all its records are gone")
-		case f.base.Load() > 0:
-			s.outcome.notes = append(s.outcome.notes, "topic "+t.Name+" was deleted and re-created during the run: its earlier records are gone")
+// pacerClock returns a clock for one pacer, and a function that releases it.
+func (o *executor) pacerClock() (clock pace.Clock, done func()) {
+	if o.opts.Virtual {
+		return o.clocks.Load, func() {}
+	}
+	fine, err := pace.NewFine(o.clocks.Load)
+	if err != nil {
+		o.meter.run.countError(err) // fall back to the coarse clock; generator.lag shows the effect
+		return o.clocks.Load, func() {}
+	}
+	return fine, func() { _ = fine.Close() }
+}
+
+// closedSender adapts a shard to a closed model.
+type closedSender struct{ *shard }
+
+// Send implements pace.Sender.
+func (w closedSender) Send(h pace.Handover) {
+	w.run.inFlight.records.Add(1)
+	w.shard.Send(h)
+}
+
+// recordClosedStage sets the stage of a closed model to the duration and the rate that it achieved.
+func (o *executor) recordClosedStage(begin time.Duration) {
+	duration := max((o.clocks.Load.Now() - begin).Round(time.Millisecond), time.Millisecond)
+	if o.plan.Executor.Duration > 0 {
+		duration = min(duration, o.plan.Executor.Duration)
+	}
+	o.meter.run.metrics.SetClosedStage(duration)
+}
+
+// recordEarlyStop records the time at which the load stopped, if that was before the end of the stages.
+func (o *executor) recordEarlyStop(ctx context.Context) {
+	if now := o.clocks.Load.Now(); (ctx.Err() != nil || o.meter.monitor.IsAborted() || died(o.opts.Dead)) && now < o.plan.Duration() {
+		o.schedule.StoppedAt = max(now.Round(time.Millisecond), time.Millisecond)
+	}
+}
+
+// timeGranularity is the unit to which the run rounds the times that it chooses.
+const timeGranularity = 10 * time.Millisecond
+
+// warmUp offers the first stage's rate, or the executor's load, until the metric is steady or the timeout expires. It
+// returns the time at which the measured stages begin.
+func (o *executor) warmUp(ctx context.Context, stages []plan.Stage) (begin time.Duration) {
+	w := evaluate.NewSteadyDetector(o.plan.Steady)
+	o.meter.steady = w
+	over := o.timeline.Start(report.Event{Kind: "phase", Name: "warm-up"})
+	stop := o.meter.start(context.WithoutCancel(ctx))
+	limited, cancel := context.WithTimeout(ctx, o.plan.Steady.Timeout)
+	defer cancel()
+	go func() { // exits through the deferred cancel
+		select {
+		case <-w.Done():
+			cancel()
+		case <-limited.Done():
 		}
-		if s.topics[t.Name].grown.Load() {
-			s.outcome.notes = append(s.outcome.notes, fmt.Sprintf("topic %s gained partitions during the run: only the first %d are used and measured", t.Name, s.topics[t.Name].partitions))
+	}()
+	if o.schedule.Closed() {
+		o.runClosed(limited, 0)
+	} else {
+		o.runOpen(limited, stages, 0)
+	}
+	stop()
+	o.meter.steady = nil
+	over(w.String())
+	begin = o.clocks.Load.Now().Round(timeGranularity) + timeGranularity // the next round time
+	measured := stages[0]
+	measured.Duration = begin
+	o.schedule.SetStages(append([]plan.Stage{measured}, o.plan.Stages[1:]...), begin)
+	o.meter.monitor.Rearm()
+	name := o.plan.Steady.Metric
+	if o.plan.Steady.Stat != "" {
+		name += "." + o.plan.Steady.Stat
+	}
+	required := fmt.Sprintf("%s within %.3g %% over %s, after %s at most", name, o.plan.Steady.Within*100,
+		plan.FormatDuration(o.plan.Steady.Over), plan.FormatDuration(o.plan.Steady.Timeout))
+	select {
+	case <-w.Done():
+		o.outcome.Findings = append(o.outcome.Findings, report.Finding{Name: "steady before the first stage", Required: required,
+			Measured: fmt.Sprintf("after %s: %s", roundTime(begin), w.String()), Pass: true})
+	default:
+		if ctx.Err() == nil {
+			o.outcome.Findings = append(o.outcome.Findings, report.Finding{Name: "steady before the first stage", Required: required,
+				Measured: fmt.Sprintf("not within %s: %s", roundTime(begin), w.String())})
 		}
 	}
-	if slices.ContainsFunc(s.plan.Produce, func(f plan.Produce) bool { return f.Transaction != nil }) {
-		s.outcome.notes = append(s.outcome.notes, "a transactional record counts as acknowledged when its transaction commits, and its latency includes that wait")
-	}
-	if s.schedule.Closed() {
-		s.outcome.notes = append(s.outcome.notes, fmt.Sprintf(
-			"%s is a closed model: each record waits for a response, so latency counts from the actual send and a slow broker slows the load down", s.plan.Executor.Kind))
-	}
+	return begin
 }

@@ -2,6 +2,7 @@ package drive
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,7 +17,7 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 	if len(s.plan.Faults) == 0 {
 		return func() {}, nil
 	}
-	client, err := kgo.NewClient(clientOpts(s.opts, "fault")...)
+	client, err := kgo.NewClient(s.opts.client().Opts("fault")...)
 	if err != nil {
 		return nil, err
 	}
@@ -27,7 +28,7 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 	engine := fault.Engine{
 		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control, Members: s.consumers.changeMembers, Seeds: s.opts.Brokers,
 		Look: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
-			return s.fixtures.Groups.FaultView(ctx, client, f)
+			return faultView(ctx, client, s.fixtures.Groups.Names(), f)
 		},
 	}
 	for _, n := range []*proxy.Net{s.links.net, s.opts.Peers} {
@@ -43,4 +44,27 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 		wg.Wait()
 		client.Close()
 	}, nil
+}
+
+// faultView fetches the cluster state that a fault needs, translating the script's group names to those on the cluster.
+func faultView(ctx context.Context, client *kgo.Client, names map[string]string, f *plan.Fault) (*fault.View, error) {
+	renamed := *f
+	renamed.Targets, renamed.To = slices.Clone(f.Targets), slices.Clone(f.To)
+	for _, targets := range [][]plan.Target{renamed.Targets, renamed.To} {
+		for i, t := range targets {
+			if name, ok := names[t.Group]; ok && t.Kind == "coordinator" {
+				targets[i].Group = name
+			}
+		}
+	}
+	view, err := fault.Look(ctx, client, &renamed)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range slices.Concat(f.Targets, f.To) {
+		if id, ok := view.Coordinators[names[t.Group]]; ok && t.Kind == "coordinator" {
+			view.Coordinators[t.Group] = id
+		}
+	}
+	return view, nil
 }

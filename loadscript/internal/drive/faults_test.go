@@ -3,6 +3,7 @@ package drive
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -22,8 +24,8 @@ func withFaults(d time.Duration, faults ...plan.Fault) func(*plan.Scenario) {
 	}
 }
 
-// runUntilRecovered runs a plan until its faults have ended and records are acknowledged again, however long that takes, and
-// then interrupts it. Unless something worse happens, the exit code is that of a signal.
+// runUntilRecovered runs a plan until its faults have ended and records are acknowledged again, however long that
+// takes, and then interrupts it. Unless something worse happens, the exit code is that of a signal.
 func runUntilRecovered(t *testing.T, p *plan.Plan, opts Options) *report.Results {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -155,9 +157,36 @@ func TestLatencyFaultWithTLSAndSASL(t *testing.T) {
 	c := loopback(t, kfake.Superuser("SCRAM-SHA-256", "alice", "secret"), kfake.EnableSASL(), kfake.TLS(conf))
 	p := load(withGroup(1), withFaults(0,
 		plan.Fault{Kind: "latency", Targets: everyBroker, At: 200 * time.Millisecond, Duration: 500 * time.Millisecond, Delay: 30 * time.Millisecond}))
-	res := runUntilRecovered(t, p, options(c, Options{Note: t.Logf, Security: Security{&tls.Config{RootCAs: roots}, "SCRAM-SHA-256", "alice", "secret", ""}}))
+	res := runUntilRecovered(t, p, options(c, Options{Note: t.Logf, Security: kclient.Security{TLS: &tls.Config{RootCAs: roots}, Mechanism: "SCRAM-SHA-256", User: "alice", Password: "secret", TokenFile: ""}}))
 	expect(t, res, plan.ExitSignal)
 	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || !strings.Contains(e[0].Detail, "pings took from") {
 		t.Errorf("events %+v", e)
+	}
+}
+
+// A fault that targets a group's coordinator finds the substitute group's coordinator, at either end of a link.
+func TestCoordinatorOfSubstituteGroup(t *testing.T) {
+	t.Parallel()
+	c := loopback(t, kfake.NumBrokers(3))
+	client := c.client(t)
+	billing := []plan.Target{{Kind: "coordinator", Group: "billing"}}
+	seen := map[int32]bool{}
+	for i := range 20 {
+		names := map[string]string{"billing": fmt.Sprint("billing-loadscript-", i)}
+		one, err := faultView(t.Context(), client, names, &plan.Fault{Targets: billing})
+		if err != nil {
+			t.Fatal(err)
+		}
+		other, err := faultView(t.Context(), client, names, &plan.Fault{To: billing})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if one.Coordinators["billing"] != other.Coordinators["billing"] {
+			t.Errorf("%s: its coordinator is %d as a target, and %d at the other end", names["billing"], one.Coordinators["billing"], other.Coordinators["billing"])
+		}
+		seen[one.Coordinators["billing"]] = true
+	}
+	if len(seen) < 2 {
+		t.Error("all groups have the same coordinator, so the test proves nothing")
 	}
 }

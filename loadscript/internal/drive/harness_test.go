@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -34,7 +35,7 @@ func bubble(t *testing.T, test func(t *testing.T)) {
 // fakeBroker is a broker in this process.
 type fakeBroker struct {
 	*kfake.Cluster
-	dial Dial // nil on the loopback
+	dial kclient.Dial // nil on the loopback
 }
 
 // fake starts a broker on an in-memory network. The test must run in a bubble.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 )
 
 // Lag is the log end offset minus the consumer's position, so it includes records from other producers and from before
@@ -24,9 +26,9 @@ func (f *consumeFlow) startOffsets(ctx context.Context, fresh bool) ([]int64, er
 	if f.topic.created && empty && fresh { // the topic and the group are both new
 		return make([]int64, f.topic.partitions), nil
 	}
-	list := StartOffsets
+	list := kclient.StartOffsets
 	if f.plan.Start == "latest" {
-		list = EndOffsets
+		list = kclient.EndOffsets
 	}
 	from, err := list(ctx, f.run.admin, f.topic.plan.Name, f.topic.partitions)
 	if err != nil || f.plan.Group == "" {
@@ -55,7 +57,7 @@ func (f *consumeFlow) atEnd(ctx context.Context) bool {
 		list = f.run.admin.ListCommittedOffsets
 	}
 	topic, base := f.topic.plan.Name, f.topic.base.Load()
-	ends, err := ListOffsets(ctx, list, map[string]int32{topic: f.topic.partitions}, nil)
+	ends, err := kclient.ListOffsets(ctx, list, map[string]int32{topic: f.topic.partitions}, nil)
 	if err != nil {
 		return false
 	}

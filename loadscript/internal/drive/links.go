@@ -74,7 +74,7 @@ func (l *links) clientOpts(client string, flow ...string) []kgo.Opt {
 	if front := l.fronts[flowName(flow...)]; front != nil {
 		opts.Brokers, opts.Dial, opts.Security.TLS = front.Seeds(), nil, nil
 	}
-	list := clientOpts(opts, client)
+	list := opts.client().Opts(client)
 	if len(l.plan.Faults) > 0 {
 		// By default the client waits 10 to 20 s (Kafka's Java client: 30 s) for a paused or partitioned broker, long
 		// after failover. With frequent metadata refreshes and a short timeout it moves to the new leader quickly, so

@@ -10,10 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/setup"
 )
 
 // member is one consumer of a flow: a client and the goroutine that polls it. As in Kafka's consumer, a rebalance waits
@@ -184,7 +187,7 @@ func (m *member) poll(ctx context.Context) {
 			return
 		}
 		recreated := !late && f.noteErrors(fetches)
-		BackOff(m.client, fetches)
+		kclient.BackOff(m.client, fetches)
 		ended := false
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if len(p.Records) == 0 || ended || p.Partition >= f.topic.partitions {
@@ -270,7 +273,7 @@ func (m *member) commit() bool {
 	m.mu.Unlock()
 	ctx, cancel := context.WithCancel(context.Background())
 	timeout := time.AfterFunc(commitSendTimeout, cancel)
-	m.client.CommitOffsets(MarkCommits(ctx), m.beginCommit(offsets), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+	m.client.CommitOffsets(setup.MarkCommits(ctx), m.beginCommit(offsets), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 		m.handleCommit(offsets, resp, err)
 		m.mu.Lock()
 		m.committing = false
@@ -323,7 +326,7 @@ func (m *member) revoked(gone map[string][]int32) {
 	if len(last) > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		defer cancel()
-		m.client.CommitOffsetsSync(MarkCommits(ctx), m.beginCommit(last), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+		m.client.CommitOffsetsSync(setup.MarkCommits(ctx), m.beginCommit(last), func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 			m.handleCommit(last, resp, err)
 		})
 	}
@@ -368,7 +371,7 @@ func (f *consumeFlow) reassign(member int, changed map[string][]int32, by int) {
 	if by < 0 {
 		if f.assignment.endRebalance == nil {
 			f.assignment.endRebalance = f.run.timeline.Start(report.Event{Kind: "rebalance", Name: f.name(), Target: f.plan.Group})
-			f.assignment.rebalances = append(f.assignment.rebalances, Rebalance{At: at, Took: -1})
+			f.assignment.rebalances = append(f.assignment.rebalances, evaluate.Rebalance{At: at, Took: -1})
 		}
 		f.assignment.revoked += n
 		return
@@ -380,9 +383,6 @@ func (f *consumeFlow) reassign(member int, changed map[string][]int32, by int) {
 		f.assignment.endRebalance, f.assignment.revoked = nil, 0
 	}
 }
-
-// Rebalance is one rebalance of a group. Took is -1 while it is in progress.
-type Rebalance struct{ At, Took time.Duration }
 
 // limiter is a rate limiter with an absolute schedule. It makes up for lost time, but only by limiterBurst, so that a
 // starved consumer does not rush.

@@ -13,10 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/loadscript/internal/distributed"
 	"github.com/streambus/streambus/loadscript/internal/mock"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/setup"
 )
 
 // runWithHook runs a plan's first scenario like Run, and calls during in a new goroutine once the load has started.
@@ -30,15 +32,15 @@ func runWithHook(t *testing.T, opts Options, p *plan.Plan, during func(s *scenar
 		}
 	}
 	opts.defaults()
-	client, err := kgo.NewClient(clientOpts(opts, "admin")...)
+	client, err := kgo.NewClient(opts.client().Opts("admin")...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	h := newFixtures(admin, opts, 1)
-	defer h.cleanUp(t.Context())
-	s := newScenario(p, 0, admin, h, opts)
+	h := setup.Open(t.Context(), admin, opts.setup(t.Context()), 1)
+	defer h.Close(t.Context())
+	s := newScenario(p, 0, admin, h, &distributed.Writer{}, opts)
 	done, over := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
@@ -341,4 +343,31 @@ func TestCommitsAfterEachPoll(t *testing.T) {
 			t.Errorf("%d commits in 1.5 s of polls", got)
 		}
 	})
+}
+
+// The limiter keeps its rate, makes up for short delays, and does not save up idle time.
+func TestLimiter(t *testing.T) {
+	t.Parallel()
+	l := limiter{every: float64(time.Second) / 1000}
+	now, taken := time.Duration(0), 0
+	for now < 10*time.Second {
+		if wait := l.reserve(now); wait > 0 {
+			now += wait
+		}
+		taken++
+		if taken%100 == 0 {
+			now += 7 * time.Millisecond // the consumer was delayed
+		}
+	}
+	if taken < 9_990 || taken > 10_010+int(limiterBurst/time.Millisecond) {
+		t.Errorf("%d records in 10 s, want 10,000", taken)
+	}
+	now += time.Hour
+	burst := 0
+	for l.reserve(now) <= 0 {
+		burst++
+	}
+	if want := int(limiterBurst / time.Millisecond); burst < want || burst > want+2 {
+		t.Errorf("%d records at once after an idle hour, want %d", burst, want)
+	}
 }

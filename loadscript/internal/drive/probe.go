@@ -9,9 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/setup"
 )
 
 // maxWarmProbes limits the probes, one per producer and partition, that warm up connections.
@@ -22,7 +25,7 @@ type prober struct {
 	plan      *plan.Scenario
 	shards    []*shard
 	consumers consumers
-	outcome   *logbook
+	outcome   *evaluate.Outcome
 }
 
 // run sends probe records until every consumer has received one from each partition. Connections are then open,
@@ -30,7 +33,7 @@ type prober struct {
 //
 // A consumer that is still reading older records gets one round, about a second, or none if the scenario measures a
 // backlog. It only has to be reading, and its backlog shows as lag.
-func (p *prober) run(ctx *IdleContext) error {
+func (p *prober) run(ctx *setup.IdleContext) error {
 	most := 0
 	for round := 0; ; round++ {
 		if err := p.send(ctx, round > 0); err != nil && (round == 0 || ctx.Err() == nil) {
@@ -50,11 +53,11 @@ func (p *prober) run(ctx *IdleContext) error {
 					continue
 				}
 				if len(silent) > 0 {
-					return fmt.Errorf("%w: a probe record was not seen by %s", ErrUnreachable, strings.Join(silent, ", "))
+					return fmt.Errorf("%w: a probe record was not seen by %s", kclient.ErrUnreachable, strings.Join(silent, ", "))
 				}
 			}
 			for _, name := range late {
-				p.outcome.notes = append(p.outcome.notes, name+" was still reading older records when the load began: its lag and latencies include that backlog")
+				p.outcome.Notes = append(p.outcome.Notes, name+" was still reading older records when the load began: its lag and latencies include that backlog")
 			}
 			for _, f := range p.consumers {
 				f.started.Store(true)
@@ -86,7 +89,7 @@ func (p *prober) notReady() (late, silent []string) {
 // send makes every producer send a probe: to all partitions within maxWarmProbes, or else to one. The first producer of
 // a topic always covers all partitions. If again is set, only that producer sends, for consumers that missed the first
 // probes.
-func (p *prober) send(ctx *IdleContext, again bool) error {
+func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	done := map[*topicState]bool{}
 	var wg sync.WaitGroup
 	errs := make(chan error, 1)
@@ -108,7 +111,7 @@ func (p *prober) send(ctx *IdleContext, again bool) error {
 			done[sh.topic] = true
 			if p.txn != nil {
 				if err := p.client.BeginTransaction(); err != nil {
-					return fmt.Errorf("%w: beginning a transaction: %w", ErrUnreachable, err)
+					return fmt.Errorf("%w: beginning a transaction: %w", kclient.ErrUnreachable, err)
 				}
 			}
 			for part := range n {
@@ -124,7 +127,7 @@ func (p *prober) send(ctx *IdleContext, again bool) error {
 					}
 					if err != nil {
 						select {
-						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", ErrUnreachable, sh.topic.plan.Name, part, err):
+						case errs <- fmt.Errorf("%w: a probe record to %s/%d failed: %w", kclient.ErrUnreachable, sh.topic.plan.Name, part, err):
 						default: // keep the first error
 						}
 					}
@@ -139,7 +142,7 @@ func (p *prober) send(ctx *IdleContext, again bool) error {
 				continue
 			}
 			if err := p.client.EndTransaction(ctx, kgo.TryCommit); err != nil {
-				return fmt.Errorf("%w: cannot commit the transaction of a probe record: %w", ErrUnreachable, err)
+				return fmt.Errorf("%w: cannot commit the transaction of a probe record: %w", kclient.ErrUnreachable, err)
 			}
 		}
 	}

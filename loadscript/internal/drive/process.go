@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/pace"
-	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
 // A member of a processing flow consumes records, produces new ones, and commits both in one transaction, like Kafka
@@ -119,7 +119,7 @@ func (x *processor) run(ctx context.Context) {
 			return
 		}
 		recreated := !late && f.noteErrors(fetches)
-		BackOff(m.client, fetches)
+		kclient.BackOff(m.client, fetches)
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 			if len(p.Records) == 0 || p.Partition >= f.topic.partitions {
 				return
@@ -245,7 +245,7 @@ func (x *processor) end(ctx context.Context) {
 		x.writing.Wait()
 		produceErr := x.produceErr.Load()
 		if produceErr != nil {
-			f.run.metrics.CountError(fmt.Errorf("processing %s: %w", f.topic.plan.Name, *produceErr))
+			f.run.countError(fmt.Errorf("processing %s: %w", f.topic.plan.Name, *produceErr))
 		}
 		// End heartbeats to confirm membership. If that fails, the client revokes its partitions first and blocks until
 		// rebalancing is allowed.
@@ -257,9 +257,10 @@ func (x *processor) end(ctx context.Context) {
 		for p, next := range x.next {
 			f.process.markCommitted(p, next+m.base)
 		}
-	case err != nil || x.broken || commit && x.endRequests.Load() > 1: // a commit that was retried as an abort may have succeeded
+	// a commit that was retried as an abort may have succeeded
+	case err != nil || x.broken || commit && x.endRequests.Load() > 1:
 		if err != nil {
-			f.run.metrics.CountError(fmt.Errorf("ending a transaction of %s: %w", f.name(), err))
+			f.run.countError(fmt.Errorf("ending a transaction of %s: %w", f.name(), err))
 		}
 		if x.broken || !x.recover(work) {
 			x.reopen(ctx)
@@ -318,13 +319,4 @@ func (x *processor) reopen(ctx context.Context) {
 	if err := x.open(); err == nil { // the same options worked before
 		_, _, _ = m.client.ProducerID(brief) // on error, the first record retries it
 	}
-}
-
-// processText describes a processing flow for the report.
-func processText(f *plan.Consume) string {
-	text := fmt.Sprintf("process %s: group %s, %s, writes to %s, commits every %s", f.Topic.Name, f.Group, plural(max(f.Members, 1), "member"), f.Process.To.Name, plan.FormatDuration(f.Commit.Every))
-	if t := f.Process.Transaction; t != nil {
-		text += fmt.Sprintf(" or %s, %s of the transactions aborted", plural(t.Records, "record"), plan.FormatPercent(t.Abort))
-	}
-	return text
 }

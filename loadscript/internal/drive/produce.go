@@ -14,8 +14,10 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // shard is one goroutine's part of a produce flow: some of its clients and their share of the schedule. It implements
@@ -24,12 +26,12 @@ type shard struct {
 	run         *execution
 	flow        *plan.Produce
 	topic       *topicState
-	index       int           // among the scenario's shards
-	number      int           // index of the flow in the plan
-	counterSet  int           // index of its counter set in the metrics
-	share       pace.Share    // of the schedule
-	concurrency int           // closed model: limit on records in flight
-	responses   *pace.Answers // closed model: responses of the current run
+	index       int                // among the scenario's shards
+	number      int                // index of the flow in the plan
+	submetric   *measure.Submetric // of its topic
+	share       pace.Share         // of the schedule
+	concurrency int                // closed model: limit on records in flight
+	responses   *pace.Answers      // closed model: responses of the current run
 	clients     []*producer
 	turn        int
 	values      *gen.Values
@@ -90,7 +92,7 @@ func (s *scenario) openProducers() error {
 			first, of = sharing, s.plan.Sharing()
 			sharing++
 		}
-		part := s.meter.Submetric(flow.Topic.Name, "")
+		part := s.metrics.Submetric(flow.Topic.Name, "")
 		for i := range shards {
 			worker, workers := s.opts.Segment.Worker(i, shards)
 			keys, err := gen.NewKeys(flow.Key, s.plan.Seed+uint64(f), worker, workers)
@@ -103,10 +105,10 @@ func (s *scenario) openProducers() error {
 			}
 			sh := &shard{
 				run: s.execution, flow: flow, topic: state, keys: keys,
-				index: len(s.shards), number: f, counterSet: max(part.counterSet, 0), share: s.opts.Segment.Share(first, of, i, shards),
+				index: len(s.shards), number: f, submetric: part, share: s.opts.Segment.Share(first, of, i, shards),
 				values: values,
-				delay:  s.meter.Recorder(s.meter.Delay, part.Delay), lag: s.meter.Recorder(s.meter.Lag),
-				latency: s.meter.Recorder(s.meter.Latency, part.Latency), service: s.meter.Recorder(s.meter.Service, part.Service),
+				delay:  s.metrics.Recorder(s.metrics.Delay, part.Delay), lag: s.metrics.Recorder(s.metrics.Lag),
+				latency: s.metrics.Recorder(s.metrics.Latency, part.Latency), service: s.metrics.Recorder(s.metrics.Service, part.Service),
 			}
 			for h, header := range flow.Headers {
 				v, err := gen.NewValues(header.Value, s.plan.Seed^uint64(f)<<32^uint64(h+1)<<48, worker, workers)
@@ -131,7 +133,7 @@ func (s *scenario) openProducers() error {
 		}
 	}
 	for i, sh := range s.shards {
-		sh.concurrency = int(Split(int64(s.schedule.Concurrency()), i, len(s.shards)))
+		sh.concurrency = int(workload.Split(int64(s.schedule.Concurrency()), i, len(s.shards)))
 	}
 	return nil
 }
@@ -230,11 +232,11 @@ func (p *producer) next(partitions int32) {
 
 // Drop implements pace.Sink.
 func (sh *shard) Drop(_ int64, intended time.Duration) {
-	sh.slot(sh.run.metrics.Slot(intended)).Dropped.Add(1)
+	sh.slot(sh.run.schedule.Slot(intended)).Dropped.Add(1)
 }
 
 // slot returns the shard's counters for slot i.
-func (sh *shard) slot(i int) *Counters { return &sh.run.metrics.counters[sh.counterSet][i] }
+func (sh *shard) slot(i int) *measure.Counters { return sh.run.metrics.Counters(sh.submetric, i) }
 
 // Send implements pace.Sink.
 func (sh *shard) Send(h pace.Handover) {
@@ -266,7 +268,7 @@ func (rec *record) markSent(now time.Duration) {
 	sh.delay.Record(rec.slot, late)
 	slot := sh.slot(rec.slot)
 	slot.Sent.Add(1)
-	if late > LateTolerance {
+	if late > measure.LateTolerance {
 		slot.Late.Add(1)
 	}
 }
@@ -316,7 +318,7 @@ func (sh *shard) fill(rec *record, p *producer, h pace.Handover) {
 	} else {
 		rec.headers = append(rec.headers, kgo.RecordHeader{Key: gen.StampHeader, Value: stamp})
 	}
-	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.metrics.Slot(h.Intended), h.Intended, sh.responses
+	rec.stream, rec.slot, rec.intended, rec.responses = p.streams[partition], run.schedule.Slot(h.Intended), h.Intended, sh.responses
 	rec.txn, rec.from = p.txn, p
 	rec.seq = rec.stream.Sent()
 	gen.Encode(gen.Stamp{
@@ -396,7 +398,7 @@ func (rec *record) failed(err error) {
 		*failed = true
 		rec.stream.Failed(rec.seq)
 	}
-	rec.shard.run.metrics.CountError(err)
+	rec.shard.run.countError(err)
 	rec.release(false)
 }
 
@@ -404,7 +406,7 @@ func (rec *record) unknown(err error) {
 	rec.shard.topic.stalls[rec.kafka.Partition].Abandoned(rec.sent)
 	rec.shard.slot(rec.slot).Unknown.Add(1)
 	rec.recordWait()
-	rec.shard.run.metrics.CountError(err)
+	rec.shard.run.countError(err)
 	rec.release(false)
 }
 
@@ -427,7 +429,7 @@ func (rec *record) aborted(intended bool) {
 	offset := ledgerOffset(rec.offset, rec.base)
 	if rec.err != nil {
 		offset = -1
-		rec.shard.run.metrics.CountError(rec.err)
+		rec.shard.run.countError(rec.err)
 	}
 	rec.stream.Aborted(rec.seq, offset)
 	rec.release(rec.err == nil)

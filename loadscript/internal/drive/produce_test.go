@@ -10,8 +10,10 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // order makes the records small JSON documents with two headers.
@@ -79,9 +81,9 @@ func TestMakingARecordAllocatesNothing(t *testing.T) {
 // shardWithoutClient is a shard without a client.
 func shardWithoutClient(t testing.TB, sc *plan.Scenario) *shard {
 	t.Helper()
-	c := NewSchedule(sc, Segment{})
+	c := workload.NewSchedule(sc, workload.Segment{})
 	c.SetStages(sc.Stages, 0)
-	run := &execution{plan: c.Plan, schedule: c, clocks: &Clocks{Load: pace.NewWall()}, metrics: NewMetrics(c), runID: 1}
+	run := &execution{plan: c.Plan, schedule: c, clocks: &measure.Clocks{Load: pace.NewWall()}, metrics: measure.NewMetrics(c), runID: 1}
 	flow := &sc.Produce[0]
 	sh := &shard{
 		run: run, flow: flow, topic: &topicState{plan: flow.Topic, partitions: 1, ledger: ledger.NewTopic("orders", 1, 1, ledger.Options{})},

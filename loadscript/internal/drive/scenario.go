@@ -2,27 +2,31 @@ package drive
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"runtime"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/loadscript/internal/distributed"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // scenario drives one scenario of a plan.
 type scenario struct {
 	*execution
 	position position
-	fixtures *Fixtures
+	fixtures *setup.Fixtures
 
 	topics     map[string]*topicState
 	shards     []*shard
@@ -30,42 +34,29 @@ type scenario struct {
 	lagWatcher *lagWatcher
 
 	meter   *meter
-	packet  *packet
-	brake   *brake
-	outcome *logbook
+	partial *distributed.Writer
+	outcome *evaluate.Outcome
 }
 
 // execution is what a scenario's producers and consumers share: the identity of their records, the clock, and the
 // metrics.
 type execution struct {
 	plan     *plan.Scenario // the same as schedule.Plan
-	schedule *Schedule
+	schedule *workload.Schedule
 	opts     Options
 	admin    *kadm.Client
 	runID    uint64 // identifies this scenario's records, because scenarios may share topics
 	probeID  uint64
 
-	clocks   *Clocks
+	clocks   *measure.Clocks
 	links    *links
 	inFlight *inFlight
-	metrics  *Metrics
-	timeline *Timeline
+	metrics  *measure.Metrics
+	timeline *measure.Timeline
 }
 
 // position locates a scenario in the plan, for the live display.
 type position struct{ index, count, round int }
-
-// logbook is what the phases write down for the report, beside what the meter measures.
-type logbook struct {
-	counts   pace.Counts
-	drain    report.Drain
-	findings []report.Finding // about validity, by whoever found out
-	notes    []string
-	verdict  []ledger.Verdict
-	cores    int            // of a generator
-	probes   []report.Probe // of a search
-	maxRate  float64
-}
 
 // topicState is one topic of a running scenario.
 type topicState struct {
@@ -74,9 +65,9 @@ type topicState struct {
 	created     bool // created by this run
 	begin       []int64
 	ledger      *ledger.Topic
-	stalls      []StallTracker // by partition
+	stalls      []measure.StallTracker // by partition
 	ends        logEnds
-	settings    Settings // nil if the cluster does not report them
+	settings    workload.Settings // on the cluster
 	replication int
 	logStart    []int64      // log start offsets at verification; nil if retention cannot have applied
 	base        atomic.Int64 // offset base in the ledger; above 0 once the topic was re-created
@@ -84,22 +75,19 @@ type topicState struct {
 	grown       atomic.Bool  // partitions were added during the run
 }
 
-func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *Fixtures, opts Options) *scenario {
-	c := NewSchedule(&p.Scenarios[index], opts.Segment)
-	clocks, packet := NewClocks(), &packet{scenario: index}
+func newScenario(p *plan.Plan, index int, admin *kadm.Client, fx *setup.Fixtures, partial *distributed.Writer, opts Options) *scenario {
+	c, clocks := workload.NewSchedule(&p.Scenarios[index], opts.Segment), measure.NewClocks()
 	s := &scenario{
 		execution: &execution{
 			plan: c.Plan, schedule: c, opts: opts, admin: admin,
-			runID:   opts.RunID + uint64(index)*2,
-			probeID: opts.RunID + uint64(index)*2 + 1,
-			clocks:  clocks, links: &links{plan: c.Plan, opts: opts}, inFlight: newInFlight(c), metrics: NewMetrics(c),
-			timeline: &Timeline{sink: opts.Sink, clocks: clocks, packet: packet},
+			runID: opts.RunID + uint64(index)*2, probeID: opts.RunID + uint64(index)*2 + 1,
+			clocks: clocks, links: &links{plan: c.Plan, opts: opts}, inFlight: newInFlight(c), metrics: measure.NewMetrics(c),
+			timeline: measure.NewTimeline(opts.Sink, clocks, func(e report.Event) { partial.Fault(index, e) }),
 		},
 		position: position{index: index, count: len(p.Scenarios)}, fixtures: fx, topics: map[string]*topicState{},
-		lagWatcher: &lagWatcher{plan: c.Plan.Watch, seen: map[string]*GroupLag{}},
-		packet:     packet, outcome: &logbook{cores: runtime.NumCPU()},
+		lagWatcher: &lagWatcher{plan: c.Plan.Watch, seen: map[string]evaluate.GroupLag{}},
+		partial:    partial, outcome: &evaluate.Outcome{Cores: runtime.NumCPU()},
 	}
-	s.brake = &brake{timeline: s.timeline, pulled: make(chan struct{})}
 	s.meter = newMeter(s)
 	return s
 }
@@ -129,24 +117,23 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 		_ = pace.Sleep(ctx, s.plan.Start) // runLoad notices a cancellation
 	}
 	result.Started, result.Ran = time.Now(), true
-	if err := s.runLoad(ctx); err != nil {
+	if err := s.runLoad(ctx, result); err != nil {
 		return err
 	}
 	s.stopClients(context.WithoutCancel(ctx))
 	err := s.verify(ctx)
-	s.modelNotes()
-	final := Describe(s.schedule, s.topics) // the stages may have changed
+	s.addNotes()
+	s.outcome.VerifyErr = err
+	evaluator := s.collect(ctx)
+	final := evaluate.Describe(s.schedule, s.outcome.Topics) // the stages may have changed
 	result.Config, result.Stages, result.WarmupNs = final.Config, final.Stages, final.WarmupNs
-	result.Probes, result.MaxRate = s.outcome.probes, s.outcome.maxRate
 	if s.opts.Segment.Distributed() {
 		if err != nil {
-			s.outcome.findings = append(s.outcome.findings, report.Finding{Name: "records read back", Required: "all of this segment's partitions", Measured: err.Error()})
+			s.outcome.Findings = append(s.outcome.Findings, report.Finding{Name: "records read back", Required: "all of this segment's partitions", Measured: err.Error()})
 		}
-		if s.packet.wanted() {
-			s.packet.parcel.put(line{End: s.parcelEnd(result.Started)})
-		}
+		s.writePartial(result.Started)
 	}
-	newJudge(s).decide(ctx, result, err)
+	evaluator.Evaluate(result)
 	if died(s.opts.Dead) {
 		return nil // runAll reports it
 	}
@@ -156,27 +143,26 @@ func (s *scenario) execute(ctx context.Context, result *report.Scenario) error {
 // prepare creates topics and clients and waits until records flow, so that the clock does not start on a cold cluster.
 func (s *scenario) prepare(parent context.Context) error {
 	s.opts.Progress(s.snapshot("preparing"))
-	ctx, cancel := NewIdleContext(parent, s.opts.Prepare, func(detail string, since time.Duration) {
+	ctx, cancel := setup.NewIdleContext(parent, s.opts.Prepare, func(detail string, since time.Duration) {
 		snap := s.snapshot("preparing")
 		snap.Detail, snap.Since = detail, since
 		s.opts.Progress(snap)
 	})
 	defer cancel()
 	err := s.open(ctx)
-	if err != nil && ctx.timedOut.Load() {
+	if err != nil && ctx.TimedOut() {
 		err = fmt.Errorf("%w; no progress for %s: if the cluster needs longer, raise --prepare-limit", err, s.opts.Prepare)
 	}
 	return err
 }
 
-func (s *scenario) open(ctx *IdleContext) error {
+func (s *scenario) open(ctx *setup.IdleContext) error {
 	if err := s.openTopics(ctx); err != nil {
 		return err
 	}
-	s.fixtures.registerTopics(ctx, s.plan)
-	s.outcome.notes = append(s.outcome.notes, s.fixtures.Groups.resolve(ctx, s.plan)...)
+	s.outcome.Notes = append(s.outcome.Notes, s.fixtures.Claim(ctx, s.plan)...)
 	notes, err := s.links.open()
-	if s.outcome.notes = append(s.outcome.notes, notes...); err != nil {
+	if s.outcome.Notes = append(s.outcome.Notes, notes...); err != nil {
 		return err
 	}
 	if err := s.openProducers(); err != nil {
@@ -191,38 +177,22 @@ func (s *scenario) open(ctx *IdleContext) error {
 	return (&prober{s.plan, s.shards, s.consumers, s.outcome}).run(ctx)
 }
 
-// openTopics makes sure that the topics are there, and opens their accounts.
-func (s *scenario) openTopics(ctx *IdleContext) error {
-	list, err := s.fixtures.topics.provision(ctx, s.plan)
+// openTopics provisions the scenario's topics and opens a ledger for each.
+func (s *scenario) openTopics(ctx *setup.IdleContext) error {
+	list, notes, err := s.fixtures.Topics(ctx, s.plan)
 	if err != nil {
 		return err
 	}
-	begins, err := s.fixtures.topics.endOffsets(ctx, list)
-	if err != nil {
-		return err
-	}
-	names := slices.Sorted(maps.Keys(begins))
-	if len(s.plan.Verify) > 0 && !s.opts.Dedicated {
-		if err := checkReadable(ctx, s.admin, names); err != nil {
-			return err
-		}
-	}
-	settings := TopicSettings(ctx, s.admin, names...)
+	s.outcome.Notes = append(s.outcome.Notes, notes...)
 	for _, t := range list {
-		partitions, ours, actual := int32(s.fixtures.topics.partitions[t.Name]), s.fixtures.topics.created[t.Name], settings[t.Name]
-		if actual == nil {
-			actual = scriptSettings(t)
-		}
-		s.topics[t.Name] = &topicState{
-			plan: t, partitions: partitions, created: ours, begin: begins[t.Name], stalls: make([]StallTracker, partitions), settings: actual,
-			ends: newLogEnds(partitions), replication: s.fixtures.topics.replication[t.Name],
-			ledger: ledger.NewTopic(t.Name, partitions, s.runID, ledger.Options{Exclusive: ours, ProbeID: s.probeID, Compacted: actual.Compacts(), Shared: s.opts.Segment.Distributed(), Processed: s.plan.Processed(t.Name)}),
-		}
-		if strange := s.fixtures.warnings[t.Name]; strange != "" {
-			s.outcome.notes = append(s.outcome.notes, strange)
-		}
-		if list := differences(t, partitions, actual); !ours && len(list) > 0 {
-			s.outcome.notes = append(s.outcome.notes, fmt.Sprintf("topic %s already existed and differs from the script: %s", t.Name, strings.Join(list, "; ")))
+		name := t.Plan.Name
+		s.topics[name] = &topicState{
+			plan: t.Plan, partitions: t.Partitions, replication: t.Replication, created: t.Created, settings: t.Settings,
+			begin: t.EndOffsets, stalls: make([]measure.StallTracker, t.Partitions), ends: newLogEnds(t.Partitions),
+			ledger: ledger.NewTopic(name, t.Partitions, s.runID, ledger.Options{
+				Exclusive: t.Created, ProbeID: s.probeID, Compacted: t.Settings.Compacts(),
+				Shared: s.opts.Segment.Distributed(), Processed: s.plan.Processed(name),
+			}),
 		}
 	}
 	return nil
@@ -266,3 +236,66 @@ func (s *scenario) verify(ctx context.Context) error {
 func shardCount(clients int) int { return min(clients, 2*runtime.GOMAXPROCS(0)) }
 
 func roundTime(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }
+
+// countError counts an error for the report.
+func (x *execution) countError(err error) {
+	text := err.Error()
+	if errors.Is(err, kgo.ErrClientClosed) {
+		text = "no response by the end of the run"
+	}
+	x.metrics.CountError(text)
+}
+
+// runLoad runs the scenario from the first record to the last response. It returns an error only if the load could not
+// start.
+func (s *scenario) runLoad(ctx context.Context, result *report.Scenario) error {
+	work := context.WithoutCancel(ctx)
+	s.clocks.Start(s.plan.Start)
+	close(s.clocks.Started)
+	for _, sh := range s.shards {
+		for _, p := range sh.clients {
+			if p.txn != nil {
+				p.txn.start()
+			}
+		}
+	}
+	if s.plan.Executor != nil && s.plan.Executor.Kind == workload.ExecutorFindMaxRate {
+		result.Probes, result.MaxRate = newSearch(s).run(ctx) // a plan with find_max_rate has no faults
+		return nil
+	}
+	executor, drain := newExecutor(s), newDrainer(s)
+	s.meter.sampler.Rebase()
+	s.timeline.Begin(s.plan.Name, time.Now())
+	stages, begin := s.plan.Stages, time.Duration(0)
+	if s.plan.Steady != nil {
+		stages = stages[1:]
+		begin = executor.warmUp(ctx, s.plan.Stages[:1])
+	}
+	heal, err := s.injectFaults(ctx)
+	if err != nil {
+		return err
+	}
+	stop := s.meter.start(work)
+	if s.schedule.Closed() {
+		executor.runClosed(ctx, begin)
+		heal()
+		if s.plan.Executor.Kind == workload.ExecutorRecords { // the stage lasts until the last record is acknowledged
+			drain.awaitOutcomes(ctx)
+		}
+		stop()
+		executor.recordClosedStage(begin)
+		stop = s.meter.start(work)
+	} else {
+		executor.runOpen(ctx, stages, begin)
+		executor.recordEarlyStop(ctx)
+		heal()
+	}
+	drain.settle(ctx)
+	if s.opts.Segment.Distributed() {
+		drain.convergeSegments(ctx)
+	} else {
+		drain.converge(ctx)
+	}
+	stop()
+	return nil
+}

@@ -6,10 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/measure"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // bisection searches for the highest passing rate. It doubles the rate until one fails (or halves it until one passes),
@@ -65,18 +67,18 @@ const (
 // search is the find_max_rate executor.
 type search struct {
 	plan       *plan.Scenario
-	schedule   *Schedule
+	schedule   *workload.Schedule
 	opts       Options
-	clocks     *Clocks
+	clocks     *measure.Clocks
 	topics     map[string]*topicState
 	inFlight   *inFlight
 	meter      *meter
-	timeline   *Timeline
-	brake      *brake
-	outcome    *logbook
+	timeline   *measure.Timeline
+	outcome    *evaluate.Outcome
 	executor   *executor
 	drain      *drainer
-	evaluator  *Evaluator
+	collect    func(context.Context) *evaluate.Evaluator
+	metrics    *measure.Metrics
 	firstEvent int // index of the current trial's first event
 }
 
@@ -84,13 +86,13 @@ type search struct {
 func newSearch(s *scenario) *search {
 	return &search{
 		plan: s.plan, schedule: s.schedule, opts: s.opts, clocks: s.clocks, topics: s.topics, inFlight: s.inFlight, meter: s.meter, timeline: s.timeline,
-		brake: s.brake, outcome: s.outcome, executor: newExecutor(s), drain: newDrainer(s), evaluator: newJudge(s),
+		metrics: s.metrics, outcome: s.outcome, executor: newExecutor(s), drain: newDrainer(s), collect: s.collect,
 	}
 }
 
 // run tries one rate after another and drains after each. The scenario keeps the measurement of the highest passing
 // rate, or of the last trial if none passed.
-func (x *search) run(ctx context.Context) {
+func (x *search) run(ctx context.Context) (trials []report.Probe, maxRate float64) {
 	e := x.plan.Executor
 	if x.plan.Warmup > 0 {
 		x.warmUp(ctx)
@@ -104,38 +106,38 @@ func (x *search) run(ctx context.Context) {
 		}
 		probe, m := x.try(ctx, rate)
 		if ctx.Err() != nil || died(x.opts.Dead) {
-			if len(x.outcome.probes) == 0 {
+			if len(trials) == 0 {
 				kept = m // keep the partial measurement
 			}
 			break
 		}
-		x.outcome.probes = append(x.outcome.probes, probe)
+		trials = append(trials, probe)
 		b.record(rate, probe.Pass)
 		if probe.Pass && rate == b.low || b.low == 0 {
 			kept = m
 		}
-		if x.brake.isPulled() {
+		if x.meter.monitor.IsAborted() {
 			break
 		}
 		if x.inFlight.records.Load() > 0 {
-			x.outcome.notes = append(x.outcome.notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
+			x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("the search ended at %s: the cluster did not recover from it within %s",
 				plan.FormatRate(rate), plan.FormatDuration(x.plan.Drain)))
 			break
 		}
 	}
-	x.outcome.maxRate = b.low
 	x.restore(kept)
 	if b.low > 0 {
-		x.outcome.notes = append(x.outcome.notes, fmt.Sprintf("highest passing rate: %s, of %d tried; latencies, counts and the series are from that trial, and the ledger covers all trials",
-			plan.FormatRate(b.low), len(x.outcome.probes)))
+		x.outcome.Notes = append(x.outcome.Notes, fmt.Sprintf("highest passing rate: %s, of %d tried; latencies, counts and the series are from that trial, and the ledger covers all trials",
+			plan.FormatRate(b.low), len(trials)))
 	}
+	return trials, b.low
 }
 
 // warmUp runs the warm-up before the first trial.
 func (x *search) warmUp(ctx context.Context) {
 	length := x.plan.Warmup
 	stages := []plan.Stage{{Kind: "hold", Name: "warm-up", Duration: length, From: x.plan.Executor.StartRate, To: x.plan.Executor.StartRate}}
-	x.schedule.SetStages(stages, EndlessWarmup)
+	x.schedule.SetStages(stages, workload.EndlessWarmup)
 	stop := x.meter.start(context.WithoutCancel(ctx))
 	x.executor.runOpen(ctx, stages, 0)
 	x.drain.settle(ctx)
@@ -157,9 +159,10 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 	x.drain.converge(ctx)
 	stop()
 
-	r := Describe(x.schedule, x.topics)
-	r.Drain, r.Series = x.outcome.drain, x.meter.series()
-	x.evaluator.Totals(&r)
+	evaluator := x.collect(ctx)
+	r := evaluate.Describe(x.schedule, x.outcome.Topics)
+	r.Drain, r.Series = x.outcome.Drain, x.meter.monitor.Series()
+	evaluator.Totals(&r)
 	probe := report.Probe{Rate: rate, Pass: true}
 	var details []string
 	fail := func(text string) {
@@ -167,7 +170,7 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 		details = append(details, text)
 	}
 	for _, t := range e.SLO {
-		if got := x.evaluator.Threshold(&r, t); got.Pass {
+		if got := evaluator.Threshold(&r, t); got.Pass {
 			details = append(details, fmt.Sprintf("%s: %s", t.Expr, got.Shown))
 		} else {
 			fail(fmt.Sprintf("%s does not hold: %s", t.Expr, got.Shown))
@@ -177,11 +180,11 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 		fail(plan.FormatCount(n) + " records could not be sent in time")
 	}
 	limit := max(time.Duration(float64(e.Hold)*catchUpShare), minCatchUp)
-	if took := time.Duration(x.outcome.drain.TookNs); took > limit {
+	if took := time.Duration(x.outcome.Drain.TookNs); took > limit {
 		fail(fmt.Sprintf("took %s to catch up after the load ended, more than %s", plan.FormatDuration(roundTime(took)), plan.FormatDuration(limit)))
 	}
-	if !x.outcome.drain.Converged {
-		fail("the cluster did not converge: " + x.outcome.drain.Detail)
+	if !x.outcome.Drain.Converged {
+		fail("the cluster did not converge: " + x.outcome.Drain.Detail)
 	}
 	probe.Detail = strings.Join(details, "; ")
 	return probe, x.save()
@@ -189,29 +192,21 @@ func (x *search) try(ctx context.Context, rate float64) (report.Probe, measureme
 
 // measurement holds everything measured in one trial.
 type measurement struct {
-	stages        []plan.Stage
-	tallies       []counterSet
-	hists         []hist.Taken
-	stalls        map[*topicState][]StallTracker
-	rows          TimeSeries
-	watches       []*tracker
-	trends        []*trend
-	heat          Heatmap
-	seconds, busy int
-	counts        pace.Counts
-	drain         report.Drain
-	first, end    int // events
+	stages       []plan.Stage
+	metrics      measure.SavedMetrics
+	observations evaluate.Observations
+	stalls       map[*topicState][]measure.StallTracker
+	counts       pace.Counts
+	drain        report.Drain
+	first, end   int // range of its events in the timeline
 }
 
-// save moves what was measured out. Nothing may be in flight that still measures.
+// save moves the current trial's measurement out. No record may be in flight.
 func (x *search) save() measurement {
-	m := x.meter
 	out := measurement{
-		stages: x.plan.Stages, tallies: m.counters, stalls: map[*topicState][]StallTracker{}, rows: m.rows, watches: m.monitor.trackers, trends: m.monitor.trends, heat: m.monitor.heat,
-		seconds: m.monitor.seconds, busy: m.monitor.busy, counts: x.outcome.counts, drain: x.outcome.drain, first: x.firstEvent, end: x.timeline.Len(),
-	}
-	for _, series := range m.all() {
-		out.hists = append(out.hists, series.Take())
+		stages: x.plan.Stages, metrics: x.metrics.Save(), observations: x.meter.monitor.Observations,
+		stalls: map[*topicState][]measure.StallTracker{}, counts: x.outcome.Counts, drain: x.outcome.Drain,
+		first: x.firstEvent, end: x.timeline.Len(),
 	}
 	for _, f := range x.topics {
 		out.stalls[f] = f.stalls
@@ -219,43 +214,29 @@ func (x *search) save() measurement {
 	return out
 }
 
-// reset makes room for the next probe.
+// reset clears all measurements for the next trial.
 func (x *search) reset() {
-	m := x.meter
-	for _, series := range m.all() {
-		series.Take()
-	}
+	x.metrics.Reset()
 	for _, f := range x.topics {
-		f.stalls = make([]StallTracker, f.partitions)
+		f.stalls = make([]measure.StallTracker, f.partitions)
 	}
-	m.counters = emptyCounterSets(m.counters)
-	m.phase.Store("running")
-	x.outcome.counts, x.outcome.drain, x.firstEvent = pace.Counts{}, report.Drain{}, x.timeline.Len()
-	m.mu.Lock()
-	m.rows = TimeSeries{}
-	m.mu.Unlock()
-	m.rebase()
-	m.monitor.renew()
+	x.outcome.Counts, x.outcome.Drain, x.firstEvent = pace.Counts{}, report.Drain{}, x.timeline.Len()
+	x.meter.phase.Store("running")
+	x.meter.sampler.Rebase()
+	x.meter.monitor.Reset()
 }
 
-// restore puts a measurement back.
+// restore makes a saved trial the scenario's measurement.
 func (x *search) restore(from measurement) {
-	if from.tallies == nil {
-		return // not one probe was made
+	if from.stages == nil {
+		return // no trial ran
 	}
-	m := x.meter
-	for i, series := range m.all() {
-		series.Put(from.hists[i])
-	}
+	x.metrics.Restore(from.metrics)
+	x.meter.monitor.Restore(from.observations)
 	for f, stalls := range from.stalls {
 		f.stalls = stalls
 	}
-	m.counters = from.tallies
-	m.monitor.seconds, m.monitor.busy, m.monitor.trackers, m.monitor.trends, m.monitor.heat = from.seconds, from.busy, from.watches, from.trends, from.heat
-	x.outcome.counts, x.outcome.drain = from.counts, from.drain
-	m.mu.Lock()
-	m.rows = from.rows
-	m.mu.Unlock()
+	x.outcome.Counts, x.outcome.Drain = from.counts, from.drain
 	x.schedule.SetStages(from.stages, 0)
 	x.timeline.Keep(from.first, from.end)
 }

@@ -2,47 +2,18 @@ package drive
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
-
-	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/distributed"
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
-
-// For any numbers of workers, the segments together send every record exactly once.
-func TestSegmentsDivideTheSchedule(t *testing.T) {
-	t.Parallel()
-	sc := &plan.Scenario{Stages: []plan.Stage{{Kind: "hold", Duration: time.Second, From: 997, To: 997}}}
-	seen := map[time.Duration]int{}
-	for index := range 3 {
-		g := Segment{Index: index + 1, Of: 3}
-		for flow := range 2 {
-			for i := range index + 1 { // the first has one worker, the last three
-				schedule := pace.NewSchedule(sc, g.Share(flow, 2, i, index+1))
-				for due, ok := schedule.Peek(); ok; due, ok = schedule.Peek() {
-					seen[due]++
-					schedule.Pop()
-				}
-			}
-		}
-	}
-	if len(seen) != 997 {
-		t.Errorf("%d records are due, want 997", len(seen))
-	}
-	for at, n := range seen {
-		if n != 1 {
-			t.Errorf("the record due at %s is taken %d times", at, n)
-		}
-	}
-}
 
 // testLead exceeds any scheduling delay of a generator on a busy machine.
 const testLead = 10 * time.Second
@@ -55,7 +26,7 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 	for i := range of {
 		wg.Go(func() {
 			opts := opts
-			opts.RunID, opts.Segment = 4711, Segment{Index: i + 1, Of: of, Lead: testLead, Partial: &partials[i]}
+			opts.RunID, opts.Segment = 4711, workload.Segment{Index: i + 1, Of: of, Lead: testLead, Partial: &partials[i]}
 			opts.Note = func(format string, a ...any) { t.Logf("segment %d: %s", i+1, fmt.Sprintf(format, a...)) }
 			res := Run(t.Context(), p, opts)
 			if !res.Verdict.Pass {
@@ -64,15 +35,15 @@ func inSegments(t *testing.T, opts Options, p *plan.Plan, of int) *report.Result
 		})
 	}
 	wg.Wait()
-	var read []*Partial
+	var read []*distributed.Partial
 	for i := range partials {
-		r, err := ReadPartial(&partials[i])
+		r, err := distributed.ReadPartial(&partials[i])
 		if err != nil {
 			t.Fatal(err)
 		}
 		read = append(read, r)
 	}
-	res, err := merge(read, opts)
+	res, err := distributed.Merge(read, distributed.MergeOptions{Limits: evaluate.Limits{LagFloor: opts.LagFloor, CPUShare: opts.CPUShare}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,22 +109,6 @@ func TestFourSegmentsAreOneRun(t *testing.T) {
 	})
 }
 
-// A segment's rows end near full seconds, except the last, which must not dilute the second before it.
-func TestSecondsOfSegments(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		begin, end time.Duration
-		want       int64
-	}{
-		{0, time.Second, 1}, {0, 1010 * time.Millisecond, 1}, {1010 * time.Millisecond, 2 * time.Second, 2}, {5 * time.Second, 6005 * time.Millisecond, 6},
-		{6005 * time.Millisecond, 6200 * time.Millisecond, 7}, {6 * time.Second, 6800 * time.Millisecond, 7}, {0, 300 * time.Millisecond, 1},
-	} {
-		if n := secondOf(report.Second{TNs: int64(c.end), WidthNs: int64(c.end - c.begin)}); n != c.want {
-			t.Errorf("%s to %s is second %d, want %d", c.begin, c.end, n, c.want)
-		}
-	}
-}
-
 // Segments may report different numbers of seconds.
 func TestSegmentsOfDifferentLengthAreMerged(t *testing.T) {
 	t.Parallel()
@@ -164,48 +119,23 @@ func TestSegmentsOfDifferentLengthAreMerged(t *testing.T) {
 		var wg sync.WaitGroup
 		for i, to := range []*bytes.Buffer{&long, &short} {
 			wg.Go(func() {
-				Run(t.Context(), p, options(c, Options{RunID: 4712, Segment: Segment{Index: i + 1, Of: 2, Lead: testLead, Partial: to}, Note: t.Logf}))
+				Run(t.Context(), p, options(c, Options{RunID: 4712, Segment: workload.Segment{Index: i + 1, Of: 2, Lead: testLead, Partial: to}, Note: t.Logf}))
 			})
 		}
 		wg.Wait()
 		lines := bytes.SplitAfter(short.Bytes(), []byte("\n"))
 		cut := slices.DeleteFunc(lines, func(l []byte) bool { return bytes.HasPrefix(l, []byte(`{"second"`)) })
-		var partials []*Partial
+		var partials []*distributed.Partial
 		for _, text := range [][]byte{long.Bytes(), bytes.Join(cut, nil)} {
-			r, err := ReadPartial(bytes.NewReader(text))
+			r, err := distributed.ReadPartial(bytes.NewReader(text))
 			if err != nil {
 				t.Fatal(err)
 			}
 			partials = append(partials, r)
 		}
-		res, err := Merge(partials, nil)
+		res, err := distributed.Merge(partials, distributed.MergeOptions{})
 		if err != nil || res.Scenarios[0].Totals.Acked != 1500 {
 			t.Errorf("%v: want 1,500 records of both", err)
-		}
-	})
-}
-
-// A segment that learns the start time after it has passed starts at once.
-func TestLateSegmentStartsAtOnce(t *testing.T) {
-	t.Parallel()
-	bubble(t, func(t *testing.T) {
-		c := fake(t, kfake.SeedTopics(3, "orders"))
-		client := c.client(t)
-		sc := load().Scenarios[0]
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		meet := func(index int) *Barrier {
-			opts := options(c, Options{RunID: 4713, Segment: Segment{Index: index, Of: 2}})
-			return newMeeting(newFixtures(kadm.NewClient(client), opts, 1), &sc)
-		}
-		begun := time.Unix(time.Now().Unix()-1, 0)
-		for _, step := range []int{StepReady, StepAcked} { // segment 1 may already have finished
-			if err := meet(1).publish(ctx, step, begun); err != nil {
-				t.Fatal(err)
-			}
-			if at, err := meet(2).AwaitStart(ctx, func(int) {}); err != nil || !at.Equal(begun) {
-				t.Errorf("step %d: it begins at %s, %v; want %s, when the first one began", step, at, err, begun)
-			}
 		}
 	})
 }

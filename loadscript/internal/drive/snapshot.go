@@ -5,6 +5,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // snapshot returns the scenario's state for the live display.
@@ -13,7 +14,7 @@ func (s *scenario) snapshot(phase string) report.Snapshot {
 		Scenario: s.plan.Name, Index: s.position.index, Count: s.position.count, Round: s.position.round, Phase: phase, Total: s.plan.Duration(),
 		InFlight: s.inFlight.records.Load(), Reads: len(s.plan.Consume) > 0, Alone: s.schedule.ConsumeOnly(),
 	}
-	if snap.Total >= OpenEnded {
+	if snap.Total >= workload.OpenEnded {
 		snap.Total = 0
 	}
 	if s.clocks.Load == nil {
@@ -23,11 +24,10 @@ func (s *scenario) snapshot(phase string) report.Snapshot {
 	if i := plan.StageAt(s.plan.Stages, snap.Elapsed); i >= 0 && snap.Elapsed < s.plan.Duration() {
 		snap.Stage = s.plan.Stages[i].Name
 	}
-	_, _, snap.Errors, snap.Dropped = s.meter.sums()
+	counts := s.metrics.Sum(0, s.metrics.SlotCount(), "")
+	snap.Errors, snap.Dropped = counts.Failed+counts.Unknown, counts.Dropped
 	snap.Fault = s.timeline.ActiveFaults()
-	s.meter.mu.Lock()
-	defer s.meter.mu.Unlock()
-	if last := s.meter.last; last.WidthNs > 0 {
+	if last := s.meter.monitor.Last(); last.WidthNs > 0 {
 		width := time.Duration(last.WidthNs).Seconds()
 		snap.Offered = last.Offered / width
 		snap.Achieved = float64(last.Acked) / width

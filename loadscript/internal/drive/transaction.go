@@ -214,7 +214,7 @@ func (x *txnProducer) end() {
 		x.recordStall(since, err)
 	}
 	if err != nil {
-		x.shard.run.metrics.CountError(fmt.Errorf("ending a transaction: %w", err))
+		x.shard.run.countError(fmt.Errorf("ending a transaction: %w", err))
 		x.replaceClient() // closing the old client calls the remaining promises
 		x.pending.Wait()
 	}

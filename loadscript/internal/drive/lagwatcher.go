@@ -1,0 +1,97 @@
+package drive
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/pace"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// lagWatcher polls the lag of other applications' groups without joining them. It sees only committed offsets, so
+// records that are consumed but uncommitted count as lag.
+type lagWatcher struct {
+	plan []plan.Watch
+
+	mu   sync.Mutex
+	seen map[string]evaluate.GroupLag // guarded by mu; only groups that have committed offsets
+}
+
+// run polls the groups once a second until ctx ends.
+func (w *lagWatcher) run(ctx context.Context, admin *kadm.Client) {
+	for ctx.Err() == nil {
+		for _, g := range w.plan {
+			w.poll(ctx, admin, g)
+		}
+		_ = pace.Sleep(ctx, time.Second)
+	}
+}
+
+// poll updates one group's lag. On error the last value stays.
+func (w *lagWatcher) poll(ctx context.Context, admin *kadm.Client, g plan.Watch) {
+	committed, err := admin.FetchOffsets(ctx, g.Group)
+	if err != nil {
+		return
+	}
+	var topics []string
+	committed.Each(func(o kadm.OffsetResponse) {
+		if o.Err == nil && o.At >= 0 && (g.Topic == "" || g.Topic == o.Topic) && !slices.Contains(topics, o.Topic) {
+			topics = append(topics, o.Topic)
+		}
+	})
+	if len(topics) == 0 {
+		return
+	}
+	starts, err := admin.ListStartOffsets(ctx, topics...)
+	if err != nil {
+		return
+	}
+	ends, err := admin.ListEndOffsets(ctx, topics...)
+	if err != nil {
+		return
+	}
+	lag := committedLag(committed, starts, ends)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.seen[g.Group] = evaluate.GroupLag{Last: lag, Max: max(w.seen[g.Group].Max, lag)}
+}
+
+// committedLag sums the offsets between the commits and the log ends. A partition without a commit counts in full.
+func committedLag(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (lag int64) {
+	ends.Each(func(end kadm.ListedOffset) {
+		start, ok := starts.Lookup(end.Topic, end.Partition)
+		if end.Err != nil || !ok || start.Err != nil {
+			return
+		}
+		from := start.Offset
+		if o, ok := committed.Lookup(end.Topic, end.Partition); ok && o.Err == nil {
+			from = max(from, o.At)
+		}
+		lag += max(end.Offset-from, 0)
+	})
+	return lag
+}
+
+// lags returns the latest lag of each group.
+func (w *lagWatcher) lags() map[string]int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	by := map[string]int64{}
+	for group, s := range w.seen {
+		by[group] = s.Last
+	}
+	return by
+}
+
+// results returns the last and the maximum lag of each group.
+func (w *lagWatcher) results() map[string]evaluate.GroupLag {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.seen)
+}

@@ -1,0 +1,85 @@
+package drive
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/evaluate"
+	"github.com/streambus/streambus/loadscript/internal/fault"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/proxy"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/setup"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+// Options configures Run. Brokers is required; all other fields have defaults.
+type Options struct {
+	Brokers []string
+	Cluster report.Cluster // facts for the report; Run fills in Brokers and Nodes
+	// BrokerPIDs returns the local broker processes by broker ID. It is called every second, because a restart changes
+	// the PID. It may be nil.
+	BrokerPIDs func() map[int32]int
+	BrokerHTTP map[int32]string      // host:port of /metrics for StreamBus brokers, by broker ID
+	Sink       report.Sink           // receives samples and events during the run; may be nil
+	Dead       <-chan struct{}       // closed when the embedded broker exits; may be nil
+	Progress   func(report.Snapshot) // called about once a second, from one goroutine at a time
+	Note       func(format string, a ...any)
+	RunID      uint64        // identifies the run's records; 0 picks a random ID
+	Prepare    time.Duration // how long preparation may make no progress; default 30 s
+	// Grace limits drain and verification after an interrupt, and raises the cleanup timeout if it is longer. The
+	// default is 5 s.
+	Grace     time.Duration
+	LateLimit time.Duration      // default pace.DefaultLateLimit
+	Virtual   bool               // the run is in a testing/synctest bubble and cannot use kernel timers
+	LagFloor  time.Duration      // generator lag below this never invalidates a run
+	CPUShare  float64            // fraction of all cores above which the generator is overloaded
+	Security  kclient.Security   // TLS and SASL
+	Dial      kclient.Dial       // nil dials TCP, with TLS if Security has it
+	Control   fault.Control      // controls the broker processes; nil if the run did not start them
+	Peers     *proxy.Net         // controls the links between brokers; nil if the run does not own them
+	FreeSpace evaluate.FreeSpace // of the brokers' data directory; nil if unknown
+	Dedicated bool               // the cluster was started for this run and has no other users
+
+	Segment       workload.Segment // this generator's share of a distributed run
+	OnlyNewTopics bool             // refuse existing topics, unless loadscript runs created or filled them
+}
+
+// Defaults of Options.
+const (
+	DefaultPrepare     = 30 * time.Second
+	DefaultGrace       = 5 * time.Second
+	DefaultMaxInFlight = 50_000
+)
+
+func (o *Options) defaults() {
+	if o.Prepare == 0 {
+		o.Prepare = DefaultPrepare
+	}
+	if o.Grace == 0 {
+		o.Grace = DefaultGrace
+	}
+	if o.RunID == 0 {
+		o.RunID = rand.Uint64() | 1
+	}
+	if o.Progress == nil {
+		o.Progress = func(report.Snapshot) {}
+	}
+	if o.Note == nil {
+		o.Note = func(string, ...any) {}
+	}
+}
+
+func (o *Options) client() kclient.Config {
+	return kclient.Config{Brokers: o.Brokers, Security: o.Security, Dial: o.Dial}
+}
+
+// setup returns the options of the run's fixtures. Cancelling ctx interrupts the run.
+func (o *Options) setup(ctx context.Context) setup.Options {
+	return setup.Options{
+		Client: o.client(), RunID: o.RunID, Segment: o.Segment, Dedicated: o.Dedicated, OnlyNewTopics: o.OnlyNewTopics,
+		Grace: o.Grace, Note: o.Note,
+		Interrupted: func() bool { return ctx.Err() != nil }, BrokerDied: func() bool { return died(o.Dead) },
+	}
+}

@@ -1,0 +1,155 @@
+package evaluate
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+// aggregate accumulates one statistic of one metric over samples.
+type aggregate struct {
+	metric, stat, topic, group string
+
+	latencies  *hist.Histogram // latency metrics only
+	sum, width float64         // value × seconds, and seconds; counters use sum only
+	min, max   float64
+	n          int     // samples that had a value
+	sent       float64 // records sent, for errors.rate
+}
+
+func newAggregate(metric, stat, topic, group string) *aggregate {
+	return &aggregate{metric: metric, stat: stat, topic: topic, group: group, min: math.Inf(1), max: math.Inf(-1)}
+}
+
+// isLatency reports whether a metric is a latency distribution.
+func isLatency(metric string) bool {
+	switch metric {
+	case "produce.latency", "produce.service_time", "produce.delay", "e2e.latency", "generator.lag", "process.latency":
+		return true
+	}
+	return false
+}
+
+// add accumulates the part of the sample that lies in the window.
+func (g *aggregate) add(t measure.Sample, w workload.Window) {
+	lo, hi := max(time.Duration(t.TNs-t.WidthNs), w.From), min(time.Duration(t.TNs), w.To)
+	if hi <= lo || t.WidthNs <= 0 {
+		return
+	}
+	part := float64(hi-lo) / float64(t.WidthNs)
+	switch {
+	case isLatency(g.metric):
+		// a histogram goes to the window that covers most of it
+		if h := t.Latency(g.metric, g.topic, g.group); h != nil && h.Count() > 0 && part >= 0.5 {
+			if g.latencies == nil {
+				g.latencies = hist.New()
+			}
+			g.latencies.Merge(h)
+		}
+	case g.metric == "errors.rate":
+		of := t.Traffic(g.topic, g.group)
+		g.sum, g.sent = g.sum+float64(of.Errors)*part, g.sent+float64(of.Sent)*part
+		g.n++
+	case g.metric == "dropped":
+		g.sum += float64(t.Traffic(g.topic, g.group).Dropped) * part
+		g.n++
+	case g.metric == "late":
+		g.sum += float64(t.Late) * part
+		g.n++
+	default:
+		v, ok := t.Gauge(g.metric, g.topic, g.group)
+		if !ok {
+			return
+		}
+		g.n++
+		g.sum, g.width = g.sum+v*(hi-lo).Seconds(), g.width+(hi-lo).Seconds()
+		g.max = max(g.max, v)
+		// Only a full second can be a rate's minimum, because window edges split samples.
+		if part > 0.95 && t.WidthNs >= int64(time.Second)/2 || !isRate(g.metric) {
+			g.min = min(g.min, v)
+		}
+	}
+}
+
+// isRate reports whether a metric is measured per second.
+func isRate(metric string) bool {
+	return strings.HasSuffix(metric, ".rate") || strings.HasSuffix(metric, ".bytes")
+}
+
+// empty reports whether no sample had a value.
+func (g *aggregate) empty() bool {
+	if isLatency(g.metric) {
+		return g.latencies == nil
+	}
+	return g.n == 0
+}
+
+// value writes the statistic to out. It returns false if the statistic is unknown or was not measured.
+func (g *aggregate) value(out *report.Threshold) bool {
+	switch {
+	case isLatency(g.metric):
+		h := g.latencies
+		if h == nil {
+			h = hist.New()
+		}
+		return latencyStat(out, h, g.stat)
+	case g.metric == "errors.rate":
+		if g.sent > 0 {
+			out.Value = g.sum / g.sent
+		}
+		return true
+	case g.metric == "dropped", g.metric == "late":
+		out.Value = math.Round(g.sum)
+		return true
+	case g.n == 0:
+		return false
+	}
+	switch g.stat {
+	case "max":
+		out.Value = g.max
+	case "min":
+		if out.Value = g.min; math.IsInf(g.min, 1) { // a short stage has no full second
+			out.Value = g.sum / g.width
+		}
+	case "mean", "":
+		out.Value = g.sum / g.width
+	default:
+		return false
+	}
+	return true
+}
+
+// latencyStat writes a statistic of the histogram to out. It returns false for an unknown statistic.
+func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
+	out.Samples = h.Count()
+	switch stat {
+	case "min":
+		out.Value = float64(h.Least())
+	case "mean":
+		out.Value = float64(h.Mean())
+	case "max":
+		out.Value = float64(h.Highest())
+	default:
+		q, ok := quantileOf(stat)
+		if !ok {
+			return false
+		}
+		out.Value, out.Weak = float64(h.Quantile(q)), !h.Enough(q)
+	}
+	return true
+}
+
+// quantileOf parses "p99.9" as 0.999.
+func quantileOf(stat string) (q float64, ok bool) {
+	var p float64
+	if _, err := fmt.Sscanf(strings.TrimPrefix(stat, "p"), "%g", &p); err != nil || !strings.HasPrefix(stat, "p") || p <= 0 || p >= 100 {
+		return 0, false
+	}
+	return p / 100, true
+}

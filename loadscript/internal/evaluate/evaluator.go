@@ -1,0 +1,170 @@
+package evaluate
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/streambus/streambus/loadscript/internal/ledger"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+// Evaluator computes a scenario's results and verdict.
+type Evaluator struct {
+	plan     *plan.Scenario
+	schedule *workload.Schedule
+	monitor  *Monitor
+	metrics  *measure.Metrics
+	outcome  *Outcome
+}
+
+// New returns an evaluator of the samples that monitor has observed. Sampling must have stopped.
+func New(monitor *Monitor, metrics *measure.Metrics, outcome *Outcome) *Evaluator {
+	return &Evaluator{plan: monitor.schedule.Plan, schedule: monitor.schedule, monitor: monitor, metrics: metrics, outcome: outcome}
+}
+
+// Evaluate fills in the measurements, the checks and the exit code of r, which comes from Describe. Call it once.
+func (ev *Evaluator) Evaluate(r *report.Scenario) {
+	r.Drain, r.Series = ev.outcome.Drain, ev.monitor.Series()
+	r.Ledger = append(r.Ledger, ev.outcome.Verdicts...)
+	r.Notes = append(r.Notes, ev.outcome.Notes...)
+	for _, f := range ev.outcome.Topics {
+		for i := range f.Stalls {
+			f.Stalls[i].Close(ev.outcome.End)
+		}
+	}
+	r.Events, r.Silences = ev.monitor.timeline.Events(), ev.stalls()
+	r.Heat = ev.monitor.heat.Result()
+	ev.metrics.Fold() // records abandoned when the clients closed came after the last sample
+	r.Recoveries = ev.monitor.recoveries.results(r.Silences)
+	ev.Totals(r)
+	ev.latencies(r)
+	r.Parts = ev.submetricTotals(r)
+	if g := ev.schedule.Segment; g.Distributed() { // a segment has only part of the data
+		r.Ledger = []ledger.Verdict{}
+		r.Notes = append(r.Notes, fmt.Sprintf("this is segment %d of %d: `loadscript merge` evaluates thresholds and invariants over all segments", g.Index, g.Of))
+	} else {
+		ev.invariants(r, ev.outcome.VerifyErr)
+		for _, t := range ev.monitor.trends {
+			r.Trends = append(r.Trends, t.result())
+		}
+		for _, t := range ev.plan.Thresholds {
+			r.Thresholds = append(r.Thresholds, ev.Threshold(r, t))
+		}
+		ev.addImplied(r, ev.outcome.Interrupted)
+	}
+	notes, findings := watchedGroups(ev.plan.Watch, ev.outcome.Watched)
+	r.Notes, ev.outcome.Findings = append(r.Notes, notes...), append(ev.outcome.Findings, findings...)
+	r.Validity = ev.validity(r, ev.outcome.Interrupted)
+	texts, counts := ev.metrics.Errors()
+	for _, t := range texts {
+		r.Notes = append(r.Notes, fmt.Sprintf("%d times: %s", counts[t], t))
+	}
+	if ev.schedule.ConsumeOnly() {
+		r.Notes = append(r.Notes, ev.outcome.Consumers.catchUpNotes()...)
+	}
+	for _, v := range r.Ledger {
+		for _, view := range v.Views {
+			if view.Redelivered > 0 {
+				r.Notes = append(r.Notes, fmt.Sprintf("%s got records of %s again, %s in all, because they were uncommitted at a rebalance; the log holds them once",
+					view.Name, v.Topic, plan.FormatCount(view.Redelivered)))
+			}
+		}
+	}
+	for _, f := range ev.outcome.Consumers {
+		if n := len(f.Rebalances); n > 0 {
+			var out report.Threshold
+			longest(&out, "max", ev.outcome.Consumers.rebalanceTimes(f.Plan.Group, workload.Window{From: 0, To: ev.outcome.End}))
+			r.Notes = append(r.Notes, fmt.Sprintf("%s was rebalanced %s during the run; the longest rebalance took %s", workload.ConsumerName(f.Plan), times(n), report.FormatLatency(int64(out.Value))))
+		}
+		if f.Plan.Rate > 0 {
+			r.Notes = append(r.Notes, fmt.Sprintf("%s reads at most %s: the run does not wait for it to catch up, and it does not count in e2e.latency", workload.ConsumerName(f.Plan), plan.FormatRate(f.Plan.Rate)))
+		}
+	}
+	code, reasons := plan.ExitPass, []string(nil)
+	for _, f := range failures(r, ev.outcome.Interrupted) {
+		code = plan.Worse(code, f.code)
+		reasons = append(reasons, f.text)
+	}
+	r.ExitCode, r.Reasons = int(code), reasons
+}
+
+func times(n int) string {
+	if n == 1 {
+		return "once"
+	}
+	return fmt.Sprintf("%d times", n)
+}
+
+type failure struct {
+	code plan.ExitCode
+	text string
+}
+
+// failures lists the reasons why the scenario fails, the most severe first.
+func failures(r *report.Scenario, interrupted bool) (list []failure) {
+	for _, v := range r.Invariants {
+		if v.Judged && !v.Pass && v.Count > 0 {
+			list = append(list, failure{plan.ExitInvariant, fmt.Sprintf("invariant violated: %s: %s", v.Name, v.Detail)})
+		}
+	}
+	var unverified []string
+	why := ""
+	for _, v := range r.Invariants {
+		if v.Judged && !v.Pass && v.Count == 0 { // all share one reason
+			unverified, why = append(unverified, v.Name), v.Detail
+		}
+	}
+	if len(unverified) > 0 {
+		list = append(list, failure{plan.ExitUnreachable, fmt.Sprintf("not verified: %s: %s", strings.Join(unverified, ", "), why)})
+	}
+	for _, f := range r.Validity.Findings {
+		if !f.Pass {
+			list = append(list, failure{plan.ExitInvalid, fmt.Sprintf("measurement invalid: %s: required %s, measured %s", f.Name, f.Required, f.Measured)})
+		}
+	}
+	for _, t := range r.Thresholds {
+		if !t.Pass {
+			list = append(list, failure{plan.ExitThreshold, fmt.Sprintf("threshold failed: %s: %s", label(t), t.Shown)})
+		}
+	}
+	for _, t := range r.Trends {
+		if !t.Pass && !t.Weak { // a weak trend is reported but proves nothing
+			list = append(list, failure{plan.ExitThreshold, fmt.Sprintf("trend failed: %s: %s", t.Expr, t.Shown)})
+		}
+	}
+	if interrupted {
+		list = append(list, failure{plan.ExitSignal, "stopped by a signal before the end of the plan"})
+	}
+	return list
+}
+
+func label(t report.Threshold) string {
+	if t.During != "" {
+		return t.Expr + " during " + t.During
+	}
+	return t.Expr
+}
+
+// Finish sets the verdict of the whole run from its scenarios and from code, the exit code of any error outside them.
+func Finish(res *report.Results, code plan.ExitCode) {
+	for _, s := range res.Scenarios {
+		code = plan.Worse(code, plan.ExitCode(s.ExitCode))
+		for _, reason := range s.Reasons {
+			if len(res.Scenarios) > 1 {
+				reason = s.Name + ": " + reason
+			}
+			res.Verdict.Reasons = append(res.Verdict.Reasons, reason)
+		}
+	}
+	if res.Interrupted {
+		code = plan.Worse(code, plan.ExitSignal)
+		if len(res.Verdict.Reasons) == 0 {
+			res.Verdict.Reasons = []string{"stopped by a signal before the end of the plan"}
+		}
+	}
+	res.Verdict.Pass = code == plan.ExitPass
+	res.Verdict.ExitCode, res.Verdict.Meaning = int(code), code.String()
+}

@@ -1,0 +1,172 @@
+package evaluate
+
+import (
+	"cmp"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+// Monitor consumes each sample as it is taken and keeps only what the verdict needs, in bounded memory. One goroutine
+// at a time may use it; Aborted, IsAborted, Series and Last are safe for concurrent use.
+type Monitor struct {
+	Observations
+
+	schedule   *workload.Schedule
+	timeline   *measure.Timeline
+	limits     Limits
+	aborted    chan struct{}
+	recoveries recoveries
+	stage      int    // the last stage added to the timeline; -1 before the first
+	phase      string // the last phase added to the timeline
+
+	mu   sync.Mutex // guards rows and last
+	last report.Second
+}
+
+// Observations is what a monitor has accumulated since it was created or reset.
+type Observations struct {
+	CPU CPULoad
+
+	trackers []*tracker
+	trends   []*trend
+	heat     measure.Heatmap
+	rows     measure.TimeSeries
+}
+
+// CPULoad counts the seconds with a known generator CPU time, and those among them in which the generator was overloaded.
+type CPULoad struct{ Seconds, Busy int }
+
+// NewMonitor returns a monitor for the schedule's thresholds and trends. It publishes each sample to the timeline.
+func NewMonitor(schedule *workload.Schedule, timeline *measure.Timeline, limits Limits) *Monitor {
+	limits.LagFloor, limits.CPUShare = cmp.Or(limits.LagFloor, DefaultLagFloor), cmp.Or(limits.CPUShare, DefaultCPUShare)
+	m := &Monitor{
+		schedule: schedule, timeline: timeline, limits: limits, aborted: make(chan struct{}),
+		recoveries: recoveries{faults: map[int]*faultTracker{}},
+	}
+	m.Reset()
+	return m
+}
+
+// Rearm restarts the tracking of thresholds and trends with the current stages. Call it after the schedule changes.
+func (m *Monitor) Rearm() {
+	m.trackers, m.trends = nil, nil
+	for _, t := range m.schedule.Plan.Thresholds {
+		m.trackers = append(m.trackers, newTracker(m.schedule, t))
+	}
+	if e := m.schedule.Plan.Executor; e != nil {
+		for _, t := range e.SLO {
+			w := newTracker(m.schedule, t)
+			w.slo = true
+			m.trackers = append(m.trackers, w)
+		}
+	}
+	for _, t := range m.schedule.Plan.Trends {
+		m.trends = append(m.trends, &trend{plan: t})
+	}
+}
+
+// Reset discards the observations, for the next trial of a rate search.
+func (m *Monitor) Reset() {
+	m.Restore(Observations{})
+	m.stage, m.phase = -1, "running"
+	m.Rearm()
+}
+
+// Restore replaces the observations with those of an earlier trial.
+func (m *Monitor) Restore(saved Observations) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.Observations = saved
+}
+
+// Observe consumes a sample. phase is the run's current phase.
+func (m *Monitor) Observe(t measure.Sample, phase string) {
+	m.recordTransitions(t, phase)
+	t.Disturbed = m.recoveries.observe(t.Second, m.timeline.Faults())
+	if t.GenCPU >= 0 && t.WidthNs >= int64(time.Second)/2 {
+		m.CPU.Seconds++
+		if t.GenCPU/float64(runtime.NumCPU()) > m.limits.CPUShare {
+			m.CPU.Busy++
+		}
+	}
+	for _, w := range m.trackers {
+		w.observe(t)
+		if w.plan.Abort && !w.slo {
+			if why := w.abortReason(); why != "" {
+				m.abort(w.plan.Expr + ": " + why)
+			}
+		}
+	}
+	m.heat.Add(t.Latencies["produce.latency"])
+	for _, tr := range m.trends {
+		tr.observe(t, m.schedule.Measured())
+	}
+	m.timeline.Publish(t.Second, t.Latencies)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rows.Add(t.Second)
+	m.last = t.Second
+}
+
+// recordTransitions adds events for the stages and phases that began since the last sample.
+func (m *Monitor) recordTransitions(t measure.Sample, phase string) {
+	sc := m.schedule.Plan
+	for i := m.stage + 1; i < len(sc.Stages) && sc.Warmup != workload.EndlessWarmup; i++ {
+		w := m.schedule.Stage(i)
+		if int64(w.From) >= t.TNs {
+			break
+		}
+		m.stage = i
+		switch {
+		case w.From == w.To: // the warm-up covers the whole stage
+		case sc.Stages[i].Duration == workload.OpenEnded:
+			m.timeline.Add(report.Event{TNs: int64(w.From), Kind: "stage", Name: sc.Stages[i].Name})
+		default:
+			m.timeline.Add(report.Event{TNs: int64(w.From), EndNs: int64(w.To), Kind: "stage", Name: sc.Stages[i].Name})
+		}
+	}
+	if phase != m.phase {
+		m.phase = phase
+		m.timeline.Add(report.Event{TNs: t.TNs, Kind: "phase", Name: phase})
+	}
+}
+
+// Series returns the rows observed so far, downsampled in a long run.
+func (m *Monitor) Series() []report.Second {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.rows.Rows)
+}
+
+// Last returns the latest row, never downsampled.
+func (m *Monitor) Last() report.Second {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.last
+}
+
+func (m *Monitor) abort(why string) {
+	if !m.IsAborted() {
+		m.timeline.Start(report.Event{Kind: "abort", Name: why})
+		close(m.aborted)
+	}
+}
+
+// Aborted returns a channel that is closed once a threshold with abort = True can no longer pass.
+func (m *Monitor) Aborted() <-chan struct{} { return m.aborted }
+
+// IsAborted reports whether Aborted is closed.
+func (m *Monitor) IsAborted() bool {
+	select {
+	case <-m.aborted:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,213 @@
+package evaluate
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// Recovery time is measured from the per-second rows:
+//
+//	rate   ------.              .-----------   baseline: the 30 s before the fault
+//	              \            /|  |  |
+//	               \__________/ |1 |2 |3       three consecutive seconds within the baseline
+//	p99    ______/~~~~~~~~~~~~\_|__________
+//	             ^begin   ^end  ^
+//	                      |-----| recovery.time
+//
+// The acknowledged rate is compared with the rate offered in the same second. A fault on a ramp or at the edge of a
+// spike is thus evaluated fairly, and working off a backlog does not count as recovered. A second without load is
+// within the baseline if nothing is in flight.
+//
+// A fault is tracked until the next one begins; later stalls belong to the next fault. Overlapping faults cannot be
+// told apart, so they share their effects, and recovery time counts from the end of the later one.
+const (
+	baselineRows    = 30   // seconds before the fault
+	minBaselineRows = 3    // with fewer there is no baseline
+	steadyRows      = 3    // consecutive seconds within the baseline
+	rateSlack       = 0.05 // fraction of the mean
+	latencySlack    = 1.2  // factor on the highest p99; it adds at least latencyFloor
+	latencyFloor    = 2 * time.Millisecond
+)
+
+// baseline is the range of normal throughput and latency.
+type baseline struct {
+	low, high float64 // acknowledged records per offered record
+	rate      float64 // offered records per second, for display
+	p99       int64   // ns
+	known     bool
+}
+
+// newBaseline computes the baseline of undisturbed rows.
+func newBaseline(rows []report.Second) baseline {
+	b := baseline{low: math.Inf(1)}
+	var acked, offered, width float64
+	n := 0
+	for _, row := range rows {
+		if row.Offered <= 0 || row.WidthNs <= 0 {
+			continue
+		}
+		n++
+		share := float64(row.Acked) / row.Offered
+		b.low, b.high = min(b.low, share), max(b.high, share)
+		b.p99 = max(b.p99, row.Produce.P99Ns)
+		acked, offered, width = acked+float64(row.Acked), offered+row.Offered, width+time.Duration(row.WidthNs).Seconds()
+	}
+	if n < minBaselineRows || acked == 0 {
+		return baseline{}
+	}
+	mean := acked / offered
+	b.low, b.high = min(b.low, mean*(1-rateSlack)), max(b.high, mean*(1+rateSlack))
+	b.rate, b.known = offered/width, true
+	b.p99 = max(int64(float64(b.p99)*latencySlack), b.p99+int64(latencyFloor))
+	return b
+}
+
+// contains reports whether the row is within the baseline.
+func (b baseline) contains(row report.Second) bool {
+	if row.Offered <= 0 {
+		return row.InFlight == 0
+	}
+	share := float64(row.Acked) / row.Offered
+	return share >= b.low && share <= b.high && row.Produce.P99Ns <= b.p99
+}
+
+func (b baseline) String() string {
+	if !b.known {
+		return fmt.Sprintf("no baseline: fewer than %d undisturbed seconds before the fault", minBaselineRows)
+	}
+	return fmt.Sprintf("rate %s to %s, p99 up to %s", plan.FormatRate(b.low*b.rate), plan.FormatRate(b.high*b.rate), report.FormatLatency(b.p99))
+}
+
+// faultTracker tracks the recovery from one fault.
+type faultTracker struct {
+	event     report.Event // the latest state of the fault's event
+	baseline  baseline
+	inside    int   // consecutive rows within the baseline
+	since     int64 // start of the first of them
+	recovered bool
+	next      *report.Event // the fault that began before recovery, if any
+}
+
+// observe checks a row against the baseline once the fault has ended.
+func (r *faultTracker) observe(row report.Second) {
+	begin := row.TNs - row.WidthNs
+	if r.event.EndNs == 0 || row.TNs <= r.event.EndNs {
+		return
+	}
+	if !r.baseline.known || !r.baseline.contains(row) {
+		r.inside = 0
+		return
+	}
+	if r.inside++; r.inside == 1 {
+		r.since = max(begin, r.event.EndNs)
+	}
+	r.recovered = r.inside >= steadyRows
+}
+
+// result returns the recovery after the last row; an unfinished streak within the baseline counts as recovered. others
+// lists all applied faults and may include this one.
+func (r *faultTracker) result(others []report.Event, stalls []report.Silence) report.Recovery {
+	out := report.Recovery{
+		Fault: r.event.Name, Target: r.event.Target, BeginNs: r.event.TNs, EndNs: r.event.EndNs, RecoveryNs: -1, Detail: r.baseline.String(),
+	}
+	until := int64(math.MaxInt64)
+	switch {
+	case r.inside > 0:
+		from := r.event.EndNs
+		for _, o := range others {
+			if o.TNs < r.event.EndNs && o.EndNs <= r.since {
+				from = max(from, o.EndNs)
+			}
+		}
+		out.RecoveryNs, until = r.since-from, r.since
+	case r.next != nil:
+		out.Next, out.NextNs = r.next.Name, r.next.TNs
+	}
+	window := int64(math.MaxInt64)
+	if next := nextFault(r.event, others); next != nil {
+		window = next.TNs
+	}
+	for _, q := range stalls {
+		if q.BeginNs < until {
+			out.UnavailableNs = max(out.UnavailableNs, min(q.EndNs, window)-max(q.BeginNs, r.event.TNs))
+		}
+	}
+	return out
+}
+
+// nextFault returns the first fault that began after e ended.
+func nextFault(e report.Event, others []report.Event) (next *report.Event) {
+	for i, o := range others {
+		if e.EndNs > 0 && o.TNs >= e.EndNs && (next == nil || o.TNs < next.TNs) && o.TNs > e.TNs {
+			next = &others[i]
+		}
+	}
+	return next
+}
+
+// recoveries tracks the recovery from each of a scenario's faults. It is not safe for concurrent use.
+type recoveries struct {
+	undisturbed []report.Second       // the latest undisturbed rows
+	faults      map[int]*faultTracker // by index in the timeline
+}
+
+// observe takes a row and the faults known at its end, and reports whether a fault disturbs the row. A disturbance
+// lasts from the start of the fault through the row that confirms recovery.
+func (rs *recoveries) observe(row report.Second, faults map[int]report.Event) (disturbed bool) {
+	for i, e := range faults {
+		r := rs.faults[i]
+		if r == nil && e.Error == "" {
+			r = &faultTracker{baseline: newBaseline(rs.undisturbed)}
+			rs.faults[i] = r
+		}
+		if r != nil { // the fault was applied
+			r.event = e
+		}
+	}
+	var began []report.Event
+	for _, r := range rs.faults {
+		if r.recovered || r.next != nil || r.event.TNs >= row.TNs {
+			continue
+		}
+		disturbed = true
+		if began == nil {
+			began = rs.events(row.TNs)
+		}
+		if r.next = nextFault(r.event, began); r.next == nil {
+			r.observe(row)
+		}
+	}
+	if !disturbed {
+		if len(rs.undisturbed) == baselineRows {
+			rs.undisturbed = slices.Delete(rs.undisturbed, 0, 1)
+		}
+		rs.undisturbed = append(rs.undisturbed, row)
+	}
+	return disturbed
+}
+
+// events returns the applied faults that began before the given time.
+func (rs *recoveries) events(before int64) (list []report.Event) {
+	for _, r := range rs.faults {
+		if r.event.TNs < before {
+			list = append(list, r.event)
+		}
+	}
+	return list
+}
+
+// results returns the recoveries in time order.
+func (rs *recoveries) results(stalls []report.Silence) (list []report.Recovery) {
+	others := rs.events(math.MaxInt64)
+	for _, r := range rs.faults {
+		list = append(list, r.result(others, stalls))
+	}
+	slices.SortFunc(list, func(a, b report.Recovery) int { return cmp.Compare(a.BeginNs, b.BeginNs) })
+	return list
+}

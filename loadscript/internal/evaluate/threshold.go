@@ -1,0 +1,251 @@
+package evaluate
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+func unitOf(metric string) plan.Unit {
+	if m, ok := plan.LookupMetric(metric); ok {
+		return m.Unit
+	}
+	return plan.UnitCount
+}
+
+// formatValue formats a measured value for display.
+func formatValue(unit plan.Unit, v float64) string {
+	switch {
+	case math.IsInf(v, 0):
+		return "none"
+	case unit == plan.UnitDuration:
+		return report.FormatLatency(int64(v))
+	}
+	return plan.FormatValue(unit, v)
+}
+
+// Threshold evaluates one threshold. One that the monitor did not track is evaluated from r.Series.
+func (ev *Evaluator) Threshold(r *report.Scenario, t plan.Threshold) report.Threshold {
+	out := report.Threshold{Expr: t.Expr, During: t.During}
+	var w *tracker
+	for _, have := range ev.monitor.trackers {
+		if have.plan == t {
+			w = have
+		}
+	}
+	if w == nil {
+		w = newTracker(ev.schedule, t)
+		for _, row := range r.Series {
+			w.observe(measure.Sample{Second: row})
+		}
+	}
+	if t.Window > 0 {
+		w.windowResult(&out)
+		return out
+	}
+	known, why := true, ""
+	lo, hi := 1, len(ev.plan.Stages)+1
+	for i, st := range ev.plan.Stages {
+		if t.During != "" && st.Name == t.During {
+			lo, hi = i+1, i+2
+		}
+	}
+	switch {
+	case t.Metric == "produce.unavailable":
+		longest(&out, t.Stat, ev.unavailable(w.w))
+	case t.Metric == "recovery.time":
+		why = recoveryTimes(r, &out, t)
+		known = why == ""
+	case t.Metric == "consume.catch_up":
+		var times []time.Duration
+		if times, known = ev.outcome.Consumers.catchUpTimes(); known {
+			longest(&out, t.Stat, times)
+		} else {
+			why = "the backlog was not fully read when the run ended"
+		}
+	case t.Metric == "rebalance.duration":
+		longest(&out, t.Stat, ev.outcome.Consumers.rebalanceTimes(t.Group, w.w))
+	case t.OutsideFaults || !bySlot(t.Metric):
+		known = w.whole.value(&out)
+	case isLatency(t.Metric):
+		known = latencyStat(&out, ev.distribution(t, lo, hi), t.Stat)
+	default:
+		out.Value, known = ev.countStat(t.Metric, t.Topic, lo, hi)
+	}
+	unit := unitOf(t.Metric)
+	out.Shown = formatValue(unit, out.Value)
+	switch {
+	case why != "":
+		out.Detail, out.Shown = why, "not measured"
+	case !known:
+		out.Detail, out.Shown = unmeasured(t.Metric), "not measured"
+	case isLatency(t.Metric) && out.Samples == 0:
+		out.Detail, out.Shown = "no samples", "no samples"
+	default:
+		out.Pass = compare(out.Value, t.Op, t.Value)
+	}
+	if out.Weak {
+		out.Detail = fmt.Sprintf("only %d samples: %s means little", out.Samples, t.Stat)
+	}
+	if math.IsInf(out.Value, 0) {
+		out.Value = -1 // JSON has no infinity
+	}
+	if !out.Pass && t.Abort && ev.monitor.IsAborted() {
+		out.Detail = "the run was aborted early, as the script asks (abort = True)"
+	}
+	return out
+}
+
+// unmeasured explains why a metric has no value.
+func unmeasured(metric string) string {
+	if len(metric) > 7 && metric[:7] == "broker." {
+		return "no local broker process or /metrics endpoint reports it: start the cluster with the run, or name a broker's process"
+	}
+	return "this engine does not measure it"
+}
+
+func compare(v float64, op string, limit float64) bool {
+	switch op {
+	case "<":
+		return v < limit
+	case "<=":
+		return v <= limit
+	case ">":
+		return v > limit
+	case ">=":
+		return v >= limit
+	}
+	return false
+}
+
+// longest writes the maximum of the durations to out, or their mean if stat is "mean". It writes 0 for an empty list.
+func longest(out *report.Threshold, stat string, list []time.Duration) {
+	var sum, most time.Duration
+	for _, d := range list {
+		sum, most = sum+d, max(most, d)
+	}
+	out.Value = float64(most)
+	if stat == "mean" && len(list) > 0 {
+		out.Value = float64(sum) / float64(len(list))
+	}
+}
+
+// unavailable returns the durations of the stalls that overlap the window.
+func (ev *Evaluator) unavailable(w workload.Window) (list []time.Duration) {
+	for _, q := range ev.stalls() {
+		if time.Duration(q.EndNs) > w.From && time.Duration(q.BeginNs) < w.To {
+			list = append(list, time.Duration(q.EndNs-q.BeginNs))
+		}
+	}
+	if len(list) == 0 { // none was long enough to be listed: use the longest short one
+		for _, f := range ev.outcome.Topics {
+			for i := range f.Stalls {
+				list = append(list, f.Stalls[i].Longest())
+			}
+		}
+		var out report.Threshold
+		longest(&out, "max", list)
+		list = []time.Duration{min(time.Duration(out.Value), measure.MinStall)}
+	}
+	return list
+}
+
+// recoveryTimes writes a statistic of r's recovery times to out, or returns why there is none.
+func recoveryTimes(r *report.Scenario, out *report.Threshold, t plan.Threshold) (why string) {
+	var list []time.Duration
+	never, bound := "", 0
+	for i := range r.Recoveries {
+		rec := &r.Recoveries[i]
+		took, known := rec.Took()
+		if took < 0 {
+			never = rec.Fault
+			continue
+		}
+		if !known {
+			bound++
+		}
+		list = append(list, time.Duration(took))
+	}
+	if len(r.Recoveries) == 0 {
+		return "no fault was applied"
+	}
+	longest(out, t.Stat, list)
+	if bound > 0 {
+		out.Detail = fmt.Sprintf("at least: %d of %d not recovered before the next fault", bound, len(r.Recoveries))
+	}
+	if never != "" {
+		out.Value, out.Detail = math.Inf(1), "never after "+never
+	}
+	return ""
+}
+
+// countStat returns a counter metric over the slots [lo, hi).
+func (ev *Evaluator) countStat(metric, topic string, lo, hi int) (v float64, known bool) {
+	c := ev.metrics.Sum(lo, hi, topic)
+	switch metric {
+	case "errors.rate":
+		if c.Sent == 0 {
+			return 0, true
+		}
+		return float64(c.Failed+c.Unknown) / float64(c.Sent), true
+	case "dropped":
+		return float64(c.Dropped), true
+	case "late":
+		return float64(c.Late), true
+	}
+	return 0, false
+}
+
+// impliedErrorRate is the highest rate of rejected and timed-out records if the script sets no limit.
+const impliedErrorRate = 0.001
+
+// addImplied adds the implied thresholds that failed: few errors, no dropped records, and convergence. An interrupted
+// run had little time to drain, so it is exempt from the first and the last.
+func (ev *Evaluator) addImplied(r *report.Scenario, interrupted bool) {
+	own := map[string]bool{}
+	for _, t := range ev.plan.Thresholds {
+		own[t.Metric] = true
+	}
+	if t := &r.Totals; !own["errors.rate"] && !interrupted && t.ErrorsRate > impliedErrorRate {
+		r.Thresholds = append(r.Thresholds, report.Threshold{
+			Expr: "errors.rate <= " + plan.FormatPercent(impliedErrorRate), Value: t.ErrorsRate,
+			Shown:  fmt.Sprintf("%s: %s rejected, %s without a response", plan.FormatPercent(t.ErrorsRate), plan.FormatCount(t.Failed), plan.FormatCount(t.Unknown)),
+			Detail: "implied: unacknowledged records fail the run unless the script sets a limit",
+		})
+	}
+	if !own["dropped"] && r.Totals.Dropped > 0 {
+		r.Thresholds = append(r.Thresholds, report.Threshold{
+			Expr: "dropped <= 0", Value: float64(r.Totals.Dropped), Shown: plan.FormatCount(r.Totals.Dropped),
+			Detail: "implied: a record that could not be sent in time fails the run unless the script sets a limit",
+		})
+	}
+	if !r.Drain.Converged && !interrupted {
+		r.Thresholds = append(r.Thresholds, report.Threshold{
+			Expr: "converged within " + plan.FormatDuration(ev.plan.Drain), Shown: r.Drain.Detail,
+			Detail: "implied: after the last stage every record is acknowledged and consumed",
+		})
+	}
+}
+
+// distribution returns the histogram of a threshold's metric over the slots [lo, hi), which are either one stage or all
+// stages.
+func (ev *Evaluator) distribution(t plan.Threshold, lo, hi int) *hist.Histogram {
+	if t.Topic == "" && t.Group == "" {
+		return ev.metrics.Latencies()[t.Metric].Merged(lo, hi)
+	}
+	h := ev.metrics.Submetric(t.Topic, t.Group).Histograms(t.Metric)
+	switch {
+	case h == nil:
+		return hist.New()
+	case t.During == "":
+		return h.Whole()
+	}
+	return cmp.Or(h.Slot(lo), hist.New())
+}

@@ -1,0 +1,188 @@
+package evaluate
+
+import (
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+// submetricTotals returns the totals of each topic and group that has a submetric.
+func (ev *Evaluator) submetricTotals(r *report.Scenario) (list []report.Part) {
+	w := ev.schedule.Clip(ev.schedule.Measured())
+	length := (w.To - w.From).Seconds()
+	m := ev.metrics
+	for _, p := range m.Submetrics {
+		out := report.Part{Topic: p.Topic, Group: p.Group}
+		if p.Produced() {
+			all, measured := m.Sum(0, m.SlotCount(), p.Topic), m.Sum(1, m.SlotCount(), p.Topic)
+			out.Acked, out.Failed, out.Unknown, out.Dropped, out.Bytes = all.Acked, all.Failed, all.Unknown, all.Dropped, all.Bytes
+			if all.Sent > 0 {
+				out.ErrorsRate = float64(all.Failed+all.Unknown) / float64(all.Sent)
+			}
+			if acked, bytes, known := topicRates(r.Series, w, p.Topic); known {
+				out.AckedRate, out.BytesRate = acked, bytes
+			} else if length > 0 {
+				out.AckedRate, out.BytesRate = float64(measured.Acked)/length, float64(measured.Bytes)/length
+			}
+			out.OfferedRate = ev.schedule.TopicRate(p.Topic, w)
+			produce := report.NewLatency(p.Latency.Whole())
+			out.Produce = &produce
+		}
+		for _, f := range ev.outcome.Consumers {
+			if p.Includes(f.Plan) {
+				out.Delivered, out.ReadBytes = out.Delivered+f.Delivered, out.ReadBytes+f.Bytes
+			}
+		}
+		for _, row := range r.Series {
+			out.Lag = max(out.Lag, row.Lags[p.Group])
+		}
+		if p.E2E != nil && !ev.schedule.ConsumeOnly() {
+			e2e := report.NewLatency(p.E2E.Whole())
+			out.E2E = &e2e
+		}
+		list = append(list, out)
+	}
+	return list
+}
+
+// topicRates returns a topic's mean rates by acknowledgement time, like the overall rates: a record acknowledged after
+// the load ended does not count. known is false if the rows do not list the topic.
+func topicRates(rows []report.Second, w workload.Window, topic string) (acked, bytes float64, known bool) {
+	of := func(count func(report.PartSecond) int64) float64 {
+		return meanRate(rows, w, func(row report.Second) float64 {
+			line, ok := row.Topics[topic]
+			known = known || ok
+			return float64(count(line))
+		})
+	}
+	acked = of(func(p report.PartSecond) int64 { return p.Records })
+	bytes = of(func(p report.PartSecond) int64 { return p.Bytes })
+	return acked, bytes, known
+}
+
+// stalls returns the stalls of all partitions, by topic in script order.
+func (ev *Evaluator) stalls() (list []report.Silence) {
+	for _, f := range ev.outcome.Topics {
+		for p := range f.Stalls {
+			for _, q := range f.Stalls[p].Stalls() {
+				q.Topic, q.Partition = f.Name, int32(p)
+				list = append(list, q)
+			}
+		}
+	}
+	return list
+}
+
+// meanRate returns the mean of count per second over the window. A row that crosses an edge is weighted by its overlap.
+func meanRate(rows []report.Second, w workload.Window, count func(report.Second) float64) float64 {
+	sum, width := 0.0, 0.0
+	for _, row := range rows {
+		lo, hi := time.Duration(row.TNs-row.WidthNs), time.Duration(row.TNs)
+		inside := min(hi, w.To) - max(lo, w.From)
+		if inside <= 0 || row.WidthNs <= 0 {
+			continue
+		}
+		sum += count(row) * float64(inside) / float64(row.WidthNs)
+		width += inside.Seconds()
+	}
+	if width == 0 {
+		return 0
+	}
+	return sum / width
+}
+
+func acked(r report.Second) float64 { return float64(r.Acked) }
+
+func sent(r report.Second) float64 { return float64(r.Handed) }
+
+func delivered(r report.Second) float64 { return float64(r.Delivered) }
+
+// Totals fills in the counts and rates. r.Series must be set.
+func (ev *Evaluator) Totals(r *report.Scenario) {
+	t := &r.Totals
+	t.Offered, t.Handed, t.Dropped, t.Pressed = ev.outcome.Counts.Offered, ev.outcome.Counts.Handed, ev.outcome.Counts.Dropped, ev.outcome.Counts.Pressed
+	all := ev.metrics.Sum(0, ev.metrics.SlotCount(), "")
+	t.Acked, t.Failed, t.Unknown, t.Late, t.Aborted = all.Acked, all.Failed, all.Unknown, all.Late, all.Aborted
+	t.Bytes, t.Unconfirmed = all.Bytes, all.Unconfirmed
+	for i := range r.Stages {
+		c := ev.metrics.Sum(i+1, i+2, "")
+		r.Stages[i].Records, r.Stages[i].Errors = c.Acked, c.Failed+c.Unknown
+	}
+	for _, f := range ev.outcome.Consumers {
+		if ev.schedule.ConsumeOnly() { // the ledger does not count records from other producers
+			t.Delivered += f.Delivered
+			continue
+		}
+		t.Delivered += f.Verified
+		t.Processed += f.Processed
+	}
+	if t.Handed > 0 {
+		t.ErrorsRate = float64(t.Failed+t.Unknown) / float64(t.Handed)
+	}
+	w := ev.schedule.Clip(ev.schedule.Measured())
+	t.OfferedRate, t.HandedRate = ev.schedule.OfferedRate(r, w), meanRate(r.Series, w, sent)
+	t.AckedRate, t.ConsumeRate = meanRate(r.Series, w, acked), meanRate(r.Series, w, delivered)
+	if ev.metrics.Process != nil {
+		t.ProcessRate = meanRate(r.Series, w, func(row report.Second) float64 { return float64(row.Processed) })
+	}
+	for i := range r.Stages {
+		w, st := ev.schedule.Clip(ev.schedule.Stage(i)), &r.Stages[i]
+		whole := ev.schedule.Clip(workload.Window{From: time.Duration(st.StartNs), To: time.Duration(st.EndNs)})
+		st.StartNs, st.EndNs = int64(whole.From), int64(whole.To)
+		st.OfferedRate, st.AckedRate = ev.schedule.OfferedRate(r, w), meanRate(r.Series, w, acked)
+		st.ConsumeRate = meanRate(r.Series, w, delivered)
+	}
+	r.Peaks = map[string]float64{}
+	for _, row := range r.Series {
+		r.Peaks["in_flight"] = max(r.Peaks["in_flight"], float64(row.InFlight))
+		r.Peaks["lag"] = max(r.Peaks["lag"], float64(row.Lag))
+	}
+	for _, f := range ev.outcome.Topics {
+		for i := range f.Stalls {
+			r.Peaks["unavailable_ns"] = max(r.Peaks["unavailable_ns"], float64(f.Stalls[i].Longest()))
+		}
+	}
+}
+
+// latencies fills in the latency metrics and their percentile curves.
+func (ev *Evaluator) latencies(r *report.Scenario) {
+	for _, m := range []struct {
+		name   string
+		series *hist.Series
+		have   bool
+	}{
+		{"produce.latency", ev.metrics.Latency, len(ev.plan.Produce) > 0},
+		{"produce.service_time", ev.metrics.Service, len(ev.plan.Produce) > 0},
+		// a closed model has no intended times
+		{"produce.delay", ev.metrics.Delay, len(ev.plan.Produce) > 0 && !ev.schedule.Closed()},
+		{"process.latency", ev.metrics.Process, ev.metrics.Process != nil},
+		{"e2e.latency", ev.metrics.E2E, len(ev.plan.Consume) > 0 && !ev.schedule.ConsumeOnly()},
+	} {
+		if !m.have {
+			continue
+		}
+		n := len(ev.plan.Stages)
+		metric := report.Metric{Name: m.name, Whole: report.NewLatency(m.series.Merged(1, n+1))}
+		for i := range n {
+			metric.Stages = append(metric.Stages, report.NewLatency(m.series.Slot(i+1)))
+			if m.name == "produce.latency" || m.name == "e2e.latency" {
+				r.Curves = append(r.Curves, curve(m.name, ev.plan.Stages[i].Name, m.series.Slot(i+1)))
+			}
+		}
+		r.Metrics = append(r.Metrics, metric)
+	}
+}
+
+func curve(metric, stage string, h *hist.Histogram) report.Curve {
+	c := report.Curve{Metric: metric, Stage: stage}
+	for _, p := range h.Curve(4) {
+		if p.Quantile >= 1 {
+			c.Points = append(c.Points, report.CurvePoint{Inverse: float64(h.Count()) * 2, ValueNs: int64(p.Value)})
+			break
+		}
+		c.Points = append(c.Points, report.CurvePoint{Inverse: 1 / (1 - p.Quantile), ValueNs: int64(p.Value)})
+	}
+	return c
+}

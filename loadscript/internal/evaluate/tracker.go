@@ -1,0 +1,188 @@
+package evaluate
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/measure"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+	"github.com/streambus/streambus/loadscript/internal/workload"
+)
+
+// tracker evaluates one threshold incrementally, in constant memory. It serves windowed thresholds, thresholds outside
+// faults, and per-second gauges. Percentiles of a whole stage come from the slots instead, which hold them exactly by
+// intended time.
+type tracker struct {
+	plan    plan.Threshold
+	slo     bool // part of find_max_rate's SLO: it can fail a trial but never aborts the run
+	w       workload.Window
+	planned float64    // records scheduled in w
+	whole   *aggregate // nil if the slots provide the value
+
+	current   workload.Window // the current window of a windowed threshold
+	open      *aggregate
+	sent      int64 // records sent in the current window
+	evaluated int   // windows evaluated
+	passed    int
+	weak      int
+	worst     report.Threshold
+}
+
+func newTracker(c *workload.Schedule, t plan.Threshold) *tracker {
+	w := &tracker{plan: t, w: c.Measured()}
+	for i, st := range c.Plan.Stages {
+		if t.During != "" && st.Name == t.During {
+			w.w = c.Stage(i)
+		}
+	}
+	w.planned = plan.CumulativeRecords(c.Plan.Stages, w.w.To) - plan.CumulativeRecords(c.Plan.Stages, w.w.From)
+	if t.Window > 0 {
+		w.current = workload.Window{From: w.w.From, To: w.w.From + t.Window}
+		w.open = w.newAggregate()
+	}
+	if t.OutsideFaults || t.Abort || !bySlot(t.Metric) {
+		w.whole = w.newAggregate()
+	}
+	return w
+}
+
+func (w *tracker) newAggregate() *aggregate {
+	stat := w.plan.Stat
+	if stat == "" && w.plan.Metric == "consume.lag" {
+		stat = "max"
+	}
+	return newAggregate(w.plan.Metric, stat, w.plan.Topic, w.plan.Group)
+}
+
+// bySlot reports whether the slots, which group records by intended time, provide the metric.
+func bySlot(metric string) bool {
+	switch metric {
+	case "errors.rate", "dropped", "late":
+		return true
+	}
+	return isLatency(metric)
+}
+
+// observe accumulates a sample.
+func (w *tracker) observe(t measure.Sample) {
+	excluded := w.plan.OutsideFaults && t.Disturbed
+	if w.whole != nil && !excluded {
+		w.whole.add(t, w.w)
+	}
+	if w.open == nil {
+		return
+	}
+	// A sample that spans two windows is divided between them.
+	for time.Duration(t.TNs) > w.current.From && w.current.To <= w.w.To {
+		if !excluded {
+			w.open.add(t, w.current)
+			w.sent += t.Handed
+		}
+		if time.Duration(t.TNs) < w.current.To {
+			return
+		}
+		w.close()
+	}
+}
+
+// close evaluates the current window and opens the next.
+func (w *tracker) close() {
+	var out report.Threshold
+	switch known := w.open.value(&out); {
+	case w.open.empty() && w.sent == 0: // the window was idle, or a fault covered all of it
+	case w.open.empty(): // records were sent but none was measured
+		w.evaluated++
+		out.Value = math.Inf(1)
+		w.keepWorst(out)
+	case known:
+		w.evaluated++
+		if compare(out.Value, w.plan.Op, w.plan.Value) {
+			w.passed++
+		}
+		if out.Weak {
+			w.weak++
+		}
+		w.keepWorst(out)
+	}
+	w.current = workload.Window{From: w.current.To, To: w.current.To + w.plan.Window}
+	w.open, w.sent = w.newAggregate(), 0
+}
+
+// keepWorst remembers the window with the worst value.
+func (w *tracker) keepWorst(out report.Threshold) {
+	upper := w.plan.Op == "<" || w.plan.Op == "<="
+	if w.evaluated == 1 || upper && out.Value > w.worst.Value || !upper && out.Value < w.worst.Value {
+		w.worst = out
+	}
+}
+
+// required returns the fraction of the windows that must pass.
+func (w *tracker) required() float64 {
+	if w.plan.OfWindows <= 0 {
+		return 1
+	}
+	return w.plan.OfWindows
+}
+
+// abortReason explains why the threshold can no longer pass. It returns "" while it still can.
+func (w *tracker) abortReason() string {
+	if w.plan.Window > 0 {
+		all := float64((w.w.To - w.w.From) / w.plan.Window)
+		if lost := w.evaluated - w.passed; float64(lost) > (1-w.required())*all+1e-9 {
+			return fmt.Sprintf("%d windows did not hold, worst %s", lost, w.format(w.worst.Value))
+		}
+		return ""
+	}
+	g, limit := w.whole, w.plan.Value
+	if g == nil || g.empty() || w.plan.OutsideFaults { // future faults may exclude any sample
+		return ""
+	}
+	upper := w.plan.Op == "<" || w.plan.Op == "<="
+	var out report.Threshold
+	known := g.value(&out)
+	switch {
+	case !known:
+	case isLatency(w.plan.Metric) && upper:
+		if w.plan.Stat == "max" && !compare(out.Value, w.plan.Op, limit) {
+			return "already " + w.format(out.Value)
+		}
+		// A fraction 1-q of all planned records may exceed the limit. Once more have, the rest cannot compensate.
+		if q, ok := quantileOf(w.plan.Stat); ok && w.planned > 0 { // an executor may not know the total in advance
+			may, n := (1-q)*max(w.planned, float64(g.latencies.Count())), float64(g.latencies.Count())
+			if now := 1 - may/n; now > 0 && !compare(float64(g.latencies.Quantile(now)), w.plan.Op, limit) {
+				return fmt.Sprintf("more than %s of the %s records have been slower", plan.FormatPercent(1-q), plan.FormatCount(int64(w.planned)))
+			}
+		}
+	case w.plan.Metric == "errors.rate" && upper && w.planned > 0:
+		if least := g.sum / max(w.planned, g.sent, 1); !compare(least, w.plan.Op, limit) {
+			return fmt.Sprintf("%s errors already", plan.FormatCount(int64(g.sum)))
+		}
+	case (w.plan.Metric == "dropped" || w.plan.Metric == "late" || g.stat == "max") && upper, g.stat == "min" && !upper && !math.IsInf(g.min, 1):
+		if !compare(out.Value, w.plan.Op, limit) {
+			return "already " + w.format(out.Value)
+		}
+	}
+	return ""
+}
+
+func (w *tracker) format(v float64) string { return formatValue(unitOf(w.plan.Metric), v) }
+
+// windowResult writes the result of a windowed threshold to out.
+func (w *tracker) windowResult(out *report.Threshold) {
+	if w.evaluated == 0 {
+		out.Shown, out.Detail = "no samples", fmt.Sprintf("no whole window of %s was measured", plan.FormatDuration(w.plan.Window))
+		return
+	}
+	share := float64(w.passed) / float64(w.evaluated)
+	out.Value, out.Samples = w.worst.Value, w.worst.Samples
+	out.Pass = share >= w.required()-1e-9
+	out.Shown = fmt.Sprintf("%s of %s windows held, worst %s", plan.FormatCount(int64(w.passed)), plan.FormatCount(int64(w.evaluated)), w.format(w.worst.Value))
+	if out.Weak = w.weak > 0; out.Weak {
+		out.Detail = fmt.Sprintf("%d windows have too few samples: %s means little in them", w.weak, w.plan.Stat)
+	}
+	if math.IsInf(out.Value, 0) {
+		out.Value = -1
+	}
+}

@@ -1,0 +1,136 @@
+package evaluate
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// The conditions of a valid measurement.
+const (
+	// A generator that lags by more than a tenth of the reported p99 measures itself. But Go and Linux each schedule in
+	// slices of up to 10 ms, so a lag of one slice each is normal when broker and generator share a machine. That lag
+	// is included in every latency and shown as produce.delay. Lag below the floor never invalidates a run; above it,
+	// only if it could have changed the verdict (see lagIsHarmless).
+	lagShare        = 0.10
+	DefaultLagFloor = 20 * time.Millisecond
+	maxHarmlessLag  = 250 * time.Millisecond
+	// A generator that uses most of the machine has no headroom to keep its schedule.
+	DefaultCPUShare = 0.85
+	maxBusyShare    = 0.05
+	// The generator must send this fraction of the plan, unless the broker applied backpressure.
+	sentShare = 0.99
+)
+
+// validity checks that the results describe the broker and not the generator.
+func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Validity {
+	v := report.Validity{Valid: true, Findings: []report.Finding{}}
+	find := func(f report.Finding) {
+		v.Findings = append(v.Findings, f)
+		v.Valid = v.Valid && f.Pass
+	}
+	add := func(name, required, measured string, pass bool) {
+		find(report.Finding{Name: name, Required: required, Measured: measured, Pass: pass})
+	}
+	for _, e := range ev.monitor.timeline.Events() {
+		if e.Kind == "fault" && e.Error != "" {
+			add("fault "+e.Name, "applied and confirmed", e.Error, false)
+		}
+	}
+	for _, f := range ev.outcome.Findings {
+		find(f)
+	}
+	if ev.schedule.ConsumeOnly() {
+		if r.Totals.Delivered == 0 && len(ev.outcome.Consumers) > 0 && !interrupted {
+			add("records read", "> 0", "0: nothing was measured", false)
+		}
+		return v
+	}
+	n := len(ev.plan.Stages)
+	lag := ev.metrics.Lag.Merged(1, n+1).Quantile(.99)
+	limit := max(time.Duration(float64(ev.metrics.Latency.Merged(1, n+1).Quantile(.99))*lagShare), ev.monitor.limits.LagFloor)
+	late := report.Finding{Name: "generator lag p99", Required: "<= " + report.FormatLatency(int64(limit)), Measured: report.FormatLatency(int64(lag)), Pass: lag <= limit}
+	if !late.Pass && ev.lagIsHarmless(r, lag) {
+		late.Pass, late.Warn = true, true
+		late.Detail = "the machine was busy; the latencies include the lag, so they err on the high side"
+	}
+	if !ev.schedule.Closed() { // a closed model has no schedule to lag behind
+		find(late)
+	}
+
+	if rows := ev.monitor.CPU.Seconds; rows > 0 {
+		busy := ev.monitor.CPU.Busy
+		share := float64(busy) / float64(rows)
+		// Allow one busy second, or process startup would invalidate every short run.
+		ok := share <= maxBusyShare || busy <= 1
+		f := report.Finding{Name: fmt.Sprintf("generator above %.0f %% of %d cores", ev.monitor.limits.CPUShare*100, ev.outcome.Cores),
+			Required: fmt.Sprintf("<= %.0f %% of the seconds", maxBusyShare*100), Measured: fmt.Sprintf("%.0f %% (%d of %d s)", share*100, busy, rows), Pass: ok}
+		if !ok && ev.schedule.Closed() {
+			f.Pass, f.Warn, f.Detail = true, true, "a closed model sends as much as it can: the rate may be the generator's limit rather than the broker's"
+		}
+		find(f)
+	}
+
+	if c := ev.outcome.Counts; c.Offered > 0 {
+		share := float64(c.Handed) / float64(c.Offered)
+		pressed := c.Pressed > 0 || ev.outcome.BrokerDied
+		text := fmt.Sprintf("%.2f %%", share*100)
+		if pressed && share < sentShare {
+			text += ": the broker pushed back"
+		}
+		add("records sent", fmt.Sprintf(">= %.0f %% of the plan", sentShare*100), text, share >= sentShare || pressed)
+	}
+	if free, dir, err := ev.freeSpace(); err == nil && free < minFreeSpace && (r.Totals.ErrorsRate > 0 || r.Totals.Dropped > 0) {
+		add("free space for the brokers' data", ">= "+plan.FormatSize(minFreeSpace), fmt.Sprintf("%s left in %s: free some space, or set TMPDIR to another directory", plan.FormatSize(float64(free)), dir), false)
+	}
+	if r.Totals.Acked == 0 && !interrupted && !ev.schedule.Segment.Distributed() { // a segment may have no clients
+		add("records acknowledged", "> 0", "0: nothing was measured", false)
+	}
+	return v
+}
+
+// minFreeSpace is slightly more than a broker's reserve (log.reserve.bytes). With less, the broker rejects records, and
+// the run has measured the local disk's capacity.
+const minFreeSpace = 96 << 20
+
+func (ev *Evaluator) freeSpace() (free int64, dir string, err error) {
+	if ev.monitor.limits.FreeSpace == nil {
+		return minFreeSpace, "", nil
+	}
+	return ev.monitor.limits.FreeSpace()
+}
+
+// lagIsHarmless reports whether generator lag cannot have changed the verdict. Lag only increases latencies measured
+// from the intended time, so upper limits on them that pass would also pass without it. Without such thresholds, lag up
+// to maxHarmlessLag leaves counts and rates intact.
+func (ev *Evaluator) lagIsHarmless(r *report.Scenario, lag time.Duration) bool {
+	n := 0
+	for i, t := range ev.plan.Thresholds {
+		if i == len(r.Thresholds) {
+			break // a segment does not evaluate thresholds
+		}
+		switch t.Metric {
+		case "produce.service_time":
+			return false // measured from the actual send, so lag may improve it
+		case "produce.latency", "e2e.latency", "produce.delay":
+			if !r.Thresholds[i].Pass || !strings.HasPrefix(t.Op, "<") {
+				return false
+			}
+			n++
+		}
+	}
+	return n > 0 || lag <= maxHarmlessLag
+}
+
+// FreeSpace returns the free bytes of a directory, and its path.
+type FreeSpace func() (free int64, dir string, err error)
+
+// Limits says when the generator or its machine invalidates a measurement. Zero fields take the defaults.
+type Limits struct {
+	LagFloor  time.Duration // generator lag below this never invalidates a run
+	CPUShare  float64       // fraction of all cores above which the generator is overloaded
+	FreeSpace FreeSpace     // of the brokers' data directory; nil if unknown
+}

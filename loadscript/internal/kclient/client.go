@@ -1,0 +1,88 @@
+package kclient
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/loadscript/internal/gen"
+)
+
+// ErrUnreachable wraps an error that prevented the use of the cluster. The measurement is missing or incomplete.
+var ErrUnreachable = errors.New("the cluster cannot be reached")
+
+// Dial connects to a broker.
+type Dial func(ctx context.Context, network, address string) (net.Conn, error)
+
+// Config says how to reach a cluster.
+type Config struct {
+	Brokers  []string // bootstrap addresses
+	Security Security
+	Dial     Dial // nil dials TCP, with TLS if Security has it
+}
+
+// Opts returns the options that all of loadscript's clients share. name becomes part of the client ID.
+func (c Config) Opts(name string) []kgo.Opt {
+	list := []kgo.Opt{
+		kgo.SeedBrokers(c.Brokers...),
+		kgo.ClientID("loadscript-" + name),
+		kgo.SoftwareNameAndVersion("loadscript", "1"),
+		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.DisableClientMetrics(),
+		// the Java client's default; with franz-go's 30 s, a light load would measure reconnects
+		kgo.ConnIdleTimeout(9 * time.Minute),
+		// Kafka's Java client backs off for 50 ms to 1 s. franz-go's default reaches 2.5 s, which would be measured as
+		// broker recovery time.
+		kgo.RetryBackoffFn(func(tries int) time.Duration {
+			return min(50*time.Millisecond<<min(tries, 5), time.Second)
+		}),
+	}
+	list = append(list, c.Security.opts()...)
+	if c.Dial != nil {
+		return append(list, kgo.Dialer(c.Dial)) // replaces DialTimeout
+	}
+	return append(list, kgo.DialTimeout(5*time.Second))
+}
+
+// GroupMembers returns the client IDs of the groups' members, for both the classic and the KIP-848 protocol.
+func GroupMembers(ctx context.Context, admin *kadm.Client, groups []string) map[string][]string {
+	clients := map[string][]string{}
+	var other []string
+	described, _ := admin.DescribeGroups(ctx, groups...) // groups without a response are retried below
+	for _, group := range groups {
+		d, answered := described[group]
+		for _, m := range d.Members {
+			clients[group] = append(clients[group], m.ClientID)
+		}
+		if !answered || d.Err != nil || d.State == "Dead" {
+			other = append(other, group)
+		}
+	}
+	if len(other) == 0 {
+		return clients
+	}
+	newer, _ := admin.DescribeConsumerGroups(ctx, other...) // a cluster without this API has no such groups
+	for group, d := range newer {
+		for _, m := range d.Members {
+			clients[group] = append(clients[group], m.ClientID)
+		}
+	}
+	return clients
+}
+
+// StampHeader returns the value of a record's stamp header, or nil if it has none.
+func StampHeader(r *kgo.Record) (header []byte) {
+	for _, h := range r.Headers {
+		if h.Key == gen.StampHeader {
+			header = h.Value
+			if header == nil {
+				header = []byte{}
+			}
+		}
+	}
+	return header
+}

@@ -1,0 +1,87 @@
+package measure
+
+import "sync/atomic"
+
+// Counters counts the records of one slot. A record's slot follows from its intended time: 0 is the warm-up, i+1 is
+// stage i.
+type Counters struct {
+	Sent, Acked, Failed, Unknown, Aborted, Dropped, Late atomic.Int64
+
+	Bytes       atomic.Int64 // value bytes of acknowledged records
+	Unconfirmed atomic.Int64 // the part of Acked that was sent with acks=0
+}
+
+// counterSet holds the counters of each slot.
+type counterSet []Counters
+
+// Counts is a sum of Counters.
+type Counts struct {
+	Sent, Acked, Failed, Unknown, Aborted, Dropped, Late, Bytes, Unconfirmed int64
+}
+
+// withProduced returns t with its producers' side set from c.
+func (t Traffic) withProduced(c Counts) Traffic {
+	t.Sent, t.Acked, t.Errors, t.Dropped, t.Bytes = c.Sent, c.Acked, c.Failed+c.Unknown, c.Dropped, c.Bytes
+	return t
+}
+
+// sum adds up the slots [lo, hi).
+func (t counterSet) sum(lo, hi int) (sum Counts) {
+	for i := lo; i < hi; i++ {
+		c := &t[i]
+		sum.Sent += c.Sent.Load()
+		sum.Acked += c.Acked.Load()
+		sum.Failed += c.Failed.Load()
+		sum.Unknown += c.Unknown.Load()
+		sum.Aborted += c.Aborted.Load()
+		sum.Dropped += c.Dropped.Load()
+		sum.Late += c.Late.Load()
+		sum.Bytes += c.Bytes.Load()
+		sum.Unconfirmed += c.Unconfirmed.Load()
+	}
+	return sum
+}
+
+// Sum returns the counts of the slots [lo, hi) for a topic with a submetric, or for all topics if topic is "".
+func (m *Metrics) Sum(lo, hi int, topic string) (sum Counts) {
+	if topic != "" {
+		if p := m.Submetric(topic, ""); p.counterSet >= 0 {
+			return m.counters[p.counterSet].sum(lo, hi)
+		}
+		return Counts{}
+	}
+	for _, t := range m.counters {
+		c := t.sum(lo, hi)
+		sum = Counts{sum.Sent + c.Sent, sum.Acked + c.Acked, sum.Failed + c.Failed, sum.Unknown + c.Unknown, sum.Aborted + c.Aborted,
+			sum.Dropped + c.Dropped, sum.Late + c.Late, sum.Bytes + c.Bytes, sum.Unconfirmed + c.Unconfirmed}
+	}
+	return sum
+}
+
+// emptyCounterSets returns zeroed counter sets of the same shape.
+func emptyCounterSets(like []counterSet) []counterSet {
+	out := make([]counterSet, len(like))
+	for i := range like {
+		out[i] = make(counterSet, len(like[i]))
+	}
+	return out
+}
+
+// Counters returns the counters of a slot for the topic with the given submetric, which may be the empty one. The
+// pointer is valid until Reset or Restore.
+func (m *Metrics) Counters(of *Submetric, slot int) *Counters {
+	return &m.counters[max(of.counterSet, 0)][slot]
+}
+
+// fields lists the counters in their serialized order.
+func (c *Counters) fields() [9]*atomic.Int64 {
+	return [...]*atomic.Int64{&c.Sent, &c.Acked, &c.Failed, &c.Unknown, &c.Aborted, &c.Dropped, &c.Late, &c.Bytes, &c.Unconfirmed}
+}
+
+// Traffic counts records and bytes over an interval.
+type Traffic struct{ Sent, Acked, Errors, Dropped, Delivered, Bytes, ReadBytes int64 }
+
+func (t Traffic) since(b Traffic) Traffic {
+	return Traffic{t.Sent - b.Sent, t.Acked - b.Acked, t.Errors - b.Errors, t.Dropped - b.Dropped, t.Delivered - b.Delivered, t.Bytes - b.Bytes,
+		t.ReadBytes - b.ReadBytes}
+}

@@ -1,0 +1,10 @@
+// Package measure aggregates what a scenario's workers observe, in memory that does not grow with the length of the
+// run.
+//
+//	workers --> Metrics (counters and histograms, by stage) --> Sampler --> one Sample per second
+//	        --> StallTracker (per partition)                       ^
+//	        --> Timeline (events)                    Clients, and the CPU, memory and I/O of the processes
+//
+// It has no Kafka client and passes no verdict: package drive supplies the observations, and package evaluate consumes
+// the samples.
+package measure

@@ -1,0 +1,143 @@
+package measure
+
+import (
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/hist"
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+// Sample is what a scenario measured in one second. Its histograms are valid only until the next sample is taken.
+type Sample struct {
+	report.Second
+	Late       int64                      // records sent more than LateTolerance late
+	Latencies  map[string]*hist.Histogram // by metric name
+	Submetrics []SubmetricSample          // in the order of Metrics.Submetrics
+	Disturbed  bool                       // a fault, or the recovery from one, overlaps this second; set by the evaluation
+}
+
+// NewSample completes a row with the latencies that the series hold for the last second. traffic has one element for
+// each submetric.
+func (m *Metrics) NewSample(row report.Second, late int64, traffic []Traffic) Sample {
+	s := Sample{Second: row, Late: late, Latencies: map[string]*hist.Histogram{}}
+	for name, series := range m.Latencies() {
+		s.Latencies[name] = series.Second()
+	}
+	for i, p := range m.Submetrics {
+		s.Submetrics = append(s.Submetrics, SubmetricSample{p, traffic[i]})
+	}
+	addSubmetricLines(&s.Second, s.Submetrics)
+	return s
+}
+
+// SubmetricSample is a submetric's share of a Sample.
+type SubmetricSample struct {
+	*Submetric
+	Traffic
+}
+
+// addSubmetricLines adds the first submetrics to a row.
+func addSubmetricLines(row *report.Second, parts []SubmetricSample) {
+	for _, t := range parts {
+		p := t.Submetric
+		switch {
+		case p.counterSet >= 0 && len(row.Topics) < maxSubmetricLines:
+			if row.Topics == nil {
+				row.Topics = map[string]report.PartSecond{}
+			}
+			row.Topics[p.Topic] = report.PartSecond{Records: t.Acked, Errors: t.Errors, Bytes: t.Bytes, P99Ns: int64(p.Latency.Second().Quantile(.99))}
+		case p.Group != "" && len(row.Groups) < maxSubmetricLines:
+			if row.Groups == nil {
+				row.Groups = map[string]report.PartSecond{}
+			}
+			line := report.PartSecond{Records: t.Delivered, Bytes: t.ReadBytes}
+			if p.E2E != nil {
+				line.P99Ns = int64(p.E2E.Second().Quantile(.99))
+			}
+			row.Groups[p.Group] = line
+		}
+	}
+}
+
+// Traffic returns the sample's counts for a topic or group, or the totals if both are empty.
+func (t *Sample) Traffic(topic, group string) Traffic {
+	if topic == "" && group == "" {
+		s := &t.Second
+		return Traffic{s.Handed, s.Acked, s.Errors, s.Dropped, s.Delivered, s.Bytes, s.ReadBytes}
+	}
+	for _, p := range t.Submetrics {
+		if p.Topic == topic && p.Group == group {
+			return p.Traffic
+		}
+	}
+	return Traffic{}
+}
+
+// Latency returns the sample's histogram for a topic or group, or the total if both are empty. It may be nil.
+func (t *Sample) Latency(metric, topic, group string) *hist.Histogram {
+	if topic == "" && group == "" {
+		return t.Latencies[metric]
+	}
+	for _, p := range t.Submetrics {
+		if h := p.Histograms(metric); p.Topic == topic && p.Group == group && h != nil {
+			return h.Second()
+		}
+	}
+	return nil
+}
+
+// Gauge returns a metric that has one value per sample; ok is false if the value is unknown. A broker metric is the
+// maximum over all brokers.
+func (t *Sample) Gauge(metric, topic, group string) (v float64, ok bool) {
+	row := &t.Second
+	width := time.Duration(row.WidthNs).Seconds()
+	switch metric {
+	case "produce.rate":
+		return float64(t.Traffic(topic, group).Acked) / width, true
+	case "consume.rate":
+		return float64(t.Traffic(topic, group).Delivered) / width, true
+	case "process.rate":
+		return float64(row.Processed) / width, true
+	case "produce.bytes":
+		return float64(t.Traffic(topic, group).Bytes) / width, true
+	case "consume.bytes":
+		return float64(t.Traffic(topic, group).ReadBytes) / width, true
+	case "consume.lag":
+		if group == "" {
+			return float64(row.Lag), true
+		}
+		lag, ok := row.Lags[group]
+		return float64(lag), ok
+	case "generator.cpu":
+		return row.GenCPU, row.GenCPU >= 0
+	case "generator.memory.rss":
+		return float64(row.GenRSS), row.GenRSS > 0
+	case "generator.gc_pause":
+		return float64(row.GCPauseNs), true
+	}
+	most := -1.0
+	for _, b := range row.Brokers {
+		switch metric {
+		case "broker.cpu":
+			v = b.CPU
+		case "broker.memory.rss":
+			v = float64(b.RSS)
+		case "broker.disk.read":
+			v = b.DiskRead
+		case "broker.disk.write":
+			v = b.DiskWrite
+		case "broker.net.in":
+			v = b.NetIn
+		case "broker.net.out":
+			v = b.NetOut
+		case "broker.fds":
+			v = float64(b.FDs)
+		case "broker.goroutines":
+			v = float64(b.Goroutines)
+		default:
+			return 0, false
+		}
+		most = max(most, v)
+	}
+	return most, most >= 0
+}

@@ -1,0 +1,98 @@
+package measure
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/report"
+)
+
+const (
+	// MinStall is the shortest stall that is listed. Shorter ones are ordinary waits, which the latencies show.
+	MinStall = 100 * time.Millisecond
+	// maxStalls is how many of a partition's longest stalls are always kept.
+	maxStalls = 64
+)
+
+// StallTracker records a partition's stalls: intervals in which records were waiting and none was acknowledged. The
+// zero value is ready to use, and it is safe for concurrent use.
+//
+//	sent     a  b              c
+//	acked       .  a   b       .        c
+//	stall       |--|           |--------|      from the later of the last response and the oldest waiting send
+type StallTracker struct {
+	mu      sync.Mutex
+	last    time.Duration // time of the last response; mu guards this and all fields below
+	waiting time.Duration // earliest send since then that got no response; 0 if none
+	longest time.Duration
+	list    []report.Silence
+}
+
+// Acked records the acknowledgement of a record sent at the given time. All times are on the load clock.
+func (q *StallTracker) Acked(sent, now time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting > 0 && q.waiting < sent {
+		sent = q.waiting
+	}
+	q.note(max(q.last, sent), now)
+	q.last, q.waiting = max(q.last, now), 0
+}
+
+// Abandoned records that the client gave up on a record sent at the given time.
+func (q *StallTracker) Abandoned(sent time.Duration) {
+	q.mu.Lock()
+	if q.waiting == 0 || sent < q.waiting {
+		q.waiting = max(sent, 1)
+	}
+	q.mu.Unlock()
+}
+
+// Close ends a stall that is still open.
+func (q *StallTracker) Close(now time.Duration) {
+	q.mu.Lock()
+	if q.waiting > 0 {
+		q.note(max(q.last, q.waiting), now)
+		q.last, q.waiting = now, 0
+	}
+	q.mu.Unlock()
+}
+
+// note records a stall. The caller holds mu.
+func (q *StallTracker) note(since, now time.Duration) {
+	gap := now - since
+	q.longest = max(q.longest, gap)
+	if gap < MinStall {
+		return
+	}
+	if len(q.list) == 2*maxStalls {
+		slices.SortFunc(q.list, func(a, b report.Silence) int { return cmp.Compare(b.EndNs-b.BeginNs, a.EndNs-a.BeginNs) })
+		q.list = q.list[:maxStalls]
+	}
+	q.list = append(q.list, report.Silence{BeginNs: int64(since), EndNs: int64(now)})
+}
+
+// Stalls returns the listed stalls in time order.
+func (q *StallTracker) Stalls() []report.Silence {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list := slices.Clone(q.list)
+	slices.SortFunc(list, func(a, b report.Silence) int { return cmp.Compare(a.BeginNs, b.BeginNs) })
+	return list
+}
+
+// Longest returns the longest stall, even if it is shorter than MinStall.
+func (q *StallTracker) Longest() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.longest
+}
+
+// Merge adds the stalls that another generator saw on the same partition.
+func (q *StallTracker) Merge(stalls []report.Silence, longest time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.longest, q.list = max(q.longest, longest), append(q.list, stalls...)
+}

@@ -1,0 +1,235 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/streambus/streambus/loadscript/internal/gen"
+	"github.com/streambus/streambus/loadscript/internal/kclient"
+	"github.com/streambus/streambus/loadscript/internal/plan"
+)
+
+// ErrOccupied means that Options.OnlyNewTopics refused an existing topic.
+var ErrOccupied = errors.New("topics are in use")
+
+// origin classifies a topic by who wrote its records.
+type origin int
+
+const (
+	originMissing origin = iota // the run will create it
+	originRuns                  // a run created it, or runs wrote all its records
+	originEmpty                 // another client created it, and it is empty
+	originForeign               // it holds records that no run wrote
+)
+
+// Limits on sampling a topic's records.
+const (
+	sampledPartitions = 16 // per topic
+	sampledTail       = 5  // more than one, because the last may be a transaction marker
+	sampleTimeout     = 3 * time.Second
+)
+
+// Survey describes how a run of the plan would affect a shared cluster, without changing the cluster. It returns nil if
+// there is nothing to report.
+func Survey(ctx context.Context, admin *kadm.Client, p *plan.Plan, opts Options) ([]string, error) {
+	fx := newFixtures(admin, opts, 0)
+	if _, err := fx.admin.BrokerMetadata(ctx); err != nil {
+		return nil, err
+	}
+	if err := fx.inspect(ctx, p); err != nil {
+		return nil, err
+	}
+	notes := slices.Collect(maps.Values(fx.warnings))
+	for group, why := range fx.Groups.inUse(ctx, groupsOf(p.Scenarios...)) {
+		notes = append(notes, strings.ReplaceAll(fx.Groups.substituteNote(group, why), fx.Groups.substitute(group), group+"-loadscript-RUN"))
+	}
+	slices.Sort(notes)
+	return notes, nil
+}
+
+// inspect classifies the topics that the plan writes to, and records a warning for each that holds foreign records.
+func (fx *Fixtures) inspect(ctx context.Context, p *plan.Plan) error {
+	if fx.opts.Dedicated {
+		return nil
+	}
+	var names []string
+	for i := range p.Scenarios {
+		for _, f := range p.Scenarios[i].Produce {
+			if !slices.Contains(names, f.Topic.Name) {
+				names = append(names, f.Topic.Name)
+			}
+		}
+		for _, f := range p.Scenarios[i].Processes() {
+			if to := f.Process.To.Name; !slices.Contains(names, to) {
+				names = append(names, to)
+			}
+		}
+	}
+	origins, err := fx.origins(ctx, names)
+	if err != nil {
+		return fmt.Errorf("%w: inspecting the topics: %w", kclient.ErrUnreachable, err)
+	}
+	var occupied []string
+	for _, name := range names {
+		if origins[name] == originForeign {
+			fx.warnings[name] = fmt.Sprintf("topic %s holds records that no run wrote: this run's records will stay among them and reach the topic's consumers; "+
+				"to avoid that, give the script its own topic, such as %s (--only-new-topics refuses such a run)", name, suggestTopic(name))
+		}
+		if origins[name] == originForeign || origins[name] == originEmpty {
+			occupied = append(occupied, name)
+		}
+	}
+	if fx.opts.OnlyNewTopics && len(occupied) > 0 {
+		return fmt.Errorf("%w: nothing was sent, because --only-new-topics is set and no run created these existing topics: %s; give the script its own topics, such as %s",
+			ErrOccupied, strings.Join(occupied, ", "), suggestTopic(occupied[0]))
+	}
+	return nil
+}
+
+// suggestTopic returns a topic name that no application is likely to use.
+func suggestTopic(name string) string {
+	if strings.HasPrefix(name, "loadscript-") {
+		return name + "-2"
+	}
+	return "loadscript-" + name
+}
+
+// origins classifies the named topics.
+func (fx *Fixtures) origins(ctx context.Context, names []string) (map[string]origin, error) {
+	origins := map[string]origin{}
+	if len(names) == 0 {
+		return origins, nil // an empty list would request all topics
+	}
+	details, err := fx.admin.ListTopics(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	created := map[string]bool{}
+	if others, err := fx.otherRuns.list(ctx); err == nil { // without the registry, the records decide
+		for _, g := range others {
+			for topic, e := range g.Topics {
+				created[topic] = created[topic] || e.Created
+			}
+		}
+	}
+	var old []string
+	for _, name := range names {
+		d, ok := details[name]
+		switch {
+		case !ok || errors.Is(d.Err, kerr.UnknownTopicOrPartition):
+		case created[name]:
+			origins[name] = originRuns
+		default:
+			old = append(old, name)
+		}
+	}
+	if len(old) == 0 {
+		return origins, nil
+	}
+	starts, err := fx.admin.ListStartOffsets(ctx, old...)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := fx.admin.ListEndOffsets(ctx, old...)
+	if err != nil {
+		return nil, err
+	}
+	heads, tails := sampleOffsets(starts, ends)
+	for _, name := range old {
+		origins[name] = originEmpty
+		if len(heads[name]) > 0 {
+			origins[name] = originRuns
+		}
+	}
+	for _, part := range []map[string]map[int32]kgo.Offset{heads, tails} {
+		for name, own := range writtenByRuns(ctx, fx.opts.Client, part) {
+			if !own {
+				origins[name] = originForeign
+				delete(tails, name)
+			}
+		}
+	}
+	return origins, nil
+}
+
+// sampleOffsets chooses where to sample: the first and the last records of some non-empty partitions.
+func sampleOffsets(starts, ends kadm.ListedOffsets) (heads, tails map[string]map[int32]kgo.Offset) {
+	heads, tails = map[string]map[int32]kgo.Offset{}, map[string]map[int32]kgo.Offset{}
+	for topic, partitions := range ends {
+		var filled []int32
+		for p, end := range partitions {
+			if start, ok := starts.Lookup(topic, p); ok && start.Err == nil && end.Err == nil && start.Offset < end.Offset {
+				filled = append(filled, p)
+			}
+		}
+		if len(filled) == 0 {
+			continue
+		}
+		slices.Sort(filled)
+		heads[topic], tails[topic] = map[int32]kgo.Offset{}, map[int32]kgo.Offset{}
+		for i := range min(len(filled), sampledPartitions) {
+			p := filled[i*len(filled)/min(len(filled), sampledPartitions)]
+			start, _ := starts.Lookup(topic, p)
+			heads[topic][p] = kgo.NewOffset().At(start.Offset)
+			tails[topic][p] = kgo.NewOffset().At(max(start.Offset, partitions[p].Offset-sampledTail))
+		}
+	}
+	return heads, tails
+}
+
+// writtenByRuns reports for each topic whether runs wrote the records at the given offsets. A topic that returns no
+// records counts as foreign.
+func writtenByRuns(ctx context.Context, config kclient.Config, from map[string]map[int32]kgo.Offset) map[string]bool {
+	own := map[string]bool{}
+	left := 0
+	for topic, partitions := range from {
+		own[topic] = false
+		left += len(partitions)
+	}
+	if left == 0 {
+		return own
+	}
+	client, err := kgo.NewClient(append(config.Opts("look"), kgo.ConsumePartitions(from), kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.FetchMaxPartitionBytes(64<<10), kgo.FetchMaxBytes(4<<20), kgo.KeepControlRecords())...)
+	if err != nil {
+		return own
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	seen, foreign := map[string]map[int32]bool{}, map[string]bool{}
+	for left > 0 && ctx.Err() == nil {
+		fetches := client.PollFetches(ctx)
+		kclient.BackOff(client, fetches) // another run may have deleted the topic
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			if len(p.Records) == 0 || seen[p.Topic][p.Partition] {
+				return
+			}
+			if seen[p.Topic] == nil {
+				seen[p.Topic] = map[int32]bool{}
+			}
+			seen[p.Topic][p.Partition] = true
+			left--
+			for _, r := range p.Records {
+				if r.Attrs.IsControl() {
+					continue
+				}
+				_, condition := gen.Decode(r.Key, r.Value, kclient.StampHeader(r))
+				foreign[p.Topic] = foreign[p.Topic] || condition == gen.Unknown
+			}
+		})
+	}
+	for topic := range own {
+		own[topic] = len(seen[topic]) > 0 && !foreign[topic]
+	}
+	return own
+}

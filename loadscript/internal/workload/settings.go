@@ -1,0 +1,25 @@
+package workload
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Settings is a topic's configuration on the cluster. It is nil if the cluster does not report it.
+type Settings map[string]string
+
+// Compacts reports whether the topic is compacted.
+func (l Settings) Compacts() bool { return strings.Contains(l["cleanup.policy"], "compact") }
+
+// Expires reports whether retention may have deleted records that are no older than age.
+func (l Settings) Expires(age time.Duration) bool {
+	if policy, known := l["cleanup.policy"]; known && !strings.Contains(policy, "delete") {
+		return false
+	}
+	if bytes, err := strconv.ParseInt(l["retention.bytes"], 10, 64); err == nil && bytes >= 0 {
+		return true
+	}
+	ms, err := strconv.ParseInt(l["retention.ms"], 10, 64)
+	return err == nil && ms >= 0 && time.Duration(ms) <= age/time.Millisecond
+}
