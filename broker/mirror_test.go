@@ -1,106 +1,47 @@
 package broker_test
 
 import (
-	"context"
-	"strings"
+	"slices"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/broker/internal/mirrortest"
+	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestMirrorBringsRules: the rules about what is copied come along, and whoever mirrors is told what does not.
-func TestMirrorBringsRules(t *testing.T) {
+// TestMirror runs the mirror's scenarios with StreamBus as the source. broker/clients runs them with Apache Kafka.
+func TestMirror(t *testing.T) {
 	t.Parallel()
-	from, to := startLocked(t, memDir(t)), startLocked(t, memDir(t))
-	from.user("alice", "wonder")
-	ctx := t.Context()
-	source, target := connect(t, from.addr), connect(t, to.addr)
-	if _, err := source.CreateTopics(ctx, admin.NewTopic{Partitions: 2, Replication: 1}, "orders-eu", "secrets"); err != nil {
-		t.Fatal(err)
-	}
-	rule := func(permission, op, resource, name, pattern string) admin.ACL {
-		return admin.ACL{Principal: "User:alice", Host: "*", Permission: permission, Operation: op, Resource: resource, Name: name, Pattern: pattern}
-	}
-	wanted := []admin.ACL{
-		rule("ALLOW", "READ", "GROUP", "billing", "LITERAL"),
-		rule("ALLOW", "ALL", "TOPIC", "orders-", "PREFIXED"),
-		rule("DENY", "DELETE", "TOPIC", "orders-eu", "LITERAL"),
-	}
-	others := []admin.ACL{rule("ALLOW", "ALL", "CLUSTER", "kafka-cluster", "LITERAL"), rule("ALLOW", "READ", "TOPIC", "secrets", "LITERAL")}
-	if _, err := source.CreateACLs(ctx, append(others, wanted...)); err != nil {
-		t.Fatal(err)
-	}
-	var notes []string
-	o := admin.Mirroring{Topics: []string{"orders-*"}, Rules: true, Until: true, Show: func(_ []admin.MirrorRow, more []string) { notes = append(notes, more...) }}
-	if err := target.Mirror(ctx, source, o); err != nil {
-		t.Fatal(err)
-	}
-	got, err := target.ACLs(ctx, admin.ACL{})
-	if diff := cmp.Diff(wanted, got); diff != "" || err != nil {
-		t.Errorf("%v, (-want +got):\n%s", err, diff)
-	}
-	for _, want := range []string{"that were brought: 3", "stay there: 2", "passwords: alice"} {
-		if !strings.Contains(strings.Join(notes, "\n"), want) {
-			t.Errorf("nobody says %q: %q", want, notes)
-		}
-	}
+	source := startLocked(t, memDir(t), mirrortest.SourceSettings...)
+	mirrortest.Run(t, mirrortest.Source{Addr: source.addr, SASLAddr: source.Address("SASL_PLAINTEXT").String()},
+		func(t *testing.T, settings ...string) string { return start(t, memDir(t), settings...).addr })
 }
 
-// TestTurnedOverIsNoCopy: a topic that was turned over while others are still copied keeps its records, whatever becomes of the original, and holds
-// nobody up.
-func TestTurnedOverIsNoCopy(t *testing.T) {
+// TestMirrorPrecondition: a log that has lost mirrored batches refuses the following ones, instead of leaving a gap.
+func TestMirrorPrecondition(t *testing.T) {
 	t.Parallel()
-	from, to := start(t, memDir(t)), start(t, memDir(t))
-	ctx := within(t, 2*patience)
-	source, target := connect(t, from.addr), connect(t, to.addr)
-	write := func(topic string) {
-		t.Helper()
-		if err := from.client().ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("x")}).FirstErr(); err != nil {
-			t.Fatal(err)
+	b := start(t, memDir(t))
+	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, map[string]*string{"mirror.enable": new("true")}, "t"); err != nil {
+		t.Fatal(err)
+	}
+	c := dial(t, b.addr)
+	for _, step := range []struct {
+		batches []byte
+		code    wire.ErrorCode
+		end     int64
+	}{
+		{batch.Placeholder(0), wire.CodeNone, 1},
+		{slices.Concat(batch.Precondition(2), batch.Placeholder(5)), wire.CodeOffsetOutOfRange, 1},
+		{slices.Concat(batch.Precondition(1), batch.Placeholder(5)), wire.CodeNone, 6},
+	} {
+		req := produceRequest("t", 0, step.batches)
+		req.TransactionalID = []byte(api.MirrorID)
+		var resp wire.ProduceResponse
+		c.call(9, req, &resp)
+		if end, _ := c.latest("t"); resp.Topics[0].Partitions[0].ErrorCode != step.code || end != step.end {
+			t.Fatalf("%+v; the log ends at %d, want %d", resp, end, step.end)
 		}
-	}
-	if _, err := source.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 1}, "moved", "others"); err != nil {
-		t.Fatal(err)
-	}
-	write("moved")
-	running, stop := context.WithCancel(ctx)
-	ended := make(chan error)
-	go func() { ended <- target.Mirror(running, source, admin.Mirroring{}) }()
-	defer func() {
-		stop()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	}()
-	ends := func(topic string) int64 {
-		all, _ := to.admin().ListEndOffsets(ctx, topic)
-		o, _ := all.Lookup(topic, 0)
-		return o.Offset
-	}
-	testenv.Eventually(t, "copied", func() bool { return ends("moved") == 1 })
-	if _, err := target.TurnOver(ctx, source, admin.Mirroring{Topics: []string{"moved"}}); err != nil {
-		t.Fatal(err)
-	}
-	write("moved") // by somebody who was forgotten
-	write("others")
-	testenv.Eventually(t, "the other topic goes on", func() bool { return ends("others") == 1 })
-	var cut kadm.Offsets
-	cut.AddOffset("moved", 0, 2, -1)
-	if _, err := from.admin().DeleteRecords(ctx, cut); err != nil {
-		t.Fatal(err)
-	}
-	if err := target.Mirror(ctx, source, admin.Mirroring{Until: true}); err != nil {
-		t.Fatal(err)
-	}
-	starts, err := to.admin().ListStartOffsets(ctx, "moved")
-	if o, _ := starts.Lookup("moved", 0); err != nil || o.Offset != 0 || ends("moved") != 1 {
-		t.Errorf("the topic has [%d, %d), %v", o.Offset, ends("moved"), err)
 	}
 }
 

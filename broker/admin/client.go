@@ -34,6 +34,7 @@ type Options struct {
 	CAFile            string // PEM; default: the system's
 	CertFile, KeyFile string // PEM of a client certificate; both or none
 	ServerName        string // that the certificate must have; default: the broker's host
+	AllowCommonName   bool   // accept a certificate without subjectAltName whose CN is that name, as Java clients do
 
 	SASL         string // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; default: the last where there is a token, the one before where there is a user
 	User         string
@@ -114,7 +115,7 @@ func (o *Options) security() (opts []kgo.Opt, err error) {
 	if (o.CertFile == "") != (o.KeyFile == "") {
 		return nil, fmt.Errorf("%w: a client certificate needs its key, and the other way round", ErrOptions)
 	}
-	if o.TLS || o.CAFile != "" || o.CertFile != "" || o.ServerName != "" {
+	if o.TLS || o.CAFile != "" || o.CertFile != "" || o.ServerName != "" || o.AllowCommonName {
 		conf := &tls.Config{ServerName: o.ServerName}
 		if o.CAFile != "" {
 			pem, err := textfile.Read(o.CAFile)
@@ -133,7 +134,11 @@ func (o *Options) security() (opts []kgo.Opt, err error) {
 			}
 			conf.Certificates = []tls.Certificate{pair}
 		}
-		opts = append(opts, kgo.DialTLSConfig(conf))
+		if o.AllowCommonName && o.Dial == nil {
+			opts = append(opts, kgo.Dialer(commonNameDialer(conf, min(o.Timeout, 5*time.Second))))
+		} else {
+			opts = append(opts, kgo.DialTLSConfig(conf))
+		}
 	}
 	if o.SASL == "" && o.User == "" && o.PasswordFile == "" && o.TokenFile == "" {
 		return opts, nil

@@ -113,6 +113,8 @@ func hintOfTLS(err error) string {
 	switch text := err.Error(); {
 	case errors.As(err, &authority):
 		return "; name the file with the certificates of who signed the broker's: --tls-ca"
+	case errors.As(err, &host) && host.Certificate != nil && !hasSAN(host.Certificate):
+		return fmt.Sprintf("; the certificate has no subjectAltName: --tls-allow-cn accepts its common name, %q", host.Certificate.Subject.CommonName)
 	case errors.As(err, &host):
 		return "; connect by a name that the certificate has, or say which it must have: --tls-server-name"
 	case errors.As(err, &record):

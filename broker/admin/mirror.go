@@ -1,438 +1,161 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"path"
-	"slices"
-	"sync"
-	"time"
+	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/streambus/streambus/broker/admin/internal/mirror"
 )
 
-// Mirroring says what is copied from another cluster, and how. What is copied has the same offsets, times, headers and batches there and here, so
-// that consumer groups go on at their place.
+// Mirroring says what is mirrored from another cluster. Records keep their offsets, timestamps, headers and batches, so
+// committed offsets are valid on both clusters.
 type Mirroring struct {
-	Topics   []string // names, or patterns like orders-*; none: all, but for the clusters' own
-	Replicas int      // of topics that are made; 0: the cluster's default
-	Rules    bool     // bring rules of access, too
-	Until    bool     // end when all is copied, and nothing more has come for a moment
-	// Show is told how it goes, once a second; may be nil. Notes are what cannot be taken over, each said once.
+	Topics   []string // names, or patterns like orders-*; none: all whose names do not begin with _
+	Replicas int      // replication factor of new topics; 0: the cluster's default
+	ACLs     bool     // mirror ACLs too
+	Until    bool     // end when the target has caught up with an idle source, and verify
+	Force    bool     // Cutover proceeds despite differences
+
+	// Deprecated: Use ACLs.
+	Rules bool
+
+	// Show receives the progress once a second, and each note once. It may be nil.
 	Show func(rows []MirrorRow, notes []string)
+	// Report receives the verification table with which Until and Cutover end. It may be nil.
+	Report func([]MirrorCheck)
 }
 
-// MirrorRow is how far a topic is copied.
+// MirrorRow is the progress of one topic.
 type MirrorRow struct {
 	Topic      string `json:"topic"`
 	Partitions int    `json:"partitions"`
-	Copied     int64  `json:"copied"` // records since the command began
-	Lag        int64  `json:"lag"`    // offsets that the other cluster has and this one lacks
-	Groups     int    `json:"groups"` // whose places are kept up
+	Copied     int64  `json:"copied"`      // records since the call began
+	Lag        int64  `json:"lag"`         // offsets that the target lacks; never 0 while LagUnknown
+	Groups     int    `json:"groups"`      // with committed offsets in the topic
+	LagUnknown bool   `json:"lag_unknown"` // a partition has not been fetched yet, or its last fetch failed
+	Error      string `json:"error"`       // why the topic, or one of its partitions, is not being mirrored
 }
 
-// mirrorSetting marks a copy. Producers are refused until it is false.
-const mirrorSetting = "mirror.enable"
-
-// mirrorID is the transactional id by which copies are written (broker/internal/api, MirrorID).
-const mirrorID = "__streambus_mirror"
-
-// mirror is a Mirroring under way.
-type mirror struct {
-	Mirroring
-	from, to *Client
-	back     bool    // to is the cluster that the topics came from (mirror_back.go)
-	writer   *writer // there; nil: to be found out
-
-	mu     sync.Mutex
-	parts  map[place]*copying
-	lost   []place                    // to be copied, too, but nobody has said yet where they go on; written by watch's goroutine
-	groups map[string]map[string]bool // of topics: the groups whose places were brought
-	notes  []string
-	noted  map[string]bool
-	failed error // it cannot go on
+// MirrorCheck is one comparison of the source with the target.
+type MirrorCheck struct {
+	Kind   string `json:"kind"` // topic, partition, setting, group or acl
+	Name   string `json:"name"`
+	Source string `json:"source"` // of a partition: START..END/CHECKSUM of the last batch
+	Target string `json:"target"`
+	Result string `json:"result"` // ok, note or differs
+	Detail string `json:"detail"` // what differs, and what to do
 }
 
-type place struct {
-	topic     string
-	partition int32
-}
+// ErrMirrorDiffers reports that a consumer or producer would see a difference between the source and the target, or that
+// this could not be ruled out.
+var ErrMirrorDiffers = mirror.ErrDifferent
 
-// copying is one partition.
-type copying struct {
-	next   int64 // offset to be copied
-	end    int64 // of the other cluster's high watermark; -1: not known yet
-	copied int64
-	first  int64 // offset of the record that was the writer's first there
-}
-
-// Mirror copies topics from another cluster until ctx ends, or all is copied where o says so; if ctx ends before that, it is an error. It goes on where
-// an earlier one has stopped, however that ended. Errors of either cluster that pass are waited out.
+// Mirror replicates topics, with their settings and committed offsets, from another cluster into this one until ctx ends.
+// With o.Until it returns once this cluster has caught up, and an earlier end of ctx is an error. It resumes where any
+// earlier call has stopped, and waits out transient errors. A topic that fails does not stop the others.
 func (c *Client) Mirror(ctx context.Context, from *Client, o Mirroring) error {
-	return (&mirror{Mirroring: o, from: from, to: c}).run(ctx)
-}
-
-func (m *mirror) run(ctx context.Context) error {
-	for _, p := range m.Topics {
-		if _, err := path.Match(p, ""); err != nil {
-			return fmt.Errorf("%w: the pattern %q: %w", ErrOptions, p, err)
-		}
-	}
-	m.parts, m.groups, m.noted = map[place]*copying{}, map[string]map[string]bool{}, map[string]bool{}
-	if err := m.prepare(ctx); err != nil {
-		return err
-	}
-	ctx, end := context.WithCancel(ctx)
-	defer end()
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	wg.Go(func() { m.copyAll(ctx) })
-	return m.watch(ctx, end)
-}
-
-// idle is for how long nothing may have come before all counts as copied.
-const idle = 3 * time.Second
-
-// watch keeps up places of groups and new topics, and says how it goes.
-func (m *mirror) watch(ctx context.Context, end func()) error {
-	clock := time.NewTicker(time.Second)
-	defer clock.Stop()
-	tell := func() ([]MirrorRow, error) {
-		rows := m.rows()
-		m.mu.Lock()
-		notes, failed := m.notes, m.failed
-		m.notes = nil
-		m.mu.Unlock()
-		if m.Show != nil {
-			m.Show(rows, notes)
-		}
-		return rows, failed
-	}
-	var last int64
-	since := time.Now()
-	for n := 0; ; n++ {
-		select {
-		case <-clock.C:
-		case <-ctx.Done():
-			if m.Until {
-				return advised{context.Cause(ctx), "interrupted before all was copied; the same command goes on from there"}
-			}
-			return nil
-		}
-		if n%30 == 29 || len(m.lost) > 0 {
-			if err := m.prepare(ctx); err != nil {
-				m.note("%v", err)
-			}
-		}
-		if n%30 == 29 {
-			m.trim(ctx)
-		}
-		if n%5 == 0 {
-			_ = m.follow(ctx) // it is tried again
-		}
-		rows, failed := tell()
-		if failed != nil {
-			end()
-			return failed
-		}
-		var copied, lag int64
-		for _, r := range rows {
-			copied, lag = copied+r.Copied, lag+r.Lag
-		}
-		if copied != last || lag != 0 {
-			last, since = copied, time.Now()
-		}
-		if m.Until && time.Since(since) > idle && m.follow(ctx) == nil && ctx.Err() == nil {
-			m.trim(ctx)
-			end()
-			_, err := tell() // the last notes
-			return err
-		}
-	}
-}
-
-// note remembers what the user should know, once.
-func (m *mirror) note(format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !m.noted[text] {
-		m.noted[text] = true
-		m.notes = append(m.notes, text)
-	}
-}
-
-func (m *mirror) rows() []MirrorRow {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	by := map[string]*MirrorRow{}
-	add := func(topic string) *MirrorRow { // one partition more
-		r := by[topic]
-		if r == nil {
-			r = &MirrorRow{Topic: topic, Groups: len(m.groups[topic])}
-			by[topic] = r
-		}
-		r.Partitions++
-		return r
-	}
-	for at, p := range m.parts {
-		r := add(at.topic)
-		r.Copied += p.copied
-		if p.end < 0 {
-			r.Lag++ // not known, and so not nothing
-		} else {
-			r.Lag += max(p.end-p.next, 0)
-		}
-	}
-	for _, at := range m.lost {
-		add(at.topic).Lag++
-	}
-	rows := make([]MirrorRow, 0, len(by))
-	for _, r := range by {
-		rows = append(rows, *r)
-	}
-	slices.SortFunc(rows, func(a, b MirrorRow) int { return cmp.Compare(a.Topic, b.Topic) })
-	return rows
-}
-
-func (m *mirror) wants(t kadm.TopicDetail) bool {
-	if len(m.Topics) == 0 {
-		return !t.IsInternal && t.Topic[0] != '_'
-	}
-	return slices.ContainsFunc(m.Topics, func(p string) bool { yes, _ := path.Match(p, t.Topic); return yes })
-}
-
-// prepare makes the topics that are not there yet, and finds out where each partition is to go on.
-func (m *mirror) prepare(ctx context.Context) error {
-	ctx, done := m.from.within(ctx)
-	defer done()
-	all, err := m.from.kadm.ListTopicsWithInternal(ctx)
-	if err != nil {
-		return m.from.explain("list the topics of the other cluster", err)
-	}
-	m.access(ctx)
-	mine, err := m.to.kadm.ListTopicsWithInternal(ctx)
-	if err != nil {
-		return m.to.explain("list topics", err)
-	}
-	var names []string
-	turned := false
-	for _, t := range all.Sorted() {
-		if t.Err != nil || !m.wants(t) {
-			continue
-		}
-		if m.back && len(m.Topics) == 0 && len(mine[t.Topic].Partitions) == 0 {
-			m.note("topic %s did not come from the other cluster, and stays here", t.Topic)
-			continue
-		}
-		err := m.ensure(ctx, t, mine[t.Topic])
-		if errors.Is(err, errTurnedOver) {
-			m.note("topic %s was turned over, and is not copied any more", t.Topic)
-			turned = true
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		names = append(names, t.Topic)
-	}
-	defer func() { // also where nothing can be located now
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.lost = missing(m.parts, all, names)
-	}()
-	if len(names) == 0 && turned {
-		return errTurnedOver
-	}
-	if len(names) == 0 {
-		return fmt.Errorf("the other cluster has no topic that is to be copied: `streambus topic list` with its --bootstrap-server shows what it has")
-	}
-	return m.locate(ctx, all, names)
-}
-
-// ensure makes a copy's topic, with the partitions and settings of the original.
-func (m *mirror) ensure(ctx context.Context, t, mine kadm.TopicDetail) error {
-	if m.back {
-		return m.ensureThere(t, mine)
-	}
-	if len(mine.Partitions) > 0 && mine.Err == nil {
-		marked, err := m.mark(ctx, t.Topic)
-		switch {
-		case err != nil:
-			return err
-		case marked.turnedOver():
-			return errTurnedOver
-		case marked.Value != "true":
-			return fmt.Errorf("topic %s is there already, and is no copy: choose other topics with --topic, or delete it first", t.Topic)
-		case len(t.Partitions) > len(mine.Partitions):
-			_, err := m.to.kadm.UpdatePartitions(ctx, len(t.Partitions), t.Topic)
-			return m.to.explain("add partitions to "+t.Topic, err)
-		}
-		return nil
-	}
-	settings, err := m.from.Settings(ctx, Resource{Topic: t.Topic}, false)
+	options, err := o.options()
 	if err != nil {
 		return err
 	}
-	set := map[string]string{}
-	for _, s := range settings {
-		set[s.Key] = s.Value
-	}
-	set[mirrorSetting] = "true"
-	for range len(settings) + 1 {
-		_, err = m.to.CreateTopics(ctx, NewTopic{Partitions: int32(len(t.Partitions)), Replication: int16(cmp.Or(m.Replicas, -1)), Settings: set}, t.Topic)
-		if !errors.Is(err, kerr.InvalidConfig) {
-			break
-		}
-		bad := m.refusedSetting(ctx, set)
-		if bad == "" {
-			break
-		}
-		m.note("topic %s: its setting %s=%s is not taken here, and is left out", t.Topic, bad, set[bad])
-		delete(set, bad)
-	}
-	return err
+	return mirror.Run(ctx, from.asSource(), c.asTarget(), options)
 }
 
-// refusedSetting finds a setting that topics cannot have here.
-func (m *mirror) refusedSetting(ctx context.Context, set map[string]string) string {
-	for _, key := range slices.Sorted(maps.Keys(set)) {
-		probe := kadm.StringPtr(set[key])
-		got, err := m.to.kadm.ValidateCreateTopics(ctx, 1, -1, map[string]*string{key: probe}, "streambus-mirror-probe")
-		if err == nil && errors.Is(got["streambus-mirror-probe"].Err, kerr.InvalidConfig) {
-			return key
-		}
-	}
-	return ""
-}
-
-// locate finds where each partition goes on: at its end here, or where the original begins.
-func (m *mirror) locate(ctx context.Context, all kadm.TopicDetails, names []string) error {
-	starts, err := m.from.kadm.ListStartOffsets(ctx, names...)
+// VerifyMirror compares the mirrored topics, committed offsets and ACLs of both clusters, and changes nothing. The error
+// beside the rows is ErrMirrorDiffers if any of them differs.
+func (c *Client) VerifyMirror(ctx context.Context, from *Client, o Mirroring) ([]MirrorCheck, error) {
+	options, err := o.options()
 	if err != nil {
-		return m.from.explain("list offsets of the other cluster", err)
+		return nil, err
 	}
-	ends, err := m.to.kadm.ListEndOffsets(ctx, names...)
+	checks, err := mirror.Verify(ctx, from.asSource(), c.asTarget(), options)
+	return mirrorChecks(checks), err
+}
+
+// Cutover mirrors until the source's producers have stopped, verifies the result, and then lets producers write to the
+// topics of this cluster. If verification finds a difference, no topic is cut over.
+func (c *Client) Cutover(ctx context.Context, from *Client, o Mirroring) ([]Done, error) {
+	options, err := o.options()
 	if err != nil {
-		return m.to.explain("list offsets", err)
+		return nil, err
 	}
-	var theirs kadm.ListedOffsets // the originals' ends
-	if m.back {
-		if theirs, err = m.from.kadm.ListEndOffsets(ctx, names...); err != nil {
-			return m.from.explain("list offsets", err)
-		}
+	topics, err := mirror.Cutover(ctx, from.asSource(), c.asTarget(), options)
+	var done []Done
+	for _, name := range topics {
+		done = append(done, Done{"topic", name, "turned_over"})
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, name := range names {
-		for p := range all[name].Partitions {
-			at := place{name, p}
-			if m.parts[at] != nil {
-				continue
-			}
-			start, ok := starts.Lookup(name, p)
-			end, there := ends.Lookup(name, p)
-			if !ok || !there || start.Err != nil || end.Err != nil {
-				continue // the next look will find it
-			}
-			if m.back {
-				last, _ := theirs.Lookup(name, p)
-				if err := fits(at, start.Offset, last.Offset, end.Offset); err != nil {
-					return err
-				}
-			}
-			next := max(start.Offset, end.Offset)
-			m.parts[at] = &copying{next: next, end: -1, first: next}
-		}
-	}
-	return nil
+	return done, err
 }
 
-// missing are the partitions of topics that are not among parts.
-func missing(parts map[place]*copying, all kadm.TopicDetails, names []string) (lost []place) {
-	for _, name := range names {
-		for p := range all[name].Partitions {
-			if at := (place{name, p}); parts[at] == nil {
-				lost = append(lost, at)
-			}
-		}
-	}
-	return lost
+// TurnOver is the former name of Cutover.
+//
+// Deprecated: Use Cutover.
+func (c *Client) TurnOver(ctx context.Context, from *Client, o Mirroring) ([]Done, error) {
+	return c.Cutover(ctx, from, o)
 }
 
-// errTurnedOver: what is to be copied was turned over.
-var errTurnedOver = errors.New("the topics that are to be copied were turned over already: they are this cluster's own")
-
-// mark is the setting that says whether a topic here is a copy.
-func (m *mirror) mark(ctx context.Context, topic string) (Setting, error) {
-	got, err := m.to.Settings(ctx, Resource{Topic: topic}, true, mirrorSetting)
+// MirrorBack writes the records that were produced here since the cutover to the original cluster, at the same offsets,
+// with the committed offsets. No other producer may write to these topics there.
+func (c *Client) MirrorBack(ctx context.Context, to *Client, o Mirroring) error {
+	options, err := o.options()
 	if err != nil {
-		return Setting{}, fmt.Errorf("%w: copies can only be kept by a StreamBus cluster", err)
+		return err
 	}
-	return got[0], nil
+	streambus, original := c.asTarget(), to.asSource()
+	streambus.Name, original.Name = "StreamBus", "original cluster"
+	return mirror.Failback(ctx, streambus, original, options)
 }
 
-// turnedOver says that somebody has ended that it is a copy. One that never was has no such setting of its own.
-func (s Setting) turnedOver() bool { return s.Value != "true" && s.Source == "DYNAMIC_TOPIC_CONFIG" }
-
-// topics are those that are copied.
-func (m *mirror) topics() []string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	names := map[string]bool{}
-	for at := range m.parts {
-		names[at.topic] = true
-	}
-	return slices.Collect(maps.Keys(names))
+func (c *Client) asTarget() *mirror.Cluster {
+	return &mirror.Cluster{Name: "target", Client: c.kgo, Timeout: c.o.Timeout, Explain: c.explain}
 }
 
-// letGo copies no more what was turned over. Nothing may be on its way.
-func (m *mirror) letGo(ctx context.Context) error {
-	for _, name := range m.topics() {
-		marked, err := m.mark(ctx, name)
-		if err != nil {
-			return err
-		}
-		if marked.turnedOver() {
-			m.mu.Lock()
-			maps.DeleteFunc(m.parts, func(at place, _ *copying) bool { return at.topic == name })
-			m.mu.Unlock()
-		}
-	}
-	return nil
+// sourceFlags turns advice about connection flags into advice about the source's.
+var sourceFlags = strings.NewReplacer("--bootstrap-server", "--from", "--tls", "--from-tls", "--sasl", "--from-sasl")
+
+func (c *Client) asSource() *mirror.Cluster {
+	return &mirror.Cluster{Name: "source", Client: c.kgo, Timeout: c.o.Timeout, Explain: func(what string, err error) error {
+		err = c.explain(what, err)
+		return advised{err, sourceFlags.Replace(err.Error())}
+	}}
 }
 
-// trim has copies begin where the originals do, which may be in the middle of a batch.
-func (m *mirror) trim(ctx context.Context) {
-	if m.back {
-		return // what has expired here is the other cluster's to keep
-	}
-	ctx, done := m.to.within(ctx)
-	defer done()
-	all := slices.DeleteFunc(m.topics(), func(name string) bool { // what is no copy any more keeps what it has
-		marked, err := m.mark(ctx, name)
-		return err != nil || marked.Value != "true"
-	})
-	if len(all) == 0 {
-		return // no names would be all
-	}
-	there, err := m.from.kadm.ListStartOffsets(ctx, all...)
-	here, err2 := m.to.kadm.ListStartOffsets(ctx, all...)
-	if err != nil || err2 != nil {
-		return // it is tried again
-	}
-	var cut kadm.Offsets
-	there.Each(func(o kadm.ListedOffset) {
-		mine, ok := here.Lookup(o.Topic, o.Partition)
-		if o.Err == nil && ok && mine.Err == nil && mine.Offset < o.Offset {
-			cut.AddOffset(o.Topic, o.Partition, o.Offset, -1)
+func (o Mirroring) options() (mirror.Options, error) {
+	out := mirror.Options{Topics: o.Topics, Replicas: o.Replicas, ACLs: o.ACLs || o.Rules, Once: o.Until, Force: o.Force}
+	for _, pattern := range o.Topics {
+		if _, err := path.Match(pattern, ""); err != nil {
+			return out, fmt.Errorf("%w: the pattern %q: %w", ErrOptions, pattern, err)
 		}
-	})
-	if len(cut) > 0 {
-		_, _ = m.to.kadm.DeleteRecords(ctx, cut) // a compacted topic does not let anybody, and loses nothing by it
 	}
+	if o.Replicas < 0 || o.Replicas > 1<<15-1 {
+		return out, fmt.Errorf("%w: the replication factor must be from 1 to 32767, not %d", ErrOptions, o.Replicas)
+	}
+	if o.Show != nil {
+		out.Show = func(rows []mirror.Row, notes []string) { o.Show(mirrorRows(rows), notes) }
+	}
+	if o.Report != nil {
+		out.Report = func(checks []mirror.Check) { o.Report(mirrorChecks(checks)) }
+	}
+	return out, nil
+}
+
+func mirrorRows(rows []mirror.Row) []MirrorRow {
+	out := make([]MirrorRow, len(rows))
+	for i, r := range rows {
+		out[i] = MirrorRow{Topic: r.Topic, Partitions: r.Partitions, Copied: r.Records, Lag: r.Lag, Groups: r.Groups, LagUnknown: r.LagUnknown}
+		if r.Err != nil {
+			out[i].Error = r.Err.Error()
+		}
+	}
+	return out
+}
+
+func mirrorChecks(checks []mirror.Check) []MirrorCheck {
+	out := make([]MirrorCheck, len(checks))
+	for i, c := range checks {
+		out[i] = MirrorCheck(c)
+	}
+	return out
 }

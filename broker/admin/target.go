@@ -86,3 +86,9 @@ func ParseTopicPartitions(s string) (topic string, partitions []int32, err error
 	}
 	return topic, partitions, nil
 }
+
+// place names a partition.
+type place struct {
+	topic     string
+	partition int32
+}

@@ -30,6 +30,8 @@ type peer struct {
 	kill    func()
 	exited  chan struct{}
 	logs    *tail
+
+	configure func(properties string) string // edits Kafka's server.properties; may be nil
 }
 
 // startPeer starts what -peer names and stops it with the test.
@@ -138,6 +140,9 @@ share.coordinator.state.topic.min.isr=1
 group.initial.rebalance.delay.ms=100
 num.partitions=1
 `, ports[0], ports[1], ports[2], p.addr, p.dataDir)
+	if p.configure != nil {
+		text = p.configure(text)
+	}
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

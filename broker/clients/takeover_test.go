@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/broker/internal/mirrortest"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -267,7 +269,7 @@ func TestTakeOver(t *testing.T) {
 		t.Error("a producer wrote to a copy")
 	}
 	end(mirror)
-	out, err := exec.CommandContext(ctx, program, append([]string{"mirror", "turn-over"}, args[1:]...)...).CombinedOutput()
+	out, err := exec.CommandContext(ctx, program, append([]string{"mirror", "cutover"}, args[1:]...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -324,6 +326,27 @@ func TestTakeOver(t *testing.T) {
 	if place, there := at.Lookup("orders", 0); err != nil || !there || place.At != 4321 {
 		t.Errorf("the group goes on at %+v, %v", place, err)
 	}
+}
+
+// TestMirrorFromKafka runs the mirror's scenarios with Apache Kafka as the source.
+func TestMirrorFromKafka(t *testing.T) {
+	requireJars(t, "kafka-4")
+	sasl := fmt.Sprint("127.0.0.1:", freeport.Find(t, 1)[0])
+	kafka := &peer{proxy: newProxy(t), dataDir: testenv.MemDir(t), exited: make(chan struct{}), logs: &tail{}}
+	kafka.addr = kafka.proxy.addr()
+	kafka.configure = func(properties string) string {
+		properties = strings.NewReplacer("listeners=", "listeners=SASL://"+sasl+",", "protocol.map=", "protocol.map=SASL:SASL_PLAINTEXT,").Replace(properties)
+		return properties + strings.Join(append([]string{
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
+			"sasl.enabled.mechanisms=SCRAM-SHA-512",
+			"listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
+		}, mirrortest.SourceSettings...), "\n")
+	}
+	kafka.start(t, "kafka")
+	mirrortest.Run(t, mirrortest.Source{Addr: kafka.addr, SASLAddr: sasl}, func(t *testing.T, settings ...string) string {
+		target := &peer{name: "StreamBus", dataDir: testenv.MemDir(t), exited: make(chan struct{}), logs: &tail{}}
+		return target.serve(t, 1, append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners="}, settings...)...)
+	})
 }
 
 func produceOne(ctx context.Context, p *peer, topic string) error {

@@ -4,131 +4,199 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
 )
 
+// mirrorFlags are shared by `mirror` and its subcommands.
+type mirrorFlags struct {
+	remote
+	from admin.Options
+	o    admin.Mirroring
+}
+
 func mirrorCommand() *cobra.Command {
-	r := &remote{}
-	var from admin.Options
-	var o admin.Mirroring
-	// with connects to both clusters, and has f say how it goes.
-	with := func(f func(ctx context.Context, c *cobra.Command, a, other *admin.Client) error) func(*cobra.Command, []string) error {
-		return r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, _ []string) error {
-			other, err := connectSource(from, r)
-			if err != nil {
-				return err
-			}
-			defer other.Close()
-			o.Show = progress(c)
-			return f(ctx, c, a, other)
-		})
-	}
+	m := &mirrorFlags{}
 	c := &cobra.Command{
 		Use:   "mirror --from HOST:PORT",
-		Short: "Take topics over from another Kafka cluster while it runs, with the same offsets",
-		Long: `Copy topics from any Kafka cluster into this one, and keep up with them, until it is interrupted. Batches lie at the offsets that
-they have there, so consumer groups, whose places are copied too, go on exactly where they are. Topics are made with their partitions
-and settings, and rules of access come along. A copy takes no records of producers until it is turned over.
+		Short: "Replicate topics from a running Kafka cluster, at the same offsets",
+		Long: `Replicate topics from any Kafka cluster (the source) into this one (the target) until interrupted. Records keep their
+offsets, so consumer groups continue exactly where they are. Partitions, settings, log start offsets, committed offsets and
+ACLs follow the source. A mirror topic refuses producers until its cutover.
 
-The command may end at any time, and go on later: nothing is copied twice, and nothing is left out. What cannot be taken over it says:
-passwords, for one, which no cluster tells.
+The command may stop at any time: it resumes without losing or repeating a record. Its state is in the target's topic
+__streambus_mirror_state. A topic that cannot be mirrored is reported, and does not stop the others.
 ` + connection,
-		Example: `  streambus mirror --from kafka-1:9092                          # all topics, until interrupted
-  streambus mirror --from kafka-1:9092 --topic 'orders-*' --once   # what there is now
-  streambus mirror turn-over --from kafka-1:9092 --topic orders    # the producers there have stopped: write here`,
+		Example: `  streambus mirror --from kafka-1:9092                             # all topics, until interrupted
+  streambus mirror --from kafka-1:9092 --topic 'orders-*' --once   # catch up, verify and exit
+  streambus mirror verify --from kafka-1:9092                      # compare both clusters
+  streambus mirror cutover --from kafka-1:9092 --topic orders      # after its producers have stopped`,
 		Args: cobra.NoArgs,
-		RunE: with(func(ctx context.Context, c *cobra.Command, a, source *admin.Client) error {
-			return a.Mirror(ctx, source, o)
+		RunE: m.run(func(ctx context.Context, _ *cobra.Command, target, source *admin.Client) error {
+			return target.Mirror(ctx, source, m.o)
 		}),
 	}
-	turn := &cobra.Command{
-		Use: "turn-over --from HOST:PORT", Short: "Copy the rest, then let producers write to the copies", Args: cobra.NoArgs,
-		Long: `Copy what is still missing, bring the places of consumer groups, and make the topics this cluster's own. Stop the producers of the
-other cluster first: the command waits until nothing more has come for 3 seconds. Then start producers and consumers here.`,
-		Example: "  streambus mirror turn-over --from kafka-1:9092 --topic orders --topic 'payments-*'",
-		RunE: with(func(ctx context.Context, c *cobra.Command, a, source *admin.Client) error {
-			done, err := a.TurnOver(ctx, source, o)
-			if len(done) > 0 {
-				return joinRows(c, r, done, err)
-			}
-			return err
-		}),
-	}
-	back := &cobra.Command{
-		Use: "back --from HOST:PORT", Short: "Bring what has come since to the cluster that topics came from, so that you can go back", Args: cobra.NoArgs,
-		Long: `Copy the records that came into turned-over topics to the cluster that they were taken from, at the same offsets, with the places of
-consumer groups, and keep up with them, until it is interrupted. Then everybody can go back there: stop the producers here, wait until
-nothing is left to go, and start them there. Nobody else may write to these topics there meanwhile.
-
-Topics with transactions, and compacted ones that lack records, cannot go back at the same offsets: MirrorMaker copies those.`,
-		Example: "  streambus mirror back --from kafka-1:9092 --topic orders",
-		RunE: with(func(ctx context.Context, c *cobra.Command, a, old *admin.Client) error {
-			return a.MirrorBack(ctx, old, o)
-		}),
-	}
-	r.flags(c)
-	f := c.PersistentFlags()
-	f.StringSliceVar(&from.Brokers, "from", nil, "`HOST:PORT` of brokers of the other cluster")
-	f.BoolVar(&from.TLS, "from-tls", false, "connect to them with TLS")
-	f.StringVar(&from.CAFile, "from-tls-ca", "", "`FILE` with the certificates to trust there, in PEM")
-	f.StringVar(&from.CertFile, "from-tls-cert", "", "`FILE` with a client certificate for there, in PEM")
-	f.StringVar(&from.KeyFile, "from-tls-key", "", "`FILE` with its key, in PEM")
-	f.StringVar(&from.SASL, "from-sasl-mechanism", "", "log in there by `PLAIN`, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
-	f.StringVar(&from.User, "from-sasl-user", "", "`NAME` to log in as there")
-	f.StringVar(&from.PasswordFile, "from-sasl-password-file", "", "`FILE` whose first line is the password there")
-	f.StringVar(&from.TokenFile, "from-sasl-token-file", "", "`FILE` with a token of an identity provider, to log in there by OAUTHBEARER")
-	f.StringSliceVar(&o.Topics, "topic", nil, "`NAME` or pattern of topics (orders-*); without it all, but for those whose names begin with _")
-	f.IntVar(&o.Replicas, "replication-factor", 0, "replicas of the copies (default: the cluster's)")
-	f.BoolVar(&o.Rules, "rules", true, "bring the rules of access to the topics, and to groups and transactional ids")
+	back := m.backCommand()
 	for _, x := range []*cobra.Command{c, back} {
-		x.Flags().BoolVar(&o.Until, "once", false, "end when all that there is is copied")
+		x.Flags().BoolVar(&m.o.Until, "once", false, "exit when caught up with an idle source; the exit code is 0 only if verification passes")
 	}
-	c.AddCommand(turn, back)
+	m.register(c)
+	c.AddCommand(m.verifyCommand(), m.cutoverCommand(), back)
 	return c
 }
 
-// connectSource connects to the other cluster.
-func connectSource(from admin.Options, r *remote) (*admin.Client, error) {
-	if len(from.Brokers) == 0 {
-		return nil, fmt.Errorf("%w: say where the topics are now: --from HOST:PORT", errUsage)
-	}
-	from.Timeout = r.o.Timeout
-	return admin.Connect(from)
-}
+func (m *mirrorFlags) verifyCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "verify --from HOST:PORT", Short: "Compare the source with its mirror", Args: cobra.NoArgs,
+		Long: `Compare both clusters, print the table, and change nothing. For each partition it compares the log start offset, the end
+offset and the last batch, shown as START..END/CHECKSUM. It also compares the settings that decide what a topic keeps or
+accepts, the committed offsets, and the ACLs. For a topic that is cut over, it looks for later writes to the source.
 
-// progress prints how far it is, on stderr: on a terminal in one place, else a line now and then.
-func progress(c *cobra.Command) func([]admin.MirrorRow, []string) {
-	out, n, live := c.ErrOrStderr(), 0, isTerminal(c.ErrOrStderr())
-	return func(rows []admin.MirrorRow, notes []string) {
-		for _, text := range notes {
-			clearLine(out, live)
-			fmt.Fprintln(out, "note:", text)
-		}
-		var copied, lag int64
-		for _, r := range rows {
-			copied, lag = copied+r.Copied, lag+r.Lag
-		}
-		line := fmt.Sprintf("%d topics, %d records copied, %d to go", len(rows), copied, lag)
-		if live {
-			fmt.Fprint(out, "\r\x1b[K"+line)
-		} else if n%10 == 0 {
-			fmt.Fprintln(out, line)
-		}
-		n++
+The exit code is 0 only if no consumer or producer would see a difference. Lag is a difference, so stop the clients first.`,
+		Example: "  streambus mirror verify --from kafka-1:9092 --topic 'orders-*'",
+		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
+			checks, err := target.VerifyMirror(ctx, source, m.o)
+			return printed(c, &m.remote, checks, err)
+		}),
 	}
 }
 
-func clearLine(out io.Writer, live bool) {
-	if live {
+func (m *mirrorFlags) cutoverCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "cutover --from HOST:PORT", Aliases: []string{"turn-over"}, Args: cobra.NoArgs,
+		Short: "Catch up, verify, and let producers write to the mirror topics",
+		Long: `Stop the source's producers and consumers first. The command mirrors until the source has received nothing for 3 seconds,
+verifies as ` + "`streambus mirror verify`" + ` does, and prints that table to stderr. If nothing differs, the topics accept producers
+from then on, and transactions that the source's producers have left open are aborted. Otherwise no topic is cut over.`,
+		Example: "  streambus mirror cutover --from kafka-1:9092 --topic orders --topic 'payments-*'",
+		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
+			m.o.Report = func(checks []admin.MirrorCheck) {
+				stderr := &cobra.Command{}
+				stderr.SetOut(c.ErrOrStderr())
+				clearLine(c.ErrOrStderr())
+				_ = rows(stderr, format{}, checks) // like progress, it must not fail the cutover
+			}
+			done, err := target.Cutover(ctx, source, m.o)
+			clearLine(c.ErrOrStderr())
+			return printed(c, &m.remote, done, err)
+		}),
+	}
+	c.Flags().BoolVar(&m.o.Force, "force", false, "cut over despite the differences that verification finds")
+	return c
+}
+
+func (m *mirrorFlags) backCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "back --from HOST:PORT", Short: "Replicate to the original cluster after a cutover, to allow a failback", Args: cobra.NoArgs,
+		Long: `Write the records that were produced since the cutover to the original cluster, at the same offsets and with the committed
+offsets, until interrupted. To fail back, stop the clients here, run the command with --once, and start them there. No other
+producer may write to these topics on the original cluster meanwhile.
+
+Topics with transactions, or from which compaction has removed records, cannot keep their offsets: use MirrorMaker for them.`,
+		Example: "  streambus mirror back --from kafka-1:9092 --topic orders",
+		RunE: m.run(func(ctx context.Context, _ *cobra.Command, streambus, original *admin.Client) error {
+			return streambus.MirrorBack(ctx, original, m.o)
+		}),
+	}
+}
+
+func (m *mirrorFlags) register(c *cobra.Command) {
+	m.flags(c)
+	f := c.PersistentFlags()
+	f.StringSliceVar(&m.from.Brokers, "from", nil, "`HOST:PORT` of brokers of the source")
+	f.BoolVar(&m.from.TLS, "from-tls", false, "--tls for the source")
+	f.StringVar(&m.from.CAFile, "from-tls-ca", "", "--tls-ca `FILE` for the source")
+	f.StringVar(&m.from.CertFile, "from-tls-cert", "", "--tls-cert `FILE` for the source")
+	f.StringVar(&m.from.KeyFile, "from-tls-key", "", "--tls-key `FILE` for the source")
+	f.StringVar(&m.from.ServerName, "from-tls-server-name", "", "--tls-server-name `NAME` for the source")
+	f.BoolVar(&m.from.AllowCommonName, "from-tls-allow-cn", false, "--tls-allow-cn for the source")
+	f.StringVar(&m.from.SASL, "from-sasl-mechanism", "", "--sasl-mechanism `NAME` for the source")
+	f.StringVar(&m.from.User, "from-sasl-user", "", "--sasl-user `NAME` for the source")
+	f.StringVar(&m.from.PasswordFile, "from-sasl-password-file", "", "--sasl-password-file `FILE` for the source")
+	f.StringVar(&m.from.TokenFile, "from-sasl-token-file", "", "--sasl-token-file `FILE` for the source")
+	f.StringSliceVar(&m.o.Topics, "topic", nil, "`NAME` or pattern (orders-*) of topics; default: all whose names do not begin with _")
+	f.IntVar(&m.o.Replicas, "replication-factor", 0, "replication factor of new mirror topics (default: the target's)")
+	f.BoolVar(&m.o.ACLs, "acls", true, "mirror the ACLs of the topics, of groups and of transactional IDs; --rules is the same flag")
+	f.BoolVar(&m.o.ACLs, "rules", true, "")
+	f.Lookup("rules").Hidden = true
+}
+
+// run connects to both clusters for f.
+func (m *mirrorFlags) run(f func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error) func(*cobra.Command, []string) error {
+	return m.on(func(ctx context.Context, c *cobra.Command, target *admin.Client, _ []string) (err error) {
+		if len(m.from.Brokers) == 0 {
+			return fmt.Errorf("%w: name the source cluster with --from HOST:PORT", errUsage)
+		}
+		if m.from.User != "" && m.from.PasswordFile == "" && isTerminal(os.Stdin) {
+			if m.from.Password, err = askPassword(c, "password of "+m.from.User+" on the source: "); err != nil {
+				return err
+			}
+		}
+		m.from.Timeout = m.remote.o.Timeout
+		source, err := admin.Connect(m.from)
+		if err != nil {
+			return fmt.Errorf("source: %w", err)
+		}
+		defer source.Close()
+		p := &mirrorProgress{out: c.ErrOrStderr()}
+		m.o.Show = p.show
+		defer p.finish()
+		return f(ctx, c, target, source)
+	})
+}
+
+// mirrorProgress prints notes and a progress line: on a terminal in place, otherwise every ten seconds and at the end.
+type mirrorProgress struct {
+	out           io.Writer
+	calls         int
+	line, printed string
+}
+
+func (p *mirrorProgress) show(rows []admin.MirrorRow, notes []string) {
+	clearLine(p.out)
+	for _, text := range notes {
+		fmt.Fprintln(p.out, "note:", text)
+	}
+	if p.line = progressLine(rows); isTerminal(p.out) {
+		fmt.Fprint(p.out, p.line)
+	} else if p.calls%10 == 0 {
+		fmt.Fprintln(p.out, p.line)
+		p.printed = p.line
+	}
+	p.calls++
+}
+
+func (p *mirrorProgress) finish() {
+	if p.line != p.printed {
+		clearLine(p.out)
+		fmt.Fprintln(p.out, p.line)
+	}
+}
+
+func progressLine(rows []admin.MirrorRow) string {
+	var copied, lag int64
+	var unknown, failing int
+	for _, r := range rows {
+		copied, lag = copied+r.Copied, lag+r.Lag
+		if r.LagUnknown {
+			unknown++
+		}
+		if r.Error != "" {
+			failing++
+		}
+	}
+	line := fmt.Sprintf("%d topics, %d records copied, ", len(rows), copied)
+	if unknown == 0 && failing == 0 {
+		return line + fmt.Sprintf("%d to go", lag)
+	}
+	return line + fmt.Sprintf("lag unknown for %d topics, %d failing", max(unknown, failing), failing)
+}
+
+// clearLine removes the progress line from a terminal.
+func clearLine(out io.Writer) {
+	if isTerminal(out) {
 		fmt.Fprint(out, "\r\x1b[K")
 	}
-}
-
-func joinRows(c *cobra.Command, r *remote, done []admin.Done, err error) error {
-	if shown := rows(c, r.format, done); shown != nil {
-		return shown
-	}
-	return err
 }

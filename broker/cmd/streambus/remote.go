@@ -51,6 +51,7 @@ func (r *remote) flags(c *cobra.Command) {
 	f.StringVar(&r.o.CertFile, "tls-cert", "", "`FILE` with a client certificate, in PEM (implies --tls)")
 	f.StringVar(&r.o.KeyFile, "tls-key", "", "`FILE` with its key, in PEM")
 	f.StringVar(&r.o.ServerName, "tls-server-name", "", "`NAME` that the broker's certificate must have, if it is not its address")
+	f.BoolVar(&r.o.AllowCommonName, "tls-allow-cn", false, "accept a certificate that names the broker only in its common name, as Java clients do")
 	f.StringVar(&r.o.SASL, "sasl-mechanism", "", "log in by `PLAIN`, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
 	f.StringVar(&r.o.User, "sasl-user", "", "`NAME` to log in as")
 	f.StringVar(&r.o.PasswordFile, "sasl-password-file", "", "`FILE` whose first line is the password; without it a terminal is asked")

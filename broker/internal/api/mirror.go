@@ -10,16 +10,16 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// MirrorID is the transactional id by which `streambus mirror` says that its batches are another cluster's, and where they lie there. Nobody else
-// sends such a one by chance, and the right to it is the right to fill copies.
+// MirrorID is the transactional ID with which `streambus mirror` marks batches that keep another cluster's offsets.
+// WRITE on it is the permission to fill mirror topics.
 const MirrorID = "__streambus_mirror"
 
 var (
-	errMirrored = errors.New("the topic is a copy that `streambus mirror` keeps; write to it when it has been turned over (mirror.enable=false)")
-	errNoMirror = errors.New("the topic is no copy (mirror.enable=true), so other clusters' batches have no place in it")
+	errMirrored = errors.New("cannot produce to a mirror topic before `streambus mirror cutover`")
+	errNoMirror = errors.New("cannot mirror into a topic without mirror.enable=true")
 )
 
-// adoptAll appends what a mirror brings. Unlike a producer it may send many batches for a partition, control batches among them.
+// adoptAll appends a mirror's batches. Unlike a producer, a mirror may send many per partition, including control batches.
 func adoptAll(r *request, req *wire.ProduceRequest, p *producing) (failed error) {
 	denied := r.may(acl.Write, acl.TransactionalID, MirrorID)
 	n := 0

@@ -55,7 +55,7 @@ var TopicDefs = []Def{
 	{Name: "min.insync.replicas", Kind: Int, Lo: 1, Hi: maxInt32, Broker: "min.insync.replicas",
 		Doc: "How many replicas must have a record before acks=all is answered, or all that the topic has if these are fewer."},
 	{Name: "mirror.enable", Kind: Bool, Default: "false", Own: true,
-		Doc: "The topic is a copy of another cluster's, which `streambus mirror` keeps: its batches lie where they were there, and producers are refused."},
+		Doc: "The topic is a mirror topic, which `streambus mirror` fills at the offsets of another cluster. Until the cutover, producers are refused, and the source's log start offset applies instead of retention.ms and retention.bytes."},
 	{Name: "preallocate", Kind: Bool, Broker: "log.preallocate",
 		Doc: "Reserve disk space for a whole segment when it begins, not in steps."},
 	{Name: "remote.copy.lag.bytes", Kind: Long, Lo: -1, Hi: maxInt64, Broker: "log.remote.copy.lag.bytes", NoEffect: notTiered,

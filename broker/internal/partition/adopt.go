@@ -8,12 +8,13 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// ErrPlace: a batch of another log does not follow what there is.
-var ErrPlace = errors.New("the batch does not follow what there is")
+// ErrPlace reports that a mirrored batch does not continue the log.
+var ErrPlace = errors.New("the mirrored batch does not continue the log")
 
-// Adopt appends batches of another cluster's log, back to back, where they were there: offsets and times stay, and their producers are nobody's
-// here. Those that are there already are passed over, so that who was cut off may send them again. The caller has checked their CRCs. They are
-// copied. w waits until all of them are committed. Errors: ErrPlace, ErrNotLeader, ErrTooFew, the engine's; w is not called then.
+// Adopt appends consecutive batches of another cluster at their original offsets, with their timestamps, and with producer
+// IDs that this cluster never assigns. It skips batches that the log already has, so a mirror may retry. It accepts gaps,
+// which compaction and retention leave, except after a batch.Precondition. The caller has checked the CRCs, and keeps run.
+// w waits until all batches are committed. Errors: ErrPlace, ErrNotLeader, ErrTooFew, the engine's; w is not called then.
 func (l Lead) Adopt(run []byte, w Waiter) error {
 	r := l.role.Load()
 	switch {
@@ -32,10 +33,13 @@ func (l Lead) Adopt(run []byte, w Waiter) error {
 		if b.NextOffset() <= end {
 			continue
 		}
-		if b.BaseOffset() < end {
-			return fmt.Errorf("%w: it has records [%d, %d), and %d is next", ErrPlace, b.BaseOffset(), b.NextOffset(), end)
+		if b.IsPrecondition() {
+			return fmt.Errorf("%w: the mirror expects the log to reach %d, but it ends at %d", ErrPlace, b.NextOffset(), end)
 		}
-		if end == 0 && b.BaseOffset() > 0 { // the other log had lost its beginning before
+		if b.BaseOffset() < end {
+			return fmt.Errorf("%w: it has offsets [%d, %d), but the log ends at %d", ErrPlace, b.BaseOffset(), b.NextOffset(), end)
+		}
+		if end == 0 && b.BaseOffset() > 0 { // the source has deleted its first records
 			if err := log.Restart(b.BaseOffset()); err != nil {
 				return replaced(err)
 			}
@@ -58,7 +62,7 @@ func (l Lead) Adopt(run []byte, w Waiter) error {
 	return nil
 }
 
-// replaced is an error of the log's as who appends is told.
+// replaced turns the engine's fencing error into ErrNotLeader.
 func replaced(err error) error {
 	if errors.Is(err, engine.ErrFencedLeader) {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
@@ -66,12 +70,12 @@ func replaced(err error) error {
 	return err
 }
 
-// await has w told when all below end is committed.
+// await notifies w when everything below end is committed.
 func (l Lead) await(r *Role, end batch.Offset, w Waiter) {
 	l.mu.Lock()
 	ready, lost := l.core.Counts(r.Epoch, end, true)
 	failed := l.err
-	if lost && failed == nil { // who waited was told already
+	if lost && failed == nil { // the other waiters have already been failed
 		failed = ErrNotLeader
 	}
 	if !ready && failed == nil {

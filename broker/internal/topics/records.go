@@ -32,7 +32,7 @@ func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int3
 		return -1, fmt.Errorf("%w: %q", ErrInternal, topic)
 	case err != nil:
 		return -1, err
-	case !t.deletes:
+	case !t.deletes && !t.Copy: // a mirror topic follows the log start offset of its source
 		return -1, fmt.Errorf("%w: the records of a topic that is only compacted are not deleted; its cleanup.policy must have delete, too", ErrPolicy)
 	}
 	if !p.Role().Leads() {

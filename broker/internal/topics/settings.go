@@ -44,7 +44,9 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 		return o
 	}
 	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
-	if slices.Contains(policy, "delete") {
+	// A mirror topic follows the log start offset of its source. Its segments end elsewhere, so the same retention could
+	// delete records that the source still serves.
+	if slices.Contains(policy, "delete") && !v.Topic(set, "mirror.enable").On {
 		o.RetentionBytes = max(num("retention.bytes"), 0)
 		ms := num("retention.ms")
 		if o.RetentionTime = duration(ms); ms == 0 {

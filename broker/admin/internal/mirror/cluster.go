@@ -1,0 +1,167 @@
+package mirror
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Cluster is a connection to one of the two clusters. Its methods send raw requests: franz-go's admin client answers from
+// a metadata cache, and fails a whole call for one unauthorized topic.
+type Cluster struct {
+	Name    string // in messages
+	Client  *kgo.Client
+	Timeout time.Duration                      // of each request
+	Explain func(what string, err error) error // adds advice to an error, and wraps it
+}
+
+// Items per request, so that each request fits into the timeout however large the cluster is.
+const (
+	readBatch  = 500
+	writeBatch = 100
+)
+
+// send issues one request through via, which is the cluster's client or one of its brokers.
+func send[R kmsg.Response](ctx context.Context, c *Cluster, via kmsg.Requestor, req kmsg.Request) (resp R, err error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout+fetchWait)
+	defer cancel()
+	got, err := via.Request(ctx, req)
+	if err != nil {
+		return resp, err
+	}
+	return got.(R), nil
+}
+
+func (c *Cluster) broker(id int32) kmsg.Requestor { return c.Client.Broker(int(id)) }
+
+func (c *Cluster) timeoutMillis() int32 { return int32(min(c.Timeout.Milliseconds(), 1<<30)) }
+
+// wrap says what failed on which cluster. For an authorization failure it names the permission that is needed.
+func (c *Cluster) wrap(err error, what, needs string) error {
+	switch what = c.Name + ": " + what; {
+	case err == nil:
+		return nil
+	case denied(err):
+		var code *kerr.Error
+		errors.As(err, &code)
+		return fmt.Errorf("%s: %w", what, brokerError{code, "the principal needs " + needs})
+	}
+	return c.Explain(what, err)
+}
+
+// metadata is a cluster's ID and the topics that the principal may describe.
+type metadata struct {
+	clusterID string
+	topics    map[string]*side
+}
+
+// metadata describes the named topics, or all. The offsets of the partitions are not filled in.
+func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := send[*kmsg.MetadataResponse](ctx, c, c.Client, req)
+	if err != nil {
+		return metadata{}, c.wrap(err, "list topics", "DESCRIBE on the topics")
+	}
+	m := metadata{topics: map[string]*side{}}
+	if resp.ClusterID != nil {
+		m.clusterID = *resp.ClusterID
+	}
+	for _, t := range resp.Topics {
+		if t.Topic == nil || t.IsInternal || t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			continue
+		}
+		name := *t.Topic
+		s := &side{id: t.TopicID, logs: make([]partitionLog, len(t.Partitions))}
+		if t.ErrorCode != 0 {
+			s.err = c.wrap(kerr.ErrorForCode(t.ErrorCode), "describe topic "+name, "DESCRIBE on topic "+name)
+		}
+		for i := range s.logs {
+			s.logs[i].route = route{partitionID{name, int32(i)}, t.TopicID, -1, -1}
+		}
+		for _, p := range t.Partitions {
+			if p.Partition >= 0 && int(p.Partition) < len(s.logs) {
+				s.logs[p.Partition].leader, s.logs[p.Partition].epoch = p.Leader, p.LeaderEpoch
+			}
+		}
+		for i := range s.logs {
+			if l := &s.logs[i]; l.leader < 0 {
+				l.err = c.wrap(kerr.LeaderNotAvailable, l.String(), "")
+			}
+		}
+		m.topics[name] = s
+	}
+	return m, nil
+}
+
+// probeName returns a name that no resource has, so that only a wildcard ACL or a superuser is authorized for it.
+func probeName() string { return "streambus-mirror-probe-" + rand.Text() }
+
+// seesAllTopics reports whether the principal may describe any topic. Metadata omits the others silently.
+func (c *Cluster) seesAllTopics(ctx context.Context) (bool, error) {
+	name := probeName()
+	m, err := c.metadata(ctx, name)
+	return m.topics[name] == nil || !denied(m.topics[name].err), err
+}
+
+// routed is anything that is addressed to the leader of a partition.
+type routed interface{ to() route }
+
+func (r route) to() route { return r }
+
+// perLeader calls f with at most size items at a time that have the same leader. Leaders are served concurrently.
+func perLeader[T routed](items []T, size int, f func(leader int32, items []T)) {
+	byLeader := map[int32][]T{}
+	for _, item := range items {
+		leader := item.to().leader
+		byLeader[leader] = append(byLeader[leader], item)
+	}
+	var wg sync.WaitGroup
+	for leader, items := range byLeader {
+		wg.Go(func() {
+			for some := range slices.Chunk(items, size) {
+				f(leader, some)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// byTopic groups items as requests do.
+func byTopic[T routed](items []T) map[string][]T {
+	topics := map[string][]T{}
+	for _, item := range items {
+		name := item.to().topic
+		topics[name] = append(topics[name], item)
+	}
+	return topics
+}
+
+// topicNames resolves the topics of a response, which newer versions identify by ID only.
+type topicNames map[topicID]string
+
+func (n topicNames) partition(name string, id topicID, index int32) partitionID {
+	if name == "" {
+		name = n[id]
+	}
+	return partitionID{name, index}
+}
+
+// sleep waits for d, and reports whether ctx is still live.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

@@ -1,0 +1,139 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// listGroups returns the groups that the principal may describe, and whether each is known to have members.
+func (c *Cluster) listGroups(ctx context.Context) (map[string]bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	listed, err := kadm.NewClient(c.Client).ListGroups(ctx)
+	if err != nil {
+		return nil, c.wrap(err, "list groups", "DESCRIBE on the cluster")
+	}
+	groups := make(map[string]bool, len(listed))
+	for name, g := range listed {
+		groups[name] = g.State != "" && g.State != "Empty" && g.State != "Dead"
+	}
+	return groups, nil
+}
+
+// checkSeesAllGroups returns an error if listGroups may omit groups, which brokers do silently.
+func (c *Cluster) checkSeesAllGroups(ctx context.Context) error {
+	name := probeName()
+	probe := c.fetchOffsets(ctx, []string{name})[name].err
+	if !denied(probe) {
+		return probe
+	}
+	// DescribeACLs needs the same permission as listing all groups, and says so when it is missing.
+	_, err := c.describeACLs(ctx, &name)
+	if err == nil || errors.Is(err, kerr.SecurityDisabled) {
+		return nil
+	}
+	if !permanent(err) {
+		return err
+	}
+	return c.wrap(kerr.GroupAuthorizationFailed, "list all groups", "DESCRIBE on the cluster or on group *; "+
+		"without it, the offsets of the groups that it cannot see are not mirrored")
+}
+
+// committed is the offsets of one group.
+type committed struct {
+	offsets map[partitionID]commit
+	err     error
+}
+
+func (c committed) of(id partitionID) commit {
+	if offset, ok := c.offsets[id]; ok {
+		return offset
+	}
+	return noCommit
+}
+
+// fetchOffsets returns a result for every group.
+func (c *Cluster) fetchOffsets(ctx context.Context, groups []string) map[string]committed {
+	all := make(map[string]committed, len(groups))
+	for some := range slices.Chunk(groups, readBatch) {
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		responses := kadm.NewClient(c.Client).FetchManyOffsets(ctx, some...)
+		cancel()
+		for _, name := range some {
+			resp, ok := responses[name]
+			g := committed{offsets: map[partitionID]commit{}, err: resp.Err}
+			resp.Fetched.Each(func(o kadm.OffsetResponse) {
+				if g.err = cmp.Or(g.err, o.Err); o.At >= 0 {
+					g.offsets[partitionID{o.Topic, o.Partition}] = commit{o.At, o.Metadata}
+				}
+			})
+			switch {
+			case !ok:
+				g.err = errNoResponse
+			case errors.Is(g.err, kerr.GroupIDNotFound):
+				g.err = nil
+			}
+			g.err = c.wrap(g.err, "fetch the offsets of group "+name, "DESCRIBE on group "+name)
+			all[name] = g
+		}
+	}
+	return all
+}
+
+// routedCommit is a commit for a partition.
+type routedCommit struct {
+	route
+	commit
+}
+
+// commitOffsets commits for a group from outside, which the coordinator refuses while the group has members.
+func (c *Cluster) commitOffsets(ctx context.Context, group string, commits []routedCommit) error {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group = group
+	for name, commits := range byTopic(commits) {
+		t := kmsg.OffsetCommitRequestTopic{Topic: name, TopicID: commits[0].topicID}
+		for _, one := range commits {
+			p := kmsg.NewOffsetCommitRequestTopicPartition()
+			p.Partition, p.Offset, p.Metadata = one.index, one.offset, &one.metadata
+			t.Partitions = append(t.Partitions, p)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := send[*kmsg.OffsetCommitResponse](ctx, c, c.Client, req)
+	if err == nil {
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	return c.wrap(err, "commit the offsets of group "+group, "READ on group "+group+" and on its topics")
+}
+
+func (c *Cluster) deleteOffsets(ctx context.Context, group string, partitions []route) error {
+	req := kmsg.NewPtrOffsetDeleteRequest()
+	req.Group = group
+	for name, partitions := range byTopic(partitions) {
+		t := kmsg.OffsetDeleteRequestTopic{Topic: name}
+		for _, p := range partitions {
+			t.Partitions = append(t.Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p.index})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := send[*kmsg.OffsetDeleteResponse](ctx, c, c.Client, req)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	return c.wrap(err, "delete offsets of group "+group, "DELETE on group "+group)
+}

@@ -1,0 +1,148 @@
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// perTopic asks about names in batches. ask reports each topic's outcome through done; perTopic returns the failures.
+// It stops asking after a request has failed as a whole, because every further one would wait for the timeout too.
+func (c *Cluster) perTopic(names []string, size int, what, operation string,
+	ask func(names []string, done func(name string, code int16, message *string)) error) map[string]error {
+	failures := map[string]error{}
+	var failed error
+	for some := range slices.Chunk(names, size) {
+		outcomes := map[string]error{}
+		if failed == nil {
+			failed = ask(some, func(name string, code int16, message *string) { outcomes[name] = codeError(code, message) })
+		}
+		for _, name := range some {
+			switch err, ok := outcomes[name]; {
+			case failed != nil:
+				failures[name] = c.wrap(failed, what+" topics", operation+" on the topics")
+			case !ok:
+				failures[name] = c.wrap(errNoResponse, what+" topic "+name, "")
+			case err != nil:
+				failures[name] = c.wrap(err, what+" topic "+name, operation+" on topic "+name)
+			}
+		}
+	}
+	return failures
+}
+
+// describeSettings fills in the settings of topics, or their errors.
+func (c *Cluster) describeSettings(ctx context.Context, topics map[string]*side) {
+	failures := c.perTopic(slices.Sorted(maps.Keys(topics)), readBatch, "describe the settings of", "DESCRIBE_CONFIGS",
+		func(names []string, done func(string, int16, *string)) error {
+			req := kmsg.NewPtrDescribeConfigsRequest()
+			for _, name := range names {
+				req.Resources = append(req.Resources,
+					kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+			}
+			resp, err := send[*kmsg.DescribeConfigsResponse](ctx, c, c.Client, req)
+			if err != nil {
+				return err
+			}
+			for _, r := range resp.Resources {
+				done(r.ResourceName, r.ErrorCode, r.ErrorMessage)
+				if t := topics[r.ResourceName]; t != nil {
+					t.settings = settingsOf(r.Configs, resp.Version)
+				}
+			}
+			return nil
+		})
+	for name, err := range failures {
+		topics[name].err = err
+	}
+}
+
+func settingsOf(configs []kmsg.DescribeConfigsResponseResourceConfig, version int16) settings {
+	s := make(settings, len(configs))
+	for _, c := range configs {
+		if c.Value != nil {
+			s[c.Name] = setting{*c.Value, c.Source == kmsg.ConfigSourceDynamicTopicConfig || version == 0 && !c.IsDefault}
+		}
+	}
+	return s
+}
+
+// createTopics creates topics with a number of partitions each, and the same replication factor and settings.
+func (c *Cluster) createTopics(ctx context.Context, partitions map[string]int, replicas int, set map[string]string) map[string]error {
+	var configs []kmsg.CreateTopicsRequestTopicConfig
+	for key, value := range set {
+		configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+	}
+	if replicas == 0 {
+		replicas = -1 // the cluster's default
+	}
+	return c.perTopic(slices.Sorted(maps.Keys(partitions)), writeBatch, "create", "CREATE",
+		func(names []string, done func(string, int16, *string)) error {
+			req := kmsg.NewPtrCreateTopicsRequest()
+			req.TimeoutMillis = c.timeoutMillis()
+			for _, name := range names {
+				req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{
+					Topic: name, NumPartitions: int32(partitions[name]), ReplicationFactor: int16(replicas), Configs: configs,
+				})
+			}
+			resp, err := send[*kmsg.CreateTopicsResponse](ctx, c, c.Client, req)
+			if err != nil {
+				return err
+			}
+			for _, t := range resp.Topics {
+				done(t.Topic, t.ErrorCode, t.ErrorMessage)
+			}
+			return nil
+		})
+}
+
+// growTopics raises the partition counts of topics.
+func (c *Cluster) growTopics(ctx context.Context, partitions map[string]int) map[string]error {
+	return c.perTopic(slices.Sorted(maps.Keys(partitions)), writeBatch, "add partitions to", "ALTER",
+		func(names []string, done func(string, int16, *string)) error {
+			req := kmsg.NewPtrCreatePartitionsRequest()
+			req.TimeoutMillis = c.timeoutMillis()
+			for _, name := range names {
+				req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: name, Count: int32(partitions[name])})
+			}
+			resp, err := send[*kmsg.CreatePartitionsResponse](ctx, c, c.Client, req)
+			if err != nil {
+				return err
+			}
+			for _, t := range resp.Topics {
+				done(t.Topic, t.ErrorCode, t.ErrorMessage)
+			}
+			return nil
+		})
+}
+
+// alterSettings carries out plans. Each topic changes atomically.
+func (c *Cluster) alterSettings(ctx context.Context, plans map[string]settingsPlan, validateOnly bool) map[string]error {
+	return c.perTopic(slices.Sorted(maps.Keys(plans)), writeBatch, "change the settings of", "ALTER_CONFIGS",
+		func(names []string, done func(string, int16, *string)) error {
+			req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+			req.ValidateOnly = validateOnly
+			for _, name := range names {
+				r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}
+				for key, value := range plans[name].set {
+					r.Configs = append(r.Configs,
+						kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+				}
+				for _, key := range plans[name].unset {
+					r.Configs = append(r.Configs,
+						kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Op: kmsg.IncrementalAlterConfigOpDelete})
+				}
+				req.Resources = append(req.Resources, r)
+			}
+			resp, err := send[*kmsg.IncrementalAlterConfigsResponse](ctx, c, c.Client, req)
+			if err != nil {
+				return err
+			}
+			for _, r := range resp.Resources {
+				done(r.ResourceName, r.ErrorCode, r.ErrorMessage)
+			}
+			return nil
+		})
+}

@@ -1,0 +1,234 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// Check is one row of the verification table.
+type Check struct {
+	Kind   string // topic, partition, setting, group or acl
+	Name   string
+	Source string
+	Target string
+	Result string
+	Detail string // what differs, and what to do
+}
+
+// The results of a Check.
+const (
+	OK      = "ok"
+	Note    = "note"    // worth knowing, but no client loses or repeats anything
+	Differs = "differs" // a client would see a difference, or the check could not be made
+)
+
+const runMirror = "run `streambus mirror` until it has caught up"
+
+// unknown is the row of a check that could not be made.
+func unknown(kind, name string, err error) Check {
+	return Check{kind, name, "?", "?", Differs, err.Error()}
+}
+
+// verdict returns an ErrDifferent that names the differences, or nil.
+func verdict(checks []Check) error {
+	var lines []string
+	for _, c := range checks {
+		if c.Result == Differs {
+			lines = append(lines, fmt.Sprintf("%s %s: %s", c.Kind, c.Name, c.Detail))
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w:\n  %s", ErrDifferent, abridge(lines, "\n  "))
+}
+
+// evidence is what was read from the logs for a comparison.
+type evidence struct {
+	tails map[partitionID]tail
+	heads map[partitionID]fetched // the source's first batch, where the target's log starts later
+}
+
+// compareTopic compares the logs of a topic and, unless it fails back, its settings.
+func compareTopic(t *topic, e evidence, failback bool) (checks []Check) {
+	switch t.status {
+	case statusFailed:
+		return []Check{{"topic", t.name, partitionCount(t.source), partitionCount(t.target), Differs, t.err.Error()}}
+	case statusSkipped:
+		return nil
+	case statusMissing:
+		return []Check{{"topic", t.name, partitionCount(t.source), "-", Differs, "the target does not have it; " + runMirror}}
+	case statusCutOver:
+		return []Check{compareCutOver(t, e)}
+	}
+	for i := range t.source.logs {
+		source := &t.source.logs[i]
+		if i >= len(t.target.logs) {
+			checks = append(checks, Check{"partition", source.String(), "", "-", Differs, "the target does not have it; " + runMirror})
+			continue
+		}
+		checks = append(checks, comparePartition(source, &t.target.logs[i], e, t.compacted(), failback))
+	}
+	if failback {
+		return checks
+	}
+	return append(checks, compareSettings(t)...)
+}
+
+func partitionCount(s *side) string {
+	if s == nil {
+		return "-"
+	}
+	return fmt.Sprintf("partitions=%d", len(s.logs))
+}
+
+func comparePartition(source, target *partitionLog, e evidence, compacted, failback bool) Check {
+	last, compared := e.tails[source.partitionID]
+	head := e.heads[source.partitionID]
+	if err := cmp.Or(source.err, target.err, last.err, head.err); err != nil {
+		return unknown("partition", source.String(), err)
+	}
+	c := Check{Kind: "partition", Name: source.String(), Result: Differs}
+	c.Source = fmt.Sprintf("%d..%d/%s", source.start, source.end, fingerprint(last.source))
+	c.Target = fmt.Sprintf("%d..%d/%s", target.start, target.end, fingerprint(last.target))
+	switch {
+	case compared && !last.matches(compacted):
+		c.Detail = fmt.Sprintf("the batches at offset %d differ: the source log was truncated or replaced; %s",
+			last.offset, remirror(source.topic))
+	case target.end != source.end:
+		c.Detail = fmt.Sprintf("the target is %d offsets behind; stop the producers and %s", source.end-target.end, runMirror)
+	case failback || target.start == source.start:
+		c.Result = OK
+	case target.start < source.start:
+		c.Detail = "the target still has records that the source has deleted; " + runMirror
+	case head.first() == nil || int64(head.first().BaseOffset()) >= target.start:
+		c.Result, c.Detail = Note, "the log starts later on the target, but the source has no records before that"
+	default:
+		c.Detail = fmt.Sprintf("the target has deleted offsets %d to %d, which the source still has; %s",
+			source.start, target.start-1, remirror(source.topic))
+	}
+	return c
+}
+
+// compareCutOver looks for records that a forgotten producer has written to the source since the cutover.
+func compareCutOver(t *topic, e evidence) Check {
+	c := Check{"topic", t.name, partitionCount(t.source), partitionCount(t.target), OK, "cut over"}
+	if t.source == nil {
+		return c
+	}
+	for i := range min(len(t.source.logs), len(t.target.logs)) {
+		source, target := t.source.logs[i], t.target.logs[i]
+		last, compared := e.tails[source.partitionID]
+		if err := cmp.Or(t.source.err, source.err, target.err, last.err); err != nil {
+			return unknown("topic", t.name, err)
+		}
+		if source.end > target.end || compared && !last.matches(t.compacted()) {
+			c.Result = Differs
+			c.Detail = fmt.Sprintf("partition %d of the source has records that the target lacks: a producer wrote there "+
+				"after the cutover; move that producer, and send those records again", i)
+		}
+	}
+	return c
+}
+
+// compareSettings returns a row for each visible setting that differs, or one row for all.
+func compareSettings(t *topic) (checks []Check) {
+	source, compared := t.source.settings.modernized(), 0
+	for _, key := range visibleSettings {
+		want, ok := source[key]
+		have, known := t.target.settings[key]
+		switch {
+		case !ok || !known && !want.override:
+		case !known:
+			checks = append(checks, Check{"setting", t.name + "/" + key, want.value, "-", Differs,
+				"the target does not have this setting; upgrade it, or cut over with --force"})
+		case !sameValue(want.value, have.value):
+			checks = append(checks, Check{"setting", t.name + "/" + key, want.value, have.value, Differs,
+				"`streambus mirror` sets it, or says why the target refuses it"})
+		default:
+			compared++
+		}
+	}
+	if len(checks) > 0 {
+		return checks
+	}
+	n := fmt.Sprintf("settings=%d", compared)
+	return []Check{{"setting", t.name + "/*", n, n, OK, ""}}
+}
+
+// compareGroup returns a row for each committed offset that differs, or one row for the group.
+func compareGroup(g *group) (checks []Check) {
+	if g.err != nil {
+		return []Check{unknown("group", g.name, g.err)}
+	}
+	moved, onSource, onTarget := g.hasMoved(), 0, 0
+	for _, p := range g.positions {
+		if p.source != noCommit {
+			onSource++
+		}
+		if p.target != noCommit {
+			onTarget++
+		}
+		var detail string
+		switch planOffset(p, moved, g.targetMembers, true) {
+		case offsetCommit, offsetDelete:
+			detail = "the committed offsets or their metadata differ; stop the consumers on the source and " + runMirror
+		case offsetBlocked:
+			detail = "the source is ahead, and the group has members on the target; stop them and " + runMirror
+		case offsetBehind:
+			detail = "the group has consumed on both clusters and would read records again; set its offset on the target " +
+				"with `streambus group reset-offsets`, or cut over with --force"
+		default:
+			continue
+		}
+		checks = append(checks, Check{"group", g.name + "/" + p.String(), p.source.String(), p.target.String(), Differs, detail})
+	}
+	if len(checks) > 0 {
+		return checks
+	}
+	c := Check{"group", g.name, fmt.Sprintf("offsets=%d", onSource), fmt.Sprintf("offsets=%d", onTarget), OK, ""}
+	switch {
+	case g.sourceMembers:
+		c.Result, c.Detail = Note, "it still has members on the source; what they commit after the cutover is not mirrored"
+	case moved:
+		c.Detail = "it has moved to the target, and keeps its offsets there"
+	}
+	return []Check{c}
+}
+
+func (c commit) String() string {
+	if c == noCommit {
+		return "-"
+	}
+	return strconv.FormatInt(c.offset, 10)
+}
+
+// errNoAuthorizer: the source has no ACLs to mirror.
+var errNoAuthorizer = errors.New("the source has no authorizer")
+
+// compareACLs returns a row for each ACL that only one cluster has, and one row for the rest.
+func compareACLs(p aclPlan, err error) []Check {
+	switch {
+	case errors.Is(err, errNoAuthorizer):
+		return []Check{{"acl", "*", "-", "-", OK, err.Error()}}
+	case err != nil:
+		return []Check{unknown("acl", "*", err)}
+	}
+	rows := func(list []acl, source, target, result, detail string) (checks []Check) {
+		for _, a := range list {
+			checks = append(checks, Check{"acl", a.String(), source, target, result, detail})
+		}
+		return checks
+	}
+	n := fmt.Sprintf("acls=%d", len(p.equal))
+	return slices.Concat(
+		[]Check{{"acl", "*", n, n, OK, ""}},
+		rows(p.create, "present", "-", Differs, "`streambus mirror` creates it, or says why the target refuses it"),
+		rows(p.delete, "-", "present", Differs, "it was revoked on the source; `streambus mirror` deletes it"),
+		rows(p.revoked, "present", "-", Note, "it was revoked on the target, and is not created again"),
+		rows(p.targetOnly, "-", "present", Note, "only the target has it; if it was revoked on the source, delete it"),
+	)
+}

@@ -1,0 +1,26 @@
+// Package mirror replicates topics from a source cluster into mirror topics of a StreamBus target, at the same offsets,
+// together with their settings, committed offsets and ACLs. It reads no flags and prints nothing.
+//
+// The mirror trusts no counter of its own. It works in rounds: each takes a fresh snapshot of both clusters, plans what
+// makes the target converge, and carries that out. Records flow beside the rounds, in one stream per partition. A stream
+// stops at its first error, and only a round starts another, after it has compared the last mirrored batch with the
+// source's. Verify compares a fresh snapshot and changes nothing.
+//
+//	pure core   selection.go  which topics and ACLs are in scope
+//	            topic.go      what state a topic is in
+//	            logs.go       offsets and batch identity of a partition
+//	            settings.go   topic settings to change
+//	            offsets.go    committed offsets to change
+//	            acls.go       ACLs to create and delete
+//	            compare.go    the verification table
+//	            state.go      what must survive a restart
+//	shell       cluster*.go   Kafka requests, batched, each with its own timeout
+//	            store.go      the state, in a compacted topic
+//	            snapshot.go   reading both clusters
+//	            reconcile*.go one round
+//	            replicator.go the streams; failback.go writes them to a cluster that is not StreamBus
+//	            run.go, verify.go, cutover.go, progress.go
+//
+// Several processes may work on the same topics: a cutover usually runs beside a mirror. The broker skips batches that
+// it already has, and every other change is idempotent.
+package mirror

@@ -1,0 +1,79 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ErrDifferent reports that verification found a difference that a client would see.
+var ErrDifferent = errors.New("the clusters differ")
+
+var (
+	errAllCutOver = errors.New("the selected topics have already been cut over")
+	errNoTopics   = errors.New("no topic of the source is selected: check --topic, and that the principal has DESCRIBE on the topics")
+	errNoResponse = errors.New("the broker's response does not mention it")
+)
+
+// permanentError is a failure that lasts until an operator acts.
+type permanentError struct{ error }
+
+func (e permanentError) Unwrap() error { return e.error }
+
+func permanentf(format string, args ...any) error { return permanentError{fmt.Errorf(format, args...)} }
+
+// resolvedByNextRound are codes that clients must not simply retry, but that a fresh snapshot resolves.
+var resolvedByNextRound = []*kerr.Error{
+	kerr.OffsetOutOfRange, kerr.UnknownProducerID, kerr.OutOfOrderSequenceNumber, kerr.UnknownServerError,
+}
+
+// permanent reports whether waiting will not resolve err.
+func permanent(err error) bool {
+	var code *kerr.Error
+	switch {
+	case err == nil:
+		return false
+	case errors.As(err, new(permanentError)):
+		return true
+	case errors.As(err, &code):
+		return !code.Retriable && !slices.Contains(resolvedByNextRound, code)
+	}
+	text := err.Error() // franz-go exports no error for an unsupported request
+	return strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old")
+}
+
+// denied reports whether err is an authorization failure.
+func denied(err error) bool {
+	return errors.Is(err, kerr.TopicAuthorizationFailed) || errors.Is(err, kerr.GroupAuthorizationFailed) ||
+		errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed)
+}
+
+// codeError is the error for a code and the broker's message, or nil.
+func codeError(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err == nil || message == nil || *message == "" {
+		return err
+	}
+	return brokerError{kerr.TypedErrorForCode(code), *message}
+}
+
+// brokerError replaces the generic description of a code by the broker's message.
+type brokerError struct {
+	code    *kerr.Error
+	message string
+}
+
+func (e brokerError) Error() string { return e.code.Message + ": " + e.message }
+func (e brokerError) Unwrap() error { return e.code }
+
+// abridge joins the first few items and counts the rest.
+func abridge(items []string, separator string) string {
+	const most = 5
+	if len(items) <= most {
+		return strings.Join(items, separator)
+	}
+	return fmt.Sprintf("%s%sand %d more", strings.Join(items[:most], separator), separator, len(items)-most)
+}

@@ -1,0 +1,102 @@
+package mirror
+
+import "slices"
+
+// commit is a committed offset. Its leader epoch is not mirrored: the clusters count epochs independently.
+type commit struct {
+	offset   int64 // -1 if there is none
+	metadata string
+}
+
+var noCommit = commit{offset: -1}
+
+// position is all that decides about one group's offset in one partition.
+type position struct {
+	partitionID
+	source, target commit
+	claimed        []int64 // offsets that a mirror has committed on the target, or was about to
+	inherited      bool    // the topic may have mirrored offsets that nothing claims
+	sourceStart    int64
+	targetStart    int64
+	targetEnd      int64
+}
+
+// group is a consumer group with offsets in mirrored partitions.
+type group struct {
+	name          string
+	positions     []position
+	sourceMembers bool
+	targetMembers bool
+	moved         bool // according to the state
+	err           error
+}
+
+// want is the commit that continues on the target where the group is on the source.
+func (p position) want() commit {
+	c := p.source
+	if c.offset >= p.sourceStart && c.offset < p.targetStart {
+		c.offset = p.targetStart // in range on the source, so it must not trigger auto.offset.reset on the target
+	}
+	return c
+}
+
+// foreign reports whether a consumer or an operator, not a mirror, has committed the target's offset.
+func (p position) foreign() bool {
+	switch {
+	case p.target == noCommit || p.target.offset == p.want().offset || p.claims(p.target.offset):
+		return false
+	case p.inherited && len(p.claimed) == 0:
+		return p.target.offset > p.want().offset // a lower offset is one that has not been updated yet
+	}
+	return true
+}
+
+func (p position) claims(offset int64) bool { return slices.Contains(p.claimed, offset) }
+
+// hasMoved reports whether the group consumes, or has consumed, from the target.
+func (g *group) hasMoved() bool {
+	moved := g.moved || g.targetMembers
+	for _, p := range g.positions {
+		moved = moved || p.foreign()
+	}
+	return moved
+}
+
+type offsetAction int
+
+const (
+	offsetEqual   offsetAction = iota
+	offsetClaim                // equal, but the state does not say that the offset is the mirror's
+	offsetCommit               // commit want on the target
+	offsetDelete               // the source has no offset any more
+	offsetWait                 // the records up to the offset are not on the target yet
+	offsetKeep                 // the group has moved, and the target's offset stands
+	offsetBlocked              // the source is ahead, but the target refuses commits while the group has members
+	offsetBehind               // the group has consumed on both clusters, and got further on the source
+)
+
+// planOffset decides about one position of a group. An offset beyond the target's end is committed only when final says
+// that the source has no further records, because a consumer would find it out of range.
+func planOffset(p position, moved, targetMembers, final bool) offsetAction {
+	want := p.want()
+	switch {
+	case want == p.target:
+		if want != noCommit && !moved && !p.claims(want.offset) {
+			return offsetClaim
+		}
+		return offsetEqual
+	case moved && want.offset <= p.target.offset:
+		return offsetKeep
+	case p.foreign() && p.claims(want.offset):
+		return offsetKeep // the source has not changed since it was mirrored, so the target was rewound on purpose
+	case p.foreign():
+		return offsetBehind
+	case targetMembers:
+		return offsetBlocked
+	case want == noCommit:
+		return offsetDelete
+	case want.offset > p.targetEnd && !final:
+		return offsetWait
+	}
+	return offsetCommit
+}

@@ -1,0 +1,315 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// reconcile is one round: it makes the target converge on a fresh snapshot, and returns that snapshot. It reports what
+// fails for a part of the snapshot through m.report, and goes on. final says that the source receives no more records.
+func (m *mirror) reconcile(ctx context.Context, final bool) (*snapshot, error) {
+	s, err := m.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !m.failback {
+		m.progress.publish(s)
+		if s, err = m.createTopics(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	tails := m.checkTails(ctx, s)
+	if err := m.syncSettings(ctx, s); err != nil {
+		return nil, err
+	}
+	if !m.failback {
+		m.syncOffsetRanges(ctx, s)
+	}
+	m.startStreams(ctx, s, tails)
+	m.reportTopics(s)
+	m.progress.publish(s)
+	if len(s.with(statusMirrored)) > 0 {
+		m.report(m.syncGroups(ctx, s, final))
+		if m.ACLs {
+			m.report(m.syncACLs(ctx, s))
+		}
+	}
+	return s, ctx.Err()
+}
+
+// createTopics creates the missing topics and partitions, and then takes a new snapshot. A topic gets its settings from
+// syncSettings, before its first record.
+func (m *mirror) createTopics(ctx context.Context, s *snapshot) (*snapshot, error) {
+	missing, short := map[string]int{}, map[string]int{}
+	for _, t := range s.topics {
+		switch {
+		case t.status == statusMissing:
+			missing[t.name] = len(t.source.logs)
+			m.created[t.name] = true
+		case t.status == statusMirrored && len(t.target.logs) < len(t.source.logs):
+			short[t.name] = len(t.source.logs)
+		}
+	}
+	if len(missing)+len(short) == 0 {
+		return s, nil
+	}
+	failures := m.target.createTopics(ctx, missing, m.Replicas, map[string]string{mirrorEnable: "true"})
+	for _, err := range m.target.growTopics(ctx, short) {
+		if !errors.Is(err, kerr.InvalidPartitions) { // another process was faster
+			m.report(err)
+		}
+	}
+	s, err := m.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range s.with(statusMissing) {
+		switch err := failures[t.name]; {
+		case errors.Is(err, kerr.InvalidConfig):
+			t.fail(fmt.Errorf("%w; the target must be a StreamBus cluster", err))
+		case err != nil && !errors.Is(err, kerr.TopicAlreadyExists):
+			t.fail(err)
+		}
+	}
+	return s, nil
+}
+
+// checkTails compares the last mirrored batch of each partition that has no stream, and fails the topics that have
+// diverged. It first stops the streams whose leaders have changed.
+func (m *mirror) checkTails(ctx context.Context, s *snapshot) map[partitionID]tail {
+	m.retainStreams(s)
+	topics := s.with(statusMirrored)
+	running := map[partitionID]tail{}
+	tails := m.readTails(ctx, topics, func(id partitionID) bool {
+		if !m.streams.state(id).running {
+			return true
+		}
+		running[id] = tail{err: errNotCompared}
+		return false
+	})
+	for _, t := range topics {
+		for _, l := range t.target.logs {
+			if last, ok := tails[l.partitionID]; ok && last.err == nil && !last.matches(t.compacted()) {
+				m.diverged[t.name] = fmt.Sprintf("the source log was truncated or replaced, and partition %d has other "+
+					"records at offset %d", l.index, last.offset)
+			}
+		}
+	}
+	maps.Copy(tails, running)
+	return tails
+}
+
+// errNotCompared marks a partition whose stream ran during checkTails. If it has stopped since, it waits for a round.
+var errNotCompared = errors.New("the last batch was not compared")
+
+func (m *mirror) retainStreams(s *snapshot) {
+	routes := map[partitionID][2]route{}
+	for _, t := range s.topics {
+		// A transient failure to describe a topic says nothing against its streams.
+		if t.status == statusMirrored || t.status == statusFailed && !permanent(t.err) && t.source != nil && t.target != nil {
+			for i := range min(len(t.source.logs), len(t.target.logs)) {
+				routes[t.source.logs[i].partitionID] = [2]route{t.source.logs[i].route, t.target.logs[i].route}
+			}
+		}
+	}
+	m.streams.retain(routes)
+}
+
+// syncSettings records the identity of each mirrored topic, and then makes its settings converge. A topic whose settings
+// could not be changed fails for this round: the wrong cleanup.policy would cost it records.
+func (m *mirror) syncSettings(ctx context.Context, s *snapshot) error {
+	var entries []entry
+	plans := map[string]settingsPlan{}
+	for _, t := range s.with(statusMirrored) {
+		r := m.recordOf(t, s.sourceCluster)
+		if r.Diverged == "" && !m.failback {
+			p := planSettings(t.source.settings, t.target.settings, r.Overrides)
+			maps.DeleteFunc(p.set, func(key, value string) bool { return m.refused[key+"="+value] })
+			if len(p.set)+len(p.unset) > 0 {
+				plans[t.name] = p
+			}
+			r.Overrides = slices.Concat(p.owned, p.unset) // an override stays the mirror's until it is seen to be gone
+			for _, setting := range p.unsupported {
+				m.progress.noteTopic(t.name, "the target does not support "+setting+", which is left out")
+			}
+		}
+		if t.record == nil || !reflect.DeepEqual(*t.record, r) {
+			entries = append(entries, entry{topicKey(t.name, m.failback), r})
+		}
+		if t.record = &r; r.Diverged != "" && m.failback {
+			t.classifyFailback(true)
+		} else if r.Diverged != "" {
+			t.classify(s.sourceCluster)
+		}
+	}
+	m.retainStreams(s)
+	if err := m.store.write(ctx, entries); err != nil {
+		return err
+	}
+	failures := m.target.alterSettings(ctx, plans, false)
+	retries := map[string]settingsPlan{}
+	for name, err := range failures {
+		if errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.PolicyViolation) {
+			m.dropRefused(ctx, name, plans[name])
+			retries[name] = plans[name]
+			delete(failures, name)
+		}
+	}
+	maps.Copy(failures, m.target.alterSettings(ctx, retries, false))
+	for _, t := range s.with(statusMirrored) {
+		if err := failures[t.name]; err != nil {
+			t.fail(err)
+		} else {
+			m.noteSettings(t, plans[t.name])
+		}
+	}
+	return nil
+}
+
+// recordOf returns what the state should say about a mirrored topic.
+func (m *mirror) recordOf(t *topic, sourceCluster string) topicRecord {
+	r := topicRecord{TargetID: t.target.id.String(), SourceCluster: sourceCluster}
+	if t.record != nil {
+		r = *t.record
+	} else if r.Inherited = !m.created[t.name]; r.Inherited && !m.failback {
+		r.Overrides = presumedOwned(t.source.settings, t.target.settings)
+	}
+	if r.SourceID == "" {
+		r.SourceID = t.source.id.String()
+	}
+	r.Diverged = m.diverged[t.name]
+	delete(m.diverged, t.name)
+	return r
+}
+
+// dropRefused removes the values from a plan that the target refuses on their own.
+func (m *mirror) dropRefused(ctx context.Context, topic string, p settingsPlan) {
+	for key, value := range p.set {
+		pair := key + "=" + value
+		if _, known := m.refused[pair]; !known {
+			err := m.target.alterSettings(ctx, map[string]settingsPlan{topic: {set: map[string]string{key: value}}}, true)[topic]
+			if err != nil && !permanent(err) {
+				continue
+			}
+			if m.refused[pair] = err != nil; err != nil {
+				m.progress.note(fmt.Sprintf("%s is left out: %v", pair, err))
+			}
+		}
+		if m.refused[pair] {
+			delete(p.set, key)
+		}
+	}
+}
+
+func (m *mirror) noteSettings(t *topic, p settingsPlan) {
+	source := t.source.settings.modernized()
+	for key, value := range p.set {
+		switch was := t.target.settings[key].value; {
+		case !source[key].override:
+			m.progress.noteTopic(t.name, fmt.Sprintf("set %s=%s, which the source inherits from its brokers; the target had %s", key, value, was))
+		case weakens(key, was, value):
+			m.progress.noteTopic(t.name, fmt.Sprintf("set %s=%s as on the source, which is less durable than the target's %s", key, value, was))
+		}
+	}
+}
+
+// syncOffsetRanges raises the target's end offsets where no batch will do it, and its start offsets to the source's.
+func (m *mirror) syncOffsetRanges(ctx context.Context, s *snapshot) {
+	topics := s.with(statusMirrored)
+	var stalled []cursor
+	ends := map[partitionID]int64{}
+	for _, t := range topics {
+		t.pairs(func(source, target *partitionLog) {
+			id := source.partitionID
+			ends[id] = target.end
+			if source.start > max(target.end, m.streams.written(id)) && (target.end > 0 || !m.created[t.name]) {
+				m.progress.note(fmt.Sprintf("%s lacks offsets %d to %d: the source deleted them before they were mirrored",
+					id, target.end, source.start-1))
+			}
+			// Older versions of Kafka may compact the last batch of a log away.
+			if last, ok := m.ends[id]; ok && last == target.end && max(last, source.start) < source.end && t.compacted() {
+				stalled = append(stalled, cursor{source.route, max(last, source.start)})
+			}
+		})
+	}
+	m.ends = ends
+	remaining := m.source.firstBatches(ctx, stalled)
+
+	var placeholders []payload
+	for _, t := range topics {
+		t.pairs(func(source, target *partitionLog) {
+			f, probed := remaining[source.partitionID]
+			if target.end < source.end && (source.start == source.end || probed && f.err == nil && f.first() == nil) {
+				last := chunk{base: source.end - 1}
+				placeholders = append(placeholders, payload{target.route,
+					append(preamble(last, source.start, target.end), batch.Placeholder(batch.Offset(last.base))...)})
+			}
+		})
+	}
+	written := m.target.produce(ctx, placeholders, true)
+
+	var starts []cursor
+	for _, t := range topics {
+		t.pairs(func(source, target *partitionLog) {
+			if p, ok := written[source.partitionID]; ok && p.err == nil {
+				target.end = source.end
+				m.streams.stop(source.partitionID)
+			} else {
+				m.report(p.err)
+			}
+			if start := min(source.start, target.end); start > target.start {
+				starts = append(starts, cursor{target.route, start})
+			}
+		})
+	}
+	for _, err := range m.target.deleteRecords(ctx, starts) {
+		m.report(err)
+	}
+}
+
+// startStreams starts a stream for each partition that has none and whose logs are known to continue each other.
+func (m *mirror) startStreams(ctx context.Context, s *snapshot, tails map[partitionID]tail) {
+	m.retainStreams(s)
+	var streams []*stream
+	for _, t := range s.with(statusMirrored) {
+		t.pairs(func(source, target *partitionLog) {
+			switch err := tails[source.partitionID].err; {
+			case m.streams.state(source.partitionID).running || err == errNotCompared:
+			case err != nil:
+				target.err = err
+			default:
+				streams = append(streams, newStream(source, target))
+			}
+		})
+	}
+	if m.failback {
+		var err error
+		streams, err = m.failbackWriter.admit(ctx, streams)
+		m.report(err)
+	}
+	m.streams.start(ctx, streams)
+}
+
+// reportTopics reports the first error of each topic, and the topics that are left out.
+func (m *mirror) reportTopics(s *snapshot) {
+	for _, t := range s.topics {
+		switch t.status {
+		case statusSkipped:
+			m.progress.note(t.err.Error())
+		case statusCutOver:
+			m.progress.noteTopic(t.name, "cut over, and no longer mirrored")
+		default:
+			m.report(m.streams.errorOf(t))
+		}
+	}
+	for _, name := range s.unselected {
+		m.progress.noteTopic(name, "not mirrored, because the name begins with _; --topic '*' selects all topics")
+	}
+}

@@ -1,0 +1,75 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// syncACLs makes the ACLs converge.
+func (m *mirror) syncACLs(ctx context.Context, s *snapshot) error {
+	p, err := m.observeACLs(ctx, s)
+	if errors.Is(err, errNoAuthorizer) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if p.outOfScope > 0 {
+		m.progress.note(fmt.Sprintf("ACLs of the cluster itself or of other topics are not mirrored: %d", p.outOfScope))
+	}
+	m.noteUsers(ctx)
+	created, failures := m.target.createACLs(ctx, p.create)
+	deleted, moreFailures := m.target.deleteACLs(ctx, p.delete)
+	for _, err := range slices.Concat(failures, moreFailures) {
+		m.report(err)
+	}
+	m.noteACLs("created on the target", created)
+	m.noteACLs("deleted on the target, because they were revoked on the source", deleted)
+	m.noteACLs("revoked on the target, and not created again", p.revoked)
+	for _, a := range created {
+		p.statuses[a] = aclMirrored
+	}
+	for _, a := range deleted {
+		p.statuses[a] = ""
+	}
+	var entries []entry
+	for a, status := range p.statuses {
+		entries = append(entries, aclEntry(s.sourceCluster, a, status))
+	}
+	// An interrupt must not lose the record of an ACL that now exists: it could no longer be revoked.
+	return m.store.write(context.WithoutCancel(ctx), entries)
+}
+
+func (m *mirror) noteACLs(event string, acls []acl) {
+	names := make([]string, len(acls))
+	for i, a := range acls {
+		names[i] = a.String()
+	}
+	if len(acls) > 0 {
+		m.progress.note(fmt.Sprintf("ACLs %s: %d (%s)", event, len(acls), abridge(names, "; ")))
+	}
+}
+
+// noteUsers names the SCRAM users that the target lacks, once. It is a courtesy: a cluster need not list its users.
+func (m *mirror) noteUsers(ctx context.Context) {
+	if m.notedUsers {
+		return
+	}
+	m.notedUsers = true
+	source, err := m.source.scramUsers(ctx)
+	target, targetErr := m.target.scramUsers(ctx)
+	if err != nil || targetErr != nil {
+		return
+	}
+	var missing []string
+	for _, u := range source.Sorted() {
+		if _, ok := target[u.User]; !ok {
+			missing = append(missing, u.User)
+		}
+	}
+	if len(missing) > 0 {
+		m.progress.note(fmt.Sprintf("passwords cannot be mirrored; create these users with `streambus user create NAME`: %s", missing))
+	}
+}

@@ -1,0 +1,132 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// commitsAtOnce bounds the groups that are committed concurrently.
+const commitsAtOnce = 32
+
+// groupChange is what one round changes for a group.
+type groupChange struct {
+	*group
+	commits []routedCommit
+	deletes []route
+	before  []entry // claims that must be durable before the change
+	after   []entry // claims once it has succeeded
+}
+
+// syncGroups makes the committed offsets converge.
+func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error {
+	if !m.seesAllGroups {
+		err := m.source.checkSeesAllGroups(ctx)
+		m.report(err)
+		m.seesAllGroups = err == nil || permanent(err) // saying it once is enough: Verify asks again
+	}
+	groups, err := m.observeGroups(ctx, s)
+	if err != nil {
+		return err
+	}
+	m.progress.publishGroups(groups)
+	targets := map[string]*side{}
+	for _, t := range s.with(statusMirrored) {
+		targets[t.name] = t.target
+	}
+	var changes []groupChange
+	var entries []entry
+	for _, g := range groups {
+		if g.err != nil {
+			m.report(g.err)
+			continue
+		}
+		if g.hasMoved() && !g.moved {
+			entries = append(entries, entry{movedKey(s.sourceCluster, g.name), true})
+			evidence := "has committed offsets"
+			if g.targetMembers {
+				evidence = "has members"
+			}
+			m.progress.note(fmt.Sprintf("group %s %s here, on the %s: it has moved, and is never rewound", g.name, evidence, m.target.Name))
+		}
+		c := planGroup(g, targets, s.sourceCluster, m.writer, final)
+		if entries = append(entries, c.before...); len(c.commits)+len(c.deletes) > 0 {
+			changes = append(changes, c)
+		}
+	}
+	if err := m.store.write(ctx, entries); err != nil {
+		return err
+	}
+
+	failures := make([]error, len(changes))
+	slots := make(chan struct{}, commitsAtOnce)
+	var wg sync.WaitGroup
+	for i, c := range changes {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			if len(c.commits) > 0 {
+				failures[i] = m.target.commitOffsets(ctx, c.name, c.commits)
+			}
+			if len(c.deletes) > 0 && failures[i] == nil {
+				failures[i] = m.target.deleteOffsets(ctx, c.name, c.deletes)
+			}
+		})
+	}
+	wg.Wait()
+	entries = nil
+	for i, c := range changes {
+		if m.report(failures[i]); failures[i] == nil {
+			entries = append(entries, c.after...)
+		}
+	}
+	return m.store.write(ctx, entries)
+}
+
+// planGroup turns the actions for a group's positions into requests and claims.
+func planGroup(g *group, targets map[string]*side, sourceCluster, writer string, final bool) groupChange {
+	c, moved := groupChange{group: g}, g.hasMoved()
+	for rest := g.positions; len(rest) > 0; {
+		topic := rest[0].topic
+		n := slices.IndexFunc(rest, func(p position) bool { return p.topic != topic })
+		if n < 0 {
+			n = len(rest)
+		}
+		target := targets[topic]
+		before, after, changed := map[int32][]int64{}, map[int32][]int64{}, false
+		for _, p := range rest[:n] {
+			own := slices.Clone(p.claimed) // a consumer's offset leaves the claim as it is
+			if p.target != noCommit && !p.foreign() && (!moved || p.claims(p.target.offset)) {
+				own = []int64{p.target.offset}
+			}
+			slices.Sort(own)
+			own = slices.Compact(own)
+			before[p.index], after[p.index] = own, own
+			switch planOffset(p, moved, g.targetMembers, final) {
+			case offsetClaim:
+			case offsetCommit:
+				want := p.want()
+				c.commits = append(c.commits, routedCommit{target.logs[p.index].route, want})
+				before[p.index], after[p.index] = append(slices.Clip(own), want.offset), []int64{want.offset}
+			case offsetDelete:
+				c.deletes = append(c.deletes, target.logs[p.index].route)
+				delete(after, p.index)
+			default:
+				continue
+			}
+			changed = true
+		}
+		if rest = rest[n:]; !changed {
+			continue
+		}
+		key := offsetsKey(sourceCluster, g.name, topic)
+		c.before = append(c.before, entry{key, claim{Writer: writer, TargetID: target.id.String(), Offsets: before}})
+		if len(after) == 0 {
+			c.after = append(c.after, entry{key: key})
+		} else {
+			c.after = append(c.after, entry{key, claim{Writer: writer, TargetID: target.id.String(), Offsets: after}})
+		}
+	}
+	return c
+}

@@ -1,0 +1,250 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+)
+
+// stream replicates one partition between two leaders, until its first error.
+type stream struct {
+	source, target route
+	next           int64 // the offset to fetch; only its fetcher uses it
+
+	// The replicator's lock guards these.
+	written       int64 // the target's end offset
+	highWatermark int64 // the source's
+	confirmed     bool  // a fetch and its write have succeeded
+}
+
+// delivery is a chunk on its way to the target.
+type delivery struct {
+	*stream
+	fetched
+	offset    int64 // where it was fetched
+	targetEnd int64
+}
+
+// sink writes deliveries to the target and returns the failures.
+type sink func(context.Context, []delivery) map[partitionID]error
+
+// replicator runs the streams, with one fetcher for each broker of the source.
+type replicator struct {
+	source *Cluster
+	sink   sink
+	failed chan struct{} // signaled when a stream stops with an error
+	wg     sync.WaitGroup
+
+	mu       sync.Mutex
+	streams  map[partitionID]*stream
+	errs     map[partitionID]error // why the last stream stopped, until another one is confirmed
+	fetchers map[int32]bool
+	records  map[string]int64 // replicated by this process, by topic
+}
+
+func newReplicator(source *Cluster, sink sink) *replicator {
+	return &replicator{
+		source: source, sink: sink, failed: make(chan struct{}, 1), streams: map[partitionID]*stream{},
+		errs: map[partitionID]error{}, fetchers: map[int32]bool{}, records: map[string]int64{},
+	}
+}
+
+// start begins streams that continue the target logs. They end with ctx.
+func (r *replicator) start(ctx context.Context, streams []*stream) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range streams {
+		r.streams[s.source.partitionID] = s
+		if leader := s.source.leader; !r.fetchers[leader] {
+			r.fetchers[leader] = true
+			r.wg.Go(func() { r.run(ctx, leader) })
+		}
+	}
+}
+
+func newStream(source, target *partitionLog) *stream {
+	return &stream{
+		source: source.route, target: target.route,
+		next: max(source.start, target.end), written: target.end, highWatermark: source.end,
+	}
+}
+
+// retain stops every stream whose routes are not the given ones, and forgets the errors of partitions without routes.
+func (r *replicator) retain(routes map[partitionID][2]route) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id, s := range r.streams {
+		if routes[id] != [2]route{s.source, s.target} {
+			delete(r.streams, id)
+		}
+	}
+	for id := range r.errs {
+		if _, ok := routes[id]; !ok {
+			delete(r.errs, id)
+		}
+	}
+}
+
+// stop ends the stream of a partition, if it has one.
+func (r *replicator) stop(id partitionID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	delete(r.streams, id)
+}
+
+// streamState is a copy of what the replicator knows about a partition.
+type streamState struct {
+	running, confirmed     bool
+	written, highWatermark int64
+	err                    error
+}
+
+func (r *replicator) state(id partitionID) streamState {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if s := r.streams[id]; s != nil {
+		return streamState{true, s.confirmed, s.written, s.highWatermark, r.errs[id]}
+	}
+	return streamState{err: r.errs[id]}
+}
+
+func (r *replicator) written(id partitionID) int64 { return r.state(id).written }
+
+// errorOf returns why a topic or one of its partitions is not being replicated. It prefers a permanent error.
+func (r *replicator) errorOf(t *topic) (first error) {
+	if t.status != statusMirrored {
+		return t.err
+	}
+	for i, target := range t.target.logs {
+		err := cmp.Or(t.source.logs[i].err, target.err, r.state(target.partitionID).err)
+		if permanent(err) {
+			return err
+		}
+		first = cmp.Or(first, err)
+	}
+	return first
+}
+
+func (r *replicator) replicated(topic string) int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.records[topic]
+}
+
+// run replicates what one broker of the source leads, until it leads no stream. It fetches while it writes.
+func (r *replicator) run(ctx context.Context, leader int32) {
+	fetches := make(chan []delivery)
+	var writer sync.WaitGroup
+	writer.Go(func() {
+		for deliveries := range fetches {
+			r.write(ctx, deliveries)
+		}
+	})
+	defer writer.Wait()
+	defer close(fetches)
+	for ctx.Err() == nil {
+		streams := r.ledBy(leader)
+		if len(streams) == 0 {
+			return
+		}
+		cursors := make([]cursor, len(streams))
+		for i, s := range streams {
+			cursors[i] = cursor{s.source, s.next}
+		}
+		results := r.source.fetch(ctx, leader, cursors, partitionFetchBytes, fetchWait)
+		deliveries := make([]delivery, 0, len(results))
+		for _, s := range streams {
+			if f, ok := results[s.source.partitionID]; f.err != nil {
+				r.fail(s, f.err)
+			} else if ok {
+				deliveries = append(deliveries, delivery{stream: s, fetched: f, offset: s.next})
+				s.next = f.next
+			}
+		}
+		fetches <- deliveries
+	}
+}
+
+// ledBy returns the streams of a source broker in random order, so that none starves when responses are full. If there
+// are none, it retires the fetcher.
+func (r *replicator) ledBy(leader int32) (streams []*stream) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.streams {
+		if s.source.leader == leader {
+			streams = append(streams, s)
+		}
+	}
+	if len(streams) == 0 {
+		delete(r.fetchers, leader)
+	}
+	return streams
+}
+
+func (r *replicator) write(ctx context.Context, deliveries []delivery) {
+	var pending []delivery
+	r.mu.Lock()
+	// What a stream fetched before it stopped would leave a gap.
+	deliveries = slices.DeleteFunc(deliveries, func(d delivery) bool { return r.streams[d.source.partitionID] != d.stream })
+	for _, d := range deliveries {
+		d.stream.highWatermark = max(d.stream.highWatermark, d.fetched.highWatermark)
+		if d.targetEnd = d.written; d.chunk.next > d.offset {
+			pending = append(pending, d)
+		}
+	}
+	r.mu.Unlock()
+	failures := r.sink(ctx, pending)
+	for _, d := range pending {
+		if err := failures[d.source.partitionID]; err != nil {
+			r.fail(d.stream, err)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, d := range deliveries {
+		id := d.source.partitionID
+		if failures[id] != nil {
+			continue
+		}
+		r.records[id.topic] += d.records
+		if d.confirmed = true; d.chunk.next > d.offset {
+			d.written = d.chunk.next
+		}
+		if r.streams[id] == d.stream {
+			delete(r.errs, id)
+		}
+	}
+}
+
+func (r *replicator) fail(s *stream, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if id := s.source.partitionID; r.streams[id] == s {
+		delete(r.streams, id)
+		r.errs[id] = err
+		if !permanent(err) {
+			select {
+			case r.failed <- struct{}{}:
+			default:
+			}
+		}
+	}
+}
+
+// mirrorSink writes batches to mirror topics as they are.
+func mirrorSink(target *Cluster) sink {
+	return func(ctx context.Context, deliveries []delivery) map[partitionID]error {
+		payloads := make([]payload, len(deliveries))
+		for i, d := range deliveries {
+			payloads[i] = payload{d.target, append(preamble(d.chunk, d.offset, d.targetEnd), d.batches...)}
+		}
+		failures := map[partitionID]error{}
+		for id, p := range target.produce(ctx, payloads, true) {
+			if p.err != nil {
+				failures[id] = p.err
+			}
+		}
+		return failures
+	}
+}

@@ -1,0 +1,241 @@
+package mirror
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+)
+
+// Options say what is mirrored.
+type Options struct {
+	Topics   []string // names, or valid patterns of path.Match
+	Replicas int      // of the topics that are created; 0 is the cluster's default
+	ACLs     bool
+	Once     bool // end when the target has caught up with an idle source, and verify
+	Force    bool // cut over despite differences
+
+	// Show receives the progress once a second, and each note once. Report receives the verification table. Both run on
+	// the caller's goroutine, and may be nil.
+	Show   func(rows []Row, notes []string)
+	Report func([]Check)
+}
+
+const (
+	// quietPeriod is how long the source's end offsets must stand still before its producers count as stopped.
+	quietPeriod = 3 * time.Second
+	// roundInterval is the least pause between the rounds of a running mirror, and shortInterval the one when a stream
+	// has failed or the caller is waiting.
+	roundInterval = 3 * time.Second
+	shortInterval = 500 * time.Millisecond
+	// stallTimeouts is for how many request timeouts Once waits out errors while nothing progresses.
+	stallTimeouts = 6
+)
+
+// mirror is one process's work on a pair of clusters. Only the goroutine that runs the rounds uses its fields, except
+// streams and progress.
+type mirror struct {
+	Options
+	selection      selection
+	source, target *Cluster
+	failback       bool
+	writer         string // identifies this process in claims
+
+	store          *store
+	streams        *replicator
+	failbackWriter *failbackWriter
+	progress       progress
+
+	created       map[string]bool       // topics that this process found missing
+	diverged      map[string]string     // from checkTails to recordOf
+	refused       map[string]bool       // whether the target refuses a KEY=VALUE
+	ends          map[partitionID]int64 // the target's, in the previous round
+	transient     bool                  // the current round has met an error that may pass
+	seesAllGroups bool
+	notedUsers    bool
+}
+
+func newMirror(source, target *Cluster, o Options) *mirror {
+	return &mirror{
+		Options: o, selection: o.Topics, source: source, target: target, writer: rand.Text()[:12],
+		store:   &store{state: newState(), cluster: target, replicas: o.Replicas},
+		streams: newReplicator(source, mirrorSink(target)),
+		created: map[string]bool{}, diverged: map[string]string{}, refused: map[string]bool{},
+	}
+}
+
+// Run mirrors until ctx ends. With Once it returns when the target has caught up, and nil only if verification finds no
+// difference. It resumes where any earlier run has stopped, and waits out transient errors of either cluster.
+func Run(ctx context.Context, source, target *Cluster, o Options) error {
+	_, err := newMirror(source, target, o).run(ctx)
+	return err
+}
+
+// Failback is Run in the other direction: it writes what producers have appended since the cutover to the original
+// cluster, at the same offsets, with the committed offsets. The state stays in the StreamBus cluster.
+func Failback(ctx context.Context, streambus, original *Cluster, o Options) error {
+	o.ACLs = false
+	m := newMirror(streambus, original, o)
+	m.failback, m.store.cluster = true, streambus
+	m.failbackWriter = &failbackWriter{target: original, producers: map[partitionID]producer{}}
+	m.streams.sink = m.failbackWriter.write
+	_, err := m.run(ctx)
+	return err
+}
+
+// report notes an error that concerns a part of a round.
+func (m *mirror) report(err error) {
+	if err != nil && !errors.Is(err, context.Canceled) {
+		m.transient = m.transient || !permanent(err)
+		m.progress.note(err.Error())
+	}
+}
+
+// run runs rounds and shows their progress. With Once it returns the last verification, even beside ErrDifferent.
+func (m *mirror) run(parent context.Context) (v *verification, err error) {
+	ctx, cancel := context.WithCancel(parent)
+	defer m.streams.wg.Wait()
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		v, err = m.rounds(ctx)
+	}()
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
+	for running := true; running; {
+		select {
+		case <-ticker.C:
+		case <-done:
+			running = false
+		}
+		if rows := m.progress.rows(m.streams); rows != nil && m.Show != nil {
+			m.Show(rows, m.progress.takeNotes())
+		}
+	}
+	switch {
+	case parent.Err() != nil && m.Once:
+		return nil, fmt.Errorf("interrupted before the target had caught up (%w); the same command resumes", context.Cause(parent))
+	case parent.Err() != nil:
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	if m.Report != nil {
+		m.Report(v.checks)
+	}
+	return v, verdict(v.checks)
+}
+
+func (m *mirror) rounds(ctx context.Context) (*verification, error) {
+	activity := activity{sourceChanged: time.Now(), progressed: time.Now()}
+	attempts := 0 // verifications that found a difference although the round had no transient error
+	for first := true; ; first = false {
+		began := time.Now()
+		m.transient = false
+		s, err := m.reconcile(ctx, m.Once && activity.quiet(began))
+		if first && err == nil {
+			err = nothingToMirror(s, m.Once)
+		}
+		stalled := time.Since(activity.progressed) > stallTimeouts*m.source.Timeout
+		if ctx.Err() != nil || err != nil && (first || m.Once && (permanent(err) || stalled)) {
+			return nil, err
+		}
+		m.report(err)
+		took := time.Since(began)
+
+		if m.Once && err == nil {
+			wasQuiet := activity.quiet(began)
+			changed := activity.update(s, time.Now())
+			stalled = stalled && !changed
+			if settled := m.settled(s); settled && !first && activity.sourceChanged.After(began) {
+				m.progress.note("the source is still receiving records; waiting until its producers have stopped")
+			} else if settled && wasQuiet || stalled {
+				v, err := m.verify(ctx)
+				if !m.transient {
+					attempts++
+				}
+				if err == nil && (verdict(v.checks) == nil || attempts >= 2) || stalled || permanent(err) {
+					return v, err
+				}
+				m.report(err)
+			}
+		}
+
+		// Pausing in proportion to a round keeps the load on a large source low.
+		if !sleep(ctx, shortInterval) {
+			return nil, ctx.Err()
+		}
+		if !m.Once {
+			select {
+			case <-time.After(max(roundInterval, 4*took)):
+			case <-m.streams.failed:
+				sleep(ctx, took)
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// nothingToMirror returns an error if waiting is pointless. With once, verification reports the failed topics instead.
+func nothingToMirror(s *snapshot, once bool) error {
+	var failures []string
+	for _, t := range s.topics {
+		switch {
+		case t.status == statusCutOver || t.status == statusSkipped:
+		case !permanent(t.err) || once:
+			return nil
+		default:
+			failures = append(failures, t.err.Error())
+		}
+	}
+	switch {
+	case len(failures) > 0:
+		return fmt.Errorf("no topic can be mirrored:\n  %s", abridge(failures, "\n  "))
+	case len(s.with(statusCutOver)) > 0:
+		return errAllCutOver
+	}
+	return errNoTopics
+}
+
+// settled reports whether every topic has caught up or failed permanently.
+func (m *mirror) settled(s *snapshot) bool {
+	for _, t := range s.topics {
+		switch {
+		case t.status == statusCutOver || t.status == statusSkipped || permanent(m.streams.errorOf(t)):
+		case t.status != statusMirrored || !t.caughtUp():
+			return false
+		}
+	}
+	return true
+}
+
+// activity tracks when the end offsets of the mirrored topics last changed.
+type activity struct {
+	sourceEnds, targetEnds    map[partitionID]int64
+	sourceChanged, progressed time.Time
+}
+
+func (a *activity) quiet(now time.Time) bool {
+	return a.sourceEnds != nil && now.Sub(a.sourceChanged) >= quietPeriod
+}
+
+// update reports whether the target has changed since the last snapshot.
+func (a *activity) update(s *snapshot, now time.Time) (progressed bool) {
+	sourceEnds, targetEnds := map[partitionID]int64{}, map[partitionID]int64{}
+	for _, t := range s.with(statusMirrored) {
+		t.pairs(func(source, target *partitionLog) {
+			sourceEnds[source.partitionID], targetEnds[target.partitionID] = source.end, target.end
+		})
+	}
+	if a.sourceEnds == nil || !maps.Equal(sourceEnds, a.sourceEnds) {
+		a.sourceChanged = now
+	}
+	if progressed = !maps.Equal(targetEnds, a.targetEnds); progressed {
+		a.progressed = now
+	}
+	a.sourceEnds, a.targetEnds = sourceEnds, targetEnds
+	return progressed
+}

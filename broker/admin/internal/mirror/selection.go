@@ -1,0 +1,59 @@
+package mirror
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// selection holds topic names and patterns. An empty one selects every topic whose name does not begin with "_".
+type selection []string
+
+const wildcards = `*?[\`
+
+// neverMirrored are the topics that describe a cluster itself. Not every broker version marks them as internal.
+var neverMirrored = []string{
+	"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", StateTopic,
+}
+
+func (s selection) includes(topic string) bool {
+	switch {
+	case slices.Contains(neverMirrored, topic):
+		return false
+	case len(s) == 0:
+		return !strings.HasPrefix(topic, "_")
+	}
+	return slices.ContainsFunc(s, func(pattern string) bool {
+		match, _ := path.Match(pattern, topic) // the caller of this package has validated the pattern
+		return match
+	})
+}
+
+// literals returns the topics that are selected by name, and so must exist.
+func (s selection) literals() []string {
+	return slices.DeleteFunc(slices.Clone(s), func(name string) bool {
+		return strings.ContainsAny(name, wildcards) || !s.includes(name)
+	})
+}
+
+// covers reports whether an ACL can apply to clients of the selected topics. Cluster ACLs are left out: the source's
+// administrators need not be the target's.
+func (s selection) covers(a acl) bool {
+	switch {
+	case a.Resource != kmsg.ACLResourceTypeTopic:
+		return a.Resource == kmsg.ACLResourceTypeGroup || a.Resource == kmsg.ACLResourceTypeTransactionalId
+	case len(s) == 0 || a.Name == "*":
+		return true
+	case a.Pattern != kmsg.ACLResourcePatternTypePrefixed:
+		return s.includes(a.Name)
+	}
+	return slices.ContainsFunc(s, func(pattern string) bool {
+		i := strings.IndexAny(pattern, wildcards)
+		if i < 0 {
+			return strings.HasPrefix(pattern, a.Name)
+		}
+		return strings.HasPrefix(pattern[:i], a.Name) || strings.HasPrefix(a.Name, pattern[:i])
+	})
+}

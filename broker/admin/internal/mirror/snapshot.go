@@ -1,0 +1,218 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// snapshot is the selected topics of both clusters at about one time.
+type snapshot struct {
+	sourceCluster string
+	topics        []*topic // sorted by name
+	unselected    []string // topics that only the default selection leaves out
+}
+
+// with returns the topics that have a status.
+func (s *snapshot) with(status topicStatus) (topics []*topic) {
+	for _, t := range s.topics {
+		if t.status == status {
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// observe takes a snapshot. The order of its reads keeps another process from making a topic look diverged: the target's
+// offsets come before the source's, and before the setting that says whether producers may have raised them.
+func (m *mirror) observe(ctx context.Context) (*snapshot, error) {
+	source, err := m.source.metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	target, err := m.target.metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := m.store.refresh(ctx); err != nil {
+		return nil, err
+	}
+	s := m.selectTopics(source, target)
+	sources, targets := map[string]*side{}, map[string]*side{}
+	for _, t := range s.topics {
+		if t.source != nil && t.source.err == nil {
+			sources[t.name] = t.source
+		}
+		if t.target != nil && t.target.err == nil {
+			targets[t.name] = t.target
+		}
+	}
+	m.target.listOffsets(ctx, logsOf(targets))
+	m.source.listOffsets(ctx, logsOf(sources))
+	m.source.describeSettings(ctx, sources)
+	if !m.failback {
+		m.target.describeSettings(ctx, targets)
+	}
+	for _, t := range s.topics {
+		if m.failback {
+			t.classifyFailback(len(m.selection) > 0)
+		} else {
+			t.classify(s.sourceCluster)
+		}
+	}
+	return s, ctx.Err()
+}
+
+// selectTopics pairs the selected topics of the source, and those that were mirrored from it earlier, with the target's.
+func (m *mirror) selectTopics(source, target metadata) *snapshot {
+	s := &snapshot{sourceCluster: source.clusterID}
+	record := func(name string) *topicRecord {
+		r, ok := m.store.topics[topicKey(name, m.failback)]
+		if t := target.topics[name]; !ok || t == nil || t.id.String() != r.TargetID {
+			return nil
+		}
+		return &r
+	}
+	names := m.selection.literals()
+	for name := range source.topics {
+		if m.selection.includes(name) {
+			names = append(names, name)
+		} else if len(m.selection) == 0 && !slices.Contains(neverMirrored, name) {
+			s.unselected = append(s.unselected, name)
+		}
+	}
+	for name := range target.topics {
+		if r := record(name); r != nil && r.SourceCluster == source.clusterID && m.selection.includes(name) && !m.failback {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	slices.Sort(s.unselected)
+	for _, name := range slices.Compact(names) {
+		s.topics = append(s.topics, &topic{name: name, source: source.topics[name], target: target.topics[name], record: record(name)})
+	}
+	return s
+}
+
+func logsOf(topics map[string]*side) (logs []*partitionLog) {
+	for _, t := range topics {
+		for i := range t.logs {
+			logs = append(logs, &t.logs[i])
+		}
+	}
+	return logs
+}
+
+// readTails reads the last batch that both clusters hold, of those partitions that have one and that wanted accepts.
+func (m *mirror) readTails(ctx context.Context, topics []*topic, wanted func(partitionID) bool) map[partitionID]tail {
+	var sources, targets []cursor
+	for _, t := range topics {
+		t.pairs(func(source, target *partitionLog) {
+			if offset, ok := lastCommonOffset(source, target); ok && wanted(source.partitionID) {
+				sources, targets = append(sources, cursor{source.route, offset}), append(targets, cursor{target.route, offset})
+			}
+		})
+	}
+	fromSource, fromTarget := m.source.firstBatches(ctx, sources), m.target.firstBatches(ctx, targets)
+	tails := make(map[partitionID]tail, len(sources))
+	for _, at := range sources {
+		source, target := fromSource[at.partitionID], fromTarget[at.partitionID]
+		tails[at.partitionID] = tail{at.offset, source.first(), target.first(), cmp.Or(source.err, target.err)}
+	}
+	return tails
+}
+
+// observeGroups reads the groups that have offsets in mirrored topics, sorted by name. It reads the target, then the
+// state, then the source: a commit by another process is then already claimed, and never newer than the source's offset.
+func (m *mirror) observeGroups(ctx context.Context, s *snapshot) ([]*group, error) {
+	onSource, err := m.source.listGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	onTarget, err := m.target.listGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	names := slices.AppendSeq(m.store.groups(s.sourceCluster), maps.Keys(onSource))
+	slices.Sort(names)
+	names = slices.Compact(names)
+	targets := m.target.fetchOffsets(ctx, names)
+	if err := m.store.refresh(ctx); err != nil {
+		return nil, err
+	}
+	sources := m.source.fetchOffsets(ctx, names)
+
+	mirrored := map[string]*topic{}
+	for _, t := range s.with(statusMirrored) {
+		mirrored[t.name] = t
+	}
+	var groups []*group
+	for _, name := range names {
+		source, target := sources[name], targets[name]
+		g := &group{
+			name: name, sourceMembers: onSource[name], targetMembers: onTarget[name],
+			moved: m.store.moved[movedKey(s.sourceCluster, name)], err: cmp.Or(source.err, target.err),
+		}
+		ids := slices.AppendSeq(slices.Collect(maps.Keys(source.offsets)), maps.Keys(target.offsets))
+		slices.SortFunc(ids, func(a, b partitionID) int {
+			return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
+		})
+		for _, id := range slices.Compact(ids) {
+			t := mirrored[id.topic]
+			if t == nil || id.index < 0 || int(id.index) >= len(t.target.logs) {
+				continue
+			}
+			if from, to := t.source.logs[id.index], t.target.logs[id.index]; from.err == nil && to.err == nil {
+				g.positions = append(g.positions, position{
+					partitionID: id, source: source.of(id), target: target.of(id),
+					claimed:     m.store.claimed(offsetsKey(s.sourceCluster, name, id.topic), t.target.id, id.index),
+					inherited:   t.record == nil || t.record.Inherited,
+					sourceStart: from.start, targetStart: to.start, targetEnd: max(to.end, m.streams.written(id)),
+				})
+			}
+		}
+		if source.err != nil || len(g.positions) > 0 {
+			groups = append(groups, g)
+		}
+	}
+	return groups, nil
+}
+
+// observeACLs plans the ACL changes. It reads the state, then the target, then the source, so that an ACL that another
+// process is creating never looks revoked.
+func (m *mirror) observeACLs(ctx context.Context, s *snapshot) (aclPlan, error) {
+	known := m.store.aclsOf(s.sourceCluster)
+	target, targetErr := m.target.describeACLs(ctx, nil)
+	source, err := m.source.describeACLs(ctx, nil)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return aclPlan{}, errNoAuthorizer
+	}
+	if err != nil {
+		return aclPlan{}, fmt.Errorf("%w; --acls=false leaves ACLs out", err)
+	}
+	// After its cutover, a topic's own ACLs belong to the target: cleaning up the source must not lock its clients out.
+	cutOver := map[string]bool{}
+	for _, t := range s.with(statusCutOver) {
+		cutOver[t.name] = true
+	}
+	p := planACLs(source, target, known, func(a acl) bool {
+		return m.selection.covers(a) &&
+			!(a.Resource == kmsg.ACLResourceTypeTopic && a.Pattern == kmsg.ACLResourcePatternTypeLiteral && cutOver[a.Name])
+	})
+	switch n := len(source) - p.outOfScope; {
+	case targetErr == nil:
+		return p, nil
+	case !errors.Is(targetErr, kerr.SecurityDisabled):
+		return aclPlan{}, fmt.Errorf("%w; --acls=false leaves ACLs out", targetErr)
+	case n > 0:
+		return aclPlan{}, permanentf("the target does not authorize clients, so %d ACLs of the source would not apply: "+
+			"give it a listener with authentication, or leave ACLs out with --acls=false", n)
+	}
+	return aclPlan{}, nil
+}

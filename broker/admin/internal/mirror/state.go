@@ -1,0 +1,171 @@
+package mirror
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// StateTopic is the compacted topic of the StreamBus cluster that holds the state. Keys and values are JSON, and a null
+// value deletes its key. Readers skip unknown kinds and fields, so a later release may add them.
+//
+//	kind     other key fields           value
+//	topic    name, failback             topicRecord
+//	offsets  cluster, name, topic       claim: the offsets that a mirror has committed for a group
+//	moved    cluster, name              true: the group has consumed from the target
+//	acl      cluster, acl               aclStatus
+//
+// cluster is the ID of the source, so that mirrors of several sources do not undo each other's work.
+const StateTopic = "__streambus_mirror_state"
+
+const (
+	kindTopic   = "topic"
+	kindOffsets = "offsets"
+	kindMoved   = "moved"
+	kindACL     = "acl"
+)
+
+type stateKey struct {
+	Kind     string `json:"kind"`
+	Cluster  string `json:"cluster,omitempty"`
+	Name     string `json:"name,omitempty"`
+	Topic    string `json:"topic,omitempty"`
+	Failback bool   `json:"failback,omitempty"`
+	ACL      acl    `json:"acl,omitzero"`
+}
+
+// entry is a change to the state. A nil value deletes the key.
+type entry struct {
+	key   stateKey
+	value any
+}
+
+// topicRecord binds one incarnation of a target topic to its source.
+type topicRecord struct {
+	TargetID      string   `json:"target_id"`
+	SourceCluster string   `json:"source_cluster"`
+	SourceID      string   `json:"source_id"`
+	Inherited     bool     `json:"inherited,omitempty"` // the topic is older than its state
+	Overrides     []string `json:"overrides,omitempty"` // settings that the mirror has set and may remove
+	Diverged      string   `json:"diverged,omitempty"`  // kept because compaction may remove the evidence
+}
+
+// claim lists the offsets, by partition, that one process has committed for a group or is about to commit. It is written
+// before the commit, so any other offset on the target is a consumer's, whenever the process dies.
+type claim struct {
+	Writer   string            `json:"writer"`
+	TargetID string            `json:"target_id"`
+	Offsets  map[int32][]int64 `json:"offsets"`
+
+	at time.Time
+}
+
+// claimOverlap is how long before the newest claim those of other processes still count: their commits may land later.
+const claimOverlap = 30 * time.Second
+
+// state is what the records of StateTopic add up to.
+type state struct {
+	topics map[stateKey]topicRecord
+	claims map[stateKey][]claim
+	moved  map[stateKey]bool
+	acls   map[stateKey]aclStatus
+}
+
+func newState() *state {
+	return &state{map[stateKey]topicRecord{}, map[stateKey][]claim{}, map[stateKey]bool{}, map[stateKey]aclStatus{}}
+}
+
+// apply adds one record, which was appended at a time.
+func (s *state) apply(rawKey, value []byte, at time.Time) error {
+	var key stateKey
+	if err := json.Unmarshal(rawKey, &key); err != nil {
+		return fmt.Errorf("key: %w", err)
+	}
+	switch key.Kind {
+	case kindTopic:
+		return put(s.topics, key, value)
+	case kindMoved:
+		return put(s.moved, key, value)
+	case kindACL:
+		return put(s.acls, key, value)
+	case kindOffsets:
+		if value == nil {
+			delete(s.claims, key)
+			return nil
+		}
+		c := claim{at: at}
+		if err := json.Unmarshal(value, &c); err != nil {
+			return err
+		}
+		s.claims[key] = append(slices.DeleteFunc(s.claims[key], func(old claim) bool {
+			return old.Writer == c.Writer || at.Sub(old.at) > claimOverlap
+		}), c)
+	}
+	return nil
+}
+
+func put[V any](m map[stateKey]V, key stateKey, value []byte) error {
+	if value == nil {
+		delete(m, key)
+		return nil
+	}
+	var v V
+	if err := json.Unmarshal(value, &v); err != nil {
+		return err
+	}
+	m[key] = v
+	return nil
+}
+
+func topicKey(name string, failback bool) stateKey {
+	return stateKey{Kind: kindTopic, Name: name, Failback: failback}
+}
+
+func offsetsKey(cluster, group, topic string) stateKey {
+	return stateKey{Kind: kindOffsets, Cluster: cluster, Name: group, Topic: topic}
+}
+
+func movedKey(cluster, group string) stateKey {
+	return stateKey{Kind: kindMoved, Cluster: cluster, Name: group}
+}
+
+func aclEntry(cluster string, a acl, status aclStatus) entry {
+	e := entry{key: stateKey{Kind: kindACL, Cluster: cluster, ACL: a}}
+	if status != "" {
+		e.value = status
+	}
+	return e
+}
+
+// claimed returns the offsets that mirrors have claimed for a partition of one incarnation of the target topic.
+func (s *state) claimed(key stateKey, target topicID, partition int32) (offsets []int64) {
+	for _, c := range s.claims[key] {
+		if c.TargetID == target.String() {
+			offsets = append(offsets, c.Offsets[partition]...)
+		}
+	}
+	return offsets
+}
+
+// groups returns the groups of a source that have mirrored offsets.
+func (s *state) groups(cluster string) []string {
+	names := map[string]bool{}
+	for key := range s.claims {
+		if key.Cluster == cluster {
+			names[key.Name] = true
+		}
+	}
+	return slices.Collect(maps.Keys(names))
+}
+
+func (s *state) aclsOf(cluster string) map[acl]aclStatus {
+	statuses := map[acl]aclStatus{}
+	for key, status := range s.acls {
+		if key.Cluster == cluster {
+			statuses[key.ACL] = status
+		}
+	}
+	return statuses
+}

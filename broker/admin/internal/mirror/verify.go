@@ -1,0 +1,97 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+)
+
+// verification is a comparison and the snapshot that it rests on.
+type verification struct {
+	*snapshot
+	checks []Check
+}
+
+// Verify compares both clusters and changes nothing. Beside the table it returns ErrDifferent if a consumer or producer
+// would see a difference, or if a check could not be made.
+func Verify(ctx context.Context, source, target *Cluster, o Options) ([]Check, error) {
+	v, err := newMirror(source, target, o).verify(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return v.checks, verdict(v.checks)
+}
+
+func (m *mirror) verify(ctx context.Context) (*verification, error) {
+	s, err := m.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.topics) == 0 {
+		return nil, errNoTopics
+	}
+	v := &verification{snapshot: s}
+	e := m.gatherEvidence(ctx, s)
+	for _, t := range s.topics {
+		if err := m.streams.errorOf(t); t.status == statusMirrored && permanent(err) {
+			t.fail(err) // it says why the target is behind
+		}
+		v.checks = append(v.checks, compareTopic(t, e, m.failback)...)
+	}
+	v.checks = append(v.checks, m.checkSelection(ctx, s)...)
+	if len(s.with(statusMirrored)) > 0 {
+		v.checks = append(v.checks, m.checkGroups(ctx, s)...)
+	}
+	if m.ACLs && len(s.with(statusCutOver)) < len(s.topics) {
+		v.checks = append(v.checks, compareACLs(m.observeACLs(ctx, s))...)
+	}
+	return v, ctx.Err()
+}
+
+func (m *mirror) gatherEvidence(ctx context.Context, s *snapshot) evidence {
+	mirrored := s.with(statusMirrored)
+	var heads []cursor
+	for _, t := range mirrored {
+		t.pairs(func(source, target *partitionLog) {
+			if target.start > source.start && !m.failback {
+				heads = append(heads, cursor{source.route, source.start})
+			}
+		})
+	}
+	cutOver := slices.DeleteFunc(s.with(statusCutOver), func(t *topic) bool { return t.source == nil })
+	return evidence{
+		tails: m.readTails(ctx, slices.Concat(mirrored, cutOver), func(partitionID) bool { return true }),
+		heads: m.source.firstBatches(ctx, heads),
+	}
+}
+
+// checkSelection points out topics that the operator may believe to be mirrored.
+func (m *mirror) checkSelection(ctx context.Context, s *snapshot) (checks []Check) {
+	for _, name := range s.unselected {
+		checks = append(checks, Check{"topic", name, "present", "", Note, "not selected, because its name begins with _"})
+	}
+	if len(m.selection) > 0 && len(m.selection.literals()) == len(m.selection) {
+		return checks
+	}
+	if all, err := m.source.seesAllTopics(ctx); err != nil {
+		checks = append(checks, unknown("topic", "*", err))
+	} else if !all {
+		checks = append(checks, Check{"topic", "*", "?", "", Note,
+			"the principal lacks DESCRIBE on topic * on the source, so topics that it cannot see are not compared"})
+	}
+	return checks
+}
+
+func (m *mirror) checkGroups(ctx context.Context, s *snapshot) (checks []Check) {
+	groups, err := m.observeGroups(ctx, s)
+	if err == nil {
+		err = m.source.checkSeesAllGroups(ctx)
+	}
+	for _, g := range groups {
+		checks = append(checks, compareGroup(g)...)
+	}
+	if err != nil {
+		return append(checks, unknown("group", "*", err))
+	}
+	return append(checks, Check{"group", "*", fmt.Sprintf("groups=%d", len(groups)), "", OK, ""})
+}
