@@ -105,7 +105,7 @@ func (p *process) make(i *meta.Image) {
 		return
 	}
 	hold := map[meta.UUID]string{}
-	for id, name := range held {
+	for id, name := range held.All() {
 		if i.ByID.Get(id) == nil {
 			maps.DeleteFunc(p.n.logs, func(at string, _ *log) bool { return strings.HasPrefix(at, name+"-") })
 			if p.store.Member().Release(ctx, id) != nil {
@@ -114,7 +114,7 @@ func (p *process) make(i *meta.Image) {
 		}
 	}
 	for t := range i.Topics.Values() {
-		if _, there := held[t.ID]; !there {
+		if _, there := held.Lookup(t.ID); !there {
 			hold[t.ID] = t.Name
 		}
 	}

@@ -141,10 +141,8 @@ func (l *load) leadsLess(o *load) bool {
 }
 
 func (p *placing) countAll(i *meta.Image) {
-	for t := range i.Topics.Values() {
-		for _, at := range t.Replicas {
-			p.count(at.Brokers, false)
-		}
+	for id, l := range p.load {
+		l.share = share{leaders: i.Shares[id].Preferred, replicas: i.Shares[id].Replicas}
 	}
 }
 

@@ -150,12 +150,13 @@ func recordsOf(changes []Change) []record {
 
 // cluster gives the Image of a broker that was alone, as the first of a cluster.
 func (i *Image) cluster(node int32) *Image {
-	n := *i
+	n := &draft{Image: *i}
 	n.clustered, n.index, n.Deleted = true, 1, nil
 	for t := range i.Topics.Values() {
 		own := *t
 		own.Replicas = slices.Repeat([]Replicas{{Brokers: []int32{node}, ISR: []int32{node}, Leader: node, Epoch: i.Epoch(t) + 1}}, t.Partitions)
 		n.setTopic(&own)
+		n.countShares([]int32{node}, t.Partitions)
 	}
-	return &n
+	return &n.Image
 }

@@ -31,6 +31,20 @@ func (i *Image) applyAll(recs []record) (*Image, error) {
 // setTopic adds or replaces a topic.
 func (i *Image) setTopic(t *Topic) { i.Topics, i.ByID = i.Topics.With(t.Name, t), i.ByID.With(t.ID, t) }
 
+// countShares adds delta partitions with these replicas to Shares.
+func (d *draft) countShares(brokers []int32, delta int) {
+	for n, id := range brokers {
+		own(d, &d.Shares)
+		share := d.Shares[id]
+		if share.Replicas += delta; n == 0 {
+			share.Preferred += delta
+		}
+		if d.Shares[id] = share; share.Replicas == 0 {
+			delete(d.Shares, id)
+		}
+	}
+}
+
 // apply applies a record; on an error the draft is of no more use. Errors: errRecord where r does not fit the state, which no writer here brings
 // about.
 func (d *draft) apply(r record) error {
@@ -119,6 +133,9 @@ func (d *draft) alter(r record) error {
 	switch r.kind {
 	case topicDeleted:
 		d.Topics, d.ByID = d.Topics.Without(t.Name), d.ByID.Without(t.ID)
+		for _, at := range t.Replicas {
+			d.countShares(at.Brokers, -1)
+		}
 		if !d.clustered { // there each broker knows by itself what it still has (Member.Held)
 			own(d, &d.Deleted)
 			d.Deleted[t.ID] = old
@@ -207,13 +224,19 @@ func (d *draft) place(r record) error {
 	}
 	t := *old
 	t.Replicas = make([]Replicas, t.Partitions)
-	copy(t.Replicas, old.Replicas)
+	for _, dropped := range old.Replicas[copy(t.Replicas, old.Replicas):] {
+		d.countShares(dropped.Brokers, -1)
+	}
 	for _, p := range r.placed {
 		if p.Partition < 0 || int(p.Partition) >= t.Partitions || len(p.Brokers) == 0 {
 			return fmt.Errorf("%w: topic %q has no partition %d, or it is nowhere", errRecord, t.Name, p.Partition)
 		}
 		if was := &t.Replicas[p.Partition]; was.Epoch > p.Epoch || was.Version > p.Version {
 			return fmt.Errorf("%w: %s-%d goes back from epoch %d, version %d to %d, %d", errRecord, t.Name, p.Partition, was.Epoch, was.Version, p.Epoch, p.Version)
+		}
+		if was := t.Replicas[p.Partition].Brokers; !slices.Equal(was, p.Brokers) {
+			d.countShares(was, -1)
+			d.countShares(p.Brokers, 1)
 		}
 		t.Replicas[p.Partition] = p.Replicas
 	}

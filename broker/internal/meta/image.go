@@ -31,12 +31,16 @@ type Image struct {
 	LoginSecret    UUID                                // what salts of unknown users are made of; zero until a listener takes logins
 	FeaturesEpoch  int64                               // how often a feature's level was set
 	Registered     map[int32]*Broker                   // the brokers of a cluster
+	Shares         map[int32]Share                     // of each broker that has replicas; derived from Topics
 
 	features  map[string]int16 // levels that were set
 	starts    int
 	clustered bool
 	index     uint64
 }
+
+// Share counts the replicas assigned to a broker, and those for which it is the preferred leader.
+type Share struct{ Replicas, Preferred int }
 
 // EveryBroker is the node whose settings are those of all brokers.
 const EveryBroker int32 = -1

@@ -3,14 +3,15 @@ package meta
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
+
+	"github.com/streambus/streambus/broker/internal/immutable"
 )
 
 // local is what a broker writes down for itself alone.
 type local struct {
 	directory UUID
-	held      map[UUID]string // topics that may have logs here, with the names of these
+	held      immutable.Map[UUID, string] // topics that may have logs here, with the names of these
 }
 
 // Member is a broker's side of a cluster's metadata: what it must not forget, and which topics it may have logs of. Who has the pen may use the log, and
@@ -68,12 +69,12 @@ func (m *Member) Found(ctx context.Context, node int32, kept [][]byte) error {
 		return err
 	}
 	defer m.putDown()
-	held := maps.Clone(m.local.held)
+	held := m.local.held
 	for t := range i.Topics.Values() {
-		held[t.ID] = t.Name
+		held = held.With(t.ID, t.Name)
 	}
 	for _, t := range i.Deleted {
-		held[t.ID] = t.Name
+		held = held.With(t.ID, t.Name)
 	}
 	if err := m.rewrite(n, held, kept); err != nil {
 		return err
@@ -104,7 +105,7 @@ func (m *Member) note(ctx context.Context, recs ...record) error {
 	if err := m.log.add(recs); err != nil {
 		return err
 	}
-	now := contents{local: local{m.local.directory, maps.Clone(m.local.held)}}
+	now := contents{local: m.local}
 	for _, r := range recs {
 		now.take(r)
 	}
@@ -116,15 +117,15 @@ func (m *Member) note(ctx context.Context, recs ...record) error {
 }
 
 // rewrite has the log say only this. Callers have the pen.
-func (m *Member) rewrite(i *Image, held map[UUID]string, kept [][]byte) error {
+func (m *Member) rewrite(i *Image, held immutable.Map[UUID, string], kept [][]byte) error {
 	return m.log.rewrite(append(i.records(), ownRecords(m.local.directory, held, kept)...))
 }
 
 // ownRecords are those of a snapshot that are not about the Image.
-func ownRecords(dir UUID, held map[UUID]string, kept [][]byte) []record {
+func ownRecords(dir UUID, held immutable.Map[UUID, string], kept [][]byte) []record {
 	out := []record{{kind: directory, id: dir}}
-	for _, id := range slices.SortedFunc(maps.Keys(held), func(a, b UUID) int { return slices.Compare(a[:], b[:]) }) {
-		out = append(out, record{kind: topicHeld, id: id, name: held[id]})
+	for _, id := range slices.SortedFunc(held.Keys(), func(a, b UUID) int { return slices.Compare(a[:], b[:]) }) {
+		out = append(out, record{kind: topicHeld, id: id, name: held.Get(id)})
 	}
 	for _, p := range kept {
 		out = append(out, record{kind: quorumPart, part: p})
@@ -133,12 +134,12 @@ func ownRecords(dir UUID, held map[UUID]string, kept [][]byte) []record {
 }
 
 // Held are the topics that may have logs here, with the names of these.
-func (m *Member) Held(ctx context.Context) (map[UUID]string, error) {
+func (m *Member) Held(ctx context.Context) (held immutable.Map[UUID, string], err error) {
 	if err := m.pickUp(ctx); err != nil {
-		return nil, err
+		return held, err
 	}
 	defer m.putDown()
-	return m.local.held, nil // it is replaced, not changed
+	return m.local.held, nil
 }
 
 // Hold writes down that there may be logs of these topics here from now on: a log's name does not say whose it is, if a topic of that name was

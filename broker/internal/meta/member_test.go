@@ -58,7 +58,7 @@ func TestABrokerThatWasAloneFoundsACluster(t *testing.T) {
 	if !i.Clustered() || i.ClusterID != before.ClusterID || i.Groups["g"]["k"] != "v" || len(orders.Replicas) != 2 || !orders.Replicas[1].Equal(want) {
 		t.Errorf("%+v; %+v", i, orders)
 	}
-	if held, _ := s.Member().Held(t.Context()); len(held) != 2 || held[gone.ID] != "gone" || held[orders.ID] != "orders" {
+	if held, _ := s.Member().Held(t.Context()); held.Len() != 2 || held.Get(gone.ID) != "gone" || held.Get(orders.ID) != "orders" {
 		t.Errorf("held: %v", held)
 	}
 	if next, err := s.NewProducerID(t.Context()); err != nil || next <= id {
@@ -107,7 +107,7 @@ func TestMemberRestarts(t *testing.T) {
 	if b := after.Registered[1]; b.Epoch == 0 || b.Endpoint("INTERNAL").Port != 9093 || b.Endpoint("X") != nil {
 		t.Errorf("%+v", b)
 	}
-	if held, _ := s.Member().Held(t.Context()); s.Member().Directory() != dir || len(held) != 2 {
+	if held, _ := s.Member().Held(t.Context()); s.Member().Directory() != dir || held.Len() != 2 {
 		t.Errorf("directory %v, was %v; held: %v", s.Member().Directory(), dir, held)
 	}
 }
@@ -140,7 +140,7 @@ func TestMemberThatIsFarBehind(t *testing.T) {
 			t.Errorf("%s:\n%s", what, diff)
 		}
 	}
-	if held, _ := again.Member().Held(t.Context()); len(held) != 1 || again.Member().Directory() != late.Member().Directory() || !slices.EqualFunc(again.Member().Kept(), [][]byte{part}, bytes.Equal) {
+	if held, _ := again.Member().Held(t.Context()); held.Len() != 1 || again.Member().Directory() != late.Member().Directory() || !slices.EqualFunc(again.Member().Kept(), [][]byte{part}, bytes.Equal) {
 		t.Errorf("held %v, kept %q", held, again.Member().Kept())
 	}
 }

@@ -147,7 +147,7 @@ type contents struct {
 func newReplay() *replay { return &replay{contents: newContents()} }
 
 func newContents() contents {
-	return contents{image: &draft{thawed: true}, local: local{held: map[UUID]string{}}}
+	return contents{image: &draft{thawed: true}}
 }
 
 // take applies a record that is this broker's own business, or the quorum's; it is false for the others.
@@ -158,9 +158,9 @@ func (c *contents) take(r record) bool {
 	case directory:
 		c.local.directory = r.id
 	case topicHeld:
-		c.local.held[r.id] = r.name
+		c.local.held = c.local.held.With(r.id, r.name)
 	case topicReleased:
-		delete(c.local.held, r.id)
+		c.local.held = c.local.held.Without(r.id)
 	default:
 		return false
 	}

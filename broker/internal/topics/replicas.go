@@ -7,6 +7,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/immutable"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/statelog"
@@ -98,10 +99,10 @@ func (r *replicas) anew(t *Topic, p *partition.Partition, to meta.Replicas) bool
 
 // clear drops the logs of partitions that others have by now: they were moved there while this broker was away, or it stopped before it had dropped them.
 // held are the topics of which it had any then. No log may be open.
-func (r *replicas) clear(i *meta.Image, held map[meta.UUID]string) error {
+func (r *replicas) clear(i *meta.Image, held immutable.Map[meta.UUID, string]) error {
 	return dropAll(r.engine, func(topic string, n int) bool {
 		t := i.Topics.Get(topic)
-		gone := t != nil && held[t.ID] != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
+		gone := t != nil && held.Get(t.ID) != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
 		if gone {
 			r.log.Info("what is here of a partition goes: others have it by now", "partition", logName(topic, n), "brokers", t.Replicas[n].Brokers)
 		}

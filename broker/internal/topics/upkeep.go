@@ -3,12 +3,15 @@ package topics
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/immutable"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/engine"
@@ -31,6 +34,7 @@ type upkeep struct {
 
 	settings map[int32]map[string]string // of brokers, as they are in effect; guarded by the catalog's turn
 	late     lateness                    // keepUp's
+	applied  *meta.Image                 // what make has carried out completely; nil: it must look at every topic
 	placed   parade
 
 	staleRoles bool // broker settings have changed, so the min ISR of any partition may have; only make uses it
@@ -68,10 +72,11 @@ func (u *upkeep) keepUp() {
 			if u.catalog.Offline() == 0 && !u.behind() && !u.configs.owed.Load() {
 				continue
 			}
+			u.applied = nil
 		case <-u.ctx.Done():
 			return
 		}
-		if len(u.wake) == 0 {
+		if len(u.wake) == 0 && !onlyCreatesOrDeletes(u.applied, u.store.Image()) {
 			u.tick(time.Now()) // a broker may be fit now that was not
 		}
 		hint := time.AfterFunc(slow, func() {
@@ -83,6 +88,19 @@ func (u *upkeep) keepUp() {
 			u.log.Error("a change of the cluster's metadata could not be carried out here; it is tried again", "err", err)
 		}
 	}
+}
+
+// onlyCreatesOrDeletes reports whether no broker and no remaining topic differs between two images. before may be nil.
+func onlyCreatesOrDeletes(before, after *meta.Image) bool {
+	if before == nil || !maps.Equal(before.Registered, after.Registered) {
+		return false
+	}
+	for id := range immutable.Changed(before.ByID, after.ByID) {
+		if before.ByID.Get(id) != nil && after.ByID.Get(id) != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // hurry has keepUp look again.
@@ -118,10 +136,15 @@ func (u *upkeep) tick(now time.Time) {
 
 // make makes the topics here what the metadata says. What goes, goes first: a new topic may have the name of an old one.
 func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
+	before := u.applied
+	u.applied = nil
 	if err := u.takeSettings(ctx); err != nil {
 		return err
 	}
-	if err := u.end(ctx, i); err != nil {
+	if u.staleRoles {
+		before = nil
+	}
+	if err := u.end(ctx, before, i); err != nil {
 		return err
 	}
 	var changed []*meta.Topic
@@ -130,12 +153,16 @@ func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 		return err
 	}
 	hold := map[meta.UUID]string{}
-	for t := range i.Topics.Values() {
+	for id := range changedOr(i.ByID.Keys(), before, i) {
+		t := i.ByID.Get(id)
+		if t == nil {
+			continue
+		}
 		if old := u.catalog.ByID(t.ID); old != nil && old.Topic == t && !old.lacks() && !(u.staleRoles && old.staleMinISR(u.live.View())) {
 			continue
 		}
 		changed = append(changed, t)
-		if _, there := held[t.ID]; !there && u.replicas.has(t) {
+		if _, there := held.Lookup(t.ID); !there && u.replicas.has(t) {
 			hold[t.ID] = t.Name
 		}
 	}
@@ -146,8 +173,19 @@ func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 		return err
 	}
 	u.staleRoles = false
+	if !slices.ContainsFunc(changed, func(t *meta.Topic) bool { return u.catalog.ByID(t.ID).lacks() }) {
+		u.applied = i
+	}
 	u.catalog.progress.turned(i.Index())
 	return nil
+}
+
+// changedOr iterates over the topics that differ between two images, or over all if there is no earlier image.
+func changedOr(all iter.Seq[meta.UUID], before, after *meta.Image) iter.Seq[meta.UUID] {
+	if before == nil {
+		return all
+	}
+	return immutable.Changed(before.ByID, after.ByID)
 }
 
 // takeSettings brings the brokers' settings into effect, if they have changed.
@@ -167,8 +205,8 @@ func (u *upkeep) takeSettings(ctx context.Context) error {
 }
 
 // end ends the topics that are no more, and drops their logs; also those that were deleted while this broker was away.
-func (u *upkeep) end(ctx context.Context, i *meta.Image) error {
-	if err := u.forget(ctx, i); err != nil {
+func (u *upkeep) end(ctx context.Context, before, i *meta.Image) error {
+	if err := u.forget(ctx, before, i); err != nil {
 		return err
 	}
 	held, err := u.store.Member().Held(ctx)
@@ -177,30 +215,38 @@ func (u *upkeep) end(ctx context.Context, i *meta.Image) error {
 	}
 	var gone []meta.UUID
 	names := map[string]bool{}
-	for id, name := range held {
-		if i.ByID.Get(id) == nil {
+	for id := range changedOr(held.Keys(), before, i) {
+		if name, there := held.Lookup(id); there && i.ByID.Get(id) == nil {
 			gone, names[name] = append(gone, id), true
 		}
 	}
 	if len(gone) == 0 {
 		return nil
 	}
-	if err := dropAll(u.engine, func(topic string, _ int) bool { return names[topic] }); err != nil {
+	if before == nil { // their numbers of partitions are unknown
+		err = dropAll(u.engine, func(topic string, _ int) bool { return names[topic] })
+	} else {
+		err = each(len(gone), atOnce, func(n int) error {
+			t := before.ByID.Get(gone[n])
+			return dropLogs(u.engine, t.Name, 0, t.Partitions)
+		})
+	}
+	if err != nil {
 		return err
 	}
 	return u.store.Member().Release(ctx, gone...)
 }
 
 // forget takes the topics out of the view that are no more, and tells who waits on their partitions.
-func (u *upkeep) forget(ctx context.Context, i *meta.Image) error {
+func (u *upkeep) forget(ctx context.Context, before, i *meta.Image) error {
 	if err := u.catalog.take(ctx); err != nil {
 		return err
 	}
 	defer u.catalog.give()
 	view := *u.catalog.view.Load()
 	var gone []*Topic
-	for t := range view.byName.Values() {
-		if i.ByID.Get(t.ID) == nil {
+	for id := range changedOr(view.byID.Keys(), before, i) {
+		if t := view.byID.Get(id); t != nil && i.ByID.Get(id) == nil {
 			view = view.without(t)
 			gone = append(gone, t)
 		}

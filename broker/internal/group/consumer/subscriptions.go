@@ -84,11 +84,12 @@ func (s *subscriptions) resolve(text string, re *regex) {
 		return
 	}
 	var topics []string
-	for _, name := range s.image.sorted {
+	for name := range s.image.byName.Keys() {
 		if re.re.MatchString(name) && (re.sight == nil || re.sight.Sees(name)) {
 			topics = append(topics, name)
 		}
 	}
+	slices.Sort(topics)
 	first := re.at == 0
 	re.at = s.image.version
 	if first || !slices.Equal(topics, re.topics) {
