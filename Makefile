@@ -56,7 +56,7 @@ SEQUENTIAL := bench deploy docs scripts tools wire \
 	broker/admin/internal broker/clients broker/cmd broker/sim \
 	$(addprefix broker/internal/,acl config control freeport topics/admit group/assign group/consumer group/record) \
 	$(addprefix engine/,batch codec inspect proof repair) \
-	$(addprefix engine/internal/,compact core epochs folder index memory producer recovery seal txn) \
+	$(addprefix engine/internal/,compact core epochs index logdir logstate producer recovery seal txn) \
 	loadscript/cmd $(addprefix loadscript/internal/,compare distributed evaluate gen omb plan report saved schema script workload)
 CONCURRENT = $(filter-out $(foreach p,$(SEQUENTIAL),./$(p) ./$(p)/%),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -find ./...)))
 

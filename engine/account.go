@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/memory"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
@@ -62,8 +62,8 @@ func (x *account) speak(clean bool) (s commit.LogState, d due) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s = commit.LogState{
-		ID: l.id, Name: l.name, Start: l.core.Start, End: l.core.Written, LSN: x.lsn, Cuts: x.cuts, Unlogged: l.opts().Durability != Fsync || x.unlogging, Cutting: x.cutting,
-		Compacted: x.compacted, Cleaned: x.cleaned, Half: x.half, Placing: x.placing.Load(),
+		ID: l.id, Name: l.name, Start: l.core.Start, End: l.core.Written, LSN: x.lsn, Truncations: x.cuts, Unlogged: l.opts().Durability != Fsync || x.unlogging, Truncating: x.cutting,
+		Compacted: x.compacted, Cleaned: x.cleaned, InitialSync: x.half, Placing: x.placing.Load(),
 	}
 	least := int64(recapBytes)
 	if clean {
@@ -134,9 +134,9 @@ func (x *account) firstRecap() []byte {
 		return nil
 	}
 	base := l.shelf.parts[0].seg.Base
-	was := memory.Memory{Producers: l.memory.Producers.Below(base)}
-	at := memory.Place{Log: l.id, Cuts: x.cuts, Segment: base, Next: base, LastPos: -1}
-	return l.memory.Encode(at, was.Told(), []*segment.Segment{segment.Blank(base, l.opts().IndexIntervalBytes)})
+	was := logstate.State{Producers: l.memory.Producers.Below(base)}
+	at := logstate.Point{Log: l.id, Truncations: x.cuts, Segment: base, Next: base, LastPos: -1}
+	return l.memory.Encode(at, was.EncodeProducers(), []*segment.Segment{segment.Blank(base, l.opts().IndexIntervalBytes)})
 }
 
 // writeFirst writes it, durably when the folder is synced. Where there is no room for it, segments go without, which makes some, and the next
@@ -146,11 +146,11 @@ func (d *due) writeFirst() error {
 		return nil
 	}
 	l := d.log
-	err := disk.ReplaceFile(l.folder.FS, path.Join(l.folder.Path, firstRecapFile), d.first)
+	err := disk.ReplaceFile(l.folder.FS, path.Join(l.folder.Path, logstate.StartSnapshotFile), d.first)
 	if errors.Is(err, fs.ErrNotExist) { // dropped meanwhile
 		return nil
 	}
-	if err = l.e.vol.Sort(err); !fault.Passes(err) {
+	if err = l.e.vol.Classify(err); !fault.Transient(err) {
 		return err
 	}
 	l.mu.Lock()
@@ -163,11 +163,11 @@ func (d *due) writeFirst() error {
 // is none.
 func (x *account) writeRecap(b []byte) error {
 	l := x.l
-	if b == nil || !l.lanes.enter(core.Notes) {
+	if b == nil || !l.lanes.enter(core.SnapshotLock) {
 		return nil
 	}
-	defer l.lanes.leave(core.Notes)
-	if err := l.e.vol.Sort(memory.Write(l.folder.FS, path.Join(l.folder.Path, recapFile), b)); err != nil && !fault.Passes(err) {
+	defer l.lanes.leave(core.SnapshotLock)
+	if err := l.e.vol.Classify(logstate.Write(l.folder.FS, path.Join(l.folder.Path, logstate.SnapshotFile), b)); err != nil && !fault.Transient(err) {
 		return err
 	}
 	return nil
@@ -218,10 +218,10 @@ func (x *account) recap(least int64) []byte {
 	case x.sinceRecap < least || x.sinceRecap == 0:
 		return nil
 	case l.core.Written == l.core.Next:
-		x.held = held{l.core.Next, l.shelf.parts[len(l.shelf.parts)-1].recap(l.memory.Told())}
+		x.held = held{l.core.Next, l.shelf.parts[len(l.shelf.parts)-1].recap(l.memory.EncodeProducers())}
 		return x.ripe()
 	case x.draft.at <= l.core.Written:
-		x.draft = draft{l.core.Next, l.memory.Told()}
+		x.draft = draft{l.core.Next, l.memory.EncodeProducers()}
 	}
 	return nil
 }
@@ -239,8 +239,8 @@ func (p *part) recap(told []byte) []byte {
 			break
 		}
 	}
-	at := memory.Place{
-		Log: l.id, Cuts: l.account.cuts, Segment: p.seg.Base, Position: p.seg.Size(), Next: p.seg.Next(), LastPos: p.lastPos, LastCRC: p.lastCRC,
+	at := logstate.Point{
+		Log: l.id, Truncations: l.account.cuts, Segment: p.seg.Base, Position: p.seg.Size(), Next: p.seg.Next(), LastPos: p.lastPos, LastCRC: p.lastCRC,
 	}
 	return l.memory.Encode(at, told, unsealed)
 }

@@ -204,9 +204,9 @@ func (q *behind) run(vol *volume.Volume) {
 	for late := 0; ; {
 		if l := q.next(&late); l != nil {
 			err := l.writeOut()
-			if fault.Passes(err) {
+			if fault.Transient(err) {
 				q.again(l)
-				if vol.Rest() {
+				if vol.Backoff() {
 					continue
 				}
 			}
@@ -236,13 +236,13 @@ type pen struct{ l *Log }
 // takePen waits for the Pen, also that of a log which is dropped. Callers hold mu.
 func (x *lanes) pen() pen {
 	l := x.l
-	for !l.core.Enter(core.Pen) {
+	for !l.core.TryLock(core.WriteBackLock) {
 		l.moved.Wait()
 	}
 	return pen{l}
 }
 
-func (w pen) leave() { w.l.lanes.leave(core.Pen) }
+func (w pen) leave() { w.l.lanes.leave(core.WriteBackLock) }
 
 // writeOut writes everything that was behind when it was called to the log's segments, in the page cache, and makes it readable
 // there. Any goroutine may call it, without the log's lock. After an error, one of Volume.Sort, what is behind stays so, to be read from
@@ -255,7 +255,7 @@ func (l *Log) writeOut() error {
 		err = l.e.Err()
 	}
 	if len(todo) == 0 || err != nil {
-		l.core.Leave(core.Pen)
+		l.core.Unlock(core.WriteBackLock)
 		l.moved.Broadcast()
 		l.mu.Unlock()
 		return err
@@ -278,7 +278,7 @@ func (w pen) write(todo []pending) error {
 			l.mu.Lock()
 			l.behind = append(todo[n:len(todo):len(todo)], l.behind...)
 			l.mu.Unlock()
-			return l.e.vol.Sort(err)
+			return l.e.vol.Classify(err)
 		}
 		n = end
 	}

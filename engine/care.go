@@ -34,7 +34,7 @@ func (x *tidier) takeCare() {
 // tend looks after a log's whole segments. If somebody is at them, it is asked for again when he has done.
 func (x *todo) tend(c *compaction) {
 	l := x.l
-	if x.taken(wantCare); !l.lanes.tryEnter(core.Care, wantCare) {
+	if x.taken(wantCare); !l.lanes.tryEnter(core.MaintenanceLock, wantCare) {
 		return
 	}
 	now := care{l}
@@ -45,7 +45,7 @@ func (x *todo) tend(c *compaction) {
 }
 
 // care waits for Care. It says no when the log is dropped.
-func (x *lanes) care() (c care, ok bool) { return care{x.l}, x.enter(core.Care) }
+func (x *lanes) care() (c care, ok bool) { return care{x.l}, x.enter(core.MaintenanceLock) }
 
 // seal seals the segments of a log that are whole and not sealed.
 func (c care) seal() {
@@ -62,11 +62,11 @@ func (c care) seal() {
 			_ = l.e.vol.Fail(fmt.Errorf("seal: %w", err))
 			return
 		case c.hasLet(p): // its names went meanwhile; those of some side files may have come after that
-			_ = l.e.vol.SortOne(l.folder.Unseal(p.seg.Base)) // what is left harms nobody
+			_ = l.e.vol.ClassifyOpen(l.folder.Unseal(p.seg.Base)) // what is left harms nobody
 		case err == nil:
 		case errors.Is(err, segment.ErrCorrupt):
 			d := Damage{l.name, p.seg.Base, next, fmt.Errorf("%w: %w", ErrCorrupt, err), 0}
-			if found := (*segment.Damage)(nil); errors.As(err, &found) {
+			if found := (*segment.Corruption)(nil); errors.As(err, &found) {
 				d = p.damaged(found)
 			}
 			p.quarantine(d)
@@ -75,7 +75,7 @@ func (c care) seal() {
 		case l.lanes.closed(): // the folder is being removed
 			return
 		default:
-			_ = l.e.vol.Sort(fmt.Errorf("seal: %w", err)) // without room, the next look at all logs tries again
+			_ = l.e.vol.Classify(fmt.Errorf("seal: %w", err)) // without room, the next look at all logs tries again
 			return
 		}
 	}
@@ -112,6 +112,6 @@ func (c care) tended(err error) {
 	case errors.Is(err, ErrCorrupt), errors.Is(err, ErrClosed):
 		l.e.o.Logger.Warn("compaction stopped", "log", l.name, "err", err)
 	default:
-		_ = l.e.vol.Sort(fmt.Errorf("compaction of %s: %w", l.name, err)) // without room, the next look at all logs tries again
+		_ = l.e.vol.Classify(fmt.Errorf("compaction of %s: %w", l.name, err)) // without room, the next look at all logs tries again
 	}
 }

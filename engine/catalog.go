@@ -23,9 +23,9 @@ type catalog struct {
 	closed    bool
 }
 
-func newCatalog(r *recovery.Found) *catalog {
+func newCatalog(r *recovery.Result) *catalog {
 	c := &catalog{
-		logs: map[string]*Log{}, known: r.Logs, ids: map[string]uint64{}, damaged: r.Damaged, strangers: r.Strangers, nextLog: r.NextLog, drops: map[uint64]*drop{},
+		logs: map[string]*Log{}, known: r.Logs, ids: map[string]uint64{}, damaged: r.Corrupt, strangers: r.Orphans, nextLog: r.NextLog, drops: map[uint64]*drop{},
 	}
 	for id, s := range c.known {
 		c.ids[s.Name] = id

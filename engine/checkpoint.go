@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
@@ -30,7 +30,7 @@ func newCheckpoints(e *Engine) *checkpoints {
 // ErrFailed, ErrClosed.
 func (c *checkpoints) say() error {
 	err := c.turn.do(c.write)
-	if fault.Passes(err) {
+	if fault.Transient(err) {
 		c.soon() // what this one was to do is due
 	}
 	return err
@@ -60,8 +60,8 @@ func (c *checkpoints) run() {
 			}
 		case <-c.wake:
 		}
-		for fault.Passes(c.turn.do(c.write)) { // the commit log may wait for it
-			if !c.e.vol.Rest() {
+		for fault.Transient(c.turn.do(c.write)) { // the commit log may wait for it
+			if !c.e.vol.Backoff() {
 				return
 			}
 		}
@@ -74,12 +74,12 @@ func (c *checkpoints) write() error {
 		return ErrClosed
 	default:
 	}
-	return c.e.vol.Sort(c.make(false))
+	return c.e.vol.Classify(c.make(false))
 }
 
 // last writes the one that says that the directory was closed.
 func (c *checkpoints) last() error {
-	return c.turn.alone(func() error { return c.e.vol.Sort(c.make(true)) })
+	return c.turn.alone(func() error { return c.e.vol.Classify(c.make(true)) })
 }
 
 // make makes all segments durable as far as they are readable now, says so durably, and lets commit-log files be
@@ -103,7 +103,7 @@ func (c *checkpoints) make(clean bool) error {
 	work := e.catalog.speak(&p, clean)
 	err := c.settle(work)
 	if err == nil {
-		err = commit.WriteCheckpoint(e.o.FS, path.Join(e.o.Dir, folder.CheckpointFile), &p)
+		err = commit.WriteCheckpoint(e.o.FS, path.Join(e.o.Dir, logdir.CheckpointFile), &p)
 	}
 	if err != nil {
 		for _, d := range work {

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// compaction is the caretaker's: one cleaner for all logs, made when the first one needs it. (internal/folder says how its files take their place.)
+// compaction is the caretaker's: one cleaner for all logs, made when the first one needs it. (internal/logdir says how its files take their place.)
 type compaction struct {
 	cleaner *compact.Cleaner
 	buf     []byte
@@ -266,7 +266,7 @@ func (x care) cleanGroup(c *compaction, group []*part) error {
 	if !l.shelf.has(group[0]) {
 		return x.trimmed(group)
 	}
-	if err := l.e.vol.Spare(group[0].seg.Size(), l.opts().Reserve); err != nil {
+	if err := l.e.vol.CheckSpace(group[0].seg.Size(), l.opts().Reserve); err != nil {
 		return err
 	}
 	w, err := x.writeCleaned(c, group)
@@ -411,7 +411,7 @@ func (t turn) replace(group []*part, p *part) error {
 	p.touched = group[len(group)-1].touched
 	l.account.sinceRecap++ // until it is sealed, a recap is what knows its aborted transactions
 	l.shelf.parts = slices.Replace(slices.Clone(l.shelf.parts), i, i+len(group), p)
-	l.recent.Forget()
+	l.recent.Clear()
 	l.mu.Unlock()
 	for _, old := range group[1:] {
 		l.account.retire(old.seg)

@@ -418,7 +418,7 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 	if err := l.SetOptions(lo); err != nil {
 		t.Fatal(err)
 	}
-	if err := compactOnce(l); !disk.NoMeans(err) {
+	if err := compactOnce(l); !disk.IsResourceExhausted(err) {
 		t.Fatalf("the second segment was to find no descriptor: %v", err)
 	}
 	l.mu.Lock()

@@ -17,7 +17,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -86,7 +86,7 @@ type cutter struct {
 }
 
 func (c *cutter) rule(op disk.Op, name string) error {
-	if c.full > 0 && op == "create" && strings.HasSuffix(name, folder.CheckpointFile+disk.TmpSuffix) && c.tried.Add(1)%c.full != 0 {
+	if c.full > 0 && op == "create" && strings.HasSuffix(name, logdir.CheckpointFile+disk.TmpSuffix) && c.tried.Add(1)%c.full != 0 {
 		return syscall.ENOSPC
 	}
 	switch op {
@@ -222,7 +222,7 @@ func live(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 			if m := logs[name]; m != nil && open[name] != nil {
 				m.epoch++
 				ReplicaOf(open[name]).Fence(m.epoch)
-				if _, err := open[name].Append(makeBatch("late", 1, 0), m.epoch-1, nil); !errors.Is(err, ErrFencedLeader) && !errors.Is(err, ErrClosed) && e.Err() == nil && !disk.NoRoom(err) {
+				if _, err := open[name].Append(makeBatch("late", 1, 0), m.epoch-1, nil); !errors.Is(err, ErrFencedLeader) && !errors.Is(err, ErrClosed) && e.Err() == nil && !disk.IsFull(err) {
 					return fmt.Errorf("a leader of epoch %d appends in epoch %d: %v", m.epoch-1, m.epoch, err)
 				}
 			}
@@ -322,7 +322,7 @@ func beside(e *Engine, seed uint64) (stop func()) {
 // again does what was refused for a lack that has passed by now.
 func again(f func() error) (err error) {
 	for range 20 {
-		if err = f(); !disk.NoRoom(err) && !disk.NoMeans(err) {
+		if err = f(); !disk.IsFull(err) && !disk.IsResourceExhausted(err) {
 			break
 		}
 	}

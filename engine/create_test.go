@@ -15,8 +15,8 @@ import (
 
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
-	"github.com/streambus/streambus/engine/internal/folder"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 // openSide opens logs t-0 to t-(n-1) side by side and gives those that there are.
@@ -47,9 +47,9 @@ func TestLogsMadeSideBySideShareASync(t *testing.T) {
 		e := mustOpen(t, smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 			switch {
 			case !counting.Load():
-			case op == "sync" && path.Base(name) == folder.MetaFile:
+			case op == "sync" && path.Base(name) == logdir.MetaFile:
 				files.Add(1)
-			case op == "syncdir" && name != "/d" && name != "/d/"+folder.CommitDir:
+			case op == "syncdir" && name != "/d" && name != "/d/"+logdir.CommitDir:
 				folders.Add(1)
 			case op == "syncdir" && name == "/d":
 				if all.Add(1) == 1 {
@@ -130,7 +130,7 @@ func checkMade(t *testing.T, when string, mem *disk.Mem, made map[string]*Log, l
 		t.Fatal(err)
 	}
 	for _, x := range entries {
-		if folder.IsNew(x.Name) {
+		if logdir.IsNew(x.Name) {
 			t.Fatalf("%s: %s is left", when, x.Name)
 		}
 	}
@@ -178,7 +178,7 @@ func TestDroppedFoldersGoAfterTheNextStart(t *testing.T) {
 	}
 	begun, removed := make(chan struct{}), make(chan struct{})
 	e = mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
-		if op == "remove" && folder.IsDeleted(name) {
+		if op == "remove" && logdir.IsDeleted(name) {
 			<-begun
 			close(removed)
 		}

@@ -7,7 +7,7 @@ import (
 	"sort"
 
 	"github.com/streambus/streambus/engine/batch"
-	"github.com/streambus/streambus/engine/internal/memory"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
@@ -61,7 +61,7 @@ type cut struct {
 	emptied bool // no batch remains, so the checkpoint of the cut must save the producer state in recap.first
 
 	fresh  *part              // the same file, cut off at pos
-	learnt *memory.Memory     // what remains says so of producers and transactions; nil: what the log knows was put right
+	learnt *logstate.State    // what remains says so of producers and transactions; nil: what the log knows was put right
 	gone   []*segment.Segment // not part of the log any more; the first is the file that was cut, unless all goes
 }
 
@@ -118,11 +118,11 @@ func (c *cut) resumes() bool { return !c.part.seg.Sealed() }
 func (c *cut) reopen() error {
 	l, old, resumes := c.l, c.part.seg, c.resumes()
 	if err := c.unseal(); err != nil {
-		return l.e.vol.Sort(err)
+		return l.e.vol.Classify(err)
 	}
 	seg, err := l.folder.Open(old.Base, l.opts().IndexIntervalBytes)
 	if err != nil {
-		return l.e.vol.Sort(err)
+		return l.e.vol.Classify(err)
 	}
 	c.fresh = newPart(l, seg)
 	if resumes {
@@ -172,14 +172,14 @@ func (c *cut) unseal() error {
 // remember sees to it that the log remembers what the batches said that remain, and no others.
 func (c *cut) remember() error {
 	c.l.mu.Lock()
-	known := c.last && c.l.memory.Without(c.tail)
+	known := c.last && c.l.memory.Rollback(c.tail)
 	c.l.mu.Unlock()
 	if known {
 		return nil
 	}
 	learnt, err := c.learn()
 	if err != nil {
-		return errors.Join(memory.AsCorrupt(err), c.fresh.seg.Release())
+		return errors.Join(logstate.AsCorrupt(err), c.fresh.seg.Release())
 	}
 	c.l.mu.Lock()
 	learnt.Epochs = c.l.memory.Epochs
@@ -189,10 +189,10 @@ func (c *cut) remember() error {
 }
 
 // learn learns from the batches that remain, from the recap on if it speaks of no others.
-func (c *cut) learn() (*memory.Memory, error) {
+func (c *cut) learn() (*logstate.State, error) {
 	l := c.l
-	var learner memory.Learner
-	r, err := l.account.readRecap(recapFile, l.account.cuts, c.end)
+	var learner logstate.Rebuilder
+	r, err := l.account.readRecap(logstate.SnapshotFile, l.account.cuts, c.end)
 	if err != nil {
 		return nil, err
 	}
@@ -207,24 +207,24 @@ func (c *cut) learn() (*memory.Memory, error) {
 		if r == nil || p.seg.Base != r.Segment {
 			continue
 		}
-		if same, err := r.Ends(p.seg); err != nil {
+		if same, err := r.Matches(p.seg); err != nil {
 			return nil, err
 		} else if same {
-			learner = memory.Learner{Memory: r.Memory, From: r.Next}
+			learner = logstate.Rebuilder{State: r.State, From: r.Next}
 		}
 	}
-	note := func(h batch.Batch) error { return learner.Note(h, nil) }
+	note := func(h batch.Batch) error { return learner.Replay(h, nil) }
 	for _, p := range parts {
 		if p == c.part {
 			break
 		}
 		if p.seg.Next() > learner.From {
-			if err := memory.Walk(p.seg, p.seg.Size(), p.seg.Next(), note); err != nil {
+			if err := logstate.Walk(p.seg, p.seg.Size(), p.seg.Next(), note); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return &learner.Memory, memory.Walk(c.fresh.seg, c.pos, c.end, note)
+	return &learner.State, logstate.Walk(c.fresh.seg, c.pos, c.end, note)
 }
 
 // switchOver makes the cut in memory.
@@ -241,14 +241,14 @@ func (c *cut) switchOver() {
 	if c.all {
 		start = c.end
 	}
-	l.core.Move(start, c.end)
+	l.core.Reset(start, c.end)
 	l.shelf.tail = c.pos
 	if c.learnt != nil {
 		l.memory = *c.learnt
-		l.memory.Producers.Pass(l.e.vol.Passed(l.e.vol.Elapsed()))
+		l.memory.Producers.Pass(l.e.vol.WallTime(l.e.vol.Elapsed()))
 	}
-	l.memory.Epochs.CutAt(c.end)
-	l.recent.Forget()
+	l.memory.Epochs.Truncate(c.end)
+	l.recent.Clear()
 	a := &l.account
 	l.rank.high.Store(min(l.rank.high.Load(), int64(c.end)))
 	a.cleaned, a.begins, a.draft, a.held = min(a.cleaned, c.end), 0, draft{}, held{}
@@ -264,13 +264,13 @@ func (c *cut) switchOver() {
 func (c *cut) settle() error {
 	l := c.l
 	defer segment.ReleaseAll(c.gone) // only read
-	if err := l.e.vol.Patiently(l.lanes.closed, l.e.checkpoints.say); err != nil {
+	if err := l.e.vol.Retry(l.lanes.closed, l.e.checkpoints.say); err != nil {
 		return err
 	}
 	l.mu.Lock()
-	l.core.Said()
+	l.core.Checkpointed()
 	l.mu.Unlock()
-	if err := l.e.vol.Patiently(l.lanes.closed, c.remove); err != nil {
+	if err := l.e.vol.Retry(l.lanes.closed, c.remove); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -279,7 +279,7 @@ func (c *cut) settle() error {
 	l.mu.Unlock()
 	l.e.checkpoints.due.Store(true)
 	if l.opts().Durability != Fsync {
-		return l.e.vol.Patiently(l.lanes.closed, l.e.checkpoints.say)
+		return l.e.vol.Retry(l.lanes.closed, l.e.checkpoints.say)
 	}
 	return nil
 }

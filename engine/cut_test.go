@@ -14,14 +14,14 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/core"
-	"github.com/streambus/streambus/engine/internal/folder"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 // scarceCheckpoints is a disk on which no checkpoint can be written while lack is set.
 func scarceCheckpoints(fs disk.FS, lack *atomic.Bool) disk.FS {
 	return disk.Inject(fs, func(op disk.Op, name string) error {
-		if lack.Load() && op == "create" && strings.HasSuffix(name, folder.CheckpointFile+disk.TmpSuffix) {
+		if lack.Load() && op == "create" && strings.HasSuffix(name, logdir.CheckpointFile+disk.TmpSuffix) {
 			return syscall.EMFILE
 		}
 		return nil
@@ -182,7 +182,7 @@ func TestWhatIsReplacedTakesNoNameAlong(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, x := range entries {
-		if folder.IsDeleted(x.Name) {
+		if logdir.IsDeleted(x.Name) {
 			t.Errorf("%s is left", x.Name)
 		}
 	}
@@ -231,7 +231,7 @@ func TestCloseCallsACompactionOff(t *testing.T) {
 		}
 		must(t, l.writeOut())
 		synctest.Wait()
-		if ends := l.ends(); !ends.Has(core.Care) {
+		if ends := l.ends(); !ends.Held(core.MaintenanceLock) {
 			t.Fatal("nobody compacts the log")
 		}
 		begun := time.Now() // of false time

@@ -32,12 +32,12 @@ func (l *Log) Damage() []Damage {
 
 // found keeps what a segment reports from being served any more, and says whether that is new.
 func (p *part) found(err error) (fresh bool) {
-	var d *segment.Damage
+	var d *segment.Corruption
 	return errors.As(err, &d) && p.quarantine(p.damaged(d))
 }
 
 // damaged is what a segment says of its bytes, said of the log.
-func (p *part) damaged(d *segment.Damage) Damage {
+func (p *part) damaged(d *segment.Corruption) Damage {
 	return Damage{p.log.name, d.First, d.Next, fmt.Errorf("%w: %w", ErrCorrupt, d), d.Lo}
 }
 
@@ -49,7 +49,7 @@ func (p *part) quarantine(d Damage) (fresh bool) {
 	if !known {
 		p.damage = append(p.damage, d)
 		slices.SortFunc(p.damage, func(a, b Damage) int { return int(a.First - b.First) })
-		l.recent.Forget()
+		l.recent.Clear()
 	}
 	l.mu.Unlock()
 	if !known {

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
 	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 // drop is a log on its way out:
@@ -56,8 +56,8 @@ func (e *Engine) Drop(name string) error {
 	if l != nil { // before the folder is opened to be synced: its descriptors may be the last
 		err = l.close()
 	}
-	lack := e.vol.Sort(e.drops.finish())
-	if !fault.Passes(lack) {
+	lack := e.vol.Classify(e.drops.finish())
+	if !fault.Transient(lack) {
 		err = errors.Join(err, lack)
 	}
 	if lack != nil || int64(e.committer.Durable()-at) >= e.o.CommitFileBytes/2 {
@@ -104,10 +104,10 @@ func (x *lanes) giveAway() {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.core.Ask(); !l.core.Alone(); {
+	for l.core.RequestExclusive(); !l.core.TryExclusive(); {
 		l.moved.Wait()
 	}
-	for !l.core.Enter(core.Notes) {
+	for !l.core.TryLock(core.SnapshotLock) {
 		l.moved.Wait()
 	}
 	l.core.Drop()
@@ -129,9 +129,9 @@ func (x *drops) move() error {
 	if len(todo) == 0 {
 		return nil
 	}
-	var gone []folder.Folder
+	var gone []logdir.Dir
 	for id, d := range todo {
-		away := folder.Deleted(e.o.FS, e.o.Dir, id)
+		away := logdir.Deleted(e.o.FS, e.o.Dir, id)
 		gone = append(gone, away)
 		if d.moved {
 			continue
@@ -167,7 +167,7 @@ func (x *drops) vacate(name string) error {
 	e := x.e
 	for _, d := range e.catalog.left() {
 		if d.name == name {
-			return e.vol.Sort(e.drops.finish())
+			return e.vol.Classify(e.drops.finish())
 		}
 	}
 	return nil
@@ -175,7 +175,7 @@ func (x *drops) vacate(name string) error {
 
 // sweep has the folders of dropped logs removed beside everything else, one at a time: whoever syncs the disk waits for what is being removed,
 // too. What is left when the engine is closed, the next Open goes on with.
-func (x *drops) sweep(folders []folder.Folder) {
+func (x *drops) sweep(folders []logdir.Dir) {
 	e := x.e
 	if len(folders) == 0 {
 		return

@@ -17,7 +17,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 // counting counts operations by kind and by the folder of their file.
@@ -25,7 +25,7 @@ type counting struct{ syncs, commitWrites, segmentWrites atomic.Int64 }
 
 func (c *counting) fs(inner disk.FS) disk.FS {
 	return disk.Inject(inner, func(op disk.Op, name string) error {
-		commitFile := strings.Contains(name, "/"+folder.CommitDir+"/")
+		commitFile := strings.Contains(name, "/"+logdir.CommitDir+"/")
 		switch {
 		case op == "sync":
 			c.syncs.Add(1)
@@ -42,7 +42,7 @@ func (c *counting) fs(inner disk.FS) disk.FS {
 func AwaitFiles(t *testing.T, fs disk.FS, dir string, n int) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
-		entries, err := fs.ReadDir(path.Join(dir, folder.CommitDir))
+		entries, err := fs.ReadDir(path.Join(dir, logdir.CommitDir))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +203,7 @@ func TestTrim(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := folder.In(mem, "/d", "t-0").Segments(); err != nil || !slices.Equal(left, []batch.Offset{60}) {
+	if left, err := logdir.In(mem, "/d", "t-0").Segments(); err != nil || !slices.Equal(left, []batch.Offset{60}) {
 		t.Errorf("of %d segments %v are left, %v", files, left, err)
 	}
 }

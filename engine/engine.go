@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/recovery"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
@@ -25,7 +25,7 @@ import (
 type Engine struct {
 	o         Options
 	vol       *volume.Volume
-	debts     volume.Debts // for room; the committer knows its own
+	debts     volume.Waits // for room; the committer knows its own
 	lock      io.Closer
 	ring      io.Closer // of io_uring; does nothing where there is none
 	io        ioPath
@@ -79,7 +79,7 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	if err := o.FS.MkdirAll(path.Clean(o.Dir)); err != nil {
 		return nil, errors.Join(fmt.Errorf("data directory: %w", err), ring.Close())
 	}
-	lock, err := o.FS.Lock(path.Join(o.Dir, folder.LockFile))
+	lock, err := o.FS.Lock(path.Join(o.Dir, logdir.LockFile))
 	if errors.Is(err, disk.ErrLocked) {
 		err = fmt.Errorf("%w: %w", ErrLocked, err)
 	} else if err != nil {
@@ -125,7 +125,7 @@ func (e *Engine) begin(ctx context.Context) error {
 	}
 	e.probeDirect()
 	e.committer, err = commit.Start(commit.Options{
-		FS: e.o.FS, Dir: path.Join(e.o.Dir, folder.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
+		FS: e.o.FS, Dir: path.Join(e.o.Dir, logdir.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
 		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
 		Direct: e.direct.Load(), DirectRefused: e.giveUpDirect,
 	}, r.End)
@@ -149,15 +149,15 @@ func (e *Engine) begin(ctx context.Context) error {
 	e.wg.Go(e.tidier.takeCare)
 	e.wg.Go(e.scrubber.run)
 	e.wg.Go(e.tellFailure)
-	e.wg.Go(e.vol.WatchLacks)
-	e.drops.sweep(r.Swept)
+	e.wg.Go(e.vol.WatchShortages)
+	e.drops.sweep(r.Deleted)
 	return nil
 }
 
 // nameFile writes a checkpoint that names the commit-log file in use, before anything in it is acknowledged. Without room for one the
 // checkpoint that recovery wrote stands, and the next one names it.
 func (e *Engine) nameFile() error {
-	if err := e.checkpoints.say(); !fault.Passes(err) {
+	if err := e.checkpoints.say(); !fault.Transient(err) {
 		return err
 	}
 	return nil
@@ -174,7 +174,7 @@ func (e *Engine) Names() []string { return e.catalog.names() }
 // open them side by side. Errors: ErrCorrupt when the log is damaged, ErrFull (the log may be there, and can be opened later),
 // ErrFailed, ErrClosed.
 func (e *Engine) OpenLog(name string, o LogOptions) (*Log, error) {
-	if err := folder.CheckName(name); err != nil {
+	if err := logdir.CheckName(name); err != nil {
 		return nil, err
 	}
 	o.defaults(e.o.CommitFileBytes)
@@ -195,10 +195,10 @@ func (e *Engine) Err() error { return e.vol.Err() }
 func (e *Engine) Failed() <-chan struct{} { return e.vol.Failed() }
 
 // Lack is something that the engine does without for now, while it goes on: ErrFull or ErrScarce, and since when.
-type Lack = volume.Lack
+type Lack = volume.Shortage
 
 // Lacks says what is lacking just now, or was a few seconds ago. It does no I/O.
-func (e *Engine) Lacks() []Lack { return e.vol.Lacks() }
+func (e *Engine) Lacks() []Lack { return e.vol.Shortages() }
 
 // SteadyTime is the time by which old things are deleted: the wall clock's, until that jumps by more than an hour. Then, for a day or until
 // it is back, the earlier of the clock's time and what it would be without the jump. What is young by either of the two is kept.
@@ -234,14 +234,14 @@ func (e *Engine) refusal(err error) error {
 	case errors.Is(err, ErrFencedLeader):
 		return err
 	}
-	e.vol.Note(err)
+	e.vol.MarkFailed(err)
 	return e.Err()
 }
 
 // Hurry ends the engine at the next lack of room, descriptors or memory, in place of waiting until it is over: who has no time to wait calls it
 // before, or beside, Close. What nobody was promised yet is refused with ErrClosed, then and later, and observers are told; what was
 // flushed stands in the commit log.
-func (e *Engine) Hurry() { e.vol.Hurry() }
+func (e *Engine) Hurry() { e.vol.AbortWaits() }
 
 // Close flushes what was appended, writes a checkpoint so that the next Open replays nothing, and closes all files. Where there is no room
 // or descriptor for that it says so after a while (10 s, or Hurry), and the next Open replays. It returns the disk's error if it has
@@ -275,7 +275,7 @@ func (e *Engine) Close() error {
 			err = failed
 		}
 	}
-	if fault.Passes(err) {
+	if fault.Transient(err) {
 		e.o.Logger.Warn("closed without a checkpoint: the next start takes longer, and loses nothing that was acknowledged", "dir", e.o.Dir, "err", err)
 		err = nil
 	}

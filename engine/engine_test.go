@@ -884,7 +884,7 @@ func TestCutBesideACheckpointWithARecap(t *testing.T) {
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 		if cutting := l.Load(); op == "rename" && name == "/d/checkpoint.tmp" && cutting != nil && l.CompareAndSwap(cutting, nil) {
 			go func() { cut <- cutting.Cut(1) }()
-			hang.Until(func() bool { ends := cutting.ends(); return cutting.lanes.busy() && ends.Has(core.Turn) }) // Cut has it
+			hang.Until(func() bool { ends := cutting.ends(); return cutting.lanes.busy() && ends.Held(core.SegmentListLock) }) // Cut has it
 		}
 		return nil
 	})

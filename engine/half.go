@@ -14,7 +14,7 @@ func (r Replica) Begins(epoch batch.Epoch) bool {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.opts().Compact && l.core.Start == l.core.Next && l.account.half != commit.HalfBy(epoch)
+	return l.opts().Compact && l.core.Start == l.core.Next && l.account.half != commit.InitialSyncTag(epoch)
 }
 
 // Begin has a checkpoint say that an empty log is half a copy, and begins with the leader of an epoch. The same one says that offsets may be missing, for
@@ -22,7 +22,7 @@ func (r Replica) Begins(epoch batch.Epoch) bool {
 func (r Replica) Begin(epoch batch.Epoch) error {
 	l := r.l
 	l.mu.Lock()
-	l.account.half, l.account.compacted = commit.HalfBy(epoch), true
+	l.account.half, l.account.compacted = commit.InitialSyncTag(epoch), true
 	l.mu.Unlock()
 	err := l.e.checkpoints.say()
 	l.mu.Lock()
@@ -40,7 +40,7 @@ func (r Replica) Half(epoch batch.Epoch) (half, with bool) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.account.half != 0, l.account.half == commit.HalfBy(epoch)
+	return l.account.half != 0, l.account.half == commit.InitialSyncTag(epoch)
 }
 
 // Complete says that the log is in sync, and half a copy no more. The next checkpoint says so, which nobody waits for: after a crash before it the copy may

@@ -50,7 +50,7 @@ func TestTailIsReadWithoutSystemCalls(t *testing.T) {
 			}
 			l.mu.Lock()
 			known := l.recent
-			l.recent.Forget()
+			l.recent.Clear()
 			l.mu.Unlock()
 			cold, coldNext, _ := read(from, maxBytes)
 			l.mu.Lock()

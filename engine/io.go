@@ -7,7 +7,7 @@ import (
 	"path"
 
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/uring"
 )
 
@@ -100,7 +100,7 @@ func (e *Engine) probeDirect() {
 		e.io.noDirect = errors.New("the cache of large batches is off")
 		return
 	}
-	f, err := disk.OpenDirect(e.o.FS, path.Join(e.o.Dir, folder.CheckpointFile))
+	f, err := disk.OpenDirect(e.o.FS, path.Join(e.o.Dir, logdir.CheckpointFile))
 	if err == nil {
 		_ = f.Close() // nothing was written
 	} else if disk.DirectRefused(err) {

@@ -131,8 +131,8 @@ func TestLackIsToldOnceAndWhenItEnds(t *testing.T) {
 		errno, kind error
 		begin, over string
 	}{
-		{syscall.ENOSPC, ErrFull, "no room on the disk", "room on the disk again"},
-		{syscall.EMFILE, ErrScarce, "no file descriptor left", "file descriptors and memory again"},
+		{syscall.ENOSPC, ErrFull, "disk is full", "disk space is available again"},
+		{syscall.EMFILE, ErrScarce, "out of file descriptors", "file descriptors and memory are available again"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var lacking atomic.Bool
@@ -156,14 +156,14 @@ func TestLackIsToldOnceAndWhenItEnds(t *testing.T) {
 				t.Errorf("Lacks: %v", l)
 			}
 			lacking.Store(false)
-			time.Sleep(volume.LackQuiet + 2*time.Second)
+			time.Sleep(volume.ShortageQuiet + 2*time.Second)
 			if l := e.Lacks(); len(l) != 0 {
 				t.Errorf("Lacks when it is over: %v", l)
 			}
 			if err := e.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if log := said.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "level=WARN msg=\"there is "+c.begin) || !strings.Contains(log, c.over) {
+			if log := said.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, "level=WARN msg=\""+c.begin) || !strings.Contains(log, c.over) {
 				t.Errorf("log:\n%s", log)
 			}
 		})

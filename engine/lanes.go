@@ -21,12 +21,12 @@ type lanes struct {
 }
 
 // enter waits until lanes are free, and takes them. It says no when the log is dropped.
-func (x *lanes) enter(lanes core.Lanes) bool {
+func (x *lanes) enter(lanes core.Locks) bool {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for !l.core.Enter(lanes) {
-		if l.core.Gone() {
+	for !l.core.TryLock(lanes) {
+		if l.core.Dropped() {
 			return false
 		}
 		l.moved.Wait()
@@ -35,28 +35,28 @@ func (x *lanes) enter(lanes core.Lanes) bool {
 }
 
 // tryEnter takes lanes if they are free. If not, what was wanted is asked for again when somebody leaves his.
-func (x *lanes) tryEnter(lanes core.Lanes, wanted wants) bool {
+func (x *lanes) tryEnter(lanes core.Locks, wanted wants) bool {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.core.Enter(lanes) {
+	if l.core.TryLock(lanes) {
 		return true
 	}
-	if !l.core.Gone() {
+	if !l.core.Dropped() {
 		l.todo.missed |= wanted
 	}
 	return false
 }
 
-func (x *lanes) leave(lanes core.Lanes) {
+func (x *lanes) leave(lanes core.Locks) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.core.Leave(lanes)
-	if lanes&core.Turn != 0 {
+	l.core.Unlock(lanes)
+	if lanes&core.SegmentListLock != 0 {
 		l.shelf.tidy()
 	}
-	if lanes != core.Pen {
+	if lanes != core.WriteBackLock {
 		l.todo.want(l.todo.missed)
 		l.todo.missed = 0
 	}
@@ -75,16 +75,16 @@ func (x *lanes) alone() (alone, error) {
 	a := alone{turn{l}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.core.Ask()
+	l.core.RequestExclusive()
 	x.callOff()
-	for !l.core.Alone() {
-		if l.core.Gone() {
+	for !l.core.TryExclusive() {
+		if l.core.Dropped() {
 			x.done()
 			return alone{}, fmt.Errorf("%w: %s", ErrClosed, l.name)
 		}
 		l.moved.Wait()
 	}
-	for !l.core.Quiet() && l.e.Err() == nil {
+	for !l.core.Idle() && l.e.Err() == nil {
 		l.moved.Wait()
 	}
 	return a, l.e.Err()
@@ -99,14 +99,14 @@ func (a alone) leave() {
 	a.l.lanes.done()
 	a.l.todo.missed |= wantCare
 	a.l.mu.Unlock()
-	a.l.lanes.leave(core.Care | core.Turn)
+	a.l.lanes.leave(core.MaintenanceLock | core.SegmentListLock)
 }
 
 // done ends what core.Ask began. Callers hold mu.
 func (x *lanes) done() {
 	l := x.l
-	l.core.Done()
-	if !l.core.Wanted() {
+	l.core.EndExclusive()
+	if !l.core.ExclusiveRequested() {
 		x.asked = make(chan struct{})
 	}
 }
@@ -142,7 +142,7 @@ func (x *lanes) idle() {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for l.core.Has(core.Care|core.Turn) || l.core.Wanted() {
+	for l.core.Held(core.MaintenanceLock|core.SegmentListLock) || l.core.ExclusiveRequested() {
 		l.moved.Wait()
 	}
 }
@@ -199,16 +199,16 @@ func (c care) turn() (turn, error) {
 		switch {
 		case l.core.Closed():
 			return turn{}, fmt.Errorf("%w: %s", ErrClosed, l.name)
-		case l.core.CalledOff():
+		case l.core.Interrupted():
 			return turn{}, errCalledOff
-		case l.core.Enter(core.Turn):
+		case l.core.TryLock(core.SegmentListLock):
 			return turn{l}, nil
 		}
 		l.moved.Wait()
 	}
 }
 
-func (c care) leave() { c.l.lanes.leave(core.Care) }
+func (c care) leave() { c.l.lanes.leave(core.MaintenanceLock) }
 
 // has says whether p is still a part of the log, which is open: what is found in one that was cut, compacted or trimmed away meanwhile does not
 // count.

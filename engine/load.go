@@ -9,15 +9,9 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/commit"
-	"github.com/streambus/streambus/engine/internal/memory"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/txn"
-)
-
-// The recaps in a log's folder: of the log as it was lately, and as it was below its first segment.
-const (
-	recapFile      = "recap"
-	firstRecapFile = "recap.first"
 )
 
 // loading is the opening of a recovered log: its segments, and what is kept in memory, from the recap and the seals where they can be
@@ -25,9 +19,9 @@ const (
 type loading struct {
 	l     *Log
 	s     commit.LogState
-	recap *memory.Recap // what lies below it need not be looked at; nil: none can be believed
-	lacks bool          // a segment with markers has neither a seal nor a place in the recap
-	learn memory.Learner
+	recap *logstate.Snapshot // what lies below it need not be looked at; nil: none can be believed
+	lacks bool               // a segment with markers has neither a seal nor a place in the recap
+	learn logstate.Rebuilder
 }
 
 // begin opens the segment of a log that was made just now.
@@ -42,13 +36,13 @@ func (x *loading) begin() error {
 // run opens a log that was there before.
 func (x *loading) run() error {
 	l := x.l
-	if err := l.folder.Finish(); err != nil {
+	if err := l.folder.Recover(); err != nil {
 		return err
 	}
 	if err := x.segments(); err != nil {
 		return err
 	}
-	l.memory = x.learn.Memory
+	l.memory = x.learn.State
 	l.memory.Epochs.TrimTo(l.core.Start)
 	return nil
 }
@@ -149,8 +143,8 @@ func (x *loading) remember(bases []batch.Offset) error {
 	for _, seg := range x.l.account.condemned {
 		there = append(there, seg.Base)
 	}
-	for _, name := range []string{recapFile, firstRecapFile} {
-		r, err := x.l.account.readRecap(name, x.s.Cuts, x.s.End)
+	for _, name := range []string{logstate.SnapshotFile, logstate.StartSnapshotFile} {
+		r, err := x.l.account.readRecap(name, x.s.Truncations, x.s.End)
 		if err != nil {
 			return err
 		}
@@ -161,12 +155,12 @@ func (x *loading) remember(bases []batch.Offset) error {
 		if err != nil {
 			return err
 		}
-		same, err := r.Ends(seg)
+		same, err := r.Matches(seg)
 		if _ = seg.Release(); err != nil { // only read
 			return err
 		}
 		if same {
-			x.recap, x.learn = r, memory.Learner{Memory: r.Memory, From: r.Next}
+			x.recap, x.learn = r, logstate.Rebuilder{State: r.State, From: r.Next}
 		}
 		if x.learn.From >= bases[0] {
 			break
@@ -192,15 +186,15 @@ func (x *loading) learnGoing(next batch.Offset) error {
 			return err
 		}
 		at := seg.Base
-		err = memory.Walk(seg, size, end, func(h batch.Batch) error {
+		err = logstate.Walk(seg, size, end, func(h batch.Batch) error {
 			at = h.NextOffset()
-			return x.learn.Note(h, nil)
+			return x.learn.Replay(h, nil)
 		})
 		if errors.Is(err, ErrCorrupt) && at == end { // only padding is left
 			continue
 		}
 		if errors.Is(err, ErrCorrupt) || err == nil && at < end && !x.s.Compacted {
-			x.recap, x.learn = nil, memory.Learner{}
+			x.recap, x.learn = nil, logstate.Rebuilder{}
 			return nil
 		} else if err != nil {
 			return err
@@ -210,15 +204,15 @@ func (x *loading) learnGoing(next batch.Offset) error {
 }
 
 // readRecap reads a recap; nil when there is none of a log that was cut so often and ends at or above its end. No cut reaches below the first segment.
-func (x *account) readRecap(name string, cuts uint32, end batch.Offset) (*memory.Recap, error) {
+func (x *account) readRecap(name string, cuts uint32, end batch.Offset) (*logstate.Snapshot, error) {
 	l := x.l
-	r, err := memory.Read(l.folder.FS, path.Join(l.folder.Path, name))
+	r, err := logstate.Read(l.folder.FS, path.Join(l.folder.Path, name))
 	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, memory.ErrCorrupt):
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, logstate.ErrCorrupt):
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case r.Log != l.id || r.Cuts != cuts && name == recapFile || r.Next > end:
+	case r.Log != l.id || r.Truncations != cuts && name == logstate.SnapshotFile || r.Next > end:
 		return nil, nil
 	}
 	return r, nil
@@ -235,7 +229,7 @@ func (x *loading) segment(base batch.Offset, last bool) (next batch.Offset, err 
 	if p.seg.Sealed() {
 		if next = p.seg.Next(); next > x.learn.From {
 			x.l.account.sinceRecap += size // it must be read, and should not be again
-			err = memory.Walk(p.seg, size, next, func(h batch.Batch) error { return x.learn.Note(h, nil) })
+			err = logstate.Walk(p.seg, size, next, func(h batch.Batch) error { return x.learn.Replay(h, nil) })
 		}
 	} else {
 		if size, err = p.seg.FileSize(); err != nil {
@@ -262,13 +256,13 @@ func (x *loading) scan(p *part, size int64) (next batch.Offset, err error) {
 	next, err = p.seg.Scan(size, func(h batch.Batch) {
 		markers = markers || h.Control()
 		if p.note(h); bad == nil {
-			bad = x.learn.Note(h, p.seg.Aborted())
+			bad = x.learn.Replay(h, p.seg.Aborted())
 		}
 	})
-	if r := x.recap; r != nil && p.seg.Base < r.Next && p.seg.Base != r.Segment && !r.Adopt(p.seg) && markers {
+	if r := x.recap; r != nil && p.seg.Base < r.Next && p.seg.Base != r.Segment && !r.RestoreAborted(p.seg) && markers {
 		x.lacks = true
 	}
-	return next, memory.AsCorrupt(errors.Join(err, bad))
+	return next, logstate.AsCorrupt(errors.Join(err, bad))
 }
 
 // open opens a segment by its seal, or as one that is appended to. The last one is always the latter.
@@ -279,7 +273,7 @@ func (x *loading) open(base batch.Offset, last bool) (*part, error) {
 			return newPart(x.l, seg), nil
 		}
 		if !errors.Is(err, segment.ErrUnsealed) {
-			return nil, memory.AsCorrupt(err)
+			return nil, logstate.AsCorrupt(err)
 		}
 	} else if err := x.l.folder.Unseal(base); err != nil { // it is appended to again
 		return nil, err
@@ -294,7 +288,7 @@ func (x *loading) open(base batch.Offset, last bool) (*part, error) {
 			return nil, errors.Join(err, seg.Release())
 		}
 		p.lastPos, p.lastCRC = r.LastPos, r.LastCRC
-		x.lacks = !r.Adopt(seg) || x.lacks
+		x.lacks = !r.RestoreAborted(seg) || x.lacks
 	}
 	return p, nil
 }
@@ -308,7 +302,7 @@ func (x *loading) relearnTransactions() error {
 			into = p.seg.Aborted()
 			*into = txn.Index{}
 		}
-		err := memory.Walk(p.seg, p.seg.Size(), p.seg.Next(), func(h batch.Batch) error { return x.learn.NoteTransaction(h, into) })
+		err := logstate.Walk(p.seg, p.seg.Size(), p.seg.Next(), func(h batch.Batch) error { return x.learn.ReplayTransaction(h, into) })
 		if err != nil {
 			return fmt.Errorf("log %s: %w", x.l.name, err)
 		}

@@ -9,9 +9,9 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
-	"github.com/streambus/streambus/engine/internal/folder"
 	"github.com/streambus/streambus/engine/internal/lock"
-	"github.com/streambus/streambus/engine/internal/memory"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
 	"github.com/streambus/streambus/engine/internal/tail"
 )
@@ -24,21 +24,21 @@ type Log struct {
 	e      *Engine
 	id     uint64
 	name   string
-	folder folder.Folder
+	folder logdir.Dir
 	o      atomic.Pointer[LogOptions] // never changed, but replaced by SetOptions
 
-	mu       lock.Mutex    // guards all below. Never held across I/O; under it at most one leaf
-	moved    sync.Cond     // a lane was left, all is told, the log is closed, or the disk has failed
-	core     core.State    // how far it reaches, and who works on it
-	memory   memory.Memory // of all below core.Next; transactions.go says why
-	recent   tail.Recent   // where the newest batches lie
-	behind   []pending     // what is flushed, or is to be, and not in a segment yet
-	flushing flushing      // what followers may read before it is flushed
-	shelf    shelf         // its segments
-	rank     rank          // among its replicas
-	lanes    lanes         // the ways to work on it
-	todo     todo          // what is wanted soon
-	account  account       // for checkpoints
+	mu       lock.Mutex     // guards all below. Never held across I/O; under it at most one leaf
+	moved    sync.Cond      // a lane was left, all is told, the log is closed, or the disk has failed
+	core     core.State     // how far it reaches, and who works on it
+	memory   logstate.State // of all below core.Next; transactions.go says why
+	recent   tail.Recent    // where the newest batches lie
+	behind   []pending      // what is flushed, or is to be, and not in a segment yet
+	flushing flushing       // what followers may read before it is flushed
+	shelf    shelf          // its segments
+	rank     rank           // among its replicas
+	lanes    lanes          // the ways to work on it
+	todo     todo           // what is wanted soon
+	account  account        // for checkpoints
 
 	spare []pending // owned by who has the Pen: behind's other half
 	debt  debt      // guarded by the engine's behind
@@ -46,10 +46,10 @@ type Log struct {
 }
 
 func newLog(e *Engine, s commit.LogState, o LogOptions) *Log {
-	l := &Log{e: e, id: s.ID, name: s.Name, folder: folder.In(e.o.FS, e.o.Dir, s.Name), core: core.New(s.Start, s.End)}
+	l := &Log{e: e, id: s.ID, name: s.Name, folder: logdir.In(e.o.FS, e.o.Dir, s.Name), core: core.New(s.Start, s.End)}
 	l.shelf.l, l.todo.l = l, l
 	l.lanes = lanes{l: l, asked: make(chan struct{})}
-	l.account = account{l: l, lsn: s.LSN, cuts: s.Cuts, compacted: s.Compacted, gaps: s.Compacted, cleaned: s.Cleaned, half: s.Half}
+	l.account = account{l: l, lsn: s.LSN, cuts: s.Truncations, compacted: s.Compacted, gaps: s.Compacted, cleaned: s.Cleaned, half: s.InitialSync}
 	l.rank.replicated = o.Replicated
 	l.moved.L = &l.mu
 	l.o.Store(&o)
@@ -122,7 +122,7 @@ func (a appending) run(b batch.Batch, own Owner) (at Appended, err error) {
 		borrowed = queued
 	}
 	if !queued {
-		a.via.Dismiss(len(b))
+		a.via.Release(len(b))
 	}
 	if err != nil {
 		l.e.count.countRefusal(err)
@@ -149,7 +149,7 @@ func (a appending) queue(b batch.Batch, own Owner) (at Appended, queued bool, er
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		if l.core.Shut() != 0 {
+		if l.core.Blocked() != 0 {
 			if err := l.lanes.open(a.epoch); err != nil {
 				return at, false, err
 			}
@@ -196,7 +196,7 @@ func (a appending) check(b batch.Batch) (base batch.Offset, duplicate bool, err 
 // open waits until something can be queued for the log by the leader of an epoch. Callers hold mu. Errors: ErrClosed, ErrFailed, ErrFencedLeader.
 func (x *lanes) open(epoch batch.Epoch) error {
 	l := x.l
-	for shut := l.core.Shut(); shut != 0; shut = l.core.Shut() {
+	for shut := l.core.Blocked(); shut != 0; shut = l.core.Blocked() {
 		if shut&core.Closed != 0 {
 			return fmt.Errorf("%w: %s", ErrClosed, l.name)
 		}
@@ -221,7 +221,7 @@ func (a appending) take(b batch.Batch, own Owner) (Appended, error) {
 	at := Appended{Base: b.BaseOffset(), Last: b.LastOffset()}
 	size := int64(len(b))
 	l.rank.follows.Store(a.epoch == copyist)
-	if entry, aborted := l.memory.Take(b); aborted {
+	if entry, aborted := l.memory.Apply(b); aborted {
 		p.seg.Aborted().Add(entry)
 	}
 	// Once it is queued the batch may be given back at any moment. If it is not taken, the log is failed or closed for good.
@@ -229,7 +229,7 @@ func (a appending) take(b batch.Batch, own Owner) (Appended, error) {
 	if err != nil {
 		return Appended{}, l.e.refusal(err)
 	}
-	l.core.Give(at.Last + 1)
+	l.core.Assign(at.Last + 1)
 	l.shelf.tail += size
 	if l.shelf.runsShort() {
 		l.todo.want(wantRoom)
@@ -288,7 +288,7 @@ func (l *Log) close() error {
 		gone = append(gone, p.seg)
 	}
 	l.shelf.parts, l.account.condemned, l.account.hidden = nil, nil, nil
-	l.core.Leave(core.Pen)
+	l.core.Unlock(core.WriteBackLock)
 	l.moved.Broadcast()
 	l.mu.Unlock()
 	var err error

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 // lostDir is a data directory with three records in each of a-0 and b-0, closed, or copied from under a running engine. In the second case
@@ -191,7 +191,7 @@ func lostLog(t *testing.T, clean bool) *disk.Mem {
 	} else {
 		mem = mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 	}
-	must(t, mem.Rename("/d/a-0", folder.Deleted(mem, "/d", 99).Path))
+	must(t, mem.Rename("/d/a-0", logdir.Deleted(mem, "/d", 99).Path))
 	must(t, mem.SyncDir("/d"))
 	return mem
 }

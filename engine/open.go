@@ -7,7 +7,7 @@ import (
 	"path"
 
 	"github.com/streambus/streambus/engine/internal/commit"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 // opening is an OpenLog under way. Nobody else works on a log of that name.
@@ -58,9 +58,9 @@ func (x *opening) loadOrCreate() (*Log, error) {
 		err = x.e.names.atDisk(load.begin)
 	}
 	if err != nil {
-		return nil, errors.Join(x.e.vol.SortOne(err), l.close())
+		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())
 	}
-	l.memory.Producers.Pass(x.e.vol.Passed(x.e.vol.Elapsed())) // who writes from now on is as old as that, whatever the records say
+	l.memory.Producers.Pass(x.e.vol.WallTime(x.e.vol.Elapsed())) // who writes from now on is as old as that, whatever the records say
 	x.e.watermarks.restore(l)
 	return l, nil
 }
@@ -84,7 +84,7 @@ func (x *opening) lookUp() (exists bool, err error) {
 // create makes a new log.
 func (x *opening) create() error {
 	e := x.e
-	if err := e.vol.Spare(minStep, x.o.Reserve); err != nil {
+	if err := e.vol.CheckSpace(minStep, x.o.Reserve); err != nil {
 		return err
 	}
 	x.s = commit.LogState{ID: e.catalog.fresh(), Name: x.name}
@@ -98,7 +98,7 @@ func (x *opening) create() error {
 // makeFolder makes the folder of a log that is empty: built beside, then renamed, so that it is there whole or not at all.
 func (x *opening) makeFolder() error {
 	e, s := x.e, x.s
-	tmp, to := folder.New(e.o.FS, e.o.Dir, s.ID), path.Join(e.o.Dir, s.Name)
+	tmp, to := logdir.New(e.o.FS, e.o.Dir, s.ID), path.Join(e.o.Dir, s.Name)
 	err := e.names.atDisk(func() error {
 		if err := tmp.Delete(); err != nil { // that of an earlier attempt, which lacked something
 			return err
@@ -114,14 +114,14 @@ func (x *opening) makeFolder() error {
 	if err == nil {
 		if err = e.syncNames(); err != nil { // nobody knows the log, and the name must be free for another attempt
 			back := func() error { return e.o.FS.Rename(to, tmp.Path) }
-			if back := e.vol.Patiently(never, back); back != nil {
+			if back := e.vol.Retry(never, back); back != nil {
 				return e.vol.Fail(errors.Join(err, back))
 			}
 		}
 	}
 	if err != nil {
 		_ = tmp.Delete() // what is left, the next Open removes
-		return e.vol.Sort(fmt.Errorf("create log %s: %w", s.Name, err))
+		return e.vol.Classify(fmt.Errorf("create log %s: %w", s.Name, err))
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func (p *part) readyToPlace() (bool, error) {
 		}
 		p.linked = err == nil
 	}
-	if fault.Passes(err) {
+	if fault.Transient(err) {
 		return false, nil
 	}
 	return err == nil, err
@@ -173,7 +173,7 @@ func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.Sync
 		case s.direct && disk.DirectRefused(err):
 			s.placed = false
 			t.e.giveUpDirect(err)
-		case disk.NoRoom(err), disk.NoMeans(err):
+		case disk.IsFull(err), disk.IsResourceExhausted(err):
 			s.placed = false
 		default:
 			return nil, err
@@ -227,7 +227,7 @@ func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN)
 	if p.placedEnd = p.seg.Size(); !p.dirty {
 		p.clean = p.seg.Size()
 	}
-	l.core.Leave(core.Pen)
+	l.core.Unlock(core.WriteBackLock)
 	l.moved.Broadcast()
 	l.mu.Unlock()
 	for _, b := range t.run {
@@ -245,7 +245,7 @@ func (t *publisher) unpadRolled(group []commit.Entry) error {
 	for i := range group {
 		if next, ok := group[i].Ref.(*part); ok && group[i].Position == 0 {
 			if p, size := next.log.shelf.paddedBefore(next.seg.Base); p != nil {
-				err := t.e.vol.Patiently(never, func() error { return p.seg.Unpad(size) })
+				err := t.e.vol.Retry(never, func() error { return p.seg.Unpad(size) })
 				if _ = p.seg.Release(); err != nil { // the sync has reported any error
 					return err
 				}

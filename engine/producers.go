@@ -101,7 +101,7 @@ func (x *tidier) forgetProducers(elapsed time.Duration) {
 	logs, known, after := e.catalog.open(), 0, time.Duration(e.tidier.remember.Load())
 	for _, l := range logs {
 		l.mu.Lock()
-		l.memory.Producers.Pass(e.vol.Passed(elapsed))
+		l.memory.Producers.Pass(e.vol.WallTime(elapsed))
 		known += l.memory.Producers.Len()
 		l.mu.Unlock()
 	}
@@ -113,7 +113,7 @@ func (x *tidier) forgetProducers(elapsed time.Duration) {
 		known = 0
 		for _, l := range logs {
 			l.mu.Lock()
-			l.memory.Forget(after)
+			l.memory.ExpireProducers(after)
 			known += l.memory.Producers.Len()
 			l.mu.Unlock()
 		}

@@ -50,7 +50,7 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 	}
 	t.e.behind.add(t.shares)
 	for i := range t.shares {
-		if err := t.e.vol.Patiently(never, t.shares[i].log.writeOut); err != nil {
+		if err := t.e.vol.Retry(never, t.shares[i].log.writeOut); err != nil {
 			return err
 		}
 	}
@@ -140,8 +140,8 @@ func (t *publisher) tell(l *Log) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.core.Tell(end)
-	if l.core.Quiet() {
+	l.core.Notify(end)
+	if l.core.Idle() {
 		l.moved.Broadcast()
 	}
 	l.todo.flushLater()
@@ -152,7 +152,7 @@ func (t *publisher) Full() { t.e.checkpoints.soon() }
 
 // Failed gives back batches that will never be flushed (E4).
 func (t *publisher) Failed(err error, entries []commit.Entry) {
-	t.e.vol.Note(err)
+	t.e.vol.MarkFailed(err)
 	for i := range t.shares {
 		l := t.shares[i].log
 		l.mu.Lock()

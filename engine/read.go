@@ -354,12 +354,12 @@ func (w *window) beside(err error, from, next batch.Offset) bool {
 	if err == nil {
 		return false
 	}
-	var d *segment.Damage
+	var d *segment.Corruption
 	return errors.As(err, &d) && (d.First >= next || d.Next <= from && !w.seg.Sealed())
 }
 
 // single is the span of one batch beside a damaged one. It is looked at by itself: a check of more would only find the other again.
-func (w *window) single(at segment.Place) (Span, error) {
+func (w *window) single(at segment.Location) (Span, error) {
 	if at.Next > w.end {
 		return Span{}, nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/core"
-	"github.com/streambus/streambus/engine/internal/memory"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/producer"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
@@ -42,8 +42,8 @@ func (r Replica) Fence(epoch batch.Epoch) {
 	}
 	l.mu.Unlock()
 	if higher {
-		l.e.committer.Stir()
-		l.e.unlogged.Stir()
+		l.e.committer.WakeWaiters()
+		l.e.unlogged.WakeWaiters()
 	}
 }
 
@@ -172,15 +172,15 @@ func (r Replica) skip(to batch.Offset) error {
 	}
 	l.mu.Lock()
 	if !l.core.Closed() && to > l.core.Next {
-		l.core.Move(l.core.Start, to)
+		l.core.Reset(l.core.Start, to)
 	}
 	l.mu.Unlock()
-	if err := l.e.vol.Patiently(l.lanes.closed, l.e.checkpoints.say); err != nil {
+	if err := l.e.vol.Retry(l.lanes.closed, l.e.checkpoints.say); err != nil {
 		return err
 	}
 	l.mu.Lock()
-	l.core.Said()
-	end := l.core.Told
+	l.core.Checkpointed()
+	end := l.core.Notified
 	l.mu.Unlock()
 	if l.opts().Observer != nil {
 		l.opts().Observer.Flushed(end)
@@ -268,7 +268,7 @@ func (a alone) empty(first *part, producers *producer.Table) error {
 	l.account.condemned, l.account.hidden = nil, nil
 	l.mu.Unlock()
 	defer segment.ReleaseAll(gone)
-	return l.e.vol.Patiently(l.lanes.closed, func() error {
+	return l.e.vol.Retry(l.lanes.closed, func() error {
 		for _, seg := range gone {
 			if err := l.folder.Remove(seg.Base); err != nil {
 				return err
@@ -280,7 +280,7 @@ func (a alone) empty(first *part, producers *producer.Table) error {
 
 // replaceAll has an empty segment take the place of all. The log then knows what producers wrote below it.
 func (a alone) replaceAll(c cut, producers *producer.Table) error {
-	c.learnt, c.emptied = &memory.Memory{Producers: producers.Below(c.end)}, true
+	c.learnt, c.emptied = &logstate.State{Producers: producers.Below(c.end)}, true
 	c.switchOver()
 	return c.settle()
 }

@@ -13,10 +13,10 @@ import (
 // turn is the right to change a log's shape: its files, and the list of its segments.
 type turn struct{ l *Log }
 
-func (t turn) leave() { t.l.lanes.leave(core.Turn) }
+func (t turn) leave() { t.l.lanes.leave(core.SegmentListLock) }
 
 // turn waits for the Turn. It says no when the log is dropped.
-func (x *lanes) turn() (t turn, ok bool) { return turn{x.l}, x.enter(core.Turn) }
+func (x *lanes) turn() (t turn, ok bool) { return turn{x.l}, x.enter(core.SegmentListLock) }
 
 // need is what a batch needs of a segment.
 type need struct{ bytes, offsets int64 }
@@ -94,7 +94,7 @@ func (x *shelf) makeRoom(n need) error {
 // roll begins a segment. While it does, no batch is taken, so it begins at the next offset. The caller holds mu, and does no more after it.
 func (t turn) roll() error {
 	l := t.l
-	l.core.Hush()
+	l.core.Pause()
 	base, empty := l.core.Next, l.core.Start == l.core.Next
 	l.mu.Unlock()
 	seg, err := t.create(base, empty)
@@ -116,13 +116,13 @@ func (t turn) roll() error {
 // create makes an empty segment. One that replaces all others may use the reserve, since it lets their space be freed.
 func (t turn) create(base batch.Offset, replaces bool) (*segment.Segment, error) {
 	l := t.l
-	defer l.e.debts.Ask()()
-	if err := l.e.vol.Spare(minStep, l.opts().Reserve || replaces); err != nil {
+	defer l.e.debts.Begin()()
+	if err := l.e.vol.CheckSpace(minStep, l.opts().Reserve || replaces); err != nil {
 		return nil, err
 	}
 	seg, err := l.folder.Create(base, l.opts().IndexIntervalBytes)
 	if err != nil {
-		return nil, l.e.vol.Sort(err)
+		return nil, l.e.vol.Classify(err)
 	}
 	return seg, nil
 }
@@ -153,7 +153,7 @@ func (x *shelf) runsShort() bool {
 // growAhead makes room beside appends. If somebody is making some, or cuts, which may take long, the next batch asks again.
 func (x *todo) growAhead() {
 	l := x.l
-	if !l.lanes.tryEnter(core.Turn, 0) {
+	if !l.lanes.tryEnter(core.SegmentListLock, 0) {
 		return
 	}
 	t := turn{l}
@@ -173,7 +173,7 @@ func growStep(had int64) int64 { return min(max(had/4, minStep), maxStep) }
 // Room is reserved in steps that grow with the segment: a thousand small logs should not hold gigabytes, and a busy one
 // should not ask for room at every batch. At most a third of what a large segment holds is reserved and not used.
 const (
-	minStep = volume.LeastRoom
+	minStep = volume.MinAllocation
 	maxStep = 16 << 20
 )
 
@@ -185,12 +185,12 @@ func (t turn) reserve(seg *segment.Segment, need int64) error {
 	if l.opts().Preallocate {
 		target = max(need, l.opts().SegmentBytes)
 	}
-	defer l.e.debts.Ask()()
-	if err := l.e.vol.Spare(target-had, l.opts().Reserve); err != nil {
+	defer l.e.debts.Begin()()
+	if err := l.e.vol.CheckSpace(target-had, l.opts().Reserve); err != nil {
 		return err
 	}
 	if err := seg.Allocate(target); err != nil {
-		return l.e.vol.Sort(err)
+		return l.e.vol.Classify(err)
 	}
 	l.mu.Lock()
 	seg.SetAllocated(target)
@@ -201,7 +201,7 @@ func (t turn) reserve(seg *segment.Segment, need int64) error {
 // shelve takes those segments off the list that lie below the start as a whole. While somebody has the Turn they stay. Callers hold mu.
 func (x *shelf) tidy() {
 	l := x.l
-	if l.core.Has(core.Turn) || x.stays {
+	if l.core.Held(core.SegmentListLock) || x.stays {
 		return
 	}
 	n := 0
@@ -223,7 +223,7 @@ func (x *shelf) tidy() {
 // dropped they go with the folder.
 func (x *todo) hide() {
 	l := x.l
-	if !l.lanes.tryEnter(core.Turn, wantHide) {
+	if !l.lanes.tryEnter(core.SegmentListLock, wantHide) {
 		return
 	}
 	defer turn{l}.leave()
@@ -232,7 +232,7 @@ func (x *todo) hide() {
 	l.account.hidden = nil
 	l.mu.Unlock()
 	for _, seg := range segs {
-		if err := l.e.vol.SortOne(l.folder.Hide(seg.Base)); err != nil {
+		if err := l.e.vol.ClassifyOpen(l.folder.Hide(seg.Base)); err != nil {
 			l.e.o.Logger.Warn("cannot remove a deleted segment; it is tried again after the next checkpoint", "log", l.name, "segment", int64(seg.Base), "err", err)
 			l.account.condemn([]*segment.Segment{seg})
 			continue
@@ -245,7 +245,7 @@ func (x *todo) hide() {
 func (x *account) condemn(segs []*segment.Segment) {
 	l := x.l
 	l.mu.Lock()
-	there := !l.core.Gone() && len(l.shelf.parts) > 0
+	there := !l.core.Dropped() && len(l.shelf.parts) > 0
 	if there {
 		x.condemned = append(x.condemned, segs...)
 	}

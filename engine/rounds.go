@@ -11,10 +11,10 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// folder.ScrubFile holds how far the scrubber is, so that its rounds go on over restarts: as text, in a line that is replaced as a whole,
+// logdir.ScrubFile holds how far the scrubber is, so that its rounds go on over restarts: as text, in a line that is replaced as a whole,
 //
 //	ENDED LOG SEGMENT
 //
@@ -74,7 +74,7 @@ func (x *scrubber) run() {
 func (x *scrubber) lastRound() (r rounds, wait time.Duration) {
 	e := x.e
 	now := e.vol.SteadyTime()
-	b, err := disk.ReadFile(e.o.FS, path.Join(e.o.Dir, folder.ScrubFile), scrubBytes)
+	b, err := disk.ReadFile(e.o.FS, path.Join(e.o.Dir, logdir.ScrubFile), scrubBytes)
 	r, ok := parseRounds(b)
 	if err != nil || !ok {
 		r = rounds{ended: now}
@@ -91,7 +91,7 @@ func (x *scrubber) lastRound() (r rounds, wait time.Duration) {
 func (x *scrubber) noteRound(r *rounds) {
 	e := x.e
 	if e.Err() == nil {
-		_ = e.vol.Sort(disk.ReplaceFile(e.o.FS, path.Join(e.o.Dir, folder.ScrubFile), r.line())) // the engine knows of what is not a lack
+		_ = e.vol.Classify(disk.ReplaceFile(e.o.FS, path.Join(e.o.Dir, logdir.ScrubFile), r.line())) // the engine knows of what is not a lack
 	}
 }
 

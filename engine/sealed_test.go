@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/hang"
-	"github.com/streambus/streambus/engine/internal/memory"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
@@ -196,7 +196,7 @@ func TestRecapOfABusyLog(t *testing.T) {
 		if err := e.checkpoints.say(); err != nil {
 			t.Fatal(err)
 		}
-		if r, err := memory.Read(mem, "/d/t-0/recap"); err == nil && r.Next >= 201 {
+		if r, err := logstate.Read(mem, "/d/t-0/recap"); err == nil && r.Next >= 201 {
 			break
 		}
 	}
@@ -539,7 +539,7 @@ func TestALostRecapIsWrittenAnew(t *testing.T) {
 	}
 	awaitSealed(t, l)
 	must(t, e.Close())
-	must(t, mem.Remove("/d/t-0/"+recapFile))
+	must(t, mem.Remove("/d/t-0/"+logstate.SnapshotFile))
 	e = mustOpen(t, smallOptions(mem, "/d"))
 	mustLog(t, e, "t-0", LogOptions{})
 	must(t, e.checkpoints.say())

@@ -15,7 +15,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 // set changes what change says of a log's options.
@@ -274,7 +274,7 @@ func TestDurabilityChangeWithoutRoom(t *testing.T) {
 		var full atomic.Bool
 		mem := disk.NewMem()
 		o := crashOptions(disk.Inject(mem, func(op disk.Op, name string) error {
-			if full.Load() && op == "write" && strings.Contains(name, folder.CheckpointFile) {
+			if full.Load() && op == "write" && strings.Contains(name, logdir.CheckpointFile) {
 				return syscall.ENOSPC
 			}
 			return nil

@@ -53,7 +53,7 @@ func (x *tidier) tidy(now time.Time, elapsed time.Duration) {
 		if err == nil {
 			err = l.shelf.rollOld(now, elapsed)
 		}
-		if err != nil && e.Err() == nil && !fault.Passes(err) && !l.lanes.closed() { // a lack is told once, and the next look tries again
+		if err != nil && e.Err() == nil && !fault.Transient(err) && !l.lanes.closed() { // a lack is told once, and the next look tries again
 			e.o.Logger.Warn("could not delete what retention lets go, or begin a new segment", "log", l.name, "below", int64(start), "err", err)
 		}
 	}
@@ -65,7 +65,7 @@ func (x *shelf) retention(now time.Time, elapsed time.Duration) *trimming {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &trimming{log: l, to: x.retained(now, elapsed), moves: new(l.core.Moves)}
+	return &trimming{log: l, to: x.retained(now, elapsed), moves: new(l.core.Resets)}
 }
 
 // retained is where the log begins when retention has done its work. Only whole segments go; the last one only by time, when

@@ -31,7 +31,7 @@ type AbortedTxn = txn.Aborted
 func (l *Log) Stable(high batch.Offset) batch.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(l.core.Start, l.memory.Stable(min(high, l.core.Flushed))) // E3; what began below the start has nothing there
+	return max(l.core.Start, l.memory.LastStable(min(high, l.core.Flushed))) // E3; what began below the start has nothing there
 }
 
 // Aborted appends to dst the aborted transactions that have records in [from, upper), in the order of their markers; upper must not be

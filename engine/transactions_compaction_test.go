@@ -12,6 +12,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -139,7 +140,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}
-	_ = mem.Remove(path.Join("/d/t-0", recapFile))
+	_ = mem.Remove(path.Join("/d/t-0", logstate.SnapshotFile))
 	e = mustOpen(t, o)
 	w = newWatcher()
 	lo.Observer = w

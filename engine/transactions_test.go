@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logstate"
 	"github.com/streambus/streambus/engine/internal/txn"
 	"github.com/streambus/streambus/tools/testenv"
 )
@@ -405,7 +406,7 @@ func (s *story) harm() error {
 	for _, e := range entries {
 		name := path.Join("/d/t-0", e.Name)
 		side := strings.HasSuffix(name, txn.Suffix)
-		if n := s.rng.IntN(8); n < 2 && e.Name == recapFile || n == 0 && side {
+		if n := s.rng.IntN(8); n < 2 && e.Name == logstate.SnapshotFile || n == 0 && side {
 			err = errors.Join(err, s.mem.Remove(name))
 			s.tell("%s is lost", name)
 		} else if n == 1 && side {

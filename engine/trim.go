@@ -57,7 +57,7 @@ func (t *trimming) send() (sent, written bool, err error) {
 		return false, false, err
 	}
 	switch {
-	case t.moves != nil && *t.moves != l.core.Moves, t.to <= l.core.Start, t.soon && t.to <= l.account.begins:
+	case t.moves != nil && *t.moves != l.core.Resets, t.to <= l.core.Start, t.soon && t.to <= l.account.begins:
 		return false, true, nil
 	case t.to > l.core.Flushed:
 		return false, false, fmt.Errorf("%w: %s ends at %d, it cannot begin at %d", ErrOffsetOutOfRange, l.name, l.core.Flushed, t.to)
@@ -82,7 +82,7 @@ func (t *trimming) land(at commit.LSN) {
 	l.core.Trimmed(t.to)
 	l.memory.Trim(l.core.Start)
 	l.shelf.tidy() // those below the start are written as a whole
-	if l.core.Quiet() {
+	if l.core.Idle() {
 		l.moved.Broadcast()
 	}
 	close(t.done)

@@ -124,7 +124,7 @@ func (v verifier) sealed(p *part) (done bool, err error) {
 		p.quarantine(Damage{l.name, d.First, d.Next, fmt.Errorf("%w: %s, bytes [%d, %d): %w", ErrCorrupt, d.Path, d.Lo, d.Hi, d.Err), d.Lo})
 	}
 	if err == nil && sideFile && l.shelf.has(p) {
-		err = l.e.vol.SortOne(l.folder.Unseal(p.seg.Base))
+		err = l.e.vol.ClassifyOpen(l.folder.Unseal(p.seg.Base))
 	}
 	return true, err
 }
@@ -151,9 +151,9 @@ func (v verifier) batches(p *part) error {
 		}
 		err := sums.Check(pos, pos+step)
 		pos += step
-		if d := (*segment.Damage)(nil); errors.As(err, &d) {
+		if d := (*segment.Corruption)(nil); errors.As(err, &d) {
 			p.quarantine(p.damaged(d))
-			pos, err = d.Behind, nil
+			pos, err = d.Resume, nil
 		}
 		if err != nil {
 			return err

@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
-	"github.com/streambus/streambus/engine/internal/folder"
+	"github.com/streambus/streambus/engine/internal/logdir"
 	"github.com/streambus/streambus/engine/internal/watermark"
 )
 
@@ -26,7 +26,7 @@ type watermarks struct {
 	written []watermark.Entry          // the file's content; owned by run, and then by Close
 }
 
-func (w *watermarks) file() string { return path.Join(w.e.o.Dir, folder.WatermarkFile) }
+func (w *watermarks) file() string { return path.Join(w.e.o.Dir, logdir.WatermarkFile) }
 
 // load reads the checkpoint. The engine can start without it.
 func (w *watermarks) load() {
@@ -80,7 +80,7 @@ func (w *watermarks) write() error {
 		return err
 	}
 	if err := commit.ReplaceFile(w.e.o.FS, w.file(), watermark.Encode(entries)); err != nil {
-		return w.e.vol.Sort(err)
+		return w.e.vol.Classify(err)
 	}
 	w.written = entries
 	return nil

@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Arena is memory outside Go's heap: page-aligned, zeroed, of a fixed size, never moved and never freed but by Free. So it is what
-// may be handed to a ring or to O_DIRECT, and what a cache may fill without work for the garbage collector. The pages are taken from
-// the machine when they are first touched. It must not hold Go pointers: the collector does not look into it.
+// Arena is memory outside the Go heap. It is page-aligned, zeroed, fixed in size and never moved, so it suits io_uring,
+// O_DIRECT, and caches that should not burden the garbage collector. Pages are allocated on first touch. It must not
+// hold Go pointers, because the collector does not scan it.
 //
-// Nothing frees an Arena that is forgotten: a slice of Bytes does not keep it alive, so a finaliser would free memory in use.
-// Held counts them. An Arena is owned by one goroutine at a time where Free is concerned; its bytes are plain memory.
+// Only Free releases an Arena: a slice of Bytes does not keep it alive, so a finalizer could free memory in use. Held
+// counts open arenas. Free must not race with other calls.
 type Arena struct {
 	m     mmap.MMap
 	freed atomic.Bool
@@ -43,7 +43,7 @@ func (a *Arena) UseHugePages() { _ = unix.Madvise(a.m, unix.MADV_HUGEPAGE) }
 // Bytes is the whole arena, valid until Free.
 func (a *Arena) Bytes() []byte { return a.m }
 
-// Free gives the memory back. Nobody, no ring and no slice, may use it any more. Freeing twice panics.
+// Free unmaps the arena. No ring or slice may use it afterwards. Freeing twice panics.
 func (a *Arena) Free() error {
 	if a.freed.Swap(true) {
 		panic("arena freed twice")

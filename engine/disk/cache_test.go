@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cold makes a file of size bytes whose pages are not in the page cache; it skips the test where they stay.
+// cold creates a file of size bytes and evicts it from the page cache. It skips the test if that is not possible.
 func cold(t testing.TB, name string, size int) File {
 	t.Helper()
 	f, err := OS{}.Create(name)
@@ -28,7 +28,7 @@ func cold(t testing.TB, name string, size int) File {
 	}
 	t.Cleanup(func() { _ = f.Close() })
 	if !InCache(f, 0, int64(size)) {
-		t.Skip("this kernel does not say what is in the page cache, or has thrown out what was just written")
+		t.Skip("this kernel does not report page cache residency, or has already evicted the file")
 	}
 	evict(t, f)
 	if InCache(f, 0, PageSize) {
@@ -43,15 +43,15 @@ func evict(t testing.TB, f File) {
 	if err := unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.Fadvise(int(fd), 0, 0, unix.FADV_RANDOM); err != nil { // nothing but what is asked for is read
+	if err := unix.Fadvise(int(fd), 0, 0, unix.FADV_RANDOM); err != nil { // disable readahead
 		t.Fatal(err)
 	}
 }
 
-// soon says whether something is so at one of many looks: the kernel may be busy with a page for a moment, or have thrown it out.
-func soon(so func() bool) bool {
+// eventually retries cond, because the kernel may briefly lock or evict a page.
+func eventually(cond func() bool) bool {
 	for range 100 {
-		if so() {
+		if cond() {
 			return true
 		}
 	}
@@ -79,17 +79,17 @@ func TestInCache(t *testing.T) {
 			for p := off / PageSize; p <= (off+n-1)/PageSize; p++ {
 				want = want && read[p]
 			}
-			if !want { // ReadCached would have the kernel bring them in
+			if !want { // ReadCached would start reading them
 				if InCache(f, off, n) {
 					t.Fatalf("after %d pages, [%d, %d) is in the cache", len(read), off, off+n)
 				}
 				continue
 			}
-			if !soon(func() bool { return ReadFull(f, make([]byte, n), off) == nil && InCache(f, off, n) }) {
+			if !eventually(func() bool { return ReadFull(f, make([]byte, n), off) == nil && InCache(f, off, n) }) {
 				t.Fatalf("after %d pages, [%d, %d) is not in the cache", len(read), off, off+n)
 			}
-			if !soon(func() bool { _, err := ReadCached(f, make([]byte, n), off); return err == nil }) {
-				t.Fatalf("after %d pages, [%d, %d) is in the cache, and cannot be read there", len(read), off, off+n)
+			if !eventually(func() bool { _, err := ReadCached(f, make([]byte, n), off); return err == nil }) {
+				t.Fatalf("after %d pages, [%d, %d) is cached but ReadCached fails", len(read), off, off+n)
 			}
 		}
 	}
@@ -99,14 +99,14 @@ func TestInCache(t *testing.T) {
 		}
 	}
 	if InCache(f, 0, (pages+1)*PageSize) {
-		t.Error("what lies behind the end is in the cache")
+		t.Error("a range past the end of the file is reported as cached")
 	}
 	if n := testing.AllocsPerRun(100, func() { InCache(f, 0, 1<<20) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
 
-// TestMemHasNoCache: everything in memory counts as read from the disk.
+// Mem treats every read as a disk read.
 func TestMemHasNoCache(t *testing.T) {
 	f, err := NewMem().Create("/f")
 	if err == nil {
@@ -117,7 +117,6 @@ func TestMemHasNoCache(t *testing.T) {
 	}
 }
 
-// BenchmarkInCache is what it costs to ask.
 func BenchmarkInCache(b *testing.B) {
 	f := cold(b, path.Join(b.TempDir(), "f"), 1<<20)
 	for _, warm := range []bool{true, false} {
@@ -133,7 +132,7 @@ func BenchmarkInCache(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
 					if InCache(f, 0, n) != warm {
-						b.Fatal("the pages came or went")
+						b.Fatal("page cache residency changed")
 					}
 				}
 			})
@@ -141,8 +140,8 @@ func BenchmarkInCache(b *testing.B) {
 	}
 }
 
-// Linux 5.9 and 5.10 say that there is nothing where the page cache has nothing: only the length of the file tells its end.
-func TestNothingInThePageCacheIsNotTheEnd(t *testing.T) {
+// On Linux 5.9 and 5.10 an uncached read returns 0 bytes, so only the file size identifies EOF.
+func TestUncachedReadIsNotEOF(t *testing.T) {
 	f, err := OS{}.Create(filepath.Join(t.TempDir(), "f"))
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// everywhere runs a test on every back end, each in an empty folder of its own.
+// everywhere runs a test on every backend, each in its own empty directory.
 func everywhere(t *testing.T, f func(t *testing.T, fsys FS, dir string)) {
 	for name, fsys := range map[string]FS{"os": OS{}, "mem": NewMem(), "injected": Inject(OS{}, func(Op, string) error { return nil }), "failpoints": new(Failpoints).Over(OS{})} {
 		t.Run(name, func(t *testing.T) {
@@ -69,24 +69,24 @@ func TestNames(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := fsys.MkdirAll(at("sub/deep")); err != nil {
-			t.Error("a folder that is there is no error:", err)
+			t.Error("MkdirAll of an existing directory:", err)
 		}
 		open(fsys.Create(at("sub/deep/f"))).Close()
 		if got := names(t, fsys, dir); !slices.Equal(got, []string{"a", "b", "sub/"}) {
 			t.Error(got)
 		}
 		for what, c := range map[string]struct{ got, want error }{
-			"create again":         {second(fsys.Create(at("a"))), fs.ErrExist},
-			"create in no folder":  {second(fsys.Create(at("none/a"))), fs.ErrNotExist},
-			"open nothing":         {second(fsys.Open(at("none"))), fs.ErrNotExist},
-			"list nothing":         {second(fsys.ReadDir(at("none"))), fs.ErrNotExist},
-			"remove nothing":       {fsys.Remove(at("none")), fs.ErrNotExist},
-			"remove a full folder": {fsys.Remove(at("sub")), syscall.ENOTEMPTY},
-			"rename onto a folder": {fsys.Rename(at("sub/deep"), at("sub")), fs.ErrExist},
-			"rename nothing":       {fsys.Rename(at("none"), at("x")), fs.ErrNotExist},
-			"rename to a folder":   {fsys.Rename(at("sub/deep"), at("sub")), fs.ErrExist},
-			"folder below a file":  {fsys.MkdirAll(at("a/x")), syscall.ENOTDIR},
-			"sync no folder":       {fsys.SyncDir(at("none")), fs.ErrNotExist},
+			"create again":                  {second(fsys.Create(at("a"))), fs.ErrExist},
+			"create in a missing directory": {second(fsys.Create(at("none/a"))), fs.ErrNotExist},
+			"open a missing file":           {second(fsys.Open(at("none"))), fs.ErrNotExist},
+			"list a missing directory":      {second(fsys.ReadDir(at("none"))), fs.ErrNotExist},
+			"remove a missing file":         {fsys.Remove(at("none")), fs.ErrNotExist},
+			"remove a non-empty directory":  {fsys.Remove(at("sub")), syscall.ENOTEMPTY},
+			"rename onto a directory":       {fsys.Rename(at("sub/deep"), at("sub")), fs.ErrExist},
+			"rename a missing file":         {fsys.Rename(at("none"), at("x")), fs.ErrNotExist},
+			"rename to a directory":         {fsys.Rename(at("sub/deep"), at("sub")), fs.ErrExist},
+			"directory below a file":        {fsys.MkdirAll(at("a/x")), syscall.ENOTDIR},
+			"sync a missing directory":      {fsys.SyncDir(at("none")), fs.ErrNotExist},
 		} {
 			if !errors.Is(c.got, c.want) {
 				t.Errorf("%s: %v, want %v", what, c.got, c.want)
@@ -99,7 +99,7 @@ func TestNames(t *testing.T) {
 			t.Error(got)
 		}
 		if got := names(t, fsys, at("gone/deep")); !slices.Equal(got, []string{"f"}) {
-			t.Error("a folder takes along what is in it:", got)
+			t.Error("contents of a renamed directory:", got)
 		}
 	})
 }
@@ -130,13 +130,13 @@ func TestBytes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if size, err := f.Size(); size != 14 || err != nil {
-			t.Errorf("allocated room is not length: %d, %v", size, err)
+			t.Errorf("Allocate changed the size: %d, %v", size, err)
 		}
 		if err := errors.Join(f.Truncate(5), f.Truncate(7)); err != nil {
 			t.Fatal(err)
 		}
 		if got := content(t, f); string(got) != "\x00\x00\x00he\x00\x00" {
-			t.Errorf("%q: what was cut off comes back as zeros", got)
+			t.Errorf("%q: truncated bytes must read as zeros", got)
 		}
 		again := must[File](t)(fsys.Open(path.Join(dir, "f")))
 		defer again.Close()
@@ -175,7 +175,7 @@ func TestVectorsOfAnyShape(t *testing.T) {
 	})
 }
 
-// What is written past the page cache is there like any other write, and what is read without waiting is what is there.
+// Uncached writes and cached reads see the same data as ordinary ones.
 func TestUncachedAndCached(t *testing.T) {
 	everywhere(t, func(t *testing.T, fsys FS, dir string) {
 		f := must[File](t)(fsys.Create(path.Join(dir, "f")))
@@ -190,7 +190,7 @@ func TestUncachedAndCached(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := content(t, f); !bytes.Equal(got[7:], want) || !bytes.Equal(got[:7], make([]byte, 7)) {
-			t.Error("other bytes are there than were written")
+			t.Error("content differs from what was written")
 		}
 		got := make([]byte, len(want)+50) // all of it was just read
 		n, err := ReadCached(f, got, 7)
@@ -267,20 +267,20 @@ func TestCapacity(t *testing.T) {
 		t.Error(err)
 	}
 	if err := errors.Join(f.WriteVec([][]byte{make([]byte, 600)}, 0), g.WriteVec([][]byte{make([]byte, 400)}, 0)); err != nil {
-		t.Error("room that was reserved is there:", err)
+		t.Error("write into preallocated space:", err)
 	}
 	if err := g.Allocate(401); !errors.Is(err, syscall.ENOSPC) {
 		t.Error(err)
 	}
 	if err := errors.Join(m.Remove("/f"), g.WriteVec([][]byte{make([]byte, 600)}, 400)); err != nil {
-		t.Error("removing gives room:", err)
+		t.Error("write after Remove freed space:", err)
 	}
 }
 
-// unknowing hides what a file implements beside File.
-type unknowing struct{ File }
+// plainFile hides a file's optional interfaces.
+type plainFile struct{ File }
 
-// TestReserve: who wraps a file says what that one says, and of one that cannot say, nothing is taken for reserved.
+// A wrapper reports its inner file's result. A file that is not a Reserver reports false.
 func TestReserve(t *testing.T) {
 	m := NewMem()
 	m.Capacity = 1000
@@ -292,7 +292,7 @@ func TestReserve(t *testing.T) {
 	if reserved, err := Reserve(f, 1001); reserved || !errors.Is(err, syscall.ENOSPC) {
 		t.Error(reserved, err)
 	}
-	if reserved, err := Reserve(unknowing{f}, 700); reserved || err != nil {
+	if reserved, err := Reserve(plainFile{f}, 700); reserved || err != nil {
 		t.Error(reserved, err)
 	}
 	if free, _ := m.Free("/"); free != 300 {
@@ -327,11 +327,11 @@ func TestInject(t *testing.T) {
 	for op, do := range ops {
 		fail, asked = op, nil
 		if err := do(); !errors.Is(err, broken) || !slices.Contains(asked, op) {
-			t.Errorf("%s: %v, asked %v", op, err, asked)
+			t.Errorf("%s: %v, rule saw %v", op, err, asked)
 		}
 	}
 	fail = ""
 	if got := names(t, fsys, "/"); !slices.Equal(got, []string{"f"}) || len(content(t, f)) != 0 {
-		t.Errorf("%v: what failed was done all the same", got)
+		t.Errorf("%v: a failed operation took effect", got)
 	}
 }

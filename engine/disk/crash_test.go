@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var crashSeed = flag.Uint64("crash.seed", 0, "seed of the random crashes; 0: the tier's")
+var crashSeed = flag.Uint64("crash.seed", 0, "seed of the random crashes; 0 uses the test tier's seed")
 
 func newRand(t *testing.T) *rand.Rand {
 	seed := testenv.Seed(*crashSeed)
@@ -44,7 +44,7 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 		}
 		got := content(t, g)
 		if len(got) != 5000 || !bytes.Equal(got[:1000], synced[:1000]) || !bytes.Equal(got[4000:], synced[4000:]) {
-			t.Fatal("synced bytes beside an unsynced write were harmed")
+			t.Fatal("an unsynced write changed adjacent synced bytes")
 		}
 		for at := 1024; at < 3584; at += SectorSize { // whole sectors of the unsynced write: old or new, never mixed
 			if s := got[at : at+SectorSize]; bytes.Count(s, []byte{1}) != SectorSize && bytes.Count(s, []byte{2}) != SectorSize {
@@ -57,7 +57,7 @@ func TestCrashKeepsWhatWasSynced(t *testing.T) {
 			gone++
 		}
 		if string(content(t, f)[1000:1001]) != "\x02" {
-			t.Fatal("the crash harmed the system that goes on")
+			t.Fatal("Crash changed the original file system")
 		}
 	}
 	if sectors := 300 * 5; old < sectors/4 || old > sectors*3/4 || gone < 75 || gone > 225 {
@@ -112,7 +112,7 @@ func TestSyncedRenameReplaces(t *testing.T) {
 		got[string(content(t, must[File](t)(m.Crash(rng, 0.7).Open("/f"))))]++
 	}
 	if got["old"] == 0 || got["new"] == 0 || len(got) != 2 {
-		t.Errorf("%v: before the sync of the folder it is one or the other", got)
+		t.Errorf("%v: want both old and new before the directory sync", got)
 	}
 	if err := m.SyncDir("/"); err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func TestSyncedRenameReplaces(t *testing.T) {
 	}
 }
 
-func TestUnsyncedChangesFollowTheirFolder(t *testing.T) {
+func TestUnsyncedChangesFollowTheirDirectory(t *testing.T) {
 	m := NewMem()
 	if err := m.MkdirAll("/d/old"); err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestUnsyncedChangesFollowTheirFolder(t *testing.T) {
 	if err := m.Rename("/d/old", "/d/away"); err != nil {
 		t.Fatal(err)
 	}
-	if err := m.MkdirAll("/d/old"); err != nil { // another folder of that name
+	if err := m.MkdirAll("/d/old"); err != nil { // a new directory of the same name
 		t.Fatal(err)
 	}
 	must[File](t)(m.Create("/d/old/f"))
@@ -150,6 +150,6 @@ func TestUnsyncedChangesFollowTheirFolder(t *testing.T) {
 	}
 	after := m.Crash(rand.New(rand.NewPCG(1, 1)), 0)
 	if _, err := after.Open("/d/old/f"); err != nil {
-		t.Error("the removal of another folder's file struck this one:", err)
+		t.Error("a removal in the old directory affected the new one:", err)
 	}
 }

@@ -17,7 +17,7 @@ type DirectOpener interface {
 	OpenDirect(name string) (File, error)
 }
 
-// OpenDirect is DirectOpener.OpenDirect where fs has it, and errors.ErrUnsupported otherwise.
+// OpenDirect calls DirectOpener.OpenDirect if fs supports it, and returns errors.ErrUnsupported otherwise.
 func OpenDirect(fs FS, name string) (File, error) {
 	if d, ok := fs.(DirectOpener); ok {
 		return d.OpenDirect(name)
@@ -58,12 +58,12 @@ func (f directMemFile) WriteVec(bufs [][]byte, off int64) error {
 	return f.memFile.WriteVec(bufs, off)
 }
 
-// OpenDirect implements DirectOpener as far as the FS below does. The rule is asked as for Open.
+// OpenDirect implements DirectOpener if the wrapped FS does. The rule sees it as "open".
 func (i injected) OpenDirect(name string) (File, error) {
 	return i.file("open", name, func(name string) (File, error) { return OpenDirect(i.FS, name) })
 }
 
-// OpenDirect implements DirectOpener as far as the FS below does.
+// OpenDirect implements DirectOpener if the wrapped FS does.
 func (d *failing) OpenDirect(name string) (File, error) {
 	f, err := OpenDirect(d.FS, name)
 	return d.wrap(name, f, err)

@@ -1,23 +1,23 @@
-// Package disk is the small interface between the storage engine and whatever keeps its bytes, and its back ends:
+// Package disk is the storage engine's file system interface, with these backends:
 //
 //	OS          system calls on a real file system (os.go)
-//	Mem         memory that forgets, at a Crash, what was not synced, in sectors and out of order (mem.go)
-//	Inject      a wrapper that fails or cuts off chosen operations of another FS (inject.go)
-//	Failpoints  one that makes another FS slow or full for a while (failpoints.go)
+//	Mem         an in-memory file system that loses unsynced sectors, in any order, at a Crash (mem.go)
+//	Inject      a wrapper that fails chosen operations of another FS (inject.go)
+//	Failpoints  a wrapper that makes another FS temporarily slow or full (failpoints.go)
 //
-// Beside files there is memory that is not Go's: a Mapping shows a sealed file (map.go), an Arena is aligned and stays put (arena.go).
+// It also provides memory outside the Go heap: a Mapping of a sealed file (map.go), and an aligned Arena (arena.go).
 //
-// It is a leaf. It knows no log, batch or offset, buffers nothing, retries nothing but an interrupted call, and gives no
-// promise beyond POSIX: written bytes are durable after File.Sync, directory entries after FS.SyncDir.
+// The package knows nothing of logs, buffers nothing, and retries only interrupted calls. Its guarantees are those of
+// POSIX: written bytes are durable after File.Sync, and directory entries after FS.SyncDir.
 //
-// Signatures carry no descriptors, rings or iovecs, so that a back end with depth (io_uring) fits behind the same interface:
-// it implements FS and File, and BatchReader besides. Buffers belong to the caller and may be reused when the call returns.
+// The interfaces expose no rings or iovecs, so an asynchronous backend (io_uring) can implement FS, File and
+// BatchReader. Buffers belong to the caller and may be reused when the call returns.
 //
-// # What is assumed of a disk
+// # Assumptions about the disk
 //
-//	D1  A synced byte stays, and a later write to another 4 KiB page does not harm it.
-//	D2  Of unsynced writes any 512-byte sectors may survive a power cut, in any order, each old or new but not mixed.
-//	D3  After one failed sync nothing more may be believed (fsync reports an error once): the caller stops for good.
+//	D1  A synced byte is durable, and a later write to another 4 KiB page does not affect it.
+//	D2  Any subset of unsynced 512-byte sectors may survive a power cut. Each is old or new, never mixed.
+//	D3  After a failed sync no later result can be trusted (fsync reports an error once), so the caller must stop.
 package disk
 
 import (
@@ -27,54 +27,54 @@ import (
 	"time"
 )
 
-// PageSize is the unit in which the engine aligns what must not share a page with durable bytes (D1), in bytes.
+// PageSize is the alignment, in bytes, of writes that must not share a page with durable data (D1).
 const PageSize = 4096
 
-// SectorSize is the unit that a disk writes whole or not at all (D2), in bytes.
+// SectorSize is the unit of atomic disk writes (D2), in bytes.
 const SectorSize = 512
 
-// ErrLocked says that another process (or another opener in this one) holds a lock.
+// ErrLocked means that another process, or another caller in this one, holds a lock.
 var ErrLocked = errors.New("locked")
 
 // FS is a file system. Names are slash-separated paths. Implementations are safe for concurrent use. A missing file is
 // fs.ErrNotExist, an existing one fs.ErrExist, a full disk syscall.ENOSPC, all wrapped with operation and path.
 type FS interface {
-	// Create makes a new file, readable and writable; it must not exist. The name is durable after SyncDir of its folder.
+	// Create creates a file for reading and writing; it must not exist. The name is durable after SyncDir.
 	Create(name string) (File, error)
-	// Open opens an existing file, readable and writable.
+	// Open opens an existing file for reading and writing.
 	Open(name string) (File, error)
-	// Rename replaces newName if it is a file; a folder stays, and is fs.ErrExist. Durable after SyncDir of the folder; both names lie in
-	// the same folder.
+	// Rename replaces newName if it is a file, and returns fs.ErrExist if it is a directory. Both names must be in the
+	// same directory. The change is durable after SyncDir.
 	Rename(oldName, newName string) error
-	// Remove deletes a file or an empty folder.
+	// Remove deletes a file or an empty directory.
 	Remove(name string) error
-	// MkdirAll makes a folder and its missing parents.
+	// MkdirAll creates a directory and its missing parents.
 	MkdirAll(name string) error
-	// ReadDir lists a folder, sorted by name.
+	// ReadDir lists a directory, sorted by name.
 	ReadDir(name string) ([]Entry, error)
-	// SyncDir makes the creations, renames and removals in a folder durable.
+	// SyncDir makes the creations, renames and removals in a directory durable.
 	SyncDir(name string) error
-	// Free tells how many bytes can still be written to the file system that holds name.
+	// Free returns the available bytes on the file system that holds name.
 	Free(name string) (int64, error)
-	// Lock takes the named lock file, creating it; closing gives it up, as does the end of the process. Error: ErrLocked.
+	// Lock creates and locks the named file, until the result is closed or the process exits. Error: ErrLocked.
 	Lock(name string) (io.Closer, error)
 }
 
-// Entry is one name in a folder.
+// Entry is a directory entry.
 type Entry struct {
 	Name string
 	Dir  bool
 }
 
-// File is an open file. Reads and writes at different places may run at the same time.
+// File is an open file. Reads and writes of different ranges may run concurrently.
 type File interface {
 	io.ReaderAt
-	// WriteVec writes the buffers one after another from off on, all of them or an error.
+	// WriteVec writes all buffers consecutively at off, or returns an error.
 	WriteVec(bufs [][]byte, off int64) error
 	// Sync makes the data written so far durable, and the size (fdatasync).
 	Sync() error
-	// Allocate reserves room for the file up to size without changing its length, so that later writes below size do not
-	// find the disk full. Where the file system cannot, it does nothing; a Reserver says so.
+	// Allocate preallocates size bytes without changing the file's length, so that later writes below size cannot hit a
+	// full disk. It does nothing if the file system lacks support; a Reserver reports that.
 	Allocate(size int64) error
 	// Truncate sets the length.
 	Truncate(size int64) error
@@ -82,7 +82,7 @@ type File interface {
 	Size() (int64, error)
 	// Descriptor is the file descriptor, for sendfile; ok is false when there is none.
 	Descriptor() (fd uintptr, ok bool)
-	// Close lets the file go. It does not sync.
+	// Close closes the file without syncing it.
 	Close() error
 }
 
@@ -95,13 +95,13 @@ type ReadOp struct {
 	Err  error
 }
 
-// BatchReader is what an FS also implements when it can do many reads better together than one after another.
+// BatchReader is an FS that does many reads faster together than one by one.
 type BatchReader interface {
-	// ReadBatch does all ops and returns when each has its N and Err.
+	// ReadBatch performs all ops and sets their N and Err.
 	ReadBatch(ops []ReadOp)
 }
 
-// ReadFull fills p from off on; io.ErrUnexpectedEOF when the file ends first.
+// ReadFull fills p from off, or returns io.ErrUnexpectedEOF if the file ends first.
 func ReadFull(f File, p []byte, off int64) error {
 	n, err := f.ReadAt(p, off)
 	if n == len(p) {
@@ -113,13 +113,13 @@ func ReadFull(f File, p []byte, off int64) error {
 	return err
 }
 
-// BatchSyncer is what an FS also implements when it can make many files durable better together than one after another.
+// BatchSyncer is an FS that syncs many files faster together than one by one.
 type BatchSyncer interface {
-	// SyncBatch is File.Sync of every file. After an error nothing is known about any of them (D3).
+	// SyncBatch syncs every file. After an error the state of all of them is unknown (D3).
 	SyncBatch(files []File) error
 }
 
-// SyncAll is Sync of every file, together where fs can. Error: the first one.
+// SyncAll syncs every file, in a batch if fs supports it, and returns the first error.
 func SyncAll(fs FS, files []File) error {
 	if b, ok := fs.(BatchSyncer); ok && len(files) > 1 {
 		return b.SyncBatch(files)
@@ -132,20 +132,19 @@ func SyncAll(fs FS, files []File) error {
 	return nil
 }
 
-// ErrCold says that the page cache does not hold what was asked for.
+// ErrCold means that the requested data is not in the page cache.
 var ErrCold = errors.New("not in the page cache")
 
-// Cached is what a File also implements when there is a page cache before the disk.
+// Cached is a File that is backed by a page cache.
 type Cached interface {
-	// ReadCached is ReadAt, but for ErrCold after as many bytes as the page cache holds.
+	// ReadCached is like ReadAt, but stops with ErrCold at the first byte that is not cached.
 	ReadCached(p []byte, off int64) (int, error)
-	// InCache says whether a read of the bytes [off, off+n), n above 0, would find all of them in the page cache, and none on the disk.
-	// It says nothing of how they came there: by a write, by somebody's read, or because the kernel read ahead. It is false where that
-	// cannot be told, and it may have changed when it returns.
+	// InCache reports whether all of [off, off+n) is in the page cache, however it got there; n must be positive. It
+	// returns false if it cannot tell, and the result may be stale at once.
 	InCache(off, n int64) bool
 }
 
-// ReadCached is Cached.ReadCached where f has it, and ErrCold otherwise.
+// ReadCached calls Cached.ReadCached if f supports it, and returns ErrCold otherwise.
 func ReadCached(f File, p []byte, off int64) (int, error) {
 	if c, ok := f.(Cached); ok {
 		return c.ReadCached(p, off)
@@ -153,20 +152,20 @@ func ReadCached(f File, p []byte, off int64) (int, error) {
 	return 0, ErrCold
 }
 
-// InCache is Cached.InCache where f has it, and false otherwise.
+// InCache calls Cached.InCache if f supports it, and returns false otherwise.
 func InCache(f File, off, n int64) bool {
 	c, ok := f.(Cached)
 	return ok && c.InCache(off, n)
 }
 
-// Uncached is what a File also implements when it can write without keeping the pages in memory.
+// Uncached is a File that can write without keeping the pages in memory.
 type Uncached interface {
-	// WriteVecUncached is WriteVec, but the pages begin to be written back at once and leave the page cache then, so that they
-	// neither push out others nor pile up for the next sync. Where the kernel or file system cannot, it is WriteVec.
+	// WriteVecUncached is like WriteVec, but the pages are written back at once and then evicted, so that they neither
+	// displace other pages nor pile up for the next sync. Without kernel support it is WriteVec.
 	WriteVecUncached(bufs [][]byte, off int64) error
 }
 
-// WriteVecUncached is Uncached.WriteVecUncached where f has it, and WriteVec otherwise.
+// WriteVecUncached calls Uncached.WriteVecUncached if f supports it, and WriteVec otherwise.
 func WriteVecUncached(f File, bufs [][]byte, off int64) error {
 	if u, ok := f.(Uncached); ok {
 		return u.WriteVecUncached(bufs, off)
@@ -174,13 +173,13 @@ func WriteVecUncached(f File, bufs [][]byte, off int64) error {
 	return f.WriteVec(bufs, off)
 }
 
-// Reserver is what a File also implements when it knows whether Allocate has reserved anything.
+// Reserver is a File that reports whether preallocation took effect.
 type Reserver interface {
-	// Reserve is Allocate, and says whether there is room now: false where the file system cannot reserve any.
+	// Reserve is like Allocate, and returns false if the file system cannot preallocate.
 	Reserve(size int64) (reserved bool, err error)
 }
 
-// Reserve is Reserver.Reserve where f has it; otherwise it is Allocate, and false, since nobody knows.
+// Reserve calls Reserver.Reserve if f supports it. Otherwise it calls Allocate and returns false.
 func Reserve(f File, size int64) (reserved bool, err error) {
 	if r, ok := f.(Reserver); ok {
 		return r.Reserve(size)
@@ -188,14 +187,14 @@ func Reserve(f File, size int64) (reserved bool, err error) {
 	return false, f.Allocate(size)
 }
 
-// WriteBacker is what a File also implements when it can bring a part of what it was given to the disk.
+// WriteBacker is a File that can write back a range of its dirty pages.
 type WriteBacker interface {
-	// WriteBack has bytes [off, off+n) written to the disk and waits until they are. It promises nothing, only Sync does: it is for
-	// who would otherwise sync much at once and hold up everybody else. An error is one of the disk, and final (D3).
+	// WriteBack writes [off, off+n) to the disk and waits. It does not guarantee durability; it keeps a later large
+	// sync from stalling other I/O. An error is a disk error, and final (D3).
 	WriteBack(off, n int64) error
 }
 
-// WriteBack is WriteBacker.WriteBack where f has it, and does nothing otherwise.
+// WriteBack calls WriteBacker.WriteBack if f supports it, and does nothing otherwise.
 func WriteBack(f File, off, n int64) error {
 	if w, ok := f.(WriteBacker); ok {
 		return w.WriteBack(off, n)
@@ -203,16 +202,16 @@ func WriteBack(f File, off, n int64) error {
 	return nil
 }
 
-// Dated is what a File also implements when the disk notes when it was written to.
+// Dated is a File that has timestamps.
 type Dated interface {
-	// Times are when the file was made, and when it was written to, cut or given room last, by the clock that the machine had then.
-	// Where the file system does not note the first, it is the second.
+	// Times returns the file's creation time and the time of its last write, truncation or preallocation. If the file
+	// system records no creation time, both are the modification time.
 	Times() (created, modified time.Time, err error)
-	// SetModified changes the second, for who changes a file and not what it says.
+	// SetModified sets the modification time, for a caller that rewrites a file without changing its meaning.
 	SetModified(at time.Time) error
 }
 
-// Times is Dated.Times where f has it, and errors.ErrUnsupported otherwise.
+// Times calls Dated.Times if f supports it, and returns errors.ErrUnsupported otherwise.
 func Times(f File) (created, modified time.Time, err error) {
 	if d, ok := f.(Dated); ok {
 		return d.Times()
@@ -220,7 +219,7 @@ func Times(f File) (created, modified time.Time, err error) {
 	return created, modified, errors.ErrUnsupported
 }
 
-// SetModified is Dated.SetModified where f has it, and errors.ErrUnsupported otherwise.
+// SetModified calls Dated.SetModified if f supports it, and returns errors.ErrUnsupported otherwise.
 func SetModified(f File, at time.Time) error {
 	if d, ok := f.(Dated); ok {
 		return d.SetModified(at)
@@ -228,23 +227,23 @@ func SetModified(f File, at time.Time) error {
 	return errors.ErrUnsupported
 }
 
-// ErrOversized says that a file is larger than it can be.
-var ErrOversized = errors.New("file is larger than it can be")
+// ErrOversized means that a file exceeds the limit passed to ReadFile.
+var ErrOversized = errors.New("file is too large")
 
-// ReadFile reads a whole file of at most limit bytes. Errors: fs.ErrNotExist, ErrOversized, io.ErrUnexpectedEOF when it becomes shorter
-// meanwhile, I/O errors.
+// ReadFile reads a whole file of at most limit bytes. Errors: fs.ErrNotExist, ErrOversized, io.ErrUnexpectedEOF if it
+// shrinks meanwhile, I/O errors.
 func ReadFile(d FS, name string, limit int64) ([]byte, error) {
 	f, err := d.Open(name)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	size, err := f.Size()
 	if err != nil {
 		return nil, err
 	}
 	if size > limit {
-		return nil, fmt.Errorf("%w: %s has %d bytes, at most %d can be", ErrOversized, name, size, limit)
+		return nil, fmt.Errorf("%w: %s has %d bytes, the limit is %d", ErrOversized, name, size, limit)
 	}
 	b := make([]byte, size)
 	if err := ReadFull(f, b, 0); err != nil {

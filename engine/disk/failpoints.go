@@ -7,41 +7,41 @@ import (
 	"time"
 )
 
-// Fault is what is wrong with a disk under Failpoints. The zero value: nothing.
+// Fault describes the faults that Failpoints injects. The zero value injects none.
 type Fault struct {
-	// Delay is how much longer each write and each flush takes: WriteVec, WriteVecUncached, WriteBack, Sync, SyncBatch (once), SyncDir.
+	// Delay is added to each write and flush: WriteVec, WriteVecUncached, WriteBack, Sync, SyncBatch (once), SyncDir.
 	Delay time.Duration
-	// Full refuses with ENOSPC what needs new room, as a disk does on which somebody else has taken the last byte: a new file or
-	// folder, Allocate beyond what the file has, a write beyond it. Free is 0. Writes into room that the file has (below its size, or
-	// below what Allocate reserved), renames, removals and reads go on. What is removed meanwhile makes no room.
+	// Full fails with ENOSPC every operation that needs new space: creating a file or directory, and allocating or
+	// writing beyond a file's size and preallocation. Free returns 0. Other writes, renames, removals and reads
+	// succeed. Removals free no space.
 	Full bool
 }
 
-// Failpoints makes a disk slow or full while it is used, to see how what lies above takes it:
+// Failpoints makes a disk slow or full while it is in use:
 //
 //	var p disk.Failpoints
-//	fsys := p.Over(disk.OS{})                            // before anything is opened
-//	p.Set(disk.Fault{Delay: 200 * time.Millisecond})     // from here on
-//	p.Set(disk.Fault{})                                  // and until here
+//	fsys := p.Over(disk.OS{})                        // before anything is opened
+//	p.Set(disk.Fault{Delay: 200 * time.Millisecond}) // start the fault
+//	p.Set(disk.Fault{})                              // end it
 //
-// Unlike Inject, which asks a rule, it knows what room each file has, and hides nothing that the disk below can do better than others:
-// batches, the page cache, mappings. While nothing is wrong it costs one atomic load for each write. It is safe for concurrent use; the
+// Unlike Inject, it tracks each file's allocated space and preserves the wrapped disk's optional interfaces: batches,
+// the page cache, mappings. Without a fault it costs one atomic load per write. It is safe for concurrent use, and the
 // zero value is ready.
 type Failpoints struct {
-	mu      sync.Mutex // of Set
+	mu      sync.Mutex // serializes Set
 	now     atomic.Pointer[condition]
 	slowed  atomic.Int64
 	refused atomic.Int64
 }
 
-// condition is a Fault in force.
+// condition is an active Fault.
 type condition struct {
 	Fault
-	over chan struct{} // closed when another one is
+	over chan struct{} // closed when it is replaced
 }
 
-// Set puts a fault in force, in the place of the one before, and says whether that is a change. Who waits for a delay that is over, or
-// shorter now, waits no longer than it would have under the new one.
+// Set replaces the active fault and reports whether it changed. Operations that are being delayed switch to the new
+// delay.
 func (p *Failpoints) Set(f Fault) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,10 +53,10 @@ func (p *Failpoints) Set(f Fault) (changed bool) {
 	return f != was.Fault
 }
 
-// Struck is how many operations were slowed and how many were refused so far, of all disks of p. A call of Free is not counted.
-func (p *Failpoints) Struck() (slowed, refused int64) { return p.slowed.Load(), p.refused.Load() }
+// Counts returns the number of operations delayed and rejected so far on all disks of p, excluding calls to Free.
+func (p *Failpoints) Counts() (slowed, refused int64) { return p.slowed.Load(), p.refused.Load() }
 
-// slow waits as long as a write or flush is to take longer.
+// slow waits for the active delay.
 func (p *Failpoints) slow() {
 	c := p.now.Load()
 	if c == nil || c.Delay <= 0 {
@@ -85,8 +85,8 @@ func (p *Failpoints) refuse(op, name string) error {
 	return pathError(op, name, syscall.ENOSPC)
 }
 
-// Over gives inner with the failpoints in it. It implements what inner does of BatchReader, BatchSyncer and Mapper, and so do its
-// files of Cached, Uncached and WriteBacker.
+// Over wraps inner with the failpoints. The result preserves BatchReader, BatchSyncer and Mapper, and its files
+// preserve Cached, Uncached and WriteBacker.
 func (p *Failpoints) Over(inner FS) FS {
 	f := &failing{FS: inner, p: p}
 	if r, ok := inner.(BatchReader); ok {
@@ -106,23 +106,23 @@ var (
 	_ BatchReader = (*failingBatches)(nil)
 )
 
-// wrap gives a file that has room for as much as it holds. No file here has holes.
+// wrap wraps a file, whose allocated space is taken to be its size. The engine's files have no holes.
 func (d *failing) wrap(name string, f File, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}
 	size, err := f.Size()
 	if err != nil {
-		_ = f.Close() // the first error is the one that counts
+		_ = f.Close() // keep the first error
 		return nil, err
 	}
 	w := &failingFile{File: f, p: d.p, name: name}
-	w.room.Store(size)
+	w.allocated.Store(size)
 	return w, nil
 }
 
-// bare is the file that the disk below knows.
-func bare(f File) File {
+// unwrap returns the wrapped disk's own file.
+func unwrap(f File) File {
 	if w, ok := f.(*failingFile); ok {
 		return w.File
 	}
@@ -165,7 +165,7 @@ func (d *failing) Free(name string) (int64, error) {
 
 func (d *failing) Map(name string) (*Mapping, error) { return Map(d.FS, name) }
 
-// SyncBatch implements BatchSyncer: one delay where the disk below syncs files together, one for each where it does not.
+// SyncBatch implements BatchSyncer. It delays once if the wrapped disk syncs in batches, and once per file otherwise.
 func (d *failing) SyncBatch(files []File) error {
 	inner, together := d.FS.(BatchSyncer)
 	if !together {
@@ -179,12 +179,12 @@ func (d *failing) SyncBatch(files []File) error {
 	d.p.slow()
 	all := make([]File, len(files))
 	for i, f := range files {
-		all[i] = bare(f)
+		all[i] = unwrap(f)
 	}
 	return inner.SyncBatch(all)
 }
 
-// failingBatches is failing over a disk that reads in batches.
+// failingBatches is failing for a disk that is a BatchReader.
 type failingBatches struct {
 	*failing
 	inner BatchReader
@@ -194,7 +194,7 @@ type failingBatches struct {
 func (d *failingBatches) ReadBatch(ops []ReadOp) {
 	own := make([]File, len(ops))
 	for i := range ops {
-		own[i], ops[i].File = ops[i].File, bare(ops[i].File)
+		own[i], ops[i].File = ops[i].File, unwrap(ops[i].File)
 	}
 	d.inner.ReadBatch(ops)
 	for i := range ops {
@@ -204,25 +204,25 @@ func (d *failingBatches) ReadBatch(ops []ReadOp) {
 
 type failingFile struct {
 	File
-	p    *Failpoints
-	name string
-	room atomic.Int64 // bytes from the start for which the file has room
+	p         *Failpoints
+	name      string
+	allocated atomic.Int64 // bytes from the start of the file that have disk space
 }
 
 func (f *failingFile) grown(to int64) {
-	for had := f.room.Load(); had < to && !f.room.CompareAndSwap(had, to); had = f.room.Load() {
+	for had := f.allocated.Load(); had < to && !f.allocated.CompareAndSwap(had, to); had = f.allocated.Load() {
 	}
 }
 
 // admit refuses a write of [off, end) that needs more space than a full disk has.
 func (f *failingFile) admit(off, end int64) error {
-	if f.p.full() && end > off && end > f.room.Load() {
+	if f.p.full() && end > off && end > f.allocated.Load() {
 		return f.p.refuse("pwritev", f.name)
 	}
 	return nil
 }
 
-// write does a write that ends where the buffers do.
+// write applies the faults and then calls do.
 func (f *failingFile) write(bufs [][]byte, off int64, do func(File, [][]byte, int64) error) error {
 	end := off
 	for _, b := range bufs {
@@ -243,12 +243,12 @@ func (f *failingFile) WriteVec(bufs [][]byte, off int64) error {
 	return f.write(bufs, off, File.WriteVec)
 }
 
-// WriteVecUncached implements Uncached as far as the file below does.
+// WriteVecUncached implements Uncached if the wrapped file does.
 func (f *failingFile) WriteVecUncached(bufs [][]byte, off int64) error {
 	return f.write(bufs, off, WriteVecUncached)
 }
 
-// WriteBack implements WriteBacker as far as the file below does.
+// WriteBack implements WriteBacker if the wrapped file does.
 func (f *failingFile) WriteBack(off, n int64) error {
 	f.p.slow()
 	return WriteBack(f.File, off, n)
@@ -264,9 +264,9 @@ func (f *failingFile) Allocate(size int64) error {
 	return err
 }
 
-// Reserve implements Reserver as far as the file below does.
+// Reserve implements Reserver if the wrapped file does.
 func (f *failingFile) Reserve(size int64) (reserved bool, err error) {
-	if f.p.full() && size > f.room.Load() {
+	if f.p.full() && size > f.allocated.Load() {
 		return false, f.p.refuse("fallocate", f.name)
 	}
 	if reserved, err = Reserve(f.File, size); reserved {
@@ -275,25 +275,25 @@ func (f *failingFile) Reserve(size int64) (reserved bool, err error) {
 	return reserved, err
 }
 
-// Truncate gives room back. Making a file longer by it needs none, and gives none.
+// Truncate frees space. Extending a file this way neither needs nor allocates any.
 func (f *failingFile) Truncate(size int64) error {
 	if err := f.File.Truncate(size); err != nil {
 		return err
 	}
-	f.room.Store(min(f.room.Load(), size))
+	f.allocated.Store(min(f.allocated.Load(), size))
 	return nil
 }
 
-// ReadCached implements Cached as far as the file below does.
+// ReadCached implements Cached if the wrapped file does.
 func (f *failingFile) ReadCached(p []byte, off int64) (int, error) {
 	return ReadCached(f.File, p, off)
 }
 
-// InCache implements Cached as far as the file below does.
+// InCache implements Cached if the wrapped file does.
 func (f *failingFile) InCache(off, n int64) bool { return InCache(f.File, off, n) }
 
-// Times implements Dated as far as the file below does.
+// Times implements Dated if the wrapped file does.
 func (f *failingFile) Times() (created, modified time.Time, err error) { return Times(f.File) }
 
-// SetModified implements Dated as far as the file below does.
+// SetModified implements Dated if the wrapped file does.
 func (f *failingFile) SetModified(at time.Time) error { return SetModified(f.File, at) }

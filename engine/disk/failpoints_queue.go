@@ -1,6 +1,6 @@
 package disk
 
-// NewQueue implements Queuer as far as the FS below does.
+// NewQueue implements Queuer if the wrapped FS does.
 func (d *failing) NewQueue() Queue {
 	if inner, ok := d.FS.(Queuer); ok {
 		return &failingQueue{Queue: inner.NewQueue(), p: d.p}
@@ -15,7 +15,7 @@ type failingQueue struct {
 	writes []failingWrite
 }
 
-// failingWrite is an operation whose File is replaced by the one below while the inner queue has it.
+// failingWrite is an operation whose File is unwrapped while the inner queue has it.
 type failingWrite struct {
 	op   *WriteOp
 	file *failingFile
@@ -51,7 +51,7 @@ func (q *failingQueue) Sync(ops []SyncOp) error {
 	q.p.slow()
 	inner := make([]SyncOp, len(ops))
 	for i, op := range ops {
-		inner[i] = SyncOp{bare(op.File), op.Off, op.Len}
+		inner[i] = SyncOp{unwrap(op.File), op.Off, op.Len}
 	}
 	return q.Queue.Sync(inner)
 }

@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// depth is a disk that can do more than others, and notes what it is asked to.
-type depth struct {
+// batchingFS is a BatchReader and BatchSyncer that records its calls.
+type batchingFS struct {
 	*Mem
 	files [][]File // of each batch
 }
 
-func (d *depth) ReadBatch(ops []ReadOp) {
+func (d *batchingFS) ReadBatch(ops []ReadOp) {
 	var files []File
 	for i := range ops {
 		files = append(files, ops[i].File)
@@ -26,31 +26,31 @@ func (d *depth) ReadBatch(ops []ReadOp) {
 	d.files = append(d.files, files)
 }
 
-func (d *depth) SyncBatch(files []File) error {
+func (d *batchingFS) SyncBatch(files []File) error {
 	d.files = append(d.files, slices.Clone(files))
 	return nil
 }
 
-// A disk with depth keeps it under failpoints, and is given its own files; one without gets none.
-func TestFailpointsHideNothing(t *testing.T) {
-	inner := &depth{Mem: NewMem()}
+// Failpoints preserve the wrapped disk's optional interfaces, add none, and pass it its own files.
+func TestFailpointsPreserveInterfaces(t *testing.T) {
+	inner := &batchingFS{Mem: NewMem()}
 	d := new(Failpoints).Over(inner)
 	f, g := put(t, d, "/f", []byte("first")), put(t, d, "/g", []byte("second"))
 	ops := []ReadOp{{File: f, P: make([]byte, 5)}, {File: g, P: make([]byte, 3), Off: 3}}
 	d.(BatchReader).ReadBatch(ops)
 	if string(ops[0].P) != "first" || string(ops[1].P) != "ond" || ops[0].File != f || ops[1].File != g {
-		t.Errorf("read %q and %q; its files are left as they were: %t, %t", ops[0].P, ops[1].P, ops[0].File == f, ops[1].File == g)
+		t.Errorf("read %q and %q; files restored: %t, %t", ops[0].P, ops[1].P, ops[0].File == f, ops[1].File == g)
 	}
 	if err := SyncAll(d, []File{f, g}); err != nil {
 		t.Error(err)
 	}
 	if len(inner.files) != 2 {
-		t.Fatalf("%d batches came down, want a read and a sync", len(inner.files))
+		t.Fatalf("the inner disk got %d batches, want a read and a sync", len(inner.files))
 	}
 	for _, batch := range inner.files {
 		for _, f := range batch {
 			if _, own := f.(*memFile); !own {
-				t.Errorf("a batch has a %T, which the disk below does not know", f)
+				t.Errorf("the inner disk got a wrapped file, %T", f)
 			}
 		}
 	}
@@ -58,34 +58,34 @@ func TestFailpointsHideNothing(t *testing.T) {
 		t.Error("a mapping of another file")
 	}
 	if _, ok := new(Failpoints).Over(NewMem()).(BatchReader); ok {
-		t.Error("a disk that reads no batches claims to")
+		t.Error("the wrapper is a BatchReader although the inner disk is not")
 	}
 	name := path.Join(t.TempDir(), "f")
 	disk := new(Failpoints).Over(OS{})
 	cached := put(t, disk, name, make([]byte, PageSize))
 	plain := must[File](t)(OS{}.Open(name))
 	defer plain.Close()
-	if !soon(func() bool { return InCache(cached, 0, PageSize) == InCache(plain, 0, PageSize) }) {
-		t.Error("what is in the page cache is hidden")
+	if !eventually(func() bool { return InCache(cached, 0, PageSize) == InCache(plain, 0, PageSize) }) {
+		t.Error("InCache is not passed through")
 	}
-	if !soon(func() bool {
+	if !eventually(func() bool {
 		n, err := ReadCached(cached, make([]byte, 10), 0)
 		m, err2 := ReadCached(plain, make([]byte, 10), 0)
 		return n == m && errors.Is(err, err2)
 	}) {
-		t.Error("what can be read of the page cache is hidden")
+		t.Error("ReadCached is not passed through")
 	}
 	if _, ok := cached.Descriptor(); !ok {
 		t.Error("the descriptor is hidden")
 	}
 }
 
-// Each write and flush takes exactly so much longer, and nothing else does.
+// The delay applies exactly to writes and flushes.
 func TestFailpointsDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const delay = 200 * time.Millisecond
 		var p Failpoints
-		for name, inner := range map[string]FS{"plain": NewMem(), "with depth": &depth{Mem: NewMem()}} {
+		for name, inner := range map[string]FS{"plain": NewMem(), "batching": &batchingFS{Mem: NewMem()}} {
 			d := p.Over(inner)
 			f, g := put(t, d, "/f", []byte("x")), put(t, d, "/g", []byte("x"))
 			p.Set(Fault{Delay: delay})
@@ -93,7 +93,7 @@ func TestFailpointsDelay(t *testing.T) {
 			if name == "plain" {
 				batch = 2 * delay // one after the other
 			}
-			before, _ := p.Struck()
+			before, _ := p.Counts()
 			count := int64(0)
 			for what, c := range map[string]struct {
 				do   func() error
@@ -103,7 +103,7 @@ func TestFailpointsDelay(t *testing.T) {
 				"write uncached": {func() error { return WriteVecUncached(f, [][]byte{{1}}, 0) }, delay},
 				"write back":     {func() error { return WriteBack(f, 0, 1) }, delay},
 				"sync":           {f.Sync, delay},
-				"sync folder":    {func() error { return d.SyncDir("/") }, delay},
+				"sync directory": {func() error { return d.SyncDir("/") }, delay},
 				"sync batch":     {func() error { return SyncAll(d, []File{f, g}) }, batch},
 				"read":           {func() error { return ReadFull(f, make([]byte, 1), 0) }, 0},
 				"allocate":       {func() error { return f.Allocate(100) }, 0},
@@ -121,20 +121,20 @@ func TestFailpointsDelay(t *testing.T) {
 				}
 				count += int64(c.want / delay)
 			}
-			if now, refused := p.Struck(); now-before != count || refused != 0 {
+			if now, refused := p.Counts(); now-before != count || refused != 0 {
 				t.Errorf("%s: %d slowed and %d refused, want %d and none", name, now-before, refused, count)
 			}
 			p.Set(Fault{})
 			begun := time.Now()
 			if err := errors.Join(f.WriteVec([][]byte{{1}}, 0), f.Sync()); err != nil || time.Since(begun) != 0 {
-				t.Errorf("%s: healed, %v, and still slow by %s", name, err, time.Since(begun))
+				t.Errorf("%s: after clearing the fault: %v, still delayed by %s", name, err, time.Since(begun))
 			}
 		}
 	})
 }
 
-// Who waits goes on when the fault is over, waits longer when the disk gets slower, and no longer than it would have when it gets quicker.
-func TestFailpointsDelayChangesUnderWay(t *testing.T) {
+// An operation that is being delayed follows changes of the delay.
+func TestFailpointsDelayChangesInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct{ first, then, want time.Duration }{
 			{time.Hour, 0, time.Second}, {time.Hour, 3 * time.Second, 3 * time.Second}, {time.Hour, time.Millisecond, time.Second}, {2 * time.Second, time.Minute, time.Minute},
@@ -158,25 +158,25 @@ func TestFailpointsDelayChangesUnderWay(t *testing.T) {
 	})
 }
 
-// A full disk refuses what needs new room, by ENOSPC, and does everything else.
+// A full disk fails with ENOSPC only the operations that need new space.
 func TestFailpointsFull(t *testing.T) {
 	var p Failpoints
 	everywhereOver(t, &p, func(t *testing.T, d FS, dir string) {
 		at := func(name string) string { return path.Join(dir, name) }
 		log := put(t, d, at("log"), make([]byte, 100))
-		if err := errors.Join(log.Allocate(5000), d.MkdirAll(at("folder"))); err != nil {
+		if err := errors.Join(log.Allocate(5000), d.MkdirAll(at("dir"))); err != nil {
 			t.Fatal(err)
 		}
 		p.Set(Fault{Full: true})
 		defer p.Set(Fault{})
 		before := refusals(&p)
 		for what, do := range map[string]func() error{
-			"create":           func() error { _, err := d.Create(at("new")); return err },
-			"new folder":       func() error { return d.MkdirAll(at("folder/deep")) },
-			"write beyond":     func() error { return log.WriteVec([][]byte{make([]byte, 1000)}, 4001) },
-			"write uncached":   func() error { return WriteVecUncached(log, [][]byte{{1}}, 5000) },
-			"reserve":          func() error { return log.Allocate(5001) },
-			"replace by other": func() error { return ReplaceFile(d, at("log"), []byte("new")) },
+			"create":         func() error { _, err := d.Create(at("new")); return err },
+			"new directory":  func() error { return d.MkdirAll(at("dir/deep")) },
+			"write beyond":   func() error { return log.WriteVec([][]byte{make([]byte, 1000)}, 4001) },
+			"write uncached": func() error { return WriteVecUncached(log, [][]byte{{1}}, 5000) },
+			"reserve":        func() error { return log.Allocate(5001) },
+			"replace file":   func() error { return ReplaceFile(d, at("log"), []byte("new")) },
 		} {
 			if err := do(); !errors.Is(err, syscall.ENOSPC) {
 				t.Errorf("%s: %v, want ENOSPC", what, err)
@@ -189,31 +189,31 @@ func TestFailpointsFull(t *testing.T) {
 			t.Errorf("%d bytes free, %v", free, err)
 		}
 		if size := must[int64](t)(log.Size()); size != 100 {
-			t.Errorf("what was refused left %d bytes", size)
+			t.Errorf("the rejected writes left %d bytes", size)
 		}
 		for _, step := range []struct {
 			what string
 			do   func() error
 		}{
 			{"overwrite", func() error { return log.WriteVec([][]byte{make([]byte, 100)}, 0) }},
-			{"write into reserved room", func() error { return log.WriteVec([][]byte{make([]byte, 4000), make([]byte, 1000)}, 0) }},
+			{"write into preallocated space", func() error { return log.WriteVec([][]byte{make([]byte, 4000), make([]byte, 1000)}, 0) }},
 			{"write nothing", func() error { return log.WriteVec(nil, 9999) }},
-			{"reserve what is reserved", func() error { return log.Allocate(5000) }},
+			{"preallocate again", func() error { return log.Allocate(5000) }},
 			{"sync", log.Sync},
-			{"folder that is there", func() error { return d.MkdirAll(at("folder")) }},
+			{"existing directory", func() error { return d.MkdirAll(at("dir")) }},
 			{"rename", func() error { return d.Rename(at("log"), at("other")) }},
-			{"sync folder", func() error { return d.SyncDir(dir) }},
-			{"cut", func() error { return log.Truncate(10) }},
-			{"write what is left", func() error { return log.WriteVec([][]byte{make([]byte, 10)}, 0) }},
+			{"sync directory", func() error { return d.SyncDir(dir) }},
+			{"truncate", func() error { return log.Truncate(10) }},
+			{"overwrite after truncation", func() error { return log.WriteVec([][]byte{make([]byte, 10)}, 0) }},
 			{"read", func() error { return ReadFull(log, make([]byte, 10), 0) }},
-			{"remove folder", func() error { return d.Remove(at("folder")) }},
+			{"remove directory", func() error { return d.Remove(at("dir")) }},
 		} {
 			if err := step.do(); err != nil {
 				t.Errorf("%s: %v", step.what, err)
 			}
 		}
 		if err := log.WriteVec([][]byte{make([]byte, 11)}, 0); !errors.Is(err, syscall.ENOSPC) {
-			t.Errorf("room that was given back is still there: %v", err)
+			t.Errorf("write into truncated space: %v, want ENOSPC", err)
 		}
 		again := must[File](t)(d.Open(at("other")))
 		defer again.Close()
@@ -221,17 +221,17 @@ func TestFailpointsFull(t *testing.T) {
 			t.Errorf("overwriting a file that was opened on the full disk: %v", err)
 		}
 		p.Set(Fault{})
-		if err := errors.Join(log.WriteVec([][]byte{make([]byte, 99)}, 0), put(t, d, at("new"), []byte("x")).Sync(), d.MkdirAll(at("folder/deep"))); err != nil {
-			t.Errorf("healed: %v", err)
+		if err := errors.Join(log.WriteVec([][]byte{make([]byte, 99)}, 0), put(t, d, at("new"), []byte("x")).Sync(), d.MkdirAll(at("dir/deep"))); err != nil {
+			t.Errorf("after clearing the fault: %v", err)
 		}
 		if free, err := d.Free(dir); free == 0 || err != nil {
-			t.Errorf("healed: %d bytes free, %v", free, err)
+			t.Errorf("after clearing the fault: %d bytes free, %v", free, err)
 		}
 	})
 }
 
 func refusals(p *Failpoints) int64 {
-	_, n := p.Struck()
+	_, n := p.Counts()
 	return n
 }
 
@@ -247,16 +247,17 @@ func everywhereOver(t *testing.T, p *Failpoints, f func(t *testing.T, d FS, dir 
 	}
 }
 
-// TestFailpointsFullTakesNoRoom does random things to files: on the full disk nothing takes room, and all that needs none is done.
-func TestFailpointsFullTakesNoRoom(t *testing.T) {
+// TestFailpointsFullUsesNoSpace runs random operations. On a full disk none may use space, and all that need none must
+// succeed.
+func TestFailpointsFullUsesNoSpace(t *testing.T) {
 	rng := newRand(t)
 	inner := NewMem()
 	inner.Capacity = 1 << 30
 	var p Failpoints
 	d := p.Over(inner)
 	type open struct {
-		f    File
-		room int64 // what the file is known to have
+		f         File
+		allocated int64 // the file's known allocation
 	}
 	var files []*open
 	full, next := false, 0
@@ -292,36 +293,36 @@ func TestFailpointsFullTakesNoRoom(t *testing.T) {
 			switch kind {
 			case 3:
 				o.f = must[File](t)(d.Open(o.f.(*failingFile).name))
-				o.room = size // what was reserved beyond, only the one before knows
+				o.allocated = size // only the old handle knows the preallocation
 			case 4:
 				if err = o.f.Truncate(min(off, size)); err == nil {
-					o.room = min(o.room, off, size)
+					o.allocated = min(o.allocated, off, size)
 				}
 			case 5, 6:
-				needs = off > o.room
+				needs = off > o.allocated
 				if err = o.f.Allocate(off); err == nil {
-					o.room = max(o.room, off)
+					o.allocated = max(o.allocated, off)
 				}
 			default:
 				off = min(off, size) // no holes
-				needs = n > 0 && off+n > o.room
+				needs = n > 0 && off+n > o.allocated
 				if err = o.f.WriteVec([][]byte{make([]byte, n/2), make([]byte, n-n/2)}, off); err == nil {
-					o.room = max(o.room, off+n)
+					o.allocated = max(o.allocated, off+n)
 				}
 			}
-			what = fmt.Sprintf("%s, file of %d bytes with room for %d, kind %d, [%d, %d)", what, size, o.room, kind, off, off+n)
+			what = fmt.Sprintf("%s, file of %d bytes with %d allocated, kind %d, [%d, %d)", what, size, o.allocated, kind, off, off+n)
 		}
 		if full != (inner.Capacity > 0 && must[int64](t)(d.Free("/")) == 0) {
-			t.Fatalf("%s: Free tells otherwise", what)
+			t.Fatalf("%s: Free disagrees", what)
 		}
 		if refused := errors.Is(err, syscall.ENOSPC); refused != (needs && full) || err != nil && !refused {
-			t.Fatalf("%s: %v; needs room: %t", what, err, needs)
+			t.Fatalf("%s: %v; needs space: %t", what, err, needs)
 		}
 		if full && must[int64](t)(inner.Free("/")) < free {
-			t.Fatalf("%s: it took room on the full disk", what)
+			t.Fatalf("%s: used space on the full disk", what)
 		}
 	}
 	if refusals(&p) < 100 {
-		t.Errorf("only %d refusals: this tries too little", refusals(&p))
+		t.Errorf("too little coverage: only %d rejections", refusals(&p))
 	}
 }

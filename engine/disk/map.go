@@ -8,34 +8,36 @@ import (
 	"sync/atomic"
 )
 
-// Mapper is what an FS also implements when it can show a whole file as memory, read-only.
+// Mapper is an FS that can map a whole file read-only.
 //
-// A mapping is a loan of the kernel's, with rules that no type checks:
+// The type system does not enforce these rules:
 //
-//	M1  Only sealed files are mapped: written, synced, renamed into place, and never written or truncated again. To replace one,
-//	    write another beside it and rename; to delete one, unlink it. Both leave the mapping whole.
-//	M2  Nothing is written through a mapping. It is mapped without write permission: a store is a fault.
-//	M3  A load that the file cannot answer (the file was cut short, or its disk fails) is SIGBUS, which ends the process. So every
-//	    load lies inside a Guard, on the goroutine that does it. After a fault nothing read under that Guard may be used.
-//	M4  Bytes is used by nobody once Close is called: what points into it then points nowhere. Its owner counts references.
-//	M5  A mapping that was not populated stops a whole scheduler thread at each cold page, not just a goroutine. Map populates. Pages
-//	    may still be evicted under memory pressure: so map what is small and often used (indexes), not logs.
-//	M6  The kernel allows 65,530 mappings a process (vm.max_map_count); beyond it Map fails with ENOMEM and the caller does without.
+//	M1  Only sealed files are mapped: written, synced, renamed into place, and never written or truncated again.
+//	    Replacing one by rename, or unlinking it, leaves the mapping intact.
+//	M2  Nothing is written through a mapping. It has no write permission, so a store faults.
+//	M3  A load from a truncated file or a failed disk raises SIGBUS, which kills the process. Every load must run
+//	    inside Guard on the same goroutine. After a fault, nothing read under that Guard may be used.
+//	M4  Bytes must not be used after Close. The owner counts references.
+//	M5  A cold page blocks a whole scheduler thread, not just a goroutine, so Map populates the mapping. Pages can
+//	    still be evicted under memory pressure, so map small, hot files (indexes), not logs.
+//	M6  The kernel allows 65,530 mappings per process (vm.max_map_count). Beyond that Map fails with ENOMEM, and
+//	    the caller falls back to reading.
 //
-// Passing mapped bytes to a system call is safe in another way: the call gives EFAULT where a load would fault.
+// Passing mapped bytes to a system call is safe: it returns EFAULT where a load would fault.
 type Mapper interface {
-	// Map maps the whole of a file that exists, populated. A file without bytes gives a Mapping without bytes.
-	// Errors: fs.ErrNotExist, ErrTooLarge, ENOMEM (M6), I/O errors while populating, each with operation and path.
+	// Map maps and populates a whole existing file. An empty file gives an empty Mapping. Errors: fs.ErrNotExist,
+	// ErrTooLarge, ENOMEM (M6), and I/O errors while populating, each with operation and path.
 	Map(name string) (*Mapping, error)
 }
 
-// MaxMapBytes is the largest file that Map takes.
+// MaxMapBytes is the largest file that Map accepts.
 const MaxMapBytes = 1 << 30
 
-// ErrTooLarge says that a file is above MaxMapBytes.
+// ErrTooLarge means that a file exceeds MaxMapBytes.
 var ErrTooLarge = errors.New("file is too large to map")
 
-// Map is Mapper.Map where d has it, and otherwise an error that is errors.ErrUnsupported: read the file instead.
+// Map calls Mapper.Map if d supports it. Otherwise it returns errors.ErrUnsupported, and the caller should read the
+// file.
 func Map(d FS, name string) (*Mapping, error) {
 	if m, ok := d.(Mapper); ok {
 		return m.Map(name)
@@ -43,7 +45,7 @@ func Map(d FS, name string) (*Mapping, error) {
 	return nil, pathError("mmap", name, errors.ErrUnsupported)
 }
 
-// Mapping is a file as memory. It is safe for concurrent use until Close.
+// Mapping is a memory-mapped file. It is safe for concurrent use until Close.
 type Mapping struct {
 	b      []byte
 	unmap  func() error
@@ -52,7 +54,7 @@ type Mapping struct {
 
 var mappings, arenas atomic.Int64
 
-// Held is how many Mappings and Arenas are open in the process, of all back ends: for leak tests and for M6.
+// Held returns the number of open Mappings and Arenas in the process, for leak tests and M6.
 func Held() (maps, arenaCount int64) { return mappings.Load(), arenas.Load() }
 
 func newMapping(b []byte, unmap func() error) *Mapping {
@@ -76,14 +78,13 @@ func (m *Mapping) Close() error {
 	return m.unmap()
 }
 
-// ErrFault says that mapped memory could not be read: its file was cut short, or its disk failed.
+// ErrFault means that mapped memory could not be read: its file was truncated, or its disk failed.
 var ErrFault = errors.New("fault while reading a mapped file")
 
-// Guard calls f and turns a memory fault in it into ErrFault; what f had read or computed is then not to be used. It holds for
-// the calling goroutine only, not for goroutines that f starts. Any other panic passes through. It allocates nothing, and neither
-// does a closure given to it that captures local variables.
+// Guard calls f and turns a memory fault into ErrFault; the results of f must then be discarded. It protects only the
+// calling goroutine. Other panics pass through. It does not allocate, even for a closure that captures local variables.
 //
-// It cannot tell a fault of a mapping from one of any other bad address (M4), so f does nothing but read the mapping.
+// It cannot distinguish a mapping's fault from any other bad address (M4), so f should only read the mapping.
 func Guard(f func()) (err error) {
 	before := debug.SetPanicOnFault(true)
 	defer func() {
@@ -96,7 +97,8 @@ func Guard(f func()) (err error) {
 	return nil
 }
 
-// faultOf is the error of a memory fault's panic; it panics on with anything else. A nil pointer is no fault: it has no Addr.
+// faultOf converts a memory fault's panic value to an error, and re-panics with any other value, including a nil
+// dereference, which has no Addr.
 func faultOf(p any) error {
 	fault, ok := p.(interface {
 		runtime.Error
@@ -108,7 +110,7 @@ func faultOf(p any) error {
 	return fmt.Errorf("%w: address %#x", ErrFault, fault.Addr())
 }
 
-// Map implements Mapper when the inner FS does; the rule is asked as operation "map".
+// Map implements Mapper if the wrapped FS does. The rule sees it as "map".
 func (i injected) Map(name string) (*Mapping, error) {
 	if err := i.rule("map", name); err != nil {
 		return nil, pathError("mmap", name, err)

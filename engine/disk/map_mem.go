@@ -4,8 +4,8 @@ import "io/fs"
 
 var _ Mapper = (*Mem)(nil)
 
-// Map implements Mapper by a view of the file's bytes, without a copy. While it is open, shortening the file panics (a real mapping
-// would end the process, M1), and writing leaves the view as it was.
+// Map implements Mapper with a view of the file's bytes. While it is open, shrinking the file panics (a real mapping
+// would kill the process, M1), and writes do not change the view.
 func (m *Mem) Map(name string) (*Mapping, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -19,7 +19,7 @@ func (OS) Map(name string) (*Mapping, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	st, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -41,8 +41,8 @@ func (OS) Map(name string) (*Mapping, error) {
 	return newMapping(m, m.Unmap), nil
 }
 
-// populate brings every page in. MADV_POPULATE_READ (Linux 5.14) reports a page that cannot be read as an error, where touching it
-// would be a fault, and waits inside a system call, which the scheduler sees. Older kernels get read-ahead and a touch under Guard.
+// populate faults in every page. MADV_POPULATE_READ (Linux 5.14) reports an unreadable page as an error instead of a
+// fault, and blocks in a system call, which the scheduler can see. Older kernels use readahead and a touch under Guard.
 func populate(b []byte) error {
 	for {
 		switch err := unix.Madvise(b, unix.MADV_POPULATE_READ); err {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// held fails the test if it ends with more mappings or arenas than it began with.
-func held(t *testing.T) {
+// checkLeaks fails the test if it ends with more mappings or arenas than it began with.
+func checkLeaks(t *testing.T) {
 	maps, arenas := Held()
 	t.Cleanup(func() {
 		if m, a := Held(); m != maps || a != arenas {
@@ -32,7 +32,7 @@ func put(t *testing.T, fsys FS, name string, content []byte) File {
 
 func TestMapShowsTheFile(t *testing.T) {
 	everywhere(t, func(t *testing.T, fsys FS, dir string) {
-		held(t)
+		checkLeaks(t)
 		for _, size := range []int{0, 1, PageSize, 3*PageSize + 17} {
 			name := path.Join(dir, string(rune('a'+size%20)))
 			want := bytes.Repeat([]byte{7}, size)
@@ -42,7 +42,7 @@ func TestMapShowsTheFile(t *testing.T) {
 			if err := again.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if err := fsys.Remove(name); err != nil { // M1: an unlinked file stays whole
+			if err := fsys.Remove(name); err != nil { // M1: the mapping survives an unlink
 				t.Fatal(err)
 			}
 			var equal bool
@@ -54,13 +54,13 @@ func TestMapShowsTheFile(t *testing.T) {
 			}
 		}
 		if _, err := Map(fsys, path.Join(dir, "none")); !errors.Is(err, fs.ErrNotExist) {
-			t.Error("a file that is not there:", err)
+			t.Error("a missing file:", err)
 		}
 	})
 }
 
 func TestMapRefuses(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	broken := errors.New("broken")
 	mem := NewMem()
 	put(t, mem, "/f", []byte("x"))
@@ -85,9 +85,9 @@ func TestMapRefuses(t *testing.T) {
 	}
 }
 
-// TestGuard cuts a mapped file short, which without Guard ends the process (M3).
+// TestGuard truncates a mapped file, which would kill the process without Guard (M3).
 func TestGuard(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	name := path.Join(t.TempDir(), "f")
 	f := put(t, OS{}, name, make([]byte, 2*PageSize))
 	m := must[*Mapping](t)(Map(OS{}, name))
@@ -96,7 +96,7 @@ func TestGuard(t *testing.T) {
 	}
 	b := m.Bytes()
 	var sum byte
-	for range 2 { // a second fault is as good as the first
+	for range 2 { // a second fault is handled too
 		if err := Guard(func() { sum += b[PageSize] }); !errors.Is(err, ErrFault) {
 			t.Error("a load beyond the end of the file:", err)
 		}
@@ -159,16 +159,16 @@ func TestGuardAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestMemWatchesItsMappings: what kills a process on a real disk must not go unnoticed on this one.
+// Mem must detect misuse that would kill a process on a real disk.
 func TestMemWatchesItsMappings(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	mem := NewMem()
 	f := put(t, mem, "/f", []byte("sealed"))
 	m := must[*Mapping](t)(mem.Map("/f"))
 	func() {
 		defer func() {
 			if recover() == nil {
-				t.Error("M1: a mapped file was cut short and nobody noticed")
+				t.Error("M1: truncating a mapped file did not panic")
 			}
 		}()
 		_ = f.Truncate(3)
@@ -184,14 +184,14 @@ func TestMemWatchesItsMappings(t *testing.T) {
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("a second Close went unnoticed")
+			t.Error("a second Close did not panic")
 		}
 	}()
 	_ = m.Close()
 }
 
 func TestArena(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	a := must[*Arena](t)(NewArena(PageSize + 1))
 	b := a.Bytes()
 	if len(b) != 2*PageSize || !bytes.Equal(b, make([]byte, len(b))) {
@@ -218,11 +218,11 @@ func TestArena(t *testing.T) {
 		}
 	}
 	if _, err := NewArena(1 << 60); !errors.Is(err, syscall.ENOMEM) {
-		t.Error("more than there is:", err)
+		t.Error("an arena larger than memory:", err)
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("a second Free went unnoticed")
+			t.Error("a second Free did not panic")
 		}
 	}()
 	_ = a.Free()

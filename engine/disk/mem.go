@@ -14,15 +14,15 @@ import (
 	"time"
 )
 
-// Mem is a file system in memory that can lose power. It keeps, beside what a program sees, what a disk would have: file
-// bytes move there at File.Sync, names at SyncDir. Crash gives the disk as some power cut may leave it.
+// Mem is an in-memory file system that simulates power loss. File data becomes durable at File.Sync, and names at
+// SyncDir. Crash returns a state that a power cut could leave.
 //
-//	live      what reads see
-//	durable   what is certain to survive
-//	pending   unsynced writes and names: each sector, and a prefix of each folder's changes, may or may not survive
+//	live      the state that reads see
+//	durable   the state that always survives
+//	pending   unsynced writes and names: any sectors, and a prefix of each directory's changes, may survive
 type Mem struct {
 	mu       sync.Mutex
-	live     map[string]*inode // by clean path; a nil data inode is a folder
+	live     map[string]*inode // by clean path
 	durable  map[string]*inode
 	pending  []rename // unsynced changes of names, in order
 	locked   map[string]bool
@@ -54,7 +54,7 @@ type rename struct {
 
 var _ FS = (*Mem)(nil)
 
-// NewMem gives an empty file system with a root folder.
+// NewMem returns a file system with an empty root directory.
 func NewMem() *Mem {
 	root := &inode{dir: true}
 	return &Mem{live: map[string]*inode{"/": root}, durable: map[string]*inode{"/": root}, locked: map[string]bool{}}
@@ -92,7 +92,7 @@ func (m *Mem) Open(name string) (File, error) {
 	return &memFile{m: m, n: n, name: clean(name)}, nil
 }
 
-// Rename implements FS. A folder takes what is below it along.
+// Rename implements FS. Renaming a directory moves its contents.
 func (m *Mem) Rename(oldName, newName string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -104,7 +104,7 @@ func (m *Mem) Rename(oldName, newName string) error {
 	if there := m.live[to]; there != nil && there.dir && there != n {
 		return pathError("rename", newName, fs.ErrExist)
 	}
-	if n.dir { // unsynced changes in the folder belong to it, whatever it is called
+	if n.dir { // unsynced changes follow the directory to its new name
 		for i := range m.pending {
 			m.pending[i].from, m.pending[i].to = below(m.pending[i].from, from, to), below(m.pending[i].to, from, to)
 		}
@@ -114,7 +114,7 @@ func (m *Mem) Rename(oldName, newName string) error {
 	return nil
 }
 
-// below gives the new path of a name that lies below a renamed folder.
+// below returns the new path of a name inside a renamed directory.
 func below(name, from, to string) string {
 	if strings.HasPrefix(name, from+"/") {
 		return to + name[len(from):]
@@ -127,9 +127,9 @@ func move(names map[string]*inode, from, to string) {
 	n := names[from]
 	delete(names, from)
 	if n.dir {
-		moved, folder := map[string]*inode{}, from+"/"
+		moved, dir := map[string]*inode{}, from+"/"
 		for p, n := range names {
-			if strings.HasPrefix(p, folder) {
+			if strings.HasPrefix(p, dir) {
 				moved[to+p[len(from):]] = n
 				delete(names, p)
 			}
@@ -208,7 +208,7 @@ func (m *Mem) SyncDir(name string) error {
 	}
 	rest := m.pending[:0]
 	for _, r := range m.pending {
-		if r.folder() == p {
+		if r.dir() == p {
 			r.apply(m.durable)
 		} else {
 			rest = append(rest, r)
@@ -218,7 +218,7 @@ func (m *Mem) SyncDir(name string) error {
 	return nil
 }
 
-func (r rename) folder() string {
+func (r rename) dir() string {
 	if r.to != "" {
 		return path.Dir(r.to)
 	}
@@ -258,7 +258,7 @@ func (m *Mem) used() int64 {
 	return sum
 }
 
-// Lock implements FS. A crash gives all locks up.
+// Lock implements FS. A crash releases all locks.
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -282,8 +282,8 @@ func (l memLock) Close() error {
 	return nil
 }
 
-// Crash gives a new file system holding what a power cut now may leave: everything synced; of each folder's unsynced name
-// changes a random prefix; of unsynced writes each sector with probability keep (0 to 1). The old one goes on unharmed.
+// Crash returns a new file system in a state that a power cut could leave: everything synced, a random prefix of each
+// directory's unsynced changes, and each unsynced sector with probability keep (0 to 1). m is unchanged.
 func (m *Mem) Crash(rng *rand.Rand, keep float64) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -293,8 +293,8 @@ func (m *Mem) Crash(rng *rand.Rand, keep float64) *Mem {
 	}
 	stopped := map[string]bool{}
 	for _, r := range m.pending {
-		if stopped[r.folder()] || rng.Float64() >= keep {
-			stopped[r.folder()] = true
+		if stopped[r.dir()] || rng.Float64() >= keep {
+			stopped[r.dir()] = true
 			continue
 		}
 		r.apply(names)
@@ -303,7 +303,7 @@ func (m *Mem) Crash(rng *rand.Rand, keep float64) *Mem {
 	out.Capacity = m.Capacity
 	for _, p := range slices.Sorted(mapKeys(names)) { // sorted: one seed gives one outcome
 		if p != "/" && out.live[path.Dir(p)] == nil {
-			continue // its folder did not survive
+			continue // its directory did not survive
 		}
 		survivor := names[p].crash(rng, keep)
 		out.live[p], out.durable[p] = survivor, survivor
@@ -434,7 +434,7 @@ func (f *memFile) Truncate(size int64) error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
 	if f.n.mapped > 0 && size < int64(len(f.n.data)) {
-		panic(fmt.Sprintf("M1: %s is cut from %d to %d bytes under %d mappings", f.name, len(f.n.data), size, f.n.mapped))
+		panic(fmt.Sprintf("M1: %s is truncated from %d to %d bytes under %d mappings", f.name, len(f.n.data), size, f.n.mapped))
 	}
 	f.n.data = resize(f.n.data, size)
 	f.n.allocated = min(f.n.allocated, size)

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OS is the file system of the machine, by plain system calls.
+// OS is the host's file system, accessed with plain system calls.
 type OS struct{}
 
 var _ FS = OS{}
@@ -76,20 +76,20 @@ func (OS) Free(name string) (int64, error) {
 	if err := unix.Statfs(name, &st); err != nil {
 		return 0, &fs.PathError{Op: "statfs", Path: name, Err: err}
 	}
-	return int64(st.Bavail) * cmp.Or(st.Frsize, st.Bsize), nil // blocks are counted in the former, where the kernel says it
+	return int64(st.Bavail) * cmp.Or(st.Frsize, st.Bsize), nil // blocks are counted in Frsize, if the kernel reports it
 }
 
-// lockPatience is how long Lock waits for a holder that is just dying: the kernel may give up the lock of a process killed a
-// moment ago only when its last thread is gone.
-const lockPatience = 2 * time.Second
+// lockTimeout is how long Lock waits for a dying holder. The kernel may release a killed process's lock only when its
+// last thread has exited.
+const lockTimeout = 2 * time.Second
 
-// Lock implements FS by flock. The file holds the process id of the holder, for the message of whoever comes second.
+// Lock implements FS with flock. The file holds the holder's process ID, for the error that other processes report.
 func (OS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|unix.O_CLOEXEC, 0o640)
 	if err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(lockPatience); ; time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(lockTimeout); ; time.Sleep(20 * time.Millisecond) {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if err == nil {
 			break
@@ -101,7 +101,7 @@ func (OS) Lock(name string) (io.Closer, error) {
 	}
 	if err := f.Truncate(0); err == nil {
 		_, err = f.WriteAt(fmt.Appendf(nil, "%d\n", os.Getpid()), 0)
-		if err != nil && !errors.Is(err, syscall.ENOSPC) { // a full disk must still be openable; the id is a courtesy
+		if err != nil && !errors.Is(err, syscall.ENOSPC) { // a full disk must still open; the ID is optional
 			return nil, errors.Join(err, f.Close())
 		}
 	}
@@ -114,8 +114,8 @@ func lockError(f *os.File, err error) error {
 	}
 	var pid [32]byte
 	n, _ := f.ReadAt(pid[:], 0)
-	if who := strings.TrimSpace(string(pid[:n])); who != "" {
-		return fmt.Errorf("%s: %w by process %s", f.Name(), ErrLocked, who)
+	if holder := strings.TrimSpace(string(pid[:n])); holder != "" {
+		return fmt.Errorf("%s: %w by process %s", f.Name(), ErrLocked, holder)
 	}
 	return fmt.Errorf("%s: %w by another process", f.Name(), ErrLocked)
 }
@@ -129,7 +129,7 @@ type osFile struct {
 
 // ReadCached implements Cached.
 func (o *osFile) ReadCached(p []byte, off int64) (n int, err error) {
-	if off < 0 { // to preadv2 it would mean the file's position
+	if off < 0 { // preadv2 would use the file position
 		return o.f.ReadAt(p, off)
 	}
 	for n < len(p) {
@@ -151,8 +151,8 @@ func (o *osFile) ReadCached(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
-// nothingAt says why preadv2(RWF_NOWAIT) gave no byte: io.EOF, or ErrCold, for Linux 5.9 and 5.10 may say so before the end of the file, too
-// (readv(2), BUGS).
+// nothingAt explains why preadv2(RWF_NOWAIT) read no bytes: io.EOF, or ErrCold, because Linux 5.9 and 5.10 may return 0
+// before the end of the file (readv(2), BUGS).
 func (o *osFile) nothingAt(off int64) error {
 	size, err := o.Size()
 	switch {
@@ -164,11 +164,11 @@ func (o *osFile) nothingAt(off int64) error {
 	return io.EOF
 }
 
-// noCachestat says that the kernel has no cachestat(2), which came with Linux 6.5, or that a filter forbids it.
+// noCachestat is set if the kernel lacks cachestat(2), added in Linux 6.5, or a seccomp filter forbids it.
 var noCachestat atomic.Bool
 
-// InCache implements Cached. There is no other exact way: mincore(2) wants a mapping, and preadv2(RWF_NOWAIT) for each page costs as much
-// as reading them.
+// InCache implements Cached with cachestat(2). The alternatives are worse: mincore(2) needs a mapping, and
+// preadv2(RWF_NOWAIT) costs as much as reading.
 func (o *osFile) InCache(off, n int64) bool {
 	if off < 0 || n <= 0 || noCachestat.Load() {
 		return false
@@ -271,14 +271,15 @@ func (o *osFile) Size() (int64, error) {
 	return st.Size(), nil
 }
 
-// Named says that a file is in some folder. One that was deleted takes writes and syncs as ever, until it is closed. That is not known of a file without a
-// descriptor, and some file systems say of all files that they have no name.
+// Named reports whether a file is still linked into a directory. A deleted file accepts writes and syncs until it is
+// closed. known is false for a file without a descriptor. Some file systems report all files as unlinked.
 func Named(f File) (named, known bool) {
 	fd, ok := f.Descriptor()
 	if !ok {
 		return false, false
 	}
-	// Not fstat: once the times of a file are asked for, the kernel notes a finer one with its next write. Nor unix.Statx, which allocates the empty path.
+	// Avoid fstat: querying a file's times makes the kernel record a finer one on the next write. Avoid unix.Statx,
+	// which allocates the empty path.
 	var x unix.Statx_t
 	var path byte
 	_, _, errno := unix.Syscall6(unix.SYS_STATX, fd, uintptr(unsafe.Pointer(&path)), unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_NLINK, uintptr(unsafe.Pointer(&x)), 0)
@@ -304,7 +305,7 @@ func (o *osFile) Times() (created, modified time.Time, err error) {
 // SetModified implements Dated.
 func (o *osFile) SetModified(at time.Time) error {
 	times := [2]unix.Timespec{{Nsec: unix.UTIME_OMIT}, unix.NsecToTimespec(at.UnixNano())}
-	// Without a path it is about the descriptor; x/sys has no function for that.
+	// With a nil path the call applies to the descriptor; x/sys has no wrapper for that.
 	_, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(o.fd), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0)
 	if errno != 0 {
 		return &fs.PathError{Op: "utimensat", Path: o.f.Name(), Err: errno}
@@ -321,13 +322,14 @@ const maxVec = 1024
 
 var vecs = sync.Pool{New: func() any { v := make([]unix.Iovec, 0, maxVec); return &v }}
 
-// writeVec is pwritev until everything is written: it cuts at maxVec, goes on after short writes, and allocates nothing.
+// writeVec calls pwritev until everything is written. It splits at maxVec, continues after short writes, and does not
+// allocate.
 func writeVec(fd int, bufs [][]byte, off int64, flags uintptr) error {
-	if off < 0 { // to pwritev2 it would mean the file's position
+	if off < 0 { // pwritev2 would use the file position
 		return unix.EINVAL
 	}
 	call := uintptr(unix.SYS_PWRITEV)
-	if flags != 0 { // qemu's user mode, and some filters of system calls, do not know this one
+	if flags != 0 { // only when needed: qemu's user mode and some seccomp filters lack pwritev2
 		call = unix.SYS_PWRITEV2
 	}
 	pool := vecs.Get().(*[]unix.Iovec)
@@ -368,7 +370,7 @@ func writeVec(fd int, bufs [][]byte, off int64, flags uintptr) error {
 	}
 }
 
-// advance drops n written bytes from the front of bufs, of whose first skip bytes were gone already.
+// advance drops n written bytes from the front of bufs, whose first skip bytes were already written.
 func advance(bufs [][]byte, skip, n int) ([][]byte, int) {
 	for len(bufs) > 0 {
 		left := len(bufs[0]) - skip

@@ -48,7 +48,7 @@ type Queuer interface {
 	NewQueue() Queue
 }
 
-// NewQueue is Queuer.NewQueue where fs has it, and Syscalls otherwise.
+// NewQueue calls Queuer.NewQueue if fs supports it, and returns Syscalls otherwise.
 func NewQueue(fs FS) Queue {
 	if q, ok := fs.(Queuer); ok {
 		return q.NewQueue()
@@ -94,7 +94,7 @@ func (Syscalls) Sync(ops []SyncOp) error {
 	return cmp.Or(errs...)
 }
 
-// StartWriteBack has the kernel begin to write a range of the page cache to the disk, and does not wait. The next sync reports any error.
+// StartWriteBack starts writeback of a range without waiting. The next sync reports any error.
 func StartWriteBack(f File, off, n int64) {
 	if fd, ok := f.Descriptor(); ok {
 		_ = unix.SyncFileRange(int(fd), off, n, unix.SYNC_FILE_RANGE_WRITE)

@@ -5,12 +5,12 @@ import (
 	"io/fs"
 )
 
-// TmpSuffix ends the names of files being written. What a crash leaves under such a name is worth nothing.
+// TmpSuffix is the suffix of temporary files. Any that a crash leaves can be deleted.
 const TmpSuffix = ".tmp"
 
-// ReplaceFile puts a whole, synced file of these parts in place of the one of that name, if there is one: written beside, synced,
-// renamed. The name is durable after SyncDir of the folder, which is the caller's; after a crash at any moment the file is the old or
-// the new one. After an error the old one stands, and nothing is left beside it but what even removing failed to reach.
+// ReplaceFile atomically creates or replaces a file with the concatenated parts: it writes a temporary file, syncs it
+// and renames it. The caller must call SyncDir to make the name durable. A crash leaves the old or the new file. On
+// error the old file remains, and the temporary file is removed if possible.
 func ReplaceFile(d FS, name string, parts ...[]byte) error {
 	tmp := name + TmpSuffix
 	if err := d.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -28,7 +28,7 @@ func ReplaceFile(d FS, name string, parts ...[]byte) error {
 		err = d.Rename(tmp, name)
 	}
 	if err != nil {
-		_ = d.Remove(tmp) // if this fails too, whoever removes leftovers does it
+		_ = d.Remove(tmp) // if this fails too, it is cleaned up as a leftover
 	}
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestReplaceFileIsOldOrNew cuts the power after every operation, and once after the folder's sync.
+// TestReplaceFileIsOldOrNew cuts the power after every operation, including the directory sync.
 func TestReplaceFileIsOldOrNew(t *testing.T) {
 	rng := newRand(t)
 	old, content := strings.Repeat("old", 500), strings.Repeat("new!", 700)
@@ -30,13 +30,13 @@ func TestReplaceFileIsOldOrNew(t *testing.T) {
 			}
 			b, rerr := ReadFile(m.Crash(rng, 0.5), "/f", 1<<20)
 			if rerr != nil || string(b) != old && string(b) != content || err == nil && string(b) != content {
-				t.Fatalf("cut after %d operations (%v): %d bytes (%v)", n, err, len(b), rerr)
+				t.Fatalf("crash after %d operations (%v): %d bytes (%v)", n, err, len(b), rerr)
 			}
 		}
 	}
 }
 
-// TestReplaceFileLeavesNothingBehind fails each operation but removing.
+// TestReplaceFileLeavesNothingBehind fails each operation except the removal.
 func TestReplaceFileLeavesNothingBehind(t *testing.T) {
 	everywhere(t, func(t *testing.T, fsys FS, dir string) {
 		name := dir + "/f"

@@ -157,7 +157,7 @@ func (s *logState) fields(pos int64) []Field {
 	}
 }
 
-// log.meta: drawn in engine/internal/folder/meta.go.
+// log.meta: drawn in engine/internal/logdir/meta.go.
 const (
 	metaMagic = "SBLOG001"
 	metaSize  = 24

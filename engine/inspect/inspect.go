@@ -10,6 +10,7 @@ import (
 
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logstate"
 )
 
 const (
@@ -20,8 +21,6 @@ const (
 	watermarkName  = "checkpoint.hwm"
 	commitName     = "commit"
 	metaName       = "log.meta"
-	recapName      = "recap"
-	firstRecapName = "recap.first"
 	newSuffix      = ".new"
 	deletedSuffix  = ".deleted"
 	tmpSuffix      = ".tmp"
@@ -133,7 +132,7 @@ func (r *run) fileOf(name, base string) error {
 	case base == metaName:
 		_, _, err := checkpoints{r}.meta(name)
 		return err
-	case base == recapName, base == firstRecapName:
+	case base == logstate.SnapshotFile, base == logstate.StartSnapshotFile:
 		return recaps{r}.recap(name)
 	case strings.HasSuffix(base, commitSuffix):
 		return folders{r}.commitLog(name, nil)
@@ -189,7 +188,7 @@ func (r *run) fileByMagic(name string) error {
 	case metaMagic:
 		return r.fileOf(name, metaName)
 	case recapMagic:
-		return r.fileOf(name, recapName)
+		return r.fileOf(name, logstate.SnapshotFile)
 	case commitMagic:
 		return r.fileOf(name, commitSuffix)
 	case sealMagic:

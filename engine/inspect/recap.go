@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// The recap: drawn in engine/internal/memory/file.go, the index in it in internal/index/heapfile.go, the prefix sums in
+// The recap: drawn in engine/internal/logstate/file.go, the index in it in internal/index/heapfile.go, the prefix sums in
 // internal/segment/sums.go, the producers in internal/producer/snapshot.go, the transactions in
 // internal/txn/snapshot.go.
 const (

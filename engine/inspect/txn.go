@@ -8,7 +8,7 @@ import (
 )
 
 // Transactions: the .txnindex is drawn in engine/internal/txn/index.go, what a recap says of them in internal/txn/snapshot.go and
-// internal/memory/file.go.
+// internal/logstate/file.go.
 const (
 	txnSuffix    = ".txnindex"
 	abortedEntry = 34

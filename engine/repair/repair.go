@@ -31,6 +31,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/inspect"
+	"github.com/streambus/streambus/engine/internal/logstate"
 )
 
 // Step is one file to move aside.
@@ -67,11 +68,9 @@ func (f *Findings) Finding(x inspect.Finding) error {
 }
 
 const (
-	logSuffix      = ".log"
-	recapName      = "recap"
-	firstRecapName = "recap.first"
-	asideMark      = ".damaged"
-	nameDigits     = 20
+	logSuffix  = ".log"
+	asideMark  = ".damaged"
+	nameDigits = 20
 )
 
 var sideSuffixes = []string{".seal", ".index", ".timeindex"}
@@ -94,7 +93,7 @@ func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
 	for _, f := range found {
 		seg, side := segmentOf(f.File)
 		switch {
-		case path.Base(f.File) == recapName, path.Base(f.File) == firstRecapName:
+		case path.Base(f.File) == logstate.SnapshotFile, path.Base(f.File) == logstate.StartSnapshotFile:
 			add(f.File, f.What)
 		case side && !harmed[seg] && f.First == batch.NoOffset:
 			for _, suffix := range sideSuffixes {

@@ -1,14 +1,13 @@
-// Package timing counts durations in log-linear buckets, for code that may neither allocate nor take a lock: an Observe is three atomic
-// additions. It is a leaf, shared by whoever measures (the commit log's flushes, the broker's requests) and whoever shows.
+// Package timing counts durations in log-linear buckets, for code that must not allocate or lock: Observe uses only
+// atomic additions. The commit log measures flushes with it, and the broker measures requests.
 //
-// It is not a library of metrics: it knows no names, labels or formats, and forgets nothing. Who wants the last minute takes two
-// snapshots and subtracts.
+// It has no names, labels or formats, and never resets. To measure an interval, subtract two snapshots.
 //
 // # Buckets
 //
-//	0        [0, 2^10 ns)                                  below a microsecond, nearly
+//	0        [0, 2^10 ns)                                   under about a microsecond
 //	1..108   2^e ns, in 4 equal parts each, e = 10..36      at most 25 % wide
-//	109      [2^37 ns, ...)                                137 s and more
+//	109      [2^37 ns, ...)                                 137 s and more
 package timing
 
 import (
@@ -18,7 +17,7 @@ import (
 )
 
 const (
-	// MinExp and MaxExp bound the powers of two, in nanoseconds, between which buckets are told apart.
+	// MinExp and MaxExp bound the powers of two, in nanoseconds, that have their own buckets.
 	MinExp, MaxExp = 10, 37
 
 	parts   = 4
@@ -31,7 +30,7 @@ type Histogram struct {
 	sum    atomic.Int64
 }
 
-// Observe counts a duration; a negative one, of a clock that was set back, counts as none.
+// Observe records a duration. A negative duration counts as 0.
 func (h *Histogram) Observe(d time.Duration) {
 	d = max(d, 0)
 	h.counts[bucketOf(d)].Add(1)
@@ -58,8 +57,8 @@ func lower(bucket int) time.Duration {
 	return time.Duration(1)<<e + time.Duration(part)<<(e-2)
 }
 
-// Snapshot is a Histogram at one moment. Observations that come while it is taken are in it or not, but Count is always the sum of
-// its buckets.
+// Snapshot is a copy of a Histogram. It may or may not include concurrent observations, but Count always equals the sum
+// of its buckets.
 type Snapshot struct {
 	Count uint64
 	Sum   time.Duration
@@ -77,7 +76,8 @@ func (h *Histogram) Snapshot() (s Snapshot) {
 	return s
 }
 
-// Minus is what is left without the durations that are also in part. A part that is observed after the whole must be snapped before it.
+// Minus returns s without the observations in part. If part is observed after the whole, its snapshot must be taken
+// first.
 func (s Snapshot) Minus(part *Snapshot) Snapshot {
 	s.Count, s.Sum = s.Count-part.Count, s.Sum-part.Sum
 	for i := range s.counts {
@@ -94,8 +94,8 @@ func (s *Snapshot) Below(exp int) (n uint64) {
 	return n
 }
 
-// Quantile is a duration which a part q of all does not exceed, too large by a quarter at most; 0 when there are none, and the lower
-// end of the last bucket when it lies there.
+// Quantile returns an upper bound of the q-quantile that is at most 25 % too high. It returns 0 if there are no
+// observations, and the last bucket's lower bound if the quantile is in that bucket.
 func (s *Snapshot) Quantile(q float64) time.Duration {
 	want := uint64(q * float64(s.Count))
 	var seen uint64

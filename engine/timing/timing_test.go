@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestBucketsTile: every bucket begins where the one before ends, and holds its own first and last nanosecond.
+// The buckets are contiguous, and each holds its own first and last nanosecond.
 func TestBucketsTile(t *testing.T) {
 	for i := range buckets {
 		lo := lower(i)
@@ -47,7 +47,7 @@ func TestSnapshot(t *testing.T) {
 	}
 	var none Snapshot
 	if none.Quantile(0.99) != 0 {
-		t.Error("nothing has a quantile")
+		t.Error("an empty snapshot has a nonzero quantile")
 	}
 }
 

@@ -162,7 +162,7 @@ func (p *Points) answer(line string) (wrong, err error) {
 		if p.set(f) {
 			p.tell(f)
 		}
-		slowed, refused := p.disk.Struck()
+		slowed, refused := p.disk.Counts()
 		if more := p.more.Load(); more != nil {
 			refused += (*more)()
 		}

@@ -21,8 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-// one makes an entry for a batch of n bytes of value at an offset.
-func one(log uint64, base batch.Offset, n int) Entry {
+// appendEntry returns an entry for a batch with one value of n bytes.
+func appendEntry(log uint64, base batch.Offset, n int) Entry {
 	var b batch.Builder
 	b.Add(time.UnixMilli(5), []byte("k"), bytes.Repeat([]byte{'v'}, n))
 	x := b.Batch()
@@ -30,7 +30,7 @@ func one(log uint64, base batch.Offset, n int) Entry {
 	return Entry{Kind: Append, Log: log, Segment: 0, Position: int64(base) * 100, Batch: x}
 }
 
-// recorder is a Target that keeps what it is told, and asks for nothing.
+// recorder is a Target that records flushed entries and places no batches.
 type recorder struct {
 	mu      sync.Mutex
 	cond    sync.Cond
@@ -49,7 +49,7 @@ func newRecorder() *recorder {
 
 func (r *recorder) Write([]Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
 
-// Flushed waits for the gate twice, where there is one, so that a test knows that the next group is held up.
+// Flushed receives from the gate twice, if there is one, so that a test knows that the next group is blocked.
 func (r *recorder) Flushed(_ LSN, group []Entry) error {
 	if r.gate != nil {
 		<-r.gate
@@ -83,8 +83,8 @@ func (r *recorder) waitFor(n int) error {
 	return r.err
 }
 
-// told is how many entries were flushed so far.
-func (r *recorder) told() int {
+// numFlushed returns the number of entries flushed so far.
+func (r *recorder) numFlushed() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.flushed)
@@ -120,7 +120,7 @@ func start(t *testing.T, fs disk.FS, r *recorder, at LSN) *Committer {
 
 func put(t *testing.T, c *Committer, e Entry) {
 	t.Helper()
-	if err := c.Admit(len(e.Batch), wanted); err != nil {
+	if err := c.Admit(len(e.Batch), keepWaiting); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Enqueue(e); err != nil {
@@ -138,8 +138,8 @@ func replay(fs disk.FS, from LSN, clean bool) (out []string, rec Recovered, err 
 	return out, rec, err
 }
 
-// TestReplayGivesWhatWasFlushed writes over several files, with checkpoints in between, and replays from each.
-func TestReplayGivesWhatWasFlushed(t *testing.T) {
+// TestReplayReturnsFlushedEntries writes several files with checkpoints in between, and replays from each checkpoint.
+func TestReplayReturnsFlushedEntries(t *testing.T) {
 	fs, r := newDisk(t), newRecorder()
 	c := start(t, fs, r, 0)
 	type mark struct {
@@ -148,7 +148,7 @@ func TestReplayGivesWhatWasFlushed(t *testing.T) {
 	}
 	var marks []mark
 	for i := range 150 {
-		e := one(uint64(i%3), batch.Offset(i), 100*(i%20))
+		e := appendEntry(uint64(i%3), batch.Offset(i), 100*(i%20))
 		if i%17 == 0 {
 			e = Entry{Kind: Drop, Log: uint64(i)}
 		}
@@ -159,7 +159,7 @@ func TestReplayGivesWhatWasFlushed(t *testing.T) {
 			}
 			marks = append(marks, mark{c.Durable(), i + 1}) // may still be the LSN before the last group
 		}
-		if i%10 == 9 && i < 130 { // often: if each entry is flushed by itself, 40 fill all files
+		if i%10 == 9 && i < 130 { // often, because 40 entries that are flushed singly fill all files
 			c.Recycle(&Checkpoint{LSN: marks[len(marks)-2].at})
 			marks = marks[len(marks)-2:]
 		}
@@ -182,15 +182,15 @@ func TestReplayGivesWhatWasFlushed(t *testing.T) {
 	}
 }
 
-// TestGroupsGather checks that entries which come while a group is in flight are made durable together.
-func TestGroupsGather(t *testing.T) {
+// TestGroupCommit checks that entries that arrive while a group is in flight are flushed together.
+func TestGroupCommit(t *testing.T) {
 	r := newRecorder()
 	r.gate = make(chan struct{})
 	c := start(t, newDisk(t), r, 0)
-	put(t, c, one(1, 0, 10))
-	r.gate <- struct{}{} // the first group is on its way: what follows gathers behind it
+	put(t, c, appendEntry(1, 0, 10))
+	r.gate <- struct{}{} // the first group is in flight; later entries queue behind it
 	for i := range 31 {
-		put(t, c, one(1, batch.Offset(i+1), 10))
+		put(t, c, appendEntry(1, batch.Offset(i+1), 10))
 	}
 	close(r.gate)
 	if err := r.waitFor(32); err != nil {
@@ -199,16 +199,16 @@ func TestGroupsGather(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if r.groups > 3 { // the first, one that may have begun while the others were put, and the rest
+	if r.groups > 3 { // the first, one that may have started during the loop, and the rest
 		t.Fatalf("32 entries took %d flushes", r.groups)
 	}
 }
 
-// TestRoomIsGivenBackOnce: an entry that is refused leaves its room to who asked for it.
-func TestRoomIsGivenBackOnce(t *testing.T) {
+// The caller still owns the queue space of a rejected entry.
+func TestQueueSpaceIsReleasedOnce(t *testing.T) {
 	c := start(t, newDisk(t), newRecorder(), 0)
-	e := one(1, 0, 10)
-	if err := c.Admit(len(e.Batch), wanted); err != nil {
+	e := appendEntry(1, 0, 10)
+	if err := c.Admit(len(e.Batch), keepWaiting); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Close(); err != nil {
@@ -217,19 +217,19 @@ func TestRoomIsGivenBackOnce(t *testing.T) {
 	if err := c.Enqueue(e); !errors.Is(err, ErrClosed) {
 		t.Fatalf("%v, want ErrClosed", err)
 	}
-	c.Dismiss(len(e.Batch))
+	c.Release(len(e.Batch))
 	if got := c.Counts().Queued; got != 0 {
 		t.Errorf("%d bytes are queued", got)
 	}
 }
 
-// TestEveryBitOfAFrameIsChecked flips each bit of a log of two frames. That is corruption: it may never be served, and never be taken for
-// a torn write (C2); but in the last frame, when the mark behind it is lost, there is nothing else to take it for.
+// TestEveryBitOfAFrameIsChecked flips each bit of a log of two frames. Replay must report corruption, not a torn write
+// (C2). The exception is the last frame once its mark is lost, where the two cannot be distinguished.
 func TestEveryBitOfAFrameIsChecked(t *testing.T) {
 	fs, r := newDisk(t), newRecorder()
 	c := start(t, fs, r, 0)
 	for i := range 2 {
-		put(t, c, one(7, batch.Offset(i), 300))
+		put(t, c, appendEntry(7, batch.Offset(i), 300))
 		if err := r.waitFor(i + 1); err != nil {
 			t.Fatal(err)
 		}
@@ -241,7 +241,7 @@ func TestEveryBitOfAFrameIsChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	size := frameSize([]Entry{one(7, 0, 300)})
+	size := frameSize([]Entry{appendEntry(7, 0, 300)})
 	flips := func(frame int, want int, wantErr error) {
 		t.Helper()
 		for bit := range size * 8 {
@@ -264,7 +264,7 @@ func TestEveryBitOfAFrameIsChecked(t *testing.T) {
 	for bit := range int64(fileHeader * 8) {
 		flipBit(t, f, bit/8, int64(bit%8))
 		if _, _, err := replay(fs, 0, false); err == nil {
-			t.Fatalf("bit %d of the file header was not noticed", bit)
+			t.Fatalf("flip of bit %d of the file header was not detected", bit)
 		}
 		flipBit(t, f, bit/8, int64(bit%8))
 	}
@@ -286,12 +286,12 @@ func TestLostFileIsCorruption(t *testing.T) {
 	fs, r := newDisk(t), newRecorder()
 	c := start(t, fs, r, 0)
 	for i := range 40 {
-		put(t, c, one(7, batch.Offset(i), 3000))
+		put(t, c, appendEntry(7, batch.Offset(i), 3000))
 		if err := r.waitFor(i + 1); err != nil {
 			t.Fatal(err)
 		}
 		if i == 30 {
-			c.Recycle(&Checkpoint{LSN: 0}) // nothing may go
+			c.Recycle(&Checkpoint{LSN: 0}) // recycles nothing
 		}
 		if c.files.waiting() {
 			break
@@ -303,16 +303,16 @@ func TestLostFileIsCorruption(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := replay(fs, 0, false); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("the first file is gone: %v", err)
+		t.Fatalf("replay without the first file: %v", err)
 	}
 }
 
-// TestLostLastFileIsCorruption: the file in use is gone, and no checkpoint has named it. The one before says that it was there.
+// The current file is deleted before any checkpoint names it. The previous file's mark proves that it existed.
 func TestLostLastFileIsCorruption(t *testing.T) {
 	fs, r := newDisk(t), newRecorder()
 	c := start(t, fs, r, 0)
 	for i := 0; c.File() < 2; i++ {
-		put(t, c, one(7, batch.Offset(i), 3000))
+		put(t, c, appendEntry(7, batch.Offset(i), 3000))
 		if err := r.waitFor(i + 1); err != nil {
 			t.Fatal(err)
 		}
@@ -327,32 +327,32 @@ func TestLostLastFileIsCorruption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, seq := range l.files[1:] { // the one prepared ahead, too
+	for _, seq := range l.files[1:] { // including the prepared file
 		if err := fs.Remove(fileName(testDir, seq)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if _, _, err := replay(fs, 0, false); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("the file in use is gone: %v", err)
+		t.Fatalf("replay without the current file: %v", err)
 	}
 }
 
-// waiting says that all files are in use, so the committer may be waiting for one.
+// waiting reports whether all files are in use, so that the committer may be waiting for one.
 func (s *supply) waiting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.ready == nil && len(s.spare) == 0 && len(s.used) >= s.o.Files
 }
 
-// TestStaleFramesAreRefused recycles a file full of good frames and checks that none of them is read as part of its new use.
-func TestStaleFramesAreRefused(t *testing.T) {
+// TestStaleFramesAreRejected recycles a file full of valid frames and checks that replay ignores them.
+func TestStaleFramesAreRejected(t *testing.T) {
 	fs := newDisk(t)
 	at := LSN(0)
-	for life := range 6 {
+	for run := range 6 {
 		r := newRecorder()
 		c := start(t, fs, r, at)
 		for i := range 3 {
-			put(t, c, one(uint64(life), batch.Offset(i), 500))
+			put(t, c, appendEntry(uint64(run), batch.Offset(i), 500))
 			if err := r.waitFor(i + 1); err != nil {
 				t.Fatal(err)
 			}
@@ -362,15 +362,15 @@ func TestStaleFramesAreRefused(t *testing.T) {
 		}
 		got, rec, err := replay(fs, at, false)
 		if err != nil || len(got) != 3 || rec.End != c.Durable() {
-			t.Fatalf("life %d: %v %+v %v", life, got, rec, err)
+			t.Fatalf("run %d: %v %+v %v", run, got, rec, err)
 		}
 		at = rec.End
 	}
 }
 
-func TestCheckpointRoundTripAndDamage(t *testing.T) {
+func TestCheckpointRoundTripAndCorruption(t *testing.T) {
 	c := Checkpoint{LSN: 1 << 40, NextLog: 9, Clean: true, Logs: []LogState{
-		{ID: 3, Name: "orders-0", Start: 5, End: 1 << 50, Segment: 77, Position: 1<<31 - 1, Prefix: 0xfedcba98, Rolled: []Chain{{5, 6}, {1 << 60, 1<<32 - 1}}}, {ID: 8, Name: "x", Compacted: true, Half: HalfBy(1<<31 - 1)},
+		{ID: 3, Name: "orders-0", Start: 5, End: 1 << 50, Segment: 77, Position: 1<<31 - 1, Prefix: 0xfedcba98, Rolled: []Chain{{5, 6}, {1 << 60, 1<<32 - 1}}}, {ID: 8, Name: "x", Compacted: true, InitialSync: InitialSyncTag(1<<31 - 1)},
 	}}
 	b := c.Append(nil)
 	got, err := ParseCheckpoint(b)
@@ -381,23 +381,23 @@ func TestCheckpointRoundTripAndDamage(t *testing.T) {
 		for bit := range 8 {
 			b[i] ^= 1 << bit
 			if _, err := ParseCheckpoint(b); !errors.Is(err, ErrCorrupt) {
-				t.Fatalf("bit %d of byte %d was not noticed: %v", bit, i, err)
+				t.Fatalf("flip of bit %d of byte %d was not detected: %v", bit, i, err)
 			}
 			b[i] ^= 1 << bit
 		}
 		if _, err := ParseCheckpoint(b[:i]); !errors.Is(err, ErrCorrupt) {
-			t.Fatalf("cut at byte %d: %v", i, err)
+			t.Fatalf("truncated at byte %d: %v", i, err)
 		}
 	}
 }
 
-// TestOlderCheckpointIsNotCorrupt: one that an older program wrote is refused, and as what it is.
+// A checkpoint in the older format is rejected with a format error.
 func TestOlderCheckpointIsNotCorrupt(t *testing.T) {
 	c := Checkpoint{LSN: 7, Logs: []LogState{{ID: 3, Name: "orders-0"}}}
 	b := c.Append(nil)
 	copy(b, olderCheckpoint)
 	if _, err := ParseCheckpoint(b); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("another magic, and the checksum is of this one: %v", err)
+		t.Errorf("older magic with the current checksum: %v", err)
 	}
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
 	if _, err := ParseCheckpoint(b); err == nil || errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), olderCheckpoint) {
@@ -405,7 +405,7 @@ func TestOlderCheckpointIsNotCorrupt(t *testing.T) {
 	}
 	b[20] ^= 1
 	if _, err := ParseCheckpoint(b); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("an older one that is damaged: %v", err)
+		t.Errorf("corrupt checkpoint in the older format: %v", err)
 	}
 }
 
@@ -431,15 +431,15 @@ func TestReplaceFileIsOldOrNew(t *testing.T) {
 			size, _ := f.Size()
 			b := make([]byte, size)
 			if err := disk.ReadFull(f, b, 0); err != nil || (string(b) != old && string(b) != content) {
-				t.Fatalf("cut after %d operations: %d bytes, neither old nor new (%v)", n, size, err)
+				t.Fatalf("crash after %d operations: %d bytes, neither old nor new (%v)", n, size, err)
 			}
 		}
 	}
 }
 
-// FuzzFrame feeds the frame parser, with the right generation, bytes that a disk might hold.
+// FuzzFrame feeds arbitrary bytes to the frame parser, with a matching generation.
 func FuzzFrame(f *testing.F) {
-	group := []Entry{one(1, 5, 20), {Kind: Drop, Log: 3}, one(2, 7, 20)}
+	group := []Entry{appendEntry(1, 5, 20), {Kind: Drop, Log: 3}, appendEntry(2, 7, 20)}
 	group[0].Announce, group[2].Placed = true, true
 	b := appendFrame(nil, group, 0, 0, 0)
 	for _, e := range group {
@@ -464,12 +464,11 @@ func FuzzFrame(f *testing.F) {
 			again = append(again, e.Batch...)
 		}
 		if got, ok := parseEntries(nil, again, h); !ok || len(got) != len(entries) {
-			t.Fatalf("a frame that parses does not survive being written again")
+			t.Fatalf("a valid frame does not survive a round trip")
 		}
 	})
 }
 
-// FuzzCheckpoint feeds the checkpoint loader.
 func FuzzCheckpoint(f *testing.F) {
 	c := Checkpoint{LSN: 5, NextLog: 2, Logs: []LogState{{ID: 1, Name: "a-0", End: 3}}}
 	f.Add(c.Append(nil))
@@ -480,12 +479,11 @@ func FuzzCheckpoint(f *testing.F) {
 		}
 		c, err := ParseCheckpoint(b)
 		if err == nil && len(c.Append(nil)) != len(b) {
-			t.Fatalf("parsed %d bytes, writes %d", len(b), len(c.Append(nil)))
+			t.Fatalf("parsed %d bytes, re-encoded %d", len(b), len(c.Append(nil)))
 		}
 	})
 }
 
-// FuzzFileHeader feeds the file header parser.
 func FuzzFileHeader(f *testing.F) {
 	f.Add(header{sequence: 1, generation: 2, start: 4096, size: 1 << 20}.append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -494,10 +492,10 @@ func FuzzFileHeader(f *testing.F) {
 			binary.LittleEndian.PutUint32(b[12:], headerCRC(b))
 		}
 		if h, err := parseHeader(b); err == nil && !bytes.Equal(h.append(nil)[16:], b[16:fileHeader]) {
-			t.Fatalf("parsed %+v from other bytes", h)
+			t.Fatalf("%+v does not encode to its input", h)
 		}
 	})
 }
 
-// wanted is who goes on waiting for room in the queue.
-func wanted() error { return nil }
+// keepWaiting is an Admit callback that never cancels.
+func keepWaiting() error { return nil }

@@ -12,32 +12,36 @@ import (
 	"github.com/streambus/streambus/engine/timing"
 )
 
-// ErrClosed: the commit log takes no more entries.
+// ErrClosed means that the commit log accepts no more entries.
 var ErrClosed = errors.New("commit log is closed")
 
-// Target is the engine as the commit log sees it. Calls come from the committer's own goroutines.
+// Target is the commit log's view of the engine. The committer's goroutines call it.
 type Target interface {
-	// Write precedes the flush of a group. It may place batches, through the committer's queue, and returns when they are written, with
-	// the syncs that make them durable. For an unlogged Committer it replaces the flush: it writes all batches to their segments.
+	// Write is called before a group is flushed. It may place batches through the committer's queue; it waits for those
+	// writes and returns the syncs that make them durable. For an unlogged Committer it replaces the flush, and writes
+	// all batches to their segments.
 	Write(group []Entry, q disk.Queue) ([]disk.SyncOp, error)
-	// Flushed says that the group, whose frame lies at the LSN, is durable (unlogged: written). Its batches belong to the Target from
-	// then on. It may wait, which holds up the next group: for segments to be written, when too many batches are behind. An error, of
-	// a disk that has failed elsewhere meanwhile, says that it took nothing and told nobody.
+	// Flushed reports that the group, whose frame is at the LSN, is durable (if unlogged: written). The Target then
+	// owns its batches. It may block while the write-back queue is full, which delays the next group. It returns an
+	// error if the disk has failed in the meantime; it has then taken no batch and acknowledged nothing.
 	Flushed(at LSN, group []Entry) error
-	// Full says that half of the log was written since the last checkpoint: another one would let files be recycled.
+	// Full reports that half of the commit log has been written since the last checkpoint. Another checkpoint would let
+	// files be recycled.
 	Full()
-	// Failed gives back, with the first error (C4), entries that will never be flushed: their batches are no longer borrowed.
+	// Failed returns entries that will never be flushed, with the first error (C4). Their batches are no longer
+	// borrowed.
 	Failed(err error, entries []Entry)
 }
 
-// Options of a Committer. All are required, but an unlogged one needs only GroupBytes, QueueBytes and Target.
+// Options configures a Committer. All fields are required, except that an unlogged Committer needs only GroupBytes,
+// QueueBytes and Target.
 type Options struct {
 	FS         disk.FS
-	Dir        string // the folder "commit"
+	Dir        string // the "commit" directory
 	FileBytes  int64  // multiple of disk.PageSize, >= 64 KiB
-	Files      int    // how many files circulate, >= 2
-	GroupBytes int    // the most bytes of batches in one group, unless a single batch is larger
-	QueueBytes int64  // the most that may be queued
+	Files      int    // number of files in rotation, >= 2
+	GroupBytes int    // maximum batch bytes in a group, unless a single batch is larger
+	QueueBytes int64  // maximum queued bytes
 	Placing    bool   // Target may place batches. Releases before file version 3 cannot read such a log
 
 	// Direct lets small frames bypass the page cache. DirectRefused, which may be nil, is called if the file system then refuses one.
@@ -47,58 +51,60 @@ type Options struct {
 	Target Target
 }
 
-// Committer is the group commit of one disk. One goroutine writes and flushes; a second prepares files. An unlogged one has the
-// first goroutine only, which writes segments and flushes nothing: for logs that do without a flush before the acknowledgement.
-// Lock order: Committer.mu is a leaf, so it may be taken under a log's lock.
+// Committer performs group commit for one disk. One goroutine writes and flushes, and a second prepares files. An
+// unlogged Committer serves logs that acknowledge without a flush: it has only the first goroutine, which writes
+// segments and never syncs.
+//
+// Lock order: Committer.mu is a leaf, so it may be taken under a log's mutex.
 type Committer struct {
 	o Options
 
 	mu      lock.Mutex
 	work    sync.Cond // queue is not empty, or closing or failed
-	room    sync.Cond // queued fell below QueueBytes, or closing or failed
+	space   sync.Cond // queued fell below QueueBytes, or closing or failed
 	queue   []Entry
 	queued  int64 // bytes admitted and not yet flushed
 	closing bool
 	markDue bool
-	err     error // the first one (C4)
+	err     error // the first error (C4)
 
-	newest  atomic.Uint32 // File
-	durable atomic.Uint64 // LSN; written by the committing goroutine when Target knows
-	covered atomic.Uint64 // LSN of the last checkpoint that Recycle was told of
-	placed  atomic.Int64  // bytes placed since Recycle was called last
+	newest  atomic.Uint32 // see File
+	durable atomic.Uint64 // LSN; the commit goroutine advances it after Target.Flushed
+	covered atomic.Uint64 // LSN of the last checkpoint passed to Recycle
+	placed  atomic.Int64  // bytes placed since the last Recycle
 	count   counters
 
-	// Owned by the committing goroutine.
-	cur      *file
-	at       LSN // of the next frame
-	frame    LSN // of the last frame
-	spare    []Entry
-	head     []byte
-	vec      [][]byte
-	asked    int64 // bytes of frames and placed batches since Full was called last
-	out      *writer
-	unmarked bool // no mark follows the last frame
-	groups   grouper
+	// Owned by the commit goroutine.
+	cur       *file
+	at        LSN // of the next frame
+	frame     LSN // of the last frame
+	spare     []Entry
+	head      []byte
+	vec       [][]byte
+	sinceFull int64 // bytes of frames and placed batches since the last call to Full
+	out       *writer
+	unmarked  bool // no mark follows the last frame
+	groups    grouper
 
 	files    *supply
 	wg       sync.WaitGroup
 	supplied sync.WaitGroup
 }
 
-// counters count groups that were flushed (unlogged: written), before Target is told.
+// counters count flushed groups (if unlogged: written groups). They are updated before Target.Flushed.
 type counters struct {
 	groups, entries, bytes atomic.Uint64
 	flush                  timing.Histogram
-	since                  atomic.Int64 // when the group was taken that is under way, in nanoseconds after began; 0: there is none
+	since                  atomic.Int64 // start of the group in flight, in nanoseconds after processStart; 0 if idle
 }
 
-// Counts is what a Committer has done since it was started, and what waits for it.
+// Counts holds a Committer's totals since it started, and its current backlog.
 type Counts struct {
 	Groups, Entries uint64
 	Bytes           uint64          // of batches
-	Flush           timing.Snapshot // write and sync of a group; unlogged: its write
-	Queued          int64           // bytes admitted and not told yet
-	Uncovered       int64           // bytes of log since the last checkpoint: what a restart would read
+	Flush           timing.Snapshot // time to write and sync a group (if unlogged: to write it)
+	Queued          int64           // bytes admitted but not yet reported as flushed
+	Uncovered       int64           // commit log bytes since the last checkpoint, which a restart would replay
 }
 
 // Counts may be called by any goroutine.
@@ -116,24 +122,24 @@ func (c *Committer) Counts() Counts {
 	return n
 }
 
-// Busy is for how long a group has been under way, with all that is written before the next one; 0: there is none. It waits for nothing, least of
-// all for the disk.
+// Busy returns how long the current group has been in flight, including the writes that precede the next one, or 0 if
+// idle. It never blocks.
 func (c *Committer) Busy() time.Duration {
 	since := c.count.since.Load()
 	if since == 0 {
 		return 0
 	}
-	return time.Since(began) - time.Duration(since)
+	return time.Since(processStart) - time.Duration(since)
 }
 
-// began is what time is counted from that no change of the clock moves.
-var began = time.Now()
+// processStart is the origin for monotonic timestamps.
+var processStart = time.Now()
 
-// Start begins a new file at or after LSN at (everything below it is durable and covered by a checkpoint) and starts the
-// goroutines. The caller must have recovered before.
+// Start opens a new file at or after LSN at, and starts the goroutines. Recovery must be complete, with a durable
+// checkpoint that covers everything below at.
 func Start(o Options, at LSN) (*Committer, error) {
 	c := &Committer{o: o, at: at, groups: newGrouper(min(int64(o.GroupBytes), o.FileBytes-2*disk.PageSize))}
-	c.work.L, c.room.L = &c.mu, &c.mu
+	c.work.L, c.space.L = &c.mu, &c.mu
 	c.durable.Store(uint64(at))
 	s, err := openSupply(o, at)
 	if err != nil {
@@ -151,19 +157,19 @@ func Start(o Options, at LSN) (*Committer, error) {
 	return c, nil
 }
 
-// StartUnlogged starts a Committer that keeps no log: what Target has written counts as flushed.
+// StartUnlogged starts a Committer without a commit log. Whatever Target has written counts as flushed.
 func StartUnlogged(o Options) *Committer {
 	c := &Committer{o: o, groups: newGrouper(int64(o.GroupBytes)), out: &writer{q: disk.Syscalls{}}}
-	c.work.L, c.room.L = &c.mu, &c.mu
+	c.work.L, c.space.L = &c.mu, &c.mu
 	c.wg.Go(c.run)
 	return c
 }
 
-// logged says whether groups go to a commit log first.
+// logged reports whether groups are written to a commit log.
 func (c *Committer) logged() bool { return c.files != nil }
 
-// Durable is the LSN below which everything is flushed, and Target has been told so: what Target knows when it asks covers
-// at least this, which is what a checkpoint needs.
+// Durable returns the LSN below which everything is flushed and reported to Target. Target's state therefore covers at
+// least this LSN, as a checkpoint requires.
 func (c *Committer) Durable() LSN { return LSN(c.durable.Load()) }
 
 // File is the sequence of the newest file in use, plus 1.
@@ -174,17 +180,17 @@ func MaxBatch(fileBytes int64) int64 {
 	return fileBytes - 2*disk.PageSize - frameHeader - entrySize
 }
 
-// Admit waits until n bytes may be queued and takes the room. Call it without holding locks, before Enqueue; give the room
-// back with Dismiss when Enqueue does not follow. Who has to wait is asked before, and after each Stir, whether he still wants to; off must take no lock.
-// Errors: ErrClosed, the first disk error, off's.
-func (c *Committer) Admit(n int, off func() error) error {
+// Admit waits until n bytes fit in the queue, and reserves them. Call it before Enqueue with no lock held, and call
+// Release if Enqueue does not follow. Before it waits, and after each WakeWaiters, Admit calls canceled, which must
+// take no lock. Errors: ErrClosed, the first disk error, the error from canceled.
+func (c *Committer) Admit(n int, canceled func() error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.queued > 0 && c.queued+int64(n) > queueLimit(c.o.QueueBytes, n) && c.err == nil && !c.closing {
-		if err := off(); err != nil {
+		if err := canceled(); err != nil {
 			return err
 		}
-		c.room.Wait()
+		c.space.Wait()
 	}
 	if err := c.state(); err != nil {
 		return err
@@ -193,19 +199,19 @@ func (c *Committer) Admit(n int, off func() error) error {
 	return nil
 }
 
-// Dismiss gives back room that Admit took.
-func (c *Committer) Dismiss(n int) {
+// Release returns queue space that Admit reserved.
+func (c *Committer) Release(n int) {
 	c.mu.Lock()
 	c.queued -= int64(n)
 	c.mu.Unlock()
-	c.room.Broadcast()
+	c.space.Broadcast()
 }
 
-// Stir has those who wait in Admit be asked whether they still want to.
-func (c *Committer) Stir() {
-	c.mu.Lock() // nobody is between the question and his wait
+// WakeWaiters makes the callers that wait in Admit check again for cancellation.
+func (c *Committer) WakeWaiters() {
+	c.mu.Lock() // so that no waiter is between its check and its Wait
 	defer c.mu.Unlock()
-	c.room.Broadcast()
+	c.space.Broadcast()
 }
 
 func (c *Committer) state() error {
@@ -218,8 +224,8 @@ func (c *Committer) state() error {
 	return nil
 }
 
-// Enqueue puts an entry, for which Admit gave room, behind all others: the order of calls is the order of LSNs. When it refuses, the room
-// is still the caller's to give back (Dismiss). Errors: those of Admit.
+// Enqueue appends an admitted entry to the queue; the order of calls is the order of LSNs. On error the caller must
+// still Release the space. Errors: as for Admit.
 func (c *Committer) Enqueue(e Entry) error {
 	c.mu.Lock()
 	if err := c.state(); err != nil {
@@ -241,8 +247,8 @@ func (c *Committer) Close() error {
 	c.closing = true
 	c.mu.Unlock()
 	c.work.Broadcast()
-	c.room.Broadcast()
-	c.wg.Wait() // before the files stop: what is queued may need one more
+	c.space.Broadcast()
+	c.wg.Wait() // before the supply stops: the queued entries may need another file
 	if !c.logged() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -256,14 +262,14 @@ func (c *Committer) Close() error {
 	return errors.Join(c.err, c.cur.Close(), c.files.close())
 }
 
-// Recycle says that a durable checkpoint covers everything below its LSN (C5).
+// Recycle reports that a durable checkpoint covers everything below its LSN (C5).
 func (c *Committer) Recycle(p *Checkpoint) {
 	c.covered.Store(uint64(p.LSN))
 	c.placed.Store(0)
 	c.files.recycle(p.LSN, p.File)
 }
 
-// run is the committing goroutine: take a group, write it, flush it, publish it, again.
+// run is the commit goroutine. It takes, writes, flushes and publishes one group at a time.
 func (c *Committer) run() {
 	for {
 		group, ok := c.next()
@@ -272,7 +278,7 @@ func (c *Committer) run() {
 			return
 		}
 		begin := time.Now()
-		c.count.since.Store(int64(begin.Sub(began)))
+		c.count.since.Store(int64(begin.Sub(processStart)))
 		err := c.step(group, begin)
 		c.count.since.Store(0)
 		if err != nil {
@@ -280,8 +286,8 @@ func (c *Committer) run() {
 			c.abandon(group)
 			return
 		}
-		// Producers whose records were just acknowledged send the next ones at once: two rounds of the scheduler gather them
-		// into the next group, which is worth 1.1 to 1.9 times the acknowledgements per second, as measured.
+		// Producers that were just acknowledged send their next batches at once. Yielding twice collects them into the
+		// next group, for a measured 1.1 to 1.9 times the acknowledgement rate.
 		runtime.Gosched()
 		runtime.Gosched()
 	}
@@ -302,11 +308,11 @@ func (c *Committer) step(group []Entry, begin time.Time) error {
 	return c.publish(group)
 }
 
-// markDelay is how long the last frame may go without a mark. A mark lets recovery tell damage of that frame from a torn write (C2). It is
-// not synced, and the next frame overwrites it, so one after every frame would be wasted.
+// markDelay is how long the last frame may go without a mark. A mark lets recovery distinguish corruption of that frame
+// from a torn write (C2). The next frame overwrites it, so writing one after every frame would be wasted work.
 const markDelay = 20 * time.Millisecond
 
-// markLater has next ask for a mark after markDelay, as soon as the queue is empty.
+// markLater schedules a mark for after markDelay, once the queue is empty.
 func (c *Committer) markLater() {
 	if c.unmarked {
 		return
@@ -320,13 +326,14 @@ func (c *Committer) markLater() {
 	})
 }
 
-func (c *Committer) writeMark(turn bool) error {
-	c.head = appendMark(c.head[:0], c.cur.generation, c.at, c.Durable(), turn)
+func (c *Committer) writeMark(rotate bool) error {
+	c.head = appendMark(c.head[:0], c.cur.generation, c.at, c.Durable(), rotate)
 	c.vec = append(c.vec[:0], c.head)
 	return c.out.write(c.cur, c.vec, c.cur.position(c.at))
 }
 
-// next waits for entries and takes a group, which is empty if a mark is due; ok is false when there is nothing left to do.
+// next waits for entries and takes a group, which is empty if a mark is due. ok is false when the goroutine should
+// exit.
 func (c *Committer) next() (group []Entry, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -341,22 +348,22 @@ func (c *Committer) next() (group []Entry, ok bool) {
 	return c.spare, true
 }
 
-// commit makes one group durable; an unlogged one is written instead (C1, C3).
+// commit makes one group durable, or only writes it if the Committer is unlogged (C1, C3).
 func (c *Committer) commit(group []Entry) error {
 	syncs, err := c.o.Target.Write(group, c.out.q)
 	if err != nil || !c.logged() {
 		return err
 	}
 	size := frameSize(group)
-	if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is for the mark that says so
-		if err := c.turn(); err != nil {
+	if c.at+LSN(size) > c.cur.end()-disk.PageSize { // the last page is reserved for the rotation mark
+		if err := c.rotate(); err != nil {
 			return err
 		}
 	}
 	if err := c.flush(group, syncs); err != nil {
 		return err
 	}
-	c.frame, c.at = c.at, pageUp(c.at+LSN(size))
+	c.frame, c.at = c.at, LSN(disk.PageUp(int64(c.at)+size))
 	c.files.reached.Store(c.cur.position(c.at))
 	c.askForCheckpoint(group, size)
 	c.markLater()
@@ -372,10 +379,10 @@ func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 			placed += int64(len(group[i].Batch))
 		}
 	}
-	c.asked += disk.PageUp(frameBytes) + placed
+	c.sinceFull += disk.PageUp(frameBytes) + placed
 	half := c.o.FileBytes * int64(c.o.Files) / 2
-	if int64(c.at-LSN(c.covered.Load()))+c.placed.Add(placed) > half && c.asked > half/4 {
-		c.asked = 0
+	if int64(c.at-LSN(c.covered.Load()))+c.placed.Add(placed) > half && c.sinceFull > half/4 {
+		c.sinceFull = 0
 		c.o.Target.Full()
 	}
 }
@@ -396,10 +403,10 @@ func (c *Committer) flush(group []Entry, placed []disk.SyncOp) error {
 	return c.cur.exists()
 }
 
-// turn goes on in the next file, waiting for one if none is free.
-func (c *Committer) turn() error {
+// rotate switches to the next file, and waits for one if none is free.
+func (c *Committer) rotate() error {
 	if !c.files.hasNext() {
-		c.o.Target.Full() // a checkpoint may be needed for a file to be free
+		c.o.Target.Full() // freeing a file may require a checkpoint
 	}
 	next, err := c.files.next()
 	if err != nil {
@@ -435,7 +442,7 @@ func (c *Committer) publish(group []Entry) error {
 	c.mu.Lock()
 	c.queued -= int64(size)
 	c.mu.Unlock()
-	c.room.Broadcast()
+	c.space.Broadcast()
 	return nil
 }
 
@@ -449,13 +456,13 @@ func (c *Committer) fail(err error) {
 	}
 	c.mu.Unlock()
 	c.work.Broadcast()
-	c.room.Broadcast()
+	c.space.Broadcast()
 	if c.logged() {
 		c.files.stop()
 	}
 }
 
-// abandon reports the first error, if there is one, for the group that it struck and for what was queued behind.
+// abandon reports the first error, if any, for the failed group and for all queued entries.
 func (c *Committer) abandon(group []Entry) {
 	c.mu.Lock()
 	err, queued := c.err, c.queue

@@ -20,41 +20,42 @@ func fileName(dir string, sequence uint64) string {
 	return path.Join(dir, fmt.Sprintf("%020d%s", sequence, fileSuffix))
 }
 
-// zeros is what a new file is filled with, a piece at a time. Never written to.
+// zeros fills new files, one chunk at a time. It is never modified.
 var zeros [256 << 10]byte
 
-// begun is a file of which nothing is written; fill makes a spare of it.
-type begun struct {
+// emptyFile is a newly created file. fill turns it into a spare.
+type emptyFile struct {
 	disk.File
 	name     string
-	size     int64 // that it will have
-	reserved bool  // the disk keeps room for all of it
+	size     int64 // final size
+	reserved bool  // disk space is reserved for the whole file
 }
 
-// beginSpare makes one. A disk without room says so here, before any of it is taken, if its file system can reserve room.
-func beginSpare(fs disk.FS, name string, size int64) (*begun, error) {
+// beginSpare creates an emptyFile. If the file system supports preallocation, a full disk fails here, before any space
+// is used.
+func beginSpare(fs disk.FS, name string, size int64) (*emptyFile, error) {
 	f, err := fs.Create(name)
 	if err != nil {
 		return nil, err
 	}
 	reserved, err := disk.Reserve(f, size)
 	if err != nil {
-		_ = f.Close() // the first error is the one that counts
+		_ = f.Close() // keep the first error
 		_ = fs.Remove(name)
 		return nil, err
 	}
-	return &begun{f, name, size, reserved}, nil
+	return &emptyFile{f, name, size, reserved}, nil
 }
 
-// fill writes the zeros and closes the file, which is durable then and can be taken into use later. Files whose bytes exist are more
-// than twice as fast to sync as files with only reserved blocks, since no metadata changes with the data.
+// fill writes the zeros, then syncs and closes the file. A written file syncs more than twice as fast as a preallocated
+// one, because no metadata changes with the data.
 //
-// When hurried is not nil, somebody uses the disk meanwhile. Then each piece is on the disk before the next: all of it in one sync would be a
-// burst of hundreds of MiB, in which the flush of a group waits for up to 50 ms. And hurried says, of how much is filled, whether to leave it
-// at that: what is reserved reads as zeros too, and the first flush of a frame there is only slower. Without a reserve every byte is written:
-// a disk that is full by then must not fail a frame (E5).
-func (b *begun) fill(fs disk.FS, hurried func(filled int64) bool) error {
-	err := b.writeZeros(hurried)
+// A non-nil stopEarly means that the disk is in use. Each chunk is then written back before the next, because a single
+// sync of hundreds of MiB would delay a group's flush by up to 50 ms. stopEarly may also end the fill: reserved space
+// reads as zeros too, and only the first flush of a frame there is slower. Without a reservation every byte is written,
+// so that a full disk cannot fail a frame later (E5).
+func (b *emptyFile) fill(fs disk.FS, stopEarly func(filled int64) bool) error {
+	err := b.writeZeros(stopEarly)
 	if err == nil {
 		err = b.Sync()
 	}
@@ -62,21 +63,21 @@ func (b *begun) fill(fs disk.FS, hurried func(filled int64) bool) error {
 		err = cerr
 	}
 	if err != nil {
-		_ = fs.Remove(b.name) // half a spare is of no use; if this fails too, Open removes it
+		_ = fs.Remove(b.name) // a partial spare is useless; if this fails too, Open removes it
 	}
 	return err
 }
 
-func (b *begun) writeZeros(hurried func(filled int64) bool) error {
+func (b *emptyFile) writeZeros(stopEarly func(filled int64) bool) error {
 	for off := int64(0); off < b.size; off += int64(len(zeros)) {
-		if hurried != nil && b.reserved && hurried(off) {
+		if stopEarly != nil && b.reserved && stopEarly(off) {
 			return b.Truncate(b.size)
 		}
 		n := min(int64(len(zeros)), b.size-off)
 		if err := b.WriteVec([][]byte{zeros[:n]}, off); err != nil {
 			return err
 		}
-		if hurried == nil {
+		if stopEarly == nil {
 			continue
 		}
 		if err := disk.WriteBack(b.File, off, n); err != nil {
@@ -86,8 +87,8 @@ func (b *begun) writeZeros(hurried func(filled int64) bool) error {
 	return nil
 }
 
-// takeSpare turns a spare into the file of a sequence: new header, new name, both durable. Beside an error it gives the name that the file
-// has now.
+// takeSpare durably gives a spare a new header and the name of its sequence. It returns the file's current name even on
+// error.
 func takeSpare(fs disk.FS, dir, spare string, h header) (_ *file, name string, err error) {
 	f, err := fs.Open(spare)
 	if err != nil {
@@ -105,7 +106,7 @@ func takeSpare(fs disk.FS, dir, spare string, h header) (_ *file, name string, e
 		err = fs.SyncDir(dir)
 	}
 	if err != nil {
-		_ = f.Close() // the first error is the one that counts
+		_ = f.Close() // keep the first error
 		return nil, name, err
 	}
 	named, _ := disk.Named(f)
@@ -124,7 +125,7 @@ type file struct {
 	header
 	direct disk.File // the same file, opened for direct I/O; may be nil
 	name   string
-	named  bool // the file system said so when it was taken, so it tells when the file is deleted
+	named  bool // disk.Named works for this file, so deletion can be detected
 }
 
 // Close closes both handles.
@@ -135,7 +136,8 @@ func (f *file) Close() error {
 	return f.File.Close()
 }
 
-// exists checks that the file still has a name. A flush into a deleted file keeps nothing, and only the next checkpoint would notice.
+// exists checks that the file has not been unlinked. A flush to a deleted file is lost, and only the next checkpoint
+// would notice.
 func (f *file) exists() error {
 	if !f.named {
 		return nil
@@ -146,14 +148,14 @@ func (f *file) exists() error {
 	return nil
 }
 
-// listed is what Open finds in the folder.
-type listed struct {
+// listing is the content of the commit directory.
+type listing struct {
 	files   []uint64 // sequences, ascending
 	spares  []string // paths
-	highest int      // number of a spare
+	highest int      // highest spare number
 }
 
-func list(fs disk.FS, dir string) (l listed, err error) {
+func list(fs disk.FS, dir string) (l listing, err error) {
 	entries, err := fs.ReadDir(dir)
 	if err != nil {
 		return l, err
@@ -162,7 +164,7 @@ func list(fs disk.FS, dir string) (l listed, err error) {
 		switch {
 		case strings.HasSuffix(e.Name, spareSuffix):
 			l.spares = append(l.spares, path.Join(dir, e.Name))
-			if n, err := strconv.Atoi(strings.TrimSuffix(e.Name, spareSuffix)); err == nil { // another name is nobody's
+			if n, err := strconv.Atoi(strings.TrimSuffix(e.Name, spareSuffix)); err == nil { // other names cannot collide
 				l.highest = max(l.highest, n)
 			}
 		case strings.HasSuffix(e.Name, fileSuffix):

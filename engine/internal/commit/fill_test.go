@@ -15,26 +15,26 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// filling is a commit log of files of four pieces of zeros, the second of which is filled while a test says how far the log is. It lives in
-// a bubble of synctest.
+// filling is a commit log with files of four chunks. The test advances the log while the second file is being filled.
+// It runs in a synctest bubble.
 type filling struct {
 	t   *testing.T
 	r   *recorder
 	put []string
 
-	second string        // the name that the second file is made by
-	hold   int           // the piece of it that waits for
-	let    chan struct{} // this
+	second  string        // spare name of the second file
+	hold    int           // the chunk whose write blocks
+	unblock chan struct{} // closed to unblock it
 
 	mu     sync.Mutex
-	pieces int    // of zeros that were written to it, or are about to be
-	filled bool   // no more will be
-	before func() // called before every change of the disk
+	chunks int    // chunk writes started on the second file
+	filled bool   // the fill has ended
+	before func() // called before every disk mutation
 }
 
 func newFilling(t *testing.T, fsys disk.FS, hold int) *filling {
 	t.Helper()
-	f := &filling{t: t, r: newRecorder(), second: path.Join(testDir, "2"+spareSuffix), hold: hold, let: make(chan struct{})}
+	f := &filling{t: t, r: newRecorder(), second: path.Join(testDir, "2"+spareSuffix), hold: hold, unblock: make(chan struct{})}
 	c, err := Start(Options{
 		FS: disk.Inject(fsys, f.rule), Dir: testDir, FileBytes: 4 * int64(len(zeros)), Files: 3, GroupBytes: 8 << 10, QueueBytes: 1 << 20, Target: f.r,
 	}, 0)
@@ -42,7 +42,7 @@ func newFilling(t *testing.T, fsys disk.FS, hold int) *filling {
 		t.Fatal(err)
 	}
 	f.r.c = c
-	synctest.Wait() // the second file waits in its piece
+	synctest.Wait() // until the second file's fill blocks
 	return f
 }
 
@@ -52,8 +52,8 @@ func (f *filling) rule(op disk.Op, name string) error {
 	if name == f.second && !f.filled {
 		switch op {
 		case "write":
-			f.pieces++
-			wait = f.pieces == f.hold
+			f.chunks++
+			wait = f.chunks == f.hold
 		case "sync":
 			f.filled = true
 		}
@@ -63,16 +63,16 @@ func (f *filling) rule(op disk.Op, name string) error {
 		before()
 	}
 	if wait {
-		<-f.let
+		<-f.unblock
 	}
 	return nil
 }
 
-// frames has the log write n of 8 pages, one after another: 31 fill a file.
+// frames commits n frames of 8 pages, one at a time. A file holds 31.
 func (f *filling) frames(n int) {
 	f.t.Helper()
 	for range n {
-		e := one(1, batch.Offset(len(f.put)), 30_000)
+		e := appendEntry(1, batch.Offset(len(f.put)), 30_000)
 		f.put = append(f.put, describe(e))
 		put(f.t, f.r.c, e)
 		if err := f.r.waitFor(len(f.put)); err != nil {
@@ -81,13 +81,13 @@ func (f *filling) frames(n int) {
 	}
 }
 
-// release lets the second file be made, and says how many pieces of zeros were written to it.
+// release unblocks the fill and returns the number of chunks it wrote.
 func (f *filling) release() int {
-	close(f.let)
+	close(f.unblock)
 	synctest.Wait()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.pieces
+	return f.chunks
 }
 
 // thin is a disk without fallocate.
@@ -104,26 +104,26 @@ func (d thin) Create(name string) (disk.File, error) {
 	return thinFile{f}, err
 }
 
-// TestFilesAreFilledNoFasterThanTheLog: while the log is slow the next file is filled whole; once it is ahead, the rest is only reserved, if
-// the disk can do that. Either way the file reads as zeros, its frames are written also when the disk is full by then (E5), and a start
+// The next file is filled completely while the log is slow. Once the log is ahead, the rest is only reserved, if the
+// disk supports that. In both cases the file reads as zeros, its frames can be written on a full disk (E5), and replay
 // finds them.
 func TestFilesAreFilledNoFasterThanTheLog(t *testing.T) {
 	for _, c := range []struct {
-		hold, frames int // so many frames are written while this piece of the next file is
+		hold, frames int // frames to commit while chunk number hold is blocked
 		thin         bool
 		want         int
 	}{
 		{hold: 1, frames: 0, want: 4},
 		{hold: 1, frames: 1, want: 4},
-		{hold: 1, frames: 9, want: 4},  // 292 KiB, and 256 are filled: not far enough
-		{hold: 1, frames: 10, want: 1}, // 324: more than a sixteenth of a file ahead
+		{hold: 1, frames: 9, want: 4},  // 292 KiB committed, 256 KiB filled: not far enough ahead
+		{hold: 1, frames: 10, want: 1}, // 324 KiB: more than a sixteenth of a file ahead
 		{hold: 2, frames: 10, want: 4},
 		{hold: 2, frames: 20, want: 2},
 		{hold: 4, frames: 31, want: 4},
 		{hold: 1, frames: 31, want: 1},
 		{hold: 1, frames: 31, want: 4, thin: true},
 	} {
-		t.Run(fmt.Sprintf("%d frames in piece %d, thin %t", c.frames, c.hold, c.thin), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%d frames in chunk %d, thin %t", c.frames, c.hold, c.thin), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mem := newDisk(t)
 				var below disk.FS = mem
@@ -134,7 +134,7 @@ func TestFilesAreFilledNoFasterThanTheLog(t *testing.T) {
 				f := newFilling(t, faults.Over(below), c.hold)
 				f.frames(c.frames)
 				if got := f.release(); got != c.want {
-					t.Errorf("%d pieces of zeros were written, want %d", got, c.want)
+					t.Errorf("wrote %d chunks of zeros, want %d", got, c.want)
 				}
 				onlyZeros(t, mem, fileName(testDir, 1))
 				faults.Set(disk.Fault{Full: true})
@@ -143,14 +143,14 @@ func TestFilesAreFilledNoFasterThanTheLog(t *testing.T) {
 					t.Error(err)
 				}
 				if got, _, err := replay(mem, 0, false); err != nil || !slices.Equal(got, f.put) {
-					t.Errorf("%d of %d entries are read, %v", len(got), len(f.put), err)
+					t.Errorf("replayed %d of %d entries: %v", len(got), len(f.put), err)
 				}
 			})
 		})
 	}
 }
 
-// onlyZeros checks a file that was made and is not in use yet: behind its header.
+// onlyZeros checks that a prepared file holds only zeros after its header.
 func onlyZeros(t *testing.T, fsys disk.FS, name string) {
 	t.Helper()
 	b, err := disk.ReadFile(fsys, name, 1<<30)
@@ -162,8 +162,8 @@ func onlyZeros(t *testing.T, fsys disk.FS, name string) {
 	}
 }
 
-// TestWhatIsNotFilledIsReserved on a real disk: a file that is left half filled has its length, and room for all of it.
-func TestWhatIsNotFilledIsReserved(t *testing.T) {
+// On a real disk, a partly filled file has its full length and all of its blocks.
+func TestUnfilledSpaceIsReserved(t *testing.T) {
 	name, size := path.Join(t.TempDir(), "1.spare"), 4*int64(len(zeros))
 	b, err := beginSpare(disk.OS{}, name, size)
 	if err != nil {
@@ -171,7 +171,7 @@ func TestWhatIsNotFilledIsReserved(t *testing.T) {
 	}
 	if !b.reserved {
 		_ = b.Close()
-		t.Skip("the file system reserves no room")
+		t.Skip("the file system does not support preallocation")
 	}
 	if err := b.fill(disk.OS{}, func(filled int64) bool { return filled > 0 }); err != nil {
 		t.Fatal(err)
@@ -180,13 +180,13 @@ func TestWhatIsNotFilledIsReserved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if room := st.Sys().(*syscall.Stat_t).Blocks * 512; st.Size() != size || room < size {
-		t.Errorf("%d bytes and room for %d, want %d", st.Size(), room, size)
+	if allocated := st.Sys().(*syscall.Stat_t).Blocks * 512; st.Size() != size || allocated < size {
+		t.Errorf("size %d with %d bytes allocated, want %d", st.Size(), allocated, size)
 	}
 }
 
-// TestPowerCutInAReservedFile cuts the power before any change of the disk, while a file that is mostly reserved is made, taken into use and
-// written: what was told is there, and nothing that was not put.
+// TestPowerCutInAReservedFile cuts the power before random disk operations while a mostly reserved file is created,
+// activated and written. Replay must return every flushed entry, and only entries that were enqueued.
 func TestPowerCutInAReservedFile(t *testing.T) {
 	rng := newRand(t)
 	cuts, rounds := 0, testenv.Size(5, 20)
@@ -206,12 +206,12 @@ func TestPowerCutInAReservedFile(t *testing.T) {
 				if rng.IntN(8) > 0 {
 					return
 				}
-				told, left := f.r.told(), mem.Crash(rng, rng.Float64())
-				checks = append(checks, func() error { return holds(left, told, f.put) })
+				flushed, left := f.r.numFlushed(), mem.Crash(rng, rng.Float64())
+				checks = append(checks, func() error { return checkReplay(left, flushed, f.put) })
 			}
 			f.mu.Unlock()
 			if got := f.release(); got != 1 {
-				t.Fatalf("%d pieces of zeros were written, want 1", got)
+				t.Fatalf("wrote %d chunks of zeros, want 1", got)
 			}
 			f.frames(50 - len(f.put))
 			if err := f.r.c.Close(); err != nil {
@@ -230,14 +230,14 @@ func TestPowerCutInAReservedFile(t *testing.T) {
 	}
 }
 
-// holds says whether a disk after a power cut has at least what was told by then, and nothing that was not put.
-func holds(left disk.FS, told int, put []string) error {
+// checkReplay verifies that a crashed disk replays a prefix of put that includes all flushed entries.
+func checkReplay(left disk.FS, flushed int, put []string) error {
 	got, _, err := replay(left, 0, false)
 	if err != nil {
-		return fmt.Errorf("after a power cut, with %d entries told: %w", told, err)
+		return fmt.Errorf("after a power cut with %d entries flushed: %w", flushed, err)
 	}
-	if len(got) < told || !slices.Equal(got, put[:len(got)]) {
-		return fmt.Errorf("after a power cut %d entries are read, %d were told", len(got), told)
+	if len(got) < flushed || !slices.Equal(got, put[:len(got)]) {
+		return fmt.Errorf("after a power cut: replayed %d entries, but %d were flushed", len(got), flushed)
 	}
 	return nil
 }

@@ -1,75 +1,75 @@
-// Package commit is the write-ahead log of one disk and its group commit: one contiguous write and one flush make the
-// batches of all partitions durable together. It knows frames, files and groups; what a batch means, which segment it also
-// lies in, and when a segment is durable, it leaves to the engine, which it calls by the Target interface.
+// Package commit implements the commit log, the write-ahead log of one disk. With group commit, one contiguous write
+// and one flush make the batches of all partitions durable together. The package handles frames, files and groups. It
+// leaves the meaning of batches and the durability of segments to the engine, which it calls through Target.
 //
-// A batch is either in its frame, or placed: the engine has written it to its segment, the frame holds only its header, and the segment
-// is synced together with the frame.
+// A batch is either stored in its frame or placed. The engine writes a placed batch directly to its segment, the frame
+// holds only the batch header, and the segment is synced together with the frame.
 //
-// It is not a queue between producers and segments (those are written from memory, when the batches are durable here) and nothing
-// reads it but recovery.
+// Only recovery reads the commit log. Segments are written from memory once their batches are durable here.
 //
 // # Files
 //
-// DIR/commit/%020d.commit, numbered by sequence. A file is written with zeros once, or in part only reserved, and recycled by renaming
-// it to a later sequence when a checkpoint has made it useless. The first page is the file's header:
+// Files are named DIR/commit/%020d.commit by sequence number. Each is zero-filled once (or partly preallocated), and is
+// recycled by renaming it to a later sequence once a checkpoint covers it. The first page is the file header:
 //
 //	 0  8  magic       "SBCOMMIT"
 //	 8  4  version     3 if frames may use kind 4 and flags; otherwise 2
 //	12  4  crc         CRC-32C of bytes [16, 48), then of [0, 12)
 //	16  8  sequence
-//	24  8  generation  random: drawn anew whenever the file is taken into use, so that no older frame, and no bytes a client
-//	                   chose, can pass for a frame of this use
+//	24  8  generation  random, and new for each use of the file, so that neither a stale frame nor
+//	                   client data can pass for a current frame
 //	32  8  start       LSN of byte PageSize of this file
-//	40  8  size        bytes of the file
+//	40  8  size        file size in bytes
 //
-// Frames follow, one for each group, each beginning on a page (so no later write touches a page that holds durable bytes):
+// One frame follows for each group. Frames are page-aligned, so no write touches a page that holds durable bytes:
 //
 //	 0  4  magic       "SBFR"
 //	 4  4  crc         CRC-32C of bytes [8, 48 + 48 x entries): the header and the table, not the payload
-//	 8  8  generation  the file's
+//	 8  8  generation  same as the file's
 //	16  8  lsn         of this frame's first byte
 //	24  8  durable     every frame below this LSN was flushed before this one was written
 //	32  8  payload     bytes after the table
-//	40  4  entries     0: this is a mark
-//	44  4  turn        of a mark: 1 when the log goes on in the next file; else 0
-//	48  …  the table, 48 bytes an entry:
+//	40  4  entries     0 for a mark
+//	44  4  rotate      1 in a mark if the log continues in the next file; otherwise 0
+//	48  …  the table, 48 bytes per entry:
 //	           0  1  kind      1 batch, 2 drop, 3 trim, 4 placed batch
 //	           1  1  flags     bit 0: later frames may place batches of this log
 //	           2  2  zero
 //	           4  4  epoch     leader epoch    ┐
-//	           8  8  base      base offset     │ together with crc these pin every byte of the batch (trim: the new start):
-//	          16  4  size      bytes of batch  │ the first 21 here, the rest by the batch's own CRC
-//	          20  4  crc       the batch's     ┘
-//	          24  8  log       log id
-//	          32  8  segment   base offset of the segment it also lies in
-//	          40  8  position  of its first byte there
+//	           8  8  base      base offset     │ these protect the batch's first 21 bytes, and its own CRC
+//	          16  4  size      batch size      │ protects the rest (for a trim, base is the new start offset)
+//	          20  4  crc       batch CRC       ┘
+//	          24  8  log       log ID
+//	          32  8  segment   base offset of the batch's segment
+//	          40  8  position  of the batch in that segment
 //	 …  …  the batches, back to back
 //
-// Of a placed batch the payload is its header of 61 bytes; size is 61 then, and crc the CRC-32C of those bytes.
+// The payload of a placed batch is its 61-byte header; size is then 61, and crc is the CRC-32C of those bytes.
 //
-// A mark is a frame without entries and payload, its header and nothing else. It stands where the next frame will go, and is overwritten by
-// that: it holds no place. It is written, unsynced, within markDelay when there is nothing to do, and says that all frames below durable were flushed: so a
-// bad last frame is not taken for a torn write. It ends the log. No crash of it matters: its 48 bytes lie in one sector, which a disk writes
-// whole or not at all (disk.D2), so what stands there is what was before, the mark, or the frame that overwrote it, in part or whole; and
-// nobody was promised that frame before it was flushed, with all sectors of it, over the mark.
+// A mark is a frame header with no entries or payload. It ends the log and states that all frames below durable were
+// flushed, so that a corrupt last frame is not mistaken for a torn write. An idle committer writes one within
+// markDelay, unsynced, at the position of the next frame, which later overwrites it. A crash is harmless: the mark's 48
+// bytes lie in one sector, which is written atomically (disk.D2). The sector then holds its old content, the mark, or
+// the start of the next frame, and that frame is not acknowledged until all of its sectors are flushed.
 //
-// Before the first frame is written to the next file, a mark that says so (turn) is flushed in this one: so that a start misses the next
-// file when it is gone. There is room for it, since no frame takes the last page.
+// Before the first frame is written to the next file, a rotation mark is flushed in the current one, so that recovery
+// detects a missing file. Frames never use the last page, so the mark always fits.
 //
-// All integers are little-endian (batches keep their own order). LSN is a byte address that grows over all files for ever:
-// a file of size s covers [start, start + s - PageSize).
+// All integers are little-endian (batches keep their own byte order). An LSN is a byte address that increases across
+// all files: a file of size s covers [start, start + s - PageSize).
 //
 // # Invariants
 //
-//	C1  Never two flushes in flight: when a frame is written, all below it are durable, and it says so (durable).
-//	C2  So a bad frame with a good one after it, or below the durable of a later frame or mark, is corruption; a bad frame that ends
-//	    the log is a torn write that nobody was promised. The two are never confused.
-//	C3  An entry is reported flushed only when its frame, and every batch that the frame places, is flushed;
-//	    of an unlogged Committer, when Target.Write has written it.
-//	C4  The first error is final: nothing is flushed, retried or reported flushed after it.
-//	C5  A file is recycled only when a checkpoint that covers all of it is durable.
-//	C6  A mark is true for ever: it is written at an LSN at which no frame of this use was written yet, when all below its durable is
-//	    flushed; and LSNs only rise while a file is in use.
+//	C1  At most one flush is in flight. When a frame is written, all earlier frames are durable, and its durable
+//	    field says so.
+//	C2  An invalid frame that precedes a valid one, or lies below the durable of a later frame or mark, is therefore
+//	    corruption. An invalid frame that ends the log is an unacknowledged torn write. The two are never confused.
+//	C3  An entry is reported as flushed only after its frame, and every batch that the frame places, is flushed.
+//	    An unlogged Committer reports it after Target.Write.
+//	C4  The first error is final: nothing is flushed, retried or reported as flushed after it.
+//	C5  A file is recycled only after a checkpoint that covers all of it is durable.
+//	C6  A mark never becomes false: it is written where this generation has no frame yet, after everything below
+//	    its durable is flushed, and LSNs only increase while a file is in use.
 //	C7  By C1, only the last frame can place batches that are not durable, and only if no mark follows it.
 package commit
 
@@ -83,10 +83,10 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// LSN is a place in the commit log of a disk.
+// LSN is a log sequence number: a byte address in the commit log.
 type LSN uint64
 
-// Frozen sizes and marks: they are on disks.
+// These constants are part of the on-disk format and must not change.
 const (
 	fileMagic      = "SBCOMMIT"
 	fileVersion    = 2
@@ -102,7 +102,7 @@ const (
 	minFileBytes   = 64 << 10
 )
 
-// Kind says what an entry does.
+// Kind is the type of an entry.
 type Kind uint8
 
 // The kinds of entries.
@@ -112,29 +112,30 @@ const (
 	Trim   Kind = 3 // a log's start was moved to Offset
 )
 
-// ErrCorrupt: the commit log is damaged below what was flushed.
+// ErrCorrupt means that flushed data in the commit log is corrupt.
 var ErrCorrupt = errors.New("commit log is corrupt")
 
 // ErrTorn is what Replay's apply returns, having applied nothing, for a frame whose Unconfirmed batches are not all in their segments.
 var ErrTorn = errors.New("the last frame is torn")
 
-// MaxPlaced is the most that one frame places for one log, in bytes. Recovery truncates no more than that, so it is frozen.
+// MaxPlaced is the maximum number of bytes that one frame places for one log. Recovery truncates no more than that, so
+// it must not change.
 const MaxPlaced = 32 << 20
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Entry is one thing to make durable. The commit log borrows Batch until Target.Flushed or Target.Failed.
+// Entry is an operation to make durable. The commit log borrows Batch until Target.Flushed or Target.Failed.
 type Entry struct {
 	Kind     Kind
 	Log      uint64
-	Segment  batch.Offset // base offset of the segment that the batch also lies in
-	Position int64        // of the batch there
-	Batch    batch.Batch  // stamped; only of an Append
-	Offset   batch.Offset // only of a Trim
-	Ref      any          // the caller's, not stored
-	Owner    Owner        // of Batch's memory; the caller's too
+	Segment  batch.Offset // base offset of the batch's segment
+	Position int64        // of the batch in that segment
+	Batch    batch.Batch  // Append only; already stamped
+	Offset   batch.Offset // Trim only
+	Ref      any          // for the caller's use; not stored
+	Owner    Owner        // owns Batch's memory; not stored
 
-	// Target.Write sets these, of an Append, if Options.Placing allows it.
+	// Target.Write sets these on an Append if Options.Placing allows it.
 	Placed   bool // the batch is in its segment. In Replay, Batch is only its header
 	Announce bool // later frames may place batches of this log
 
@@ -150,7 +151,7 @@ func (e *Entry) Size() int64 {
 	return size
 }
 
-// payload is what the frame holds of the batch.
+// payload returns the part of the batch that the frame stores.
 func (e *Entry) payload() []byte {
 	if e.Placed {
 		return e.Batch[:batch.HeaderSize]
@@ -158,7 +159,7 @@ func (e *Entry) payload() []byte {
 	return e.Batch
 }
 
-// Owner is who lent a batch; the commit log only carries it.
+// Owner owns the memory of a borrowed batch. The commit log only passes it along.
 type Owner interface{ Release() }
 
 // header is a file's first page.
@@ -186,23 +187,24 @@ func (h header) append(dst []byte) []byte {
 	return dst
 }
 
-// headerCRC covers everything but itself.
+// headerCRC covers every header byte except the CRC field.
 func headerCRC(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[16:fileHeader], castagnoli), castagnoli, b[:12])
 }
 
-// parseHeader decodes a file's header. Errors: ErrCorrupt; one that is not, for the whole header of another program.
+// parseHeader decodes a file header. Errors: ErrCorrupt, or a different error for an intact header of an unsupported
+// version.
 func parseHeader(b []byte) (h header, err error) {
 	if len(b) < fileHeader || string(b[:8]) != fileMagic {
 		return h, fmt.Errorf("%w: no file header", ErrCorrupt)
 	}
 	v, crc := binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:])
-	older := v == 1 && crc32.Checksum(b[16:fileHeader], castagnoli) == crc // that version's checksum left it out
+	older := v == 1 && crc32.Checksum(b[16:fileHeader], castagnoli) == crc // the checksum of version 1 excludes the version
 	switch good := headerCRC(b) == crc; {
 	case older, good && v != fileVersion && v != placingVersion:
-		return h, fmt.Errorf("commit log file has version %d, this program reads %d and %d: another one wrote it", v, fileVersion, placingVersion)
+		return h, fmt.Errorf("commit log file has unsupported version %d; this release reads %d and %d", v, fileVersion, placingVersion)
 	case !good:
-		return h, fmt.Errorf("%w: file header has a wrong checksum", ErrCorrupt)
+		return h, fmt.Errorf("%w: file header checksum mismatch", ErrCorrupt)
 	}
 	h.placing = v == placingVersion
 	h.sequence = binary.LittleEndian.Uint64(b[16:])
@@ -218,7 +220,7 @@ func parseHeader(b []byte) (h header, err error) {
 // end is the LSN after the file's last byte.
 func (h header) end() LSN { return h.start + LSN(h.size-disk.PageSize) }
 
-// position is where in the file an LSN lies.
+// position converts an LSN to a file position.
 func (h header) position(at LSN) int64 { return int64(at-h.start) + disk.PageSize }
 
 // frame is a parsed frame header.
@@ -226,19 +228,17 @@ type frame struct {
 	lsn, durable LSN
 	payload      int64
 	entries      int
-	turn         bool
+	rotate       bool
 }
 
-// mark says that it is one.
+// mark reports whether the frame is a mark.
 func (f frame) mark() bool { return f.entries == 0 }
 
 // size is the length of the whole frame in bytes.
 func (f frame) size() int64 { return frameHeader + int64(f.entries)*entrySize + f.payload }
 
 // end is the LSN at which the next frame begins.
-func (f frame) end() LSN { return pageUp(f.lsn + LSN(f.size())) }
-
-func pageUp(at LSN) LSN { return (at + disk.PageSize - 1) &^ (disk.PageSize - 1) }
+func (f frame) end() LSN { return LSN(disk.PageUp(int64(f.lsn) + f.size())) }
 
 // frameSize is the length of a frame for the group, before padding.
 func frameSize(group []Entry) int64 {
@@ -249,19 +249,19 @@ func frameSize(group []Entry) int64 {
 	return f.size()
 }
 
-// appendMark appends a mark for LSN lsn, where the next frame will go: everything below durable, at most lsn, is flushed. turn says that
-// the next frame goes to the next file instead.
-func appendMark(dst []byte, generation uint64, lsn, durable LSN, turn bool) []byte {
+// appendMark appends a mark at lsn, the position of the next frame. Everything below durable, which is at most lsn, is
+// flushed. rotate means that the next frame goes to the next file instead.
+func appendMark(dst []byte, generation uint64, lsn, durable LSN, rotate bool) []byte {
 	at := len(dst)
 	dst = appendFrame(dst, nil, generation, lsn, durable)
-	if turn {
+	if rotate {
 		binary.LittleEndian.PutUint32(dst[at+44:], 1)
 		binary.LittleEndian.PutUint32(dst[at+4:], crc32.Checksum(dst[at+8:], castagnoli))
 	}
 	return dst
 }
 
-// appendFrame appends a frame's header and table; the batches follow them as they are.
+// appendFrame appends a frame's header and table. The caller writes the batches after them.
 func appendFrame(dst []byte, group []Entry, generation uint64, lsn, durable LSN) []byte {
 	at := len(dst)
 	dst = append(dst, frameMagic...)
@@ -304,8 +304,8 @@ func (e *Entry) append(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(e.Position))
 }
 
-// parseFrame reads a frame header from b, which begins where the frame should. ok is false for anything that is not a frame
-// of this generation at this LSN. Of a mark every bit is checked, of a frame the rest is for parseEntries.
+// parseFrame parses the frame header at the start of b. ok is false unless it has this generation and LSN. A mark is
+// fully verified here; parseEntries verifies other frames.
 func parseFrame(b []byte, generation uint64, at LSN) (f frame, ok bool) {
 	if len(b) < frameHeader || string(b[:4]) != frameMagic || binary.LittleEndian.Uint64(b[8:]) != generation {
 		return f, false
@@ -319,15 +319,15 @@ func parseFrame(b []byte, generation uint64, at LSN) (f frame, ok bool) {
 	}
 	f.payload, f.entries = int64(pay), int(n)
 	if f.mark() {
-		turn := binary.LittleEndian.Uint32(b[44:])
-		f.turn = turn == 1
-		return f, pay == 0 && turn <= 1 && crc32.Checksum(b[8:frameHeader], castagnoli) == binary.LittleEndian.Uint32(b[4:])
+		rotate := binary.LittleEndian.Uint32(b[44:])
+		f.rotate = rotate == 1
+		return f, pay == 0 && rotate <= 1 && crc32.Checksum(b[8:frameHeader], castagnoli) == binary.LittleEndian.Uint32(b[4:])
 	}
 	return f, true
 }
 
-// parseEntries reads the table and payload of a whole frame, appending to dst views into b. ok is false when any byte is not what was
-// written: the table by the frame's CRC, each batch by its own and by what the table pins.
+// parseEntries parses the table and payload of a frame, and appends entries that alias b to dst. ok is false if any
+// byte is wrong: the frame's CRC covers the table, and the table and each batch's CRC cover the batches.
 func parseEntries(dst []Entry, b []byte, f frame) (entries []Entry, ok bool) {
 	if int64(len(b)) < f.size() {
 		return dst, false

@@ -9,13 +9,14 @@ const (
 	groupTime     = 20 * time.Millisecond
 	bulkGroupTime = 60 * time.Millisecond
 	mixedGroups   = 16
-	// leastBudget is the floor of a group's size under load. Smaller groups would not make a disk with slow syncs any faster.
-	leastBudget = 4 << 20
+	// minBudget is the floor of a group's size under load. Smaller groups would not make a disk with slow syncs any
+	// faster.
+	minBudget = 4 << 20
 	// smallBatch is the size up to which a batch overtakes the backlog of other logs.
 	smallBatch = 16 << 10
 )
 
-// queueLimit is how many bytes may be queued with a new batch of n. Small batches have some space to themselves.
+// queueLimit returns the queue size limit for a new batch of n bytes. Part of the queue is reserved for small batches.
 func queueLimit(queueBytes int64, n int) int64 {
 	if n > smallBatch {
 		return queueBytes - queueBytes/16
@@ -25,15 +26,15 @@ func queueLimit(queueBytes int64, n int) int64 {
 
 // grouper decides which entries form the next group. It is pure.
 type grouper struct {
-	most    int64           // bytes of a frame that holds all of a group's batches
-	budget  int64           // what the disk flushes in that time, as far as is known; at most most
-	taken   int64           // bytes of the last group
-	bulk    int             // groups since the last small batch
-	waiting map[uint64]bool // logs with an entry that stays in the queue
+	maxBytes int64           // maximum size of a frame that holds all of a group's batches
+	budget   int64           // estimated bytes that the disk flushes in the target time; at most maxBytes
+	taken    int64           // bytes of the last group
+	bulk     int             // groups since the last small batch
+	waiting  map[uint64]bool // logs with an entry that stays in the queue
 }
 
-func newGrouper(most int64) grouper {
-	return grouper{most: most, budget: min(most, leastBudget), waiting: map[uint64]bool{}}
+func newGrouper(maxBytes int64) grouper {
+	return grouper{maxBytes: maxBytes, budget: min(maxBytes, minBudget), waiting: map[uint64]bool{}}
 }
 
 // take moves a group from the queue to dst: at least one entry, and those at the front that fit the budget. Small entries further back
@@ -65,7 +66,8 @@ func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
 	return dst, rest
 }
 
-// observe adjusts the budget to the time that the last group took. A group that is much smaller than the budget says little about it.
+// observe adjusts the budget to the duration of the last group. It ignores groups that are much smaller than the
+// budget.
 func (g *grouper) observe(took time.Duration) {
 	if g.taken < g.budget/2 {
 		return
@@ -75,5 +77,5 @@ func (g *grouper) observe(took time.Duration) {
 		target = bulkGroupTime
 	}
 	fits := int64(float64(g.taken) * float64(target) / float64(max(took, time.Microsecond)))
-	g.budget = min(max((3*g.budget+min(fits, 2*g.budget))/4, leastBudget), g.most)
+	g.budget = min(max((3*g.budget+min(fits, 2*g.budget))/4, minBudget), g.maxBytes)
 }

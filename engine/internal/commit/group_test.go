@@ -32,12 +32,12 @@ func TestGroupsKeepEachLogInOrderAndFitAFrame(t *testing.T) {
 			e := Entry{Log: rapid.Uint64Range(0, 3).Draw(t, "log"), Position: i, Batch: someBytes[:size]}
 			queue, want[e.Log] = append(queue, e), append(want[e.Log], i)
 		}
-		const most = 256 << 10
-		for g := newGrouper(most); len(queue) > 0; {
+		const maxBytes = 256 << 10
+		for g := newGrouper(maxBytes); len(queue) > 0; {
 			head := queue[0].Position
 			var group []Entry
 			group, queue = g.take(nil, queue)
-			if group[0].Position != head || len(group) > 1 && frameSize(group) > most {
+			if group[0].Position != head || len(group) > 1 && frameSize(group) > maxBytes {
 				t.Fatalf("a group of %d entries and %d bytes begins with %d, the queue with %d", len(group), frameSize(group), group[0].Position, head)
 			}
 			for _, e := range group {
@@ -53,17 +53,17 @@ func TestGroupsKeepEachLogInOrderAndFitAFrame(t *testing.T) {
 }
 
 func TestGroupSizeFollowsTheDisk(t *testing.T) {
-	const most = 16 << 20
-	g := newGrouper(most)
+	const maxBytes = 16 << 20
+	g := newGrouper(maxBytes)
 	for _, c := range []struct {
 		bulk                 int
 		bytesPerSecond, want float64
 	}{
-		{0, 5e9, most},
+		{0, 5e9, maxBytes},
 		{mixedGroups, 4e8, 4e8 * groupTime.Seconds()},
 		{mixedGroups + 1, 2e8, 2e8 * bulkGroupTime.Seconds()},
-		{0, 1e7, leastBudget},
-		{0, 5e9, most},
+		{0, 1e7, minBudget},
+		{0, 5e9, maxBytes},
 	} {
 		g.bulk = c.bulk
 		for range 50 {

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
 
 func newRand(t testing.TB) *rand.Rand {
 	seed := testenv.Seed(*seedFlag)
@@ -25,23 +25,24 @@ func newRand(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// scribe writes a commit log as the committer would, but with marks, one step at a time so that a test can cut the power between any two.
-type scribe struct {
+// stepWriter writes frames and marks as the committer would, one step at a time, so that a test can cut the power
+// between steps.
+type stepWriter struct {
 	t       testing.TB
 	fs      *disk.Mem
 	f       *file
 	at      LSN
 	durable LSN
 	next    batch.Offset
-	flushed []string // what was flushed, and may be told
-	written []string // the entry that was written after it, unsynced
-	frames  []int64  // where those that were flushed lie in their file, and end
+	flushed []string // entries that were flushed and may have been acknowledged
+	written []string // the entry written after those, unsynced
+	frames  []int64  // file sequence, start and end position of each flushed frame
 }
 
-const scribeBytes = 64 << 10
+const stepFileBytes = 64 << 10
 
-func newScribe(t testing.TB, stale bool) *scribe {
-	s := &scribe{t: t, fs: disk.NewMem()}
+func newStepWriter(t testing.TB, stale bool) *stepWriter {
+	s := &stepWriter{t: t, fs: disk.NewMem()}
 	if err := errors.Join(s.fs.MkdirAll(testDir), s.fs.SyncDir("/"), s.fs.SyncDir("/d")); err != nil {
 		t.Fatal(err)
 	}
@@ -49,19 +50,19 @@ func newScribe(t testing.TB, stale bool) *scribe {
 	return s
 }
 
-// open takes a spare into use. A stale one is full of frames and marks of an earlier use.
-func (s *scribe) open(sequence uint64, start LSN, stale bool) {
+// open activates a spare. A stale spare is full of frames and marks from an earlier generation.
+func (s *stepWriter) open(sequence uint64, start LSN, stale bool) {
 	s.t.Helper()
 	spare := fmt.Sprintf("%s/%d.spare", testDir, sequence)
-	if err := createSpare(s.fs, spare, scribeBytes, false); err != nil {
+	if err := createSpare(s.fs, spare, stepFileBytes, false); err != nil {
 		s.t.Fatal(err)
 	}
 	if stale {
 		f, err := s.fs.Open(spare)
-		for at := LSN(0); at < scribeBytes-disk.PageSize && err == nil; at += disk.PageSize {
+		for at := LSN(0); at < stepFileBytes-disk.PageSize && err == nil; at += disk.PageSize {
 			old := appendMark(nil, 99, start+at, start+at, at%(2*disk.PageSize) == 0)
 			if at%(3*disk.PageSize) == 0 {
-				e := []Entry{one(9, 0, 300)}
+				e := []Entry{appendEntry(9, 0, 300)}
 				old = append(appendFrame(nil, e, 99, start+at, start+at), e[0].Batch...)
 			}
 			err = f.WriteVec([][]byte{old}, int64(at)+disk.PageSize)
@@ -70,31 +71,31 @@ func (s *scribe) open(sequence uint64, start LSN, stale bool) {
 			s.t.Fatal(err)
 		}
 	}
-	f, _, err := takeSpare(s.fs, testDir, spare, header{sequence: sequence, generation: 7 + sequence, start: start, size: scribeBytes})
+	f, _, err := takeSpare(s.fs, testDir, spare, header{sequence: sequence, generation: 7 + sequence, start: start, size: stepFileBytes})
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	s.f, s.at = f, start
 }
 
-// mark is what the committer does when it has nothing to do.
-func (s *scribe) mark() {
+// mark writes a mark, as an idle committer does.
+func (s *stepWriter) mark() {
 	if s.at+disk.PageSize > s.f.end() {
 		return
 	}
 	s.write(appendMark(nil, s.f.generation, s.at, s.durable, false))
 }
 
-func (s *scribe) write(b []byte) {
+func (s *stepWriter) write(b []byte) {
 	s.t.Helper()
 	if err := s.f.WriteVec([][]byte{b}, s.f.position(s.at)); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-// frame writes one, which sync makes durable. It goes on in the next file where this one is full.
-func (s *scribe) frame(record int) (size int64) {
-	e := []Entry{one(5, s.next, record)}
+// frame writes a frame without syncing it, in the next file if this one is full.
+func (s *stepWriter) frame(record int) (size int64) {
+	e := []Entry{appendEntry(5, s.next, record)}
 	size = frameSize(e)
 	if s.at+LSN(size) > s.f.end() {
 		s.open(s.f.sequence+1, s.f.end(), s.next%2 == 0)
@@ -104,27 +105,28 @@ func (s *scribe) frame(record int) (size int64) {
 	return size
 }
 
-func (s *scribe) sync(size int64) {
+func (s *stepWriter) sync(size int64) {
 	if err := s.f.Sync(); err != nil {
 		s.t.Fatal(err)
 	}
 	s.frames = append(s.frames, int64(s.f.sequence), s.f.position(s.at), s.f.position(s.at)+size)
-	s.at = pageUp(s.at + LSN(size))
+	s.at = LSN(disk.PageUp(int64(s.at) + size))
 	s.durable = s.at
 	s.flushed, s.written = append(s.flushed, s.written...), nil
 	s.next++
 }
 
-// check cuts the power, or ends the process (keep 1), and replays: everything flushed is there, and at most the frame under way more.
-func (s *scribe) check(rng *rand.Rand, keep float64) *disk.Mem {
+// check cuts the power, or kills the process if keep is 1. Replay must return all flushed entries, plus at most the
+// frame in flight.
+func (s *stepWriter) check(rng *rand.Rand, keep float64) *disk.Mem {
 	s.t.Helper()
 	after := s.fs.Crash(rng, keep)
 	got, rec, err := replay(after, 0, false)
 	if err != nil {
-		s.t.Fatalf("nothing that was flushed is lost, and it is refused: %v", err)
+		s.t.Fatalf("replay failed although no flushed data was lost: %v", err)
 	}
 	if !slices.Equal(got, s.flushed) && !slices.Equal(got, append(slices.Clone(s.flushed), s.written...)) {
-		s.t.Fatalf("%d entries were flushed, %v was under way, and there are %v", len(s.flushed), s.written, got)
+		s.t.Fatalf("%d entries were flushed and %v was in flight; replayed %v", len(s.flushed), s.written, got)
 	}
 	if rec.Torn && len(got) > len(s.flushed) || len(s.written) == 0 && rec.Torn {
 		s.t.Fatalf("torn, with %d of %d and %v", len(got), len(s.flushed), s.written)
@@ -132,13 +134,13 @@ func (s *scribe) check(rng *rand.Rand, keep float64) *disk.Mem {
 	return after
 }
 
-// TestMarksLoseNothing cuts the power at every moment of a log with marks, torn in every way: of a mark, of the frame that overwrites it,
-// of both. What was flushed is there, and no start is refused.
+// TestMarksLoseNothing cuts the power at every step, tearing marks, the frames that overwrite them, or both. Replay
+// must succeed and return all flushed entries.
 func TestMarksLoseNothing(t *testing.T) {
 	rng := newRand(t)
 	states, rounds := 0, testenv.Size(6, 15)
 	for range rounds {
-		s := newScribe(t, rng.IntN(2) == 0)
+		s := newStepWriter(t, rng.IntN(2) == 0)
 		cut := func() {
 			for _, keep := range []float64{0, 0.1, 0.5, 0.9, 1} {
 				for range 3 {
@@ -149,7 +151,7 @@ func TestMarksLoseNothing(t *testing.T) {
 		}
 		for range 25 {
 			if rng.IntN(3) > 0 {
-				for range rng.IntN(2) + 1 { // idle, and idle again after something that came to nothing
+				for range rng.IntN(2) + 1 { // the committer may go idle twice in a row
 					s.mark()
 				}
 				cut()
@@ -163,11 +165,11 @@ func TestMarksLoseNothing(t *testing.T) {
 	t.Logf("%d states", states)
 }
 
-// TestEverySectorOfAMarkAndItsFrame is the above for one frame over one mark, with every combination of the sectors that survive, and of
-// what they hold: what was there before, the mark, the frame.
+// TestEverySectorOfAMarkAndItsFrame writes one frame over one mark, and tries every combination of surviving sectors:
+// old content, mark or frame.
 func TestEverySectorOfAMarkAndItsFrame(t *testing.T) {
 	for _, stale := range []bool{false, true} {
-		s := newScribe(t, stale)
+		s := newStepWriter(t, stale)
 		s.sync(s.frame(300))
 		old := make([]byte, 2*disk.PageSize)
 		pos := s.f.position(s.at)
@@ -209,17 +211,17 @@ func TestEverySectorOfAMarkAndItsFrame(t *testing.T) {
 	}
 }
 
-// TestAMarkProvesWhatIsBelow flips every bit of the last frame, or wipes its sectors: with a mark behind it that is corruption, in this
-// file or, when the log went on in another, in that one. A flip in the mark harms nothing.
-func TestAMarkProvesWhatIsBelow(t *testing.T) {
+// TestAMarkProvesEarlierFrames flips every bit of the last frame and wipes each of its sectors. With a mark after the
+// frame, replay must report corruption. A flip in the mark itself is harmless.
+func TestAMarkProvesEarlierFrames(t *testing.T) {
 	for _, frames := range []int{1, 3} {
-		s := newScribe(t, true)
+		s := newStepWriter(t, true)
 		for range frames {
 			s.sync(s.frame(700))
 		}
 		lo, hi := s.frames[len(s.frames)-2], s.frames[len(s.frames)-1]
 		s.mark()
-		harmed := func(what string, b []byte, pos int64, good bool) {
+		corrupt := func(what string, b []byte, pos int64, good bool) {
 			t.Helper()
 			was := make([]byte, len(b))
 			if err := errors.Join(disk.ReadFull(s.f, was, pos), s.f.WriteVec([][]byte{b}, pos)); err != nil {
@@ -241,15 +243,15 @@ func TestAMarkProvesWhatIsBelow(t *testing.T) {
 					t.Fatal(err)
 				}
 				b[0] ^= 1 << (bit % 8)
-				harmed(fmt.Sprintf("bit %d of the file", bit), b, bit/8, good)
+				corrupt(fmt.Sprintf("bit %d of the file", bit), b, bit/8, good)
 			}
 		}
 		flips(lo, hi, false)
 		flips(s.f.position(s.at), s.f.position(s.at)+frameHeader, true)
 		for at := lo; at < hi; at += disk.SectorSize {
-			harmed(fmt.Sprintf("sector at %d", at), make([]byte, min(disk.SectorSize, hi-at)), at, false)
+			corrupt(fmt.Sprintf("sector at %d", at), make([]byte, min(disk.SectorSize, hi-at)), at, false)
 		}
-		// Without the mark it cannot be told from a torn write.
+		// Without the mark, corruption is indistinguishable from a torn write.
 		if err := s.f.WriteVec([][]byte{make([]byte, frameHeader)}, s.f.position(s.at)); err != nil {
 			t.Fatal(err)
 		}
@@ -260,9 +262,9 @@ func TestAMarkProvesWhatIsBelow(t *testing.T) {
 	}
 }
 
-// TestAMarkInTheNextFile: the last frame of a full file is damaged; a mark at the beginning of the next one says so.
+// A mark at the start of the next file exposes corruption in the last frame of a full file.
 func TestAMarkInTheNextFile(t *testing.T) {
-	s := newScribe(t, false)
+	s := newStepWriter(t, false)
 	for s.at+5*disk.PageSize < s.f.end() {
 		s.sync(s.frame(3000))
 	}
@@ -276,9 +278,9 @@ func TestAMarkInTheNextFile(t *testing.T) {
 	}
 }
 
-// TestRefusalsAreCorruption: a header that is cut off or has any bit flipped is ErrCorrupt; a whole one of another version is not.
-func TestRefusalsAreCorruption(t *testing.T) {
-	s := newScribe(t, false)
+// A truncated or bit-flipped header is ErrCorrupt. An intact header of another version is not.
+func TestInvalidFileHeaders(t *testing.T) {
+	s := newStepWriter(t, false)
 	s.sync(s.frame(100))
 	for bit := range int64(fileHeader * 8) {
 		flipBit(t, s.f, bit/8, bit%8)
@@ -299,7 +301,7 @@ func TestRefusalsAreCorruption(t *testing.T) {
 			t.Errorf("version %d: %v", version, err)
 		}
 	}
-	for _, size := range []int64{0, 1, fileHeader - 1, fileHeader, 5000, scribeBytes - 1} {
+	for _, size := range []int64{0, 1, fileHeader - 1, fileHeader, 5000, stepFileBytes - 1} {
 		if err := s.f.Truncate(size); err != nil {
 			t.Fatal(err)
 		}
@@ -309,7 +311,7 @@ func TestRefusalsAreCorruption(t *testing.T) {
 	}
 }
 
-// FuzzMark: of a mark, every bit counts.
+// FuzzMark checks that every bit of a mark is verified.
 func FuzzMark(f *testing.F) {
 	f.Add(appendMark(nil, 7, 1<<40, 1<<40, true))
 	f.Add(appendMark(nil, 7, 1<<40, 5, false))
@@ -325,56 +327,57 @@ func FuzzMark(f *testing.F) {
 		if m.size() != frameHeader || m.end() != m.lsn+disk.PageSize || m.durable > m.lsn {
 			t.Fatalf("%+v", m)
 		}
-		if again := appendMark(nil, 7, m.lsn, m.durable, m.turn); !bytes.Equal(again, b[:frameHeader]) {
-			t.Fatalf("parsed %+v from other bytes", m)
+		if again := appendMark(nil, 7, m.lsn, m.durable, m.rotate); !bytes.Equal(again, b[:frameHeader]) {
+			t.Fatalf("%+v does not encode to its input", m)
 		}
 	})
 }
 
-// createSpare makes a spare at once.
-func createSpare(fs disk.FS, name string, size int64, gently bool) error {
+// createSpare creates and fills a spare.
+func createSpare(fs disk.FS, name string, size int64, background bool) error {
 	b, err := beginSpare(fs, name, size)
 	if err != nil {
 		return err
 	}
-	var hurried func(int64) bool
-	if gently {
-		hurried = func(int64) bool { return false }
+	var stopEarly func(int64) bool
+	if background {
+		stopEarly = func(int64) bool { return false }
 	}
-	return b.fill(fs, hurried)
+	return b.fill(fs, stopEarly)
 }
 
-// backed counts the pieces that are brought to the disk before the next is written.
-type backed struct {
+// writeBackFS counts the chunks that are written back before the next is written.
+type writeBackFS struct {
 	disk.FS
-	pieces *int
+	chunks *int
 }
 
-type backedFile struct {
+type writeBackFile struct {
 	disk.File
-	pieces *int
+	chunks *int
 }
 
-func (b backed) Create(name string) (disk.File, error) {
+func (b writeBackFS) Create(name string) (disk.File, error) {
 	f, err := b.FS.Create(name)
-	return backedFile{f, b.pieces}, err
+	return writeBackFile{f, b.chunks}, err
 }
 
-func (f backedFile) WriteBack(off, n int64) error {
-	if off != int64(*f.pieces)*int64(len(zeros)) {
-		return fmt.Errorf("piece %d at %d", *f.pieces, off)
+func (f writeBackFile) WriteBack(off, n int64) error {
+	if off != int64(*f.chunks)*int64(len(zeros)) {
+		return fmt.Errorf("chunk %d at %d", *f.chunks, off)
 	}
-	*f.pieces++
+	*f.chunks++
 	return nil
 }
 
-// TestSparesAreMadeGently: in pieces, so that flushes beside it wait for one of them at the most; and at once when nobody waits.
-func TestSparesAreMadeGently(t *testing.T) {
+// A background fill writes back chunk by chunk, so that a concurrent flush waits for one chunk at most. A foreground
+// fill does not.
+func TestBackgroundFillWritesBackInChunks(t *testing.T) {
 	const size = 1 << 20
-	for gently, want := range map[bool]int{true: size / len(zeros), false: 0} {
-		pieces := 0
-		if err := createSpare(backed{disk.NewMem(), &pieces}, "1.spare", size, gently); err != nil || pieces != want {
-			t.Errorf("gently %v: %d pieces, want %d; %v", gently, pieces, want, err)
+	for background, want := range map[bool]int{true: size / len(zeros), false: 0} {
+		chunks := 0
+		if err := createSpare(writeBackFS{disk.NewMem(), &chunks}, "1.spare", size, background); err != nil || chunks != want {
+			t.Errorf("background %v: %d chunks, want %d; %v", background, chunks, want, err)
 		}
 	}
 }

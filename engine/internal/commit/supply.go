@@ -18,26 +18,26 @@ import (
 
 // supply prepares commit-log files ahead of need and recycles old ones.
 type supply struct {
-	o     Options
-	mu    lock.Mutex
-	cond  sync.Cond
-	used  []*usedFile // in order of sequence; the last is the current one, or the one prepared
-	ready *file       // prepared and not yet taken
-	spare []string    // paths of files of zeros or old frames
-	begun *begun      // the next spare, of which there is nothing but its room; owned by who prepares
-	seq   uint64      // of the next file
-	base  LSN         // of the next file
-	names int         // the highest number that a spare has, or had
-	rests bool        // no file is prepared for now: there was no room, or no descriptor
-	again *time.Timer // ends the rest
-	done  bool
-	err   error
+	o          Options
+	mu         lock.Mutex
+	cond       sync.Cond
+	used       []*usedFile // in order of sequence; the last is the current one, or the one prepared
+	ready      *file       // prepared and not yet taken
+	spare      []string    // paths of files of zeros or old frames
+	reserved   *emptyFile  // the next spare, reserved but not filled; owned by the caller of prepare
+	seq        uint64      // of the next file
+	base       LSN         // of the next file
+	names      int         // the highest spare number used so far
+	backingOff bool        // preparation is paused for lack of disk space or file descriptors
+	retry      *time.Timer // ends the backoff
+	done       bool
+	err        error
 
-	reached atomic.Int64 // how far the log is in its file, in bytes; written by who calls next
+	reached atomic.Int64 // the committer's position in its current file; written by the commit goroutine
 }
 
-// rest is how long the supply waits before it asks for room again, unless a file is recycled meanwhile.
-const rest = time.Second
+// retryDelay is how long the supply backs off after resource exhaustion, unless a file is recycled sooner.
+const retryDelay = time.Second
 
 type usedFile struct {
 	name     string
@@ -45,9 +45,9 @@ type usedFile struct {
 	end      LSN
 }
 
-// openSupply turns every file that the folder holds into a spare: all are covered by a checkpoint when it is called.
+// openSupply turns every file in the directory into a spare. A checkpoint must cover all of them.
 func openSupply(o Options, at LSN) (*supply, error) {
-	s := &supply{o: o, base: pageUp(at)}
+	s := &supply{o: o, base: LSN(disk.PageUp(int64(at)))}
 	s.cond.L = &s.mu
 	l, err := list(o.FS, o.Dir)
 	if err != nil {
@@ -69,14 +69,14 @@ func openSupply(o Options, at LSN) (*supply, error) {
 		}
 		s.seq = seq + 1
 	}
-	if err := s.checkRoom(); err != nil {
+	if err := s.checkFreeSpace(); err != nil {
 		return nil, err
 	}
 	return s, o.FS.SyncDir(o.Dir)
 }
 
-// checkRoom refuses to begin where the files that must exist would not fit, and says how much they need.
-func (s *supply) checkRoom() error {
+// checkFreeSpace fails if the required files would not fit on the disk.
+func (s *supply) checkFreeSpace() error {
 	need := int64(minFiles-len(s.spare)) * s.o.FileBytes
 	if need <= 0 {
 		return nil
@@ -86,22 +86,22 @@ func (s *supply) checkRoom() error {
 		return err
 	}
 	if free < need {
-		return fmt.Errorf("%s: %w: the commit log needs %d MiB, %d MiB are free; smaller files need less (commit.log.file.bytes)", s.o.Dir, syscall.ENOSPC, need>>20, free>>20)
+		return fmt.Errorf("%s: %w: the commit log needs %d MiB, but %d MiB are free; free some space or lower commit.log.file.bytes", s.o.Dir, syscall.ENOSPC, need>>20, free>>20)
 	}
 	return nil
 }
 
-// minFiles must exist for the log to circulate: one in use and one to go on in, for which room is reserved before the first entry is
-// taken. Further ones are a convenience, so a full disk does not stop the log when it finds no room for them.
+// minFiles is the number of files that rotation requires: the current one and the next, whose space is reserved before
+// the first entry is accepted. Further files are optional, so a full disk does not stop the commit log.
 const minFiles = 2
 
-// spareName is one that no file has.
+// spareName returns an unused name for a spare.
 func (s *supply) spareName() string {
 	s.names++
 	return path.Join(s.o.Dir, strconv.Itoa(s.names)+spareSuffix)
 }
 
-// adopt keeps a spare of the right size, and removes another.
+// adopt keeps a spare if it has the right size and is needed, and removes it otherwise.
 func (s *supply) adopt(name string) error {
 	f, err := s.o.FS.Open(name)
 	if err != nil {
@@ -121,14 +121,14 @@ func (s *supply) adopt(name string) error {
 	return nil
 }
 
-// first prepares and takes the file to begin with, and makes sure of room for the one to go on in (minFiles).
+// first prepares and takes the first file, and reserves space for the second (minFiles).
 func (s *supply) first() (*file, error) {
-	f, err := s.prepare(false) // nobody waits for the disk yet
+	f, err := s.prepare(false) // the disk is not in use yet
 	if err != nil {
 		return nil, err
 	}
 	if len(s.spare) == 0 {
-		if s.begun, err = beginSpare(s.o.FS, s.spareName(), s.o.FileBytes); err != nil {
+		if s.reserved, err = beginSpare(s.o.FS, s.spareName(), s.o.FileBytes); err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
 	}
@@ -136,9 +136,9 @@ func (s *supply) first() (*file, error) {
 	return f, nil
 }
 
-// prepare makes the next file of a spare, or of a new one. Called by one goroutine at a time; does I/O without the lock. When it fails, the
-// spare is still there.
-func (s *supply) prepare(gently bool) (*file, error) {
+// prepare turns a spare, or a new file, into the next file. One goroutine calls it at a time, and it does I/O without
+// the lock. On error the spare is kept.
+func (s *supply) prepare(background bool) (*file, error) {
 	s.mu.Lock()
 	var name string
 	if n := len(s.spare); n > 0 {
@@ -146,7 +146,7 @@ func (s *supply) prepare(gently bool) (*file, error) {
 	}
 	h := header{sequence: s.seq, generation: newGeneration(), start: s.base, size: s.o.FileBytes, placing: s.o.Placing}
 	s.mu.Unlock()
-	name, err := s.asSpare(name, gently)
+	name, err := s.asSpare(name, background)
 	var f *file
 	if err == nil {
 		f, name, err = takeSpare(s.o.FS, s.o.Dir, name, h)
@@ -166,13 +166,13 @@ func (s *supply) prepare(gently bool) (*file, error) {
 	return f, nil
 }
 
-// asSpare makes a new spare when name is empty, and gives a used file the name of one: a crash while its header is written
-// anew must not leave a file whose name and header disagree. So the name is made durable also when it is that of a spare: an earlier
-// attempt may have failed to. Beside an error it gives the name that the file has now, if there is one.
-func (s *supply) asSpare(name string, gently bool) (string, error) {
+// asSpare creates a spare if name is empty, and otherwise renames a used file to a spare, so that a crash while the
+// header is rewritten cannot leave a name and header that disagree. It syncs the directory even for an existing spare,
+// because an earlier attempt may have failed to. It returns the file's current name, if any, even on error.
+func (s *supply) asSpare(name string, background bool) (string, error) {
 	switch {
 	case name == "":
-		return s.newSpare(gently)
+		return s.newSpare(background)
 	case strings.HasSuffix(name, spareSuffix):
 		return name, s.o.FS.SyncDir(s.o.Dir)
 	}
@@ -183,37 +183,37 @@ func (s *supply) asSpare(name string, gently bool) (string, error) {
 	return spare, s.o.FS.SyncDir(s.o.Dir)
 }
 
-// newSpare makes one of the file that is begun, or from nothing.
-func (s *supply) newSpare(gently bool) (string, error) {
-	b := s.begun
+// newSpare fills the reserved file, or a new one if there is none.
+func (s *supply) newSpare(background bool) (string, error) {
+	b := s.reserved
 	if b == nil {
 		var err error
 		if b, err = beginSpare(s.o.FS, s.spareName(), s.o.FileBytes); err != nil {
 			return "", err
 		}
 	}
-	s.begun = nil
-	var hurried func(int64) bool
-	if gently {
-		hurried = s.hurried
+	s.reserved = nil
+	var stopEarly func(int64) bool
+	if background {
+		stopEarly = s.outpaced
 	}
-	if err := b.fill(s.o.FS, hurried); err != nil {
+	if err := b.fill(s.o.FS, stopEarly); err != nil {
 		return "", err
 	}
 	return b.name, nil
 }
 
-// hurried says whether the log comes on in its file faster than the next one is filled: it would have to wait for the rest of the zeros,
-// which take from the disk what the log needs of it. A burst of a sixteenth of a file does not count.
-func (s *supply) hurried(filled int64) bool { return s.reached.Load() > filled+s.o.FileBytes/16 }
+// outpaced reports whether the log advances faster than the next file is filled. The log would then have to wait for
+// the remaining zeros, which also compete with it for the disk. A burst of a sixteenth of a file is ignored.
+func (s *supply) outpaced(filled int64) bool { return s.reached.Load() > filled+s.o.FileBytes/16 }
 
-// run keeps one file prepared ahead, as long as the number of files allows, until stop. While there is no room for one more, or no
-// descriptor, the log goes round with those that there are, or waits. A sync that failed is no lack, whatever its reason (disk.D3).
+// run keeps one file prepared, within the limit on files, until stop. While disk space or descriptors are exhausted,
+// the log rotates through the existing files or waits. A failed sync is fatal whatever its cause (disk.D3).
 func (s *supply) run(fail func(error)) {
 	for s.wantsFile() {
 		f, err := s.prepare(true)
-		if (disk.NoRoom(err) || disk.NoMeans(err)) && !disk.SyncFailed(err) {
-			s.takeRest()
+		if (disk.IsFull(err) || disk.IsResourceExhausted(err)) && !disk.SyncFailed(err) {
+			s.backOff()
 			continue
 		}
 		s.mu.Lock()
@@ -232,20 +232,20 @@ func (s *supply) run(fail func(error)) {
 	}
 }
 
-// takeRest lets the supply rest for a while.
-func (s *supply) takeRest() {
+// backOff pauses preparation for retryDelay.
+func (s *supply) backOff() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rests = true
+	s.backingOff = true
 	if s.done {
-		return // for good
+		return // stopped, so no timer is needed
 	}
-	if s.again != nil {
-		s.again.Stop()
+	if s.retry != nil {
+		s.retry.Stop()
 	}
-	s.again = time.AfterFunc(rest, func() {
+	s.retry = time.AfterFunc(retryDelay, func() {
 		s.mu.Lock()
-		s.rests = false
+		s.backingOff = false
 		s.mu.Unlock()
 		s.cond.Broadcast()
 	})
@@ -255,13 +255,13 @@ func (s *supply) takeRest() {
 func (s *supply) wantsFile() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for !s.done && (s.rests || s.ready != nil || (len(s.spare) == 0 && len(s.used) >= s.o.Files)) {
+	for !s.done && (s.backingOff || s.ready != nil || (len(s.spare) == 0 && len(s.used) >= s.o.Files)) {
 		s.cond.Wait()
 	}
 	return !s.done
 }
 
-// hasNext says that a file is prepared.
+// hasNext reports whether a file is prepared.
 func (s *supply) hasNext() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -293,33 +293,34 @@ func (s *supply) recycle(at LSN, named uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for len(s.used) > 1 && s.used[0].end <= at && uint32(s.used[0].sequence+1) != named {
-		// At the front: the last may be one that failed to become the next file, and has its name. Another must not take that before it is gone.
+		// Insert at the front: the last spare may have failed to become the next file and still have that name, so it
+		// must be used first.
 		s.spare = slices.Insert(s.spare, 0, s.used[0].name)
 		s.used = s.used[1:]
-		s.rests = false // there is one to go on in
+		s.backingOff = false // a spare is available now
 	}
 	s.cond.Broadcast()
 }
 
-// stop ends the goroutine and wakes whoever waits.
+// stop ends the goroutine and wakes all waiters.
 func (s *supply) stop() {
 	s.mu.Lock()
 	s.done = true
-	if s.again != nil {
-		s.again.Stop()
+	if s.retry != nil {
+		s.retry.Stop()
 	}
 	s.mu.Unlock()
 	s.cond.Broadcast()
 }
 
-// close lets go of files that were prepared, or begun, and not taken. Call it when run has returned.
+// close releases the files that were prepared or reserved but not taken. Call it after run has returned.
 func (s *supply) close() (err error) {
 	if s.ready != nil {
 		err = s.ready.Close()
 	}
-	if s.begun != nil {
-		err = errors.Join(err, s.begun.Close())
-		_ = s.o.FS.Remove(s.begun.name) // room and nothing else; if this fails, Open removes it
+	if s.reserved != nil {
+		err = errors.Join(err, s.reserved.Close())
+		_ = s.o.FS.Remove(s.reserved.name) // it holds no data; if this fails, Open removes it
 	}
 	return err
 }

@@ -19,34 +19,34 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var roomSeed = flag.Uint64("room.seed", 0, "seed of TestLogGoesRoundWithoutRoom; 0: the tier's")
+var roomSeed = flag.Uint64("room.seed", 0, "seed of TestLogRotatesOnAFullDisk; 0 uses the test tier's seed")
 
-// TestLogGoesRoundWithoutRoom has no room for new files and no descriptor for old ones, now and then or for good, while checkpoints come at
-// any moment, also between the refusal of a file and what the supply makes of it: the log goes round with the two files that it began with.
-// The power may go at any refusal.
-func TestLogGoesRoundWithoutRoom(t *testing.T) {
+// TestLogRotatesOnAFullDisk injects ENOSPC and EMFILE, intermittently or permanently, while checkpoints arrive at any
+// moment, even between a failure and its handling. The log must keep rotating through its first two files, and survive
+// a power cut at any failure.
+func TestLogRotatesOnAFullDisk(t *testing.T) {
 	seed := testenv.Seed(*roomSeed)
 	refused, rounds := 0, testenv.Rounds(100, 100)
 	for i := range uint64(rounds) {
-		synctest.Test(t, func(t *testing.T) { // who was refused asks again a second later
-			n, err := goRound(t, rand.New(rand.NewPCG(seed+i, 3)))
+		synctest.Test(t, func(t *testing.T) { // the supply retries after a second
+			n, err := rotateWithFaults(t, rand.New(rand.NewPCG(seed+i, 3)))
 			if err != nil {
-				t.Fatalf("%v\nrepeat: go test ./engine/internal/commit -run '^TestLogGoesRoundWithoutRoom$' -room.seed=%d", err, seed+i)
+				t.Fatalf("%v\nrepeat: go test ./engine/internal/commit -run '^TestLogRotatesOnAFullDisk$' -room.seed=%d", err, seed+i)
 			}
 			refused += n
 		})
 	}
 	if refused < rounds {
-		t.Errorf("only %d operations were refused", refused)
+		t.Errorf("only %d faults were injected", refused)
 	}
 }
 
-// TestSyncThatLacksMemoryIsTheEnd: the folder's sync has begun and failed, so it says nothing when it is tried again (disk.D3). One for which
-// there was no descriptor has not begun.
-func TestSyncThatLacksMemoryIsTheEnd(t *testing.T) {
+// A directory sync that started and failed cannot be retried (disk.D3). One that failed for lack of a descriptor never
+// started.
+func TestFailedSyncIsFatal(t *testing.T) {
 	for cause, final := range map[error]bool{syscall.ENOMEM: true, syscall.ENOSPC: true, syscall.EMFILE: false} {
 		synctest.Test(t, func(t *testing.T) {
-			var second atomic.Bool // the second file is begun, and has no name in the folder yet
+			var second atomic.Bool // the second file is created, but its name is not durable
 			below := disk.Inject(newDisk(t), func(op disk.Op, name string) error {
 				switch {
 				case op == "create" && name == path.Join(testDir, "2"+spareSuffix):
@@ -60,19 +60,19 @@ func TestSyncThatLacksMemoryIsTheEnd(t *testing.T) {
 			synctest.Wait()
 			err := c.Close()
 			if (err != nil) != final || final && !errors.Is(err, cause) {
-				t.Errorf("the sync of the folder fails with %v, then the log says %v", cause, err)
+				t.Errorf("directory sync failed with %v; Close returned %v", cause, err)
 			}
 		})
 	}
 }
 
-func goRound(t *testing.T, rng *rand.Rand) (refused int, err error) {
+func rotateWithFaults(t *testing.T, rng *rand.Rand) (refused int, err error) {
 	var (
 		mu    sync.Mutex
 		begun bool
 		last  Checkpoint
-		known int            // entries that were told by then, at least those below its LSN
-		cuts  []func() error // what must hold after power cuts
+		known int            // entries flushed at that checkpoint, including all below its LSN
+		cuts  []func() error // checks of the crashed disks
 		put   []string
 	)
 	odds := map[disk.Op]float64{"create": rng.Float64() * 1.2, "allocate": rng.Float64(), "open": rng.Float64(), "rename": rng.Float64() / 2, "syncdir": rng.Float64() / 2}
@@ -80,26 +80,26 @@ func goRound(t *testing.T, rng *rand.Rand) (refused int, err error) {
 	r := newRecorder()
 	recycle := func() {
 		last = Checkpoint{LSN: r.c.Durable(), File: r.c.File()}
-		known = r.told()
+		known = r.numFlushed()
 		r.c.Recycle(&last)
 	}
 	inner := newDisk(t)
 	cut := func() {
-		told, before, from := r.told(), known, last.LSN
+		flushed, before, from := r.numFlushed(), known, last.LSN
 		left := inner.Crash(rng, rng.Float64())
 		cuts = append(cuts, func() error {
 			got, _, err := replay(left, from, false)
 			switch {
 			case err != nil:
 				return fmt.Errorf("after a power cut: %w", err)
-			case len(got) == 0 && told <= before:
+			case len(got) == 0 && flushed <= before:
 				return nil
 			case len(got) == 0:
-				return fmt.Errorf("after a power cut nothing is read from LSN %d on, %d entries were told, at most %d lie below", from, told, before)
+				return fmt.Errorf("after a power cut: replayed nothing from LSN %d; %d entries were flushed, at most %d below that LSN", from, flushed, before)
 			}
 			n := slices.Index(put, got[0])
-			if end := n + len(got); n < 0 || n > before || end < told || end > len(put) || !slices.Equal(got, put[n:end]) {
-				return fmt.Errorf("after a power cut entries [%d, %d) are read from LSN %d on, %d were told, at most %d lie below", n, end, from, told, before)
+			if end := n + len(got); n < 0 || n > before || end < flushed || end > len(put) || !slices.Equal(got, put[n:end]) {
+				return fmt.Errorf("after a power cut: replayed entries [%d, %d) from LSN %d; %d were flushed, at most %d below that LSN", n, end, from, flushed, before)
 			}
 			return nil
 		})
@@ -124,13 +124,13 @@ func goRound(t *testing.T, rng *rand.Rand) (refused int, err error) {
 	begun = true
 	mu.Unlock()
 	for i := range 200 {
-		e := one(1, batch.Offset(i), 4000)
+		e := appendEntry(1, batch.Offset(i), 4000)
 		put = append(put, describe(e))
-		if err := errors.Join(c.Admit(len(e.Batch), wanted), c.Enqueue(e)); err != nil {
+		if err := errors.Join(c.Admit(len(e.Batch), keepWaiting), c.Enqueue(e)); err != nil {
 			return refused, errors.Join(err, c.Close())
 		}
 		if i%8 == 7 {
-			if err := r.waitFor(i - 6); err != nil { // what is on its way fits into what there is
+			if err := r.waitFor(i - 6); err != nil { // the entries in flight fit in the existing files
 				return refused, errors.Join(err, c.Close())
 			}
 			mu.Lock()
@@ -151,7 +151,7 @@ func goRound(t *testing.T, rng *rand.Rand) (refused int, err error) {
 	}
 	got, _, err := replay(inner, last.LSN, false)
 	if n := len(put) - len(got); err != nil || n < 0 || !slices.Equal(got, put[n:]) {
-		return refused, fmt.Errorf("%d entries are read from LSN %d on, which are not the last: %w", len(got), last.LSN, err)
+		return refused, fmt.Errorf("the %d entries replayed from LSN %d are not the last ones: %w", len(got), last.LSN, err)
 	}
 	return refused, nil
 }

@@ -8,7 +8,7 @@ import (
 // most of what a start after a crash of the process replays, which is faster from the page cache.
 const maxDirectFrame = 256 << 10
 
-// writer writes frames and marks. It belongs to the committing goroutine.
+// writer writes frames and marks. It belongs to the commit goroutine.
 type writer struct {
 	q       disk.Queue
 	staged  *disk.Arena // aligned memory for a direct write; nil: direct I/O is off
@@ -40,10 +40,10 @@ func (w *writer) stopDirect() {
 
 // flush writes a frame at pos, and makes it durable together with the batches that it places.
 func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp) error {
-	alone := len(placed) == 0
-	done, err := w.direct(f, frame, pos, alone)
+	frameOnly := len(placed) == 0
+	done, err := w.direct(f, frame, pos, frameOnly)
 	switch {
-	case done && (alone || err != nil):
+	case done && (frameOnly || err != nil):
 		return err
 	case !done:
 		if f.direct != nil { // the page cache may lack the last page, and would read it for a partial write
@@ -54,7 +54,7 @@ func (w *writer) flush(f *file, frame [][]byte, pos int64, placed []disk.SyncOp)
 			return err
 		}
 	}
-	if alone {
+	if frameOnly {
 		return f.Sync()
 	}
 	w.syncs = append(append(w.syncs[:0], disk.SyncOp{File: f.File}), placed...)

@@ -1,14 +1,15 @@
-// Package core is how far one log reaches, who works on it, and whether anything may be appended to it. It is pure: no clock, no I/O, no lock.
-// Who holds a State guards it, and waits where it says no.
+// Package core tracks one log's offsets, its operation locks, and whether it accepts appends. It is pure: no clock, no
+// I/O, no mutex. The owner of a State guards it, and waits when a lock cannot be acquired.
 //
-// The ends: Start <= Written <= Flushed <= Next, and Told <= Flushed. Each step of a batch's life moves one of them:
+// The offsets satisfy Start <= Written <= Flushed <= Next, and Notified <= Flushed. Each step in a batch's life
+// advances one of them:
 //
-//	Give ─▶ the commit log ─▶ Flush ─▶ Tell ─▶ Write
+//	Assign ─▶ the commit log ─▶ Flush ─▶ Notify ─▶ Write
 //
-// The lanes are the ways to work on a log for longer than its lock may be held. Who has one holds no mutex, and waits for others only in
+// Operation locks cover work that takes too long for the log's mutex. Their holder holds no mutex, and waits only in
 // this order:
 //
-//	Care ─▶ Turn ─▶ the committer ─▶ a checkpoint ─▶ Pen ─▶ the disk
+//	MaintenanceLock ─▶ SegmentListLock ─▶ the committer ─▶ a checkpoint ─▶ WriteBackLock ─▶ the disk
 package core
 
 import (
@@ -17,167 +18,170 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Lanes are a set of them.
-type Lanes uint8
+// Locks is a set of operation locks.
+type Locks uint8
 
-// The lanes. A file of the log is touched by its name only by who has one of the first three.
+// The operation locks. Accessing one of the log's files by name requires one of the first three.
 const (
-	Care  Lanes = 1 << iota // whole segments are read, sealed or cleaned. Ends within a piece when somebody wants the log alone
-	Turn                    // files come, grow or go, and the list of segments changes
-	Notes                   // the recap is written
-	Pen                     // what is behind is written to its segments
+	MaintenanceLock Locks = 1 << iota // rolled segments are read, sealed or compacted; yields to a request for exclusive access
+	SegmentListLock                   // files are created, extended or deleted, and the segment list changes
+	SnapshotLock                      // the state snapshot is written
+	WriteBackLock                     // the write-back queue is written to its segments
 
-	both = Care | Turn
+	exclusiveLocks = MaintenanceLock | SegmentListLock
 )
 
-// Shut is why nothing can be appended just now; 0 when it can.
-type Shut uint8
+// Blocked is the set of reasons why appends are blocked; it is 0 if they are allowed.
+type Blocked uint8
 
-// The reasons.
+// The reasons why appends are blocked.
 const (
-	Closed Shut = 1 << iota // for good
-	Still                   // who has the Turn wants quiet: it is over soon
-	Owing                   // a checkpoint must speak first, or a crash would bring back what was cut off
-	Gone                    // its folder is given away, or will be: nobody is let in any more
+	Closed          Blocked = 1 << iota // permanently
+	Paused                              // briefly, by the holder of SegmentListLock
+	NeedsCheckpoint                     // until the next checkpoint: a crash before it would restore truncated records
+	Dropped                             // the directory is being removed or handed over, and no more locks are granted
 )
 
-// State is one log's. Its ends are read by everybody and moved by its methods.
+// State is the state of one log. Callers read its offsets directly and change them through its methods.
 type State struct {
-	Start   batch.Offset // the log begins here
-	Written batch.Offset // its segments hold it up to here
-	Flushed batch.Offset // readers may have it up to here (E1, E3)
-	Told    batch.Offset // its observer knows it up to here
-	Next    batch.Offset // the next record goes here
-	Moves   int          // how often it was made another log (Move): an offset of before may name another record since
+	Start    batch.Offset // the log start offset
+	Written  batch.Offset // the segments hold all records below this offset
+	Flushed  batch.Offset // readers may see records below this offset (E1, E3)
+	Notified batch.Offset // the observer has been notified up to this offset
+	Next     batch.Offset // the offset of the next record
+	Resets   int          // number of calls to Reset; an offset may refer to a different record after each
 
-	trims int // on their way through the commit log
-	alone int // who wants the log alone, or has it so
-	in    Lanes
-	shut  Shut
+	trims     int // trims in flight through the commit log
+	exclusive int // callers that wait for or hold exclusive access
+	held      Locks
+	blocked   Blocked
 }
 
-// New is a log that holds [start, end).
+// New returns the state of a log that holds [start, end).
 func New(start, end batch.Offset) State {
-	return State{Start: start, Written: end, Flushed: end, Told: end, Next: end}
+	return State{Start: start, Written: end, Flushed: end, Notified: end, Next: end}
 }
 
-// check is small enough to be a part of its callers, which each batch passes.
+// check runs for every batch, so it must stay small enough to be inlined.
 func (s *State) check() {
-	if s.Start > s.Written || s.Written > s.Flushed || s.Flushed > s.Next || s.Told > s.Flushed {
-		disorder(s)
+	if s.Start > s.Written || s.Written > s.Flushed || s.Flushed > s.Next || s.Notified > s.Flushed {
+		panicOutOfOrder(s)
 	}
 }
 
 //go:noinline
-func disorder(s *State) { panic(fmt.Sprintf("a log's ends are in disorder: %+v", *s)) }
+func panicOutOfOrder(s *State) { panic(fmt.Sprintf("log offsets are out of order: %+v", *s)) }
 
-// Shut says why nothing can be appended.
-func (s *State) Shut() Shut { return s.shut }
+// Blocked returns the reasons why appends are blocked.
+func (s *State) Blocked() Blocked { return s.blocked }
 
-// Closed says that the log is closed.
-func (s *State) Closed() bool { return s.shut&Closed != 0 }
+// Closed reports whether the log is closed.
+func (s *State) Closed() bool { return s.blocked&Closed != 0 }
 
-// Close shuts the log for good. What is on its way goes on.
-func (s *State) Close() { s.shut |= Closed }
+// Close blocks appends permanently. Appends in flight continue.
+func (s *State) Close() { s.blocked |= Closed }
 
-// Give gives all offsets below next away (E2).
-func (s *State) Give(next batch.Offset) { s.Next = next }
+// Assign records that all offsets below next have been assigned (E2).
+func (s *State) Assign(next batch.Offset) { s.Next = next }
 
-// Flush says that all below end is durable, or as durable as the log promises.
+// Flush records that all offsets below end are as durable as the log's settings promise.
 func (s *State) Flush(end batch.Offset) {
 	s.Flushed = end
 	s.check()
 }
 
-// Write says that the segments hold all below end.
+// Write records that the segments hold all offsets below end.
 func (s *State) Write(end batch.Offset) {
 	s.Written = end
 	s.check()
 }
 
-// Tell says that the observer knows all below end.
-func (s *State) Tell(end batch.Offset) {
-	s.Told = end
+// Notify records that the observer has been notified of all offsets below end.
+func (s *State) Notify(end batch.Offset) {
+	s.Notified = end
 	s.check()
 }
 
-// Trim says that a new start is on its way through the commit log, Trimmed that it has come.
+// Trim records that a new start offset is in flight through the commit log.
 func (s *State) Trim() { s.trims++ }
 
-// Trimmed ends what Trim began; from is where the log is to begin, if it does not begin later.
+// Trimmed completes a Trim and advances the start offset to from, unless it is already higher.
 func (s *State) Trimmed(from batch.Offset) {
 	s.trims--
 	s.Start = max(s.Start, from)
 	s.check()
 }
 
-// Quiet says that nothing is on its way through a committer.
-func (s *State) Quiet() bool { return s.Told == s.Next && s.trims == 0 }
+// Idle reports whether nothing is in flight through a committer.
+func (s *State) Idle() bool { return s.Notified == s.Next && s.trims == 0 }
 
-// Move makes the log [start, end), whatever it was. Nothing can be appended until Said: the checkpoint that there is speaks of the log as it was.
-func (s *State) Move(start, end batch.Offset) {
-	if !s.Quiet() || s.in&both != both || s.shut&Still == 0 {
-		panic(fmt.Sprintf("a log that is not quiet is to be [%d, %d): %+v", start, end, *s))
+// Reset sets the log's range to [start, end). Appends stay blocked until Checkpointed, because the current checkpoint
+// describes the old log.
+func (s *State) Reset(start, end batch.Offset) {
+	if !s.Idle() || s.held&exclusiveLocks != exclusiveLocks || s.blocked&Paused == 0 {
+		panic(fmt.Sprintf("reset to [%d, %d) of a log that is not idle and locked: %+v", start, end, *s))
 	}
-	s.Start, s.Written, s.Flushed, s.Told, s.Next = start, end, end, end, end
-	s.Moves++
-	s.shut |= Owing
+	s.Start, s.Written, s.Flushed, s.Notified, s.Next = start, end, end, end, end
+	s.Resets++
+	s.blocked |= NeedsCheckpoint
 	s.check()
 }
 
-// Said says that a checkpoint has spoken since Move.
-func (s *State) Said() { s.shut &^= Owing }
+// Checkpointed records that a checkpoint has been written since Reset.
+func (s *State) Checkpointed() { s.blocked &^= NeedsCheckpoint }
 
-// Gone says that nobody will be let in any more.
-func (s *State) Gone() bool { return s.shut&Gone != 0 }
+// Dropped reports whether Drop has been called.
+func (s *State) Dropped() bool { return s.blocked&Dropped != 0 }
 
-// Drop has who has the log alone keep it for ever.
-func (s *State) Drop() { s.shut |= Closed | Gone }
+// Drop makes the caller's exclusive access permanent.
+func (s *State) Drop() { s.blocked |= Closed | Dropped }
 
-// Enter takes lanes if nobody has them, nor wants the log alone.
-func (s *State) Enter(l Lanes) bool {
-	if s.Gone() && l != Pen || s.in&l != 0 || l&both != 0 && s.alone > 0 {
+// TryLock acquires the locks in l. It fails if one is held or conflicts with a request for exclusive access.
+func (s *State) TryLock(l Locks) bool {
+	if s.Dropped() && l != WriteBackLock || s.held&l != 0 || l&exclusiveLocks != 0 && s.exclusive > 0 {
 		return false
 	}
-	s.in |= l
+	s.held |= l
 	return true
 }
 
-// Leave gives lanes back.
-func (s *State) Leave(l Lanes) {
-	if s.in&l != l {
-		panic(fmt.Sprintf("lanes %b are left that nobody has: %+v", l, *s))
+// Unlock releases the locks in l.
+func (s *State) Unlock(l Locks) {
+	if s.held&l != l {
+		panic(fmt.Sprintf("unlock of locks %b that are not held: %+v", l, *s))
 	}
-	s.in &^= l
-	if l&Turn != 0 {
-		s.shut &^= Still
+	s.held &^= l
+	if l&SegmentListLock != 0 {
+		s.blocked &^= Paused
 	}
 }
 
-// Has says whether somebody has one of these lanes.
-func (s *State) Has(l Lanes) bool { return s.in&l != 0 }
+// Held reports whether any lock in l is held.
+func (s *State) Held(l Locks) bool { return s.held&l != 0 }
 
-// Hush keeps appends out until the Turn is left, which the caller has.
-func (s *State) Hush() { s.shut |= Still }
+// Pause blocks appends until the caller releases SegmentListLock.
+func (s *State) Pause() { s.blocked |= Paused }
 
-// Ask says that somebody wants the log alone: who has Care is called off, and nobody enters it or the Turn before him.
-func (s *State) Ask() { s.alone++ }
+// RequestExclusive registers a request for exclusive access. It interrupts maintenance, and has priority for
+// MaintenanceLock and SegmentListLock.
+func (s *State) RequestExclusive() { s.exclusive++ }
 
-// Alone gives the log to who asked for it, with Care and the Turn, and keeps appends out; false: somebody has one of them still.
-func (s *State) Alone() bool {
-	if s.Gone() || s.in&both != 0 {
+// TryExclusive grants MaintenanceLock and SegmentListLock to a caller of RequestExclusive, and pauses appends. It fails
+// while either lock is held.
+func (s *State) TryExclusive() bool {
+	if s.Dropped() || s.held&exclusiveLocks != 0 {
 		return false
 	}
-	s.in |= both
-	s.shut |= Still
+	s.held |= exclusiveLocks
+	s.blocked |= Paused
 	return true
 }
 
-// Done ends what Ask began. Who was given the log leaves its lanes first.
-func (s *State) Done() { s.alone-- }
+// EndExclusive withdraws the request. A caller that was granted access must release its locks first.
+func (s *State) EndExclusive() { s.exclusive-- }
 
-// Wanted says that somebody wants the log alone, or has it so.
-func (s *State) Wanted() bool { return s.alone > 0 }
+// ExclusiveRequested reports whether a caller waits for or holds exclusive access.
+func (s *State) ExclusiveRequested() bool { return s.exclusive > 0 }
 
-// CalledOff says that work in Care must end.
-func (s *State) CalledOff() bool { return s.alone > 0 || s.Closed() }
+// Interrupted reports whether the holder of MaintenanceLock must stop.
+func (s *State) Interrupted() bool { return s.exclusive > 0 || s.Closed() }

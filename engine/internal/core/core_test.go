@@ -12,8 +12,8 @@ import (
 )
 
 var (
-	histories = flag.Int("core.histories", testenv.Size(5000, 30_000), "how many to play")
-	seed      = flag.Uint64("core.seed", 0, "the first one's; 0: the tier's")
+	histories = flag.Int("core.histories", testenv.Size(5000, 30_000), "number of histories to run")
+	seed      = flag.Uint64("core.seed", 0, "seed of the first history; 0 uses the test tier's seed")
 )
 
 // entry is a frame of the commit log: a batch of one record, or a trim.
@@ -23,10 +23,10 @@ type entry struct {
 	value int
 }
 
-// disk is what a crash leaves: the last checkpoint's word on the log, all frames, the segment's records by offset.
+// disk is the state that survives a crash: the last checkpoint, all frames, and the segment's records by offset.
 type disk struct {
 	start, end batch.Offset
-	lsn        int // frames below it are in what stands here
+	lsn        int // the checkpoint covers the frames below this index
 	frames     []entry
 	segment    map[batch.Offset]int
 }
@@ -44,7 +44,7 @@ func (d *disk) recover() (start batch.Offset, got []int, err error) {
 			start = max(start, e.at)
 		case e.at+1 <= end:
 		case e.at != end:
-			return 0, nil, fmt.Errorf("it ends at %d, the commit log goes on at %d", end, e.at)
+			return 0, nil, fmt.Errorf("log ends at %d, but the commit log continues at %d", end, e.at)
 		default:
 			records[e.at], end = e.value, e.at+1
 		}
@@ -55,9 +55,9 @@ func (d *disk) recover() (start batch.Offset, got []int, err error) {
 	return start, got, nil
 }
 
-// TestACrashLeavesWhatWasPromised plays appends, trims, cuts, restarts and checkpoints, some of which fail, against a model of what a crash leaves. It
-// must find the fault that Owing is there for.
-func TestACrashLeavesWhatWasPromised(t *testing.T) {
+// TestCrashKeepsAcknowledgedRecords runs appends, trims, truncations, resets and checkpoints, some of which fail,
+// against a crash model. It must detect the bug that NeedsCheckpoint prevents.
+func TestCrashKeepsAcknowledgedRecords(t *testing.T) {
 	first := testenv.Seed(*seed)
 	found := false
 	for i := range uint64(*histories) {
@@ -67,17 +67,17 @@ func TestACrashLeavesWhatWasPromised(t *testing.T) {
 		found = found || play(rand.New(rand.NewPCG(first+i, 7)), true) != nil
 	}
 	if !found && *histories > 1000 {
-		t.Error("a log that is appended to before a checkpoint has spoken of its cut loses nothing: this test cannot fail")
+		t.Error("planted bug not detected: appending before a truncation is checkpointed lost nothing")
 	}
 }
 
-// play plays one history; planted has appends go on though a checkpoint is owed.
+// play runs one history. If planted is set, appends ignore NeedsCheckpoint.
 func play(rng *rand.Rand, planted bool) error {
 	s, d := New(0, 0), disk{segment: map[batch.Offset]int{}}
-	acked := map[batch.Offset]int{} // what must come back
+	acked := map[batch.Offset]int{} // records that must survive
 	var queue []entry
-	lsn, value, story := 0, 0, ""
-	promised := false // something behind a cut of which no checkpoint has spoken
+	lsn, value, trace := 0, 0, ""
+	promised := false // a record was appended after a truncation that is not checkpointed
 	write := func() {
 		for at := s.Written; at < s.Flushed; at++ {
 			d.segment[at] = acked[at]
@@ -85,12 +85,12 @@ func play(rng *rand.Rand, planted bool) error {
 		s.Write(s.Flushed)
 		lsn = len(d.frames)
 	}
-	say := func() (room bool) {
-		if room = rng.IntN(3) > 0; room {
+	checkpoint := func() (ok bool) {
+		if ok = rng.IntN(3) > 0; ok {
 			d.start, d.end, d.lsn = s.Start, s.Written, lsn
-			s.Said()
+			s.Checkpointed()
 		}
-		return room
+		return ok
 	}
 	flush := func() {
 		for _, e := range queue {
@@ -104,102 +104,102 @@ func play(rng *rand.Rand, planted bool) error {
 			s.Flush(e.at + 1)
 		}
 		queue = queue[:0]
-		s.Tell(s.Flushed)
+		s.Notify(s.Flushed)
 	}
 	for range 25 {
-		shut := s.Shut()
+		blocked := s.Blocked()
 		if planted {
-			shut &^= Owing
+			blocked &^= NeedsCheckpoint
 		}
 		switch n := rng.IntN(8); {
-		case n < 2 && shut == 0:
+		case n < 2 && blocked == 0:
 			value++
 			queue = append(queue, entry{at: s.Next, value: value})
-			s.Give(s.Next + 1)
-			promised = s.Shut()&Owing != 0
-			story += fmt.Sprintf(" append%d", value)
+			s.Assign(s.Next + 1)
+			promised = s.Blocked()&NeedsCheckpoint != 0
+			trace += fmt.Sprintf(" append%d", value)
 		case n == 2:
 			flush()
-			story += " flush"
+			trace += " flush"
 		case n == 3:
 			write()
-			story += " write"
+			trace += " write"
 		case n == 4:
 			write()
-			story += fmt.Sprintf(" say(%v)", say())
-		case n == 5 && shut == 0:
+			trace += fmt.Sprintf(" say(%v)", checkpoint())
+		case n == 5 && blocked == 0:
 			to := s.Start + batch.Offset(rng.Int64N(int64(s.Flushed-s.Start)+1))
 			s.Trim()
 			queue = append(queue, entry{trim: true, at: to})
-			story += fmt.Sprintf(" trim%d", to)
+			trace += fmt.Sprintf(" trim%d", to)
 		case n >= 6:
 			flush()
 			write()
-			s.Ask()
-			s.Alone()
+			s.RequestExclusive()
+			s.TryExclusive()
 			if to := s.Start + batch.Offset(rng.Int64N(int64(s.Next-s.Start)+1)); n == 6 {
-				s.Move(min(s.Start, to), to)
-				story += fmt.Sprintf(" cut%d", to)
+				s.Reset(min(s.Start, to), to)
+				trace += fmt.Sprintf(" cut%d", to)
 			} else {
 				to = batch.Offset(rng.Int64N(int64(s.Next) + 3))
-				s.Move(to, to)
-				story += fmt.Sprintf(" restart%d", to)
+				s.Reset(to, to)
+				trace += fmt.Sprintf(" restart%d", to)
 			}
 			lsn = len(d.frames)
-			story += fmt.Sprintf("(%v)", say())
-			s.Leave(Care | Turn)
-			s.Done()
+			trace += fmt.Sprintf("(%v)", checkpoint())
+			s.Unlock(MaintenanceLock | SegmentListLock)
+			s.EndExclusive()
 		}
 	}
 	start, got, err := d.recover()
-	if s.Shut()&Owing != 0 && !promised {
-		return err // the cut may be there or not
+	if s.Blocked()&NeedsCheckpoint != 0 && !promised {
+		return err // the truncation may or may not have survived
 	}
 	var want []int
 	for at := s.Start; at < s.Flushed; at++ {
 		want = append(want, acked[at])
 	}
 	if err != nil || start != s.Start || !slices.Equal(got, want) {
-		return fmt.Errorf("%s\na crash leaves %v from %d on (%v); promised was %v from %d on", story, got, start, err, want, s.Start)
+		return fmt.Errorf("%s\nrecovered %v from offset %d (%v), want %v from offset %d", trace, got, start, err, want, s.Start)
 	}
 	return nil
 }
 
-// TestWhoWorksBesideWhom is the table of lanes: who is let in while another is there.
-func TestWhoWorksBesideWhom(t *testing.T) {
-	lanes := []Lanes{Care, Turn, Notes, Pen}
-	for _, a := range lanes {
-		for _, b := range lanes {
+// TestLockCompatibility checks which locks can be held together.
+func TestLockCompatibility(t *testing.T) {
+	locks := []Locks{MaintenanceLock, SegmentListLock, SnapshotLock, WriteBackLock}
+	for _, a := range locks {
+		for _, b := range locks {
 			s := New(0, 0)
-			if !s.Enter(a) || s.Enter(b) != (a != b) {
-				t.Errorf("lane %b beside %b", b, a)
+			if !s.TryLock(a) || s.TryLock(b) != (a != b) {
+				t.Errorf("wrong result for lock %b while %b is held", b, a)
 			}
 		}
 		s := New(0, 0)
-		s.Enter(a)
-		s.Ask()
-		hinders := a == Care || a == Turn
-		if s.Alone() == hinders {
-			t.Errorf("the log is given away alone beside lane %b: %v", a, !hinders)
+		s.TryLock(a)
+		s.RequestExclusive()
+		conflicts := a == MaintenanceLock || a == SegmentListLock
+		if s.TryExclusive() == conflicts {
+			t.Errorf("exclusive access while lock %b is held: %v", a, !conflicts)
 		}
-		if !s.CalledOff() || hinders && (s.Enter(Care) || s.Enter(Turn)) {
-			t.Errorf("somebody wants the log alone, and others go before him: %+v", s)
+		if !s.Interrupted() || conflicts && (s.TryLock(MaintenanceLock) || s.TryLock(SegmentListLock)) {
+			t.Errorf("a request for exclusive access has no priority: %+v", s)
 		}
-		if !hinders {
-			s.Leave(Care | Turn)
+		if !conflicts {
+			s.Unlock(MaintenanceLock | SegmentListLock)
 		}
-		s.Done()
-		if s.Leave(a); s.CalledOff() || s.Shut() != 0 || s.Has(Care|Turn|Notes|Pen) {
-			t.Errorf("something is left when all have gone: %+v", s)
+		s.EndExclusive()
+		if s.Unlock(a); s.Interrupted() || s.Blocked() != 0 || s.Held(MaintenanceLock|SegmentListLock|SnapshotLock|WriteBackLock) {
+			t.Errorf("state is not clean after all locks were released: %+v", s)
 		}
 	}
 	s := New(0, 0)
-	s.Enter(Turn)
-	s.Hush()
-	if s.Shut() != Still {
-		t.Error("nobody keeps quiet")
+	s.TryLock(SegmentListLock)
+	s.Pause()
+	if s.Blocked() != Paused {
+		t.Error("appends are not paused")
 	}
-	if s.Leave(Turn); s.Shut() != 0 {
-		t.Error("appends stay out though the Turn was left")
+	if s.Unlock(SegmentListLock); s.Blocked() != 0 {
+		t.Error("appends are still paused after SegmentListLock was released")
 	}
 }

@@ -1,13 +1,11 @@
-// Package epochs remembers which leader epoch began at which offset of one log, so that a follower or a consumer that was cut off
-// can find where its copy and the log part ways (KIP-101, KIP-320). It is pure: the log's lock guards it, and it is rebuilt
-// from batch headers.
-//
-// It knows no leader and elects none.
+// Package epochs records the start offset of each leader epoch in a log, so that a follower or consumer can find where
+// it diverges from the log (KIP-101, KIP-320). It is pure: the log's lock guards it, and it is rebuilt from batch
+// headers.
 //
 // # Invariants
 //
-//	H1  Epochs and their first offsets both rise strictly; there is at most one entry an epoch.
-//	H2  At most Max epochs are kept; beyond it the oldest are forgotten.
+//	H1  Epochs and their start offsets both increase strictly.
+//	H2  At most Max epochs are kept; the oldest are dropped.
 package epochs
 
 import (
@@ -31,7 +29,7 @@ type History struct {
 	entries []Entry
 }
 
-// Before is the epochs that begin below an offset, in order. The slice is read only, and stays as it is whatever follows.
+// Before returns the epochs that begin below end, in order. The slice is read-only, and later changes do not affect it.
 func (h *History) Before(end batch.Offset) []Entry {
 	n := len(h.entries)
 	for n > 0 && h.entries[n-1].Start >= end {
@@ -40,7 +38,7 @@ func (h *History) Before(end batch.Offset) []Entry {
 	return h.entries[:n:n]
 }
 
-// Restore replaces what is remembered; ok is false, and nothing changes, when it breaks H1 or H2.
+// Restore replaces the history. It returns false and changes nothing if entries violates H1 or H2.
 func (h *History) Restore(entries []Entry) (ok bool) {
 	for i := 1; i < len(entries); i++ {
 		if entries[i].Epoch <= entries[i-1].Epoch || entries[i].Start <= entries[i-1].Start {
@@ -54,14 +52,14 @@ func (h *History) Restore(entries []Entry) (ok bool) {
 	return true
 }
 
-// Add notes a batch of an epoch at an offset. Batches come in the order of offsets. An epoch that is not newer than the last
-// one changes nothing: the log's appends are what counts, and a batch without an epoch has none to tell.
+// Add records a batch's epoch and offset. Batches must arrive in offset order. A missing epoch, or one that is not
+// newer than the last, is ignored.
 func (h *History) Add(e batch.Epoch, at batch.Offset) {
 	n := len(h.entries)
 	if e < 0 || n > 0 && e <= h.entries[n-1].Epoch {
 		return
 	}
-	for n > 0 && h.entries[n-1].Start >= at { // trimmed to the end: nothing of it is left
+	for n > 0 && h.entries[n-1].Start >= at { // that epoch has no records left
 		n--
 		h.entries = slices.Clone(h.entries[:n])
 	}
@@ -80,13 +78,13 @@ func (h *History) With(more []Entry) *History {
 	return with
 }
 
-// CutAt forgets the epochs that begin at or after end.
-func (h *History) CutAt(end batch.Offset) {
+// Truncate removes the epochs that begin at or after end.
+func (h *History) Truncate(end batch.Offset) {
 	n := sort.Search(len(h.entries), func(i int) bool { return h.entries[i].Start >= end })
-	h.entries = slices.Clone(h.entries[:n]) // Entries may have been given out
+	h.entries = slices.Clone(h.entries[:n]) // the old slice may be shared
 }
 
-// TrimTo forgets the epochs that end at or before start; the one that holds start begins there from now on.
+// TrimTo removes the epochs that end at or before start, and makes the one that contains start begin there.
 func (h *History) TrimTo(start batch.Offset) {
 	n := sort.Search(len(h.entries), func(i int) bool { return h.entries[i].Start > start })
 	if n == 0 {
@@ -104,10 +102,10 @@ func (h *History) Last() (e Entry, ok bool) {
 	return h.entries[len(h.entries)-1], true
 }
 
-// EndOf answers who is at an epoch that is not the newest one: the largest epoch known that is not above it, and the offset at which the next
-// one begins (end when nothing newer is known). When nothing that old is known, its records are gone: it ended where the oldest entry begins,
-// or at end, and is answered for itself, so that a client which had read all of it goes on there (Kafka's LeaderEpochFileCache does so).
-// ok is false only for NoEpoch.
+// EndOf returns the largest known epoch that is at most e, and the offset at which the next epoch begins, or end if
+// there is none. If e is older than all known epochs, it returns e itself and the start of the oldest entry (or end),
+// so that a client that had read all of e continues there, as with Kafka's LeaderEpochFileCache. ok is false only for
+// NoEpoch.
 func (h *History) EndOf(e batch.Epoch, end batch.Offset) (epoch batch.Epoch, at batch.Offset, ok bool) {
 	if e <= batch.NoEpoch {
 		return batch.NoEpoch, batch.NoOffset, false

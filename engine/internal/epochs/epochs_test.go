@@ -11,7 +11,7 @@ import (
 func TestEndOf(t *testing.T) {
 	var h History
 	if e, end, ok := h.EndOf(5, 100); !ok || e != 5 || end != 100 {
-		t.Errorf("all records are gone: epoch 5 is %d, and ends at %d, %t; want 5 at 100", e, end, ok)
+		t.Errorf("empty history: got epoch %d ending at %d, %t; want 5 at 100", e, end, ok)
 	}
 	for _, e := range []Entry{{2, 0}, {2, 5}, {4, 10}, {3, 20}, {batch.NoEpoch, 25}, {7, 30}} {
 		h.Add(e.Epoch, e.Start)
@@ -33,20 +33,20 @@ func TestEndOf(t *testing.T) {
 	}
 }
 
-func TestRestoreRefusesDisorder(t *testing.T) {
+func TestRestoreRejectsInvalidEntries(t *testing.T) {
 	for _, bad := range [][]Entry{{{2, 0}, {2, 5}}, {{3, 0}, {2, 5}}, {{2, 5}, {3, 5}}, make([]Entry, Max+1)} {
 		var h History
 		if h.Restore(bad) || len(h.Before(1<<62)) != 0 {
-			t.Errorf("%.60v was taken", bad)
+			t.Errorf("%.60v was accepted", bad)
 		}
 	}
 }
 
-// A history that is cut and trimmed is the one that batches from start to end would have made.
+// A truncated and trimmed history equals one built from the remaining batches.
 func TestAgainstTheBatches(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var h History
-		var batches []Entry // of every offset
+		var batches []Entry // one per offset
 		start := 0
 		epoch := batch.Epoch(0)
 		t.Repeat(map[string]func(*rapid.T){
@@ -58,7 +58,7 @@ func TestAgainstTheBatches(t *testing.T) {
 			"cut": func(t *rapid.T) {
 				end := rapid.IntRange(start, len(batches)).Draw(t, "end")
 				batches = batches[:end]
-				h.CutAt(batch.Offset(end))
+				h.Truncate(batch.Offset(end))
 			},
 			"trim": func(t *rapid.T) {
 				start = rapid.IntRange(start, len(batches)).Draw(t, "start")

@@ -1,5 +1,5 @@
-// Package hang is for tests: it ends a test program that hangs, and says where. go test does so too, but only when its timeout is over, which is
-// half an hour in some runs.
+// Package hang is a test watchdog. It aborts a hung test binary with a stack dump long before go test's timeout, which
+// can be half an hour.
 package hang
 
 import (
@@ -16,55 +16,56 @@ import (
 // Runner is a testing.M.
 type Runner interface{ Run() int }
 
-// Guard gives tests that end with the stacks of all goroutines when everybody waits for somebody else. For TestMain.
-func Guard(m Runner) Runner { return guard{m, 3 * time.Minute, time.Second, wanted, end} }
+// Guard wraps m, in TestMain, so that deadlocked tests panic with the stacks of all goroutines.
+func Guard(m Runner) Runner { return guard{m, 3 * time.Minute, time.Second, cpuDemand, abort} }
 
-func end(why string) {
+func abort(why string) {
 	debug.SetTraceback("all")
 	panic(why)
 }
 
-// guard takes tests for hanging that want next to no CPU time for long.
+// guard considers tests hung if they demand less than minCPU in one interval.
 type guard struct {
-	m            Runner
-	long, little time.Duration
-	wanted       func() time.Duration // so far; 0: nobody knows
-	end          func(why string)
+	m                Runner
+	interval, minCPU time.Duration
+	cpuDemand        func() time.Duration // cumulative; 0 if unknown
+	abort            func(why string)
 }
 
 // Run runs the tests.
 func (g guard) Run() int {
-	over := make(chan struct{})
+	done := make(chan struct{})
 	var watching sync.WaitGroup
-	watching.Go(func() { g.watch(over) })
+	watching.Go(func() { g.watch(done) })
 	defer watching.Wait()
-	defer close(over)
+	defer close(done)
 	return g.m.Run()
 }
 
-func (g guard) watch(over <-chan struct{}) {
-	look := time.NewTicker(g.long)
-	defer look.Stop()
-	for before := g.wanted(); before > 0; {
+func (g guard) watch(done <-chan struct{}) {
+	ticker := time.NewTicker(g.interval)
+	defer ticker.Stop()
+	for before := g.cpuDemand(); before > 0; {
 		select {
-		case <-over:
+		case <-done:
 			return
-		case <-look.C:
+		case <-ticker.C:
 		}
-		now := g.wanted()
-		if n := now - before; n >= 0 && n < g.little { // less than before: a thread has ended, so something was done
-			g.end(fmt.Sprintf("the tests hang: in the last %v they wanted %v of CPU time", g.long, n))
+		now := g.cpuDemand()
+		if n := now - before; n >= 0 && n < g.minCPU { // a decrease means that a thread exited, which is progress
+			g.abort(fmt.Sprintf("the tests hang: in the last %v they demanded only %v of CPU time", g.interval, n))
 		}
 		before = now
 	}
 }
 
-// wanted is for how long the threads of this process have had a processor or waited for one: who gets none on a busy machine does not hang.
-func wanted() (total time.Duration) {
-	threads, _ := filepath.Glob("/proc/self/task/*/schedstat") // fails for no such pattern
+// cpuDemand returns the time that this process's threads have spent running or runnable, so that starvation on a busy
+// machine is not mistaken for a hang.
+func cpuDemand() (total time.Duration) {
+	threads, _ := filepath.Glob("/proc/self/task/*/schedstat") // the pattern is valid
 	for _, name := range threads {
 		var had, waited time.Duration
-		if b, err := os.ReadFile(name); err == nil { // else it has ended
+		if b, err := os.ReadFile(name); err == nil { // otherwise the thread has exited
 			_, _ = fmt.Sscan(string(b), &had, &waited)
 		}
 		total += had + waited
@@ -72,22 +73,22 @@ func wanted() (total time.Duration) {
 	return total
 }
 
-// Until waits until something is so, busily, since somebody else is about to see to it. That nobody does is known by the CPU time that passes. A clock
-// goes on while others have the processor, and stands still in a bubble of synctest.
-func Until(so func() bool) {
-	const patience = 2 * time.Minute
-	for begun := spent(); !so(); runtime.Gosched() {
-		if spent()-begun > patience {
-			end("the tests hang: what they wait for does not come")
+// Until spins until cond is true. Its timeout is in CPU time, because the wall clock keeps running on a busy machine
+// and stands still in a synctest bubble.
+func Until(cond func() bool) {
+	const timeout = 2 * time.Minute
+	for begun := cpuTime(); !cond(); runtime.Gosched() {
+		if cpuTime()-begun > timeout {
+			abort("the tests hang: the awaited condition never became true")
 		}
 	}
 }
 
-// spent is the CPU time that this process has had.
-func spent() time.Duration {
+// cpuTime returns the CPU time that this process has used.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		panic(err) // it knows no error for these arguments
+		panic(err) // cannot fail with these arguments
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -7,53 +7,52 @@ import (
 	"time"
 )
 
-// tests are some that run for as long as a function.
+// tests is a Runner that calls a function.
 type tests func()
 
 func (f tests) Run() int { f(); return 7 }
 
-// clock gives a program that wants so much CPU time between two looks.
-func clock(each time.Duration) (wanted func() time.Duration, looks *atomic.Int64) {
-	looks = new(atomic.Int64)
-	return func() time.Duration { return time.Second + time.Duration(looks.Add(1))*each }, looks
+// clock returns a CPU demand that grows by each on every poll.
+func clock(each time.Duration) (cpuDemand func() time.Duration, polls *atomic.Int64) {
+	polls = new(atomic.Int64)
+	return func() time.Duration { return time.Second + time.Duration(polls.Add(1))*each }, polls
 }
 
-func TestWhoWaitsIsEnded(t *testing.T) {
-	told := make(chan string, 1)
-	wanted, _ := clock(time.Millisecond)
+func TestIdleTestsAreAborted(t *testing.T) {
+	aborted := make(chan string, 1)
+	cpuDemand, _ := clock(time.Millisecond)
 	waits := tests(func() {
-		if why := <-told; !strings.Contains(why, "hang") {
-			t.Errorf("they are ended since %q", why)
+		if why := <-aborted; !strings.Contains(why, "hang") {
+			t.Errorf("aborted with %q", why)
 		}
 	})
-	code := guard{waits, time.Millisecond, 2 * time.Millisecond, wanted, func(why string) {
+	code := guard{waits, time.Millisecond, 2 * time.Millisecond, cpuDemand, func(why string) {
 		select {
-		case told <- why:
+		case aborted <- why:
 		default: // once is enough
 		}
 	}}.Run()
 	if code != 7 {
-		t.Errorf("they end with 7, and their guard says %d", code)
+		t.Errorf("exit code %d, want 7", code)
 	}
 }
 
-func TestWhoWorksIsLeftAlone(t *testing.T) {
-	wanted, looks := clock(time.Millisecond)
-	works := tests(func() { Until(func() bool { return looks.Load() > 5 }) })
-	guard{works, time.Millisecond, time.Millisecond, wanted, func(why string) { t.Error(why) }}.Run()
+func TestBusyTestsAreNotAborted(t *testing.T) {
+	cpuDemand, polls := clock(time.Millisecond)
+	works := tests(func() { Until(func() bool { return polls.Load() > 5 }) })
+	guard{works, time.Millisecond, time.Millisecond, cpuDemand, func(why string) { t.Error(why) }}.Run()
 }
 
-// Where the system does not say what a program wants, nobody is ended.
-func TestWhatIsNotKnownEndsNobody(t *testing.T) {
+// The guard is disabled if the system does not report CPU demand.
+func TestUnknownDemandDisablesTheGuard(t *testing.T) {
 	works := tests(func() { time.Sleep(20 * time.Millisecond) })
 	guard{works, time.Millisecond, time.Hour, func() time.Duration { return 0 }, func(why string) { t.Error(why) }}.Run()
 }
 
-// What is wanted grows while something is done.
-func TestWorkIsSeen(t *testing.T) {
-	before := wanted()
+func TestDemandGrowsWithWork(t *testing.T) {
+	before := cpuDemand()
 	if before == 0 {
-		t.Skip("this system does not say for how long threads run")
+		t.Skip("this system does not report thread run times")
 	}
-	Until(func() bool { return wanted() > before })
+	Until(func() bool { return cpuDemand() > before })
 }

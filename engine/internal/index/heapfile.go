@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// A Heap as it is kept in a recap (internal/memory), little-endian:
+// A Heap as it is kept in a recap (internal/logstate), little-endian:
 //
 //	 0  8  base
 //	 8  8  interval

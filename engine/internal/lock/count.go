@@ -1,7 +1,7 @@
 //go:build race
 
-// Package lock is the mutex of the engine. It is that of package sync but under the race detector, where it counts how many a goroutine holds, and
-// panics at more than Most: who waits for two others can be waited for in a circle that nobody sees.
+// Package lock provides the engine's mutex. It is sync.Mutex, except under the race detector, where a goroutine that
+// holds more than MaxHeld mutexes panics: deeper nesting makes lock cycles hard to see.
 package lock
 
 import (
@@ -12,32 +12,32 @@ import (
 	"sync/atomic"
 )
 
-// Counted says that mutexes are counted, which allocates.
+// Counted reports whether mutexes are counted, which allocates.
 const Counted = true
 
-// Most is how many a goroutine may hold at once.
-const Most = 2
+// MaxHeld is the number of mutexes that a goroutine may hold at once.
+const MaxHeld = 2
 
 // Mutex is a sync.Mutex that is counted.
 type Mutex struct{ mu sync.Mutex }
 
 var (
-	held sync.Map // by goroutine: how many it holds
+	held sync.Map // goroutine ID → number of mutexes held
 	seen atomic.Int32
 )
 
-// Seen is how many a goroutine held at most.
+// Seen returns the most mutexes that any goroutine has held at once.
 func Seen() int { return int(seen.Load()) }
 
-// Lock waits for the mutex.
+// Lock locks m.
 func (m *Mutex) Lock() {
 	me := goroutine()
 	n := 1
 	if had, ok := held.Load(me); ok {
 		n += had.(int)
 	}
-	if n > Most {
-		panic(fmt.Sprintf("a goroutine that holds %d mutexes asks for another; at most %d may be held at once", n-1, Most))
+	if n > MaxHeld {
+		panic(fmt.Sprintf("a goroutine that holds %d mutexes locks another; the limit is %d", n-1, MaxHeld))
 	}
 	m.mu.Lock()
 	held.Store(me, n)
@@ -45,7 +45,7 @@ func (m *Mutex) Lock() {
 	}
 }
 
-// Unlock gives the mutex back. It is for who locked it.
+// Unlock unlocks m. It must be called by the goroutine that locked it.
 func (m *Mutex) Unlock() {
 	me := goroutine()
 	m.mu.Unlock()
@@ -57,7 +57,7 @@ func (m *Mutex) Unlock() {
 	}
 }
 
-// goroutine is the number of the one that calls.
+// goroutine returns the calling goroutine's ID.
 func goroutine() string {
 	var stack [64]byte
 	fields := bytes.Fields(stack[:runtime.Stack(stack[:], false)]) // goroutine 17 [running]: …

@@ -4,20 +4,20 @@ package lock
 
 import "testing"
 
-func TestMoreThanMostPanics(t *testing.T) {
+func TestTooManyMutexesPanic(t *testing.T) {
 	var a, b, c Mutex
 	a.Lock()
 	b.Lock()
 	defer func() {
 		if recover() == nil {
-			t.Error("a third mutex is held beside two others")
+			t.Error("locking a third mutex did not panic")
 		}
 		b.Unlock()
 		a.Unlock()
 		c.Lock()
 		c.Unlock()
-		if Seen() != Most {
-			t.Errorf("%d were held at once, want %d", Seen(), Most)
+		if Seen() != MaxHeld {
+			t.Errorf("%d were held at once, want %d", Seen(), MaxHeld)
 		}
 	}()
 	c.Lock()

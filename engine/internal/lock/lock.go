@@ -1,12 +1,12 @@
 //go:build !race
 
-// Package lock is the mutex of the engine. It is that of package sync but under the race detector, where it counts how many a goroutine holds, and
-// panics at more than Most: who waits for two others can be waited for in a circle that nobody sees.
+// Package lock provides the engine's mutex. It is sync.Mutex, except under the race detector, where a goroutine that
+// holds more than MaxHeld mutexes panics: deeper nesting makes lock cycles hard to see.
 package lock
 
 import "sync"
 
-// Counted says that mutexes are counted, which allocates.
+// Counted reports whether mutexes are counted, which allocates.
 const Counted = false
 
 // Mutex is a sync.Mutex.

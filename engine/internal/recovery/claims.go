@@ -10,17 +10,18 @@ import (
 	"github.com/streambus/streambus/engine/internal/fault"
 )
 
-// A log whose folder is gone, or does not say whose it is, is offline, and the others are served. It stays known, with the end that the
-// checkpoint and the commit log give it: so it is never taken for an empty one, and a copy that is put back is held against that. What
-// brings it back is said by its error: Mend, a copy, or Drop.
+// A log whose directory is missing or has no valid log.meta goes offline, and the other logs are served. It keeps the
+// end offset from the checkpoint and the commit log, so it is never mistaken for an empty log, and a restored backup is
+// checked against that offset. Its error names the remedy: repair, a backup, or deletion.
 
-// claims are the folders of a data directory, by what they say of themselves.
+// claims groups the directories in a data directory by the log ID in their log.meta.
 type claims struct {
-	ids  map[uint64][]string // names of the folders that say they are this log
-	mute map[string]error    // those that do not say which log they are, and why
+	ids          map[uint64][]string // the directories that claim each ID
+	unidentified map[string]error    // directories without a readable ID, and the reason
 }
 
-// assign finds out which folder is which log's: the checkpoint knows names and ids. What is nobody's is passed over, with a line.
+// assign matches directories to the checkpoint's names and IDs. It logs and skips the directories that belong to no
+// log.
 func (r *recovery) assign(c *claims) error {
 	for id, names := range c.ids {
 		s, known := r.Logs[id]
@@ -31,11 +32,11 @@ func (r *recovery) assign(c *claims) error {
 				r.dirs[id] = s.Name
 			}
 		case !known:
-			return fmt.Errorf("%w: %s claim to be the same log (id %d): all but one are copies; move them out of %s", fault.ErrCorrupt, names, id, r.o.Dir)
+			return fmt.Errorf("%w: directories %s claim the same log ID %d; move all but the original out of %s", fault.ErrCorrupt, names, id, r.o.Dir)
 		}
 		for _, name := range names {
 			if name != r.dirs[id] {
-				r.pass(name, fmt.Errorf("it says that it is the folder of log %s", s.Name))
+				r.skip(name, fmt.Errorf("it claims the ID of log %s", s.Name))
 				r.renamed[id] = name
 			}
 		}
@@ -46,39 +47,39 @@ func (r *recovery) assign(c *claims) error {
 			byName[s.Name] = id
 		}
 	}
-	for name, why := range c.mute {
+	for name, why := range c.unidentified {
 		id, known := byName[name]
 		if !known {
-			r.pass(name, why)
+			r.skip(name, why)
 			continue
 		}
 		r.dirs[id] = name
 		if !errors.Is(why, fault.ErrCorrupt) {
 			why = fmt.Errorf("%w: %w", fault.ErrCorrupt, why)
 		}
-		r.mute[id] = fmt.Errorf("%w; `streambus log repair %s` makes it anew, or delete the topic", why, r.o.Dir)
+		r.unidentified[id] = fmt.Errorf("%w; run `streambus log repair %s` to rebuild it, or delete the topic", why, r.o.Dir)
 	}
 	return nil
 }
 
-// pass leaves a folder alone that is no log's.
-func (r *recovery) pass(name string, why error) {
-	r.Strangers[name] = true
-	r.o.Logger.Info("a folder in the data directory is passed over: it is no log's", "folder", path.Join(r.o.Dir, name), "why", why)
+// skip ignores a directory that belongs to no log.
+func (r *recovery) skip(name string, why error) {
+	r.Orphans[name] = true
+	r.o.Logger.Info("ignoring a directory that belongs to no log", "dir", path.Join(r.o.Dir, name), "reason", why)
 }
 
-// unheardOf is fault.ErrCorrupt for a log that holds records, and of which neither the checkpoint nor the commit log says anything: somebody has
-// put an old folder there. It must not be cut to the nothing that is known of it.
-func (r *recovery) unheardOf(c *commit.Checkpoint, s commit.LogState) error {
+// checkForeign returns fault.ErrCorrupt for a log that holds records but appears in neither the checkpoint nor the
+// commit log. Its directory was copied in from elsewhere, and must not be truncated to nothing.
+func (r *recovery) checkForeign(c *commit.Checkpoint, s commit.LogState) error {
 	if s.End > 0 || slices.ContainsFunc(c.Logs, func(l commit.LogState) bool { return l.ID == s.ID }) {
 		return nil
 	}
-	f := r.folder(s.Name)
+	f := r.logDir(s.Name)
 	bases, err := f.Segments()
 	for _, base := range bases {
 		var size int64
 		if size, err = f.Size(base); err == nil && size > 0 {
-			err = fmt.Errorf("%w: %s holds records that nothing else knows of: it was put there from elsewhere; move it out of the data directory", fault.ErrCorrupt, f.Path)
+			err = fmt.Errorf("%w: %s holds records that are in neither the checkpoint nor the commit log, so it was copied from elsewhere; move it out of the data directory", fault.ErrCorrupt, f.Path)
 		}
 		if err != nil {
 			break
@@ -87,20 +88,20 @@ func (r *recovery) unheardOf(c *commit.Checkpoint, s commit.LogState) error {
 	return err
 }
 
-// lost is the error of a log without a folder.
+// lost returns the error for a log without a directory.
 func (r *recovery) lost(s commit.LogState) error {
 	switch name, renamed := r.renamed[s.ID]; {
 	case s.Name == "":
 		return nameless(s)
 	case renamed:
-		return fmt.Errorf("%w: the folder %s has another name now, %s; `streambus log repair %s` gives it its name back", fault.ErrCorrupt, path.Join(r.o.Dir, s.Name), name, r.o.Dir)
+		return fmt.Errorf("%w: directory %s was renamed to %s; run `streambus log repair %s` to restore its name", fault.ErrCorrupt, path.Join(r.o.Dir, s.Name), name, r.o.Dir)
 	}
-	return fmt.Errorf("%w: the folder %s is missing, with the records below offset %d; put it back from a copy while the broker is stopped, or delete the topic, or have the partition go on without them: `streambus log repair --give-up %s %s`",
+	return fmt.Errorf("%w: directory %s is missing, with the records below offset %d; restore it from a backup while the broker is stopped, delete the topic, or continue without those records: `streambus log repair --give-up %s %s`",
 		fault.ErrCorrupt, path.Join(r.o.Dir, s.Name), s.End, s.Name, r.o.Dir)
 }
 
-// nameless is the error of a log that was made after the last checkpoint, and whose folder is gone: the commit log has records of it, and no
-// name.
+// nameless returns the error for a log that was created after the last checkpoint and whose directory is missing. The
+// commit log has its records but not its name.
 func nameless(s commit.LogState) error {
-	return fmt.Errorf("%w: the folder of log %d is missing, with the records below offset %d; put it back from a copy while the broker is stopped, or delete the topic", fault.ErrCorrupt, s.ID, s.End)
+	return fmt.Errorf("%w: the directory of log %d is missing, with the records below offset %d; restore it from a backup while the broker is stopped, or delete the topic", fault.ErrCorrupt, s.ID, s.End)
 }

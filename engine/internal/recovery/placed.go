@@ -11,9 +11,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// confirm checks the batches that the last frame places, if no mark proves that its flush completed (commit.C7). If one is not whole in
-// its segment, no part of the frame was acknowledged, and the error is commit.ErrTorn. Otherwise confirm syncs them: a killed process may
-// have left them in the page cache or the disk's.
+// confirm checks the batches that the last frame places, if no mark proves that its flush completed (commit.C7). If one
+// is incomplete in its segment, no part of the frame was acknowledged, and the error is commit.ErrTorn. Otherwise
+// confirm syncs them: a killed process may have left them in the page cache or the disk's cache.
 func (r *recovery) confirm(at commit.LSN, entries []commit.Entry) error {
 	var names []string
 	byFile := map[string][]*commit.Entry{}
@@ -22,11 +22,11 @@ func (r *recovery) confirm(at commit.LSN, entries []commit.Entry) error {
 		if !e.Unconfirmed {
 			continue
 		}
-		dir, there := r.dirs[e.Log]
-		if s := r.Logs[e.Log]; !there || r.Damaged[e.Log] != nil || covered(&s, at, e) {
+		dir, exists := r.dirs[e.Log]
+		if s := r.Logs[e.Log]; !exists || r.Corrupt[e.Log] != nil || covered(&s, at, e) {
 			continue
 		}
-		name := r.folder(dir).File(e.Segment)
+		name := r.logDir(dir).File(e.Segment)
 		if byFile[name] == nil {
 			names = append(names, name)
 		}
@@ -35,7 +35,7 @@ func (r *recovery) confirm(at commit.LSN, entries []commit.Entry) error {
 	for _, name := range names {
 		f, err := r.o.FS.Open(name)
 		if errors.Is(err, fs.ErrNotExist) {
-			return commit.ErrTorn // an earlier recovery has found that, removed the segment, and crashed before its checkpoint
+			return commit.ErrTorn // an earlier recovery removed the segment and crashed before its checkpoint
 		} else if err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func confirmFile(f disk.File, placed []*commit.Entry) error {
 		return err
 	}
 	for _, e := range placed {
-		b, err := segment.ReadWhole(f, e.Position, size)
+		b, err := segment.ReadBatch(f, e.Position, size)
 		if err != nil {
 			return err
 		}
@@ -63,15 +63,16 @@ func confirmFile(f disk.File, placed []*commit.Entry) error {
 	return f.Sync()
 }
 
-// settleFile makes sure that the last segment of a log that placed batches keeps the size that it has now. The truncation waits for direct
-// writes of a killed process, and the sync covers padding that Close has removed. The file keeps its time, by which retention may go.
+// settleFile makes the current size of the last segment final, in a log that placed batches. The truncation waits for
+// direct writes of a killed process, and the sync covers padding that Close has removed. The file keeps its
+// modification time, which retention may use.
 func settleFile(f disk.File, size int64) error {
 	_, modified, undated := disk.Times(f)
 	if err := f.Truncate(size); err != nil {
 		return err
 	}
 	if undated == nil {
-		_ = disk.SetModified(f, modified) // otherwise its records stay longer
+		_ = disk.SetModified(f, modified) // on failure its records are only retained longer
 	}
 	return f.Sync()
 }

@@ -17,13 +17,13 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 	"github.com/streambus/streambus/engine/internal/commit"
 	"github.com/streambus/streambus/engine/internal/fault"
-	"github.com/streambus/streambus/engine/internal/folder"
 	"github.com/streambus/streambus/engine/internal/hang"
+	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-// flushes is a commit log's Target that counts what is flushed.
+// flushes is a commit.Target that reports the size of each flushed group.
 type flushes chan int
 
 func (f flushes) Write([]commit.Entry, disk.Queue) ([]disk.SyncOp, error) { return nil, nil }
@@ -34,24 +34,24 @@ func (f flushes) Full() {}
 
 func (f flushes) Failed(error, []commit.Entry) { f <- 0 }
 
-// crashed is a data directory with one log, t-0 of id 1, which a checkpoint knows and the commit log speaks of.
+// crashed is a data directory with one log, t-0 with ID 1, in both the checkpoint and the commit log.
 type crashed struct {
 	t   *testing.T
 	mem *disk.Mem
-	log folder.Folder
+	log logdir.Dir
 }
 
 const dir = "/d"
 
-func run(mem *disk.Mem) (*Found, error) {
+func run(mem *disk.Mem) (*Result, error) {
 	return Run(context.Background(), Options{FS: mem, Dir: dir, Logger: slog.New(slog.DiscardHandler)})
 }
 
-// crash makes one: s is what the checkpoint knows of the log, whose segments hold stored.
+// crash builds a crashed directory from the log's checkpoint state, its stored batches, and the commit log's frames.
 func crash(t *testing.T, s commit.LogState, stored []batch.Batch, frames []commit.Entry) *crashed {
 	t.Helper()
 	x := &crashed{t: t, mem: disk.NewMem()}
-	x.log = folder.In(x.mem, dir, "t-0")
+	x.log = logdir.In(x.mem, dir, "t-0")
 	if err := x.mem.MkdirAll(dir); err != nil {
 		t.Fatal(err)
 	}
@@ -74,21 +74,21 @@ func crash(t *testing.T, s commit.LogState, stored []batch.Batch, frames []commi
 	}
 	s.ID, s.Name = 1, "t-0"
 	c := commit.Checkpoint{LSN: found.End, NextLog: 2, Logs: []commit.LogState{s}}
-	if err := commit.WriteCheckpoint(x.mem, path.Join(dir, folder.CheckpointFile), &c); err != nil {
+	if err := commit.WriteCheckpoint(x.mem, path.Join(dir, logdir.CheckpointFile), &c); err != nil {
 		t.Fatal(err)
 	}
-	told := make(flushes, len(frames))
+	flushed := make(flushes, len(frames))
 	log, err := commit.Start(commit.Options{
-		FS: x.mem, Dir: path.Join(dir, folder.CommitDir), FileBytes: 64 << 10, Files: 2, GroupBytes: 1 << 10, QueueBytes: 1 << 20, Target: told,
+		FS: x.mem, Dir: path.Join(dir, logdir.CommitDir), FileBytes: 64 << 10, Files: 2, GroupBytes: 1 << 10, QueueBytes: 1 << 20, Target: flushed,
 	}, found.End)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range frames {
-		if err := errors.Join(log.Admit(len(e.Batch), wanted), log.Enqueue(e)); err != nil {
+		if err := errors.Join(log.Admit(len(e.Batch), keepWaiting), log.Enqueue(e)); err != nil {
 			t.Fatal(err)
 		}
-		<-told
+		<-flushed
 	}
 	x.mem = x.mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 	x.log.FS = x.mem
@@ -117,9 +117,9 @@ func trimmed(to batch.Offset) commit.Entry {
 	return commit.Entry{Kind: commit.Trim, Log: 1, Offset: to}
 }
 
-// Each case is what a crash leaves, and what is made of it: "[start, end) of its segments", or what the damage says.
+// Each case gives the state after a crash and the expected result: "[start, end) [segments]", or part of the error.
 func TestRun(t *testing.T) {
-	const later = 1 << 40 // an LSN behind all frames: the checkpoint covers them
+	const later = 1 << 40 // an LSN after all frames, so that the checkpoint covers them
 	for name, c := range map[string]struct {
 		s      commit.LogState
 		stored []batch.Batch
@@ -127,34 +127,35 @@ func TestRun(t *testing.T) {
 		want   string
 	}{
 		"nothing happened":                     {want: "[0, 0) [0]"},
-		"the commit log goes on":               {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
+		"the commit log continues":             {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
 		"in a new segment":                     {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1), appended(2, 0, 2)}, want: "[0, 3) [0 2]"},
-		"what the checkpoint covers":           {stored: []batch.Batch{one(0), one(1)}, frames: []commit.Entry{appended(0, 0, 0), appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
-		"what was cut off stays away":          {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1)}, want: "[0, 1) [0]"},
+		"frames that the checkpoint covers":    {stored: []batch.Batch{one(0), one(1)}, frames: []commit.Entry{appended(0, 0, 0), appended(0, size, 1), appended(0, 2*size, 2)}, want: "[0, 3) [0]"},
+		"truncated records stay removed":       {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1)}, want: "[0, 1) [0]"},
 		"a trim":                               {stored: []batch.Batch{one(0), one(1)}, frames: []commit.Entry{trimmed(1)}, want: "[1, 2) [0]"},
-		"an old trim of a log that began anew": {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{trimmed(1)}, want: "[0, 1) [0]"},
-		"records are missing":                  {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log goes on"},
-		"offsets are missing":                  {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 2)}, want: "the commit log goes on"},
-		"in a copy of a compacted log":         {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 2), appended(3, 0, 7)}, want: "[0, 8) [0 3]"},
-		"but no bytes may be":                  {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log goes on"},
+		"a trim from before a reset":           {s: commit.LogState{LSN: later}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{trimmed(1)}, want: "[0, 1) [0]"},
+		"records are missing":                  {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log continues"},
+		"offsets are missing":                  {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 2)}, want: "the commit log continues"},
+		"gaps in a replica of a compacted log": {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 2), appended(3, 0, 7)}, want: "[0, 8) [0 3]"},
+		"missing bytes in a compacted log":     {s: commit.LogState{Compacted: true}, stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, 2*size, 2)}, want: "the commit log continues"},
 		"it was dropped":                       {stored: []batch.Batch{one(0)}, frames: []commit.Entry{appended(0, size, 1), {Kind: commit.Drop, Log: 1}}, want: "gone"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := crash(t, c.s, c.stored, c.frames)
-			for life := range 2 { // the second finds what the first has left
+			for attempt := range 2 { // the second run must agree with the first
 				found, err := run(x.mem)
 				if err != nil {
 					t.Fatal(err)
 				}
 				got := x.describe(found)
-				if damaged := strings.HasSuffix(c.want, "goes on"); damaged && life == 1 { // it is not forgotten with the commit log
-					if found.Damaged[1] == nil {
-						t.Errorf("the next start says %s", got)
+				// the corruption outlives the commit log
+				if corrupt := strings.HasSuffix(c.want, "continues"); corrupt && attempt == 1 {
+					if found.Corrupt[1] == nil {
+						t.Errorf("the second run reports %s", got)
 					}
 				} else if !strings.Contains(got, c.want) {
-					t.Errorf("life %d: %s; want %s", life, got, c.want)
+					t.Errorf("run %d: %s; want %s", attempt, got, c.want)
 				}
-				if found.Frames != 0 && life == 1 {
+				if found.Frames != 0 && attempt == 1 {
 					t.Errorf("%d frames are replayed twice", found.Frames)
 				}
 			}
@@ -162,15 +163,15 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func (x *crashed) describe(found *Found) string {
-	s, there := found.Logs[1]
-	if err := found.Damaged[1]; err != nil {
+func (x *crashed) describe(found *Result) string {
+	s, exists := found.Logs[1]
+	if err := found.Corrupt[1]; err != nil {
 		if !errors.Is(err, fault.ErrCorrupt) {
-			x.t.Errorf("damage is %v", err)
+			x.t.Errorf("got %v, want ErrCorrupt", err)
 		}
 		return err.Error()
 	}
-	if !there {
+	if !exists {
 		return "gone"
 	}
 	bases, err := x.log.Segments()
@@ -180,22 +181,23 @@ func (x *crashed) describe(found *Found) string {
 	return fmt.Sprintf("[%d, %d) %v", s.Start, s.End, bases)
 }
 
-// What was written to a segment ahead of a flush that never came is cut off. A whole batch there says that the commit log lost its end.
-func TestWhatLiesBehindTheEnd(t *testing.T) {
+// Recovery truncates data that was written to a segment before an incomplete flush. A complete next batch there means
+// that the commit log lost its tail.
+func TestDataAfterTheEnd(t *testing.T) {
 	for name, c := range map[string]struct {
-		behind []byte
-		want   string
+		trailing []byte
+		want     string
 	}{
-		"half a batch":  {one(1)[:size/2], "[0, 1) [0]"},
-		"another's":     {one(9), "[0, 1) [0]"},
-		"the next one":  {one(1), "its end was lost"},
-		"reserved room": {make([]byte, 4096), "[0, 1) [0]"},
+		"partial batch":      {one(1)[:size/2], "[0, 1) [0]"},
+		"another's":          {one(9), "[0, 1) [0]"},
+		"next batch":         {one(1), "its tail was lost"},
+		"preallocated space": {make([]byte, 4096), "[0, 1) [0]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := crash(t, commit.LogState{}, []batch.Batch{one(0)}, nil)
 			f, err := x.mem.Open(x.log.File(0))
 			if err == nil {
-				err = errors.Join(f.WriteVec([][]byte{c.behind}, size), f.Close())
+				err = errors.Join(f.WriteVec([][]byte{c.trailing}, size), f.Close())
 			}
 			if err != nil {
 				t.Fatal(err)
@@ -208,22 +210,22 @@ func TestWhatLiesBehindTheEnd(t *testing.T) {
 			if !strings.Contains(got, c.want) {
 				t.Errorf("%s, want %s", got, c.want)
 			}
-			if n, err := x.log.Size(0); err != nil || (n > size) != (found.Damaged[1] != nil) {
+			if n, err := x.log.Size(0); err != nil || (n > size) != (found.Corrupt[1] != nil) {
 				t.Errorf("the segment has %d bytes, %v", n, err)
 			}
 		})
 	}
 }
 
-// A log is known by the id in its folder. Without that, or without the folder, it is damaged as a whole, with its end, and no other takes its place.
-func TestALogWithoutItsFolder(t *testing.T) {
+// A log without its directory or ID is corrupt as a whole. It keeps its end offset, and its ID is not reused.
+func TestLogWithoutItsDirectory(t *testing.T) {
 	for name, lose := range map[string]func(x *crashed) error{
-		"is missing":         func(x *crashed) error { return x.mem.Rename(x.log.Path, path.Join(dir, folder.CommitDir, "away")) },
-		"has another name":   func(x *crashed) error { return x.mem.Rename(x.log.Path, path.Join(dir, "t-9")) },
-		folder.MetaFile:      func(x *crashed) error { return x.mem.Remove(path.Join(x.log.Path, folder.MetaFile)) },
-		"segment 00000000":   func(x *crashed) error { return x.mem.Remove(x.log.File(0)) },
-		"bytes, but":         func(x *crashed) error { return x.truncate() },
-		"commit log goes on": func(x *crashed) error { return nil },
+		"is missing":           func(x *crashed) error { return x.mem.Rename(x.log.Path, path.Join(dir, logdir.CommitDir, "away")) },
+		"was renamed":          func(x *crashed) error { return x.mem.Rename(x.log.Path, path.Join(dir, "t-9")) },
+		logdir.MetaFile:        func(x *crashed) error { return x.mem.Remove(path.Join(x.log.Path, logdir.MetaFile)) },
+		"segment 00000000":     func(x *crashed) error { return x.mem.Remove(x.log.File(0)) },
+		"bytes, but":           func(x *crashed) error { return x.truncate() },
+		"commit log continues": func(x *crashed) error { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			frames := []commit.Entry{appended(0, size, 1)}
@@ -241,8 +243,8 @@ func TestALogWithoutItsFolder(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if why := found.Damaged[1]; why == nil || !strings.Contains(why.Error(), name) || found.Logs[1].End == 0 || found.NextLog < 2 {
-				t.Errorf("%v; it is known to end at %d, and the next log is %d", why, found.Logs[1].End, found.NextLog)
+			if why := found.Corrupt[1]; why == nil || !strings.Contains(why.Error(), name) || found.Logs[1].End == 0 || found.NextLog < 2 {
+				t.Errorf("%v; end offset %d, next log ID %d", why, found.Logs[1].End, found.NextLog)
 			}
 		})
 	}
@@ -256,5 +258,5 @@ func (x *crashed) truncate() error {
 	return errors.Join(f.Truncate(size/2), f.Sync(), f.Close())
 }
 
-// wanted is who goes on waiting for room in the queue.
-func wanted() error { return nil }
+// keepWaiting is an Admit callback that never cancels.
+func keepWaiting() error { return nil }

@@ -19,7 +19,7 @@ func (r *recovery) apply(at commit.LSN, entries []commit.Entry) error {
 	for i := range entries {
 		e := &entries[i]
 		r.NextLog = max(r.NextLog, e.Log+1)
-		if _, known := r.Logs[e.Log]; !known { // made after the checkpoint, and without a folder: dropped, or lost
+		if _, known := r.Logs[e.Log]; !known { // created after the checkpoint and has no directory: dropped or lost
 			r.Logs[e.Log] = commit.LogState{ID: e.Log}
 		}
 		if e.Announce {
@@ -29,16 +29,16 @@ func (r *recovery) apply(at commit.LSN, entries []commit.Entry) error {
 		}
 		switch {
 		case e.Kind == commit.Drop:
-			r.gone[e.Log] = true
+			r.dropped[e.Log] = true
 		case e.Kind == commit.Trim:
-			if s := r.Logs[e.Log]; at >= s.LSN { // else the checkpoint knows it, and what came after it
+			if s := r.Logs[e.Log]; at >= s.LSN { // otherwise the checkpoint already covers it
 				s.Start = max(s.Start, e.Offset)
 				r.Logs[e.Log] = s
 			}
-		case r.Damaged[e.Log] == nil:
+		case r.Corrupt[e.Log] == nil:
 			if err := r.redo(at, e); errors.Is(err, fault.ErrCorrupt) {
-				r.Damaged[e.Log] = err
-				r.miss(e)
+				r.Corrupt[e.Log] = err
+				r.skipBatch(e)
 			} else if err != nil {
 				return err
 			}
@@ -47,9 +47,9 @@ func (r *recovery) apply(at commit.LSN, entries []commit.Entry) error {
 	return nil
 }
 
-// miss has the log be known as if a batch that cannot be written were in its segment. The next start does not read this part of the commit log any more,
-// and finds the log shorter than it was.
-func (r *recovery) miss(e *commit.Entry) {
+// skipBatch advances the log's state past a batch that cannot be written. The next start no longer replays this frame,
+// but finds the log too short and still reports corruption.
+func (r *recovery) skipBatch(e *commit.Entry) {
 	s := r.Logs[e.Log]
 	if e.Segment > s.Segment {
 		s.Segment, s.Position = e.Segment, 0
@@ -58,8 +58,9 @@ func (r *recovery) miss(e *commit.Entry) {
 	r.Logs[e.Log] = s
 }
 
-// redo writes a batch where it belongs, unless the checkpoint covers it. Of a log without a folder it is only known how far it went.
-// A placed batch is durable in its segment, like one below the checkpoint: opening the log checks its header, and reading checks the rest.
+// redo writes a batch to its segment, unless the checkpoint covers it. For a log without a directory it only tracks the
+// end. A placed batch is already durable in its segment: opening the log checks its header, and reading checks the
+// rest.
 func (r *recovery) redo(at commit.LSN, e *commit.Entry) error {
 	s := r.Logs[e.Log]
 	base, next := e.Batch.BaseOffset(), e.Batch.NextOffset()
@@ -68,11 +69,11 @@ func (r *recovery) redo(at commit.LSN, e *commit.Entry) error {
 	}
 	sameSegment := e.Segment == s.Segment && e.Position == s.Position
 	newSegment := e.Position == 0 && (e.Segment == s.End || emptied(&s, e.Segment))
-	if !s.Takes(base) || !sameSegment && !newSegment {
-		return fmt.Errorf("%w: log %s is known up to offset %d (byte %d of segment %d), but the commit log goes on at LSN %d with offset %d at byte %d of segment %d",
+	if !s.Accepts(base) || !sameSegment && !newSegment {
+		return fmt.Errorf("%w: log %s ends at offset %d (byte %d of segment %d), but the commit log continues at LSN %d with offset %d at byte %d of segment %d",
 			fault.ErrCorrupt, s.Name, s.End, s.Position, s.Segment, at, base, e.Position, e.Segment)
 	}
-	if dir, there := r.dirs[e.Log]; there && !e.Placed {
+	if dir, exists := r.dirs[e.Log]; exists && !e.Placed {
 		seg, err := r.segment(dir, e)
 		if err != nil {
 			return err
@@ -82,26 +83,26 @@ func (r *recovery) redo(at commit.LSN, e *commit.Entry) error {
 		}
 	}
 	if e.Segment != s.Segment {
-		rolled(&s, e.Segment)
+		roll(&s, e.Segment)
 	}
 	s.End, s.Segment, s.Position, s.Prefix = next, e.Segment, e.Position+e.Size(), e.Batch.PrefixSum(s.Prefix)
 	r.Logs[e.Log] = s
 	return nil
 }
 
-// covered reports whether the log's state includes the batch of an entry, or a Cut has removed it since.
+// covered reports whether the log's state includes the entry's batch, or a later truncation removed it.
 func covered(s *commit.LogState, at commit.LSN, e *commit.Entry) bool {
 	return at < s.LSN || e.Batch.NextOffset() <= s.End
 }
 
-// emptied says whether the segment that begins at base may be the last one though the log ends above base: a compacted log may have been cut
-// where that segment held nothing.
+// emptied reports whether the segment at base may be the last one although the log ends above base. That happens when a
+// compacted log is truncated in a gap at the start of that segment.
 func emptied(s *commit.LogState, base batch.Offset) bool {
 	return s.Compacted && base > s.Segment && base < s.End
 }
 
-// rolled goes on in the segment that begins at base.
-func rolled(s *commit.LogState, base batch.Offset) {
+// roll advances the state to the segment at base.
+func roll(s *commit.LogState, base batch.Offset) {
 	if s.Position > 0 {
 		s.Rolled = append(s.Rolled, commit.Chain{Base: s.Segment, Prefix: s.Prefix})
 	}
@@ -113,7 +114,7 @@ func (r *recovery) segment(name string, e *commit.Entry) (*segment.Segment, erro
 	if seg := r.open[e.Log]; seg != nil && seg.Base == e.Segment {
 		return seg, nil
 	}
-	f := r.folder(name)
+	f := r.logDir(name)
 	if err := f.Unseal(e.Segment); err != nil {
 		return nil, err
 	}
@@ -122,7 +123,7 @@ func (r *recovery) segment(name string, e *commit.Entry) (*segment.Segment, erro
 		r.names[name] = true
 		seg, err = f.Create(e.Segment, 0)
 	} else if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: the commit log goes on at byte %d of segment %s of log %s, which is missing; restore it from a copy", fault.ErrCorrupt, e.Position, segment.Name(e.Segment), name)
+		err = fmt.Errorf("%w: the commit log continues at byte %d of segment %s of log %s, which is missing; restore it from a backup", fault.ErrCorrupt, e.Position, segment.Name(e.Segment), name)
 	}
 	if err != nil {
 		return nil, err
@@ -137,7 +138,7 @@ func (r *recovery) syncReplayed() error {
 	r.dirty, r.open = nil, nil
 	for name := range r.names {
 		if err == nil {
-			err = r.folder(name).Sync()
+			err = r.logDir(name).Sync()
 		}
 	}
 	return err

@@ -16,47 +16,47 @@ const blockSize = seal.BlockSize
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Damage is the error (it is ErrCorrupt) that says which bytes of a segment are not what was written.
-type Damage struct {
+// Corruption is an ErrCorrupt that identifies the corrupt bytes of a segment.
+type Corruption struct {
 	Path        string
 	Lo, Hi      int64        // bytes [Lo, Hi): whole batches, or whole blocks of a sealed segment
-	First, Next batch.Offset // only records of [First, Next) lie in batches that they touch; gaps beside them may be counted in
-	Behind      int64        // who looks for more goes on at this byte: the unit ends there, and this says all of it
-	Err         error        // what was found
+	First, Next batch.Offset // offsets [First, Next) include every affected record, and possibly adjacent gaps
+	Resume      int64        // the end of the unit, where a search for more corruption resumes
+	Err         error        // the mismatch
 }
 
 // Error implements error.
-func (d *Damage) Error() string {
+func (d *Corruption) Error() string {
 	return fmt.Sprintf("%v: %s bytes [%d, %d), offsets [%d, %d): %v", ErrCorrupt, d.Path, d.Lo, d.Hi, d.First, d.Next, d.Err)
 }
 
-// Unwrap makes a Damage ErrCorrupt, and what was found.
-func (d *Damage) Unwrap() []error { return []error{ErrCorrupt, d.Err} }
+// Unwrap returns ErrCorrupt and the mismatch.
+func (d *Corruption) Unwrap() []error { return []error{ErrCorrupt, d.Err} }
 
-// Check reads the units that [lo, hi) touches and compares every bit of them with what is known. hi may lie beyond the end. What was good
-// is trusted from then on. It allocates nothing when all is well, and reads at most 256 KiB at once, or 1 MiB where an FS reads in batches.
-// Errors: *Damage for the first stretch that is not what was written, I/O errors.
+// Check reads and verifies the units that [lo, hi) overlaps; hi may exceed the size. Intact units are trusted from then
+// on. Check allocates only on error, and reads at most 256 KiB at once, or 1 MiB on a disk.BatchReader. Errors:
+// *Corruption for the first corrupt range, I/O errors.
 func (x Sums) Check(lo, hi int64) error {
 	if hi = min(hi, x.size); lo >= hi {
 		return nil
 	}
-	if err := x.bring(); err != nil {
+	if err := x.load(); err != nil {
 		return err
 	}
 	return x.check(x.units(lo, hi))
 }
 
-// CheckCold is Check of those units that [lo, hi) touches and that cannot be trusted: they were not verified or written in this life of the
-// program, or are not in the page cache any more, so that they come from the disk. Who reads a range calls it first, before any other look
-// at the range brings in pages that then seem to have been there. When all can be trusted it costs one cachestat.
+// CheckCold is like Check, but skips trusted units: those that this process verified or wrote and that are still in the
+// page cache. A reader must call it before any other access to the range, which would load pages and make them look
+// trusted. If all units are trusted it costs one cachestat call.
 //
-// What escapes it: a unit that was verified, thrown out of the page cache, and brought in again by somebody else than CheckCold: another
-// program, a reader that did not call it, or the kernel reading further ahead than is allowed for (readAhead).
+// It misses a verified unit that was evicted and then reloaded by something else: another program, a reader that did
+// not call CheckCold, or kernel readahead beyond readAhead.
 func (x Sums) CheckCold(lo, hi int64) error {
 	if hi = min(hi, x.size); lo >= hi {
 		return nil
 	}
-	if err := x.bring(); err != nil {
+	if err := x.load(); err != nil {
 		return err
 	}
 	u, end := x.units(lo, hi)
@@ -81,20 +81,20 @@ func (x Sums) CheckCold(lo, hi int64) error {
 
 func (x *Sums) trusted(u int) bool { return x.trust.has(u) && x.cached(u, u+1) }
 
-// cached says that the page cache holds units [u, end), or that they are empty.
+// cached reports whether units [u, end) are empty or in the page cache.
 func (x *Sums) cached(u, end int) bool {
 	lo, hi := x.at(u), x.at(end)
 	return lo == hi || disk.InCache(x.seg.file, lo, hi-lo)
 }
 
-// readAhead is how many units the kernel may bring in beyond the bytes that were asked for, and nobody looked at: 2 MiB.
+// readAhead is the number of unverified units that kernel readahead may load after a read: 2 MiB.
 const readAhead = 32
 
 // check verifies units [u, end).
 func (x *Sums) check(u, end int) error {
 	c := checkers.Get().(*checker)
 	defer checkers.Put(c)
-	x.trust.forget(u, end+readAhead)
+	x.trust.unset(u, end+readAhead)
 	if err := c.run(x, u, end); err != nil {
 		return err
 	}
@@ -104,24 +104,24 @@ func (x *Sums) check(u, end int) error {
 
 const (
 	readSize  = 256 << 10 // a whole number of blocks
-	readBatch = 4         // how many are read at once where that is better than one after another
+	readBatch = 4         // concurrent reads on a disk.BatchReader
 )
 
 var checkers = sync.Pool{New: func() any { return new(checker) }}
 
-// checker is one check under way, and its memory.
+// checker holds the state and buffers of one check.
 type checker struct {
 	x    Sums
 	walk walker
 	ops  [readBatch]disk.ReadOp
-	bufs [readBatch][]byte // made when first needed
+	bufs [readBatch][]byte // allocated on first use
 	cold [readBatch]disk.ReadOp
 }
 
 // run reads units [u, end) front to back.
 func (c *checker) run(x *Sums, u, end int) error {
 	c.x = *x
-	defer func() { // the pool keeps nobody's file
+	defer func() { // do not keep files alive through the pool
 		c.x, c.walk.x = Sums{}, nil
 		clear(c.ops[:])
 		clear(c.cold[:])
@@ -155,7 +155,7 @@ func (c *checker) run(x *Sums, u, end int) error {
 	return c.walk.finish(end)
 }
 
-// read does the first n reads: what the page cache has by plain calls, the rest together.
+// read performs the first n reads: cached data with plain calls, and the rest as one batch.
 func (c *checker) read(n int) {
 	cold := 0
 	for i := range c.ops[:n] {
@@ -182,7 +182,7 @@ func (c *checker) read(n int) {
 	}
 }
 
-// feed compares what one read brought. Bytes before start are there only because reads begin on a page.
+// feed verifies the result of one read. Bytes before start are only there because reads are page-aligned.
 func (c *checker) feed(op *disk.ReadOp, start int64, u, end int) error {
 	if op.N < len(op.P) {
 		if op.Err != nil && !errors.Is(op.Err, io.EOF) {
@@ -196,17 +196,17 @@ func (c *checker) feed(op *disk.ReadOp, start int64, u, end int) error {
 	return c.walk.feed(op.P[max(0, start-op.Off):])
 }
 
-// short is the damage of a file that ends before its readable bytes do.
+// short returns the Corruption of a file that is shorter than its readable size.
 func (c *checker) short(at int64, u, end int) error {
 	for u+1 < end && c.x.at(u+1) <= at {
 		u++
 	}
-	err := fmt.Errorf("the file ends at byte %d, and had %d", at, c.x.size)
+	err := fmt.Errorf("the file ends at byte %d, want %d bytes", at, c.x.size)
 	if c.x.table != nil {
-		return c.damagedBlocks(c.x.at(u), c.x.size, err)
+		return c.corruptBlocks(c.x.at(u), c.x.size, err)
 	}
 	_, first := c.x.before(u)
-	return &Damage{Path: c.x.seg.Path, Lo: c.x.at(u), Hi: c.x.size, First: first, Next: c.x.next, Behind: c.x.size, Err: err}
+	return &Corruption{Path: c.x.seg.Path, Lo: c.x.at(u), Hi: c.x.size, First: first, Next: c.x.next, Resume: c.x.size, Err: err}
 }
 
 // blocks compares blocks with the seal's table.
@@ -219,35 +219,35 @@ func (c *checker) blocks(p []byte, pos int64) error {
 			continue
 		}
 		lo := pos + int64(i)
-		err := fmt.Errorf("the CRC of the block is %08x, it was sealed with %08x", crc32.Checksum(p[i:min(i+blockSize, len(p))], castagnoli), c.x.table.Sum(lo/blockSize))
+		err := fmt.Errorf("block CRC is %08x, but the seal says %08x", crc32.Checksum(p[i:min(i+blockSize, len(p))], castagnoli), c.x.table.Sum(lo/blockSize))
 		for i += blockSize; bad(i); i += blockSize {
 		}
-		return c.damagedBlocks(lo, min(pos+int64(i), c.x.size), err)
+		return c.corruptBlocks(lo, min(pos+int64(i), c.x.size), err)
 	}
 	return nil
 }
 
-func (c *checker) damagedBlocks(lo, hi int64, err error) error {
+func (c *checker) corruptBlocks(lo, hi int64, err error) error {
 	s := c.x.seg
 	first, next := seal.Locate(s.file, s.head, c.x.table, s.mapped.Load(), lo, hi)
-	return &Damage{Path: s.Path, Lo: lo, Hi: hi, First: first, Next: next, Behind: hi, Err: err}
+	return &Corruption{Path: s.Path, Lo: lo, Hi: hi, First: first, Next: next, Resume: hi, Err: err}
 }
 
-// walker goes through the batches of groups, which it is fed in pieces of any size: each batch's own CRC must be right, and the chain over
-// their prefixes at the end of each group.
+// walker verifies the batches of an unsealed segment, fed in chunks of any size. It checks each batch's CRC, and the
+// prefix sum at the end of each group.
 type walker struct {
 	x    *Sums
-	u    int    // the group under way
+	u    int    // the current group
 	pos  int64  // of the next byte
-	sum  uint32 // the chain so far
-	from int64  // where the batch under way begins
-	have int    // bytes of its header
-	left int64  // bytes behind the header that are still to come
-	crc  uint32 // of what it covers so far
+	sum  uint32 // the prefix sum so far
+	from int64  // position of the current batch
+	have int    // header bytes received
+	left int64  // remaining bytes after the header
+	crc  uint32 // running CRC of the batch
 	head [batch.HeaderSize]byte
 
-	bad    Damage // of the group under way, so far; Err nil: none
-	closed bool   // bad.Next is known
+	bad    Corruption // in the current group; Err is nil if there is none
+	closed bool       // bad.Next is known
 }
 
 // begin starts at unit u.
@@ -288,7 +288,7 @@ func (w *walker) feed(p []byte) error {
 	return nil
 }
 
-// first begins a batch, maybe in another group.
+// first starts a batch, possibly in a new group.
 func (w *walker) first() error {
 	for w.pos >= w.x.at(w.u+1) && w.u+1 < len(w.x.groups) {
 		if err := w.close(); err != nil {
@@ -299,11 +299,11 @@ func (w *walker) first() error {
 	return nil
 }
 
-// header looks at a whole header.
+// header processes a complete header.
 func (w *walker) header() error {
 	size, err := batch.SizeOf(w.head[:])
 	if end := w.x.at(w.u + 1); err == nil && size > end-w.from {
-		err = fmt.Errorf("a batch of %d bytes, and %d are left to the end of its group", size, end-w.from)
+		err = fmt.Errorf("batch of %d bytes, but only %d remain in its group", size, end-w.from)
 	}
 	if err != nil {
 		return w.lost(fmt.Errorf("at byte %d: %w", w.from, err))
@@ -313,7 +313,8 @@ func (w *walker) header() error {
 	return nil
 }
 
-// batch ends a batch. One whose own CRC is wrong is reported at the end of its group, when it is known that its header can be believed.
+// batch finishes a batch. A CRC mismatch is reported at the end of the group, once the prefix sum has validated the
+// header.
 func (w *walker) batch() {
 	h := batch.Batch(w.head[:])
 	w.sum = h.PrefixSum(w.sum)
@@ -325,9 +326,9 @@ func (w *walker) batch() {
 		return
 	}
 	if w.bad.Err == nil {
-		w.bad = Damage{
+		w.bad = Corruption{
 			Path: w.x.seg.Path, Lo: w.from, First: h.BaseOffset(),
-			Err: fmt.Errorf("the CRC of the batch at byte %d is %08x, its header says %08x", w.from, w.crc, h.CRC()),
+			Err: fmt.Errorf("CRC of the batch at byte %d is %08x, but its header says %08x", w.from, w.crc, h.CRC()),
 		}
 	}
 	w.bad.Hi, w.closed = w.pos, false
@@ -337,32 +338,32 @@ func (w *walker) batch() {
 func (w *walker) close() error {
 	want, next := w.x.before(w.u + 1)
 	if w.sum != want {
-		return w.lost(fmt.Errorf("the headers of the batches add up to %08x, when they were written it was %08x", w.sum, want))
+		return w.lost(fmt.Errorf("checksum of the batch headers is %08x, but was %08x when they were written", w.sum, want))
 	}
 	if w.bad.Err != nil {
 		if !w.closed {
 			w.bad.Next = next
 		}
 		d := w.bad
-		d.Behind = w.x.at(w.u + 1)
+		d.Resume = w.x.at(w.u + 1)
 		return &d
 	}
 	w.u++
 	return nil
 }
 
-// lost is the damage of a whole group: nothing in it can be believed.
+// lost returns a Corruption for the whole group, whose headers cannot be trusted.
 func (w *walker) lost(err error) error {
 	_, first := w.x.before(w.u)
 	_, next := w.x.before(w.u + 1)
 	hi := w.x.at(w.u + 1)
-	return &Damage{Path: w.x.seg.Path, Lo: w.x.at(w.u), Hi: hi, First: first, Next: next, Behind: hi, Err: err}
+	return &Corruption{Path: w.x.seg.Path, Lo: w.x.at(w.u), Hi: hi, First: first, Next: next, Resume: hi, Err: err}
 }
 
 // finish ends the last group before end.
 func (w *walker) finish(end int) error {
 	if w.have > 0 {
-		return w.lost(fmt.Errorf("the batch at byte %d has no end", w.from))
+		return w.lost(fmt.Errorf("the batch at byte %d is incomplete", w.from))
 	}
 	for w.u < end {
 		if err := w.close(); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// sized makes an active segment of batches whose records have these sizes, in bytes.
+// sized creates an active segment with one batch for each record size.
 func sized(t testing.TB, d disk.FS, dir string, sizes ...int) (*Segment, []placed) {
 	t.Helper()
 	if err := d.MkdirAll(dir); err != nil {
@@ -52,8 +52,9 @@ func sized(t testing.TB, d disk.FS, dir string, sizes ...int) (*Segment, []place
 	return s, all
 }
 
-// some are sizes of all kinds: many small ones to a block, some that end on a block, some larger than a block, and than a read.
-func some(rng *rand.Rand) (sizes []int) {
+// mixedSizes returns record sizes of all kinds: small, ending on a block boundary, larger than a block, and larger than
+// a read.
+func mixedSizes(rng *rand.Rand) (sizes []int) {
 	for range 3 {
 		for range rng.IntN(300) {
 			sizes = append(sizes, rng.IntN(1500))
@@ -68,12 +69,12 @@ func some(rng *rand.Rand) (sizes []int) {
 
 func sealIt(t testing.TB, s *Segment) {
 	t.Helper()
-	if err := s.Seal(s.fs, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(s.fs, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// bits changes bits of a file.
+// bits flips bits of a file.
 type bits struct {
 	t testing.TB
 	f disk.File
@@ -90,12 +91,12 @@ func (b bits) flip(bit int64) {
 	}
 }
 
-// named checks that an error is a Damage that names the byte and all records of the batch that holds it.
-func named(t testing.TB, err error, s *Segment, all []placed, at int64) *Damage {
+// wantCorruption checks that err is a Corruption that covers the byte and all records of its batch.
+func wantCorruption(t testing.TB, err error, s *Segment, all []placed, at int64) *Corruption {
 	t.Helper()
-	var d *Damage
+	var d *Corruption
 	if !errors.As(err, &d) || !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("byte %d: %v, want a Damage", at, err)
+		t.Fatalf("byte %d: %v, want a Corruption", at, err)
 	}
 	i := slices.IndexFunc(all, func(p placed) bool { return at < p.pos+int64(len(p.Batch)) })
 	p := all[i]
@@ -105,14 +106,14 @@ func named(t testing.TB, err error, s *Segment, all []placed, at int64) *Damage 
 	return d
 }
 
-// TestEveryFlipIsFoundByCheck flips every bit of a segment of a few KiB: while it is appended to, restored from a recap, sealed, opened by
-// its seal, and when its seal is gone (S7).
+// TestEveryFlipIsFoundByCheck flips every bit of a small segment: active, restored from a snapshot, sealed, opened from
+// its seal, and with its seal removed (S7).
 func TestEveryFlipIsFoundByCheck(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	d := disk.NewMem()
 	s, all := sized(t, d, "/d", 0, 10, 100, 1500, 1, 700, 3, 900)
 	file := bits{t, s.file}
-	size, next, recap := s.Size(), s.Next(), s.AppendIndex(nil)
+	size, next, snapshot := s.Size(), s.Next(), s.AppendIndex(nil)
 	every := func(what string, s *Segment, width int64) {
 		t.Helper()
 		if err := s.Sums().Check(0, size); err != nil {
@@ -123,7 +124,7 @@ func TestEveryFlipIsFoundByCheck(t *testing.T) {
 			file.flip(bit)
 			err := s.Sums().Check(0, size)
 			file.flip(bit)
-			if x := named(t, err, s, all, bit/8); x.Hi-x.Lo > width {
+			if x := wantCorruption(t, err, s, all, bit/8); x.Hi-x.Lo > width {
 				t.Fatalf("%s, bit %d: %+v", what, bit, x)
 			}
 			if bit/stride%20_000 == 0 {
@@ -143,16 +144,16 @@ func TestEveryFlipIsFoundByCheck(t *testing.T) {
 			t.Fatal(err)
 		}
 		if part == 0 {
-			if rest, err := again.Restore(append(slices.Clone(recap), 1, 2), size, next); err != nil || len(rest) != 2 {
+			if rest, err := again.Restore(append(slices.Clone(snapshot), 1, 2), size, next); err != nil || len(rest) != 2 {
 				t.Fatalf("%v, %v", rest, err)
 			}
 		} else if _, err := again.Scan(size, nil); err != nil {
 			t.Fatal(err)
 		}
 		if again.PrefixSum() != s.PrefixSum() {
-			t.Error("another chain than before")
+			t.Error("the prefix sum changed")
 		}
-		every("opened again", again, size)
+		every("reopened", again, size)
 		release(t, again)
 	}
 	sealIt(t, s)
@@ -161,32 +162,32 @@ func TestEveryFlipIsFoundByCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again.PrefixSum() != s.PrefixSum() || again.End() != never {
+	if again.PrefixSum() != s.PrefixSum() || again.End() != farEnd {
 		t.Errorf("sum %08x, end %d", again.PrefixSum(), again.End())
 	}
 	release(t, s)
-	if err := Unseal(d, "/d", 300); err != nil { // it is about to be cut, and goes on to be read
+	if err := Unseal(d, "/d", 300); err != nil { // as before a truncation; readers continue
 		t.Fatal(err)
 	}
 	every("without its seal", again, size)
 	release(t, again)
 }
 
-// TestDamageIsNamed flips random bits of segments with batches of all sizes, and checks random ranges: what is damaged in the units that a
-// range touches is named, as exactly as can be known, and nothing else is.
-func TestDamageIsNamed(t *testing.T) {
-	held(t)
+// TestCorruptionIsLocated flips random bits and checks random ranges. Check must locate corruption in the units that a
+// range overlaps as precisely as possible, and report nothing else.
+func TestCorruptionIsLocated(t *testing.T) {
+	checkLeaks(t)
 	rng := newRand(t)
 	rounds := testenv.Size(4, 30)
 	for round := range rounds {
 		d := disk.NewMem()
-		s, all := sized(t, d, "/d", some(rng)...)
+		s, all := sized(t, d, "/d", mixedSizes(rng)...)
 		file := bits{t, s.file}
 		if round%2 == 1 {
 			sealIt(t, s)
 		}
 		x := s.Sums()
-		if err := x.bring(); err != nil {
+		if err := x.load(); err != nil {
 			t.Fatal(err)
 		}
 		for range 150 {
@@ -206,7 +207,7 @@ func TestDamageIsNamed(t *testing.T) {
 			_ = disk.ReadFull(s.file, copied, at)
 			err := x.Check(lo, hi)
 			if x.at(u) <= at && at < x.at(end) {
-				exact(t, named(t, err, s, all, at), &x, all, at)
+				exact(t, wantCorruption(t, err, s, all, at), &x, all, at)
 			} else if err != nil {
 				t.Fatalf("byte %d was flipped, [%d, %d) touches [%d, %d): %v", at, lo, hi, x.at(u), x.at(end), err)
 			}
@@ -216,14 +217,15 @@ func TestDamageIsNamed(t *testing.T) {
 			}
 		}
 		if err := x.Check(0, 1<<40); err != nil {
-			t.Fatal("all is as it was:", err)
+			t.Fatal("the restored segment fails its check:", err)
 		}
 		release(t, s)
 	}
 }
 
-// exact: a flip that the batch's own CRC finds is that batch's; any other, the group's; in a sealed segment, the block's.
-func exact(t *testing.T, d *Damage, x *Sums, all []placed, at int64) {
+// exact checks the reported range: the batch if its CRC covers the flip, otherwise the group; in a sealed segment, the
+// block.
+func exact(t *testing.T, d *Corruption, x *Sums, all []placed, at int64) {
 	t.Helper()
 	lo, hi := x.at(int(at/blockSize)), x.at(int(at/blockSize)+1)
 	if x.table == nil {
@@ -233,7 +235,7 @@ func exact(t *testing.T, d *Damage, x *Sums, all []placed, at int64) {
 		if at-p.pos >= batch.PrefixSize {
 			lo, hi = p.pos, p.pos+int64(len(p.Batch))
 			if d.First != p.BaseOffset() || d.Next > p.NextOffset()+2 {
-				t.Fatalf("offsets [%d, %d) are damaged: %+v", p.BaseOffset(), p.NextOffset(), d)
+				t.Fatalf("offsets [%d, %d) are corrupt, got %+v", p.BaseOffset(), p.NextOffset(), d)
 			}
 		}
 	}
@@ -242,16 +244,16 @@ func exact(t *testing.T, d *Damage, x *Sums, all []placed, at int64) {
 	}
 }
 
-// TestSealFindsWhatChangedSinceTheAppend: a prefix that changed between append and seal is no batch's CRC to find.
+// Seal must detect a changed batch prefix, which no batch CRC covers.
 func TestSealFindsWhatChangedSinceTheAppend(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	d := disk.NewMem()
 	s, all := sized(t, d, "/d", 100, 70_000, 200, 30, 500)
 	file := bits{t, s.file}
 	for _, p := range all {
 		for bit := range int64(8 * batch.PrefixSize) {
 			file.flip(p.pos*8 + bit)
-			named(t, s.Seal(d, new(sync.Mutex), logID, never, nil), s, all, p.pos+bit/8)
+			wantCorruption(t, s.Seal(d, new(sync.Mutex), logID, farEnd, nil), s, all, p.pos+bit/8)
 			file.flip(p.pos*8 + bit)
 			if entries, _ := d.ReadDir("/d"); len(entries) != 1 || s.Sealed() {
 				t.Fatalf("bit %d of the batch at %d: it was sealed", bit, p.pos)
@@ -262,9 +264,9 @@ func TestSealFindsWhatChangedSinceTheAppend(t *testing.T) {
 	release(t, s)
 }
 
-// TestCheckOfAFileThatEndsEarly: bytes that are not there are damage; bytes that cannot be read are not, they may be good.
+// Missing bytes are corruption. A read error is not, because the bytes may be intact.
 func TestCheckOfAFileThatEndsEarly(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	for _, sealed := range []bool{false, true} {
 		d := disk.NewMem()
 		s, all := sized(t, d, "/d", 100, 70_000, 200, 30_000, 90_000, 500)
@@ -281,8 +283,8 @@ func TestCheckOfAFileThatEndsEarly(t *testing.T) {
 			if err := s.file.Truncate(size); err != nil {
 				t.Fatal(err)
 			}
-			if got := named(t, x.Check(0, x.size), s, all, x.size-1); got.Hi != x.size || got.Lo > size || got.Next != s.Next() {
-				t.Errorf("sealed %t, cut to %d of %d: %+v", sealed, size, x.size, got)
+			if got := wantCorruption(t, x.Check(0, x.size), s, all, x.size-1); got.Hi != x.size || got.Lo > size || got.Next != s.Next() {
+				t.Errorf("sealed %t, truncated to %d of %d: %+v", sealed, size, x.size, got)
 			}
 		}
 		release(t, s)
@@ -297,9 +299,9 @@ type failing struct {
 
 func (f failing) ReadAt([]byte, int64) (int, error) { return 0, f.err }
 
-// TestCheckBesideAppends: sums taken under the lock are checked without, while batches are appended and the segment is sealed. Needs -race.
-func TestCheckBesideAppends(t *testing.T) {
-	held(t)
+// Sums are taken under the lock and checked without it, during appends and Seal. Run it with -race.
+func TestCheckDuringAppends(t *testing.T) {
+	checkLeaks(t)
 	rng := newRand(t)
 	d := disk.NewMem()
 	s, _ := sized(t, d, "/d", 10)
@@ -340,7 +342,7 @@ func TestCheckBesideAppends(t *testing.T) {
 		s.Append(one, int64(len(one)))
 		mu.Unlock()
 	}
-	if err := s.Seal(d, &mu, logID, never, nil); err != nil {
+	if err := s.Seal(d, &mu, logID, farEnd, nil); err != nil {
 		t.Error(err)
 	}
 	close(done)
@@ -348,9 +350,9 @@ func TestCheckBesideAppends(t *testing.T) {
 	release(t, s)
 }
 
-// TestCheckAllocatesNothing: in steady state, on disks that can be read one way or the other.
+// Check does not allocate in steady state, with or without batched reads.
 func TestCheckAllocatesNothing(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	dir := t.TempDir()
 	for name, d := range map[string]disk.FS{"mem": disk.NewMem(), "os": disk.OS{}, "batches": &batching{FS: disk.OS{}}} {
 		for _, sealed := range []bool{false, true} {
@@ -369,7 +371,7 @@ func TestCheckAllocatesNothing(t *testing.T) {
 					if err := f(); err != nil {
 						t.Error(err)
 					}
-				}); n >= 1 && !testenv.Race { // the race detector has sync.Pool forget things
+				}); n >= 1 && !testenv.Race { // the race detector makes sync.Pool drop items
 					t.Errorf("%s, sealed %t: %s allocates %.1f times", name, sealed, what, n)
 				}
 			}
@@ -378,7 +380,7 @@ func TestCheckAllocatesNothing(t *testing.T) {
 	}
 }
 
-// batching reads in batches, and notes what it was asked.
+// batching is a disk.BatchReader that records its calls.
 type batching struct {
 	disk.FS
 	t       *testing.T
@@ -398,9 +400,9 @@ func (b *batching) ReadBatch(ops []disk.ReadOp) {
 	}
 }
 
-// TestCheckReadsInBatches: a large range is read by several reads at once where the FS can; each is aligned, and 256 KiB at most.
+// A large range is read in batches if the FS supports it. Each read is aligned and at most 256 KiB.
 func TestCheckReadsInBatches(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	d := &batching{FS: disk.NewMem(), t: t}
 	for round := range 2 {
 		s, all := sized(t, d, fmt.Sprintf("/d%d", round), 100, 90_000, 200, 300, 900_000, 1_600_000, 10)
@@ -417,14 +419,15 @@ func TestCheckReadsInBatches(t *testing.T) {
 		file := bits{t, s.file}
 		for _, at := range []int64{0, 95_000, 800_000, 2_000_000, s.size - 1} {
 			file.flip(8 * at)
-			named(t, s.Sums().Check(0, s.size), s, all, at)
+			wantCorruption(t, s.Sums().Check(0, s.size), s, all, at)
 			file.flip(8 * at)
 		}
 		release(t, s)
 	}
 }
 
-// FuzzRestore feeds what a recap may hold as index and sums: no panic, and what is taken can be checked and encoded again.
+// FuzzRestore feeds arbitrary index and prefix sums to Restore. Whatever it accepts must be checkable and must
+// round-trip.
 func FuzzRestore(f *testing.F) {
 	d := disk.NewMem()
 	s, _ := sized(f, d, "/d", 100, 70_000, 200, 30_000, 90_000, 500)
@@ -443,7 +446,7 @@ func FuzzRestore(f *testing.F) {
 		}
 		_, sums, err := index.ParseHeap(b, 300, size, next)
 		if again := append(s.prefixes.append(nil), rest...); err != nil || !slices.Equal(again, sums) {
-			t.Error("it does not survive encoding")
+			t.Error("round trip changed the prefix sums")
 		}
 		for _, r := range [][2]int64{{0, size}, {70_000, 70_001}, {size - 1, size}} {
 			if err := s.Sums().Check(r[0], r[1]); err != nil && !errors.Is(err, ErrCorrupt) {
@@ -453,7 +456,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// BenchmarkCheck is what it costs to look at bytes in the page cache.
+// BenchmarkCheck measures verification of bytes in the page cache.
 func BenchmarkCheck(b *testing.B) {
 	for _, sealed := range []bool{false, true} {
 		for _, record := range []int{1 << 10, 16 << 10, 1 << 20} {
@@ -484,7 +487,7 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// BenchmarkAppend is what it costs to make a batch readable.
+// BenchmarkAppend measures making a batch readable.
 func BenchmarkAppend(b *testing.B) {
 	d := disk.NewMem()
 	s, all := sized(b, d, "/d", 16<<10)

@@ -10,8 +10,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// pages is a file of a disk with a page cache: what is read is read from memory, where it comes from the disk when it is first wanted, with
-// more behind it than was asked for.
+// pages is a file with a simulated page cache and readahead.
 type pages struct {
 	disk.File
 	rng    *rand.Rand
@@ -20,7 +19,7 @@ type pages struct {
 	reads  int // pages
 }
 
-func (p *pages) bring(page int64) {
+func (p *pages) load(page int64) {
 	if at := page * disk.PageSize; p.memory[page] == nil && at < int64(len(p.disk)) {
 		p.memory[page] = slices.Clone(p.disk[at:min(at+disk.PageSize, int64(len(p.disk)))])
 	}
@@ -34,7 +33,7 @@ func (p *pages) ReadAt(b []byte, off int64) (n int, err error) {
 		if p.memory[page] == nil {
 			ahead = last + p.rng.Int64N(readAhead*blockSize/disk.PageSize)
 		}
-		p.bring(page)
+		p.load(page)
 		if int64(len(p.memory[page])) <= in {
 			return n, io.EOF
 		}
@@ -42,7 +41,7 @@ func (p *pages) ReadAt(b []byte, off int64) (n int, err error) {
 		p.reads++
 	}
 	for page := last + 1; page <= ahead; page++ {
-		p.bring(page)
+		p.load(page)
 	}
 	return n, nil
 }
@@ -58,10 +57,10 @@ func (p *pages) InCache(off, n int64) bool {
 	return true
 }
 
-// TestCheckColdServesNothingUnseen reads through a page cache that forgets pages and reads ahead, from a disk that changes bits: what
-// CheckCold lets pass is what was written, and what is good and in memory is not looked at twice.
-func TestCheckColdServesNothingUnseen(t *testing.T) {
-	held(t)
+// TestCheckColdServesNothingUnverified reads through a page cache that evicts and reads ahead, from a disk that flips
+// bits. CheckCold must pass only correct data, and must not verify cached data twice.
+func TestCheckColdServesNothingUnverified(t *testing.T) {
+	checkLeaks(t)
 	rng := newRand(t)
 	steps := testenv.Size(40, 400)
 	found, passed := 0, 0
@@ -82,7 +81,7 @@ func TestCheckColdServesNothingUnseen(t *testing.T) {
 		file := &pages{File: s.file, rng: rng, disk: slices.Clone(want), memory: map[int64][]byte{}}
 		if round < 4 { // it was just written
 			for page := range s.size/disk.PageSize + 1 {
-				file.bring(page)
+				file.load(page)
 			}
 		} else {
 			s.trust = new(trust)
@@ -90,7 +89,7 @@ func TestCheckColdServesNothingUnseen(t *testing.T) {
 		s.file = file
 		x := s.Sums()
 		if err := x.CheckCold(0, x.size); err != nil || file.reads > 0 != (round >= 4) {
-			t.Fatalf("%d pages are read at first, %v", file.reads, err)
+			t.Fatalf("the first check read %d pages: %v", file.reads, err)
 		}
 		for range steps {
 			for range rng.IntN(200) {
@@ -102,19 +101,19 @@ func TestCheckColdServesNothingUnseen(t *testing.T) {
 			at := rng.Int64N(s.size)
 			file.disk[at] ^= 1 << rng.IntN(8)
 			lo := rng.Int64N(s.size)
-			for range rng.IntN(4) { // a reader goes on from where it is
+			for range rng.IntN(4) { // a sequential reader
 				hi := min(lo+1+rng.Int64N(300_000), x.size)
 				err := x.CheckCold(lo, hi)
 				got := make([]byte, hi-lo)
 				_, _ = file.ReadAt(got, lo)
 				switch {
 				case err == nil && !slices.Equal(got, want[lo:hi]):
-					t.Fatalf("[%d, %d) passed, and is not what was written", lo, hi)
+					t.Fatalf("[%d, %d) passed the check but is corrupt", lo, hi)
 				case err == nil:
 					passed++
 					before := file.reads
 					if err := x.CheckCold(lo, hi); err != nil || file.reads != before {
-						t.Fatalf("[%d, %d) is good and in memory, and %d pages are read again, %v", lo, hi, file.reads-before, err)
+						t.Fatalf("[%d, %d) is verified and cached, but %d pages were read again: %v", lo, hi, file.reads-before, err)
 					}
 				default:
 					found++
@@ -124,7 +123,7 @@ func TestCheckColdServesNothingUnseen(t *testing.T) {
 				}
 			}
 			file.disk[at] = want[at]
-			if rng.IntN(2) == 0 { // the bad page need not be seen, and may go unseen
+			if rng.IntN(2) == 0 { // the corrupt page may be evicted before it is read
 				delete(file.memory, at/disk.PageSize)
 			}
 		}
@@ -132,6 +131,6 @@ func TestCheckColdServesNothingUnseen(t *testing.T) {
 		release(t, s)
 	}
 	if passed < steps || found < steps/10 {
-		t.Errorf("%d ranges passed, %d were bad: next to nothing was tried", passed, found)
+		t.Errorf("too little coverage: %d ranges passed, %d were corrupt", passed, found)
 	}
 }

@@ -13,15 +13,16 @@ import (
 	"github.com/streambus/streambus/engine/internal/seal"
 )
 
-// TestSealFailsCleanly fails every operation of Seal in turn: it says so, the segment goes on as it was, and can be sealed later.
+// TestSealFailsCleanly fails each operation of Seal. Seal must report the error and leave the segment usable and
+// sealable.
 func TestSealFailsCleanly(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	rng := newRand(t)
 	broken := errors.New("broken")
 	for n := 0; ; n++ {
 		d := disk.NewMem()
 		s, all := rolled(t, d, "/d", 0, 60, 500, rng)
-		before := answers(t, s, all)
+		before := lookups(t, s, all)
 		var left atomic.Int64
 		left.Store(int64(n))
 		failing := disk.Inject(d, func(op disk.Op, name string) error {
@@ -31,27 +32,27 @@ func TestSealFailsCleanly(t *testing.T) {
 			return nil
 		})
 		s.file = reopen(t, failing, &left, s.Path, s.file)
-		err := s.Seal(failing, new(sync.Mutex), logID, never, nil)
+		err := s.Seal(failing, new(sync.Mutex), logID, farEnd, nil)
 		done := left.Load() >= 0
-		left.Store(1 << 40) // the disk is well again
+		left.Store(1 << 40) // stop injecting faults
 		if done != (err == nil) || err == nil != s.Sealed() || err != nil && !errors.Is(err, broken) {
 			t.Fatalf("operation %d failed: %v, sealed %t", n, err, s.Sealed())
 		}
-		if !slices.Equal(answers(t, s, all), before) {
-			t.Fatalf("operation %d failed, and it answers otherwise", n)
+		if !slices.Equal(lookups(t, s, all), before) {
+			t.Fatalf("lookups changed after operation %d failed", n)
 		}
-		if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
-			t.Fatalf("operation %d failed, sealed again: %v", n, err)
+		if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
+			t.Fatalf("retry after operation %d failed: %v", n, err)
 		}
 		release(t, s)
 		if done {
-			t.Logf("%d operations failed in turn", n)
+			t.Logf("failed each of %d operations", n)
 			return
 		}
 	}
 }
 
-// reopen gives a file whose operations the rule of d is asked about too; opening it is not counted.
+// reopen reopens a file through d, so that d's rule applies to it. The open is not counted.
 func reopen(t testing.TB, d disk.FS, left *atomic.Int64, name string, old disk.File) disk.File {
 	t.Helper()
 	left.Add(1)
@@ -62,18 +63,18 @@ func reopen(t testing.TB, d disk.FS, left *atomic.Int64, name string, old disk.F
 	return f
 }
 
-// TestSealCrash cuts the power after every operation of a first Seal, and of one over older side files: what OpenSealed then accepts
-// is right to the byte, anything else is ErrUnsealed, and the .log is whole (S5).
+// TestSealCrash cuts the power after every operation of a first Seal and of a reseal. OpenSealed must return an exact
+// segment or ErrUnsealed, and the .log must stay intact (S5).
 func TestSealCrash(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	rng := newRand(t)
 	opened, unsealed := 0, 0
 	for _, older := range []bool{false, true} {
 		for n := 0; ; n++ {
 			mem := disk.NewMem()
 			s, all := rolled(t, mem, "/d", 0, 40, 300, rng)
-			if older { // sealed, opened again to be changed as compaction or truncation do, and longer now
-				if err := s.Seal(mem, new(sync.Mutex), logID, never, nil); err != nil {
+			if older { // sealed, then unsealed and extended, as after a truncation
+				if err := s.Seal(mem, new(sync.Mutex), logID, farEnd, nil); err != nil {
 					t.Fatal(err)
 				}
 				release(t, s)
@@ -88,22 +89,22 @@ func TestSealCrash(t *testing.T) {
 				return nil
 			})
 			s.file = reopen(t, cut, &left, s.Path, s.file)
-			err := s.Seal(cut, new(sync.Mutex), logID, never, nil)
+			err := s.Seal(cut, new(sync.Mutex), logID, farEnd, nil)
 			for range 12 {
 				after := mem.Crash(rng, []float64{0, 0.1, 0.5, 0.9, 1}[rng.IntN(5)])
 				again, oerr := OpenSealed(after, "/d", 0, logID)
 				if errors.Is(oerr, ErrUnsealed) {
 					unsealed++
 					if err == nil {
-						t.Fatal("Seal returned, and a crash took the seal away:", oerr)
+						t.Fatal("a crash lost the seal after Seal returned:", oerr)
 					}
 					rebuild(t, after, 0)
 					continue
 				} else if oerr != nil {
-					t.Fatalf("cut after %d operations: %v", n, oerr)
+					t.Fatalf("crash after %d operations: %v", n, oerr)
 				}
 				opened++
-				answers(t, again, all)
+				lookups(t, again, all)
 				release(t, again)
 				if err := seal.Verify(after, "/d", 0, nil, func(x seal.Damage) { t.Errorf("%+v", x) }); err != nil {
 					t.Error(err)
@@ -124,7 +125,7 @@ func TestSealCrash(t *testing.T) {
 	if opened == 0 || unsealed == 0 {
 		t.Errorf("%d states opened, %d did not", opened, unsealed)
 	}
-	t.Logf("%d states opened by their seal, %d by their batches", opened, unsealed)
+	t.Logf("%d states opened from the seal, %d by scanning", opened, unsealed)
 }
 
 // grow unseals segment 0, and appends to it.
@@ -155,22 +156,22 @@ func grow(t testing.TB, d disk.FS, all []placed, rng *rand.Rand) (*Segment, []pl
 	return s, all
 }
 
-// TestUnsealCrash: after Unseal returned no crash brings the seal back, so that what is then changed is not believed by it.
+// Once Unseal has returned, no crash restores the seal, which could otherwise vouch for changed data.
 func TestUnsealCrash(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	rng := newRand(t)
 	mem := disk.NewMem()
 	s, _ := rolled(t, mem, "/d", 0, 40, 300, rng)
-	if err := s.Seal(mem, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(mem, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second time there is nothing to do
+	for range 2 { // the second call is a no-op
 		if err := Unseal(mem, "/d", 0); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if s.FloorPosition(s.Size()) == 0 || s.Faults() != 0 {
-		t.Error("Unseal harmed a segment that had its files mapped")
+		t.Error("Unseal broke a segment whose index was mapped")
 	}
 	release(t, s)
 	for range 50 {
@@ -180,21 +181,21 @@ func TestUnsealCrash(t *testing.T) {
 	}
 }
 
-// TestRemoveCrash cuts the power after every operation of Hide and Sweep: there is the whole segment or none, and a leftover goes by
-// RemoveLeftovers without harm to what belongs there.
+// TestRemoveCrash cuts the power after every operation of Hide and Sweep. The segment must be intact or absent, and
+// RemoveLeftovers must not touch other files.
 func TestRemoveCrash(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	rng := newRand(t)
 	whole, none := 0, 0
 	for n := 0; ; n++ {
 		mem := disk.NewMem()
 		s, all := rolled(t, mem, "/d", 0, 40, 300, rng)
-		if err := s.Seal(mem, new(sync.Mutex), logID, never, nil); err != nil {
+		if err := s.Seal(mem, new(sync.Mutex), logID, farEnd, nil); err != nil {
 			t.Fatal(err)
 		}
 		release(t, s)
 		neighbour, _ := rolled(t, mem, "/d", 1000, 3, 300, rng)
-		if err := neighbour.Seal(mem, new(sync.Mutex), logID, never, nil); err != nil {
+		if err := neighbour.Seal(mem, new(sync.Mutex), logID, farEnd, nil); err != nil {
 			t.Fatal(err)
 		}
 		release(t, neighbour)
@@ -219,11 +220,11 @@ func TestRemoveCrash(t *testing.T) {
 				continue
 			}
 			if oerr != nil || err == nil {
-				t.Fatalf("cut after %d operations: %v; or a segment that was removed is back", n, oerr)
+				t.Fatalf("crash after %d operations: %v, or a removed segment reappeared", n, oerr)
 			}
 			whole++
 			if next, err := again.Scan(all[39].pos+int64(len(all[39].Batch)), nil); err != nil || next != all[39].NextOffset() {
-				t.Fatalf("cut after %d operations: half a segment: %d, %v", n, next, err)
+				t.Fatalf("crash after %d operations left a partial segment: %d, %v", n, next, err)
 			}
 			release(t, again)
 		}
@@ -232,6 +233,6 @@ func TestRemoveCrash(t *testing.T) {
 		}
 	}
 	if whole == 0 || none == 0 {
-		t.Errorf("%d whole, %d none", whole, none)
+		t.Errorf("%d intact, %d absent", whole, none)
 	}
 }

@@ -22,10 +22,10 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// TestOpenSealedReadsLittle counts: one read, of the seal's header; two mappings; two reads of the .log, of a page each; and the .txnindex
-// if there is one.
+// TestOpenSealedReadsLittle counts the I/O: one read of the seal's header, two mappings, two one-page reads of the
+// .log, and the .txnindex if there is one.
 func TestOpenSealedReadsLittle(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	rng := newRand(t)
 	want := map[string]int{"open .log": 1, "size .log": 1, "read .log": 2, "open .seal": 1, "size .seal": 1, "read .seal": 1, "map .index": 1, "map .timeindex": 1}
 	for _, aborted := range []bool{false, true} {
@@ -44,7 +44,7 @@ func opsOfOpen(t *testing.T, rng *rand.Rand, aborted bool) (count map[string]int
 	if !aborted {
 		*s.Aborted() = txn.Index{}
 	}
-	if err := s.Seal(mem, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(mem, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
 	release(t, s)
@@ -86,10 +86,10 @@ func resize(t testing.TB, d disk.FS, name string, by int64) {
 	}
 }
 
-// TestOpenSealedTellsErrorsApart: whatever happens to the side files, the segment can be opened by Scan and sealed again; what happens
-// to the .log is another matter.
-func TestOpenSealedTellsErrorsApart(t *testing.T) {
-	held(t)
+// After any corruption of the side files, the segment can be scanned and resealed. Corruption of the .log is a
+// different error.
+func TestOpenSealedDistinguishesErrors(t *testing.T) {
+	checkLeaks(t)
 	rng := newRand(t)
 	names := map[string]string{}
 	for _, suffix := range append([]string{Suffix}, sideSuffixes...) {
@@ -98,7 +98,7 @@ func TestOpenSealedTellsErrorsApart(t *testing.T) {
 	sealed := func() *disk.Mem {
 		d := disk.NewMem()
 		s, _ := rolled(t, d, "/d", 300, 300, 500, rng)
-		if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
+		if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 			t.Fatal(err)
 		}
 		release(t, s)
@@ -106,7 +106,7 @@ func TestOpenSealedTellsErrorsApart(t *testing.T) {
 	}
 	other := sealed()
 	for _, suffix := range sideSuffixes {
-		for what, harm := range map[string]func(d *disk.Mem, name string){
+		for what, corrupt := range map[string]func(d *disk.Mem, name string){
 			"gone":   func(d *disk.Mem, name string) { _ = d.Remove(name) },
 			"empty":  func(d *disk.Mem, name string) { f, _ := d.Open(name); _ = f.Truncate(0) },
 			"cut":    func(d *disk.Mem, name string) { resize(t, d, name, -12) },
@@ -124,9 +124,10 @@ func TestOpenSealedTellsErrorsApart(t *testing.T) {
 			},
 		} {
 			d := sealed()
-			harm(d, names[suffix])
+			corrupt(d, names[suffix])
 			_, err := OpenSealed(d, "/d", 300, logID)
-			swapped := what == "another's" && suffix == seal.Suffix && errors.Is(err, ErrCorrupt) // its size is not the .log's
+			// it records a different .log size
+			swapped := what == "another's" && suffix == seal.Suffix && errors.Is(err, ErrCorrupt)
 			if !swapped && !errors.Is(err, ErrUnsealed) || errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("%s %s: %v", suffix, what, err)
 			}
@@ -134,19 +135,19 @@ func TestOpenSealedTellsErrorsApart(t *testing.T) {
 		}
 	}
 	for what, c := range map[string]struct {
-		harm func(d *disk.Mem)
-		want error
+		corrupt func(d *disk.Mem)
+		want    error
 	}{
-		"a log that is shorter":    {func(d *disk.Mem) { resize(t, d, names[Suffix], -1) }, ErrCorrupt},
-		"a log that is longer":     {func(d *disk.Mem) { resize(t, d, names[Suffix], 1) }, ErrCorrupt},
-		"a log that is gone":       {func(d *disk.Mem) { _ = d.Remove(names[Suffix]) }, fs.ErrNotExist},
-		"a flip in its first page": {func(d *disk.Mem) { flip(t, d, names[Suffix], 4095) }, ErrCorrupt},
-		"a flip at its end":        {func(d *disk.Mem) { flip(t, d, names[Suffix], size(t, d, names[Suffix])-4096) }, ErrCorrupt},
-		"a log of another's bytes": {func(d *disk.Mem) { swapLog(t, d, names[Suffix]) }, ErrCorrupt},
-		"another log's":            {func(d *disk.Mem) { reseal(t, d, logID+1) }, ErrCorrupt},
+		"shorter log":            {func(d *disk.Mem) { resize(t, d, names[Suffix], -1) }, ErrCorrupt},
+		"longer log":             {func(d *disk.Mem) { resize(t, d, names[Suffix], 1) }, ErrCorrupt},
+		"missing log":            {func(d *disk.Mem) { _ = d.Remove(names[Suffix]) }, fs.ErrNotExist},
+		"flip in the first page": {func(d *disk.Mem) { flip(t, d, names[Suffix], 4095) }, ErrCorrupt},
+		"flip in the last page":  {func(d *disk.Mem) { flip(t, d, names[Suffix], size(t, d, names[Suffix])-4096) }, ErrCorrupt},
+		"log with other content": {func(d *disk.Mem) { swapLog(t, d, names[Suffix]) }, ErrCorrupt},
+		"seal of another log":    {func(d *disk.Mem) { reseal(t, d, logID+1) }, ErrCorrupt},
 	} {
 		d := sealed()
-		c.harm(d)
+		c.corrupt(d)
 		if _, err := OpenSealed(d, "/d", 300, logID); !errors.Is(err, c.want) || errors.Is(err, ErrUnsealed) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -179,7 +180,7 @@ func size(t testing.TB, d disk.FS, name string) int64 {
 	return n
 }
 
-// swapLog puts good batches of the same sizes and offsets, but with other values, in the place of a .log.
+// swapLog replaces the batches of a .log with valid ones that have the same sizes and offsets but different content.
 func swapLog(t testing.TB, d disk.FS, name string) {
 	t.Helper()
 	f, err := d.Open(name)
@@ -213,24 +214,24 @@ func reseal(t testing.TB, d disk.FS, log uint64) {
 	}
 	_, err = s.Scan(size(t, d, s.Path), nil)
 	if err == nil {
-		err = s.Seal(d, new(sync.Mutex), log, never, nil)
+		err = s.Seal(d, new(sync.Mutex), log, farEnd, nil)
 	}
 	if err := errors.Join(err, s.Release()); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestCreateTrustsNoOldSeal: a segment whose name was used before is not judged by the seal of its predecessor.
+// A segment that reuses a name must not inherit the old seal.
 func TestCreateTrustsNoOldSeal(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	rng := newRand(t)
 	d := disk.NewMem()
 	s, _ := rolled(t, d, "/d", 0, 40, 300, rng)
-	if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
 	release(t, s)
-	if err := d.Remove(s.Path); err != nil { // the .log alone, as somebody may who knows no side files
+	if err := d.Remove(s.Path); err != nil { // only the .log, as an operator might
 		t.Fatal(err)
 	}
 	s, _ = rolled(t, d, "/d", 0, 20, 300, rng)
@@ -257,22 +258,22 @@ func rebuild(t testing.TB, d disk.FS, base batch.Offset) {
 	if _, err := s.Scan(size, nil); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
 	release(t, s)
 	if s, err = OpenSealed(d, "/d", base, logID); err != nil {
-		t.Fatal("sealed again, and:", err)
+		t.Fatal("open after resealing:", err)
 	}
 	release(t, s)
 }
 
-// FuzzOpenSealed opens whatever a disk may hold beside a good .log: no panic, and what opens answers within the segment.
+// FuzzOpenSealed pairs a valid .log with arbitrary side files. If it opens, lookups must stay within the segment.
 func FuzzOpenSealed(f *testing.F) {
 	rng := rand.New(rand.NewPCG(8, 8))
 	d := disk.NewMem()
 	s, _ := rolled(f, d, "/d", 0, 30, 300, rng)
-	if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		f.Fatal(err)
 	}
 	release(f, s)
@@ -358,7 +359,7 @@ func BenchmarkOpen(b *testing.B) {
 		if _, err := s.Scan(int64(len(buf)), nil); err != nil {
 			b.Fatal(err)
 		}
-		if err := errors.Join(s.Seal(d, new(sync.Mutex), logID, never, nil), s.Release()); err != nil {
+		if err := errors.Join(s.Seal(d, new(sync.Mutex), logID, farEnd, nil), s.Release()); err != nil {
 			b.Fatal(err)
 		}
 	}

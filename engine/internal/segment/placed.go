@@ -5,8 +5,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/seal"
 )
 
-// direct is what an active segment knows about writes that bypass the page cache. Such a write ends on a page boundary, so it leaves zero
-// padding after the last batch.
+// direct is an active segment's state for writes that bypass the page cache. Such a write ends on a page boundary, so
+// it leaves zero padding after the last batch.
 type direct struct {
 	padded int64 // where the last direct write ended; 0: there was none. Guarded by the log's lock
 
@@ -36,7 +36,7 @@ func (s *Segment) Draft(b batch.Batch, pos int64) {
 	}
 }
 
-// DropDraft gives up the draft for good. Only the goroutine that writes the segment may call it.
+// DropDraft discards the draft permanently. Only the goroutine that writes the segment may call it.
 func (s *Segment) DropDraft() { s.draft, s.noDraft = nil, true }
 
 // Pad notes that a direct write is about to extend the file to end. Under the log's lock.
@@ -45,7 +45,8 @@ func (s *Segment) Pad(end int64) { s.padded = end }
 // Padded reports whether the file may be longer than size because of padding. Under the log's lock.
 func (s *Segment) Padded(size int64) bool { return !s.Sealed() && s.padded > size }
 
-// Unpad truncates the file of a rolled segment to its final size, durably. It may run beside Seal, which does the same.
+// Unpad durably truncates the file of a rolled segment to its final size. It may run concurrently with Seal, which does
+// the same.
 func (s *Segment) Unpad(size int64) error {
 	if err := s.file.Truncate(size); err != nil {
 		return err
@@ -56,7 +57,7 @@ func (s *Segment) Unpad(size int64) error {
 // AppendDirect is Append for a batch that is on the disk and not in the page cache. A read must verify it first.
 func (s *Segment) AppendDirect(h batch.Batch, size int64) {
 	s.mustBeActive(s.Path, "append to")
-	s.take(h, size)
+	s.add(h, size)
 	n := len(s.prefixes.groups)
-	s.trust.forget(n-1, n)
+	s.trust.unset(n-1, n)
 }

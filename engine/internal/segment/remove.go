@@ -14,18 +14,17 @@ import (
 // DeletedSuffix is added to the name of a .log that is being removed.
 const DeletedSuffix = ".deleted"
 
-// removeStep is how much of a file is given back to the file system at once, in bytes. On ext4 with `discard` that costs 14 ms for
-// 64 MiB; removing 1 GiB at once keeps the disk busy, and every fsync waiting, for 200 ms.
+// removeStep is the number of bytes freed at once. On ext4 with `discard`, freeing 64 MiB takes 14 ms, while 1 GiB
+// blocks every fsync for 200 ms.
 const removeStep = 64 << 20
 
-// A segment that leaves the log goes in two steps, since another one may get its names while somebody still reads it:
-//
-//	Hide    at once: its names go      Sweep    when the last reader is done (Retire): its bytes go
-//
-// Only Hide touches a name that a segment of the log can have.
+// A segment is deleted in two steps, because a new segment may reuse its name while it still has readers. Hide renames
+// it at once, and Sweep frees its data after the last reader is done (Retire). Only Hide touches a name that a live
+// segment can have.
 
-// Hide takes its names from a segment, durably: a crash leaves the whole segment, or a leftover that is none. That the log does without it
-// must be durable already. Who reads the segment goes on. It may be called again after an error or a crash.
+// Hide durably removes a segment's side files and renames its .log for deletion. A crash leaves either the intact
+// segment or a leftover. The segment's removal from the log must already be durable. Readers are unaffected. Hide may
+// be retried after an error or a crash.
 func Hide(d disk.FS, dir string, base batch.Offset) error {
 	if err := removeSideFiles(d, dir, base); err != nil {
 		return err
@@ -37,18 +36,18 @@ func Hide(d disk.FS, dir string, base batch.Offset) error {
 	return d.SyncDir(dir)
 }
 
-// Retire gives up the caller's hold like Release, for a segment whose names are hidden, and calls gone once when the last hold is given up.
-// The index is unmapped then, and the file is gone's to sweep, or to close. gone runs on whatever goroutine was last, maybe before Retire
-// returns, and maybe with the log's lock held: it must only hand the file on.
+// Retire is Release for a hidden segment. After the last reference is released and the index unmapped, gone is called
+// once and must sweep or close the file. It runs on the goroutine that released last, possibly before Retire returns
+// and under the log's lock, so it must only hand the file off.
 func (s *Segment) Retire(gone func(f disk.File)) error {
-	s.gone = gone
+	s.onLastRelease = gone
 	return s.Release()
 }
 
-// Sweep removes the bytes of a hidden segment that nobody reads any more, and closes its file, in the background: it blocks for milliseconds
-// per 64 MiB. The file is cut from its end in steps. It is not looked up by its name, which may be that of another hidden one by now.
+// Sweep truncates a hidden segment's file in steps, then closes and removes it. It blocks for milliseconds per 64 MiB,
+// so call it in the background. It truncates through f, because the name may belong to another hidden segment by now.
 func Sweep(d disk.FS, dir string, base batch.Offset, f disk.File) error {
-	if err := errors.Join(cutInSteps(f), f.Close()); err != nil {
+	if err := errors.Join(truncateInSteps(f), f.Close()); err != nil {
 		return err
 	}
 	if err := d.Remove(path.Join(dir, Name(base)) + DeletedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -57,8 +56,8 @@ func Sweep(d disk.FS, dir string, base batch.Offset, f disk.File) error {
 	return nil
 }
 
-// RemoveLeftovers removes what a crash left in a log's folder of side files half written and segments half removed. Not while a Seal, Hide
-// or Sweep runs there.
+// RemoveLeftovers removes the partly written side files and partly deleted segments that a crash left in a log
+// directory. It must not run concurrently with Seal, Hide or Sweep in that directory.
 func RemoveLeftovers(d disk.FS, dir string) error {
 	entries, err := d.ReadDir(dir)
 	if err != nil {
@@ -80,7 +79,7 @@ func RemoveLeftovers(d disk.FS, dir string) error {
 	return nil
 }
 
-// isTmp says that a name is one that Seal writes under.
+// isTmp reports whether name is one of Seal's temporary files.
 func isTmp(name string) bool {
 	name, ok := strings.CutSuffix(name, index.TmpSuffix)
 	for _, suffix := range sideSuffixes {
@@ -98,13 +97,13 @@ func removeInSteps(d disk.FS, name string) error {
 	} else if err != nil {
 		return err
 	}
-	if err := errors.Join(cutInSteps(f), f.Close()); err != nil {
+	if err := errors.Join(truncateInSteps(f), f.Close()); err != nil {
 		return err
 	}
 	return d.Remove(name)
 }
 
-func cutInSteps(f disk.File) error {
+func truncateInSteps(f disk.File) error {
 	size, err := f.Size()
 	for err == nil && size > removeStep {
 		size -= removeStep

@@ -15,10 +15,10 @@ import (
 )
 
 func TestRetire(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	d := disk.NewMem()
 	s, all := rolled(t, d, "/d", 0, 50, 300, newRand(t))
-	if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
 	s.Acquire()
@@ -27,13 +27,13 @@ func TestRetire(t *testing.T) {
 	if err := s.Retire(func(f disk.File) {
 		gone++
 		if maps, _ := disk.Held(); maps != open-2 {
-			t.Errorf("S6: gone with %d mappings open, %d before", maps, open)
+			t.Errorf("S6: callback ran with %d mappings open, %d before", maps, open)
 		}
 		if err := Sweep(d, "/d", 0, f); err != nil {
 			t.Error(err)
 		}
 	}); err != nil || gone != 0 {
-		t.Fatalf("gone %d times under a reader, %v", gone, err)
+		t.Fatalf("callback ran %d times while a reader was active: %v", gone, err)
 	}
 	if err := Hide(d, "/d", 0); err != nil {
 		t.Error(err)
@@ -44,7 +44,7 @@ func TestRetire(t *testing.T) {
 	}
 	release(t, s)
 	if entries, _ := d.ReadDir("/d"); gone != 1 || len(entries) != 0 {
-		t.Errorf("gone %d times, %v left", gone, entries)
+		t.Errorf("callback ran %d times; remaining files: %v", gone, entries)
 	}
 	defer func() {
 		if recover() == nil {
@@ -54,7 +54,7 @@ func TestRetire(t *testing.T) {
 	s.Acquire()
 }
 
-// remove hides a segment that nobody has open, and sweeps it.
+// remove hides and sweeps a segment that is not open.
 func remove(d disk.FS, dir string, base batch.Offset) error {
 	if err := Hide(d, dir, base); err != nil {
 		return err
@@ -68,9 +68,9 @@ func remove(d disk.FS, dir string, base batch.Offset) error {
 	return Sweep(d, dir, base, f)
 }
 
-// A segment that is read after its names were hidden loses neither bytes nor names to another one that had them after it, nor takes them.
+// Hidden segments and a new segment of the same name do not interfere with each other.
 func TestHiddenTwice(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	everywhere(t, func(t *testing.T, d disk.FS, dir string) {
 		var files []disk.File
 		var hidden []*Segment
@@ -88,7 +88,7 @@ func TestHiddenTwice(t *testing.T) {
 			t.Error(err)
 		}
 		if err := hidden[1].ReadAt(make([]byte, 300), hidden[1].Size()-300); err != nil {
-			t.Error("S6: cut under its reader:", err)
+			t.Error("S6: truncated under its reader:", err)
 		}
 		release(t, hidden[1])
 		if err := Sweep(d, dir, 0, files[1]); err != nil {
@@ -109,7 +109,7 @@ func TestHiddenTwice(t *testing.T) {
 	})
 }
 
-// TestRemoveInSteps counts the cuts of a file of 200 MiB.
+// TestRemoveInSteps counts the truncations of a 200 MiB file.
 func TestRemoveInSteps(t *testing.T) {
 	dir := t.TempDir()
 	name := path.Join(dir, Name(7))
@@ -117,7 +117,7 @@ func TestRemoveInSteps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(f.Truncate(200<<20), f.Close()); err != nil { // all hole
+	if err := errors.Join(f.Truncate(200<<20), f.Close()); err != nil { // a sparse file
 		t.Fatal(err)
 	}
 	var ops []string

@@ -7,8 +7,9 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Resume gives a segment just opened what an active one of the same file knows of its batches below pos, where one of them ends. Size is less
-// than pos then: Scan reads the rest, which is a few headers however long the segment is. Nobody may append to either. Errors as Walk.
+// Resume copies the index of the batches below pos, a batch boundary, from an active segment of the same file into a
+// newly opened one. Size is then slightly less than pos, and Scan reads the few remaining headers. Neither segment may
+// be appended to meanwhile. Errors: as for Walk.
 func (s *Segment) Resume(from *Segment, pos int64) error {
 	from.mustBeActive(from.Path, "resume from")
 	all := from.prefixes.groups
@@ -17,14 +18,14 @@ func (s *Segment) Resume(from *Segment, pos int64) error {
 		return nil
 	}
 	at := all[last]
-	first := sort.Search(last, func(i int) bool { return all[i].pos >= at.pos }) // blocks without batches have the same
-	x, stretches := from.heap.Until(int64(at.pos))
-	for _, stretch := range stretches {
-		err := s.Walk(stretch[0], int64(at.pos), func(p int64, h batch.Batch, _ int64) bool {
-			if p < stretch[1] {
+	first := sort.Search(last, func(i int) bool { return all[i].pos >= at.pos }) // empty blocks share the next group's position
+	x, ranges := from.heap.Until(int64(at.pos))
+	for _, r := range ranges {
+		err := s.Walk(r[0], int64(at.pos), func(p int64, h batch.Batch, _ int64) bool {
+			if p < r[1] {
 				x.Renew(h, p)
 			}
-			return p < stretch[1]
+			return p < r[1]
 		})
 		if err != nil {
 			return err

@@ -13,8 +13,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// A segment that resumes from another one is what it would be if all headers were read, wherever it ends, and whatever times its batches have.
-func TestResumeIsAsGoodAsAScan(t *testing.T) {
+// A resumed segment equals a fully scanned one, for any end position and any timestamps.
+func TestResumeEqualsScan(t *testing.T) {
 	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -68,7 +68,7 @@ func TestResumeIsAsGoodAsAScan(t *testing.T) {
 			}
 			a, b := want.AppendIndex(nil), got.AppendIndex(nil)
 			if !bytes.Equal(a, b) || want.Size() != got.Size() || want.Next() != got.Next() || fmt.Sprint(want.Newest()) != fmt.Sprint(got.Newest()) {
-				t.Fatalf("round %d, cut at %d of %d: newest %+v, want %+v; %d and %d bytes of index", round, pos, from.Size(), got.Newest(), want.Newest(), len(b), len(a))
+				t.Fatalf("round %d, truncated at %d of %d: newest %+v, want %+v; %d and %d bytes of index", round, pos, from.Size(), got.Newest(), want.Newest(), len(b), len(a))
 			}
 			if headers > 200 {
 				t.Errorf("%d headers were read", headers)

@@ -14,12 +14,12 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// ErrUnsealed: a side file is missing, damaged, or not of this segment. The .log may be as good as ever: Open and Scan it, fill Aborted,
-// then Seal.
+// ErrUnsealed means that a side file is missing, corrupt or from another segment. The .log may be intact: Open and Scan
+// it, fill Aborted, then Seal.
 var ErrUnsealed = errors.New("segment has no valid side files")
 
-// End is the first offset of the segment that followed when this one was sealed; NoOffset when it is not sealed. If another one follows,
-// or none, a segment is missing. Under the log's lock, or when Sealed.
+// End returns the base offset of the segment that followed when this one was sealed, or NoOffset if it is unsealed. If
+// no segment starts there, one is missing. It needs the log's lock unless the segment is sealed.
 func (s *Segment) End() batch.Offset {
 	if !s.Sealed() {
 		return batch.NoOffset
@@ -27,17 +27,17 @@ func (s *Segment) End() batch.Offset {
 	return s.head.End
 }
 
-// Seal makes a rolled segment a sealed one: it syncs the .log, gives back room reserved behind its end, reads it once while checking
-// every batch (unless it has a Draft), writes .index, .timeindex, .txnindex and .seal durably, maps the index, and puts it in the place of the heap's, which is freed.
-// log is the id of the log, and end the first offset of the segment that follows, at or above Next: its name must have been made before.
+// Seal seals a rolled segment. It syncs the .log, frees preallocated space, verifies every batch (unless there is a
+// Draft), durably writes .index, .timeindex, .txnindex and .seal, and replaces the heap index with the mapped one. log
+// is the log's ID. end is the base offset of the next segment, at least Next; that segment's file must already exist.
 //
-// mu is the log's lock. Seal holds it only to copy a few fields, and to switch; it must not be held by the caller, who only makes sure
-// that the segment is held when Seal begins. Readers go on meanwhile, through the heap index. Of everything that writes, nothing may
-// run for this segment: it was rolled, and all batches queued for it are written and Appended. limit bounds the reading and may be nil.
+// mu is the log's lock, which the caller must not hold. Seal takes it only to copy a few fields and to switch indexes.
+// The segment must be referenced when Seal starts, and all batches queued for it must be written and appended. Readers
+// keep using the heap index meanwhile. limit throttles the reads and may be nil.
 //
-// Errors: ErrCorrupt when the .log is not what was written (S7), whole good batches, or is longer than Size: a *Damage where it can be told
-// which bytes, to be quarantined; else all of it; the limit's; I/O errors, of which the caller treats that of a failed sync as it does
-// everywhere (disk.D3). The segment stays as it was. Seal may be called again.
+// Errors: ErrCorrupt if the .log differs from what was written (S7) or is longer than Size (a *Corruption if the range
+// to quarantine is known; otherwise the whole segment is suspect); errors from limit; I/O errors, of which a failed
+// sync is fatal (disk.D3). On error the segment is unchanged and Seal may be retried.
 func (s *Segment) Seal(d disk.FS, mu sync.Locker, log uint64, end batch.Offset, limit seal.Limiter) error {
 	mu.Lock()
 	if s.Sealed() {
@@ -52,16 +52,16 @@ func (s *Segment) Seal(d disk.FS, mu sync.Locker, log uint64, end batch.Offset, 
 	s.Acquire()
 	mu.Unlock()
 	if end < sums.next {
-		panic(fmt.Sprintf("segment %s ends at offset %d and is to be sealed with %d", s.Path, sums.next, end))
+		panic(fmt.Sprintf("segment %s ends at offset %d, but is being sealed with end %d", s.Path, sums.next, end))
 	}
 	h, x, err := s.writeSideFiles(d, sums, source, padded)
 	if err == nil {
-		looked := new(trust)
-		if source.Draft == nil { // Build has just looked at every bit
-			looked.set(0, int((h.Size+blockSize-1)/blockSize))
+		verified := new(trust)
+		if source.Draft == nil { // Build has just verified every byte
+			verified.set(0, int((h.Size+blockSize-1)/blockSize))
 		}
 		mu.Lock()
-		s.adopt(h, x, looked)
+		s.adopt(h, x, verified)
 		mu.Unlock()
 	}
 	return errors.Join(err, s.Release())
@@ -78,7 +78,7 @@ func (s *Segment) adopt(h seal.Header, x *index.Files, t *trust) {
 
 // writeSideFiles is the part of Seal that does I/O.
 func (s *Segment) writeSideFiles(d disk.FS, sums Sums, of seal.Source, padded int64) (h seal.Header, x *index.Files, err error) {
-	if err := s.settle(sums.size, padded); err != nil {
+	if err := s.finalizeFile(sums.size, padded); err != nil {
 		return h, nil, err
 	}
 	dir := path.Dir(s.Path)
@@ -100,44 +100,44 @@ func (s *Segment) writeSideFiles(d disk.FS, sums Sums, of seal.Source, padded in
 	return h, x, nil
 }
 
-// accept says whether what is to be sealed is what was written (S7).
+// accept checks that the data being sealed is what was written (S7).
 func (x *Sums) accept(h seal.Header) error {
 	switch {
 	case h.Next != x.next:
 		return fmt.Errorf("%w: it ends at offset %d, but %d was readable", seal.ErrCorrupt, h.Next, x.next)
 	case h.Prefix != x.sum:
-		return fmt.Errorf("%w: the headers of the batches add up to %08x, when they were written it was %08x", seal.ErrCorrupt, h.Prefix, x.sum)
+		return fmt.Errorf("%w: checksum of the batch headers is %08x, but was %08x when they were written", seal.ErrCorrupt, h.Prefix, x.sum)
 	}
 	return nil
 }
 
-// pinpoint says more exactly what is wrong with a .log that cannot be sealed.
+// pinpoint locates the corruption in a .log that cannot be sealed.
 func (x *Sums) pinpoint(err error) error {
-	var d *Damage
+	var d *Corruption
 	if errors.As(x.Check(0, x.size), &d) {
 		return d
 	}
 	return fmt.Errorf("%w: %w", ErrCorrupt, err)
 }
 
-// settle makes the .log exactly size bytes of file and of disk, and durable before anything speaks for it (seal.L1).
-func (s *Segment) settle(size, padded int64) error {
+// finalizeFile truncates the .log to size and syncs it, before any side file refers to it (seal.L1).
+func (s *Segment) finalizeFile(size, padded int64) error {
 	has, err := s.file.Size()
 	if err != nil {
 		return err
 	}
 	if has < size || has > max(size, padded) {
-		return fmt.Errorf("%w: %s has %d bytes, of which %d are readable: not fit to be sealed", ErrCorrupt, s.Path, has, size)
+		return fmt.Errorf("%w: cannot seal %s: it has %d bytes, but %d are readable", ErrCorrupt, s.Path, has, size)
 	}
-	return s.Unpad(size) // which also frees what Allocate reserved
+	return s.Unpad(size) // also frees preallocated space
 }
 
-// OpenSealed opens a segment of the log with this id that was sealed: it reads the header of the .seal, the first and last 4 KiB of the
-// .log, maps the indexes, and reads the .txnindex when the seal says that there is one. The segment is readable at once; Size, Next, Newest, End and PrefixSum are the seal's.
+// OpenSealed opens a sealed segment of the given log. It reads the .seal header, the first and last 4 KiB of the .log,
+// and the .txnindex if there is one, and maps the indexes. Size, Next, Newest, End and PrefixSum come from the seal.
 //
-// Errors: ErrUnsealed when a side file is missing or damaged; ErrCorrupt when they are those of another log, or when the
-// .log is not as long, or does not begin and end, as it did when it was sealed (it was swapped, bytes are lost, or were added: restore or
-// quarantine it); fs.ErrNotExist, as such and not as ErrUnsealed, when the .log is gone; I/O errors.
+// Errors: ErrUnsealed if a side file is missing or corrupt; ErrCorrupt if the seal belongs to another log, or if the
+// .log's length, start or end has changed (restore or quarantine it); fs.ErrNotExist, and not ErrUnsealed, if the .log
+// is missing; I/O errors.
 func OpenSealed(d disk.FS, dir string, base batch.Offset, log uint64) (*Segment, error) {
 	name := path.Join(dir, Name(base))
 	f, err := d.Open(name)
@@ -158,7 +158,7 @@ func (s *Segment) openSideFiles(dir string, log uint64) error {
 		return unsealed(err)
 	}
 	if h.Log != log {
-		return fmt.Errorf("%w: %s is of log %d, and lies in the folder of log %d: files were mixed up; restore them from a copy", ErrCorrupt, seal.Name(dir, s.Base), h.Log, log)
+		return fmt.Errorf("%w: %s belongs to log %d, but is in the directory of log %d; restore the files from a backup", ErrCorrupt, seal.Name(dir, s.Base), h.Log, log)
 	}
 	size, err := s.file.Size()
 	if err != nil {
@@ -168,7 +168,7 @@ func (s *Segment) openSideFiles(dir string, log uint64) error {
 		return fmt.Errorf("%w: %s has %d bytes, but was sealed with %d", ErrCorrupt, s.Path, size, h.Size)
 	}
 	if err := h.CheckPins(s.file); errors.Is(err, seal.ErrCorrupt) {
-		return fmt.Errorf("%w: %s is not the file that was sealed, or is damaged: %w", ErrCorrupt, s.Path, err)
+		return fmt.Errorf("%w: %s was replaced or modified after it was sealed: %w", ErrCorrupt, s.Path, err)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", s.Path, err)
 	}
@@ -185,8 +185,8 @@ func (s *Segment) openSideFiles(dir string, log uint64) error {
 	return nil
 }
 
-// unsealed sorts the errors that the side files of a good .log can have from those of a disk. A missing side file is not passed on as
-// fs.ErrNotExist, which is said of the .log alone; a damaged one is, as what it is.
+// unsealed wraps errors about the side files in ErrUnsealed, and passes I/O errors through. It hides fs.ErrNotExist,
+// which is reserved for a missing .log.
 func unsealed(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -197,8 +197,8 @@ func unsealed(err error) error {
 	return err
 }
 
-// Unseal removes the side files of a segment, durably, so that its .log may be changed: a seal must never outlive what it speaks for.
-// Segments that have them mapped are not harmed. Nothing is wrong when there are none.
+// Unseal durably removes a segment's side files, if any, so that its .log may be changed: a seal must never outlive the
+// data that it describes. Existing mappings stay valid.
 func Unseal(d disk.FS, dir string, base batch.Offset) error {
 	if err := removeSideFiles(d, dir, base); err != nil {
 		return err
@@ -206,10 +206,10 @@ func Unseal(d disk.FS, dir string, base batch.Offset) error {
 	return d.SyncDir(dir)
 }
 
-// sideSuffixes end the names of the side files; the one that speaks for the others comes first.
+// sideSuffixes are the suffixes of the side files. The seal, which validates the others, is first.
 var sideSuffixes = []string{seal.Suffix, index.OffsetSuffix, index.TimeSuffix, txn.Suffix}
 
-// removeSeal makes the other side files worthless.
+// removeSeal invalidates the other side files.
 func removeSeal(d disk.FS, dir string, base batch.Offset) error {
 	if err := d.Remove(seal.Name(dir, base)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -217,7 +217,7 @@ func removeSeal(d disk.FS, dir string, base batch.Offset) error {
 	return nil
 }
 
-// removeSideFiles takes the seal first: without it nobody believes the others.
+// removeSideFiles removes the seal first, which invalidates the others.
 func removeSideFiles(d disk.FS, dir string, base batch.Offset) error {
 	for _, suffix := range sideSuffixes {
 		name := path.Join(dir, fmt.Sprintf("%020d%s", base, suffix))

@@ -25,13 +25,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-// What segments of these tests are sealed with: the id of their log, and where the next segment begins.
+// The log ID and end offset with which these tests seal segments.
 const (
-	logID = 77
-	never = batch.Offset(1) << 40
+	logID  = 77
+	farEnd = batch.Offset(1) << 40
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
 
 func newRand(t testing.TB) *rand.Rand {
 	seed := testenv.Seed(*seedFlag)
@@ -39,8 +39,8 @@ func newRand(t testing.TB) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// held fails the test if it ends with more mappings than it began with.
-func held(t testing.TB) {
+// checkLeaks fails the test if it ends with more mappings than it began with.
+func checkLeaks(t testing.TB) {
 	before, _ := disk.Held()
 	t.Cleanup(func() {
 		if now, _ := disk.Held(); now != before {
@@ -49,7 +49,7 @@ func held(t testing.TB) {
 	})
 }
 
-// rolled makes an unsealed segment of n batches in a folder, its room reserved beyond its end as the engine does.
+// rolled creates an unsealed segment of n batches, preallocated as the engine does.
 func rolled(t testing.TB, d disk.FS, dir string, base batch.Offset, n, interval int, rng *rand.Rand) (*Segment, []placed) {
 	t.Helper()
 	if err := errors.Join(d.MkdirAll(dir), d.SyncDir(path.Dir(dir))); err != nil {
@@ -70,7 +70,7 @@ func rolled(t testing.TB, d disk.FS, dir string, base batch.Offset, n, interval 
 	return s, all
 }
 
-// abort says of every tenth batch that it is an abort marker. What batches are is not looked at in this package.
+// abort records every tenth batch as an abort marker. This package does not inspect the batches.
 func abort(s *Segment, all []placed) {
 	for _, a := range abortedOf(all) {
 		s.Aborted().Add(a)
@@ -117,8 +117,9 @@ func release(t testing.TB, s *Segment) {
 	}
 }
 
-// answers is everything that a segment can be asked. Floors of times are checked here: a sealed segment knows them better.
-func answers(t testing.TB, s *Segment, all []placed) []int64 {
+// lookups returns the results of all lookups, for comparison. It checks time floors itself, because a sealed segment's
+// are more precise.
+func lookups(t testing.TB, s *Segment, all []placed) []int64 {
 	t.Helper()
 	out := []int64{s.Size(), int64(s.Next()), s.Newest().Time, int64(s.Newest().Base), s.Newest().Pos}
 	for o := s.Base - 2; o < s.Next()+3; o++ {
@@ -139,7 +140,7 @@ func answers(t testing.TB, s *Segment, all []placed) []int64 {
 			}
 		}
 		if !begins {
-			t.Fatalf("time %d: at the floor %d no batch begins", v, floor)
+			t.Fatalf("time %d: no batch begins at the floor %d", v, floor)
 		}
 	}
 	if got := s.Aborted().Entries(); !slices.Equal(got, abortedOf(all)) {
@@ -151,39 +152,39 @@ func answers(t testing.TB, s *Segment, all []placed) []int64 {
 func everywhere(t *testing.T, f func(t *testing.T, d disk.FS, dir string)) {
 	for name, d := range map[string]disk.FS{"os": disk.OS{}, "mem": disk.NewMem()} {
 		t.Run(name, func(t *testing.T) {
-			held(t)
+			checkLeaks(t)
 			f(t, d, t.TempDir())
 		})
 	}
 }
 
-// TestSealedAnswersAsBefore: before the seal, after it, and opened again, a segment says the same.
-func TestSealedAnswersAsBefore(t *testing.T) {
+// Lookups return the same results before sealing, after it, and after reopening.
+func TestSealPreservesLookups(t *testing.T) {
 	rng := newRand(t)
 	everywhere(t, func(t *testing.T, d disk.FS, dir string) {
 		for i, n := range []int{0, 1, 400} {
 			base := batch.Offset(i) * 100_000
 			s, all := rolled(t, d, dir, base, n, 500, rng)
-			before := answers(t, s, all)
+			before := lookups(t, s, all)
 			var mu sync.Mutex
-			for range 2 { // the second time there is nothing to do
-				if err := s.Seal(d, &mu, logID, never, nil); err != nil {
+			for range 2 { // the second call is a no-op
+				if err := s.Seal(d, &mu, logID, farEnd, nil); err != nil {
 					t.Fatal(err)
 				}
 			}
 			if !s.Sealed() || s.heap.Len() != 0 || s.Allocated() != s.Size() {
 				t.Errorf("sealed %t, %d entries in the heap, %d allocated", s.Sealed(), s.heap.Len(), s.Allocated())
 			}
-			if !slices.Equal(answers(t, s, all), before) {
-				t.Error("sealed, it answers otherwise")
+			if !slices.Equal(lookups(t, s, all), before) {
+				t.Error("lookups changed after sealing")
 			}
 			again, err := OpenSealed(d, dir, base, logID)
 			if err != nil {
 				t.Fatal(err)
 			}
 			release(t, s)
-			if !again.Sealed() || !slices.Equal(answers(t, again, all), before) || again.Faults() != 0 {
-				t.Error("opened again, it answers otherwise")
+			if !again.Sealed() || !slices.Equal(lookups(t, again, all), before) || again.Faults() != 0 {
+				t.Error("lookups changed after reopening")
 			}
 			release(t, again)
 			if err := seal.Verify(d, dir, base, nil, func(x seal.Damage) { t.Errorf("%+v", x) }); err != nil {
@@ -193,7 +194,7 @@ func TestSealedAnswersAsBefore(t *testing.T) {
 	})
 }
 
-// switching is a segment whose readers go on while it is sealed, retired and removed.
+// switching is a segment that is read while it is sealed, retired and removed.
 type switching struct {
 	t               *testing.T
 	mu              sync.Mutex // the log's lock
@@ -203,7 +204,8 @@ type switching struct {
 	stop            atomic.Bool
 }
 
-// read looks things up as the engine does, under the log's lock or, when the segment is sealed and mayUnlock, without.
+// read does lookups as the engine does: under the log's lock, or without it if the segment is sealed and mayUnlock is
+// set.
 func (w *switching) read(rng *rand.Rand, mayUnlock bool) {
 	defer func() { _ = w.s.Release() }()
 	for !w.stop.Load() {
@@ -235,7 +237,8 @@ func (w *switching) await(count *atomic.Int64) {
 	hang.Until(func() bool { return count.Load() >= at+50 || w.t.Failed() })
 }
 
-// TestReadersDuringTheSwitch reads with the log's lock and without, while the segment is being sealed and let go. Run it with -race.
+// TestReadersDuringTheSwitch reads with and without the log's lock while the segment is sealed and retired. Run it with
+// -race.
 func TestReadersDuringTheSwitch(t *testing.T) {
 	rng := newRand(t)
 	everywhere(t, func(t *testing.T, d disk.FS, dir string) {
@@ -249,12 +252,12 @@ func TestReadersDuringTheSwitch(t *testing.T) {
 				readers.Go(func() { w.read(rand.New(rand.NewPCG(uint64(round), uint64(r))), r > 0) })
 			}
 			w.await(&w.reads)
-			if err := w.s.Seal(d, &w.mu, logID, never, nil); err != nil {
+			if err := w.s.Seal(d, &w.mu, logID, farEnd, nil); err != nil {
 				t.Error(err)
 			}
 			w.await(&w.unlocked)
 			gone := make(chan struct{})
-			w.mu.Lock() // the log lets go first, the readers go on
+			w.mu.Lock() // the log releases its reference before the readers
 			if err := w.s.Retire(func(f disk.File) {
 				if err := f.Close(); err != nil {
 					t.Error(err)
@@ -267,7 +270,7 @@ func TestReadersDuringTheSwitch(t *testing.T) {
 			w.await(&w.reads)
 			select {
 			case <-gone:
-				t.Error("S3: gone under its readers")
+				t.Error("S3: closed under its readers")
 			default:
 			}
 			w.stop.Store(true)
@@ -283,18 +286,18 @@ func TestReadersDuringTheSwitch(t *testing.T) {
 	})
 }
 
-func TestSealRefuses(t *testing.T) {
-	held(t)
+func TestSealRejectsCorruption(t *testing.T) {
+	checkLeaks(t)
 	rng := newRand(t)
-	for what, harm := range map[string]func(d *disk.Mem, s *Segment){
-		"a flip in a batch":           func(d *disk.Mem, s *Segment) { flip(t, d, s.Path, s.Size()-5) },
-		"bytes that are not readable": func(d *disk.Mem, s *Segment) { _ = s.Write([][]byte{{1}}, s.Size()) },
-		"a file that is shorter":      func(d *disk.Mem, s *Segment) { _ = s.Truncate(s.Size() - 1) },
+	for what, corrupt := range map[string]func(d *disk.Mem, s *Segment){
+		"a flip in a batch": func(d *disk.Mem, s *Segment) { flip(t, d, s.Path, s.Size()-5) },
+		"trailing bytes":    func(d *disk.Mem, s *Segment) { _ = s.Write([][]byte{{1}}, s.Size()) },
+		"short file":        func(d *disk.Mem, s *Segment) { _ = s.Truncate(s.Size() - 1) },
 	} {
 		d := disk.NewMem()
 		s, all := rolled(t, d, "/d", 0, 50, 500, rng)
-		harm(d, s)
-		if err := s.Seal(d, new(sync.Mutex), logID, never, nil); !errors.Is(err, ErrCorrupt) || s.Sealed() {
+		corrupt(d, s)
+		if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); !errors.Is(err, ErrCorrupt) || s.Sealed() {
 			t.Errorf("%s: %v", what, err)
 		}
 		if s.FloorOffset(all[40].BaseOffset()) == 0 {
@@ -305,11 +308,11 @@ func TestSealRefuses(t *testing.T) {
 	d := disk.NewMem()
 	s, _ := rolled(t, d, "/d", 0, 50, 500, rng)
 	stop := errors.New("stop")
-	if err := s.Seal(d, new(sync.Mutex), logID, never, func(int) error { return stop }); !errors.Is(err, stop) {
+	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, func(int) error { return stop }); !errors.Is(err, stop) {
 		t.Error(err)
 	}
-	if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
-		t.Error("tried again:", err)
+	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
+		t.Error("retry:", err)
 	}
 	for what, f := range map[string]func(){
 		"append":   func() { var b batch.Builder; b.Add(time.Now(), nil, nil); s.Append(b.Batch(), 70) },
@@ -328,12 +331,12 @@ func TestSealRefuses(t *testing.T) {
 	release(t, s)
 }
 
-// TestAFaultBeginsAtByteZero: an index whose memory cannot be read slows a lookup down and nothing else.
-func TestAFaultBeginsAtByteZero(t *testing.T) {
-	held(t)
+// An unreadable mapped index only slows lookups down.
+func TestIndexFaultFallsBackToByteZero(t *testing.T) {
+	checkLeaks(t)
 	d, dir := disk.OS{}, t.TempDir()
 	s, all := rolled(t, d, dir, 0, 1000, 1, newRand(t))
-	if err := s.Seal(d, new(sync.Mutex), logID, never, nil); err != nil {
+	if err := s.Seal(d, new(sync.Mutex), logID, farEnd, nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, suffix := range []string{index.OffsetSuffix, index.TimeSuffix} {
@@ -341,7 +344,7 @@ func TestAFaultBeginsAtByteZero(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(f.Truncate(0), f.Close()); err != nil { // what nobody may do
+		if err := errors.Join(f.Truncate(0), f.Close()); err != nil { // violates disk.M1
 			t.Fatal(err)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// placed is a batch and where it lies.
+// placed is a batch and its position.
 type placed struct {
 	batch.Batch
 	pos int64
@@ -59,7 +59,7 @@ func TestIndexFindsWhatALinearSearchFinds(t *testing.T) {
 				t.Fatalf("interval %d, offset %d: %d, %t, %v; want batch %d", interval, o, found.Pos, ok, err, i)
 			}
 		}
-		for ms := int64(-1); ms < 502; ms++ { // no batch before the floor is as new
+		for ms := int64(-1); ms < 502; ms++ { // every batch before the floor is older
 			floor := s.FloorTime(ms)
 			for _, p := range all {
 				if p.pos < floor && p.MaxTimestamp() >= ms {
@@ -99,16 +99,16 @@ func TestScanRebuildsTheIndex(t *testing.T) {
 		t.Fatalf("next %d after %d batches, %v", next, seen, err)
 	}
 	if !reflect.DeepEqual(again.heap, s.heap) || !reflect.DeepEqual(again.prefixes, s.prefixes) || again.PrefixSum() != s.PrefixSum() || again.Next() != s.Next() || again.Newest() != s.Newest() || again.Size() != s.Size() {
-		t.Error("the index or the sums rebuilt differ from those kept while writing")
+		t.Error("the rebuilt index or sums differ from those kept while writing")
 	}
 }
 
-func TestWalkRefusesWhatIsNoBatch(t *testing.T) {
+func TestWalkRejectsInvalidBatches(t *testing.T) {
 	s, all := fill(t, rand.New(rand.NewPCG(3, 3)), 20, 4096)
 	none := func(int64, batch.Batch, int64) bool { return true }
 	for _, cut := range []int64{1, batch.HeaderSize - 1, batch.HeaderSize, int64(len(all[19].Batch)) - 1} {
 		if err := s.Walk(0, all[19].pos+cut, none); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("cut %d bytes into the last batch: %v", cut, err)
+			t.Errorf("truncated %d bytes into the last batch: %v", cut, err)
 		}
 	}
 	if err := s.Walk(0, s.Size()+100, none); err == nil {
@@ -124,11 +124,11 @@ func TestWalkRefusesWhatIsNoBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := back.Scan(s.Size(), nil); !errors.Is(err, ErrCorrupt) || back.Size() != all[10].pos {
-		t.Errorf("S1: offsets that go back: %v at %d, want the end of what is good, %d", err, back.Size(), all[10].pos)
+		t.Errorf("S1: decreasing offsets: %v at %d, want the end of the valid batches, %d", err, back.Size(), all[10].pos)
 	}
 }
 
-// Of data batches Walk and Scan give the header, of control batches all, wherever they lie in what is read at once.
+// Walk and Scan yield headers of data batches but whole control batches, wherever they fall in the read buffer.
 func TestWalkGivesControlBatchesWhole(t *testing.T) {
 	s, all := fill(t, rand.New(rand.NewPCG(4, 4)), 3, 100)
 	rng := rand.New(rand.NewPCG(9, 9))
@@ -139,7 +139,7 @@ func TestWalkGivesControlBatchesWhole(t *testing.T) {
 		if i%3 == 0 {
 			one = batch.EndTxnMarker(batch.Commit, 1, 2, 3, time.UnixMilli(5))
 		}
-		if i == 300 || i == 330 { // one that is as large as it may be, and one that is larger
+		if i == 300 || i == 330 { // one of exactly MaxControl bytes, and one larger
 			b.Add(time.UnixMilli(1), nil, make([]byte, MaxControl-70+i-300))
 			one = b.Batch()
 			one[22] |= 0x20
@@ -157,7 +157,7 @@ func TestWalkGivesControlBatchesWhole(t *testing.T) {
 			want = want[:batch.HeaderSize]
 		}
 		if !bytes.Equal(h, want) {
-			t.Fatalf("batch %d of %d bytes, control %t: %d bytes are given", i, len(all[i].Batch), all[i].Control(), len(h))
+			t.Fatalf("batch %d of %d bytes, control %t: got %d bytes", i, len(all[i].Batch), all[i].Control(), len(h))
 		}
 	}
 	i := 0
@@ -185,7 +185,7 @@ func TestReferences(t *testing.T) {
 	s.Acquire() // for the cleanup
 	defer func() {
 		if recover() == nil {
-			t.Error("one release too many goes unnoticed")
+			t.Error("an extra Release did not panic")
 		}
 	}()
 	other := open(nil, s.file, s.Path, 0, 1)
@@ -193,7 +193,7 @@ func TestReferences(t *testing.T) {
 	_ = other.Release()
 }
 
-// FuzzScan opens whatever a disk may hold: no panic, no batch beyond the file, and what was scanned can be found again.
+// FuzzScan scans arbitrary files. No batch may extend past the file, and Find must locate every scanned batch.
 func FuzzScan(f *testing.F) {
 	s, all := fill(f, rand.New(rand.NewPCG(5, 5)), 6, 200)
 	whole := make([]byte, s.Size())

@@ -11,24 +11,24 @@ import (
 	"github.com/streambus/streambus/engine/internal/seal"
 )
 
-// prefixes is what is remembered of the batches of an active segment that their own CRCs do not cover (batch.PrefixSum), by 64 KiB of the
-// file: 12 bytes each, so 192 KiB for a GiB. Guarded by the log's lock; groups is only appended to, so a copy of the struct is a snapshot
-// that needs no lock.
+// prefixes holds the running checksum of the batch bytes that batch CRCs omit (batch.PrefixSum), sampled for each 64
+// KiB of an active segment: 12 bytes each, or 192 KiB per GiB. The log's lock guards it. groups is append-only, so a
+// copy of the struct needs no lock.
 type prefixes struct {
-	groups []group // the i-th is of the batches that begin in the i-th block
-	sum    uint32  // the chain over all batches
+	groups []group // groups[i] describes the batches that begin in block i
+	sum    uint32  // the prefix sum of all batches
 }
 
-// group is the batches that begin in one block. One without batches has the pos, before and base of the group that follows.
+// group describes the batches that begin in one block. An empty group equals the next one.
 type group struct {
 	pos    uint32 // where its first batch begins
-	before uint32 // the chain over all batches before that one
-	base   uint32 // that one's base offset, counted from the segment's
+	before uint32 // the prefix sum of all earlier batches
+	base   uint32 // base offset of its first batch, relative to the segment's
 }
 
 const groupSize = 12
 
-// add takes the batch at pos into account; begins says that it is the first of its group.
+// add adds the batch at pos, and reports whether it is the first of its group.
 func (p *prefixes) add(h batch.Batch, pos int64, base batch.Offset) (begins bool) {
 	for int64(len(p.groups)) <= pos/seal.BlockSize {
 		begins = true
@@ -38,11 +38,11 @@ func (p *prefixes) add(h batch.Batch, pos int64, base batch.Offset) (begins bool
 	return begins
 }
 
-// append encodes the sums as they stand in a recap (internal/memory), behind the index, little-endian:
+// append encodes the sums for a snapshot (internal/logstate), where they follow the index. Little-endian:
 //
-//	0  4  sum     the chain over the prefixes of all batches
-//	4  4  groups  how many: one for each 64 KiB of the segment up to the one in which the last batch begins
-//	8  …  a group, 12 bytes:  0 4 position of its first batch · 4 4 the chain before it · 8 4 its base offset, from the segment's
+//	0  4  sum     the prefix sum of all batches
+//	4  4  groups  their number: one for each 64 KiB, up to the block in which the last batch begins
+//	8  …  each group, 12 bytes:  0 4 position of its first batch · 4 4 prefix sum before it · 8 4 its relative offset
 func (p *prefixes) append(dst []byte) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, p.sum)
 	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(p.groups)))
@@ -54,8 +54,8 @@ func (p *prefixes) append(dst []byte) []byte {
 	return dst
 }
 
-// parsePrefixes decodes what append wrote, for a segment of size bytes with records in [base, next), and gives what follows. The memory
-// taken is bounded by the bytes given. Error: index.ErrCorrupt.
+// parsePrefixes decodes the output of append for a segment of size bytes with offsets [base, next), and returns the
+// remaining bytes. Its allocations are bounded by len(b). Error: index.ErrCorrupt.
 func parsePrefixes(b []byte, base batch.Offset, size int64, next batch.Offset) (p prefixes, rest []byte, err error) {
 	if len(b) < 8 {
 		return p, nil, fmt.Errorf("%w: prefix sums of %d bytes", index.ErrCorrupt, len(b))
@@ -78,7 +78,7 @@ func parsePrefixes(b []byte, base batch.Offset, size int64, next batch.Offset) (
 		default:
 			return prefixes{}, nil, fmt.Errorf("%w: group %d of prefix sums is %+v after %+v", index.ErrCorrupt, i, g, last)
 		}
-		ends := i == len(p.groups)-1 && int64(g.pos) >= first+seal.BlockSize // a batch begins in the last one's own block
+		ends := i == len(p.groups)-1 && int64(g.pos) >= first+seal.BlockSize // a batch must begin in the last group's own block
 		if int64(g.pos) < first || ends || int64(g.pos) >= size || base+batch.Offset(g.base) >= next {
 			return prefixes{}, nil, fmt.Errorf("%w: group %d of prefix sums is %+v, in a segment of %d bytes with offsets [%d, %d)", index.ErrCorrupt, i, g, size, base, next)
 		}
@@ -87,11 +87,11 @@ func parsePrefixes(b []byte, base batch.Offset, size int64, next batch.Offset) (
 	return p, b, nil
 }
 
-// Sums is what is known, at one moment, of the bytes of a segment: enough to tell whether they are still what was written (S7). It needs
-// no lock, and holds as long as the segment is held. Take a fresh one for each read: those that are old know of less.
+// Sums is a point-in-time view of a segment's checksums (S7). It needs no lock, and is valid while the segment is
+// referenced. Take a new one for each read, since it does not cover later appends.
 //
-// The bytes are looked at by units: of a segment that is appended to, the batches that begin in one block of 64 KiB; of a sealed one, the
-// block. All units that a range touches are checked as a whole.
+// Data is verified in whole units. In an active segment a unit is the batches that begin in one 64 KiB block; in a
+// sealed segment it is the block.
 type Sums struct {
 	seg    *Segment
 	size   int64
@@ -99,16 +99,16 @@ type Sums struct {
 	trust  *trust
 	sealed bool
 
-	known // of a sealed segment: none yet
+	checksums // empty for a sealed segment until load
 }
 
-// known is what bytes are compared with: a table, or prefixes beside the batches' own CRCs.
-type known struct {
+// checksums is what data is verified against: the seal's table, or else the prefix sums and batch CRCs.
+type checksums struct {
 	table seal.Table // nil: none
 	prefixes
 }
 
-// Sums gives what is known now. Under the log's lock, or when Sealed.
+// Sums returns the current checksums. It needs the log's lock unless the segment is sealed.
 func (s *Segment) Sums() Sums {
 	x := Sums{seg: s, sealed: s.Sealed(), size: s.size, next: s.next, trust: s.trust}
 	if !x.sealed {
@@ -117,8 +117,8 @@ func (s *Segment) Sums() Sums {
 	return x
 }
 
-// PrefixSum is the chain over the prefixes of all readable batches (batch.PrefixSum), 0 when there are none. Under the log's lock, or when
-// Sealed.
+// PrefixSum returns the batch.PrefixSum of all readable batches, or 0 if there are none. It needs the log's lock unless
+// the segment is sealed.
 func (s *Segment) PrefixSum() uint32 {
 	if s.Sealed() {
 		return s.head.Prefix
@@ -126,30 +126,30 @@ func (s *Segment) PrefixSum() uint32 {
 	return s.prefixes.sum
 }
 
-// bring brings in what is known of a sealed segment: the seal's table, once. If it cannot be had (the seal is removed when the segment is
-// about to be cut or replaced, and readers go on; it may be damaged, or there is no descriptor to open it), the sums of the prefixes
-// take its place; they are made from the headers, and must add up to what the seal said. Errors: *Damage, I/O errors of the .log.
-func (x *Sums) bring() error {
+// load loads a sealed segment's checksum table, once. The table may be unavailable: the seal is removed before a
+// truncation or swap while readers continue, it may be corrupt, or descriptors may be exhausted. load then rebuilds the
+// prefix sums from the headers and checks them against the seal's header. Errors: *Corruption, I/O errors on the .log.
+func (x *Sums) load() error {
 	if !x.sealed {
 		return nil
 	}
 	s := x.seg
-	if k := s.known.Load(); k != nil {
-		x.known = *k
+	if k := s.checksums.Load(); k != nil {
+		x.checksums = *k
 		return nil
 	}
 	if table, err := seal.ReadTable(s.fs, path.Dir(s.Path), s.head); err == nil {
-		x.known = known{table: table}
+		x.checksums = checksums{table: table}
 	} else if err := x.rebuild(); err != nil {
 		return err
 	}
-	k := x.known
-	s.known.CompareAndSwap(nil, &k) // another may have been faster
-	x.known = *s.known.Load()
+	k := x.checksums
+	s.checksums.CompareAndSwap(nil, &k) // another goroutine may have won
+	x.checksums = *s.checksums.Load()
 	return nil
 }
 
-// rebuild makes the sums of a sealed segment anew from its headers.
+// rebuild recomputes the prefix sums of a sealed segment from its headers.
 func (x *Sums) rebuild() error {
 	var p prefixes
 	err := x.seg.Walk(0, x.size, func(pos int64, h batch.Batch, _ int64) bool {
@@ -157,18 +157,18 @@ func (x *Sums) rebuild() error {
 		return true
 	})
 	if err == nil && p.sum != x.seg.head.Prefix {
-		err = fmt.Errorf("the headers of the batches add up to %08x, it was sealed with %08x", p.sum, x.seg.head.Prefix)
+		err = fmt.Errorf("checksum of the batch headers is %08x, but the seal says %08x", p.sum, x.seg.head.Prefix)
 	} else if err != nil && !errors.Is(err, ErrCorrupt) {
 		return err
 	}
 	if err != nil {
-		return &Damage{Path: x.seg.Path, Hi: x.size, First: x.seg.Base, Next: x.next, Behind: x.size, Err: err}
+		return &Corruption{Path: x.seg.Path, Hi: x.size, First: x.seg.Base, Next: x.next, Resume: x.size, Err: err}
 	}
-	x.known = known{prefixes: p}
+	x.checksums = checksums{prefixes: p}
 	return nil
 }
 
-// units gives those that [lo, hi) touches, as [u, end).
+// units returns the units [u, end) that [lo, hi) overlaps.
 func (x *Sums) units(lo, hi int64) (u, end int) {
 	if x.table != nil {
 		return int(lo / seal.BlockSize), int((hi + seal.BlockSize - 1) / seal.BlockSize)
@@ -194,7 +194,8 @@ func (x *Sums) at(u int) int64 {
 	return x.size
 }
 
-// before is the chain over what lies before unit u, and offset that at which it begins. Not of a table.
+// before returns the prefix sum of everything before unit u, and the unit's first offset. It must not be used with a
+// table.
 func (x *Sums) before(u int) (sum uint32, offset batch.Offset) {
 	if u < len(x.groups) {
 		return x.groups[u].before, x.seg.Base + batch.Offset(x.groups[u].base)

@@ -2,9 +2,9 @@ package segment
 
 import "sync/atomic"
 
-// trust remembers which units of a segment were verified, or written, in this life of the program, so that what is in the page cache still
-// need not be verified again. Safe for concurrent use. A bit that is not set costs a needless look, one that should not be set serves bytes
-// that nobody looked at; so it is cleared whenever that may be.
+// trust is a bitmap of the units that this process has verified or written, which need no verification while they stay
+// in the page cache. It is safe for concurrent use. A missing bit costs a redundant check, while a wrong bit serves
+// unverified data, so bits are cleared when in doubt.
 type trust struct {
 	chunks [trustChunks]atomic.Pointer[[chunkWords]atomic.Uint32] // nil: no bit is set
 }
@@ -20,7 +20,7 @@ func (t *trust) has(u int) bool {
 	return c != nil && c[u/32%chunkWords].Load()&(1<<(u%32)) != 0
 }
 
-// all says that every one of [u, end) is trusted.
+// all reports whether every unit in [u, end) is trusted.
 func (t *trust) all(u, end int) bool {
 	for ; u < end; u++ {
 		if !t.has(u) {
@@ -42,7 +42,7 @@ func (t *trust) set(u, end int) {
 	}
 }
 
-func (t *trust) forget(u, end int) {
+func (t *trust) unset(u, end int) {
 	for ; u < min(end, trustChunks*chunkBits); u++ {
 		if c := t.chunks[u/chunkBits].Load(); c != nil {
 			c[u/32%chunkWords].And(^uint32(1 << (u % 32)))

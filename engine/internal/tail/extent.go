@@ -13,13 +13,13 @@ type Extent struct {
 	ref        Ref
 }
 
-// Extent names batches of offsets [base, next) that lie in bytes which the caller holds in this chunk.
+// Extent describes the batches with offsets [base, next) in bytes that the caller holds in this chunk.
 func (ch *Chunk) Extent(held []byte, base, next batch.Offset) Extent {
 	return Extent{Base: base, Next: next, chunk: ch, ref: ch.Ref(held)}
 }
 
 // evicted reports whether the extent's chunk has been reused.
-func (x *Extent) evicted() bool { return x.chunk.turn.Load() != x.ref.turn }
+func (x *Extent) evicted() bool { return x.chunk.generation.Load() != x.ref.generation }
 
 // Extents is a list of extents in offset order. There may be gaps between them. The log's lock guards it.
 type Extents []Extent

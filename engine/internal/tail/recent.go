@@ -6,19 +6,20 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Length is how many batches of a log are remembered, at 48 bytes each.
+// Length is the number of batches tracked for each log, at 48 bytes each.
 const Length = 128
 
 // Entry is one batch.
 type Entry struct {
 	Base, Next batch.Offset // [Base, Next)
-	Segment    batch.Offset // base offset of the segment that it lies in
-	Position   int64        // of its first byte there
+	Segment    batch.Offset // base offset of the batch's segment
+	Position   int64        // of the batch in that segment
 	Size       int32        // bytes
-	Ref        Ref          // zero where its bytes are not in the cache
+	Ref        Ref          // zero if the bytes are not cached
 }
 
-// Recent is the newest batches of one log. The zero value is empty and takes memory with the first Add. The log's lock guards it.
+// Recent tracks the newest batches of one log. The zero value is empty, and allocates on the first Add. The log's lock
+// guards it.
 type Recent struct {
 	ring  []Entry
 	first int // index of the oldest
@@ -27,7 +28,7 @@ type Recent struct {
 	Direct Extents // flushed batches that bypassed the page cache
 }
 
-// Add notes a batch that became readable. One that does not follow the last makes the rest forgotten (T4).
+// Add records a batch that became readable. A batch that does not follow the last one clears the earlier entries (T4).
 func (r *Recent) Add(e Entry) {
 	if r.n > 0 && r.at(r.n-1).Next != e.Base {
 		r.n = 0
@@ -43,7 +44,7 @@ func (r *Recent) Add(e Entry) {
 	r.n++
 }
 
-// grow doubles the ring: most logs of many are quiet.
+// grow doubles the ring. It starts small because most logs are idle.
 func (r *Recent) grow() {
 	bigger := make([]Entry, min(max(2*len(r.ring), 8), Length))
 	for i := range r.n {
@@ -54,10 +55,11 @@ func (r *Recent) grow() {
 
 func (r *Recent) at(i int) *Entry { return &r.ring[(r.first+i)%len(r.ring)] }
 
-// Forget forgets all.
-func (r *Recent) Forget() { r.n, r.Direct = 0, nil }
+// Clear removes all entries and extents.
+func (r *Recent) Clear() { r.n, r.Direct = 0, nil }
 
-// AddDirect notes batches that bypassed the page cache. The entries are forgotten: they imply that the page cache has their bytes.
+// AddDirect records batches that bypassed the page cache. It clears the entries, which imply that the page cache has
+// their bytes.
 func (r *Recent) AddDirect(xs []Extent) {
 	r.n = 0
 	for _, x := range xs {
@@ -65,10 +67,10 @@ func (r *Recent) AddDirect(xs []Extent) {
 	}
 }
 
-// Len is how many batches are known.
+// Len returns the number of entries.
 func (r *Recent) Len() int { return r.n }
 
-// Find is the number of the entry that holds offset; ok is false when it is not known.
+// Find returns the index of the entry that holds offset, if any.
 func (r *Recent) Find(offset batch.Offset) (i int, ok bool) {
 	if r.n == 0 || offset < r.at(0).Base || offset >= r.at(r.n-1).Next {
 		return 0, false
@@ -76,5 +78,5 @@ func (r *Recent) Find(offset batch.Offset) (i int, ok bool) {
 	return sort.Search(r.n, func(i int) bool { return r.at(i).Next > offset }), true
 }
 
-// Get gives the i-th entry, 0 being the oldest.
+// Get returns entry i, where 0 is the oldest.
 func (r *Recent) Get(i int) Entry { return *r.at(i) }

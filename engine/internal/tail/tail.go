@@ -1,23 +1,23 @@
-// Package tail keeps the newest batches of all logs of a disk in memory: until they are written to their segments, which so can
-// be done many at once, and after that for as long as there is room, so that who reads at the end of a log needs no system call.
-// Recent says where the last batches of one log lie, Cache holds their bytes.
+// Package tail caches the newest batches of all logs on a disk. Batches stay until they are written to their segments,
+// which allows large writes, and then until they are evicted, so that a consumer at the end of a log needs no system
+// call.
 //
-// It is a cache: what is not held it may forget at any time, and where it has no room the caller keeps its own memory. It does no
-// I/O and allocates nothing once made.
+// Anything that is not pinned may be evicted at any time. When the cache is full, the caller keeps its own buffer. The
+// cache does no I/O and does not allocate after New.
 //
-//	Cache   one piece of memory, cut into chunks that are filled one after the other, round and round:
+//	Cache   one memory region, divided into chunks that are filled in a ring; pinned chunks are skipped:
 //
-//	        | a2 b7 a3 .... | c1 a4 b8 ... | free → |   a chunk of which anything is pinned (held, or read from) is passed over
+//	        | a2 b7 a3 .... | c1 a4 b8 ... | free → |
 //
-//	Recent  a ring of entries of one log: {base, next, segment, position, size, where in the Cache}
-//	Extents runs of batches of one log that the page cache does not have: written directly, or not flushed yet
+//	Recent  a ring of one log's entries: {base, next, segment, position, size, location in the Cache}
+//	Extents runs of one log's batches that are not in the page cache: written directly, or not flushed yet
 //
 // # Invariants
 //
-//	T1  Bytes that Hold or Pin gave do not change until Release or Unpin.
-//	T2  A Ref whose chunk was filled anew is refused by Pin: it never gives another batch's bytes.
-//	T3  After Close the memory is given back when the last reader is gone, and not before.
-//	T4  The entries of a Recent follow each other without a gap, and are flushed.
+//	T1  Bytes returned by Hold or Pin do not change until Release or Unpin.
+//	T2  Pin rejects a Ref whose chunk has been reused, so it never returns another batch's bytes.
+//	T3  After Close, the memory is freed when the last reader unpins, and not before.
+//	T4  The entries of a Recent are contiguous and flushed.
 package tail
 
 import (
@@ -27,38 +27,38 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// Cache is the memory. It is safe for concurrent use; a nil one has no room.
+// Cache holds the bytes of batches. It is safe for concurrent use. A nil Cache is always full.
 type Cache struct {
-	mu     lock.Mutex // Hold
+	mu     lock.Mutex // guards allocation
 	chunks []Chunk
-	cur    int // being filled; -1: none
-	used   int // bytes of it
+	cur    int // the chunk being filled, or -1
+	used   int // bytes used in that chunk
 
-	free   func() // gives the memory back; nil once called
+	free   func() // frees the memory; nil once called
 	closed atomic.Bool
 }
 
-// Chunk is a piece of a Cache. To who holds bytes in it, it is whom to give them back to.
+// Chunk is a part of a Cache. Holders return their bytes to it with Release.
 type Chunk struct {
-	cache *Cache
-	mem   []byte
-	index uint32
-	turn  atomic.Uint64 // how often it was begun; a Ref names the turn
-	pins  atomic.Int64  // holders and readers; while there are any, it is not filled anew
+	cache      *Cache
+	mem        []byte
+	index      uint32
+	generation atomic.Uint64 // incremented on each reuse; a Ref records it
+	pins       atomic.Int64  // holders and readers; a pinned chunk is not reused
 }
 
-// Ref names bytes in a Cache. The zero Ref names none.
+// Ref refers to bytes in a Cache. The zero Ref refers to nothing.
 type Ref struct {
-	turn      uint64
-	chunk     uint32
-	off, size uint32
+	generation uint64
+	chunk      uint32
+	off, size  uint32
 }
 
-// Bytes is how many bytes it names.
+// Bytes returns the length of the referenced bytes.
 func (r Ref) Bytes() int { return int(r.size) }
 
-// New makes a Cache of mem, which it owns until it calls free (T3; nil: nothing to call), in chunks of chunkBytes. Less than two
-// chunks hold nothing. The caller must call Close.
+// New returns a Cache that divides mem into chunks of chunkBytes, and owns it until it calls free (T3), which may be
+// nil. With fewer than two chunks the cache holds nothing. The caller must call Close.
 func New(mem []byte, chunkBytes int, free func()) *Cache {
 	c := &Cache{cur: -1, free: free}
 	if chunkBytes <= 0 || len(mem) < 2*chunkBytes {
@@ -73,18 +73,19 @@ func New(mem []byte, chunkBytes int, free func()) *Cache {
 	return c
 }
 
-// Hold copies b into the cache and keeps the copy, which the caller may change, until by.Release; ok is false where it does not
-// fit, or something of every chunk is pinned.
+// Hold copies b into the cache and pins the copy, which the caller may modify, until by.Release. ok is false if b does
+// not fit or every chunk is pinned.
 func (c *Cache) Hold(b []byte) (held []byte, by *Chunk, ok bool) {
 	held, by = c.Reserve(len(b), 1)
 	if by == nil {
 		return nil, nil, false
 	}
-	copy(held, b) // without the lock: nobody else has these bytes
+	copy(held, b) // no lock is needed: these bytes are not shared yet
 	return held, by, true
 }
 
-// Reserve is Hold for n bytes that the caller fills; by is nil where there is no room. They begin at a multiple of align, a power of two, in their chunk.
+// Reserve is Hold for n bytes that the caller fills; by is nil if there is no space. The bytes start at a multiple of
+// align, a power of two, within their chunk.
 func (c *Cache) Reserve(n, align int) (held []byte, by *Chunk) {
 	if n == 0 || n > c.ChunkBytes() {
 		return nil, nil
@@ -92,7 +93,7 @@ func (c *Cache) Reserve(n, align int) (held []byte, by *Chunk) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.used = (c.used + align - 1) &^ (align - 1)
-	if c.closed.Load() || (c.cur < 0 || c.used+n > len(c.chunks[c.cur].mem)) && !c.turnOver() {
+	if c.closed.Load() || (c.cur < 0 || c.used+n > len(c.chunks[c.cur].mem)) && !c.nextChunk() {
 		return nil, nil
 	}
 	ch := &c.chunks[c.cur]
@@ -102,7 +103,7 @@ func (c *Cache) Reserve(n, align int) (held []byte, by *Chunk) {
 	return b, ch
 }
 
-// ChunkBytes is the most that one Hold or Reserve takes.
+// ChunkBytes returns the size limit of one Hold or Reserve.
 func (c *Cache) ChunkBytes() int {
 	if c == nil || len(c.chunks) == 0 {
 		return 0
@@ -110,16 +111,16 @@ func (c *Cache) ChunkBytes() int {
 	return len(c.chunks[0].mem)
 }
 
-// turnOver begins the next chunk of which nothing is pinned. First the turn is counted up, so that no new reader comes in, then
-// those that are in are looked for: a reader does it the other way round.
-func (c *Cache) turnOver() bool {
+// nextChunk starts filling the next unpinned chunk. It increments the generation, which keeps new readers out, and then
+// checks for pins. A reader does the same in the opposite order.
+func (c *Cache) nextChunk() bool {
 	for i := range len(c.chunks) {
 		n := (c.cur + 1 + i) % len(c.chunks)
 		ch := &c.chunks[n]
 		if ch.pins.Load() != 0 {
-			continue // what is held there can still be read
+			continue // its contents stay readable
 		}
-		ch.turn.Add(1)
+		ch.generation.Add(1)
 		if ch.pins.Load() == 0 {
 			c.cur, c.used = n, 0
 			return true
@@ -129,30 +130,30 @@ func (c *Cache) turnOver() bool {
 	return false
 }
 
-// Ref names bytes that Hold gave and that are held still, for readers.
+// Ref returns a reference for readers to bytes that the caller still holds.
 func (ch *Chunk) Ref(held []byte) Ref {
 	off := uintptr(unsafe.Pointer(unsafe.SliceData(held))) - uintptr(unsafe.Pointer(unsafe.SliceData(ch.mem)))
-	return Ref{turn: ch.turn.Load(), chunk: ch.index, off: uint32(off), size: uint32(len(held))}
+	return Ref{generation: ch.generation.Load(), chunk: ch.index, off: uint32(off), size: uint32(len(held))}
 }
 
-// Release gives back what Hold gave. It can be read on until the chunk is filled anew.
+// Release unpins bytes from Hold. They stay readable until the chunk is reused.
 func (ch *Chunk) Release() { ch.unpin() }
 
-// Pin gives the bytes, read only, and keeps them until Unpin; ok is false when they are gone.
+// Pin returns the bytes, read-only, and keeps them until Unpin. ok is false if they have been evicted.
 func (c *Cache) Pin(r Ref) (b []byte, ok bool) {
 	if c == nil || r.size == 0 {
 		return nil, false
 	}
 	ch := &c.chunks[r.chunk]
 	ch.pins.Add(1)
-	if ch.turn.Load() != r.turn {
+	if ch.generation.Load() != r.generation {
 		ch.pins.Add(-1)
 		return nil, false
 	}
 	return ch.mem[r.off:][:r.size:r.size], true
 }
 
-// Unpin gives back what Pin gave.
+// Unpin undoes a successful Pin.
 func (c *Cache) Unpin(r Ref) { c.chunks[r.chunk].unpin() }
 
 func (ch *Chunk) unpin() {
@@ -160,25 +161,25 @@ func (ch *Chunk) unpin() {
 		panic("tail: unpinned more often than pinned")
 	}
 	if ch.cache.closed.Load() {
-		ch.cache.giveBack()
+		ch.cache.freeIfUnpinned()
 	}
 }
 
-// Close keeps new readers out. Nothing is put any more.
+// Close makes all further calls to Pin and Hold fail.
 func (c *Cache) Close() {
 	if c == nil || c.closed.Swap(true) {
 		return
 	}
 	c.mu.Lock()
 	for i := range c.chunks {
-		c.chunks[i].turn.Add(1)
+		c.chunks[i].generation.Add(1)
 	}
 	c.mu.Unlock()
-	c.giveBack()
+	c.freeIfUnpinned()
 }
 
-// giveBack frees the memory when nobody reads from it any more.
-func (c *Cache) giveBack() {
+// freeIfUnpinned frees the memory if no chunk is pinned.
+func (c *Cache) freeIfUnpinned() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range c.chunks {

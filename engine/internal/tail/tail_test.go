@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-// put holds b only until it is named.
+// put caches b without keeping it pinned.
 func put(c *Cache, b []byte) (Ref, bool) {
 	held, by, ok := c.Hold(b)
 	if !ok {
@@ -25,13 +25,13 @@ func put(c *Cache, b []byte) (Ref, bool) {
 	return by.Ref(held), true
 }
 
-func TestCacheForgetsTheOldest(t *testing.T) {
+func TestCacheEvictsTheOldest(t *testing.T) {
 	c := New(make([]byte, 4*100), 100, nil)
 	var refs []Ref
-	for i := range 40 { // 10 a chunk: the first chunk's are about to go
+	for i := range 40 { // 10 per chunk, so the first chunk is the next to be evicted
 		r, ok := put(c, bytes.Repeat([]byte{byte(i)}, 10))
 		if !ok {
-			t.Fatal("no room for", i)
+			t.Fatal("no space for", i)
 		}
 		refs = append(refs, r)
 	}
@@ -49,7 +49,7 @@ func TestCacheForgetsTheOldest(t *testing.T) {
 	for i, r := range refs {
 		_, ok := c.Pin(r)
 		if ok != (i >= 10) {
-			t.Errorf("T2: %d is there: %t", i, ok)
+			t.Errorf("T2: entry %d is cached: %t", i, ok)
 		}
 		if ok {
 			c.Unpin(r)
@@ -57,16 +57,16 @@ func TestCacheForgetsTheOldest(t *testing.T) {
 	}
 }
 
-func TestPinnedChunksArePassedOver(t *testing.T) {
+func TestPinnedChunksAreSkipped(t *testing.T) {
 	c := New(make([]byte, 2*10), 10, nil)
 	first, _ := put(c, []byte("aaaaaaaaaa"))
 	a, _ := c.Pin(first)
 	second, _ := put(c, []byte("bbbbbbbbbb"))
 	if _, ok := put(c, []byte("cccccccccc")); !ok {
-		t.Error("the chunk that nobody reads is not taken again")
+		t.Error("the unpinned chunk was not reused")
 	}
 	if _, ok := c.Pin(second); ok {
-		t.Error("T2: overwritten bytes are given")
+		t.Error("T2: pinned overwritten bytes")
 	}
 	third, ok := put(c, []byte("dddddddddd"))
 	if !ok || string(a) != "aaaaaaaaaa" {
@@ -74,7 +74,7 @@ func TestPinnedChunksArePassedOver(t *testing.T) {
 	}
 	d, _ := c.Pin(third)
 	if _, ok := put(c, []byte("e")); ok {
-		t.Error("put where all is being read")
+		t.Error("put succeeded while all chunks were pinned")
 	}
 	c.Unpin(first)
 	c.Unpin(third)
@@ -83,13 +83,13 @@ func TestPinnedChunksArePassedOver(t *testing.T) {
 	}
 }
 
-func TestWhatIsHeldStays(t *testing.T) {
+func TestHeldBytesAreNotEvicted(t *testing.T) {
 	c := New(make([]byte, 3*10), 10, nil)
 	held, by, _ := c.Hold([]byte("aaaaaaaaaa"))
 	ref := by.Ref(held)
 	for i := range 20 {
 		if _, ok := put(c, bytes.Repeat([]byte{byte(i)}, 6)); !ok {
-			t.Fatal("no room beside what is held")
+			t.Fatal("no space although only one chunk is held")
 		}
 	}
 	if b, ok := c.Pin(ref); !ok || string(b) != "aaaaaaaaaa" || string(held) != "aaaaaaaaaa" {
@@ -101,7 +101,7 @@ func TestWhatIsHeldStays(t *testing.T) {
 		put(c, make([]byte, 10))
 	}
 	if _, ok := c.Pin(ref); ok {
-		t.Error("T2: what is not held any more is there for ever")
+		t.Error("T2: released bytes were never evicted")
 	}
 }
 
@@ -114,12 +114,12 @@ func TestTooLargeOrTooSmall(t *testing.T) {
 			t.Errorf("%s: took one as large as a chunk: %t", name, ok)
 		}
 		if _, ok := c.Pin(Ref{}); ok {
-			t.Errorf("%s: the zero Ref names something", name)
+			t.Errorf("%s: pinned the zero Ref", name)
 		}
 	}
 }
 
-func TestMemoryIsGivenBackByTheLastReader(t *testing.T) {
+func TestLastReaderFreesTheMemory(t *testing.T) {
 	freed := 0
 	c := New(make([]byte, 4*10), 10, func() { freed++ })
 	r, _ := put(c, []byte("abc"))
@@ -196,7 +196,7 @@ func TestRecentAgainstASlice(t *testing.T) {
 	for i := range 2000 {
 		switch rng.IntN(50) {
 		case 0:
-			r.Forget()
+			r.Clear()
 			want = nil
 		case 1:
 			next += 5 // a gap

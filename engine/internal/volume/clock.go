@@ -6,16 +6,17 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// times is what Volume knows of time.
+// times holds a Volume's clocks.
 type times struct {
 	now     func() time.Time
-	begun   time.Time // by the monotonic clock
-	started time.Time // by the wall clock as it was then
+	begun   time.Time // monotonic start time
+	started time.Time // wall-clock start time
 	clock   steadyClock
 }
 
-// SteadyTime is the time by which old things are deleted: the wall clock's, until that jumps by more than an hour. Then, for a day or until
-// it is back, the earlier of the clock's time and what it would be without the jump. What is young by either of the two is kept.
+// SteadyTime returns the time used for retention. It follows the wall clock until that jumps by more than an hour.
+// Then, for a day or until the clock returns, it is the earlier of the wall time and the time without the jump, so data
+// that is recent by either is kept.
 func (t *times) SteadyTime() time.Time {
 	t.clock.mu.Lock()
 	defer t.clock.mu.Unlock()
@@ -25,37 +26,37 @@ func (t *times) SteadyTime() time.Time {
 // Elapsed is the time since New by the monotonic clock, never 0.
 func (t *times) Elapsed() time.Duration { return max(time.Since(t.begun), 1) }
 
-// Passed is the wall clock's time at New and what has passed since: a jump of that clock makes nothing older by it.
-func (t *times) Passed(elapsed time.Duration) time.Time { return t.started.Add(elapsed) }
+// WallTime converts a result of Elapsed to a time, ignoring any jump of the wall clock since New.
+func (t *times) WallTime(elapsed time.Duration) time.Time { return t.started.Add(elapsed) }
 
-// steadyClock keeps a jump of the wall clock from deleting everything: time that has not passed by the monotonic clock is believed only
-// when it still stands a day later. It knows of no jump between two lives of the program.
+// steadyClock keeps a jump of the wall clock from deleting all data. It accepts a jump only after it has persisted for
+// a day. It cannot detect a jump between two runs of the program.
 type steadyClock struct {
 	mu     lock.Mutex
-	wall   time.Time     // that was believed last
-	mono   time.Duration // then
+	wall   time.Time     // the last trusted wall time
+	mono   time.Duration // the monotonic time at that moment
 	jumped bool
-	by     time.Duration // how far
-	since  time.Duration // when, by the monotonic clock
+	by     time.Duration // size of the jump
+	since  time.Duration // monotonic time of the jump
 }
 
 const (
-	jump    = time.Hour
-	believe = 24 * time.Hour
+	maxDrift        = time.Hour
+	acceptJumpAfter = 24 * time.Hour
 )
 
-// trust gives the wall time, or the earlier of the two times while it is in doubt. wall must have no monotonic reading, mono is any clock
-// that only goes forward.
+// trust returns the wall time or, during a suspect jump, the earlier of the two times. wall must have no monotonic
+// reading; mono is any monotonic clock.
 func (c *steadyClock) trust(wall time.Time, mono time.Duration) time.Time {
 	if c.wall.IsZero() {
 		c.wall, c.mono = wall, mono
 	}
 	steady := c.wall.Add(mono - c.mono)
 	by := wall.Sub(steady)
-	if by.Abs() > jump && (!c.jumped || (by-c.by).Abs() > jump) {
+	if by.Abs() > maxDrift && (!c.jumped || (by-c.by).Abs() > maxDrift) {
 		c.jumped, c.by, c.since = true, by, mono
 	}
-	if by.Abs() <= jump || mono-c.since >= believe {
+	if by.Abs() <= maxDrift || mono-c.since >= acceptJumpAfter {
 		c.wall, c.mono, c.jumped = wall, mono, false
 		return wall
 	}

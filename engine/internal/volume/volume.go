@@ -1,9 +1,9 @@
-// Package volume is the disk as everything in the engine sees it: its first error, which is final (engine.E4), the room that is kept in reserve
-// and what else may be lacking for a while (engine.E5), and the time by which things on it grow old. It knows no log.
+// Package volume holds the state of a disk that the whole engine shares: its first error, which is final (engine.E4),
+// its space reserve and resource shortages (engine.E5), and the clock for retention. It knows nothing of logs.
 //
-// What an operation lacks may be there a moment later: room, descriptors, memory. Whoever meets such a lack refuses what was asked for,
-// when nothing of it was done, or tries again (Patiently, the next checkpoint), when it must be done; it forgets nothing meanwhile. Who
-// stops waits only for a while (Hurry). Every other error, and that of a sync whatever its reason, is the disk's end.
+// Exhaustion of disk space, file descriptors or memory is temporary. The caller either rejects an operation that has
+// not started, or keeps its state and retries one that must complete (Retry, or the next checkpoint). Shutdown waits
+// only for a limited time (AbortWaits). Any other error, and any failed sync, fails the disk.
 package volume
 
 import (
@@ -17,40 +17,40 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// Options say which disk it is. All but Filled must be set.
+// Options configures a Volume. All fields except Filled are required.
 type Options struct {
 	FS      disk.FS
 	Dir     string           // the data directory
-	Reserve int64            // free bytes that Spare leaves alone; 0: none
-	Retry   time.Duration    // how long what must be done, and cannot be for a lack, waits before it is tried again
+	Reserve int64            // free bytes that CheckSpace keeps in reserve; 0 for none
+	Retry   time.Duration    // delay between retries during a shortage
 	Now     func() time.Time // the wall clock, without a monotonic reading
 	Logger  *slog.Logger
 	Filled  func() // called when the disk becomes full; must not block; may be nil
 }
 
-// Volume is safe for concurrent use. Its locks are leaves, and held across no I/O.
+// Volume is safe for concurrent use. Its locks are leaves, and are never held across I/O.
 type Volume struct {
 	o Options
 	times
-	stop  chan struct{}
-	lacks lacks
+	stop      chan struct{}
+	shortages shortages
 
-	mu      lock.Mutex
-	err     error // the first
-	ends    []func(error)
-	failed  chan struct{}
-	hurried bool // Hurry was called
+	mu        lock.Mutex
+	err       error // the first error
+	callbacks []func(error)
+	failed    chan struct{}
+	aborted   bool // AbortWaits was called
 }
 
-// New gives the volume of a disk that works.
+// New returns a healthy Volume.
 func New(o Options) *Volume {
 	v := &Volume{o: o, times: times{now: o.Now, begun: time.Now()}, stop: make(chan struct{}), failed: make(chan struct{})}
-	v.lacks.begun = make(chan struct{}, 1)
-	v.started = v.SteadyTime() // the first look, so that a jump right after the start is seen
+	v.shortages.begun = make(chan struct{}, 1)
+	v.started = v.SteadyTime() // the first reading, so that a jump right after startup is detected
 	return v
 }
 
-// FS is the disk as it was given, with all that it can do better than others.
+// FS returns the file system unwrapped, with all of its optional interfaces.
 func (v *Volume) FS() disk.FS { return v.o.FS }
 
 // Err is nil, or the first disk error wrapped in ErrFailed.
@@ -63,35 +63,35 @@ func (v *Volume) Err() error {
 // Failed is closed when the disk fails (Err says why).
 func (v *Volume) Failed() <-chan struct{} { return v.failed }
 
-// OnFail has f called by whoever finds the disk failed, in Fail, so that nothing more is written when that returns.
+// OnFail registers f to be called synchronously by Fail, so that nothing is written after Fail returns.
 func (v *Volume) OnFail(f func(error)) {
 	v.mu.Lock()
-	v.ends = append(v.ends, f)
+	v.callbacks = append(v.callbacks, f)
 	v.mu.Unlock()
 }
 
 // Fail makes err final for the whole disk and returns the first one, wrapped.
 func (v *Volume) Fail(err error) error {
-	v.Note(err)
-	v.tellEnds(err)
+	v.MarkFailed(err)
+	v.runCallbacks(err)
 	return v.Err()
 }
 
-func (v *Volume) tellEnds(err error) {
+func (v *Volume) runCallbacks(err error) {
 	v.mu.Lock()
-	ends := v.ends
+	callbacks := v.callbacks
 	v.mu.Unlock()
-	for _, f := range ends {
+	for _, f := range callbacks {
 		f(err)
 	}
 }
 
-// Note is Fail for those whom OnFail would call.
-func (v *Volume) Note(err error) {
+// MarkFailed is Fail without the OnFail callbacks, for use by the components that registered them.
+func (v *Volume) MarkFailed(err error) {
 	v.mu.Lock()
 	first := v.err == nil
 	if first {
-		v.end(fmt.Errorf("%w: %w", fault.ErrFailed, err))
+		v.setFailed(fmt.Errorf("%w: %w", fault.ErrFailed, err))
 	}
 	v.mu.Unlock()
 	if first {
@@ -99,67 +99,69 @@ func (v *Volume) Note(err error) {
 	}
 }
 
-// end makes an error final. Callers hold mu, and have seen that there is none.
-func (v *Volume) end(err error) {
+// setFailed makes err final. The caller holds mu and has checked that v.err is nil.
+func (v *Volume) setFailed(err error) {
 	v.err = err
 	close(v.failed)
 }
 
-// endHurried ends the volume for a lack after Hurry.
-func (v *Volume) endHurried(lack error) {
+// closeIfAborted closes the volume because of a shortage, if AbortWaits was called.
+func (v *Volume) closeIfAborted(shortage error) {
 	v.mu.Lock()
-	now := v.hurried && v.err == nil
+	now := v.aborted && v.err == nil
 	if now {
-		v.end(fmt.Errorf("%w without what it needs: %w", fault.ErrClosed, lack))
+		v.setFailed(fmt.Errorf("%w while waiting for resources: %w", fault.ErrClosed, shortage))
 	}
 	err := v.err
 	v.mu.Unlock()
 	if now {
-		v.tellEnds(err)
+		v.runCallbacks(err)
 	}
 }
 
-// Sort sorts what can go wrong when files are made, opened, mapped or extended: a lack gives ErrFull or ErrScarce, anything else is the
-// disk's end.
-func (v *Volume) Sort(err error) error {
+// Classify handles an error from creating, opening, mapping or extending a file. Resource exhaustion becomes ErrFull or
+// ErrScarce, and any other error fails the disk.
+func (v *Volume) Classify(err error) error {
 	switch {
 	case err == nil, errors.Is(err, fault.ErrFailed), errors.Is(err, fault.ErrClosed):
 		return err
-	case disk.SyncFailed(err): // whatever its reason: nothing more may be believed (disk.D3)
+	case disk.SyncFailed(err): // fatal whatever its cause (disk.D3)
 		return v.Fail(err)
 	}
-	if lack := v.asLack(err); lack != nil {
-		return lack
+	if shortage := v.asShortage(err); shortage != nil {
+		return shortage
 	}
 	return v.Fail(err)
 }
 
-// SortOne sorts what can go wrong when one log is opened: what is wrong with it does not end the others.
-func (v *Volume) SortOne(err error) error {
+// ClassifyOpen is Classify for opening one log. Only a failed sync fails the disk, so that one bad log does not stop
+// the others.
+func (v *Volume) ClassifyOpen(err error) error {
 	if disk.SyncFailed(err) {
 		return v.Fail(err)
 	}
-	if lack := v.asLack(err); lack != nil {
-		return lack
+	if shortage := v.asShortage(err); shortage != nil {
+		return shortage
 	}
 	return err
 }
 
-// LeastRoom is what a log asks for at once, at the least, in bytes.
-const LeastRoom = 256 << 10
+// MinAllocation is the smallest preallocation for a log, in bytes.
+const MinAllocation = 256 << 10
 
-// Spare refuses growth by n bytes that would eat into the space which deletes and commits need; reserved is for those.
-func (v *Volume) Spare(n int64, reserved bool) error {
+// CheckSpace rejects growth by n bytes that would use the space reserved for deletes and commits. Those operations set
+// reserved.
+func (v *Volume) CheckSpace(n int64, reserved bool) error {
 	if reserved || v.o.Reserve == 0 {
 		return nil
 	}
 	free, err := v.o.FS.Free(v.o.Dir)
 	if err != nil {
-		return v.Sort(err)
+		return v.Classify(err)
 	}
 	if free-n < v.o.Reserve {
-		v.lacks.room.Store(n)
-		return v.lack(fault.ErrFull, "%s has %d MiB free, of which %d MiB are kept in reserve; free some space or lower the reserve", v.o.Dir, free>>20, v.o.Reserve>>20)
+		v.shortages.needed.Store(n)
+		return v.recordShortage(fault.ErrFull, "%s has %d MiB free, of which %d MiB are kept in reserve; free some space or lower the reserve", v.o.Dir, free>>20, v.o.Reserve>>20)
 	}
 	return nil
 }

@@ -2,7 +2,7 @@ package segment
 
 import "github.com/streambus/streambus/engine/disk"
 
-// SyncAll makes segments durable, together, and releases them.
+// SyncAll syncs the segments together and releases them.
 func SyncAll(fs disk.FS, segs []*Segment) error {
 	files := make([]disk.File, len(segs))
 	for i, s := range segs {
@@ -17,7 +17,7 @@ func SyncAll(fs disk.FS, segs []*Segment) error {
 	return err
 }
 
-// ReleaseAll releases segments that were only read, or with which something went wrong before.
+// ReleaseAll releases segments and ignores errors. Use it after reading, or after an earlier error.
 func ReleaseAll(segs []*Segment) {
 	for _, s := range segs {
 		_ = s.Release()

@@ -6,15 +6,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// Debts are the answers that a disk owes to those who append. The zero value owes none.
-type Debts struct {
+// Waits tracks the appends that are waiting for the disk. The zero value is ready to use.
+type Waits struct {
 	mu    lock.Mutex
 	last  uint64
 	since map[uint64]time.Time
 }
 
-// Ask notes that an append waits for the disk, until answered is called.
-func (d *Debts) Ask() (answered func()) {
+// Begin records that an append is waiting, until done is called.
+func (d *Waits) Begin() (done func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.since == nil {
@@ -30,8 +30,8 @@ func (d *Debts) Ask() (answered func()) {
 	}
 }
 
-// Oldest is for how long the oldest answer has been owed; 0: none is.
-func (d *Debts) Oldest() (longest time.Duration) {
+// Oldest returns the duration of the longest current wait, or 0 if there is none.
+func (d *Waits) Oldest() (longest time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, at := range d.since {

@@ -1,4 +1,4 @@
-package memory
+package logstate
 
 import (
 	"encoding/binary"
@@ -12,28 +12,28 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// Recap is a Memory that was written down, with the index and the prefix sums of the segment that was appended to. It is a shortcut and never
-// the truth: one that is missing, damaged, or not of the log as it is now, is ignored and everything is read. So it is written without a sync.
-type Recap struct {
-	Place
-	Memory          // of all below Next
-	index   []byte  // of the segment that it ends in, and its prefix sums
-	aborted []known // of the segments that were not sealed
+// Snapshot is a saved State, with the index and prefix sums of the active segment. It is only a cache: if it is
+// missing, corrupt or stale, the engine ignores it and scans the log. It is therefore written without an fsync.
+type Snapshot struct {
+	Point
+	State                   // covers all offsets below Next
+	index   []byte          // index and prefix sums of the active segment
+	aborted []segmentAborts // one for each unsealed segment
 }
 
-// known is the aborted transactions of one segment.
-type known struct {
+// segmentAborts holds the aborted transactions of one segment.
+type segmentAborts struct {
 	base     batch.Offset
 	size     int64
 	prefixes uint32
 	aborted  txn.Index
 }
 
-// Encode writes down a log that is written up to the place at, which is the end of the last one of unsealed, and whose producers and
-// transactions were told then (Told). Under the log's lock.
-func (m *Memory) Encode(at Place, told []byte, unsealed []*segment.Segment) []byte {
-	r := body{Place: at, epochs: m.Epochs.Before(at.Next)}
-	b := append(unsealed[len(unsealed)-1].AppendIndex(r.append(nil)), told...)
+// Encode returns the snapshot of a log at the given point, which is the end of the last segment in unsealed. producers
+// is the result of EncodeProducers at that point. The caller holds the log's mutex.
+func (m *State) Encode(at Point, producers []byte, unsealed []*segment.Segment) []byte {
+	r := body{Point: at, epochs: m.Epochs.Before(at.Next)}
+	b := append(unsealed[len(unsealed)-1].AppendIndex(r.append(nil)), producers...)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(unsealed)))
 	for _, seg := range unsealed {
 		b = binary.LittleEndian.AppendUint64(b, uint64(seg.Base))
@@ -41,17 +41,17 @@ func (m *Memory) Encode(at Place, told []byte, unsealed []*segment.Segment) []by
 		b = binary.LittleEndian.AppendUint32(b, seg.PrefixSum())
 		b = seg.Aborted().AppendBefore(b, seg.Next())
 	}
-	seal(b)
+	putCRC(b)
 	return b
 }
 
-// Parse decodes a recap. The memory taken is bounded by the bytes given. Error: ErrCorrupt.
-func Parse(b []byte) (*Recap, error) {
+// Parse decodes a snapshot. Its allocations are bounded by len(b). Error: ErrCorrupt.
+func Parse(b []byte) (*Snapshot, error) {
 	x, err := parseBody(b)
 	if err != nil {
 		return nil, err
 	}
-	r := &Recap{Place: x.Place, index: x.rest}
+	r := &Snapshot{Point: x.Point, index: x.rest}
 	rest, err := segment.SkipIndex(x.rest, r.Segment, r.Position, r.Next)
 	if err == nil {
 		r.Producers, rest, err = producer.Parse(rest)
@@ -66,15 +66,15 @@ func Parse(b []byte) (*Recap, error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	case len(rest) > 0 || !r.Epochs.Restore(x.epochs):
-		return nil, fmt.Errorf("%w: %d bytes too many, or epochs in disorder", ErrCorrupt, len(rest))
+		return nil, fmt.Errorf("%w: %d trailing bytes, or epochs out of order", ErrCorrupt, len(rest))
 	}
 	return r, nil
 }
 
-// parseAborted decodes the aborted transactions of the segments that were not sealed, and gives what follows.
-func (r *Recap) parseAborted(b []byte) (rest []byte, err error) {
+// parseAborted decodes the aborted transactions of the unsealed segments, and returns the remaining bytes.
+func (r *Snapshot) parseAborted(b []byte) (rest []byte, err error) {
 	if len(b) < 4 {
-		return nil, fmt.Errorf("%d bytes of segments", len(b))
+		return nil, fmt.Errorf("segment count truncated to %d bytes", len(b))
 	}
 	n := int64(binary.LittleEndian.Uint32(b))
 	if b = b[4:]; n > int64(len(b)/unsealedSize) {
@@ -82,9 +82,9 @@ func (r *Recap) parseAborted(b []byte) (rest []byte, err error) {
 	}
 	for range n {
 		if len(b) < unsealedSize {
-			return nil, errors.New("it ends in the middle of a segment")
+			return nil, errors.New("truncated segment entry")
 		}
-		k := known{
+		k := segmentAborts{
 			base: batch.Offset(binary.LittleEndian.Uint64(b)), size: int64(binary.LittleEndian.Uint64(b[8:])), prefixes: binary.LittleEndian.Uint32(b[16:]),
 		}
 		if k.aborted, b, err = txn.ParseIndex(b[unsealedSize:], k.base, r.Next); err != nil {
@@ -95,15 +95,16 @@ func (r *Recap) parseAborted(b []byte) (rest []byte, err error) {
 	return b, nil
 }
 
-// Restore gives the segment that was appended to, just opened, what was known of it.
-func (r *Recap) Restore(seg *segment.Segment) error {
+// Restore loads the saved index into the active segment, which has just been opened.
+func (r *Snapshot) Restore(seg *segment.Segment) error {
 	_, err := seg.Restore(r.index, r.Position, r.Next)
 	return err
 }
 
-// Adopt gives a segment that was not sealed then, and has not changed since, its aborted transactions; false when it is not such a one.
-func (r *Recap) Adopt(seg *segment.Segment) bool {
-	i := slices.IndexFunc(r.aborted, func(x known) bool {
+// RestoreAborted loads the aborted transactions of a segment that was unsealed at the snapshot and has not changed
+// since. It returns false for any other segment.
+func (r *Snapshot) RestoreAborted(seg *segment.Segment) bool {
+	i := slices.IndexFunc(r.aborted, func(x segmentAborts) bool {
 		return x.base == seg.Base && x.size == seg.Size() && x.prefixes == seg.PrefixSum()
 	})
 	if i >= 0 {
@@ -112,9 +113,9 @@ func (r *Recap) Adopt(seg *segment.Segment) bool {
 	return i >= 0
 }
 
-// Ends says whether the batch that the recap ends with is still there: a log that does not flush may have lost it in a crash, and have gone
-// on with others. Errors: those of the disk.
-func (p *Place) Ends(seg *segment.Segment) (same bool, err error) {
+// Matches reports whether the snapshot's last batch is still in the segment. An unflushed log may have lost it in a
+// crash and appended others. Errors: I/O errors.
+func (p *Point) Matches(seg *segment.Segment) (same bool, err error) {
 	size, err := seg.FileSize()
 	if err != nil || size < p.Position {
 		return false, err

@@ -9,25 +9,25 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// Recovered is what Replay found.
+// Recovered is the result of Replay.
 type Recovered struct {
-	End    LSN // every frame below is whole
+	End    LSN // every frame below this LSN is intact
 	Frames int
-	Torn   bool // the log ended in a frame that was being written when the program or the machine stopped
+	Torn   bool // the log ended in a frame that was being written at the crash
 
-	replayed bool
-	last     uint64 // sequence of the last file looked into
-	goesOn   bool   // it says that another one follows
+	replayed  bool
+	last      uint64 // sequence of the last file read
+	continues bool   // that file ends in a rotation mark
 }
 
-// Replay reads the frames from the checkpoint's LSN on and calls apply for the entries of each, in order; they are views that do
-// not outlive the call. What is applied is durable: a crash that follows finds it again.
-// Errors: ErrCorrupt (C2), those of apply, and I/O errors.
+// Replay reads the frames from the checkpoint's LSN on, and calls apply with the entries of each, in order. The entries
+// are valid only during the call. They are durable, so another crash replays them again. Errors: ErrCorrupt (C2),
+// errors from apply, I/O errors.
 func Replay(fs disk.FS, dir string, c *Checkpoint, apply func(LSN, []Entry) error) (Recovered, error) {
 	r := Recovered{End: c.LSN}
 	l, err := list(fs, dir)
 	if err == nil && !c.Clean {
-		err = l.whole(dir, c.File)
+		err = l.checkNewest(dir, c.File)
 	}
 	if err != nil {
 		return r, err
@@ -37,26 +37,27 @@ func Replay(fs disk.FS, dir string, c *Checkpoint, apply func(LSN, []Entry) erro
 			return r, err
 		}
 	}
-	if r.goesOn {
-		return r, fmt.Errorf("%w: %s is missing, and the file before it says that the log goes on there; restore it from a copy", ErrCorrupt, fileName(dir, r.last+1))
+	if r.continues {
+		return r, fmt.Errorf("%w: %s is missing, but the previous file says that the log continues there; restore it from a backup", ErrCorrupt, fileName(dir, r.last+1))
 	}
 	return r, nil
 }
 
-// whole says whether the file that the checkpoint names is there.
-func (l *listed) whole(dir string, file uint32) error {
+// checkNewest checks that the file named by the checkpoint exists.
+func (l *listing) checkNewest(dir string, file uint32) error {
 	if file == 0 || slices.ContainsFunc(l.files, func(seq uint64) bool { return uint32(seq+1) == file }) {
 		return nil
 	}
-	return fmt.Errorf("%w: the newest file of %s is missing, number %d; restore it from a copy", ErrCorrupt, dir, file-1)
+	return fmt.Errorf("%w: the newest file in %s, number %d, is missing; restore it from a backup", ErrCorrupt, dir, file-1)
 }
 
-// follows says whether a file goes on where the one before it ended: those that a checkpoint does not cover must all be there.
+// follows checks that a file directly follows the previous one. All files that the checkpoint does not cover must
+// exist.
 func (r *Recovered) follows(h header, dir string) error {
 	missing := r.replayed && h.sequence != r.last+1
-	r.replayed, r.last, r.goesOn = true, h.sequence, false
+	r.replayed, r.last, r.continues = true, h.sequence, false
 	if missing {
-		return fmt.Errorf("%w: %s is missing; restore it from a copy", ErrCorrupt, fileName(dir, h.sequence-1))
+		return fmt.Errorf("%w: %s is missing; restore it from a backup", ErrCorrupt, fileName(dir, h.sequence-1))
 	}
 	return nil
 }
@@ -66,10 +67,10 @@ func replayFile(fs disk.FS, name string, seq uint64, clean bool, r *Recovered, a
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	var page [fileHeader]byte
 	if err := disk.ReadFull(f, page[:], 0); isShort(err) {
-		return fmt.Errorf("%s: %w: it ends in its header; restore it from a copy", name, ErrCorrupt)
+		return fmt.Errorf("%s: %w: truncated header; restore the file from a backup", name, ErrCorrupt)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -89,9 +90,9 @@ func replayFile(fs disk.FS, name string, seq uint64, clean bool, r *Recovered, a
 	if size, err := f.Size(); err != nil {
 		return err
 	} else if size != h.size {
-		return fmt.Errorf("%s: %w: it has %d bytes, its header says %d; restore it from a copy", name, ErrCorrupt, size, h.size)
+		return fmt.Errorf("%s: %w: file has %d bytes, but its header says %d; restore it from a backup", name, ErrCorrupt, size, h.size)
 	}
-	if !clean { // what a process wrote before it was killed may be in the page cache only
+	if !clean { // the last writes of a killed process may be only in the page cache
 		if err := f.Sync(); err != nil {
 			return err
 		}
@@ -111,12 +112,12 @@ type scanner struct {
 	h    header
 	name string
 	r    *Recovered
-	at   LSN // of the first frame that is not whole
+	at   LSN // of the first invalid frame
 	buf  []byte
 	tab  []Entry
 }
 
-// frames applies whole frames until the first that is not, or a mark: behind that there is none in this file.
+// frames applies frames up to the first invalid frame or mark, which ends this file.
 func (s *scanner) frames(apply func(LSN, []Entry) error) error {
 	s.at = max(s.r.End, s.h.start)
 	for s.at < s.h.end() {
@@ -125,10 +126,10 @@ func (s *scanner) frames(apply func(LSN, []Entry) error) error {
 			return err
 		}
 		if f.durable > s.r.End {
-			return fmt.Errorf("%w: the frame or mark at LSN %d was written when everything below LSN %d was flushed, but the log before it can be read only to LSN %d", ErrCorrupt, f.lsn, f.durable, s.r.End)
+			return fmt.Errorf("%w: the frame or mark at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d", ErrCorrupt, f.lsn, f.durable, s.r.End)
 		}
 		if f.mark() {
-			s.r.goesOn = f.turn
+			s.r.continues = f.rotate
 			return nil
 		}
 		if err := s.confirm(f, entries); err != nil {
@@ -164,7 +165,7 @@ func (s *scanner) confirm(f frame, entries []Entry) error {
 	return nil
 }
 
-// frame reads the frame at s.at. ok is false when there is no whole one.
+// frame reads the frame at s.at. ok is false if there is no intact frame.
 func (s *scanner) frame() (f frame, entries []Entry, ok bool, err error) {
 	pos := s.h.position(s.at)
 	if err := s.read(pos, frameHeader); err != nil {
@@ -200,8 +201,8 @@ func endOfFile(err error) error {
 	return err
 }
 
-// lookAhead searches the rest of the file for a whole frame header of this use, or a mark. Since neither is written before the frame
-// below it is flushed (C1, C6), finding one behind a bad frame means that flushed bytes were damaged (C2).
+// lookAhead searches the rest of the file for a frame header or mark of this generation. Neither is written before the
+// previous frame is flushed (C1, C6), so finding one after an invalid frame proves corruption (C2).
 func (s *scanner) lookAhead() error {
 	const step = 1 << 20
 	torn := false
@@ -221,7 +222,7 @@ func (s *scanner) lookAhead() error {
 				continue
 			}
 			if f.durable > s.at {
-				return fmt.Errorf("%s: %w: the frame at LSN %d (byte %d) is damaged, but the one at LSN %d says that it was flushed; restore the file or the data directory from a copy", s.name, ErrCorrupt, s.at, s.h.position(s.at), at)
+				return fmt.Errorf("%s: %w: the frame at LSN %d (byte %d) is invalid, but the frame at LSN %d says that it was flushed; restore the file or the data directory from a backup", s.name, ErrCorrupt, s.at, s.h.position(s.at), at)
 			}
 		}
 	}

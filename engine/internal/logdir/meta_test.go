@@ -1,4 +1,4 @@
-package folder
+package logdir
 
 import (
 	"bytes"
@@ -32,7 +32,7 @@ func TestLogMeta(t *testing.T) {
 			bad := bytes.Clone(good)
 			bad[i] ^= 1 << bit
 			if id, ok := parseMeta(bad); ok {
-				t.Errorf("byte %d bit %d changed: taken for id %d", i, bit, id)
+				t.Errorf("flip of byte %d bit %d: parsed as ID %d", i, bit, id)
 			}
 		}
 	}
@@ -42,7 +42,7 @@ func FuzzLogMeta(f *testing.F) {
 	f.Add([]byte(metaMagic + "0123456789abcdef"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if _, ok := parseMeta(b); ok && len(b) != metaSize {
-			t.Errorf("%d bytes are taken", len(b))
+			t.Errorf("accepted %d bytes", len(b))
 		}
 	})
 }

@@ -10,44 +10,45 @@ import (
 	"github.com/streambus/streambus/engine/internal/index"
 )
 
-// stored is a segment's file, and the room that is reserved for it.
+// stored is a segment's file and its preallocated space.
 type stored struct {
 	fs        disk.FS   // never changes
 	file      disk.File // never changes
 	allocated int64     // guarded by the log's lock
 }
 
-// FileSize is the length of the file on the disk, which may hold more than is readable.
+// FileSize returns the length of the file, which may exceed the readable size.
 func (s *stored) FileSize() (int64, error) { return s.file.Size() }
 
-// Allocated is how far room is reserved.
+// Allocated returns the preallocated size.
 func (s *stored) Allocated() int64 { return s.allocated }
 
-// Allocate reserves room up to size bytes, and for padding. Not under the log's lock: it does I/O; the caller sets the result by SetAllocated.
+// Allocate preallocates size bytes plus padding. It does I/O, so call it without the log's lock and then call
+// SetAllocated.
 func (s *stored) Allocate(size int64) error { return s.file.Allocate(disk.PageUp(size)) }
 
-// SetAllocated notes what Allocate reserved.
+// SetAllocated records the result of Allocate.
 func (s *stored) SetAllocated(size int64) { s.allocated = size }
 
-// File is the file, to be synced with others. It is valid while the segment is held.
+// File returns the file, for a batched sync. It is valid while the caller holds a reference.
 func (s *stored) File() disk.File { return s.file }
 
 // Sync makes everything written durable.
 func (s *stored) Sync() error { return s.file.Sync() }
 
-// Times are when the file was made and when it was written to last, as the disk says (disk.Dated).
+// Times returns the file's creation and modification times (disk.Dated).
 func (s *stored) Times() (created, modified time.Time, err error) { return disk.Times(s.file) }
 
-// SetModified changes the second.
+// SetModified sets the modification time.
 func (s *stored) SetModified(at time.Time) error { return disk.SetModified(s.file, at) }
 
 // Descriptor is for sendfile; see disk.File.
 func (s *stored) Descriptor() (uintptr, bool) { return s.file.Descriptor() }
 
-// ReadAt reads readable bytes.
+// ReadAt fills p from the readable bytes at pos.
 func (s *stored) ReadAt(p []byte, pos int64) error { return disk.ReadFull(s.file, p, pos) }
 
-// readCached fills p if the page cache can.
+// readCached fills p if the page cache holds all of it.
 func (s *stored) readCached(p []byte, pos int64) bool {
 	n, err := disk.ReadCached(s.file, p, pos)
 	return n == len(p) && err == nil
@@ -57,10 +58,10 @@ func (s *stored) readCached(p []byte, pos int64) bool {
 type lookup struct {
 	heap   index.Heap                  // empty when sealed; guarded by the log's lock
 	mapped atomic.Pointer[index.Files] // nil until sealed, then never changes
-	faults atomic.Int64                // lookups that the mapped index could not answer
+	faults atomic.Int64                // failed lookups in the mapped index
 }
 
-// Sealed says that the segment will never change again and its index is mapped. Needs no lock.
+// Sealed reports whether the segment is immutable and its index mapped. It needs no lock.
 func (s *lookup) Sealed() bool { return s.mapped.Load() != nil }
 
 // FloorOffset is the position of an indexed batch at or before the one that holds offset. It allocates nothing.
@@ -79,7 +80,8 @@ func (s *lookup) FloorPosition(pos int64) int64 {
 	return s.floor(s.heap.FloorPosition(pos))
 }
 
-// FloorTime is the position of an indexed batch at or before the first one that is as new as ms. It allocates nothing.
+// FloorTime is the position of an indexed batch at or before the first one with a timestamp of at least ms. It
+// allocates nothing.
 func (s *lookup) FloorTime(ms int64) int64 {
 	if x := s.mapped.Load(); x != nil {
 		return s.floor(x.FloorTime(ms))
@@ -87,7 +89,7 @@ func (s *lookup) FloorTime(ms int64) int64 {
 	return s.floor(s.heap.FloorTime(ms))
 }
 
-// floor handles an index that cannot answer: byte 0 is a floor of everything, only a far one, and the fault is counted for Faults.
+// floor counts a failed lookup and falls back to byte 0, which is always a valid floor.
 func (s *lookup) floor(pos int64, err error) int64 {
 	if err != nil {
 		s.faults.Add(1)
@@ -96,8 +98,8 @@ func (s *lookup) floor(pos int64, err error) int64 {
 	return pos
 }
 
-// Faults is how many lookups the mapped index could not answer (its disk failed, or somebody cut the file): they began at byte 0, which
-// is right but slow. When it is not 0, open the segment anew by Scan and Seal it.
+// Faults returns the number of failed lookups in the mapped index (a disk error, or a truncated file). They fall back
+// to byte 0, which is correct but slow. If it is not 0, reopen, Scan and Seal the segment.
 func (s *lookup) Faults() int64 { return s.faults.Load() }
 
 func (s *lookup) mustBeActive(path, what string) {

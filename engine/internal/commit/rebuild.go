@@ -7,9 +7,10 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// Whole is the checkpoint of a directory that has lost its own: the longest run of files that lead to the newest one are to be replayed as
-// a whole, and no log is known. Files that were needed were not recycled, so they are all in it. Errors: ErrCorrupt, I/O errors.
-func Whole(fs disk.FS, dir string) (*Checkpoint, error) {
+// RebuildCheckpoint returns a checkpoint for a directory that has lost its own. It lists no logs, and replays the
+// longest contiguous run of files that ends with the newest. Files that are still needed were not recycled, so the run
+// includes them. Errors: ErrCorrupt, I/O errors.
+func RebuildCheckpoint(fs disk.FS, dir string) (*Checkpoint, error) {
 	l, err := list(fs, dir)
 	if err != nil {
 		return nil, err
@@ -24,7 +25,7 @@ func Whole(fs disk.FS, dir string) (*Checkpoint, error) {
 			return nil, err
 		}
 		err = disk.ReadFull(f, b, 0)
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -34,7 +35,7 @@ func Whole(fs disk.FS, dir string) (*Checkpoint, error) {
 		case err != nil && newest:
 			return nil, fmt.Errorf("%s: %w", name, err)
 		case err != nil, !newest && (h.sequence+1 != next.sequence || h.end() != next.start):
-			return c, nil // older than what is needed
+			return c, nil // this file is too old to be needed
 		case newest:
 			c.File = uint32(h.sequence + 1)
 		}

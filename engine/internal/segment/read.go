@@ -5,8 +5,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// ReadWhole reads the batch at pos of a file of that size; nil when there is no whole one that is as it was written.
-func ReadWhole(f disk.File, pos, size int64) (batch.Batch, error) {
+// ReadBatch reads the batch at pos in a file of the given size. It returns nil if the batch is incomplete or corrupt.
+func ReadBatch(f disk.File, pos, size int64) (batch.Batch, error) {
 	var h [batch.HeaderSize]byte
 	if size-pos < int64(len(h)) {
 		return nil, nil

@@ -1,4 +1,4 @@
-package folder
+package logdir
 
 import (
 	"encoding/binary"
@@ -13,12 +13,12 @@ import (
 	"github.com/streambus/streambus/engine/internal/fault"
 )
 
-// log.meta names a log, little-endian:
+// log.meta identifies a log. It is little-endian:
 //
 //	 0  8  magic "SBLOG001"
 //	 8  4  crc   CRC-32C of bytes [12, 24)
 //	12  4  zero
-//	16  8  id    never used for another log of this data directory
+//	16  8  id    never reused in this data directory
 const (
 	MetaFile  = "log.meta"
 	metaMagic = "SBLOG001"
@@ -27,8 +27,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// writeMeta writes the file that says which log a new folder is. The caller syncs the folder, which has no log's name until then.
-func (f Folder) writeMeta(id uint64) error {
+// writeMeta writes log.meta. The caller syncs the directory before renaming it to the log's name.
+func (f Dir) writeMeta(id uint64) error {
 	b := append([]byte(metaMagic), make([]byte, metaSize-8)...)
 	binary.LittleEndian.PutUint64(b[16:], id)
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
@@ -49,8 +49,8 @@ func parseMeta(b []byte) (id uint64, ok bool) {
 	return binary.LittleEndian.Uint64(b[16:]), true
 }
 
-// ID is the id of the log whose folder it is. Errors: ErrCorrupt where it does not say, I/O errors.
-func (f Folder) ID() (uint64, error) {
+// ID returns the log's ID. Errors: ErrCorrupt if log.meta is missing or invalid, I/O errors.
+func (f Dir) ID() (uint64, error) {
 	name := path.Join(f.Path, MetaFile)
 	file, err := f.FS.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -58,20 +58,21 @@ func (f Folder) ID() (uint64, error) {
 	} else if err != nil {
 		return 0, err
 	}
-	defer func() { _ = file.Close() }() // only read
+	defer func() { _ = file.Close() }() // read-only
 	b := make([]byte, metaSize)
 	if err := disk.ReadFull(file, b, 0); err != nil {
 		return 0, fmt.Errorf("%w: %s: %w", fault.ErrCorrupt, name, err)
 	}
 	id, ok := parseMeta(b)
 	if !ok {
-		return 0, fmt.Errorf("%w: %s is damaged", fault.ErrCorrupt, name)
+		return 0, fmt.Errorf("%w: %s is invalid", fault.ErrCorrupt, name)
 	}
 	return id, nil
 }
 
-// Make makes the folder of a log that is empty and goes on at an offset, durable but for its own name.
-func (f Folder) Make(id uint64, from batch.Offset) error {
+// Make creates the directory of an empty log that starts at offset from. Everything but the directory's own name is
+// durable.
+func (f Dir) Make(id uint64, from batch.Offset) error {
 	if err := f.FS.MkdirAll(f.Path); err != nil {
 		return err
 	}
@@ -88,8 +89,8 @@ func (f Folder) Make(id uint64, from batch.Offset) error {
 	return f.Sync()
 }
 
-// RenewMeta writes a log.meta in the place of one that says nothing, which stays beside it.
-func (f Folder) RenewMeta(id uint64) error {
+// RewriteMeta replaces an invalid log.meta, and keeps the old file as log.meta.damaged.
+func (f Dir) RewriteMeta(id uint64) error {
 	name := path.Join(f.Path, MetaFile)
 	if err := f.FS.Rename(name, name+".damaged"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

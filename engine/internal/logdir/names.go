@@ -1,4 +1,4 @@
-package folder
+package logdir
 
 import (
 	"errors"
@@ -11,47 +11,49 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// What lies in a data directory beside the folders of logs.
+// The entries of a data directory other than log directories.
 const (
 	LockFile       = ".lock"
 	CheckpointFile = "checkpoint"
 	WatermarkFile  = CheckpointFile + ".hwm"
 	CommitDir      = "commit"
 	ScrubFile      = ".scrub"
-	newSuffix      = ".new"     // of a log that is half created
-	deletedSuffix  = ".deleted" // half removed
+	newSuffix      = ".new"     // a log that is being created
+	deletedSuffix  = ".deleted" // a log that is being removed
 )
 
 var validName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,255}$`)
 
-// CheckName says whether a log may have that name.
+// CheckName returns an error if name is not a valid log name.
 func CheckName(name string) error {
 	switch {
 	case !validName.MatchString(name), name == ".", name == "..", name == LockFile, name == CommitDir, name == ScrubFile, name == ScrubFile+disk.TmpSuffix,
 		strings.HasPrefix(name, CheckpointFile), strings.HasSuffix(name, newSuffix), strings.HasSuffix(name, deletedSuffix):
-		return fmt.Errorf("%q is not the name of a log: 1 to 255 letters, digits, '.', '_' or '-', and none that the engine uses", name)
+		return fmt.Errorf("invalid log name %q: use 1 to 255 letters, digits, '.', '_' or '-', and no name that the engine reserves", name)
 	}
 	return nil
 }
 
-// New is the folder of a log while it is made. It must get its name by a rename, or the next start removes it.
-func New(fs disk.FS, dir string, id uint64) Folder {
+// New returns the temporary directory of a log that is being created. The next start removes it unless it has been
+// renamed.
+func New(fs disk.FS, dir string, id uint64) Dir {
 	return In(fs, dir, fmt.Sprintf("%d%s", id, newSuffix))
 }
 
-// Deleted is the folder of a log that was dropped. It is to be deleted; the next start does what is left of that.
-func Deleted(fs disk.FS, dir string, id uint64) Folder {
+// Deleted returns the directory of a dropped log that awaits deletion. The next start removes what remains of it.
+func Deleted(fs disk.FS, dir string, id uint64) Dir {
 	return In(fs, dir, fmt.Sprintf("%d%s", id, deletedSuffix))
 }
 
-// IsNew says that a name is that of New.
+// IsNew reports whether name comes from New.
 func IsNew(name string) bool { return strings.HasSuffix(name, newSuffix) }
 
-// IsDeleted says that a name is that of Deleted.
+// IsDeleted reports whether name comes from Deleted.
 func IsDeleted(name string) bool { return strings.HasSuffix(name, deletedSuffix) }
 
-// SyncParents makes the name of a folder durable, and those of its parents: a data directory whose own name is lost is lost as a
-// whole. Parents may have been made by an earlier start that failed, or be closed to us; then they are somebody else's and there.
+// SyncParents makes the names of a directory and its ancestors durable, since losing one loses the whole data
+// directory. An earlier, failed start may have created the ancestors. One that denies access was not created by the
+// engine and is skipped.
 func SyncParents(fsys disk.FS, dir string) error {
 	if err := fsys.SyncDir(path.Dir(dir)); err != nil {
 		return err

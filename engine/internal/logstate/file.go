@@ -1,4 +1,4 @@
-package memory
+package logstate
 
 import (
 	"encoding/binary"
@@ -12,8 +12,14 @@ import (
 	"github.com/streambus/streambus/engine/internal/epochs"
 )
 
-// ErrCorrupt: the bytes are no recap, or not of such a log.
-var ErrCorrupt = errors.New("bad recap")
+// The snapshot files in a log's directory.
+const (
+	SnapshotFile      = "recap"       // the state at the end of the log
+	StartSnapshotFile = "recap.first" // the state derived from records below the first segment
+)
+
+// ErrCorrupt means that the data is not a valid snapshot of this log.
+var ErrCorrupt = errors.New("invalid state snapshot")
 
 const (
 	magic        = "SBRECAP3"
@@ -23,54 +29,54 @@ const (
 	unsealedSize = 20
 )
 
-// A recap is the file LOG/recap, or LOG/recap.first, little-endian, replaced as a whole:
+// A snapshot is stored in LOG/recap or LOG/recap.first. The file is little-endian and replaced atomically:
 //
 //	 0  8  magic     "SBRECAP3"
 //	 8  4  crc       CRC-32C of bytes [12, end)
-//	12  4  cuts      how often the log's end had been cut back
-//	16  8  log       id
-//	24  8  segment   base offset of the segment that was appended to
-//	32  8  position  bytes of it that are taken into account
-//	40  8  next      offset after the last record in them
-//	48  8  lastPos   where their last batch begins, -1: there is none
-//	56  4  lastCRC   the CRC that stands in that batch: it must stand there still
-//	60  4  epochs    how many follow
-//	64  …  an epoch, 12 bytes:  0 4 epoch · 4 8 first offset
+//	12  4  cuts      number of times the log has been truncated
+//	16  8  log       log ID
+//	24  8  segment   base offset of the active segment
+//	32  8  position  bytes of that segment that the snapshot covers
+//	40  8  next      offset after the last covered record
+//	48  8  lastPos   position of the last covered batch, or -1
+//	56  4  lastCRC   CRC of that batch; the segment must still match it
+//	60  4  epochs    number of epoch entries
+//	64  …  each epoch, 12 bytes:  0 4 epoch · 4 8 first offset
 //	 …  …  the index (internal/index, Heap) and the prefix sums (internal/segment, prefixes)
 //	 …  …  the producers (internal/producer)
 //	 …  …  the transactions (internal/txn, Table)
-//	 0  4  segments  how many follow: those that are not sealed, the one that is appended to is the last
+//	 0  4  segments  number of unsealed segments; the active segment is last
 //	   then for each:
 //	    0  8  base
-//	    8  8  size      bytes of it
-//	   16  4  prefixes  batch.PrefixSum over its batches: an index is not believed of other ones
+//	    8  8  size      in bytes
+//	   16  4  prefixes  batch.PrefixSum of its batches; the index is used only if this matches
 //	   20  …  its aborted transactions (internal/txn, Index)
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Place is how far a log was when its recap was written down.
-type Place struct {
-	Log      uint64
-	Cuts     uint32
-	Segment  batch.Offset
-	Position int64
-	Next     batch.Offset
-	LastPos  int64
-	LastCRC  uint32
+// Point is the position in a log at which a snapshot was taken.
+type Point struct {
+	Log         uint64
+	Truncations uint32
+	Segment     batch.Offset
+	Position    int64
+	Next        batch.Offset
+	LastPos     int64
+	LastCRC     uint32
 }
 
-// body is a recap of which only the place and the epochs are decoded.
+// body is a snapshot with only its Point and epochs decoded.
 type body struct {
-	Place
+	Point
 	epochs []epochs.Entry
-	rest   []byte // from the index on
+	rest   []byte // the index and everything after it
 }
 
-// append encodes a recap all but for rest, which the caller appends before it calls seal.
+// append encodes everything except rest, which the caller appends before it calls putCRC.
 func (r *body) append(dst []byte) []byte {
 	dst = append(dst, magic...)
 	dst = append(dst, 0, 0, 0, 0)
-	dst = binary.LittleEndian.AppendUint32(dst, r.Cuts)
+	dst = binary.LittleEndian.AppendUint32(dst, r.Truncations)
 	dst = binary.LittleEndian.AppendUint64(dst, r.Log)
 	for _, v := range []int64{int64(r.Segment), r.Position, int64(r.Next), r.LastPos} {
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(v))
@@ -84,16 +90,16 @@ func (r *body) append(dst []byte) []byte {
 	return dst
 }
 
-// seal writes the CRC into a whole recap.
-func seal(b []byte) { binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli)) }
+// putCRC stores the checksum in a complete snapshot.
+func putCRC(b []byte) { binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli)) }
 
-// parseBody decodes a recap; rest is a view of b. Error: ErrCorrupt.
+// parseBody decodes a snapshot; rest aliases b. Error: ErrCorrupt.
 func parseBody(b []byte) (*body, error) {
 	if len(b) < header || string(b[:8]) != magic || crc32.Checksum(b[12:], castagnoli) != binary.LittleEndian.Uint32(b[8:]) {
-		return nil, fmt.Errorf("%w: no header, or a wrong checksum, in %d bytes", ErrCorrupt, len(b))
+		return nil, fmt.Errorf("%w: missing header or checksum mismatch in %d bytes", ErrCorrupt, len(b))
 	}
-	r := &body{Place: Place{
-		Cuts: binary.LittleEndian.Uint32(b[12:]), Log: binary.LittleEndian.Uint64(b[16:]),
+	r := &body{Point: Point{
+		Truncations: binary.LittleEndian.Uint32(b[12:]), Log: binary.LittleEndian.Uint64(b[16:]),
 		Segment: batch.Offset(binary.LittleEndian.Uint64(b[24:])), Position: int64(binary.LittleEndian.Uint64(b[32:])),
 		Next: batch.Offset(binary.LittleEndian.Uint64(b[40:])), LastPos: int64(binary.LittleEndian.Uint64(b[48:])),
 		LastCRC: binary.LittleEndian.Uint32(b[56:]),
@@ -111,8 +117,8 @@ func parseBody(b []byte) (*body, error) {
 	return r, nil
 }
 
-// Read loads the file of that name. Errors: ErrCorrupt, fs.ErrNotExist, I/O errors.
-func Read(d disk.FS, name string) (*Recap, error) {
+// Read loads a snapshot file. Errors: ErrCorrupt, fs.ErrNotExist, I/O errors.
+func Read(d disk.FS, name string) (*Snapshot, error) {
 	b, err := disk.ReadFile(d, name, maxBytes)
 	if errors.Is(err, disk.ErrOversized) {
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -126,7 +132,7 @@ func Read(d disk.FS, name string) (*Recap, error) {
 	return r, nil
 }
 
-// Write replaces the file, unsynced: after a crash it may be old, new, or nothing that Parse takes.
+// Write replaces the file without an fsync. After a crash it may be old, new or invalid.
 func Write(d disk.FS, name string, b []byte) error {
 	tmp := name + ".tmp"
 	if err := d.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
