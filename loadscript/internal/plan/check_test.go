@@ -128,7 +128,7 @@ func TestCheckFinds(t *testing.T) {
 		{"transaction settings: 0 records", "", func(_ *Plan, s *Scenario) { s.Produce[0].Transaction = &Txn{} }},
 		{"must be above 0/s", "rate", func(_ *Plan, s *Scenario) { s.Consume[0].Rate = -1 }},
 		{"protocol =", "protocol", func(_ *Plan, s *Scenario) { s.Consume[0].Protocol = "new" }},
-		{"commit =", "commit", func(_ *Plan, s *Scenario) { s.Consume[0].Commit = Commit{Kind: "every"} }},
+		{"invalid commit policy", "commit", func(_ *Plan, s *Scenario) { s.Consume[0].Commit = Commit{Kind: "every"} }},
 		{"read_committed() needs", "verify", func(_ *Plan, s *Scenario) { s.Verify = []Invariant{ReadCommitted} }},
 		{"committed_offsets() needs", "verify", func(_ *Plan, s *Scenario) {
 			s.Verify, s.Consume[0].Commit.Kind = []Invariant{CommittedOffsets}, "none"

@@ -20,44 +20,45 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Steps bound neither memory nor the time that one built-in takes: "a" * (1 << 29) is one step, and max(range(1 << 60)) never
-// ends. So a script is read by another process, which is this program again (BecomeReader), under resource limits; and where
-// it is at any moment stands in memory that both share, so that a message can name the line even when that process was killed.
+// A step limit bounds neither memory nor the time of a single built-in: "a" * (1 << 29) is one step, and max(range(1 <<
+// 60)) never ends. Read therefore evaluates the script in a sandbox: a child process of the same executable
+// (BecomeReader) under resource limits. The child publishes its current position in shared memory, so a diagnostic can
+// name the line even after the child is killed.
 //
-//	loadscript ---request (stdin, gob)--------------> reader: limits itself, Load
-//	           <--what print() says (stdout)---------
-//	           <--answer (fd 3, gob)-----------------
+//	loadscript ---request (stdin, gob)--------------> child: sets its limits, calls Load
+//	           <--print() output (stdout)------------
+//	           <--response (fd 3, gob)---------------
 //	           <--trace (fd 4, a mapped file)--------
 //
-// The trace is one page, little endian; the reader writes it before each step:
+// The trace is one page, little endian. The child updates it before each step:
 //
-//	| line 4 | column 4 | length 4 | name of the file, length bytes |
+//	| line 4 | column 4 | length 4 | file name, length bytes |
 
-// readerEnv marks a process that is to be a reader.
+// readerEnv marks a process as the sandbox child.
 const readerEnv = "LOADSCRIPT_READS_SCRIPT"
 
 const (
 	traceBytes   = 4096
-	answerBytes  = 256 << 20 // more than the pools of a plan that fits into the memory limit
-	crashBytes   = 64 << 10  // of what the Go runtime says when it dies
+	answerBytes  = 256 << 20 // exceeds the pools of any plan that fits the memory limit
+	crashBytes   = 64 << 10  // stderr kept from a crashed child
 	readerGrace  = 2 * time.Second
 	defaultSteps = 10_000_000
 	defaultTime  = 10 * time.Second
 	defaultBytes = 512 << 20
 )
 
-// request is what the reader is told.
+// request is the parent's message to the child.
 type request struct {
 	Options Options // without Print
 	Memory  uint64
 	Tests   testMode
 }
 
-// answer is what it says: exactly what Load returned.
+// response carries the results of Load back to the parent.
 type answer struct {
-	Script []byte     // JSON, which keeps empty lists apart from missing ones
-	Unused []Setting  // of the Script
-	Pools  [][][]byte // those that JSON leaves out, as pools() walks them
+	Script []byte     // JSON, which unlike gob distinguishes empty lists from nil
+	Unused []Setting  // Script.Unused
+	Pools  [][][]byte // the pools that JSON omits, in the order of pools()
 	Errors Errors
 	File   *fileError // an *fs.PathError
 	Other  string     // any other error
@@ -66,8 +67,8 @@ type answer struct {
 
 type fileError struct{ Op, Path, Text, Kind string }
 
-// Read is Load in a process of its own, with bounded memory: a script that needs more, or that never ends, is a mistake like
-// any other. The program that calls it must call BecomeReader first thing in its main function.
+// Read runs Load in a child process with bounded memory. A script that exceeds the memory or time limit yields an
+// ordinary diagnostic. The calling program must call BecomeReader at the start of main.
 func Read(ctx context.Context, opts Options) (*Script, error) {
 	a, err := readApart(ctx, opts)
 	if err != nil {
@@ -84,7 +85,7 @@ func readApart(ctx context.Context, opts Options) (*answer, error) {
 	if err := r.start(before); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	} else if err != nil {
-		return nil, fmt.Errorf("script: starting a process to read %s: %w", opts.Path, err)
+		return nil, fmt.Errorf("script: start sandbox process for %s: %w", opts.Path, err)
 	}
 	defer r.release()
 	got, err := r.wait()
@@ -94,7 +95,7 @@ func readApart(ctx context.Context, opts Options) (*answer, error) {
 	case err == nil:
 		return got, nil
 	case before.Err() != nil:
-		return nil, r.mistake(errTimeout.Error(), "a script only describes the load; the engine makes the records")
+		return nil, r.mistake(errTimeout.Error(), "a script only describes the load; the engine generates the records")
 	}
 	return nil, r.explain(err)
 }
@@ -115,11 +116,11 @@ func (o Options) defaults() Options {
 	return o
 }
 
-// reader is the parent's side of the other process.
+// sandbox is the parent's handle on the child process.
 type reader struct {
 	opts   Options
 	cmd    *exec.Cmd
-	answer *os.File // our end of the pipe
+	answer *os.File // read end of the pipe
 	trace  []byte   // mapped
 	crash  bytes.Buffer
 }
@@ -129,7 +130,7 @@ func (r *reader) start(ctx context.Context) error {
 	sent := r.opts
 	sent.Print = nil
 	if sent.Source != nil && len(sent.Source) == 0 {
-		sent.Source = []byte("\n") // gob makes no difference between empty and missing
+		sent.Source = []byte("\n") // gob does not distinguish empty from nil
 	}
 	if err := gob.NewEncoder(&in).Encode(request{Options: sent, Memory: r.opts.MaxMemory, Tests: r.opts.tests}); err != nil {
 		return err
@@ -139,7 +140,7 @@ func (r *reader) start(ctx context.Context) error {
 		return err
 	}
 	defer file.Close()
-	os.Remove(file.Name()) // only the two processes know it
+	os.Remove(file.Name()) // the two processes share only the descriptor
 	if err := file.Truncate(traceBytes); err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func (r *reader) start(ctx context.Context) error {
 		return err
 	}
 	r.cmd = exec.CommandContext(ctx, program)
-	r.cmd.Args = []string{os.Args[0], "(reading " + r.opts.Path + ")"} // as ps shows it
+	r.cmd.Args = []string{os.Args[0], "(reading " + r.opts.Path + ")"} // shown by ps
 	r.cmd.Env = []string{readerEnv + "=1", "GOTRACEBACK=none"}
 	r.cmd.Stdin, r.cmd.Stdout, r.cmd.Stderr = &in, onlyWriter{r.opts.Print}, &limitedBuffer{&r.crash, crashBytes}
 	r.cmd.ExtraFiles = []*os.File{theirs, file}
@@ -170,7 +171,7 @@ func (r *reader) start(ctx context.Context) error {
 	return nil
 }
 
-// self is this program. On Linux it is found even if its file was replaced since it was started.
+// self returns the path of this executable. On Linux it works even if the file has since been replaced.
 func self() (string, error) {
 	if runtime.GOOS == "linux" {
 		return "/proc/self/exe", nil
@@ -187,59 +188,60 @@ func (r *reader) release() {
 	}
 }
 
-// wait takes the answer and the end of the process.
+// wait reads the response and waits for the child to exit.
 func (r *reader) wait() (*answer, error) {
 	var a answer
 	err := gob.NewDecoder(io.LimitReader(r.answer, answerBytes)).Decode(&a)
-	r.answer.Close() // if it is still writing, it ends
+	r.answer.Close() // unblocks a child that is still writing
 	if ended := r.cmd.Wait(); err != nil && ended != nil {
 		err = ended
 	}
 	return &a, err
 }
 
-// explain says why there is no answer.
+// explain diagnoses a child that sent no response.
 func (r *reader) explain(err error) error {
 	said := r.crash.String()
 	switch {
 	case strings.Contains(said, "out of memory") || strings.Contains(said, "cannot allocate memory") || strings.HasPrefix(strings.TrimSpace(said), "SIGSEGV") || r.large():
 		return r.mistake(fmt.Sprintf("the script needs more than %s of memory", plan.FormatSize(float64(r.opts.MaxMemory))),
-			"a script only describes the load; the engine makes the records")
+			"a script only describes the load; the engine generates the records")
 	case strings.Contains(said, "stack overflow") || strings.Contains(said, "stack exceeds"):
 		return r.mistake("values are nested too deeply", "")
 	}
 	first, _, _ := strings.Cut(strings.TrimSpace(said), "\n")
-	return fmt.Errorf("script: the process that read %s ended badly: %w: %s", r.opts.Path, err, first)
+	return fmt.Errorf("script: sandbox process for %s failed: %w: %s", r.opts.Path, err, first)
 }
 
-// large says whether the process had come near its limit: the Go runtime does not always find words when the kernel refuses it
-// a page (and dies of a bare SIGSEGV when that page was to be its stack; a nil pointer would be a panic).
+// nearMemoryLimit reports whether the child used more than half of its memory limit. The Go runtime does not always
+// print a message when an allocation fails: a failed stack allocation ends in a bare SIGSEGV, whereas a nil dereference
+// would panic.
 func (r *reader) large() bool {
 	use, ok := r.cmd.ProcessState.SysUsage().(*syscall.Rusage)
 	return ok && uint64(use.Maxrss)*1024 > r.opts.MaxMemory/2
 }
 
-// mistake is one of the script, at the line where it was.
+// scriptError returns a diagnostic at the child's last traced position.
 func (r *reader) mistake(message, example string) error {
 	d := Diagnostic{Message: message, Example: example, Width: 1}
 	le := binary.LittleEndian
 	n := min(le.Uint32(r.trace[8:]), traceBytes-12)
 	d.Pos = plan.Pos{File: string(r.trace[12 : 12+n]), Line: int(le.Uint32(r.trace)), Column: int(le.Uint32(r.trace[4:]))}
-	if n == 0 { // it had not begun
+	if n == 0 { // execution had not started
 		d.Pos = plan.Pos{File: r.opts.Path, Line: 1, Column: 1}
 	}
 	text := r.opts.Source
 	if text == nil || d.Pos.File != r.opts.Path {
-		text, _ = os.ReadFile(d.Pos.File) // without it, the message has no source line
+		text, _ = os.ReadFile(d.Pos.File) // on error, the diagnostic has no source line
 	}
 	d.Source = newSource(d.Pos.File, text).line(d.Pos.Line)
 	return Errors{d}
 }
 
-// onlyWriter hides that a writer is a file: the reader, which may not write to files, is given a pipe instead.
+// onlyWriter hides an *os.File so that exec gives the child a pipe; the child may not write to files.
 type onlyWriter struct{ io.Writer }
 
-// limitedBuffer keeps the beginning and takes everything.
+// limitedBuffer keeps the first max bytes and discards the rest.
 type limitedBuffer struct {
 	*bytes.Buffer
 	max int
@@ -250,7 +252,7 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// pools are those of the plan, in the order of its flows.
+// pools returns the plan's value and key pools in flow order.
 func pools(p *plan.Plan) []*[][]byte {
 	var found []*[][]byte
 	var value func(v *plan.Value)
@@ -280,7 +282,7 @@ func pools(p *plan.Plan) []*[][]byte {
 	return found
 }
 
-// pack makes an answer of what Load returned.
+// pack builds a response from the results of Load.
 func pack(s *Script, err error) answer {
 	a := answer{Unused: s.Unused}
 	var pe *fs.PathError
@@ -302,7 +304,7 @@ func pack(s *Script, err error) answer {
 	}
 	a.Script, err = json.Marshal(s)
 	if err != nil {
-		a.Other = "the plan cannot be handed over: " + err.Error()
+		a.Other = "encode plan: " + err.Error()
 	}
 	return a
 }
@@ -313,7 +315,7 @@ func (a *answer) unpack() (*Script, error) {
 		return s, errors.New(a.Other)
 	}
 	if err := json.Unmarshal(a.Script, s); err != nil {
-		return s, fmt.Errorf("script: the plan that was handed over: %w", err)
+		return s, fmt.Errorf("script: decode plan from the sandbox: %w", err)
 	}
 	s.Unused = a.Unused
 	if s.Plan != nil {
@@ -327,7 +329,7 @@ func (a *answer) unpack() (*Script, error) {
 	case a.File != nil:
 		pe := &fs.PathError{Op: a.File.Op, Path: a.File.Path, Err: errors.New(a.File.Text)}
 		if a.File.Kind == "missing" {
-			pe.Err = syscall.ENOENT // the words that the file system itself uses
+			pe.Err = syscall.ENOENT // the file system's own error
 		}
 		return s, pe
 	}

@@ -17,7 +17,7 @@ func TestReadCancelled(t *testing.T) {
 	}
 }
 
-// Every pool of a plan is handed over, wherever it stands.
+// pools finds every pool of a plan, however deeply it is nested.
 func TestPoolsAreAllFound(t *testing.T) {
 	pool := plan.Value{Kind: "pool", Pool: [][]byte{[]byte("x")}}
 	p := &plan.Plan{Scenarios: []plan.Scenario{{Produce: []plan.Produce{{

@@ -9,27 +9,27 @@ import (
 	"go.starlark.net/starlark"
 )
 
-// arguments are what a call was given, read by the table of its built-in, and what is wrong with them.
+// arguments holds a call's arguments, unpacked according to its Builtin, and their errors.
 type arguments struct {
 	table  *Builtin
 	given  []starlark.Value // by parameter; nil = not given
-	index  []int            // place among the positional arguments; -1 = by keyword or not given
+	index  []int            // position among the positional arguments; -1 = keyword or absent
 	values []any            // unpacked, defaults filled in
 	rest   []any            // unpacked *rest
 
 	bads   []problem
-	apart  []problem // in items of a list that the call can do without (Param.Apart)
-	broken bool      // one is the result of a call that was wrong
-	lacks  bool      // so is an item of a list that the call can do without
+	apart  []problem // errors in list items that the call can skip (Param.SkipBadItems)
+	broken bool      // an argument is the result of a failed call
+	lacks  bool      // a skippable list item is the result of a failed call
 }
 
-// has reports whether the script gave the argument, and not as None.
+// has reports whether the script passed the argument with a value other than None.
 func (a *arguments) has(name string) bool {
 	i := a.table.index(name)
 	return i >= 0 && a.given[i] != nil && a.given[i] != starlark.None
 }
 
-// bad reports a mistake in an argument, found while building.
+// reject records an error in an argument.
 func (a *arguments) bad(param, msg, suggest, example string) {
 	a.bads = append(a.bads, problem{param: param, index: a.positionOf(param), elem: -1, off: -1, msg: msg, suggest: suggest, example: example, hard: true})
 }
@@ -41,7 +41,7 @@ func (a *arguments) positionOf(param string) int {
 	return -1
 }
 
-// unpack matches arguments with the table. It reports everything that is wrong, not just the first thing.
+// unpack matches the arguments to the parameters and records every error.
 func (a *arguments) unpack(args starlark.Tuple, kwargs []starlark.Tuple) {
 	n := len(a.table.Params)
 	a.given, a.values, a.index = make([]starlark.Value, n), make([]any, n), make([]int, n)
@@ -70,15 +70,15 @@ func (a *arguments) positional(i int, v starlark.Value) {
 	}
 }
 
-// surplus reports a positional argument too many and names the keyword it was probably meant for.
+// surplus reports an extra positional argument and suggests the keyword it was probably meant for.
 func (a *arguments) surplus(i int, v starlark.Value) {
-	takes := fmt.Sprintf("%s takes %d argument%s by position", a.table.Name, a.table.Max, plural(a.table.Max))
+	takes := fmt.Sprintf("%s takes %d positional argument%s", a.table.Name, a.table.Max, plural(a.table.Max))
 	if a.table.Max == 0 {
-		takes = a.table.Name + " takes no arguments by position"
+		takes = a.table.Name + " takes no positional arguments"
 	}
 	p := problem{index: i, elem: -1, off: -1, msg: takes, example: a.table.Example, hard: true}
 	if i < len(a.table.Params) {
-		p.msg += ": give this one by name"
+		p.msg += ": pass this one by keyword"
 		p.suggest = fmt.Sprintf("%s = %s", a.table.Params[i].Name, clip(argText(v), 60))
 	}
 	if isBroken(v) {
@@ -98,7 +98,7 @@ func (a *arguments) keyword(name string, v starlark.Value) {
 	if i := a.table.index(name); i >= 0 {
 		if a.given[i] != nil {
 			a.bads = append(a.bads, problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true,
-				msg: fmt.Sprintf("%s is given twice: by position and by name", name)})
+				msg: fmt.Sprintf("%s is given twice: by position and by keyword", name)})
 			return
 		}
 		a.given[i] = v
@@ -106,13 +106,13 @@ func (a *arguments) keyword(name string, v starlark.Value) {
 	}
 	if a.table.Rest != nil && name == a.table.Rest.Name {
 		a.bads = append(a.bads, problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true,
-			msg: fmt.Sprintf("%s are given by position, without a name", name), example: a.table.Example})
+			msg: fmt.Sprintf("%s must be passed by position, without a keyword", name), example: a.table.Example})
 		return
 	}
 	a.unknown(name)
 }
 
-// unknown reports a keyword that the table does not have.
+// unknown reports an unknown keyword.
 func (a *arguments) unknown(name string) {
 	p := problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true}
 	var names []string
@@ -120,11 +120,11 @@ func (a *arguments) unknown(name string) {
 		names = append(names, prm.Name)
 	}
 	if len(names) == 0 {
-		p.msg = fmt.Sprintf("there is no parameter %q: it takes none", name)
+		p.msg = fmt.Sprintf("unknown parameter %q: the function takes none", name)
 		a.bads = append(a.bads, p)
 		return
 	}
-	p.msg = fmt.Sprintf("there is no parameter %q", name)
+	p.msg = fmt.Sprintf("unknown parameter %q", name)
 	p.note = "parameters: " + strings.Join(names, ", ")
 	p.example = a.table.Example
 	if n := Nearest(name, names); n != "" {
@@ -136,7 +136,7 @@ func (a *arguments) unknown(name string) {
 	a.bads = append(a.bads, p)
 }
 
-// index is the place of a parameter in the table; -1 when there is none of that name.
+// index returns the position of the named parameter, or -1.
 func (t *Builtin) index(name string) int {
 	return slices.IndexFunc(t.Params, func(p Param) bool { return p.Name == name })
 }
@@ -157,11 +157,11 @@ func (a *arguments) param(i int) {
 	cv := &conv{elem: -1}
 	a.values[i] = p.Type.unpack(cv, p.Default)
 	if len(cv.problems) > 0 {
-		panic(fmt.Sprintf("script: the default of %s.%s is wrong: %s", a.table.Name, p.Name, cv.problems[0].msg))
+		panic(fmt.Sprintf("script: invalid default for %s.%s: %s", a.table.Name, p.Name, cv.problems[0].msg))
 	}
 }
 
-// convert unpacks one argument and files what is wrong with it.
+// convert unpacks one argument and records its errors.
 func (a *arguments) convert(p Param, index int, v starlark.Value) any {
 	if isBroken(v) {
 		a.broken = true

@@ -22,7 +22,7 @@ func buildTopic(c *call) (any, error) {
 		Keep:        arg[bool](c, "keep"),
 	}
 	if i := slices.IndexFunc(c.table.Params, func(p Param) bool { return p.Name == "config" }); c.given[i] != nil {
-		c.given[i] = copyDict(c.given[i].(*starlark.Dict)) // the script may go on changing its own
+		c.given[i] = copyDict(c.given[i].(*starlark.Dict)) // the script may mutate the original
 	}
 	c.s.topics = append(c.s.topics, t)
 	return topicUse{Topic: t, described: true}, nil
@@ -47,7 +47,7 @@ func (c *call) topicOf(param string) topicUse {
 	return t
 }
 
-// flow is a produce or consume value; its topic may still be only a name.
+// flow is a produce, consume or watch value. Its topic may still be only a name.
 type flow struct {
 	produce *plan.Produce
 	consume *plan.Consume
@@ -89,7 +89,7 @@ func buildProduce(c *call) (any, error) {
 	return flow{produce: p, topic: c.topic()}, nil
 }
 
-// checkKeyInValue makes sure that there is a key in some of the values, at least.
+// checkKeyInValue verifies that at least one generated value contains the key field.
 func checkKeyInValue(c *call, p *plan.Produce) {
 	const tries = 100
 	values, err := gen.NewValues(p.Value, 1, 0, 1)
@@ -103,10 +103,10 @@ func checkKeyInValue(c *call, p *plan.Produce) {
 			return
 		}
 	}
-	c.bad("key", fmt.Sprintf("no value has a member %q: one of them is %s", p.Key.Path, clip(fmt.Sprintf("%q", value), 60)), "", `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
+	c.bad("key", fmt.Sprintf("no value has the field %q; a sample value is %s", p.Key.Path, clip(fmt.Sprintf("%q", value), 60)), "", `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
 }
 
-// setRate gives a flow a rate of its own; one in bytes is resolved by the size of its values.
+// setRate sets a flow's own rate, converting a byte rate to records by the mean value size.
 func setRate(c *call, p *plan.Produce, r Rate) {
 	if r.PerSecond <= 0 && !c.broken {
 		c.bad("rate", "must be more than 0/s", "", `rate = "50/s"`)
@@ -115,7 +115,7 @@ func setRate(c *call, p *plan.Produce, r Rate) {
 	if !r.Bytes {
 		return
 	}
-	if mean, err := gen.Mean(p.Value); err == nil && mean > 0 { // what cannot be made is reported elsewhere
+	if mean, err := gen.Mean(p.Value); err == nil && mean > 0 { // an invalid generator is reported elsewhere
 		p.Rate /= mean
 	}
 }
@@ -135,7 +135,7 @@ func buildConsume(c *call) (any, error) {
 	if f.Group == "" {
 		for _, name := range []string{"commit", "protocol"} {
 			if c.has(name) {
-				c.bad(name, "needs a group: a direct reader belongs to none", "", c.table.Example)
+				c.bad(name, "needs a consumer group", "", c.table.Example)
 			}
 		}
 		f.Commit, f.Protocol = plan.Commit{}, ""
@@ -168,11 +168,11 @@ func buildThreshold(c *call) (any, error) {
 		ofWindows: float64(arg[Percent](c, "of_windows")), outsideFaults: arg[bool](c, "outside_faults"), abort: arg[bool](c, "abort")}
 	switch {
 	case c.has("window") && l.window < time.Second:
-		c.bad("window", "must be at least 1s: that is how often a run looks", "", `window = "1m"`)
+		c.bad("window", "must be at least 1s, the sampling interval", "", `window = "1m"`)
 	case c.has("of_windows") && !c.has("window"):
-		c.bad("of_windows", "needs a window beside it", "", `window = "1m", of_windows = 0.999`)
+		c.bad("of_windows", "needs window to be set", "", `window = "1m", of_windows = 0.999`)
 	case c.has("of_windows") && l.ofWindows == 0:
-		c.bad("of_windows", "must be more than 0%: it would always hold", "", `of_windows = 0.999`)
+		c.bad("of_windows", "must be more than 0%, or the threshold always passes", "", `of_windows = 0.999`)
 	case l.window > 0 && !c.has("of_windows"):
 		l.ofWindows = 1
 	}

@@ -28,7 +28,7 @@ func buildTarget(c *call) (any, error) {
 	return t, nil
 }
 
-// flowName is how target.client names a flow.
+// flowName returns the flow's name for target.client.
 func flowName(f flow) string {
 	switch {
 	case f.produce != nil:
@@ -63,7 +63,7 @@ func unpackTargets(c *conv, v starlark.Value) any {
 	case *starlark.List, starlark.Tuple:
 		items(c, v, wantTargets, one)
 		if len(targets) == 0 && len(c.problems) == 0 && !c.broken {
-			c.bad(problem{off: -1, msg: "the list is empty: nobody would be struck"})
+			c.bad(problem{off: -1, msg: "the list is empty: the fault has no target"})
 		}
 	default:
 		one(v)
@@ -71,7 +71,7 @@ func unpackTargets(c *conv, v starlark.Value) any {
 	return targets
 }
 
-// moment is when a fault begins: a time, or a stage and a time from its beginning.
+// startTime is when a fault starts: an offset from the start of the run or of a named stage.
 type moment struct {
 	text  string // as written, when it names a stage
 	after time.Duration
@@ -96,7 +96,7 @@ func unpackAt(c *conv, v starlark.Value) any {
 	return moment{after: time.Duration(d)}
 }
 
-// faultValue is a fault whose moment is still to be found among the scenario's stages.
+// faultValue is a fault whose start time is not yet resolved against the scenario's stages.
 type faultValue struct {
 	plan.Fault
 	at      moment
@@ -146,7 +146,7 @@ func buildRebalance(c *call) (any, error) {
 	f := faultValue{Fault: plan.Fault{Kind: "rebalance", Pos: c.pos, Group: arg[string](c, "group"), Join: arg[int](c, "join"), Leave: arg[int](c, "leave"),
 		RejoinAfter: time.Duration(arg[Dur](c, "rejoin_after"))}}
 	if f.Join == 0 && f.Leave == 0 {
-		c.bad("", "says neither how many members join nor how many leave", "", c.table.Example)
+		c.bad("", "needs join or leave", "", c.table.Example)
 	}
 	addTimes(c, &f)
 	return f, nil
@@ -155,14 +155,14 @@ func buildRebalance(c *call) (any, error) {
 func buildRandomFault(c *call) (any, error) {
 	f := faultValue{Fault: plan.Fault{Kind: "random", Pos: c.pos, Seed: uint64(arg[Count](c, "seed"))}, choices: arg[[]faultValue](c, "choices")}
 	if len(f.choices) == 0 && !c.broken {
-		c.bad("choices", "the list is empty: nothing could happen", "", c.table.Example)
+		c.bad("choices", "the list is empty: give at least one fault", "", c.table.Example)
 	}
 	for i, o := range f.choices {
 		switch {
 		case o.Kind == "random":
 			c.bad("choices", fmt.Sprintf("item %d is itself a fault.random(…)", i+1), "", c.table.Example)
 		case o.hasAt || o.Every > 0:
-			c.bad("choices", fmt.Sprintf("item %d has a time of its own: the list is drawn from at every beat", i+1), "", c.table.Example)
+			c.bad("choices", fmt.Sprintf("item %d must not set at or every: fault.random schedules it", i+1), "", c.table.Example)
 		}
 	}
 	addTimes(c, &f)
@@ -183,7 +183,7 @@ func unpackFaults(c *conv, v starlark.Value) any {
 	return faults
 }
 
-// addFaults resolves the moments of the scenario's faults by its stages.
+// addFaults resolves the faults' start times against the stages and adds them to the scenario.
 func addFaults(c *call, s *plan.Scenario) {
 	for _, f := range arg[[]faultValue](c, "faults") {
 		out := f.Fault
@@ -192,7 +192,7 @@ func addFaults(c *call, s *plan.Scenario) {
 		}
 		switch {
 		case !f.hasAt && f.Every == 0:
-			c.s.reportProblem(plan.Problem{Pos: f.Pos, Message: fmt.Sprintf("fault.%s: when? Give at, or every for again and again", f.Kind), Example: `at = "30s", or at = "peak+5s", or every = "1h"`})
+			c.s.reportProblem(plan.Problem{Pos: f.Pos, Message: fmt.Sprintf("fault.%s has no start time: set at, or every to repeat it", f.Kind), Example: `at = "30s", or at = "peak+5s", or every = "1h"`})
 			continue
 		case !f.hasAt:
 			out.At = f.Every
@@ -209,7 +209,8 @@ func addFaults(c *call, s *plan.Scenario) {
 	}
 }
 
-// beginOf finds "peak+5s" among the stages: the longest stage name that the text begins with, then + or - and a duration.
+// resolveStart resolves a time such as "peak+5s": the longest matching stage name, then optionally + or - and a
+// duration.
 func beginOf(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool) {
 	text := f.at.text
 	var start, found time.Duration
@@ -235,7 +236,7 @@ func beginOf(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool) {
 		}
 		msg := fmt.Sprintf("at = %q: scenario %q has no stage named %q; it has %s", text, s.Name, wrong, quoted(names))
 		if len(names) == 0 {
-			msg = fmt.Sprintf("at = %q: scenario %q has no stages, only a time can be given", text, s.Name)
+			msg = fmt.Sprintf("at = %q: scenario %q has no stages, so at must be a duration", text, s.Name)
 		}
 		return bad(plan.Problem{Message: msg, Wrong: wrong, Among: names, Example: `hold("20s", "20k/s", name = "peak") and at = "peak+5s"`})
 	}
@@ -245,7 +246,7 @@ func beginOf(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool) {
 	}
 	d, err := parseDuration(rest[1:])
 	if err != nil {
-		return bad(plan.Problem{Message: fmt.Sprintf("at = %q: %s after the stage's name: want %s", text, err.headline(), wantDuration), Example: fmt.Sprintf("at = %q", name+"+5s")})
+		return bad(plan.Problem{Message: fmt.Sprintf("at = %q: %s after the stage name: want %s", text, err.headline(), wantDuration), Example: fmt.Sprintf("at = %q", name+"+5s")})
 	}
 	if rest[0] == '-' {
 		d = -d

@@ -11,14 +11,14 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// stage is a hold, ramp or wave value. Its rates may be in bytes, its start is that of the stage before, and its name may be
-// missing.
+// stage is a hold, ramp or wave value before resolution: its rates may be in bytes, and its initial rate and name may
+// be unset.
 type stage struct {
 	kind      string
 	name      string
 	duration  time.Duration
 	rate      Rate
-	from      *Rate // ramp: where it begins; nil: at the rate of the stage before
+	from      *Rate // ramp: initial rate; nil: the previous stage's final rate
 	amplitude Rate
 	period    time.Duration
 }
@@ -45,12 +45,12 @@ func buildWave(c *call) (any, error) {
 	st := stage{kind: "wave", name: arg[string](c, "name"), duration: c.positive("duration"), rate: arg[Rate](c, "mean"),
 		amplitude: arg[Rate](c, "amplitude"), period: c.positive("period")}
 	if c.sameUnit("amplitude", st.rate, st.amplitude) && st.amplitude.PerSecond > st.rate.PerSecond {
-		c.bad("amplitude", "is more than the mean: the rate would fall below 0", "", c.table.Example)
+		c.bad("amplitude", "exceeds the mean: the rate would fall below 0", "", c.table.Example)
 	}
 	return st, nil
 }
 
-// maxSteps bounds one steps().
+// maxSteps limits the stages of one steps() call.
 const maxSteps = 1000
 
 func buildSteps(c *call) (any, error) {
@@ -91,7 +91,7 @@ func stepsOf(c *call, prefix string) []stage {
 	return stages
 }
 
-// stageList makes a Starlark list of stages, so that shapes can be added to other stages and looked into.
+// stageList returns the stages as a Starlark list, so scripts can concatenate and inspect them.
 func stageList(c *call, stages []stage) starlark.Value {
 	list := make([]starlark.Value, 0, len(stages))
 	for _, st := range stages {
@@ -100,7 +100,7 @@ func stageList(c *call, stages []stage) starlark.Value {
 	return starlark.NewList(list)
 }
 
-// stageValue is what hold or ramp would return.
+// stageValue returns the value that the equivalent hold or ramp call would.
 func stageValue(c *call, st stage) *built {
 	for _, t := range c.s.tables {
 		if t.Name == st.kind {
@@ -115,7 +115,7 @@ func stageValue(c *call, st stage) *built {
 	panic("script: no table for the stage " + st.kind)
 }
 
-// exact is the rate as a script reads it back, without rounding.
+// exactRate formats a rate in script syntax without rounding.
 func (r Rate) exact() string {
 	unit := "/s"
 	if r.Bytes {
@@ -193,10 +193,10 @@ func buildFindMaxRate(c *call) (any, error) {
 		c.bad("start", "must be more than 0/s", "", c.table.Example)
 	}
 	if e.Tolerance <= 0 {
-		c.bad("tolerance", "must be more than 0%: it would never be reached", "", `tolerance = "5%"`)
+		c.bad("tolerance", "must be more than 0%, or the search never ends", "", `tolerance = "5%"`)
 	}
 	if len(e.slo) == 0 && !c.broken {
-		c.bad("slo", "the list is empty: without a threshold there is no limit to find", "", c.table.Example)
+		c.bad("slo", "the list is empty: find_max_rate needs at least one threshold", "", c.table.Example)
 	}
 	return e, nil
 }
@@ -209,7 +209,7 @@ func buildSteady(c *call) (any, error) {
 		c.bad("within", "must be more than 0%", "", `within = "5%"`)
 	}
 	if st.Timeout < st.Over {
-		c.bad("timeout", fmt.Sprintf("%s is less than the window of %s: it could never be steady in time", plan.FormatDuration(st.Timeout), plan.FormatDuration(st.Over)), "", c.table.Example)
+		c.bad("timeout", fmt.Sprintf("%s is shorter than the window of %s, so the warm-up would always time out", plan.FormatDuration(st.Timeout), plan.FormatDuration(st.Over)), "", c.table.Example)
 	}
 	return st, nil
 }

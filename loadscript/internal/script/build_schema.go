@@ -36,7 +36,7 @@ func buildProtobuf(c *call) (any, error) {
 	return encoded(c, plan.Schema{Kind: "protobuf", Place: message.Place()}, name, message.Encode), nil
 }
 
-// encoded is a pool of the values, as encode makes them of JSON.
+// encoded returns a pool of generated JSON values, each converted by encode.
 func encoded(c *call, s plan.Schema, path string, encode func(document []byte) ([]byte, error)) plan.Value {
 	s.Subject = arg[string](c, "subject")
 	v := plan.Value{Kind: "pool", Path: path, Schema: &s}
@@ -49,10 +49,10 @@ func encoded(c *call, s plan.Schema, path string, encode func(document []byte) (
 		document = values.Append(document[:0], sampleTime)
 		body, err := encode(document)
 		if sum += len(body); err == nil && sum > maxPoolBytes {
-			err = fmt.Errorf("makes more than 64MiB in all: choose a smaller pool")
+			err = fmt.Errorf("generates more than 64MiB in total: choose a smaller pool")
 		}
 		if err != nil {
-			c.bad("value", fmt.Sprintf("%s does not fit the schema: %v", clip(string(document), 60), err), "", c.table.Example)
+			c.bad("value", fmt.Sprintf("%s does not match the schema: %v", clip(string(document), 60), err), "", c.table.Example)
 			return v
 		}
 		v.Pool = append(v.Pool, body)
@@ -61,5 +61,5 @@ func encoded(c *call, s plan.Schema, path string, encode func(document []byte) (
 	return v
 }
 
-// sampleTime is the time, in Unix nanoseconds, that samples have which are made before the run: the same script gives the same plan.
+// sampleTime is the fixed Unix time in nanoseconds of precomputed values, so the same script gives the same plan.
 const sampleTime = 1_800_000_000_000_000_000

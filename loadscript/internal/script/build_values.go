@@ -50,7 +50,7 @@ func buildJSON(c *call) (any, error) {
 			return v, nil
 		}
 		if slices.ContainsFunc(v.Fields, func(f plan.Field) bool { return f.Name == "filler" }) {
-			c.bad("size", `the member "filler" is taken: say which member is to grow`, "", `gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`)
+			c.bad("size", `the field "filler" already exists: mark the field to pad with gen.filler()`, "", `gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`)
 			return v, nil
 		}
 		v.Fields = append(v.Fields, plan.Field{Name: "filler", Value: plan.Value{Kind: "filler"}})
@@ -58,15 +58,15 @@ func buildJSON(c *call) (any, error) {
 	least := v.MeanSize()
 	setSize(c, &v, "size")
 	if len(c.bads) == 0 && v.MeanSize() < least {
-		c.bad("size", fmt.Sprintf("%s is too small: the members alone take about %s", plan.FormatSize(v.MeanSize()), plan.FormatSize(least)), "", "")
+		c.bad("size", fmt.Sprintf("%s is too small: the fields alone take about %s", plan.FormatSize(v.MeanSize()), plan.FormatSize(least)), "", "")
 	}
 	return v, nil
 }
 
-// selfMade are the names in templates that need no value.
+// builtinPlaceholders are the template names that need no value.
 var selfMade = []string{"seq", "uuid", "now", "filler"}
 
-// maxPlaces bounds the {{…}} of a template.
+// maxPlaceholders limits the distinct {{…}} names in a template.
 const maxPlaces = 1000
 
 func buildTemplate(c *call) (any, error) {
@@ -82,7 +82,7 @@ func buildTemplate(c *call) (any, error) {
 		}
 		name, behind, ok := strings.Cut(after, "}}")
 		if !ok || len(used) > maxPlaces {
-			c.bad("text", "a {{ has no }} behind it", "", c.table.Example)
+			c.bad("text", "a {{ has no matching }}", "", c.table.Example)
 			break
 		}
 		name, rest = strings.TrimSpace(name), behind
@@ -189,7 +189,7 @@ func buildCustom(c *call) (any, error) {
 		if !ok {
 			encoded, err := starlark.Call(c.thread, encode, starlark.Tuple{made}, nil)
 			if err != nil {
-				c.bad("fn", fmt.Sprintf("returned a %s, which is neither text nor JSON", made.Type()), "", c.table.Example)
+				c.bad("fn", fmt.Sprintf("returned a %s, which is not a string, bytes or JSON-encodable", made.Type()), "", c.table.Example)
 				return nil, nil
 			}
 			text = string(encoded.(starlark.String))
@@ -197,7 +197,7 @@ func buildCustom(c *call) (any, error) {
 		if sum += len(text); text == "" || sum > maxPoolBytes {
 			msg := "returned an empty string"
 			if text != "" {
-				msg = "makes more than 64MiB in all"
+				msg = "generates more than 64MiB in total"
 			}
 			c.bad("fn", msg, "", c.table.Example)
 			return nil, nil
@@ -249,7 +249,7 @@ func buildSizes(c *call) (any, error) {
 	if c.has("max") {
 		s.Max = int(arg[Size](c, "max"))
 		if float64(s.Max) < s.A {
-			c.bad("max", fmt.Sprintf("%s would cut most values: it is below %s", plan.FormatSize(float64(s.Max)), plan.FormatSize(s.A)), "", c.table.Example)
+			c.bad("max", fmt.Sprintf("%s would clamp most values: it is below %s", plan.FormatSize(float64(s.Max)), plan.FormatSize(s.A)), "", c.table.Example)
 		}
 	}
 	return s, nil

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// call is one call of a built-in: where it stands, and its unpacked arguments.
+// call is one call of a built-in: its call site and unpacked arguments.
 type call struct {
 	s      *session
 	thread *starlark.Thread
@@ -18,7 +18,7 @@ type call struct {
 	arguments
 }
 
-// builtin wraps a table into a callable.
+// builtin wraps a Builtin as a Starlark callable.
 func (s *session) builtin(t *Builtin) *starlark.Builtin {
 	return starlark.NewBuiltin(t.Name, func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
 		c := &call{s: s, thread: thread, site: s.sources.site(thread), arguments: arguments{table: t}}
@@ -44,7 +44,7 @@ func (s *session) builtin(t *Builtin) *starlark.Builtin {
 	})
 }
 
-// file files mistakes: the plan lacks something then.
+// report records the problems as diagnostics and marks the plan incomplete.
 func (c *call) file(mistakes []problem) {
 	for _, p := range mistakes {
 		c.s.mistakes.report(c.diagnose(p))
@@ -52,7 +52,7 @@ func (c *call) file(mistakes []problem) {
 	}
 }
 
-// giveUp files the mistakes and lets the script go on with a stand-in.
+// abandon reports the call's errors and returns a placeholder, so that the script can continue.
 func (c *call) giveUp() starlark.Value {
 	c.file(append(c.apart, c.bads...))
 	c.s.mistakes.incomplete = true
@@ -62,7 +62,7 @@ func (c *call) giveUp() starlark.Value {
 	return broken{}
 }
 
-// arg is an unpacked argument; the zero T when it is None or was not given.
+// arg returns an unpacked argument, or the zero T if it is None or absent.
 func arg[T any](c *call, name string) T {
 	i := c.table.index(name)
 	if i < 0 {
@@ -72,7 +72,7 @@ func arg[T any](c *call, name string) T {
 	return v
 }
 
-// positive is a duration above zero.
+// positive returns a duration argument and rejects zero.
 func (c *call) positive(param string) time.Duration {
 	d := time.Duration(arg[Dur](c, param))
 	if d == 0 {
@@ -81,16 +81,16 @@ func (c *call) positive(param string) time.Duration {
 	return d
 }
 
-// sameUnit refuses records beside bytes.
+// sameUnit rejects mixing a record rate with a byte rate.
 func (c *call) sameUnit(param string, a, b Rate) bool {
 	if a.Bytes != b.Bytes {
-		c.bad(param, "is in another unit: one is records per second, the other bytes", "", c.table.Example)
+		c.bad(param, "mixes units: one rate is in records per second, the other in bytes", "", c.table.Example)
 		return false
 	}
 	return true
 }
 
-// diagnose turns a problem into a message with a place.
+// diagnose turns a problem into a positioned Diagnostic.
 func (c *call) diagnose(p problem) Diagnostic {
 	d := Diagnostic{Suggest: p.suggest, Example: p.example}
 	label := c.table.Name
@@ -118,23 +118,23 @@ func (c *call) diagnose(p problem) Diagnostic {
 	return d
 }
 
-// placeOfArg is the span of an argument or of an item of it; the call itself when it is not written in place.
+// argPos returns the position of an argument or list item, or of the call if the argument is not written inline.
 func (c *call) placeOfArg(name string, elem int) plan.Pos {
 	p := problem{param: name, index: c.positionOf(name), elem: elem, off: -1}
 	return c.spanOf(p).pos
 }
 
-// refuseInModule stops a module that declares something while it loads: which declarations a script has must not depend on
-// what it loads.
+// rejectInModule stops a module or test that makes a declaration: a script's declarations must not depend on what it
+// loads.
 func (c *call) refuseInModule() error {
 	if c.s.testing {
-		d := Diagnostic{Message: fmt.Sprintf("%s() cannot be called in a test: it declares something for a run", c.table.Name), Example: `p = plan("spike.star", rate = "5k/s")`}
+		d := Diagnostic{Message: fmt.Sprintf("%s() cannot be called in a test: only a script can make declarations", c.table.Name), Example: `p = plan("spike.star", rate = "5k/s")`}
 		c.s.sources.place(&d, c.callee())
 		return &stop{d}
 	}
 	if name, ok := c.thread.Local(loadingKey).(string); ok {
 		d := Diagnostic{
-			Message: fmt.Sprintf("%s() cannot be called while the module %s loads: put it into a function, and let the script call that", c.table.Name, name),
+			Message: fmt.Sprintf("%s() cannot be called while module %s is loading: move it into a function that the script calls", c.table.Name, name),
 			Example: fmt.Sprintf("def declare():\n    %s", c.table.Example),
 		}
 		c.s.sources.place(&d, c.callee())

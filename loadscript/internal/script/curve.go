@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// point is a moment of a recorded curve.
+// point is one sample of a recorded rate curve.
 type point struct {
 	at   time.Duration
 	rate float64 // records per second
 }
 
-// maxCurveRows bounds a table: a month of minutes has 43,200.
+// maxCurveRows limits a CSV file; a month at one row per minute has 43,200.
 const maxCurveRows = 100_000
 
 func buildCurve(c *call) (any, error) {
@@ -46,15 +46,15 @@ func buildCurve(c *call) (any, error) {
 		top := arg[Rate](c, "peak")
 		switch {
 		case top.Bytes:
-			return bad("peak", "must be records per second: the table has none in bytes")
+			return bad("peak", "must be in records per second, like the file")
 		case peak == 0:
-			return bad("peak", "the table has no rate above 0, so it has no peak")
+			return bad("peak", "the file has no rate above 0, so it has no peak")
 		}
 		lift = top.PerSecond / peak
 	}
 	points = simplify(points, n+1)
 	var stages []stage
-	var end time.Duration // of the stages so far: what is rounded away in one is in the next, so all together take as long as was said
+	var end time.Duration // running total, so rounding errors do not accumulate
 	for i, p := range points[1:] {
 		before := points[i]
 		length := max(time.Duration(float64(p.at)*stretch).Round(time.Millisecond)-end, time.Millisecond)
@@ -68,8 +68,8 @@ func buildCurve(c *call) (any, error) {
 	return stageList(c, stages), nil
 }
 
-// parseCurve reads rows of a time and a rate. Times are durations, clock times, seconds or timestamps, and rise; the first is the beginning. A
-// first row that is not like that is a header.
+// parseCurve reads rows of time and rate. Times are increasing durations, clock times, seconds or timestamps, taken
+// relative to the first. A first row that does not parse is a header.
 func parseCurve(r io.Reader) (points []point, err error) {
 	table := csv.NewReader(r)
 	table.FieldsPerRecord, table.TrimLeadingSpace, table.ReuseRecord = -1, true, true
@@ -81,10 +81,10 @@ func parseCurve(r io.Reader) (points []point, err error) {
 			break
 		}
 		if err != nil {
-			return nil, fmt.Errorf("is no table: %w", err)
+			return nil, fmt.Errorf("is not valid CSV: %w", err)
 		}
 		if len(cells) < 2 {
-			return nil, fmt.Errorf("row %d has no second column: want a time and a rate, as 00:05,1200", row)
+			return nil, fmt.Errorf("row %d has no second column: want a time and a rate, such as 00:05,1200", row)
 		}
 		at, okAt := curveTime(strings.TrimPrefix(cells[0], "\ufeff"))
 		rate, okRate := curveRate(cells[1])
@@ -92,12 +92,12 @@ func parseCurve(r io.Reader) (points []point, err error) {
 			if row == 1 {
 				continue
 			}
-			return nil, fmt.Errorf("row %d, %q: want a time and a rate, as 00:05,1200", row, clip(strings.Join(cells[:2], ","), 60))
+			return nil, fmt.Errorf("row %d, %q: want a time and a rate, such as 00:05,1200", row, clip(strings.Join(cells[:2], ","), 60))
 		}
 		if len(points) == 0 {
 			first = at
 		} else if at-first <= points[len(points)-1].at {
-			return nil, fmt.Errorf("row %d, %q: times must rise", row, clip(cells[0], 40))
+			return nil, fmt.Errorf("row %d, %q: times must increase", row, clip(cells[0], 40))
 		}
 		if len(points) == maxCurveRows {
 			return nil, fmt.Errorf("has more than %d rows", maxCurveRows)
@@ -105,7 +105,7 @@ func parseCurve(r io.Reader) (points []point, err error) {
 		points = append(points, point{at - first, rate})
 	}
 	if len(points) < 2 {
-		return nil, fmt.Errorf("has %d rows with a time and a rate: want two at least", len(points))
+		return nil, fmt.Errorf("has %d rows with a time and a rate: want at least two", len(points))
 	}
 	return points, nil
 }
@@ -115,7 +115,7 @@ func curveTime(s string) (time.Duration, bool) {
 	if d, err := parseDuration(s); err == nil {
 		return d, true
 	}
-	if v, err := strconv.ParseFloat(s, 64); err == nil && v >= 0 && v < 1e11 { // seconds, since anything
+	if v, err := strconv.ParseFloat(s, 64); err == nil && v >= 0 && v < 1e11 { // seconds since any epoch
 		return time.Duration(v * float64(time.Second)), v < math.MaxInt64/1e9
 	}
 	for _, layout := range []string{"15:04", "15:04:05", time.RFC3339, "2006-01-02 15:04", "2006-01-02 15:04:05"} {
@@ -138,8 +138,8 @@ func curveRate(s string) (float64, bool) {
 	return r.PerSecond, err == nil && !r.Bytes
 }
 
-// simplify draws the curve with at most n points: again and again the one that lies furthest from the line is added, so that the highest peaks
-// stay what they are.
+// simplify approximates the curve with at most n points. It repeatedly adds the point farthest from the current
+// polyline (Douglas-Peucker), which preserves the highest peaks.
 func simplify(points []point, n int) []point {
 	if len(points) <= n {
 		return points
@@ -169,7 +169,7 @@ func simplify(points []point, n int) []point {
 		}
 		g := gaps[at]
 		if g.worst < 0 {
-			break // the lines are the curve
+			break // the polyline is exact
 		}
 		gaps = append(gaps, gap{})
 		copy(gaps[at+2:], gaps[at+1:])

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// loadFrom reads x.star of a folder with these files.
+// loadFrom writes the files to a directory and loads x.star.
 func loadFrom(t *testing.T, files map[string]string) (*plan.Plan, string) {
 	t.Helper()
 	s, err := Load(context.Background(), Options{Path: filepath.Join(writeFiles(t, files), "x.star")})
@@ -50,7 +50,7 @@ func TestCurve(t *testing.T) {
 	if len(s.Stages) != 30 || s.Duration() != 1439*time.Second || math.Abs(s.PeakRate()-900) > 1e-6 || s.Stages[0].From != 100 {
 		t.Errorf("%d stages from %v/s for %s with a peak of %v/s: want 30 from 100/s for 1439s with 900/s", len(s.Stages), s.Stages[0].From, s.Duration(), s.PeakRate())
 	}
-	for minute := 0; minute < 1439; minute += 60 { // a tenth of the table, in seconds in place of minutes
+	for minute := 0; minute < 1439; minute += 60 { // scaled to a tenth of the rate, and from minutes to seconds
 		want := (1000 + 500*math.Sin(float64(minute)/1440*2*math.Pi)) / 10
 		if got := plan.RateAt(s.Stages, time.Duration(minute)*time.Second); math.Abs(got-want) > 3 {
 			t.Errorf("%v/s after %d s, want about %v/s", got, minute, want)
@@ -58,7 +58,7 @@ func TestCurve(t *testing.T) {
 	}
 }
 
-// TestCurveLastsAsLongAsWasSaid: rounding each stage by itself made 10.001s of 10s.
+// Rounding each stage separately would turn 10s into 10.001s.
 func TestCurveLastsAsLongAsWasSaid(t *testing.T) {
 	p, mistakes := loadFrom(t, map[string]string{
 		"day.csv": "06:00,200\n12:00,1500\n12:30,900\n22:00,100\n",
@@ -79,7 +79,7 @@ func TestCurvesAsPeopleSaveThem(t *testing.T) {
 		"\ufefftime,rate\r\n2026-11-23T10:00:00Z,5\r\n2026-11-23T10:05:00Z,6\r\n": "0s 5, 5m0s 6",
 		"# a comment\n00:10:00,5,more\n00:10:30,6,more":                           "0s 5, 30s 6",
 		"1795000000,1\n1795000060,2":                                              "0s 1, 1m0s 2",
-		"0,5\n10,7\n5,8":                                                          `row 3, "5": times must rise`,
+		"0,5\n10,7\n5,8":                                                          `row 3, "5": times must increase`,
 		"0,5\nnoon,7":                                                             `row 2, "noon,7": want a time and a rate`,
 		"0,5\n10,-7":                                                              `row 2, "10,-7": want a time and a rate`,
 		"0\n10":                                                                   "row 1 has no second column",
@@ -138,7 +138,7 @@ scenario("c", produce("a", key = keys.field("id")), rate = 5, duration = "5s")
 scenario("d", produce("a", value = gen.file("orders.ndjson", records = "length")), rate = 5, duration = "5s")
 `
 	_, mistakes = loadFrom(t, files)
-	for _, want := range []string{`no value has a member "id"`, `no value has a member "ID"`, `keys.field("id") needs values of JSON`, "record 1, at byte 0, does not begin with its length"} {
+	for _, want := range []string{`no value has the field "id"`, `no value has the field "ID"`, `keys.field("id") needs JSON values`, "record 1, at byte 0"} {
 		if !strings.Contains(mistakes, want) {
 			t.Errorf("no %q in\n%s", want, mistakes)
 		}

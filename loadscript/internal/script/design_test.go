@@ -30,7 +30,7 @@ func loadFile(t *testing.T, name string, settings ...Setting) *plan.Plan {
 	return s.Plan
 }
 
-// facts is what a test says of a value, as JSON without places.
+// facts returns a value as JSON without source positions.
 func facts(t *testing.T, v any) string {
 	t.Helper()
 	text, err := json.Marshal(v)
@@ -67,7 +67,7 @@ func wantFacts(t *testing.T, what string, v any, want string) {
 	}
 }
 
-// TestDesignCharts freezes what `loadscript plan` shows of these scripts; -update rewrites it.
+// TestDesignCharts pins the output of `loadscript plan` for these scripts; -update rewrites it.
 func TestDesignCharts(t *testing.T) {
 	files, err := filepath.Glob("testdata/design/*.star")
 	if err != nil || len(files) == 0 {
@@ -130,12 +130,12 @@ func TestDesignFailover(t *testing.T) {
 	wantFacts(t, "verify auto", auto.Verify, `["no_loss","no_duplicates","in_order","read_committed","no_corruption"]`)
 }
 
-// A plan for a cluster that cannot do what it asks is refused at its line; without a cluster in mind it is not judged.
+// A feature that the target cluster does not support is reported at its line.
 func TestAbility(t *testing.T) {
-	own := &plan.Capabilities{Name: "one StreamBus broker of its own", Brokers: 1, MaxLocal: 1, Faults: []string{"kill", "pause", "restart"}, Roles: []string{"leader", "random"}, Hint: "loadscript run --cluster kafka:3"}
+	own := &plan.Capabilities{Name: "one StreamBus broker", Brokers: 1, MaxLocal: 1, Faults: []string{"kill", "pause", "restart"}, Roles: []string{"leader", "random"}, Hint: "loadscript run --cluster kafka:3"}
 	_, err := Load(context.Background(), Options{Path: "testdata/design/failover.star", On: own})
 	var mistakes Errors
-	if !errors.As(err, &mistakes) || len(mistakes) != 4 || mistakes[0].Pos.Line != 11 || !strings.Contains(mistakes[0].Message, "cannot be had on one StreamBus broker") || mistakes[0].Example != own.Hint {
+	if !errors.As(err, &mistakes) || len(mistakes) != 4 || mistakes[0].Pos.Line != 11 || !strings.Contains(mistakes[0].Message, "is not available on one StreamBus broker") || mistakes[0].Example != own.Hint {
 		t.Fatalf("got %v", err)
 	}
 	for i, want := range []string{"fault.partition cannot be applied", "fault.latency cannot be applied", "fault.slow_disk cannot be applied"} {

@@ -11,28 +11,28 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A Diagnostic is one mistake, with all that its reader needs to mend it:
+// A Diagnostic is one script error, with the context needed to fix it:
 //
-//	scripts/spike.star:12:5: produce: no parameter "compresion"
+//	scripts/spike.star:12:5: produce: unknown parameter "compresion"
 //	   12 |     produce(orders, compresion = "lz4"),
 //	      |                     ^^^^^^^^^^
 //	  did you mean "compression"?
 //	  example: produce("orders", compression = "zstd")
 type Diagnostic struct {
 	Pos     plan.Pos `json:"pos"`
-	Width   int      `json:"width"`             // characters under the caret
-	Message string   `json:"message"`           // what is wrong
+	Width   int      `json:"width"` // characters under the caret
+	Message string   `json:"message"`
 	Source  string   `json:"source,omitempty"`  // the source line
-	Suggest string   `json:"suggest,omitempty"` // what was probably meant
-	Example string   `json:"example,omitempty"` // what is right, as code
+	Suggest string   `json:"suggest,omitempty"` // suggested correction
+	Example string   `json:"example,omitempty"` // correct usage, as code
 	Notes   []string `json:"notes,omitempty"`   // "called from spike.star:40:3"
-	Flag    bool     `json:"flag,omitempty"`    // the command line, not the script, is to blame
+	Flag    bool     `json:"flag,omitempty"`    // caused by a command-line value, not by the script
 }
 
-// Errors is every mistake that was found, in the order of the files and lines.
+// Errors lists all diagnostics in file and line order.
 type Errors []Diagnostic
 
-// Error is the first mistake in one line; Print shows all.
+// Error returns the first diagnostic on one line; Print shows all.
 func (e Errors) Error() string {
 	if len(e) == 0 {
 		return "no error"
@@ -45,7 +45,7 @@ func (e Errors) Error() string {
 	return msg
 }
 
-// ExitCode is ExitConfig when only values on the command line are wrong, ExitScript otherwise.
+// ExitCode returns ExitConfig if command-line values caused all the errors, and ExitScript otherwise.
 func (e Errors) ExitCode() plan.ExitCode {
 	if len(e) > 0 && !slices.ContainsFunc(e, func(d Diagnostic) bool { return !d.Flag }) {
 		return plan.ExitConfig
@@ -53,10 +53,10 @@ func (e Errors) ExitCode() plan.ExitCode {
 	return plan.ExitScript
 }
 
-// maxShown keeps a broken file from scrolling everything else away.
+// maxShown limits the diagnostics that Print shows.
 const maxShown = 50
 
-// Print writes every mistake (up to 50) with its source line and caret, then how many there are.
+// Print writes up to maxShown diagnostics with source line and caret, followed by the total.
 func (e Errors) Print(w io.Writer) {
 	for i, d := range e {
 		if i == maxShown {
@@ -83,7 +83,7 @@ func posText(p plan.Pos) string {
 	return fmt.Sprintf("%s:%d:%d", p.File, p.Line, p.Column)
 }
 
-// String is the mistake as it is printed, with a final newline.
+// String formats the diagnostic, with a trailing newline.
 func (d Diagnostic) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", posText(d.Pos), indentRest(d.Message, "  "))
@@ -108,8 +108,8 @@ func indentRest(s, indent string) string { return strings.ReplaceAll(s, "\n", "\
 // windowWidth is how much of a long source line is shown around the caret.
 const windowWidth = 120
 
-// window cuts a long line around the caret and returns it with the blanks before the caret. Tabs stay tabs in both, so that
-// the caret stands right whatever a tab is worth; other control characters become '?'.
+// window trims a long line around the caret and returns it with the caret's padding. Tabs are kept in both, so the
+// caret aligns at any tab width; other control characters become '?'.
 func (d Diagnostic) window() (line, pad string, width int) {
 	runes := []rune(clean(strings.TrimRight(d.Source, " \t\r")))
 	col := d.Pos.Column - 1
@@ -150,8 +150,8 @@ func clean(s string) string {
 	}, s)
 }
 
-// sorted puts mistakes in reading order: files as they were first met, then lines and columns; equal ones are dropped (a loop
-// makes the same mistake in every turn).
+// sorted orders diagnostics by file load order, line and column. It drops duplicates, which a loop produces on every
+// iteration.
 func (e Errors) sorted(order func(file string) int) Errors {
 	out := slices.Clone(e)
 	slices.SortStableFunc(out, func(a, b Diagnostic) int {
@@ -170,7 +170,7 @@ func (e Errors) sorted(order func(file string) int) Errors {
 	return out.oncePerFlag()
 }
 
-// oncePerFlag keeps one mistake of each command-line value: it is used in many places but wrong in one.
+// oncePerFlag keeps one diagnostic per invalid command-line value, however often the script uses it.
 func (e Errors) oncePerFlag() Errors {
 	var out Errors
 	for _, d := range e {
@@ -182,7 +182,7 @@ func (e Errors) oncePerFlag() Errors {
 	return out
 }
 
-// stop is a mistake after which the script cannot go on; it travels through the interpreter as the cause of an EvalError.
+// fatalError is a diagnostic that stops the script. It passes through the interpreter as the cause of an EvalError.
 type stop struct{ d Diagnostic }
 
 func (s *stop) Error() string { return s.d.Message }

@@ -11,22 +11,22 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// docTopics are the pages of the documentation that are not about one built-in.
+// docTopics are the reference pages that do not describe a single built-in.
 var docTopics = []struct {
 	name, title string
 	print       func(w io.Writer)
 }{
-	{"units", "how durations, sizes, rates, percentages and counts are written", printUnits},
-	{"thresholds", "what a run must satisfy: metrics, statistics, comparisons", printThresholds},
-	{"params", "settings that the command line can change", printParams},
+	{"units", "syntax of durations, sizes, rates, percentages and counts", printUnits},
+	{"thresholds", "pass/fail criteria: metrics, statistics, comparisons", printThresholds},
+	{"params", "parameters that the command line can set", printParams},
 	{"load", "sharing code between scripts", printLoad},
-	{"std", "the library that comes with loadscript", printStd},
-	{"tests", "tests of scripts: assert and plan()", printTests},
-	{"dialect", "what Starlark is, and what scripts cannot do", printDialect},
-	{"exit-codes", "what loadscript says to the shell", printExitCodes},
+	{"std", "the standard library", printStd},
+	{"tests", "testing scripts: assert and plan()", printTests},
+	{"dialect", "the Starlark dialect and its limits", printDialect},
+	{"exit-codes", "the meaning of each exit code", printExitCodes},
 }
 
-// DocNames is every name that Doc knows, for suggestions and completion.
+// DocNames returns every name that Doc accepts, for suggestions and completion.
 func DocNames() []string {
 	var names []string
 	for _, t := range builtins {
@@ -41,8 +41,8 @@ func DocNames() []string {
 	return names
 }
 
-// Doc prints the documentation of a built-in, a module or a topic; of everything in one line each when name is "". It
-// reports whether the name is known.
+// Doc prints the reference for a built-in, module or topic, or the index if name is "". It reports whether the name is
+// known.
 func Doc(w io.Writer, name string) bool {
 	name = strings.TrimSuffix(name, "()")
 	if name == "" {
@@ -80,23 +80,23 @@ func Doc(w io.Writer, name string) bool {
 }
 
 func printIndex(w io.Writer) {
-	fmt.Fprintf(w, "A script is one or more scenario(…) calls; everything else makes values for them.\n\n  %s\n\n", smokeExample)
+	fmt.Fprintf(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n  %s\n\n", smokeExample)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, t := range builtins {
 		fmt.Fprintf(tw, "  %s\t%s\n", t.Name, sentence(t.Doc))
 	}
-	fmt.Fprintf(tw, "  print\tStarlark's own: writes to stderr while the script is read.\n  load\tTakes names from another file; see `loadscript doc load`.\n")
-	fmt.Fprintf(tw, "  math, json\tStarlark's modules.\n")
+	fmt.Fprintf(tw, "  print\tWrites to stderr while the script is evaluated.\n  load\tImports names from another file; see `loadscript doc load`.\n")
+	fmt.Fprintf(tw, "  math, json\tStarlark's standard modules.\n")
 	tw.Flush()
 	fmt.Fprintf(w, "\nMore:\n\n")
 	for _, t := range docTopics {
 		fmt.Fprintf(tw, "  loadscript doc %s\t%s\n", t.name, t.title)
 	}
-	fmt.Fprintf(tw, "  loadscript doc NAME\tone of the above, with its parameters\n")
+	fmt.Fprintf(tw, "  loadscript doc NAME\tone function or module, with its parameters\n")
 	tw.Flush()
 }
 
-// sentence is the first sentence.
+// firstSentence returns the summary of a doc string.
 func sentence(s string) string {
 	if i := strings.Index(s, ". "); i >= 0 {
 		return s[:i+1]
@@ -171,7 +171,7 @@ func (p Param) printDoc(w io.Writer) {
 	}
 }
 
-// wrap breaks text at blanks.
+// wrap breaks text at spaces.
 func wrap(text, indent string, width int) string {
 	var b strings.Builder
 	n := 0
@@ -196,24 +196,24 @@ func printUnits(w io.Writer) {
 
 `)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(tw, "  duration\t\"30s\" \"1m30s\" \"1.5h\" \"2d\" \"200us\"\tunits ns us ms s m h d w; no bare numbers\n")
-	fmt.Fprintf(tw, "  size\t\"512B\" \"1KiB\" \"1.5MB\" 1024\tB; KB MB GB count by 1000, KiB MiB GiB by 1024; a number is bytes\n")
-	fmt.Fprintf(tw, "  rate\t\"500/s\" \"20k/s\" \"600/m\" 1000\trecords per second; k M G count by 1000; a number is per second\n")
+	fmt.Fprintf(tw, "  duration\t\"30s\" \"1m30s\" \"1.5h\" \"2d\" \"200us\"\tunits ns us ms s m h d w; the unit is required\n")
+	fmt.Fprintf(tw, "  size\t\"512B\" \"1KiB\" \"1.5MB\" 1024\tKB MB GB are decimal, KiB MiB GiB binary; a number is bytes\n")
+	fmt.Fprintf(tw, "  rate\t\"500/s\" \"20k/s\" \"600/m\" 1000\trecords per second; k M G are decimal; a number is per second\n")
 	fmt.Fprintf(tw, "  \t\"50MiB/s\"\tbytes per second: divided by the mean value size of the scenario's flows\n")
 	fmt.Fprintf(tw, "  percent\t\"5%%\" 0.05 \"0.05\"\ta number is a fraction between 0 and 1\n")
 	fmt.Fprintf(tw, "  count\t1000 \"100k\" \"1.5M\"\ta whole number\n")
 	tw.Flush()
 	fmt.Fprint(w, `
-Blanks, thousands separators and whole words are read, too: "5 min", "1_000/s", "1,000 records/sec".
+Spaces, thousands separators and spelled-out units also work: "5 min", "1_000/s", "1,000 records/sec".
 
 A script can compute with durations: dur("5m") - 2 * dur("2s"). See `+"`loadscript doc dur`"+`.
 `)
 }
 
 func printThresholds(w io.Writer) {
-	fmt.Fprint(w, `A threshold is "metric.statistic comparison value", with one of < <= > >=. One comparison each; a run passes
-when all hold. Judged over the whole run after the warm-up; threshold(…) judges one stage, windows, or the time
-outside faults, and trend(…) a slope. Some metrics can be asked of one topic or group, as the table says.
+	fmt.Fprint(w, `A threshold is "metric.statistic comparison value", with one of < <= > >=. A run passes if all its thresholds
+pass. A threshold covers the whole run after the warm-up; threshold(…) can restrict it to a stage, to windows or to
+the time outside faults, and trend(…) limits a slope. Some metrics accept a topic or group label; see the table.
 
   thresholds = [
       "produce.latency.p99 < 50ms",
@@ -225,7 +225,7 @@ outside faults, and trend(…) a slope. Some metrics can be asked of one topic o
 
 `)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "  metric\tunit\tstatistics\twhat it is")
+	fmt.Fprintln(tw, "  metric\tunit\tstatistics\tdescription")
 	for _, m := range plan.Metrics() {
 		stats := strings.Join(m.Stats, " ")
 		switch {
@@ -238,7 +238,7 @@ outside faults, and trend(…) a slope. Some metrics can be asked of one topic o
 		}
 		doc := m.Doc
 		if labels := m.Labels(); len(labels) > 0 {
-			doc += " (of one " + strings.Join(labels, " or ") + ")"
+			doc += " (per " + strings.Join(labels, " or ") + ")"
 		}
 		for i, line := range strings.Split(wrap(doc, "", 72), "\n") {
 			if i == 0 {
@@ -250,50 +250,49 @@ outside faults, and trend(…) a slope. Some metrics can be asked of one topic o
 	}
 	tw.Flush()
 	latency, _ := plan.LookupMetric("produce.latency")
-	fmt.Fprintf(w, "\nStatistics of durations: %s. (none) means that the metric\nstands alone: \"late < 1\". A rate without a statistic is its mean.\n", strings.Join(latency.Stats, " "))
+	fmt.Fprintf(w, "\nLatency statistics: %s. (none) means that the statistic\nmay be omitted: \"late < 1\". A rate without a statistic is its mean.\n", strings.Join(latency.Stats, " "))
 }
 
 func printParams(w io.Writer) {
-	fmt.Fprint(w, `A script declares what the command line may change:
+	fmt.Fprint(w, `A script declares its parameters:
 
   rate = param("rate", "2k/s", help = "records per second")
   spike_rate = param("spike_rate", "20k/s")
 
-and then any of these sets it, before or after the script's name:
+Either form sets them, before or after the script's name:
 
   loadscript run spike.star --rate 5k/s --spike-rate=50k/s
   loadscript run spike.star -p rate=5k/s -p spike_rate=50k/s
 
 The value has the type of the default: string, int, float, bool or dur. A bool needs no value: --verbose.
 `+"`loadscript run spike.star --help`"+` lists the parameters of that script. A name that the script does not
-declare is an error (exit code 104), and so is a declared name that is a flag of loadscript itself, with one
-exception: a parameter called brokers and the flag --brokers (or --bootstrap-server) are one and the same, so
-a script can give the list a default.
+declare is an error (exit code 104), and a script cannot declare the name of a built-in flag. The exception is
+brokers: that parameter is the flag --brokers (or --bootstrap-server), so a script can give it a default.
 `)
 }
 
 func printLoad(w io.Writer) {
-	fmt.Fprint(w, `load("//lib/payloads.star", "order_event")        # from the script's folder
-load(":payloads.star", event = "order_event")      # from the folder of this file; under another name
-load("@std/payloads.star", "log_line")             # from the library that comes with loadscript: `+"`loadscript doc std`"+`
+	fmt.Fprint(w, `load("//lib/payloads.star", "order_event")        # relative to the script's directory
+load(":payloads.star", event = "order_event")      # relative to this file; with an alias
+load("@std/payloads.star", "log_line")             # from the standard library: `+"`loadscript doc std`"+`
 
-Modules are .star files of at most 1MiB in the script's folder or below it; links that lead out of it are not
-followed. Each is run once. While a module loads it cannot call scenario() or param(); functions in it can, when
-the script calls them. Everything at the top level of a module is frozen once it is loaded.
+Modules are .star files of at most 1MiB under the script's directory; links that point outside it are not
+followed. Each module runs once. Its top level cannot call scenario() or param(), but its functions can when the
+script calls them. A module's globals are frozen after it loads.
 `)
 }
 
 func printTests(w io.Writer) {
-	fmt.Fprint(w, `Functions test_… in files …_test.star are tests; `+"`loadscript test`"+` runs them, without any network:
+	fmt.Fprint(w, `Tests are functions named test_… in files named …_test.star. `+"`loadscript test`"+` runs them offline:
 
   def test_short_spike():
       p = plan("spike.star", duration = "1m")
       assert.eq(p.duration, dur("1m"))
       assert.true(p.peak_rate <= 10000, msg = "the spike is too high")
 
-plan(SCRIPT, **PARAMETERS) reads a script in the test's folder or below it. What it returns has records, duration,
-peak_rate, bytes, fault_times and scenarios; each scenario has the same of its own, and name, stages, thresholds
-and verify. A failed assertion is noted and the test goes on; a mistake ends it.
+plan(SCRIPT, **PARAMETERS) evaluates a script under the test's directory. The result has records, duration,
+peak_rate, bytes, fault_times and scenarios. Each scenario has the same totals, plus name, stages, thresholds
+and verify. A test continues after a failed assertion and stops at a runtime error.
 
 `)
 	for i, t := range testTables {
@@ -305,23 +304,23 @@ and verify. A failed assertion is noted and the test goes on; a mistake ends it.
 }
 
 func printDialect(w io.Writer) {
-	fmt.Fprint(w, `Scripts are Starlark, a small Python: https://github.com/bazelbuild/starlark/blob/master/spec.md
+	fmt.Fprint(w, `Scripts are written in Starlark, a dialect of Python: https://github.com/bazelbuild/starlark/blob/master/spec.md
 
 Also allowed: if and for at the top level, reassigning a global, set(). Not available: while, recursion, classes,
-exceptions, import, a clock, the environment (param() is for what changes), the network, and files but those below
-the script's folder. So the same script with the same parameters always gives the same plan. It runs once, before
-the clock starts: nothing of it is in the way of the load. It is read by a process of its own that may take 512MiB
-of memory, 10 seconds, and 10 million steps (--max-steps), so a script always ends.
+exceptions, import, the clock, environment variables (use param()), the network, and files outside the script's
+directory. The same script and parameters therefore always give the same plan. A script is evaluated once, before
+the run starts, so it does not affect the measurement. It runs in a separate process that is limited to 512MiB
+of memory, 10 seconds and 10 million steps (--max-steps).
 
-for and load are words of the language and cannot be names; from is reserved, hence steps(from_ = …).
+for and load are keywords and cannot be used as names; from is reserved, hence steps(from_ = …).
 
-Values that built-ins return never change. They print as the code that makes them, and their arguments can be read:
+Built-ins return immutable values, which print as the call that made them and expose its arguments as attributes:
 orders = topic("orders", partitions = 12); orders.partitions is 12.
 `)
 }
 
 func printExitCodes(w io.Writer) {
-	fmt.Fprint(w, "The exit code says how a run ended. The codes are k6's if k6 has one. The worst applies.\n\n")
+	fmt.Fprint(w, "Exit codes follow k6 where it defines one. If several apply, the most severe wins.\n\n")
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	codes, docs := plan.ExitCodes()
 	for i, c := range codes {

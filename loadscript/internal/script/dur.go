@@ -11,9 +11,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Dur is a length of time, and a value of the language: dur("5m") - 2 * dur("2s") is a Dur, and so is what a Dur parameter
-// default gives. It prints as it is written ("4m56s"), so dur(str(d)) == d. It may be negative on the way to a result
-// (a rest that turns out too short); whoever wants a length refuses that.
+// Dur is the language's duration type: dur("5m") - 2 * dur("2s") is a Dur, as is a parameter with a Dur default. It
+// prints in script syntax ("4m56s"), so dur(str(d)) == d. Intermediate results may be negative; Unpack rejects them.
 type Dur time.Duration
 
 var (
@@ -23,13 +22,13 @@ var (
 	_ starlark.HasAttrs   = Dur(0)
 )
 
-// String prints code that dur() reads back.
+// String formats d so that dur() can parse it.
 func (d Dur) String() string { return plan.FormatDuration(time.Duration(d)) }
 
 // Type is the name that scripts see.
 func (d Dur) Type() string { return "dur" }
 
-// Freeze does nothing: a Dur never changes.
+// Freeze does nothing: a Dur is immutable.
 func (d Dur) Freeze() {}
 
 // Truth is false for zero.
@@ -38,7 +37,7 @@ func (d Dur) Truth() starlark.Bool { return d != 0 }
 // Hash lets a Dur be a dict key.
 func (d Dur) Hash() (uint32, error) { return uint32(d) ^ uint32(uint64(d)>>32), nil }
 
-// Attr gives the length in other units.
+// Attr implements the attribute seconds.
 func (d Dur) Attr(name string) (starlark.Value, error) {
 	if name == "seconds" {
 		return starlark.Float(time.Duration(d).Seconds()), nil
@@ -120,7 +119,7 @@ func (d Dur) withDur(op syntax.Token, o Dur) (starlark.Value, error) {
 		if sum := d + o; (sum > d) == (o > 0) {
 			return sum, nil
 		}
-		return nil, fmt.Errorf("%s + %s is too long a time", d, o)
+		return nil, fmt.Errorf("%s + %s overflows a duration", d, o)
 	case syntax.SLASH:
 		return starlark.Float(float64(d) / float64(o)), nil
 	case syntax.SLASHSLASH:
@@ -139,15 +138,15 @@ func (d Dur) withDur(op syntax.Token, o Dur) (starlark.Value, error) {
 	return nil, nil
 }
 
-// durOf rounds to nanoseconds and refuses what does not fit.
+// durOf rounds to nanoseconds and rejects overflow.
 func durOf(ns float64, d Dur, y starlark.Value) (starlark.Value, error) {
 	if math.IsNaN(ns) || math.Abs(ns) >= math.MaxInt64/2 {
-		return nil, fmt.Errorf("%s times or by %s is no length of time", d, y)
+		return nil, fmt.Errorf("scaling %s by %s does not give a valid duration", d, y)
 	}
 	return Dur(math.Round(ns)), nil
 }
 
-// mixedDur is dur + "5s": a string is no duration until dur() has read it.
+// MixedError reports arithmetic such as dur + "5s", whose operand must first be converted with dur().
 type mixedDur struct {
 	op   syntax.Token
 	text string

@@ -15,20 +15,20 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// mistakes are what is wrong with a script, and turn what the Starlark machinery says into Diagnostics.
+// diagnostics collects a script's errors and translates those of the Starlark parser, resolver and interpreter.
 type mistakes struct {
 	sources    *sources
 	found      Errors
-	incomplete bool // a call was wrong: the plan lacks something
+	incomplete bool // a call failed, so the plan is incomplete
 }
 
-// report files a mistake.
+// report records a diagnostic.
 func (m *mistakes) report(d Diagnostic) { m.found = append(m.found, d) }
 
-// sorted is what was found, in reading order.
+// sorted returns the diagnostics in source order.
 func (m *mistakes) sorted() Errors { return m.found.sorted(m.sources.rank) }
 
-// reportSyntax files the one mistake at which the parser stops.
+// reportSyntax records the error at which the parser stopped.
 func (m *mistakes) reportSyntax(src *source, err error) {
 	d := Diagnostic{Message: err.Error()}
 	sp := span{pos: plan.Pos{File: src.name, Line: 1, Column: 1}, width: 1}
@@ -51,7 +51,7 @@ func (m *mistakes) reportSyntax(src *source, err error) {
 	m.report(d)
 }
 
-// tokenEndingAt finds the token that the parser choked on: it reports the place behind it.
+// tokenEndingAt finds the offending token; the parser reports the position after it.
 func (s *source) tokenEndingAt(p plan.Pos, got string) span {
 	switch got {
 	case "newline", "end of file":
@@ -98,7 +98,7 @@ func wordLen(line string, col int) int {
 
 var separator = regexp.MustCompile(`[0-9]+(_[0-9]+)+`)
 
-// reserved are words that Starlark keeps for itself without using them, with what to write instead.
+// reserved maps Starlark's reserved but unused words to an alternative.
 var reserved = map[string]string{
 	"as": "", "assert": `if x < 1: fail("what is wrong")`, "async": "", "await": "", "class": "def f(x): …", "del": "", "except": "", "finally": "",
 	"from": `load("//lib/payloads.star", "order_event")`, "global": "", "import": `load("//lib/payloads.star", "order_event")`,
@@ -107,8 +107,8 @@ var reserved = map[string]string{
 
 var fromArgument = regexp.MustCompile(`^from\s*=[^=]`)
 
-// explainSyntax says the parser's message in words, with a hint for what people write out of habit. got and want are the parts
-// of "got X, want Y".
+// explainSyntax rewrites a parser message and adds hints for common Python habits. got and want are the parts of "got
+// X, want Y".
 func explainSyntax(src *source, sp span, msg, got, want string) (message, suggest, example string) {
 	line := []rune(src.line(sp.pos.Line))
 	word := ""
@@ -117,7 +117,7 @@ func explainSyntax(src *source, sp span, msg, got, want string) (message, sugges
 	}
 	if num := separator.FindString(string(line)); num != "" && strings.HasPrefix(strings.TrimLeft(word, "0123456789"), "_") {
 		plain := strings.ReplaceAll(num, "_", "")
-		return "numbers have no separators here", plain, `a string with a unit, such as "20k/s" or "100k", is easier to read`
+		return "Starlark numbers cannot contain separators", plain, `a string with a unit, such as "20k/s" or "100k", is easier to read`
 	}
 	if word == "from" && fromArgument.MatchString(string(line[sp.pos.Column-1:])) {
 		return `"from" is a reserved word`, "from_", `steps(from_ = "1k/s", to = "5k/s", step = "1k/s", each = "30s")`
@@ -149,7 +149,7 @@ func explainSyntax(src *source, sp span, msg, got, want string) (message, sugges
 	return "syntax error: " + msg, "", ""
 }
 
-// unclosed names the bracket that is open at a place, by counting brackets outside strings and comments; "" if there is none.
+// unclosed describes the bracket that is open at p, ignoring strings and comments, or returns "".
 func (s *source) unclosed(p plan.Pos) string {
 	type bracket struct {
 		r         rune
@@ -188,7 +188,7 @@ func (s *source) unclosed(p plan.Pos) string {
 	return fmt.Sprintf("the %q at line %d, column %d is not closed", b.r, b.line, b.col)
 }
 
-// semicolon joins a further half-sentence.
+// semicolon prefixes a non-empty clause with "; ".
 func semicolon(s string) string {
 	if s == "" {
 		return ""
@@ -198,10 +198,10 @@ func semicolon(s string) string {
 
 var resolverHint = regexp.MustCompile(` \(did you mean (\S+)\?\)$`)
 
-// habits are names from Python and elsewhere.
+// foreignNames maps literals of other languages to Starlark's.
 var habits = map[string]string{"true": "True", "false": "False", "null": "None", "nil": "None", "none": "None", "undefined": "None"}
 
-// reportResolve files all mistakes of the resolver.
+// reportResolve records all resolver errors.
 func (m *mistakes) reportResolve(src *source, err error) {
 	var list resolve.ErrorList
 	if !errors.As(err, &list) {
@@ -227,7 +227,7 @@ func (m *mistakes) reportResolve(src *source, err error) {
 	}
 }
 
-// knownNames is what a script can use, for suggestions and lists: built-ins first, then Starlark's own.
+// knownNames returns the names that a script can use, for suggestions: built-ins first, then Starlark's universe.
 func knownNames() []string {
 	var names []string
 	for _, t := range builtins {
@@ -243,7 +243,7 @@ func knownNames() []string {
 }
 
 func explainUndefined(d *Diagnostic, name string) {
-	d.Message = fmt.Sprintf("there is no name %q", name)
+	d.Message = fmt.Sprintf("undefined name %q", name)
 	for _, t := range builtins {
 		if _, member, ok := cutMember(t.Name); ok && member == name {
 			d.Suggest, d.Example = t.Name, t.Example
@@ -268,21 +268,21 @@ func explainUndefined(d *Diagnostic, name string) {
 func explainResolve(msg string) (message, example string) {
 	switch {
 	case strings.Contains(msg, "support while loops"):
-		return "there are no while loops: a script must end", "for i in range(10): …"
+		return "while loops are not supported, so that every script terminates", "for i in range(10): …"
 	case strings.HasPrefix(msg, "keyword argument") && strings.HasSuffix(msg, "is repeated"):
 		return msg, ""
 	case msg == "positional argument may not follow named":
-		return "arguments without a name come before those with one", smokeExample
+		return "positional arguments must come before keyword arguments", smokeExample
 	case strings.HasPrefix(msg, "load statement within"):
-		return msg + ": load stands at the top of the file", `load("//lib/payloads.star", "order_event")`
+		return msg + ": load belongs at the top level of the file", `load("//lib/payloads.star", "order_event")`
 	}
 	return msg, ""
 }
 
-// reportEval files why a running script stopped, which may take maxSteps.
+// reportEval records a runtime error. maxSteps is the step limit, for the message.
 func (m *mistakes) reportEval(src *source, err error, maxSteps uint64) {
 	if errors.Is(err, errReported) {
-		return // in a module, and filed there
+		return // already reported in a module
 	}
 	var ee *starlark.EvalError
 	if !errors.As(err, &ee) {
@@ -292,7 +292,7 @@ func (m *mistakes) reportEval(src *source, err error, maxSteps uint64) {
 		return
 	}
 	if m.incomplete && strings.Contains(ee.Msg, "broken") {
-		return // a consequence of a mistake filed before
+		return // follows from an earlier error
 	}
 	d := Diagnostic{Message: ee.Msg}
 	at, via := m.frames(ee, wrongArguments.MatchString(ee.Msg))
@@ -317,11 +317,11 @@ func (m *mistakes) reportEval(src *source, err error, maxSteps uint64) {
 	m.report(d)
 }
 
-// wrongArguments is what a function of the script says of its arguments: the caller is to blame then.
+// wrongArguments matches argument errors of script-defined functions, which are attributed to the caller.
 var wrongArguments = regexp.MustCompile(`^function \S+ (got|missing|accepts) `)
 
-// frames is the innermost place of an error in a file, and the calls that led there, innermost first. With caller, the
-// innermost function has not begun yet.
+// frames returns the innermost file position of an error and the calls that led there, innermost first. If caller is
+// set, it skips the innermost frame.
 func (m *mistakes) frames(ee *starlark.EvalError, caller bool) (at syntax.Position, via []plan.Pos) {
 	for i := len(ee.CallStack) - 1; i >= 0; i-- {
 		p := ee.CallStack[i].Pos
@@ -344,7 +344,7 @@ func (m *mistakes) frames(ee *starlark.EvalError, caller bool) (at syntax.Positi
 
 var unexpectedKeyword = regexp.MustCompile(`got (?:an unexpected keyword argument|multiple values for parameter) "?(\w+)`)
 
-// evalSpan narrows a position of the interpreter (a '(' or '.' or operator) to what the reader should look at.
+// evalSpan maps an interpreter position (a '(', '.' or operator) to the span to underline.
 func (m *mistakes) evalSpan(src *source, p syntax.Position, msg string) span {
 	if f := m.sources.files[p.Filename()]; p.IsValid() && f != nil {
 		src = f
@@ -385,7 +385,7 @@ var (
 	comparison  = regexp.MustCompile(`^(\w+) (<|<=|>|>=) (\w+) not implemented$`)
 )
 
-// explainEval says what the interpreter means.
+// explainEval rewrites an interpreter message for the user.
 func explainEval(d *Diagnostic, msg string, steps uint64) {
 	if m := spellHint.FindStringSubmatch(msg); m != nil {
 		d.Suggest = m[1]
@@ -393,43 +393,43 @@ func explainEval(d *Diagnostic, msg string, steps uint64) {
 		d.Message = msg
 	}
 	if m := binaryOp.FindStringSubmatch(msg); m != nil {
-		d.Message = fmt.Sprintf("%s %s %s: these two do not go together", m[1], m[2], m[3])
+		d.Message = fmt.Sprintf("unsupported operation: %s %s %s", m[1], m[2], m[3])
 		switch {
 		case m[1] == "string" && m[3] == "string":
-			d.Example = `dur("5m") - dur("30s"): strings with units cannot be computed with, durations can`
+			d.Example = `dur("5m") - dur("30s"): convert strings with dur() before doing arithmetic`
 		case m[1] == "string" || m[3] == "string":
 			d.Example = `"%d per second" % n, or "n = " + str(n)`
 		}
 	}
 	if m := comparison.FindStringSubmatch(msg); m != nil {
-		d.Message = fmt.Sprintf("%s %s %s: these two cannot be compared", m[1], m[2], m[3])
+		d.Message = fmt.Sprintf("unsupported comparison: %s %s %s", m[1], m[2], m[3])
 		if m[1] == "dur" || m[3] == "dur" {
 			d.Example = `rest > dur("30s")`
 		}
 	}
 	switch {
 	case strings.HasPrefix(msg, "Starlark computation cancelled: too many steps"):
-		d.Message = fmt.Sprintf("the script did not end within %s steps: a loop is too long", plan.FormatCount(int64(steps)))
+		d.Message = fmt.Sprintf("the script exceeded the limit of %s steps: a loop runs too long", plan.FormatCount(int64(steps)))
 		d.Example = "a script only describes the load; the engine makes the records"
 	case strings.HasPrefix(msg, "Starlark computation cancelled: "):
 		d.Message = strings.TrimPrefix(msg, "Starlark computation cancelled: ")
 	case strings.HasPrefix(msg, "repeat count ") || strings.HasPrefix(msg, "excessive repeat "):
-		d.Message = "the result would be far too long: " + msg
+		d.Message = "the result is too large: " + msg
 	case strings.HasSuffix(msg, "called recursively"):
-		d.Message = msg + ": functions must not call themselves, so that a script always ends"
+		d.Message = msg + ": recursion is not supported, so that every script terminates"
 	case strings.HasSuffix(msg, " field or method"):
 		d.Message = noSuchField.ReplaceAllString(msg, "a $1 has no attribute $2")
 	case calledModule(msg) != "":
 		name := calledModule(msg)
 		d.Message, d.Example = name+" is a module, not a function", memberExample(name)
 	case strings.HasPrefix(msg, "invalid call of non-function"):
-		d.Message = strings.Replace(msg, "invalid call of non-function", "this is not a function, it cannot be called:", 1)
+		d.Message = strings.Replace(msg, "invalid call of non-function", "cannot call a value that is not a function:", 1)
 	case strings.HasPrefix(msg, "load: name "):
 		d.Message = msg
 	}
 }
 
-// calledModule is the module that a script called as if it were a function; "" if it did not.
+// calledModule returns the module that the script called as a function, or "".
 func calledModule(msg string) string {
 	for _, m := range moduleDocs {
 		if strings.HasPrefix(msg, "invalid call of non-function ("+m.name+")") {

@@ -13,14 +13,14 @@ import (
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
-var update = flag.Bool("update", false, "write what the code does into the expectations of testdata")
+var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
-// TestErrors reads stories from testdata/errors: a script x.star with mistakes (and modules, and in the comment
-// `flags: --rate fast`), and the message in full as the user sees it. -update rewrites the messages: then read the diff.
+// TestErrors runs the cases in testdata/errors. Each has a faulty x.star, optional modules, optional `flags: --rate
+// fast` in its comment, and the complete expected output. -update rewrites the output; review the diff.
 func TestErrors(t *testing.T) {
 	files, err := filepath.Glob("testdata/errors/*.txtar")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no stories: %v", err)
+		t.Fatalf("no test cases: %v", err)
 	}
 	for _, file := range files {
 		abs, err := filepath.Abs(file)
@@ -61,7 +61,7 @@ func runStory(t *testing.T, file string) {
 	case err != nil:
 		t.Fatalf("%T instead of Errors: %v", err, err)
 	default:
-		out.WriteString("no mistakes\n")
+		out.WriteString("no errors\n")
 	}
 	if want < 0 {
 		a.Files = append(a.Files, txtar.File{Name: "want"})
@@ -78,7 +78,7 @@ func runStory(t *testing.T, file string) {
 	}
 }
 
-// storyFlags reads `flags: --rate fast --verbose` from the comment of a story.
+// caseFlags parses `flags: --rate fast --verbose` from a case's comment.
 func storyFlags(comment string) []Setting {
 	var settings []Setting
 	for _, line := range strings.Split(comment, "\n") {

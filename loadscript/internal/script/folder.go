@@ -8,36 +8,36 @@ import (
 	"github.com/streambus/streambus/scripts"
 )
 
-// folder is where a script lies: it loads modules and reads files from there, and from nowhere else.
+// rootFS is a script's directory, the only place from which it can load modules and read files.
 type folder interface {
 	Open(name string) (fs.File, error)
 	FS() fs.FS
 	Close() error
 }
 
-// onDisk is a folder that links do not lead out of.
+// diskFS is a directory that symbolic links cannot escape.
 type onDisk struct{ *os.Root }
 
-// Open opens a file of the folder.
+// Open opens a file in the directory.
 func (d onDisk) Open(name string) (fs.File, error) { return d.Root.Open(name) }
 
-// inProgram is the folder of the scripts that are part of the program.
+// embeddedFS holds the scripts embedded in the program.
 type inProgram struct{}
 
-// Open opens a file of the folder.
+// Open opens a file in the directory.
 func (inProgram) Open(name string) (fs.File, error) { return scripts.Files.Open(name) }
 
-// FS is the folder.
+// FS returns the directory as an fs.FS.
 func (inProgram) FS() fs.FS { return scripts.Files }
 
 // Close does nothing.
 func (inProgram) Close() error { return nil }
 
-// home is the folder of the script: modules and files come from there.
+// scriptDir resolves a script's modules and data files.
 type home struct {
-	script string // the script, as the user wrote it
-	dir    string // its folder, likewise: shown in messages
-	root   folder // the same folder, opened: nobody can leave it; nil for scripts without a file
+	script string // script path, as given
+	dir    string // its directory, as shown in messages
+	root   folder // the opened directory; nil for a script without one
 }
 
 func homeOf(script string) home { return home{script: script, dir: filepath.Dir(script)} }

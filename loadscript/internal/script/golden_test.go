@@ -12,11 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestGoldenPlans freezes the plans of scripts/: scripts/testdata/spike.plan.json is what
-//
-//	loadscript plan --json scripts/spike.star
-//
-// prints in the top folder. -update rewrites them.
+// TestGoldenPlans pins the plans of scripts/. For example, scripts/testdata/spike.plan.json is the output of
+// `loadscript plan --json scripts/spike.star` in the repository root. -update rewrites them.
 func TestGoldenPlans(t *testing.T) {
 	t.Chdir("../../..")
 	files, err := filepath.Glob("scripts/*.star")
@@ -33,7 +30,7 @@ func TestGoldenPlans(t *testing.T) {
 			continue
 		}
 		if s.Doc == "" {
-			t.Errorf("%s does not say what it shows", file)
+			t.Errorf("%s has no docstring", file)
 		}
 		var got bytes.Buffer
 		enc := json.NewEncoder(&got)

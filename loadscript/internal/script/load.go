@@ -11,7 +11,7 @@ import (
 	"go.starlark.net/syntax"
 )
 
-// loadingKey is the thread-local that says which module a thread loads; it is absent on the main thread.
+// loadingKey is the thread-local that names the module being loaded. It is unset on the main thread.
 const loadingKey = "loading"
 
 // module is a loaded file; while it loads, done is false.
@@ -22,14 +22,14 @@ type module struct {
 	from    string // display name of the file that loaded it first
 }
 
-// errReported says that a module is wrong, and that why has been reported.
+// errReported marks a module whose errors have already been reported.
 var errReported = errors.New("the module has errors")
 
-// load is Thread.Load. Modules run once each, on a thread of their own, and are found only below the script's folder:
+// load implements Thread.Load. Each module runs once, on its own thread, and must be under the script's directory:
 //
-//	//lib/x.star  from the script's folder
-//	:x.star       from the folder of the file with the load()
-//	@std/x.star   from the library that is part of the program (std.go)
+//	//lib/x.star  relative to the script's directory
+//	:x.star       relative to the loading file's directory
+//	@std/x.star   from the embedded standard library (std.go)
 func (s *session) load(ctx context.Context, thread *starlark.Thread, name string) (starlark.StringDict, error) {
 	frame := thread.CallFrame(0).Pos
 	importer := s.sources.files[frame.Filename()]
@@ -40,7 +40,7 @@ func (s *session) load(ctx context.Context, thread *starlark.Thread, name string
 		case m != nil && m.done:
 			return m.globals, m.err
 		case m != nil:
-			d = &Diagnostic{Message: "load: these files load each other: " + s.cycle(rel, importer)}
+			d = &Diagnostic{Message: "load: import cycle: " + s.cycle(rel, importer)}
 		case len(s.modules) >= maxModules:
 			d = &Diagnostic{Message: fmt.Sprintf("load: more than %d modules", maxModules)}
 		}
@@ -97,11 +97,12 @@ func (s *session) cycle(rel string, importer *source) string {
 	return strings.Join(append(names, s.home.display(rel)), " -> ")
 }
 
-// dialect is the Starlark that scripts are written in: a sweep may be a top-level for, and termination stays structural.
+// dialect configures Starlark. Top-level for loops allow parameter sweeps; without while and recursion, every script
+// terminates.
 var dialect = &syntax.FileOptions{Set: true, TopLevelControl: true, GlobalReassign: true, While: false, Recursion: false}
 
-// exec parses, resolves and runs one file on a thread of its own; module is "" for the script itself. Mistakes are reported;
-// then the error is errReported.
+// exec parses, resolves and runs one file on its own thread; moduleName is "" for the main script. On failure it
+// records diagnostics and returns errReported.
 func (s *session) exec(ctx context.Context, src *source, text []byte, moduleName string) (starlark.StringDict, error) {
 	file, err := dialect.Parse(src.name, text, 0)
 	if err != nil {
@@ -110,7 +111,7 @@ func (s *session) exec(ctx context.Context, src *source, text []byte, moduleName
 	}
 	src.index(file)
 	for _, b := range src.comparedTargets() {
-		d := Diagnostic{Message: "a target cannot be compared: who it is shows only when its fault begins"}
+		d := Diagnostic{Message: "a target cannot be compared: it is resolved only when its fault starts"}
 		s.sources.place(&d, src.spanAt(b.OpPos, len(b.Op.String())))
 		s.mistakes.report(d)
 	}
@@ -132,7 +133,7 @@ func (s *session) exec(ctx context.Context, src *source, text []byte, moduleName
 	return globals, nil
 }
 
-// reportMembers adds what the script asks modules of built-ins for in vain, such as gen.byts: the first of them ends the script.
+// reportMembers reports all unknown members of built-in modules, such as gen.byts. Execution stops at the first one.
 func (s *session) reportMembers(src *source) {
 	for _, dot := range src.members() {
 		ns, ok := s.env[dot.X.(*syntax.Ident).Name].(*namespace)
@@ -193,7 +194,7 @@ func (s *session) print(thread *starlark.Thread, msg string) {
 	if s.printed++; s.printed <= maxPrints {
 		fmt.Fprintf(s.opts.Print, "%s%s\n", where, clean(clip(msg, 10_000)))
 	} else if s.printed == maxPrints+1 {
-		fmt.Fprintf(s.opts.Print, "%sprint: more than %d lines, the rest is not shown\n", where, maxPrints)
+		fmt.Fprintf(s.opts.Print, "%sprint: output truncated after %d lines\n", where, maxPrints)
 	}
 }
 

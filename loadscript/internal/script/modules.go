@@ -19,7 +19,7 @@ const (
 	maxModules = 64
 )
 
-// display is the name of a module in messages: the script's folder as the user wrote it, then the path inside.
+// display returns a module's name for messages: the script's directory as given, then the relative path.
 func (h home) display(rel string) string {
 	if isStd(rel) {
 		return rel
@@ -36,10 +36,10 @@ func (h home) modulePath(importer *source, name string) (string, *Diagnostic) {
 		return stdPath(name)
 	}
 	if isStd(importer.name) {
-		return bad("files of the @std library load only each other", "")
+		return bad("@std files can load only other @std files", "")
 	}
 	if h.root == nil {
-		return bad("a script without a folder cannot load modules", "")
+		return bad("a script without a directory cannot load modules", "")
 	}
 	var rel string
 	switch {
@@ -55,34 +55,34 @@ func (h home) modulePath(importer *source, name string) (string, *Diagnostic) {
 			rel = ""
 		}
 	case strings.Contains(name, "://"):
-		return bad("modules come from files below the script's folder, never from the network", "")
+		return bad("modules must be local files under the script's directory, not URLs", "")
 	case strings.HasPrefix(name, "@"):
-		return bad("the only library with an @ is @std", "")
+		return bad("the only @ library is @std", "")
 	case strings.HasPrefix(name, "/"):
-		return bad("absolute paths are not allowed: // is the script's folder", "")
+		return bad("absolute paths are not allowed: // is the script's directory", "")
 	default:
 		suggest := `"//` + strings.TrimPrefix(name, "./") + `"`
 		if strings.Contains(name, "..") {
 			suggest = ""
 		}
-		return bad("start with // (from the script's folder) or : (from this file's folder)", suggest)
+		return bad("start with // (the script's directory) or : (this file's directory)", suggest)
 	}
 	switch {
 	case slices.Contains(strings.Split(strings.TrimPrefix(strings.TrimPrefix(name, "//"), ":"), "/"), ".."):
-		return bad("modules must lie in the script's folder or below it: no ..", "")
+		return bad("modules must be under the script's directory: .. is not allowed", "")
 	case !strings.HasSuffix(rel, ".star"):
 		return bad("only .star files can be loaded", "")
 	case strings.ContainsAny(rel, "\x00\\"):
-		return bad("this is no file name", "")
+		return bad("invalid file name", "")
 	}
 	rel = path.Clean(rel)
 	if rel == path.Clean(filepath.ToSlash(filepath.Base(h.script))) {
-		return bad("the script cannot load itself, nor a module the script: put what both need into a third file", "")
+		return bad("the main script cannot be loaded as a module: move the shared code into a separate file", "")
 	}
 	return rel, nil
 }
 
-// readModule reads a file below the root. os.Root refuses links that lead outside.
+// readModule reads a file under the root. os.Root rejects links that point outside it.
 func (h home) readModule(rel string) ([]byte, *Diagnostic) {
 	if isStd(rel) {
 		text, err := readStd(rel)
@@ -110,7 +110,7 @@ func (h home) readModule(rel string) ([]byte, *Diagnostic) {
 	}
 	d := &Diagnostic{Message: fmt.Sprintf("load: cannot read %s: %s", h.display(rel), reason(err))}
 	if errors.Is(err, fs.ErrNotExist) {
-		d.Message = fmt.Sprintf("load: there is no file %s", h.display(rel))
+		d.Message = fmt.Sprintf("load: file not found: %s", h.display(rel))
 		if n := Nearest(path.Base(rel), h.starFiles(path.Dir(rel))); n != "" {
 			d.Suggest = `"//` + path.Join(path.Dir(rel), n) + `"`
 		}

@@ -20,16 +20,16 @@ var _ starlark.HasAttrs = (*namespace)(nil)
 // String names the module.
 func (n *namespace) String() string { return n.name }
 
-// Type names the module, so that Starlark's own messages do.
+// Type returns the module's name, so that Starlark's own messages use it.
 func (n *namespace) Type() string { return n.name }
 
-// Freeze does nothing: modules never change.
+// Freeze does nothing: modules are immutable.
 func (n *namespace) Freeze() {}
 
 // Truth is always true.
 func (n *namespace) Truth() starlark.Bool { return true }
 
-// Hash refuses.
+// Hash fails: modules are not hashable.
 func (n *namespace) Hash() (uint32, error) { return 0, fmt.Errorf("unhashable: %s", n.name) }
 
 // AttrNames lists the members.
@@ -44,7 +44,7 @@ func (n *namespace) Attr(name string) (starlark.Value, error) {
 	for _, m := range n.names {
 		all = append(all, n.name+"."+m)
 	}
-	d := Diagnostic{Message: fmt.Sprintf("there is no %s.%s", n.name, name), Notes: []string{"available: " + strings.Join(all, ", ")}}
+	d := Diagnostic{Message: fmt.Sprintf("undefined name %s.%s", n.name, name), Notes: []string{"available: " + strings.Join(all, ", ")}}
 	if near := Nearest(name, n.names); near != "" {
 		d.Suggest = n.name + "." + near
 	}

@@ -2,8 +2,9 @@ package script
 
 import "strings"
 
-// Nearest returns the candidate that was probably meant by name, or "". It counts swapped neighbours as one slip, takes
-// dashes, underscores and case as equal, and accepts one slip in three letters (at least one). Ties go to the first.
+// Nearest returns the candidate that name is most likely a typo of, or "". It ignores case, treats dashes as
+// underscores, counts a transposition as one edit, and allows one edit per three letters (at least one). Ties go to the
+// first candidate.
 func Nearest(name string, candidates []string) string {
 	fold := func(s string) string { return strings.ToLower(strings.ReplaceAll(s, "-", "_")) }
 	want := []rune(fold(name))
@@ -33,7 +34,7 @@ func Nearest(name string, candidates []string) string {
 	return best
 }
 
-// distance is the optimal string alignment distance: insertions, deletions, changes and swaps of neighbours.
+// distance is the optimal string alignment distance: insertions, deletions, substitutions and transpositions.
 func distance(a, b []rune) int {
 	before, prev, cur := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range prev {

@@ -13,19 +13,19 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// ReservedFlags are the flags of `loadscript run` itself; a script cannot declare parameters with these names. Only brokers
-// may be declared: then the parameter and the flag are one and the same. Flags that come later are not among them: a script that has such a parameter
-// keeps it, and gets it by -p.
+// ReservedFlags are the flags of `loadscript run` that a script cannot declare as parameters. brokers is absent because
+// the parameter and the flag are the same setting. Newer flags are not added, so existing scripts keep their parameters
+// and set them with -p.
 var ReservedFlags = []string{"out", "only", "seed", "quiet", "format", "streambus", "help", "param", "p", "json", "width", "bootstrap_server", "version", "max_steps",
 	"import_omb", "repeat", "ab", "prometheus", "remote_write", "cluster", "kafka_home", "sasl_mechanism", "sasl_user", "sasl_password_file",
 	"tls", "tls_ca", "tls_cert", "tls_key", "tls_server_name"}
 
 var paramName = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_]{0,63}$`)
 
-// canonical makes dashes and underscores equal.
+// canonical replaces dashes with underscores.
 func canonical(name string) string { return strings.ReplaceAll(name, "-", "_") }
 
-// Dashed is how a parameter's name is written on the command line.
+// Dashed returns a parameter's name as a command-line flag.
 func Dashed(name string) string { return strings.ReplaceAll(name, "_", "-") }
 
 // maxParams bounds the parameters of one script.
@@ -53,7 +53,7 @@ func buildParam(c *call) (any, error) {
 			c.s.sources.place(wrong, c.spanOf(problem{param: "name", index: c.positionOf("name"), elem: -1, off: -1}))
 			c.s.mistakes.report(*wrong)
 			c.s.mistakes.incomplete = true
-			d.flag = "" // reported already: do not blame it again where it is used
+			d.flag = "" // already reported; do not report it again at each use
 			value = def
 		}
 	}
@@ -64,11 +64,11 @@ func buildParam(c *call) (any, error) {
 func goodParamName(c *call, name string) bool {
 	example := fmt.Sprintf(`param(%q, …)`, "spike_rate")
 	if !paramName.MatchString(name) {
-		c.bad("name", fmt.Sprintf("%q cannot be a flag: use letters, digits and _, at most 64, starting with a letter", clip(name, 40)), "", example)
+		c.bad("name", fmt.Sprintf("invalid parameter name %q: use at most 64 letters, digits and _, starting with a letter", clip(name, 40)), "", example)
 		return false
 	}
 	if slices.Contains(ReservedFlags, name) {
-		c.bad("name", fmt.Sprintf("--%s is a flag of loadscript itself: choose another name", Dashed(name)), "", example)
+		c.bad("name", fmt.Sprintf("--%s is a built-in flag of loadscript: choose another name", Dashed(name)), "", example)
 		return false
 	}
 	for _, p := range c.s.params.declared {
@@ -76,9 +76,9 @@ func goodParamName(c *call, name string) bool {
 			continue
 		}
 		if p.pos != c.pos {
-			c.bad("name", fmt.Sprintf("the parameter %q is declared already, at %s", name, posText(p.pos)), "", "")
+			c.bad("name", fmt.Sprintf("parameter %q is already declared at %s", name, posText(p.pos)), "", "")
 		} else {
-			c.bad("name", fmt.Sprintf("the parameter %q is declared twice: declare it once, outside the loop or function", name), "", "")
+			c.bad("name", fmt.Sprintf("parameter %q is declared twice: declare it once, outside the loop or function", name), "", "")
 		}
 		return false
 	}
@@ -89,7 +89,7 @@ func goodParamName(c *call, name string) bool {
 	return true
 }
 
-// paramText is a default as the command line would write it, and what it is called in messages.
+// paramText returns a default in command-line syntax, and its type's description for messages.
 func paramText(v starlark.Value) (text, kind string, ok bool) {
 	switch v := v.(type) {
 	case starlark.String:
@@ -106,7 +106,7 @@ func paramText(v starlark.Value) (text, kind string, ok bool) {
 	return "", "", false
 }
 
-// parseSetting reads what the command line says in the type of the default, whose text it returns beside a mistake.
+// parseSetting parses a command-line value as the default's type. On error it returns the default's text.
 func parseSetting(set Setting, def starlark.Value, kind, text string) (starlark.Value, string, *Diagnostic) {
 	bad := func(why, suggest string) (starlark.Value, string, *Diagnostic) {
 		d := Diagnostic{Message: fmt.Sprintf("%s %q: %s (the default is %s)", set.Flag, set.Value, why, shownDefault(text)), Suggest: suggest, Flag: true}

@@ -12,14 +12,14 @@ import (
 	"go.starlark.net/starlark"
 )
 
-// The file descriptors that a reader is given, beside the usual three.
+// Extra file descriptors of the sandbox child.
 const (
 	answerFD = 3
 	traceFD  = 4
 )
 
-// BecomeReader returns at once, unless this process was started by Read: then it reads one script and ends the process. It
-// belongs at the very top of main, and of TestMain.
+// BecomeReader returns immediately unless Read started this process; in that case it evaluates one script and exits.
+// Call it at the start of main and TestMain.
 func BecomeReader() {
 	if os.Getenv(readerEnv) == "" {
 		return
@@ -60,9 +60,9 @@ func readOne() error {
 	return out.Close()
 }
 
-// limitSelf takes from this process what a script has no use for: memory, processor time, files to write, core dumps.
+// limitSelf limits this process's memory, CPU time and open files, and forbids file writes and core dumps.
 func limitSelf(req request) error {
-	debug.SetMemoryLimit(int64(req.Memory) / 2) // collect garbage before the limit is met
+	debug.SetMemoryLimit(int64(req.Memory) / 2) // collect garbage before reaching the limit
 	seconds := uint64((req.Options.Timeout + readerGrace).Seconds()) + 1
 	limits := []struct {
 		what  int
@@ -70,19 +70,19 @@ func limitSelf(req request) error {
 	}{{syscall.RLIMIT_CPU, 4 * seconds}, {syscall.RLIMIT_FSIZE, 0}, {syscall.RLIMIT_CORE, 0}, {syscall.RLIMIT_NOFILE, 64}, {rlimitData, req.Memory}}
 	for _, l := range limits {
 		if l.what == rlimitData && raceDetector {
-			continue // its shadow memory alone is larger
+			continue // the race detector's shadow memory alone exceeds it
 		}
 		if err := syscall.Setrlimit(l.what, &syscall.Rlimit{Cur: l.value, Max: l.value}); err != nil {
-			return fmt.Errorf("script: limiting the reader: %w", err)
+			return fmt.Errorf("script: set sandbox limits: %w", err)
 		}
 	}
 	return nil
 }
 
-// rlimitData bounds private writable memory; unlike the address space, memory that Go only reserves does not count.
+// rlimitData limits private writable memory. Unlike RLIMIT_AS, it ignores address space that Go only reserves.
 const rlimitData = syscall.RLIMIT_DATA
 
-// tracer writes down where a script is.
+// tracer publishes the script's current position to the parent.
 type tracer struct {
 	page []byte
 	file string

@@ -17,7 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What another process read is what this one reads: plan, pools, parameters, what was printed, and every mistake.
+// Read returns the same as Load: plan, pools, parameters, printed output and diagnostics.
 func TestReadIsLoad(t *testing.T) {
 	files, err := filepath.Glob("testdata/design/*.star")
 	if err != nil {
@@ -65,13 +65,13 @@ func compareReads(t *testing.T, opts Options) {
 	}
 }
 
-// Whatever a script does to its process, the message names its line.
+// Whichever limit a script exceeds, the diagnostic names its line.
 func TestReadBounds(t *testing.T) {
 	for _, tc := range []struct{ name, text, want string }{
 		{"a string", "# one\nx = 'a' * (1 << 29)\ny = x + 'b'\nz = [x + str(i) for i in range(10)]", "needs more than 192MiB of memory"},
-		{"too long a string", "x = 'a' * (1 << 40)", "would be far too long"},
+		{"too long a string", "x = 'a' * (1 << 40)", "the result is too large"},
 		{"a list", "x = [0]\nfor i in range(60):\n    x = x + x", "needs more than 192MiB of memory"},
-		{"a comprehension", "x = [[i, j] for i in range(1 << 30) for j in range(1 << 30)]", "memory|did not end within|ran for too long"},
+		{"a comprehension", "x = [[i, j] for i in range(1 << 30) for j in range(1 << 30)]", "memory|exceeded the limit of|ran for too long"},
 		{"a built-in that never ends", "\nx = max(range(1 << 60))", "ran for too long"},
 		{"nested values", "x = []\nfor i in range(2000000):\n    x = [x]\ny = str(x)", "nested too deeply|memory|ran for too long"},
 		{"nested brackets", "x = " + strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "nested too deeply"},
@@ -84,7 +84,7 @@ func TestReadBounds(t *testing.T) {
 			}
 			opts := Options{Path: "x.star", Source: []byte(tc.text + "\n" + smokeExample), MaxMemory: 192 << 20, MaxSteps: 3_000_000, Timeout: time.Minute}
 			if tc.want == "64MiB" {
-				opts.MaxMemory = 0 // the limit of a pool is met first, however late garbage is collected
+				opts.MaxMemory = 0 // reach the pool limit first, however late garbage is collected
 			}
 			if strings.Contains(tc.want, "ran for too long") {
 				opts.Timeout = time.Millisecond
@@ -105,7 +105,7 @@ func TestReadBounds(t *testing.T) {
 	}
 }
 
-// A reader writes no files and sees no environment, and what it prints reaches even a file.
+// print() output reaches a file even though the child may not write files.
 func TestReadPrintsToFile(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "out"))
 	if err != nil {

@@ -20,33 +20,33 @@ const (
 	maxPoolBytes = 64 << 20
 )
 
-// Ways in which a file holds its records.
+// recordChoices are the ways in which a file can delimit records.
 var recordChoices = []string{"lines", "length", "whole"}
 
-// layout is how a file holds its records.
+// layout describes how a file stores its records.
 type layout struct {
 	records string // one of recordChoices
-	header  *bool  // the first is a header; nil: if the file is a table
-	folders bool   // a folder will do as well: each of its files is a record
+	header  *bool  // skip the first record; nil: only for CSV and TSV
+	folders bool   // also accept a directory, with one record per file
 }
 
-// samples reads a file, or all files of a folder, below the script's folder.
+// samples reads records from a file or directory under the script's directory.
 func (h home) samples(name string, how layout) ([][]byte, error) {
 	rel := path.Clean(strings.TrimPrefix(name, "//"))
 	switch {
 	case h.root == nil:
-		return nil, errors.New("a script without a folder cannot read files")
+		return nil, errors.New("a script without a directory cannot read files")
 	case strings.Contains(name, "://"):
-		return nil, errors.New("files lie in the script's folder, never in the network")
+		return nil, errors.New("must be a local file under the script's directory, not a URL")
 	case strings.HasPrefix(name, "/") && !strings.HasPrefix(name, "//") || slices.Contains(strings.Split(name, "/"), ".."):
-		return nil, errors.New("files must lie in the script's folder or below it")
+		return nil, errors.New("must be under the script's directory")
 	case name == "" || strings.ContainsAny(name, "\x00\\"):
-		return nil, errors.New("this is no file name")
+		return nil, errors.New("invalid file name")
 	}
 	f, err := h.root.Open(filepath.FromSlash(rel))
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, errors.New("there is no file " + h.display(rel))
+			return nil, errors.New("file not found: " + h.display(rel))
 		}
 		return nil, errors.New("cannot read it: " + reason(err))
 	}
@@ -65,7 +65,7 @@ func (h home) samples(name string, how layout) ([][]byte, error) {
 	return how.split(rel, text)
 }
 
-// split cuts the text of a file into its records.
+// split divides a file's content into records.
 func (l layout) split(name string, text []byte) (pool [][]byte, err error) {
 	switch l.records {
 	case "whole":
@@ -94,7 +94,7 @@ func (l layout) split(name string, text []byte) (pool [][]byte, err error) {
 	return pool, nil
 }
 
-// folder reads the files of a folder, each as a record, in the order of their names. Hidden ones and folders are left out.
+// readDir reads each file of a directory as one record, in name order. It skips hidden files and subdirectories.
 func (h home) folder(name string) (pool [][]byte, err error) {
 	files := h.root.FS()
 	entries, err := fs.ReadDir(files, name)
@@ -107,7 +107,7 @@ func (h home) folder(name string) (pool [][]byte, err error) {
 			continue
 		}
 		if st, err := e.Info(); err == nil && st.Size() > int64(maxPoolBytes-sum) || len(pool) == maxPool {
-			return nil, fmt.Errorf("its files have more than 64MiB, or are more than %s", plan.FormatCount(maxPool))
+			return nil, fmt.Errorf("the directory exceeds 64MiB or %s files", plan.FormatCount(maxPool))
 		}
 		text, err := fs.ReadFile(files, path.Join(name, e.Name()))
 		if err != nil {
@@ -122,20 +122,20 @@ func (h home) folder(name string) (pool [][]byte, err error) {
 	return pool, nil
 }
 
-// content is a file below the script's folder, as it is.
+// content returns the raw content of a file under the script's directory.
 func (h home) content(name string) ([]byte, error) {
 	if h.root == nil {
-		return nil, errors.New("a script without a folder cannot read files")
+		return nil, errors.New("a script without a directory cannot read files")
 	}
 	f, err := h.root.Open(filepath.FromSlash(path.Clean(strings.TrimPrefix(name, "//"))))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read it: %s", reason(err))
 	}
-	defer f.Close() // only read
+	defer f.Close() // read-only
 	return readBounded(f)
 }
 
-// readBounded reads all of a file that is no larger than a pool may be.
+// readBounded reads a whole file of at most maxPoolBytes.
 func readBounded(f io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(f, maxPoolBytes+1))
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// maxStages bounds the schedule of one scenario; pacing walks it.
+// maxStages limits a scenario's schedule, which the pacer scans linearly.
 const maxStages = 10_000
 
 func buildScenario(c *call) (any, error) {
@@ -78,7 +78,7 @@ func addSchedule(c *call, s *plan.Scenario) {
 	own := len(s.Produce) > 0 && s.Sharing() == 0
 	switch {
 	case own && rate:
-		c.bad("rate", "it has nothing to go to: every produce(…) has a rate of its own", "", `scenario("shop", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`)
+		c.bad("rate", "has no effect: every produce(…) sets its own rate", "", `scenario("shop", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`)
 	case stages && rate:
 		c.bad("rate", "the load is given twice: by stages and by rate", "", either)
 	case stages && duration:
@@ -86,11 +86,12 @@ func addSchedule(c *call, s *plan.Scenario) {
 	case !stages && !rate && !duration:
 		c.bad("", "the load is missing: give stages, or rate and duration, or an executor", "", either)
 	case rate && !duration:
-		c.bad("rate", "rate needs a duration beside it", "", `rate = "2k/s", duration = "30s"`)
-	case duration && !rate && (own || len(s.Produce) == 0 && len(s.Consume)+len(s.Watch) > 0): // those read what is there
+		c.bad("rate", "needs duration to be set", "", `rate = "2k/s", duration = "30s"`)
+	// the flows set their own rates, or only consume
+	case duration && !rate && (own || len(s.Produce) == 0 && len(s.Consume)+len(s.Watch) > 0):
 		s.Stages = append(s.Stages, plan.Stage{Kind: "hold", Name: "hold-1", Pos: c.pos, Duration: time.Duration(arg[Dur](c, "duration"))})
 	case duration && !rate:
-		c.bad("duration", "duration needs a rate beside it", "", `rate = "2k/s", duration = "30s"`)
+		c.bad("duration", "needs rate to be set", "", `rate = "2k/s", duration = "30s"`)
 	case rate:
 		r, ok := inRecords(c, s, arg[Rate](c, "rate"), "rate")
 		if d := time.Duration(arg[Dur](c, "duration")); ok {
@@ -99,10 +100,10 @@ func addSchedule(c *call, s *plan.Scenario) {
 	default:
 		addStages(c, s, arg[[]*built](c, "stages"))
 		if own && s.PeakRate() > 0 {
-			c.bad("stages", "their rates have nothing to go to: every produce(…) has a rate of its own", "", `duration = "30s"`)
+			c.bad("stages", "their rates have no effect: every produce(…) sets its own rate", "", `duration = "30s"`)
 		}
 	}
-	if extra := s.OwnRate(); extra > 0 { // stages say what all flows offer together
+	if extra := s.OwnRate(); extra > 0 { // stages hold the combined rate of all flows
 		for i := range s.Stages {
 			s.Stages[i].From += extra
 			s.Stages[i].To += extra
@@ -139,7 +140,7 @@ func addStages(c *call, s *plan.Scenario, stages []*built) {
 				return
 			}
 			out.Period = st.period
-			out.To = math.Round(out.RateAt(st.duration)*1e6) / 1e6 // a whole number of swings ends at the mean, not a hair beside it
+			out.To = math.Round(out.RateAt(st.duration)*1e6) / 1e6 // so that whole periods end exactly at the mean
 		}
 		if out.Name == "" {
 			out.Name = fmt.Sprintf("%s-%d", st.kind, i+1)
@@ -168,38 +169,38 @@ func addExecutor(c *call, s *plan.Scenario, e executor) {
 	s.Executor = &out
 }
 
-// inRecords resolves a rate in bytes by the size of the values.
+// inRecords converts a byte rate to records per second by the mean value size.
 func inRecords(c *call, s *plan.Scenario, r Rate, param string) (float64, bool) {
 	if !r.Bytes {
 		return r.PerSecond, true
 	}
 	size, n := 0.0, s.Sharing()
-	all := n == 0 // all have rates of their own
+	all := n == 0 // every flow sets its own rate
 	if all {
 		n = len(s.Produce)
 	}
 	for _, p := range s.Produce {
-		if mean, err := gen.Mean(p.Value); err == nil && (all || p.Rate == 0) { // what cannot be made is reported elsewhere
+		if mean, err := gen.Mean(p.Value); err == nil && (all || p.Rate == 0) { // an invalid generator is reported elsewhere
 			size += mean / float64(n)
 		}
 	}
 	if size == 0 {
 		if len(s.Produce) == 0 && !c.broken {
-			c.bad(param, "a rate in bytes needs a produce flow, whose value size makes it records", "", `scenario("x", produce("orders", value = gen.bytes("1KiB")), rate = "50MiB/s", duration = "30s")`)
+			c.bad(param, "a byte rate needs a produce flow, whose value size converts it to records", "", `scenario("x", produce("orders", value = gen.bytes("1KiB")), rate = "50MiB/s", duration = "30s")`)
 		}
 		return 0, false
 	}
 	return r.PerSecond / size, true
 }
 
-// addInvariants resolves "auto": what every flow promises. With mixed flows only what all of them promise is asked of the scenario.
+// addInvariants resolves "auto" to the invariants that every produce flow guarantees.
 func addInvariants(c *call, s *plan.Scenario) {
 	v := arg[verifyChoice](c, "verify")
 	if !v.auto {
 		s.Verify = append(s.Verify, v.list...)
 		return
 	}
-	if len(s.Produce) == 0 { // nothing is known of what others wrote
+	if len(s.Produce) == 0 { // records from other producers cannot be verified
 		return
 	}
 	every := func(ok func(p plan.Produce) bool) bool {
@@ -237,7 +238,7 @@ func addThresholds(c *call, s *plan.Scenario) {
 	}
 }
 
-// thresholdOf resolves a rate in bytes.
+// thresholdOf builds a plan.Threshold, converting a byte rate to records.
 func thresholdOf(c *call, s *plan.Scenario, l limit, param string) (plan.Threshold, bool) {
 	t := plan.Threshold{Expr: l.text, Pos: l.pos, Metric: l.metric, Stat: l.stat, Op: l.op, Value: l.value, During: l.during, Group: l.group, Topic: l.topic,
 		Window: l.window, OfWindows: l.ofWindows, OutsideFaults: l.outsideFaults, Abort: l.abort}
@@ -251,7 +252,8 @@ func thresholdOf(c *call, s *plan.Scenario, l limit, param string) (plan.Thresho
 	return t, true
 }
 
-// describeTopics gives flows that name a topic the description that the script has of it, wherever it stands.
+// describeTopics applies each topic(…) definition to the flows that refer to the topic by name, wherever it is
+// declared.
 func describeTopics(scenarios []plan.Scenario, topics []plan.Topic) {
 	describe := func(t *plan.Topic) {
 		described := slices.ContainsFunc(topics, func(d plan.Topic) bool { return d.Name == t.Name && d.Pos == t.Pos })

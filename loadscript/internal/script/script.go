@@ -16,36 +16,37 @@ import (
 	"github.com/streambus/streambus/scripts"
 )
 
-// Options say which script to read, and with what. The zero value of each field but Path is its default.
+// Options select the script and its inputs. Every field except Path has a usable zero value.
 type Options struct {
 	Path     string             // the script; also its name in messages
-	Source   []byte             // its text; nil = read Path. With text, modules are still found beside Path if its folder exists.
-	Shipped  bool               // Path is the name of a script that is part of the program, in package scripts
-	Settings []Setting          // what the command line says, in order
-	Print    io.Writer          // where print() writes; nil = nowhere
-	MaxSteps uint64             // of each file; 0 = 10 million, some 100 ms
-	Timeout  time.Duration      // of all files together; 0 = 10 s
-	On       *plan.Capabilities // the cluster that the plan is for: what cannot be done there is a mistake; nil = not judged
+	Source   []byte             // nil = read Path; modules are resolved next to Path either way
+	Shipped  bool               // Path names a script embedded in package scripts
+	Settings []Setting          // command-line parameters, in order
+	Print    io.Writer          // output of print(); nil = discard
+	MaxSteps uint64             // per file; 0 = 10 million, about 100 ms
+	Timeout  time.Duration      // for all files together; 0 = 10 s
+	On       *plan.Capabilities // the target cluster; unsupported features are errors; nil = unchecked
 
-	MaxMemory uint64 // bytes, of the process that Read starts; 0 = 512 MiB
+	MaxMemory uint64 // bytes, for the process that Read starts; 0 = 512 MiB
 	trace     *tracer
 	tests     testMode
 }
 
-// A Script is what a file says, as Load and Read return it. It is returned with errors too, as far as the file was read: help can then still be printed.
+// Script is the result of Load or Read. It is partly filled on errors too, so that help can still be printed.
 type Script struct {
 	Plan   *plan.Plan   // nil if there are errors
 	Doc    string       // docstring of the file
 	Params []plan.Param // declared parameters, in order
-	Named  []string     // brokers that a file beside the script names; --brokers wins
-	Unused []Setting    `json:"-"` // settings that no param() declares; nil if the script stopped half-way
+	Named  []string     // brokers named by an accompanying file; --brokers overrides them
+	Unused []Setting    `json:"-"` // settings that no param() declares; nil if the script stopped early
 }
 
-// errTimeout is what a script is told that runs for too long.
-var errTimeout = errors.New("the script ran for too long: a script only describes the load, it should end at once")
+// errTimeout is the cancellation cause of a script that exceeds its time limit.
+var errTimeout = errors.New("the script ran for too long: it should only describe the load and then end")
 
-// Load reads, runs and checks a script in this process: steps and time are bounded, memory is not (Read bounds that too). The error is an Errors with every mistake, an *fs.PathError if the file cannot be
-// read, or the cause of ctx. Print of Options is used during the call only.
+// Load evaluates and validates a script in this process. Steps and time are bounded, but memory is not; see Read. The
+// error is an Errors, an *fs.PathError if the file cannot be read, or the cause of ctx. Options.Print is used only
+// during the call.
 func Load(ctx context.Context, opts Options) (*Script, error) {
 	opts = opts.defaults()
 	s := newSession(opts, builtins)
@@ -68,7 +69,7 @@ func Load(ctx context.Context, opts Options) (*Script, error) {
 	return s.finish(src, runErr)
 }
 
-// open reads the script and opens its folder.
+// open reads the script and opens its directory.
 func (s *session) open() ([]byte, error) {
 	text := s.opts.Source
 	if s.opts.Shipped && text == nil {
@@ -82,7 +83,7 @@ func (s *session) open() ([]byte, error) {
 		}
 		defer f.Close()
 		if st, err := f.Stat(); err == nil && st.IsDir() {
-			return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: errors.New("is a folder, not a script")}
+			return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: errors.New("is a directory, not a script")}
 		}
 		if text, err = io.ReadAll(io.LimitReader(f, maxSource+1)); err != nil {
 			return nil, err
@@ -105,7 +106,7 @@ func (s *session) open() ([]byte, error) {
 	return text, nil
 }
 
-// finish makes the plan and checks it.
+// finish builds the plan and validates it.
 func (s *session) finish(src *source, runErr error) (*Script, error) {
 	out := &Script{Doc: src.docstring()}
 	if runErr == nil { // a script that stopped may have declared more further down
@@ -123,7 +124,7 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 		}
 		for _, pr := range problems {
 			if len(p.Scenarios) == 0 && s.mistakes.incomplete {
-				break // "no scenario" is then a consequence
+				break // "no scenario" would be a follow-on error
 			}
 			s.reportProblem(pr)
 		}
@@ -138,7 +139,7 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 	return out, nil
 }
 
-// reportProblem gives a cross-check its place: the argument if the call at the problem's position has it, else the call.
+// reportProblem positions a plan validation error at its argument if the call has it, and otherwise at the call.
 func (s *session) reportProblem(pr plan.Problem) {
 	d := Diagnostic{Message: pr.Message, Example: pr.Example}
 	if n := Nearest(pr.Wrong, pr.Among); pr.Wrong != "" && n != "" {
@@ -192,7 +193,7 @@ func Title(path string) (string, error) {
 	return TitleOf(path, text)
 }
 
-// TitleOf is the title of a script with that text.
+// TitleOf is like Title for a script's text.
 func TitleOf(path string, text []byte) (string, error) {
 	file, err := dialect.Parse(path, saved.Text(text), 0)
 	if err != nil {

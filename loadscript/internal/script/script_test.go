@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// load reads a script from text, in an empty folder; it must have no mistakes.
+// load evaluates a script's text in an empty directory and fails the test on any error.
 func load(t *testing.T, text string, settings ...Setting) *Script {
 	t.Helper()
 	s, err := Load(context.Background(), Options{Path: filepath.Join(t.TempDir(), "x.star"), Source: []byte(text), Settings: settings})
@@ -182,7 +182,7 @@ func TestDurArithmetic(t *testing.T) {
 	}
 }
 
-// What a built-in returns prints as the code that makes it.
+// A built-in's result prints as the call that made it.
 func TestValuesPrintAsCode(t *testing.T) {
 	for _, code := range []string{
 		`topic("orders", partitions = 12)`,
@@ -254,7 +254,7 @@ scenario("a", produce("x", producers = n, idempotent = on), rate = rate, duratio
 	}
 }
 
-// writeFiles makes a folder with a script and modules, and goes there.
+// writeFiles writes the files to a temporary directory and returns it.
 func writeFiles(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -270,7 +270,7 @@ func writeFiles(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// A module runs once however often it is loaded; its functions can declare when the script calls them.
+// A module runs once however often it is loaded, and its functions can make declarations when the script calls them.
 func TestModules(t *testing.T) {
 	dir := writeFiles(t, map[string]string{
 		"s/x.star":     "load(\"//lib/a.star\", \"flow\")\nload(\":lib/b.star\", c = \"b\", d = \"declare\")\nprint(c)\nd(flow(\"x\"))\n",
@@ -291,7 +291,7 @@ func TestModules(t *testing.T) {
 	}
 }
 
-// Modules cannot be read from outside the script's folder, by whatever path.
+// No path can load a module from outside the script's directory.
 func TestModulesStayInside(t *testing.T) {
 	dir := writeFiles(t, map[string]string{"secret.star": "key = 5\n", "s/x.star": "", "s/big.star": strings.Repeat("# filler\n", maxSource/9+1)})
 	if err := os.Symlink(filepath.Join(dir, "secret.star"), filepath.Join(dir, "s", "link.star")); err != nil {
@@ -307,18 +307,18 @@ func TestModulesStayInside(t *testing.T) {
 		"//" + filepath.Join(dir, "secret.star"), "//big.star", "//folder.star", "@std/x.star", "file:///x.star", "//", ":", "//.star\x00x.star", "//x.star", "//./x.star", "//..\\secret.star"} {
 		text := fmt.Sprintf("load(%q, \"key\")\n%s", label, smokeExample)
 		if _, err := Load(context.Background(), Options{Path: filepath.Join(dir, "s", "x.star"), Source: []byte(text)}); err == nil {
-			t.Errorf("load(%q) was let through", label)
+			t.Errorf("load(%q) succeeded", label)
 		} else if errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("load(%q): the error is not one of the script: %v", label, err)
+			t.Errorf("load(%q): the error is not a diagnostic: %v", label, err)
 		}
 	}
 }
 
-// Each module has steps of its own, and one that never ends is stopped.
+// Each module has its own step limit, which stops an endless loop.
 func TestLimits(t *testing.T) {
 	dir := writeFiles(t, map[string]string{"m.star": "def f():\n    for i in range(1 << 60): pass\nf()\na = 1\n"})
 	_, err := Load(context.Background(), Options{Path: filepath.Join(dir, "x.star"), Source: []byte("load(\"//m.star\", \"a\")"), MaxSteps: 1000})
-	if err == nil || !strings.Contains(err.Error(), "did not end within 1,000 steps") {
+	if err == nil || !strings.Contains(err.Error(), "exceeded the limit of 1,000 steps") {
 		t.Errorf("steps of a module: %v", err)
 	}
 	_, err = Load(context.Background(), Options{Path: "x.star", Source: []byte("for i in range(1 << 60): pass"), MaxSteps: 1 << 60, Timeout: time.Millisecond})
@@ -340,14 +340,14 @@ func TestUnreadable(t *testing.T) {
 	}
 	var pe *fs.PathError
 	if _, err := Load(context.Background(), Options{Path: dir}); !errors.As(err, &pe) {
-		t.Errorf("folder: %v", err)
+		t.Errorf("directory: %v", err)
 	}
 	if _, err := Load(context.Background(), Options{Path: "x.star", Source: make([]byte, maxSource+1)}); !errors.As(err, &pe) {
 		t.Errorf("too large: %v", err)
 	}
 }
 
-// The tables are the documentation: every entry says enough, defaults unpack, examples are right.
+// Every built-in is documented, its defaults unpack, and its example is valid.
 func TestTables(t *testing.T) {
 	for _, b := range builtins {
 		if b.Doc == "" || b.Example == "" || b.Since == "" || b.build == nil {
@@ -388,7 +388,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// Mistakes are independent of how often a script is read, and of map order (S2).
+// Diagnostics are the same on every evaluation and do not depend on map order (S2).
 func TestDeterministic(t *testing.T) {
 	text := []byte("a = topic(\"t\", x = 1, y = 2)\nb = produce(a, zz = 1, acks = 5)\nscenario(\"s\", b, rate = 1)\nscenario(\"s\", produce(\"q\"), rate = \"x\", duration = \"y\")\n")
 	first := ""
@@ -433,7 +433,7 @@ func FuzzScript(f *testing.F) {
 		switch {
 		case err == nil:
 			if s.Plan == nil || len(s.Plan.Check()) > 0 {
-				t.Errorf("a plan with problems was let through: %+v", s.Plan)
+				t.Errorf("an invalid plan was accepted: %+v", s.Plan)
 			}
 		case errors.As(err, &e):
 			var out strings.Builder

@@ -6,21 +6,21 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// session is one evaluation of one script. One goroutine uses it.
+// session is one evaluation of one script. It is not safe for concurrent use.
 type session struct {
 	opts    Options
 	home    home
 	sources sources
-	modules map[string]*module // by their place in home
-	tables  []*Builtin         // of the language: builtins, which their own build functions cannot name
+	modules map[string]*module // by path relative to the script's directory
+	tables  []*Builtin         // builtins; a field, to avoid an initialization cycle with the build functions
 	env     starlark.StringDict
 
 	mistakes  mistakes
 	params    params
-	topics    []plan.Topic // described by topic(…), in order
+	topics    []plan.Topic // defined by topic(…), in order
 	scenarios []plan.Scenario
 	printed   int
-	testing   bool // a file of tests
+	testing   bool // evaluating a test file
 }
 
 func newSession(opts Options, tables []*Builtin) *session {

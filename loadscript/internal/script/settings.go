@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A Setting is what the command line says about one parameter.
+// A Setting is a parameter value from the command line.
 type Setting struct {
 	Name  string // as written: "spike-rate"
 	Value string
@@ -16,7 +16,7 @@ type Setting struct {
 	Bare  bool   // --name without a value: True for a bool, an error for others
 }
 
-// params are the parameters that a script has declared, and what the command line says about them.
+// params holds a script's declared parameters and the command-line settings.
 type params struct {
 	settings []Setting
 	used     []bool // by setting
@@ -28,10 +28,10 @@ type declared struct {
 	plan.Param
 	pos  plan.Pos
 	flag string // how the command line set it: "--rate"; empty = default
-	raw  string // what the command line said
+	raw  string // the value as given
 }
 
-// setting finds what the command line says about a parameter, if it does; the last word wins, and all are used up.
+// setting returns the last setting of the parameter, or nil, and marks all its settings as used.
 func (p *params) setting(name string) (found *Setting) {
 	for i, set := range p.settings {
 		if canonical(set.Name) == name {
@@ -42,7 +42,7 @@ func (p *params) setting(name string) (found *Setting) {
 	return found
 }
 
-// unused is what the command line says about parameters that the script does not declare.
+// unused returns the settings of undeclared parameters.
 func (p *params) unused() (settings []Setting) {
 	for i, set := range p.settings {
 		if !p.used[i] {
@@ -52,7 +52,7 @@ func (p *params) unused() (settings []Setting) {
 	return settings
 }
 
-// said lists what the command line set, for messages that may be its fault.
+// summary lists the command-line settings, as context for diagnostics.
 func (p *params) said() string {
 	var words []string
 	for _, d := range p.declared {
@@ -63,7 +63,7 @@ func (p *params) said() string {
 	return strings.Join(words, " ")
 }
 
-// blame points a mistake at the command-line flag that brought the value, if one did.
+// attribute attributes a diagnostic to the command-line flag that supplied the value, if any.
 func (p *params) blame(d *Diagnostic, pr problem, label string) {
 	if pr.hard || pr.text == "" {
 		return
@@ -79,7 +79,7 @@ func (p *params) blame(d *Diagnostic, pr problem, label string) {
 		msg := strings.TrimPrefix(strings.TrimPrefix(pr.msg, strconv.Quote(pr.text)+" "), strconv.Quote(prm.raw)+" ")
 		d.Message = fmt.Sprintf("%s %q: %s", prm.flag, prm.raw, msg)
 		d.Flag = true
-		d.Example = "" // examples are in the script's terms
+		d.Example = "" // examples use script syntax
 		if d.Suggest != "" && pr.text == prm.raw {
 			d.Suggest = fmt.Sprintf("%s %s", prm.flag, unquoteWord(d.Suggest))
 		}
@@ -88,7 +88,7 @@ func (p *params) blame(d *Diagnostic, pr problem, label string) {
 	}
 }
 
-// unquoteWord strips the quotes of a word that a shell takes as it is.
+// unquoteWord unquotes a word that needs no quoting in a shell.
 func unquoteWord(s string) string {
 	if u, err := strconv.Unquote(s); err == nil && u != "" && !strings.ContainsAny(u, " \t'\"$\\*?[]{}()<>|&;#!~`") {
 		return u

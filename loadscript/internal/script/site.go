@@ -7,16 +7,16 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// site is where a call stands in the script.
+// site is the location of a call in the script.
 type site struct {
-	src  *source          // nil when the call has no place in a file
+	src  *source          // nil if the call is not in a file
 	node *syntax.CallExpr // likewise
 	pos  plan.Pos         // start of the call: "produce" of produce(…)
 	via  []plan.Pos       // the calls that led here, innermost first
 }
 
-// site finds where the call stands that a thread is in: the innermost frame in a file. (A built-in called by sorted() has a
-// built-in as its caller.)
+// site returns the thread's current call site: the innermost frame in a file. It skips built-in callers such as
+// sorted().
 func (s *sources) site(thread *starlark.Thread) site {
 	var found site
 	for depth := 1; depth < thread.CallStackDepth(); depth++ {
@@ -46,7 +46,7 @@ func (s site) callee() span {
 	return s.src.callee(s.node)
 }
 
-// spanOf is the place that a problem points at, as exact as the syntax tree allows.
+// spanOf returns the narrowest span for a problem that the syntax tree allows.
 func (s site) spanOf(p problem) span {
 	if s.node == nil || p.param == "" && p.index < 0 && !p.keyword {
 		return s.callee()

@@ -10,15 +10,15 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A slope is `op value/time`: "< 1MiB/h", "< 2%/h", "> -100/s/h". The value is in the metric's unit, or in percent of the
-// metric's mean; the last "/" is what it is per.
+// A slope is `op value/time`: "< 1MiB/h", "< 2%/h", "> -100/s/h". The value is in the metric's unit or a percentage of
+// its mean. The last "/" introduces the time unit.
 
 const slopeExample = `"< 2%/h"`
 
-// slopeTimes are what a slope may be per.
+// slopeTimes are the time units of a slope.
 var slopeTimes = map[string]time.Duration{"s": time.Second, "m": time.Minute, "min": time.Minute, "h": time.Hour, "d": 24 * time.Hour}
 
-// parseSlope reads the limit of trend(). A mistake lies at bytes [off, off+width) of text.
+// ParseSlope parses the slope limit of trend() for a series.
 func parseSlope(text string, f followed) (plan.Trend, *exprError) {
 	t := plan.Trend{Metric: f.metric, Stat: f.stat}
 	if len(text) > maxExpr {
@@ -45,7 +45,7 @@ func parseSlope(text string, f followed) (plan.Trend, *exprError) {
 		if cut < 0 {
 			suggest = strconv.Quote(t.Op + " " + rest + "/h")
 		}
-		return t, &exprError{off: start + len(rest) - len(per), width: len(per), msg: "a slope is per time: /s, /m, /h or /d", suggest: suggest, example: slopeExample}
+		return t, &exprError{off: start + len(rest) - len(per), width: len(per), msg: "a slope needs a time unit: /s, /m, /h or /d", suggest: suggest, example: slopeExample}
 	}
 	t.Per = slopeTimes[rest[cut+1:]]
 	value, sign := rest[:cut], 1.0
@@ -61,7 +61,8 @@ func parseSlope(text string, f followed) (plan.Trend, *exprError) {
 	return t, nil
 }
 
-// slopeValue reads a value in the metric's unit, or in percent of its mean. Of a metric in cores, percent is of the mean too.
+// slopeValue parses a value in the metric's unit or as a percentage of its mean. For CPU metrics too, a percentage
+// refers to the mean.
 func slopeValue(text string, unit plan.Unit) (v float64, relative bool, err *unitError) {
 	if strings.HasSuffix(text, "%") && unit != plan.UnitPercent {
 		v, _, _, err = quantity(text, "a percentage such as 2%")

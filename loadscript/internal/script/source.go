@@ -10,27 +10,27 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// source is one file of the script: its text, and its syntax tree indexed by the positions that the interpreter reports, so
-// that a message can point at the argument, not just at the call.
+// source is one script file. Its syntax tree is indexed by the positions that the interpreter reports, so a diagnostic
+// can point at an argument rather than the whole call.
 type source struct {
 	name  string // as shown: "scripts/lib/payloads.star"
 	lines []string
 	file  *syntax.File
 
-	calls   map[place]*syntax.CallExpr // by the '(' of the call: what a frame's position says
-	starts  map[place]*syntax.CallExpr // by the first letter of the call: what plan.Pos says
+	calls   map[place]*syntax.CallExpr // by the call's '(', as in a stack frame
+	starts  map[place]*syntax.CallExpr // by the call's first character, as in plan.Pos
 	dots    map[place]*syntax.DotExpr  // by the '.'
 	binary  map[place]*syntax.BinaryExpr
 	literal map[place]*syntax.Literal
 	loads   map[place]*syntax.LoadStmt
 }
 
-// place is a position inside one file, counted from 1 in lines and characters.
+// lineCol is a 1-based line and character position within a file.
 type place struct{ line, col int32 }
 
 func at(p syntax.Position) place { return place{p.Line, p.Col} }
 
-// span is a stretch of one line of one file: what the caret underlines.
+// span is the part of a line that the caret underlines.
 type span struct {
 	pos   plan.Pos
 	width int // characters; at least 1
@@ -64,8 +64,8 @@ func (s *source) index(f *syntax.File) {
 	})
 }
 
-// comparedTargets finds target.… == "…" and the same with a name that was given a target at the top of the file: Starlark says
-// False to it without an error, for a target is known only when its fault begins.
+// comparedTargets finds == and != comparisons with a target.…() call or a top-level name bound to one. Starlark would
+// silently evaluate them without regard to the broker, which is resolved only when the fault starts.
 func (s *source) comparedTargets() []*syntax.BinaryExpr {
 	targets := map[string]bool{}
 	isTarget := func(e syntax.Expr) bool {
@@ -97,7 +97,7 @@ func (s *source) comparedTargets() []*syntax.BinaryExpr {
 	return found
 }
 
-// members finds what is asked of names that the file does not bind itself, in order; the file must be resolved.
+// members returns the attribute accesses on predeclared names, in source order. The file must be resolved.
 func (s *source) members() (found []*syntax.DotExpr) {
 	syntax.Walk(s.file, func(n syntax.Node) bool {
 		if dot, ok := n.(*syntax.DotExpr); ok {
@@ -120,7 +120,7 @@ func (s *source) line(n int) string {
 	return s.lines[n-1]
 }
 
-// spanAt is the span of so many characters from a place on.
+// spanAt returns the span of width characters starting at p.
 func (s *source) spanAt(p syntax.Position, width int) span {
 	return span{pos: plan.Pos{File: s.name, Line: int(p.Line), Column: int(p.Col)}, width: max(width, 1)}
 }
@@ -137,11 +137,11 @@ func (s *source) node(n syntax.Node) span {
 	return sp
 }
 
-// name is the span of a call's function name: what is underlined when no single argument is wrong.
+// callee returns the span of a call's function name, which is underlined if no single argument is at fault.
 func (s *source) callee(c *syntax.CallExpr) span { return s.node(c.Fn) }
 
-// argument finds the expression that a call passes for a parameter: by keyword, or by place in its positional arguments.
-// index < 0 asks for the keyword only. It returns nil when the argument comes from *args or **kwargs.
+// argument finds the expression that a call passes for a parameter, by keyword or by position. If index < 0, it matches
+// only the keyword. It returns nil if the argument comes from *args or **kwargs.
 func argument(c *syntax.CallExpr, keyword string, index int) syntax.Expr {
 	n := 0
 	for _, a := range c.Args {
@@ -175,7 +175,7 @@ func keywordOf(c *syntax.CallExpr, keyword string) syntax.Node {
 	return nil
 }
 
-// element is item i of a list written in place, the expression itself otherwise.
+// element returns item i of a list or tuple literal, and otherwise the expression itself.
 func element(e syntax.Expr, i int) (item syntax.Expr, exact bool) {
 	if p, ok := e.(*syntax.ParenExpr); ok {
 		return element(p.X, i)
@@ -240,7 +240,7 @@ func firstLine(doc string) string {
 	return strings.TrimSpace(line)
 }
 
-// positional is the place of a parameter among the positional arguments of a call of one of the built-ins; -1 when it has none.
+// positional returns the position of a built-in's parameter, or -1 if it is keyword-only or unknown.
 func positional(tables []*Builtin, fn syntax.Expr, param string) int {
 	name := ""
 	switch fn := fn.(type) {

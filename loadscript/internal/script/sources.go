@@ -2,10 +2,10 @@ package script
 
 import "slices"
 
-// sources are the files that were read, by their names in messages.
+// sources holds the loaded files by display name.
 type sources struct {
 	files map[string]*source
-	order []string // names, as the files were first met
+	order []string // names in load order
 }
 
 func (s *sources) add(src *source) {
@@ -13,10 +13,10 @@ func (s *sources) add(src *source) {
 	s.order = append(s.order, src.name)
 }
 
-// rank puts the script first, then its modules as they were first met.
+// rank returns a file's load order; the main script is first.
 func (s *sources) rank(name string) int { return slices.Index(s.order, name) }
 
-// place fills in position, source line and caret.
+// locate fills in the diagnostic's position, source line and caret.
 func (s *sources) place(d *Diagnostic, sp span) {
 	d.Pos, d.Width = sp.pos, max(sp.width, 1)
 	if src := s.files[sp.pos.File]; src != nil {

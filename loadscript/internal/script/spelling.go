@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// lenient reads a quantity as people type it: "5 min", "1_000/s", "1,000/s", "20k / sec", "1000 msg/s". Only what can mean one thing is
-// read so. "1kb" (bits?), "5M" (minutes?) and "1K" of bytes (1000 or 1024?) stay errors with a suggestion, and so does what has no unit.
+// lenient also accepts unambiguous informal spellings: "5 min", "1_000/s", "1,000/s", "20k / sec", "1000 msg/s".
+// Ambiguous ones remain errors with a suggestion: "1kb" (bits?), "5M" (minutes?), "1K" bytes (1000 or 1024?) and a
+// missing unit.
 func lenient[T any](text string, words spelling, strict func(string) (T, *unitError)) (T, *unitError) {
 	v, err := strict(text)
 	if err == nil {
@@ -20,7 +21,7 @@ func lenient[T any](text string, words spelling, strict func(string) (T, *unitEr
 	return v, err
 }
 
-// spelling are the words of a kind of quantity, and the units that they mean.
+// spelling maps informal unit words to units.
 type spelling map[string]string
 
 var (
@@ -44,7 +45,8 @@ var (
 	pieces    = regexp.MustCompile(`\d*\.?\d+|[^\d.\s]+`)
 )
 
-// plain is text without blanks and separators, its words written as units. A blank between two numbers stays: "1 000" may be either.
+// plain removes spaces and separators and replaces unit words. A space between two numbers stays, because "1 000" is
+// ambiguous.
 func (words spelling) plain(text string) string {
 	text = strings.TrimSpace(text)
 	if n := thousands.FindStringSubmatch(text); n != nil {

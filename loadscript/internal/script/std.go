@@ -10,7 +10,7 @@ import (
 	"go.starlark.net/syntax"
 )
 
-// The @std library is part of the program: what many scripts need and no built-in should be.
+// The embedded @std library holds common helpers that do not need to be built-ins.
 
 //go:embed std/*.star
 var stdFiles embed.FS
@@ -24,7 +24,7 @@ func readStd(label string) ([]byte, error) {
 
 // stdLabels are the files of the library, as load() names them.
 func stdLabels() []string {
-	entries, _ := stdFiles.ReadDir("std") // embedded: it is there
+	entries, _ := stdFiles.ReadDir("std") // embedded, so it cannot fail
 	var labels []string
 	for _, e := range entries {
 		labels = append(labels, stdPrefix+e.Name())
@@ -38,7 +38,7 @@ type stdFunction struct {
 	doc       string
 }
 
-// stdFunctions reads what a file says of itself: its docstring and its functions.
+// StdFunctions returns a library file's docstring and functions.
 func stdFunctions(label string) (doc string, functions []stdFunction) {
 	text, err := readStd(label)
 	if err != nil {
@@ -46,7 +46,7 @@ func stdFunctions(label string) (doc string, functions []stdFunction) {
 	}
 	file, err := dialect.Parse(label, text, 0)
 	if err != nil {
-		panic(fmt.Sprintf("script: %s is wrong: %v", label, err)) // a test loads them all
+		panic(fmt.Sprintf("script: parse %s: %v", label, err)) // a test loads them all
 	}
 	for _, st := range file.Stmts {
 		def, ok := st.(*syntax.DefStmt)
@@ -62,7 +62,7 @@ func stdFunctions(label string) (doc string, functions []stdFunction) {
 }
 
 func printStd(w io.Writer) {
-	fmt.Fprint(w, `These files are part of loadscript:
+	fmt.Fprint(w, `These modules are embedded in loadscript:
 
   load("@std/payloads.star", "order_event")
 
@@ -79,7 +79,7 @@ func printStd(w io.Writer) {
 	}
 }
 
-// isStd says whether a label or a display name is of the library.
+// isStd reports whether a label or display name belongs to the library.
 func isStd(label string) bool { return strings.HasPrefix(label, stdPrefix) }
 
 // stdPath checks a label.
@@ -87,7 +87,7 @@ func stdPath(label string) (string, *Diagnostic) {
 	if _, err := readStd(label); err == nil && path.Clean(label) == label {
 		return label, nil
 	}
-	d := &Diagnostic{Message: fmt.Sprintf("load(%q): there is no such file in the @std library", clip(label, 80)), Notes: []string{"available: " + strings.Join(stdLabels(), ", ")},
+	d := &Diagnostic{Message: fmt.Sprintf("load(%q): no such file in the @std library", clip(label, 80)), Notes: []string{"available: " + strings.Join(stdLabels(), ", ")},
 		Example: `load("@std/payloads.star", "order_event")`}
 	if n := Nearest(label, stdLabels()); n != "" {
 		d.Suggest = fmt.Sprintf("%q", n)

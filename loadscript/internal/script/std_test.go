@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Every function of the library works as its defaults promise, and says what it does.
+// Every library function has a docstring and behaves as documented.
 func TestStd(t *testing.T) {
 	calls := map[string]string{
 		"order_event":    `produce("x", value = order_event(size = sizes.lognormal(p50 = "600B", p99 = "8KiB")))`,
@@ -28,13 +28,13 @@ func TestStd(t *testing.T) {
 	for _, label := range stdLabels() {
 		doc, functions := stdFunctions(label)
 		if doc == "" || len(functions) == 0 {
-			t.Errorf("%s says nothing of itself", label)
+			t.Errorf("%s has no docstring or no functions", label)
 		}
 		for _, f := range functions {
 			name, _, _ := strings.Cut(f.signature, "(")
 			call := calls[name]
 			if call == "" || f.doc == "" {
-				t.Errorf("%s: %s is not tried here, or has no docstring", label, name)
+				t.Errorf("%s: %s has no test case or no docstring", label, name)
 				continue
 			}
 			flow, rest := `produce("x")`, "rate = 1000, duration = \"5m\", "+call

@@ -9,19 +9,20 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Builtin is the one table of a built-in function: unpacking, error messages and documentation are made from it.
+// Builtin defines a built-in function. Argument unpacking, error messages and the reference derive from it.
 type Builtin struct {
 	Name    string // "produce", "gen.bytes"
-	Doc     string // what it is for: one sentence, then more if needed
+	Doc     string // a summary sentence, then details
 	Params  []Param
 	Rest    *Param // takes any number of further positional arguments: *flows
 	Max     int    // how many of Params may be given by position; at most 2
-	Returns string // what it is good for: "a flow, for scenario()"
-	Example string // a whole call that is right
-	Since   string // version of loadscript that brought it
-	Effect  bool   // returns None and is called for what it does
+	Returns string // the result and its use: "a flow, for scenario()"
+	Example string // a valid, complete call
+	Since   string // loadscript version that added it
+	Effect  bool   // called for its side effect; returns None
 
-	// build makes the result from unpacked arguments. Mistakes go to call.bad; an error stops the script.
+	// build constructs the result from the unpacked arguments. It reports argument errors with call.reject; a returned
+	// error stops the script.
 	build func(c *call) (any, error)
 }
 
@@ -29,12 +30,12 @@ type Builtin struct {
 type Param struct {
 	Name    string
 	Type    *argType
-	Default starlark.Value // nil = must be given
+	Default starlark.Value // nil = required
 	Unit    string         // "records per second, all producers together"
 	Doc     string
 	Since   string // empty = as old as its built-in
-	Apart   bool   // a list whose wrong items leave the others as they are, so that what else is wrong is found as well
-	Example string // a value that is right, as code; empty = the type's
+	Apart   bool   // invalid list items are reported and skipped, so that further errors are found
+	Example string // a valid value, as code; empty = the type's example
 }
 
 func (p Param) example() string {
@@ -44,37 +45,37 @@ func (p Param) example() string {
 	return p.Type.example
 }
 
-// argType is how values of a parameter are read.
+// argType defines how a parameter's values are unpacked.
 type argType struct {
 	name    string   // "duration"
 	want    string   // "a duration such as \"30s\""
 	example string   // `"30s"`
 	choices []string // for an enumeration
-	// unpack turns v into what build wants. Mistakes go to c; the result is then not used.
+	// unpack converts v for the build function. If it reports an error to c, the result is ignored.
 	unpack func(c *conv, v starlark.Value) any
 }
 
-// conv collects what is wrong with one argument.
+// conv collects the errors of one argument.
 type conv struct {
 	problems []problem
-	broken   bool // the value is the result of a call that was wrong: reported there
+	broken   bool // the value comes from a failed call, which was already reported
 	elem     int  // item of a list being read; -1 outside lists
 }
 
-// problem is one thing wrong with one argument of a call.
+// problem is one error in one argument of a call.
 type problem struct {
 	param   string // parameter; empty = the call as a whole
-	index   int    // its place among the positional arguments; -1 when only the keyword can carry it
+	index   int    // position among the positional arguments; -1 = keyword only
 	keyword bool   // point at the name, not at the value
 	elem    int    // item of a list; -1 = all of it
 	off     int    // byte offset in a string value; -1 = all of it
 	width   int
-	text    string // the string value that off counts in; also what a command-line flag may have brought
+	text    string // the string that off refers to; may have come from a flag
 	msg     string
 	suggest string
 	example string
 	note    string // "parameters: …"
-	hard    bool   // not about text: never blamed on a flag
+	hard    bool   // unrelated to text, so never attributed to a flag
 }
 
 func (c *conv) bad(p problem) {
@@ -85,7 +86,7 @@ func (c *conv) bad(p problem) {
 	c.problems = append(c.problems, p)
 }
 
-// err files what an Unpack method returned.
+// err records an error from an Unpack method.
 func (c *conv) err(err error, want string) {
 	switch e := err.(type) {
 	case *unitError:
@@ -104,8 +105,8 @@ func (c *conv) err(err error, want string) {
 	}
 }
 
-// built is what a built-in returns: an immutable value that knows the call that made it. It prints as code, and its arguments
-// can be read as attributes: orders.name, stage.duration.
+// built is the immutable result of a built-in. It prints as the call that made it, and exposes its arguments as
+// attributes: orders.name, stage.duration.
 type built struct {
 	table *Builtin
 	pos   plan.Pos
@@ -115,7 +116,7 @@ type built struct {
 
 var _ starlark.HasAttrs = (*built)(nil)
 
-// String prints code that makes the value again.
+// String returns code that reconstructs the value.
 func (b *built) String() string {
 	var words []string
 	for i, p := range b.table.Params {
@@ -141,13 +142,13 @@ func argText(v starlark.Value) string {
 // Type is the name that type() gives.
 func (b *built) Type() string { return b.table.Name }
 
-// Freeze does nothing: a built value never changes.
+// Freeze does nothing: the value is immutable.
 func (b *built) Freeze() {}
 
 // Truth is always true.
 func (b *built) Truth() starlark.Bool { return true }
 
-// Hash refuses: two equal calls make two different values.
+// Hash fails: equal calls produce distinct values.
 func (b *built) Hash() (uint32, error) { return 0, fmt.Errorf("unhashable: %s", b.Type()) }
 
 // Attr reads an argument, or its default.
@@ -176,8 +177,8 @@ func (b *built) AttrNames() []string {
 	return sorted(names)
 }
 
-// broken stands for the result of a call that was wrong, so that the script can go on and show its other mistakes. Whatever is
-// done with it is silent and gives broken again.
+// broken is the placeholder result of a failed call, which lets the script continue and reveal further errors. Every
+// operation on it silently yields broken.
 type broken struct{}
 
 var (

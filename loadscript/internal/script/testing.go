@@ -15,27 +15,27 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Tests of scripts are functions test_… in files …_test.star. Beside the language they have assert.… and plan(), which reads
-// another script and tells what it adds up to:
+// Script tests are functions named test_… in files named …_test.star. They can also use assert.… and plan(), which
+// evaluates another script and returns its totals:
 //
 //	def test_short_spike():
 //	    p = plan("spike.star", duration = "1m")
 //	    assert.eq(p.duration, dur("1m"))
 //
-// A failed assertion is noted and the test goes on; fail() and mistakes end it.
+// A test continues after a failed assertion, and stops at fail() or a runtime error.
 
-// TestSuffix ends the names of files with tests.
+// TestSuffix is the file name suffix of script tests.
 const TestSuffix = "_test.star"
 
-// TestResult is what one test function did.
+// TestResult is the result of one test function.
 type TestResult struct {
 	Name     string   `json:"name"`
 	Pos      plan.Pos `json:"pos"`
-	Failures Errors   `json:"failures,omitempty"` // none: it passed
+	Failures Errors   `json:"failures,omitempty"` // empty if it passed
 }
 
-// ReadTests runs the tests of a file in a process of its own, in the order of the file; only those whose names match run, if
-// that is not nil. The error is that of Read; then no test was run.
+// ReadTests runs a file's tests in the sandbox, in source order. If run is not nil, it runs only the tests whose names
+// match. An error is as for Read, and means that no test ran.
 func ReadTests(ctx context.Context, opts Options, run *regexp.Regexp) ([]TestResult, error) {
 	opts.tests = testMode{On: true}
 	if run != nil {
@@ -49,7 +49,7 @@ func ReadTests(ctx context.Context, opts Options, run *regexp.Regexp) ([]TestRes
 	return a.Tests, err
 }
 
-// testMode makes Load run tests; it travels in the request.
+// testMode tells the sandbox child to run tests.
 type testMode struct {
 	On  bool
 	Run string
@@ -108,29 +108,29 @@ func (s *session) runTest(ctx context.Context, src *source, f *starlark.Function
 	return r
 }
 
-// testTables are what tests have beside the language.
+// testTables are the extra built-ins of test files.
 var testTables = []*Builtin{
-	assertTable("assert.eq", "The two are equal.", "assert.eq(1 + 1, 2)", assertEqual, got, want),
-	assertTable("assert.ne", "The two differ.", "assert.ne(1, 2)", assertEqual, got, want),
-	assertTable("assert.true", "It is true.", "assert.true(1 < 2)", assertTrue, Param{Name: "cond", Type: typeAny, Doc: "what must be true", Example: "1 < 2"}),
-	assertTable("assert.contains", "A list, dict or string holds something.", `assert.contains(["a", "b"], "a")`, assertContains, got,
-		Param{Name: "item", Type: typeAny, Doc: "what must be in it", Example: `"a"`}),
-	assertTable("assert.fails", "A function stops with a mistake whose message matches a pattern.", `assert.fails(lambda: hold("5x", 1), "unknown unit")`, assertFails,
-		Param{Name: "fn", Type: typeFunction, Doc: "what is called, without arguments", Example: `lambda: hold("5x", 1)`},
+	assertTable("assert.eq", "Asserts that two values are equal.", "assert.eq(1 + 1, 2)", assertEqual, got, want),
+	assertTable("assert.ne", "Asserts that two values differ.", "assert.ne(1, 2)", assertEqual, got, want),
+	assertTable("assert.true", "Asserts that a condition is true.", "assert.true(1 < 2)", assertTrue, Param{Name: "cond", Type: typeAny, Doc: "the condition", Example: "1 < 2"}),
+	assertTable("assert.contains", "Asserts that a list, dict or string contains an item.", `assert.contains(["a", "b"], "a")`, assertContains, got,
+		Param{Name: "item", Type: typeAny, Doc: "the expected item", Example: `"a"`}),
+	assertTable("assert.fails", "Asserts that a function fails with an error that matches a pattern.", `assert.fails(lambda: hold("5x", 1), "unknown unit")`, assertFails,
+		Param{Name: "fn", Type: typeFunction, Doc: "function to call, without arguments", Example: `lambda: hold("5x", 1)`},
 		Param{Name: "pattern", Type: typeString, Doc: "regular expression that the message must match", Example: `"unknown unit"`}),
 }
 
 var (
-	got  = Param{Name: "got", Type: typeAny, Doc: "what came out", Example: "p.records"}
-	want = Param{Name: "want", Type: typeAny, Doc: "what should have", Example: "30000"}
+	got  = Param{Name: "got", Type: typeAny, Doc: "actual value", Example: "p.records"}
+	want = Param{Name: "want", Type: typeAny, Doc: "expected value", Example: "30000"}
 )
 
 func assertTable(name, doc, example string, build func(*call) (any, error), params ...Param) *Builtin {
-	msg := Param{Name: "msg", Type: typeString, Default: starlark.String(""), Doc: "said when it does not hold", Example: `"the spike is too short"`}
+	msg := Param{Name: "msg", Type: typeString, Default: starlark.String(""), Doc: "message shown on failure", Example: `"the spike is too short"`}
 	return &Builtin{Name: name, Doc: doc, Example: example, Max: min(len(params), 2), Params: append(slices.Clone(params), msg), Since: since, Effect: true, build: build}
 }
 
-// failed notes that an assertion does not hold.
+// failed records a failed assertion.
 func (c *call) failed(format string, args ...any) {
 	d := Diagnostic{Message: fmt.Sprintf(format, args...)}
 	if msg := arg[string](c, "msg"); msg != "" {
@@ -159,7 +159,7 @@ func assertEqual(c *call) (any, error) {
 
 func assertTrue(c *call) (any, error) {
 	if v := arg[starlark.Value](c, "cond"); !bool(v.Truth()) {
-		c.failed("got %s, want something true", clip(v.String(), 200))
+		c.failed("got %s, want a true value", clip(v.String(), 200))
 	}
 	return nil, nil
 }
@@ -179,14 +179,14 @@ func assertContains(c *call) (any, error) {
 func assertFails(c *call) (any, error) {
 	pattern, err := regexp.Compile(arg[string](c, "pattern"))
 	if err != nil {
-		c.bad("pattern", "is no regular expression: "+err.Error(), "", c.table.Example)
+		c.bad("pattern", "is not a valid regular expression: "+err.Error(), "", c.table.Example)
 		return nil, nil
 	}
 	mistakes := &c.s.mistakes
 	before, incomplete := len(mistakes.found), mistakes.incomplete
 	_, err = starlark.Call(c.thread, arg[starlark.Callable](c, "fn"), nil, nil)
 	var messages []string
-	for _, d := range mistakes.found[before:] { // mistakes in calls do not stop a script: they are filed
+	for _, d := range mistakes.found[before:] { // argument errors are recorded without stopping the script
 		messages = append(messages, d.Message)
 	}
 	mistakes.found, mistakes.incomplete = mistakes.found[:before], incomplete
@@ -195,14 +195,14 @@ func assertFails(c *call) (any, error) {
 	}
 	switch {
 	case len(messages) == 0:
-		c.failed("it did not fail, want a mistake that matches %q", pattern)
+		c.failed("the function succeeded, want an error that matches %q", pattern)
 	case !slices.ContainsFunc(messages, pattern.MatchString):
 		c.failed("it failed with %q, which does not match %q", clip(messages[0], 200), pattern)
 	}
 	return nil, nil
 }
 
-// planFunction is plan(path, **params), which tests have: it reads a script with these parameters.
+// planFunction returns the test built-in plan(path, **params), which evaluates a script with the given parameters.
 func (s *session) planFunction() *starlark.Builtin {
 	return starlark.NewBuiltin("plan", func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
 		name, ok := "", len(args) == 1
@@ -229,10 +229,10 @@ func (s *session) planFunction() *starlark.Builtin {
 	})
 }
 
-// planOf reads a script beside the test.
+// planOf evaluates a script under the test's directory.
 func (s *session) planOf(name string, settings []Setting) (*plan.Plan, error) {
 	if s.home.root == nil || !filepath.IsLocal(filepath.FromSlash(name)) {
-		return nil, fmt.Errorf("plan(%q): scripts lie in the test's folder or below it", clip(name, 60))
+		return nil, fmt.Errorf("plan(%q): the script must be under the test's directory", clip(name, 60))
 	}
 	text, d := s.home.readModule(name)
 	if d != nil {
@@ -247,12 +247,12 @@ func (s *session) planOf(name string, settings []Setting) (*plan.Plan, error) {
 		return nil, err
 	}
 	for _, unused := range inner.Unused {
-		return nil, fmt.Errorf("plan(%q): it has no parameter %q", clip(name, 60), unused.Name)
+		return nil, fmt.Errorf("plan(%q): the script has no parameter %q", clip(name, 60), unused.Name)
 	}
 	return inner.Plan, nil
 }
 
-// planValue is what a test sees of a plan: the totals of all scenarios, and each scenario with its own.
+// planValue exposes a plan to tests: the overall totals, and each scenario with its own.
 func planValue(p *plan.Plan) starlark.Value {
 	sum := plan.Totals{Duration: p.Length()}
 	var scenarios []starlark.Value

@@ -11,42 +11,35 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A threshold is `metric.stat op value` and nothing more: no and, no or, no arithmetic.
-//
-//	produce.latency.p99 < 50ms        consume.lag.max{group=ledger} < 50k
-//	`------metric-' `-stat                           `---label----'
-//
-// Comparisons cannot be Starlark's own, since `<` must return a bool there; hence a string, parsed when the script is read.
-
-// expr is a parsed threshold.
+// Expr is a parsed threshold.
 type expr struct {
 	text   string
 	metric string
 	stat   string
-	group  string // of {group=…}
-	topic  string // of {topic=…}
+	group  string // from {group=…}
+	topic  string // from {topic=…}
 	op     string
 	value  float64 // in the metric's base unit
-	bytes  bool    // value is bytes per second, still to be divided by the value size
+	bytes  bool    // Value is in bytes per second and must be divided by the value size
 }
 
-// exprError is a mistake in a threshold, at bytes [off, off+width) of its text.
+// Error is an error at bytes [Off, Off+Width) of a threshold's text.
 type exprError struct {
 	off, width            int
 	msg, suggest, example string
 	note                  string
 }
 
-// Error is the message alone.
+// Error returns the message without position or suggestion.
 func (e *exprError) Error() string { return e.msg }
 
-// thresholdExample is the shape of a threshold, shown where nothing closer is known.
+// thresholdExample is shown if no more specific example applies.
 const thresholdExample = `"produce.latency.p99 < 50ms"`
 
 // maxExpr bounds the text of a threshold.
 const maxExpr = 500
 
-// exampleFor is a threshold on this metric that is right.
+// exampleFor returns a valid threshold on the metric.
 func exampleFor(m plan.Metric) string {
 	name := m.Name
 	if !m.Bare {
@@ -165,7 +158,7 @@ func (e *expr) readMetric(text string, start, end int) (plan.Metric, *exprError)
 	return found, badStat(found, e.stat, text, start, end)
 }
 
-// labelLen is the length of the {…} that s begins with, 0 if it does not.
+// labelLen returns the length of the {…} prefix of s, or 0.
 func labelLen(s string) int {
 	if !strings.HasPrefix(s, "{") {
 		return 0
@@ -176,7 +169,7 @@ func labelLen(s string) int {
 	return len(s)
 }
 
-// readLabel reads the {group=NAME} or {topic=NAME} in text[start:end]; the name may stand in quotes.
+// readLabel parses {group=NAME} or {topic=NAME} in text[start:end]. The name may be quoted.
 func (e *expr) readLabel(text string, start, end int, m plan.Metric) *exprError {
 	if start == end {
 		return nil
@@ -190,7 +183,7 @@ func (e *expr) readLabel(text string, start, end int, m plan.Metric) *exprError 
 	examples := map[string]string{"group": "{group=billing}", "topic": "{topic=orders}"}
 	labels := m.Labels()
 	if len(labels) == 0 {
-		return bad(fmt.Sprintf("%s is not measured for one group: it covers the whole scenario", m.Name), strings.TrimSpace(text[:start])+" "+strings.TrimSpace(text[end:]))
+		return bad(fmt.Sprintf("%s takes no labels: it covers the whole scenario", m.Name), strings.TrimSpace(text[:start])+" "+strings.TrimSpace(text[end:]))
 	}
 	inside, closed := strings.CutSuffix(text[start+1:end], "}")
 	key, name, ok := strings.Cut(inside, "=")
@@ -205,7 +198,7 @@ func (e *expr) readLabel(text string, start, end int, m plan.Metric) *exprError 
 		name = u
 	}
 	if name == "" || strings.ContainsAny(name, "{},=") {
-		return bad(fmt.Sprintf("which %s? %s", key, examples[key]), "")
+		return bad(fmt.Sprintf("the %s label needs one name: %s", key, examples[key]), "")
 	}
 	if key == "topic" {
 		e.topic = name
@@ -224,7 +217,7 @@ func only(labels []string) string {
 
 func unknownMetric(name string, off int, rest string) *exprError {
 	err := &exprError{off: off, width: len(name), example: thresholdExample}
-	err.msg = fmt.Sprintf("there is no metric %q", clip(name, 60))
+	err.msg = fmt.Sprintf("unknown metric %q", clip(name, 60))
 	err.note = "`loadscript doc thresholds` lists all metrics"
 	// Compare both the whole name and the name without its last part with every metric.stat and every metric.
 	best := ""
@@ -252,7 +245,7 @@ func unknownMetric(name string, off int, rest string) *exprError {
 	return err
 }
 
-// fullNames is every way to write the left side of a threshold.
+// fullNames returns every valid left side of a threshold.
 func fullNames() []string {
 	var names []string
 	for _, m := range plan.Metrics() {
@@ -274,7 +267,7 @@ func badStat(m plan.Metric, stat, text string, start, end int) *exprError {
 	}
 	if stat == "" && m.Bare { // "late. < 1"
 		err.off, err.width = end-1, 1
-		err.msg = "there is nothing behind this dot"
+		err.msg = "a statistic is missing after this dot"
 		err.suggest = strconv.Quote(m.Name + rest)
 		return err
 	}
@@ -285,7 +278,7 @@ func badStat(m plan.Metric, stat, text string, start, end int) *exprError {
 	}
 	err.off, err.width = start+len(m.Name)+1, len(stat)
 	if len(m.Stats) == 0 {
-		err.msg = fmt.Sprintf("%s has no statistics: it is one number", m.Name)
+		err.msg = fmt.Sprintf("%s has no statistics: it is a single value", m.Name)
 		err.suggest = strconv.Quote(m.Name + rest)
 		return err
 	}
@@ -326,7 +319,7 @@ func (e *expr) readOp(text string, nameEnd, start, end int, m plan.Metric) *expr
 		err.width = w
 		err.msg = fmt.Sprintf("expected one of <, <=, >, >= here, found %q", r)
 	default:
-		err.msg = fmt.Sprintf("%q is no comparison here: use one of <, <=, >, >=", clip(op, 10))
+		err.msg = fmt.Sprintf("invalid operator %q: use one of <, <=, >, >=", clip(op, 10))
 		if better := map[string]string{"=<": "<=", "=>": ">=", "==": "<=", "=": "<=", "<<": "<", ">>": ">"}[op]; better != "" {
 			err.suggest = strconv.Quote(strings.TrimSpace(text[:start]) + " " + better + " " + strings.TrimSpace(text[end:]))
 		}
@@ -358,7 +351,7 @@ func (e *expr) readValue(value string, off int, m plan.Metric) *exprError {
 	return err
 }
 
-// left is the left side as it should be written.
+// left returns the canonical left side.
 func (e *expr) left() string {
 	left := e.metric
 	if e.stat != "" {
@@ -414,7 +407,7 @@ func (e *expr) readUnit(value string, m plan.Metric) *unitError {
 	}
 }
 
-// percentile is the number of a statistic such as "p98", 0 of any other.
+// percentile returns the number in a statistic such as "p98", or 0 for any other.
 func percentile(stat string) float64 {
 	digits, ok := strings.CutPrefix(stat, "p")
 	p, err := strconv.ParseFloat(digits, 64)

@@ -13,11 +13,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// What the types of parameters want, in words.
+// Descriptions of expected values, for error messages.
 const (
 	wantTopic    = `a topic("…") or its name`
 	wantValue    = `a generator such as gen.bytes("1KiB")`
-	wantKey      = "a way to choose keys such as keys.zipf(100000)"
+	wantKey      = "a key distribution such as keys.zipf(100000)"
 	wantFlow     = "a flow: produce(…), consume(…), process(…) or watch(…)"
 	wantStages   = "a list of stages: hold(…), ramp(…), wave(…), steps(…)"
 	wantSizes    = `a size such as "1KiB", or sizes such as sizes.lognormal(p50 = "600B", p99 = "8KiB")`
@@ -74,9 +74,9 @@ var (
 	typeTargets     = &argType{name: "targets", want: wantTargets, example: "target.random()", unpack: unpackTargets}
 	typeFlowName    = &argType{name: "flow", want: wantFlowName, example: `"produce:orders"`, unpack: unpackFlowName}
 	typeFaults      = &argType{name: "faults", want: wantFaults, example: `[fault.pause(target.random(), at = "30s", duration = "5s")]`, unpack: unpackFaults}
-	typeAt          = &argType{name: "moment", want: wantAt, example: `"90s"`, unpack: unpackAt}
+	typeAt          = &argType{name: "time", want: wantAt, example: `"90s"`, unpack: unpackAt}
 	typeSkew        = &argType{name: "duration", want: wantSkew, example: `"-5s"`, unpack: unpackSkew}
-	typeBytesRate   = &argType{name: "bytes rate", want: `bytes per second such as "1MiB/s"`, example: `"1MiB/s"`, unpack: unpackBytesRate}
+	typeBytesRate   = &argType{name: "byte rate", want: `bytes per second such as "1MiB/s"`, example: `"1MiB/s"`, unpack: unpackBytesRate}
 	typeRecordRate  = &argType{name: "rate", want: `records per second such as "1k/s"`, example: `"1k/s"`, unpack: unpackRecordRate}
 	typeCommit      = &argType{name: "commit", want: wantCommit, example: `"1s"`, unpack: unpackCommit}
 	typeWarmup      = &argType{name: "warmup", want: wantWarmup, example: `"10s"`, unpack: unpackWarmup}
@@ -122,7 +122,7 @@ func unitType[T any, P interface {
 	}}
 }
 
-// whole is a whole number in [lo, hi]; the result is an int.
+// intRange is the type of an integer in [lo, hi]; it unpacks to an int.
 func whole(lo, hi int) *argType {
 	want := fmt.Sprintf("a whole number from %d to %s", lo, plan.FormatCount(int64(hi)))
 	if hi == math.MaxInt32 {
@@ -153,7 +153,7 @@ func whole(lo, hi int) *argType {
 	}}
 }
 
-// real is a number in (lo, hi].
+// floatRange is the type of a number in (lo, hi].
 func real(lo, hi float64) *argType {
 	want := fmt.Sprintf("a number above %v and up to %v", lo, hi)
 	return &argType{name: "float", want: want, example: "0.99", unpack: func(c *conv, v starlark.Value) any {
@@ -167,7 +167,7 @@ func real(lo, hi float64) *argType {
 	}}
 }
 
-// choice is one word of a list.
+// choice is the type of an enumerated string.
 func choice(name string, words []string) *argType {
 	quoted := make([]string, len(words))
 	for i, w := range words {
@@ -205,12 +205,12 @@ func unpackName(c *conv, v starlark.Value) any {
 	case len(s) > 200:
 		c.bad(problem{off: -1, msg: "is longer than 200 bytes"})
 	case strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xFFFD }):
-		c.bad(problem{off: -1, msg: "has a control character in it"})
+		c.bad(problem{off: -1, msg: "contains a control character"})
 	}
 	return s
 }
 
-// result unpacks what one of the tables in names built.
+// result returns v if one of the named built-ins or modules built it, and otherwise reports an error.
 func result(c *conv, v starlark.Value, want string, kinds ...string) *built {
 	b, ok := v.(*built)
 	if ok && slices.ContainsFunc(kinds, func(k string) bool { return k == b.table.Name || strings.HasPrefix(b.table.Name, k+".") }) {
@@ -220,7 +220,7 @@ func result(c *conv, v starlark.Value, want string, kinds ...string) *built {
 	return nil
 }
 
-// topicUse is a topic as a flow names it: by name alone, or as a topic(…) value.
+// topicUse is a flow's reference to a topic: a plain name or a topic(…) value.
 type topicUse struct {
 	plan.Topic
 	described bool
@@ -250,10 +250,10 @@ func unpackTopicName(c *conv, v starlark.Value) any {
 	case s == "":
 		c.bad(problem{off: -1, msg: "must not be empty"})
 	case s == "." || s == ".." || len(s) > 249:
-		c.bad(problem{off: -1, msg: fmt.Sprintf("%q is no topic name: it must have 1 to 249 characters and more than dots", clip(s, 40))})
+		c.bad(problem{off: -1, msg: fmt.Sprintf("invalid topic name %q: it must have 1 to 249 characters and cannot be . or ..", clip(s, 40))})
 	case bad >= 0:
 		r := []rune(s[bad:])[0]
-		c.bad(problem{text: s, off: bad, width: len(string(r)), msg: fmt.Sprintf("%q is no topic name: it has %q, and only a-z A-Z 0-9 . _ - are allowed", clip(s, 40), r)})
+		c.bad(problem{text: s, off: bad, width: len(string(r)), msg: fmt.Sprintf("invalid topic name %q: it contains %q, but only a-z A-Z 0-9 . _ - are allowed", clip(s, 40), r)})
 	}
 	return s
 }
@@ -290,7 +290,7 @@ func unpackFlow(c *conv, v starlark.Value) any {
 	return nil
 }
 
-// items walks a list or tuple; it reports anything else.
+// items calls each for every item of a list or tuple, and reports any other type.
 func items(c *conv, v starlark.Value, want string, each func(v starlark.Value)) {
 	var n int
 	var index func(int) starlark.Value
@@ -328,7 +328,7 @@ func unpackStages(c *conv, v starlark.Value) any {
 		}
 	}
 	items(c, v, wantStages, func(v starlark.Value) {
-		if list, ok := v.(*starlark.List); ok { // what steps() and shape.… return
+		if list, ok := v.(*starlark.List); ok { // the result of steps() or shape.…
 			for i := range list.Len() {
 				one(list.Index(i))
 			}
@@ -342,7 +342,7 @@ func unpackStages(c *conv, v starlark.Value) any {
 // stageNames are the functions that return one stage.
 var stageNames = []string{"hold", "ramp", "wave"}
 
-// verifyChoice is the verify argument: "auto", or exactly these.
+// verifyChoice is the verify argument: "auto" or an explicit list.
 type verifyChoice struct {
 	auto bool
 	list []plan.Invariant
@@ -398,12 +398,12 @@ func firstNonEmpty(a, b string) string {
 	return b
 }
 
-// limit is a threshold as far as it is known before the scenario: its rate may still be in bytes.
+// limit is a threshold or trend that is not yet bound to a scenario; its rate may still be in bytes.
 type limit struct {
 	expr
 	pos    plan.Pos // of the threshold() call; empty for plain strings
 	during string
-	item   int // its place in the thresholds list
+	item   int // index in the thresholds list
 
 	window        time.Duration
 	ofWindows     float64

@@ -18,7 +18,7 @@ const (
 	wantWarmup = `a duration such as "10s", or steady("produce.rate")`
 )
 
-// builtType is what one of the named built-ins returns.
+// builtType is the type of the results of the named built-ins.
 func builtType[T any](name, want, example string, kinds ...string) *argType {
 	return &argType{name: name, want: want, example: example, unpack: func(c *conv, v starlark.Value) any {
 		if b := result(c, v, want, kinds...); b != nil {
@@ -77,7 +77,7 @@ const (
 	maxTreeNodes = 10_000
 )
 
-// tree reads constants and generators as parts of JSON.
+// tree converts constants and generators into a JSON value tree.
 type tree struct {
 	c     *conv
 	nodes int
@@ -91,10 +91,10 @@ func (t *tree) bad(msg string) plan.Value {
 func (t *tree) value(v starlark.Value, depth int) plan.Value {
 	if t.nodes++; t.nodes > maxTreeNodes || depth > maxTreeDepth {
 		if t.nodes > maxTreeNodes+1 {
-			return plan.Value{} // said already
+			return plan.Value{} // already reported
 		}
 		t.nodes = maxTreeNodes + 1
-		return t.bad(fmt.Sprintf("is too large: at most %s parts, %d levels deep", plan.FormatCount(maxTreeNodes), maxTreeDepth))
+		return t.bad(fmt.Sprintf("is too large: at most %s nodes and %d levels are allowed", plan.FormatCount(maxTreeNodes), maxTreeDepth))
 	}
 	switch v := v.(type) {
 	case broken:
@@ -130,16 +130,16 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 		}
 		return plan.Value{Kind: "const", Text: string(text.(starlark.String))}
 	}
-	return t.bad(fmt.Sprintf("cannot hold %s: constants and gen.… are allowed", describe(v)))
+	return t.bad(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", describe(v)))
 }
 
 func (t *tree) generator(b *built) plan.Value {
 	v, ok := b.value.(plan.Value)
 	switch {
 	case !ok:
-		return t.bad(fmt.Sprintf("cannot hold %s: constants and gen.… are allowed", describe(b)))
+		return t.bad(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", describe(b)))
 	case v.Kind == "bytes" || v.Kind == "pool" || v.Kind == "template":
-		return t.bad(fmt.Sprintf("cannot hold %s(…) inside: use gen.text, gen.pick or gen.json", b.table.Name))
+		return t.bad(fmt.Sprintf("cannot contain %s(…): use gen.text, gen.pick or gen.json", b.table.Name))
 	}
 	return v
 }
@@ -277,7 +277,7 @@ func unpackSkew(c *conv, v starlark.Value) any {
 		err.off = min(err.off+len(text)-len(strings.TrimLeft(text, "+-")), len(text))
 		c.err(err, wantSkew)
 	} else if d == 0 {
-		c.bad(problem{off: -1, msg: "must not be 0s: nothing would be wrong"})
+		c.bad(problem{off: -1, msg: "must not be 0s, which has no effect"})
 	}
 	if strings.HasPrefix(text, "-") {
 		d = -d
@@ -323,7 +323,7 @@ func unpackCommit(c *conv, v starlark.Value) any {
 	return plan.Commit{Kind: "every", Every: time.Duration(d)}
 }
 
-// warmup is a time at the start that is not measured, or a stretch before the stages until a metric is steady.
+// warmup is either an unmeasured initial period or a phase that runs until a metric is steady.
 type warmup struct {
 	time   time.Duration
 	steady *plan.Steady
@@ -357,13 +357,12 @@ func unpackSLO(c *conv, v starlark.Value) any {
 	}
 	for _, l := range limits {
 		if l.trend != nil || l.window > 0 || l.during != "" || l.abort || l.outsideFaults {
-			c.bad(problem{off: -1, msg: "takes plain thresholds: each rate is judged as a whole"})
+			c.bad(problem{off: -1, msg: "takes only plain thresholds: each probe is evaluated in full"})
 		}
 	}
 	return limits
 }
 
-// followed is a metric that has a value every second.
 type followed struct {
 	metric, stat, text string
 	unit               plan.Unit
@@ -382,7 +381,7 @@ func unpackFollowed(c *conv, v starlark.Value) any {
 	case err != nil:
 		c.bad(problem{text: s, off: err.off, width: err.width, msg: err.msg, suggest: err.suggest, note: err.note})
 	case !m.PerSecond:
-		c.bad(problem{text: s, width: len(s), msg: fmt.Sprintf("%s is one number for the whole run: it has no course to follow", name)})
+		c.bad(problem{text: s, width: len(s), msg: fmt.Sprintf("%s has no per-second series: it is a single value for the whole run", name)})
 	}
 	return followed{metric: e.metric, stat: e.stat, text: name, unit: m.Unit}
 }

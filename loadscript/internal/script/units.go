@@ -10,15 +10,15 @@ import (
 	"unicode/utf8"
 )
 
-// The units of the language. Each is a type that implements starlark.Unpacker, so that a Go function that wants a duration
-// says so and gets "30s", dur("30s") or a good error. Plain numbers are accepted only where the unit is obvious: a rate is
-// records per second, a size is bytes, a percentage below 1 is a fraction; a duration has no obvious unit.
+// Each unit type implements starlark.Unpacker, so a built-in that takes a duration accepts "30s" and dur("30s") and
+// reports a helpful error otherwise. Plain numbers are accepted only where the unit is obvious: records per second for
+// a rate, bytes for a size, and a fraction for a percentage. A duration always needs a unit.
 
 // A Size is a number of bytes: "512B", "1KiB", "1.5MB", or a whole number.
 type Size int64
 
-// A Rate is load per second: records ("20k/s", "20k", 20000) or bytes ("50MiB/s"), which become records when the size of the
-// values is known.
+// A Rate is in records per second ("20k/s", "20k", 20000) or bytes per second ("50MiB/s"). A byte rate is converted to
+// records once the value size is known.
 type Rate struct {
 	PerSecond float64
 	Bytes     bool
@@ -30,18 +30,18 @@ type Percent float64
 // A Count is a whole number >= 0: 100000 or "100k".
 type Count int64
 
-// unitError is a malformed quantity: what is wrong, where in the text, and what was probably meant.
+// Error describes a malformed quantity, with its position and a suggested correction.
 type unitError struct {
-	text    string // all of the text
-	off     int    // byte offset of what is wrong
+	text    string // the whole quantity
+	off     int    // byte offset of the error
 	width   int    // its length in bytes
 	reason  string // "has no unit"
-	suggest string // a whole quantity to write instead; may be empty
+	suggest string // a corrected quantity; may be empty
 	want    string // "a duration such as \"30s\""
 	bare    bool   // text is a number in the script, not a string
 }
 
-// headline is the message without the suggestion.
+// Headline returns the message without the suggestion.
 func (e *unitError) headline() string {
 	if e.bare {
 		return e.text + " " + e.reason
@@ -65,7 +65,7 @@ const (
 	wantCount    = `a whole number such as 1000 or "100k"`
 
 	wantBytesRate = `bytes per second such as "50MiB/s"`
-	wantCores     = `a number of processor cores such as "1.5" or "150%"`
+	wantCores     = `a number of CPU cores such as "1.5" or "150%"`
 )
 
 // number splits text into a leading decimal number and the rest. ok is false when there is no number.
@@ -89,7 +89,7 @@ func number(text string) (value float64, rest string, ok bool) {
 	return value, text[i:], err == nil
 }
 
-// quantity splits text into a number and a unit word, and reports signs, blanks and missing numbers in the same way for all.
+// quantity splits text into a number and a unit, and reports signs, spaces and missing numbers uniformly for all units.
 func quantity(text, want string) (value float64, unit string, unitOff int, err *unitError) {
 	fail := func(off, width int, reason, suggest string) (float64, string, int, *unitError) {
 		return 0, "", 0, &unitError{text: text, off: off, width: width, reason: reason, suggest: suggest, want: want}
@@ -102,7 +102,7 @@ func quantity(text, want string) (value float64, unit string, unitOff int, err *
 	case text[0] == '+':
 		return fail(0, 1, "has a sign", text[1:])
 	case strings.TrimSpace(text) != text:
-		return fail(0, len(text), "has blanks around it", strings.TrimSpace(text))
+		return fail(0, len(text), "has leading or trailing spaces", strings.TrimSpace(text))
 	}
 	value, rest, ok := number(text)
 	if !ok {
@@ -111,7 +111,7 @@ func quantity(text, want string) (value float64, unit string, unitOff int, err *
 	off := len(text) - len(rest)
 	if i := strings.IndexFunc(rest, unicode.IsSpace); i >= 0 {
 		_, w := utf8.DecodeRuneInString(rest[i:])
-		return fail(off+i, w, "has a blank in it", strings.Join(strings.Fields(text), ""))
+		return fail(off+i, w, "contains a space", strings.Join(strings.Fields(text), ""))
 	}
 	if strings.HasPrefix(rest, "_") || strings.HasPrefix(rest, ",") {
 		squeezed := strings.NewReplacer("_", "", ",", "").Replace(text)
@@ -179,7 +179,7 @@ func strictDuration(text string) (time.Duration, *unitError) {
 		sum += value * float64(size)
 		exact += part
 		if !ok || sum > math.MaxInt64/2 {
-			return 0, &unitError{text: text, width: len(text), reason: "is too long a time", want: wantDuration}
+			return 0, &unitError{text: text, width: len(text), reason: "is too long", want: wantDuration}
 		}
 		rest = unitRest[len(unit):]
 		if rest == "" {
@@ -211,7 +211,7 @@ func durationUnit(name string) time.Duration {
 
 func badDurationUnit(text string, off int, digits, unit string) *unitError {
 	e := &unitError{text: text, off: off, width: len(unit), want: wantDuration}
-	whole := text == digits+unit // only then can the whole text be repaired
+	whole := text == digits+unit // only then can a correction be suggested
 	switch {
 	case unit == "" && off == len(text):
 		e.reason = "has no unit"
@@ -231,13 +231,13 @@ func badDurationUnit(text string, off int, digits, unit string) *unitError {
 	return e
 }
 
-// mend follows a suggestion that is itself not right to the next one: "5 minutes", "5minutes", "5m".
+// refine corrects a suggestion that is itself invalid: "5 minutes", "5minutes", "5m".
 func mend[T any](suggest string, parse func(string) (T, *unitError)) string {
 	if suggest == "" {
 		return ""
 	}
 	if _, err := parse(suggest); err != nil {
-		return err.suggest // each suggestion is shorter or has been mended itself, so this ends
+		return err.suggest // terminates: each suggestion is shorter or already refined
 	}
 	return suggest
 }
@@ -350,12 +350,13 @@ func strictRate(text string) (Rate, *unitError) {
 
 func checkRate(text string, r Rate) (Rate, *unitError) {
 	if r.PerSecond > maxSize {
-		return Rate{}, &unitError{text: text, width: len(text), reason: "is too fast", want: wantRate}
+		return Rate{}, &unitError{text: text, width: len(text), reason: "is too high", want: wantRate}
 	}
 	return r, nil
 }
 
-// rateGuess repairs the usual slips: "20k/sec", "1000msg/s", "1000 rps", "5kb/s". Empty when nothing sensible comes out.
+// rateGuess corrects common misspellings: "20k/sec", "1000msg/s", "1000 rps", "5kb/s". It returns "" if it has no
+// suggestion.
 func rateGuess(text string) string {
 	_, unit, off, err := quantity(text, wantRate)
 	if err != nil {
@@ -400,7 +401,7 @@ func strictPercent(text string) (Percent, *unitError) {
 		value /= 100
 	case "":
 		if value > 1 {
-			return bad(0, len(text), "is more than everything: a bare number is a fraction", text+"%")
+			return bad(0, len(text), "is more than 100%: a number without % is a fraction", text+"%")
 		}
 	default:
 		return bad(off, len(unit), fmt.Sprintf("has the unknown unit %q", unit), text[:off]+"%")
@@ -439,7 +440,7 @@ func strictCount(text string) (Count, *unitError) {
 	return Count(value), nil
 }
 
-// parseCores reads "1.5" or "150%": processor cores in use.
+// ParseCores parses a number of CPU cores: "1.5" or "150%".
 func parseCores(text string) (float64, *unitError) {
 	value, unit, off, err := quantity(text, wantCores)
 	if err != nil {

@@ -27,7 +27,7 @@ func TestParseDuration(t *testing.T) {
 		{in: "250us", want: 250 * time.Microsecond},
 		{in: "250µs", want: 250 * time.Microsecond},
 		{in: ".5s", want: 500 * time.Millisecond},
-		{in: "106751d", err: `"106751d" is too long a time`},
+		{in: "106751d", err: `"106751d" is too long`},
 		{in: "365d1ns", want: 365*24*time.Hour + 1},
 		{in: "", err: `"" is empty`},
 		{in: "30", err: `"30" has no unit; did you mean "30s"?`},
@@ -40,7 +40,7 @@ func TestParseDuration(t *testing.T) {
 		{in: "1h 30 min", want: 90 * time.Minute},
 		{in: "1,000s", want: 1000 * time.Second},
 		{in: "5M", err: `"5M" has the unknown unit "M" (units: ns us ms s m h d w); did you mean "5m"?`},
-		{in: "1 000s", err: `"1 000s" has a blank in it; did you mean "1000s"?`},
+		{in: "1 000s", err: `"1 000s" contains a space; did you mean "1000s"?`},
 		{in: "1,5s", err: `"1,5s" has a separator in the number; did you mean "1.5s"?`},
 		{in: "5x", err: `"5x" has the unknown unit "x" (units: ns us ms s m h d w)`},
 		{in: "1m30", err: `"1m30" has no unit`},
@@ -136,7 +136,7 @@ func TestParsePercentAndCount(t *testing.T) {
 		{in: "0.1%", want: 0.001},
 		{in: "0.05", want: 0.05},
 		{in: "100%", want: 1},
-		{in: "5", err: `"5" is more than everything: a bare number is a fraction; did you mean "5%"?`},
+		{in: "5", err: `"5" is more than 100%: a number without % is a fraction; did you mean "5%"?`},
 		{in: "101%", err: `"101%" is more than 100%`},
 		{in: "5pct", err: `"5pct" has the unknown unit "pct"; did you mean "5%"?`},
 	} {
@@ -159,7 +159,7 @@ func TestParsePercentAndCount(t *testing.T) {
 	}
 }
 
-// The units are usable as starlark.Unpackers by anyone.
+// The unit types implement starlark.Unpacker.
 func TestUnpackers(t *testing.T) {
 	var (
 		d Dur
@@ -201,7 +201,7 @@ func TestUnpackers(t *testing.T) {
 	}
 }
 
-// What a Dur prints, dur() reads back.
+// A Dur round-trips through its string form.
 func TestDurPrintsWhatItReads(t *testing.T) {
 	for _, d := range []time.Duration{0, 1, time.Microsecond, 1500 * time.Millisecond, 5 * time.Minute, 90 * time.Second, 49 * time.Hour, 48 * time.Hour, 266666666667} {
 		got, err := ParseDuration(Dur(d).String())
@@ -243,31 +243,31 @@ func under(s string, e *exprError) string {
 func TestThresholdErrors(t *testing.T) {
 	for _, tc := range []struct{ in, where, msg, suggest string }{
 		{"", "[]", "this threshold is empty", ""},
-		{"produce.latncy.p99 < 50ms", "[produce.latncy.p99] < 50ms", `there is no metric "produce.latncy.p99"`, `"produce.latency.p99 < 50ms"`},
-		{"latency.p99 < 50ms", "[latency.p99] < 50ms", `there is no metric "latency.p99"`, `"produce.latency.p99 < 50ms"`},
+		{"produce.latncy.p99 < 50ms", "[produce.latncy.p99] < 50ms", `unknown metric "produce.latncy.p99"`, `"produce.latency.p99 < 50ms"`},
+		{"latency.p99 < 50ms", "[latency.p99] < 50ms", `unknown metric "latency.p99"`, `"produce.latency.p99 < 50ms"`},
 		{"produce.latency < 50ms", "[produce.latency] < 50ms", "produce.latency needs a statistic: min, mean, p50, p90, p95, p99, p99.9, p99.99, max", `"produce.latency.p99 < 50ms"`},
 		{"produce.latency.p98 < 50ms", "produce.latency.[p98] < 50ms", `produce.latency has no statistic "p98"; it has min, mean, p50, p90, p95, p99, p99.9, p99.99, max`, `"produce.latency.p99 < 50ms"`},
 		{"produce.latency.avg < 50ms", "produce.latency.[avg] < 50ms", `produce.latency has no statistic "avg"; it has min, mean, p50, p90, p95, p99, p99.9, p99.99, max`, `"produce.latency.mean < 50ms"`},
-		{"errors.rate.p99 < 1%", "errors.rate.[p99] < 1%", "errors.rate has no statistics: it is one number", `"errors.rate < 1%"`},
-		{"late. < 1", "late[.] < 1", "there is nothing behind this dot", `"late < 1"`},
+		{"errors.rate.p99 < 1%", "errors.rate.[p99] < 1%", "errors.rate has no statistics: it is a single value", `"errors.rate < 1%"`},
+		{"late. < 1", "late[.] < 1", "a statistic is missing after this dot", `"late < 1"`},
 		{"produce.latency. < 1s", "[produce.latency.] < 1s", "produce.latency needs a statistic: min, mean, p50, p90, p95, p99, p99.9, p99.99, max", `"produce.latency.p99 < 1s"`},
-		{"broker.cpux < 90%", "[broker.cpux] < 90%", `there is no metric "broker.cpux"`, `"broker.cpu < 90%"`},
-		{"broker.cpu < 2x", "broker.cpu < 2[x]", `"2x" has the unknown unit "x"; broker.cpu is compared with a number of processor cores such as "1.5" or "150%"`, ""},
+		{"broker.cpux < 90%", "[broker.cpux] < 90%", `unknown metric "broker.cpux"`, `"broker.cpu < 90%"`},
+		{"broker.cpu < 2x", "broker.cpu < 2[x]", `"2x" has the unknown unit "x"; broker.cpu is compared with a number of CPU cores such as "1.5" or "150%"`, ""},
 		{"broker.disk.write < 5k/s", "broker.disk.write < [5k/s]", `"5k/s" is not bytes per second; broker.disk.write is compared with bytes per second such as "50MiB/s"`, ""},
 		{"broker.memory.rss < 5x", "broker.memory.rss < 5[x]", `"5x" has the unknown unit "x" (units: B KB MB GB, KiB MiB GiB); broker.memory.rss is compared with a size such as "512B", "1KiB" or "1.5MB"`, ""},
-		{"late{group=g} < 5", "late[{group=g}] < 5", "late is not measured for one group: it covers the whole scenario", `"late < 5"`},
+		{"late{group=g} < 5", "late[{group=g}] < 5", "late takes no labels: it covers the whole scenario", `"late < 5"`},
 		{"consume.lag.max{grp=g} < 5", "consume.lag.max[{grp=g}] < 5", "the only label is group: {group=billing}, not {grp=g}", ""},
-		{"consume.lag.max{group=} < 5", "consume.lag.max[{group=}] < 5", "which group? {group=billing}", ""},
+		{"consume.lag.max{group=} < 5", "consume.lag.max[{group=}] < 5", "the group label needs one name: {group=billing}", ""},
 		{"consume.lag.max{group=g < 5", "consume.lag.max[{group=g < 5]", "the { is not closed: {group=billing}", ""},
-		{"late == 0", "late [==] 0", `"==" is no comparison here: use one of <, <=, >, >=`, `"late <= 0"`},
+		{"late == 0", "late [==] 0", `invalid operator "==": use one of <, <=, >, >=`, `"late <= 0"`},
 		{"late 0", "late [0]", "expected one of <, <=, >, >= here, found '0'", ""},
 		{"late", "late[]", "the comparison is missing: one of <, <=, >, >= and a value", ""},
 		{"late <", "late <[]", "the value to compare with is missing", ""},
 		{"produce.latency.p99 < 50", "produce.latency.p99 < [50]", `"50" has no unit; produce.latency.p99 is compared with a duration such as "30s", "1m30s" or "2d"`, `"produce.latency.p99 < 50ms"`},
-		{"produce.latency.p99 < 50 MS", "produce.latency.p99 < 50[ ]MS", `"50 MS" has a blank in it; produce.latency.p99 is compared with a duration such as "30s", "1m30s" or "2d"`, `"produce.latency.p99 < 50ms"`},
-		{"errors.rate < 5", "errors.rate < [5]", `"5" is more than everything: a bare number is a fraction; errors.rate is compared with a percentage such as "5%" or 0.05`, `"errors.rate < 5%"`},
+		{"produce.latency.p99 < 50 MS", "produce.latency.p99 < 50[ ]MS", `"50 MS" contains a space; produce.latency.p99 is compared with a duration such as "30s", "1m30s" or "2d"`, `"produce.latency.p99 < 50ms"`},
+		{"errors.rate < 5", "errors.rate < [5]", `"5" is more than 100%: a number without % is a fraction; errors.rate is compared with a percentage such as "5%" or 0.05`, `"errors.rate < 5%"`},
 		{"late < 5 and dropped < 3", "late < 5[ and ]dropped < 3", "a threshold is one comparison: write two strings", ""},
-		{"1 < late < 3", "[1] < late < 3", `there is no metric "1"`, ""},
+		{"1 < late < 3", "[1] < late < 3", `unknown metric "1"`, ""},
 		{"late < 3 < 5", "late < 3 [<] 5", "a threshold has one comparison", ""},
 	} {
 		_, err := parseThreshold(tc.in)
@@ -414,7 +414,7 @@ func TestSlopes(t *testing.T) {
 	}
 }
 
-// Every threshold that messages and documentation show as an example is one.
+// Every example threshold in messages and documentation parses.
 func TestExamplesAreThresholds(t *testing.T) {
 	for _, m := range plan.Metrics() {
 		text := exampleFor(m)

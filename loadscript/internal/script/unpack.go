@@ -18,7 +18,7 @@ func (s *Size) Unpack(v starlark.Value) error {
 	case starlark.Int:
 		n, ok := v.Int64()
 		if !ok || n < 0 || n > maxSize {
-			return fmt.Errorf("%s is no size", v)
+			return fmt.Errorf("%s is not a valid size", v)
 		}
 		*s = Size(n)
 		return nil
@@ -36,7 +36,7 @@ func (r *Rate) Unpack(v starlark.Value) error {
 		return wrongType(v, wantRate)
 	}
 	if !(f >= 0 && f <= plan.MaxRate) {
-		return fmt.Errorf("%s is no rate: it must be between 0/s and %s", v, plan.FormatRate(plan.MaxRate))
+		return fmt.Errorf("%s is not a valid rate: it must be between 0/s and %s", v, plan.FormatRate(plan.MaxRate))
 	}
 	*r = Rate{PerSecond: f}
 	return nil
@@ -78,7 +78,7 @@ func (c *Count) Unpack(v starlark.Value) error {
 	return wrongType(v, wantCount)
 }
 
-// assign parses text into *dst; it keeps the *unitError out of a non-nil error interface holding nil.
+// assign parses text into *dst. It avoids returning a nil *Error as a non-nil error.
 func assign[T any](dst *T, text string, parse func(string) (T, *unitError)) error {
 	v, err := parse(text)
 	if err != nil {

@@ -1,7 +1,7 @@
-"""Thresholds that belong together: each function returns a list, for scenario(thresholds = …)."""
+"""Common sets of thresholds. Each function returns a list for scenario(thresholds = …)."""
 
 def latency(p50 = None, p95 = None, p99 = None, p999 = None, metric = "produce.latency", during = None):
-    """Limits on the percentiles of a latency; leave out what does not matter."""
+    """Thresholds on latency percentiles; omitted percentiles are not checked."""
     limits = []
     for stat, limit in [("p50", p50), ("p95", p95), ("p99", p99), ("p99.9", p999)]:
         if limit:
@@ -9,11 +9,11 @@ def latency(p50 = None, p95 = None, p99 = None, p999 = None, metric = "produce.l
     return limits
 
 def complete(rate):
-    """The run did what it planned: nothing dropped, hardly any error, and at least this rate: say a little less than was planned."""
+    """No dropped records, under 0.1% errors, and at least this rate. Pass slightly less than the offered rate."""
     return ["dropped <= 0", "errors.rate < 0.1%", "produce.rate >= %s" % rate]
 
 def no_leaks(memory = "1MiB/h", descriptors = "1/h", goroutines = "10/h"):
-    """Trends of a broker that runs for ever: memory, file descriptors and goroutines stay."""
+    """Trends that limit the growth of a broker's memory, file descriptors and goroutines."""
     return [
         trend("broker.memory.rss", slope = "< " + memory),
         trend("broker.fds", slope = "< " + descriptors),
@@ -21,7 +21,7 @@ def no_leaks(memory = "1MiB/h", descriptors = "1/h", goroutines = "10/h"):
     ]
 
 def survives(unavailable = "10s", recovery = "30s", group = None, lag = "100k"):
-    """What a run with faults must keep: short silence, quick recovery, and a group that catches up."""
+    """Thresholds for a run with faults: unavailability, recovery time and, optionally, a group's lag."""
     limits = ["produce.unavailable.max < " + unavailable, "recovery.time < " + recovery]
     if group:
         limits.append("consume.lag.max{group=%s} < %s" % (group, lag))

@@ -1,7 +1,7 @@
-"""Record values that look like what people send."""
+"""Realistic record values."""
 
 def order_event(size = None):
-    """An order in a shop, as JSON: about 300B, or of the size given."""
+    """A shop order, as JSON: about 300B, or the given size."""
     return gen.json({
         "id": gen.seq(),
         "type": gen.pick(["order.created", "order.paid", "order.shipped", "order.cancelled"]),
@@ -13,7 +13,7 @@ def order_event(size = None):
     }, size = size)
 
 def click_event(size = None):
-    """A click on a page, as JSON: about 140B, or of the size given."""
+    """A page click, as JSON: about 140B, or the given size."""
     return gen.json({
         "session": gen.uuid(),
         "at": gen.now(),
@@ -33,7 +33,7 @@ def sensor_reading():
     })
 
 def log_line(size = "200B"):
-    """A line of a log, as text of the size given."""
+    """A log line, as text of the given size."""
     return gen.template("{{now}} {{level}} {{service}} request={{uuid}} {{filler}}", {
         "level": gen.pick(["INFO", "INFO", "INFO", "WARN", "ERROR"]),
         "service": gen.pick(["web", "billing", "search", "mail"]),
