@@ -19,6 +19,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/omb"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 )
 
 // commandLine is what the arguments of run, check and plan say. A script declares flags of its own, which are known only
@@ -160,7 +162,7 @@ type scriptFlags struct {
 // read reads the script, or the workload.
 func (f *scriptFlags) read(ctx context.Context, path string, settings []script.Setting, stderr io.Writer) (*script.Script, error) {
 	if f.omb == "" {
-		return script.Read(ctx, f.options(path, settings, stderr))
+		return sandbox.Read(ctx, f.options(path, settings, stderr))
 	}
 	s, err := omb.Load(path, f.driver)
 	s.Unused = settings // a workload has no parameters
@@ -271,7 +273,7 @@ func (f *scriptFlags) cutDown(flags *pflag.FlagSet, p *plan.Plan) error {
 			for _, s := range p.Scenarios {
 				names = append(names, s.Name)
 			}
-			if n := script.Nearest(f.only, names); n != "" {
+			if n := diag.Nearest(f.only, names); n != "" {
 				return usagef("--only %s: %s has no such scenario: did you mean %q?", f.only, p.Script, n)
 			}
 			return usagef("--only %s: %s has no such scenario; it has %q", f.only, p.Script, names)
@@ -330,7 +332,7 @@ func nearScript(path string) string {
 		}
 	}
 	for _, dir := range dirs {
-		if n := script.Nearest(base, starFiles(dir)); n != "" {
+		if n := diag.Nearest(base, starFiles(dir)); n != "" {
 			return filepath.Join(dir, n)
 		}
 	}
@@ -367,7 +369,7 @@ func unknownSettings(cmd *cobra.Command, path string, s *script.Script) error {
 		if strings.HasPrefix(set.Flag, "-p ") {
 			msg = fmt.Sprintf("%s: unknown parameter", set.Flag)
 		}
-		if n := script.Nearest(set.Name, candidates); n != "" {
+		if n := diag.Nearest(set.Name, candidates); n != "" {
 			msg += fmt.Sprintf(": did you mean --%s?", n)
 		} else {
 			msg += fmt.Sprintf(": %s declares %s", path, declaredNames(s.Params))

@@ -18,6 +18,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/docgen"
 	"github.com/streambus/streambus/tools/columns"
 )
 
@@ -373,7 +375,7 @@ func newDoc(stdout io.Writer) *cobra.Command {
   loadscript doc gen.bytes
   loadscript doc thresholds`,
 		Args:              cobra.MaximumNArgs(1),
-		ValidArgsFunction: cobra.FixedCompletions(script.DocNames(), cobra.ShellCompDirectiveNoFileComp),
+		ValidArgsFunction: cobra.FixedCompletions(docgen.Names(), cobra.ShellCompDirectiveNoFileComp),
 		RunE: func(_ *cobra.Command, args []string) error {
 			name := ""
 			if len(args) > 0 {
@@ -381,14 +383,14 @@ func newDoc(stdout io.Writer) *cobra.Command {
 			}
 			if name == "" {
 				var index strings.Builder
-				script.Doc(&index, "")
+				docgen.Doc(&index, "")
 				_, err := io.WriteString(stdout, columns.Tables(index.String(), columns.Of(stdout)))
 				return err
 			}
-			if script.Doc(stdout, name) {
+			if docgen.Doc(stdout, name) {
 				return nil
 			}
-			if n := script.Nearest(name, script.DocNames()); n != "" {
+			if n := diag.Nearest(name, docgen.Names()); n != "" {
 				return usagef("nothing is called %q: did you mean `loadscript doc %s`?", name, n)
 			}
 			return usagef("nothing is called %q: `loadscript doc` lists everything", name)

@@ -16,11 +16,11 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 )
 
 func main() {
-	script.BecomeReader()
+	sandbox.Init()
 	os.Exit(int(mainCode()))
 }
 

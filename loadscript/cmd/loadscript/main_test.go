@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 	"github.com/streambus/streambus/tools/testenv"
 )
 
@@ -25,7 +26,7 @@ var update = flag.Bool("update", false, "write what the program prints into the 
 const waitEnv = "LOADSCRIPT_TEST_WAIT"
 
 func TestMain(m *testing.M) {
-	script.BecomeReader()
+	sandbox.Init()
 	if os.Getenv(waitEnv) != "" {
 		waitForSignals()
 	}

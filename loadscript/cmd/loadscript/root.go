@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/tools/columns"
 )
 
@@ -70,7 +70,7 @@ func unknownCommandHint(args []string, msg string) string {
 		for _, c := range newRoot(io.Discard, io.Discard).Commands() {
 			names = append(names, c.Name())
 		}
-		if n := script.Nearest(args[0], names); n != "" {
+		if n := diag.Nearest(args[0], names); n != "" {
 			return "loadscript " + n
 		}
 	}
@@ -140,7 +140,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 func flagError(cmd *cobra.Command, err error) error {
 	msg := err.Error()
 	if name, ok := strings.CutPrefix(msg, "unknown flag: --"); ok {
-		if n := script.Nearest(name, flagNames(cmd.Flags())); n != "" {
+		if n := diag.Nearest(name, flagNames(cmd.Flags())); n != "" {
 			return usagef("unknown flag --%s: did you mean --%s?", name, n)
 		}
 		return usagef("unknown flag --%s: `%s --help` lists the flags", name, cmd.CommandPath())

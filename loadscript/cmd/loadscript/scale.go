@@ -6,6 +6,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // A command line without a script is that of the program's own load.star: all that it says is a parameter there.
@@ -51,7 +52,7 @@ func scaleCluster(p *plan.Plan, set script.Setting) error {
 }
 
 func scaleRate(p *plan.Plan, set script.Setting) error {
-	rate, err := script.ParseRate(set.Value)
+	rate, err := units.ParseRate(set.Value)
 	switch {
 	case err != nil:
 		return usagef("%s %s: %v", set.Flag, set.Value, err)
@@ -65,7 +66,7 @@ func scaleRate(p *plan.Plan, set script.Setting) error {
 }
 
 func scaleDuration(p *plan.Plan, set script.Setting) error {
-	d, err := script.ParseDuration(set.Value)
+	d, err := units.ParseDuration(set.Value)
 	switch {
 	case err != nil:
 		return usagef("%s %s: %v", set.Flag, set.Value, err)

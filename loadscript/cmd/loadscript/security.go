@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/streambus/streambus/loadscript/internal/kclient"
-	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/wire/bearer"
 )
 
@@ -88,7 +88,7 @@ func (f *securityFlags) security(brokers []string) (s kclient.Security, err erro
 	s.Mechanism, s.User = strings.ToUpper(cmp.Or(f.mechanism, usual)), f.user
 	if !slices.Contains(kclient.Mechanisms, s.Mechanism) {
 		msg := fmt.Sprintf("--sasl-mechanism %s: must be one of %s", f.mechanism, strings.Join(kclient.Mechanisms, ", "))
-		if n := script.Nearest(s.Mechanism, kclient.Mechanisms); n != "" {
+		if n := diag.Nearest(s.Mechanism, kclient.Mechanisms); n != "" {
 			msg += fmt.Sprintf("; did you mean %s?", n)
 		}
 		return s, usagef("%s", msg)

@@ -16,6 +16,8 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 	"github.com/streambus/streambus/scripts"
 	"github.com/streambus/streambus/tools/columns"
 )
@@ -77,7 +79,7 @@ func nearShipped(path string) string {
 			return n
 		}
 	}
-	return script.Nearest(name, shippedNames())
+	return diag.Nearest(name, shippedNames())
 }
 
 // A script is read from stdin if its path is "-". Its results and messages call it stdin.
@@ -101,7 +103,7 @@ func readStdin(r io.Reader) ([]byte, error) {
 
 // length is how long a script's load takes with the parameters that it has; "?" when that is not known or the script is wrong.
 func length(cmd *cobra.Command, path string) string {
-	s, err := script.Read(cmd.Context(), (&scriptFlags{}).options(path, nil, nil))
+	s, err := sandbox.Read(cmd.Context(), (&scriptFlags{}).options(path, nil, nil))
 	if err != nil {
 		return "?"
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 )
 
 const testLong = `Runs the functions test_… in files …_test.star: the files named, and those in the folders named or below them
@@ -97,7 +98,7 @@ func runTests(ctx context.Context, files []string, only *regexp.Regexp, asJSON, 
 	worst := plan.ExitPass
 	all := []fileTests{}
 	for _, file := range files {
-		results, err := script.ReadTests(ctx, script.Options{Path: file, Print: stderr}, only)
+		results, err := sandbox.ReadTests(ctx, script.Options{Path: file, Print: stderr}, only)
 		mistakes, wrong := err.(script.Errors)
 		if err != nil && !wrong {
 			return loadError(ctx, file, err, stderr)

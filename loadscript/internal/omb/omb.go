@@ -19,6 +19,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // Limits of a workload.
@@ -233,7 +234,7 @@ func (r *reading) unknown(name *yaml.Node) {
 	for _, k := range keys {
 		names = append(names, k.name)
 	}
-	suggest := script.Nearest(name.Value, names)
+	suggest := diag.Nearest(name.Value, names)
 	example := ""
 	for _, k := range keys {
 		if k.name == suggest {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.starlark.net/starlark"
+
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // arguments holds a call's arguments, unpacked according to its Builtin, and their errors.
@@ -17,10 +19,10 @@ type arguments struct {
 	values []any            // unpacked, defaults filled in
 	rest   []any            // unpacked *rest
 
-	bads   []problem
-	apart  []problem // errors in list items that the call can skip (Param.SkipBadItems)
-	broken bool      // an argument is the result of a failed call
-	lacks  bool      // a skippable list item is the result of a failed call
+	problems     []problem
+	itemProblems []problem // errors in list items that the call can skip (Param.SkipBadItems)
+	broken       bool      // an argument is the result of a failed call
+	skippedItem  bool      // a skippable list item is the result of a failed call
 }
 
 // has reports whether the script passed the argument with a value other than None.
@@ -30,8 +32,8 @@ func (a *arguments) has(name string) bool {
 }
 
 // reject records an error in an argument.
-func (a *arguments) bad(param, msg, suggest, example string) {
-	a.bads = append(a.bads, problem{param: param, index: a.positionOf(param), elem: -1, off: -1, msg: msg, suggest: suggest, example: example, hard: true})
+func (a *arguments) reject(param, msg, suggest, example string) {
+	a.problems = append(a.problems, problem{param: param, index: a.positionOf(param), elem: -1, off: -1, msg: msg, suggest: suggest, example: example, hard: true})
 }
 
 func (a *arguments) positionOf(param string) int {
@@ -79,12 +81,12 @@ func (a *arguments) surplus(i int, v starlark.Value) {
 	p := problem{index: i, elem: -1, off: -1, msg: takes, example: a.table.Example, hard: true}
 	if i < len(a.table.Params) {
 		p.msg += ": pass this one by keyword"
-		p.suggest = fmt.Sprintf("%s = %s", a.table.Params[i].Name, clip(argText(v), 60))
+		p.suggest = fmt.Sprintf("%s = %s", a.table.Params[i].Name, diag.Clip(argText(v), 60))
 	}
 	if isBroken(v) {
 		p.suggest = ""
 	}
-	a.bads = append(a.bads, p)
+	a.problems = append(a.problems, p)
 }
 
 func plural(n int) string {
@@ -97,7 +99,7 @@ func plural(n int) string {
 func (a *arguments) keyword(name string, v starlark.Value) {
 	if i := a.table.index(name); i >= 0 {
 		if a.given[i] != nil {
-			a.bads = append(a.bads, problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true,
+			a.problems = append(a.problems, problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true,
 				msg: fmt.Sprintf("%s is given twice: by position and by keyword", name)})
 			return
 		}
@@ -105,7 +107,7 @@ func (a *arguments) keyword(name string, v starlark.Value) {
 		return
 	}
 	if a.table.Rest != nil && name == a.table.Rest.Name {
-		a.bads = append(a.bads, problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true,
+		a.problems = append(a.problems, problem{param: name, index: -1, keyword: true, elem: -1, off: -1, hard: true,
 			msg: fmt.Sprintf("%s must be passed by position, without a keyword", name), example: a.table.Example})
 		return
 	}
@@ -121,19 +123,19 @@ func (a *arguments) unknown(name string) {
 	}
 	if len(names) == 0 {
 		p.msg = fmt.Sprintf("unknown parameter %q: the function takes none", name)
-		a.bads = append(a.bads, p)
+		a.problems = append(a.problems, p)
 		return
 	}
 	p.msg = fmt.Sprintf("unknown parameter %q", name)
 	p.note = "parameters: " + strings.Join(names, ", ")
 	p.example = a.table.Example
-	if n := Nearest(name, names); n != "" {
+	if n := diag.Nearest(name, names); n != "" {
 		p.suggest = strconv.Quote(n)
 		if example := a.table.Params[a.table.index(n)].example(); example != "" {
 			p.example = fmt.Sprintf("%s = %s", n, example)
 		}
 	}
-	a.bads = append(a.bads, p)
+	a.problems = append(a.problems, p)
 }
 
 // index returns the position of the named parameter, or -1.
@@ -150,7 +152,7 @@ func (a *arguments) param(i int) {
 		return
 	}
 	if p.Default == nil {
-		a.bads = append(a.bads, problem{index: -1, elem: -1, off: -1, hard: true,
+		a.problems = append(a.problems, problem{index: -1, elem: -1, off: -1, hard: true,
 			msg: fmt.Sprintf("%s is missing: %s", p.Name, p.Doc), example: a.table.Example})
 		return
 	}
@@ -169,8 +171,8 @@ func (a *arguments) convert(p Param, index int, v starlark.Value) any {
 	}
 	cv := &conv{elem: -1}
 	out := p.Type.unpack(cv, v)
-	if p.Apart {
-		a.lacks = a.lacks || cv.broken
+	if p.SkipBadItems {
+		a.skippedItem = a.skippedItem || cv.broken
 	} else {
 		a.broken = a.broken || cv.broken
 	}
@@ -184,10 +186,10 @@ func (a *arguments) convert(p Param, index int, v starlark.Value) any {
 				pr.example = a.table.Example
 			}
 		}
-		if p.Apart && pr.elem >= 0 {
-			a.apart = append(a.apart, pr)
+		if p.SkipBadItems && pr.elem >= 0 {
+			a.itemProblems = append(a.itemProblems, pr)
 		} else {
-			a.bads = append(a.bads, pr)
+			a.problems = append(a.problems, pr)
 		}
 	}
 	return out

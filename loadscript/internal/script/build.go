@@ -9,6 +9,9 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/threshold"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 func buildTopic(c *call) (any, error) {
@@ -42,7 +45,7 @@ func (c *call) topic() topicUse { return c.topicOf("topic") }
 func (c *call) topicOf(param string) topicUse {
 	t := arg[topicUse](c, param)
 	if !t.described {
-		t.Pos = c.placeOfArg(param, -1)
+		t.Pos = c.argPos(param, -1)
 	}
 	return t
 }
@@ -63,8 +66,8 @@ func buildProduce(c *call) (any, error) {
 		Key:         arg[plan.Key](c, "key"),
 		Acks:        arg[string](c, "acks"),
 		Compression: arg[string](c, "compression"),
-		Linger:      time.Duration(arg[Dur](c, "linger")),
-		BatchBytes:  int(arg[Size](c, "batch")),
+		Linger:      time.Duration(arg[units.Dur](c, "linger")),
+		BatchBytes:  int(arg[units.Size](c, "batch")),
 		Headers:     arg[[]plan.Header](c, "headers"),
 		Transaction: arg[*plan.Txn](c, "transaction"),
 	}
@@ -84,7 +87,7 @@ func buildProduce(c *call) (any, error) {
 		checkKeyInValue(c, p)
 	}
 	if c.has("rate") {
-		setRate(c, p, arg[Rate](c, "rate"))
+		setRate(c, p, arg[units.Rate](c, "rate"))
 	}
 	return flow{produce: p, topic: c.topic()}, nil
 }
@@ -103,13 +106,13 @@ func checkKeyInValue(c *call, p *plan.Produce) {
 			return
 		}
 	}
-	c.bad("key", fmt.Sprintf("no value has the field %q; a sample value is %s", p.Key.Path, clip(fmt.Sprintf("%q", value), 60)), "", `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
+	c.reject("key", fmt.Sprintf("no value has the field %q; a sample value is %s", p.Key.Path, diag.Clip(fmt.Sprintf("%q", value), 60)), "", `value = gen.json({"customer": gen.int(1, 1000)}), key = keys.field("customer")`)
 }
 
 // setRate sets a flow's own rate, converting a byte rate to records by the mean value size.
-func setRate(c *call, p *plan.Produce, r Rate) {
+func setRate(c *call, p *plan.Produce, r units.Rate) {
 	if r.PerSecond <= 0 && !c.broken {
-		c.bad("rate", "must be more than 0/s", "", `rate = "50/s"`)
+		c.reject("rate", "must be more than 0/s", "", `rate = "50/s"`)
 	}
 	p.Rate = r.PerSecond
 	if !r.Bytes {
@@ -125,17 +128,17 @@ func buildConsume(c *call) (any, error) {
 		Pos:       c.pos,
 		Group:     arg[string](c, "group"),
 		Members:   arg[int](c, "members"),
-		ThinkTime: time.Duration(arg[Dur](c, "think_time")),
+		ThinkTime: time.Duration(arg[units.Dur](c, "think_time")),
 		Isolation: arg[string](c, "isolation"),
 		Start:     arg[string](c, "start"),
-		Rate:      arg[Rate](c, "rate").PerSecond,
+		Rate:      arg[units.Rate](c, "rate").PerSecond,
 		Commit:    arg[plan.Commit](c, "commit"),
 		Protocol:  arg[string](c, "protocol"),
 	}
 	if f.Group == "" {
 		for _, name := range []string{"commit", "protocol"} {
 			if c.has(name) {
-				c.bad(name, "needs a consumer group", "", c.table.Example)
+				c.reject(name, "needs a consumer group", "", c.table.Example)
 			}
 		}
 		f.Commit, f.Protocol = plan.Commit{}, ""
@@ -150,7 +153,7 @@ func buildProcess(c *call) (any, error) {
 		p.Value = &v
 	}
 	return flow{topic: c.topic(), consume: &plan.Consume{
-		Pos: c.pos, Group: arg[string](c, "group"), Members: arg[int](c, "members"), ThinkTime: time.Duration(arg[Dur](c, "think_time")),
+		Pos: c.pos, Group: arg[string](c, "group"), Members: arg[int](c, "members"), ThinkTime: time.Duration(arg[units.Dur](c, "think_time")),
 		Isolation: "read_committed", Start: "earliest", Commit: plan.Commit{Kind: "every", Every: c.positive("commit")}, Process: p,
 	}}, nil
 }
@@ -160,19 +163,19 @@ func buildWatch(c *call) (any, error) {
 }
 
 func buildTxn(c *call) (any, error) {
-	return &plan.Txn{Pos: c.pos, Records: arg[int](c, "records"), Abort: float64(arg[Percent](c, "abort"))}, nil
+	return &plan.Txn{Pos: c.pos, Records: arg[int](c, "records"), Abort: float64(arg[units.Percent](c, "abort"))}, nil
 }
 
 func buildThreshold(c *call) (any, error) {
-	l := limit{expr: arg[expr](c, "expr"), during: arg[string](c, "during"), window: time.Duration(arg[Dur](c, "window")),
-		ofWindows: float64(arg[Percent](c, "of_windows")), outsideFaults: arg[bool](c, "outside_faults"), abort: arg[bool](c, "abort")}
+	l := limit{Expr: arg[threshold.Expr](c, "expr"), during: arg[string](c, "during"), window: time.Duration(arg[units.Dur](c, "window")),
+		ofWindows: float64(arg[units.Percent](c, "of_windows")), outsideFaults: arg[bool](c, "outside_faults"), abort: arg[bool](c, "abort")}
 	switch {
 	case c.has("window") && l.window < time.Second:
-		c.bad("window", "must be at least 1s, the sampling interval", "", `window = "1m"`)
+		c.reject("window", "must be at least 1s, the sampling interval", "", `window = "1m"`)
 	case c.has("of_windows") && !c.has("window"):
-		c.bad("of_windows", "needs window to be set", "", `window = "1m", of_windows = 0.999`)
+		c.reject("of_windows", "needs window to be set", "", `window = "1m", of_windows = 0.999`)
 	case c.has("of_windows") && l.ofWindows == 0:
-		c.bad("of_windows", "must be more than 0%, or the threshold always passes", "", `of_windows = 0.999`)
+		c.reject("of_windows", "must be more than 0%, or the threshold always passes", "", `of_windows = 0.999`)
 	case l.window > 0 && !c.has("of_windows"):
 		l.ofWindows = 1
 	}
@@ -180,26 +183,26 @@ func buildThreshold(c *call) (any, error) {
 }
 
 func buildTrend(c *call) (any, error) {
-	m := arg[followed](c, "metric")
-	t, err := parseSlope(arg[string](c, "slope"), m)
+	m := arg[threshold.Series](c, "metric")
+	t, err := threshold.ParseSlope(arg[string](c, "slope"), m)
 	if err != nil {
 		i := c.positionOf("slope")
-		c.bads = append(c.bads, problem{param: "slope", index: i, elem: -1, off: err.off, width: err.width, text: arg[string](c, "slope"), msg: err.msg, suggest: err.suggest, example: err.example})
+		c.problems = append(c.problems, problem{param: "slope", index: i, elem: -1, off: err.Off, width: err.Width, text: arg[string](c, "slope"), msg: err.Msg, suggest: err.Suggest, example: err.Example})
 	}
 	t.Pos = c.pos
 	return t, nil
 }
 
-func buildDur(c *call) (any, error) { return arg[Dur](c, "text"), nil }
+func buildDur(c *call) (any, error) { return arg[units.Dur](c, "text"), nil }
 
 func buildFail(c *call) (any, error) {
 	d := Diagnostic{Message: arg[string](c, "msg")}
-	c.s.sources.place(&d, c.callee())
+	c.s.sources.locate(&d, c.callee())
 	for _, via := range c.via {
 		d.Notes = append(d.Notes, "called from "+posText(via))
 	}
-	if set := c.s.params.said(); set != "" {
+	if set := c.s.params.summary(); set != "" {
 		d.Notes = append(d.Notes, "with "+set)
 	}
-	return nil, &stop{d}
+	return nil, &fatalError{d}
 }

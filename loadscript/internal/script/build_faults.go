@@ -10,6 +10,8 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 func buildTarget(c *call) (any, error) {
@@ -42,7 +44,7 @@ func flowName(f flow) string {
 func unpackFlowName(c *conv, v starlark.Value) any {
 	if s, ok := v.(starlark.String); ok {
 		if !strings.HasPrefix(string(s), "produce:") && !strings.HasPrefix(string(s), "consume:") {
-			c.bad(problem{text: string(s), width: len(s), msg: fmt.Sprintf(`must begin with "produce:" or "consume:", not %s`, clip(s.String(), 40)), suggest: strconv.Quote("produce:" + string(s))})
+			c.reject(problem{text: string(s), width: len(s), msg: fmt.Sprintf(`must begin with "produce:" or "consume:", not %s`, diag.Clip(s.String(), 40)), suggest: strconv.Quote("produce:" + string(s))})
 		}
 		return string(s)
 	}
@@ -63,7 +65,7 @@ func unpackTargets(c *conv, v starlark.Value) any {
 	case *starlark.List, starlark.Tuple:
 		items(c, v, wantTargets, one)
 		if len(targets) == 0 && len(c.problems) == 0 && !c.broken {
-			c.bad(problem{off: -1, msg: "the list is empty: the fault has no target"})
+			c.reject(problem{off: -1, msg: "the list is empty: the fault has no target"})
 		}
 	default:
 		one(v)
@@ -72,34 +74,34 @@ func unpackTargets(c *conv, v starlark.Value) any {
 }
 
 // startTime is when a fault starts: an offset from the start of the run or of a named stage.
-type moment struct {
+type startTime struct {
 	text  string // as written, when it names a stage
 	after time.Duration
 }
 
 func unpackAt(c *conv, v starlark.Value) any {
 	text, ok := starlark.AsString(v)
-	if d, err := parseDuration(text); ok && err == nil {
-		return moment{after: d}
+	if d, err := units.ParseDuration(text); ok && err == nil {
+		return startTime{after: d}
 	} else if ok && (text == "" || text[0] >= '0' && text[0] <= '9' || text[0] == '-' || text[0] == '+') {
-		err.want = wantAt
+		units.AsError(err).Want = wantAt
 		c.err(err, wantAt)
-		return moment{}
+		return startTime{}
 	}
 	if ok {
-		return moment{text: text}
+		return startTime{text: text}
 	}
-	var d Dur
+	var d units.Dur
 	if err := d.Unpack(v); err != nil {
 		c.err(err, wantAt)
 	}
-	return moment{after: time.Duration(d)}
+	return startTime{after: time.Duration(d)}
 }
 
 // faultValue is a fault whose start time is not yet resolved against the scenario's stages.
 type faultValue struct {
 	plan.Fault
-	at      moment
+	at      startTime
 	hasAt   bool
 	choices []faultValue
 }
@@ -112,7 +114,7 @@ func buildFault(c *call) (any, error) {
 		case "duration":
 			f.Duration = c.positive("duration")
 		case "restart_after":
-			f.RestartAfter = time.Duration(arg[Dur](c, p.Name))
+			f.RestartAfter = time.Duration(arg[units.Dur](c, p.Name))
 		case "to":
 			f.To = arg[[]plan.Target](c, p.Name)
 		case "symmetric":
@@ -120,11 +122,11 @@ func buildFault(c *call) (any, error) {
 		case "delay":
 			f.Delay = c.positive("delay")
 		case "jitter":
-			f.Jitter = time.Duration(arg[Dur](c, p.Name))
+			f.Jitter = time.Duration(arg[units.Dur](c, p.Name))
 		case "loss":
-			f.Loss = float64(arg[Percent](c, p.Name))
+			f.Loss = float64(arg[units.Percent](c, p.Name))
 		case "limit":
-			f.Bandwidth = arg[Rate](c, p.Name).PerSecond
+			f.Bandwidth = arg[units.Rate](c, p.Name).PerSecond
 		case "skew":
 			f.Skew = arg[time.Duration](c, p.Name)
 		}
@@ -135,34 +137,34 @@ func buildFault(c *call) (any, error) {
 
 // addTimes reads at and every, which all faults have.
 func addTimes(c *call, f *faultValue) {
-	f.hasAt, f.at = c.has("at"), arg[moment](c, "at")
-	f.Every = time.Duration(arg[Dur](c, "every"))
+	f.hasAt, f.at = c.has("at"), arg[startTime](c, "at")
+	f.Every = time.Duration(arg[units.Dur](c, "every"))
 	if c.has("every") && f.Every == 0 {
-		c.bad("every", "must be longer than 0s", "", `every = "1h"`)
+		c.reject("every", "must be longer than 0s", "", `every = "1h"`)
 	}
 }
 
 func buildRebalance(c *call) (any, error) {
 	f := faultValue{Fault: plan.Fault{Kind: "rebalance", Pos: c.pos, Group: arg[string](c, "group"), Join: arg[int](c, "join"), Leave: arg[int](c, "leave"),
-		RejoinAfter: time.Duration(arg[Dur](c, "rejoin_after"))}}
+		RejoinAfter: time.Duration(arg[units.Dur](c, "rejoin_after"))}}
 	if f.Join == 0 && f.Leave == 0 {
-		c.bad("", "needs join or leave", "", c.table.Example)
+		c.reject("", "needs join or leave", "", c.table.Example)
 	}
 	addTimes(c, &f)
 	return f, nil
 }
 
 func buildRandomFault(c *call) (any, error) {
-	f := faultValue{Fault: plan.Fault{Kind: "random", Pos: c.pos, Seed: uint64(arg[Count](c, "seed"))}, choices: arg[[]faultValue](c, "choices")}
+	f := faultValue{Fault: plan.Fault{Kind: "random", Pos: c.pos, Seed: uint64(arg[units.Count](c, "seed"))}, choices: arg[[]faultValue](c, "choices")}
 	if len(f.choices) == 0 && !c.broken {
-		c.bad("choices", "the list is empty: give at least one fault", "", c.table.Example)
+		c.reject("choices", "the list is empty: give at least one fault", "", c.table.Example)
 	}
 	for i, o := range f.choices {
 		switch {
 		case o.Kind == "random":
-			c.bad("choices", fmt.Sprintf("item %d is itself a fault.random(…)", i+1), "", c.table.Example)
+			c.reject("choices", fmt.Sprintf("item %d is itself a fault.random(…)", i+1), "", c.table.Example)
 		case o.hasAt || o.Every > 0:
-			c.bad("choices", fmt.Sprintf("item %d must not set at or every: fault.random schedules it", i+1), "", c.table.Example)
+			c.reject("choices", fmt.Sprintf("item %d must not set at or every: fault.random schedules it", i+1), "", c.table.Example)
 		}
 	}
 	addTimes(c, &f)
@@ -172,7 +174,7 @@ func buildRandomFault(c *call) (any, error) {
 func unpackFaults(c *conv, v starlark.Value) any {
 	var faults []faultValue
 	if b, ok := v.(*built); ok && strings.HasPrefix(b.table.Name, "fault.") {
-		c.bad(problem{off: -1, msg: "must be a list of faults, not a single one", suggest: "[" + b.String() + "]"})
+		c.reject(problem{off: -1, msg: "must be a list of faults, not a single one", suggest: "[" + b.String() + "]"})
 		return faults
 	}
 	items(c, v, wantFaults, func(v starlark.Value) {
@@ -199,7 +201,7 @@ func addFaults(c *call, s *plan.Scenario) {
 		case f.at.text == "":
 			out.At = f.at.after
 		default:
-			at, ok := beginOf(c, s, f)
+			at, ok := resolveStart(c, s, f)
 			if !ok {
 				continue
 			}
@@ -211,7 +213,7 @@ func addFaults(c *call, s *plan.Scenario) {
 
 // resolveStart resolves a time such as "peak+5s": the longest matching stage name, then optionally + or - and a
 // duration.
-func beginOf(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool) {
+func resolveStart(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool) {
 	text := f.at.text
 	var start, found time.Duration
 	name := ""
@@ -244,9 +246,9 @@ func beginOf(c *call, s *plan.Scenario, f faultValue) (time.Duration, bool) {
 	if rest == "" {
 		return found, true
 	}
-	d, err := parseDuration(rest[1:])
+	d, err := units.ParseDuration(rest[1:])
 	if err != nil {
-		return bad(plan.Problem{Message: fmt.Sprintf("at = %q: %s after the stage name: want %s", text, err.headline(), wantDuration), Example: fmt.Sprintf("at = %q", name+"+5s")})
+		return bad(plan.Problem{Message: fmt.Sprintf("at = %q: %s after the stage name: want %s", text, units.AsError(err).Headline(), units.WantDuration), Example: fmt.Sprintf("at = %q", name+"+5s")})
 	}
 	if rest[0] == '-' {
 		d = -d

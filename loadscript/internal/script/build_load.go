@@ -9,6 +9,8 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/threshold"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // stage is a hold, ramp or wave value before resolution: its rates may be in bytes, and its initial rate and name may
@@ -17,9 +19,9 @@ type stage struct {
 	kind      string
 	name      string
 	duration  time.Duration
-	rate      Rate
-	from      *Rate // ramp: initial rate; nil: the previous stage's final rate
-	amplitude Rate
+	rate      units.Rate
+	from      *units.Rate // ramp: initial rate; nil: the previous stage's final rate
+	amplitude units.Rate
 	period    time.Duration
 }
 
@@ -29,7 +31,7 @@ func buildRamp(c *call) (any, error) {
 	made, err := buildStage(c, "ramp", "to")
 	st := made.(stage)
 	if c.has("from_") {
-		from := arg[Rate](c, "from_")
+		from := arg[units.Rate](c, "from_")
 		c.sameUnit("from_", st.rate, from)
 		st.from = &from
 	}
@@ -37,15 +39,15 @@ func buildRamp(c *call) (any, error) {
 }
 
 func buildStage(c *call, kind, rate string) (any, error) {
-	st := stage{kind: kind, name: arg[string](c, "name"), duration: c.positive("duration"), rate: arg[Rate](c, rate)}
+	st := stage{kind: kind, name: arg[string](c, "name"), duration: c.positive("duration"), rate: arg[units.Rate](c, rate)}
 	return st, nil
 }
 
 func buildWave(c *call) (any, error) {
-	st := stage{kind: "wave", name: arg[string](c, "name"), duration: c.positive("duration"), rate: arg[Rate](c, "mean"),
-		amplitude: arg[Rate](c, "amplitude"), period: c.positive("period")}
+	st := stage{kind: "wave", name: arg[string](c, "name"), duration: c.positive("duration"), rate: arg[units.Rate](c, "mean"),
+		amplitude: arg[units.Rate](c, "amplitude"), period: c.positive("period")}
 	if c.sameUnit("amplitude", st.rate, st.amplitude) && st.amplitude.PerSecond > st.rate.PerSecond {
-		c.bad("amplitude", "exceeds the mean: the rate would fall below 0", "", c.table.Example)
+		c.reject("amplitude", "exceeds the mean: the rate would fall below 0", "", c.table.Example)
 	}
 	return st, nil
 }
@@ -62,18 +64,18 @@ func buildSteps(c *call) (any, error) {
 }
 
 func stepsOf(c *call, prefix string) []stage {
-	from, to, step := arg[Rate](c, "from_"), arg[Rate](c, "to"), arg[Rate](c, "step")
+	from, to, step := arg[units.Rate](c, "from_"), arg[units.Rate](c, "to"), arg[units.Rate](c, "step")
 	each := c.positive("each")
 	if !c.sameUnit("to", from, to) || !c.sameUnit("step", from, step) {
 		return nil
 	}
 	if step.PerSecond <= 0 {
-		c.bad("step", "must be more than 0", "", c.table.Example)
+		c.reject("step", "must be more than 0", "", c.table.Example)
 		return nil
 	}
 	n := math.Ceil(math.Abs(to.PerSecond-from.PerSecond)/step.PerSecond-1e-9) + 1
 	if n > maxSteps {
-		c.bad("step", fmt.Sprintf("makes %s steps, at most %d are allowed", plan.FormatCount(int64(n)), maxSteps), "", c.table.Example)
+		c.reject("step", fmt.Sprintf("makes %s steps, at most %d are allowed", plan.FormatCount(int64(n)), maxSteps), "", c.table.Example)
 		return nil
 	}
 	sign := 1.0
@@ -82,7 +84,7 @@ func stepsOf(c *call, prefix string) []stage {
 	}
 	var stages []stage
 	for i := range int(n) {
-		r := Rate{PerSecond: from.PerSecond + sign*step.PerSecond*float64(i), Bytes: from.Bytes}
+		r := units.Rate{PerSecond: from.PerSecond + sign*step.PerSecond*float64(i), Bytes: from.Bytes}
 		if i == int(n)-1 {
 			r = to
 		}
@@ -105,9 +107,9 @@ func stageValue(c *call, st stage) *built {
 	for _, t := range c.s.tables {
 		if t.Name == st.kind {
 			args := make([]starlark.Value, len(t.Params))
-			args[0], args[1], args[2] = Dur(st.duration), starlark.String(st.rate.exact()), starlark.String(st.name)
+			args[0], args[1], args[2] = units.Dur(st.duration), starlark.String(exactRate(st.rate)), starlark.String(st.name)
 			if st.from != nil {
-				args[3] = starlark.String(st.from.exact())
+				args[3] = starlark.String(exactRate(*st.from))
 			}
 			return &built{table: t, pos: c.pos, value: st, args: args}
 		}
@@ -116,7 +118,7 @@ func stageValue(c *call, st stage) *built {
 }
 
 // exactRate formats a rate in script syntax without rounding.
-func (r Rate) exact() string {
+func exactRate(r units.Rate) string {
 	unit := "/s"
 	if r.Bytes {
 		unit = "B/s"
@@ -125,7 +127,7 @@ func (r Rate) exact() string {
 }
 
 func buildSpike(c *call) (any, error) {
-	base, peak := arg[Rate](c, "base"), arg[Rate](c, "peak")
+	base, peak := arg[units.Rate](c, "base"), arg[units.Rate](c, "peak")
 	ramp := c.positive("ramp")
 	stages := []stage{
 		{kind: "hold", name: "before", duration: c.positive("before"), rate: base},
@@ -139,8 +141,8 @@ func buildSpike(c *call) (any, error) {
 
 func buildSoak(c *call) (any, error) {
 	var stages []stage
-	rate := arg[Rate](c, "rate")
-	if up := time.Duration(arg[Dur](c, "ramp")); up > 0 {
+	rate := arg[units.Rate](c, "rate")
+	if up := time.Duration(arg[units.Dur](c, "ramp")); up > 0 {
 		stages = append(stages, stage{kind: "ramp", name: "up", duration: up, rate: rate})
 	}
 	stages = append(stages, stage{kind: "hold", name: "steady", duration: c.positive("duration"), rate: rate})
@@ -160,13 +162,13 @@ func buildStress(c *call) (any, error) {
 // executor is an executor value; rates may still be in bytes.
 type executor struct {
 	plan.Executor
-	start Rate
+	start units.Rate
 	slo   []limit
 }
 
 func buildClients(c *call) (any, error) {
 	return executor{Executor: plan.Executor{Kind: "clients", Pos: c.pos, Clients: arg[int](c, "n"), Duration: c.positive("duration"),
-		Think: time.Duration(arg[Dur](c, "think_time"))}}, nil
+		Think: time.Duration(arg[units.Dur](c, "think_time"))}}, nil
 }
 
 func buildFullSpeed(c *call) (any, error) {
@@ -174,42 +176,42 @@ func buildFullSpeed(c *call) (any, error) {
 }
 
 func buildRecords(c *call) (any, error) {
-	n := int64(arg[Count](c, "n"))
+	n := int64(arg[units.Count](c, "n"))
 	if n == 0 {
-		c.bad("n", "must be at least 1", "", c.table.Example)
+		c.reject("n", "must be at least 1", "", c.table.Example)
 	}
 	return executor{Executor: plan.Executor{Kind: "records", Pos: c.pos, Records: n}}, nil
 }
 
 func buildFindMaxRate(c *call) (any, error) {
-	e := executor{Executor: plan.Executor{Kind: "find_max_rate", Pos: c.pos, Hold: c.positive("hold"), Tolerance: float64(arg[Percent](c, "tolerance"))},
-		start: arg[Rate](c, "start"), slo: arg[[]limit](c, "slo")}
+	e := executor{Executor: plan.Executor{Kind: "find_max_rate", Pos: c.pos, Hold: c.positive("hold"), Tolerance: float64(arg[units.Percent](c, "tolerance"))},
+		start: arg[units.Rate](c, "start"), slo: arg[[]limit](c, "slo")}
 	for i := range e.slo {
 		if e.slo[i].pos.Line == 0 {
-			e.slo[i].pos = c.placeOfArg("slo", e.slo[i].item)
+			e.slo[i].pos = c.argPos("slo", e.slo[i].item)
 		}
 	}
 	if e.start.PerSecond <= 0 {
-		c.bad("start", "must be more than 0/s", "", c.table.Example)
+		c.reject("start", "must be more than 0/s", "", c.table.Example)
 	}
 	if e.Tolerance <= 0 {
-		c.bad("tolerance", "must be more than 0%, or the search never ends", "", `tolerance = "5%"`)
+		c.reject("tolerance", "must be more than 0%, or the search never ends", "", `tolerance = "5%"`)
 	}
 	if len(e.slo) == 0 && !c.broken {
-		c.bad("slo", "the list is empty: find_max_rate needs at least one threshold", "", c.table.Example)
+		c.reject("slo", "the list is empty: find_max_rate needs at least one threshold", "", c.table.Example)
 	}
 	return e, nil
 }
 
 func buildSteady(c *call) (any, error) {
-	m := arg[followed](c, "metric")
-	st := &plan.Steady{Pos: c.pos, Metric: m.metric, Stat: m.stat, Within: float64(arg[Percent](c, "within")), Over: c.positive("over"),
+	m := arg[threshold.Series](c, "metric")
+	st := &plan.Steady{Pos: c.pos, Metric: m.Metric, Stat: m.Stat, Within: float64(arg[units.Percent](c, "within")), Over: c.positive("over"),
 		Timeout: c.positive("timeout")}
 	if st.Within <= 0 {
-		c.bad("within", "must be more than 0%", "", `within = "5%"`)
+		c.reject("within", "must be more than 0%", "", `within = "5%"`)
 	}
 	if st.Timeout < st.Over {
-		c.bad("timeout", fmt.Sprintf("%s is shorter than the window of %s, so the warm-up would always time out", plan.FormatDuration(st.Timeout), plan.FormatDuration(st.Over)), "", c.table.Example)
+		c.reject("timeout", fmt.Sprintf("%s is shorter than the window of %s, so the warm-up would always time out", plan.FormatDuration(st.Timeout), plan.FormatDuration(st.Over)), "", c.table.Example)
 	}
 	return st, nil
 }

@@ -6,17 +6,18 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/schema"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 func buildAvro(c *call) (any, error) {
 	name := arg[string](c, "schema")
-	text, err := c.s.home.content(name)
+	text, err := c.s.dir.content(name)
 	var avro *schema.Avro
 	if err == nil {
 		avro, err = schema.ParseAvro(text)
 	}
 	if err != nil {
-		c.bad("schema", fmt.Sprintf("%q %v", clip(name, 60), err), "", c.table.Example)
+		c.reject("schema", fmt.Sprintf("%q %v", diag.Clip(name, 60), err), "", c.table.Example)
 		return plan.Value{}, nil
 	}
 	return encoded(c, plan.Schema{Kind: "avro", Text: string(text)}, name, avro.Encode), nil
@@ -24,13 +25,13 @@ func buildAvro(c *call) (any, error) {
 
 func buildProtobuf(c *call) (any, error) {
 	name := arg[string](c, "descriptors")
-	set, err := c.s.home.content(name)
+	set, err := c.s.dir.content(name)
 	var message *schema.Protobuf
 	if err == nil {
 		message, err = schema.ParseProtobuf(set, arg[string](c, "message"))
 	}
 	if err != nil {
-		c.bad("descriptors", fmt.Sprintf("%q %v", clip(name, 60), err), "", c.table.Example)
+		c.reject("descriptors", fmt.Sprintf("%q %v", diag.Clip(name, 60), err), "", c.table.Example)
 		return plan.Value{}, nil
 	}
 	return encoded(c, plan.Schema{Kind: "protobuf", Place: message.Place()}, name, message.Encode), nil
@@ -52,7 +53,7 @@ func encoded(c *call, s plan.Schema, path string, encode func(document []byte) (
 			err = fmt.Errorf("generates more than 64MiB in total: choose a smaller pool")
 		}
 		if err != nil {
-			c.bad("value", fmt.Sprintf("%s does not match the schema: %v", clip(string(document), 60), err), "", c.table.Example)
+			c.reject("value", fmt.Sprintf("%s does not match the schema: %v", diag.Clip(string(document), 60), err), "", c.table.Example)
 			return v
 		}
 		v.Pool = append(v.Pool, body)

@@ -9,6 +9,8 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // setSize puts a size or a distribution of sizes into a value.
@@ -23,12 +25,12 @@ func setSize(c *call, v *plan.Value, param string) {
 		v.Size, v.Sizes = int(s.Mean()+0.5), &s
 	}
 	if v.Size < 1 || v.LargestSize() > plan.MaxValueBytes {
-		c.bad(param, fmt.Sprintf("must be from 1B to %s, not %s", plan.FormatSize(plan.MaxValueBytes), plan.FormatSize(float64(max(v.Size, v.LargestSize())))), "", c.table.Example)
+		c.reject(param, fmt.Sprintf("must be from 1B to %s, not %s", plan.FormatSize(plan.MaxValueBytes), plan.FormatSize(float64(max(v.Size, v.LargestSize())))), "", c.table.Example)
 	}
 }
 
 func buildBytes(c *call) (any, error) {
-	v := plan.Value{Kind: "bytes", Compressible: float64(arg[Percent](c, "compressible"))}
+	v := plan.Value{Kind: "bytes", Compressible: float64(arg[units.Percent](c, "compressible"))}
 	setSize(c, &v, "size")
 	return v, nil
 }
@@ -46,28 +48,28 @@ func buildJSON(c *call) (any, error) {
 	}
 	if !v.HasFiller() {
 		if v.List != nil {
-			c.bad("size", "an array with a size needs a gen.filler() in it", "", `gen.json([gen.seq(), gen.filler()], size = "1KiB")`)
+			c.reject("size", "an array with a size needs a gen.filler() in it", "", `gen.json([gen.seq(), gen.filler()], size = "1KiB")`)
 			return v, nil
 		}
 		if slices.ContainsFunc(v.Fields, func(f plan.Field) bool { return f.Name == "filler" }) {
-			c.bad("size", `the field "filler" already exists: mark the field to pad with gen.filler()`, "", `gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`)
+			c.reject("size", `the field "filler" already exists: mark the field to pad with gen.filler()`, "", `gen.json({"id": gen.seq(), "rest": gen.filler()}, size = "1KiB")`)
 			return v, nil
 		}
 		v.Fields = append(v.Fields, plan.Field{Name: "filler", Value: plan.Value{Kind: "filler"}})
 	}
 	least := v.MeanSize()
 	setSize(c, &v, "size")
-	if len(c.bads) == 0 && v.MeanSize() < least {
-		c.bad("size", fmt.Sprintf("%s is too small: the fields alone take about %s", plan.FormatSize(v.MeanSize()), plan.FormatSize(least)), "", "")
+	if len(c.problems) == 0 && v.MeanSize() < least {
+		c.reject("size", fmt.Sprintf("%s is too small: the fields alone take about %s", plan.FormatSize(v.MeanSize()), plan.FormatSize(least)), "", "")
 	}
 	return v, nil
 }
 
 // builtinPlaceholders are the template names that need no value.
-var selfMade = []string{"seq", "uuid", "now", "filler"}
+var builtinPlaceholders = []string{"seq", "uuid", "now", "filler"}
 
 // maxPlaceholders limits the distinct {{…}} names in a template.
-const maxPlaces = 1000
+const maxPlaceholders = 1000
 
 func buildTemplate(c *call) (any, error) {
 	text, values := arg[string](c, "text"), arg[[]plan.Field](c, "values")
@@ -80,17 +82,17 @@ func buildTemplate(c *call) (any, error) {
 		if !ok {
 			break
 		}
-		name, behind, ok := strings.Cut(after, "}}")
-		if !ok || len(used) > maxPlaces {
-			c.bad("text", "a {{ has no matching }}", "", c.table.Example)
+		name, tail, ok := strings.Cut(after, "}}")
+		if !ok || len(used) > maxPlaceholders {
+			c.reject("text", "a {{ has no matching }}", "", c.table.Example)
 			break
 		}
-		name, rest = strings.TrimSpace(name), behind
+		name, rest = strings.TrimSpace(name), tail
 		i, seen := used[name]
 		if !seen {
 			leaf, ok := templateValue(name, values)
 			if !ok {
-				refusePlace(c, name, values)
+				rejectPlaceholder(c, name, values)
 				continue
 			}
 			i = len(v.List)
@@ -101,15 +103,15 @@ func buildTemplate(c *call) (any, error) {
 	}
 	v.Text = out.String()
 	for _, f := range values {
-		if _, ok := used[f.Name]; !ok && len(c.bads) == 0 {
-			c.bad("values", fmt.Sprintf("%q is not used: there is no {{%s}} in the text", f.Name, f.Name), "", c.table.Example)
+		if _, ok := used[f.Name]; !ok && len(c.problems) == 0 {
+			c.reject("values", fmt.Sprintf("%q is not used: there is no {{%s}} in the text", f.Name, f.Name), "", c.table.Example)
 		}
 	}
 	if text == "" {
-		c.bad("text", "must not be empty", "", c.table.Example)
+		c.reject("text", "must not be empty", "", c.table.Example)
 	}
-	if c.has("size") && !v.HasFiller() && len(c.bads) == 0 {
-		c.bad("size", "a template with a size needs a {{filler}} in it", "", `gen.template("{{seq}} {{filler}}", size = "1KiB")`)
+	if c.has("size") && !v.HasFiller() && len(c.problems) == 0 {
+		c.reject("size", "a template with a size needs a {{filler}} in it", "", `gen.template("{{seq}} {{filler}}", size = "1KiB")`)
 	}
 	setSize(c, &v, "size")
 	return v, nil
@@ -121,32 +123,32 @@ func templateValue(name string, values []plan.Field) (plan.Value, bool) {
 			return f.Value, true
 		}
 	}
-	return plan.Value{Kind: name}, slices.Contains(selfMade, name)
+	return plan.Value{Kind: name}, slices.Contains(builtinPlaceholders, name)
 }
 
-func refusePlace(c *call, name string, values []plan.Field) {
-	names := slices.Clone(selfMade)
+func rejectPlaceholder(c *call, name string, values []plan.Field) {
+	names := slices.Clone(builtinPlaceholders)
 	for _, f := range values {
 		names = append(names, f.Name)
 	}
 	suggest := ""
-	if n := Nearest(name, names); n != "" {
+	if n := diag.Nearest(name, names); n != "" {
 		suggest = "{{" + n + "}}"
 	}
-	c.bad("text", fmt.Sprintf("there is no value for {{%s}}", clip(name, 40)), suggest, fmt.Sprintf(`gen.template("{{%s}}", {%[1]q: gen.int(1, 9)})`, clip(name, 40)))
+	c.reject("text", fmt.Sprintf("there is no value for {{%s}}", diag.Clip(name, 40)), suggest, fmt.Sprintf(`gen.template("{{%s}}", {%[1]q: gen.int(1, 9)})`, diag.Clip(name, 40)))
 }
 
 // samplesOf reads the file that path names.
 func samplesOf(c *call, records string) [][]byte {
 	name := arg[string](c, "path")
-	how := layout{records: records, folders: c.table.index("records") >= 0}
+	how := layout{records: records, allowDir: c.table.index("records") >= 0}
 	if c.has("header") {
 		header := arg[bool](c, "header")
 		how.header = &header
 	}
-	pool, err := c.s.home.samples(name, how)
+	pool, err := c.s.dir.samples(name, how)
 	if err != nil {
-		c.bad("path", fmt.Sprintf("%q: %v", clip(name, 60), err), "", c.table.Example)
+		c.reject("path", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err), "", c.table.Example)
 	}
 	return pool
 }
@@ -189,7 +191,7 @@ func buildCustom(c *call) (any, error) {
 		if !ok {
 			encoded, err := starlark.Call(c.thread, encode, starlark.Tuple{made}, nil)
 			if err != nil {
-				c.bad("fn", fmt.Sprintf("returned a %s, which is not a string, bytes or JSON-encodable", made.Type()), "", c.table.Example)
+				c.reject("fn", fmt.Sprintf("returned a %s, which is not a string, bytes or JSON-encodable", made.Type()), "", c.table.Example)
 				return nil, nil
 			}
 			text = string(encoded.(starlark.String))
@@ -199,7 +201,7 @@ func buildCustom(c *call) (any, error) {
 			if text != "" {
 				msg = "generates more than 64MiB in total"
 			}
-			c.bad("fn", msg, "", c.table.Example)
+			c.reject("fn", msg, "", c.table.Example)
 			return nil, nil
 		}
 		v.Pool = append(v.Pool, []byte(text))
@@ -215,7 +217,7 @@ func buildPick(c *call) (any, error) {
 func buildInt(c *call) (any, error) {
 	v := plan.Value{Kind: "int", Lo: arg[int64](c, "lo"), Hi: arg[int64](c, "hi")}
 	if v.Lo > v.Hi {
-		c.bad("hi", fmt.Sprintf("%d is less than %d", v.Hi, v.Lo), "", c.table.Example)
+		c.reject("hi", fmt.Sprintf("%d is less than %d", v.Hi, v.Lo), "", c.table.Example)
 	}
 	return v, nil
 }
@@ -225,18 +227,18 @@ func buildSizes(c *call) (any, error) {
 	s := plan.Sizes{Kind: kind}
 	switch kind {
 	case "fixed":
-		s.A = float64(arg[Size](c, "size"))
+		s.A = float64(arg[units.Size](c, "size"))
 	case "uniform":
-		s.A, s.B = float64(arg[Size](c, "smallest")), float64(arg[Size](c, "largest"))
+		s.A, s.B = float64(arg[units.Size](c, "smallest")), float64(arg[units.Size](c, "largest"))
 		if s.B <= s.A {
-			c.bad("largest", fmt.Sprintf("%s is not more than %s", plan.FormatSize(s.B), plan.FormatSize(s.A)), "", c.table.Example)
+			c.reject("largest", fmt.Sprintf("%s is not more than %s", plan.FormatSize(s.B), plan.FormatSize(s.A)), "", c.table.Example)
 		}
 	case "normal":
-		s.A, s.B = float64(arg[Size](c, "mean")), float64(arg[Size](c, "sd"))
+		s.A, s.B = float64(arg[units.Size](c, "mean")), float64(arg[units.Size](c, "sd"))
 	case "lognormal":
-		s.A, s.B = float64(arg[Size](c, "p50")), float64(arg[Size](c, "p99"))
+		s.A, s.B = float64(arg[units.Size](c, "p50")), float64(arg[units.Size](c, "p99"))
 		if s.B <= s.A {
-			c.bad("p99", fmt.Sprintf("%s is not more than the p50 of %s", plan.FormatSize(s.B), plan.FormatSize(s.A)), "", c.table.Example)
+			c.reject("p99", fmt.Sprintf("%s is not more than the p50 of %s", plan.FormatSize(s.B), plan.FormatSize(s.A)), "", c.table.Example)
 		}
 	case "mix":
 		m := arg[plan.Sizes](c, "weights")
@@ -244,12 +246,12 @@ func buildSizes(c *call) (any, error) {
 		return s, nil
 	}
 	if s.A < 1 {
-		c.bad(c.table.Params[0].Name, "must be at least 1B", "", c.table.Example)
+		c.reject(c.table.Params[0].Name, "must be at least 1B", "", c.table.Example)
 	}
 	if c.has("max") {
-		s.Max = int(arg[Size](c, "max"))
+		s.Max = int(arg[units.Size](c, "max"))
 		if float64(s.Max) < s.A {
-			c.bad("max", fmt.Sprintf("%s would clamp most values: it is below %s", plan.FormatSize(float64(s.Max)), plan.FormatSize(s.A)), "", c.table.Example)
+			c.reject("max", fmt.Sprintf("%s would clamp most values: it is below %s", plan.FormatSize(float64(s.Max)), plan.FormatSize(s.A)), "", c.table.Example)
 		}
 	}
 	return s, nil
@@ -269,13 +271,13 @@ func buildKeys(c *call) (any, error) {
 	case "zipf":
 		k.N, k.S = arg[int](c, "n"), arg[float64](c, "s")
 	case "hot":
-		k.N, k.Hot, k.Share = arg[int](c, "keys"), float64(arg[Percent](c, "hot")), float64(arg[Percent](c, "share"))
+		k.N, k.Hot, k.Share = arg[int](c, "keys"), float64(arg[units.Percent](c, "hot")), float64(arg[units.Percent](c, "share"))
 		for _, p := range []struct {
 			name string
 			v    float64
 		}{{"hot", k.Hot}, {"share", k.Share}} {
 			if p.v <= 0 || p.v >= 1 {
-				c.bad(p.name, fmt.Sprintf("must be more than 0%% and less than 100%%, not %s", plan.FormatPercent(p.v)), "", c.table.Example)
+				c.reject(p.name, fmt.Sprintf("must be more than 0%% and less than 100%%, not %s", plan.FormatPercent(p.v)), "", c.table.Example)
 			}
 		}
 	default:

@@ -18,7 +18,7 @@ const since = "0.1"
 const smokeExample = `scenario("smoke", produce("orders"), rate = "1k/s", duration = "30s")`
 
 // builtins lists every function that a script can call, in documentation order.
-var builtins = slices.Concat(scenarioTables, stageTables, executorTables, valueTables, faultTables, judgeTables, settingTables)
+var builtins = slices.Concat(scenarioTables, stageTables, executorTables, valueTables, faultTables, checkTables, settingTables)
 
 // scenarioTables define scenarios and their flows.
 var scenarioTables = []*Builtin{
@@ -37,10 +37,10 @@ var scenarioTables = []*Builtin{
 			{Name: "start", Type: typeDuration, Default: starlark.String("0s"), Doc: "delay between setup and the first record", Example: `"5s"`},
 			{Name: "beside", Type: optional(typeName), Default: starlark.None, Doc: "an earlier scenario to run concurrently with; each keeps its own stages, thresholds and start; None: run after the earlier scenarios", Example: `"orders"`},
 			{Name: "warmup", Type: optional(typeWarmup), Default: starlark.None, Doc: "initial period that is verified but excluded from metrics; or steady(…), which runs before the stages", Example: `"10s"`},
-			{Name: "faults", Type: typeFaults, Apart: true, Default: starlark.NewList(nil), Doc: "faults to inject: fault.…"},
+			{Name: "faults", Type: typeFaults, SkipBadItems: true, Default: starlark.NewList(nil), Doc: "faults to inject: fault.…"},
 			{Name: "cluster", Type: optional(typeCluster), Default: starlark.None, Doc: "a cluster that the run starts: local(…); None: --brokers, or one embedded broker"},
 			{Name: "verify", Type: typeVerify, Default: starlark.String("auto"), Doc: `invariants to verify; "auto": no_loss() with acks = "all", no_duplicates() and in_order() with idempotent producers, exactly_once() with process(…), read_committed() with transactions and a read_committed consumer, and always no_corruption(); []: none`},
-			{Name: "thresholds", Type: typeLimits, Apart: true, Default: starlark.NewList(nil), Doc: "pass/fail criteria: strings, threshold(…), trend(…); see `loadscript doc thresholds`"},
+			{Name: "thresholds", Type: typeLimits, SkipBadItems: true, Default: starlark.NewList(nil), Doc: "pass/fail criteria: strings, threshold(…), trend(…); see `loadscript doc thresholds`"},
 			{Name: "seed", Type: typeCount, Default: starlark.MakeInt(1), Doc: "seed for keys, values and Poisson arrivals; the same seed gives the same records; --seed overrides it"},
 			{Name: "max_in_flight", Type: typeFlight, Default: starlark.String("auto"), Unit: "records", Doc: "limit on unacknowledged records in the scenario; records that it delays count as late and are eventually dropped"},
 			{Name: "drain", Type: typeDuration, Default: starlark.String("60s"), Doc: "how long consumers may take to catch up after the last stage"},
@@ -52,9 +52,9 @@ var scenarioTables = []*Builtin{
 		Example: `topic("orders", partitions = 12, replication = 3)`,
 		Params: []Param{
 			{Name: "name", Type: &argType{name: "string", want: "a topic name", example: `"orders"`, unpack: unpackTopicName}, Doc: "topic name"},
-			{Name: "partitions", Type: optional(whole(1, plan.MaxPartitions)), Default: starlark.None, Doc: "number of partitions; None: the broker's default", Example: "12"},
-			{Name: "replication", Type: optional(whole(1, 100)), Default: starlark.None, Doc: "replication factor; None: 3, or the number of brokers if lower", Example: "3"},
-			{Name: "min_insync", Type: optional(whole(1, 100)), Default: starlark.None, Doc: "min.insync.replicas: in-sync replicas required for a write with acks = \"all\"; None: the broker's default", Example: "2"},
+			{Name: "partitions", Type: optional(intRange(1, plan.MaxPartitions)), Default: starlark.None, Doc: "number of partitions; None: the broker's default", Example: "12"},
+			{Name: "replication", Type: optional(intRange(1, 100)), Default: starlark.None, Doc: "replication factor; None: 3, or the number of brokers if lower", Example: "3"},
+			{Name: "min_insync", Type: optional(intRange(1, 100)), Default: starlark.None, Doc: "min.insync.replicas: in-sync replicas required for a write with acks = \"all\"; None: the broker's default", Example: "2"},
 			{Name: "config", Type: typeConfig, Default: starlark.NewDict(0), Doc: "other topic configs, by their Kafka names"},
 			{Name: "keep", Type: typeBool, Default: starlark.False, Doc: "keep the topic after the run; the run deletes only topics that it created"},
 		},
@@ -66,7 +66,7 @@ var scenarioTables = []*Builtin{
 		Example: `produce("orders", producers = 4, value = gen.bytes("1KiB"), key = keys.zipf(100000))`,
 		Params: []Param{
 			{Name: "topic", Type: typeTopic, Doc: "destination: a name or a topic(…)"},
-			{Name: "producers", Type: whole(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "producer clients that share the flow's rate"},
+			{Name: "producers", Type: intRange(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "producer clients that share the flow's rate"},
 			{Name: "rate", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit, Doc: "constant rate for this flow throughout the stages; None: a share of the scenario's rate", Example: `"50/s"`},
 			{Name: "value", Type: optional(typeValue), Default: starlark.None, Doc: `value generator; None: gen.bytes("1KiB")`},
 			{Name: "key", Type: typeKey, Default: starlark.None, Doc: "key distribution; None: keys.none()"},
@@ -87,7 +87,7 @@ var scenarioTables = []*Builtin{
 		Params: []Param{
 			{Name: "topic", Type: typeTopic, Doc: "source: a name or a topic(…)"},
 			{Name: "group", Type: optional(typeName), Default: starlark.None, Doc: "consumer group; None: one consumer without a group", Example: `"billing"`},
-			{Name: "members", Type: whole(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "consumers in the group"},
+			{Name: "members", Type: intRange(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "consumers in the group"},
 			{Name: "think_time", Type: typeDuration, Default: starlark.String("0s"), Doc: "pause after each record, to simulate a slow application", Example: `"200us"`},
 			{Name: "rate", Type: optional(typeRecordRate), Default: starlark.None, Unit: "records per second, all members together", Doc: "rate limit; None: unlimited", Example: `"1k/s"`},
 			{Name: "commit", Type: typeCommit, Default: starlark.String("auto"), Doc: `when the group commits offsets: "auto" (every 5s), "poll" (after each poll), "none", or an interval such as "1s"`, Example: `"1s"`},
@@ -106,7 +106,7 @@ var scenarioTables = []*Builtin{
 			{Name: "topic", Type: typeTopic, Doc: "input: a name or a topic(…) written by a produce(…) or an earlier process(…) of the scenario"},
 			{Name: "to", Type: typeTopic, Doc: "output topic; it gets the input's partition count unless topic(…) sets one", Example: `"invoices"`},
 			{Name: "group", Type: typeName, Doc: "consumer group", Example: `"billing"`},
-			{Name: "members", Type: whole(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "application instances"},
+			{Name: "members", Type: intRange(1, plan.MaxClients), Default: starlark.MakeInt(1), Doc: "application instances"},
 			{Name: "value", Type: optional(typeValue), Default: starlark.None, Doc: "generator for output values; None: copy the input value"},
 			{Name: "think_time", Type: typeDuration, Default: starlark.String("0s"), Doc: "processing time per record", Example: `"200us"`},
 			{Name: "commit", Type: typeDuration, Default: starlark.String("100ms"), Doc: "transaction length, like commit.interval.ms in Kafka Streams"},
@@ -128,14 +128,14 @@ var scenarioTables = []*Builtin{
 		Doc:     "Groups the records of each producer into transactions.",
 		Example: `produce("payments", transaction = txn(records = 50, abort = 0.05))`,
 		Params: []Param{
-			{Name: "records", Type: whole(1, 1_000_000), Doc: "records per transaction", Example: "50"},
+			{Name: "records", Type: intRange(1, 1_000_000), Doc: "records per transaction", Example: "50"},
 			{Name: "abort", Type: typePercent, Default: starlark.Float(0), Doc: "fraction of transactions to abort deliberately", Example: "0.05"},
 		},
 	},
 }
 
 // checkTables define invariants, thresholds and trends.
-var judgeTables = []*Builtin{
+var checkTables = []*Builtin{
 	invariantTable(plan.NoLoss, "Every acknowledged record is delivered."),
 	invariantTable(plan.NoDuplicates, "No record appears in the log twice."),
 	invariantTable(plan.InOrder, "Each producer's records are delivered in send order within a partition."),
@@ -161,7 +161,7 @@ var judgeTables = []*Builtin{
 		Doc:     "Limits a metric's slope after the warm-up. The slope is a least-squares fit; use it to detect leaks and gradual degradation.",
 		Example: `trend("broker.memory.rss", slope = "< 1MiB/h")`,
 		Params: []Param{
-			{Name: "metric", Type: typeFollowed, Doc: "a metric with a per-second series; see `loadscript doc thresholds`", Example: `"broker.memory.rss"`},
+			{Name: "metric", Type: typeSeries, Doc: "a metric with a per-second series; see `loadscript doc thresholds`", Example: `"broker.memory.rss"`},
 			{Name: "slope", Type: typeString, Doc: "an operator, then a value in the metric's unit or as a percentage of its mean, per unit of time", Example: `"< 2%/h"`},
 		},
 	},
@@ -202,7 +202,7 @@ func invariantTable(inv plan.Invariant, doc string) *Builtin {
 }
 
 // moduleDocs describes the modules.
-var moduleDocs = []struct{ name, doc string }{
+var moduleDocs = []Module{
 	{"shape", "Common load shapes, as lists of stages."},
 	{"gen", "Record value generators."},
 	{"sizes", "Distributions of value sizes."},
@@ -215,7 +215,7 @@ var moduleDocs = []struct{ name, doc string }{
 func (s *session) predeclared() starlark.StringDict {
 	env := starlark.StringDict{"math": starlarkmath.Module, "json": json.Module}
 	for _, m := range moduleDocs {
-		env[m.name] = &namespace{name: m.name}
+		env[m.Name] = &namespace{name: m.Name}
 	}
 	if s.testing {
 		env["assert"], env["plan"] = &namespace{name: "assert"}, s.planFunction()

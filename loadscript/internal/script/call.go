@@ -8,6 +8,7 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // call is one call of a built-in: its call site and unpacked arguments.
@@ -23,17 +24,17 @@ func (s *session) builtin(t *Builtin) *starlark.Builtin {
 	return starlark.NewBuiltin(t.Name, func(thread *starlark.Thread, _ *starlark.Builtin, args starlark.Tuple, kwargs []starlark.Tuple) (starlark.Value, error) {
 		c := &call{s: s, thread: thread, site: s.sources.site(thread), arguments: arguments{table: t}}
 		c.unpack(args, kwargs)
-		s.mistakes.incomplete = s.mistakes.incomplete || c.lacks
-		if len(c.bads) > 0 || c.broken {
-			return c.giveUp(), nil
+		s.diags.incomplete = s.diags.incomplete || c.skippedItem
+		if len(c.problems) > 0 || c.broken {
+			return c.abandon(), nil
 		}
-		c.file(c.apart)
+		c.report(c.itemProblems)
 		v, err := t.build(c)
 		switch {
 		case err != nil:
 			return nil, err
-		case len(c.bads) > 0 || c.broken:
-			return c.giveUp(), nil
+		case len(c.problems) > 0 || c.broken:
+			return c.abandon(), nil
 		case t.Effect:
 			return starlark.None, nil
 		}
@@ -45,17 +46,17 @@ func (s *session) builtin(t *Builtin) *starlark.Builtin {
 }
 
 // report records the problems as diagnostics and marks the plan incomplete.
-func (c *call) file(mistakes []problem) {
-	for _, p := range mistakes {
-		c.s.mistakes.report(c.diagnose(p))
-		c.s.mistakes.incomplete = true
+func (c *call) report(diags []problem) {
+	for _, p := range diags {
+		c.s.diags.report(c.diagnose(p))
+		c.s.diags.incomplete = true
 	}
 }
 
 // abandon reports the call's errors and returns a placeholder, so that the script can continue.
-func (c *call) giveUp() starlark.Value {
-	c.file(append(c.apart, c.bads...))
-	c.s.mistakes.incomplete = true
+func (c *call) abandon() starlark.Value {
+	c.report(append(c.itemProblems, c.problems...))
+	c.s.diags.incomplete = true
 	if c.table.Effect {
 		return starlark.None
 	}
@@ -74,17 +75,17 @@ func arg[T any](c *call, name string) T {
 
 // positive returns a duration argument and rejects zero.
 func (c *call) positive(param string) time.Duration {
-	d := time.Duration(arg[Dur](c, param))
+	d := time.Duration(arg[units.Dur](c, param))
 	if d == 0 {
-		c.bad(param, "must be longer than 0s", "", c.table.Example)
+		c.reject(param, "must be longer than 0s", "", c.table.Example)
 	}
 	return d
 }
 
 // sameUnit rejects mixing a record rate with a byte rate.
-func (c *call) sameUnit(param string, a, b Rate) bool {
+func (c *call) sameUnit(param string, a, b units.Rate) bool {
 	if a.Bytes != b.Bytes {
-		c.bad(param, "mixes units: one rate is in records per second, the other in bytes", "", c.table.Example)
+		c.reject(param, "mixes units: one rate is in records per second, the other in bytes", "", c.table.Example)
 		return false
 	}
 	return true
@@ -104,7 +105,7 @@ func (c *call) diagnose(p problem) Diagnostic {
 	if strings.HasPrefix(p.msg, c.table.Name+" ") {
 		d.Message = p.msg
 	}
-	c.s.sources.place(&d, c.spanOf(p))
+	c.s.sources.locate(&d, c.spanOf(p))
 	if p.note != "" {
 		d.Notes = append(d.Notes, p.note)
 	}
@@ -114,31 +115,31 @@ func (c *call) diagnose(p problem) Diagnostic {
 			break
 		}
 	}
-	c.s.params.blame(&d, p, label)
+	c.s.params.attribute(&d, p, label)
 	return d
 }
 
 // argPos returns the position of an argument or list item, or of the call if the argument is not written inline.
-func (c *call) placeOfArg(name string, elem int) plan.Pos {
+func (c *call) argPos(name string, elem int) plan.Pos {
 	p := problem{param: name, index: c.positionOf(name), elem: elem, off: -1}
 	return c.spanOf(p).pos
 }
 
 // rejectInModule stops a module or test that makes a declaration: a script's declarations must not depend on what it
 // loads.
-func (c *call) refuseInModule() error {
+func (c *call) rejectInModule() error {
 	if c.s.testing {
 		d := Diagnostic{Message: fmt.Sprintf("%s() cannot be called in a test: only a script can make declarations", c.table.Name), Example: `p = plan("spike.star", rate = "5k/s")`}
-		c.s.sources.place(&d, c.callee())
-		return &stop{d}
+		c.s.sources.locate(&d, c.callee())
+		return &fatalError{d}
 	}
 	if name, ok := c.thread.Local(loadingKey).(string); ok {
 		d := Diagnostic{
 			Message: fmt.Sprintf("%s() cannot be called while module %s is loading: move it into a function that the script calls", c.table.Name, name),
 			Example: fmt.Sprintf("def declare():\n    %s", c.table.Example),
 		}
-		c.s.sources.place(&d, c.callee())
-		return &stop{d}
+		c.s.sources.locate(&d, c.callee())
+		return &fatalError{d}
 	}
 	return nil
 }

@@ -9,6 +9,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // point is one sample of a recorded rate curve.
@@ -23,46 +26,46 @@ const maxCurveRows = 100_000
 func buildCurve(c *call) (any, error) {
 	name, n := arg[string](c, "path"), arg[int](c, "stages")
 	bad := func(param, msg string) (any, error) {
-		c.bad(param, msg, "", c.table.Example)
+		c.reject(param, msg, "", c.table.Example)
 		return stageList(c, nil), nil
 	}
-	text, err := c.s.home.content(name)
+	text, err := c.s.dir.content(name)
 	var points []point
 	if err == nil {
 		points, err = parseCurve(bytes.NewReader(text))
 	}
 	if err != nil {
-		return bad("path", fmt.Sprintf("%q: %v", clip(name, 60), err))
+		return bad("path", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err))
 	}
 	length, peak := points[len(points)-1].at, 0.0
 	for _, p := range points {
 		peak = max(peak, p.rate)
 	}
-	stretch, lift := 1.0, 1.0
+	timeScale, rateScale := 1.0, 1.0
 	if c.has("duration") {
-		stretch = float64(c.positive("duration")) / float64(length)
+		timeScale = float64(c.positive("duration")) / float64(length)
 	}
 	if c.has("peak") {
-		top := arg[Rate](c, "peak")
+		top := arg[units.Rate](c, "peak")
 		switch {
 		case top.Bytes:
 			return bad("peak", "must be in records per second, like the file")
 		case peak == 0:
 			return bad("peak", "the file has no rate above 0, so it has no peak")
 		}
-		lift = top.PerSecond / peak
+		rateScale = top.PerSecond / peak
 	}
 	points = simplify(points, n+1)
 	var stages []stage
 	var end time.Duration // running total, so rounding errors do not accumulate
 	for i, p := range points[1:] {
 		before := points[i]
-		length := max(time.Duration(float64(p.at)*stretch).Round(time.Millisecond)-end, time.Millisecond)
+		length := max(time.Duration(float64(p.at)*timeScale).Round(time.Millisecond)-end, time.Millisecond)
 		end += length
-		from := Rate{PerSecond: before.rate * lift}
+		from := units.Rate{PerSecond: before.rate * rateScale}
 		stages = append(stages, stage{
 			kind: "ramp", name: fmt.Sprintf("curve-%d", i+1), duration: length,
-			from: &from, rate: Rate{PerSecond: p.rate * lift},
+			from: &from, rate: units.Rate{PerSecond: p.rate * rateScale},
 		})
 	}
 	return stageList(c, stages), nil
@@ -92,12 +95,12 @@ func parseCurve(r io.Reader) (points []point, err error) {
 			if row == 1 {
 				continue
 			}
-			return nil, fmt.Errorf("row %d, %q: want a time and a rate, such as 00:05,1200", row, clip(strings.Join(cells[:2], ","), 60))
+			return nil, fmt.Errorf("row %d, %q: want a time and a rate, such as 00:05,1200", row, diag.Clip(strings.Join(cells[:2], ","), 60))
 		}
 		if len(points) == 0 {
 			first = at
 		} else if at-first <= points[len(points)-1].at {
-			return nil, fmt.Errorf("row %d, %q: times must increase", row, clip(cells[0], 40))
+			return nil, fmt.Errorf("row %d, %q: times must increase", row, diag.Clip(cells[0], 40))
 		}
 		if len(points) == maxCurveRows {
 			return nil, fmt.Errorf("has more than %d rows", maxCurveRows)
@@ -112,7 +115,7 @@ func parseCurve(r io.Reader) (points []point, err error) {
 
 func curveTime(s string) (time.Duration, bool) {
 	s = strings.TrimSpace(s)
-	if d, err := parseDuration(s); err == nil {
+	if d, err := units.ParseDuration(s); err == nil {
 		return d, true
 	}
 	if v, err := strconv.ParseFloat(s, 64); err == nil && v >= 0 && v < 1e11 { // seconds since any epoch
@@ -134,7 +137,7 @@ func curveRate(s string) (float64, bool) {
 	if v, err := strconv.ParseFloat(s, 64); err == nil {
 		return v, v >= 0 && v < 1e12
 	}
-	r, err := parseRate(s)
+	r, err := units.ParseRate(s)
 	return r.PerSecond, err == nil && !r.Bytes
 }
 

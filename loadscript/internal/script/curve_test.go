@@ -17,10 +17,10 @@ import (
 func loadFrom(t *testing.T, files map[string]string) (*plan.Plan, string) {
 	t.Helper()
 	s, err := Load(context.Background(), Options{Path: filepath.Join(writeFiles(t, files), "x.star")})
-	var mistakes Errors
-	if errors.As(err, &mistakes) {
+	var diags Errors
+	if errors.As(err, &diags) {
 		var out strings.Builder
-		mistakes.Print(&out)
+		diags.Print(&out)
 		return nil, out.String()
 	}
 	if err != nil {
@@ -39,12 +39,12 @@ func TestCurve(t *testing.T) {
 		}
 		fmt.Fprintf(&day, "%02d:%02d,%.1f\n", minute/60, minute%60, rate)
 	}
-	p, mistakes := loadFrom(t, map[string]string{
+	p, diags := loadFrom(t, map[string]string{
 		"day.csv": day.String(),
 		"x.star":  `scenario("day", produce("orders"), stages = shape.curve("day.csv", duration = "1439s", peak = "900/s"))`,
 	})
-	if mistakes != "" {
-		t.Fatal(mistakes)
+	if diags != "" {
+		t.Fatal(diags)
 	}
 	s := p.Scenarios[0]
 	if len(s.Stages) != 30 || s.Duration() != 1439*time.Second || math.Abs(s.PeakRate()-900) > 1e-6 || s.Stages[0].From != 100 {
@@ -59,20 +59,20 @@ func TestCurve(t *testing.T) {
 }
 
 // Rounding each stage separately would turn 10s into 10.001s.
-func TestCurveLastsAsLongAsWasSaid(t *testing.T) {
-	p, mistakes := loadFrom(t, map[string]string{
+func TestCurveKeepsRequestedDuration(t *testing.T) {
+	p, diags := loadFrom(t, map[string]string{
 		"day.csv": "06:00,200\n12:00,1500\n12:30,900\n22:00,100\n",
 		"x.star":  `scenario("day", produce("orders"), stages = shape.curve("day.csv", duration = "10s"))`,
 	})
-	if mistakes != "" {
-		t.Fatal(mistakes)
+	if diags != "" {
+		t.Fatal(diags)
 	}
 	if got := p.Scenarios[0].Duration(); got != 10*time.Second {
 		t.Errorf("%s, want 10s", got)
 	}
 }
 
-func TestCurvesAsPeopleSaveThem(t *testing.T) {
+func TestParseCurveFormats(t *testing.T) {
 	for text, want := range map[string]string{
 		"0,5\n10,7":           "0s 5, 10s 7",
 		"0s, 5/s\n1m, 2k/s\n": "0s 5, 1m0s 2000",
@@ -122,9 +122,9 @@ scenario("a", produce("a", value = gen.file("framed.bin", records = "length")), 
 		"framed.bin": "\x00\x00\x00\x02\n\x00\x00\x00\x00\x01x", "folder/2.avro": "two\n", "folder/1.avro": "\x00one", "folder/.hidden": "no", "folder/sub/3": "no",
 		"one.json": "[1,\n2]", "orders.ndjson": `{"customer": {"id": 17}}`,
 	}
-	p, mistakes := loadFrom(t, files)
-	if mistakes != "" {
-		t.Fatal(mistakes)
+	p, diags := loadFrom(t, files)
+	if diags != "" {
+		t.Fatal(diags)
 	}
 	for i, want := range []string{`["\n\x00" "x"]`, `["\x00one" "two\n"]`, `["[1,\n2]"]`} {
 		if got := fmt.Sprintf("%q", p.Scenarios[0].Produce[i].Value.Pool); got != want {
@@ -137,10 +137,10 @@ scenario("b", produce("a", value = gen.json({"id": 1}), key = keys.field("ID")),
 scenario("c", produce("a", key = keys.field("id")), rate = 5, duration = "5s")
 scenario("d", produce("a", value = gen.file("orders.ndjson", records = "length")), rate = 5, duration = "5s")
 `
-	_, mistakes = loadFrom(t, files)
+	_, diags = loadFrom(t, files)
 	for _, want := range []string{`no value has the field "id"`, `no value has the field "ID"`, `keys.field("id") needs JSON values`, "record 1, at byte 0"} {
-		if !strings.Contains(mistakes, want) {
-			t.Errorf("no %q in\n%s", want, mistakes)
+		if !strings.Contains(diags, want) {
+			t.Errorf("no %q in\n%s", want, diags)
 		}
 	}
 }

@@ -131,16 +131,16 @@ func TestDesignFailover(t *testing.T) {
 }
 
 // A feature that the target cluster does not support is reported at its line.
-func TestAbility(t *testing.T) {
+func TestUnsupportedByCluster(t *testing.T) {
 	own := &plan.Capabilities{Name: "one StreamBus broker", Brokers: 1, MaxLocal: 1, Faults: []string{"kill", "pause", "restart"}, Roles: []string{"leader", "random"}, Hint: "loadscript run --cluster kafka:3"}
 	_, err := Load(context.Background(), Options{Path: "testdata/design/failover.star", On: own})
-	var mistakes Errors
-	if !errors.As(err, &mistakes) || len(mistakes) != 4 || mistakes[0].Pos.Line != 11 || !strings.Contains(mistakes[0].Message, "is not available on one StreamBus broker") || mistakes[0].Example != own.Hint {
+	var diags Errors
+	if !errors.As(err, &diags) || len(diags) != 4 || diags[0].Pos.Line != 11 || !strings.Contains(diags[0].Message, "is not available on one StreamBus broker") || diags[0].Example != own.Hint {
 		t.Fatalf("got %v", err)
 	}
 	for i, want := range []string{"fault.partition cannot be applied", "fault.latency cannot be applied", "fault.slow_disk cannot be applied"} {
-		if !strings.Contains(mistakes[i+1].Message, want) {
-			t.Errorf("%s instead of %s", mistakes[i+1].Message, want)
+		if !strings.Contains(diags[i+1].Message, want) {
+			t.Errorf("%s instead of %s", diags[i+1].Message, want)
 		}
 	}
 }

@@ -23,5 +23,5 @@
 //	S4  Every diagnostic points into a file that the user wrote.
 //
 // Load runs in the caller's process, where steps bound time but not memory: 'a' * (1<<28) takes 256 MiB in 8 steps. The
-// commands use Read, which runs Load in a child process under resource limits (sandbox.go).
+// commands use sandbox.Read, which runs Load in a child process under resource limits.
 package script

@@ -13,23 +13,25 @@ import (
 	"go.starlark.net/syntax"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // diagnostics collects a script's errors and translates those of the Starlark parser, resolver and interpreter.
-type mistakes struct {
+type diagnostics struct {
 	sources    *sources
 	found      Errors
 	incomplete bool // a call failed, so the plan is incomplete
 }
 
 // report records a diagnostic.
-func (m *mistakes) report(d Diagnostic) { m.found = append(m.found, d) }
+func (m *diagnostics) report(d Diagnostic) { m.found = append(m.found, d) }
 
 // sorted returns the diagnostics in source order.
-func (m *mistakes) sorted() Errors { return m.found.sorted(m.sources.rank) }
+func (m *diagnostics) sorted() Errors { return m.found.sorted(m.sources.rank) }
 
 // reportSyntax records the error at which the parser stopped.
-func (m *mistakes) reportSyntax(src *source, err error) {
+func (m *diagnostics) reportSyntax(src *source, err error) {
 	d := Diagnostic{Message: err.Error()}
 	sp := span{pos: plan.Pos{File: src.name, Line: 1, Column: 1}, width: 1}
 	var se syntax.Error
@@ -47,7 +49,7 @@ func (m *mistakes) reportSyntax(src *source, err error) {
 		}
 		d.Message, d.Suggest, d.Example = explainSyntax(src, sp, se.Msg, got, want)
 	}
-	m.sources.place(&d, sp)
+	m.sources.locate(&d, sp)
 	m.report(d)
 }
 
@@ -199,14 +201,14 @@ func semicolon(s string) string {
 var resolverHint = regexp.MustCompile(` \(did you mean (\S+)\?\)$`)
 
 // foreignNames maps literals of other languages to Starlark's.
-var habits = map[string]string{"true": "True", "false": "False", "null": "None", "nil": "None", "none": "None", "undefined": "None"}
+var foreignNames = map[string]string{"true": "True", "false": "False", "null": "None", "nil": "None", "none": "None", "undefined": "None"}
 
 // reportResolve records all resolver errors.
-func (m *mistakes) reportResolve(src *source, err error) {
+func (m *diagnostics) reportResolve(src *source, err error) {
 	var list resolve.ErrorList
 	if !errors.As(err, &list) {
 		d := Diagnostic{Message: err.Error()}
-		m.sources.place(&d, span{pos: plan.Pos{File: src.name, Line: 1, Column: 1}, width: 1})
+		m.sources.locate(&d, span{pos: plan.Pos{File: src.name, Line: 1, Column: 1}, width: 1})
 		m.report(d)
 		return
 	}
@@ -222,7 +224,7 @@ func (m *mistakes) reportResolve(src *source, err error) {
 		} else {
 			d.Message, d.Example = explainResolve(msg)
 		}
-		m.sources.place(&d, src.spanAt(e.Pos, wordLen(src.line(int(e.Pos.Line)), int(e.Pos.Col))))
+		m.sources.locate(&d, src.spanAt(e.Pos, wordLen(src.line(int(e.Pos.Line)), int(e.Pos.Col))))
 		m.report(d)
 	}
 }
@@ -236,7 +238,7 @@ func knownNames() []string {
 		}
 	}
 	for _, m := range moduleDocs {
-		names = append(names, m.name)
+		names = append(names, m.Name)
 	}
 	names = append(names, "math", "json")
 	return append(names, sorted(starlark.Universe.Keys())...)
@@ -250,10 +252,10 @@ func explainUndefined(d *Diagnostic, name string) {
 			return
 		}
 	}
-	if h, ok := habits[name]; ok {
+	if h, ok := foreignNames[name]; ok {
 		d.Suggest = h
 	} else if d.Suggest == "" { // the resolver's own hint knows the script's names too
-		d.Suggest = Nearest(name, knownNames())
+		d.Suggest = diag.Nearest(name, knownNames())
 	}
 	for _, t := range builtins {
 		if t.Name == d.Suggest {
@@ -280,14 +282,14 @@ func explainResolve(msg string) (message, example string) {
 }
 
 // reportEval records a runtime error. maxSteps is the step limit, for the message.
-func (m *mistakes) reportEval(src *source, err error, maxSteps uint64) {
+func (m *diagnostics) reportEval(src *source, err error, maxSteps uint64) {
 	if errors.Is(err, errReported) {
 		return // already reported in a module
 	}
 	var ee *starlark.EvalError
 	if !errors.As(err, &ee) {
 		d := Diagnostic{Message: err.Error()}
-		m.sources.place(&d, span{pos: plan.Pos{File: src.name, Line: 1, Column: 1}, width: 1})
+		m.sources.locate(&d, span{pos: plan.Pos{File: src.name, Line: 1, Column: 1}, width: 1})
 		m.report(d)
 		return
 	}
@@ -296,13 +298,13 @@ func (m *mistakes) reportEval(src *source, err error, maxSteps uint64) {
 	}
 	d := Diagnostic{Message: ee.Msg}
 	at, via := m.frames(ee, wrongArguments.MatchString(ee.Msg))
-	if st, ok := asStop(err); ok {
+	if st, ok := asFatal(err); ok {
 		d = st.d
 	} else {
 		explainEval(&d, ee.Msg, maxSteps)
 	}
 	if d.Pos.Line == 0 {
-		m.sources.place(&d, m.evalSpan(src, at, ee.Msg))
+		m.sources.locate(&d, m.evalSpan(src, at, ee.Msg))
 		for i, v := range via {
 			if i == 5 {
 				break
@@ -310,9 +312,9 @@ func (m *mistakes) reportEval(src *source, err error, maxSteps uint64) {
 			d.Notes = append(d.Notes, "called from "+posText(v))
 		}
 	}
-	var mixed *mixedDur
+	var mixed *units.MixedError
 	if errors.As(err, &mixed) {
-		d.Example = fmt.Sprintf("dur(\"5m\") %s dur(%q)", mixed.op, mixed.text)
+		d.Example = fmt.Sprintf("dur(\"5m\") %s dur(%q)", mixed.Op, mixed.Text)
 	}
 	m.report(d)
 }
@@ -322,7 +324,7 @@ var wrongArguments = regexp.MustCompile(`^function \S+ (got|missing|accepts) `)
 
 // frames returns the innermost file position of an error and the calls that led there, innermost first. If caller is
 // set, it skips the innermost frame.
-func (m *mistakes) frames(ee *starlark.EvalError, caller bool) (at syntax.Position, via []plan.Pos) {
+func (m *diagnostics) frames(ee *starlark.EvalError, caller bool) (at syntax.Position, via []plan.Pos) {
 	for i := len(ee.CallStack) - 1; i >= 0; i-- {
 		p := ee.CallStack[i].Pos
 		switch {
@@ -345,7 +347,7 @@ func (m *mistakes) frames(ee *starlark.EvalError, caller bool) (at syntax.Positi
 var unexpectedKeyword = regexp.MustCompile(`got (?:an unexpected keyword argument|multiple values for parameter) "?(\w+)`)
 
 // evalSpan maps an interpreter position (a '(', '.' or operator) to the span to underline.
-func (m *mistakes) evalSpan(src *source, p syntax.Position, msg string) span {
+func (m *diagnostics) evalSpan(src *source, p syntax.Position, msg string) span {
 	if f := m.sources.files[p.Filename()]; p.IsValid() && f != nil {
 		src = f
 	}
@@ -432,8 +434,8 @@ func explainEval(d *Diagnostic, msg string, steps uint64) {
 // calledModule returns the module that the script called as a function, or "".
 func calledModule(msg string) string {
 	for _, m := range moduleDocs {
-		if strings.HasPrefix(msg, "invalid call of non-function ("+m.name+")") {
-			return m.name
+		if strings.HasPrefix(msg, "invalid call of non-function ("+m.Name+")") {
+			return m.Name
 		}
 	}
 	return ""

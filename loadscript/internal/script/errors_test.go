@@ -27,11 +27,11 @@ func TestErrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) { runStory(t, abs) })
+		t.Run(strings.TrimSuffix(filepath.Base(file), ".txtar"), func(t *testing.T) { runCase(t, abs) })
 	}
 }
 
-func runStory(t *testing.T, file string) {
+func runCase(t *testing.T, file string) {
 	a, err := txtar.ParseFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -53,11 +53,11 @@ func runStory(t *testing.T, file string) {
 	}
 	t.Chdir(dir)
 	var out strings.Builder
-	_, err = Load(context.Background(), Options{Path: "x.star", Settings: storyFlags(string(a.Comment)), Print: &out, MaxSteps: 100_000})
-	var mistakes Errors
+	_, err = Load(context.Background(), Options{Path: "x.star", Settings: caseFlags(string(a.Comment)), Print: &out, MaxSteps: 100_000})
+	var diags Errors
 	switch {
-	case errors.As(err, &mistakes):
-		mistakes.Print(&out)
+	case errors.As(err, &diags):
+		diags.Print(&out)
 	case err != nil:
 		t.Fatalf("%T instead of Errors: %v", err, err)
 	default:
@@ -79,7 +79,7 @@ func runStory(t *testing.T, file string) {
 }
 
 // caseFlags parses `flags: --rate fast --verbose` from a case's comment.
-func storyFlags(comment string) []Setting {
+func caseFlags(comment string) []Setting {
 	var settings []Setting
 	for _, line := range strings.Split(comment, "\n") {
 		words, ok := strings.CutPrefix(line, "flags:")

@@ -9,6 +9,8 @@ import (
 
 	"go.starlark.net/starlark"
 	"go.starlark.net/syntax"
+
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // loadingKey is the thread-local that names the module being loaded. It is unset on the main thread.
@@ -33,7 +35,7 @@ var errReported = errors.New("the module has errors")
 func (s *session) load(ctx context.Context, thread *starlark.Thread, name string) (starlark.StringDict, error) {
 	frame := thread.CallFrame(0).Pos
 	importer := s.sources.files[frame.Filename()]
-	rel, d := s.home.modulePath(importer, name)
+	rel, d := s.dir.modulePath(importer, name)
 	if d == nil {
 		m := s.modules[rel]
 		switch {
@@ -46,32 +48,32 @@ func (s *session) load(ctx context.Context, thread *starlark.Thread, name string
 		}
 	}
 	if d != nil {
-		s.placeLoad(d, importer, at(frame))
-		return nil, &stop{*d}
+		s.locateLoad(d, importer, at(frame))
+		return nil, &fatalError{*d}
 	}
 	m := &module{from: importer.name}
 	s.modules[rel] = m
-	text, d := s.home.readModule(rel)
+	text, d := s.dir.readModule(rel)
 	if d != nil {
-		s.placeLoad(d, importer, at(frame))
-		m.done, m.err = true, &stop{*d}
+		s.locateLoad(d, importer, at(frame))
+		m.done, m.err = true, &fatalError{*d}
 		return nil, m.err
 	}
-	src := newSource(s.home.display(rel), text)
+	src := newSource(s.dir.display(rel), text)
 	s.sources.add(src)
-	before := len(s.mistakes.found)
+	before := len(s.diags.found)
 	m.globals, m.err = s.exec(ctx, src, text, rel)
 	m.done = true
-	for i := before; i < len(s.mistakes.found); i++ {
-		s.mistakes.found[i].Notes = append(s.mistakes.found[i].Notes, fmt.Sprintf("loaded from %s:%d", importer.name, frame.Line))
+	for i := before; i < len(s.diags.found); i++ {
+		s.diags.found[i].Notes = append(s.diags.found[i].Notes, fmt.Sprintf("loaded from %s:%d", importer.name, frame.Line))
 	}
 	return m.globals, m.err
 }
 
-// placeLoad points at the module's name in the load statement.
-func (s *session) placeLoad(d *Diagnostic, src *source, p place) {
+// locateLoad points at the module's name in the load statement.
+func (s *session) locateLoad(d *Diagnostic, src *source, p lineCol) {
 	if st := src.loads[p]; st != nil {
-		s.sources.place(d, src.node(st.Module))
+		s.sources.locate(d, src.node(st.Module))
 	}
 	if d.Example == "" {
 		d.Example = `load("//lib/payloads.star", "order_event")`
@@ -81,10 +83,10 @@ func (s *session) placeLoad(d *Diagnostic, src *source, p place) {
 // cycle prints a.star -> b.star -> a.star.
 func (s *session) cycle(rel string, importer *source) string {
 	names := []string{importer.name}
-	for name := importer.name; name != s.home.display(rel) && len(names) <= maxModules; {
+	for name := importer.name; name != s.dir.display(rel) && len(names) <= maxModules; {
 		var next string
 		for r, m := range s.modules { // order does not matter: display names are distinct
-			if s.home.display(r) == name {
+			if s.dir.display(r) == name {
 				next = m.from
 			}
 		}
@@ -94,7 +96,7 @@ func (s *session) cycle(rel string, importer *source) string {
 		names, name = append(names, next), next
 	}
 	slices.Reverse(names)
-	return strings.Join(append(names, s.home.display(rel)), " -> ")
+	return strings.Join(append(names, s.dir.display(rel)), " -> ")
 }
 
 // dialect configures Starlark. Top-level for loops allow parameter sweeps; without while and recursion, every script
@@ -106,18 +108,18 @@ var dialect = &syntax.FileOptions{Set: true, TopLevelControl: true, GlobalReassi
 func (s *session) exec(ctx context.Context, src *source, text []byte, moduleName string) (starlark.StringDict, error) {
 	file, err := dialect.Parse(src.name, text, 0)
 	if err != nil {
-		s.mistakes.reportSyntax(src, err)
+		s.diags.reportSyntax(src, err)
 		return nil, errReported
 	}
 	src.index(file)
 	for _, b := range src.comparedTargets() {
 		d := Diagnostic{Message: "a target cannot be compared: it is resolved only when its fault starts"}
-		s.sources.place(&d, src.spanAt(b.OpPos, len(b.Op.String())))
-		s.mistakes.report(d)
+		s.sources.locate(&d, src.spanAt(b.OpPos, len(b.Op.String())))
+		s.diags.report(d)
 	}
 	prog, err := starlark.FileProgram(file, s.env.Has)
 	if err != nil {
-		s.mistakes.reportResolve(src, err)
+		s.diags.reportResolve(src, err)
 		return nil, errReported
 	}
 	thread := s.newThread(ctx, src, moduleName)
@@ -126,7 +128,7 @@ func (s *session) exec(ctx context.Context, src *source, text []byte, moduleName
 	globals, err := prog.Init(thread, s.env)
 	globals.Freeze()
 	if err != nil {
-		s.mistakes.reportEval(src, err, s.opts.MaxSteps)
+		s.diags.reportEval(src, err, s.opts.MaxSteps)
 		s.reportMembers(src)
 		return nil, errReported
 	}
@@ -141,13 +143,13 @@ func (s *session) reportMembers(src *source) {
 			continue
 		}
 		_, err := ns.Attr(dot.Name.Name)
-		st, ok := asStop(err)
+		st, ok := asFatal(err)
 		if !ok {
 			continue
 		}
-		s.sources.place(&st.d, src.node(dot.Name))
-		if !slices.ContainsFunc(s.mistakes.found, func(d Diagnostic) bool { return d.Pos == st.d.Pos }) {
-			s.mistakes.report(st.d)
+		s.sources.locate(&st.d, src.node(dot.Name))
+		if !slices.ContainsFunc(s.diags.found, func(d Diagnostic) bool { return d.Pos == st.d.Pos }) {
+			s.diags.report(st.d)
 		}
 	}
 }
@@ -168,15 +170,16 @@ func (s *session) newThread(ctx context.Context, src *source, moduleName string)
 	return thread
 }
 
-// limitSteps bounds the thread, and lets the tracer see each step.
+// limitSteps bounds the thread, and reports each step to Options.OnStep.
 func (s *session) limitSteps(thread *starlark.Thread) {
 	thread.SetMaxExecutionSteps(s.opts.MaxSteps)
-	if s.opts.trace == nil {
+	if s.opts.OnStep == nil {
 		return
 	}
 	thread.SetMaxExecutionSteps(1) // so that OnMaxSteps is called at every step
 	thread.OnMaxSteps = func(t *starlark.Thread) {
-		s.opts.trace.step(t)
+		p := t.CallFrame(0).Pos
+		s.opts.OnStep(p.Filename(), p.Line, p.Col)
 		if t.Steps >= s.opts.MaxSteps {
 			t.Cancel("too many steps")
 		}
@@ -192,7 +195,7 @@ func (s *session) print(thread *starlark.Thread, msg string) {
 		}
 	}
 	if s.printed++; s.printed <= maxPrints {
-		fmt.Fprintf(s.opts.Print, "%s%s\n", where, clean(clip(msg, 10_000)))
+		fmt.Fprintf(s.opts.Print, "%s%s\n", where, clean(diag.Clip(msg, 10_000)))
 	} else if s.printed == maxPrints+1 {
 		fmt.Fprintf(s.opts.Print, "%sprint: output truncated after %d lines\n", where, maxPrints)
 	}

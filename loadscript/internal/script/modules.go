@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/saved"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // Limits of modules.
@@ -20,7 +21,7 @@ const (
 )
 
 // display returns a module's name for messages: the script's directory as given, then the relative path.
-func (h home) display(rel string) string {
+func (h scriptDir) display(rel string) string {
 	if isStd(rel) {
 		return rel
 	}
@@ -28,9 +29,9 @@ func (h home) display(rel string) string {
 }
 
 // modulePath turns a label into a slash path below the root.
-func (h home) modulePath(importer *source, name string) (string, *Diagnostic) {
+func (h scriptDir) modulePath(importer *source, name string) (string, *Diagnostic) {
 	bad := func(msg, suggest string) (string, *Diagnostic) {
-		return "", &Diagnostic{Message: fmt.Sprintf("load(%q): %s", clip(name, 80), msg), Suggest: suggest}
+		return "", &Diagnostic{Message: fmt.Sprintf("load(%q): %s", diag.Clip(name, 80), msg), Suggest: suggest}
 	}
 	if isStd(name) {
 		return stdPath(name)
@@ -83,7 +84,7 @@ func (h home) modulePath(importer *source, name string) (string, *Diagnostic) {
 }
 
 // readModule reads a file under the root. os.Root rejects links that point outside it.
-func (h home) readModule(rel string) ([]byte, *Diagnostic) {
+func (h scriptDir) readModule(rel string) ([]byte, *Diagnostic) {
 	if isStd(rel) {
 		text, err := readStd(rel)
 		if err != nil {
@@ -111,7 +112,7 @@ func (h home) readModule(rel string) ([]byte, *Diagnostic) {
 	d := &Diagnostic{Message: fmt.Sprintf("load: cannot read %s: %s", h.display(rel), reason(err))}
 	if errors.Is(err, fs.ErrNotExist) {
 		d.Message = fmt.Sprintf("load: file not found: %s", h.display(rel))
-		if n := Nearest(path.Base(rel), h.starFiles(path.Dir(rel))); n != "" {
+		if n := diag.Nearest(path.Base(rel), h.starFiles(path.Dir(rel))); n != "" {
 			d.Suggest = `"//` + path.Join(path.Dir(rel), n) + `"`
 		}
 	}
@@ -127,7 +128,7 @@ func reason(err error) string {
 	return err.Error()
 }
 
-func (h home) starFiles(dir string) []string {
+func (h scriptDir) starFiles(dir string) []string {
 	entries, err := fs.ReadDir(h.root.FS(), dir)
 	if err != nil {
 		return nil

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"go.starlark.net/starlark"
+
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // namespace is a module of built-ins: gen, keys.
@@ -45,7 +47,7 @@ func (n *namespace) Attr(name string) (starlark.Value, error) {
 		all = append(all, n.name+"."+m)
 	}
 	d := Diagnostic{Message: fmt.Sprintf("undefined name %s.%s", n.name, name), Notes: []string{"available: " + strings.Join(all, ", ")}}
-	if near := Nearest(name, n.names); near != "" {
+	if near := diag.Nearest(name, n.names); near != "" {
 		d.Suggest = n.name + "." + near
 	}
 	for _, t := range builtins {
@@ -54,7 +56,7 @@ func (n *namespace) Attr(name string) (starlark.Value, error) {
 			break
 		}
 	}
-	return nil, &stop{d}
+	return nil, &fatalError{d}
 }
 
 func cutMember(name string) (module, member string, ok bool) { return strings.Cut(name, ".") }

@@ -11,6 +11,8 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // ReservedFlags are the flags of `loadscript run` that a script cannot declare as parameters. brokers is absent because
@@ -32,16 +34,16 @@ func Dashed(name string) string { return strings.ReplaceAll(name, "_", "-") }
 const maxParams = 200
 
 func buildParam(c *call) (any, error) {
-	if err := c.refuseInModule(); err != nil {
+	if err := c.rejectInModule(); err != nil {
 		return nil, err
 	}
 	name, def := canonical(arg[string](c, "name")), arg[starlark.Value](c, "default")
-	if !goodParamName(c, name) {
+	if !validParamName(c, name) {
 		return nil, nil
 	}
 	text, kind, ok := paramText(def)
 	if !ok {
-		c.bad("default", "must be a string, a number, a bool or a dur, not "+describe(def), "", c.table.Example)
+		c.reject("default", "must be a string, a number, a bool or a dur, not "+units.Describe(def), "", c.table.Example)
 		return nil, nil
 	}
 	d := declared{Param: plan.Param{Name: name, Default: text, Value: text, Help: arg[string](c, "help")}, pos: c.pos}
@@ -50,9 +52,9 @@ func buildParam(c *call) (any, error) {
 		d.Set, d.Value, d.flag, d.raw = true, set.Value, set.Flag, set.Value
 		var wrong *Diagnostic
 		if value, d.Value, wrong = parseSetting(*set, def, kind, text); wrong != nil {
-			c.s.sources.place(wrong, c.spanOf(problem{param: "name", index: c.positionOf("name"), elem: -1, off: -1}))
-			c.s.mistakes.report(*wrong)
-			c.s.mistakes.incomplete = true
+			c.s.sources.locate(wrong, c.spanOf(problem{param: "name", index: c.positionOf("name"), elem: -1, off: -1}))
+			c.s.diags.report(*wrong)
+			c.s.diags.incomplete = true
 			d.flag = "" // already reported; do not report it again at each use
 			value = def
 		}
@@ -61,14 +63,14 @@ func buildParam(c *call) (any, error) {
 	return value, nil
 }
 
-func goodParamName(c *call, name string) bool {
+func validParamName(c *call, name string) bool {
 	example := fmt.Sprintf(`param(%q, …)`, "spike_rate")
 	if !paramName.MatchString(name) {
-		c.bad("name", fmt.Sprintf("invalid parameter name %q: use at most 64 letters, digits and _, starting with a letter", clip(name, 40)), "", example)
+		c.reject("name", fmt.Sprintf("invalid parameter name %q: use at most 64 letters, digits and _, starting with a letter", diag.Clip(name, 40)), "", example)
 		return false
 	}
 	if slices.Contains(ReservedFlags, name) {
-		c.bad("name", fmt.Sprintf("--%s is a built-in flag of loadscript: choose another name", Dashed(name)), "", example)
+		c.reject("name", fmt.Sprintf("--%s is a built-in flag of loadscript: choose another name", Dashed(name)), "", example)
 		return false
 	}
 	for _, p := range c.s.params.declared {
@@ -76,14 +78,14 @@ func goodParamName(c *call, name string) bool {
 			continue
 		}
 		if p.pos != c.pos {
-			c.bad("name", fmt.Sprintf("parameter %q is already declared at %s", name, posText(p.pos)), "", "")
+			c.reject("name", fmt.Sprintf("parameter %q is already declared at %s", name, posText(p.pos)), "", "")
 		} else {
-			c.bad("name", fmt.Sprintf("parameter %q is declared twice: declare it once, outside the loop or function", name), "", "")
+			c.reject("name", fmt.Sprintf("parameter %q is declared twice: declare it once, outside the loop or function", name), "", "")
 		}
 		return false
 	}
 	if len(c.s.params.declared) >= maxParams {
-		c.bad("name", fmt.Sprintf("more than %d parameters", maxParams), "", "")
+		c.reject("name", fmt.Sprintf("more than %d parameters", maxParams), "", "")
 		return false
 	}
 	return true
@@ -100,8 +102,8 @@ func paramText(v starlark.Value) (text, kind string, ok bool) {
 		return strconv.FormatFloat(float64(v), 'g', -1, 64), "a number", true
 	case starlark.Bool:
 		return strings.ToLower(v.String()), "true or false", true
-	case Dur:
-		return v.String(), wantDuration, true
+	case units.Dur:
+		return v.String(), units.WantDuration, true
 	}
 	return "", "", false
 }
@@ -123,7 +125,7 @@ func parseSetting(set Setting, def starlark.Value, kind, text string) (starlark.
 		if n, err := strconv.ParseInt(set.Value, 10, 64); err == nil {
 			return starlark.MakeInt64(n), set.Value, nil
 		}
-		if n, err := parseCount(set.Value); err == nil {
+		if n, err := units.ParseCount(set.Value); err == nil {
 			return starlark.MakeInt64(int64(n)), strconv.FormatInt(int64(n), 10), nil
 		}
 		return bad("must be "+kind, "")
@@ -140,16 +142,16 @@ func parseSetting(set Setting, def starlark.Value, kind, text string) (starlark.
 			return starlark.False, "false", nil
 		}
 		return bad("must be "+kind, "")
-	case Dur:
-		d, err := parseDuration(set.Value)
+	case units.Dur:
+		d, err := units.ParseDuration(set.Value)
 		if err == nil {
-			return Dur(d), plan.FormatDuration(time.Duration(d)), nil
+			return units.Dur(d), plan.FormatDuration(time.Duration(d)), nil
 		}
-		suggest := ""
-		if err.suggest != "" {
-			suggest = set.Flag + " " + err.suggest
+		suggest, uerr := "", units.AsError(err)
+		if uerr.Suggest != "" {
+			suggest = set.Flag + " " + uerr.Suggest
 		}
-		return bad(err.reason+": want "+err.want, suggest)
+		return bad(uerr.Reason+": want "+uerr.Want, suggest)
 	}
 	return starlark.String(set.Value), set.Value, nil
 }

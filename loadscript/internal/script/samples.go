@@ -25,13 +25,13 @@ var recordChoices = []string{"lines", "length", "whole"}
 
 // layout describes how a file stores its records.
 type layout struct {
-	records string // one of recordChoices
-	header  *bool  // skip the first record; nil: only for CSV and TSV
-	folders bool   // also accept a directory, with one record per file
+	records  string // one of recordChoices
+	header   *bool  // skip the first record; nil: only for CSV and TSV
+	allowDir bool   // also accept a directory, with one record per file
 }
 
 // samples reads records from a file or directory under the script's directory.
-func (h home) samples(name string, how layout) ([][]byte, error) {
+func (h scriptDir) samples(name string, how layout) ([][]byte, error) {
 	rel := path.Clean(strings.TrimPrefix(name, "//"))
 	switch {
 	case h.root == nil:
@@ -53,8 +53,8 @@ func (h home) samples(name string, how layout) ([][]byte, error) {
 	defer f.Close()
 	st, err := f.Stat()
 	switch {
-	case err == nil && st.IsDir() && how.folders:
-		return h.folder(rel)
+	case err == nil && st.IsDir() && how.allowDir:
+		return h.readDir(rel)
 	case err == nil && !st.Mode().IsRegular():
 		return nil, errors.New("is not a file")
 	}
@@ -95,7 +95,7 @@ func (l layout) split(name string, text []byte) (pool [][]byte, err error) {
 }
 
 // readDir reads each file of a directory as one record, in name order. It skips hidden files and subdirectories.
-func (h home) folder(name string) (pool [][]byte, err error) {
+func (h scriptDir) readDir(name string) (pool [][]byte, err error) {
 	files := h.root.FS()
 	entries, err := fs.ReadDir(files, name)
 	if err != nil {
@@ -123,7 +123,7 @@ func (h home) folder(name string) (pool [][]byte, err error) {
 }
 
 // content returns the raw content of a file under the script's directory.
-func (h home) content(name string) ([]byte, error) {
+func (h scriptDir) content(name string) ([]byte, error) {
 	if h.root == nil {
 		return nil, errors.New("a script without a directory cannot read files")
 	}

@@ -8,13 +8,14 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/gen"
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // maxStages limits a scenario's schedule, which the pacer scans linearly.
 const maxStages = 10_000
 
 func buildScenario(c *call) (any, error) {
-	if err := c.refuseInModule(); err != nil {
+	if err := c.rejectInModule(); err != nil {
 		return nil, err
 	}
 	s := plan.Scenario{
@@ -24,11 +25,11 @@ func buildScenario(c *call) (any, error) {
 		Arrivals:    plan.Arrivals(arg[string](c, "arrivals")),
 		Warmup:      arg[warmup](c, "warmup").time,
 		Steady:      arg[warmup](c, "warmup").steady,
-		Start:       time.Duration(arg[Dur](c, "start")),
+		Start:       time.Duration(arg[units.Dur](c, "start")),
 		Cluster:     arg[*plan.Local](c, "cluster"),
-		Drain:       time.Duration(arg[Dur](c, "drain")),
+		Drain:       time.Duration(arg[units.Dur](c, "drain")),
 		MaxInFlight: arg[int](c, "max_in_flight"),
-		Seed:        uint64(arg[Count](c, "seed")),
+		Seed:        uint64(arg[units.Count](c, "seed")),
 		Produce:     []plan.Produce{},
 		Stages:      []plan.Stage{},
 		Verify:      []plan.Invariant{},
@@ -40,7 +41,7 @@ func buildScenario(c *call) (any, error) {
 	addInvariants(c, &s)
 	addThresholds(c, &s)
 	addFaults(c, &s)
-	if len(c.bads) == 0 && !c.broken {
+	if len(c.problems) == 0 && !c.broken {
 		c.s.scenarios = append(c.s.scenarios, s)
 	}
 	return nil, nil
@@ -69,7 +70,7 @@ func addSchedule(c *call, s *plan.Scenario) {
 	if c.has("executor") {
 		for _, other := range []string{"stages", "rate", "duration"} {
 			if c.has(other) {
-				c.bad(other, "the load is given twice: by executor and by "+other, "", "executor = full_speed(\"1m\"), or "+either)
+				c.reject(other, "the load is given twice: by executor and by "+other, "", "executor = full_speed(\"1m\"), or "+either)
 			}
 		}
 		addExecutor(c, s, arg[executor](c, "executor"))
@@ -78,29 +79,29 @@ func addSchedule(c *call, s *plan.Scenario) {
 	own := len(s.Produce) > 0 && s.Sharing() == 0
 	switch {
 	case own && rate:
-		c.bad("rate", "has no effect: every produce(…) sets its own rate", "", `scenario("shop", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`)
+		c.reject("rate", "has no effect: every produce(…) sets its own rate", "", `scenario("shop", produce("orders", rate = "1k/s"), produce("payments", rate = "50/s"), duration = "30s")`)
 	case stages && rate:
-		c.bad("rate", "the load is given twice: by stages and by rate", "", either)
+		c.reject("rate", "the load is given twice: by stages and by rate", "", either)
 	case stages && duration:
-		c.bad("duration", "the load is given twice: by stages and by duration", "", either)
+		c.reject("duration", "the load is given twice: by stages and by duration", "", either)
 	case !stages && !rate && !duration:
-		c.bad("", "the load is missing: give stages, or rate and duration, or an executor", "", either)
+		c.reject("", "the load is missing: give stages, or rate and duration, or an executor", "", either)
 	case rate && !duration:
-		c.bad("rate", "needs duration to be set", "", `rate = "2k/s", duration = "30s"`)
+		c.reject("rate", "needs duration to be set", "", `rate = "2k/s", duration = "30s"`)
 	// the flows set their own rates, or only consume
 	case duration && !rate && (own || len(s.Produce) == 0 && len(s.Consume)+len(s.Watch) > 0):
-		s.Stages = append(s.Stages, plan.Stage{Kind: "hold", Name: "hold-1", Pos: c.pos, Duration: time.Duration(arg[Dur](c, "duration"))})
+		s.Stages = append(s.Stages, plan.Stage{Kind: "hold", Name: "hold-1", Pos: c.pos, Duration: time.Duration(arg[units.Dur](c, "duration"))})
 	case duration && !rate:
-		c.bad("duration", "needs rate to be set", "", `rate = "2k/s", duration = "30s"`)
+		c.reject("duration", "needs rate to be set", "", `rate = "2k/s", duration = "30s"`)
 	case rate:
-		r, ok := inRecords(c, s, arg[Rate](c, "rate"), "rate")
-		if d := time.Duration(arg[Dur](c, "duration")); ok {
+		r, ok := inRecords(c, s, arg[units.Rate](c, "rate"), "rate")
+		if d := time.Duration(arg[units.Dur](c, "duration")); ok {
 			s.Stages = append(s.Stages, plan.Stage{Kind: "hold", Name: "hold-1", Pos: c.pos, Duration: d, From: r, To: r})
 		}
 	default:
 		addStages(c, s, arg[[]*built](c, "stages"))
 		if own && s.PeakRate() > 0 {
-			c.bad("stages", "their rates have no effect: every produce(…) sets its own rate", "", `duration = "30s"`)
+			c.reject("stages", "their rates have no effect: every produce(…) sets its own rate", "", `duration = "30s"`)
 		}
 	}
 	if extra := s.OwnRate(); extra > 0 { // stages hold the combined rate of all flows
@@ -113,10 +114,10 @@ func addSchedule(c *call, s *plan.Scenario) {
 
 func addStages(c *call, s *plan.Scenario, stages []*built) {
 	if len(stages) == 0 && !c.broken {
-		c.bad("stages", "the list is empty: nothing would be offered", "", `stages = [hold("30s", "2k/s")]`)
+		c.reject("stages", "the list is empty: nothing would be offered", "", `stages = [hold("30s", "2k/s")]`)
 	}
 	if len(stages) > maxStages {
-		c.bad("stages", fmt.Sprintf("there are %d stages, at most %d are allowed", len(stages), maxStages), "", "")
+		c.reject("stages", fmt.Sprintf("there are %d stages, at most %d are allowed", len(stages), maxStages), "", "")
 		return
 	}
 	before := 0.0
@@ -170,7 +171,7 @@ func addExecutor(c *call, s *plan.Scenario, e executor) {
 }
 
 // inRecords converts a byte rate to records per second by the mean value size.
-func inRecords(c *call, s *plan.Scenario, r Rate, param string) (float64, bool) {
+func inRecords(c *call, s *plan.Scenario, r units.Rate, param string) (float64, bool) {
 	if !r.Bytes {
 		return r.PerSecond, true
 	}
@@ -186,7 +187,7 @@ func inRecords(c *call, s *plan.Scenario, r Rate, param string) (float64, bool) 
 	}
 	if size == 0 {
 		if len(s.Produce) == 0 && !c.broken {
-			c.bad(param, "a byte rate needs a produce flow, whose value size converts it to records", "", `scenario("x", produce("orders", value = gen.bytes("1KiB")), rate = "50MiB/s", duration = "30s")`)
+			c.reject(param, "a byte rate needs a produce flow, whose value size converts it to records", "", `scenario("x", produce("orders", value = gen.bytes("1KiB")), rate = "50MiB/s", duration = "30s")`)
 		}
 		return 0, false
 	}
@@ -228,7 +229,7 @@ func addThresholds(c *call, s *plan.Scenario) {
 			continue
 		}
 		if l.pos.Line == 0 {
-			l.pos = c.placeOfArg("thresholds", l.item)
+			l.pos = c.argPos("thresholds", l.item)
 		}
 		t, ok := thresholdOf(c, s, l, "thresholds")
 		if !ok {
@@ -240,10 +241,10 @@ func addThresholds(c *call, s *plan.Scenario) {
 
 // thresholdOf builds a plan.Threshold, converting a byte rate to records.
 func thresholdOf(c *call, s *plan.Scenario, l limit, param string) (plan.Threshold, bool) {
-	t := plan.Threshold{Expr: l.text, Pos: l.pos, Metric: l.metric, Stat: l.stat, Op: l.op, Value: l.value, During: l.during, Group: l.group, Topic: l.topic,
+	t := plan.Threshold{Expr: l.Text, Pos: l.pos, Metric: l.Metric, Stat: l.Stat, Op: l.Op, Value: l.Value, During: l.during, Group: l.Group, Topic: l.Topic,
 		Window: l.window, OfWindows: l.ofWindows, OutsideFaults: l.outsideFaults, Abort: l.abort}
-	if l.bytes {
-		v, ok := inRecords(c, s, Rate{PerSecond: l.value, Bytes: true}, param)
+	if l.Bytes {
+		v, ok := inRecords(c, s, units.Rate{PerSecond: l.Value, Bytes: true}, param)
 		if !ok {
 			return t, false
 		}

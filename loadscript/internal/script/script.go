@@ -13,6 +13,7 @@ import (
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/saved"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/scripts"
 )
 
@@ -27,12 +28,13 @@ type Options struct {
 	Timeout  time.Duration      // for all files together; 0 = 10 s
 	On       *plan.Capabilities // the target cluster; unsupported features are errors; nil = unchecked
 
-	MaxMemory uint64 // bytes, for the process that Read starts; 0 = 512 MiB
-	trace     *tracer
-	tests     testMode
+	MaxMemory uint64 // bytes, enforced only by package sandbox; 0 = 512 MiB
+
+	// OnStep, if set, is called with the current position before each interpreter step.
+	OnStep func(file string, line, col int32)
 }
 
-// Script is the result of Load or Read. It is partly filled on errors too, so that help can still be printed.
+// Script is the result of Load. It is partly filled on errors too, so that help can still be printed.
 type Script struct {
 	Plan   *plan.Plan   // nil if there are errors
 	Doc    string       // docstring of the file
@@ -41,23 +43,23 @@ type Script struct {
 	Unused []Setting    `json:"-"` // settings that no param() declares; nil if the script stopped early
 }
 
-// errTimeout is the cancellation cause of a script that exceeds its time limit.
-var errTimeout = errors.New("the script ran for too long: it should only describe the load and then end")
+// ErrTimeout is the cancellation cause of a script that exceeds its time limit.
+var ErrTimeout = errors.New("the script ran for too long: it should only describe the load and then end")
 
-// Load evaluates and validates a script in this process. Steps and time are bounded, but memory is not; see Read. The
+// Load evaluates and validates a script in this process. Steps and time are bounded, but memory is not; see package sandbox. The
 // error is an Errors, an *fs.PathError if the file cannot be read, or the cause of ctx. Options.Print is used only
 // during the call.
 func Load(ctx context.Context, opts Options) (*Script, error) {
-	opts = opts.defaults()
+	opts = opts.WithDefaults()
 	s := newSession(opts, builtins)
 	text, err := s.open()
-	if s.home.root != nil {
-		defer s.home.root.Close()
+	if s.dir.root != nil {
+		defer s.dir.root.Close()
 	}
 	if err != nil {
 		return &Script{}, err
 	}
-	deadline, cancel := context.WithTimeoutCause(ctx, opts.Timeout, errTimeout)
+	deadline, cancel := context.WithTimeoutCause(ctx, opts.Timeout, ErrTimeout)
 	defer cancel()
 	s.env = s.predeclared()
 	src := newSource(opts.Path, text)
@@ -73,7 +75,7 @@ func Load(ctx context.Context, opts Options) (*Script, error) {
 func (s *session) open() ([]byte, error) {
 	text := s.opts.Source
 	if s.opts.Shipped && text == nil {
-		s.home.root = inProgram{}
+		s.dir.root = embeddedFS{}
 		return scripts.Files.ReadFile(filepath.Base(s.opts.Path))
 	}
 	if text == nil {
@@ -92,12 +94,12 @@ func (s *session) open() ([]byte, error) {
 	if len(text) > maxSource {
 		return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: errors.New("is larger than 1MiB")}
 	}
-	root, err := os.OpenRoot(s.home.dir)
+	root, err := os.OpenRoot(s.dir.dir)
 	if err != nil && s.opts.Source == nil {
 		return nil, err
 	}
 	if err == nil {
-		s.home.root = onDisk{root}
+		s.dir.root = diskFS{root}
 	}
 	text = saved.Text(text)
 	if err := saved.CheckUTF8(text); err != nil {
@@ -123,16 +125,16 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 			problems = append(problems, p.CheckOn(*s.opts.On)...)
 		}
 		for _, pr := range problems {
-			if len(p.Scenarios) == 0 && s.mistakes.incomplete {
+			if len(p.Scenarios) == 0 && s.diags.incomplete {
 				break // "no scenario" would be a follow-on error
 			}
 			s.reportProblem(pr)
 		}
 	}
-	if len(s.mistakes.found) > 0 {
-		return out, s.mistakes.sorted()
+	if len(s.diags.found) > 0 {
+		return out, s.diags.sorted()
 	}
-	if runErr != nil || s.mistakes.incomplete {
+	if runErr != nil || s.diags.incomplete {
 		return out, fmt.Errorf("script: %s failed without a message: %w", s.opts.Path, runErr) // S4: not reached
 	}
 	out.Plan = p
@@ -142,12 +144,12 @@ func (s *session) finish(src *source, runErr error) (*Script, error) {
 // reportProblem positions a plan validation error at its argument if the call has it, and otherwise at the call.
 func (s *session) reportProblem(pr plan.Problem) {
 	d := Diagnostic{Message: pr.Message, Example: pr.Example}
-	if n := Nearest(pr.Wrong, pr.Among); pr.Wrong != "" && n != "" {
+	if n := diag.Nearest(pr.Wrong, pr.Among); pr.Wrong != "" && n != "" {
 		d.Suggest = fmt.Sprintf("%q", n)
 	}
 	sp := span{pos: pr.Pos, width: 1}
 	if src := s.sources.files[pr.Pos.File]; src != nil && src.file != nil {
-		p := place{int32(pr.Pos.Line), int32(pr.Pos.Column)}
+		p := lineCol{int32(pr.Pos.Line), int32(pr.Pos.Column)}
 		if c := src.starts[p]; c != nil {
 			sp = src.callee(c)
 			if e := argument(c, pr.Arg, positional(s.tables, c.Fn, pr.Arg)); e != nil && pr.Arg != "" {
@@ -159,8 +161,8 @@ func (s *session) reportProblem(pr plan.Problem) {
 			sp.width = wordLen(src.line(pr.Pos.Line), pr.Pos.Column)
 		}
 	}
-	s.sources.place(&d, sp)
-	s.mistakes.report(d)
+	s.sources.locate(&d, sp)
+	s.diags.report(d)
 }
 
 // Brokers is the broker list of the script's brokers parameter; nil without one.
@@ -208,8 +210,32 @@ func CheckSyntax(name string, text []byte) error {
 		s := newSession(Options{Path: name}, builtins)
 		src := newSource(name, text)
 		s.sources.add(src)
-		s.mistakes.reportSyntax(src, err)
-		return s.mistakes.found
+		s.diags.reportSyntax(src, err)
+		return s.diags.found
 	}
 	return nil
+}
+
+// Default limits of an evaluation.
+const (
+	defaultSteps = 10_000_000
+	defaultTime  = 10 * time.Second
+	defaultBytes = 512 << 20
+)
+
+// WithDefaults returns the options with each unset limit and Print set to its default.
+func (o Options) WithDefaults() Options {
+	if o.MaxSteps == 0 {
+		o.MaxSteps = defaultSteps
+	}
+	if o.Timeout == 0 {
+		o.Timeout = defaultTime
+	}
+	if o.MaxMemory == 0 {
+		o.MaxMemory = defaultBytes
+	}
+	if o.Print == nil {
+		o.Print = io.Discard
+	}
+	return o
 }

@@ -19,7 +19,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	BecomeReader()
 	goleak.VerifyTestMain(m)
 }
 
@@ -376,15 +375,6 @@ func TestTables(t *testing.T) {
 		if _, err := Load(context.Background(), Options{Path: "testdata/design/x.star", Source: []byte(b.Example + "\n" + smokeExample)}); err != nil {
 			t.Errorf("the example of %s is wrong: %v", b.Name, err)
 		}
-	}
-	for _, name := range append(DocNames(), "") {
-		var out strings.Builder
-		if !Doc(&out, name) || out.Len() == 0 {
-			t.Errorf("no documentation of %q", name)
-		}
-	}
-	if Doc(&strings.Builder{}, "nonsense") {
-		t.Error("there is documentation of nonsense")
 	}
 }
 

@@ -9,13 +9,13 @@ import (
 // session is one evaluation of one script. It is not safe for concurrent use.
 type session struct {
 	opts    Options
-	home    home
+	dir     scriptDir
 	sources sources
 	modules map[string]*module // by path relative to the script's directory
 	tables  []*Builtin         // builtins; a field, to avoid an initialization cycle with the build functions
 	env     starlark.StringDict
 
-	mistakes  mistakes
+	diags     diagnostics
 	params    params
 	topics    []plan.Topic // defined by topic(…), in order
 	scenarios []plan.Scenario
@@ -24,8 +24,8 @@ type session struct {
 }
 
 func newSession(opts Options, tables []*Builtin) *session {
-	s := &session{opts: opts, home: homeOf(opts.Path), sources: sources{files: map[string]*source{}}, modules: map[string]*module{}, tables: tables,
+	s := &session{opts: opts, dir: dirOf(opts.Path), sources: sources{files: map[string]*source{}}, modules: map[string]*module{}, tables: tables,
 		params: params{settings: opts.Settings, used: make([]bool, len(opts.Settings))}}
-	s.mistakes.sources = &s.sources
+	s.diags.sources = &s.sources
 	return s
 }

@@ -53,7 +53,7 @@ func (p *params) unused() (settings []Setting) {
 }
 
 // summary lists the command-line settings, as context for diagnostics.
-func (p *params) said() string {
+func (p *params) summary() string {
 	var words []string
 	for _, d := range p.declared {
 		if d.flag != "" {
@@ -64,7 +64,7 @@ func (p *params) said() string {
 }
 
 // attribute attributes a diagnostic to the command-line flag that supplied the value, if any.
-func (p *params) blame(d *Diagnostic, pr problem, label string) {
+func (p *params) attribute(d *Diagnostic, pr problem, label string) {
 	if pr.hard || pr.text == "" {
 		return
 	}

@@ -17,18 +17,18 @@ type source struct {
 	lines []string
 	file  *syntax.File
 
-	calls   map[place]*syntax.CallExpr // by the call's '(', as in a stack frame
-	starts  map[place]*syntax.CallExpr // by the call's first character, as in plan.Pos
-	dots    map[place]*syntax.DotExpr  // by the '.'
-	binary  map[place]*syntax.BinaryExpr
-	literal map[place]*syntax.Literal
-	loads   map[place]*syntax.LoadStmt
+	calls   map[lineCol]*syntax.CallExpr // by the call's '(', as in a stack frame
+	starts  map[lineCol]*syntax.CallExpr // by the call's first character, as in plan.Pos
+	dots    map[lineCol]*syntax.DotExpr  // by the '.'
+	binary  map[lineCol]*syntax.BinaryExpr
+	literal map[lineCol]*syntax.Literal
+	loads   map[lineCol]*syntax.LoadStmt
 }
 
 // lineCol is a 1-based line and character position within a file.
-type place struct{ line, col int32 }
+type lineCol struct{ line, col int32 }
 
-func at(p syntax.Position) place { return place{p.Line, p.Col} }
+func at(p syntax.Position) lineCol { return lineCol{p.Line, p.Col} }
 
 // span is the part of a line that the caret underlines.
 type span struct {
@@ -43,9 +43,9 @@ func newSource(name string, text []byte) *source {
 // index walks the tree once.
 func (s *source) index(f *syntax.File) {
 	s.file = f
-	s.calls, s.starts = map[place]*syntax.CallExpr{}, map[place]*syntax.CallExpr{}
-	s.dots, s.binary = map[place]*syntax.DotExpr{}, map[place]*syntax.BinaryExpr{}
-	s.literal, s.loads = map[place]*syntax.Literal{}, map[place]*syntax.LoadStmt{}
+	s.calls, s.starts = map[lineCol]*syntax.CallExpr{}, map[lineCol]*syntax.CallExpr{}
+	s.dots, s.binary = map[lineCol]*syntax.DotExpr{}, map[lineCol]*syntax.BinaryExpr{}
+	s.literal, s.loads = map[lineCol]*syntax.Literal{}, map[lineCol]*syntax.LoadStmt{}
 	syntax.Walk(f, func(n syntax.Node) bool {
 		switch n := n.(type) {
 		case *syntax.CallExpr:

@@ -17,7 +17,7 @@ func (s *sources) add(src *source) {
 func (s *sources) rank(name string) int { return slices.Index(s.order, name) }
 
 // locate fills in the diagnostic's position, source line and caret.
-func (s *sources) place(d *Diagnostic, sp span) {
+func (s *sources) locate(d *Diagnostic, sp span) {
 	d.Pos, d.Width = sp.pos, max(sp.width, 1)
 	if src := s.files[sp.pos.File]; src != nil {
 		d.Source = src.line(sp.pos.Line)

@@ -3,11 +3,12 @@ package script
 import (
 	"embed"
 	"fmt"
-	"io"
 	"path"
 	"strings"
 
 	"go.starlark.net/syntax"
+
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // The embedded @std library holds common helpers that do not need to be built-ins.
@@ -22,8 +23,8 @@ func readStd(label string) ([]byte, error) {
 	return stdFiles.ReadFile("std/" + strings.TrimPrefix(label, stdPrefix))
 }
 
-// stdLabels are the files of the library, as load() names them.
-func stdLabels() []string {
+// StdLabels are the files of the library, as load() names them.
+func StdLabels() []string {
 	entries, _ := stdFiles.ReadDir("std") // embedded, so it cannot fail
 	var labels []string
 	for _, e := range entries {
@@ -32,14 +33,14 @@ func stdLabels() []string {
 	return labels
 }
 
-// stdFunction is a function of the library.
-type stdFunction struct {
-	signature string
-	doc       string
+// StdFunction is a function of the library.
+type StdFunction struct {
+	Signature string
+	Doc       string
 }
 
 // StdFunctions returns a library file's docstring and functions.
-func stdFunctions(label string) (doc string, functions []stdFunction) {
+func StdFunctions(label string) (doc string, functions []StdFunction) {
 	text, err := readStd(label)
 	if err != nil {
 		return "", nil
@@ -54,29 +55,11 @@ func stdFunctions(label string) (doc string, functions []stdFunction) {
 			continue
 		}
 		line := strings.Split(string(text), "\n")[def.Def.Line-1]
-		f := stdFunction{signature: strings.TrimSuffix(strings.TrimPrefix(line, "def "), ":")}
-		f.doc = (&source{file: &syntax.File{Stmts: def.Body}}).docstring()
+		f := StdFunction{Signature: strings.TrimSuffix(strings.TrimPrefix(line, "def "), ":")}
+		f.Doc = (&source{file: &syntax.File{Stmts: def.Body}}).docstring()
 		functions = append(functions, f)
 	}
 	return (&source{file: file}).docstring(), functions
-}
-
-func printStd(w io.Writer) {
-	fmt.Fprint(w, `These modules are embedded in loadscript:
-
-  load("@std/payloads.star", "order_event")
-
-`)
-	for i, label := range stdLabels() {
-		if i > 0 {
-			fmt.Fprintln(w)
-		}
-		doc, functions := stdFunctions(label)
-		fmt.Fprintf(w, "%s: %s\n\n", label, doc)
-		for _, f := range functions {
-			fmt.Fprintf(w, "  %s\n      %s\n", f.signature, wrap(f.doc, "      ", 94))
-		}
-	}
 }
 
 // isStd reports whether a label or display name belongs to the library.
@@ -87,9 +70,9 @@ func stdPath(label string) (string, *Diagnostic) {
 	if _, err := readStd(label); err == nil && path.Clean(label) == label {
 		return label, nil
 	}
-	d := &Diagnostic{Message: fmt.Sprintf("load(%q): no such file in the @std library", clip(label, 80)), Notes: []string{"available: " + strings.Join(stdLabels(), ", ")},
+	d := &Diagnostic{Message: fmt.Sprintf("load(%q): no such file in the @std library", diag.Clip(label, 80)), Notes: []string{"available: " + strings.Join(StdLabels(), ", ")},
 		Example: `load("@std/payloads.star", "order_event")`}
-	if n := Nearest(label, stdLabels()); n != "" {
+	if n := diag.Nearest(label, StdLabels()); n != "" {
 		d.Suggest = fmt.Sprintf("%q", n)
 	}
 	return "", d

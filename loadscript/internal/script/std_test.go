@@ -25,15 +25,15 @@ func TestStd(t *testing.T) {
 		"no_leaks":       `thresholds = no_leaks()`,
 		"survives":       `thresholds = survives(group = "g")`,
 	}
-	for _, label := range stdLabels() {
-		doc, functions := stdFunctions(label)
+	for _, label := range StdLabels() {
+		doc, functions := StdFunctions(label)
 		if doc == "" || len(functions) == 0 {
 			t.Errorf("%s has no docstring or no functions", label)
 		}
 		for _, f := range functions {
-			name, _, _ := strings.Cut(f.signature, "(")
+			name, _, _ := strings.Cut(f.Signature, "(")
 			call := calls[name]
-			if call == "" || f.doc == "" {
+			if call == "" || f.Doc == "" {
 				t.Errorf("%s: %s has no test case or no docstring", label, name)
 				continue
 			}

@@ -7,6 +7,7 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // Builtin defines a built-in function. Argument unpacking, error messages and the reference derive from it.
@@ -28,14 +29,14 @@ type Builtin struct {
 
 // Param is one parameter of a built-in.
 type Param struct {
-	Name    string
-	Type    *argType
-	Default starlark.Value // nil = required
-	Unit    string         // "records per second, all producers together"
-	Doc     string
-	Since   string // empty = as old as its built-in
-	Apart   bool   // invalid list items are reported and skipped, so that further errors are found
-	Example string // a valid value, as code; empty = the type's example
+	Name         string
+	Type         *argType
+	Default      starlark.Value // nil = required
+	Unit         string         // "records per second, all producers together"
+	Doc          string
+	Since        string // empty = as old as its built-in
+	SkipBadItems bool   // invalid list items are reported and skipped, so that further errors are found
+	Example      string // a valid value, as code; empty = the type's example
 }
 
 func (p Param) example() string {
@@ -78,7 +79,7 @@ type problem struct {
 	hard    bool   // unrelated to text, so never attributed to a flag
 }
 
-func (c *conv) bad(p problem) {
+func (c *conv) reject(p problem) {
 	p.elem = c.elem
 	if p.text == "" && p.off == 0 && p.width == 0 {
 		p.off = -1
@@ -89,19 +90,19 @@ func (c *conv) bad(p problem) {
 // err records an error from an Unpack method.
 func (c *conv) err(err error, want string) {
 	switch e := err.(type) {
-	case *unitError:
-		p := problem{off: e.off, width: e.width, text: e.text, msg: e.headline() + ": want " + e.want}
-		if e.bare {
+	case *units.Error:
+		p := problem{off: e.Off, width: e.Width, text: e.Text, msg: e.Headline() + ": want " + e.Want}
+		if e.Bare {
 			p.off, p.text = -1, ""
 		}
-		if e.suggest != "" {
-			p.suggest = fmt.Sprintf("%q", e.suggest)
+		if e.Suggest != "" {
+			p.suggest = fmt.Sprintf("%q", e.Suggest)
 		}
-		c.bad(p)
-	case *typeError:
-		c.bad(problem{off: -1, msg: e.Error()})
+		c.reject(p)
+	case *units.TypeError:
+		c.reject(problem{off: -1, msg: e.Error()})
 	default:
-		c.bad(problem{off: -1, msg: fmt.Sprintf("%v: want %s", err, want)})
+		c.reject(problem{off: -1, msg: fmt.Sprintf("%v: want %s", err, want)})
 	}
 }
 
@@ -133,7 +134,7 @@ func (b *built) String() string {
 }
 
 func argText(v starlark.Value) string {
-	if d, ok := v.(Dur); ok {
+	if d, ok := v.(units.Dur); ok {
 		return fmt.Sprintf("%q", d.String())
 	}
 	return v.String()
@@ -141,6 +142,9 @@ func argText(v starlark.Value) string {
 
 // Type is the name that type() gives.
 func (b *built) Type() string { return b.table.Name }
+
+// Callee implements units.CallResult.
+func (b *built) Callee() string { return b.table.Name }
 
 // Freeze does nothing: the value is immutable.
 func (b *built) Freeze() {}

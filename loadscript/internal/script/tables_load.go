@@ -87,7 +87,7 @@ var stageTables = []*Builtin{
 			{Name: "path", Type: typeString, Doc: "relative to the script's directory", Example: `"lib/monday.csv"`},
 			{Name: "duration", Type: optional(typeDuration), Default: starlark.None, Doc: "scale the curve to this length; None: as recorded", Example: `"10m"`},
 			{Name: "peak", Type: optional(typeRate), Default: starlark.None, Unit: ratesUnit, Doc: "scale the curve to this peak rate; None: as recorded", Example: `"5k/s"`},
-			{Name: "stages", Type: whole(1, 1000), Default: starlark.MakeInt(30), Doc: "approximate the curve with at most this many ramps, preserving the highest peaks", Example: "30"},
+			{Name: "stages", Type: intRange(1, 1000), Default: starlark.MakeInt(30), Doc: "approximate the curve with at most this many ramps, preserving the highest peaks", Example: "30"},
 		},
 	},
 }
@@ -113,7 +113,7 @@ var executorTables = []*Builtin{
 			"therefore receives less load, and latency, measured from the actual send, is subject to coordinated omission.",
 		Example: `clients(50, "1m", think_time = "10ms")`,
 		Params: []Param{
-			{Name: "n", Type: whole(1, plan.MaxClients), Doc: "number of clients", Example: "50"},
+			{Name: "n", Type: intRange(1, plan.MaxClients), Doc: "number of clients", Example: "50"},
 			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"1m"`},
 			{Name: "think_time", Type: typeDuration, Default: starlark.String("0s"), Doc: "pause after each acknowledgement", Example: `"10ms"`},
 		},
@@ -124,7 +124,7 @@ var executorTables = []*Builtin{
 		Example: `full_speed("1m", in_flight = 10000)`,
 		Params: []Param{
 			{Name: "duration", Type: typeDuration, Doc: "length of the load", Example: `"1m"`},
-			{Name: "in_flight", Type: optional(whole(1, math.MaxInt32)), Default: starlark.None, Doc: "limit on unacknowledged records; None: chosen by the engine", Example: "10000"},
+			{Name: "in_flight", Type: optional(intRange(1, math.MaxInt32)), Default: starlark.None, Doc: "limit on unacknowledged records; None: chosen by the engine", Example: "10000"},
 		},
 	},
 	{
@@ -150,7 +150,7 @@ var executorTables = []*Builtin{
 			"rolling window are within a fraction of its mean. If the timeout expires first, the measurement is invalid.",
 		Example: `warmup = steady("produce.rate", within = "2%", over = "60s", timeout = "10m")`,
 		Params: []Param{
-			{Name: "metric", Type: typeFollowed, Doc: "a metric with a per-second series; see `loadscript doc thresholds`", Example: `"produce.rate"`},
+			{Name: "metric", Type: typeSeries, Doc: "a metric with a per-second series; see `loadscript doc thresholds`", Example: `"produce.rate"`},
 			{Name: "within", Type: typePercent, Default: starlark.String("5%"), Doc: "tolerance, as a fraction of the mean"},
 			{Name: "over", Type: typeDuration, Default: starlark.String("30s"), Doc: "length of the window"},
 			{Name: "timeout", Type: typeDuration, Default: starlark.String("5m"), Doc: "maximum length of the warm-up", Example: `"10m"`},
@@ -161,6 +161,6 @@ var executorTables = []*Builtin{
 		Doc: "Starts a cluster on this machine for the run. Without it, the run uses --brokers or one embedded broker. " +
 			"The brokers are StreamBus, or Apache Kafka with `loadscript run --cluster kafka:3`.",
 		Example: `cluster = local(brokers = 3)`,
-		Params:  []Param{{Name: "brokers", Type: whole(1, plan.MaxLocalBrokers), Default: starlark.MakeInt(1), Doc: "number of brokers", Example: "3"}},
+		Params:  []Param{{Name: "brokers", Type: intRange(1, plan.MaxLocalBrokers), Default: starlark.MakeInt(1), Doc: "number of brokers", Example: "3"}},
 	},
 }

@@ -60,7 +60,7 @@ var valueTables = []*Builtin{
 		Example: `gen.custom(lambda i: {"id": i, "name": "user-%d" % i}, pool = 1000)`,
 		Params: []Param{
 			{Name: "fn", Type: typeFunction, Doc: "function that returns one value", Example: `lambda i: "value %d" % i`},
-			{Name: "pool", Type: whole(1, maxPool), Default: starlark.MakeInt(1000), Doc: "number of values to precompute", Example: "1000"},
+			{Name: "pool", Type: intRange(1, maxPool), Default: starlark.MakeInt(1000), Doc: "number of values to precompute", Example: "1000"},
 		},
 	},
 	{
@@ -120,7 +120,7 @@ var valueTables = []*Builtin{
 	keysTable("keys.round_robin", "Cycles through the keys 0 to n-1, across all producers of the flow.", "keys.round_robin(100000)", 1, keyCount),
 	keysTable("keys.uniform", "Uniformly distributed keys.", "keys.uniform(100000)", 1, keyCount),
 	keysTable("keys.zipf", "Zipf-distributed keys: the k-th most popular of n keys has weight 1/k^s.", "keys.zipf(100000, s = 0.99)", 1, keyCount,
-		Param{Name: "s", Type: real(0, 10), Default: starlark.Float(0.99), Doc: "skew: 0.5 is mild, 0.99 matches YCSB, 2 is extreme"}),
+		Param{Name: "s", Type: floatRange(0, 10), Default: starlark.Float(0.99), Doc: "skew: 0.5 is mild, 0.99 matches YCSB, 2 is extreme"}),
 	keysTable("keys.hot", "Hot keys: a small fraction of the keys receives a large fraction of the records.", "keys.hot(keys = 1000000, hot = 0.01, share = 0.8)", 1,
 		Param{Name: "keys", Type: typeKeyCount, Doc: "number of keys", Example: "1000000"},
 		Param{Name: "hot", Type: typePercent, Default: starlark.Float(0.01), Doc: "fraction of the keys that are hot", Example: "0.01"},
@@ -134,7 +134,7 @@ var valueTables = []*Builtin{
 
 // encodedParams are shared by the schema-encoded generators.
 var encodedParams = []Param{
-	{Name: "pool", Type: whole(1, maxPool), Default: starlark.MakeInt(1000), Doc: "number of values to precompute", Example: "1000"},
+	{Name: "pool", Type: intRange(1, maxPool), Default: starlark.MakeInt(1000), Doc: "number of values to precompute", Example: "1000"},
 	{Name: "subject", Type: optional(typeName), Default: starlark.None, Doc: "subject in the schema registry; None: the topic name followed by -value", Example: `"orders-value"`},
 }
 
@@ -142,7 +142,7 @@ var encodedParams = []Param{
 var fileHeader = Param{Name: "header", Type: optional(typeBool), Default: starlark.None, Doc: "skip the first line; None: only for .csv and .tsv files", Example: "False"}
 
 var (
-	typeKeyCount = whole(1, math.MaxInt32)
+	typeKeyCount = intRange(1, math.MaxInt32)
 	keyCount     = Param{Name: "n", Type: typeKeyCount, Doc: "number of keys", Example: "100000"}
 	sizesMax     = Param{Name: "max", Type: optional(typeSize), Default: starlark.None, Doc: "clamp larger sizes to this; None: the largest value that fits a batch", Example: `"64KiB"`}
 )

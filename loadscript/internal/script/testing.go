@@ -13,6 +13,8 @@ import (
 	"go.starlark.net/syntax"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // Script tests are functions named test_… in files named …_test.star. They can also use assert.… and plan(), which
@@ -34,50 +36,29 @@ type TestResult struct {
 	Failures Errors   `json:"failures,omitempty"` // empty if it passed
 }
 
-// ReadTests runs a file's tests in the sandbox, in source order. If run is not nil, it runs only the tests whose names
-// match. An error is as for Read, and means that no test ran.
-func ReadTests(ctx context.Context, opts Options, run *regexp.Regexp) ([]TestResult, error) {
-	opts.tests = testMode{On: true}
-	if run != nil {
-		opts.tests.Run = run.String()
-	}
-	a, err := readApart(ctx, opts)
+// RunTests is like Load for a test file. It runs the tests whose names match the pattern, in source order.
+func RunTests(ctx context.Context, opts Options, pattern string) ([]TestResult, error) {
+	only, err := regexp.Compile(pattern)
 	if err != nil {
 		return nil, err
 	}
-	_, err = a.unpack()
-	return a.Tests, err
-}
-
-// testMode tells the sandbox child to run tests.
-type testMode struct {
-	On  bool
-	Run string
-}
-
-// runTests is Load for a file of tests.
-func runTests(ctx context.Context, opts Options, mode testMode) ([]TestResult, error) {
-	only, err := regexp.Compile(mode.Run)
-	if err != nil {
-		return nil, err
-	}
-	s := newSession(opts.defaults(), slices.Concat(builtins, testTables))
+	s := newSession(opts.WithDefaults(), slices.Concat(builtins, testTables))
 	s.testing = true
 	text, err := s.open()
-	if s.home.root != nil {
-		defer s.home.root.Close()
+	if s.dir.root != nil {
+		defer s.dir.root.Close()
 	}
 	if err != nil {
 		return nil, err
 	}
-	deadline, cancel := context.WithTimeoutCause(ctx, s.opts.Timeout, errTimeout)
+	deadline, cancel := context.WithTimeoutCause(ctx, s.opts.Timeout, ErrTimeout)
 	defer cancel()
 	s.env = s.predeclared()
 	src := newSource(opts.Path, text)
 	s.sources.add(src)
 	globals, err := s.exec(deadline, src, text, "")
-	if err != nil || len(s.mistakes.found) > 0 {
-		return nil, s.mistakes.sorted()
+	if err != nil || len(s.diags.found) > 0 {
+		return nil, s.diags.sorted()
 	}
 	var tests []*starlark.Function
 	for _, name := range globals.Keys() {
@@ -97,14 +78,14 @@ func runTests(ctx context.Context, opts Options, mode testMode) ([]TestResult, e
 
 func (s *session) runTest(ctx context.Context, src *source, f *starlark.Function) TestResult {
 	r := TestResult{Name: f.Name(), Pos: plan.Pos{File: src.name, Line: int(f.Position().Line), Column: int(f.Position().Col)}}
-	s.mistakes.found, s.mistakes.incomplete = nil, false
+	s.diags.found, s.diags.incomplete = nil, false
 	thread := s.newThread(ctx, src, "")
 	release := context.AfterFunc(ctx, func() { thread.Cancel(context.Cause(ctx).Error()) })
 	defer release()
 	if _, err := starlark.Call(thread, f, nil, nil); err != nil {
-		s.mistakes.reportEval(src, err, s.opts.MaxSteps)
+		s.diags.reportEval(src, err, s.opts.MaxSteps)
 	}
-	r.Failures = s.mistakes.sorted()
+	r.Failures = s.diags.sorted()
 	return r
 }
 
@@ -136,11 +117,11 @@ func (c *call) failed(format string, args ...any) {
 	if msg := arg[string](c, "msg"); msg != "" {
 		d.Message = msg + ": " + d.Message
 	}
-	c.s.sources.place(&d, c.callee())
+	c.s.sources.locate(&d, c.callee())
 	for _, via := range c.via {
 		d.Notes = append(d.Notes, "called from "+posText(via))
 	}
-	c.s.mistakes.report(d)
+	c.s.diags.report(d)
 }
 
 func assertEqual(c *call) (any, error) {
@@ -150,16 +131,16 @@ func assertEqual(c *call) (any, error) {
 	case err != nil:
 		return nil, err
 	case equal && c.table.Name == "assert.ne":
-		c.failed("both are %s", clip(x.String(), 200))
+		c.failed("both are %s", diag.Clip(x.String(), 200))
 	case !equal && c.table.Name == "assert.eq":
-		c.failed("got %s, want %s", clip(x.String(), 200), clip(y.String(), 200))
+		c.failed("got %s, want %s", diag.Clip(x.String(), 200), diag.Clip(y.String(), 200))
 	}
 	return nil, nil
 }
 
 func assertTrue(c *call) (any, error) {
 	if v := arg[starlark.Value](c, "cond"); !bool(v.Truth()) {
-		c.failed("got %s, want a true value", clip(v.String(), 200))
+		c.failed("got %s, want a true value", diag.Clip(v.String(), 200))
 	}
 	return nil, nil
 }
@@ -171,7 +152,7 @@ func assertContains(c *call) (any, error) {
 		return nil, err
 	}
 	if !bool(found.Truth()) {
-		c.failed("%s does not contain %s", clip(in.String(), 200), clip(item.String(), 200))
+		c.failed("%s does not contain %s", diag.Clip(in.String(), 200), diag.Clip(item.String(), 200))
 	}
 	return nil, nil
 }
@@ -179,17 +160,17 @@ func assertContains(c *call) (any, error) {
 func assertFails(c *call) (any, error) {
 	pattern, err := regexp.Compile(arg[string](c, "pattern"))
 	if err != nil {
-		c.bad("pattern", "is not a valid regular expression: "+err.Error(), "", c.table.Example)
+		c.reject("pattern", "is not a valid regular expression: "+err.Error(), "", c.table.Example)
 		return nil, nil
 	}
-	mistakes := &c.s.mistakes
-	before, incomplete := len(mistakes.found), mistakes.incomplete
+	diags := &c.s.diags
+	before, incomplete := len(diags.found), diags.incomplete
 	_, err = starlark.Call(c.thread, arg[starlark.Callable](c, "fn"), nil, nil)
 	var messages []string
-	for _, d := range mistakes.found[before:] { // argument errors are recorded without stopping the script
+	for _, d := range diags.found[before:] { // argument errors are recorded without stopping the script
 		messages = append(messages, d.Message)
 	}
-	mistakes.found, mistakes.incomplete = mistakes.found[:before], incomplete
+	diags.found, diags.incomplete = diags.found[:before], incomplete
 	if err != nil {
 		messages = append(messages, err.Error())
 	}
@@ -197,7 +178,7 @@ func assertFails(c *call) (any, error) {
 	case len(messages) == 0:
 		c.failed("the function succeeded, want an error that matches %q", pattern)
 	case !slices.ContainsFunc(messages, pattern.MatchString):
-		c.failed("it failed with %q, which does not match %q", clip(messages[0], 200), pattern)
+		c.failed("it failed with %q, which does not match %q", diag.Clip(messages[0], 200), pattern)
 	}
 	return nil, nil
 }
@@ -216,7 +197,7 @@ func (s *session) planFunction() *starlark.Builtin {
 		for _, kv := range kwargs {
 			text, _, ok := paramText(kv[1])
 			if !ok {
-				return nil, fmt.Errorf("plan: %s must be a string, a number, a bool or a dur, not %s", kv[0], describe(kv[1]))
+				return nil, fmt.Errorf("plan: %s must be a string, a number, a bool or a dur, not %s", kv[0], units.Describe(kv[1]))
 			}
 			key := string(kv[0].(starlark.String))
 			settings = append(settings, Setting{Name: key, Value: text, Flag: key})
@@ -231,23 +212,23 @@ func (s *session) planFunction() *starlark.Builtin {
 
 // planOf evaluates a script under the test's directory.
 func (s *session) planOf(name string, settings []Setting) (*plan.Plan, error) {
-	if s.home.root == nil || !filepath.IsLocal(filepath.FromSlash(name)) {
-		return nil, fmt.Errorf("plan(%q): the script must be under the test's directory", clip(name, 60))
+	if s.dir.root == nil || !filepath.IsLocal(filepath.FromSlash(name)) {
+		return nil, fmt.Errorf("plan(%q): the script must be under the test's directory", diag.Clip(name, 60))
 	}
-	text, d := s.home.readModule(name)
+	text, d := s.dir.readModule(name)
 	if d != nil {
-		return nil, fmt.Errorf("plan(%q): %s", clip(name, 60), strings.TrimPrefix(d.Message, "load: "))
+		return nil, fmt.Errorf("plan(%q): %s", diag.Clip(name, 60), strings.TrimPrefix(d.Message, "load: "))
 	}
 	opts := s.opts
-	opts.Path, opts.Source, opts.Settings, opts.tests = s.home.display(name), text, settings, testMode{}
+	opts.Path, opts.Source, opts.Settings = s.dir.display(name), text, settings
 	inner, err := Load(context.Background(), opts)
-	if mistakes, ok := err.(Errors); ok {
-		return nil, &stop{mistakes[0]}
+	if diags, ok := err.(Errors); ok {
+		return nil, &fatalError{diags[0]}
 	} else if err != nil {
 		return nil, err
 	}
 	for _, unused := range inner.Unused {
-		return nil, fmt.Errorf("plan(%q): the script has no parameter %q", clip(name, 60), unused.Name)
+		return nil, fmt.Errorf("plan(%q): the script has no parameter %q", diag.Clip(name, 60), unused.Name)
 	}
 	return inner.Plan, nil
 }
@@ -287,9 +268,9 @@ func planValue(p *plan.Plan) starlark.Value {
 func totalsFields(t plan.Totals) starlark.StringDict {
 	var times []starlark.Value
 	for _, at := range t.FaultTimes {
-		times = append(times, Dur(at))
+		times = append(times, units.Dur(at))
 	}
-	return starlark.StringDict{"records": starlark.MakeInt64(t.Records), "duration": Dur(t.Duration), "peak_rate": starlark.Float(t.PeakRate),
+	return starlark.StringDict{"records": starlark.MakeInt64(t.Records), "duration": units.Dur(t.Duration), "peak_rate": starlark.Float(t.PeakRate),
 		"bytes": starlark.MakeInt64(t.Bytes), "fault_times": starlark.NewList(times)}
 }
 

@@ -11,6 +11,9 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/threshold"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // Descriptions of expected values, for error messages.
@@ -36,7 +39,7 @@ var (
 	typeString = &argType{name: "string", want: "a string", example: `"orders"`, unpack: func(c *conv, v starlark.Value) any {
 		s, ok := starlark.AsString(v)
 		if !ok {
-			c.err(wrongType(v, "a string"), "")
+			c.err(units.WrongType(v, "a string"), "")
 		}
 		return s
 	}}
@@ -44,15 +47,15 @@ var (
 	typeBool = &argType{name: "bool", want: "True or False", example: "True", unpack: func(c *conv, v starlark.Value) any {
 		b, ok := v.(starlark.Bool)
 		if !ok {
-			c.err(wrongType(v, "True or False"), "")
+			c.err(units.WrongType(v, "True or False"), "")
 		}
 		return bool(b)
 	}}
-	typeDuration    = unitType[Dur]("duration", wantDuration, `"30s"`)
-	typeSize        = unitType[Size]("size", wantSize, `"1KiB"`)
-	typeRate        = unitType[Rate]("rate", wantRate, `"20k/s"`)
-	typePercent     = unitType[Percent]("percent", wantPercent, `"5%"`)
-	typeCount       = unitType[Count]("count", wantCount, "1000")
+	typeDuration    = unitType[units.Dur]("duration", units.WantDuration, `"30s"`)
+	typeSize        = unitType[units.Size]("size", units.WantSize, `"1KiB"`)
+	typeRate        = unitType[units.Rate]("rate", units.WantRate, `"20k/s"`)
+	typePercent     = unitType[units.Percent]("percent", units.WantPercent, `"5%"`)
+	typeCount       = unitType[units.Count]("count", units.WantCount, "1000")
 	typeName        = &argType{name: "name", want: "a name", example: `"peak"`, unpack: unpackName}
 	typeTopic       = &argType{name: "topic", want: wantTopic, example: `"orders"`, unpack: unpackTopic}
 	typeValue       = &argType{name: "values", want: wantValue, example: `gen.bytes("1KiB")`, unpack: unpackValue}
@@ -81,7 +84,7 @@ var (
 	typeCommit      = &argType{name: "commit", want: wantCommit, example: `"1s"`, unpack: unpackCommit}
 	typeWarmup      = &argType{name: "warmup", want: wantWarmup, example: `"10s"`, unpack: unpackWarmup}
 	typeSLO         = &argType{name: "thresholds", want: wantExpr, example: `"produce.latency.p99 < 20ms"`, unpack: unpackSLO}
-	typeFollowed    = &argType{name: "metric", want: `a metric such as "produce.rate" or "produce.latency.p99"`, example: `"produce.rate"`, unpack: unpackFollowed}
+	typeSeries      = &argType{name: "metric", want: `a metric such as "produce.rate" or "produce.latency.p99"`, example: `"produce.rate"`, unpack: unpackSeries}
 	typeTxn         = builtType[*plan.Txn]("txn", "transactions such as txn(records = 50)", "txn(records = 50)", "txn")
 	typeCluster     = builtType[*plan.Local]("cluster", "a cluster: local(…)", "local(brokers = 1)", "local")
 	typeExecutor    = builtType[executor]("executor", `an executor such as full_speed("1m")`, `full_speed("1m")`, "clients", "full_speed", "records", "find_max_rate")
@@ -123,23 +126,23 @@ func unitType[T any, P interface {
 }
 
 // intRange is the type of an integer in [lo, hi]; it unpacks to an int.
-func whole(lo, hi int) *argType {
+func intRange(lo, hi int) *argType {
 	want := fmt.Sprintf("a whole number from %d to %s", lo, plan.FormatCount(int64(hi)))
 	if hi == math.MaxInt32 {
 		want = fmt.Sprintf("a whole number, at least %d", lo)
 	}
 	return &argType{name: "int", want: want, example: strconv.Itoa(max(lo, 4)), unpack: func(c *conv, v starlark.Value) any {
-		var n Count
+		var n units.Count
 		if _, isInt := v.(starlark.Int); !isInt {
 			if _, isString := v.(starlark.String); !isString {
-				c.err(wrongType(v, want), "")
+				c.err(units.WrongType(v, want), "")
 				return 0
 			}
 		}
 		if i, ok := v.(starlark.Int); ok {
 			n64, ok := i.Int64()
 			if !ok || n64 < int64(lo) || n64 > int64(hi) {
-				c.bad(problem{off: -1, msg: fmt.Sprintf("must be %s, not %s", want, clip(v.String(), 24))})
+				c.reject(problem{off: -1, msg: fmt.Sprintf("must be %s, not %s", want, diag.Clip(v.String(), 24))})
 				return 0
 			}
 			return int(n64)
@@ -147,21 +150,21 @@ func whole(lo, hi int) *argType {
 		if err := n.Unpack(v); err != nil {
 			c.err(err, want)
 		} else if int64(n) < int64(lo) || int64(n) > int64(hi) {
-			c.bad(problem{text: string(v.(starlark.String)), width: v.(starlark.String).Len(), msg: fmt.Sprintf("must be %s, not %s", want, v)})
+			c.reject(problem{text: string(v.(starlark.String)), width: v.(starlark.String).Len(), msg: fmt.Sprintf("must be %s, not %s", want, v)})
 		}
 		return int(n)
 	}}
 }
 
 // floatRange is the type of a number in (lo, hi].
-func real(lo, hi float64) *argType {
+func floatRange(lo, hi float64) *argType {
 	want := fmt.Sprintf("a number above %v and up to %v", lo, hi)
 	return &argType{name: "float", want: want, example: "0.99", unpack: func(c *conv, v starlark.Value) any {
 		f, ok := starlark.AsFloat(v)
 		if !ok {
-			c.err(wrongType(v, want), "")
+			c.err(units.WrongType(v, want), "")
 		} else if !(f > lo && f <= hi) {
-			c.bad(problem{off: -1, msg: fmt.Sprintf("must be %s, not %s", want, v)})
+			c.reject(problem{off: -1, msg: fmt.Sprintf("must be %s, not %s", want, v)})
 		}
 		return f
 	}}
@@ -177,19 +180,19 @@ func choice(name string, words []string) *argType {
 	return &argType{name: name, want: want, example: quoted[0], choices: words, unpack: func(c *conv, v starlark.Value) any {
 		s, ok := starlark.AsString(v)
 		if i, isInt := v.(starlark.Int); isInt && slices.Contains(words, i.String()) {
-			c.bad(problem{off: -1, msg: fmt.Sprintf("must be %s, not the number %s", want, i), suggest: strconv.Quote(i.String())})
+			c.reject(problem{off: -1, msg: fmt.Sprintf("must be %s, not the number %s", want, i), suggest: strconv.Quote(i.String())})
 			return ""
 		}
 		if !ok {
-			c.err(wrongType(v, want), "")
+			c.err(units.WrongType(v, want), "")
 			return ""
 		}
 		if !slices.Contains(words, s) {
-			p := problem{text: s, width: len(s), msg: fmt.Sprintf("must be %s, not %q", want, clip(s, 40))}
-			if n := Nearest(s, words); n != "" {
+			p := problem{text: s, width: len(s), msg: fmt.Sprintf("must be %s, not %q", want, diag.Clip(s, 40))}
+			if n := diag.Nearest(s, words); n != "" {
 				p.suggest = strconv.Quote(n)
 			}
-			c.bad(p)
+			c.reject(p)
 		}
 		return s
 	}}
@@ -199,13 +202,13 @@ func unpackName(c *conv, v starlark.Value) any {
 	s, ok := starlark.AsString(v)
 	switch {
 	case !ok:
-		c.err(wrongType(v, "a name, as a string"), "")
+		c.err(units.WrongType(v, "a name, as a string"), "")
 	case s == "":
-		c.bad(problem{off: -1, msg: "must not be empty"})
+		c.reject(problem{off: -1, msg: "must not be empty"})
 	case len(s) > 200:
-		c.bad(problem{off: -1, msg: "is longer than 200 bytes"})
+		c.reject(problem{off: -1, msg: "is longer than 200 bytes"})
 	case strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xFFFD }):
-		c.bad(problem{off: -1, msg: "contains a control character"})
+		c.reject(problem{off: -1, msg: "contains a control character"})
 	}
 	return s
 }
@@ -216,7 +219,7 @@ func result(c *conv, v starlark.Value, want string, kinds ...string) *built {
 	if ok && slices.ContainsFunc(kinds, func(k string) bool { return k == b.table.Name || strings.HasPrefix(b.table.Name, k+".") }) {
 		return b
 	}
-	c.err(wrongType(v, want), "")
+	c.err(units.WrongType(v, want), "")
 	return nil
 }
 
@@ -240,7 +243,7 @@ func unpackTopic(c *conv, v starlark.Value) any {
 func unpackTopicName(c *conv, v starlark.Value) any {
 	s, ok := starlark.AsString(v)
 	if !ok {
-		c.err(wrongType(v, "a topic name"), "")
+		c.err(units.WrongType(v, "a topic name"), "")
 		return ""
 	}
 	bad := strings.IndexFunc(s, func(r rune) bool {
@@ -248,23 +251,23 @@ func unpackTopicName(c *conv, v starlark.Value) any {
 	})
 	switch {
 	case s == "":
-		c.bad(problem{off: -1, msg: "must not be empty"})
+		c.reject(problem{off: -1, msg: "must not be empty"})
 	case s == "." || s == ".." || len(s) > 249:
-		c.bad(problem{off: -1, msg: fmt.Sprintf("invalid topic name %q: it must have 1 to 249 characters and cannot be . or ..", clip(s, 40))})
+		c.reject(problem{off: -1, msg: fmt.Sprintf("invalid topic name %q: it must have 1 to 249 characters and cannot be . or ..", diag.Clip(s, 40))})
 	case bad >= 0:
 		r := []rune(s[bad:])[0]
-		c.bad(problem{text: s, off: bad, width: len(string(r)), msg: fmt.Sprintf("invalid topic name %q: it contains %q, but only a-z A-Z 0-9 . _ - are allowed", clip(s, 40), r)})
+		c.reject(problem{text: s, off: bad, width: len(string(r)), msg: fmt.Sprintf("invalid topic name %q: it contains %q, but only a-z A-Z 0-9 . _ - are allowed", diag.Clip(s, 40), r)})
 	}
 	return s
 }
 
 func unpackValue(c *conv, v starlark.Value) any {
 	if s, ok := v.(starlark.String); ok {
-		p := problem{text: string(s), width: len(s), msg: "must be " + wantValue + ", not the string " + clip(strconv.Quote(string(s)), 40)}
-		if _, err := ParseSize(string(s)); err == nil {
+		p := problem{text: string(s), width: len(s), msg: "must be " + wantValue + ", not the string " + diag.Clip(strconv.Quote(string(s)), 40)}
+		if _, err := units.ParseSize(string(s)); err == nil {
 			p.suggest = fmt.Sprintf("gen.bytes(%q)", string(s))
 		}
-		c.bad(p)
+		c.reject(p)
 		return nil
 	}
 	if b := result(c, v, wantValue, "gen"); b != nil {
@@ -300,7 +303,7 @@ func items(c *conv, v starlark.Value, want string, each func(v starlark.Value)) 
 	case starlark.Tuple:
 		n, index = v.Len(), v.Index
 	default:
-		c.err(wrongType(v, want), "")
+		c.err(units.WrongType(v, want), "")
 		return
 	}
 	for i := range n {
@@ -317,7 +320,7 @@ func items(c *conv, v starlark.Value, want string, each func(v starlark.Value)) 
 func unpackStages(c *conv, v starlark.Value) any {
 	var stages []*built
 	if b, ok := v.(*built); ok && slices.Contains(stageNames, b.table.Name) {
-		c.bad(problem{off: -1, msg: "must be a list of stages, not one stage", suggest: "[" + b.String() + "]"})
+		c.reject(problem{off: -1, msg: "must be a list of stages, not one stage", suggest: "[" + b.String() + "]"})
 		return stages
 	}
 	one := func(v starlark.Value) {
@@ -354,12 +357,12 @@ func unpackVerify(c *conv, v starlark.Value) any {
 			return verifyChoice{auto: true}
 		}
 		p := problem{text: string(s), width: len(s), msg: fmt.Sprintf("must be %s, not %s", wantVerify, v)}
-		if n := Nearest(string(s), append(invariantNames(), "auto")); n == "auto" {
+		if n := diag.Nearest(string(s), append(invariantNames(), "auto")); n == "auto" {
 			p.suggest = `"auto"`
 		} else if n != "" || slices.Contains(invariantNames(), string(s)) {
 			p.suggest = fmt.Sprintf("[%s()]", firstNonEmpty(n, string(s)))
 		}
-		c.bad(p)
+		c.reject(p)
 		return verifyChoice{}
 	}
 	out := verifyChoice{}
@@ -370,7 +373,7 @@ func unpackVerify(c *conv, v starlark.Value) any {
 				return
 			}
 		}
-		p := problem{off: -1, msg: "must be an invariant such as no_loss(), not " + describe(v)}
+		p := problem{off: -1, msg: "must be an invariant such as no_loss(), not " + units.Describe(v)}
 		name := ""
 		if s, ok := v.(starlark.String); ok {
 			name = strings.TrimSuffix(string(s), "()")
@@ -379,10 +382,10 @@ func unpackVerify(c *conv, v starlark.Value) any {
 		}
 		if slices.Contains(invariantNames(), name) {
 			p.suggest = name + "()"
-		} else if n := Nearest(name, invariantNames()); n != "" {
+		} else if n := diag.Nearest(name, invariantNames()); n != "" {
 			p.suggest = n + "()"
 		}
-		c.bad(p)
+		c.reject(p)
 	})
 	return out
 }
@@ -400,7 +403,7 @@ func firstNonEmpty(a, b string) string {
 
 // limit is a threshold or trend that is not yet bound to a scenario; its rate may still be in bytes.
 type limit struct {
-	expr
+	threshold.Expr
 	pos    plan.Pos // of the threshold() call; empty for plain strings
 	during string
 	item   int // index in the thresholds list
@@ -416,7 +419,7 @@ func unpackThresholds(c *conv, v starlark.Value) any {
 	var limits []limit
 	switch v.(type) {
 	case starlark.String, *built:
-		c.bad(problem{off: -1, msg: "must be a list of thresholds, not a single one", suggest: "[" + v.String() + "]"})
+		c.reject(problem{off: -1, msg: "must be a list of thresholds, not a single one", suggest: "[" + v.String() + "]"})
 		return limits
 	}
 	i := -1
@@ -434,11 +437,11 @@ func unpackThresholds(c *conv, v starlark.Value) any {
 			}
 		}
 		if _, ok := v.(starlark.String); !ok {
-			c.err(wrongType(v, `a string such as "produce.latency.p99 < 50ms", or threshold(…) or trend(…)`), "")
+			c.err(units.WrongType(v, `a string such as "produce.latency.p99 < 50ms", or threshold(…) or trend(…)`), "")
 			return
 		}
-		if e, ok := unpackExpr(c, v).(expr); ok {
-			limits = append(limits, limit{expr: e, item: i})
+		if e, ok := unpackExpr(c, v).(threshold.Expr); ok {
+			limits = append(limits, limit{Expr: e, item: i})
 		}
 	})
 	return limits
@@ -447,12 +450,12 @@ func unpackThresholds(c *conv, v starlark.Value) any {
 func unpackExpr(c *conv, v starlark.Value) any {
 	s, ok := starlark.AsString(v)
 	if !ok {
-		c.err(wrongType(v, wantExpr), "")
+		c.err(units.WrongType(v, wantExpr), "")
 		return nil
 	}
-	e, err := parseThreshold(s)
+	e, err := threshold.Parse(s)
 	if err != nil {
-		c.bad(problem{text: s, off: err.off, width: err.width, msg: err.msg, suggest: err.suggest, example: err.example, note: err.note})
+		c.reject(problem{text: s, off: err.Off, width: err.Width, msg: err.Msg, suggest: err.Suggest, example: err.Example, note: err.Note})
 		return nil
 	}
 	return e
@@ -462,5 +465,5 @@ func unpackFlight(c *conv, v starlark.Value) any {
 	if v == starlark.String("auto") {
 		return 0
 	}
-	return whole(1, math.MaxInt32).unpack(c, v)
+	return intRange(1, math.MaxInt32).unpack(c, v)
 }

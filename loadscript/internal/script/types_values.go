@@ -10,6 +10,9 @@ import (
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/threshold"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 const (
@@ -35,11 +38,11 @@ func unpackSizes(c *conv, v starlark.Value) any {
 		}
 	}
 	if _, isBuilt := v.(*built); isBuilt {
-		c.err(wrongType(v, wantSizes), "")
+		c.err(units.WrongType(v, wantSizes), "")
 		return plan.Sizes{}
 	}
-	n := unitType[Size]("size", wantSize, "").unpack(c, v)
-	return plan.Sizes{Kind: "fixed", A: float64(n.(Size))}
+	n := unitType[units.Size]("size", units.WantSize, "").unpack(c, v)
+	return plan.Sizes{Kind: "fixed", A: float64(n.(units.Size))}
 }
 
 func unpackMix(c *conv, v starlark.Value) any {
@@ -47,22 +50,22 @@ func unpackMix(c *conv, v starlark.Value) any {
 	d, ok := v.(*starlark.Dict)
 	if !ok || d.Len() == 0 || d.Len() > 1000 {
 		if ok {
-			c.bad(problem{off: -1, msg: "must have 1 to 1,000 sizes"})
+			c.reject(problem{off: -1, msg: "must have 1 to 1,000 sizes"})
 			return s
 		}
-		c.err(wrongType(v, typeMixWant), "")
+		c.err(units.WrongType(v, typeMixWant), "")
 		return s
 	}
 	for _, kv := range d.Items() {
 		before := len(c.problems)
-		n := unitType[Size]("size", wantSize, "").unpack(c, kv[0]).(Size)
+		n := unitType[units.Size]("size", units.WantSize, "").unpack(c, kv[0]).(units.Size)
 		w, ok := starlark.AsFloat(kv[1])
 		switch {
 		case len(c.problems) > before:
 		case !ok || !(w > 0 && w < 1e12):
-			c.bad(problem{off: -1, msg: fmt.Sprintf("the weight of %s must be a number above 0, not %s", kv[0], describe(kv[1]))})
+			c.reject(problem{off: -1, msg: fmt.Sprintf("the weight of %s must be a number above 0, not %s", kv[0], units.Describe(kv[1]))})
 		case n < 1 || n > plan.MaxValueBytes:
-			c.bad(problem{off: -1, msg: fmt.Sprintf("sizes must be from 1B to %s, not %s", plan.FormatSize(plan.MaxValueBytes), kv[0])})
+			c.reject(problem{off: -1, msg: fmt.Sprintf("sizes must be from 1B to %s, not %s", plan.FormatSize(plan.MaxValueBytes), kv[0])})
 		}
 		s.Values, s.Weights = append(s.Values, int(n)), append(s.Weights, w)
 	}
@@ -83,8 +86,8 @@ type tree struct {
 	nodes int
 }
 
-func (t *tree) bad(msg string) plan.Value {
-	t.c.bad(problem{off: -1, msg: msg})
+func (t *tree) reject(msg string) plan.Value {
+	t.c.reject(problem{off: -1, msg: msg})
 	return plan.Value{}
 }
 
@@ -94,7 +97,7 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 			return plan.Value{} // already reported
 		}
 		t.nodes = maxTreeNodes + 1
-		return t.bad(fmt.Sprintf("is too large: at most %s nodes and %d levels are allowed", plan.FormatCount(maxTreeNodes), maxTreeDepth))
+		return t.reject(fmt.Sprintf("is too large: at most %s nodes and %d levels are allowed", plan.FormatCount(maxTreeNodes), maxTreeDepth))
 	}
 	switch v := v.(type) {
 	case broken:
@@ -107,7 +110,7 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 		for _, kv := range v.Items() { // insertion order
 			name, ok := starlark.AsString(kv[0])
 			if !ok {
-				t.bad("needs strings as names, not " + describe(kv[0]))
+				t.reject("needs strings as names, not " + units.Describe(kv[0]))
 				continue
 			}
 			out.Fields = append(out.Fields, plan.Field{Name: name, Value: t.value(kv[1], depth+1)})
@@ -121,25 +124,25 @@ func (t *tree) value(v starlark.Value, depth int) plan.Value {
 		return out
 	case starlark.Tuple:
 		return t.value(starlark.NewList(v), depth)
-	case Dur:
+	case units.Dur:
 		return plan.Value{Kind: "const", Text: strconv.Quote(v.String())}
 	case starlark.NoneType, starlark.Bool, starlark.Int, starlark.Float, starlark.String:
 		text, err := starlark.Call(&starlark.Thread{}, json.Module.Members["encode"], starlark.Tuple{v}, nil)
 		if err != nil {
-			return t.bad(fmt.Sprintf("%s cannot be written as JSON", describe(v)))
+			return t.reject(fmt.Sprintf("%s cannot be written as JSON", units.Describe(v)))
 		}
 		return plan.Value{Kind: "const", Text: string(text.(starlark.String))}
 	}
-	return t.bad(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", describe(v)))
+	return t.reject(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", units.Describe(v)))
 }
 
 func (t *tree) generator(b *built) plan.Value {
 	v, ok := b.value.(plan.Value)
 	switch {
 	case !ok:
-		return t.bad(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", describe(b)))
+		return t.reject(fmt.Sprintf("cannot contain %s: only constants and gen.… are allowed", units.Describe(b)))
 	case v.Kind == "bytes" || v.Kind == "pool" || v.Kind == "template":
-		return t.bad(fmt.Sprintf("cannot contain %s(…): use gen.text, gen.pick or gen.json", b.table.Name))
+		return t.reject(fmt.Sprintf("cannot contain %s(…): use gen.text, gen.pick or gen.json", b.table.Name))
 	}
 	return v
 }
@@ -150,7 +153,7 @@ func unpackJSONTree(c *conv, v starlark.Value) any {
 		t := &tree{c: c}
 		return t.value(v, 0)
 	}
-	c.err(wrongType(v, typeJSONWant), "")
+	c.err(units.WrongType(v, typeJSONWant), "")
 	return nil
 }
 
@@ -159,7 +162,7 @@ const typeJSONWant = `a dict such as {"id": gen.seq()}, or a list`
 func unpackNamedValues(c *conv, v starlark.Value) any {
 	d, ok := v.(*starlark.Dict)
 	if !ok {
-		c.err(wrongType(v, typeJSONWant), "")
+		c.err(units.WrongType(v, typeJSONWant), "")
 		return nil
 	}
 	t := &tree{c: c}
@@ -171,7 +174,7 @@ func unpackPickList(c *conv, v starlark.Value) any {
 	t := &tree{c: c}
 	items(c, v, `a list such as ["de", "fr"]`, func(v starlark.Value) { list = append(list, t.value(v, 0)) })
 	if len(list) == 0 && len(c.problems) == 0 && !c.broken {
-		c.bad(problem{off: -1, msg: "the list is empty: there is nothing to pick"})
+		c.reject(problem{off: -1, msg: "the list is empty: there is nothing to pick"})
 	}
 	return list
 }
@@ -182,18 +185,18 @@ const maxConfig = 200
 func unpackConfig(c *conv, v starlark.Value) any {
 	d, ok := v.(*starlark.Dict)
 	if !ok {
-		c.err(wrongType(v, wantConfig), "")
+		c.err(units.WrongType(v, wantConfig), "")
 		return nil
 	}
 	if d.Len() > maxConfig {
-		c.bad(problem{off: -1, msg: fmt.Sprintf("has more than %d entries", maxConfig)})
+		c.reject(problem{off: -1, msg: fmt.Sprintf("has more than %d entries", maxConfig)})
 		return nil
 	}
 	var config []plan.Config
 	for _, kv := range d.Items() { // insertion order
 		name, ok := starlark.AsString(kv[0])
 		if !ok || name == "" {
-			c.bad(problem{off: -1, msg: "needs setting names as keys, not " + describe(kv[0])})
+			c.reject(problem{off: -1, msg: "needs setting names as keys, not " + units.Describe(kv[0])})
 			continue
 		}
 		switch val := kv[1].(type) {
@@ -203,10 +206,10 @@ func unpackConfig(c *conv, v starlark.Value) any {
 			config = append(config, plan.Config{Name: name, Value: val.String()})
 		case starlark.Bool:
 			config = append(config, plan.Config{Name: name, Value: strings.ToLower(val.String())})
-		case Dur:
+		case units.Dur:
 			config = append(config, plan.Config{Name: name, Value: strconv.FormatInt(time.Duration(val).Milliseconds(), 10)})
 		default:
-			c.bad(problem{off: -1, msg: fmt.Sprintf("%s must be a string, a number or a bool, not %s", name, describe(val))})
+			c.reject(problem{off: -1, msg: fmt.Sprintf("%s must be a string, a number or a bool, not %s", name, units.Describe(val))})
 		}
 	}
 	return config
@@ -218,18 +221,18 @@ const maxHeaders = 100
 func unpackHeaders(c *conv, v starlark.Value) any {
 	d, ok := v.(*starlark.Dict)
 	if !ok {
-		c.err(wrongType(v, `a dict such as {"source": "load"}`), "")
+		c.err(units.WrongType(v, `a dict such as {"source": "load"}`), "")
 		return nil
 	}
 	if d.Len() > maxHeaders {
-		c.bad(problem{off: -1, msg: fmt.Sprintf("has more than %d entries", maxHeaders)})
+		c.reject(problem{off: -1, msg: fmt.Sprintf("has more than %d entries", maxHeaders)})
 		return nil
 	}
 	var headers []plan.Header
 	for _, kv := range d.Items() { // insertion order
 		name, ok := starlark.AsString(kv[0])
 		if !ok || name == "" || len(name) > 200 {
-			c.bad(problem{off: -1, msg: "needs names of 1 to 200 bytes as keys, not " + describe(kv[0])})
+			c.reject(problem{off: -1, msg: "needs names of 1 to 200 bytes as keys, not " + units.Describe(kv[0])})
 			continue
 		}
 		if b, ok := kv[1].(*built); ok {
@@ -246,7 +249,7 @@ func unpackHeaders(c *conv, v starlark.Value) any {
 func unpackFunction(c *conv, v starlark.Value) any {
 	f, ok := v.(starlark.Callable)
 	if !ok {
-		c.err(wrongType(v, "a function"), "")
+		c.err(units.WrongType(v, "a function"), "")
 		return nil
 	}
 	return f
@@ -258,26 +261,26 @@ func unpackInt64(c *conv, v starlark.Value) any {
 			return n
 		}
 	}
-	c.err(wrongType(v, "a whole number"), "")
+	c.err(units.WrongType(v, "a whole number"), "")
 	return int64(0)
 }
 
 func unpackSkew(c *conv, v starlark.Value) any {
-	if d, ok := v.(Dur); ok {
+	if d, ok := v.(units.Dur); ok {
 		return time.Duration(d)
 	}
 	text, ok := starlark.AsString(v)
 	if !ok {
-		c.err(wrongType(v, wantSkew), "")
+		c.err(units.WrongType(v, wantSkew), "")
 		return time.Duration(0)
 	}
-	d, err := parseDuration(strings.TrimLeft(text, "+-"))
-	if err != nil {
-		err.text, err.want = text, wantSkew
-		err.off = min(err.off+len(text)-len(strings.TrimLeft(text, "+-")), len(text))
+	d, err := units.ParseDuration(strings.TrimLeft(text, "+-"))
+	if uerr := units.AsError(err); uerr != nil {
+		uerr.Text, uerr.Want = text, wantSkew
+		uerr.Off = min(uerr.Off+len(text)-len(strings.TrimLeft(text, "+-")), len(text))
 		c.err(err, wantSkew)
 	} else if d == 0 {
-		c.bad(problem{off: -1, msg: "must not be 0s, which has no effect"})
+		c.reject(problem{off: -1, msg: "must not be 0s, which has no effect"})
 	}
 	if strings.HasPrefix(text, "-") {
 		d = -d
@@ -286,17 +289,17 @@ func unpackSkew(c *conv, v starlark.Value) any {
 }
 
 func unpackBytesRate(c *conv, v starlark.Value) any {
-	r := typeRate.unpack(c, v).(Rate)
+	r := typeRate.unpack(c, v).(units.Rate)
 	if len(c.problems) == 0 && (!r.Bytes || r.PerSecond < 1) {
-		c.bad(problem{off: -1, msg: fmt.Sprintf(`must be bytes per second such as "1MiB/s", not %s`, describe(v))})
+		c.reject(problem{off: -1, msg: fmt.Sprintf(`must be bytes per second such as "1MiB/s", not %s`, units.Describe(v))})
 	}
 	return r
 }
 
 func unpackRecordRate(c *conv, v starlark.Value) any {
-	r := typeRate.unpack(c, v).(Rate)
+	r := typeRate.unpack(c, v).(units.Rate)
 	if len(c.problems) == 0 && (r.Bytes || r.PerSecond <= 0) {
-		c.bad(problem{off: -1, msg: fmt.Sprintf(`must be records per second such as "1k/s", not %s`, describe(v))})
+		c.reject(problem{off: -1, msg: fmt.Sprintf(`must be records per second such as "1k/s", not %s`, units.Describe(v))})
 	}
 	return r
 }
@@ -306,19 +309,19 @@ func unpackCommit(c *conv, v starlark.Value) any {
 	case "auto", "poll", "none":
 		return plan.Commit{Kind: s}
 	default:
-		if n := Nearest(s, []string{"auto", "poll", "none"}); n != "" {
-			c.bad(problem{text: s, width: len(s), msg: fmt.Sprintf("must be %s, not %q", wantCommit, s), suggest: strconv.Quote(n)})
+		if n := diag.Nearest(s, []string{"auto", "poll", "none"}); n != "" {
+			c.reject(problem{text: s, width: len(s), msg: fmt.Sprintf("must be %s, not %q", wantCommit, s), suggest: strconv.Quote(n)})
 			return plan.Commit{}
 		}
 	}
-	var d Dur
+	var d units.Dur
 	if err := d.Unpack(v); err != nil {
-		if u, ok := err.(*unitError); ok {
-			u.want = wantCommit
+		if u, ok := err.(*units.Error); ok {
+			u.Want = wantCommit
 		}
 		c.err(err, wantCommit)
 	} else if d <= 0 {
-		c.bad(problem{off: -1, msg: "must be longer than 0s", suggest: `"none"`})
+		c.reject(problem{off: -1, msg: "must be longer than 0s", suggest: `"none"`})
 	}
 	return plan.Commit{Kind: "every", Every: time.Duration(d)}
 }
@@ -334,10 +337,10 @@ func unpackWarmup(c *conv, v starlark.Value) any {
 		if st, ok := b.value.(*plan.Steady); ok {
 			return warmup{steady: st}
 		}
-		c.err(wrongType(v, wantWarmup), "")
+		c.err(units.WrongType(v, wantWarmup), "")
 		return warmup{}
 	}
-	d, _ := typeDuration.unpack(c, v).(Dur)
+	d, _ := typeDuration.unpack(c, v).(units.Dur)
 	return warmup{time: time.Duration(d)}
 }
 
@@ -357,31 +360,21 @@ func unpackSLO(c *conv, v starlark.Value) any {
 	}
 	for _, l := range limits {
 		if l.trend != nil || l.window > 0 || l.during != "" || l.abort || l.outsideFaults {
-			c.bad(problem{off: -1, msg: "takes only plain thresholds: each probe is evaluated in full"})
+			c.reject(problem{off: -1, msg: "takes only plain thresholds: each probe is evaluated in full"})
 		}
 	}
 	return limits
 }
 
-type followed struct {
-	metric, stat, text string
-	unit               plan.Unit
-}
-
-func unpackFollowed(c *conv, v starlark.Value) any {
+func unpackSeries(c *conv, v starlark.Value) any {
 	s, ok := starlark.AsString(v)
 	if !ok {
-		c.err(wrongType(v, `a metric such as "produce.rate"`), "")
-		return followed{}
+		c.err(units.WrongType(v, `a metric such as "produce.rate"`), "")
+		return threshold.Series{}
 	}
-	e := expr{text: s}
-	name := strings.TrimSpace(s)
-	m, err := e.readMetric(s, skipBlank(s, 0), len(strings.TrimRight(s, " \t")))
-	switch {
-	case err != nil:
-		c.bad(problem{text: s, off: err.off, width: err.width, msg: err.msg, suggest: err.suggest, note: err.note})
-	case !m.PerSecond:
-		c.bad(problem{text: s, width: len(s), msg: fmt.Sprintf("%s has no per-second series: it is a single value for the whole run", name)})
+	series, err := threshold.ParseSeries(s)
+	if err != nil {
+		c.reject(problem{text: s, off: err.Off, width: err.Width, msg: err.Msg, suggest: err.Suggest, note: err.Note})
 	}
-	return followed{metric: e.metric, stat: e.stat, text: name, unit: m.Unit}
+	return series
 }

@@ -1,4 +1,11 @@
-package script
+// Package threshold parses thresholds and the slopes of trends. A threshold is a single comparison,
+// `metric.stat op value`, without boolean operators or arithmetic:
+//
+//	produce.latency.p99 < 50ms        consume.lag.max{group=ledger} < 50k
+//	`------metric-' `-stat                           `---label----'
+//
+// It is a string rather than a Starlark expression because Starlark's `<` must return a bool.
+package threshold
 
 import (
 	"fmt"
@@ -9,29 +16,31 @@ import (
 	"unicode/utf8"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
+	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
 // Expr is a parsed threshold.
-type expr struct {
-	text   string
-	metric string
-	stat   string
-	group  string // from {group=…}
-	topic  string // from {topic=…}
-	op     string
-	value  float64 // in the metric's base unit
-	bytes  bool    // Value is in bytes per second and must be divided by the value size
+type Expr struct {
+	Text   string
+	Metric string
+	Stat   string
+	Group  string // from {group=…}
+	Topic  string // from {topic=…}
+	Op     string
+	Value  float64 // in the metric's base unit
+	Bytes  bool    // Value is in bytes per second and must be divided by the value size
 }
 
 // Error is an error at bytes [Off, Off+Width) of a threshold's text.
-type exprError struct {
-	off, width            int
-	msg, suggest, example string
-	note                  string
+type Error struct {
+	Off, Width            int
+	Msg, Suggest, Example string
+	Note                  string
 }
 
 // Error returns the message without position or suggestion.
-func (e *exprError) Error() string { return e.msg }
+func (e *Error) Error() string { return e.Msg }
 
 // thresholdExample is shown if no more specific example applies.
 const thresholdExample = `"produce.latency.p99 < 50ms"`
@@ -74,10 +83,11 @@ func exampleStat(m plan.Metric) string {
 	return m.Stats[0]
 }
 
-func parseThreshold(text string) (expr, *exprError) {
-	e := expr{text: text}
+// Parse parses a threshold.
+func Parse(text string) (Expr, *Error) {
+	e := Expr{Text: text}
 	if len(text) > maxExpr {
-		return e, &exprError{width: len(text), msg: fmt.Sprintf("this threshold is longer than %d bytes", maxExpr), example: thresholdExample}
+		return e, &Error{Width: len(text), Msg: fmt.Sprintf("this threshold is longer than %d bytes", maxExpr), Example: thresholdExample}
 	}
 	start := skipBlank(text, 0)
 	nameEnd := start + tokenLen(text[start:], isMetricChar)
@@ -131,16 +141,16 @@ func metricNames() []string {
 }
 
 // readMetric finds the metric and its statistic in text[start:end].
-func (e *expr) readMetric(text string, start, end int) (plan.Metric, *exprError) {
+func (e *Expr) readMetric(text string, start, end int) (plan.Metric, *Error) {
 	name := text[start:end]
 	if name == "" {
 		msg := "a threshold starts with a metric"
 		if start < len(text) {
-			msg = fmt.Sprintf("a threshold starts with a metric, not with %q", clip(text[start:], 20))
+			msg = fmt.Sprintf("a threshold starts with a metric, not with %q", diag.Clip(text[start:], 20))
 		} else if strings.TrimSpace(text) == "" {
 			msg = "this threshold is empty"
 		}
-		return plan.Metric{}, &exprError{off: start, width: max(len(text)-start, 1), msg: msg, example: thresholdExample}
+		return plan.Metric{}, &Error{Off: start, Width: max(len(text)-start, 1), Msg: msg, Example: thresholdExample}
 	}
 	var found plan.Metric
 	for _, m := range plan.Metrics() {
@@ -151,11 +161,11 @@ func (e *expr) readMetric(text string, start, end int) (plan.Metric, *exprError)
 	if found.Name == "" {
 		return found, unknownMetric(name, start, strings.TrimSpace(text[end:]))
 	}
-	e.metric, e.stat = found.Name, strings.TrimPrefix(strings.TrimPrefix(name, found.Name), ".")
-	if found.HasStat(e.stat) && !strings.HasSuffix(name, ".") {
+	e.Metric, e.Stat = found.Name, strings.TrimPrefix(strings.TrimPrefix(name, found.Name), ".")
+	if found.HasStat(e.Stat) && !strings.HasSuffix(name, ".") {
 		return found, nil
 	}
-	return found, badStat(found, e.stat, text, start, end)
+	return found, badStat(found, e.Stat, text, start, end)
 }
 
 // labelLen returns the length of the {…} prefix of s, or 0.
@@ -170,15 +180,15 @@ func labelLen(s string) int {
 }
 
 // readLabel parses {group=NAME} or {topic=NAME} in text[start:end]. The name may be quoted.
-func (e *expr) readLabel(text string, start, end int, m plan.Metric) *exprError {
+func (e *Expr) readLabel(text string, start, end int, m plan.Metric) *Error {
 	if start == end {
 		return nil
 	}
-	bad := func(msg, suggest string) *exprError {
+	bad := func(msg, suggest string) *Error {
 		if suggest != "" {
 			suggest = strconv.Quote(suggest)
 		}
-		return &exprError{off: start, width: end - start, msg: msg, suggest: suggest, example: exampleFor(m)}
+		return &Error{Off: start, Width: end - start, Msg: msg, Suggest: suggest, Example: exampleFor(m)}
 	}
 	examples := map[string]string{"group": "{group=billing}", "topic": "{topic=orders}"}
 	labels := m.Labels()
@@ -192,7 +202,7 @@ func (e *expr) readLabel(text string, start, end int, m plan.Metric) *exprError 
 	case !closed:
 		return bad("the { is not closed: "+examples[labels[0]], "")
 	case !ok || !slices.Contains(labels, key):
-		return bad(fmt.Sprintf("%s %s: %s, not %s", only(labels), strings.Join(labels, " and "), examples[labels[0]], clip(text[start:end], 40)), "")
+		return bad(fmt.Sprintf("%s %s: %s, not %s", only(labels), strings.Join(labels, " and "), examples[labels[0]], diag.Clip(text[start:end], 40)), "")
 	}
 	if u, err := strconv.Unquote(name); err == nil {
 		name = u
@@ -201,9 +211,9 @@ func (e *expr) readLabel(text string, start, end int, m plan.Metric) *exprError 
 		return bad(fmt.Sprintf("the %s label needs one name: %s", key, examples[key]), "")
 	}
 	if key == "topic" {
-		e.topic = name
+		e.Topic = name
 	} else {
-		e.group = name
+		e.Group = name
 	}
 	return nil
 }
@@ -215,10 +225,10 @@ func only(labels []string) string {
 	return "the labels are"
 }
 
-func unknownMetric(name string, off int, rest string) *exprError {
-	err := &exprError{off: off, width: len(name), example: thresholdExample}
-	err.msg = fmt.Sprintf("unknown metric %q", clip(name, 60))
-	err.note = "`loadscript doc thresholds` lists all metrics"
+func unknownMetric(name string, off int, rest string) *Error {
+	err := &Error{Off: off, Width: len(name), Example: thresholdExample}
+	err.Msg = fmt.Sprintf("unknown metric %q", diag.Clip(name, 60))
+	err.Note = "`loadscript doc thresholds` lists all metrics"
 	// Compare both the whole name and the name without its last part with every metric.stat and every metric.
 	best := ""
 	for _, full := range fullNames() {
@@ -228,10 +238,10 @@ func unknownMetric(name string, off int, rest string) *exprError {
 		}
 	}
 	if best == "" {
-		best = Nearest(name, fullNames())
+		best = diag.Nearest(name, fullNames())
 	}
 	if cut := strings.LastIndexByte(name, '.'); best == "" && cut > 0 {
-		if n := Nearest(name[:cut], metricNames()); n != "" {
+		if n := diag.Nearest(name[:cut], metricNames()); n != "" {
 			best = n + name[cut:]
 			if m, _ := plan.LookupMetric(n); !m.HasStat(name[cut+1:]) {
 				best = strings.Trim(exampleFor(m), `"`)
@@ -240,7 +250,7 @@ func unknownMetric(name string, off int, rest string) *exprError {
 		}
 	}
 	if best != "" {
-		err.suggest = strconv.Quote(strings.TrimSpace(best + " " + rest))
+		err.Suggest = strconv.Quote(strings.TrimSpace(best + " " + rest))
 	}
 	return err
 }
@@ -259,30 +269,30 @@ func fullNames() []string {
 	return names
 }
 
-func badStat(m plan.Metric, stat, text string, start, end int) *exprError {
-	err := &exprError{off: start, width: end - start, example: exampleFor(m)}
+func badStat(m plan.Metric, stat, text string, start, end int) *Error {
+	err := &Error{Off: start, Width: end - start, Example: exampleFor(m)}
 	rest := strings.TrimSpace(text[end:])
 	if rest != "" && !strings.HasPrefix(rest, "{") {
 		rest = " " + rest
 	}
 	if stat == "" && m.Bare { // "late. < 1"
-		err.off, err.width = end-1, 1
-		err.msg = "a statistic is missing after this dot"
-		err.suggest = strconv.Quote(m.Name + rest)
+		err.Off, err.Width = end-1, 1
+		err.Msg = "a statistic is missing after this dot"
+		err.Suggest = strconv.Quote(m.Name + rest)
 		return err
 	}
 	if stat == "" {
-		err.msg = fmt.Sprintf("%s needs a statistic: %s", m.Name, strings.Join(m.Stats, ", "))
-		err.suggest = strconv.Quote(m.Name + "." + exampleStat(m) + rest)
+		err.Msg = fmt.Sprintf("%s needs a statistic: %s", m.Name, strings.Join(m.Stats, ", "))
+		err.Suggest = strconv.Quote(m.Name + "." + exampleStat(m) + rest)
 		return err
 	}
-	err.off, err.width = start+len(m.Name)+1, len(stat)
+	err.Off, err.Width = start+len(m.Name)+1, len(stat)
 	if len(m.Stats) == 0 {
-		err.msg = fmt.Sprintf("%s has no statistics: it is a single value", m.Name)
-		err.suggest = strconv.Quote(m.Name + rest)
+		err.Msg = fmt.Sprintf("%s has no statistics: it is a single value", m.Name)
+		err.Suggest = strconv.Quote(m.Name + rest)
 		return err
 	}
-	err.msg = fmt.Sprintf("%s has no statistic %q; it has %s", m.Name, clip(stat, 30), strings.Join(m.Stats, ", "))
+	err.Msg = fmt.Sprintf("%s has no statistic %q; it has %s", m.Name, diag.Clip(stat, 30), strings.Join(m.Stats, ", "))
 	aliases := map[string]string{"avg": "mean", "average": "mean", "median": "p50", "p999": "p99.9", "p9999": "p99.99", "maximum": "max",
 		"minimum": "min", "worst": "max", "p99_9": "p99.9", "p100": "max", "p0": "min"}
 	n := aliases[strings.ToLower(stat)]
@@ -295,115 +305,119 @@ func badStat(m plan.Metric, stat, text string, start, end int) *exprError {
 		}
 	}
 	if !slices.Contains(m.Stats, n) {
-		n = Nearest(stat, m.Stats)
+		n = diag.Nearest(stat, m.Stats)
 	}
 	if n != "" {
-		err.suggest = strconv.Quote(m.Name + "." + n + rest)
+		err.Suggest = strconv.Quote(m.Name + "." + n + rest)
 	}
 	return err
 }
 
-func (e *expr) readOp(text string, nameEnd, start, end int, m plan.Metric) *exprError {
+func (e *Expr) readOp(text string, nameEnd, start, end int, m plan.Metric) *Error {
 	op := text[start:end]
 	if slices.Contains(plan.Operators, op) {
-		e.op = op
+		e.Op = op
 		return nil
 	}
-	err := &exprError{off: start, width: max(end-start, 1), example: exampleFor(m)}
+	err := &Error{Off: start, Width: max(end-start, 1), Example: exampleFor(m)}
 	switch {
 	case op == "" && start == len(text):
-		err.off, err.width = nameEnd, 1
-		err.msg = "the comparison is missing: one of <, <=, >, >= and a value"
+		err.Off, err.Width = nameEnd, 1
+		err.Msg = "the comparison is missing: one of <, <=, >, >= and a value"
 	case op == "":
 		r, w := utf8.DecodeRuneInString(text[start:])
-		err.width = w
-		err.msg = fmt.Sprintf("expected one of <, <=, >, >= here, found %q", r)
+		err.Width = w
+		err.Msg = fmt.Sprintf("expected one of <, <=, >, >= here, found %q", r)
 	default:
-		err.msg = fmt.Sprintf("invalid operator %q: use one of <, <=, >, >=", clip(op, 10))
+		err.Msg = fmt.Sprintf("invalid operator %q: use one of <, <=, >, >=", diag.Clip(op, 10))
 		if better := map[string]string{"=<": "<=", "=>": ">=", "==": "<=", "=": "<=", "<<": "<", ">>": ">"}[op]; better != "" {
-			err.suggest = strconv.Quote(strings.TrimSpace(text[:start]) + " " + better + " " + strings.TrimSpace(text[end:]))
+			err.Suggest = strconv.Quote(strings.TrimSpace(text[:start]) + " " + better + " " + strings.TrimSpace(text[end:]))
 		}
 	}
 	return err
 }
 
-func (e *expr) readValue(value string, off int, m plan.Metric) *exprError {
+func (e *Expr) readValue(value string, off int, m plan.Metric) *Error {
 	if value == "" {
-		return &exprError{off: off, width: 1, msg: "the value to compare with is missing", example: exampleFor(m)}
+		return &Error{Off: off, Width: 1, Msg: "the value to compare with is missing", Example: exampleFor(m)}
 	}
 	for _, word := range []string{" and ", " or ", "&&", "||", ", "} {
 		if i := strings.Index(value, word); i >= 0 {
-			return &exprError{off: off + i, width: len(word), msg: "a threshold is one comparison: write two strings", example: `["produce.latency.p99 < 50ms", "errors.rate < 0.1%"]`}
+			return &Error{Off: off + i, Width: len(word), Msg: "a threshold is one comparison: write two strings", Example: `["produce.latency.p99 < 50ms", "errors.rate < 0.1%"]`}
 		}
 	}
 	if i := strings.IndexAny(value, "<>="); i >= 0 {
-		return &exprError{off: off + i, width: 1, msg: "a threshold has one comparison", example: exampleFor(m)}
+		return &Error{Off: off + i, Width: 1, Msg: "a threshold has one comparison", Example: exampleFor(m)}
 	}
 	uerr := e.readUnit(value, m)
 	if uerr == nil {
 		return nil
 	}
-	err := &exprError{off: off + uerr.off, width: max(uerr.width, 1), example: exampleFor(m)}
-	err.msg = fmt.Sprintf("%s; %s is compared with %s", uerr.headline(), e.left(), uerr.want)
-	if uerr.suggest != "" {
-		err.suggest = strconv.Quote(fmt.Sprintf("%s %s %s", e.left(), e.op, uerr.suggest))
+	err := &Error{Off: off + uerr.Off, Width: max(uerr.Width, 1), Example: exampleFor(m)}
+	err.Msg = fmt.Sprintf("%s; %s is compared with %s", uerr.Headline(), e.left(), uerr.Want)
+	if uerr.Suggest != "" {
+		err.Suggest = strconv.Quote(fmt.Sprintf("%s %s %s", e.left(), e.Op, uerr.Suggest))
 	}
 	return err
 }
 
 // left returns the canonical left side.
-func (e *expr) left() string {
-	left := e.metric
-	if e.stat != "" {
-		left += "." + e.stat
+func (e *Expr) left() string {
+	left := e.Metric
+	if e.Stat != "" {
+		left += "." + e.Stat
 	}
-	if e.group != "" {
-		left += "{group=" + e.group + "}"
+	if e.Group != "" {
+		left += "{group=" + e.Group + "}"
 	}
-	if e.topic != "" {
-		left += "{topic=" + e.topic + "}"
+	if e.Topic != "" {
+		left += "{topic=" + e.Topic + "}"
 	}
 	return left
 }
 
-func (e *expr) readUnit(value string, m plan.Metric) *unitError {
+// readUnit parses the value in the metric's unit.
+func (e *Expr) readUnit(value string, m plan.Metric) *units.Error {
 	switch m.Unit {
 	case plan.UnitDuration:
-		d, err := parseDuration(value)
-		if err != nil && err.suggest == value+"s" { // a latency without a unit is milliseconds more often than seconds
-			err.suggest = value + "ms"
+		d, err := units.ParseDuration(value)
+		uerr := units.AsError(err)
+		if uerr != nil && uerr.Suggest == value+"s" { // a latency without a unit is usually in milliseconds
+			uerr.Suggest = value + "ms"
 		}
-		e.value = float64(d)
-		return err
+		e.Value = float64(d)
+		return uerr
 	case plan.UnitRate:
-		r, err := parseRate(value)
-		e.value, e.bytes = r.PerSecond, r.Bytes
-		return err
+		r, err := units.ParseRate(value)
+		e.Value, e.Bytes = r.PerSecond, r.Bytes
+		return units.AsError(err)
 	case plan.UnitBytesRate:
-		r, err := parseRate(value)
-		if err == nil && !r.Bytes {
-			err = &unitError{text: value, width: len(value), reason: "is not bytes per second", want: wantBytesRate}
-		} else if err != nil {
-			err.want = wantBytesRate
+		r, err := units.ParseRate(value)
+		uerr := units.AsError(err)
+		if uerr == nil && !r.Bytes {
+			uerr = &units.Error{Text: value, Width: len(value), Reason: "is not bytes per second"}
 		}
-		e.value = r.PerSecond
-		return err
+		if uerr != nil {
+			uerr.Want = units.WantBytesRate
+		}
+		e.Value = r.PerSecond
+		return uerr
 	case plan.UnitSize:
-		n, err := parseSize(value)
-		e.value = float64(n)
-		return err
+		n, err := units.ParseSize(value)
+		e.Value = float64(n)
+		return units.AsError(err)
 	case plan.UnitCores:
-		n, err := parseCores(value)
-		e.value = n
-		return err
+		n, err := units.ParseCores(value)
+		e.Value = n
+		return units.AsError(err)
 	case plan.UnitPercent:
-		p, err := parsePercent(value)
-		e.value = float64(p)
-		return err
+		p, err := units.ParsePercent(value)
+		e.Value = float64(p)
+		return units.AsError(err)
 	default:
-		n, err := parseCount(value)
-		e.value = float64(n)
-		return err
+		n, err := units.ParseCount(value)
+		e.Value = float64(n)
+		return units.AsError(err)
 	}
 }
 

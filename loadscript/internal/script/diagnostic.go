@@ -183,12 +183,12 @@ func (e Errors) oncePerFlag() Errors {
 }
 
 // fatalError is a diagnostic that stops the script. It passes through the interpreter as the cause of an EvalError.
-type stop struct{ d Diagnostic }
+type fatalError struct{ d Diagnostic }
 
-func (s *stop) Error() string { return s.d.Message }
+func (s *fatalError) Error() string { return s.d.Message }
 
-func asStop(err error) (*stop, bool) {
-	var s *stop
+func asFatal(err error) (*fatalError, bool) {
+	var s *fatalError
 	ok := errors.As(err, &s)
 	return s, ok
 }

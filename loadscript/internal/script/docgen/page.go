@@ -1,4 +1,4 @@
-package script
+package docgen
 
 import (
 	"fmt"
@@ -6,20 +6,21 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
 // pageParts are the chapters of docs/LOADSCRIPT.md that document built-ins.
 var pageParts = []struct {
 	title, text string
-	tables      []*Builtin
+	tables      []*script.Builtin
 }{
-	{"Scenarios and flows", "A scenario is one load test, and its flows are the producers and consumers. A plain name refers to a topic with the\nbroker's defaults.", scenarioTables},
-	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.soak(\"1k/s\", \"5m\") + [hold(\"1m\", \"5k/s\")]`.", stageTables},
-	{"Executors, warm-up and clusters", "", executorTables},
-	{"Values, sizes and keys", "All generators are seeded: the same script, parameters and seed give the same records.", valueTables},
-	{"Targets and faults", "A target selects the broker or client that a fault affects. It is resolved when the fault starts, so a script cannot\ninspect or compare it. A fault that the cluster does not support is a script error, reported before the run starts.", faultTables},
-	{"Invariants, thresholds and trends", "Invariants verify every record, thresholds limit metrics, and trends limit how fast metrics change.", judgeTables},
-	{"Parameters and durations", "", settingTables},
+	{"Scenarios and flows", "A scenario is one load test, and its flows are the producers and consumers. A plain name refers to a topic with the\nbroker's defaults.", language.Scenarios},
+	{"Load over time", "Stages define an open model: records are sent on schedule however slow the broker is, and latency is measured from the\nintended send time. Shapes and steps are lists of stages, so they can be concatenated:\n`shape.soak(\"1k/s\", \"5m\") + [hold(\"1m\", \"5k/s\")]`.", language.Stages},
+	{"Executors, warm-up and clusters", "", language.Executors},
+	{"Values, sizes and keys", "All generators are seeded: the same script, parameters and seed give the same records.", language.Values},
+	{"Targets and faults", "A target selects the broker or client that a fault affects. It is resolved when the fault starts, so a script cannot\ninspect or compare it. A fault that the cluster does not support is a script error, reported before the run starts.", language.Faults},
+	{"Invariants, thresholds and trends", "Invariants verify every record, thresholds limit metrics, and trends limit how fast metrics change.", language.Checks},
+	{"Parameters and durations", "", language.Settings},
 }
 
 // pageScript is the page's opening example; a test evaluates it.
@@ -65,7 +66,7 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 			fmt.Fprintf(w, "%s\n\n", part.text)
 		}
 		for _, t := range part.tables {
-			t.printPage(w)
+			writeBuiltin(w, t)
 		}
 	}
 	pageMetrics(w)
@@ -78,11 +79,11 @@ Python, and is evaluated once into a plan before the run starts, so it does not 
 		pageBlock(w, t.print)
 	}
 	fmt.Fprintf(w, "## The @std library\n\nThese modules are embedded in loadscript: `load(\"@std/payloads.star\", \"order_event\")`.\n\n")
-	for _, label := range stdLabels() {
-		doc, functions := stdFunctions(label)
+	for _, label := range script.StdLabels() {
+		doc, functions := script.StdFunctions(label)
 		fmt.Fprintf(w, "### %s\n\n%s\n\n| function | description |\n|---|---|\n", label, doc)
 		for _, f := range functions {
-			fmt.Fprintf(w, "| `%s` | %s |\n", cell(f.signature), cell(f.doc))
+			fmt.Fprintf(w, "| `%s` | %s |\n", cell(f.Signature), cell(f.Doc))
 		}
 		fmt.Fprintln(w)
 	}
@@ -105,7 +106,7 @@ func pageContents(w io.Writer) {
 func anchor(name string) string { return strings.ReplaceAll(strings.ToLower(name), ".", "") }
 
 // writeBuiltin writes the Markdown section of one built-in.
-func (t *Builtin) printPage(w io.Writer) {
+func writeBuiltin(w io.Writer, t *script.Builtin) {
 	fmt.Fprintf(w, "### `%s`\n\n%s", t.Name, t.Doc)
 	if t.Returns != "" {
 		fmt.Fprintf(w, " Returns %s.", t.Returns)
@@ -120,20 +121,14 @@ func (t *Builtin) printPage(w io.Writer) {
 		if p.Default != nil {
 			def = "`" + p.Default.String() + "`"
 		}
-		doc := p.Doc
-		if p.Unit != "" {
-			doc += " (" + p.Unit + ")"
-		}
-		if len(p.Type.choices) > 0 {
-			doc += " (" + strings.TrimPrefix(p.Type.want, "one of ") + ")"
-		}
+		doc := paramDoc(p)
 		name := p.Name
 		if i >= t.Max {
 			name += " ="
 		}
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", name, p.Type.name, cell(def), cell(doc))
+		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", name, p.TypeName(), cell(def), cell(doc))
 		if i+1 == t.Max && t.Rest != nil {
-			fmt.Fprintf(w, "| `*%s` | %ss | | %s |\n", t.Rest.Name, t.Rest.Type.name, cell(t.Rest.Doc))
+			fmt.Fprintf(w, "| `*%s` | %ss | | %s |\n", t.Rest.Name, t.Rest.TypeName(), cell(t.Rest.Doc))
 		}
 	}
 	fmt.Fprintln(w)
@@ -156,11 +151,11 @@ trend() and steady() need a metric with a per-second series.
 		if m.Bare {
 			stats = strings.TrimSpace("(none) " + stats)
 		}
-		course := ""
+		series := ""
 		if m.PerSecond {
-			course = "yes"
+			series = "yes"
 		}
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s | %s | %s |\n", m.Name, m.Unit, stats, strings.Join(m.Labels(), " "), course, cell(m.Doc))
+		fmt.Fprintf(w, "| `%s` | %s | %s | %s | %s | %s |\n", m.Name, m.Unit, stats, strings.Join(m.Labels(), " "), series, cell(m.Doc))
 	}
 	fmt.Fprintln(w)
 }

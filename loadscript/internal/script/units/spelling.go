@@ -1,4 +1,4 @@
-package script
+package units
 
 import (
 	"regexp"
@@ -8,7 +8,7 @@ import (
 // lenient also accepts unambiguous informal spellings: "5 min", "1_000/s", "1,000/s", "20k / sec", "1000 msg/s".
 // Ambiguous ones remain errors with a suggestion: "1kb" (bits?), "5M" (minutes?), "1K" bytes (1000 or 1024?) and a
 // missing unit.
-func lenient[T any](text string, words spelling, strict func(string) (T, *unitError)) (T, *unitError) {
+func lenient[T any](text string, words spelling, strict func(string) (T, *Error)) (T, *Error) {
 	v, err := strict(text)
 	if err == nil {
 		return v, nil
@@ -35,9 +35,9 @@ var (
 		"record/s": "/s", "records/s": "/s", "message/s": "/s", "messages/s": "/s", "msg/s": "/s", "msgs/s": "/s", "events/s": "/s",
 		"record/sec": "/s", "records/sec": "/s", "messages/sec": "/s", "msg/sec": "/s", "msgs/sec": "/s", "events/sec": "/s",
 	}
-	sizeWordsMeant = spelling{"byte": "B", "bytes": "B"}
-	percentWords   = spelling{"percent": "%"}
-	countWords     = spelling{}
+	sizeSpellings = spelling{"byte": "B", "bytes": "B"}
+	percentWords  = spelling{"percent": "%"}
+	countWords    = spelling{}
 )
 
 var (

@@ -1,13 +1,13 @@
-package script
+package units
 
 import (
 	"fmt"
 	"strconv"
-	"unicode/utf8"
 
 	"go.starlark.net/starlark"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // Unpack implements starlark.Unpacker.
@@ -23,7 +23,7 @@ func (s *Size) Unpack(v starlark.Value) error {
 		*s = Size(n)
 		return nil
 	}
-	return wrongType(v, wantSize)
+	return WrongType(v, WantSize)
 }
 
 // Unpack implements starlark.Unpacker.
@@ -33,7 +33,7 @@ func (r *Rate) Unpack(v starlark.Value) error {
 	}
 	f, ok := starlark.AsFloat(v)
 	if !ok {
-		return wrongType(v, wantRate)
+		return WrongType(v, WantRate)
 	}
 	if !(f >= 0 && f <= plan.MaxRate) {
 		return fmt.Errorf("%s is not a valid rate: it must be between 0/s and %s", v, plan.FormatRate(plan.MaxRate))
@@ -49,12 +49,12 @@ func (p *Percent) Unpack(v starlark.Value) error {
 	}
 	f, ok := starlark.AsFloat(v)
 	if !ok {
-		return wrongType(v, wantPercent)
+		return WrongType(v, WantPercent)
 	}
 	if !(f >= 0 && f <= 1) {
-		e := &unitError{text: v.String(), reason: "is not a fraction between 0 and 1", want: wantPercent, bare: true}
+		e := &Error{Text: v.String(), Reason: "is not a fraction between 0 and 1", Want: WantPercent, Bare: true}
 		if f > 1 && f <= 100 {
-			e.suggest = strconv.FormatFloat(f, 'g', -1, 64) + "%"
+			e.Suggest = strconv.FormatFloat(f, 'g', -1, 64) + "%"
 		}
 		return e
 	}
@@ -75,11 +75,11 @@ func (c *Count) Unpack(v starlark.Value) error {
 		*c = Count(n)
 		return nil
 	}
-	return wrongType(v, wantCount)
+	return WrongType(v, WantCount)
 }
 
 // assign parses text into *dst. It avoids returning a nil *Error as a non-nil error.
-func assign[T any](dst *T, text string, parse func(string) (T, *unitError)) error {
+func assign[T any](dst *T, text string, parse func(string) (T, *Error)) error {
 	v, err := parse(text)
 	if err != nil {
 		return err
@@ -88,42 +88,45 @@ func assign[T any](dst *T, text string, parse func(string) (T, *unitError)) erro
 	return nil
 }
 
-// typeError is a value of the wrong type.
-type typeError struct {
+// TypeError is a value of the wrong type.
+type TypeError struct {
 	want string
 	got  starlark.Value
 }
 
-func (e *typeError) Error() string {
-	return fmt.Sprintf("must be %s, not %s", e.want, describe(e.got))
+// Error names the expected and the actual value.
+func (e *TypeError) Error() string {
+	return fmt.Sprintf("must be %s, not %s", e.want, Describe(e.got))
 }
 
-func wrongType(v starlark.Value, want string) error { return &typeError{want: want, got: v} }
+// WrongType returns a *TypeError; want describes the expected value.
+func WrongType(v starlark.Value, want string) error {
+	return &TypeError{want: want, got: v}
+}
 
-// describe names a value in an error: its type, and the value itself if that is short.
-func describe(v starlark.Value) string {
+// Describe names a value in an error: its type, and the value itself if that is short.
+func Describe(v starlark.Value) string {
 	switch v := v.(type) {
 	case starlark.NoneType:
 		return "None"
 	case starlark.Int, starlark.Float:
-		return "the number " + clip(v.String(), 24)
+		return "the number " + diag.Clip(v.String(), 24)
 	case starlark.String:
-		return "the string " + clip(strconv.Quote(string(v)), 60)
+		return "the string " + diag.Clip(strconv.Quote(string(v)), 60)
 	case starlark.Bool:
 		return v.String()
 	case *starlark.Builtin:
 		return fmt.Sprintf("the function %s (call it: %s(…))", v.Name(), v.Name())
 	case *starlark.Function:
 		return fmt.Sprintf("the function %s (call it: %s(…))", v.Name(), v.Name())
-	case *built:
-		return fmt.Sprintf("the result of %s(…)", v.table.Name)
+	case CallResult:
+		return fmt.Sprintf("the result of %s(…)", v.Callee())
 	}
 	return "a " + v.Type()
 }
 
-func clip(s string, n int) string {
-	if utf8.RuneCountInString(s) <= n {
-		return s
-	}
-	return string([]rune(s)[:n-1]) + "…"
+// CallResult is a value that Describe names by the function that returned it.
+type CallResult interface {
+	starlark.Value
+	Callee() string
 }

@@ -9,35 +9,35 @@ import (
 )
 
 // rootFS is a script's directory, the only place from which it can load modules and read files.
-type folder interface {
+type rootFS interface {
 	Open(name string) (fs.File, error)
 	FS() fs.FS
 	Close() error
 }
 
 // diskFS is a directory that symbolic links cannot escape.
-type onDisk struct{ *os.Root }
+type diskFS struct{ *os.Root }
 
 // Open opens a file in the directory.
-func (d onDisk) Open(name string) (fs.File, error) { return d.Root.Open(name) }
+func (d diskFS) Open(name string) (fs.File, error) { return d.Root.Open(name) }
 
 // embeddedFS holds the scripts embedded in the program.
-type inProgram struct{}
+type embeddedFS struct{}
 
 // Open opens a file in the directory.
-func (inProgram) Open(name string) (fs.File, error) { return scripts.Files.Open(name) }
+func (embeddedFS) Open(name string) (fs.File, error) { return scripts.Files.Open(name) }
 
 // FS returns the directory as an fs.FS.
-func (inProgram) FS() fs.FS { return scripts.Files }
+func (embeddedFS) FS() fs.FS { return scripts.Files }
 
 // Close does nothing.
-func (inProgram) Close() error { return nil }
+func (embeddedFS) Close() error { return nil }
 
 // scriptDir resolves a script's modules and data files.
-type home struct {
+type scriptDir struct {
 	script string // script path, as given
 	dir    string // its directory, as shown in messages
-	root   folder // the opened directory; nil for a script without one
+	root   rootFS // the opened directory; nil for a script without one
 }
 
-func homeOf(script string) home { return home{script: script, dir: filepath.Dir(script)} }
+func dirOf(script string) scriptDir { return scriptDir{script: script, dir: filepath.Dir(script)} }

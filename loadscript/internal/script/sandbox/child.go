@@ -1,4 +1,4 @@
-package script
+package sandbox
 
 import (
 	"context"
@@ -9,19 +9,19 @@ import (
 	"runtime/debug"
 	"syscall"
 
-	"go.starlark.net/starlark"
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
 // Extra file descriptors of the sandbox child.
 const (
-	answerFD = 3
-	traceFD  = 4
+	responseFD = 3
+	traceFD    = 4
 )
 
-// BecomeReader returns immediately unless Read started this process; in that case it evaluates one script and exits.
+// Init returns immediately unless Read started this process; in that case it evaluates one script and exits.
 // Call it at the start of main and TestMain.
-func BecomeReader() {
-	if os.Getenv(readerEnv) == "" {
+func Init() {
+	if os.Getenv(childEnv) == "" {
 		return
 	}
 	if err := readOne(); err != nil {
@@ -41,18 +41,18 @@ func readOne() error {
 		return err
 	}
 	syscall.Close(traceFD)
-	out := os.NewFile(answerFD, "answer")
+	out := os.NewFile(responseFD, "response")
 	if err := limitSelf(req); err != nil {
 		return err
 	}
-	req.Options.Print, req.Options.trace = os.Stdout, &tracer{page: trace}
-	var a answer
+	req.Options.Print, req.Options.OnStep = os.Stdout, (&tracer{page: trace}).step
+	var a response
 	if req.Tests.On {
-		tests, err := runTests(context.Background(), req.Options, req.Tests)
-		a = pack(&Script{}, err)
+		tests, err := script.RunTests(context.Background(), req.Options, req.Tests.Run)
+		a = pack(&script.Script{}, err)
 		a.Tests = tests
 	} else {
-		a = pack(Load(context.Background(), req.Options))
+		a = pack(script.Load(context.Background(), req.Options))
 	}
 	if err := gob.NewEncoder(out).Encode(a); err != nil {
 		return err
@@ -63,7 +63,7 @@ func readOne() error {
 // limitSelf limits this process's memory, CPU time and open files, and forbids file writes and core dumps.
 func limitSelf(req request) error {
 	debug.SetMemoryLimit(int64(req.Memory) / 2) // collect garbage before reaching the limit
-	seconds := uint64((req.Options.Timeout + readerGrace).Seconds()) + 1
+	seconds := uint64((req.Options.Timeout + childGrace).Seconds()) + 1
 	limits := []struct {
 		what  int
 		value uint64
@@ -90,17 +90,16 @@ type tracer struct {
 }
 
 // step is called before each step of a thread.
-func (t *tracer) step(thread *starlark.Thread) {
-	p := thread.CallFrame(0).Pos
-	if p.Line == t.line && p.Filename() == t.file || p.Line == 0 {
+func (t *tracer) step(file string, line, col int32) {
+	if line == t.line && file == t.file || line == 0 {
 		return
 	}
 	le := binary.LittleEndian
-	if p.Filename() != t.file {
-		t.file = p.Filename()
+	if file != t.file {
+		t.file = file
 		le.PutUint32(t.page[8:], uint32(copy(t.page[12:], t.file)))
 	}
-	t.line = p.Line
-	le.PutUint32(t.page, uint32(p.Line))
-	le.PutUint32(t.page[4:], uint32(p.Col))
+	t.line = line
+	le.PutUint32(t.page, uint32(line))
+	le.PutUint32(t.page[4:], uint32(col))
 }

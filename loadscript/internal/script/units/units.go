@@ -1,6 +1,8 @@
-package script
+// Package units parses the quantities of the script language: durations, sizes, rates, percentages and counts.
+package units
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -8,6 +10,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
 // Each unit type implements starlark.Unpacker, so a built-in that takes a duration accepts "30s" and dur("30s") and
@@ -31,40 +35,42 @@ type Percent float64
 type Count int64
 
 // Error describes a malformed quantity, with its position and a suggested correction.
-type unitError struct {
-	text    string // the whole quantity
-	off     int    // byte offset of the error
-	width   int    // its length in bytes
-	reason  string // "has no unit"
-	suggest string // a corrected quantity; may be empty
-	want    string // "a duration such as \"30s\""
-	bare    bool   // text is a number in the script, not a string
+type Error struct {
+	Text    string // the whole quantity
+	Off     int    // byte offset of the error
+	Width   int    // its length in bytes
+	Reason  string // "has no unit"
+	Suggest string // a corrected quantity; may be empty
+	Want    string // "a duration such as \"30s\""
+	Bare    bool   // text is a number in the script, not a string
 }
 
 // Headline returns the message without the suggestion.
-func (e *unitError) headline() string {
-	if e.bare {
-		return e.text + " " + e.reason
+func (e *Error) Headline() string {
+	if e.Bare {
+		return e.Text + " " + e.Reason
 	}
-	return clip(strconv.Quote(e.text), 60) + " " + e.reason
+	return diag.Clip(strconv.Quote(e.Text), 60) + " " + e.Reason
 }
 
-func (e *unitError) Error() string {
-	msg := e.headline()
-	if e.suggest != "" {
-		msg += fmt.Sprintf("; did you mean %q?", e.suggest)
+// Error returns the message with its suggestion.
+func (e *Error) Error() string {
+	msg := e.Headline()
+	if e.Suggest != "" {
+		msg += fmt.Sprintf("; did you mean %q?", e.Suggest)
 	}
 	return msg
 }
 
+// Descriptions of the expected values, for Error.Want.
 const (
-	wantDuration = `a duration such as "30s", "1m30s" or "2d"`
-	wantSize     = `a size such as "512B", "1KiB" or "1.5MB"`
-	wantRate     = `a rate such as "500/s", "20k/s" or "50MiB/s"`
-	wantPercent  = `a percentage such as "5%" or 0.05`
-	wantCount    = `a whole number such as 1000 or "100k"`
+	WantDuration = `a duration such as "30s", "1m30s" or "2d"`
+	WantSize     = `a size such as "512B", "1KiB" or "1.5MB"`
+	WantRate     = `a rate such as "500/s", "20k/s" or "50MiB/s"`
+	WantPercent  = `a percentage such as "5%" or 0.05`
+	WantCount    = `a whole number such as 1000 or "100k"`
 
-	wantBytesRate = `bytes per second such as "50MiB/s"`
+	WantBytesRate = `bytes per second such as "50MiB/s"`
 	wantCores     = `a number of CPU cores such as "1.5" or "150%"`
 )
 
@@ -89,10 +95,26 @@ func number(text string) (value float64, rest string, ok bool) {
 	return value, text[i:], err == nil
 }
 
+// LeadingNumber parses the number at the start of a quantity and ignores its unit. want is for the error.
+func LeadingNumber(text, want string) (float64, error) {
+	n, _, _, err := quantity(text, want)
+	if err != nil {
+		return 0, err
+	}
+	return n, nil
+}
+
+// AsError returns the *Error behind an error from a Parse function or LeadingNumber, and nil for nil.
+func AsError(err error) *Error {
+	var e *Error
+	errors.As(err, &e)
+	return e
+}
+
 // quantity splits text into a number and a unit, and reports signs, spaces and missing numbers uniformly for all units.
-func quantity(text, want string) (value float64, unit string, unitOff int, err *unitError) {
-	fail := func(off, width int, reason, suggest string) (float64, string, int, *unitError) {
-		return 0, "", 0, &unitError{text: text, off: off, width: width, reason: reason, suggest: suggest, want: want}
+func quantity(text, want string) (value float64, unit string, unitOff int, err *Error) {
+	fail := func(off, width int, reason, suggest string) (float64, string, int, *Error) {
+		return 0, "", 0, &Error{Text: text, Off: off, Width: width, Reason: reason, Suggest: suggest, Want: want}
 	}
 	switch {
 	case text == "":
@@ -146,25 +168,25 @@ func ParseDuration(text string) (time.Duration, error) {
 	return d, nil
 }
 
-func parseDuration(text string) (time.Duration, *unitError) {
+func parseDuration(text string) (time.Duration, *Error) {
 	return lenient(text, timeWords, strictDuration)
 }
 
-func strictDuration(text string) (time.Duration, *unitError) {
+func strictDuration(text string) (time.Duration, *Error) {
 	if text == "0" {
 		return 0, nil
 	}
 	var sum float64
 	var exact time.Duration
 	for rest := text; ; {
-		value, unitRest, off, err := quantity(rest, wantDuration)
+		value, unitRest, off, err := quantity(rest, WantDuration)
 		done := len(text) - len(rest)
 		if err != nil {
-			err.text, err.off = text, err.off+done
+			err.Text, err.Off = text, err.Off+done
 			if done > 0 {
-				err.suggest = ""
+				err.Suggest = ""
 			}
-			err.suggest = mend(err.suggest, strictDuration)
+			err.Suggest = refine(err.Suggest, strictDuration)
 			return 0, err
 		}
 		unit := unitRest
@@ -179,7 +201,7 @@ func strictDuration(text string) (time.Duration, *unitError) {
 		sum += value * float64(size)
 		exact += part
 		if !ok || sum > math.MaxInt64/2 {
-			return 0, &unitError{text: text, width: len(text), reason: "is too long", want: wantDuration}
+			return 0, &Error{Text: text, Width: len(text), Reason: "is too long", Want: WantDuration}
 		}
 		rest = unitRest[len(unit):]
 		if rest == "" {
@@ -209,35 +231,35 @@ func durationUnit(name string) time.Duration {
 	return 0
 }
 
-func badDurationUnit(text string, off int, digits, unit string) *unitError {
-	e := &unitError{text: text, off: off, width: len(unit), want: wantDuration}
+func badDurationUnit(text string, off int, digits, unit string) *Error {
+	e := &Error{Text: text, Off: off, Width: len(unit), Want: WantDuration}
 	whole := text == digits+unit // only then can a correction be suggested
 	switch {
 	case unit == "" && off == len(text):
-		e.reason = "has no unit"
+		e.Reason = "has no unit"
 		if whole {
-			e.off, e.width, e.suggest = 0, len(text), digits+"s"
+			e.Off, e.Width, e.Suggest = 0, len(text), digits+"s"
 		}
 	case unit == "":
 		_, w := utf8.DecodeRuneInString(text[off:])
-		e.width = w
-		e.reason = fmt.Sprintf("has %q where a unit should be", text[off:off+w])
+		e.Width = w
+		e.Reason = fmt.Sprintf("has %q where a unit should be", text[off:off+w])
 	default:
-		e.reason = fmt.Sprintf("has the unknown unit %q (units: ns us ms s m h d w)", unit)
+		e.Reason = fmt.Sprintf("has the unknown unit %q (units: ns us ms s m h d w)", unit)
 		if word, ok := durationWords[unit]; ok && whole {
-			e.suggest = digits + word
+			e.Suggest = digits + word
 		}
 	}
 	return e
 }
 
 // refine corrects a suggestion that is itself invalid: "5 minutes", "5minutes", "5m".
-func mend[T any](suggest string, parse func(string) (T, *unitError)) string {
+func refine[T any](suggest string, parse func(string) (T, *Error)) string {
 	if suggest == "" {
 		return ""
 	}
 	if _, err := parse(suggest); err != nil {
-		return err.suggest // terminates: each suggestion is shorter or already refined
+		return err.Suggest // terminates: each suggestion is shorter or already refined
 	}
 	return suggest
 }
@@ -267,20 +289,22 @@ func ParseSize(text string) (Size, error) {
 	return s, nil
 }
 
-func parseSize(text string) (Size, *unitError) { return lenient(text, sizeWordsMeant, strictSize) }
+func parseSize(text string) (Size, *Error) {
+	return lenient(text, sizeSpellings, strictSize)
+}
 
-func strictSize(text string) (Size, *unitError) {
-	value, unit, off, err := quantity(text, wantSize)
+func strictSize(text string) (Size, *Error) {
+	value, unit, off, err := quantity(text, WantSize)
 	if err != nil {
-		err.suggest = mend(err.suggest, strictSize)
+		err.Suggest = refine(err.Suggest, strictSize)
 		return 0, err
 	}
 	scale, ok := sizeUnits[unit]
 	if unit == "" {
 		scale, ok = 1, true
 	}
-	bad := func(off, width int, reason, suggest string) (Size, *unitError) {
-		return 0, &unitError{text: text, off: off, width: width, reason: reason, suggest: suggest, want: wantSize}
+	bad := func(off, width int, reason, suggest string) (Size, *Error) {
+		return 0, &Error{Text: text, Off: off, Width: width, Reason: reason, Suggest: suggest, Want: WantSize}
 	}
 	if !ok {
 		suggest := ""
@@ -314,18 +338,18 @@ func ParseRate(text string) (Rate, error) {
 	return r, nil
 }
 
-func parseRate(text string) (Rate, *unitError) { return lenient(text, rateWords, strictRate) }
+func parseRate(text string) (Rate, *Error) { return lenient(text, rateWords, strictRate) }
 
-func strictRate(text string) (Rate, *unitError) {
-	value, unit, off, err := quantity(text, wantRate)
+func strictRate(text string) (Rate, *Error) {
+	value, unit, off, err := quantity(text, WantRate)
 	if err != nil {
-		if squeezed := strings.Join(strings.Fields(text), ""); err.suggest != "" && squeezed != text {
-			err.suggest = rateGuess(squeezed)
+		if squeezed := strings.Join(strings.Fields(text), ""); err.Suggest != "" && squeezed != text {
+			err.Suggest = rateGuess(squeezed)
 		}
 		return Rate{}, err
 	}
-	bad := func(off, width int, reason, suggest string) (Rate, *unitError) {
-		return Rate{}, &unitError{text: text, off: off, width: width, reason: reason, suggest: suggest, want: wantRate}
+	bad := func(off, width int, reason, suggest string) (Rate, *Error) {
+		return Rate{}, &Error{Text: text, Off: off, Width: width, Reason: reason, Suggest: suggest, Want: WantRate}
 	}
 	what, per, slash := strings.Cut(unit, "/")
 	perOff := off + len(what) + 1
@@ -348,9 +372,9 @@ func strictRate(text string) (Rate, *unitError) {
 	return bad(off, len(what), fmt.Sprintf("has the unknown unit %q", what), rateGuess(text))
 }
 
-func checkRate(text string, r Rate) (Rate, *unitError) {
+func checkRate(text string, r Rate) (Rate, *Error) {
 	if r.PerSecond > maxSize {
-		return Rate{}, &unitError{text: text, width: len(text), reason: "is too high", want: wantRate}
+		return Rate{}, &Error{Text: text, Width: len(text), Reason: "is too high", Want: WantRate}
 	}
 	return r, nil
 }
@@ -358,7 +382,7 @@ func checkRate(text string, r Rate) (Rate, *unitError) {
 // rateGuess corrects common misspellings: "20k/sec", "1000msg/s", "1000 rps", "5kb/s". It returns "" if it has no
 // suggestion.
 func rateGuess(text string) string {
-	_, unit, off, err := quantity(text, wantRate)
+	_, unit, off, err := quantity(text, WantRate)
 	if err != nil {
 		return ""
 	}
@@ -383,18 +407,18 @@ func ParsePercent(text string) (Percent, error) {
 	return p, nil
 }
 
-func parsePercent(text string) (Percent, *unitError) {
+func parsePercent(text string) (Percent, *Error) {
 	return lenient(text, percentWords, strictPercent)
 }
 
-func strictPercent(text string) (Percent, *unitError) {
-	value, unit, off, err := quantity(text, wantPercent)
+func strictPercent(text string) (Percent, *Error) {
+	value, unit, off, err := quantity(text, WantPercent)
 	if err != nil {
-		err.suggest = mend(err.suggest, strictPercent)
+		err.Suggest = refine(err.Suggest, strictPercent)
 		return 0, err
 	}
-	bad := func(off, width int, reason, suggest string) (Percent, *unitError) {
-		return 0, &unitError{text: text, off: off, width: width, reason: reason, suggest: suggest, want: wantPercent}
+	bad := func(off, width int, reason, suggest string) (Percent, *Error) {
+		return 0, &Error{Text: text, Off: off, Width: width, Reason: reason, Suggest: suggest, Want: WantPercent}
 	}
 	switch unit {
 	case "%":
@@ -421,30 +445,40 @@ func ParseCount(text string) (Count, error) {
 	return c, nil
 }
 
-func parseCount(text string) (Count, *unitError) { return lenient(text, countWords, strictCount) }
+func parseCount(text string) (Count, *Error) {
+	return lenient(text, countWords, strictCount)
+}
 
-func strictCount(text string) (Count, *unitError) {
-	value, unit, off, err := quantity(text, wantCount)
+func strictCount(text string) (Count, *Error) {
+	value, unit, off, err := quantity(text, WantCount)
 	if err != nil {
-		err.suggest = mend(err.suggest, strictCount)
+		err.Suggest = refine(err.Suggest, strictCount)
 		return 0, err
 	}
 	scale, ok := prefixes[unit]
 	if !ok {
-		return 0, &unitError{text: text, off: off, width: len(unit), reason: fmt.Sprintf("has the unknown unit %q (k, M or G)", unit), want: wantCount}
+		return 0, &Error{Text: text, Off: off, Width: len(unit), Reason: fmt.Sprintf("has the unknown unit %q (k, M or G)", unit), Want: WantCount}
 	}
 	value *= scale
 	if value != math.Trunc(value) || value > 1<<53 {
-		return 0, &unitError{text: text, width: len(text), reason: "is not a whole number", want: wantCount}
+		return 0, &Error{Text: text, Width: len(text), Reason: "is not a whole number", Want: WantCount}
 	}
 	return Count(value), nil
 }
 
 // ParseCores parses a number of CPU cores: "1.5" or "150%".
-func parseCores(text string) (float64, *unitError) {
+func ParseCores(text string) (float64, error) {
+	n, err := parseCores(text)
+	if err != nil {
+		return 0, err
+	}
+	return n, nil
+}
+
+func parseCores(text string) (float64, *Error) {
 	value, unit, off, err := quantity(text, wantCores)
 	if err != nil {
-		err.suggest = ""
+		err.Suggest = ""
 		return 0, err
 	}
 	switch unit {
@@ -453,5 +487,5 @@ func parseCores(text string) (float64, *unitError) {
 	case "%":
 		return value / 100, nil
 	}
-	return 0, &unitError{text: text, off: off, width: len(unit), reason: fmt.Sprintf("has the unknown unit %q", unit), want: wantCores}
+	return 0, &Error{Text: text, Off: off, Width: len(unit), Reason: fmt.Sprintf("has the unknown unit %q", unit), Want: wantCores}
 }

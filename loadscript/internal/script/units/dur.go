@@ -1,4 +1,4 @@
-package script
+package units
 
 import (
 	"fmt"
@@ -84,7 +84,7 @@ func (d Dur) Binary(op syntax.Token, y starlark.Value, side starlark.Side) (star
 		if op == syntax.PERCENT && side == starlark.Right { // "…%s…" % dur is string formatting, handled by Starlark
 			return nil, nil
 		}
-		return nil, &mixedDur{op: op, text: string(text), what: "a string"}
+		return nil, &MixedError{Op: op, Text: string(text), what: "a string"}
 	}
 	if o, ok := y.(Dur); ok {
 		return d.withDur(op, o)
@@ -102,7 +102,7 @@ func (d Dur) Binary(op syntax.Token, y starlark.Value, side starlark.Side) (star
 		}
 		return durOf(float64(d)/f, d, y)
 	case op == syntax.PLUS || op == syntax.MINUS:
-		return nil, &mixedDur{op: op, text: y.String() + "s", what: "a number"}
+		return nil, &MixedError{Op: op, Text: y.String() + "s", what: "a number"}
 	}
 	return nil, nil
 }
@@ -147,14 +147,15 @@ func durOf(ns float64, d Dur, y starlark.Value) (starlark.Value, error) {
 }
 
 // MixedError reports arithmetic such as dur + "5s", whose operand must first be converted with dur().
-type mixedDur struct {
-	op   syntax.Token
-	text string
+type MixedError struct {
+	Op   syntax.Token
+	Text string
 	what string
 }
 
-func (e *mixedDur) Error() string {
-	return fmt.Sprintf("a duration %s %s: only durations can be added to durations", e.op, e.what)
+// Error names the operator and the operand.
+func (e *MixedError) Error() string {
+	return fmt.Sprintf("a duration %s %s: only durations can be added to durations", e.Op, e.what)
 }
 
 // Unpack implements starlark.Unpacker: "30s" or dur("30s").
@@ -174,7 +175,7 @@ func (d *Dur) Unpack(v starlark.Value) error {
 		*d = v
 		return nil
 	case starlark.Int:
-		return &unitError{text: v.String(), width: len(v.String()), reason: "has no unit", suggest: v.String() + "s", want: wantDuration, bare: true}
+		return &Error{Text: v.String(), Width: len(v.String()), Reason: "has no unit", Suggest: v.String() + "s", Want: WantDuration, Bare: true}
 	}
-	return wrongType(v, wantDuration)
+	return WrongType(v, WantDuration)
 }

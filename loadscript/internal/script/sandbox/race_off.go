@@ -1,5 +1,5 @@
 //go:build !race
 
-package script
+package sandbox
 
 const raceDetector = false

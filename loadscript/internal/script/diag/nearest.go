@@ -1,6 +1,10 @@
-package script
+// Package diag has text helpers for diagnostics: spelling suggestions and truncation.
+package diag
 
-import "strings"
+import (
+	"strings"
+	"unicode/utf8"
+)
 
 // Nearest returns the candidate that name is most likely a typo of, or "". It ignores case, treats dashes as
 // underscores, counts a transposition as one edit, and allows one edit per three letters (at least one). Ties go to the
@@ -55,4 +59,12 @@ func distance(a, b []rune) int {
 		before, prev, cur = prev, cur, before
 	}
 	return prev[len(b)]
+}
+
+// Clip shortens s to at most n characters, ending it with an ellipsis.
+func Clip(s string, n int) string {
+	if utf8.RuneCountInString(s) <= n {
+		return s
+	}
+	return string([]rune(s)[:n-1]) + "…"
 }

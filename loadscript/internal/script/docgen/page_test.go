@@ -1,17 +1,22 @@
-package script
+package docgen
 
 import (
 	"bytes"
+	"flag"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
+
+var update = flag.Bool("update", false, "rewrite docs/LOADSCRIPT.md")
 
 // docs/LOADSCRIPT.md matches the built-in tables; -update rewrites it, as `make docs` does.
 func TestPage(t *testing.T) {
-	const name = "../../../docs/LOADSCRIPT.md"
+	const name = "../../../../docs/LOADSCRIPT.md"
 	var got bytes.Buffer
 	Page(&got)
 	want, err := os.ReadFile(name)
@@ -27,16 +32,30 @@ func TestPage(t *testing.T) {
 }
 
 // The page documents every built-in once, and its opening example is valid.
-func TestPageIsWhole(t *testing.T) {
-	load(t, pageScript)
+func TestPageIsComplete(t *testing.T) {
+	if _, err := script.Load(t.Context(), script.Options{Path: "x.star", Source: []byte(pageScript)}); err != nil {
+		t.Error(err)
+	}
 	var page strings.Builder
 	Page(&page)
-	for _, b := range builtins {
+	for _, b := range language.Builtins {
 		if n := strings.Count(page.String(), "### `"+b.Name+"`\n"); n != 1 {
 			t.Errorf("%s appears on the page %d times", b.Name, n)
 		}
 		if !strings.Contains(page.String(), "](#"+anchor(b.Name)+")") {
 			t.Errorf("no link to %s", b.Name)
 		}
+	}
+}
+
+func TestEveryNameIsDocumented(t *testing.T) {
+	for _, name := range append(Names(), "") {
+		var out strings.Builder
+		if !Doc(&out, name) || out.Len() == 0 {
+			t.Errorf("no documentation of %q", name)
+		}
+	}
+	if Doc(&strings.Builder{}, "nonsense") {
+		t.Error("there is documentation of nonsense")
 	}
 }

@@ -1,4 +1,19 @@
-package script
+// Package sandbox evaluates scripts in a child process with bounded memory and time.
+//
+// A step limit bounds neither memory nor the time of a single built-in: "a" * (1 << 29) is one step, and max(range(1 <<
+// 60)) never ends. Read therefore evaluates the script in a sandbox: a child process of the same executable
+// (Init) under resource limits. The child publishes its current position in shared memory, so a diagnostic can
+// name the line even after the child is killed.
+//
+//	loadscript ---request (stdin, gob)--------------> child: sets its limits, calls Load
+//	           <--print() output (stdout)------------
+//	           <--response (fd 3, gob)---------------
+//	           <--trace (fd 4, a mapped file)--------
+//
+// The trace is one page, little endian. The child updates it before each step:
+//
+//	| line 4 | column 4 | length 4 | file name, length bytes |
+package sandbox
 
 import (
 	"bytes"
@@ -12,77 +27,62 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
-// A step limit bounds neither memory nor the time of a single built-in: "a" * (1 << 29) is one step, and max(range(1 <<
-// 60)) never ends. Read therefore evaluates the script in a sandbox: a child process of the same executable
-// (BecomeReader) under resource limits. The child publishes its current position in shared memory, so a diagnostic can
-// name the line even after the child is killed.
-//
-//	loadscript ---request (stdin, gob)--------------> child: sets its limits, calls Load
-//	           <--print() output (stdout)------------
-//	           <--response (fd 3, gob)---------------
-//	           <--trace (fd 4, a mapped file)--------
-//
-// The trace is one page, little endian. The child updates it before each step:
-//
-//	| line 4 | column 4 | length 4 | file name, length bytes |
-
-// readerEnv marks a process as the sandbox child.
-const readerEnv = "LOADSCRIPT_READS_SCRIPT"
+// childEnv marks a process as the sandbox child.
+const childEnv = "LOADSCRIPT_READS_SCRIPT"
 
 const (
-	traceBytes   = 4096
-	answerBytes  = 256 << 20 // exceeds the pools of any plan that fits the memory limit
-	crashBytes   = 64 << 10  // stderr kept from a crashed child
-	readerGrace  = 2 * time.Second
-	defaultSteps = 10_000_000
-	defaultTime  = 10 * time.Second
-	defaultBytes = 512 << 20
+	traceBytes    = 4096
+	responseBytes = 256 << 20 // exceeds the pools of any plan that fits the memory limit
+	crashBytes    = 64 << 10  // stderr kept from a crashed child
+	childGrace    = 2 * time.Second
 )
 
 // request is the parent's message to the child.
 type request struct {
-	Options Options // without Print
+	Options script.Options // without Print
 	Memory  uint64
 	Tests   testMode
 }
 
 // response carries the results of Load back to the parent.
-type answer struct {
-	Script []byte     // JSON, which unlike gob distinguishes empty lists from nil
-	Unused []Setting  // Script.Unused
-	Pools  [][][]byte // the pools that JSON omits, in the order of pools()
-	Errors Errors
+type response struct {
+	Script []byte           // JSON, which unlike gob distinguishes empty lists from nil
+	Unused []script.Setting // Script.Unused
+	Pools  [][][]byte       // the pools that JSON omits, in the order of pools()
+	Errors script.Errors
 	File   *fileError // an *fs.PathError
 	Other  string     // any other error
-	Tests  []TestResult
+	Tests  []script.TestResult
 }
 
 type fileError struct{ Op, Path, Text, Kind string }
 
 // Read runs Load in a child process with bounded memory. A script that exceeds the memory or time limit yields an
-// ordinary diagnostic. The calling program must call BecomeReader at the start of main.
-func Read(ctx context.Context, opts Options) (*Script, error) {
-	a, err := readApart(ctx, opts)
+// ordinary diagnostic. The calling program must call Init at the start of main.
+func Read(ctx context.Context, opts script.Options) (*script.Script, error) {
+	a, err := runChild(ctx, opts, testMode{})
 	if err != nil {
-		return &Script{}, err
+		return &script.Script{}, err
 	}
 	return a.unpack()
 }
 
-func readApart(ctx context.Context, opts Options) (*answer, error) {
-	opts = opts.defaults()
-	before, cancel := context.WithTimeout(ctx, opts.Timeout+readerGrace)
+func runChild(ctx context.Context, opts script.Options, tests testMode) (*response, error) {
+	opts = opts.WithDefaults()
+	deadline, cancel := context.WithTimeout(ctx, opts.Timeout+childGrace)
 	defer cancel()
-	r := &reader{opts: opts}
-	if err := r.start(before); ctx.Err() != nil {
+	r := &child{opts: opts, tests: tests}
+	if err := r.start(deadline); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	} else if err != nil {
 		return nil, fmt.Errorf("script: start sandbox process for %s: %w", opts.Path, err)
@@ -94,45 +94,30 @@ func readApart(ctx context.Context, opts Options) (*answer, error) {
 		return nil, context.Cause(ctx)
 	case err == nil:
 		return got, nil
-	case before.Err() != nil:
-		return nil, r.mistake(errTimeout.Error(), "a script only describes the load; the engine generates the records")
+	case deadline.Err() != nil:
+		return nil, r.scriptError(script.ErrTimeout.Error(), "a script only describes the load; the engine generates the records")
 	}
 	return nil, r.explain(err)
 }
 
-func (o Options) defaults() Options {
-	if o.MaxSteps == 0 {
-		o.MaxSteps = defaultSteps
-	}
-	if o.Timeout == 0 {
-		o.Timeout = defaultTime
-	}
-	if o.MaxMemory == 0 {
-		o.MaxMemory = defaultBytes
-	}
-	if o.Print == nil {
-		o.Print = io.Discard
-	}
-	return o
+// child is the parent's handle on the child process.
+type child struct {
+	tests    testMode
+	opts     script.Options
+	cmd      *exec.Cmd
+	response *os.File // read end of the pipe
+	trace    []byte   // mapped
+	crash    bytes.Buffer
 }
 
-// sandbox is the parent's handle on the child process.
-type reader struct {
-	opts   Options
-	cmd    *exec.Cmd
-	answer *os.File // read end of the pipe
-	trace  []byte   // mapped
-	crash  bytes.Buffer
-}
-
-func (r *reader) start(ctx context.Context) error {
+func (r *child) start(ctx context.Context) error {
 	var in bytes.Buffer
 	sent := r.opts
 	sent.Print = nil
 	if sent.Source != nil && len(sent.Source) == 0 {
 		sent.Source = []byte("\n") // gob does not distinguish empty from nil
 	}
-	if err := gob.NewEncoder(&in).Encode(request{Options: sent, Memory: r.opts.MaxMemory, Tests: r.opts.tests}); err != nil {
+	if err := gob.NewEncoder(&in).Encode(request{Options: sent, Memory: r.opts.MaxMemory, Tests: r.tests}); err != nil {
 		return err
 	}
 	file, err := os.CreateTemp("", "loadscript-trace-")
@@ -147,13 +132,13 @@ func (r *reader) start(ctx context.Context) error {
 	if r.trace, err = syscall.Mmap(int(file.Fd()), 0, traceBytes, syscall.PROT_READ, syscall.MAP_SHARED); err != nil {
 		return err
 	}
-	ours, theirs, err := os.Pipe()
+	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
 		r.release()
 		return err
 	}
-	defer theirs.Close()
-	r.answer = ours
+	defer writeEnd.Close()
+	r.response = readEnd
 	program, err := self()
 	if err != nil {
 		r.release()
@@ -161,9 +146,9 @@ func (r *reader) start(ctx context.Context) error {
 	}
 	r.cmd = exec.CommandContext(ctx, program)
 	r.cmd.Args = []string{os.Args[0], "(reading " + r.opts.Path + ")"} // shown by ps
-	r.cmd.Env = []string{readerEnv + "=1", "GOTRACEBACK=none"}
+	r.cmd.Env = []string{childEnv + "=1", "GOTRACEBACK=none"}
 	r.cmd.Stdin, r.cmd.Stdout, r.cmd.Stderr = &in, onlyWriter{r.opts.Print}, &limitedBuffer{&r.crash, crashBytes}
-	r.cmd.ExtraFiles = []*os.File{theirs, file}
+	r.cmd.ExtraFiles = []*os.File{writeEnd, file}
 	if err := r.cmd.Start(); err != nil {
 		r.release()
 		return err
@@ -179,9 +164,9 @@ func self() (string, error) {
 	return os.Executable()
 }
 
-func (r *reader) release() {
-	if r.answer != nil {
-		r.answer.Close()
+func (r *child) release() {
+	if r.response != nil {
+		r.response.Close()
 	}
 	if r.trace != nil {
 		syscall.Munmap(r.trace)
@@ -189,10 +174,10 @@ func (r *reader) release() {
 }
 
 // wait reads the response and waits for the child to exit.
-func (r *reader) wait() (*answer, error) {
-	var a answer
-	err := gob.NewDecoder(io.LimitReader(r.answer, answerBytes)).Decode(&a)
-	r.answer.Close() // unblocks a child that is still writing
+func (r *child) wait() (*response, error) {
+	var a response
+	err := gob.NewDecoder(io.LimitReader(r.response, responseBytes)).Decode(&a)
+	r.response.Close() // unblocks a child that is still writing
 	if ended := r.cmd.Wait(); err != nil && ended != nil {
 		err = ended
 	}
@@ -200,30 +185,30 @@ func (r *reader) wait() (*answer, error) {
 }
 
 // explain diagnoses a child that sent no response.
-func (r *reader) explain(err error) error {
-	said := r.crash.String()
+func (r *child) explain(err error) error {
+	stderr := r.crash.String()
 	switch {
-	case strings.Contains(said, "out of memory") || strings.Contains(said, "cannot allocate memory") || strings.HasPrefix(strings.TrimSpace(said), "SIGSEGV") || r.large():
-		return r.mistake(fmt.Sprintf("the script needs more than %s of memory", plan.FormatSize(float64(r.opts.MaxMemory))),
+	case strings.Contains(stderr, "out of memory") || strings.Contains(stderr, "cannot allocate memory") || strings.HasPrefix(strings.TrimSpace(stderr), "SIGSEGV") || r.nearMemoryLimit():
+		return r.scriptError(fmt.Sprintf("the script needs more than %s of memory", plan.FormatSize(float64(r.opts.MaxMemory))),
 			"a script only describes the load; the engine generates the records")
-	case strings.Contains(said, "stack overflow") || strings.Contains(said, "stack exceeds"):
-		return r.mistake("values are nested too deeply", "")
+	case strings.Contains(stderr, "stack overflow") || strings.Contains(stderr, "stack exceeds"):
+		return r.scriptError("values are nested too deeply", "")
 	}
-	first, _, _ := strings.Cut(strings.TrimSpace(said), "\n")
+	first, _, _ := strings.Cut(strings.TrimSpace(stderr), "\n")
 	return fmt.Errorf("script: sandbox process for %s failed: %w: %s", r.opts.Path, err, first)
 }
 
 // nearMemoryLimit reports whether the child used more than half of its memory limit. The Go runtime does not always
 // print a message when an allocation fails: a failed stack allocation ends in a bare SIGSEGV, whereas a nil dereference
 // would panic.
-func (r *reader) large() bool {
+func (r *child) nearMemoryLimit() bool {
 	use, ok := r.cmd.ProcessState.SysUsage().(*syscall.Rusage)
 	return ok && uint64(use.Maxrss)*1024 > r.opts.MaxMemory/2
 }
 
 // scriptError returns a diagnostic at the child's last traced position.
-func (r *reader) mistake(message, example string) error {
-	d := Diagnostic{Message: message, Example: example, Width: 1}
+func (r *child) scriptError(message, example string) error {
+	d := script.Diagnostic{Message: message, Example: example, Width: 1}
 	le := binary.LittleEndian
 	n := min(le.Uint32(r.trace[8:]), traceBytes-12)
 	d.Pos = plan.Pos{File: string(r.trace[12 : 12+n]), Line: int(le.Uint32(r.trace)), Column: int(le.Uint32(r.trace[4:]))}
@@ -234,8 +219,10 @@ func (r *reader) mistake(message, example string) error {
 	if text == nil || d.Pos.File != r.opts.Path {
 		text, _ = os.ReadFile(d.Pos.File) // on error, the diagnostic has no source line
 	}
-	d.Source = newSource(d.Pos.File, text).line(d.Pos.Line)
-	return Errors{d}
+	if lines := strings.Split(string(text), "\n"); d.Pos.Line >= 1 && d.Pos.Line <= len(lines) {
+		d.Source = strings.TrimSuffix(lines[d.Pos.Line-1], "\r")
+	}
+	return script.Errors{d}
 }
 
 // onlyWriter hides an *os.File so that exec gives the child a pipe; the child may not write to files.
@@ -283,8 +270,8 @@ func pools(p *plan.Plan) []*[][]byte {
 }
 
 // pack builds a response from the results of Load.
-func pack(s *Script, err error) answer {
-	a := answer{Unused: s.Unused}
+func pack(s *script.Script, err error) response {
+	a := response{Unused: s.Unused}
 	var pe *fs.PathError
 	switch {
 	case err == nil:
@@ -309,8 +296,8 @@ func pack(s *Script, err error) answer {
 	return a
 }
 
-func (a *answer) unpack() (*Script, error) {
-	s := &Script{}
+func (a *response) unpack() (*script.Script, error) {
+	s := &script.Script{}
 	if a.Other != "" {
 		return s, errors.New(a.Other)
 	}
@@ -334,4 +321,25 @@ func (a *answer) unpack() (*Script, error) {
 		return s, pe
 	}
 	return s, nil
+}
+
+// testMode tells the sandbox child to run tests.
+type testMode struct {
+	On  bool
+	Run string
+}
+
+// ReadTests runs script.RunTests in the sandbox. If run is not nil, it runs only the tests whose names match. An error
+// is as for Read, and means that no test ran.
+func ReadTests(ctx context.Context, opts script.Options, run *regexp.Regexp) ([]script.TestResult, error) {
+	mode := testMode{On: true}
+	if run != nil {
+		mode.Run = run.String()
+	}
+	a, err := runChild(ctx, opts, mode)
+	if err != nil {
+		return nil, err
+	}
+	_, err = a.unpack()
+	return a.Tests, err
 }

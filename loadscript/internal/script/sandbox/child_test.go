@@ -1,6 +1,6 @@
 //go:build e2e
 
-package script
+package sandbox
 
 import (
 	"context"
@@ -15,34 +15,36 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
 // Read returns the same as Load: plan, pools, parameters, printed output and diagnostics.
 func TestReadIsLoad(t *testing.T) {
-	files, err := filepath.Glob("testdata/design/*.star")
+	files, err := filepath.Glob("../testdata/design/*.star")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, opts := range []Options{
-		{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample), Settings: []Setting{{Name: "nobody", Value: "5", Flag: "--nobody"}}},
+	for _, opts := range []script.Options{
+		{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample), Settings: []script.Setting{{Name: "unknown", Value: "5", Flag: "--unknown"}}},
 		{Path: "x.star", Source: []byte("hold(5)\nx = y\n")},
 		{Path: "x.star", Source: []byte{}},
 		{Path: "x.star", Source: []byte(`scenario("a", produce("x", value = gen.json({})), rate = 1, duration = "5s", verify = [])`)},
-		{Path: "testdata/nothing.star"},
-		{Path: "testdata"},
+		{Path: "../testdata/nothing.star"},
+		{Path: "../testdata"},
 	} {
 		compareReads(t, opts)
 	}
 	for _, file := range files {
-		compareReads(t, Options{Path: file})
+		compareReads(t, script.Options{Path: file})
 	}
 }
 
-func compareReads(t *testing.T, opts Options) {
+func compareReads(t *testing.T, opts script.Options) {
 	t.Helper()
 	var printed [2]strings.Builder
 	var seen [2]string
-	for i, read := range []func(context.Context, Options) (*Script, error){Load, Read} {
+	for i, read := range []func(context.Context, script.Options) (*script.Script, error){script.Load, Read} {
 		opts.Print = &printed[i]
 		s, err := read(context.Background(), opts)
 		text, _ := json.MarshalIndent(s, "", " ")
@@ -53,15 +55,15 @@ func compareReads(t *testing.T, opts Options) {
 			}
 		}
 		seen[i] += fmt.Sprintf("unused %+v\nprinted %q\nerror %T %v missing %v\n", s.Unused, printed[i].String(), err, err, errors.Is(err, fs.ErrNotExist))
-		var mistakes Errors
-		if errors.As(err, &mistakes) {
+		var diags script.Errors
+		if errors.As(err, &diags) {
 			var out strings.Builder
-			mistakes.Print(&out)
+			diags.Print(&out)
 			seen[i] += out.String()
 		}
 	}
 	if d := cmp.Diff(seen[0], seen[1]); d != "" {
-		t.Errorf("%s: -here +apart\n%s", opts.Path, d)
+		t.Errorf("%s: -Load +Read\n%s", opts.Path, d)
 	}
 }
 
@@ -82,7 +84,7 @@ func TestReadBounds(t *testing.T) {
 			if raceDetector && strings.Contains(tc.want, "memory") {
 				t.Skip("the race detector's shadow memory is larger than any limit")
 			}
-			opts := Options{Path: "x.star", Source: []byte(tc.text + "\n" + smokeExample), MaxMemory: 192 << 20, MaxSteps: 3_000_000, Timeout: time.Minute}
+			opts := script.Options{Path: "x.star", Source: []byte(tc.text + "\n" + smokeExample), MaxMemory: 192 << 20, MaxSteps: 3_000_000, Timeout: time.Minute}
 			if tc.want == "64MiB" {
 				opts.MaxMemory = 0 // reach the pool limit first, however late garbage is collected
 			}
@@ -90,16 +92,16 @@ func TestReadBounds(t *testing.T) {
 				opts.Timeout = time.Millisecond
 			}
 			_, err := Read(context.Background(), opts)
-			var mistakes Errors
-			if !errors.As(err, &mistakes) {
+			var diags script.Errors
+			if !errors.As(err, &diags) {
 				t.Fatalf("%T %v", err, err)
 			}
 			ok := false
 			for _, want := range strings.Split(tc.want, "|") {
-				ok = ok || strings.Contains(mistakes[0].Message, want)
+				ok = ok || strings.Contains(diags[0].Message, want)
 			}
-			if !ok || mistakes[0].Pos.File != "x.star" || mistakes[0].Source == "" {
-				t.Errorf("%+v, want %s", mistakes[0], tc.want)
+			if !ok || diags[0].Pos.File != "x.star" || diags[0].Source == "" {
+				t.Errorf("%+v, want %s", diags[0], tc.want)
 			}
 		})
 	}
@@ -112,7 +114,7 @@ func TestReadPrintsToFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if _, err := Read(context.Background(), Options{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample), Print: f}); err != nil {
+	if _, err := Read(context.Background(), script.Options{Path: "x.star", Source: []byte("print('hello')\n" + smokeExample), Print: f}); err != nil {
 		t.Fatal(err)
 	}
 	if text, _ := os.ReadFile(f.Name()); string(text) != "x.star:1: hello\n" {

@@ -1,18 +1,21 @@
-package script
+package sandbox
 
 import (
 	"context"
 	"errors"
 	"testing"
 
+	"go.uber.org/goleak"
+
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
 func TestReadCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	gone := errors.New("gone")
 	cancel(gone)
-	if _, err := Read(ctx, Options{Path: "x.star", Source: []byte(smokeExample)}); !errors.Is(err, gone) {
+	if _, err := Read(ctx, script.Options{Path: "x.star", Source: []byte(smokeExample)}); !errors.Is(err, gone) {
 		t.Errorf("%v", err)
 	}
 }
@@ -29,3 +32,10 @@ func TestPoolsAreAllFound(t *testing.T) {
 		t.Errorf("%d pools, want 3", got)
 	}
 }
+
+func TestMain(m *testing.M) {
+	Init()
+	goleak.VerifyTestMain(m)
+}
+
+var smokeExample = script.Language().Example

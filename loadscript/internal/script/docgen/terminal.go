@@ -1,4 +1,6 @@
-package script
+// Package docgen renders the language reference from the built-in tables of package script: as text for
+// `loadscript doc`, and as Markdown for docs/LOADSCRIPT.md.
+package docgen
 
 import (
 	"fmt"
@@ -6,10 +8,11 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"go.starlark.net/starlark"
-
 	"github.com/streambus/streambus/loadscript/internal/plan"
+	"github.com/streambus/streambus/loadscript/internal/script"
 )
+
+var language = script.Language()
 
 // docTopics are the reference pages that do not describe a single built-in.
 var docTopics = []struct {
@@ -26,14 +29,14 @@ var docTopics = []struct {
 	{"exit-codes", "the meaning of each exit code", printExitCodes},
 }
 
-// DocNames returns every name that Doc accepts, for suggestions and completion.
-func DocNames() []string {
+// Names returns every name that Doc accepts, for suggestions and completion.
+func Names() []string {
 	var names []string
-	for _, t := range builtins {
+	for _, t := range language.Builtins {
 		names = append(names, t.Name)
 	}
-	for _, m := range moduleDocs {
-		names = append(names, m.name)
+	for _, m := range language.Modules {
+		names = append(names, m.Name)
 	}
 	for _, t := range docTopics {
 		names = append(names, t.name)
@@ -56,19 +59,19 @@ func Doc(w io.Writer, name string) bool {
 		}
 	}
 	found := false
-	for _, m := range moduleDocs {
-		if m.name == name {
-			fmt.Fprintf(w, "%s: %s\n", m.name, m.doc)
+	for _, m := range language.Modules {
+		if m.Name == name {
+			fmt.Fprintf(w, "%s: %s\n", m.Name, m.Doc)
 			found = true
 		}
 	}
-	for _, t := range builtins {
-		module, _, member := cutMember(t.Name)
+	for _, t := range language.Builtins {
+		module, _, member := strings.Cut(t.Name, ".")
 		if t.Name == name || member && module == name {
 			if found {
 				fmt.Fprintln(w)
 			}
-			t.printDoc(w)
+			printBuiltin(w, t)
 			found = true
 		}
 	}
@@ -80,10 +83,10 @@ func Doc(w io.Writer, name string) bool {
 }
 
 func printIndex(w io.Writer) {
-	fmt.Fprintf(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n  %s\n\n", smokeExample)
+	fmt.Fprintf(w, "A script consists of one or more scenario(…) calls; the other functions build their arguments.\n\n  %s\n\n", language.Example)
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	for _, t := range builtins {
-		fmt.Fprintf(tw, "  %s\t%s\n", t.Name, sentence(t.Doc))
+	for _, t := range language.Builtins {
+		fmt.Fprintf(tw, "  %s\t%s\n", t.Name, firstSentence(t.Doc))
 	}
 	fmt.Fprintf(tw, "  print\tWrites to stderr while the script is evaluated.\n  load\tImports names from another file; see `loadscript doc load`.\n")
 	fmt.Fprintf(tw, "  math, json\tStarlark's standard modules.\n")
@@ -97,7 +100,7 @@ func printIndex(w io.Writer) {
 }
 
 // firstSentence returns the summary of a doc string.
-func sentence(s string) string {
+func firstSentence(s string) string {
 	if i := strings.Index(s, ". "); i >= 0 {
 		return s[:i+1]
 	}
@@ -108,7 +111,7 @@ func sentence(s string) string {
 }
 
 // signature is the call with its parameters: hold(duration, rate, name=None).
-func (t *Builtin) signature() string {
+func signature(t *script.Builtin) string {
 	var words []string
 	for i, p := range t.Params {
 		if i == t.Max && t.Rest == nil && t.Max < len(t.Params) {
@@ -126,8 +129,8 @@ func (t *Builtin) signature() string {
 	return t.Name + "(" + strings.Join(words, ", ") + ")"
 }
 
-func (t *Builtin) printDoc(w io.Writer) {
-	fmt.Fprintf(w, "%s\n\n", wrap(t.signature(), "    ", 100))
+func printBuiltin(w io.Writer, t *script.Builtin) {
+	fmt.Fprintf(w, "%s\n\n", wrap(signature(t), "    ", 100))
 	fmt.Fprintf(w, "  %s\n", wrap(t.Doc, "  ", 98))
 	if t.Returns != "" {
 		fmt.Fprintf(w, "  Returns %s.\n", wrap(t.Returns, "  ", 98))
@@ -137,9 +140,9 @@ func (t *Builtin) printDoc(w io.Writer) {
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for i, p := range t.Params {
-		p.printDoc(tw)
+		printParam(tw, p)
 		if i+1 == t.Max && t.Rest != nil {
-			fmt.Fprintf(tw, "  *%s\t%s\t\t%s\n", t.Rest.Name, t.Rest.Type.name+"s", t.Rest.Doc)
+			fmt.Fprintf(tw, "  *%s\t%s\t\t%s\n", t.Rest.Name, t.Rest.TypeName()+"s", t.Rest.Doc)
 		}
 	}
 	tw.Flush()
@@ -147,28 +150,34 @@ func (t *Builtin) printDoc(w io.Writer) {
 	fmt.Fprintf(w, "  Since %s.\n", t.Since)
 }
 
-func (p Param) printDoc(w io.Writer) {
+func printParam(w io.Writer, p script.Param) {
 	def := "required"
 	if p.Default != nil {
 		def = p.Default.String()
 	}
-	doc := p.Doc
-	if p.Unit != "" {
-		doc += " (" + p.Unit + ")"
-	}
-	if len(p.Type.choices) > 0 {
-		doc += " (" + strings.TrimPrefix(p.Type.want, "one of ") + ")"
-	}
+	doc := paramDoc(p)
 	if p.Since != "" {
 		doc += " (since " + p.Since + ")"
 	}
 	for i, line := range strings.Split(wrap(doc, "", 72), "\n") {
 		if i == 0 {
-			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", p.Name, p.Type.name, def, line)
+			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\n", p.Name, p.TypeName(), def, line)
 		} else {
 			fmt.Fprintf(w, "\t\t\t%s\n", line)
 		}
 	}
+}
+
+// paramDoc returns a parameter's description with its unit and valid values.
+func paramDoc(p script.Param) string {
+	doc := p.Doc
+	if p.Unit != "" {
+		doc += " (" + p.Unit + ")"
+	}
+	if choices := p.Choices(); len(choices) > 0 {
+		doc += ` ("` + strings.Join(choices, `", "`) + `")`
+	}
+	return doc
 }
 
 // wrap breaks text at spaces.
@@ -295,11 +304,11 @@ peak_rate, bytes, fault_times and scenarios. Each scenario has the same totals, 
 and verify. A test continues after a failed assertion and stops at a runtime error.
 
 `)
-	for i, t := range testTables {
+	for i, t := range language.Tests {
 		if i > 0 {
 			fmt.Fprintln(w)
 		}
-		t.printDoc(w)
+		printBuiltin(w, t)
 	}
 }
 
@@ -329,4 +338,20 @@ func printExitCodes(w io.Writer) {
 	tw.Flush()
 }
 
-var _ starlark.Value = (*built)(nil)
+func printStd(w io.Writer) {
+	fmt.Fprint(w, `These modules are embedded in loadscript:
+
+  load("@std/payloads.star", "order_event")
+
+`)
+	for i, label := range script.StdLabels() {
+		if i > 0 {
+			fmt.Fprintln(w)
+		}
+		doc, functions := script.StdFunctions(label)
+		fmt.Fprintf(w, "%s: %s\n\n", label, doc)
+		for _, f := range functions {
+			fmt.Fprintf(w, "  %s\n      %s\n", f.Signature, wrap(f.Doc, "      ", 94))
+		}
+	}
+}
