@@ -238,7 +238,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		InFlight: c.Int("queued.max.requests.per.connection"), BudgetBytes: b.memory.Requests,
 		IdleTimeout: millis(c, "connections.max.idle.ms"), Logger: b.o.Logger,
 	})
-	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger}
+	conns := &connections{live: b.topics.Live(), server: b.server, quotas: b.quotas, logger: b.o.Logger, most: b.memory.Connections}
 	b.topics.Live().Watch(func(v *config.View) {
 		b.engine.RememberProducers(time.Duration(v.Long("producer.id.expiration.ms")) * time.Millisecond)
 		b.quotas.SetConnections(float64(v.Int("max.connection.creation.rate")))

@@ -19,9 +19,11 @@ type connections struct {
 	server *listen.Server
 	quotas *quota.Manager
 	logger *slog.Logger
+	most   int // that the memory limit allows
 
 	setting sync.Mutex // held by limit
 	cut     bool       // and said so
+	capped  bool       // by most, and said so
 }
 
 // leastFiles is what connections leave free at least, for segments that begin, folders that are synced, and probes.
@@ -54,6 +56,15 @@ func (c *connections) room(setting, conns int) int {
 	return room
 }
 
+// affordable cuts the setting max.connections to what the memory limit allows, and says so. Callers hold setting.
+func (c *connections) affordable(setting int) int {
+	if setting > c.most && !c.capped {
+		c.logger.Info("the memory limit allows fewer connections than max.connections", "max.connections", setting, "allowed", c.most)
+	}
+	c.capped = setting > c.most
+	return min(setting, c.most)
+}
+
 // limit works out the limits anew.
 func (c *connections) limit() {
 	c.setting.Lock()
@@ -61,7 +72,7 @@ func (c *connections) limit() {
 	v := c.live.View()
 	perIP, _ := config.PerIP(v.Value("max.connections.per.ip.overrides").Items) // checked before it was set
 	c.server.SetLimits(listen.Limits{
-		Conns: c.room(v.Int("max.connections"), c.server.Conns()) + socketPlaces, ConnsPerIP: v.Int("max.connections.per.ip"), PerIP: perIP,
+		Conns: c.room(c.affordable(v.Int("max.connections")), c.server.Conns()) + socketPlaces, ConnsPerIP: v.Int("max.connections.per.ip"), PerIP: perIP,
 		Delay: func(ip string) time.Duration { return c.quotas.Connect(time.Now(), ip) },
 	})
 }

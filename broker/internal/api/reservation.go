@@ -103,6 +103,8 @@ func (m *reservation) footprint(resp wire.Message, version int16) (total, encode
 	return f.Arrays + f.Arrays/4 + 2*(f.Encoded+header), f.Encoded + header
 }
 
+var errOverloaded = errors.New("too many requests wait for response memory")
+
 // reserve adds n bytes to the request's reservation.
 func (r *request) reserve(n int) error { return r.resize(r.memory.bytes + n) }
 
@@ -110,6 +112,14 @@ func (r *request) reserve(n int) error { return r.resize(r.memory.bytes + n) }
 func (r *request) resize(n int) error {
 	if r.memory.tryResize(n) {
 		return nil
+	}
+	if size := int64(len(r.body)); r.key != wire.KeyProduce && n <= r.largest() {
+		// A waiting request keeps its frame. Too many would leave producers no memory for theirs.
+		defer r.s.waitingBytes.Add(-size)
+		if all := r.s.waitingBytes.Add(size); all > r.s.Memory.Largest() {
+			r.s.Memory.Refused()
+			return fmt.Errorf("%w: %d bytes of requests are already waiting", errOverloaded, all-size)
+		}
 	}
 	defer r.waitedSince(time.Now())
 	return r.memory.resize(r.ctx, n)
@@ -294,4 +304,13 @@ func (r *request) settleMemory(p listen.Pending) (err error) {
 	}
 	r.memory.stallsAfter(grace + memory.StallTime)
 	return err
+}
+
+// evict closes a connection whose response has stalled. It logs at most one line a second; the metric counts all.
+func (s *Server) evict(peer listen.Peer, bytes int64) {
+	if now := time.Now().Unix(); s.evictionLogged.Swap(now) != now {
+		s.Logger.Warn("closing a connection whose unsent response holds memory that other requests wait for; the client reads too slowly",
+			"remote", peer.Remote, "listener", peer.Listener, "bytes", bytes)
+	}
+	peer.Close()
 }

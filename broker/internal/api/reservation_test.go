@@ -146,3 +146,43 @@ func TestListingsTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+func TestSmallProducesAndFetchesNeedNoLease(t *testing.T) {
+	f := newFixture(t)
+	f.create(t, "t")
+	f.limitMemory(64 << 20)
+	fetch := &wire.FetchRequest{ReplicaID: -1, SessionEpoch: -1, MaxBytes: 1, Topics: []wire.FetchRequestTopic{
+		{Name: []byte("t"), Partitions: make([]wire.FetchRequestPartition, 1)},
+	}}
+	for _, m := range []wire.Message{producing4("t", wire.UUID{}, "", false), fetch} {
+		p, err := f.session.Serve(t.Context(), listen.NewFrame(frameOf(12, m)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		lease := p.(*measured).lease
+		if fetching, ok := p.(*measured).Pending.(*fetching); ok {
+			lease = fetching.memory.lease
+		}
+		var o listen.Out
+		if err := p.Finish(t.Context(), &o); err != nil || lease != nil {
+			t.Errorf("%v: lease %v, error %v", m.Key(), lease, err)
+		}
+		o.Discard()
+	}
+}
+
+func TestRequestsDoNotPileUp(t *testing.T) {
+	f := newFixture(t)
+	f.limitMemory(1 << 20)
+	for f.Memory.Account(nil).Lease(memory.Normal).TryResize(10_000) {
+	}
+	f.Memory.Account(nil).Lease(memory.Normal).TryResize(f.Memory.Largest())
+	f.waitingBytes.Store(f.Memory.Largest())
+	large := frameOf(5, &wire.DescribeGroupsRequest{Groups: []string{strings.Repeat("g", 10_000)}})
+	if _, err := f.session.Serve(t.Context(), listen.NewFrame(large)); !errors.Is(err, errOverloaded) || f.waitingBytes.Load() != f.Memory.Largest() {
+		t.Errorf("%v; %d bytes wait", err, f.waitingBytes.Load())
+	}
+	if _, ok := f.do(t.Context(), frameOf(4, &wire.HeartbeatRequest{GroupID: "g"})); !ok {
+		t.Error("a heartbeat is refused while the pool is full")
+	}
+}

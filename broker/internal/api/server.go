@@ -75,15 +75,17 @@ type Security struct {
 // Server answers requests. It has no state of its own.
 type Server struct {
 	Options
-	ranges   []wire.Range // what is advertised; a field, because the table names its handlers, which name the table otherwise
-	layout   layout
-	sessions *fetchSessions
-	last     atomic.Pointer[Identity] // of a client that has not shown who it is
-	began    time.Time                // what times are counted from that the wall clock must not move
-	failures *failures
-	present  *present
-	forwards *memory.Budget             // of clients' requests on their way to the controller
-	listings map[wire.Key]chan struct{} // turns to list the broker's state
+	ranges         []wire.Range // what is advertised; a field, because the table names its handlers, which name the table otherwise
+	layout         layout
+	sessions       *fetchSessions
+	last           atomic.Pointer[Identity] // of a client that has not shown who it is
+	began          time.Time                // what times are counted from that the wall clock must not move
+	failures       *failures
+	present        *present
+	forwards       *memory.Budget             // of clients' requests on their way to the controller
+	listings       map[wire.Key]chan struct{} // turns to list the broker's state
+	waitingBytes   atomic.Int64               // of requests that wait for response memory
+	evictionLogged atomic.Int64               // in seconds since 1970
 }
 
 // New makes a Server.
@@ -128,11 +130,7 @@ func (e Endpoint) String() string { return net.JoinHostPort(e.Host, strconv.Itoa
 func (s *Server) Session(peer listen.Peer) listen.Session {
 	c := &session{s: s, order: order{ready: peer.Ready}}
 	if s.Memory != nil {
-		c.account = s.Memory.Account(func(bytes int64) {
-			s.Logger.Warn("closing a connection that holds response memory while other requests wait; its client does not read, or reads slowly",
-				"remote", peer.Remote, "listener", peer.Listener, "bytes", bytes)
-			peer.Close()
-		})
+		c.account = s.Memory.Account(func(bytes int64) { s.evict(peer, bytes) })
 	}
 	if l := s.Security.Logins[peer.Listener]; l != nil {
 		c.entry = &entry{Login: l, hangUp: peer.Close, began: time.Now()}

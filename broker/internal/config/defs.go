@@ -114,7 +114,7 @@ var brokerDefs = []Def{
 	{Name: "log.reserve.bytes", Kind: Long, Default: "67108864", Lo: 0, Hi: maxInt64, Own: true,
 		Doc: "Free disk space that producing leaves alone, so that committed offsets and topic deletion still work on a full disk."},
 	{Name: "max.connections", Kind: Int, Default: "10000", Lo: 1, Hi: maxInt32, Dynamic: true,
-		Doc: "The highest number of open connections. The broker closes further ones. If the limit of open files leaves fewer beside the log files, that number counts, and the log says so.",
+		Doc: "The highest number of open connections. The broker closes further ones. If the limit of open files leaves fewer beside the log files, or the memory limit allows fewer (one per 96 KiB), that number counts, and the log says so.",
 		Why: "Kafka has no limit, so a flood takes all of the process's file descriptors and with them its log files."},
 	{Name: "max.connection.creation.rate", Kind: Int, Default: "2147483647", Lo: 0, Hi: maxInt32, Dynamic: true,
 		Doc: "The most connections that are accepted in a second, over all addresses; the others wait to be accepted."},
@@ -136,5 +136,5 @@ var brokerDefs = []Def{
 		Doc: "Bytes of requests that all connections together may have in work, or half of the memory if that is less (the container's, the machine's, GOMEMLIMIT); beyond it they are not read. -1, Kafka's word for no limit, is as the default.",
 		Why: "Kafka has no limit unless told so, and dies of memory instead."},
 	{Name: "socket.request.max.bytes", Kind: Int, Default: "104857600", Importance: High, Lo: 4 * kib, Hi: maxInt32,
-		Doc: "The largest request taken. A connection that announces a larger one is closed, and so is one whose request names more than 1,000,000 topics, partitions and the like. In a cluster, one that changes topics, settings, users or rules may have 16 MiB, or a 32nd of queued.max.request.bytes if that is set: the controller answers it."},
+		Doc: "The largest request taken. A connection that announces a larger one is closed, and so is one whose request names more than 1,000,000 topics, partitions and the like, or needs more than an eighth of the memory limit for its response. In a cluster, one that changes topics, settings, users or rules may have 16 MiB, or a 32nd of queued.max.request.bytes if that is set: the controller answers it."},
 }

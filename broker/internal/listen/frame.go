@@ -73,6 +73,7 @@ type frameReader struct {
 	arm      func(left int) // sets the deadline for so many bytes
 	protocol string         // that clients need here
 	usual    int            // size of the largest frame that came whole so far: as much may be taken at once next time
+	spare    atomic.Bool    // see held.takeSmall
 	prefix   [4]byte        // of the frame that is read; here it costs no allocation
 }
 
@@ -143,8 +144,10 @@ func (fr *frameReader) read(b []byte) error {
 }
 
 func (fr *frameReader) fillSmall(ctx context.Context, f *Frame, n, class int) error {
-	if _, err := f.held.grow(ctx, n, n); err != nil {
-		return err
+	if class > 0 || !f.held.takeSmall(&fr.spare) {
+		if _, err := f.held.grow(ctx, n, n); err != nil {
+			return err
+		}
 	}
 	larges.Shrink(fr.room.whole.Free())
 	var ok bool

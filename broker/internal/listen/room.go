@@ -2,6 +2,7 @@ package listen
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/streambus/streambus/broker/internal/memory"
 )
@@ -13,14 +14,14 @@ import (
 //	   └───────────────────────────────────────────────────────▲
 //
 // Who has nothing may wait for either. Who has a part waits for nothing but the whole, and who has the whole waits for no memory: so there is
-// always one that gets on (L7). A small reserve is for frames of the smallest class, so that a heartbeat does not queue behind large requests.
+// always one that gets on (L7).
 type room struct {
-	whole, parts, reserve *memory.Budget
+	whole, parts *memory.Budget
 }
 
 func newRoom(bytes int64) *room {
-	parts, reserve := bytes/8, bytes/64
-	return &room{whole: memory.NewBudget(bytes - parts - reserve), parts: memory.NewBudget(parts), reserve: memory.NewBudget(reserve)}
+	parts := bytes / 8
+	return &room{whole: memory.NewBudget(bytes - parts), parts: memory.NewBudget(parts)}
 }
 
 // atOnce is how large a frame may be that takes all of its memory before its first bytes are here, on a connection whose largest frame so far
@@ -37,19 +38,28 @@ func (r *room) firstPart(usual int) int {
 	return max(firstBytes, min(usual, mostFirst, int(r.parts.Size()/4)))
 }
 
-// usage is that of all three.
-func (r *room) usage() (all memory.Usage) {
-	for _, b := range []*memory.Budget{r.whole, r.parts, r.reserve} {
-		u := b.Usage()
-		all = memory.Usage{Used: all.Used + u.Used, Size: all.Size + u.Size, Waiting: all.Waiting + u.Waiting}
-	}
-	return all
+// usage is that of both.
+func (r *room) usage() memory.Usage {
+	w, p := r.whole.Usage(), r.parts.Usage()
+	return memory.Usage{Used: w.Used + p.Used, Size: w.Size + p.Size, Waiting: w.Waiting + p.Waiting}
 }
 
 // held is what a frame has of a room, in bytes.
 type held struct {
-	room                 *room
-	whole, part, reserve int64
+	room        *room
+	whole, part int64
+	spare       *atomic.Bool // its connection's, if it has that instead
+}
+
+// takeSmall takes memory for a frame of the smallest class without waiting. If the room is full, a connection may still have one such frame,
+// so that a heartbeat does not queue behind the large requests of others. spare is set while it has.
+func (h *held) takeSmall(spare *atomic.Bool) bool {
+	if charge := wholeCharge(1); h.room.whole.TryAcquire(charge) {
+		h.whole = charge
+	} else if spare.CompareAndSwap(false, true) {
+		h.spare = spare
+	}
+	return h.whole > 0 || h.spare != nil
 }
 
 // grow takes memory for want of n bytes, or for all where it cannot have that much as a part. It returns for how many.
@@ -60,16 +70,6 @@ func (h *held) grow(ctx context.Context, want, n int) (int, error) {
 		}
 	}
 	charge := wholeCharge(n)
-	if smallClass(n) == 0 {
-		if h.room.whole.TryAcquire(charge) {
-			h.whole = charge
-			return n, nil
-		}
-		if h.room.reserve.TryAcquire(charge) {
-			h.reserve = charge
-			return n, nil
-		}
-	}
 	if err := h.room.whole.Acquire(ctx, charge); err != nil {
 		return 0, err
 	}
@@ -113,9 +113,9 @@ func (h *held) dropPart() {
 // free gives all of it back.
 func (h *held) free() {
 	h.dropPart()
-	if h.reserve > 0 {
-		h.room.reserve.Release(h.reserve)
-		h.reserve = 0
+	if h.spare != nil {
+		h.spare.Store(false)
+		h.spare = nil
 	}
 	if h.whole > 0 {
 		h.room.whole.Release(h.whole)

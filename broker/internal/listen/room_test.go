@@ -99,13 +99,19 @@ func TestSmallFramesDoNotQueueBehindLargeOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // which fails if the read blocks
 		room := newRoom(1 << 20)
 		room.whole.TryAcquire(room.whole.Size())
-		fr := &frameReader{r: bytes.NewReader([]byte{0, 0, 0, 1, 7}), limit: 1, room: room, arm: func(int) {}}
-		f, err := fr.next(t.Context())
+		fr := &frameReader{r: bytes.NewReader(bytes.Repeat([]byte{0, 0, 0, 1, 7}, 3)), limit: 1, room: room, arm: func(int) {}}
+		first, err := fr.next(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f.Release(); room.usage().Used != room.whole.Size() {
-			t.Errorf("%+v at the end", room.usage())
+		first.Release()
+		if _, err := fr.next(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if _, err := fr.next(ctx); err == nil {
+			t.Error("a connection holds two frames beyond the budget")
 		}
 	})
 }

@@ -18,7 +18,13 @@ type Wish struct {
 type Plan struct {
 	Wish
 	Heap int64 // that Go's collector keeps below; math.MaxInt64: no limit
+
+	Connections int // that may be open
 }
+
+// bytesPerConnection is how much of the limit allows one connection. A connection takes less than half of it: two stacks, its buffers and its
+// allowance. The default max.connections fits in 1 GiB.
+const bytesPerConnection = 96 << 10
 
 // Divide deals a limit out. Where it is GOMEMLIMIT, which bounds only what Go knows of, it comes to the same: all together stay below it.
 //
@@ -26,7 +32,7 @@ type Plan struct {
 // that is met late.
 func Divide(limit int64, w Wish) Plan {
 	if limit == math.MaxInt64 {
-		return Plan{w, math.MaxInt64}
+		return Plan{w, math.MaxInt64, math.MaxInt32}
 	}
 	p := Plan{Wish: Wish{
 		Requests:  min(w.Requests, limit/2),
@@ -39,5 +45,6 @@ func Divide(limit int64, w Wish) Plan {
 		LargeCache:  min(w.LargeCache, limit/16),
 	}}
 	p.Heap = (limit - p.Requests - p.Cache - p.Replication - p.LargeCache) / 5 * 4
+	p.Connections = int(min(max(limit/bytesPerConnection, 1), math.MaxInt32))
 	return p
 }
