@@ -54,18 +54,18 @@ func newSelftest(stdout io.Writer) *cobra.Command {
 
 // trial is one run against a broker with one misdeed.
 type trial struct {
-	misdeed mock.Misdeed
+	misdeed mock.Bug
 	how     string // for people: of two trials with one misdeed
 	fires   string // the invariant, or the metric of a threshold, that must fire, and no other invariant may; empty: none
 	change  func(*plan.Scenario)
 }
 
 // unreadable is the misdeed that keeps readers from what they would have to verify.
-const unreadable = mock.Damage
+const unreadable = mock.StorageError
 
 // trials names for each invariant the misdeeds that break it and nothing else.
 var trials = []trial{
-	{mock.Honest, "", "", withReader},
+	{mock.NoBug, "", "", withReader},
 	{mock.Lose, "", "no_loss", nil},
 	{mock.Repeat, "", "no_duplicates", withReader},
 	{mock.Reorder, "", "in_order", nil},
@@ -74,15 +74,15 @@ var trials = []trial{
 	{mock.KeepRefused, "", "no_phantoms", nil},
 	{mock.Misplace, "", "consistent_offsets", withReader},
 	{mock.Forget, "", "committed_offsets", withReader},
-	{mock.Honest, "in transactions", "", withTransactions},
+	{mock.NoBug, "in transactions", "", withTransactions},
 	{mock.ShowAborted, "", "read_committed", withTransactions},
 	{mock.UndoAbort, "", "read_committed", withTransactions},
 	{mock.UndoCommit, "", "no_loss", withTransactions},
-	{mock.Honest, "processed", "", withProcess},
+	{mock.NoBug, "processed", "", withProcess},
 	{mock.ShowAborted, "processed", "exactly_once", withProcess},
 	{mock.UndoCommit, "processed", "exactly_once", withProcess},
 	{mock.Truncate, "", "no_loss", withReader},
-	{mock.Damage, "", "no_corruption", withReader},
+	{mock.StorageError, "", "no_corruption", withReader},
 	{mock.Refuse, "", "errors.rate", withReader},
 	{mock.Ignore, "", "errors.rate", withReader},
 	{mock.Withhold, "", "consume.lag", func(sc *plan.Scenario) {
@@ -236,7 +236,7 @@ const selftestRun = 0x5e1f7e57
 
 func (t trial) name() string {
 	name := string(t.misdeed)
-	if t.misdeed == mock.Honest {
+	if t.misdeed == mock.NoBug {
 		name = "none"
 	}
 	if t.how != "" {
@@ -249,7 +249,7 @@ func (t trial) name() string {
 func (t trial) run(ctx context.Context, network *mock.Network) (r trialResult) {
 	for longer := time.Duration(1); longer <= 4; longer *= 2 {
 		r = t.once(ctx, network, longer)
-		if t.misdeed == mock.Honest || r.Done > 0 || ctx.Err() != nil {
+		if t.misdeed == mock.NoBug || r.Done > 0 || ctx.Err() != nil {
 			break
 		}
 	}
@@ -259,7 +259,7 @@ func (t trial) run(ctx context.Context, network *mock.Network) (r trialResult) {
 // once is a run that takes longer than planned, by a factor.
 func (t trial) once(ctx context.Context, network *mock.Network, longer time.Duration) trialResult {
 	r := trialResult{Misdeed: t.name(), Fires: t.fires, Counts: map[string]int64{}}
-	b, err := mock.Start(mock.Options{Misdeed: t.misdeed, Network: network})
+	b, err := mock.Start(mock.Options{Bug: t.misdeed, Network: network})
 	if err != nil {
 		r.Failure = err.Error()
 		return r
@@ -267,7 +267,7 @@ func (t trial) once(ctx context.Context, network *mock.Network, longer time.Dura
 	defer b.Close()
 	p := selftestPlan(t.change)
 	p.Scenarios[0].Stages[0].Duration *= longer
-	if t.misdeed == mock.Honest {
+	if t.misdeed == mock.NoBug {
 		p.Scenarios[0].Drain = time.Minute // readers get to the end, however busy the machine
 	}
 	sc, err := drivePlan(ctx, p, b, network)
@@ -275,7 +275,7 @@ func (t trial) once(ctx context.Context, network *mock.Network, longer time.Dura
 		r.Failure = err.Error()
 		return r
 	}
-	r.Done = b.Done()
+	r.Done = b.Injected()
 	r.Failure = t.judge(&r, sc)
 	return r
 }
@@ -315,7 +315,7 @@ func (t trial) judge(r *trialResult, sc report.Scenario) string {
 	if n := sc.Totals; n.Unknown > 0 && latencies(sc) < n.Acked+n.Unknown {
 		wrong = append(wrong, "the records without an answer are missing in the latencies")
 	}
-	if t.misdeed != mock.Honest && r.Done == 0 {
+	if t.misdeed != mock.NoBug && r.Done == 0 {
 		wrong = append(wrong, "the broker did not get to its misdeed")
 	}
 	return strings.Join(wrong, "; ")
@@ -425,7 +425,7 @@ type freezeResult struct {
 func tryFreeze(ctx context.Context, network *mock.Network) (r freezeResult) {
 	const pause = 2 * time.Second
 	r.PauseNs = int64(pause)
-	b, err := mock.Start(mock.Options{Misdeed: mock.Freeze, Pause: pause, Network: network})
+	b, err := mock.Start(mock.Options{Bug: mock.Freeze, Pause: pause, Network: network})
 	if err != nil {
 		r.Failure = err.Error()
 		return r
@@ -450,7 +450,7 @@ func tryFreeze(ctx context.Context, network *mock.Network) (r freezeResult) {
 		}
 	}
 	switch {
-	case b.Done() == 0:
+	case b.Injected() == 0:
 		r.Failure = "the broker did not freeze"
 	case r.IntendedNs < int64(pause)*95/100:
 		r.Failure = "a freeze of 2 s does not show in the p99: " + report.FormatLatency(r.IntendedNs)

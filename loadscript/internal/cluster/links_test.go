@@ -82,7 +82,7 @@ func talksThroughLinks(t *testing.T, c *Cluster, count int) {
 	}
 	pairs := map[[2]int32]int64{}
 	for _, l := range links {
-		pairs[[2]int32{l.From, l.To}] += l.Passed().Bytes
+		pairs[[2]int32{l.From, l.To}] += l.Traffic().Bytes
 	}
 	if len(pairs) != 6 {
 		t.Errorf("links of %d pairs, want 6", len(pairs))

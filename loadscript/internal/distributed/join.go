@@ -61,9 +61,9 @@ func (g *merger) addSegment(o *evaluate.Outcome, index int, e endLine) error {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	o.Counts.Offered += e.Counts.Offered
-	o.Counts.Handed += e.Counts.Handed
+	o.Counts.Sent += e.Counts.Sent
 	o.Counts.Dropped += e.Counts.Dropped
-	o.Counts.Pressed += e.Counts.Pressed
+	o.Counts.Backpressured += e.Counts.Backpressured
 	o.Drain.TookNs = max(o.Drain.TookNs, e.Drain.TookNs)
 	if !e.Drain.Converged {
 		o.Drain.Converged, o.Drain.Detail = false, fmt.Sprintf("segment %d: %s", index, e.Drain.Detail)
@@ -124,7 +124,7 @@ func (g *merger) joinTopics(o *evaluate.Outcome) (map[string]*ledger.Topic, erro
 			}
 		}
 		ledgers[t.Name] = joined
-		o.Topics, o.Verdicts = append(o.Topics, topic), append(o.Verdicts, joined.Judge(logStart))
+		o.Topics, o.Verdicts = append(o.Topics, topic), append(o.Verdicts, joined.Verify(logStart))
 	}
 	return ledgers, nil
 }

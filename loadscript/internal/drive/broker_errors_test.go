@@ -50,9 +50,9 @@ func expectBroken(t *testing.T, res *report.Results, want ...string) {
 func TestBrokerBugsAreDetected(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		misdeed mock.Misdeed
-		change  func(*plan.Scenario)
-		broken  []string
+		bug    mock.Bug
+		change func(*plan.Scenario)
+		broken []string
 	}{
 		{mock.Lose, nil, []string{"no_loss"}},
 		{mock.Lose, withGroup(2), []string{"no_loss"}},
@@ -64,9 +64,9 @@ func TestBrokerBugsAreDetected(t *testing.T) {
 		{mock.KeepRefused, nil, []string{"no_phantoms"}},
 		{mock.Misplace, withGroup(2), []string{"consistent_offsets"}},
 	} {
-		name, change := string(c.misdeed)+", read back", c.change
+		name, change := string(c.bug)+", read back", c.change
 		if change != nil {
-			name = string(c.misdeed) + ", read by a group"
+			name = string(c.bug) + ", read by a group"
 		} else {
 			change = func(*plan.Scenario) {}
 		}
@@ -74,7 +74,7 @@ func TestBrokerBugsAreDetected(t *testing.T) {
 			t.Parallel()
 			p := load(nonIdempotent, smallBatches, change)
 			p.Scenarios[0].Drain = 2 * time.Second
-			expectBroken(t, runMocked(t, mock.Options{Misdeed: c.misdeed}, p), c.broken...)
+			expectBroken(t, runMocked(t, mock.Options{Bug: c.bug}, p), c.broken...)
 		})
 	}
 }
@@ -88,7 +88,7 @@ func TestLossThatIsAllowed(t *testing.T) {
 		sc.Verify = []plan.Invariant{plan.NoCorruption}
 		sc.Drain = 15 * time.Second
 	})
-	res := runMocked(t, mock.Options{Misdeed: mock.Lose}, p)
+	res := runMocked(t, mock.Options{Bug: mock.Lose}, p)
 	expect(t, res, plan.ExitPass)
 	sc := res.Scenarios[0]
 	if v := sc.Invariants[0]; v.Name != "no_loss" || v.Judged || v.Count == 0 || len(v.Examples) == 0 {
@@ -169,7 +169,7 @@ func TestRetriesWithoutIdempotenceDuplicate(t *testing.T) {
 // from the actual send would hide it from all but eight records.
 func TestCoordinatedOmission(t *testing.T) {
 	t.Parallel()
-	virtual(t, mock.Options{Misdeed: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
+	virtual(t, mock.Options{Bug: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		p := load(func(sc *plan.Scenario) {
 			sc.MaxInFlight = 8
 			sc.Produce[0].Producers = 1
@@ -203,7 +203,7 @@ func TestCoordinatedOmission(t *testing.T) {
 
 func TestTooLateIsDroppedAndFailsTheRun(t *testing.T) {
 	t.Parallel()
-	virtual(t, mock.Options{Misdeed: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
+	virtual(t, mock.Options{Bug: mock.Freeze, Pause: time.Second}, func(t *testing.T, _ *mock.Broker, opts Options) {
 		p := load(func(sc *plan.Scenario) { sc.MaxInFlight = 8 })
 		opts.LateLimit = 300 * time.Millisecond
 		res := Run(t.Context(), p, opts)

@@ -62,7 +62,7 @@ func (o *executor) runClosed(ctx context.Context, begin time.Duration) {
 		if sh.concurrency == 0 || e.Kind == workload.ExecutorRecords && p.Records == 0 {
 			return pace.Counts{} // there are more shards than clients or records
 		}
-		sh.responses = pace.NewAnswers()
+		sh.responses = pace.NewResponses()
 		return p.Run(ctx, closedSender{sh}, sh.responses)
 	})
 }
@@ -89,9 +89,9 @@ func (o *executor) runShards(ctx context.Context, end time.Duration, load func(c
 	wg.Wait()
 	for _, c := range counts {
 		o.outcome.Counts.Offered += c.Offered
-		o.outcome.Counts.Handed += c.Handed
+		o.outcome.Counts.Sent += c.Sent
 		o.outcome.Counts.Dropped += c.Dropped
-		o.outcome.Counts.Pressed += c.Pressed
+		o.outcome.Counts.Backpressured += c.Backpressured
 	}
 	for _, sh := range o.shards {
 		for _, p := range sh.clients {
@@ -120,7 +120,7 @@ func (o *executor) pacerClock() (clock pace.Clock, done func()) {
 type closedSender struct{ *shard }
 
 // Send implements pace.Sender.
-func (w closedSender) Send(h pace.Handover) {
+func (w closedSender) Send(h pace.Dispatch) {
 	w.run.inFlight.records.Add(1)
 	w.shard.Send(h)
 }

@@ -27,7 +27,7 @@ func (s *scenario) injectFaults(ctx context.Context) (heal func(), err error) {
 	}
 	engine := fault.Engine{
 		Clock: s.clocks.Load.Restart(), Seed: s.plan.Seed, Event: s.timeline.Start, Control: s.opts.Control, Members: s.consumers.changeMembers, Seeds: s.opts.Brokers,
-		Look: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
+		Inspect: func(ctx context.Context, f *plan.Fault) (*fault.View, error) {
 			return faultView(ctx, client, s.fixtures.Groups.Names(), f)
 		},
 	}
@@ -57,7 +57,7 @@ func faultView(ctx context.Context, client *kgo.Client, names map[string]string,
 			}
 		}
 	}
-	view, err := fault.Look(ctx, client, &renamed)
+	view, err := fault.Inspect(ctx, client, &renamed)
 	if err != nil {
 		return nil, err
 	}

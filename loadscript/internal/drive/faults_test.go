@@ -79,7 +79,7 @@ func TestLatencyFault(t *testing.T) {
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
-	if len(events) != 1 || events[0].EndNs < int64(900*time.Millisecond) || !strings.Contains(events[0].Detail, "pings took from ") {
+	if len(events) != 1 || events[0].EndNs < int64(900*time.Millisecond) || !strings.Contains(events[0].Detail, "pings took at least ") {
 		t.Errorf("events %+v: want one, over after 900ms, that a ping was seen to feel", events)
 	}
 	if l := sc.Metrics[0].Whole; l.MaxNs < int64(120*time.Millisecond) {
@@ -145,7 +145,7 @@ func TestFaultThatCannotBeApplied(t *testing.T) {
 	t.Parallel()
 	res := runVirtual(t, load(withFaults(500*time.Millisecond, plan.Fault{Kind: "kill", Targets: everyBroker, At: 100 * time.Millisecond})))
 	expect(t, res, plan.ExitInvalid)
-	if e := faultEvents(res.Scenarios[0]); len(e) != 2 || !strings.Contains(e[1].Error, "not ours to stop") {
+	if e := faultEvents(res.Scenarios[0]); len(e) != 2 || !strings.Contains(e[1].Error, "does not control the broker processes") {
 		t.Errorf("events %+v", e)
 	}
 }
@@ -159,7 +159,7 @@ func TestLatencyFaultWithTLSAndSASL(t *testing.T) {
 		plan.Fault{Kind: "latency", Targets: everyBroker, At: 200 * time.Millisecond, Duration: 500 * time.Millisecond, Delay: 30 * time.Millisecond}))
 	res := runUntilRecovered(t, p, options(c, Options{Note: t.Logf, Security: kclient.Security{TLS: &tls.Config{RootCAs: roots}, Mechanism: "SCRAM-SHA-256", User: "alice", Password: "secret", TokenFile: ""}}))
 	expect(t, res, plan.ExitSignal)
-	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || !strings.Contains(e[0].Detail, "pings took from") {
+	if e := faultEvents(res.Scenarios[0]); len(e) != 1 || !strings.Contains(e[0].Detail, "pings took at least") {
 		t.Errorf("events %+v", e)
 	}
 }

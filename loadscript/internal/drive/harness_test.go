@@ -104,8 +104,8 @@ func virtual(t *testing.T, o mock.Options, test func(t *testing.T, b *mock.Broke
 		}
 		defer b.Close()
 		test(t, b, options(fakeBroker{b.Cluster, o.Network.DialContext}, Options{Note: t.Logf}))
-		if err := b.Err(); err != nil || o.Misdeed != mock.Honest && b.Done() == 0 {
-			t.Errorf("the broker injected its fault %d times: %v", b.Done(), err)
+		if err := b.Err(); err != nil || o.Bug != mock.NoBug && b.Injected() == 0 {
+			t.Errorf("the broker injected its fault %d times: %v", b.Injected(), err)
 		}
 	})
 }

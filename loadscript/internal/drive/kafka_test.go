@@ -80,7 +80,7 @@ func TestFailoverOnKafka(t *testing.T) {
 	if len(events) != len(p.Scenarios[0].Faults) {
 		t.Fatalf("%d events, want one for each of %d faults", len(events), len(p.Scenarios[0].Faults))
 	}
-	for i, seen := range []string{"seen gone", "seen stopped", "no ping came through", "no ping came through", "seen gone", "pings took from"} {
+	for i, seen := range []string{"confirmed dead", "confirmed paused", "no ping came through", "no ping came through", "confirmed dead", "pings took at least"} {
 		if !strings.Contains(events[i].Detail, seen) {
 			t.Errorf("%s: %q, want that %s", events[i].Name, events[i].Detail, seen)
 		}

@@ -244,7 +244,7 @@ func TestAFaultIsMeasured(t *testing.T) {
 	t.Parallel()
 	nightlyRaceOnly(t)
 	const pause = 3 * time.Second
-	virtual(t, mock.Options{Misdeed: mock.Freeze, At: 2000, Pause: pause}, func(t *testing.T, b *mock.Broker, opts Options) {
+	virtual(t, mock.Options{Bug: mock.Freeze, At: 2000, Pause: pause}, func(t *testing.T, b *mock.Broker, opts Options) {
 		sc := runWithHook(t, opts, load(withGroup(1), func(sc *plan.Scenario) {
 			sc.Stages = []plan.Stage{{Kind: "hold", Name: "steady", Duration: 60 * time.Second, From: 100, To: 100}}
 			sc.Thresholds = []plan.Threshold{
@@ -254,7 +254,7 @@ func TestAFaultIsMeasured(t *testing.T) {
 				{Expr: "recovery", Metric: "recovery.time", Op: "<", Value: 10e9},
 			}
 		}), func(s *scenario) {
-			for b.Done() == 0 && t.Context().Err() == nil {
+			for b.Injected() == 0 && t.Context().Err() == nil {
 				_ = pace.Sleep(t.Context(), time.Millisecond)
 			}
 			over := s.timeline.Start(report.Event{Kind: "fault", Name: "pause the broker", Target: "broker 0"})

@@ -140,7 +140,7 @@ func (x *processor) run(ctx context.Context) {
 		switch t := f.plan.Process.Transaction; {
 		case recreated:
 			x.reopen(ctx)
-			m.base += ledger.Life
+			m.base += ledger.IncarnationStride
 			f.topic.raiseBase(m.base)
 		case ctx.Err() != nil || !x.begun.IsZero() && (time.Since(x.begun) >= f.plan.Commit.Every || t != nil && x.records >= t.Records):
 			x.end(ctx)

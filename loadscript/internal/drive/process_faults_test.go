@@ -49,7 +49,7 @@ func TestBrokerIsKilledAndLosesNothing(t *testing.T) {
 	if len(events) != 3 {
 		t.Fatalf("events %+v, want three", events)
 	}
-	for i, seen := range []string{"seen gone", "seen stopped", "seen gone"} {
+	for i, seen := range []string{"confirmed dead", "confirmed paused", "confirmed dead"} {
 		if e := events[i]; !strings.Contains(e.Detail, seen) || !strings.HasPrefix(e.Target, "broker 1 (") || e.EndNs == 0 {
 			t.Errorf("event %+v: want one that was %s", e, seen)
 		}
@@ -123,7 +123,7 @@ func TestDiskFull(t *testing.T) {
 	expect(t, res, plan.ExitSignal)
 	sc := res.Scenarios[0]
 	events := faultEvents(sc)
-	if len(events) != 1 || events[0].Error != "" || !strings.Contains(events[0].Detail, " requests for room were refused") {
+	if len(events) != 1 || events[0].Error != "" || !strings.Contains(events[0].Detail, " allocations were refused") {
 		t.Fatalf("events %+v: want one that was felt", events)
 	}
 	tot, l := sc.Totals, sc.Ledger[0]
@@ -168,7 +168,7 @@ func TestClockSkew(t *testing.T) {
 	if len(events) != 5 {
 		t.Fatalf("events %+v, want five", events)
 	}
-	for i, says := range []string{"365d ahead; it looked at the clock ", "365d behind; it looked at the clock ", "5s behind; ", "seen gone", "5s ahead; it looked at the clock "} {
+	for i, says := range []string{"365d ahead; it read the clock ", "365d behind; it read the clock ", "5s behind; ", "confirmed dead", "5s ahead; it read the clock "} {
 		if e := events[i]; e.Error != "" || !strings.Contains(e.Detail, says) {
 			t.Errorf("event %+v: want one that says %q", e, says)
 		}

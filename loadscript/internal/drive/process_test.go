@@ -102,10 +102,10 @@ func TestProcessing(t *testing.T) {
 // A cluster that exposes aborted records or undoes a commit violates only exactly_once.
 func TestProcessingViolationsAreDetected(t *testing.T) {
 	t.Parallel()
-	for _, misdeed := range []mock.Misdeed{mock.ShowAborted, mock.UndoCommit} {
-		t.Run(string(misdeed), func(t *testing.T) {
+	for _, bug := range []mock.Bug{mock.ShowAborted, mock.UndoCommit} {
+		t.Run(string(bug), func(t *testing.T) {
 			t.Parallel()
-			res := runMocked(t, mock.Options{Misdeed: misdeed}, load(processed(0.3), func(sc *plan.Scenario) { sc.Drain = 3 * time.Second }))
+			res := runMocked(t, mock.Options{Bug: bug}, load(processed(0.3), func(sc *plan.Scenario) { sc.Drain = 3 * time.Second }))
 			sc := res.Scenarios[0]
 			if v := once(t, &sc); v.Pass || v.Count == 0 || len(v.Examples) == 0 {
 				t.Errorf("%+v", v)

@@ -31,7 +31,7 @@ type shard struct {
 	submetric   *measure.Submetric // of its topic
 	share       pace.Share         // of the schedule
 	concurrency int                // closed model: limit on records in flight
-	responses   *pace.Answers      // closed model: responses of the current run
+	responses   *pace.Responses    // closed model: responses of the current run
 	clients     []*producer
 	turn        int
 	values      *gen.Values
@@ -48,11 +48,11 @@ type shard struct {
 type producer struct {
 	id          uint32
 	client      *kgo.Client
-	txn         *txnProducer   // nil without transactions
-	streams     []*ledger.Lane // by partition
-	sticky      int32          // current partition for keyless records
-	stickyBytes int            // bytes sent to that partition
-	failed      []bool         // by partition: the last record was rejected; used only in the client's promises
+	txn         *txnProducer     // nil without transactions
+	streams     []*ledger.Stream // by partition
+	sticky      int32            // current partition for keyless records
+	stickyBytes int              // bytes sent to that partition
+	failed      []bool           // by partition: the last record was rejected; used only in the client's promises
 
 	resend resendQueue
 }
@@ -61,12 +61,12 @@ type producer struct {
 type record struct {
 	kafka     kgo.Record
 	shard     *shard
-	stream    *ledger.Lane
+	stream    *ledger.Stream
 	seq       int64
 	intended  time.Duration
 	sent      time.Duration
 	slot      int
-	responses *pace.Answers
+	responses *pace.Responses
 	txn       *txnProducer
 	from      *producer
 	base      int64 // offset base of the topic's incarnation
@@ -125,7 +125,7 @@ func (s *scenario) openProducers() error {
 					return fmt.Errorf("producer of %s: %w", flow.Topic.Name, err)
 				}
 				for part := range state.partitions {
-					p.streams = append(p.streams, state.ledger.Lane(id, part))
+					p.streams = append(p.streams, state.ledger.Stream(id, part))
 				}
 				id++
 				sh.clients = append(sh.clients, p)
@@ -239,12 +239,12 @@ func (sh *shard) Drop(_ int64, intended time.Duration) {
 func (sh *shard) slot(i int) *measure.Counters { return sh.run.metrics.Counters(sh.submetric, i) }
 
 // Send implements pace.Sink.
-func (sh *shard) Send(h pace.Handover) {
+func (sh *shard) Send(h pace.Dispatch) {
 	p := sh.clients[sh.turn]
 	sh.turn = (sh.turn + 1) % len(sh.clients)
 	rec := sh.pool.Get().(*record)
 	sh.fill(rec, p, h)
-	if !h.Pressed {
+	if !h.Backpressured {
 		sh.lag.Record(rec.slot, h.Now-h.Intended)
 	}
 	if p.txn != nil {
@@ -274,7 +274,7 @@ func (rec *record) markSent(now time.Duration) {
 }
 
 // fill builds the next record and its stamp. It does not allocate once the record's buffer is large enough.
-func (sh *shard) fill(rec *record, p *producer, h pace.Handover) {
+func (sh *shard) fill(rec *record, p *producer, h pace.Dispatch) {
 	run := sh.run
 	now := run.clocks.Load.Unix(h.Now)
 	buf, keyed := sh.keys.Append(rec.buf[:gen.StampSize])

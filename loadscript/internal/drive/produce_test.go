@@ -70,7 +70,7 @@ func TestMakingARecordAllocatesNothing(t *testing.T) {
 		sh := shardWithoutClient(t, &sc)
 		rec := sh.newRecord()
 		n := testing.AllocsPerRun(500, func() {
-			sh.fill(rec, sh.clients[0], pace.Handover{Intended: time.Second, Now: time.Second})
+			sh.fill(rec, sh.clients[0], pace.Dispatch{Intended: time.Second, Now: time.Second})
 		})
 		if n != 0 {
 			t.Errorf("%s: %v allocations per record, want none", name, n)
@@ -104,6 +104,6 @@ func shardWithoutClient(t testing.TB, sc *plan.Scenario) *shard {
 		sh.headers = append(sh.headers, v)
 	}
 	sh.pool.New = func() any { return sh.newRecord() }
-	sh.clients = []*producer{{streams: []*ledger.Lane{sh.topic.ledger.Lane(0, 0)}}}
+	sh.clients = []*producer{{streams: []*ledger.Stream{sh.topic.ledger.Stream(0, 0)}}}
 	return sh
 }

@@ -68,7 +68,7 @@ func (r *resendQueue) hold(rec *record, begin bool) bool {
 // switchTopic purges the old topic from the client and resends queued records until none is left.
 func (p *producer) switchTopic(f *topicState) {
 	r := &p.resend
-	r.base.Add(ledger.Life)
+	r.base.Add(ledger.IncarnationStride)
 	f.raiseBase(r.base.Load())
 	_ = pace.Sleep(p.client.Context(), recreateBackoff)
 	p.client.PurgeTopicsFromProducing(f.plan.Name)
@@ -102,7 +102,7 @@ func (m *member) switchTopic(ctx context.Context) {
 	if pace.Sleep(ctx, recreateBackoff) != nil {
 		return
 	}
-	m.base += ledger.Life
+	m.base += ledger.IncarnationStride
 	f.topic.raiseBase(m.base)
 	topic := f.topic.plan.Name
 	m.client.PurgeTopicsFromConsuming(topic)

@@ -272,12 +272,12 @@ func sequenceRanges(records []*record) (list []ledger.Part) {
 	for _, rec := range records {
 		known := false
 		for i := range list {
-			if list[i].Lane == rec.stream {
+			if list[i].Stream == rec.stream {
 				list[i].Hi, known = rec.seq+1, true
 			}
 		}
 		if !known {
-			list = append(list, ledger.Part{Lane: rec.stream, Lo: rec.seq, Hi: rec.seq + 1})
+			list = append(list, ledger.Part{Stream: rec.stream, Lo: rec.seq, Hi: rec.seq + 1})
 		}
 	}
 	return list

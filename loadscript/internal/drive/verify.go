@@ -82,7 +82,7 @@ func (a *verifier) topic(ctx context.Context, f *topicState) (ledger.Verdict, er
 		}
 	}
 	f.logStart = starts
-	return f.ledger.Judge(starts), err
+	return f.ledger.Verify(starts), err
 }
 
 // maxClockSkew returns the largest skew that the faults apply to a broker's clock, on which retention depends.
@@ -118,7 +118,7 @@ func (a *verifier) ensureRead(ctx context.Context, f *topicState, expires bool) 
 		return a.readBack(ctx, f, ends) // each segment reads some partitions; the merge sees them all
 	}
 	complete := false
-	mustReadBack := f.ledger.Doubtful()
+	mustReadBack := f.ledger.Diverged()
 	for p, end := range ends {
 		// If a log ends before its last acknowledged record, earlier deliveries do not prove what it holds now.
 		mustReadBack = mustReadBack || f.base.Load()+end < f.ledger.End(int32(p))

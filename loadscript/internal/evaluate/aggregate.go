@@ -130,11 +130,11 @@ func latencyStat(out *report.Threshold, h *hist.Histogram, stat string) bool {
 	out.Samples = h.Count()
 	switch stat {
 	case "min":
-		out.Value = float64(h.Least())
+		out.Value = float64(h.Min())
 	case "mean":
 		out.Value = float64(h.Mean())
 	case "max":
-		out.Value = float64(h.Highest())
+		out.Value = float64(h.Max())
 	default:
 		q, ok := quantileOf(stat)
 		if !ok {

@@ -57,7 +57,7 @@ func seconds(n int, cores float64) (rows []report.Second) {
 func TestValidity(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
-	full := pace.Counts{Offered: 1000, Handed: 1000}
+	full := pace.Counts{Offered: 1000, Sent: 1000}
 	for name, c := range map[string]struct {
 		latency, lag time.Duration
 		counts       pace.Counts
@@ -74,8 +74,8 @@ func TestValidity(t *testing.T) {
 		"lag above both, a threshold failed":        {100 * ms, 60 * ms, full, nil, []bool{true, false}, false},
 		"generator takes the machine":               {50 * ms, 2 * ms, full, seconds(100, 1e6), nil, false},
 		"generator took the machine for one second": {50 * ms, 2 * ms, full, append(seconds(9, 0.1), seconds(1, 1e6)...), nil, true},
-		"not sent, no backpressure":                 {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Handed: 900}, nil, nil, false},
-		"not sent because of backpressure":          {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Handed: 900, Pressed: 10}, nil, nil, true},
+		"not sent, no backpressure":                 {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Sent: 900}, nil, nil, false},
+		"not sent because of backpressure":          {50 * ms, 2 * ms, pace.Counts{Offered: 1000, Sent: 900, Backpressured: 10}, nil, nil, true},
 	} {
 		s, r := measured(c.latency, c.lag, c.counts, c.rows, c.thresholds...)
 		if v := s.validity(r, false); v.Valid != c.valid {

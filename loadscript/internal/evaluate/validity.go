@@ -75,8 +75,8 @@ func (ev *Evaluator) validity(r *report.Scenario, interrupted bool) report.Valid
 	}
 
 	if c := ev.outcome.Counts; c.Offered > 0 {
-		share := float64(c.Handed) / float64(c.Offered)
-		pressed := c.Pressed > 0 || ev.outcome.BrokerDied
+		share := float64(c.Sent) / float64(c.Offered)
+		pressed := c.Backpressured > 0 || ev.outcome.BrokerDied
 		text := fmt.Sprintf("%.2f %%", share*100)
 		if pressed && share < sentShare {
 			text += ": the broker pushed back"

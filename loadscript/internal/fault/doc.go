@@ -1,15 +1,17 @@
-// Package fault strikes a cluster as a plan says: it unfolds the faults into beats, finds out who is to be struck when a beat
-// comes, strikes, makes sure that it had an effect, and heals. What it strikes with lives elsewhere: processes, disks and clocks
-// in package cluster, links in proxy, group members in drive. It measures nothing; what happened goes out as events.
+// Package fault injects a plan's faults into a cluster. It expands them into timed injections. When one is due, it
+// resolves the targets, applies the fault, confirms its effect, and later heals it.
 //
-//	plan.Fault --Rows--> beats --at their time--> View.Resolve --> strike --> confirm --> … --> heal
-//	  (pure)             one goroutine a row        (pure)          Control, proxy.Net
+// The mechanisms live elsewhere: processes, disks and clocks in package cluster, links in proxy, and group members in
+// drive. The package measures nothing; it reports events.
+//
+//	plan.Fault --Schedule--> injections --when due--> View.Resolve --> apply --> confirm --> … --> heal
+//	  (pure)                 one goroutine per fault    (pure)         Control, proxy.Net
 //
 // Invariants:
 //
-//	F1  The beats are a pure function of the faults and the length of the run; random ones of their seed.
-//	F2  Targets are resolved when the beat comes: the leader of then.
-//	F3  A beat that strikes nobody, or that shows no effect, is an event with an error. Nothing is skipped.
-//	F4  Run returns when everything is healed, whatever ended it; what could not be healed is an event with an error.
-//	F5  The beats of one row never overlap; rows may.
+//	F1  The injections are a pure function of the faults, their seeds and the length of the run.
+//	F2  Targets are resolved when an injection is due, so "leader" means the leader at that time.
+//	F3  An injection with no target or no effect is an event with an error. Nothing is skipped silently.
+//	F4  Run returns only after healing, however it ends. A failure to heal is an event with an error.
+//	F5  The injections of one fault never overlap; those of different faults may.
 package fault

@@ -14,80 +14,87 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// Control steers the processes of brokers on this machine, named by their host:port for clients. What is asked for is done when
-// a call returns.
+// Control controls local broker processes, identified by their client host:port. Each call returns once it has taken
+// effect.
 type Control interface {
-	Down(addr string) bool                         // its process has ended
-	Kill(addr string) error                        // as kill -9 does
-	Shutdown(addr string) error                    // asks it to end, and waits
-	Launch(ctx context.Context, addr string) error // again, with the same data; returns when it answers
+	Down(addr string) bool                         // reports whether the process has exited
+	Kill(addr string) error                        // sends SIGKILL
+	Shutdown(addr string) error                    // stops it gracefully and waits
+	Launch(ctx context.Context, addr string) error // restarts it on its data and waits until it responds
 	Pause(ctx context.Context, addr string) error
 	Resume(ctx context.Context, addr string) error
-	// Disk delays each write and flush of a broker, or fills its disk, until heal is called; felt is how many operations were struck, -1
-	// where that is not known, for the broker has ended meanwhile. Clock moves a broker's clock likewise, and felt is how often it looked.
-	Disk(ctx context.Context, addr string, delay time.Duration, full bool) (heal func(context.Context) (felt int64, err error), err error)
-	Clock(ctx context.Context, addr string, skew time.Duration) (heal func(context.Context) (felt int64, err error), err error)
+	// Disk delays each write and flush of a broker, or fills its disk, until heal is called. heal returns how many
+	// operations were affected, or -1 if the broker has exited meanwhile. Clock skews a broker's clock likewise, and
+	// counts its reads.
+	Disk(ctx context.Context, addr string, delay time.Duration, full bool) (heal func(context.Context) (affected int64, err error), err error)
+	Clock(ctx context.Context, addr string, skew time.Duration) (heal func(context.Context) (affected int64, err error), err error)
 }
 
-// Engine applies faults. All fields but Control, Nets and Members are required.
+// Engine injects faults. Clock, Inspect and Event are required.
 type Engine struct {
-	Clock   pace.Clock
-	Seed    uint64                                                         // of the scenario
-	Look    func(ctx context.Context, f *plan.Fault) (*View, error)        // asks the cluster about a fault's targets
-	Event   func(e report.Event) (over func(detail string))                // something begins now, and is over
-	Control Control                                                        // nil: the processes are not ours
-	Nets    []*proxy.Net                                                   // of clients, of brokers; empty: links cannot be struck
-	Members func(ctx context.Context, group string, join, leave int) error // changes a group of the load; nil: cannot be done
-	Seeds   []string                                                       // host:port by which clients may know brokers too
+	Clock pace.Clock
+	Seed  uint64 // the scenario's seed
+	// fetches the state needed to resolve a fault's targets
+	Inspect func(ctx context.Context, f *plan.Fault) (*View, error)
+	// records the start of an event; over records its end
+	Event   func(e report.Event) (over func(detail string))
+	Control Control // nil if the run does not own the processes
+	// client and inter-broker links; empty disables network faults
+	Nets    []*proxy.Net
+	Members func(ctx context.Context, group string, join, leave int) error // adds and removes consumers; may be nil
+	// bootstrap addresses, which may be aliases of the brokers' own
+	Seeds []string
 
-	mu    sync.Mutex
-	taken map[string]bool // guarded by mu: addresses of brokers that a beat ends, until it has launched them again
+	mu      sync.Mutex
+	stopped map[string]bool // guarded by mu; brokers that an injection has stopped and not yet restarted
 }
 
-// ErrEnd is the cause with which Run's ctx ends when the load has ended, and not for an interrupt: a fault whose moment had come and
-// that could not begin until then was not applied.
+// ErrEnd is the cause with which the caller cancels Run's context when the load ends normally. A fault that was due but
+// could not begin by then is reported as not applied.
 var ErrEnd = errors.New("the load has ended")
 
-// Limits of what a beat may take. A cluster may have no leader for a while, more so when faults follow close upon each other.
+// Timeouts of an injection. A partition may be leaderless for a while, especially when faults follow each other
+// closely.
 const (
-	resolveLimit = 20 * time.Second
-	lookLimit    = 3 * time.Second
-	healLimit    = 3 * time.Minute
-	retryEvery   = 100 * time.Millisecond
+	resolveTimeout = 20 * time.Second
+	inspectTimeout = 3 * time.Second
+	healTimeout    = 3 * time.Minute
+	retryDelay     = 100 * time.Millisecond
 )
 
-// Run applies the faults of a run that is end long and returns when ctx ends, or all are over; everything is healed then (F4).
+// Run injects the faults of a run of length end. It returns when all have ended or ctx is cancelled, after healing them
+// (F4).
 func (e *Engine) Run(ctx context.Context, faults []plan.Fault, end time.Duration) {
 	var wg sync.WaitGroup
-	for _, row := range Rows(faults, e.Seed, end) {
+	for _, injections := range Schedule(faults, e.Seed, end) {
 		wg.Go(func() {
 			last := int32(-1)
-			for _, b := range row {
+			for _, b := range injections {
 				if e.Clock.Sleep(ctx, b.At-e.Clock.Now()) != nil {
 					return
 				}
 				b.After = last
-				last = e.beat(ctx, b)
+				last = e.inject(ctx, b)
 			}
 		})
 	}
 	wg.Wait()
 }
 
-// beat is one disturbance from its begin to its end. rolled is whom target.rolling() has struck last.
-func (e *Engine) beat(ctx context.Context, b Beat) (rolled int32) {
-	event := report.Event{Kind: "fault", Name: Name(b.Fault), Detail: strength(b.Fault)}
-	fail := func(did string, err error) {
+// inject runs one injection from start to healing. It returns the broker that target.rolling() selected last.
+func (e *Engine) inject(ctx context.Context, b Injection) (rolled int32) {
+	event := report.Event{Kind: "fault", Name: Name(b.Fault), Detail: parameters(b.Fault)}
+	fail := func(what string, err error) {
 		failed := event
-		failed.Error = did + ": " + err.Error()
+		failed.Error = what + ": " + err.Error()
 		e.Event(failed)("")
 	}
-	victims, err := e.resolve(ctx, b)
+	targets, err := e.resolve(ctx, b)
 	if err == nil {
-		defer e.release(b.Fault, victims)
+		defer e.release(b.Fault, targets)
 	}
 	if ctx.Err() != nil && !errors.Is(context.Cause(ctx), ErrEnd) {
-		return b.After // the run was interrupted while it waited for a leader: the fault never began
+		return b.After // interrupted while waiting for a target: the fault never began
 	}
 	if ctx.Err() != nil && err == nil {
 		err = ErrEnd
@@ -96,27 +103,27 @@ func (e *Engine) beat(ctx context.Context, b Beat) (rolled int32) {
 		fail("its target could not be found", err)
 		return b.After
 	}
-	until := b.Until + max(e.Clock.Now()-b.At, 0) // who had to be waited for is struck no shorter
-	event.Target = victims.String()
+	until := b.Until + max(e.Clock.Now()-b.At, 0) // waiting for the target does not shorten the fault
+	event.Target = targets.String()
 	if b.Fault.Kind == "rebalance" {
 		event.Target = "group " + b.Fault.Group
 	}
-	s := &strike{engine: e, fault: b.Fault, victims: victims}
+	s := &activeFault{engine: e, fault: b.Fault, targets: targets}
 	over := e.Event(event)
 	err = s.begin(ctx)
 	if err == nil {
-		_ = e.Clock.Sleep(ctx, until-e.Clock.Now()) // it ends early with the run
+		_ = e.Clock.Sleep(ctx, until-e.Clock.Now()) // ends early with the run
 	}
-	// What was begun is ended, also when the run was interrupted or only half of it could be begun.
-	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), healLimit)
+	// Heal even after an interrupt or a partly applied fault.
+	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), healTimeout)
 	defer cancel()
-	did, healErr := s.end(heal)
+	effect, healErr := s.end(heal)
 	detail := event.Detail
-	if did != "" {
+	if effect != "" {
 		if detail != "" {
 			detail += "; "
 		}
-		detail += did
+		detail += effect
 	}
 	over(detail)
 	switch {
@@ -127,72 +134,72 @@ func (e *Engine) beat(ctx context.Context, b Beat) (rolled int32) {
 	case healErr != nil:
 		fail("it could not be healed", healErr)
 	}
-	return victims.Rolled
+	return targets.Rolled
 }
 
-// ends says whether a fault ends processes of brokers.
-func ends(f *plan.Fault) bool { return f.Kind == "kill" || f.Kind == "restart" }
+// stopsProcesses reports whether a fault terminates broker processes.
+func stopsProcesses(f *plan.Fault) bool { return f.Kind == "kill" || f.Kind == "restart" }
 
-// take keeps other beats from ending the same brokers: whoever is done first would launch them for both.
-func (e *Engine) take(f *plan.Fault, v Victims) error {
-	if !ends(f) {
+// claim prevents two injections from stopping the same broker, which the first to end would restart for both.
+func (e *Engine) claim(f *plan.Fault, v Targets) error {
+	if !stopsProcesses(f) {
 		return nil
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, addr := range v.addrs() {
-		if e.taken[addr] {
-			return fmt.Errorf("%w: another fault ends %s", errNobody, addr)
+		if e.stopped[addr] {
+			return fmt.Errorf("%w: another fault has stopped %s", errNoTarget, addr)
 		}
 	}
-	if e.taken == nil {
-		e.taken = map[string]bool{}
+	if e.stopped == nil {
+		e.stopped = map[string]bool{}
 	}
 	for _, addr := range v.addrs() {
-		e.taken[addr] = true
+		e.stopped[addr] = true
 	}
 	return nil
 }
 
-func (e *Engine) release(f *plan.Fault, v Victims) {
-	if !ends(f) {
+func (e *Engine) release(f *plan.Fault, v Targets) {
+	if !stopsProcesses(f) {
 		return
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, addr := range v.addrs() {
-		delete(e.taken, addr)
+		delete(e.stopped, addr)
 	}
 }
 
-// resolve asks until there is somebody to strike.
-func (e *Engine) resolve(ctx context.Context, b Beat) (Victims, error) {
+// resolve retries until the injection's targets exist.
+func (e *Engine) resolve(ctx context.Context, b Injection) (Targets, error) {
 	if !slices.ContainsFunc(slices.Concat(b.Fault.Targets, b.Fault.To), func(t plan.Target) bool { return t.Kind != "client" }) {
-		return (&View{}).Resolve(b) // nobody needs to be asked who a client is
+		return (&View{}).Resolve(b) // client targets need no cluster state
 	}
-	limit, cancel := context.WithTimeout(ctx, resolveLimit)
+	limit, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	for {
-		look, stop := context.WithTimeout(limit, lookLimit)
-		v, err := e.Look(look, b.Fault)
+		look, stop := context.WithTimeout(limit, inspectTimeout)
+		v, err := e.Inspect(look, b.Fault)
 		stop()
 		if err == nil {
-			if e.Control != nil { // the cluster takes a while to notice who is gone, and names a dead leader until there is another one
+			if e.Control != nil { // metadata lists a dead broker, even as leader, until its session expires
 				v.Brokers = slices.DeleteFunc(v.Brokers, func(b Broker) bool { return e.Control.Down(b.Addr) })
 			}
-			var victims Victims
-			if victims, err = v.Resolve(b); err == nil {
-				err = e.take(b.Fault, victims)
+			var targets Targets
+			if targets, err = v.Resolve(b); err == nil {
+				err = e.claim(b.Fault, targets)
 			}
 			if err == nil {
-				return victims, nil
+				return targets, nil
 			}
 		}
-		if e.Clock.Sleep(limit, retryEvery) != nil {
+		if e.Clock.Sleep(limit, retryDelay) != nil {
 			if ctx.Err() != nil {
-				return Victims{}, fmt.Errorf("until the load ended: %w", err)
+				return Targets{}, fmt.Errorf("until the load ended: %w", err)
 			}
-			return Victims{}, fmt.Errorf("after %s: %w", resolveLimit, err)
+			return Targets{}, fmt.Errorf("after %s: %w", resolveTimeout, err)
 		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// story writes down what an engine does, with the virtual time of each line.
-type story struct {
+// recorder is a fake cluster that logs the engine's calls with their virtual times.
+type recorder struct {
 	clock *pace.Wall
 	mu    sync.Mutex
 	lines []string
@@ -28,19 +28,19 @@ type story struct {
 	dying time.Duration // how long it takes to kill one
 }
 
-func (h *story) tell(format string, a ...any) {
+func (h *recorder) logf(format string, a ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.lines = append(h.lines, strings.TrimSpace(fmt.Sprintf("%5s  ", h.clock.Now())+fmt.Sprintf(format, a...)))
 }
 
-func (h *story) do(what, addr string) error {
-	h.tell("%s %s", what, addr)
+func (h *recorder) do(what, addr string) error {
+	h.logf("%s %s", what, addr)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	err := h.fails[what+" "+addr]
 	switch {
-	case what == "kill" && err == nil, what == "shutdown": // in the end it is killed
+	case what == "kill" && err == nil, what == "shutdown": // it is killed after the timeout
 		h.down[addr] = true
 	case what == "launch":
 		delete(h.down, addr)
@@ -48,57 +48,57 @@ func (h *story) do(what, addr string) error {
 	return err
 }
 
-func (h *story) Down(addr string) bool {
+func (h *recorder) Down(addr string) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.down[addr]
 }
 
-func (h *story) Kill(addr string) error {
+func (h *recorder) Kill(addr string) error {
 	time.Sleep(h.dying)
 	return h.do("kill", addr)
 }
 
-func (h *story) Shutdown(addr string) error                  { return h.do("shutdown", addr) }
-func (h *story) Launch(_ context.Context, addr string) error { return h.do("launch", addr) }
-func (h *story) Pause(_ context.Context, addr string) error  { return h.do("pause", addr) }
-func (h *story) Resume(_ context.Context, addr string) error { return h.do("resume", addr) }
+func (h *recorder) Shutdown(addr string) error                  { return h.do("shutdown", addr) }
+func (h *recorder) Launch(_ context.Context, addr string) error { return h.do("launch", addr) }
+func (h *recorder) Pause(_ context.Context, addr string) error  { return h.do("pause", addr) }
+func (h *recorder) Resume(_ context.Context, addr string) error { return h.do("resume", addr) }
 
-// Disk counts as felt what fails says of "felt ADDR", as a number; the error of "heal ADDR" is that of heal.
-func (h *story) Disk(_ context.Context, addr string, delay time.Duration, full bool) (func(context.Context) (int64, error), error) {
+// Disk takes the affected count from fails["felt ADDR"], and heal's error from fails["heal ADDR"].
+func (h *recorder) Disk(_ context.Context, addr string, delay time.Duration, full bool) (func(context.Context) (int64, error), error) {
 	if err := h.do(fmt.Sprintf("disk (%s, full %t)", delay, full), addr); err != nil {
 		return nil, err
 	}
-	felt := int64(7)
+	affected := int64(7)
 	if n := h.fails["felt "+addr]; n != nil {
-		felt, _ = strconv.ParseInt(n.Error(), 10, 64) // the test's own
+		affected, _ = strconv.ParseInt(n.Error(), 10, 64) // the test's own
 	}
-	return func(context.Context) (int64, error) { return felt, h.do("heal", addr) }, nil
+	return func(context.Context) (int64, error) { return affected, h.do("heal", addr) }, nil
 }
 
-func (h *story) Clock(ctx context.Context, addr string, skew time.Duration) (func(context.Context) (int64, error), error) {
+func (h *recorder) Clock(ctx context.Context, addr string, skew time.Duration) (func(context.Context) (int64, error), error) {
 	heal, err := h.Disk(ctx, addr, 0, false)
-	h.tell("clock (%s)", skew)
+	h.logf("clock (%s)", skew)
 	return heal, err
 }
 
-func (h *story) members(_ context.Context, group string, join, leave int) error {
-	h.tell("%s: %d join, %d leave", group, join, leave)
+func (h *recorder) members(_ context.Context, group string, join, leave int) error {
+	h.logf("%s: %d join, %d leave", group, join, leave)
 	return nil
 }
 
-func (h *story) event(e report.Event) func(string) {
-	h.tell("%s of %q; %s", e.Name, e.Target, e.Error)
+func (h *recorder) event(e report.Event) func(string) {
+	h.logf("%s of %q; %s", e.Name, e.Target, e.Error)
 	return func(detail string) {
 		if e.Error == "" {
-			h.tell("%s is over: %s", e.Name, detail)
+			h.logf("%s is over: %s", e.Name, detail)
 		}
 	}
 }
 
-// two is a cluster of two brokers at addresses where nobody listens. The leader is 1, then 2 from the sixtieth second on, and
-// nobody from 50 to 55 s.
-func (h *story) look(context.Context, *plan.Fault) (*View, error) {
+// look describes two brokers at unused addresses. The leader is 1, except from 50 to 55 s, when there is none, and from
+// 60 s on, when it is 2.
+func (h *recorder) look(context.Context, *plan.Fault) (*View, error) {
 	leader := int32(1)
 	switch now := h.clock.Now(); {
 	case now >= 60*s:
@@ -112,21 +112,21 @@ func (h *story) look(context.Context, *plan.Fault) (*View, error) {
 	}, nil
 }
 
-// play runs faults on a virtual clock until stop and gives the story. F4: it ends.
+// play runs faults on a virtual clock until stop and returns the log. Run must return (F4).
 func play(t *testing.T, stop time.Duration, fails map[string]error, faults ...plan.Fault) (lines []string) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &story{clock: pace.NewWall(), fails: fails, down: map[string]bool{}}
+		h := &recorder{clock: pace.NewWall(), fails: fails, down: map[string]bool{}}
 		ctx, cancel := context.WithTimeout(t.Context(), stop)
 		defer cancel()
-		e := Engine{Clock: h.clock, Seed: 1, Look: h.look, Event: h.event, Control: h, Members: h.members}
+		e := Engine{Clock: h.clock, Seed: 1, Inspect: h.look, Event: h.event, Control: h, Members: h.members}
 		e.Run(ctx, faults, 100*s)
-		h.tell("the end")
+		h.logf("the end")
 		lines = h.lines
 	})
 	return lines
 }
 
-func expectStory(t *testing.T, got []string, want string) {
+func expectLog(t *testing.T, got []string, want string) {
 	t.Helper()
 	var lines []string
 	for _, l := range strings.Split(strings.TrimSpace(want), "\n") {
@@ -139,8 +139,8 @@ func expectStory(t *testing.T, got []string, want string) {
 
 var leader = []plan.Target{{Kind: "leader", Topic: "orders"}}
 
-func TestKillIsHealedInTime(t *testing.T) { // F2: the leader of then
-	expectStory(t, play(t, 100*s, nil,
+func TestKillIsHealedInTime(t *testing.T) { // F2: the leader at that time
+	expectLog(t, play(t, 100*s, nil,
 		plan.Fault{Kind: "kill", Targets: leader, At: 30 * s, RestartAfter: 20 * s},
 		plan.Fault{Kind: "pause", Targets: leader, At: 70 * s, Duration: 5 * s},
 		plan.Fault{Kind: "restart", Targets: []plan.Target{{Kind: "rolling"}}, At: 80 * s, Every: 5 * s},
@@ -153,34 +153,34 @@ func TestKillIsHealedInTime(t *testing.T) { // F2: the leader of then
 		30s  kill leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
 		30s  kill 127.0.0.1:1
 		50s  launch 127.0.0.1:1
-		50s  kill leader(orders/0) is over: its process was seen gone
+		50s  kill leader(orders/0) is over: its process was confirmed dead
 		1m10s  pause leader(orders/0) of "broker 2 (127.0.0.1:2)"; 
 		1m10s  pause 127.0.0.1:2
 		1m15s  resume 127.0.0.1:2
-		1m15s  pause leader(orders/0) is over: its process was seen stopped
+		1m15s  pause leader(orders/0) is over: its process was confirmed paused
 		1m20s  restart rolling() of "broker 1 (127.0.0.1:1)"; 
 		1m20s  shutdown 127.0.0.1:1
 		1m20s  launch 127.0.0.1:1
-		1m20s  restart rolling() is over: its process was seen gone
+		1m20s  restart rolling() is over: its process was confirmed dead
 		1m25s  restart rolling() of "broker 2 (127.0.0.1:2)"; 
 		1m25s  shutdown 127.0.0.1:2
 		1m25s  launch 127.0.0.1:2
-		1m25s  restart rolling() is over: its process was seen gone
+		1m25s  restart rolling() is over: its process was confirmed dead
 		1m30s  restart rolling() of "broker 1 (127.0.0.1:1)"; 
 		1m30s  shutdown 127.0.0.1:1
 		1m30s  launch 127.0.0.1:1
-		1m30s  restart rolling() is over: its process was seen gone
+		1m30s  restart rolling() is over: its process was confirmed dead
 		1m35s  restart rolling() of "broker 2 (127.0.0.1:2)"; 
 		1m35s  shutdown 127.0.0.1:2
 		1m35s  launch 127.0.0.1:2
-		1m35s  restart rolling() is over: its process was seen gone
+		1m35s  restart rolling() is over: its process was confirmed dead
 		1m35s  the end`)
 }
 
-// Disks and clocks are struck one by one, and healed when the time is over, or the run is.
+// Disk and clock faults are applied per broker, and healed when they or the run end.
 func TestDisksAndClocks(t *testing.T) {
 	brokers := []plan.Target{{Kind: "brokers"}}
-	expectStory(t, play(t, 75*s, nil,
+	expectLog(t, play(t, 75*s, nil,
 		plan.Fault{Kind: "slow_disk", Targets: leader, At: 10 * s, Delay: 200 * time.Millisecond, Duration: 5 * s},
 		plan.Fault{Kind: "disk_full", Targets: leader, At: 70 * s, Duration: 30 * s},
 		plan.Fault{Kind: "clock_skew", Targets: leader, At: 20 * s, Skew: 90 * time.Minute, Duration: 5 * s},
@@ -194,16 +194,16 @@ func TestDisksAndClocks(t *testing.T) {
 		20s  disk (0s, full false) 127.0.0.1:1
 		20s  clock (1h30m0s)
 		25s  heal 127.0.0.1:1
-		25s  clock_skew leader(orders/0) is over: its clock is 1h30m ahead; it looked at the clock 7 times
+		25s  clock_skew leader(orders/0) is over: its clock is 1h30m ahead; it read the clock 7 times
 		30s  clock_skew leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
 		30s  disk (0s, full false) 127.0.0.1:1
 		30s  clock (-5s)
 		35s  heal 127.0.0.1:1
-		35s  clock_skew leader(orders/0) is over: its clock is 5s behind; it looked at the clock 7 times
+		35s  clock_skew leader(orders/0) is over: its clock is 5s behind; it read the clock 7 times
 		1m10s  disk_full leader(orders/0) of "broker 2 (127.0.0.1:2)"; 
 		1m10s  disk (0s, full true) 127.0.0.1:2
 		1m15s  heal 127.0.0.1:2
-		1m15s  disk_full leader(orders/0) is over: no room for anything new; 7 requests for room were refused
+		1m15s  disk_full leader(orders/0) is over: no free space; 7 allocations were refused
 		1m15s  the end`)
 	for name, c := range map[string]struct {
 		kind  string
@@ -211,14 +211,14 @@ func TestDisksAndClocks(t *testing.T) {
 		want  []string
 		not   string
 	}{
-		"all felt it":             {"disk_full", nil, []string{"; 14 requests for room were refused"}, "it "},
-		"one felt it":             {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("0")}, []string{"; 7 writes and flushes were slow"}, "it "},
-		"nobody asked for room":   {"disk_full", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing asked for room"}, "healed"},
-		"nobody wrote":            {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing was written"}, "healed"},
-		"nobody looked":           {"clock_skew", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing looked at the clock"}, "healed"},
-		"one ended, so who knows": {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("-1"), "felt 127.0.0.1:2": errors.New("0")}, []string{"a broker that has ended cannot say"}, "it had"},
-		"one cannot be struck":    {"disk_full", map[string]error{"disk (1s, full true) 127.0.0.1:2": errors.New("no")}, []string{"it could not be applied: no", "heal 127.0.0.1:1"}, "heal 127.0.0.1:2"},
-		"one cannot be healed":    {"slow_disk", map[string]error{"heal 127.0.0.1:2": errors.New("no")}, []string{"it could not be healed: no", "heal 127.0.0.1:1"}, "effect"},
+		"all affected":          {"disk_full", nil, []string{"; 14 allocations were refused"}, "it "},
+		"one affected":          {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("0")}, []string{"; 7 writes and flushes were slow"}, "it "},
+		"no allocations":        {"disk_full", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing was allocated"}, "healed"},
+		"no writes":             {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing was written"}, "healed"},
+		"no clock reads":        {"clock_skew", map[string]error{"felt 127.0.0.1:1": errors.New("0"), "felt 127.0.0.1:2": errors.New("0")}, []string{"it had no effect", "nothing read the clock"}, "healed"},
+		"one broker exited":     {"slow_disk", map[string]error{"felt 127.0.0.1:1": errors.New("-1"), "felt 127.0.0.1:2": errors.New("0")}, []string{"because a broker has exited"}, "it had"},
+		"one cannot be applied": {"disk_full", map[string]error{"disk (1s, full true) 127.0.0.1:2": errors.New("no")}, []string{"it could not be applied: no", "heal 127.0.0.1:1"}, "heal 127.0.0.1:2"},
+		"one cannot be healed":  {"slow_disk", map[string]error{"heal 127.0.0.1:2": errors.New("no")}, []string{"it could not be healed: no", "heal 127.0.0.1:1"}, "effect"},
 	} {
 		got := strings.Join(play(t, 100*s, c.fails, plan.Fault{Kind: c.kind, Targets: brokers, At: 10 * s, Delay: s, Skew: s, Duration: s}), "\n")
 		for _, want := range c.want {
@@ -232,36 +232,36 @@ func TestDisksAndClocks(t *testing.T) {
 	}
 }
 
-// The end of the run heals what is in force, whether it comes as planned or early, and begins nothing more (F4).
+// The end of the run, planned or early, heals active faults and starts no more (F4).
 func TestTheEndHeals(t *testing.T) {
-	expectStory(t, play(t, 40*s, nil,
+	expectLog(t, play(t, 40*s, nil,
 		plan.Fault{Kind: "kill", Targets: leader, At: 30 * s},
 		plan.Fault{Kind: "pause", Targets: leader, At: 45 * s, Duration: s},
 	), `
 		30s  kill leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
 		30s  kill 127.0.0.1:1
 		40s  launch 127.0.0.1:1
-		40s  kill leader(orders/0) is over: its process was seen gone
+		40s  kill leader(orders/0) is over: its process was confirmed dead
 		40s  the end`)
 }
 
-// A leader that is away for a moment is waited for; one that does not come is an error (F3).
+// The engine waits for a missing leader, and reports an error if none appears (F3).
 func TestWaitsForALeader(t *testing.T) {
-	expectStory(t, play(t, 100*s, nil,
+	expectLog(t, play(t, 100*s, nil,
 		plan.Fault{Kind: "pause", Targets: leader, At: 52 * s, Duration: s},
 		plan.Fault{Kind: "pause", Targets: []plan.Target{{Kind: "controller"}}, At: 10 * s, Duration: s},
 	), `
-		30s  pause controller() of ""; its target could not be found: after 20s: nobody to strike: there is no controller() now
+		30s  pause controller() of ""; its target could not be found: after 20s: no target: there is no controller() now
 		55s  pause leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
 		55s  pause 127.0.0.1:1
 		56s  resume 127.0.0.1:1
-		56s  pause leader(orders/0) is over: its process was seen stopped
+		56s  pause leader(orders/0) is over: its process was confirmed paused
 		56s  the end`)
 }
 
-// A cluster names a dead leader until there is another one, and lists the dead for a while: nobody of them is struck.
-func TestTheDeadAreNotStruck(t *testing.T) {
-	expectStory(t, play(t, 100*s, nil,
+// A dead broker stays in the metadata for a while, but is never a target.
+func TestDeadBrokersAreNotTargets(t *testing.T) {
+	expectLog(t, play(t, 100*s, nil,
 		plan.Fault{Kind: "kill", Targets: leader, At: 10 * s, RestartAfter: 29950 * time.Millisecond},
 		plan.Fault{Kind: "pause", Targets: []plan.Target{{Kind: "brokers"}}, At: 15 * s, Duration: s},
 		plan.Fault{Kind: "restart", Targets: []plan.Target{{Kind: "rolling"}}, At: 20 * s, Every: 25 * s},
@@ -272,75 +272,75 @@ func TestTheDeadAreNotStruck(t *testing.T) {
 		15s  pause brokers() of "broker 2 (127.0.0.1:2)"; 
 		15s  pause 127.0.0.1:2
 		16s  resume 127.0.0.1:2
-		16s  pause brokers() is over: its process was seen stopped
+		16s  pause brokers() is over: its process was confirmed paused
 		20s  restart rolling() of "broker 2 (127.0.0.1:2)"; 
 		20s  shutdown 127.0.0.1:2
 		20s  launch 127.0.0.1:2
-		20s  restart rolling() is over: its process was seen gone
+		20s  restart rolling() is over: its process was confirmed dead
 		39.95s  launch 127.0.0.1:1
-		39.95s  kill leader(orders/0) is over: its process was seen gone
+		39.95s  kill leader(orders/0) is over: its process was confirmed dead
 		40s  pause leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
 		40s  pause 127.0.0.1:1
 		42s  resume 127.0.0.1:1
-		42s  pause leader(orders/0) is over: its process was seen stopped
+		42s  pause leader(orders/0) is over: its process was confirmed paused
 		45s  restart rolling() of "broker 1 (127.0.0.1:1)"; 
 		45s  shutdown 127.0.0.1:1
 		45s  launch 127.0.0.1:1
-		45s  restart rolling() is over: its process was seen gone
+		45s  restart rolling() is over: its process was confirmed dead
 		1m10s  restart rolling() of "broker 2 (127.0.0.1:2)"; 
 		1m10s  shutdown 127.0.0.1:2
 		1m10s  launch 127.0.0.1:2
-		1m10s  restart rolling() is over: its process was seen gone
+		1m10s  restart rolling() is over: its process was confirmed dead
 		1m35s  restart rolling() of "broker 1 (127.0.0.1:1)"; 
 		1m35s  shutdown 127.0.0.1:1
 		1m35s  launch 127.0.0.1:1
-		1m35s  restart rolling() is over: its process was seen gone
+		1m35s  restart rolling() is over: its process was confirmed dead
 		1m35s  the end`)
 }
 
-// Two faults that find the same leader at the same moment do not end it together: the first to be over would launch it for both.
+// Two faults that resolve to the same leader at once take turns, or the first to end would restart it for both.
 func TestABrokerIsEndedByOneFaultAtATime(t *testing.T) {
 	kill := plan.Fault{Kind: "kill", Targets: leader, At: 10 * s, RestartAfter: 4950 * time.Millisecond}
 	synctest.Test(t, func(t *testing.T) {
-		h := &story{clock: pace.NewWall(), down: map[string]bool{}, dying: 50 * time.Millisecond}
-		e := Engine{Clock: h.clock, Seed: 1, Look: h.look, Event: h.event, Control: h}
+		h := &recorder{clock: pace.NewWall(), down: map[string]bool{}, dying: 50 * time.Millisecond}
+		e := Engine{Clock: h.clock, Seed: 1, Inspect: h.look, Event: h.event, Control: h}
 		e.Run(t.Context(), []plan.Fault{kill, kill}, 100*s)
-		expectStory(t, h.lines, `
+		expectLog(t, h.lines, `
 		10s  kill leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
 		10.05s  kill 127.0.0.1:1
 		14.95s  launch 127.0.0.1:1
-		14.95s  kill leader(orders/0) is over: its process was seen gone
+		14.95s  kill leader(orders/0) is over: its process was confirmed dead
 		15s  kill leader(orders/0) of "broker 1 (127.0.0.1:1)"; 
 		15.05s  kill 127.0.0.1:1
 		19.95s  launch 127.0.0.1:1
-		19.95s  kill leader(orders/0) is over: its process was seen gone`)
+		19.95s  kill leader(orders/0) is over: its process was confirmed dead`)
 	})
 }
 
-// A fault that waits for its target when the load ends was not applied; one that an interrupt ends is nobody's mistake (F3).
+// A fault still waiting for its target is an error when the load ends, but not after an interrupt (F3).
 func TestTheEndIsTooEarly(t *testing.T) {
 	for _, c := range []struct {
 		cause error
 		want  string
 	}{
 		{ErrEnd, `
-		15s  pause controller() of ""; its target could not be found: until the load ended: nobody to strike: there is no controller() now
+		15s  pause controller() of ""; its target could not be found: until the load ended: no target: there is no controller() now
 		15s  the end`},
 		{context.Canceled, "15s  the end"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := &story{clock: pace.NewWall()}
+			h := &recorder{clock: pace.NewWall()}
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer time.AfterFunc(15*s, func() { cancel(c.cause) }).Stop()
-			e := Engine{Clock: h.clock, Seed: 1, Look: h.look, Event: h.event, Control: h, Members: h.members}
+			e := Engine{Clock: h.clock, Seed: 1, Inspect: h.look, Event: h.event, Control: h, Members: h.members}
 			e.Run(ctx, []plan.Fault{{Kind: "pause", Targets: []plan.Target{{Kind: "controller"}}, At: 10 * s, Duration: s}}, 100*s)
-			h.tell("the end")
-			expectStory(t, h.lines, c.want)
+			h.logf("the end")
+			expectLog(t, h.lines, c.want)
 		})
 	}
 }
 
-// Who was struck by a fault that went wrong is healed, too (F4).
+// A fault that fails partway is still healed (F4).
 func TestFailuresAreHealed(t *testing.T) {
 	slow := errors.New("it does not")
 	got := strings.Join(play(t, 100*s, map[string]error{"shutdown 127.0.0.1:1": slow, "pause 127.0.0.1:1": slow},
@@ -354,7 +354,7 @@ func TestFailuresAreHealed(t *testing.T) {
 	}
 }
 
-// What cannot be applied is an event with an error, and what was half done is healed (F3, F4).
+// A fault that cannot be applied is an event with an error, and its partial effects are healed (F3, F4).
 func TestFailures(t *testing.T) {
 	no := errors.New("permission denied")
 	brokers := []plan.Target{{Kind: "brokers"}}
@@ -366,7 +366,7 @@ func TestFailures(t *testing.T) {
 	), "\n")
 	for _, want := range []string{
 		"10s  launch 127.0.0.1:1", "it could not be applied: permission denied", "it could not be healed: permission denied",
-		"it could not be applied: no link that goes through a proxy of ours", "there is no way to apply flood",
+		"it could not be applied: no proxied link", "cannot apply faults of kind flood",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)

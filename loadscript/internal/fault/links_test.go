@@ -17,14 +17,14 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// bench is a cluster in this process, a client of it behind a front, and an engine that has its links.
+// bench holds an in-process cluster, a client behind a front, and an engine for the links.
 type bench struct {
 	engine Engine
 	client *kgo.Client // behind the front
 	net    *proxy.Net
 
 	mu     sync.Mutex
-	events []report.Event // guarded by mu: those that are over
+	events []report.Event // guarded by mu; finished events
 	began  chan string
 }
 
@@ -45,7 +45,7 @@ func newBench(t *testing.T) *bench {
 	b.client = newClient(t, front.Seeds())
 	b.engine = Engine{
 		Clock: pace.NewWall(), Seeds: cluster.ListenAddrs(), Nets: []*proxy.Net{b.net},
-		Look: func(ctx context.Context, f *plan.Fault) (*View, error) { return Look(ctx, direct, f) },
+		Inspect: func(ctx context.Context, f *plan.Fault) (*View, error) { return Inspect(ctx, direct, f) },
 		Event: func(e report.Event) func(string) {
 			b.began <- e.Name
 			return func(detail string) {
@@ -79,7 +79,8 @@ func (b *bench) produce(t *testing.T) {
 	}
 }
 
-// run applies one fault while the client produces, and gives the events. One without a duration lasts until the records are through.
+// run applies one fault while the client produces, and returns the events. A fault without a duration lasts until the
+// records are acknowledged.
 func (b *bench) run(t *testing.T, f plan.Fault, want int) []report.Event {
 	t.Helper()
 	b.produce(t)
@@ -103,13 +104,13 @@ func (b *bench) run(t *testing.T, f plan.Fault, want int) []report.Event {
 	return b.events
 }
 
-func TestLinkFaultsAreSeen(t *testing.T) {
+func TestLinkFaultsAreConfirmed(t *testing.T) {
 	for _, c := range []struct {
 		fault  plan.Fault
 		target string
 		detail []string
 	}{
-		{plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: 20 * time.Millisecond, Duration: 2 * time.Second}, "broker 2", []string{"pings took from ", "over 3 links"}},
+		{plan.Fault{Kind: "latency", Targets: []plan.Target{{Kind: "brokers"}}, Delay: 20 * time.Millisecond, Duration: 2 * time.Second}, "broker 2", []string{"pings took at least ", "over 3 links"}},
 		{plan.Fault{Kind: "partition", Targets: leader, Symmetric: true, Duration: 500 * time.Millisecond}, "broker", []string{"no ping came through"}},
 		{plan.Fault{Kind: "partition", Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}}, Duration: 500 * time.Millisecond}, "client produce:orders", []string{"no ping came through", "3 links"}},
 		{plan.Fault{Kind: "bandwidth", Targets: []plan.Target{{Kind: "brokers"}}, Bandwidth: 1e5}, "broker 0", []string{"frames, "}},
@@ -130,7 +131,7 @@ func TestLinkFaultsAreSeen(t *testing.T) {
 	}
 }
 
-// A partition that is one-sided holds back what the victim sends and nothing else.
+// An asymmetric partition blocks only what the target sends.
 func TestRulesOfAPartition(t *testing.T) {
 	cut := side{ids: []int32{2}, addrs: []string{"b:1"}, flows: []string{"consume:orders"}}
 	for _, symmetric := range []bool{true, false} {
@@ -139,10 +140,11 @@ func TestRulesOfAPartition(t *testing.T) {
 			link     *proxy.Link
 			up, down bool // held
 		}{
-			"client to victim":        {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "b:1"}, symmetric, true},
-			"client to another":       {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "a:1"}, false, false},
-			"struck client to other":  {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "a:1"}, true, symmetric},
-			"struck client to victim": {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "b:1"}, false, false}, // on the same side
+			"client to victim":       {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "b:1"}, symmetric, true},
+			"client to another":      {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "a:1"}, false, false},
+			"struck client to other": {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "a:1"}, true, symmetric},
+			// on the same side
+			"struck client to victim": {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "b:1"}, false, false},
 			"victim to peer":          {&proxy.Link{From: 2, To: 1}, true, symmetric},
 			"peer to victim":          {&proxy.Link{From: 1, To: 2}, symmetric, true},
 			"peer to peer":            {&proxy.Link{From: 1, To: 3}, false, false},
@@ -160,7 +162,7 @@ func TestRulesOfAPartition(t *testing.T) {
 	}
 }
 
-// Between two brokers only their own links are struck, whoever has dialled.
+// A fault between two brokers affects only their links, in both dialing directions.
 func TestRulesBetweenTwo(t *testing.T) {
 	one, other := side{ids: []int32{2}, addrs: []string{"b:1"}}, side{ids: []int32{3}, addrs: []string{"c:1"}}
 	for _, kind := range []string{"partition", "latency"} {
@@ -170,33 +172,33 @@ func TestRulesBetweenTwo(t *testing.T) {
 			{Flow: "produce:orders", From: -1, To: -1, Upstream: "b:1"}: false,
 		} {
 			if got := slices.ContainsFunc(rules, func(r proxy.Rule) bool { return r.Match(link) }); got != want {
-				t.Errorf("%s, %d to %d: struck %t", kind, link.From, link.To, got)
+				t.Errorf("%s, %d to %d: affected %t", kind, link.From, link.To, got)
 			}
 		}
 	}
 }
 
-// F3: a fault on links through which nothing passes shows no effect, and says so.
-func TestNothingPassed(t *testing.T) {
+// A network fault without traffic reports that it had no effect (F3).
+func TestNoTraffic(t *testing.T) {
 	b := newBench(t)
 	b.engine.Run(t.Context(), []plan.Fault{{Kind: "bandwidth", Targets: []plan.Target{{Kind: "brokers"}}, Bandwidth: 1e6, Duration: 10 * time.Millisecond}}, time.Hour)
-	if len(b.events) != 2 || !strings.Contains(b.events[1].Error, "nothing passed") {
+	if len(b.events) != 2 || !strings.Contains(b.events[1].Error, "no traffic") {
 		t.Errorf("%+v", b.events)
 	}
 }
 
-func TestSamePlace(t *testing.T) {
+func TestSameListener(t *testing.T) {
 	for _, c := range []struct {
 		a, b string
 		same bool
 	}{{"localhost:9092", "127.0.0.1:9092", true}, {"localhost:9092", "127.0.0.1:9093", false}, {"127.0.0.2:1", "127.0.0.1:1", false}, {"nonsense", "127.0.0.1:1", false}} {
-		if got := samePlace(t.Context(), c.a, c.b); got != c.same {
+		if got := sameListener(t.Context(), c.a, c.b); got != c.same {
 			t.Errorf("%s and %s: %t", c.a, c.b, got)
 		}
 	}
 }
 
-// The end of the load cuts a ping short. How long that was waited for is said, and not how long it might have been.
+// When the load ends during a ping, the event reports the actual wait, not the timeout.
 func TestAPingThatTheEndCutsShort(t *testing.T) {
 	b := newBench(t)
 	b.produce(t)

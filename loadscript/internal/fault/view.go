@@ -18,15 +18,15 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// View is what a cluster says of itself at one moment.
+// View is a snapshot of the cluster's metadata.
 type View struct {
-	Brokers      []Broker // alive, in order of their ids
+	Brokers      []Broker // live brokers, sorted by ID
 	Controller   int32    // -1: unknown
 	Partitions   map[Partition]Replicas
 	Coordinators map[string]int32 // by group
 }
 
-// Broker is one broker as clients know it.
+// Broker is a broker's ID and advertised address.
 type Broker struct {
 	ID   int32
 	Addr string // host:port
@@ -40,21 +40,21 @@ type Partition struct {
 	Index int32
 }
 
-// Replicas is who holds a partition.
+// Replicas holds a partition's leader and ISR.
 type Replicas struct {
-	Leader int32 // -1: nobody leads now
+	Leader int32 // -1 if there is none
 	InSync []int32
 }
 
-// Victims are who is struck.
-type Victims struct {
-	Brokers []Broker // in order of their ids, each once
+// Targets holds the brokers and clients that a fault affects.
+type Targets struct {
+	Brokers []Broker // sorted by ID, without duplicates
 	Flows   []string // clients
-	Rolled  int32    // whom target.rolling() struck last, these included; -1: nobody yet
-	To      *Victims // who is at the other end of the links that are struck; nil: all others
+	Rolled  int32    // the broker that target.rolling() selected last, including here; -1 if none
+	To      *Targets // the other end of the affected links; nil for all peers
 }
 
-func (v Victims) String() string {
+func (v Targets) String() string {
 	var words []string
 	for _, b := range v.Brokers {
 		words = append(words, b.String())
@@ -68,18 +68,18 @@ func (v Victims) String() string {
 	return strings.Join(words, ", ")
 }
 
-func (v Victims) addrs() (list []string) {
+func (v Targets) addrs() (list []string) {
 	for _, b := range v.Brokers {
 		list = append(list, b.Addr)
 	}
 	return list
 }
 
-// errNobody says that a target is nobody at the moment; it may be somebody soon.
-var errNobody = errors.New("nobody to strike")
+// errNoTarget means that a target does not exist now. It may exist soon.
+var errNoTarget = errors.New("no target")
 
-// Resolve finds who the targets of a beat are (F2).
-func (v *View) Resolve(b Beat) (Victims, error) {
+// Resolve resolves an injection's targets (F2).
+func (v *View) Resolve(b Injection) (Targets, error) {
 	rng := rand.New(rand.NewPCG(b.Seed, 0x7a46e7))
 	out, err := v.find(b.Fault.Targets, b.After, rng)
 	if err != nil || len(b.Fault.To) == 0 {
@@ -88,14 +88,14 @@ func (v *View) Resolve(b Beat) (Victims, error) {
 	to, err := v.find(b.Fault.To, b.After, rng)
 	to.Brokers = slices.DeleteFunc(to.Brokers, func(b Broker) bool { return slices.Contains(out.Brokers, b) })
 	if err == nil && len(to.Brokers)+len(to.Flows) == 0 {
-		err = fmt.Errorf("%w: both ends of the link are %s now", errNobody, out)
+		err = fmt.Errorf("%w: both ends of the link are %s now", errNoTarget, out)
 	}
 	out.To = &to
 	return out, err
 }
 
-func (v *View) find(targets []plan.Target, after int32, rng *rand.Rand) (Victims, error) {
-	out := Victims{Rolled: after}
+func (v *View) find(targets []plan.Target, after int32, rng *rand.Rand) (Targets, error) {
+	out := Targets{Rolled: after}
 	for _, t := range targets {
 		if t.Kind == "client" {
 			if !slices.Contains(out.Flows, t.Flow) {
@@ -130,13 +130,13 @@ func (v *View) broker(id int32, t plan.Target) (Broker, error) {
 			return b, nil
 		}
 	}
-	return Broker{}, fmt.Errorf("%w: %s is broker %d, which the cluster does not have now", errNobody, targetName(t), id)
+	return Broker{}, fmt.Errorf("%w: %s is broker %d, which is not in the cluster now", errNoTarget, targetName(t), id)
 }
 
-// ids are the broker ids of one target.
+// ids returns the broker IDs of one target.
 func (v *View) ids(t plan.Target, after int32, rng *rand.Rand) ([]int32, error) {
 	if len(v.Brokers) == 0 {
-		return nil, fmt.Errorf("%w: no broker is alive", errNobody)
+		return nil, fmt.Errorf("%w: no broker is alive", errNoTarget)
 	}
 	var all []int32
 	for _, b := range v.Brokers {
@@ -144,7 +144,7 @@ func (v *View) ids(t plan.Target, after int32, rng *rand.Rand) ([]int32, error) 
 	}
 	one := func(id int32) ([]int32, error) {
 		if id < 0 {
-			return nil, fmt.Errorf("%w: there is no %s now", errNobody, targetName(t))
+			return nil, fmt.Errorf("%w: there is no %s now", errNoTarget, targetName(t))
 		}
 		return []int32{id}, nil
 	}
@@ -154,7 +154,7 @@ func (v *View) ids(t plan.Target, after int32, rng *rand.Rand) ([]int32, error) 
 	case "random":
 		return one(all[rng.IntN(len(all))])
 	case "rolling":
-		for _, id := range all { // they come and go, so their number says nothing
+		for _, id := range all { // go by ID, because the set of live brokers changes
 			if id > after {
 				return one(id)
 			}
@@ -173,7 +173,7 @@ func (v *View) ids(t plan.Target, after int32, rng *rand.Rand) ([]int32, error) 
 	}
 	r, ok := v.Partitions[Partition{t.Topic, int32(t.Partition)}]
 	if !ok {
-		return nil, fmt.Errorf("%w: there is no partition %s/%d", errNobody, t.Topic, t.Partition)
+		return nil, fmt.Errorf("%w: there is no partition %s/%d", errNoTarget, t.Topic, t.Partition)
 	}
 	if t.Kind == "leader" {
 		return one(r.Leader)
@@ -186,8 +186,8 @@ func (v *View) ids(t plan.Target, after int32, rng *rand.Rand) ([]int32, error) 
 	return one(-1)
 }
 
-// Look asks the cluster what the targets of a fault need to know.
-func Look(ctx context.Context, client *kgo.Client, f *plan.Fault) (*View, error) {
+// Inspect fetches the cluster state needed to resolve a fault's targets.
+func Inspect(ctx context.Context, client *kgo.Client, f *plan.Fault) (*View, error) {
 	v := &View{Controller: -1, Partitions: map[Partition]Replicas{}, Coordinators: map[string]int32{}}
 	meta := kmsg.NewPtrMetadataRequest()
 	meta.Topics = []kmsg.MetadataRequestTopic{}
@@ -207,7 +207,7 @@ func Look(ctx context.Context, client *kgo.Client, f *plan.Fault) (*View, error)
 			controller = true
 		}
 	}
-	resp, err := ask(ctx, client, func() kmsg.Request { m := *meta; return &m }, func(r *kmsg.MetadataResponse) (rank int64) {
+	resp, err := queryAll(ctx, client, func() kmsg.Request { m := *meta; return &m }, func(r *kmsg.MetadataResponse) (rank int64) {
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
 				rank += int64(p.LeaderEpoch)
@@ -216,7 +216,7 @@ func Look(ctx context.Context, client *kgo.Client, f *plan.Fault) (*View, error)
 		return rank
 	})
 	if err != nil {
-		return nil, fmt.Errorf("asking for the brokers: %w", err)
+		return nil, fmt.Errorf("fetching metadata: %w", err)
 	}
 	for _, b := range resp.Brokers {
 		v.Brokers = append(v.Brokers, Broker{b.NodeID, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))})
@@ -228,27 +228,27 @@ func Look(ctx context.Context, client *kgo.Client, f *plan.Fault) (*View, error)
 		}
 	}
 	for _, g := range groups {
-		if err := v.lookForCoordinator(ctx, client, g); err != nil {
+		if err := v.findCoordinator(ctx, client, g); err != nil {
 			return nil, err
 		}
 	}
 	if controller {
 		v.Controller = resp.ControllerID
-		if err := v.lookForController(ctx, client); err != nil {
+		if err := v.findController(ctx, client); err != nil {
 			return nil, err
 		}
 	}
 	return v, nil
 }
 
-func (v *View) lookForCoordinator(ctx context.Context, client *kgo.Client, group string) error {
+func (v *View) findCoordinator(ctx context.Context, client *kgo.Client, group string) error {
 	found := func(r *kmsg.FindCoordinatorResponse) (id int32, code int16) {
 		if len(r.Coordinators) > 0 {
 			return r.Coordinators[0].NodeID, r.Coordinators[0].ErrorCode
 		}
 		return r.NodeID, r.ErrorCode
 	}
-	resp, err := ask(ctx, client, func() kmsg.Request {
+	resp, err := queryAll(ctx, client, func() kmsg.Request {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorKey, req.CoordinatorKeys = group, []string{group}
 		return req
@@ -257,7 +257,7 @@ func (v *View) lookForCoordinator(ctx context.Context, client *kgo.Client, group
 		return -int64(min(max(code, -code), 1))
 	})
 	if err != nil {
-		return fmt.Errorf("asking for the coordinator of %s: %w", group, err)
+		return fmt.Errorf("finding the coordinator of %s: %w", group, err)
 	}
 	if id, code := found(resp); code == 0 {
 		v.Coordinators[group] = id
@@ -265,10 +265,10 @@ func (v *View) lookForCoordinator(ctx context.Context, client *kgo.Client, group
 	return nil
 }
 
-// lookForController asks the quorum who leads it: under KRaft, Metadata names any broker as the controller, so that
-// administrators do not all ask the same one. A cluster without a quorum does not know the request, and Metadata it is.
-func (v *View) lookForController(ctx context.Context, client *kgo.Client) error {
-	resp, err := ask(ctx, client, func() kmsg.Request {
+// findController asks for the quorum's leader, because under KRaft, Metadata names a random broker as the controller.
+// If the cluster does not support DescribeQuorum, the value from Metadata stays.
+func (v *View) findController(ctx context.Context, client *kgo.Client) error {
+	resp, err := queryAll(ctx, client, func() kmsg.Request {
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		topic := kmsg.NewDescribeQuorumRequestTopic()
 		topic.Topic = "__cluster_metadata"
@@ -283,13 +283,13 @@ func (v *View) lookForController(ctx context.Context, client *kgo.Client) error 
 	})
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("asking the quorum for its leader: %w", err)
+		return fmt.Errorf("describing the quorum: %w", err)
 	case err != nil || resp.ErrorCode == kerr.UnsupportedVersion.Code || resp.ErrorCode == kerr.InvalidRequest.Code:
 		return nil
 	case len(resp.Topics) > 0 && len(resp.Topics[0].Partitions) > 0 && resp.Topics[0].Partitions[0].ErrorCode == 0:
 		v.Controller = resp.Topics[0].Partitions[0].LeaderID
 	default:
-		v.Controller = -1 // it is electing one
+		v.Controller = -1 // an election is in progress
 	}
 	return nil
 }

@@ -1,16 +1,16 @@
-// Package hist keeps latencies: one HDR histogram per worker and second, merged when the second closes. It knows nothing of
-// records or stages beyond a slot number, and it never averages percentiles: percentiles come from merged counts only.
+// Package hist records latencies in HDR histograms: one per worker and second, merged when the second ends. It knows
+// stages only as slot numbers. It never averages percentiles; they come only from merged counts.
 //
-//	worker --Record--> Recorder --Take (once a second)--> Fold --> second: Summary (compact, kept)
-//	                                                          --> slot:   histogram (merged, kept)
+//	worker --Record--> Recorder --Fold (once a second)--> second: Summary (compact, kept)
+//	                                                  --> slot:   histogram (merged, kept)
 //
-// Memory is flat: a closed second leaves a Summary of some 60 bytes, a slot (a stage, or the warm-up) leaves one histogram
-// of 139 KB, whatever the number of records.
+// Memory does not depend on the number of records: a second leaves a Summary of about 60 bytes, and a slot (a stage, or
+// the warm-up) one histogram of 139 KB.
 //
 // Invariants:
 //
-//	H1  Every value recorded is in exactly one second and one slot; the counts add up.
-//	H2  Values above the maximum are counted as the maximum and as clamped, never rejected; negative ones count as 0.
+//	H1  Every recorded value is in exactly one second and one slot.
+//	H2  A value above Max counts as Max and as clamped, and a negative one as 0. None is rejected.
 //	H3  A percentile is within 0.1 % of a recorded value (three significant digits).
-//	H4  Histograms of several processes, merged, are the histogram of all that they recorded.
+//	H4  Merging the histograms of several processes equals recording all their values in one.
 package hist

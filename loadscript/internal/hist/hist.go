@@ -58,7 +58,7 @@ func (h *Histogram) Count() int64 { return h.hdr.TotalCount() }
 // Clamped is how many of them were above Max.
 func (h *Histogram) Clamped() int64 { return h.clamped }
 
-// Quantile is the latency below or at which the fraction q in [0, 1] of all lie; 0 when empty.
+// Quantile returns the q-quantile for q in [0, 1], or 0 if the histogram is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	if h.Count() == 0 {
 		return 0
@@ -74,29 +74,29 @@ func (h *Histogram) Mean() time.Duration {
 	return time.Duration(h.hdr.Mean())
 }
 
-// Highest and Least are the ends; 0 when empty.
-func (h *Histogram) Highest() time.Duration {
+// Max returns the highest latency, or 0 if the histogram is empty.
+func (h *Histogram) Max() time.Duration {
 	if h.Count() == 0 {
 		return 0
 	}
 	return time.Duration(h.hdr.Max())
 }
 
-// Least is the smallest latency; 0 when empty.
-func (h *Histogram) Least() time.Duration {
+// Min returns the lowest latency, or 0 if the histogram is empty.
+func (h *Histogram) Min() time.Duration {
 	if h.Count() == 0 {
 		return 0
 	}
 	return time.Duration(h.hdr.Min())
 }
 
-// Enough says whether the histogram holds enough samples for quantile q to mean something: n >= 10/(1-q).
+// Enough reports whether the histogram has enough samples for quantile q to be meaningful: n >= 10/(1-q).
 func (h *Histogram) Enough(q float64) bool { return Enough(h.Count(), q) }
 
-// Enough says whether n samples are enough for quantile q: at least ten must lie beyond it.
+// Enough reports whether n samples suffice for quantile q: at least ten must lie above it.
 func Enough(n int64, q float64) bool {
 	if q >= 1 {
-		return n > 0 // the maximum is what it is
+		return n > 0 // one sample defines a maximum
 	}
 	return float64(n)*(1-q) >= 10-1e-6
 }
@@ -107,14 +107,14 @@ type Point struct {
 	Value    time.Duration
 }
 
-// Curve samples the quantile function where HDR plots want it: evenly in log(1/(1-q)), perHalf points for each halving of
-// what is left, as far as there are samples.
+// Curve samples the quantile function as HDR plots do: evenly in log(1/(1-q)), with perHalf points for each halving of
+// the tail, as far as the samples reach.
 func (h *Histogram) Curve(perHalf int) []Point {
 	n := h.Count()
 	if n == 0 {
 		return nil
 	}
-	points := []Point{{0, h.Least()}}
+	points := []Point{{0, h.Min()}}
 	left := 1.0
 	for left*float64(n) >= 1 {
 		for i := 1; i <= perHalf; i++ {
@@ -123,32 +123,32 @@ func (h *Histogram) Curve(perHalf int) []Point {
 		}
 		left /= 2
 	}
-	return append(points, Point{1, h.Highest()})
+	return append(points, Point{1, h.Max()})
 }
 
-// Summary is a closed second, or any other stretch, in compact form.
+// Summary is a histogram's count, main percentiles and maximum.
 type Summary struct {
 	Count                   int64
 	P50, P90, P99, P999, Hi time.Duration
 }
 
-// Summary is the compact form of the histogram.
+// Summary summarizes the histogram.
 func (h *Histogram) Summary() Summary {
 	if h.Count() == 0 {
 		return Summary{}
 	}
 	v := h.hdr.ValueAtPercentilesSlice([]float64{50, 90, 99, 99.9})
 	d := func(i int) time.Duration { return time.Duration(v[i]) }
-	return Summary{h.Count(), d(0), d(1), d(2), d(3), h.Highest()}
+	return Summary{h.Count(), d(0), d(1), d(2), d(3), h.Max()}
 }
 
-// Recorder is one worker's open second: a histogram per slot that it touched. Record and Take may be called from different
-// goroutines; the mutex is contended once a second.
+// Recorder holds one worker's latencies of the current second, in a histogram per slot. It is safe for concurrent use;
+// Fold contends for its mutex once a second.
 type Recorder struct {
 	mu    sync.Mutex
-	slots []*Histogram // guarded by mu; nil = untouched
+	slots []*Histogram // guarded by mu; nil until used
 	pool  *sync.Pool
-	parts []*Part // that its latencies belong to
+	parts []*Part // the parts that its latencies also count toward
 }
 
 // Record adds a latency to the slot.
@@ -163,7 +163,7 @@ func (r *Recorder) Record(slot int, d time.Duration) {
 	r.mu.Unlock()
 }
 
-// take moves the touched histograms out.
+// take moves the used histograms into the given slice.
 func (r *Recorder) take(into []*Histogram) {
 	r.mu.Lock()
 	for i, h := range r.slots {
@@ -173,8 +173,8 @@ func (r *Recorder) take(into []*Histogram) {
 	r.mu.Unlock()
 }
 
-// Series is one metric of a scenario: the recorders of its workers, its closed seconds and its slots. Recorder and Fold are
-// called by one goroutine; recorders are used by others.
+// Series is one latency metric of a scenario: its workers' recorders, the last second and the slots. One goroutine at a
+// time calls its methods; others use the recorders.
 type Series struct {
 	recorders []*Recorder
 	slots     []*Histogram
@@ -194,7 +194,7 @@ func NewSeries(slots int) *Series {
 	return s
 }
 
-// Recorder returns a new worker's recorder, whose latencies belong to the parts, too; a nil one is none. Call it before the first Fold.
+// Recorder returns a new recorder whose latencies also count toward the non-nil parts. Call it before the first Fold.
 func (s *Series) Recorder(parts ...*Part) *Recorder {
 	parts = slices.DeleteFunc(slices.Clone(parts), func(p *Part) bool { return p == nil })
 	r := &Recorder{slots: make([]*Histogram, len(s.slots)), pool: &s.pool, parts: parts}
@@ -202,9 +202,10 @@ func (s *Series) Recorder(parts ...*Part) *Recorder {
 	return r
 }
 
-// Fold closes the open second: everything recorded since the last Fold goes to its slot, and its summary is returned (H1).
+// Fold ends the current second. It merges everything recorded since the last Fold into the slots, and returns its
+// summary (H1).
 func (s *Series) Fold() Summary {
-	if s.second.Count() > 0 { // clearing takes longer than an empty second is worth
+	if s.second.Count() > 0 { // Reset is expensive, so skip it when empty
 		s.second.Reset()
 	}
 	for _, p := range s.parts {
@@ -228,19 +229,19 @@ func (s *Series) Fold() Summary {
 	return s.second.Summary()
 }
 
-// Second is the histogram of what the last Fold closed. It is valid until the next one, and the caller must not change it.
+// Second returns the histogram of the last Fold. It is read-only and valid until the next Fold.
 func (s *Series) Second() *Histogram { return s.second }
 
-// Slot is the merged histogram of a slot, of all closed seconds. The caller must not change it.
+// Slot returns the read-only histogram of a slot, over all folded seconds.
 func (s *Series) Slot(i int) *Histogram { return s.slots[i] }
 
-// Taken is what Take moved out of a series.
+// Taken holds the histograms that Take removed from a series.
 type Taken struct {
 	slots []*Histogram
 	parts []Part
 }
 
-// Take closes the open second and moves all slots out; empty ones take their place. The caller owns what it gets.
+// Take folds the series, replaces its slots with empty ones, and returns the old ones, which the caller then owns.
 func (s *Series) Take() Taken {
 	s.Fold()
 	out := Taken{slots: slices.Clone(s.slots)}
@@ -254,7 +255,7 @@ func (s *Series) Take() Taken {
 	return out
 }
 
-// Put replaces the slots by those that Take gave.
+// Put restores the slots that Take returned.
 func (s *Series) Put(taken Taken) {
 	copy(s.slots, taken.slots)
 	for i := range taken.parts {

@@ -60,7 +60,7 @@ func TestAboveTheMaximumIsClampedAndCounted(t *testing.T) { // H2
 	if h.Count() != 3 || h.Clamped() != 1 {
 		t.Errorf("count %d, clamped %d, want 3 and 1", h.Count(), h.Clamped())
 	}
-	within(t, "max", h.Highest(), Max, .001)
+	within(t, "max", h.Max(), Max, .001)
 }
 
 func TestSecondsSlotsAndTotalsAgree(t *testing.T) { // H1
@@ -123,7 +123,7 @@ func TestCurveRises(t *testing.T) {
 			t.Fatalf("point %d falls: %+v after %+v", i, points[i], points[i-1])
 		}
 	}
-	if last := points[len(points)-1]; last.Quantile != 1 || last.Value != h.Highest() {
+	if last := points[len(points)-1]; last.Quantile != 1 || last.Value != h.Max() {
 		t.Errorf("the curve ends at %+v, want the maximum", last)
 	}
 	if (&Histogram{hdr: New().hdr}).Curve(4) != nil {

@@ -16,12 +16,12 @@ import (
 //	Tag=produce.latency,12.000000,1.000000,4.210000,HISTFAAA…     seconds since StartTime, seconds, milliseconds, base64
 type Log struct {
 	w     *hdrhistogram.HistogramLogWriter
-	start int64 // milliseconds since 1970
+	start int64 // Unix milliseconds
 }
 
-// NewLog writes the head of the log.
+// NewLog writes the log's header.
 func NewLog(w io.Writer, started time.Time) (*Log, error) {
-	// The head's time has whole seconds, so intervals count from there.
+	// The header's start time has whole seconds, and intervals are relative to it.
 	l := &Log{w: hdrhistogram.NewHistogramLogWriter(w), start: started.Unix() * 1000}
 	if err := l.w.OutputLogFormatVersion(); err != nil {
 		return nil, err
@@ -33,8 +33,8 @@ func NewLog(w io.Writer, started time.Time) (*Log, error) {
 	return l, l.w.OutputLegend()
 }
 
-// Write adds the latencies of [begin, end). The tag must hold no comma, blank or end of line. The histogram is unchanged but
-// for its stamps.
+// Write adds the latencies of [begin, end). The tag must not contain commas, spaces or newlines. Write changes only the
+// histogram's tag and timestamps.
 func (l *Log) Write(tag string, begin, end time.Time, h *Histogram) error {
 	h.hdr.SetTag(tag)
 	h.hdr.SetStartTimeMs(begin.UnixMilli())
@@ -45,8 +45,8 @@ func (l *Log) Write(tag string, begin, end time.Time, h *Histogram) error {
 	return nil
 }
 
-// Below counts, for each of the ascending edges, how many latencies are at most that. A latency counts with the others of its
-// HDR bucket, so an edge is exact within 0.1 % (H3).
+// Below returns, for each of the ascending edges, how many latencies are at or below it. Edges are exact to an HDR
+// bucket, 0.1 % (H3).
 func (h *Histogram) Below(edges []time.Duration) []int64 {
 	counts := make([]int64, len(edges))
 	i := 0

@@ -1,14 +1,14 @@
 package hist
 
-// Part is what some of a series' recorders took: the records of one topic among all. It costs no more for each record; a histogram is large,
-// so a part does not have one for each slot.
+// Part is the subset of a series that some of its recorders recorded, such as one topic's. It adds no cost per record.
+// Histograms are large, so a part keeps one only for selected slots.
 type Part struct {
 	second *Histogram
-	whole  *Histogram         // of all slots but slot 0, which is for what does not count
-	slots  map[int]*Histogram // of those that it was asked to tell apart
+	whole  *Histogram         // all slots but slot 0, the warm-up
+	slots  map[int]*Histogram // the selected slots
 }
 
-// Part adds a part to the series, that tells these slots apart. Call it before the first Fold.
+// Part adds a part that keeps the given slots separately. Call it before the first Fold.
 func (s *Series) Part(slots ...int) *Part {
 	p := newPart(slots)
 	s.parts = append(s.parts, &p)
@@ -39,11 +39,11 @@ func (p *Part) add(slot int, h *Histogram) {
 	}
 }
 
-// Second is the histogram of what the last Fold closed, as that of the series.
+// Second is like Series.Second.
 func (p *Part) Second() *Histogram { return p.second }
 
-// Whole is everything but what went to slot 0. The caller must not change it.
+// Whole returns the read-only histogram of all slots but slot 0.
 func (p *Part) Whole() *Histogram { return p.whole }
 
-// Slot is one of the slots that the part tells apart; nil of any other.
+// Slot returns the histogram of a selected slot, or nil.
 func (p *Part) Slot(i int) *Histogram { return p.slots[i] }

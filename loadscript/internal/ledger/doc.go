@@ -1,34 +1,36 @@
-// Package ledger decides whether records were lost, repeated, reordered, changed or invented. It is told what was sent, what
-// became of it and what was read, and it keeps interval sets instead of records: memory grows with gaps, not with the length
-// of the run. It opens no connection and knows no time.
+// Package ledger detects lost, duplicated, reordered, corrupt and phantom records. Producers report what they sent and
+// its outcome, and consumers what they read. The ledger stores interval sets, not records, so its memory grows with the
+// number of gaps and not with the length of the run. It does no I/O and reads no clock.
 //
-//	producer --Sent, Acked, Failed--> Lane (producer, partition)  \
-//	                                                               Topic --Judge--> Verdict
-//	reader   --Seen, Damaged, Foreign--> Reader (flow, partition) /
+//	producer --Sent, Acked, Failed--> Stream (producer, partition)  \
+//	                                                                 Topic --Verify--> Verdict
+//	consumer --Read, Skip, Complete--> Reader (flow, partition)     /
 //
-// A record's outcome is ok (acked), failed (the broker refused it: it must never appear), aborted (its transaction was: it must
-// not appear to a reader of committed records, and may to others) or unknown (a timeout, a broken connection: it may appear once
-// or not at all, and is never "lost"). Everything sent that is none of the others is unknown. The rules follow jepsen's Kafka
-// workload.
+// A record has one of four outcomes. The rules follow Jepsen's Kafka workload.
+//
+//   - Acked: it must appear.
+//   - Failed: the broker rejected it, so it must never appear.
+//   - Aborted: it must not appear to a read_committed reader.
+//   - Unknown, the default, as after a timeout: it may appear once or not at all, and is never lost.
 //
 // Invariants:
 //
-//	L1  lost        an acked sequence that a reader passed over, or that is missing when the log was read to its end
-//	L2  duplicate   one sequence at two offsets. The same offset again is a redelivery: normal after a rebalance
-//	L3  reordered   offsets against sequences of one producer in one partition
-//	L4  corrupt     key, value or stamp differ from what was sent
-//	L5  phantom     a record of this run that was never sent there, or that the broker had refused
-//	L6  inconsistent  two records at one offset: read twice with different contents, or acked with another record's offset
-//	L7  Whatever the order in which calls arrive from several goroutines, the verdict is the same, but for L6's window and for
-//	    L10, which is about what came first.
-//	L8  aborted-read  a reader of committed records got one of an aborted transaction
-//	L9  torn        of a transaction whose end nobody knows, a reader of committed records got some records and not the others
-//	L10 committed-offsets  a group committed beyond what was delivered to it, or went back behind a commit
+//	L1  lost          an acked sequence that a reader skipped, or that is missing from a log read to its end
+//	L2  duplicate     one sequence at two offsets; the same offset twice is a redelivery, normal after a rebalance
+//	L3  reordered     offsets that do not ascend with the sequences of a stream
+//	L4  corrupt       key, value or stamp differ from what was sent
+//	L5  phantom       a record of this run that was never sent to that partition, or was rejected
+//	L6  inconsistent  two different records read or acked at one offset
+//	L7  The verdict does not depend on the order of concurrent calls, except for L6's window and for L10.
+//	L8  aborted-read  a read_committed reader received a record of an aborted transaction
+//	L9  torn          a read_committed reader received only part of a transaction whose outcome is unknown
+//	L10 committed-offsets  a group committed beyond what it received, or went back before a commit
 //
-// L6 needs to know what was at an offset, which no interval set can tell. It keeps a fingerprint of four bytes for the newest
-// offsets of each partition (Options.Window); older ones go unchecked and are counted as such.
+// L6 needs to know which record is at an offset, which an interval set cannot tell. The ledger keeps a four-byte
+// fingerprint for the newest offsets of each partition (Options.Window), and counts older offsets as unchecked.
 //
-// The same fingerprints say where a record lay that nobody saw. What lay before the log's beginning was removed by retention and is no loss; what
-// lay behind it is lost. Where they are forgotten, an empty offset behind the beginning is a loss to a reader of all records. To a reader of
-// committed ones it may also be of an aborted transaction: then the record is unseen, and the verdict is no pass.
+// The fingerprints also locate records that no reader saw. One below the log start offset was deleted by retention; one
+// above it is lost. Where the fingerprints have been evicted, an empty offset above the log start is a loss for a
+// read_uncommitted reader. For a read_committed reader it may belong to an aborted transaction, so the record counts as
+// unseen and the run does not pass.
 package ledger

@@ -1,26 +1,26 @@
 package ledger
 
-// gap judges the holes of one reader in one lane. The locks of both are held.
+// gap classifies the differences between what one stream sent and one reader saw. The caller holds the locks of both.
 type gap struct {
 	reader   *Reader
 	part     *readerPart
-	lane     *Lane
+	stream   *Stream
 	set      *spans
-	aborted  *spans // offsets of aborted transactions, for readers that are not shown them
+	aborted  *spans // offsets of aborted transactions, which read_committed readers skip
 	logStart int64
 	found    *examples
 
-	lost, unseen, expired, phantom, undone int64
+	lost, unseen, expired, phantom, abortedReads int64
 }
 
-// missing judges acknowledged sequences [lo, hi) that were not seen. They lie in one run of the acknowledged and in one hole of the seen, so all
-// of them share one fate, but for the first ones, which retention may have removed.
+// missing classifies the acknowledged sequences [lo, hi), which the reader did not see. They lie in one acknowledged
+// span and one gap, so they share one verdict, except for a prefix that retention may have deleted.
 func (g *gap) missing(lo, hi int64) {
-	run, _ := g.lane.acked.find(lo)
+	run, _ := g.stream.acked.find(lo)
 	below, above := g.set.around(lo)
-	left, doubtful := g.left(run, lo, hi, below, above)
-	g.expired += hi - lo - left - doubtful
-	g.unseen += doubtful
+	left, uncertain := g.retained(run, lo, hi, below, above)
+	g.expired += hi - lo - left - uncertain
+	g.unseen += uncertain
 	lo = hi - left
 	passed := above.lo < above.hi
 	if run.offHi >= 0 {
@@ -36,20 +36,22 @@ func (g *gap) missing(lo, hi int64) {
 	}
 }
 
-// left is how many of the missing sequences [lo, hi) of a run lay where the log still is: the last ones. Of the doubtful ones before them nobody
-// can say it. below and above are the next ones that were seen, if any.
-func (g *gap) left(run span, lo, hi int64, below, above span) (left, doubtful int64) {
+// retained returns how many of the missing sequences [lo, hi) were at or above the log start offset, always a suffix,
+// and for how many before those this is uncertain. below and above are the adjacent spans that the reader saw, if any.
+func (g *gap) retained(run span, lo, hi int64, below, above span) (left, uncertain int64) {
 	start, all := g.logStart, hi-lo
-	once := g.part.counts.duplicates == 0 // else the next ones may have been seen at other offsets than the acknowledged ones
+	// with duplicates, the neighbors may have been read at other offsets than were acknowledged
+	once := g.part.counts.duplicates == 0
 	switch {
-	case start <= 0, run.offHi >= 0 && run.offHi/Life < start/Life: // it went with its topic, which was deleted and made anew: no retention took it
+	// the topic was re-created, so retention did not delete them
+	case start <= 0, run.offHi >= 0 && run.offHi/IncarnationStride < start/IncarnationStride:
 		return all, 0
 	case run.offHi < 0:
-		_, next := g.lane.acked.around(run.hi)
+		_, next := g.stream.acked.around(run.hi)
 		switch {
 		case above.lo < above.hi && above.offLo <= start, next.lo < next.hi && next.offHi >= 0 && next.offLo <= start:
 			return 0, 0
-		case g.reader.topic.opts.Processed: // nobody knows that it ever had an offset
+		case g.reader.topic.opts.Processed: // processed records never have a known offset
 			return all, 0
 		}
 		return 0, all
@@ -57,7 +59,7 @@ func (g *gap) left(run span, lo, hi int64, below, above span) (left, doubtful in
 		return 0, 0
 	case run.offLo >= start:
 		return all, 0
-	case run.offHi-run.offLo == run.hi-1-run.lo: // no other records between
+	case run.offHi-run.offLo == run.hi-1-run.lo: // the span's offsets are contiguous
 		return min(max(hi-run.lo-(start-run.offLo), 0), all), 0
 	}
 	if once && lo > run.lo && below.offHi >= start {
@@ -70,61 +72,62 @@ func (g *gap) left(run span, lo, hi int64, below, above span) (left, doubtful in
 	if once {
 		end = next
 	}
-	left, doubtful = g.search(lo, hi, start, next, end)
-	if hi == run.hi { // its offset is known
+	left, uncertain = g.search(lo, hi, start, next, end)
+	if hi == run.hi { // the last sequence's offset is known
 		left = max(left, 1)
 	}
-	return left, min(doubtful, all-left)
+	return left, min(uncertain, all-left)
 }
 
-// search finds those of the sequences [lo, hi) that lay at offsets [start, end), by their fingerprints. Where these are forgotten, each offset that
-// the reader found empty before the next one may have been one of them: of a reader of all records it was, or one of another producer's.
-func (g *gap) search(lo, hi, start, next, end int64) (left, doubtful int64) {
-	w := g.reader.topic.windows[g.lane.partition]
-	forgotten := min(max(w.since(), start), end)
-	left = w.last(g.lane.producer, hi, hi-lo, forgotten, end)
+// search uses fingerprints to count the sequences in [lo, hi) that were at offsets [start, end). Where the fingerprints
+// are evicted, each offset before next that the reader found empty may have held one. For a read_uncommitted reader,
+// such an offset is a loss, of this stream or another.
+func (g *gap) search(lo, hi, start, next, end int64) (left, uncertain int64) {
+	w := g.reader.topic.windows[g.stream.partition]
+	evicted := min(max(w.since(), start), end)
+	left = w.last(g.stream.producer, hi, hi-lo, evicted, end)
 	empty := spans{}
-	if until := min(forgotten, next); until > start {
+	if until := min(evicted, next); until > start {
 		empty.runs = []span{{lo: start, hi: until}}
 	}
 	empty.minus(&g.part.offsets, func(lo, hi int64) {
 		hole := spans{runs: []span{{lo: lo, hi: hi}}}
-		hole.minus(g.aborted, func(lo, hi int64) { doubtful += hi - lo })
+		hole.minus(g.aborted, func(lo, hi int64) { uncertain += hi - lo })
 	})
-	if doubtful = min(doubtful, hi-lo-left); !g.reader.committed {
-		return left + doubtful, 0
+	if uncertain = min(uncertain, hi-lo-left); !g.reader.committed {
+		return left + uncertain, 0
 	}
-	return left, doubtful
+	return left, uncertain
 }
 
 func (g *gap) example(seq int64) Example {
 	e := Example{
-		Kind: Lost, Topic: g.reader.topic.name, Partition: g.lane.partition, Producer: g.lane.producer, Sequence: seq, Offset: -1, Other: -1,
-		Reader: g.reader.name, Text: "acknowledged, and not there",
+		Kind: Lost, Topic: g.reader.topic.name, Partition: g.stream.partition, Producer: g.stream.producer, Sequence: seq, Offset: -1, Other: -1,
+		Reader: g.reader.name, Text: "acknowledged but missing",
 	}
-	run, ok := g.lane.acked.find(seq)
+	run, ok := g.stream.acked.find(seq)
 	if off, known := run.offsetOf(seq); ok && known {
 		e.Offset = off
-	} else if off, ok := g.reader.topic.windows[g.lane.partition].find(fingerprint(g.lane.producer, seq)); ok {
+	} else if off, ok := g.reader.topic.windows[g.stream.partition].find(fingerprint(g.stream.producer, seq)); ok {
 		e.Offset = off
 	}
 	return e
 }
 
-// refused judges sequences that were seen although the broker had refused them.
-func (g *gap) refused(lo, hi int64) {
+// rejected counts sequences that were read although the broker rejected them.
+func (g *gap) rejected(lo, hi int64) {
 	g.phantom += hi - lo
-	g.shown(lo, hi, Phantom, "the broker had refused this record")
+	g.unexpected(lo, hi, Phantom, "the broker rejected this record")
 }
 
-// abortedRead judges sequences that a reader of committed records saw although their transaction was aborted.
+// abortedRead counts sequences of aborted transactions that a read_committed reader received.
 func (g *gap) abortedRead(lo, hi int64) {
-	g.undone += hi - lo
-	g.shown(lo, hi, AbortedRead, "its transaction was aborted")
+	g.abortedReads += hi - lo
+	g.unexpected(lo, hi, AbortedRead, "its transaction was aborted")
 }
 
-// shown adds examples of sequences that should not have been seen.
-func (g *gap) shown(lo, hi int64, kind Kind, text string) {
+// unexpected adds examples of sequences that the reader should not have seen.
+func (g *gap) unexpected(lo, hi int64, kind Kind, text string) {
 	for seq := lo; seq < min(hi, lo+int64(g.found.limit)); seq++ {
 		run, _ := g.set.find(seq)
 		off, known := run.offsetOf(seq)
@@ -132,7 +135,7 @@ func (g *gap) shown(lo, hi int64, kind Kind, text string) {
 			off = -1
 		}
 		g.found.add(Example{
-			Kind: kind, Topic: g.reader.topic.name, Partition: g.lane.partition, Producer: g.lane.producer, Sequence: seq, Offset: off, Other: -1,
+			Kind: kind, Topic: g.reader.topic.name, Partition: g.stream.partition, Producer: g.stream.producer, Sequence: seq, Offset: off, Other: -1,
 			Reader: g.reader.name, Text: text,
 		})
 	}

@@ -5,25 +5,25 @@ import (
 	"sync"
 )
 
-// A group's committed offsets are promises: whoever gets the partition next begins there (L10).
+// commits checks a group's committed offsets in one partition. The next owner must resume from the last commit (L10).
 //
-//	delivered  0 1 2 3 4 5 6 7          the next member's first record: 6 or later (7 if 6 holds nothing for it),
-//	committed            ^ 6            5 or less goes back behind the commit
-//	a commit of 9 would be ahead of what was delivered: records 8 … would be skipped
+//	delivered  0 1 2 3 4 5 6 7          the next owner must start at 6 or later (7 if 6 is a marker);
+//	committed              ^ 6          starting at 5 or earlier goes back before the commit
+//	a commit of 9 would be beyond what was delivered, and would skip record 8
 //
-// What is delivered again from the commit on is normal, and neither a duplicate of the log nor a going back. A commit without an
-// answer promises nothing, but may count.
+// Redelivery from the committed offset onward is normal. A commit without a response guarantees nothing but may have
+// taken effect.
 type commits struct {
 	mu      sync.Mutex
 	known   bool          // a commit was acknowledged
-	last    int64         // the last acknowledged one: the next offset to be read
-	resumes map[int]int64 // by member that was assigned the partition and has not had a record yet: the commit of then
-	highest int64         // that was asked for, answered or not
+	last    int64         // the last acknowledged commit: the next offset to read
+	resumes map[int]int64 // the commit at assignment, for each new owner that has not received a record yet
+	highest int64         // the highest commit attempted
 	bad     int64
 	found   examples
 }
 
-// Assigned notes that a member of the group was assigned the partition. Call it before the member asks for its position.
+// Assigned records that the partition was assigned to a member. Call it before the member fetches its offsets.
 func (r *Reader) Assigned(member int, partition int32) {
 	c := &r.parts[partition].commits
 	c.mu.Lock()
@@ -37,22 +37,23 @@ func (r *Reader) Assigned(member int, partition int32) {
 	c.mu.Unlock()
 }
 
-// Resumed notes the first offset of what one poll gave to a member, of one partition. Only the first after Assigned is judged.
+// Resumed records the first offset that a poll returned to a member for a partition. Only the first call after Assigned
+// is checked.
 func (r *Reader) Resumed(member int, partition int32, offset int64) {
 	c := &r.parts[partition].commits
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	from, judged := c.resumes[member]
-	if !judged {
+	from, pending := c.resumes[member]
+	if !pending {
 		return
 	}
 	delete(c.resumes, member)
 	if offset < from {
-		r.breach(c, partition, offset, from, "delivered again although the group had committed beyond it")
+		r.violate(c, partition, offset, from, "delivered again although the group had committed beyond it")
 	}
 }
 
-// Committing notes that a member asks to commit the offset: the next one to be read.
+// Committing records that a member is about to commit the offset.
 func (r *Reader) Committing(partition int32, offset int64) {
 	c := &r.parts[partition].commits
 	c.mu.Lock()
@@ -60,37 +61,36 @@ func (r *Reader) Committing(partition int32, offset int64) {
 	c.mu.Unlock()
 }
 
-// Committed notes that the broker acknowledged a commit. Commits of one partition are to be told in the order in which they
-// were acknowledged.
+// Committed records an acknowledged commit. Report the commits of a partition in the order of their acknowledgement.
 func (r *Reader) Committed(partition int32, offset int64) {
 	position := r.Position(partition)
 	c := &r.parts[partition].commits
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if offset > position {
-		r.breach(c, partition, offset, position, "committed beyond what was delivered, which ends at the other offset")
+		r.violate(c, partition, offset, position, "committed beyond the delivered records, which end at the second offset")
 	}
 	if c.known && offset < c.last {
-		r.breach(c, partition, offset, c.last, "committed behind an earlier commit, the other offset")
+		r.violate(c, partition, offset, c.last, "committed below an earlier commit at the second offset")
 	}
 	c.known, c.last, c.highest = true, offset, max(c.highest, offset)
 }
 
-// Stored notes what the broker says is committed when the group is at rest; -1 is nothing.
+// Stored checks the committed offset that the broker returns after the group has stopped; -1 means none.
 func (r *Reader) Stored(partition int32, offset int64) {
 	c := &r.parts[partition].commits
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case c.known && offset < c.last:
-		r.breach(c, partition, offset, c.last, fmt.Sprintf("the broker says that %d is committed; it had acknowledged the other offset", offset))
+		r.violate(c, partition, offset, c.last, fmt.Sprintf("the broker returns %d as committed, but had acknowledged the second offset", offset))
 	case c.known && offset > c.highest:
-		r.breach(c, partition, offset, c.highest, "the broker says that this is committed; nobody asked for more than the other offset")
+		r.violate(c, partition, offset, c.highest, "the broker returns this offset as committed, but no commit exceeded the second offset")
 	}
 }
 
-// breach keeps a violation of L10. Caller holds c.mu.
-func (r *Reader) breach(c *commits, partition int32, offset, other int64, text string) {
+// violate records a violation of L10. The caller holds c.mu.
+func (r *Reader) violate(c *commits, partition int32, offset, other int64, text string) {
 	c.bad++
 	c.found.limit = r.topic.opts.Examples
 	c.found.add(Example{
@@ -98,8 +98,8 @@ func (r *Reader) breach(c *commits, partition int32, offset, other int64, text s
 	})
 }
 
-// offsetsBroken closes the account of a group's commits.
-func (r *Reader) offsetsBroken(found *examples) (n int64) {
+// commitViolations returns the number of L10 violations and adds their examples to found.
+func (r *Reader) commitViolations(found *examples) (n int64) {
 	for _, p := range r.parts {
 		p.commits.mu.Lock()
 		n += p.commits.bad

@@ -2,7 +2,7 @@ package ledger
 
 import "testing"
 
-// L10: what a group may and may not do with its commits. The log has 40 records, of which 30 are delivered to member 1.
+// Legal and illegal commits (L10). The log has 40 records, of which member 1 received 30.
 func TestCommittedOffsets(t *testing.T) {
 	for name, c := range map[string]struct {
 		then func(b *broker, r *Reader)
@@ -31,11 +31,11 @@ func TestCommittedOffsets(t *testing.T) {
 			r.Resumed(2, 0, 19)
 			b.read(r, 0, 19, 40)
 		}, counting{Offsets: 1}},
-		"only the first record after an assignment is judged": {func(b *broker, r *Reader) {
+		"only the first record after an assignment is checked": {func(b *broker, r *Reader) {
 			r.Committed(0, 20)
 			r.Assigned(2, 0)
 			r.Resumed(2, 0, 25)
-			r.Resumed(2, 0, 3) // member 2's poll of long ago
+			r.Resumed(2, 0, 3) // a stale poll of member 2
 			r.Resumed(1, 0, 7) // member 1 holds on to what it polled
 		}, counting{}},
 		"a commit while the next member looks up its position": {func(b *broker, r *Reader) {
@@ -48,12 +48,12 @@ func TestCommittedOffsets(t *testing.T) {
 			r.Assigned(2, 0)
 			r.Resumed(2, 0, 0)
 		}, counting{}},
-		"a commit without an answer may count": {func(b *broker, r *Reader) {
+		"a commit without a response may take effect": {func(b *broker, r *Reader) {
 			r.Committed(0, 20)
 			r.Committing(0, 25)
 			r.Stored(0, 25)
 		}, counting{}},
-		"a commit without an answer may not count": {func(b *broker, r *Reader) {
+		"a commit without a response may have no effect": {func(b *broker, r *Reader) {
 			r.Committed(0, 20)
 			r.Committing(0, 25)
 			r.Stored(0, 20)
@@ -76,7 +76,7 @@ func TestCommittedOffsets(t *testing.T) {
 			r.Resumed(1, 0, 0)
 			b.read(r, 0, 0, 30)
 			c.then(b, r)
-			expect(t, b.t.Judge(nil), c.want)
+			expect(t, b.t.Verify(nil), c.want)
 		})
 	}
 }

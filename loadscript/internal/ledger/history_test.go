@@ -17,48 +17,49 @@ import (
 
 var (
 	historySeed = flag.Uint64("ledger.seed", 0, "seed of the first history of TestHistories; 0: see testenv.Seed")
-	historyMany = flag.Int("ledger.histories", testenv.Size(500, 2000), "how many of them are told")
+	historyMany = flag.Int("ledger.histories", testenv.Size(500, 2000), "number of histories to generate")
 )
 
-// deed is one record, and all that became of it.
-type deed struct {
+// modelRecord is one record and its outcome.
+type modelRecord struct {
 	gen.Stamp
 	outcome  string // "acked", "failed", "aborted" or "", which is unknown
-	offset   int64  // the one that was acknowledged, told or not; -1: none
-	together int    // its transaction, if nobody knows how that ended; 0: another one, or none
+	offset   int64  // the acknowledged offset, even if not reported; -1 if none
+	together int    // its transaction, if undecided; otherwise 0
 }
 
 // slot is one offset of a log.
 type slot struct {
-	holds  *deed // nil: a transaction's marker
-	hidden bool  // from readers of committed records
+	holds  *modelRecord // nil: a transaction's marker
+	hidden bool         // hidden from read_committed readers
 	gone   bool
 }
 
-// story is a cluster with one topic: it tells the ledger what happens, and remembers each record. The verdict on a record can be read off it.
-type story struct {
+// model simulates a cluster with one topic. It reports events to the ledger and remembers every record, so it knows the
+// correct verdict.
+type model struct {
 	rng       *rand.Rand
 	told      *strings.Builder
 	topic     *Topic
 	logs      [][]slot
-	starts    []int64 // where the logs begin, without the life
-	life      int64
-	deeds     []*deed
-	onlookers []*onlooker
-	troubles  uint32 // those that this story may have
-	keeps     bool   // what is removed is not the retention's doing
-	back      bool   // a log was cut, and offsets were given again
+	starts    []int64 // log start offsets, without the incarnation's base
+	base      int64
+	deeds     []*modelRecord
+	onlookers []*modelReader
+	troubles  uint32 // the anomalies that this history may contain
+	keeps     bool   // records were removed by something other than retention
+	back      bool   // a log was truncated and its offsets were reused
 	undecided int
 	double    int64 // offsets that were acknowledged for two records
-	prints    []map[int64]*deed
+	prints    []map[int64]*modelRecord
 }
 
-// onlooker is a reader, and each record that it got.
-type onlooker struct {
+// modelReader is a reader and the records that it received.
+type modelReader struct {
 	*Reader
 	next     []int64
-	high     []int64           // one more than the highest offset read
-	got      map[*deed][]int64 // at which offsets, each once, the first that it saw first
+	high     []int64                  // one more than the highest offset read
+	got      map[*modelRecord][]int64 // the distinct offsets of each record, in the order seen
 	complete []bool
 }
 
@@ -76,16 +77,16 @@ const (
 	fillers
 )
 
-func tellStory(rng *rand.Rand, told *strings.Builder) *story {
+func generateHistory(rng *rand.Rand, told *strings.Builder) *model {
 	partitions := int32(1 + rng.IntN(3))
-	s := &story{rng: rng, told: told, troubles: rng.Uint32() & rng.Uint32(), keeps: rng.IntN(4) == 0}
+	s := &model{rng: rng, told: told, troubles: rng.Uint32() & rng.Uint32(), keeps: rng.IntN(4) == 0}
 	if rng.IntN(4) > 0 {
-		s.troubles &^= fillers // they take long
+		s.troubles &^= fillers // these are slow
 	}
 	s.topic = NewTopic("orders", partitions, runID, Options{Exclusive: true, Window: pageLen})
 	s.logs, s.starts = make([][]slot, partitions), make([]int64, partitions)
 	for range partitions {
-		s.prints = append(s.prints, map[int64]*deed{})
+		s.prints = append(s.prints, map[int64]*modelRecord{})
 	}
 	for i := range rng.IntN(3) {
 		name := fmt.Sprintf("group %d", i)
@@ -114,7 +115,7 @@ func tellStory(rng *rand.Rand, told *strings.Builder) *story {
 	}
 	for _, o := range s.onlookers {
 		for p := range s.logs {
-			if o.complete[p] = o.next[p] == s.life+int64(len(s.logs[p])); o.complete[p] {
+			if o.complete[p] = o.next[p] == s.base+int64(len(s.logs[p])); o.complete[p] {
 				o.Complete(int32(p))
 			}
 		}
@@ -122,40 +123,41 @@ func tellStory(rng *rand.Rand, told *strings.Builder) *story {
 	return s
 }
 
-func (s *story) tell(format string, args ...any) { fmt.Fprintf(s.told, format+"\n", args...) }
+func (s *model) logf(format string, args ...any) { fmt.Fprintf(s.told, format+"\n", args...) }
 
-func (s *story) can(trouble uint32) bool { return s.troubles&trouble != 0 }
+func (s *model) can(anomaly uint32) bool { return s.troubles&anomaly != 0 }
 
-func (s *story) watch(r *Reader) *onlooker {
+func (s *model) watch(r *Reader) *modelReader {
 	n := len(s.logs)
-	o := &onlooker{Reader: r, next: make([]int64, n), high: make([]int64, n), got: map[*deed][]int64{}, complete: make([]bool, n)}
+	o := &modelReader{Reader: r, next: make([]int64, n), high: make([]int64, n), got: map[*modelRecord][]int64{}, complete: make([]bool, n)}
 	s.onlookers = append(s.onlookers, o)
 	return o
 }
 
 // send makes some records of one producer in one partition.
-func (s *story) send(producer uint32, partition int32, n int) (list []*deed) {
-	lane := s.topic.Lane(producer, partition)
+func (s *model) send(producer uint32, partition int32, n int) (list []*modelRecord) {
+	stream := s.topic.Stream(producer, partition)
 	for range n {
-		d := &deed{Stamp: gen.Stamp{RunID: runID, Producer: producer, Partition: partition, Sequence: lane.Sent()}, offset: -1}
+		d := &modelRecord{Stamp: gen.Stamp{RunID: runID, Producer: producer, Partition: partition, Sequence: stream.Sent()}, offset: -1}
 		s.deeds, list = append(s.deeds, d), append(list, d)
 	}
 	return list
 }
 
-// store puts records into the log, and says where the first one is.
-func (s *story) store(list []*deed, hidden bool) int64 {
+// store appends records to the log and returns the first offset.
+func (s *model) store(list []*modelRecord, hidden bool) int64 {
 	p := list[0].Partition
 	first := int64(len(s.logs[p]))
 	for _, d := range list {
 		s.logs[p] = append(s.logs[p], slot{holds: d, hidden: hidden})
 	}
-	s.tell("%d/%d: %d records from sequence %d at %d, hidden %t", p, list[0].Producer, len(list), list[0].Sequence, first, hidden)
-	return first + s.life
+	s.logf("%d/%d: %d records from sequence %d at %d, hidden %t", p, list[0].Producer, len(list), list[0].Sequence, first, hidden)
+	return first + s.base
 }
 
-// note is what the ledger will know of an offset: which record it was first told of there. It says false for another one.
-func (s *story) note(d *deed, offset int64) bool {
+// note mirrors the ledger's fingerprints: it keeps the first record reported at an offset, and returns false for a
+// different one.
+func (s *model) note(d *modelRecord, offset int64) bool {
 	have := s.prints[d.Partition][offset]
 	if have == nil {
 		s.prints[d.Partition][offset] = d
@@ -163,17 +165,17 @@ func (s *story) note(d *deed, offset int64) bool {
 	return have == nil || have == d
 }
 
-func (s *story) ack(list []*deed, first int64) {
+func (s *model) ack(list []*modelRecord, first int64) {
 	for i, d := range list {
 		d.outcome, d.offset = "acked", first+int64(i)
 		if !s.note(d, d.offset) {
 			s.double++
 		}
-		s.topic.Lane(d.Producer, d.Partition).Acked(d.Sequence, d.offset)
+		s.topic.Stream(d.Producer, d.Partition).Acked(d.Sequence, d.offset)
 	}
 }
 
-func (s *story) step() {
+func (s *model) step() {
 	producer, partition := uint32(s.rng.IntN(4)), int32(s.rng.IntN(len(s.logs)))
 	n := 1 + s.rng.IntN(5)
 	what := uint32(0)
@@ -188,7 +190,7 @@ func (s *story) step() {
 		}
 		for _, d := range list {
 			d.outcome = "failed"
-			s.topic.Lane(producer, partition).Failed(d.Sequence)
+			s.topic.Stream(producer, partition).Failed(d.Sequence)
 		}
 	case silences:
 		if list := s.send(producer, partition, n); s.rng.IntN(2) == 0 {
@@ -213,28 +215,28 @@ func (s *story) step() {
 	case retention:
 		if n := int64(len(s.logs[partition])); n > s.starts[partition] {
 			s.starts[partition] += s.rng.Int64N(n - s.starts[partition] + 1)
-			s.tell("%d begins at %d", partition, s.starts[partition])
+			s.logf("%d begins at %d", partition, s.starts[partition])
 		}
 	case holes:
 		list := s.send(producer, partition, n)
 		first := s.store(list, false)
 		s.ack(list, first)
 		for i := range list {
-			s.logs[partition][first-s.life+int64(i)].gone = true
+			s.logs[partition][first-s.base+int64(i)].gone = true
 		}
-		s.tell("… and they are gone")
+		s.logf("… and they are gone")
 	case cuts:
 		if log := s.logs[partition]; int64(len(log)) > s.starts[partition] {
 			s.logs[partition] = log[:s.starts[partition]+s.rng.Int64N(int64(len(log))-s.starts[partition])]
 			s.back = true
-			s.tell("%d is cut to %d", partition, len(s.logs[partition]))
+			s.logf("%d is truncated to %d", partition, len(s.logs[partition]))
 		}
 	case rebirths:
 		if s.rng.IntN(3) == 0 {
-			s.life += Life
+			s.base += IncarnationStride
 			clear(s.logs)
 			clear(s.starts)
-			s.tell("the topic is made anew")
+			s.logf("the topic is re-created")
 		}
 	case strangers:
 		p := int(partition)
@@ -251,41 +253,41 @@ func (s *story) step() {
 	for _, o := range s.onlookers {
 		if p := s.rng.IntN(len(s.logs)); s.rng.IntN(3) == 0 {
 			s.read(o, p, s.rng.IntN(30))
-		} else if s.rng.IntN(10) == 0 && o.next[p] > s.life { // the next member begins at the last commit
-			o.next[p] -= s.rng.Int64N(min(o.next[p]-s.life, 10) + 1)
+		} else if s.rng.IntN(10) == 0 && o.next[p] > s.base { // the next member begins at the last commit
+			o.next[p] -= s.rng.Int64N(min(o.next[p]-s.base, 10) + 1)
 		}
 	}
 }
 
-// transact writes to some partitions and ends in one of the ways that there are.
-func (s *story) transact(producer uint32) {
+// transact writes a transaction to some partitions and gives it a random outcome.
+func (s *model) transact(producer uint32) {
 	end := s.rng.IntN(4)
 	torn := s.rng.IntN(4) == 0
 	shown := end == 1 && s.rng.IntN(6) == 0 // although it was aborted
-	there := s.rng.IntN(2) == 0
+	ok := s.rng.IntN(2) == 0
 	var parts []Part
 	if end == 2 {
 		s.undecided++
 	}
 	for _, p := range s.rng.Perm(len(s.logs))[:1+s.rng.IntN(len(s.logs))] {
 		list := s.send(producer, int32(p), 1+s.rng.IntN(5))
-		hidden := end == 1 && !shown || end == 2 && !there
+		hidden := end == 1 && !shown || end == 2 && !ok
 		if end == 2 && torn {
 			hidden = s.rng.IntN(2) == 0
 		}
 		first := s.store(list, hidden)
-		lane := s.topic.Lane(producer, int32(p))
+		stream := s.topic.Stream(producer, int32(p))
 		switch end {
 		case 1:
 			for i, d := range list {
 				d.outcome = "aborted"
-				lane.Aborted(d.Sequence, first+int64(i))
+				stream.Aborted(d.Sequence, first+int64(i))
 			}
 		case 2:
 			for i, d := range list {
 				d.together, d.offset = s.undecided, first+int64(i)
 			}
-			parts = append(parts, Part{Lane: lane, Lo: list[0].Sequence, Hi: list[len(list)-1].Sequence + 1})
+			parts = append(parts, Part{Stream: stream, Lo: list[0].Sequence, Hi: list[len(list)-1].Sequence + 1})
 		default:
 			s.ack(list, first)
 		}
@@ -296,8 +298,8 @@ func (s *story) transact(producer uint32) {
 	}
 }
 
-// lose takes some records from the logs when all is written: the first ones, the last ones, or some between.
-func (s *story) lose() {
+// lose removes records from the start, the end or the middle of the logs after all writes.
+func (s *model) lose() {
 	for p, log := range s.logs {
 		left := log[min(s.starts[p], int64(len(log))):]
 		if !s.can(holes) || len(left) == 0 || s.rng.IntN(2) == 0 {
@@ -308,20 +310,20 @@ func (s *story) lose() {
 		for i := range left[at : at+n] {
 			left[at+i].gone = true
 		}
-		s.tell("%d loses %d records at %d", p, n, int(s.starts[p])+at)
+		s.logf("%d loses %d records at %d", p, n, int(s.starts[p])+at)
 	}
 }
 
-// read lets an onlooker go on for n offsets.
-func (s *story) read(o *onlooker, p, n int) {
-	if o.next[p] < s.life { // he has noticed that the topic is another one
-		o.next[p] = s.life
+// read advances a reader by n offsets.
+func (s *model) read(o *modelReader, p, n int) {
+	if o.next[p] < s.base { // the reader has noticed the re-creation
+		o.next[p] = s.base
 	}
-	end := s.life + int64(len(s.logs[p]))
-	o.next[p] = min(max(o.next[p], s.life+s.starts[p]), end)
+	end := s.base + int64(len(s.logs[p]))
+	o.next[p] = min(max(o.next[p], s.base+s.starts[p]), end)
 	for ; n > 0 && o.next[p] < end; n-- {
 		offset := o.next[p]
-		at := s.logs[p][offset-s.life]
+		at := s.logs[p][offset-s.base]
 		o.next[p]++
 		switch {
 		case at.gone || at.hidden && o.committed:
@@ -339,35 +341,35 @@ func (s *story) read(o *onlooker, p, n int) {
 	}
 }
 
-// sight is what an onlooker's view must say.
-type sight struct {
+// expectation is the view that the ledger must report for a reader.
+type expectation struct {
 	lost, expired, unseen, duplicates, phantom, abortedRead, torn int64
 	reordered                                                     bool
 }
 
-// judge decides on each record by itself, and says which are lost.
-func (s *story) judge(o *onlooker, starts []int64) (v sight, lost map[gen.Stamp]int64) {
+// expect classifies each record individually and returns the lost ones.
+func (s *model) expect(o *modelReader, starts []int64) (v expectation, lost map[gen.Stamp]int64) {
 	type part struct{ seen, absent int }
-	deals, lanes, lost := map[int]*part{}, map[[2]uint32][]*deed{}, map[gen.Stamp]int64{}
+	deals, streams, lost := map[int]*part{}, map[[2]uint32][]*modelRecord{}, map[gen.Stamp]int64{}
 	for _, d := range s.deeds {
 		at, p, start := o.got[d], d.Partition, int64(0)
 		if starts != nil {
 			start = starts[p]
 		}
-		lane := [2]uint32{d.Producer, uint32(p)}
+		stream := [2]uint32{d.Producer, uint32(p)}
 		if len(at) > 0 {
 			v.duplicates += int64(len(at) - 1)
-			lanes[lane] = append(lanes[lane], d) // in the order of their sequences
+			streams[stream] = append(streams[stream], d) // in the order of their sequences
 		}
-		there := o.complete[p] || o.high[p] > d.offset // if it is anywhere, he has come by
+		ok := o.complete[p] || o.high[p] > d.offset // the reader has passed every offset that could hold it
 		switch {
 		case d.outcome == "acked" && len(at) == 0:
 			switch {
-			case d.offset < start && d.offset/Life == start/Life:
+			case d.offset < start && d.offset/IncarnationStride == start/IncarnationStride:
 				v.expired++
-			case there:
+			case ok:
 				v.lost++
-				lost[d.Stamp] = d.offset % Life
+				lost[d.Stamp] = d.offset % IncarnationStride
 			default:
 				v.unseen++
 			}
@@ -381,8 +383,9 @@ func (s *story) judge(o *onlooker, starts []int64) (v sight, lost map[gen.Stamp]
 			}
 			if len(at) > 0 {
 				deals[d.together].seen++
-			} else if before := lanes[lane]; there && (start == 0 || len(before) > 0 && o.got[before[len(before)-1]][0] >= start) {
-				deals[d.together].absent++ // nobody was told its offset: if the log does not have the record before it either, retention may have taken it
+			} else if before := streams[stream]; ok && (start == 0 || len(before) > 0 && o.got[before[len(before)-1]][0] >= start) {
+				// its offset is unknown: if its predecessor is also missing, retention may have deleted it
+				deals[d.together].absent++
 			}
 		}
 	}
@@ -391,76 +394,79 @@ func (s *story) judge(o *onlooker, starts []int64) (v sight, lost map[gen.Stamp]
 			v.torn++
 		}
 	}
-	for _, list := range lanes {
-		v.reordered = v.reordered || !slices.IsSortedFunc(list, func(a, b *deed) int { return cmp.Compare(o.got[a][0], o.got[b][0]) })
+	for _, list := range streams {
+		v.reordered = v.reordered || !slices.IsSortedFunc(list, func(a, b *modelRecord) int { return cmp.Compare(o.got[a][0], o.got[b][0]) })
 	}
 	return v, lost
 }
 
-// check compares the ledger's verdict with what can be read off the story.
-func (s *story) check() error {
+// check compares the ledger's verdict with the model's.
+func (s *model) check() error {
 	var starts []int64
 	if !s.keeps {
 		for _, start := range s.starts {
-			starts = append(starts, start+s.life)
+			starts = append(starts, start+s.base)
 		}
 	}
 	joined, err := Join([]State{s.topic.State()}, Options{Exclusive: true})
 	if err != nil {
 		return err
 	}
-	if n := s.topic.inconsistent; n != s.double && !s.forgotten() {
+	if n := s.topic.inconsistent; n != s.double && !s.evicted() {
 		return fmt.Errorf("%d offsets acknowledged for two records, want %d", n, s.double)
 	}
 	for i, o := range s.onlookers {
-		if err := s.compare(o, o.Reader, starts, s.forgotten()); err != nil {
+		if err := s.compare(o, o.Reader, starts, s.evicted()); err != nil {
 			return err
 		}
 		if err := s.compare(o, joined.readers[i], starts, true); err != nil {
 			return fmt.Errorf("joined: %w", err)
 		}
 	}
-	return s.sums(s.topic.Judge(starts))
+	return s.sums(s.topic.Verify(starts))
 }
 
-func (s *story) forgotten() bool {
+func (s *model) evicted() bool {
 	return slices.ContainsFunc(s.topic.windows, func(w *window) bool { return w.since() > 0 })
 }
 
-// compare judges a reader's view, which may know less than the onlooker. Then it must not call a loss anything better than unseen.
-func (s *story) compare(o *onlooker, r *Reader, starts []int64, forgotten bool) error {
-	want, lost := s.judge(o, starts)
+// compare checks a reader's view. The ledger may know less than the model, but must then report a loss at least as
+// unseen.
+func (s *model) compare(o *modelReader, r *Reader, starts []int64, evicted bool) error {
+	want, lost := s.expect(o, starts)
 	found := examples{limit: 20}
-	view, c, expired, _ := r.judge(starts, &found)
-	got := sight{view.Lost, expired, view.Unseen, c.duplicates, c.phantom, c.abortedRead, r.torn(starts, &found), c.reordered > 0}
+	view, c, expired, _ := r.verify(starts, &found)
+	got := expectation{view.Lost, expired, view.Unseen, c.duplicates, c.phantom, c.abortedRead, r.torn(starts, &found), c.reordered > 0}
 	full := got
-	if !view.Complete { // of what lies where he stopped, not all can be told
+	if !view.Complete { // not everything near the reader's position can be decided
 		got.torn = max(got.torn, want.torn)
 	}
-	if more := want.lost - got.lost; more > 0 && (!view.Complete || forgotten && o.committed) {
+	if more := want.lost - got.lost; more > 0 && (!view.Complete || evicted && o.committed) {
 		got.lost, got.unseen = got.lost+more, got.unseen-more
 	}
-	if less := want.expired - got.expired; less > 0 && (forgotten || s.can(repeats)) { // an empty offset may have been anybody's, or a second copy's
+	// an empty offset may have held any producer's record, or a duplicate
+	if less := want.expired - got.expired; less > 0 && (evicted || s.can(repeats)) {
 		wrong := min(less, max(got.lost-want.lost, 0))
 		if wrong > 0 && (o.committed && !s.can(repeats) || !s.can(holes|cuts)) {
 			return fmt.Errorf("%s: %d records that retention took are lost", o.name, wrong)
 		}
 		got.expired, got.lost, got.unseen = got.expired+less, got.lost-wrong, got.unseen-(less-wrong)
 	}
-	if more := got.expired - want.expired; more > 0 && s.can(repeats) && s.can(holes) && got.lost > 0 { // one copy went by retention, and the other is lost
+	// retention deleted one duplicate and the other is lost
+	if more := got.expired - want.expired; more > 0 && s.can(repeats) && s.can(holes) && got.lost > 0 {
 		got.expired, got.lost = got.expired-more, got.lost+more
 	}
-	if s.back { // old offsets have new records: that is said as such, and the rest is not exact
+	if s.back { // reused offsets are reported as inconsistent, and the other counts are inexact
 		got.reordered, got.duplicates, got.torn = want.reordered, want.duplicates, want.torn
 		sum := want.lost + want.expired + want.unseen
-		if got.lost+got.expired+got.unseen == sum && (want.lost == 0 || got.lost+got.unseen > 0 || s.topic.Doubtful()) {
+		if got.lost+got.expired+got.unseen == sum && (want.lost == 0 || got.lost+got.unseen > 0 || s.topic.Diverged()) {
 			got.lost, got.expired, got.unseen = want.lost, want.expired, want.unseen
 		}
 	}
 	if got != want {
-		return fmt.Errorf("%s (committed %t, log %t, forgotten %t), logs begin at %v:\n got %+v\nwant %+v", o.name, o.committed, o.log, forgotten, starts, full, want)
+		return fmt.Errorf("%s (committed %t, log %t, forgotten %t), logs begin at %v:\n got %+v\nwant %+v", o.name, o.committed, o.log, evicted, starts, full, want)
 	}
-	if s.back || forgotten || s.can(repeats) || !view.Complete {
+	if s.back || evicted || s.can(repeats) || !view.Complete {
 		return nil
 	}
 	for _, e := range found.list {
@@ -472,8 +478,8 @@ func (s *story) compare(o *onlooker, r *Reader, starts []int64, forgotten bool) 
 	return nil
 }
 
-// sums checks what the verdict says of all readers together.
-func (s *story) sums(v Verdict) error {
+// sums checks the verdict's totals over all readers.
+func (s *model) sums(v Verdict) error {
 	want := Verdict{Sent: int64(len(s.deeds))}
 	for _, d := range s.deeds {
 		switch d.outcome {
@@ -485,7 +491,7 @@ func (s *story) sums(v Verdict) error {
 			want.Aborted++
 		default:
 			want.Unknown++
-			if slices.ContainsFunc(s.onlookers, func(o *onlooker) bool { return len(o.got[d]) > 0 }) {
+			if slices.ContainsFunc(s.onlookers, func(o *modelReader) bool { return len(o.got[d]) > 0 }) {
 				want.UnknownSeen++
 			}
 		}
@@ -500,14 +506,15 @@ func (s *story) sums(v Verdict) error {
 	return nil
 }
 
-// TestHistories tells random histories of a topic: several producers, writes that are refused, unanswered or done twice, transactions, retention,
-// losses, cut logs, topics made anew, and readers that are slow or read twice. The verdict must be that of a model which looks at each record.
+// TestHistories generates random histories of a topic: several producers; rejected, timed-out and repeated writes;
+// transactions; retention; losses; truncation; re-creation; and readers that are slow or read twice. The verdict must
+// match a model that tracks every record.
 func TestHistories(t *testing.T) {
 	seed, n := testenv.Seed(*historySeed), *historyMany
 	t.Logf("%d histories, first seed %d", n, seed)
 	for i := range uint64(n) {
 		var told strings.Builder
-		if err := tellStory(rand.New(rand.NewPCG(seed+i, 11)), &told).check(); err != nil {
+		if err := generateHistory(rand.New(rand.NewPCG(seed+i, 11)), &told).check(); err != nil {
 			t.Fatalf("%v\nrepeat: go test ./loadscript/internal/ledger -run '^%s$' -ledger.seed=%d -ledger.histories=1\n%s", err, t.Name(), seed+i, told.String())
 		}
 	}

@@ -7,25 +7,25 @@ import (
 	"sync"
 )
 
-// In a compacted topic a record may go as soon as a later one has its key. So what must be there is the last record of each key, and
-// the account keeps that: its offset, by the key's hash.
+// keys tracks the latest record of each key in a compacted partition, by key hash. Compaction may remove any other
+// record, so only these must be present.
 type keys struct {
 	mu   sync.Mutex
-	last map[uint64]newest // guarded by mu, as below
-	full bool              // there were more keys than are kept: nothing can be said of the others
+	last map[uint64]newest // guarded by mu, like full
+	full bool              // maxKeys was reached, so further keys are unchecked
 }
 
-// newest is the last record of a key.
+// newest is the latest record of a key.
 type newest struct {
 	offset int64
 	acked  bool
-	null   bool // a tombstone, which goes, too, in its time
+	null   bool // a tombstone, which compaction eventually removes too
 }
 
-// maxKeys bounds the keys that are followed in a partition; one costs some 50 bytes.
+// maxKeys limits the keys tracked per partition. Each costs about 50 bytes.
 const maxKeys = 1 << 20
 
-// hashOf is FNV-1a: the same in all processes that keep an account together.
+// hashOf is FNV-1a, which is the same in all processes whose ledgers are joined.
 func hashOf(key []byte) uint64 {
 	hash := uint64(14695981039346656037)
 	for _, b := range key {
@@ -34,8 +34,8 @@ func hashOf(key []byte) uint64 {
 	return hash
 }
 
-// Keyed notes that a record with the key is at the offset: as the broker acknowledged it, or as it was read. It does nothing for topics
-// that are not compacted.
+// Keyed records that a record with the key was acknowledged or read at the offset. It does nothing unless the topic is
+// compacted.
 func (t *Topic) Keyed(partition int32, key []byte, offset int64, null, acked bool) {
 	if t.keyed == nil || offset < 0 {
 		return
@@ -46,7 +46,7 @@ func (t *Topic) Keyed(partition int32, key []byte, offset int64, null, acked boo
 	k.note(hashOf(key), newest{offset: offset, acked: acked, null: null})
 }
 
-// note keeps the record if it is the last of its key so far. Caller holds k.mu.
+// note keeps the record if it is the latest of its key. The caller holds k.mu.
 func (k *keys) note(hash uint64, n newest) {
 	have, known := k.last[hash]
 	switch {
@@ -60,7 +60,7 @@ func (k *keys) note(hash uint64, n newest) {
 	}
 }
 
-// KeyState is the last record of a key that one process knows of.
+// KeyState is the latest record of a key that one process knows.
 type KeyState struct {
 	Partition int32  `json:"partition"`
 	Hash      uint64 `json:"hash,string"`
@@ -92,25 +92,26 @@ func (t *Topic) joinKeys(list []KeyState) error {
 	return nil
 }
 
-// missingKeys judges what a reader missed of a compacted partition that it has read to its end. Caller holds p.mu.
+// missingKeys counts the keys whose latest record is missing from a partition that the reader has read to its end. The
+// caller holds p.mu.
 func (r *Reader) missingKeys(partition int32, p *readerPart, found *examples) (lost int64) {
 	k := &r.topic.keyed[partition]
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, n := range k.last {
-		if _, there := p.offsets.find(n.offset); there || !n.acked || n.null {
+		if _, ok := p.offsets.find(n.offset); ok || !n.acked || n.null {
 			continue
 		}
 		lost++
 		found.add(Example{
 			Kind: Lost, Topic: r.topic.name, Partition: partition, Sequence: -1, Offset: n.offset, Other: -1, Reader: r.name,
-			Text: "the last record of its key, acknowledged, and not there",
+			Text: "the latest record of its key, acknowledged but missing",
 		})
 	}
 	return lost
 }
 
-// ahead is how many offsets of a partition lie between what the reader has seen and the last acknowledged record.
+// ahead returns the number of offsets between the reader's position and the last acknowledged record.
 func (r *Reader) ahead(partition int32) int64 {
 	return max(r.topic.End(partition)-max(r.Position(partition), 0), 0)
 }

@@ -8,57 +8,59 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/gen"
 )
 
-// Options of a Topic. The zero value means the defaults.
+// Options configures a Topic. The zero value selects the defaults.
 type Options struct {
-	// Exclusive says that nobody else writes to the topic: a record without a stamp is then a changed one, not a foreign one.
+	// Exclusive means that only this run writes to the topic, so a record without a stamp is corrupt rather than
+	// foreign.
 	Exclusive bool
-	// ProbeID is the run id of probe records: they are known, and count as nothing.
+	// ProbeID is the run ID of probe records, which are ignored.
 	ProbeID uint64
-	// Window is the number of newest offsets per partition that L6 checks; default 1 Mi for the whole topic, at least 64 Ki
-	// for each partition. One offset costs 4 bytes.
+	// Window is the number of newest offsets per partition that L6 checks, at 4 bytes each. The default is 1 Mi for the
+	// whole topic, and at least 64 Ki per partition.
 	Window int
-	// Compacted says that the log cleaner may take every record that a later one has the key of.
+	// Compacted means that the log cleaner may remove a record once a later one has the same key.
 	Compacted bool
-	// Shared says that other processes send records of this run, too: what their producers sent is not known here (state.go).
+	// Shared means that other processes also produce for this run, so unknown producers are expected (state.go).
 	Shared bool
-	// Processed says that the records come from another topic, by transactions of which some are aborted and done again (process.go).
+	// Processed means that the records are derived from another topic, in transactions that may abort and be retried
+	// (process.go).
 	Processed bool
-	// Examples is how many examples of each kind a verdict carries; default 10.
+	// Examples is the number of examples of each kind in a verdict. The default is 10.
 	Examples int
 }
 
-// Life is where the offsets of a topic's next life begin, and of each one after it: when a topic is deleted and made anew in a run, its
-// offsets begin again at 0. Examples say offsets as the broker does.
-const Life = 1 << 48
+// IncarnationStride separates the offset ranges of a topic's incarnations. When a topic is re-created during a run, its
+// offsets restart at 0, and callers add a further multiple of the stride to them. Examples show the broker's offsets.
+const IncarnationStride = 1 << 48
 
 const (
 	defaultWindow   = 1 << 20
-	leastWindow     = 64 << 10
+	minWindow       = 64 << 10
 	defaultExamples = 10
 )
 
-// Topic is the account of one topic. Add lanes and readers before records flow; after that every method may be called from
-// any goroutine.
+// Topic is the ledger of one topic. Add streams and readers before records flow; after that, all methods are safe for
+// concurrent use.
 type Topic struct {
 	name    string
 	runID   uint64
 	opts    Options
-	lanes   []map[uint32]*Lane // by partition, then producer
+	streams []map[uint32]*Stream // by partition, then producer
 	windows []*window
 	readers []*Reader
 	acked   atomic.Int64
-	keyed   []keys // by partition; nil: the topic is not compacted
+	keyed   []keys // by partition; nil unless the topic is compacted
 
 	mu           sync.Mutex
-	inconsistent int64 // found by acknowledgements; guarded by mu, as below
+	inconsistent int64 // found in acknowledgements; mu guards this and the fields below
 	undecided    [][]Part
 	examples     examples
 }
 
-// NewTopic opens the account of a topic in the run (or scenario) with the given id.
+// NewTopic returns the ledger of a topic for the run or scenario with the given ID.
 func NewTopic(name string, partitions int32, runID uint64, opts Options) *Topic {
 	if opts.Window == 0 {
-		opts.Window = max(defaultWindow/max(int(partitions), 1), leastWindow)
+		opts.Window = max(defaultWindow/max(int(partitions), 1), minWindow)
 	}
 	if opts.Examples == 0 {
 		opts.Examples = defaultExamples
@@ -71,7 +73,7 @@ func NewTopic(name string, partitions int32, runID uint64, opts Options) *Topic 
 		}
 	}
 	for range partitions {
-		t.lanes = append(t.lanes, map[uint32]*Lane{})
+		t.streams = append(t.streams, map[uint32]*Stream{})
 		t.windows = append(t.windows, &window{pages: map[int64]*[pageLen]uint32{}, limit: max(opts.Window/pageLen, 1)})
 	}
 	return t
@@ -81,18 +83,18 @@ func NewTopic(name string, partitions int32, runID uint64, opts Options) *Topic 
 func (t *Topic) Name() string { return t.name }
 
 // Partitions is the number of partitions.
-func (t *Topic) Partitions() int32 { return int32(len(t.lanes)) }
+func (t *Topic) Partitions() int32 { return int32(len(t.streams)) }
 
-// RunID is what the stamps of this account's records say.
+// RunID returns the run ID in the stamps of this ledger's records.
 func (t *Topic) RunID() uint64 { return t.runID }
 
 // Acked is the number of records acknowledged so far.
 func (t *Topic) Acked() int64 { return t.acked.Load() }
 
-// End is one more than the highest offset that was acknowledged in the partition; 0 without one. A log that ends before it has lost
+// End returns the offset after the partition's highest acknowledged one, or 0. A log that ends before it has lost
 // records.
 func (t *Topic) End(partition int32) (end int64) {
-	for _, l := range t.lanes[partition] {
+	for _, l := range t.streams[partition] {
 		l.mu.Lock()
 		for i := range l.acked.runs {
 			end = max(end, l.acked.runs[i].offHi+1)
@@ -102,9 +104,9 @@ func (t *Topic) End(partition int32) (end int64) {
 	return end
 }
 
-// Doubtful says whether an offset was seen with two records: then the log went back under its readers, and what they have read before
-// does not prove what is there.
-func (t *Topic) Doubtful() bool {
+// Diverged reports whether two records were seen at one offset. The log was then truncated and rewritten, so earlier
+// reads do not prove what it holds now.
+func (t *Topic) Diverged() bool {
 	t.mu.Lock()
 	n := t.inconsistent
 	t.mu.Unlock()
@@ -118,35 +120,35 @@ func (t *Topic) Doubtful() bool {
 	return n > 0
 }
 
-// Lane is what one producer sent to one partition.
-type Lane struct {
+// Stream holds the outcomes of the records that one producer sent to one partition.
+type Stream struct {
 	topic     *Topic
 	producer  uint32
 	partition int32
 	sent      atomic.Int64
 
 	mu      sync.Mutex
-	acked   spans // guarded by mu, as below
+	acked   spans // mu guards this and the fields below
 	failed  spans // offsets are meaningless here
 	aborted spans
 }
 
-// Lane returns the account of a producer in a partition, new or not.
-func (t *Topic) Lane(producer uint32, partition int32) *Lane {
-	l := t.lanes[partition][producer]
+// Stream returns the stream of a producer in a partition, creating it if necessary.
+func (t *Topic) Stream(producer uint32, partition int32) *Stream {
+	l := t.streams[partition][producer]
 	if l == nil {
-		l = &Lane{topic: t, producer: producer, partition: partition, aborted: spans{dense: true}}
-		t.lanes[partition][producer] = l
+		l = &Stream{topic: t, producer: producer, partition: partition, aborted: spans{dense: true}}
+		t.streams[partition][producer] = l
 	}
 	return l
 }
 
-// Sent takes the next sequence: call it before the client may send the record.
-func (l *Lane) Sent() int64 { return l.sent.Add(1) - 1 }
+// Sent allocates the next sequence number. Call it before the client can send the record.
+func (l *Stream) Sent() int64 { return l.sent.Add(1) - 1 }
 
-// Acked notes that the broker acknowledged the sequence at the offset. A negative offset means that the broker did not tell.
-// A record of a transaction counts as acknowledged once the commit is.
-func (l *Lane) Acked(seq, offset int64) {
+// Acked records that the broker acknowledged the sequence at the offset, which is negative if unknown. A transactional
+// record is acknowledged when its transaction commits.
+func (l *Stream) Acked(seq, offset int64) {
 	l.mu.Lock()
 	added, _ := l.acked.insert(seq, offset)
 	l.mu.Unlock()
@@ -160,38 +162,38 @@ func (l *Lane) Acked(seq, offset int64) {
 		t.inconsistent++
 		t.examples.add(Example{
 			Kind: Inconsistent, Topic: t.name, Partition: l.partition, Producer: l.producer, Sequence: seq, Offset: offset, Other: -1,
-			Text: "acknowledged with an offset at which another record is",
+			Text: "acknowledged at an offset that holds another record",
 		})
 		t.mu.Unlock()
 	}
 }
 
-// Failed notes that the broker refused the record for good.
-func (l *Lane) Failed(seq int64) {
+// Failed records that the broker definitely rejected the record.
+func (l *Stream) Failed(seq int64) {
 	l.mu.Lock()
 	l.failed.insert(seq, seq)
 	l.mu.Unlock()
 }
 
-// Reader is one view of the topic: a consume flow with all its members, or the reading back at the end.
+// Reader is one view of the topic: a consume flow with all its members, or the final read-back.
 type Reader struct {
 	topic     *Topic
 	name      string
-	committed bool // reads committed records only
-	log       bool // reads what is in the log when all is over, and is no consumer of the load
+	committed bool // uses read_committed
+	log       bool // reads the log back after the load, rather than consuming during it
 	seen      atomic.Int64
 	parts     []*readerPart
 }
 
 type readerPart struct {
-	mu       sync.Mutex
-	offsets  spans // offsets read; guarded by mu, as all below
-	lanes    map[uint32]*spans
-	complete bool
-	counts   counts
-	commits  commits
-	unplaced int64 // damaged records whose stamp does not say which one they are
-	examples examples
+	mu           sync.Mutex
+	offsets      spans // offsets read; mu guards this and the fields below
+	streams      map[uint32]*spans
+	complete     bool
+	counts       counts
+	commits      commits
+	unidentified int64 // corrupt records whose stamp does not identify them
+	examples     examples
 }
 
 type counts struct {
@@ -208,25 +210,25 @@ func (c *counts) add(d counts) {
 	c.redelivered += d.redelivered
 }
 
-// Reader opens a view; the name is for people.
+// Reader adds a read_uncommitted reader. The name appears in reports.
 func (t *Topic) Reader(name string) *Reader {
 	r := &Reader{topic: t, name: name}
-	for range t.lanes {
-		r.parts = append(r.parts, &readerPart{lanes: map[uint32]*spans{}, examples: examples{limit: t.opts.Examples}})
+	for range t.streams {
+		r.parts = append(r.parts, &readerPart{streams: map[uint32]*spans{}, examples: examples{limit: t.opts.Examples}})
 	}
 	t.readers = append(t.readers, r)
 	return r
 }
 
-// CommittedReader opens a view with isolation read_committed: nothing of an aborted transaction may be in it.
+// CommittedReader adds a read_committed reader, which must not see aborted records.
 func (t *Topic) CommittedReader(name string) *Reader {
 	r := t.Reader(name)
 	r.committed = true
 	return r
 }
 
-// LogReader opens the view of who reads the log back at the end: what it misses is not there any more, while what others miss was not
-// delivered to them.
+// LogReader adds a reader for the final read-back. A record that it misses is gone from the log; one that another
+// reader misses was not delivered.
 func (t *Topic) LogReader(name string, committed bool) *Reader {
 	r := t.Reader(name)
 	r.committed, r.log = committed, true
@@ -236,11 +238,11 @@ func (t *Topic) LogReader(name string, committed bool) *Reader {
 // Name is the reader's name.
 func (r *Reader) Name() string { return r.name }
 
-// Read judges one record as it was read: it decodes the stamp and calls the right method. first is true when the stamped
-// record is of this run, intact and new to this reader: the delivery whose latency counts.
+// Read decodes a record's stamp and classifies the record. first is true for the first intact delivery of one of this
+// run's records to this reader, which is the one whose latency counts.
 func (r *Reader) Read(partition int32, offset int64, key, value, header []byte) (s gen.Stamp, first bool) {
 	s, condition := gen.Decode(key, value, header)
-	if condition != gen.Damaged { // whoever wrote it: an earlier record of the key may go
+	if condition != gen.Damaged { // a record from any producer can supersede ours
 		r.topic.Keyed(partition, key, offset, value == nil, false)
 	}
 	switch {
@@ -253,23 +255,23 @@ func (r *Reader) Read(partition int32, offset int64, key, value, header []byte) 
 	case condition == gen.Damaged && s.RunID != r.topic.runID && !r.topic.opts.Exclusive:
 		r.Foreign(partition, offset)
 	default:
-		r.Damaged(partition, offset, s)
+		r.Corrupt(partition, offset, s)
 	}
 	return s, false
 }
 
-// Seen notes an intact record of this run and says whether it was new to this reader.
+// Seen records an intact record of this run and reports whether it is new to this reader.
 func (r *Reader) Seen(partition int32, offset int64, s gen.Stamp) (first bool) {
 	t := r.topic
-	lane := t.lanes[partition][s.Producer]
-	print := fingerprint(s.Producer, s.Sequence)
-	consistent := t.windows[partition].check(offset, print)
+	stream := t.streams[partition][s.Producer]
+	fp := fingerprint(s.Producer, s.Sequence)
+	consistent := t.windows[partition].check(offset, fp)
 	p := r.parts[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	example := Example{Topic: t.name, Partition: partition, Producer: s.Producer, Sequence: s.Sequence, Offset: offset, Other: -1, Reader: r.name}
-	others := lane == nil && t.opts.Shared
-	phantom := s.Partition != partition || s.Sequence < 0 || !others && (lane == nil || s.Sequence >= lane.sent.Load())
+	others := stream == nil && t.opts.Shared
+	phantom := s.Partition != partition || s.Sequence < 0 || !others && (stream == nil || s.Sequence >= stream.sent.Load())
 	if fresh, _ := p.offsets.insert(offset, offset); !fresh && (phantom && consistent || p.has(s)) {
 		p.counts.redelivered++
 		return false
@@ -283,10 +285,10 @@ func (r *Reader) Seen(partition int32, offset int64, s gen.Stamp) (first bool) {
 		p.examples.add(example.as(Phantom, fmt.Sprintf("never sent to this partition (the stamp says partition %d)", s.Partition)))
 		return false
 	}
-	set := p.lane(s.Producer)
+	set := p.stream(s.Producer)
 	added, ordered := set.insert(s.Sequence, offset)
 	switch {
-	case t.opts.Processed && !r.committed: // it sees what was aborted, too, and cannot tell it from the rest
+	case t.opts.Processed && !r.committed: // this reader also sees aborted attempts and cannot tell them apart
 		if !added {
 			p.counts.redelivered++
 			return false
@@ -300,7 +302,7 @@ func (r *Reader) Seen(partition int32, offset int64, s gen.Stamp) (first bool) {
 		}
 		p.examples.add(example.as(Duplicate, "the same record is also at another offset"))
 		return false
-	case !ordered && consistent: // a log that went back gives old offsets to new records: that is said already
+	case !ordered && consistent: // a rewritten log reuses offsets, which is already reported as inconsistent
 		p.counts.reordered++
 		p.examples.add(example.as(Reordered, "its offset does not lie between those of the neighbouring sequences"))
 	}
@@ -308,28 +310,28 @@ func (r *Reader) Seen(partition int32, offset int64, s gen.Stamp) (first bool) {
 	return true
 }
 
-// has says whether the record was seen. Caller holds p.mu.
+// has reports whether the record was seen. The caller holds p.mu.
 func (p *readerPart) has(s gen.Stamp) bool {
-	set := p.lanes[s.Producer]
+	set := p.streams[s.Producer]
 	if set == nil {
 		return false
 	}
-	_, there := set.find(s.Sequence)
-	return there
+	_, ok := set.find(s.Sequence)
+	return ok
 }
 
-func (p *readerPart) lane(producer uint32) *spans {
-	set := p.lanes[producer]
+func (p *readerPart) stream(producer uint32) *spans {
+	set := p.streams[producer]
 	if set == nil {
 		set = &spans{}
-		p.lanes[producer] = set
+		p.streams[producer] = set
 	}
 	return set
 }
 
-// Damaged notes a record that is not as it was sent; s is what its stamp says, right or wrong. If it can be told which one it
-// was, it counts as seen: it is corrupt, not lost.
-func (r *Reader) Damaged(partition int32, offset int64, s gen.Stamp) {
+// Corrupt records a record that differs from what was sent; s is its possibly corrupt stamp. If the stamp identifies
+// the record, it counts as seen, so that it is not also reported as lost.
+func (r *Reader) Corrupt(partition int32, offset int64, s gen.Stamp) {
 	t, p := r.topic, r.parts[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -342,29 +344,29 @@ func (r *Reader) Damaged(partition int32, offset int64, s gen.Stamp) {
 		Kind: Corrupt, Topic: t.name, Partition: partition, Producer: s.Producer, Sequence: s.Sequence, Offset: offset, Other: -1, Reader: r.name,
 		Text: "key, value or stamp differ from what was sent",
 	})
-	lane := t.lanes[partition][s.Producer]
-	if lane != nil && s.RunID == t.runID && s.Partition == partition && s.Sequence >= 0 && s.Sequence < lane.sent.Load() {
-		if added, _ := p.lane(s.Producer).insert(s.Sequence, offset); added {
+	stream := t.streams[partition][s.Producer]
+	if stream != nil && s.RunID == t.runID && s.Partition == partition && s.Sequence >= 0 && s.Sequence < stream.sent.Load() {
+		if added, _ := p.stream(s.Producer).insert(s.Sequence, offset); added {
 			r.seen.Add(1)
 			return
 		}
 	}
-	p.unplaced++
+	p.unidentified++
 }
 
-// Unreadable notes that the client could not decode what the broker sent (a batch checksum that does not match, say).
+// Unreadable records that the client could not decode a batch, for example because of a CRC mismatch.
 func (r *Reader) Unreadable(partition int32, why string) {
 	p := r.parts[partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.examples.has(Corrupt, why) {
-		return // the client asks again and again: one batch is one finding
+		return // the client retries, but each batch counts once
 	}
 	p.counts.corrupt++
 	p.examples.add(Example{Kind: Corrupt, Topic: r.topic.name, Partition: partition, Sequence: -1, Offset: -1, Other: -1, Reader: r.name, Text: why})
 }
 
-// Foreign notes a record of somebody else.
+// Foreign records a record from another application or run.
 func (r *Reader) Foreign(partition int32, offset int64) {
 	p := r.parts[partition]
 	p.mu.Lock()
@@ -376,7 +378,7 @@ func (r *Reader) Foreign(partition int32, offset int64) {
 	p.mu.Unlock()
 }
 
-// Skip notes an offset that holds nothing to judge: a probe, a transaction marker.
+// Skip records an offset with nothing to verify, such as a probe or a transaction marker.
 func (r *Reader) Skip(partition int32, offset int64) {
 	p := r.parts[partition]
 	p.mu.Lock()
@@ -384,7 +386,7 @@ func (r *Reader) Skip(partition int32, offset int64) {
 	p.mu.Unlock()
 }
 
-// Position is one more than the highest offset read of the partition; 0 before the first.
+// Position returns the offset after the highest one read from the partition, or 0.
 func (r *Reader) Position(partition int32) int64 {
 	p := r.parts[partition]
 	p.mu.Lock()
@@ -392,7 +394,7 @@ func (r *Reader) Position(partition int32) int64 {
 	return p.end()
 }
 
-// end is one more than the highest offset read. Caller holds p.mu.
+// end returns the offset after the highest one read. The caller holds p.mu.
 func (p *readerPart) end() int64 {
 	if n := len(p.offsets.runs); n > 0 {
 		return p.offsets.runs[n-1].hi
@@ -400,8 +402,8 @@ func (p *readerPart) end() int64 {
 	return 0
 }
 
-// Complete notes that the reader has read the partition to its end after the last record was written: what it has not seen is
-// not there.
+// Complete records that the reader reached the end of the partition after the last write, so anything it has not seen
+// is missing.
 func (r *Reader) Complete(partition int32) {
 	p := r.parts[partition]
 	p.mu.Lock()
@@ -409,47 +411,48 @@ func (r *Reader) Complete(partition int32) {
 	p.mu.Unlock()
 }
 
-// Count is the number of records of this run that the reader has seen, each once.
+// Count returns the number of distinct records of this run that the reader has seen.
 func (r *Reader) Count() int64 { return r.seen.Load() }
 
-// Behind is the number of acknowledged records that the reader has not seen: exact when nothing is in flight.
+// Behind returns the number of acknowledged records that the reader has not seen. It is exact when nothing is in
+// flight.
 func (r *Reader) Behind() int64 {
 	var n int64
-	for partition, lanes := range r.topic.lanes {
-		if r.topic.keyed != nil { // some of them are gone, as they may be
+	for partition, streams := range r.topic.streams {
+		if r.topic.keyed != nil { // compaction may have removed some
 			n += r.ahead(int32(partition))
 			continue
 		}
 		p := r.parts[partition]
-		for producer, lane := range lanes {
-			lane.mu.Lock()
+		for producer, stream := range streams {
+			stream.mu.Lock()
 			p.mu.Lock()
-			lane.acked.minus(p.lane(producer), func(lo, hi int64) { n += hi - lo })
+			stream.acked.minus(p.stream(producer), func(lo, hi int64) { n += hi - lo })
 			p.mu.Unlock()
-			lane.mu.Unlock()
+			stream.mu.Unlock()
 		}
 	}
 	return n
 }
 
-// Lag is the number of acknowledged records beyond the last one that the reader has seen of each producer: what it is behind
-// the end of the log. What it passed over is a loss, and not a lag.
+// Lag returns the number of acknowledged records after the last one that the reader has seen of each stream. Skipped
+// records are losses, not lag.
 func (r *Reader) Lag() int64 {
 	var n int64
-	for partition, lanes := range r.topic.lanes {
+	for partition, streams := range r.topic.streams {
 		p := r.parts[partition]
-		for producer, lane := range lanes {
+		for producer, stream := range streams {
 			p.mu.Lock()
 			end := int64(0)
-			if runs := p.lane(producer).runs; len(runs) > 0 {
+			if runs := p.stream(producer).runs; len(runs) > 0 {
 				end = runs[len(runs)-1].hi
 			}
 			p.mu.Unlock()
-			lane.mu.Lock()
-			for i := len(lane.acked.runs) - 1; i >= 0 && lane.acked.runs[i].hi > end; i-- {
-				n += lane.acked.runs[i].hi - max(lane.acked.runs[i].lo, end)
+			stream.mu.Lock()
+			for i := len(stream.acked.runs) - 1; i >= 0 && stream.acked.runs[i].hi > end; i-- {
+				n += stream.acked.runs[i].hi - max(stream.acked.runs[i].lo, end)
 			}
-			lane.mu.Unlock()
+			stream.mu.Unlock()
 		}
 	}
 	return n

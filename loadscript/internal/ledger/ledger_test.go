@@ -12,7 +12,7 @@ import (
 
 const runID = 7
 
-// broker is a log of one topic that does what a test tells it to. Its contents are what a reader sees.
+// broker is a scriptable log of one topic.
 type broker struct {
 	t    *Topic
 	logs [][]entry
@@ -27,10 +27,10 @@ func newBroker(partitions int32) *broker {
 	return &broker{t: NewTopic("orders", partitions, runID, Options{Exclusive: true, ProbeID: 99}), logs: make([][]entry, partitions)}
 }
 
-// send hands a record over without a decision on its outcome.
+// send sends a record and leaves its outcome open.
 func (b *broker) send(producer uint32, partition int32) entry {
-	lane := b.t.Lane(producer, partition)
-	e := entry{stamp: gen.Stamp{RunID: runID, Sequence: lane.Sent(), Producer: producer, Partition: partition}, key: []byte("k"), value: make([]byte, 80)}
+	stream := b.t.Stream(producer, partition)
+	e := entry{stamp: gen.Stamp{RunID: runID, Sequence: stream.Sent(), Producer: producer, Partition: partition}, key: []byte("k"), value: make([]byte, 80)}
 	gen.Encode(e.stamp, e.key, e.value, nil)
 	return e
 }
@@ -42,10 +42,10 @@ func (b *broker) append(partition int32, e entry) int64 {
 }
 
 func (b *broker) ack(e entry, offset int64) {
-	b.t.Lane(e.stamp.Producer, e.stamp.Partition).Acked(e.stamp.Sequence, offset)
+	b.t.Stream(e.stamp.Producer, e.stamp.Partition).Acked(e.stamp.Sequence, offset)
 }
 
-// produce sends, stores and acknowledges n records, from two producers in turn.
+// produce sends, stores and acknowledges n records, alternating between two producers.
 func (b *broker) produce(partition int32, n int) {
 	for i := range n {
 		e := b.send(uint32(i%2), partition)
@@ -114,14 +114,14 @@ func expect(t *testing.T, v Verdict, want map[Kind]int64) {
 
 type counting = map[Kind]int64
 
-// Each fault of a broker, planted; each must fire its own invariant and no other.
+// Each planted broker bug violates exactly its own invariant.
 func TestEachFaultFiresItsInvariantAlone(t *testing.T) {
 	for name, c := range map[string]struct {
 		plant func(b *broker)
 		want  counting
 	}{
 		"nothing": {func(b *broker) {}, counting{}},
-		"acked and never stored": { // L1; the offset is given to nobody else
+		"acked and never stored": { // L1; the offset is not reused
 			func(b *broker) { b.ack(b.send(0, 0), b.append(0, entry{})) }, counting{Lost: 1}},
 		"acked tail cut off": {
 			func(b *broker) {
@@ -168,7 +168,7 @@ func TestEachFaultFiresItsInvariantAlone(t *testing.T) {
 				e.value[60] ^= 1
 				b.ack(e, b.append(0, e))
 			}, counting{Corrupt: 1}},
-		"magic of the stamp changed": { // nobody can tell which record it was: corrupt all the same, and not lost
+		"magic of the stamp changed": { // unidentifiable, but still corrupt rather than lost
 			func(b *broker) {
 				e := b.send(0, 0)
 				e.value[0] ^= 1
@@ -214,10 +214,10 @@ func TestEachFaultFiresItsInvariantAlone(t *testing.T) {
 			func(b *broker) {
 				e := b.send(0, 0)
 				b.append(0, e)
-				b.t.Lane(0, 0).Failed(e.stamp.Sequence)
+				b.t.Stream(0, 0).Failed(e.stamp.Sequence)
 			}, counting{Phantom: 1}},
 		"refused and not stored": {
-			func(b *broker) { b.t.Lane(0, 0).Failed(b.send(0, 0).stamp.Sequence) }, counting{}},
+			func(b *broker) { b.t.Stream(0, 0).Failed(b.send(0, 0).stamp.Sequence) }, counting{}},
 		"unknown and there": {
 			func(b *broker) { b.append(0, b.send(0, 0)) }, counting{}},
 		"unknown and not there": {
@@ -228,7 +228,7 @@ func TestEachFaultFiresItsInvariantAlone(t *testing.T) {
 				b.append(0, e)
 				b.append(0, e)
 			}, counting{Duplicate: 1}},
-		"acked with somebody else's offset": { // L6
+		"acked at another record's offset": { // L6
 			func(b *broker) {
 				e := b.send(0, 0)
 				b.append(0, e)
@@ -237,16 +237,16 @@ func TestEachFaultFiresItsInvariantAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBroker(2)
-			b.t.Lane(1, 1)
+			b.t.Stream(1, 1)
 			b.produce(0, 20)
 			b.produce(1, 20)
 			c.plant(b)
 			b.produce(1, 20)
 			b.produce(0, 20)
 			b.readAll("reading back")
-			v := b.t.Judge(nil)
+			v := b.t.Verify(nil)
 			expect(t, v, c.want)
-			expect(t, b.t.Judge(nil), c.want) // judging changes nothing
+			expect(t, b.t.Verify(nil), c.want) // Verify has no side effects
 			if v.Unseen != 0 {
 				t.Errorf("%d unseen after a complete read", v.Unseen)
 			}
@@ -260,7 +260,7 @@ func TestLossIsShownWithTheOffsetThatProvesIt(t *testing.T) {
 	b.ack(b.send(0, 0), b.append(0, entry{})) // offset 10
 	b.produce(0, 10)
 	b.readAll("reading back")
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	if len(v.Examples) != 1 || v.Examples[0].Offset != 10 || v.Examples[0].Sequence != 5 || v.Examples[0].Producer != 0 {
 		t.Errorf("examples %+v, want producer 0's sequence 5 at offset 10", v.Examples)
 	}
@@ -274,7 +274,7 @@ func TestDuplicateIsShownWithBothOffsets(t *testing.T) {
 	}
 	b.append(0, b.logs[0][2])
 	b.readAll("reading back")
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	if len(v.Examples) != 1 || v.Examples[0].Offset != 5 || v.Examples[0].Other != 2 {
 		t.Errorf("examples %+v, want offsets 5 and 2", v.Examples)
 	}
@@ -287,7 +287,7 @@ func TestRedeliveryIsNoDuplicate(t *testing.T) {
 	b.read(r, 0, 0, 20)
 	b.read(r, 0, 10, 30) // after a rebalance the new owner begins at the last commit
 	r.Complete(0)
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	expect(t, v, counting{})
 	if v.Views[0].Redelivered != 10 || v.Views[0].Seen != 30 {
 		t.Errorf("view %+v, want 30 seen and 10 delivered again", v.Views[0])
@@ -300,7 +300,7 @@ func TestGroupMembersInterleave(t *testing.T) { // L7: another member's part arr
 	r := b.t.Reader("group billing")
 	b.read(r, 0, 20, 30)
 	b.read(r, 0, 0, 20)
-	expect(t, b.t.Judge(nil), counting{})
+	expect(t, b.t.Verify(nil), counting{})
 	if n := r.Behind(); n != 0 {
 		t.Errorf("behind %d after reading everything", n)
 	}
@@ -311,7 +311,7 @@ func TestBehindIsNotLost(t *testing.T) {
 	b.produce(0, 30)
 	r := b.t.Reader("group billing")
 	b.read(r, 0, 0, 10)
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	expect(t, v, counting{})
 	if v.Unseen != 20 || r.Behind() != 20 || v.Views[0].Unseen != 20 {
 		t.Errorf("unseen %d, behind %d, want 20", v.Unseen, r.Behind())
@@ -325,7 +325,7 @@ func TestSkippedByAGroupIsLostThoughTheLogHasIt(t *testing.T) {
 	b.read(r, 0, 0, 10)
 	b.read(r, 0, 14, 30) // a commit that got ahead
 	b.readAll("reading back")
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	expect(t, v, counting{Lost: 4})
 	if v.Views[0].Lost != 4 || v.Views[1].Lost != 0 {
 		t.Errorf("views %+v, want the loss at the group alone", v.Views)
@@ -334,7 +334,7 @@ func TestSkippedByAGroupIsLostThoughTheLogHasIt(t *testing.T) {
 
 func TestSkippedTailOfAProducer(t *testing.T) {
 	b := newBroker(1)
-	e := b.send(0, 0) // the only record of producer 0: nothing above it in its lane
+	e := b.send(0, 0) // producer 0's only record, so its stream has no later one
 	b.ack(e, b.append(0, e))
 	for range 10 {
 		e := b.send(1, 0)
@@ -342,7 +342,7 @@ func TestSkippedTailOfAProducer(t *testing.T) {
 	}
 	r := b.t.Reader("group billing")
 	b.read(r, 0, 1, 11)
-	expect(t, b.t.Judge(nil), counting{Lost: 1})
+	expect(t, b.t.Verify(nil), counting{Lost: 1})
 }
 
 func TestTwoReadersOfDifferentLogs(t *testing.T) { // L6: a replica that diverged
@@ -351,7 +351,7 @@ func TestTwoReadersOfDifferentLogs(t *testing.T) { // L6: a replica that diverge
 	b.readAll("group billing")
 	b.logs[0][4], b.logs[0][6] = b.logs[0][6], b.logs[0][4]
 	b.readAll("reading back")
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	if v.Inconsistent != 2 {
 		t.Errorf("%d inconsistent offsets, want 2", v.Inconsistent)
 	}
@@ -363,12 +363,12 @@ func TestRetentionExpires(t *testing.T) {
 	r := b.t.Reader("group audit")
 	b.read(r, 0, 0, 20)
 	b.read(r, 0, 60, 100) // offsets below 60 were gone when it got there
-	v := b.t.Judge([]int64{62})
+	v := b.t.Verify([]int64{62})
 	expect(t, v, counting{})
 	if v.Expired != 40 {
 		t.Errorf("%d expired, want 40", v.Expired)
 	}
-	expect(t, b.t.Judge(nil), counting{Lost: 40}) // without a retention it is a loss
+	expect(t, b.t.Verify(nil), counting{Lost: 40}) // without a retention it is a loss
 }
 
 func TestForeignAndProbes(t *testing.T) {
@@ -379,13 +379,13 @@ func TestForeignAndProbes(t *testing.T) {
 		value := make([]byte, 60)
 		gen.Encode(gen.Stamp{RunID: id}, nil, value, nil)
 		if id == 5 {
-			value[50] ^= 1 // another run's record, damaged: not ours to judge in a shared topic
+			value[50] ^= 1 // a corrupt record of another run is foreign in a shared topic
 		}
 		if s, first := r.Read(0, int64(i+1), nil, value, nil); first || s.RunID != id {
 			t.Errorf("run %d: first %t, stamp %+v", id, first, s)
 		}
 	}
-	v := topic.Judge(nil)
+	v := topic.Verify(nil)
 	expect(t, v, counting{})
 	if v.Views[0].Foreign != 2 {
 		t.Errorf("%d foreign records, want 2", v.Views[0].Foreign)
@@ -398,7 +398,7 @@ func TestUnreadableBatchIsOneFinding(t *testing.T) {
 	for range 3 {
 		r.Unreadable(0, "encoded crc 1 does not match calculated crc 2")
 	}
-	expect(t, b.t.Judge(nil), counting{Corrupt: 1})
+	expect(t, b.t.Verify(nil), counting{Corrupt: 1})
 }
 
 func TestUnknownThatAppeared(t *testing.T) {
@@ -406,9 +406,9 @@ func TestUnknownThatAppeared(t *testing.T) {
 	b.produce(0, 4)
 	b.append(0, b.send(0, 0))
 	b.send(0, 0)
-	b.t.Lane(0, 0).Failed(b.send(0, 0).stamp.Sequence)
+	b.t.Stream(0, 0).Failed(b.send(0, 0).stamp.Sequence)
 	b.readAll("reading back")
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	if v.Sent != 7 || v.Acked != 4 || v.Failed != 1 || v.Unknown != 2 || v.UnknownSeen != 1 {
 		t.Errorf("%+v, want 7 sent: 4 acked, 1 failed, 2 unknown of which 1 is there", v)
 	}
@@ -439,8 +439,8 @@ func TestWindowForgetsOldOffsets(t *testing.T) {
 			t.Fatal("a first look found something")
 		}
 	}
-	if len(w.pages) != 2 || !w.check(0, 1) || w.unlooked != 1 {
-		t.Errorf("%d pages, %d unlooked", len(w.pages), w.unlooked)
+	if len(w.pages) != 2 || !w.check(0, 1) || w.unchecked != 1 {
+		t.Errorf("%d pages, %d unchecked", len(w.pages), w.unchecked)
 	}
 	if w.check(5*pageLen-1, fingerprint(2, 2)) {
 		t.Error("another record at a recent offset was not noticed")
@@ -500,7 +500,7 @@ func TestSpansAgainstAModel(t *testing.T) {
 	})
 }
 
-// L7: an undamaged log read in pieces, in any order, by any number of calls, violates nothing; a planted loss is always found.
+// An intact log read in any order and any pieces has no violations, and a planted loss is always found (L7).
 func TestAnyOrderOfReadingGivesTheSameVerdict(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := newBroker(1)
@@ -525,16 +525,16 @@ func TestAnyOrderOfReadingGivesTheSameVerdict(t *testing.T) {
 		if lost {
 			want[Lost] = 1
 		}
-		if v := b.t.Judge(nil); fmt.Sprint(violations(v)) != fmt.Sprint(want) {
+		if v := b.t.Verify(nil); fmt.Sprint(violations(v)) != fmt.Sprint(want) {
 			t.Fatalf("%v, want %v (lost at %d)", violations(v), want, at)
 		}
 	})
 }
 
-// In a compacted topic the last record of each key must be there, and no other.
+// In a compacted topic, only the latest record of each key must be present.
 func TestCompactionIsNoLoss(t *testing.T) {
 	for name, c := range map[string]struct {
-		there           []int64 // offsets that the log still has
+		ok              []int64 // offsets that the log still has
 		lost, compacted int64
 	}{
 		"all":                  {[]int64{0, 1, 2, 3, 4, 5}, 0, 0},
@@ -542,34 +542,34 @@ func TestCompactionIsNoLoss(t *testing.T) {
 		"a last one is gone":   {[]int64{3, 5}, 1, 3},
 	} {
 		topic := NewTopic("table", 1, 7, Options{Compacted: true, Exclusive: true})
-		lane := topic.Lane(0, 0)
+		stream := topic.Stream(0, 0)
 		stamps := map[int64][]byte{}
 		keys := []string{"a", "b", "a", "b", "a", "b"}
 		for offset := range int64(6) {
-			seq := lane.Sent()
+			seq := stream.Sent()
 			value := make([]byte, gen.StampSize)
 			gen.Encode(gen.Stamp{RunID: 7, Sequence: seq}, []byte(keys[offset]), value, nil)
 			stamps[offset] = value
-			lane.Acked(seq, offset)
+			stream.Acked(seq, offset)
 			topic.Keyed(0, []byte(keys[offset]), offset, false, true)
 		}
 		r := topic.LogReader("reading back", false)
-		for _, offset := range c.there {
+		for _, offset := range c.ok {
 			r.Read(0, offset, []byte(keys[offset]), stamps[offset], nil)
 		}
 		r.Complete(0)
-		if v := topic.Judge(nil); v.Lost != c.lost || v.Gone != c.lost || v.Compacted != c.compacted {
+		if v := topic.Verify(nil); v.Lost != c.lost || v.Gone != c.lost || v.Compacted != c.compacted {
 			t.Errorf("%s: %d lost, %d gone, %d compacted; want %d and %d", name, v.Lost, v.Gone, v.Compacted, c.lost, c.compacted)
 		}
 	}
 }
 
-// Another run, or an application, may write the same keys: its later record takes the place of ours.
+// A later record with the same key from another run or application supersedes ours.
 func TestOthersWriteTheSameKeys(t *testing.T) {
 	topic := NewTopic("table", 1, 7, Options{Compacted: true})
-	lane := topic.Lane(0, 0)
+	stream := topic.Stream(0, 0)
 	for offset, key := range []string{"a", "b", "c"} {
-		lane.Acked(lane.Sent(), int64(offset))
+		stream.Acked(stream.Sent(), int64(offset))
 		topic.Keyed(0, []byte(key), int64(offset), false, true)
 	}
 	other := make([]byte, gen.StampSize)
@@ -578,30 +578,30 @@ func TestOthersWriteTheSameKeys(t *testing.T) {
 	r.Read(0, 3, []byte("a"), other, nil)
 	r.Read(0, 4, []byte("b"), []byte("an application's"), nil)
 	r.Complete(0)
-	if v := topic.Judge(nil); v.Lost != 1 || v.Compacted != 2 || v.Examples[0].Offset != 2 {
+	if v := topic.Verify(nil); v.Lost != 1 || v.Compacted != 2 || v.Examples[0].Offset != 2 {
 		t.Errorf("%d lost, %d compacted: want 1, which is c at offset 2, and 2: %v", v.Lost, v.Compacted, v.Examples)
 	}
 }
 
-// A log that went back has other records at offsets that readers know: what they had is not proof of what is there, and the new records
-// there are found.
-func TestLogThatWentBack(t *testing.T) {
+// A truncated and rewritten log has new records at offsets that were already read. The earlier reads prove nothing, and
+// the new records are found.
+func TestTruncatedAndRewrittenLog(t *testing.T) {
 	topic := NewTopic("t", 1, 7, Options{Exclusive: true})
-	lane, group := topic.Lane(0, 0), topic.Reader("group")
+	stream, group := topic.Stream(0, 0), topic.Reader("group")
 	read := func(r *Reader, seq, offset int64) { r.Seen(0, offset, gen.Stamp{RunID: 7, Sequence: seq}) }
 	for i := range int64(10) {
-		lane.Acked(lane.Sent(), i)
+		stream.Acked(stream.Sent(), i)
 		read(group, i, i)
 	}
-	if topic.Doubtful() || topic.End(0) != 10 {
-		t.Fatalf("doubtful %t, end %d before anything happened", topic.Doubtful(), topic.End(0))
+	if topic.Diverged() || topic.End(0) != 10 {
+		t.Fatalf("diverged %t, end %d before anything happened", topic.Diverged(), topic.End(0))
 	}
-	for i := range int64(3) { // the log was set back to 5
-		lane.Acked(lane.Sent(), 5+i)
+	for i := range int64(3) { // the log was truncated to 5
+		stream.Acked(stream.Sent(), 5+i)
 		read(group, 10+i, 5+i)
 	}
-	if !topic.Doubtful() {
-		t.Error("nobody noticed offsets with two records")
+	if !topic.Diverged() {
+		t.Error("offsets with two records were not detected")
 	}
 	back := topic.LogReader("reading back", false)
 	for i := range int64(5) {
@@ -612,7 +612,7 @@ func TestLogThatWentBack(t *testing.T) {
 	}
 	back.Complete(0)
 	group.Complete(0)
-	v := topic.Judge(nil)
+	v := topic.Verify(nil)
 	if v.Lost != 5 || v.Gone != 5 || v.Undelivered != 0 {
 		t.Errorf("%d lost, %d gone, %d never delivered; want the five records that were replaced or cut off: %v", v.Lost, v.Gone, v.Undelivered, v.Examples)
 	}
@@ -623,7 +623,7 @@ func TestLogThatWentBack(t *testing.T) {
 	}
 }
 
-// Producers take turns, so before the first record that is left of most of them lies one of somebody else.
+// Producers alternate, so most streams' first retained record follows a record of another stream.
 func TestRetentionBetweenProducers(t *testing.T) {
 	for name, c := range map[string]struct {
 		start, lost, until int // the log begins at start, and does not have [lost, until)
@@ -643,7 +643,7 @@ func TestRetentionBetweenProducers(t *testing.T) {
 			b.read(r, 0, c.start, max(c.start, c.lost))
 			b.read(r, 0, max(c.start, c.until), 1000)
 			r.Complete(0)
-			v := b.t.Judge([]int64{int64(c.start)})
+			v := b.t.Verify([]int64{int64(c.start)})
 			expect(t, v, c.want)
 			if v.Expired != c.expired {
 				t.Errorf("%d removed by retention, want %d", v.Expired, c.expired)

@@ -16,24 +16,23 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// Memory grows with gaps and not with records: a hundred million of them, or as many as two seconds allow, sent, acknowledged
-// and read by four producers in turn, leave the heap where it was, and nothing is allocated on the way but the pages of the
-// newest offsets. A gap costs what an interval costs.
+// Memory grows with gaps, not records. Up to a hundred million records from four producers (as many as two seconds
+// allow) leave the heap unchanged, and allocate only fingerprint pages. A gap costs one interval.
 func TestMemoryGrowsWithGapsNotWithRecords(t *testing.T) {
 	const producers, window = 4, 64 << 10
 	topic := NewTopic("orders", 1, runID, Options{Window: window})
 	r := topic.Reader("group billing")
-	lanes := make([]*Lane, producers)
-	for i := range lanes {
-		lanes[i] = topic.Lane(uint32(i), 0)
+	streams := make([]*Stream, producers)
+	for i := range streams {
+		streams[i] = topic.Stream(uint32(i), 0)
 	}
 	offset := int64(0)
 	send := func(n int64) {
 		for range n {
-			lane := lanes[offset%producers]
-			seq := lane.Sent()
-			lane.Acked(seq, offset)
-			if !r.Seen(0, offset, gen.Stamp{RunID: runID, Producer: lane.producer, Sequence: seq}) {
+			stream := streams[offset%producers]
+			seq := stream.Sent()
+			stream.Acked(seq, offset)
+			if !r.Seen(0, offset, gen.Stamp{RunID: runID, Producer: stream.producer, Sequence: seq}) {
 				t.Fatalf("offset %d was not new", offset)
 			}
 			offset++
@@ -49,9 +48,9 @@ func TestMemoryGrowsWithGapsNotWithRecords(t *testing.T) {
 	if grown > 64<<10 {
 		t.Errorf("%d records made the heap grow by %d bytes", offset, grown)
 	}
-	for _, lane := range lanes {
-		if len(lane.acked.runs) != 1 || len(r.parts[0].lanes[lane.producer].runs) != 1 {
-			t.Errorf("producer %d: %d intervals acknowledged, %d seen; want one each", lane.producer, len(lane.acked.runs), len(r.parts[0].lanes[lane.producer].runs))
+	for _, stream := range streams {
+		if len(stream.acked.runs) != 1 || len(r.parts[0].streams[stream.producer].runs) != 1 {
+			t.Errorf("producer %d: %d intervals acknowledged, %d seen; want one each", stream.producer, len(stream.acked.runs), len(r.parts[0].streams[stream.producer].runs))
 		}
 	}
 
@@ -62,7 +61,7 @@ func TestMemoryGrowsWithGapsNotWithRecords(t *testing.T) {
 	const gaps = 10_000
 	before = heap()
 	for range gaps {
-		lanes[0].Sent() // never answered, and nowhere: a gap in what was acknowledged and in what was seen
+		streams[0].Sent() // unacknowledged and absent: a gap in both sets
 		send(producers)
 	}
 	grown = heap() - before
@@ -70,7 +69,7 @@ func TestMemoryGrowsWithGapsNotWithRecords(t *testing.T) {
 		t.Errorf("%d gaps cost %d bytes", gaps, grown)
 	}
 	r.Complete(0)
-	if v := topic.Judge(nil); v.Violated() || v.Unknown != gaps || v.Views[0].Seen != offset {
+	if v := topic.Verify(nil); v.Violated() || v.Unknown != gaps || v.Views[0].Seen != offset {
 		t.Errorf("verdict %+v: want %d unknown and nothing wrong", v, gaps)
 	}
 }

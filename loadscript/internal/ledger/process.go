@@ -1,26 +1,26 @@
 package ledger
 
-// A topic can hold what a group made of another one's records. Then its lanes are those of the other topic, by the same producers, partitions and
-// sequences, and each record that was processed there must be here once:
+// A topic may hold the output of a processing flow. It then has the same streams and sequences as the input topic, and
+// each processed record must appear exactly once:
 //
-//	orders    0 1 2 3 4 5     read, in transactions            lane of invoices   acked 0 1 2 3
-//	invoices  0 1 2   2 3     the first 2 was aborted: only readers of committed records can tell
+//	orders    0 1 2 3 4 5     consumed in transactions         stream of invoices: acked 0 1 2 3
+//	invoices  0 1 2   2 3     the first 2 was aborted, which only read_committed readers can tell
 //
-// Nobody says where a record went, so its offset stays unknown.
+// The offsets of output records are not recorded.
 
-// Follow gives the topic the lanes of the one that its records come from. It has as many partitions, at least.
+// Follow copies the streams of the input topic, which must not have more partitions than t.
 func (t *Topic) Follow(from *Topic) {
-	for partition, lanes := range from.lanes {
-		for producer := range lanes {
-			t.Lane(producer, int32(partition))
+	for partition, streams := range from.streams {
+		for producer := range streams {
+			t.Stream(producer, int32(partition))
 		}
 	}
 }
 
-// Processing notes that the record with the producer's sequence in the partition is about to be written. It may be written again. It is false if
-// there is no such record.
+// Processing records that the output for an input record is about to be written, possibly again. It returns false if
+// the stream does not exist.
 func (t *Topic) Processing(producer uint32, partition int32, seq int64) bool {
-	l := t.lanes[partition][producer]
+	l := t.streams[partition][producer]
 	if l == nil || seq < 0 {
 		return false
 	}
@@ -32,9 +32,9 @@ func (t *Topic) Processing(producer uint32, partition int32, seq int64) bool {
 	}
 }
 
-// Processed notes that the transaction with the record was committed.
+// Processed records that the transaction with the record was committed.
 func (t *Topic) Processed(producer uint32, partition int32, seq int64) {
-	l := t.lanes[partition][producer]
+	l := t.streams[partition][producer]
 	l.mu.Lock()
 	added, _ := l.acked.insert(seq, -1)
 	l.mu.Unlock()

@@ -2,11 +2,11 @@ package ledger
 
 import "testing"
 
-// What a group made of the records of one topic must be in the other one once, whatever was aborted meanwhile.
+// Each processed record must appear exactly once in the output topic, regardless of aborts.
 func TestProcessedTopics(t *testing.T) {
 	const records = 20
 	for name, c := range map[string]struct {
-		copies func(i int) int // how many times record i stands in the log
+		copies func(i int) int // how many times record i is in the log
 		want   counting        // of a reader of committed records
 	}{
 		"each once":              {func(int) int { return 1 }, counting{}},
@@ -25,18 +25,18 @@ func TestProcessedTopics(t *testing.T) {
 					t.Fatalf("record %d is unknown", i)
 				}
 				to.t.Processed(e.stamp.Producer, 0, e.stamp.Sequence)
-				to.t.Processed(e.stamp.Producer, 0, e.stamp.Sequence) // whoever asks the cluster may hear of it again
+				to.t.Processed(e.stamp.Producer, 0, e.stamp.Sequence) // a lookup of the committed offsets may report it again
 				for range c.copies(i) {
 					to.append(0, e)
 				}
 			}
 			if to.t.Processing(9, 0, 1) {
-				t.Error("a record of nobody is known")
+				t.Error("a record of an unknown producer was accepted")
 			}
 			committed := to.t.CommittedReader("group")
 			to.read(committed, 0, 0, len(to.logs[0]))
 			committed.Complete(0)
-			v := to.t.Judge(nil)
+			v := to.t.Verify(nil)
 			expect(t, v, c.want)
 			if v.Acked != records || v.Unknown != 0 {
 				t.Errorf("%d processed, %d unknown; want %d and 0", v.Acked, v.Unknown, records)

@@ -6,30 +6,30 @@ import (
 	"sort"
 )
 
-// span is a run of neighbouring sequences [lo, hi) with the offsets of its first and its last one. Offsets ascend in it, within one life of the
-// topic, or all of them are unknown.
+// span is a run of consecutive sequences [lo, hi) with the offsets of its first and last. Its offsets either ascend
+// within one incarnation of the topic or are all unknown.
 type span struct {
 	lo, hi       int64
 	offLo, offHi int64
 }
 
-// spans is a set of sequences as sorted, disjoint runs, each knowing the offsets at its ends. So it can tell in any order of arrival whether
-// offsets ascend with sequences. The usual insertion extends the last run.
+// spans is a set of sequences, stored as sorted, disjoint runs. The offsets at the ends of each run show whether
+// offsets ascend with sequences, in any order of insertion. Most insertions extend the last run.
 type spans struct {
 	runs  []span
-	dense bool // a run has no offsets of others between its own
+	dense bool // each run must also have contiguous offsets
 }
 
-// follows says whether sequences that follow each other, at offsets a and b, belong in one run.
+// follows reports whether consecutive sequences at offsets a and b belong in one run.
 func (s *spans) follows(a, b int64) bool {
 	if a < 0 || b < 0 {
 		return a < 0 && b < 0
 	}
-	return a < b && a/Life == b/Life && (!s.dense || a+1 == b)
+	return a < b && a/IncarnationStride == b/IncarnationStride && (!s.dense || a+1 == b)
 }
 
-// insert adds sequence seq at offset off. added is false when it was there; ordered is false when off does not lie between
-// the offsets of its neighbours.
+// insert adds sequence seq at offset off. added is false if it was already present, and ordered is false if off is not
+// between the offsets of its neighbors.
 func (s *spans) insert(seq, off int64) (added, ordered bool) {
 	n := len(s.runs)
 	if n > 0 && s.runs[n-1].hi == seq && s.follows(s.runs[n-1].offHi, off) { // the common case
@@ -90,7 +90,7 @@ func (s *spans) count() int64 {
 	return n
 }
 
-// offsetOf is the offset of a sequence in the run, when the run is dense enough to say.
+// offsetOf returns the offset of a sequence in the run, if it is at either end or the offsets are contiguous.
 func (r span) offsetOf(seq int64) (off int64, known bool) {
 	switch {
 	case seq == r.lo:
@@ -139,8 +139,8 @@ func (s *spans) both(t *spans, fn func(lo, hi int64)) {
 	}
 }
 
-// united is the set of what is in any of the runs; its offsets are meaningless.
-func united(runs []span) *spans {
+// unionOf returns the union of the runs. Its offsets are meaningless.
+func unionOf(runs []span) *spans {
 	slices.SortFunc(runs, func(a, b span) int { return cmp.Compare(a.lo, b.lo) })
 	var u spans
 	for _, run := range runs {

@@ -7,25 +7,26 @@ import (
 	"slices"
 )
 
-// An account can be kept by several processes: each has the lanes of its own producers, and readers see the records of all. What each of them
-// knows is joined afterwards, and judged as one account.
+// Several processes can share a ledger. Each has the streams of its own producers, while its readers see records from
+// all. Their states are joined afterwards and verified as one.
 //
-//	process 1:  lanes 1 2     readers: billing (partitions 0 1), the log (partition 0)  \
-//	process 2:  lanes 3 4     readers: billing (partition 2),    the log (partitions 1 2) > Join --> Judge
+//	process 1:  streams 1 2    readers: billing (partitions 0 1), the log (partition 0)     \
+//	process 2:  streams 3 4    readers: billing (partition 2),    the log (partitions 1 2)   > Join --> Verify
 //
-// Readers of the same name are one. Of two that have seen the same record nobody can tell whether it was at one offset or at two. So each
-// partition of the log is read back by one process, and what consumers of a group got is a matter of whether, not of how often.
+// Readers with the same name are merged. If two have seen the same record, the join cannot tell whether it was at one
+// offset or two. So one process reads back each partition, and for a group the join checks only that each record was
+// delivered, not how often.
 
-// State is what one process knows of a topic.
+// State is one process's ledger of a topic. Its JSON is part of a segment's partial results.
 type State struct {
 	Topic        string        `json:"topic"`
 	Partitions   int32         `json:"partitions"`
 	RunID        uint64        `json:"run_id,string"`
-	Lanes        []LaneState   `json:"lanes"`
+	Streams      []StreamState `json:"lanes"`
 	Readers      []ReaderState `json:"readers"`
 	Undecided    [][]PartState `json:"undecided,omitempty"`
 	Inconsistent int64         `json:"inconsistent,omitempty"`
-	Unlooked     int64         `json:"unlooked,omitempty"`
+	Unchecked    int64         `json:"unlooked,omitempty"`
 	Examples     []Example     `json:"examples,omitempty"`
 	Keys         []KeyState    `json:"keys,omitempty"` // of a compacted topic
 }
@@ -33,8 +34,8 @@ type State struct {
 // Runs are sorted runs of sequences: lo, hi, and the offsets at both ends.
 type Runs [][4]int64
 
-// LaneState is what one producer sent to one partition.
-type LaneState struct {
+// StreamState is the serialized form of a Stream.
+type StreamState struct {
 	Producer  uint32 `json:"producer"`
 	Partition int32  `json:"partition"`
 	Sent      int64  `json:"sent"`
@@ -63,14 +64,14 @@ type ReaderState struct {
 type ReaderShare struct {
 	Partition int32           `json:"partition"`
 	Offsets   Runs            `json:"offsets,omitempty"`
-	Lanes     map[uint32]Runs `json:"lanes,omitempty"` // by producer
+	Streams   map[uint32]Runs `json:"lanes,omitempty"` // by producer
 	Complete  bool            `json:"complete,omitempty"`
 	Counts    Counts          `json:"counts,omitzero"`
 	Offending int64           `json:"commits,omitempty"` // violations of L10
 	Examples  []Example       `json:"examples,omitempty"`
 }
 
-// Counts are the violations, and other things, that a reader has counted itself.
+// Counts holds what a reader counted while reading.
 type Counts struct {
 	Duplicates   int64 `json:"duplicates,omitempty"`
 	Reordered    int64 `json:"reordered,omitempty"`
@@ -79,18 +80,18 @@ type Counts struct {
 	Inconsistent int64 `json:"inconsistent,omitempty"`
 	Foreign      int64 `json:"foreign,omitempty"`
 	Redelivered  int64 `json:"redelivered,omitempty"`
-	Unplaced     int64 `json:"unplaced,omitempty"`
+	Unidentified int64 `json:"unplaced,omitempty"`
 }
 
-// State is the account as it stands. Call it when nothing is in flight.
+// State returns the ledger's current state. Call it when nothing is in flight.
 func (t *Topic) State() State {
 	s := State{Topic: t.name, Partitions: t.Partitions(), RunID: t.runID, Keys: t.keyState()}
-	for _, lanes := range t.lanes {
-		for _, producer := range sortedKeys(lanes) {
-			l := lanes[producer]
+	for _, streams := range t.streams {
+		for _, producer := range sortedKeys(streams) {
+			l := streams[producer]
 			l.mu.Lock()
 			if sent := l.sent.Load(); sent > 0 {
-				s.Lanes = append(s.Lanes, LaneState{l.producer, l.partition, sent, l.acked.state(), l.failed.state(), l.aborted.state()})
+				s.Streams = append(s.Streams, StreamState{l.producer, l.partition, sent, l.acked.state(), l.failed.state(), l.aborted.state()})
 			}
 			l.mu.Unlock()
 		}
@@ -103,14 +104,14 @@ func (t *Topic) State() State {
 	for _, parts := range t.undecided {
 		var list []PartState
 		for _, p := range parts {
-			list = append(list, PartState{p.Lane.producer, p.Lane.partition, p.Lo, p.Hi})
+			list = append(list, PartState{p.Stream.producer, p.Stream.partition, p.Lo, p.Hi})
 		}
 		s.Undecided = append(s.Undecided, list)
 	}
 	s.Inconsistent, s.Examples = t.inconsistent, slices.Clone(t.examples.list)
 	for _, w := range t.windows {
 		w.mu.Lock()
-		s.Unlooked += w.unlooked
+		s.Unchecked += w.unchecked
 		w.mu.Unlock()
 	}
 	return s
@@ -120,12 +121,12 @@ func (r *Reader) state() ReaderState {
 	out := ReaderState{Name: r.name, Committed: r.committed, Log: r.log}
 	for partition, p := range r.parts {
 		p.mu.Lock()
-		share := ReaderShare{Partition: int32(partition), Offsets: p.offsets.state(), Complete: p.complete, Examples: slices.Clone(p.examples.list), Lanes: map[uint32]Runs{}}
+		share := ReaderShare{Partition: int32(partition), Offsets: p.offsets.state(), Complete: p.complete, Examples: slices.Clone(p.examples.list), Streams: map[uint32]Runs{}}
 		c := p.counts
-		share.Counts = Counts{c.duplicates, c.reordered, c.corrupt, c.phantom, c.inconsistent, c.foreign, c.redelivered, p.unplaced}
-		for producer, set := range p.lanes {
+		share.Counts = Counts{c.duplicates, c.reordered, c.corrupt, c.phantom, c.inconsistent, c.foreign, c.redelivered, p.unidentified}
+		for producer, set := range p.streams {
 			if len(set.runs) > 0 {
-				share.Lanes[producer] = set.state()
+				share.Streams[producer] = set.state()
 			}
 		}
 		p.mu.Unlock()
@@ -148,10 +149,10 @@ func (s *spans) state() Runs {
 	return out
 }
 
-// ErrState wraps what is wrong with a state that was not made by Topic.State, or does not belong with the others.
-var ErrState = errors.New("the accounts of the records cannot be joined")
+// ErrState wraps errors about a state that is malformed or does not match the others.
+var ErrState = errors.New("cannot join the ledgers")
 
-// spans reads runs. They must be as State writes them, for every search relies on that.
+// spans converts the runs. It checks that they are sorted and disjoint, because every search relies on that.
 func (r Runs) spans() (s spans, err error) {
 	for i, v := range r {
 		if v[0] < 0 || v[1] <= v[0] || i > 0 && v[0] < r[i-1][1] {
@@ -162,7 +163,7 @@ func (r Runs) spans() (s spans, err error) {
 	return s, nil
 }
 
-// Join makes one account of what several processes know of a topic.
+// Join merges the states of several processes into one ledger.
 func Join(states []State, opts Options) (*Topic, error) {
 	if len(states) == 0 {
 		return nil, fmt.Errorf("%w: there are none", ErrState)
@@ -181,30 +182,30 @@ func Join(states []State, opts Options) (*Topic, error) {
 		}
 	}
 	for _, w := range t.windows {
-		w.lowest = math.MaxInt64 / pageLen // fingerprints are not told
+		w.lowest = math.MaxInt64 / pageLen // states do not include fingerprints
 	}
-	t.strangers()
+	t.findPhantoms()
 	return t, nil
 }
 
-// maxJoined bounds the partitions that a state may claim.
+// maxJoined limits the partition count that a state may claim.
 const maxJoined = 1 << 20
 
 func (t *Topic) join(s State) error {
-	for _, l := range s.Lanes {
-		if l.Partition < 0 || l.Partition >= t.Partitions() || t.lanes[l.Partition][l.Producer] != nil {
-			return fmt.Errorf("%w: producer %d in partition %d of topic %s stands twice, or nowhere", ErrState, l.Producer, l.Partition, t.name)
+	for _, l := range s.Streams {
+		if l.Partition < 0 || l.Partition >= t.Partitions() || t.streams[l.Partition][l.Producer] != nil {
+			return fmt.Errorf("%w: producer %d in partition %d of topic %s is a duplicate or out of range", ErrState, l.Producer, l.Partition, t.name)
 		}
-		lane := t.Lane(l.Producer, l.Partition)
+		stream := t.Stream(l.Producer, l.Partition)
 		var errs [3]error
-		lane.sent.Store(l.Sent)
-		lane.acked, errs[0] = l.Acked.spans()
-		lane.failed, errs[1] = l.Failed.spans()
-		lane.aborted, errs[2] = l.Aborted.spans()
+		stream.sent.Store(l.Sent)
+		stream.acked, errs[0] = l.Acked.spans()
+		stream.failed, errs[1] = l.Failed.spans()
+		stream.aborted, errs[2] = l.Aborted.spans()
 		if err := errors.Join(errs[:]...); err != nil {
 			return err
 		}
-		t.acked.Add(lane.acked.count())
+		t.acked.Add(stream.acked.count())
 	}
 	for _, r := range s.Readers {
 		if err := t.readerOf(r).join(r); err != nil {
@@ -217,7 +218,7 @@ func (t *Topic) join(s State) error {
 			if p.Partition < 0 || p.Partition >= t.Partitions() {
 				return fmt.Errorf("%w: a transaction wrote to partition %d of topic %s", ErrState, p.Partition, t.name)
 			}
-			parts = append(parts, Part{Lane: t.Lane(p.Producer, p.Partition), Lo: p.Lo, Hi: p.Hi})
+			parts = append(parts, Part{Stream: t.Stream(p.Producer, p.Partition), Lo: p.Lo, Hi: p.Hi})
 		}
 		t.undecided = append(t.undecided, parts)
 	}
@@ -225,14 +226,14 @@ func (t *Topic) join(s State) error {
 		return err
 	}
 	t.inconsistent += s.Inconsistent
-	t.windows[0].unlooked += s.Unlooked
+	t.windows[0].unchecked += s.Unchecked
 	for _, e := range s.Examples {
 		t.examples.add(e)
 	}
 	return nil
 }
 
-// readerOf is the joined reader of that name.
+// readerOf returns the reader that s is merged into, creating it if necessary.
 func (t *Topic) readerOf(s ReaderState) *Reader {
 	for _, r := range t.readers {
 		if r.name == s.Name && r.log == s.Log {
@@ -244,7 +245,7 @@ func (t *Topic) readerOf(s ReaderState) *Reader {
 	return r
 }
 
-// Find is the reader of that name; an empty one if there is none.
+// Find returns the reader with the given name, or an empty one.
 func (t *Topic) Find(name string) *Reader {
 	for _, r := range t.readers {
 		if r.name == name {
@@ -265,19 +266,19 @@ func (r *Reader) join(s ReaderState) error {
 			return err
 		}
 		p.offsets.unite(&offsets)
-		for producer, runs := range share.Lanes {
+		for producer, runs := range share.Streams {
 			seen, err := runs.spans()
 			if err != nil {
 				return err
 			}
-			set := p.lane(producer)
+			set := p.stream(producer)
 			before := set.count()
 			set.unite(&seen)
 			r.seen.Add(set.count() - before)
 		}
 		c := share.Counts
 		p.counts.add(counts{duplicates: c.Duplicates, reordered: c.Reordered, corrupt: c.Corrupt, phantom: c.Phantom, inconsistent: c.Inconsistent, foreign: c.Foreign, redelivered: c.Redelivered})
-		p.unplaced += c.Unplaced
+		p.unidentified += c.Unidentified
 		p.complete = p.complete || share.Complete
 		p.commits.bad += share.Offending
 		for _, e := range share.Examples {
@@ -287,14 +288,14 @@ func (r *Reader) join(s ReaderState) error {
 	return nil
 }
 
-// strangers finds what a process could not know of the producers of others: records that none of them sent (L5).
-func (t *Topic) strangers() {
+// findPhantoms finds records that no process sent (L5). A single process cannot check this for the others' producers.
+func (t *Topic) findPhantoms() {
 	for _, r := range t.readers {
 		for partition, p := range r.parts {
-			for producer, set := range p.lanes {
+			for producer, set := range p.streams {
 				sent := int64(0)
-				if lane := t.lanes[partition][producer]; lane != nil {
-					sent = lane.sent.Load()
+				if stream := t.streams[partition][producer]; stream != nil {
+					sent = stream.sent.Load()
 				}
 				known := spans{}
 				if sent > 0 {
@@ -303,14 +304,14 @@ func (t *Topic) strangers() {
 				set.minus(&known, func(lo, hi int64) {
 					p.counts.phantom += hi - lo
 					p.examples.add(Example{Kind: Phantom, Topic: t.name, Partition: int32(partition), Producer: producer, Sequence: lo, Offset: -1, Other: -1,
-						Reader: r.name, Text: "no generator has sent this"})
+						Reader: r.name, Text: "no generator sent this record"})
 				})
 			}
 		}
 	}
 }
 
-// unite adds all of t. Where both have a sequence, the offsets are those of whoever has the end of the run.
+// unite adds all of t to s. A merged run takes its offsets from the runs that provide its ends.
 func (s *spans) unite(t *spans) {
 	if len(t.runs) == 0 {
 		return

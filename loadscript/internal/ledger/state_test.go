@@ -12,16 +12,16 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// One process that knows all records, and three that know some each and are joined, come to the same verdict, whatever the broker did.
-func TestJoinedAccountsAreOne(t *testing.T) {
+// One ledger of all records and three joined ledgers reach the same verdict, whatever the broker did.
+func TestJoinedLedgersMatchOne(t *testing.T) {
 	first := testenv.Seed(0)
 	for seed := first; seed-first < 200; seed++ {
-		whole, joined := playApart(t, rand.New(rand.NewPCG(seed, 0)))
+		whole, joined := playSplit(t, rand.New(rand.NewPCG(seed, 0)))
 		for _, v := range []*Verdict{&whole, &joined} {
 			v.Examples = nil
 		}
 		if diff := cmp.Diff(whole, joined); diff != "" {
-			t.Fatalf("seed %d: the whole account and the joined ones differ:\n%s", seed, diff)
+			t.Fatalf("seed %d: the single ledger and the joined ones differ:\n%s", seed, diff)
 		}
 	}
 }
@@ -29,15 +29,15 @@ func TestJoinedAccountsAreOne(t *testing.T) {
 // keyOf is one of a few keys.
 func keyOf(s gen.Stamp) []byte { return []byte{byte(s.Sequence % 7), byte(s.Producer % 2)} }
 
-func acked(l *Lane, s gen.Stamp, offset int64) {
+func acked(l *Stream, s gen.Stamp, offset int64) {
 	l.Acked(s.Sequence, offset)
 	l.topic.Keyed(l.partition, keyOf(s), offset, false, true)
 }
 
-// playApart plays the same records to an account of all and to three of a part each.
-func playApart(t *testing.T, rng *rand.Rand) (whole, joined Verdict) {
+// playSplit reports the same records to one complete ledger and to three partial ones.
+func playSplit(t *testing.T, rng *rand.Rand) (whole, joined Verdict) {
 	const partitions, processes = 4, 3
-	compacted := rng.IntN(2) == 0 // then what is lost may have been removed, as long as a later record has its key
+	compacted := rng.IntN(2) == 0 // a missing record may then have been compacted
 	all := NewTopic("orders", partitions, runID, Options{Compacted: compacted})
 	var parts []*Topic
 	for range processes {
@@ -46,38 +46,38 @@ func playApart(t *testing.T, rng *rand.Rand) (whole, joined Verdict) {
 	logs := make([][]gen.Stamp, partitions)
 	for range rng.IntN(400) {
 		producer, partition := uint32(rng.IntN(5)), int32(rng.IntN(partitions))
-		lanes := []*Lane{all.Lane(producer, partition), parts[producer%processes].Lane(producer, partition)}
+		streams := []*Stream{all.Stream(producer, partition), parts[producer%processes].Stream(producer, partition)}
 		s := gen.Stamp{RunID: runID, Producer: producer, Partition: partition}
-		for _, l := range lanes {
+		for _, l := range streams {
 			s.Sequence = l.Sent()
 		}
 		offset := int64(len(logs[partition]))
 		switch rng.IntN(20) {
 		case 0: // acknowledged and lost
-			for _, l := range lanes {
+			for _, l := range streams {
 				acked(l, s, offset)
 			}
-			logs[partition] = append(logs[partition], gen.Stamp{RunID: 1}) // somebody else's is there
+			logs[partition] = append(logs[partition], gen.Stamp{RunID: 1}) // another record is at its offset
 		case 1: // twice in the log
-			for _, l := range lanes {
+			for _, l := range streams {
 				acked(l, s, offset)
 			}
 			logs[partition] = append(logs[partition], s, s)
-		case 2: // refused, and yet there
-			for _, l := range lanes {
+		case 2: // rejected but stored
+			for _, l := range streams {
 				l.Failed(s.Sequence)
 			}
 			logs[partition] = append(logs[partition], s)
-		case 3: // no answer, and it is there
+		case 3: // no response, stored
 			logs[partition] = append(logs[partition], s)
-		case 4: // no answer, and it is not there
+		case 4: // no response, not stored
 		case 5: // aborted
-			for _, l := range lanes {
+			for _, l := range streams {
 				l.Aborted(s.Sequence, offset)
 			}
 			logs[partition] = append(logs[partition], s)
 		default:
-			for _, l := range lanes {
+			for _, l := range streams {
 				acked(l, s, offset)
 			}
 			logs[partition] = append(logs[partition], s)
@@ -124,13 +124,13 @@ func playApart(t *testing.T, rng *rand.Rand) (whole, joined Verdict) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return all.Judge(nil), j.Judge(nil)
+	return all.Verify(nil), j.Verify(nil)
 }
 
-// A state from outside is refused or judged, whatever it says.
+// Any state is either rejected or can be verified.
 func FuzzJoin(f *testing.F) {
 	good := NewTopic("orders", 2, runID, Options{})
-	l := good.Lane(1, 0)
+	l := good.Stream(1, 0)
 	l.Acked(l.Sent(), 0)
 	good.LogReader("log", false).Seen(0, 0, gen.Stamp{RunID: runID, Producer: 1})
 	text, _ := json.Marshal(good.State())
@@ -149,6 +149,6 @@ func FuzzJoin(f *testing.F) {
 			}
 			return
 		}
-		j.Judge(nil)
+		j.Verify(nil)
 	})
 }

@@ -2,46 +2,46 @@ package ledger
 
 import "fmt"
 
-// Aborted notes that the transaction of the sequence was aborted, on purpose or because its producer was fenced: a reader of
-// committed records must never see it. A negative offset means that the broker did not tell.
-func (l *Lane) Aborted(seq, offset int64) {
+// Aborted records that the sequence's transaction was aborted, so a read_committed reader must never see it. offset is
+// negative if unknown.
+func (l *Stream) Aborted(seq, offset int64) {
 	l.mu.Lock()
 	l.aborted.insert(seq, offset)
 	l.mu.Unlock()
 }
 
-// abortedIn is the set of offsets at which the lanes of a partition have records of aborted transactions.
-func abortedIn(lanes map[uint32]*Lane) *spans {
+// abortedIn returns the offsets of the aborted records in a partition's streams.
+func abortedIn(streams map[uint32]*Stream) *spans {
 	var list []span
-	for _, lane := range lanes {
-		lane.mu.Lock()
-		for _, r := range lane.aborted.runs {
+	for _, stream := range streams {
+		stream.mu.Lock()
+		for _, r := range stream.aborted.runs {
 			if r.offLo >= 0 {
 				list = append(list, span{lo: r.offLo, hi: r.offHi + 1})
 			}
 		}
-		lane.mu.Unlock()
+		stream.mu.Unlock()
 	}
-	return united(list)
+	return unionOf(list)
 }
 
-// Part is what a transaction wrote to one partition: the sequences [Lo, Hi) of a lane.
+// Part is what a transaction wrote to one partition: the sequences [Lo, Hi) of a stream.
 type Part struct {
-	Lane   *Lane
+	Stream *Stream
 	Lo, Hi int64
 }
 
-// Undecided notes a transaction whose end nobody knows: the request to end it had no answer. Its records have no other outcome
-// (they are unknown), and a reader of committed records may see all of them or none. The ledger keeps parts. Only these
-// transactions are remembered: of a committed one every record must be there (L1), of an aborted one none may (L8).
+// Undecided records a transaction whose EndTxn got no response. Its records keep the outcome unknown, and a
+// read_committed reader must see all of them or none. The ledger retains parts. Other transactions need no record,
+// because L1 covers committed ones and L8 aborted ones.
 func (t *Topic) Undecided(parts []Part) {
 	t.mu.Lock()
 	t.undecided = append(t.undecided, parts)
 	t.mu.Unlock()
 }
 
-// torn counts the undecided transactions of which a reader of committed records saw some records and can prove that others are
-// not there.
+// torn counts the undecided transactions of which a read_committed reader saw some records while others are provably
+// absent.
 func (r *Reader) torn(logStart []int64, found *examples) (n int64) {
 	if !r.committed {
 		return 0
@@ -52,17 +52,17 @@ func (r *Reader) torn(logStart []int64, found *examples) (n int64) {
 		var seen, absent int64
 		e := Example{Kind: Torn, Topic: r.topic.name, Sequence: -1, Offset: -1, Other: -1, Reader: r.name}
 		for _, part := range parts {
-			p := r.parts[part.Lane.partition]
+			p := r.parts[part.Stream.partition]
 			start := int64(0)
-			if int(part.Lane.partition) < len(logStart) {
-				start = logStart[part.Lane.partition]
+			if int(part.Stream.partition) < len(logStart) {
+				start = logStart[part.Stream.partition]
 			}
 			p.mu.Lock()
-			set, whole := p.lane(part.Lane.producer), spans{runs: []span{{lo: part.Lo, hi: part.Hi}}}
+			set, whole := p.stream(part.Stream.producer), spans{runs: []span{{lo: part.Lo, hi: part.Hi}}}
 			whole.both(set, func(lo, hi int64) {
 				seen += hi - lo
 				run, _ := set.find(lo)
-				e.Partition, e.Producer, e.Sequence = part.Lane.partition, part.Lane.producer, lo
+				e.Partition, e.Producer, e.Sequence = part.Stream.partition, part.Stream.producer, lo
 				if off, known := run.offsetOf(lo); known {
 					e.Offset = off
 				}
@@ -79,7 +79,7 @@ func (r *Reader) torn(logStart []int64, found *examples) (n int64) {
 		}
 		if seen > 0 && absent > 0 {
 			n++
-			e.Text = fmt.Sprintf("%d records of the transaction are there, %d are not", seen, absent)
+			e.Text = fmt.Sprintf("%d records of the transaction are present and %d are missing", seen, absent)
 			found.add(e)
 		}
 	}

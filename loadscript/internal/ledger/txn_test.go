@@ -11,7 +11,7 @@ import (
 // transaction sends n records to each of the partitions, stores those that are not to be left out, and returns its parts.
 func (b *broker) transaction(producer uint32, partitions []int32, n int, leaveOut func(partition int32, i int) bool) (entries []entry, parts []Part) {
 	for _, p := range partitions {
-		part := Part{Lane: b.t.Lane(producer, p)}
+		part := Part{Stream: b.t.Stream(producer, p)}
 		for i := range n {
 			e := b.send(producer, p)
 			if i == 0 {
@@ -31,7 +31,7 @@ func (b *broker) transaction(producer uint32, partitions []int32, n int, leaveOu
 
 func (b *broker) abort(entries []entry) {
 	for _, e := range entries {
-		b.t.Lane(e.stamp.Producer, e.stamp.Partition).Aborted(e.stamp.Sequence, -1)
+		b.t.Stream(e.stamp.Producer, e.stamp.Partition).Aborted(e.stamp.Sequence, -1)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestTransactions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBroker(2)
-			b.t.Lane(1, 1)
+			b.t.Stream(1, 1)
 			b.produce(0, 20)
 			b.produce(1, 20)
 			c.plant(b)
@@ -119,7 +119,7 @@ func TestTransactions(t *testing.T) {
 				b.read(r, int32(p), 0, len(b.logs[p]))
 				r.Complete(int32(p))
 			}
-			v := b.t.Judge(nil)
+			v := b.t.Verify(nil)
 			expect(t, v, c.want)
 			if v.Acked+v.Aborted+v.Unknown+v.Failed != v.Sent {
 				t.Errorf("outcomes do not add up: %+v", v)
@@ -128,19 +128,19 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// An aborted record is known to be: it is not among the unknown ones, seen or not.
+// An aborted record never counts as unknown, whether or not it was read.
 func TestAbortedIsAnOutcome(t *testing.T) {
 	b := newBroker(1)
 	entries, _ := b.transaction(0, []int32{0}, 4, nil)
 	b.abort(entries[:3])
 	b.readAll("direct")
-	v := b.t.Judge(nil)
+	v := b.t.Verify(nil)
 	if v.Aborted != 3 || v.Unknown != 1 || v.UnknownSeen != 1 {
 		t.Errorf("aborted %d, unknown %d, of these seen %d; want 3, 1, 1", v.Aborted, v.Unknown, v.UnknownSeen)
 	}
 }
 
-// A part that retention removed does not tear a transaction, whoever's record the log begins with then.
+// A transaction is not torn by a part that retention deleted, whichever record the log then starts with.
 func TestExpiredPartTearsNothing(t *testing.T) {
 	for _, start := range []int64{6, 7} {
 		b := newBroker(2)
@@ -152,16 +152,16 @@ func TestExpiredPartTearsNothing(t *testing.T) {
 		b.read(r, 1, 0, 6)
 		r.Complete(0)
 		r.Complete(1)
-		if got := violations(b.t.Judge([]int64{start, 0})); len(got) > 0 {
+		if got := violations(b.t.Verify([]int64{start, 0})); len(got) > 0 {
 			t.Errorf("the log begins at %d: %v", start, got)
 		}
-		if got := violations(b.t.Judge([]int64{0, 0})); got[Torn] != 1 {
+		if got := violations(b.t.Verify([]int64{0, 0})); got[Torn] != 1 {
 			t.Errorf("the log begins at 0, and was read from %d: %v", start, got)
 		}
 	}
 }
 
-// Random mixes of ends: the verdict counts exactly what was planted.
+// With random transaction outcomes, the verdict counts exactly the planted violations.
 func TestRandomTransactions(t *testing.T) {
 	seed := testenv.Seed(0)
 	rng := rand.New(rand.NewPCG(seed, 2))
@@ -187,13 +187,13 @@ func TestRandomTransactions(t *testing.T) {
 			if !hidden {
 				want[AbortedRead] += int64(len(entries))
 			}
-		default: // nobody knows; some are torn
-			there, left := rng.IntN(2) == 0, int32(-1)
+		default: // undecided; some are torn
+			ok, left := rng.IntN(2) == 0, int32(-1)
 			if len(partitions) > 1 && rng.IntN(3) == 0 {
 				left = partitions[rng.IntN(len(partitions))]
 				want[Torn]++
 			}
-			_, parts := b.transaction(producer, partitions, n, func(p int32, _ int) bool { return (p == left) == there })
+			_, parts := b.transaction(producer, partitions, n, func(p int32, _ int) bool { return (p == left) == ok })
 			b.t.Undecided(parts)
 		}
 	}
@@ -202,7 +202,7 @@ func TestRandomTransactions(t *testing.T) {
 		b.read(r, int32(p), 0, len(b.logs[p]))
 		r.Complete(int32(p))
 	}
-	if got := violations(b.t.Judge(nil)); fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := violations(b.t.Verify(nil)); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%v, want %v; again: rand.NewPCG(%#x, 2)", got, want, seed)
 	}
 }

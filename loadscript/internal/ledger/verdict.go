@@ -22,15 +22,15 @@ const (
 	Offsets      Kind = "committed-offsets"
 )
 
-// Example is one violation with the place that proves it.
+// Example is one violation and its location.
 type Example struct {
 	Kind      Kind   `json:"kind"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Producer  uint32 `json:"producer"`
-	Sequence  int64  `json:"sequence"` // -1: not known
-	Offset    int64  `json:"offset"`   // -1: not known
-	Other     int64  `json:"other"`    // second offset of a duplicate; -1: not known, or none
+	Sequence  int64  `json:"sequence"` // -1 if unknown
+	Offset    int64  `json:"offset"`   // -1 if unknown
+	Other     int64  `json:"other"`    // the second offset involved, as of a duplicate; -1 if none or unknown
 	Reader    string `json:"reader,omitempty"`
 	Text      string `json:"text"`
 }
@@ -40,7 +40,7 @@ func (e Example) as(kind Kind, text string) Example {
 	return e
 }
 
-// String is one line for people.
+// String formats the example as one line.
 func (e Example) String() string {
 	s := fmt.Sprintf("%s: %s/%d", e.Kind, e.Topic, e.Partition)
 	if e.Offset >= 0 {
@@ -65,12 +65,12 @@ type examples struct {
 }
 
 func (x *examples) add(e Example) {
-	if e.Offset >= Life {
-		e.Text += " (in the topic as it was made anew)"
+	if e.Offset >= IncarnationStride {
+		e.Text += " (in the re-created topic)"
 	}
 	for _, offset := range []*int64{&e.Offset, &e.Other} {
 		if *offset > 0 {
-			*offset %= Life
+			*offset %= IncarnationStride
 		}
 	}
 	n := 0
@@ -91,23 +91,23 @@ func (x *examples) has(kind Kind, text string) bool {
 // View is what one reader found.
 type View struct {
 	Name        string `json:"name"`
-	Seen        int64  `json:"seen"`        // records of this run, each once
-	Lost        int64  `json:"lost"`        // acknowledged and passed over, or not there
-	Unseen      int64  `json:"unseen"`      // acknowledged, and beyond where the reader got to, or doubtful (doc.go): neither lost nor verified
+	Seen        int64  `json:"seen"`        // distinct records of this run
+	Lost        int64  `json:"lost"`        // acknowledged, but skipped or missing
+	Unseen      int64  `json:"unseen"`      // acknowledged, but not reached or uncertain: neither lost nor verified
 	Redelivered int64  `json:"redelivered"` // the same offset again: normal after a rebalance
-	Foreign     int64  `json:"foreign"`     // records of somebody else
+	Foreign     int64  `json:"foreign"`     // records from other applications or runs
 	Complete    bool   `json:"complete"`    // read every partition to its end
 }
 
-// Verdict is the account of a topic, closed. Violations found by several readers are counted once: the largest count holds.
+// Verdict is the result of verifying a topic. For violations that several readers found, it holds the largest count.
 type Verdict struct {
 	Topic        string    `json:"topic"`
 	Sent         int64     `json:"sent"`
 	Acked        int64     `json:"acked"`
 	Failed       int64     `json:"failed"`
 	Aborted      int64     `json:"aborted,omitempty"`
-	Unknown      int64     `json:"unknown"`      // may be there once or not at all
-	UnknownSeen  int64     `json:"unknown_seen"` // of the unknown: those that are there
+	Unknown      int64     `json:"unknown"`      // may appear once or not at all
+	UnknownSeen  int64     `json:"unknown_seen"` // the part of Unknown that was read
 	Lost         int64     `json:"lost"`
 	Duplicates   int64     `json:"duplicates"`
 	Reordered    int64     `json:"reordered"`
@@ -117,34 +117,34 @@ type Verdict struct {
 	AbortedRead  int64     `json:"aborted_read"`
 	Torn         int64     `json:"torn"` // transactions, not records
 	Offsets      int64     `json:"committed_offsets"`
-	Expired      int64     `json:"expired"`               // removed by retention before a reader came by
-	Compacted    int64     `json:"compacted,omitempty"`   // removed by compaction: a later record had their key
-	Gone         int64     `json:"gone,omitempty"`        // of the lost: no longer in the log
-	Undelivered  int64     `json:"undelivered,omitempty"` // of the lost: a consumer of the load never got them
-	Unseen       int64     `json:"unseen"`                // acknowledged, and no reader can say whether it is there
-	Unchecked    int64     `json:"unchecked"`             // too old for the check of inconsistent offsets
+	Expired      int64     `json:"expired"`               // deleted by retention before a reader reached them
+	Compacted    int64     `json:"compacted,omitempty"`   // removed by compaction
+	Gone         int64     `json:"gone,omitempty"`        // the part of Lost that is no longer in the log
+	Undelivered  int64     `json:"undelivered,omitempty"` // the part of Lost that a consumer never received
+	Unseen       int64     `json:"unseen"`                // acknowledged, but no reader can confirm or refute it
+	Unchecked    int64     `json:"unchecked"`             // too old for the check of L6
 	Views        []View    `json:"views"`
 	Examples     []Example `json:"examples"`
 }
 
-// Violated reports whether anything at all is wrong.
+// Violated reports whether the verdict has any violation.
 func (v *Verdict) Violated() bool {
 	return v.Lost+v.Duplicates+v.Reordered+v.Corrupt+v.Phantom+v.Inconsistent+v.AbortedRead+v.Torn+v.Offsets > 0
 }
 
-// Judge closes the account. logStart is where each partition begins now, when the topic has a retention that may have removed
-// records during the run; nil when it has none: then everything acknowledged must be there. Call it when nothing is in flight.
-func (t *Topic) Judge(logStart []int64) Verdict {
+// Verify computes the verdict. logStart holds the current log start offsets if retention may have deleted records
+// during the run. If it is nil, every acknowledged record must be present. Call Verify when nothing is in flight.
+func (t *Topic) Verify(logStart []int64) Verdict {
 	v := Verdict{Topic: t.name, Acked: t.acked.Load()}
 	if t.opts.Processed {
-		v.Sent = v.Acked // what never came to be processed is the other topic's matter
+		v.Sent = v.Acked // unprocessed records count in the input topic
 	} else {
 		t.outcomes(&v)
 	}
 	found := examples{limit: t.opts.Examples}
 	least := int64(-1)
 	for _, r := range t.readers {
-		view, c, expired, compacted := r.judge(logStart, &found)
+		view, c, expired, compacted := r.verify(logStart, &found)
 		if r.log {
 			v.Gone = max(v.Gone, view.Lost)
 		} else {
@@ -158,7 +158,7 @@ func (t *Topic) Judge(logStart []int64) Verdict {
 		v.Corrupt = max(v.Corrupt, c.corrupt)
 		v.Phantom = max(v.Phantom, c.phantom)
 		v.AbortedRead = max(v.AbortedRead, c.abortedRead)
-		v.Offsets += r.offsetsBroken(&found) // each group keeps its own
+		v.Offsets += r.commitViolations(&found) // groups commit independently, so their violations add up
 		v.Torn = max(v.Torn, r.torn(logStart, &found))
 		v.Inconsistent = max(v.Inconsistent, c.inconsistent)
 		v.Expired = max(v.Expired, expired)
@@ -178,7 +178,7 @@ func (t *Topic) Judge(logStart []int64) Verdict {
 	t.mu.Unlock()
 	for _, w := range t.windows {
 		w.mu.Lock()
-		v.Unchecked += w.unlooked
+		v.Unchecked += w.unchecked
 		w.mu.Unlock()
 	}
 	v.Examples = append([]Example{}, found.list...) // an empty list in results.json, never null
@@ -188,49 +188,49 @@ func (t *Topic) Judge(logStart []int64) Verdict {
 	return v
 }
 
-// outcomes counts what became of the records, and which of the unknown ones are there.
+// outcomes counts the records by outcome, and the unknown ones that were read.
 func (t *Topic) outcomes(v *Verdict) {
-	for partition, lanes := range t.lanes {
-		for producer, lane := range lanes {
-			lane.mu.Lock()
-			sent, failed, aborted := lane.sent.Load(), lane.failed.count(), lane.aborted.count()
+	for partition, streams := range t.streams {
+		for producer, stream := range streams {
+			stream.mu.Lock()
+			sent, failed, aborted := stream.sent.Load(), stream.failed.count(), stream.aborted.count()
 			v.Sent += sent
 			v.Failed += failed
 			v.Aborted += aborted
-			v.Unknown += sent - failed - aborted - lane.acked.count()
+			v.Unknown += sent - failed - aborted - stream.acked.count()
 			seen := t.union(partition, producer)
-			seen.minus(&lane.acked, func(lo, hi int64) {
+			seen.minus(&stream.acked, func(lo, hi int64) {
 				part := spans{runs: []span{{lo: lo, hi: hi}}}
-				part.minus(&lane.failed, func(lo, hi int64) {
+				part.minus(&stream.failed, func(lo, hi int64) {
 					rest := spans{runs: []span{{lo: lo, hi: hi}}}
-					rest.minus(&lane.aborted, func(lo, hi int64) { v.UnknownSeen += hi - lo })
+					rest.minus(&stream.aborted, func(lo, hi int64) { v.UnknownSeen += hi - lo })
 				})
 			})
-			lane.mu.Unlock()
+			stream.mu.Unlock()
 		}
 	}
 }
 
-// union is everything that any reader saw of a lane; its offsets are meaningless.
+// union returns the sequences of a stream that any reader saw. Its offsets are meaningless.
 func (t *Topic) union(partition int, producer uint32) *spans {
 	var runs []span
 	for _, r := range t.readers {
 		p := r.parts[partition]
 		p.mu.Lock()
-		runs = append(runs, p.lane(producer).runs...)
+		runs = append(runs, p.stream(producer).runs...)
 		p.mu.Unlock()
 	}
-	return united(runs)
+	return unionOf(runs)
 }
 
-// judge finds what the reader missed and what it should not have seen.
-func (r *Reader) judge(logStart []int64, found *examples) (view View, c counts, expired, compacted int64) {
+// verify finds what the reader missed and what it should not have seen.
+func (r *Reader) verify(logStart []int64, found *examples) (view View, c counts, expired, compacted int64) {
 	view = View{Name: r.name, Seen: r.seen.Load(), Complete: true}
-	for partition, lanes := range r.topic.lanes {
+	for partition, streams := range r.topic.streams {
 		p := r.parts[partition]
 		start := int64(0)
 		if r.topic.opts.Processed {
-			start = -1 // where its records should be is not known: without retention, none was before the log's beginning
+			start = -1 // offsets are unknown, and without retention none is below the log start
 		}
 		if partition < len(logStart) {
 			start = logStart[partition]
@@ -239,24 +239,24 @@ func (r *Reader) judge(logStart []int64, found *examples) (view View, c counts, 
 		gaps := examples{limit: r.topic.opts.Examples}
 		aborted := &spans{}
 		if r.committed && start > 0 {
-			aborted = abortedIn(lanes)
+			aborted = abortedIn(streams)
 		}
 		p.mu.Lock()
-		for _, producer := range sortedKeys(lanes) {
-			lane := lanes[producer]
-			lane.mu.Lock()
-			g := gap{reader: r, part: p, lane: lane, set: p.lane(producer), aborted: aborted, logStart: start, found: &gaps}
-			lane.acked.minus(g.set, g.missing)
-			g.set.both(&lane.failed, g.refused)
+		for _, producer := range sortedKeys(streams) {
+			stream := streams[producer]
+			stream.mu.Lock()
+			g := gap{reader: r, part: p, stream: stream, set: p.stream(producer), aborted: aborted, logStart: start, found: &gaps}
+			stream.acked.minus(g.set, g.missing)
+			g.set.both(&stream.failed, g.rejected)
 			if r.committed {
-				g.set.both(&lane.aborted, g.abortedRead)
+				g.set.both(&stream.aborted, g.abortedRead)
 			}
-			lane.mu.Unlock()
+			stream.mu.Unlock()
 			lost += g.lost
 			view.Unseen += g.unseen
 			expired += g.expired
 			c.phantom += g.phantom
-			c.abortedRead += g.undone
+			c.abortedRead += g.abortedReads
 		}
 		if r.topic.keyed != nil && lost > 0 {
 			gaps.list = nil
@@ -267,8 +267,8 @@ func (r *Reader) judge(logStart []int64, found *examples) (view View, c counts, 
 			}
 			compacted += missing - lost
 		}
-		// A damaged record that nobody can identify was one of the missing ones: it is reported as corrupt already.
-		lost = max(lost-p.unplaced, 0)
+		// An unidentifiable corrupt record is one of the missing ones, and is already reported as corrupt.
+		lost = max(lost-p.unidentified, 0)
 		view.Lost += lost
 		for _, e := range gaps.list {
 			if e.Kind != Lost || lost > 0 {
@@ -287,9 +287,9 @@ func (r *Reader) judge(logStart []int64, found *examples) (view View, c counts, 
 	return view, c, expired, compacted
 }
 
-func sortedKeys(lanes map[uint32]*Lane) []uint32 {
-	keys := make([]uint32, 0, len(lanes))
-	for k := range lanes {
+func sortedKeys(streams map[uint32]*Stream) []uint32 {
+	keys := make([]uint32, 0, len(streams))
+	for k := range streams {
 		keys = append(keys, k)
 	}
 	slices.Sort(keys)

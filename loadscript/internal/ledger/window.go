@@ -5,17 +5,17 @@ import "sync"
 // pageLen is the number of offsets in a page of fingerprints (16 KiB).
 const pageLen = 4096
 
-// window remembers which record is at which offset of one partition, for the newest offsets, as fingerprints (L6).
+// window holds a fingerprint of the record at each of a partition's newest offsets (L6).
 type window struct {
-	mu       sync.Mutex
-	pages    map[int64]*[pageLen]uint32 // guarded by mu, as all below; key: offset / pageLen
-	limit    int                        // pages kept
-	lowest   int64                      // pages below this one are gone
-	highest  int64
-	unlooked int64 // offsets that were too old to check
+	mu        sync.Mutex
+	pages     map[int64]*[pageLen]uint32 // by offset / pageLen; mu guards this and the fields below
+	limit     int                        // pages kept
+	lowest    int64                      // pages below this one are evicted
+	highest   int64
+	unchecked int64 // offsets that were too old to check
 }
 
-// fingerprint is never 0, which means "nothing known".
+// fingerprint never returns 0, which marks an empty entry.
 func fingerprint(producer uint32, seq int64) uint32 {
 	x := uint64(seq)*0x9e3779b97f4a7c15 ^ (uint64(producer)+1)*0xd6e8feb86659fd93
 	x ^= x >> 32
@@ -23,13 +23,13 @@ func fingerprint(producer uint32, seq int64) uint32 {
 	return uint32(x>>32) | 1
 }
 
-// check notes that the record with this fingerprint is at the offset; it says false when another one is known to be there.
-func (w *window) check(offset int64, print uint32) bool {
+// check records the fingerprint at the offset. It returns false if the offset holds a different one.
+func (w *window) check(offset int64, fp uint32) bool {
 	page := offset / pageLen
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if page < w.lowest {
-		w.unlooked++
+		w.unchecked++
 		return true
 	}
 	p := w.pages[page]
@@ -46,33 +46,34 @@ func (w *window) check(offset int64, print uint32) bool {
 	}
 	at := offset % pageLen
 	if p[at] == 0 {
-		p[at] = print
+		p[at] = fp
 		return true
 	}
-	return p[at] == print
+	return p[at] == fp
 }
 
-// last is how many of a producer's sequences below hi, n at most, are known to be at offsets [from, end): the highest ones, in their order.
+// last counts how many of a producer's sequences hi-1, hi-2 and so on, up to n, are at descending offsets in [from,
+// end).
 func (w *window) last(producer uint32, hi, n, from, end int64) (found int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var page *[pageLen]uint32
-	print := fingerprint(producer, hi-1)
+	fp := fingerprint(producer, hi-1)
 	for off := end - 1; off >= from && found < n; off-- {
 		if off == end-1 || off%pageLen == pageLen-1 {
 			page = w.pages[off/pageLen]
 		}
 		if page == nil {
 			off -= off % pageLen
-		} else if page[off%pageLen] == print {
+		} else if page[off%pageLen] == fp {
 			found++
-			print = fingerprint(producer, hi-1-found)
+			fp = fingerprint(producer, hi-1-found)
 		}
 	}
 	return found
 }
 
-// since is the first offset that is not forgotten.
+// since returns the lowest offset that has not been evicted.
 func (w *window) since() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -89,13 +90,13 @@ func (w *window) evict() {
 	w.lowest = low + 1
 }
 
-// find searches for a fingerprint: slow, for the few examples of a verdict.
-func (w *window) find(print uint32) (offset int64, ok bool) {
+// find searches for a fingerprint. It is slow and serves only a verdict's examples.
+func (w *window) find(fp uint32) (offset int64, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for page, p := range w.pages {
 		for i, have := range p {
-			if have == print {
+			if have == fp {
 				return page*pageLen + int64(i), true
 			}
 		}

@@ -25,25 +25,25 @@ func (l Lognormal) Quantile(q float64) time.Duration {
 	return time.Duration(float64(l.Median) * math.Exp(l.Sigma*z))
 }
 
-// Delays is the latency that the broker gives to each record of one run, counted from the time at which the record was due:
-// it reads that from the record's stamp, so what the way to the broker took is part of the delay and does not add to it. The
-// delays are the quantiles (i + 1/2)/n of the distribution in random order (K3).
+// Delays gives each record of one run a known latency, counted from the intended time in its stamp, so the time to
+// reach the broker is part of the delay. The delays are the quantiles (i + 1/2)/n of the distribution, in random order
+// (K3).
 //
-// Answers on one connection come in order, so a delay must not end before that of the record in front of it. Where the next
-// delay would, another one is taken from those that are left; so no record waits for a neighbour, and the order is not quite
-// random. Give the run so many producers that a connection is seldom asked twice within one delay, and no compression.
+// Responses on a connection are ordered, so a delay must not end before its predecessor's. If the next one would,
+// another is chosen from the rest. Use enough producers that a connection rarely carries two records within one delay,
+// and no compression.
 type Delays struct {
 	runID uint64
 	clock func() int64
 
 	mu     sync.Mutex
-	left   []time.Duration // guarded by mu, as all below
+	left   []time.Duration // mu guards this and the fields below
 	last   map[uint32]int64
 	drawn  []time.Duration
 	actual []time.Duration
 }
 
-// NewDelays prepares the delays of n records of the run (or scenario) with the given id; later records are answered at once.
+// NewDelays prepares delays for n records of the run or scenario with the given ID. Further records are not delayed.
 func NewDelays(runID uint64, n int, l Lognormal, seed uint64) *Delays {
 	d := &Delays{runID: runID, last: map[uint32]int64{}}
 	for i := range n {
@@ -51,16 +51,16 @@ func NewDelays(runID uint64, n int, l Lognormal, seed uint64) *Delays {
 	}
 	rng := rand.New(rand.NewPCG(seed, 0x6d6f636b))
 	rng.Shuffle(n, func(i, j int) { d.left[i], d.left[j] = d.left[j], d.left[i] })
-	start := time.Now() // the wall clock is read once: it may be set while we run
+	start := time.Now() // read the wall clock once, because it may be stepped
 	d.clock = func() int64 { return start.UnixNano() + int64(time.Since(start)) }
 	return d
 }
 
-// Drawn and Actual are the delays given out, and the latencies from when a record was due until its answer was written; both
-// ascending. The difference is what the machine added on the broker's side.
+// Drawn returns the assigned delays in ascending order.
 func (d *Delays) Drawn() []time.Duration { return d.sorted(&d.drawn) }
 
-// Actual is described with Drawn.
+// Actual returns the latencies from each record's intended time until its response, in ascending order. They exceed
+// Drawn by the broker's own overhead.
 func (d *Delays) Actual() []time.Duration { return d.sorted(&d.actual) }
 
 func (d *Delays) sorted(list *[]time.Duration) []time.Duration {
@@ -71,7 +71,7 @@ func (d *Delays) sorted(list *[]time.Duration) []time.Duration {
 	return s
 }
 
-// draw takes a delay for a record that was due at dueNs, and returns when it ends.
+// draw assigns a delay to a record that was due at dueNs, and returns when it ends.
 func (d *Delays) draw(producer uint32, dueNs int64) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -98,8 +98,8 @@ func (d *Delays) draw(producer uint32, dueNs int64) int64 {
 	return d.last[producer]
 }
 
-// answered notes when the answer for records that were due at the given times was written.
-func (d *Delays) answered(due []int64) {
+// responded records that the response for records with the given intended times is sent now.
+func (d *Delays) responded(due []int64) {
 	now := d.clock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -108,7 +108,7 @@ func (d *Delays) answered(due []int64) {
 	}
 }
 
-// delay holds back the answers to produce requests.
+// delay delays produce responses.
 func (b *Broker) delay() {
 	d := b.opts.Delays
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
@@ -124,16 +124,16 @@ func (b *Broker) delay() {
 		if len(due) == 0 {
 			return nil, nil, false
 		}
-		b.apart(func() { b.sleep(time.Duration(end - d.clock())) })
-		d.answered(due)
+		b.offLoop(func() { b.sleep(time.Duration(end - d.clock())) })
+		d.responded(due)
 		return nil, nil, false
 	})
 }
 
-// apart has f done beside kfake's loop, while the request of the control function that calls it waits. kfake starts a second waiter, and the
-// two race, where a wait begins on a connection in the very moment in which the one before it has ended; after the shortest of sleeps that
-// moment is over: on the clock of a synctest bubble always, on a real one nearly so, and there the second waiter does no harm.
-func (b *Broker) apart(f func()) {
+// offLoop runs f outside kfake's event loop, while the calling control function's request waits. If a wait starts at
+// the instant when the connection's previous one ends, kfake starts two racing waiters. The brief sleep prevents that:
+// always under synctest, and nearly always in real time, where the race is harmless.
+func (b *Broker) offLoop(f func()) {
 	time.Sleep(time.Nanosecond)
 	b.SleepControl(f)
 }

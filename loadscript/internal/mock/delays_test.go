@@ -17,8 +17,8 @@ func TestLognormalQuantiles(t *testing.T) {
 	}
 }
 
-// K3: every quantile once, whatever the order in which records ask; and no answer ends before that in front of it on the same
-// connection, but where nothing that is left would do.
+// Each quantile is drawn once, in any order of records (K3). A delay ends before its predecessor's only if no remaining
+// delay fits.
 func TestDelaysAreTheDistribution(t *testing.T) {
 	const n, producers = 10_000, 200
 	l := Lognormal{Median: 100 * time.Millisecond, Sigma: 0.5}
@@ -34,7 +34,7 @@ func TestDelaysAreTheDistribution(t *testing.T) {
 		ends[producer] = end
 	}
 	if crossed > n/1000 {
-		t.Errorf("%d of %d answers end before the one in front of them", crossed, n)
+		t.Errorf("%d of %d delays end before their predecessor's", crossed, n)
 	}
 	drawn := d.Drawn()
 	if len(drawn) != n {
@@ -46,6 +46,6 @@ func TestDelaysAreTheDistribution(t *testing.T) {
 		}
 	}
 	if due := int64(time.Hour); d.draw(0, due) != due {
-		t.Error("a record beyond the last delay was held back")
+		t.Error("a record beyond the last delay was delayed")
 	}
 }

@@ -1,18 +1,17 @@
-// Package mock is a Kafka-protocol broker that misbehaves on purpose, to try out those who claim to notice. It is kfake, a
-// broker in this process, with hooks at the requests in which a broker can do harm. It is not a broker to measure, and it
-// injects no faults into real ones.
+// Package mock is an in-process Kafka broker with deliberate bugs, for testing that loadscript detects them. It is
+// kfake with request hooks. It is not a broker to benchmark, and it injects no faults into real brokers.
 //
-//	b, err := mock.Start(mock.Options{Misdeed: mock.Lose})
+//	b, err := mock.Start(mock.Options{Bug: mock.Lose})
 //	defer b.Close()
 //	… a run against b.ListenAddrs() …
-//	b.Done() // how often it did it: a run in which nothing happened proves nothing
+//	b.Injected() // a run in which the bug never triggered proves nothing
 //
-// Besides a misdeed it can hold back answers so that the latency of every record follows a distribution with exactly known
-// quantiles (Delays), and it writes down what it did: the truth that a measurement is compared with.
+// It can also delay responses so that latencies follow a distribution with exactly known quantiles (Delays). It records
+// the actual delays as the ground truth for a measurement.
 //
 // Invariants:
 //
-//	K1  A misdeed breaks one promise and no other, but for Rollback, which cannot help breaking two.
-//	K2  Without a misdeed nothing is broken: what fires on an honest broker is a false alarm.
-//	K3  Delays hand out the quantiles of their distribution, each once: the sample has no sampling error.
+//	K1  A bug violates exactly one invariant, except Rollback, which necessarily violates two.
+//	K2  Without a bug nothing is violated, so any violation reported is a false positive.
+//	K3  Delays assigns each quantile of its distribution once, so there is no sampling error.
 package mock

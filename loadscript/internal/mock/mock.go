@@ -13,45 +13,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Misdeed is what the broker does wrong.
-type Misdeed string
+// Bug is a deliberate misbehavior of the broker.
+type Bug string
 
-// The misdeeds. Those about produce requests happen once, at the request that Options.At says, and those that undo the end of a
-// transaction once, too. Where a batch is kept back, repeated or refused, producers must not be idempotent: kfake would notice
-// the holes in their numbering.
+// The bugs. Most produce bugs trigger once, at request Options.At, and the undo bugs trigger once too. Bugs that drop,
+// repeat or reject a batch need non-idempotent producers, because kfake would detect the sequence gaps.
 const (
-	Honest      Misdeed = ""             // nothing
-	Lose        Misdeed = "lose"         // confirms a batch, at an offset far ahead, and does not keep it
-	Rollback    Misdeed = "rollback"     // confirms a batch at an offset that another one has as well, and does not keep it
-	Repeat      Misdeed = "repeat"       // stores a batch twice
-	Reorder     Misdeed = "reorder"      // confirms a batch and stores it only after many successors
-	Corrupt     Misdeed = "corrupt"      // changes a byte of a value on its way into the log, and makes the batch's checksum match
-	Garble      Misdeed = "garble"       // changes a byte of a value on its way to a reader: the batch's checksum does not match
-	Misplace    Misdeed = "misplace"     // stores a batch, and names another one's offset in its confirmation
-	KeepRefused Misdeed = "keep refused" // refuses a batch and stores it all the same
-	ShowAborted Misdeed = "show aborted" // serves readers with read_committed what belongs to aborted transactions
-	UndoCommit  Misdeed = "undo commit"  // says that a transaction is committed, and aborts it
-	UndoAbort   Misdeed = "undo abort"   // says that a transaction is aborted, and commits it
-	Forget      Misdeed = "forget"       // confirms what groups commit, and keeps only the first commit of each partition
-	Freeze      Misdeed = "freeze"       // does nothing at all for Options.Pause
-	Refuse      Misdeed = "refuse"       // refuses one produce request in ten
-	Ignore      Misdeed = "ignore"       // never answers one produce request in ten
-	Truncate    Misdeed = "truncate"     // ends each partition ten records before its last one, after readers have had them all
-	Damage      Misdeed = "damage"       // cannot read a partition any more, and says so
-	Withhold    Misdeed = "withhold"     // gives nothing to readers for Options.Pause
+	NoBug        Bug = ""
+	Lose         Bug = "lose"         // acknowledges a batch at a far offset and drops it
+	Rollback     Bug = "rollback"     // acknowledges a batch at another batch's offset and drops it
+	Repeat       Bug = "repeat"       // stores a batch twice
+	Reorder      Bug = "reorder"      // acknowledges a batch and stores it after many successors
+	Corrupt      Bug = "corrupt"      // changes a value before storing it, with a valid CRC
+	Garble       Bug = "garble"       // changes a value in a fetch response, so the CRC is invalid
+	Misplace     Bug = "misplace"     // stores a batch but acknowledges another batch's offset
+	KeepRefused  Bug = "keep refused" // rejects a batch but stores it
+	ShowAborted  Bug = "show aborted" // returns aborted records to read_committed consumers
+	UndoCommit   Bug = "undo commit"  // acknowledges a commit but aborts the transaction
+	UndoAbort    Bug = "undo abort"   // acknowledges an abort but commits the transaction
+	Forget       Bug = "forget"       // acknowledges offset commits but keeps only each partition's first
+	Freeze       Bug = "freeze"       // stops responding for Options.Pause
+	Refuse       Bug = "refuse"       // rejects one produce request in ten
+	Ignore       Bug = "ignore"       // never responds to one produce request in ten
+	Truncate     Bug = "truncate"     // reports log ends ten records short, after consumers have read them
+	StorageError Bug = "damage"       // responds to fetches with a storage error
+	Withhold     Bug = "withhold"     // returns no records for Options.Pause
 )
 
-// Network is a network in memory, for a test in a bubble of its own time (testing/synctest): real connections would keep the
-// bubble's clock from moving. Clients dial with its DialContext.
+// Network is an in-memory network for tests under testing/synctest, whose clock real connections would block. Clients
+// dial with its DialContext.
 type Network = kfake.VirtualNetwork
 
-// Options of Start. The zero value is an honest broker without delays.
+// Options configures Start. The zero value is a correct broker without delays.
 type Options struct {
-	Misdeed Misdeed
-	At      int           // the produce request at which it happens, from 1; default 40, beyond what a run sends to warm up
-	Pause   time.Duration // Freeze: for how long; default 2 s
-	Delays  *Delays       // nil: answers at once
-	Network *Network      // nil: the loopback
+	Bug     Bug
+	At      int           // the produce request that triggers the bug, from 1; default 40, after the probes
+	Pause   time.Duration // duration of Freeze and Withhold; default 2 s
+	Delays  *Delays       // nil responds at once
+	Network *Network      // nil listens on loopback
 }
 
 func (o *Options) defaults() {
@@ -63,12 +62,12 @@ func (o *Options) defaults() {
 	}
 }
 
-// Broker is one running broker. Its methods may be called from any goroutine.
+// Broker is a running mock broker. It is safe for concurrent use.
 type Broker struct {
 	*kfake.Cluster
 	opts     Options
 	requests atomic.Int64 // produce requests so far
-	done     atomic.Int64
+	injected atomic.Int64
 	closing  chan struct{}
 	wg       sync.WaitGroup
 
@@ -76,7 +75,7 @@ type Broker struct {
 	err error // guarded by mu
 }
 
-// Start starts a broker on a free port of the loopback. The caller closes it.
+// Start starts a broker on a free loopback port or on Options.Network. The caller must close it.
 func Start(opts Options) (*Broker, error) {
 	opts.defaults()
 	b := &Broker{opts: opts, closing: make(chan struct{})}
@@ -95,8 +94,8 @@ func Start(opts Options) (*Broker, error) {
 		return nil, fmt.Errorf("starting the mock broker: %w", err)
 	}
 	b.Cluster = c
-	switch opts.Misdeed {
-	case Honest:
+	switch opts.Bug {
+	case NoBug:
 	case Lose:
 		b.atProduce(b.lose)
 	case Rollback:
@@ -125,19 +124,19 @@ func Start(opts Options) (*Broker, error) {
 		b.atProduce(b.freeze)
 	case Refuse:
 		b.eachTenth(func(req *kmsg.ProduceRequest) (kmsg.Response, error) {
-			return answer(req, -1, kerr.InvalidRecord.Code), nil
+			return produceResponse(req, -1, kerr.InvalidRecord.Code), nil
 		})
 	case Ignore:
 		b.eachTenth(func(*kmsg.ProduceRequest) (kmsg.Response, error) { return nil, nil })
 	case Truncate:
 		b.truncate()
-	case Damage:
-		b.damage()
+	case StorageError:
+		b.failStorage()
 	case Withhold:
 		b.withhold()
 	default:
 		c.Close()
-		return nil, fmt.Errorf("the mock broker knows no misdeed %q", opts.Misdeed)
+		return nil, fmt.Errorf("unknown mock broker bug %q", opts.Bug)
 	}
 	if opts.Delays != nil {
 		b.delay()
@@ -145,17 +144,17 @@ func Start(opts Options) (*Broker, error) {
 	return b, nil
 }
 
-// Close stops the broker, and waits for what it started.
+// Close stops the broker and waits for its goroutines.
 func (b *Broker) Close() {
 	close(b.closing)
 	b.Cluster.Close()
 	b.wg.Wait()
 }
 
-// Done is how often the misdeed was done so far.
-func (b *Broker) Done() int { return int(b.done.Load()) }
+// Injected returns how often the bug has triggered.
+func (b *Broker) Injected() int { return int(b.injected.Load()) }
 
-// Err is what kept the broker from its misdeed, nil if nothing did.
+// Err returns any error that prevented the bug from triggering.
 func (b *Broker) Err() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -8,20 +8,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func TestUnknownMisdeed(t *testing.T) {
-	if b, err := Start(Options{Misdeed: "sulk"}); err == nil {
+func TestUnknownBug(t *testing.T) {
+	if b, err := Start(Options{Bug: "sulk"}); err == nil {
 		b.Close()
-		t.Error("a misdeed that nobody knows was accepted")
+		t.Error("an unknown bug was accepted")
 	}
 }
 
-// A reader with read_committed sees what a transaction wrote that was aborted: from this broker, and from no honest one.
+// A read_committed consumer sees aborted records with ShowAborted, and not without it.
 func TestShowAborted(t *testing.T) {
-	for misdeed, want := range map[Misdeed][]string{
-		Honest:      {"committed"},
+	for bug, want := range map[Bug][]string{
+		NoBug:       {"committed"},
 		ShowAborted: {"aborted", "committed"},
 	} {
-		b, err := Start(Options{Misdeed: misdeed})
+		b, err := Start(Options{Bug: bug})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,10 +54,10 @@ func TestShowAborted(t *testing.T) {
 			fetches.EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
 		}
 		if len(got) != len(want) || got[0] != want[0] {
-			t.Errorf("misdeed %q: read %v, want %v", misdeed, got, want)
+			t.Errorf("bug %q: read %v, want %v", bug, got, want)
 		}
-		if (b.Done() > 0) != (misdeed != Honest) {
-			t.Errorf("misdeed %q: done %d times", misdeed, b.Done())
+		if (b.Injected() > 0) != (bug != NoBug) {
+			t.Errorf("bug %q: triggered %d times", bug, b.Injected())
 		}
 	}
 }

@@ -5,22 +5,21 @@ import (
 	"time"
 )
 
-// Clock is the one clock of a run: time since the run's start.
+// Clock measures time since the start of a run.
 type Clock interface {
-	// Now is the time since the start; it never goes back.
+	// Now returns the time since the start. It is monotonic.
 	Now() time.Duration
-	// Sleep waits for d or until ctx ends, and then returns ctx's error.
+	// Sleep waits for d. It returns ctx's error if ctx ends first.
 	Sleep(ctx context.Context, d time.Duration) error
 }
 
-// Wall is the real, monotonic clock. In a testing/synctest bubble it is the bubble's virtual one.
+// Wall is the real monotonic clock, or the virtual one in a testing/synctest bubble.
 type Wall struct{ start time.Time }
 
 // NewWall starts a clock at zero now.
 func NewWall() *Wall { return &Wall{start: time.Now()} }
 
-// NewWallAt starts a clock that is at zero at a time of the wall clock. It goes on by itself: who sets the wall clock later does not
-// change it.
+// NewWallAt returns a clock whose zero is the given wall time. Later steps of the system clock do not affect it.
 func NewWallAt(zero time.Time) *Wall {
 	now := time.Now()
 	return &Wall{start: now.Add(zero.Round(0).Sub(now.Round(0)))}
@@ -29,18 +28,17 @@ func NewWallAt(zero time.Time) *Wall {
 // Now implements Clock.
 func (w *Wall) Now() time.Duration { return time.Since(w.start) }
 
-// Unix is the wall time of a moment on this clock, in nanoseconds since 1970: what goes into records, where another
-// process must be able to read it.
+// Unix converts a time on this clock to Unix nanoseconds, the form that records carry to other processes.
 func (w *Wall) Unix(t time.Duration) int64 { return w.start.Add(t).UnixNano() }
 
-// Restart returns a clock that is at zero now and otherwise the same: both map a moment to the same wall time, even when
-// somebody sets the wall clock in between.
+// Restart returns a clock whose zero is now. Both clocks map an instant to the same Unix time, even if the system clock
+// is stepped.
 func (w *Wall) Restart() *Wall { return &Wall{start: w.start.Add(w.Now())} }
 
 // Sleep implements Clock.
 func (w *Wall) Sleep(ctx context.Context, d time.Duration) error { return Sleep(ctx, d) }
 
-// Sleep waits for d of real time or until ctx ends, and then returns its error.
+// Sleep waits for d. It returns ctx's error if ctx ends first.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -6,49 +6,49 @@ import (
 	"time"
 )
 
-// Closed offers load as answers come, not by a schedule: Clients records are on their way at most, and each answer, after a
-// pause, lets the next one go. So a slow system is asked less, its worst moments are under-represented, and latency can only
-// count from the real send: Intended is Now.
+// Closed is a closed load model: at most Clients records are in flight, and each response, after the think time,
+// releases the next. A slow system therefore gets less load, and its worst moments are under-represented (coordinated
+// omission). Latency can count only from the actual send, so Intended equals Now.
 //
-//	Send --> client --> broker --> Answers.Add --> (Think) --> Send
+//	Send --> client --> broker --> Responses.Add --> (Think) --> Send
 //
-// With Think = 0 it is a window of so many records: full speed.
+// With Think = 0 it runs at full speed with a fixed number of records in flight.
 type Closed struct {
 	Clock   Clock
-	Clients int           // records on their way, > 0
-	Think   time.Duration // from an answer to the next record
-	Until   time.Duration // nothing is offered from then on; 0 = no end
-	Records int64         // so many in all; 0 = no limit
+	Clients int           // limit on records in flight; must be positive
+	Think   time.Duration // delay between a response and the next record
+	Until   time.Duration // end time; 0 for none
+	Records int64         // total to send; 0 for no limit
 }
 
-// Sender takes the records of a Closed. All calls come from the goroutine that runs it.
+// Sender sends the records of a Closed. All calls come from the goroutine that calls Run.
 type Sender interface {
-	// Send hands the record to the client. Every Send must lead to one Answers.Add.
-	Send(Handover)
-	// Idle tells that everybody waits for an answer.
+	// Send passes the record to the client. Every Send must lead to one Responses.Add.
+	Send(Dispatch)
+	// Idle signals that all clients are waiting.
 	Idle()
 }
 
-// Answers counts the records that came back, from any goroutine, for the one Closed that waits for them.
-type Answers struct {
+// Responses counts completed records for one Closed. Any goroutine may call Add.
+type Responses struct {
 	n      atomic.Int64
 	asleep atomic.Bool
 	wake   chan struct{}
 }
 
-// NewAnswers returns a counter at zero.
-func NewAnswers() *Answers { return &Answers{wake: make(chan struct{}, 1)} }
+// NewResponses returns a counter at zero.
+func NewResponses() *Responses { return &Responses{wake: make(chan struct{}, 1)} }
 
-// Add tells that a record has its answer, whichever. It never blocks.
-func (a *Answers) Add() {
+// Add records that a record has an outcome, successful or not. It never blocks.
+func (a *Responses) Add() {
 	a.n.Add(1)
 	if a.asleep.Load() && a.asleep.CompareAndSwap(true, false) {
-		a.wake <- struct{}{} // there is room: only who resets asleep sends, and await takes it
+		a.wake <- struct{}{} // cannot block: only the goroutine that cleared asleep sends, and await receives
 	}
 }
 
-// await waits until there is an answer, d is over, or ctx ends.
-func (a *Answers) await(ctx context.Context, d time.Duration) {
+// await waits for a response, for d, or until ctx ends.
+func (a *Responses) await(ctx context.Context, d time.Duration) {
 	a.asleep.Store(true)
 	if a.n.Load() == 0 {
 		t := time.NewTimer(d)
@@ -65,23 +65,23 @@ func (a *Answers) await(ctx context.Context, d time.Duration) {
 	}
 }
 
-// ready is clients whose pause ends at the same time.
+// ready is a group of clients whose think time ends together.
 type ready struct {
 	at time.Duration
 	n  int
 }
 
-// forever is how long to wait when only an answer can end the wait; ctx does in any case.
+// forever is the timeout when only a response or ctx can end the wait.
 const forever = time.Hour
 
-// Run offers until Until, Records or the end of ctx.
-func (c *Closed) Run(ctx context.Context, sink Sender, answers *Answers) Counts {
+// Run sends records until it reaches Until or Records, or ctx ends.
+func (c *Closed) Run(ctx context.Context, sink Sender, responses *Responses) Counts {
 	var counts Counts
 	free := c.Clients
-	var thinking []ready // in order of time, for all think equally long
+	var thinking []ready // in time order, because the think time is constant
 	for ctx.Err() == nil {
 		now := c.Clock.Now()
-		if n := int(answers.n.Swap(0)); c.Think == 0 {
+		if n := int(responses.n.Swap(0)); c.Think == 0 {
 			free += n
 		} else if n > 0 {
 			thinking = append(thinking, ready{now + c.Think, n})
@@ -102,23 +102,23 @@ func (c *Closed) Run(ctx context.Context, sink Sender, answers *Answers) Counts 
 			if len(thinking) > 0 {
 				wait = min(wait, thinking[0].at-now)
 			}
-			answers.await(ctx, wait)
+			responses.await(ctx, wait)
 			continue
 		}
 		for burst := min(free, maxBurst); burst > 0; burst-- {
-			if c.Records > 0 && counts.Handed == c.Records {
+			if c.Records > 0 && counts.Sent == c.Records {
 				return counts
 			}
 			now = c.Clock.Now()
 			if c.Until > 0 && now >= c.Until {
 				return counts
 			}
-			sink.Send(Handover{Index: counts.Handed, Intended: now, Now: now})
-			counts.Offered, counts.Handed, free = counts.Offered+1, counts.Handed+1, free-1
+			sink.Send(Dispatch{Index: counts.Sent, Intended: now, Now: now})
+			counts.Offered, counts.Sent, free = counts.Offered+1, counts.Sent+1, free-1
 		}
 	}
 	return counts
 }
 
-// maxBurst is how many records go before answers are looked at again.
+// maxBurst is how many records Run sends before it checks for responses again.
 const maxBurst = 256

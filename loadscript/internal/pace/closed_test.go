@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// echo answers every record after a while.
+// echo responds to every record after a delay.
 type echo struct {
-	answers *Answers
-	took    func(n int64) time.Duration
-	sent    int64
-	flying  atomic.Int64
-	most    int64
-	wrong   int
+	responses *Responses
+	took      func(n int64) time.Duration
+	sent      int64
+	flying    atomic.Int64
+	most      int64
+	wrong     int
 }
 
-func (e *echo) Send(h Handover) {
+func (e *echo) Send(h Dispatch) {
 	if h.Intended != h.Now || h.Index != e.sent {
 		e.wrong++
 	}
@@ -26,7 +26,7 @@ func (e *echo) Send(h Handover) {
 	e.most = max(e.most, e.flying.Add(1))
 	time.AfterFunc(e.took(h.Index), func() {
 		e.flying.Add(-1)
-		e.answers.Add()
+		e.responses.Add()
 	})
 }
 func (e *echo) Idle() {}
@@ -34,28 +34,28 @@ func (e *echo) Idle() {}
 // Each of ten clients sends, waits 30 ms, thinks 70 ms: ten records a second each.
 func TestClientsThink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &echo{answers: NewAnswers(), took: func(int64) time.Duration { return 30 * time.Millisecond }}
+		e := &echo{responses: NewResponses(), took: func(int64) time.Duration { return 30 * time.Millisecond }}
 		c := Closed{Clock: NewWall(), Clients: 10, Think: 70 * time.Millisecond, Until: 5 * time.Second}
-		got := c.Run(t.Context(), e, e.answers)
-		if got.Handed != 500 || got.Offered != 500 || e.wrong != 0 {
+		got := c.Run(t.Context(), e, e.responses)
+		if got.Sent != 500 || got.Offered != 500 || e.wrong != 0 {
 			t.Errorf("%+v, %d wrong; want 500 records", got, e.wrong)
 		}
-		time.Sleep(time.Second) // answers still to come
+		time.Sleep(time.Second) // outstanding responses
 	})
 }
 
-// A system that freezes is asked no more: that is what a closed model means, and what its latencies hide.
-func TestFrozenSystemIsNotAsked(t *testing.T) {
+// A closed model sends nothing to a frozen system, so its latencies hide the freeze.
+func TestFrozenSystemGetsNoLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := &echo{answers: NewAnswers(), took: func(n int64) time.Duration {
+		e := &echo{responses: NewResponses(), took: func(n int64) time.Duration {
 			if n == 1000 {
 				return 2 * time.Second
 			}
 			return time.Millisecond
 		}}
 		c := Closed{Clock: NewWall(), Clients: 1, Until: 4 * time.Second}
-		if got := c.Run(t.Context(), e, e.answers); got.Handed != 2001 {
-			t.Errorf("%d records, want 2,001: 2 s of them, and one for the 2 s of the freeze", got.Handed)
+		if got := c.Run(t.Context(), e, e.responses); got.Sent != 2001 {
+			t.Errorf("%d records, want 2,001: 2 s of them, and one for the 2 s of the freeze", got.Sent)
 		}
 		time.Sleep(time.Second)
 	})
@@ -64,13 +64,13 @@ func TestFrozenSystemIsNotAsked(t *testing.T) {
 func TestClosedCountsRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// Never 0: the race detector of Go 1.26 can crash over a timer of no length in a bubble.
-		e := &echo{answers: NewAnswers(), took: func(n int64) time.Duration { return time.Duration(1+n%7) * time.Millisecond }}
+		e := &echo{responses: NewResponses(), took: func(n int64) time.Duration { return time.Duration(1+n%7) * time.Millisecond }}
 		c := Closed{Clock: NewWall(), Clients: 100, Records: 12_345}
-		if got := c.Run(t.Context(), e, e.answers); got.Handed != 12_345 {
+		if got := c.Run(t.Context(), e, e.responses); got.Sent != 12_345 {
 			t.Errorf("%+v, want 12,345 records", got)
 		}
 		if e.most != 100 {
-			t.Errorf("%d records on their way at most, want 100", e.most)
+			t.Errorf("up to %d records in flight, want 100", e.most)
 		}
 		time.Sleep(time.Second)
 	})
@@ -80,35 +80,35 @@ func TestClosedEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		e := &echo{answers: NewAnswers(), took: func(int64) time.Duration { return time.Minute }}
+		e := &echo{responses: NewResponses(), took: func(int64) time.Duration { return time.Minute }}
 		c := Closed{Clock: NewWall(), Clients: 3}
-		if got := c.Run(ctx, e, e.answers); got.Handed != 3 || c.Clock.Now() != time.Second {
+		if got := c.Run(ctx, e, e.responses); got.Sent != 3 || c.Clock.Now() != time.Second {
 			t.Errorf("%+v after %v, want 3 records and a second", got, c.Clock.Now())
 		}
 		time.Sleep(2 * time.Minute)
 	})
 }
 
-// Answers that come while the loop is about to sleep wake it: real goroutines, many rounds.
-func TestNoAnswerIsMissed(t *testing.T) {
-	answers := NewAnswers()
+// A response that arrives just as the loop goes to sleep must wake it. The test uses real goroutines and many rounds.
+func TestNoResponseIsMissed(t *testing.T) {
+	responses := NewResponses()
 	back := make(chan struct{}, 8)
 	go func() {
 		for range back {
-			answers.Add()
+			responses.Add()
 		}
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	c := Closed{Clock: NewWall(), Clients: 8, Records: 200_000}
-	got := c.Run(ctx, throw(back), answers) // it waits for ever if one is missed
+	got := c.Run(ctx, throw(back), responses) // a missed wakeup would block forever
 	close(back)
-	if got.Handed != 200_000 {
+	if got.Sent != 200_000 {
 		t.Errorf("%+v, want 200,000 records: %v", got, ctx.Err())
 	}
 }
 
 type throw chan struct{}
 
-func (c throw) Send(Handover) { c <- struct{}{} }
+func (c throw) Send(Dispatch) { c <- struct{}{} }
 func (c throw) Idle()         {}

@@ -1,18 +1,18 @@
-// Package pace hands records over at the times that a plan says. It is not a client (drive is) and it never asks how fast
-// the broker is: a schedule is absolute, so a slow broker makes records late, never fewer.
+// Package pace releases records at the times that a plan specifies. It is not a Kafka client (see drive). Its schedule
+// is absolute, an open model: a slow broker makes records late, not fewer.
 //
-//	plan.Stages --> Schedule (pure: record n is due at TimeOf(n)) --> Pacer (shell: clock, gate, hand-over)
+//	plan.Stages --> Schedule (pure: record n is due at TimeOf(n)) --> Pacer (clock, in-flight limit, Sink)
 //
-// Closed is the other model: load that follows the answers, for executors without a schedule of rates.
+// Closed is the alternative for executors without a rate: a closed model, paced by responses.
 //
-// A 10 kHz Ticker silently delivers an eighth of its ticks, and time.Sleep overshoots by 0.6 to 1 ms. So the Pacer sleeps on a
-// timer of the kernel (Fine; on Linux), for at least half a millisecond, and then hands over everything that has come due, each record
-// with its own intended time. The lag is measured (produce.delay), not hidden.
+// A 10 kHz Ticker silently delivers an eighth of its ticks, and time.Sleep overshoots by 0.6 to 1 ms. So the Pacer
+// sleeps on a kernel timer (Fine, on Linux) for at least half a millisecond, and then sends every record that is due,
+// each with its own intended time. The resulting lag is measured as produce.delay.
 //
 // Invariants:
 //
-//	A1  Every record that the stages offer is handed over once or dropped once: Handed + Dropped = offered.
-//	A2  Intended times depend on the plan and the seed alone, never on the clock.
-//	A3  A record is never handed over before its intended time.
-//	A4  A record that is LateLimit late, or due when Deadline passes, is dropped and counted, never forgotten.
+//	A1  Every scheduled record is either sent or dropped, once: Sent + Dropped = Offered.
+//	A2  Intended times depend only on the plan and the seed, never on the clock.
+//	A3  A record is never sent before its intended time.
+//	A4  A record that is more than LateLimit late, or unsent at the Deadline, is dropped and counted.
 package pace

@@ -2,7 +2,8 @@
 
 package pace
 
-// Fine is a Wall: only Linux has a timer that the runtime's poller can wait for. Records leave up to a millisecond later, and the lag says so.
+// Fine is a plain Wall, because only Linux has timerfd. Records are sent up to a millisecond later, which shows in
+// produce.delay.
 type Fine struct{ *Wall }
 
 // NewFine returns a clock that shows the same time as wall.

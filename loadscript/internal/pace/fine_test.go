@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// A fine sleep is never short (how much longer it is depends on the machine), allocates nothing, and ends with its context.
+// A fine sleep is never short (how much longer it is depends on the machine), allocates nothing, and ends with its
+// context.
 func TestFineSleeps(t *testing.T) {
 	f, err := NewFine(NewWall())
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// virtual is a clock that jumps: sleeping takes no time, and overshoots as a real one does.
+// virtual is a simulated clock. Sleep returns at once and overshoots like a real one.
 type virtual struct {
 	now, overshoot time.Duration
 	cancelAt       time.Duration
@@ -30,12 +30,12 @@ func (v *virtual) Sleep(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// sink is a client with room for some records, which it keeps for good until told otherwise.
+// sink is a client with a fixed number of in-flight slots, which it releases only on request.
 type sink struct {
 	clock   *virtual
 	room    func(now time.Duration, taken int64) bool
-	cost    time.Duration // what handing over takes
-	handed  []Handover
+	cost    time.Duration // the simulated cost of Send
+	handed  []Dispatch
 	keep    bool
 	taken   int64
 	dropped int64
@@ -51,7 +51,7 @@ func (s *sink) Acquire() bool {
 	return true
 }
 
-func (s *sink) Send(h Handover) {
+func (s *sink) Send(h Dispatch) {
 	s.clock.now += s.cost
 	s.worst = max(s.worst, h.Now-h.Intended)
 	if s.keep {
@@ -75,7 +75,7 @@ func TestAchievedIsOffered(t *testing.T) { // A1, at rates that no ticker delive
 		s := &sink{clock: c, cost: 500 * time.Nanosecond}
 		p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(rate, 2*time.Second)), Share{0, 1})}
 		got := p.Run(t.Context(), s)
-		if want := int64(2 * rate); got.Handed != want || got.Offered != want || got.Dropped != 0 {
+		if want := int64(2 * rate); got.Sent != want || got.Offered != want || got.Dropped != 0 {
 			t.Errorf("%v/s: %+v, want %d handed over", rate, got, want)
 		}
 		if limit := 10 * time.Millisecond; s.worst > limit {
@@ -88,8 +88,8 @@ func TestADaySoakOnAVirtualClock(t *testing.T) {
 	c := &virtual{overshoot: time.Millisecond}
 	s := &sink{clock: c}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(20, 24*time.Hour)), Share{0, 1})}
-	if got := p.Run(t.Context(), s); got.Handed != 20*86400 {
-		t.Errorf("handed over %d records in a day at 20/s, want %d", got.Handed, 20*86400)
+	if got := p.Run(t.Context(), s); got.Sent != 20*86400 {
+		t.Errorf("handed over %d records in a day at 20/s, want %d", got.Sent, 20*86400)
 	}
 	if s.worst > 2*time.Millisecond {
 		t.Errorf("the schedule drifted: a record was %v late", s.worst)
@@ -167,7 +167,7 @@ func TestFrozenClientMakesRecordsLateNotFewer(t *testing.T) { // coordinated omi
 	s := &sink{clock: c, room: frozen, keep: true}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Share{0, 1})}
 	got := p.Run(t.Context(), s)
-	if got.Handed != 10_000 || got.Dropped != 0 {
+	if got.Sent != 10_000 || got.Dropped != 0 {
 		t.Fatalf("%+v, want all 10,000 handed over", got)
 	}
 	late := 0
@@ -180,8 +180,8 @@ func TestFrozenClientMakesRecordsLateNotFewer(t *testing.T) { // coordinated omi
 		}
 		if h.Now-h.Intended > 100*time.Millisecond {
 			late++
-			if !h.Pressed {
-				t.Fatalf("record %d was held back and is not marked as pressed", i)
+			if !h.Backpressured {
+				t.Fatalf("record %d was blocked but is not marked as backpressured", i)
 			}
 		}
 	}
@@ -197,7 +197,7 @@ func TestTooLateIsDropped(t *testing.T) { // A4
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, 20*time.Second)), Share{0, 1})}
 	got := p.Run(t.Context(), s)
 	// At 15 s the gate opens; what was due before 5 s is more than 10 s late by then.
-	if got.Handed+got.Dropped != 2000 || got.Dropped != s.dropped || got.Dropped < 398 || got.Dropped > 402 {
+	if got.Sent+got.Dropped != 2000 || got.Dropped != s.dropped || got.Dropped < 398 || got.Dropped > 402 {
 		t.Errorf("%+v, want 2,000 in all and 400 dropped", got)
 	}
 }
@@ -206,7 +206,7 @@ func TestDeadlineDropsTheRest(t *testing.T) { // A4
 	c := &virtual{}
 	s := &sink{clock: c, room: func(time.Duration, int64) bool { return false }}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, time.Second)), Share{0, 1}), Deadline: 3 * time.Second}
-	if got := p.Run(t.Context(), s); got.Dropped != 100 || got.Handed != 0 {
+	if got := p.Run(t.Context(), s); got.Dropped != 100 || got.Sent != 0 {
 		t.Errorf("%+v, want 100 dropped", got)
 	}
 	if c.now > 4*time.Second {
@@ -221,7 +221,7 @@ func TestCancelStopsOffering(t *testing.T) {
 	s := &sink{clock: c}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Share{0, 1})}
 	got := p.Run(ctx, s)
-	if got.Handed < 990 || got.Handed > 1010 || got.Dropped != 0 {
+	if got.Sent < 990 || got.Sent > 1010 || got.Dropped != 0 {
 		t.Errorf("%+v, want about 1,000 handed over and the future not counted", got)
 	}
 }

@@ -5,34 +5,34 @@ import (
 	"time"
 )
 
-// Handover is one record at the moment it is given to the client.
-type Handover struct {
-	Index    int64         // number of the record within the share
-	Intended time.Duration // when the schedule wanted it
-	Now      time.Duration // when it is really handed over; >= Intended (A3)
-	Pressed  bool          // the in-flight limit held it, or one before it in the same backlog, back
+// Dispatch describes a record at the moment it is passed to the client.
+type Dispatch struct {
+	Index         int64         // the record's index within the share
+	Intended      time.Duration // its scheduled time
+	Now           time.Duration // the actual time; >= Intended (A3)
+	Backpressured bool          // the in-flight limit delayed it or an earlier record of the same backlog
 }
 
-// Sink takes records from a Pacer. All calls come from the goroutine that runs the Pacer.
+// Sink receives records from a Pacer. All calls come from the goroutine that calls Run.
 type Sink interface {
-	// Acquire takes one place of the in-flight limit, or says that there is none. It never blocks.
+	// Acquire reserves an in-flight slot and reports whether one was free. It never blocks.
 	Acquire() bool
-	// Send hands the record to the client; it must not block. Only called after an Acquire that said yes.
-	Send(Handover)
-	// Idle tells that the backlog is empty: a good moment to let a sticky partition go.
+	// Send passes the record to the client, after a successful Acquire. It must not block.
+	Send(Dispatch)
+	// Idle signals that the backlog is empty, a good time to switch a sticky partition.
 	Idle()
-	// Drop tells that the record will never be sent.
+	// Drop signals that the record will never be sent.
 	Drop(index int64, intended time.Duration)
 }
 
-// Pacer runs one Schedule against a clock. The zero values of its limits mean the defaults.
+// Pacer runs one Schedule against a clock. Zero limits select the defaults.
 type Pacer struct {
 	Clock     Clock
 	Schedule  *Schedule
-	Begin     time.Duration // when the schedule starts, by the clock
+	Begin     time.Duration // the schedule's start on the clock
 	Slice     time.Duration // shortest sleep; default half a millisecond
 	LateLimit time.Duration // a record later than this is dropped; default 10 s
-	Deadline  time.Duration // when it passes, everything not handed over is dropped; default: never
+	Deadline  time.Duration // records unsent at this time are dropped; default none
 }
 
 // Defaults of Pacer.
@@ -41,16 +41,16 @@ const (
 	DefaultLateLimit = 10 * time.Second
 )
 
-// Counts says what became of a share.
+// Counts counts a share's records. The JSON names are part of a segment's partial results.
 type Counts struct {
-	Offered int64 // handed over or dropped
-	Handed  int64
-	Dropped int64
-	Pressed int64 // of the handed: waited for the in-flight limit
+	Offered       int64 `json:"Offered"` // sent or dropped
+	Sent          int64 `json:"Handed"`
+	Dropped       int64 `json:"Dropped"`
+	Backpressured int64 `json:"Pressed"` // the part of Sent that waited for the in-flight limit
 }
 
-// Run hands records over until the schedule is exhausted or ctx ends. What was not handed over when ctx ended counts as not
-// offered: somebody wanted to stop, and no record was refused.
+// Run sends records until the schedule is exhausted or ctx ends. Records unsent at cancellation count as not offered,
+// rather than as dropped.
 func (p *Pacer) Run(ctx context.Context, sink Sink) Counts {
 	slice, late := p.Slice, p.LateLimit
 	if slice <= 0 {
@@ -60,7 +60,7 @@ func (p *Pacer) Run(ctx context.Context, sink Sink) Counts {
 		late = DefaultLateLimit
 	}
 	var c Counts
-	pressed := false
+	backpressured := false
 	for {
 		due, ok := p.Schedule.Peek()
 		if !ok {
@@ -69,7 +69,7 @@ func (p *Pacer) Run(ctx context.Context, sink Sink) Counts {
 		due += p.Begin
 		now := p.Clock.Now()
 		if due > now {
-			pressed = false
+			backpressured = false
 			sink.Idle()
 			if p.Clock.Sleep(ctx, max(due-now, slice)) != nil {
 				return c
@@ -87,14 +87,14 @@ func (p *Pacer) Run(ctx context.Context, sink Sink) Counts {
 			continue
 		}
 		if !sink.Acquire() {
-			pressed = true
-			_ = p.Clock.Sleep(ctx, slice) // an ended ctx is seen above
+			backpressured = true
+			_ = p.Clock.Sleep(ctx, slice) // the next iteration notices cancellation
 			continue
 		}
-		sink.Send(Handover{Index: p.Schedule.Index(), Intended: due, Now: now, Pressed: pressed})
-		c.Offered, c.Handed = c.Offered+1, c.Handed+1
-		if pressed {
-			c.Pressed++
+		sink.Send(Dispatch{Index: p.Schedule.Index(), Intended: due, Now: now, Backpressured: backpressured})
+		c.Offered, c.Sent = c.Offered+1, c.Sent+1
+		if backpressured {
+			c.Backpressured++
 		}
 		p.Schedule.Pop()
 	}

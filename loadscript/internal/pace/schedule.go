@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Schedule is one worker's share of a scenario's records: the records First, First+Step, First+2·Step, … below the total.
-// It is a pure iterator: no clock, no goroutine.
+// Schedule iterates over one worker's share of a scenario's records: first, first+step, first+2·step and so on. It uses
+// no clock and no goroutine.
 type Schedule struct {
 	stages []plan.Stage
 	total  float64 // records offered by all shares together
@@ -24,8 +24,9 @@ type Schedule struct {
 type Share struct{ Index, Of int }
 
 // NewSchedule returns the part of the scenario's schedule that falls to share. Uniform arrivals are exact: all shares
-// together yield record n at plan.TimeOf(stages, n). Poisson arrivals are drawn by time rescaling: gaps are exponential in
-// the space of cumulative records, which TimeOf maps to time, so the rate follows ramps exactly; the count is random.
+// together yield record n at plan.TimeOf(stages, n). Poisson arrivals are drawn by time rescaling: gaps are exponential
+// in the space of cumulative records, which TimeOf maps to time, so the rate follows ramps exactly; the count is
+// random.
 func NewSchedule(sc *plan.Scenario, share Share) *Schedule {
 	s := &Schedule{
 		stages: sc.Stages,

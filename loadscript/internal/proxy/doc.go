@@ -1,24 +1,24 @@
-// Package proxy is a network that can be broken: TCP links that pass Kafka frames on and, when told to, delay them, hold them
-// back, thin their bandwidth, or stall them as if segments had been lost. It needs no root, since it works above TCP. It
-// decides nothing: who is struck, when and for how long is the business of package fault.
+// Package proxy injects network faults with TCP proxies. Its links forward Kafka frames, and can delay them, block
+// them, limit their bandwidth, or stall them as packet loss would. It works above TCP and needs no privileges. Package
+// fault decides which links are affected and when.
 //
-//	                 Net: links and the rules that hold on them
-//	client --> Front --> Link (one for each broker) --> broker        a Front rewrites the brokers' addresses in answers
-//	broker --------> Link (one for each pair) ------> other broker    they were told the link's address to begin with
+//	                 Net: links and the rules that apply to them
+//	client --> Front --> Link (one per broker) --> broker        a Front rewrites broker addresses in responses
+//	broker --------> Link (one per pair) --------> other broker  brokers are configured with the link's address
 //
-//	up:    dialler's socket --> frames --> queue, each parcel with its due time --> upstream's socket
-//	down:  the same the other way round, with the addresses in Metadata and others rewritten
+//	up:    dialer's socket --> frames --> queue of chunks, each with a due time --> upstream socket
+//	down:  the reverse, with the addresses in Metadata and other responses rewritten
 //
-// What TCP makes of a broken network is played, not the packets: nothing is ever lost or repeated inside a connection. A held
-// direction keeps what was sent, and the connection's end too, and delivers it once the hold is over, as retransmissions would.
+// The proxy simulates what TCP makes of a faulty network, not the packets: bytes are never lost or repeated within a
+// connection. A held direction buffers the data and the close, and delivers them afterwards, as retransmission would.
 //
 // Invariants:
 //
-//	X1  Bytes of one direction of a connection arrive in order, each once, and unchanged but for brokers' addresses and for
-//	    the highest versions of the few requests whose answers hold addresses.
-//	X2  Memory is bounded: queueLen parcels of parcelSize bytes for each direction of a connection, maxRewrite for an answer
-//	    that is rewritten, maxPending requests without an answer, maxConns connections of a link, maxLinks links of a net.
-//	X3  A client of a Front that follows the answers never connects to a broker but through the Front.
-//	X4  A rule holds also for links that come after it, until it is undone.
+//	X1  Bytes arrive in order, once and unchanged, except for broker addresses and the advertised maximum versions of
+//	    the APIs whose responses hold addresses.
+//	X2  Memory is bounded: queueLen chunks of chunkSize bytes per direction of a connection, maxRewrite per rewritten
+//	    response, maxPending outstanding requests, maxConns connections per link, and maxLinks links per net.
+//	X3  A client that bootstraps from a Front reaches brokers only through that Front.
+//	X4  A rule also applies to links created later, until it is undone.
 //	X5  Close ends every connection and goroutine.
 package proxy

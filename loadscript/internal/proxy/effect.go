@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// Effect is what happens to one direction of a link. The zero value does nothing.
+// Effect is a fault on one direction of a link. The zero value has no effect.
 type Effect struct {
-	Delay     time.Duration // added to everything that passes
-	Jitter    time.Duration // uniform, plus or minus; the sum is never below zero, and order is kept
-	Loss      float64       // fraction of the segments, [0, 1): played as the stall of a retransmission, see stall
-	Bandwidth float64       // bytes per second over all connections of the link; 0 = as fast as it goes
-	Hold      bool          // nothing passes until the hold ends
+	Delay     time.Duration // added to all traffic
+	Jitter    time.Duration // uniform, plus or minus; the total is never negative and order is preserved
+	Loss      float64       // fraction of TCP segments in [0, 1), simulated as retransmission stalls
+	Bandwidth float64       // bytes per second for the whole link; 0 for unlimited
+	Hold      bool          // blocks all traffic
 }
 
-// and is both effects at once: they come from different faults on the same link.
+// and combines the effects of two faults on the same link.
 func (e Effect) and(o Effect) Effect {
 	e.Delay += o.Delay
 	e.Jitter += o.Jitter
@@ -27,18 +27,18 @@ func (e Effect) and(o Effect) Effect {
 	return e
 }
 
-// How TCP on Linux repairs a loss (RFC 6298, RFC 5681; tcp(7) for the smallest timeout).
+// Parameters of TCP loss recovery on Linux (RFC 6298, RFC 5681; tcp(7) for the minimum timeout).
 const (
 	segmentSize = 1448                   // payload bytes of a segment on Ethernet with timestamps
-	tailLen     = 3                      // segments at the end of a burst: too few duplicate answers follow for a fast retransmit
-	leastRTO    = 200 * time.Millisecond // Linux's smallest retransmission timeout
-	mostRTO     = 120 * time.Second      // and its largest
-	leastRTT    = time.Millisecond       // of a fast retransmit on a link without a delay of its own
+	tailLen     = 3                      // segments at the end of a burst, with too few duplicate ACKs for fast retransmit
+	minRTO      = 200 * time.Millisecond // Linux's minimum retransmission timeout
+	maxRTO      = 120 * time.Second      // Linux's maximum retransmission timeout
+	minRTT      = time.Millisecond       // duration of a fast retransmit on a link without added delay
 )
 
-// stall is how much later a burst of n bytes arrives because segments of it were lost, each with the probability loss. A loss
-// in the middle of the burst is repaired by a fast retransmit, after a round trip; one in the last tailLen segments only by
-// the timeout, which doubles each time the repetition is lost as well.
+// stall returns the delay of a burst of n bytes whose segments are each lost with probability loss. Fast retransmit
+// repairs a loss in mid-burst after one round trip. A loss in the last tailLen segments waits for the timeout, which
+// doubles whenever the retransmission is lost too.
 func stall(rng *rand.Rand, n int, loss float64, rtt time.Duration) time.Duration {
 	if loss <= 0 || n <= 0 {
 		return 0
@@ -47,26 +47,26 @@ func stall(rng *rand.Rand, n int, loss float64, rtt time.Duration) time.Duration
 	some := func(count int) bool { return rng.Float64() >= math.Pow(1-loss, float64(count)) }
 	var d time.Duration
 	if body := segments - tailLen; body > 0 && some(body) {
-		d += max(rtt, leastRTT)
+		d += max(rtt, minRTT)
 	}
-	rto := max(leastRTO, 2*rtt)
+	rto := max(minRTO, 2*rtt)
 	for lost := some(min(segments, tailLen)); lost; lost = some(1) {
 		d += rto
-		if rto *= 2; rto > mostRTO {
+		if rto *= 2; rto > maxRTO {
 			break
 		}
 	}
 	return d
 }
 
-// wire keeps what one direction of a link has to remember between parcels. It is pure: time comes in as a parameter.
-type wire struct {
-	free time.Time // when the bandwidth has room again
+// shaper is the traffic-shaping state of one direction of a link. It reads no clock.
+type shaper struct {
+	free time.Time // when the bandwidth is available again
 	rng  *rand.Rand
 }
 
-// due is when a parcel of n bytes that is sent now arrives.
-func (w *wire) due(now time.Time, n int, e Effect) (at time.Time, stalled bool) {
+// due returns the arrival time of n bytes sent now.
+func (w *shaper) due(now time.Time, n int, e Effect) (at time.Time, stalled bool) {
 	at = now
 	if e.Bandwidth > 0 {
 		if w.free.Before(now) {

@@ -12,7 +12,7 @@ import (
 
 var seed = flag.Uint64("seed", 0, "seed of the random tests; 0: see testenv.Seed")
 
-// random gives a generator whose seed can be given again.
+// random returns a generator and logs its seed.
 func random(t *testing.T) *rand.Rand {
 	n := testenv.Seed(*seed)
 	t.Logf("repeat with: go test ./loadscript/internal/proxy -run '^%s$' -seed=%d", t.Name(), n)
@@ -37,14 +37,14 @@ func TestEffectsAddUp(t *testing.T) {
 
 func TestDueByDelayAndBandwidth(t *testing.T) {
 	now := time.Unix(1000, 0)
-	w := wire{rng: random(t)}
+	w := shaper{rng: random(t)}
 	if at, _ := w.due(now, 1000, Effect{Delay: time.Second}); at != now.Add(time.Second) {
 		t.Errorf("a delay of 1s: due after %s", at.Sub(now))
 	}
 	narrow := Effect{Delay: time.Second, Bandwidth: 1000}
 	for i, want := range []time.Duration{1500 * time.Millisecond, 2 * time.Second, 2500 * time.Millisecond} {
 		if at, _ := w.due(now, 500, narrow); at != now.Add(want) {
-			t.Errorf("parcel %d of 500 B at 1,000 B/s behind 1s: due after %s, want %s", i, at.Sub(now), want)
+			t.Errorf("chunk %d of 500 B at 1,000 B/s behind 1s: due after %s, want %s", i, at.Sub(now), want)
 		}
 	}
 	later := now.Add(time.Minute) // idle time is not saved up
@@ -59,14 +59,14 @@ func TestDueByDelayAndBandwidth(t *testing.T) {
 	}
 }
 
-// The share of stalled parcels is that of parcels with a lost segment, and the stalls are those of TCP.
+// The fraction of stalled chunks matches the loss rate, and the stall durations match TCP's.
 func TestStalls(t *testing.T) {
 	rng := random(t)
 	const rounds = 20_000
 	for _, c := range []struct {
 		bytes int
 		loss  float64
-		want  float64 // share of parcels that stall
+		want  float64 // fraction of chunks that stall
 	}{
 		{100, 0, 0}, {0, 0.5, 0}, {100, 0.01, 0.01}, {100, 0.2, 0.2}, {3 * segmentSize, 0.1, 1 - math.Pow(0.9, 3)}, {10 * segmentSize, 0.1, 1 - math.Pow(0.9, 10)},
 	} {
@@ -77,10 +77,10 @@ func TestStalls(t *testing.T) {
 				stalled++
 			}
 			// A multiple of the timeout, 1, 3, 7, 15 … times, with or without one round trip before.
-			if rest := d % leastRTO; rest != 0 && rest != 20*time.Millisecond {
+			if rest := d % minRTO; rest != 0 && rest != 20*time.Millisecond {
 				t.Fatalf("%d bytes: a stall of %s is no sum of timeouts and a round trip", c.bytes, d)
 			}
-			if c.bytes <= tailLen*segmentSize && d > 0 && d < leastRTO {
+			if c.bytes <= tailLen*segmentSize && d > 0 && d < minRTO {
 				t.Fatalf("%d bytes: a loss without followers was repaired after %s", c.bytes, d)
 			}
 		}
@@ -89,7 +89,7 @@ func TestStalls(t *testing.T) {
 			t.Errorf("%d bytes, loss %v: %.4f stalled, want %.4f ± %.4f", c.bytes, c.loss, got, c.want, off)
 		}
 	}
-	if d := stall(rng, 100, 0.999999, 0); d < mostRTO || d > 4*mostRTO {
+	if d := stall(rng, 100, 0.999999, 0); d < maxRTO || d > 4*maxRTO {
 		t.Errorf("nearly everything lost: stalled for %s, want an end near the largest timeout", d)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// Front stands before a whole cluster for one client: the client is told the addresses of links, one for each broker that
-// the answers name.
+// Front proxies a whole cluster for one client. It replaces each broker address in a response with that of a link to
+// the broker.
 type Front struct {
 	flow string
 	net  *Net
@@ -19,7 +19,7 @@ type Front struct {
 	seeds []string
 }
 
-// Front opens links to the seeds (host:port) for a client that is called flow.
+// Front opens links to the seeds (host:port) for the client named flow.
 func (n *Net) Front(flow string, seeds []string) (*Front, error) {
 	f := &Front{flow: flow, net: n, links: map[string]*Link{}}
 	for _, s := range seeds {
@@ -32,10 +32,10 @@ func (n *Net) Front(flow string, seeds []string) (*Front, error) {
 	return f, nil
 }
 
-// Seeds are the addresses that the client starts with.
+// Seeds returns the client's bootstrap addresses.
 func (f *Front) Seeds() []string { return slices.Clone(f.seeds) }
 
-// link finds the link to an address, or makes it.
+// link returns the link to an address, creating it if necessary.
 func (f *Front) link(upstream string) (*Link, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -50,7 +50,7 @@ func (f *Front) link(upstream string) (*Link, error) {
 	return l, nil
 }
 
-// local is the address that a client is told in place of a broker's.
+// local returns the address that replaces a broker's.
 func (f *Front) local(host string, port int32) (string, int32, error) {
 	l, err := f.link(net.JoinHostPort(host, strconv.Itoa(int(port))))
 	if err != nil {

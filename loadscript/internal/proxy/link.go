@@ -15,79 +15,79 @@ import (
 
 // The limits of X2.
 const (
-	parcelSize  = 32 << 10
+	chunkSize   = 32 << 10
 	queueLen    = 512
 	maxConns    = 4096
 	maxLinks    = 1000
 	dialTimeout = 10 * time.Second
 )
 
-// retry is how long a link waits that could not listen or accept.
-const retry = 10 * time.Millisecond
+// retryDelay is the backoff after a failure to listen or accept.
+const retryDelay = 10 * time.Millisecond
 
-// Link is one listener whose connections go to one address.
+// Link is a listener that forwards its connections to one address.
 type Link struct {
-	Flow     string // the client that dials, for links of a Front: "produce:orders"
-	From, To int32  // broker ids, for links between brokers; else -1
+	Flow     string // for a Front's link, the client's name, such as "produce:orders"
+	From, To int32  // broker IDs of an inter-broker link; otherwise -1
 	Upstream string // host:port that it dials
 
 	net      *Net
-	front    *Front // nil: answers pass as they are
+	front    *Front // nil if responses are not rewritten
 	addr     *net.TCPAddr
-	ln       net.Listener // guarded by the net's mu; nil: it refuses connections
-	up, down lane
-	limit    chan struct{} // a token for each connection
+	ln       net.Listener // guarded by the net's mu; nil while connections are refused
+	up, down direction
+	limit    chan struct{} // semaphore for maxConns
 }
 
-// Addr is the host:port that it listens on.
+// Addr returns the host:port on which the link listens.
 func (l *Link) Addr() string { return l.addr.String() }
 
-// Passed is what has gone through so far, in both directions.
-func (l *Link) Passed() Passed {
-	return Passed{
+// Traffic returns the link's totals for both directions.
+func (l *Link) Traffic() Traffic {
+	return Traffic{
 		Frames: l.up.frames.Load() + l.down.frames.Load(), Bytes: l.up.bytes.Load() + l.down.bytes.Load(),
 		Stalls: l.up.stalls.Load() + l.down.stalls.Load(),
 	}
 }
 
-// Passed counts what has gone through a link.
-type Passed struct {
+// Traffic counts what a link has forwarded.
+type Traffic struct {
 	Frames, Bytes int64
-	Stalls        int64 // parcels that waited for a retransmission
+	Stalls        int64 // chunks delayed by a simulated retransmission
 }
 
-// lane is one direction of a link, shared by all its connections.
-type lane struct {
+// direction is one direction of a link, shared by all its connections.
+type direction struct {
 	state                 atomic.Pointer[state]
 	frames, bytes, stalls atomic.Int64
 
-	mu   sync.Mutex
-	wire wire // guarded by mu
+	mu     sync.Mutex
+	shaper shaper // guarded by mu
 }
 
-// state is the effect in force. It is replaced, never changed.
+// state is the active effect. It is immutable.
 type state struct {
 	Effect
-	changed chan struct{} // closed when it was replaced
+	changed chan struct{} // closed when the state is replaced
 }
 
-// set puts an effect in force.
-func (a *lane) set(e Effect) {
+// set activates an effect.
+func (a *direction) set(e Effect) {
 	old := a.state.Swap(&state{Effect: e, changed: make(chan struct{})})
 	if old != nil {
 		close(old.changed)
 	}
 }
 
-// due is when n bytes that are sent now may arrive; the zero time means at once.
-func (a *lane) due(n int) time.Time {
+// due returns when n bytes sent now may arrive. The zero time means at once.
+func (a *direction) due(n int) time.Time {
 	e := a.state.Load().Effect
 	a.bytes.Add(int64(n))
 	if e.Delay == 0 && e.Jitter == 0 && e.Loss == 0 && e.Bandwidth == 0 {
 		return time.Time{}
 	}
 	a.mu.Lock()
-	at, stalled := a.wire.due(time.Now(), n, e)
+	at, stalled := a.shaper.due(time.Now(), n, e)
 	a.mu.Unlock()
 	if stalled {
 		a.stalls.Add(1)
@@ -95,8 +95,8 @@ func (a *lane) due(n int) time.Time {
 	return at
 }
 
-// open waits until nothing is held back.
-func (a *lane) open(ctx context.Context) error {
+// open waits until the direction is not held.
+func (a *direction) open(ctx context.Context) error {
 	for {
 		s := a.state.Load()
 		if !s.Hold {
@@ -110,18 +110,18 @@ func (a *lane) open(ctx context.Context) error {
 	}
 }
 
-// parcel limits how much goes at once, so that a narrow link passes a trickle and no gusts.
-func (a *lane) parcel() int {
+// maxChunk limits the size of a write, so that a slow link delivers smoothly rather than in bursts.
+func (a *direction) maxChunk() int {
 	if b := a.state.Load().Bandwidth; b > 0 {
-		return min(parcelSize, max(segmentSize, int(b/20)))
+		return min(chunkSize, max(segmentSize, int(b/20)))
 	}
-	return parcelSize
+	return chunkSize
 }
 
-// refuse has new connections be refused. The net's lock is held.
+// refuse closes the listener, so that new connections are refused. The caller holds the net's lock.
 func (l *Link) refuse() {
 	if l.ln != nil {
-		_ = l.ln.Close() // nothing is buffered in a listener that anybody would miss
+		_ = l.ln.Close() // a listener has no data to lose
 		l.ln = nil
 	}
 }
@@ -134,7 +134,7 @@ func (l *Link) serve(ln net.Listener) {
 			if l.net.ctx.Err() != nil || errors.Is(err, net.ErrClosed) {
 				return
 			}
-			_ = pace.Sleep(l.net.ctx, retry) // out of descriptors, as a rule: the next may fare better
+			_ = pace.Sleep(l.net.ctx, retryDelay) // usually out of file descriptors
 			continue
 		}
 		select {
@@ -149,12 +149,12 @@ func (l *Link) serve(ln net.Listener) {
 	}
 }
 
-// connect dials on behalf of a new connection and passes bytes until both sides are done. The kernel has answered the client
-// already, so a connection that could not come about is one that says nothing, or ends at once.
+// connect dials upstream for a new connection and forwards bytes until both sides are done. The kernel has already
+// accepted the client, so a failed connect appears to it as silence or a reset.
 func (l *Link) connect(client net.Conn) {
 	ctx, cancel := context.WithCancel(l.net.ctx)
 	defer cancel()
-	if errors.Join(l.up.open(ctx), l.down.open(ctx)) != nil { // no handshake across a broken link
+	if errors.Join(l.up.open(ctx), l.down.open(ctx)) != nil { // a held link blocks the handshake
 		reset(client)
 		return
 	}
@@ -173,7 +173,7 @@ func (l *Link) connect(client net.Conn) {
 	newSession(ctx, cancel, l, client, c).run()
 }
 
-// reset ends a connection the hard way, as a host does where nobody listens.
+// reset aborts a connection with a TCP RST.
 func reset(c net.Conn) {
 	if t, ok := c.(*net.TCPConn); ok {
 		_ = t.SetLinger(0)
@@ -183,12 +183,12 @@ func reset(c net.Conn) {
 
 // Rule is an effect on some links of a net.
 type Rule struct {
-	Match    func(*Link) bool // must be pure and quick: it is called under the net's lock
+	Match    func(*Link) bool // must be pure and fast, because it runs under the net's lock
 	Up, Down Effect
-	Dead     bool // nobody listens upstream: new connections are refused, unless the link is cut, which no refusal would cross
+	Dead     bool // the upstream is down: refuse new connections, unless the link is held and would block the RST
 }
 
-// Net is a set of links and the rules that hold on them.
+// Net is a set of links and the rules that apply to them.
 type Net struct {
 	dial   Dial
 	ctx    context.Context
@@ -200,10 +200,11 @@ type Net struct {
 	rules []*Rule
 }
 
-// Dial connects to an upstream: also to one that wants TLS, of which the frames would not be seen if it went through.
+// Dial connects to an upstream. If the upstream uses TLS, Dial provides it, because the proxy must see plaintext
+// frames.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// NewNet makes an empty net, whose links dial by dial; nil is TCP. Close it.
+// NewNet returns an empty net whose links connect with dial, or over TCP if dial is nil. The caller must close it.
 func NewNet(dial Dial) *Net {
 	if dial == nil {
 		dial = (&net.Dialer{}).DialContext
@@ -213,10 +214,10 @@ func NewNet(dial Dial) *Net {
 	return n
 }
 
-// ErrTooMany says that a net has maxLinks links already.
-var ErrTooMany = errors.New("proxy: too many links: a cluster does not have so many brokers")
+// ErrTooMany means that a net already has maxLinks links.
+var ErrTooMany = errors.New("proxy: too many links")
 
-// Between adds a link for what broker from dials at broker to. It listens on listen (host:port).
+// Between adds a link for connections from broker from to broker to. It listens on listen (host:port).
 func (n *Net) Between(from, to int32, listen, upstream string) (*Link, error) {
 	return n.add(&Link{From: from, To: to, Upstream: upstream}, listen)
 }
@@ -235,8 +236,8 @@ func (n *Net) add(l *Link, listen string) (*Link, error) {
 		return nil, err
 	}
 	l.net, l.addr, l.limit = n, ln.Addr().(*net.TCPAddr), make(chan struct{}, maxConns)
-	for _, a := range []*lane{&l.up, &l.down} {
-		a.wire.rng = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	for _, a := range []*direction{&l.up, &l.down} {
+		a.shaper.rng = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
 	n.links = append(n.links, l)
 	l.ln = ln
@@ -245,14 +246,14 @@ func (n *Net) add(l *Link, listen string) (*Link, error) {
 	return l, nil
 }
 
-// Links lists the links that there are now.
+// Links returns the current links.
 func (n *Net) Links() []*Link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.links)
 }
 
-// Apply puts rules in force until undo is called (X4). undo may be called more than once.
+// Apply activates rules until undo is called (X4). undo is idempotent.
 func (n *Net) Apply(rules ...Rule) (undo func()) {
 	var mine []*Rule
 	for _, r := range rules {
@@ -276,7 +277,7 @@ func (n *Net) refreshAll() {
 	}
 }
 
-// refresh computes what holds on a link. The lock is held.
+// refresh recomputes a link's effects from the rules. The caller holds the lock.
 func (n *Net) refresh(l *Link) {
 	var up, down Effect
 	dead := false
@@ -286,11 +287,11 @@ func (n *Net) refresh(l *Link) {
 		}
 	}
 	for _, a := range []struct {
-		lane *lane
-		e    Effect
+		dir *direction
+		e   Effect
 	}{{&l.up, up}, {&l.down, down}} {
-		if s := a.lane.state.Load(); s == nil || s.Effect != a.e {
-			a.lane.set(a.e)
+		if s := a.dir.state.Load(); s == nil || s.Effect != a.e {
+			a.dir.set(a.e)
 		}
 	}
 	if dead && !up.Hold && !down.Hold {
@@ -300,7 +301,7 @@ func (n *Net) refresh(l *Link) {
 	}
 }
 
-// reopen has a link take connections again. If its address cannot be had now, that is tried until it can. The lock is held.
+// reopen makes a link listen again, retrying until its address is free. The caller holds the lock.
 func (n *Net) reopen(l *Link) {
 	if ln, err := net.ListenTCP("tcp", l.addr); err == nil {
 		l.ln = ln
@@ -308,7 +309,7 @@ func (n *Net) reopen(l *Link) {
 		return
 	}
 	n.wg.Go(func() {
-		if pace.Sleep(n.ctx, retry) == nil {
+		if pace.Sleep(n.ctx, retryDelay) == nil {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			n.refresh(l)

@@ -22,7 +22,7 @@ import (
 
 func everything(*Link) bool { return true }
 
-// echo answers each frame with itself, after telling got of it.
+// echo starts a server that passes each frame to got and echoes it.
 func echo(t testing.TB, got func([]byte)) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,7 +69,7 @@ func frameOf(body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-// between is a link to upstream, and a connection through it.
+// between returns a link to upstream and a connection through it.
 func between(t testing.TB, upstream string) (*Net, *Link, net.Conn) {
 	t.Helper()
 	n := NewNet(nil)
@@ -83,11 +83,11 @@ func between(t testing.TB, upstream string) (*Net, *Link, net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(5 * time.Minute)) // who waits for what does not come shall hear of it
+	_ = c.SetDeadline(time.Now().Add(5 * time.Minute)) // fail rather than hang
 	return n, l, c
 }
 
-// X1: whatever happens on the way, every frame arrives once, in order and unchanged.
+// Under any effect, every frame arrives once, in order and unchanged (X1).
 func TestNothingIsChanged(t *testing.T) {
 	rng := random(t)
 	for name, e := range map[string]Effect{
@@ -120,18 +120,18 @@ func TestNothingIsChanged(t *testing.T) {
 				}
 			}
 			wg.Wait()
-			if p := l.Passed(); p.Frames < int64(2*len(frames)-1) {
+			if p := l.Traffic(); p.Frames < int64(2*len(frames)-1) {
 				t.Errorf("%d frames counted, want %d", p.Frames, 2*len(frames))
 			}
 		})
 	}
 }
 
-// A link to a broker that has ended refuses connections, as the broker's port does. Across a cut nobody learns of that.
+// A link to a dead broker refuses connections, unless it is also held.
 func TestDeadUpstream(t *testing.T) {
 	n := NewNet(nil)
 	defer n.Close()
-	// No connection is made from this host, so none takes the port while nobody listens.
+	// This address is never a source address, so no connection takes the port while the link is closed.
 	l, err := n.Between(1, 2, "127.78.1.2:0", echo(t, func([]byte) {}))
 	if err != nil {
 		t.Skip(err) // only Linux has all of 127/8
@@ -174,7 +174,7 @@ func TestDeadUpstream(t *testing.T) {
 	dial("the net is closed", syscall.ECONNREFUSED)
 }
 
-// Delays and bandwidth are at least what was asked for; how much more a busy machine makes of them is not judged.
+// Delays and bandwidth limits are lower bounds. The test ignores what a busy machine adds.
 func TestSlowness(t *testing.T) {
 	n, _, c := between(t, echo(t, func([]byte) {}))
 	trip := func(size int) time.Duration {
@@ -204,7 +204,7 @@ func TestSlowness(t *testing.T) {
 	}
 }
 
-// A direction that is held keeps what was sent, and only that direction (one-way partition).
+// Holding one direction buffers its data and leaves the other open (an asymmetric partition).
 func TestHold(t *testing.T) {
 	got := make(chan []byte, 10)
 	n, _, c := between(t, echo(t, func(b []byte) { got <- b }))
@@ -242,7 +242,7 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// next gives what comes, and fails if nothing does.
+// next returns the next value, or fails the test after a minute.
 func next[T any](t *testing.T, ch <-chan T) T {
 	t.Helper()
 	select {
@@ -254,7 +254,7 @@ func next[T any](t *testing.T, ch <-chan T) T {
 	}
 }
 
-// quiet fails if anything comes within a moment. A slow machine makes it miss a fault, and never invent one.
+// quiet fails the test if a value arrives soon. A slow machine can only cause a false pass.
 func quiet[T any](t *testing.T, ch <-chan T) {
 	t.Helper()
 	select {
@@ -264,7 +264,7 @@ func quiet[T any](t *testing.T, ch <-chan T) {
 	}
 }
 
-// While the link is held, a new connection reaches nobody, and the end of an old one is held as well.
+// A held link delays both new connections and the close of existing ones.
 func TestHoldKeepsBeginningsAndEnds(t *testing.T) {
 	accepted := make(chan net.Conn, 10)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -305,7 +305,7 @@ func TestHoldKeepsBeginningsAndEnds(t *testing.T) {
 	next(t, accepted).Close()
 }
 
-func TestNobodyListensUpstream(t *testing.T) {
+func TestUpstreamRefuses(t *testing.T) {
 	n := NewNet(nil)
 	defer n.Close()
 	l, err := n.Between(1, 2, "127.0.0.1:0", "127.0.0.1:1")
@@ -318,7 +318,7 @@ func TestNobodyListensUpstream(t *testing.T) {
 		_, err = c.Read(make([]byte, 1))
 	}
 	if err == nil {
-		t.Error("a connection to nobody says something")
+		t.Error("a connection without an upstream returned data")
 	}
 }
 
@@ -329,7 +329,7 @@ func TestNoKafka(t *testing.T) { // X2: a frame of negative size ends the connec
 		t.Fatal(err)
 	}
 	if _, err := c.Read(make([]byte, 1)); err == nil {
-		t.Error("a frame of negative size got an answer")
+		t.Error("a frame of negative size got a response")
 	}
 }
 
@@ -351,7 +351,7 @@ func TestCloseEndsEverything(t *testing.T) { // X5; goleak sees what is left
 	}
 }
 
-// kafka is a cluster in this process, and a client of it behind a Front that notes whom it dials.
+// kafka returns an in-process cluster, and a client behind a Front that records the addresses it dials.
 func kafka(t *testing.T, opts ...kgo.Opt) (*Net, *Front, *kgo.Client, func() []string) {
 	t.Helper()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(3, "orders"))
@@ -417,7 +417,7 @@ func TestClientStaysBehindTheFront(t *testing.T) {
 	}
 }
 
-// X4: a rule holds on links that come later.
+// A rule applies to links created later (X4).
 func TestRuleHoldsForLaterLinks(t *testing.T) {
 	n, front, client, _ := kafka(t)
 	n.Apply(Rule{Match: func(l *Link) bool { return l.Addr() != front.Seeds()[0] }, Up: Effect{Hold: true}})
@@ -435,18 +435,18 @@ func TestRuleHoldsForLaterLinks(t *testing.T) {
 	}
 }
 
-// Answers to acks=0 never come; those that come are matched all the same.
-func TestRecallPassesOverUnanswered(t *testing.T) {
+// Requests with acks=0 get no response, and later responses are still matched.
+func TestMatchSkipsRequestsWithoutResponse(t *testing.T) {
 	var s session
 	for i := range int32(5) {
 		if err := s.remember(call{correlation: i, key: int16(i)}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, ok := s.recall(9); ok || len(s.pending) != 5 {
-		t.Error("an answer that nobody asked for was matched")
+	if _, ok := s.match(9); ok || len(s.pending) != 5 {
+		t.Error("an unsolicited response was matched")
 	}
-	if c, ok := s.recall(3); !ok || c.key != 3 || len(s.pending) != 1 {
+	if c, ok := s.match(3); !ok || c.key != 3 || len(s.pending) != 1 {
 		t.Errorf("recalled %+v, %t, %d left", c, ok, len(s.pending))
 	}
 	for i := range maxPending {
@@ -457,10 +457,10 @@ func TestRecallPassesOverUnanswered(t *testing.T) {
 			return
 		}
 	}
-	t.Error("requests without an answer are kept without end (X2)")
+	t.Error("outstanding requests are unbounded (X2)")
 }
 
-// A client that is newer than our codec is told, by the broker, to ask in an older version, and then goes on as ever.
+// A client newer than the proxy's codec is made to retry with an older version, and then works normally.
 func TestNewerApiVersions(t *testing.T) {
 	_, front, _, _ := kafka(t)
 	c, err := net.Dial("tcp", front.Seeds()[0])
@@ -487,7 +487,7 @@ func TestNewerApiVersions(t *testing.T) {
 	}
 }
 
-// FuzzFrames sends what may be frames to both sides of a front's session; what is checked is that it ends, and in order.
+// FuzzFrames sends arbitrary bytes to both sides of a front's session and checks that it ends cleanly.
 func FuzzFrames(f *testing.F) {
 	f.Add(frameOf([]byte{0, 3, 0, 12, 0, 0, 0, 7, 0xff, 0xff}), framed(named(keyMetadata, 12)))
 	f.Add([]byte{0xff}, []byte{0x16, 3, 1, 0, 5, 1, 2, 3})
@@ -526,7 +526,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// BenchmarkRoundTrip is the cost of an idle link: compare through with direct.
+// BenchmarkRoundTrip measures the overhead of a link without faults. Compare through with direct.
 func BenchmarkRoundTrip(b *testing.B) {
 	upstream := echo(b, func([]byte) {})
 	_, _, through := between(b, upstream)
@@ -551,8 +551,8 @@ func BenchmarkRoundTrip(b *testing.B) {
 	}
 }
 
-// BenchmarkThroughput is what one connection carries through an idle link: 1 MB frames to a server that answers each with a
-// short one, two in flight.
+// BenchmarkThroughput measures one connection through a link without faults: 1 MB frames with short responses, two in
+// flight.
 func BenchmarkThroughput(b *testing.B) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -595,7 +595,7 @@ func BenchmarkThroughput(b *testing.B) {
 	<-done
 }
 
-// BenchmarkDelay is a round trip over a link with 1 ms in each direction: 2 ms and little more.
+// BenchmarkDelay measures a round trip with 1 ms of delay each way. It should take little more than 2 ms.
 func BenchmarkDelay(b *testing.B) {
 	n, _, c := between(b, echo(b, func([]byte) {}))
 	n.Apply(Rule{Match: everything, Up: Effect{Delay: time.Millisecond}, Down: Effect{Delay: time.Millisecond}})

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// API keys whose answers hold addresses that clients connect to. DescribeQuorum names controllers, which clients of brokers
-// do not talk to, and DescribeTopicPartitions names brokers by id only.
+// API keys whose responses hold addresses that clients connect to. DescribeQuorum names only controllers, which clients
+// do not contact, and DescribeTopicPartitions has only broker IDs.
 const (
 	keyProduce          = int16(kmsg.Produce)
 	keyFetch            = int16(kmsg.Fetch)
@@ -21,7 +21,7 @@ const (
 	keyShareAcknowledge = int16(kmsg.ShareAcknowledge)
 )
 
-// KIP-951: the answer to a request that went to the wrong broker names the right one.
+// The first versions whose responses name the new leader (KIP-951).
 const (
 	produceWithLeaders = 10
 	fetchWithLeaders   = 16
@@ -29,9 +29,9 @@ const (
 
 const unsupportedVersion = 35
 
-var errShort = errors.New("the header does not end")
+var errShort = errors.New("truncated response header")
 
-// holdsAddresses says whether the answer to a request must be read. That to ApiVersions must: see capVersions.
+// holdsAddresses reports whether the response to a request must be decoded. That includes ApiVersions: see capVersions.
 func holdsAddresses(c call) bool {
 	switch c.key {
 	case keyProduce:
@@ -44,23 +44,23 @@ func holdsAddresses(c call) bool {
 	return false
 }
 
-// codecMax is the highest version of an API that can be read here.
+// codecMax returns the highest version of an API that the proxy can decode.
 func codecMax(key int16) int16 { return kmsg.RequestForKey(key).MaxVersion() }
 
-// local gives the address to tell in place of a broker's.
+// local maps a broker's address to the one that the client should use.
 type local func(host string, port int32) (string, int32, error)
 
-// rewrite replaces the brokers' addresses in the frame of an answer, which it may keep and change:
+// rewrite replaces the broker addresses in a response frame. It may modify and return frame.
 //
 //	| int32 size | int32 correlation | tags, if flexible | body |
 func rewrite(c call, frame []byte, to local) ([]byte, error) {
 	resp := kmsg.ResponseForKey(c.key)
 	if c.version < 0 || c.version > resp.MaxVersion() {
-		return nil, fmt.Errorf("version %d of API key %d is unknown: its answers cannot be rewritten", c.version, c.key)
+		return nil, fmt.Errorf("cannot rewrite responses of unknown version %d of API key %d", c.version, c.key)
 	}
 	resp.SetVersion(c.version)
 	head := 8
-	// ApiVersions has the old header in every version, for clients that do not know yet who they talk to.
+	// ApiVersions always uses header version 0, because the client does not yet know the broker's versions.
 	if c.key != keyApiVersions && resp.IsFlexible() {
 		n, err := tagsLen(frame[head:])
 		if err != nil {
@@ -69,10 +69,10 @@ func rewrite(c call, frame []byte, to local) ([]byte, error) {
 		head += n
 	}
 	if c.key == keyApiVersions && len(frame) >= head+2 && binary.BigEndian.Uint16(frame[head:]) == unsupportedVersion {
-		resp.SetVersion(0) // in which a broker says that it does not know the version asked for (KIP-511)
+		resp.SetVersion(0) // UNSUPPORTED_VERSION is always encoded in version 0 (KIP-511)
 	}
 	if err := resp.ReadFrom(frame[head:]); err != nil {
-		return nil, fmt.Errorf("the answer to API key %d, version %d: %w", c.key, c.version, err)
+		return nil, fmt.Errorf("decoding the response to API key %d, version %d: %w", c.key, c.version, err)
 	}
 	changed, err := replace(resp, to)
 	if err != nil || !changed {
@@ -112,7 +112,7 @@ func tagsLen(b []byte) (int, error) {
 func replace(resp kmsg.Response, to local) (changed bool, err error) {
 	set := func(host *string, port *int32) {
 		if *host == "" || err != nil {
-			return // an answer that names nobody, because of an error of its own
+			return // an error response has no address
 		}
 		changed = true
 		*host, *port, err = to(*host, *port)
@@ -153,7 +153,8 @@ func replace(resp kmsg.Response, to local) (changed bool, err error) {
 	return changed, err
 }
 
-// capVersions hides versions of the requests above whose answers could not be read here. All others pass: nobody looks inside.
+// capVersions lowers the advertised versions of the APIs above to those that the proxy can decode. Other APIs are
+// forwarded undecoded.
 func capVersions(r *kmsg.ApiVersionsResponse) (changed bool) {
 	for i := range r.ApiKeys {
 		k := &r.ApiKeys[i]

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// framed is the frame of an answer, with a tagged field in the header where there can be one.
+// framed returns a response's frame, with a tagged field in the header if it is flexible.
 func framed(resp kmsg.Response) []byte {
 	b := []byte{0, 0, 0, 0, 0, 0, 0, 7}
 	if resp.IsFlexible() && resp.Key() != keyApiVersions {
@@ -20,7 +20,7 @@ func framed(resp kmsg.Response) []byte {
 	return b
 }
 
-// named gives an answer of each kind that names a broker.
+// named returns a response of the given API that names a broker.
 func named(key, version int16) kmsg.Response {
 	resp := kmsg.ResponseForKey(key)
 	resp.SetVersion(version)
@@ -61,7 +61,7 @@ func named(key, version int16) kmsg.Response {
 
 var rewritten = []int16{keyProduce, keyFetch, keyMetadata, keyFindCoordinator, keyDescribeCluster, keyShareFetch, keyShareAcknowledge}
 
-// Every answer that can hold an address, in every version, holds ours afterwards, and is otherwise the same (X1, X3).
+// In every version of every response with an address, only the address changes (X1, X3).
 func TestRewriteEveryVersion(t *testing.T) {
 	far := func(host string, port int32) (string, int32, error) {
 		if host != "far" || port != 9092 {
@@ -117,12 +117,12 @@ func TestRewriteRefuses(t *testing.T) {
 		t.Errorf("no room for a link: %v", err)
 	}
 	if _, err := rewrite(call{key: keyMetadata, version: 99}, framed(named(keyMetadata, 12)), none); err == nil {
-		t.Error("a version that nobody knows was rewritten")
+		t.Error("an unknown version was rewritten")
 	}
 	frame := framed(named(keyMetadata, 12))
 	for n := 8; n < len(frame)-1; n++ {
 		if _, err := rewrite(call{key: keyMetadata, version: 12}, frame[:n], none); err == nil {
-			t.Fatalf("an answer cut to %d of %d bytes was rewritten", n, len(frame))
+			t.Fatalf("a response truncated to %d of %d bytes was rewritten", n, len(frame))
 		}
 	}
 }
@@ -153,7 +153,7 @@ func TestVersionsAreCapped(t *testing.T) {
 	}
 }
 
-// A broker that does not know the version of ApiVersions says so in version 0, whatever was asked.
+// A broker rejects an unknown ApiVersions version with a version 0 response.
 func TestUnsupportedVersionIsReadAsVersion0(t *testing.T) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = unsupportedVersion

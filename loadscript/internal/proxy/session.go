@@ -17,13 +17,13 @@ import (
 // The other limits of X2.
 const (
 	maxPending = 10_000
-	maxRewrite = 128 << 20 // bytes of an answer that is rewritten: more than any client's fetch.max.bytes
+	maxRewrite = 128 << 20 // bytes of a rewritten response; above any client's fetch.max.bytes
 )
 
 var (
 	errBadFrame  = errors.New("proxy: a frame of negative size")
-	errTooLarge  = errors.New("proxy: an answer with brokers' addresses that is too large to rewrite")
-	errUnmatched = errors.New("proxy: too many requests without an answer")
+	errTooLarge  = errors.New("proxy: response is too large to rewrite")
+	errUnmatched = errors.New("proxy: too many outstanding requests")
 )
 
 // session is one connection through a link: a socket on each side.
@@ -35,10 +35,10 @@ type session struct {
 	server net.Conn
 
 	mu      sync.Mutex
-	pending []call // guarded by mu: requests passed on and not answered yet, the oldest first
+	pending []call // guarded by mu; forwarded requests without a response, oldest first
 }
 
-// call is a request on its way.
+// call identifies an outstanding request.
 type call struct {
 	correlation  int32
 	key, version int16
@@ -50,16 +50,16 @@ func newSession(ctx context.Context, cancel context.CancelFunc, l *Link, client,
 
 // run returns when both directions have ended, or the net was closed.
 func (s *session) run() {
-	defer context.AfterFunc(s.ctx, func() { // wakes whoever reads or writes
+	defer context.AfterFunc(s.ctx, func() { // unblocks reads and writes
 		reset(s.client)
 		reset(s.server)
 	})()
 	var wg sync.WaitGroup
-	up := &pipe{session: s, src: s.client, dst: s.server, lane: &s.link.up, frame: s.request}
-	down := &pipe{session: s, src: s.server, dst: s.client, lane: &s.link.down, frame: s.answer}
+	up := &pipe{session: s, src: s.client, dst: s.server, dir: &s.link.up, frame: s.request}
+	down := &pipe{session: s, src: s.server, dst: s.client, dir: &s.link.down, frame: s.response}
 	for _, p := range []*pipe{up, down} {
-		p.queue = make(chan parcel, queueLen)
-		p.in = bufio.NewReaderSize(p.src, parcelSize)
+		p.queue = make(chan chunk, queueLen)
+		p.in = bufio.NewReaderSize(p.src, chunkSize)
 		wg.Go(p.read)
 		wg.Go(p.write)
 	}
@@ -72,41 +72,41 @@ func (s *session) run() {
 type pipe struct {
 	session  *session
 	src, dst net.Conn
-	lane     *lane
+	dir      *direction
 	in       *bufio.Reader
-	queue    chan parcel
+	queue    chan chunk
 	frame    func(*pipe) error // passes one frame
 }
 
-// parcel is a piece of a frame.
-type parcel struct {
+// chunk is a piece of a frame.
+type chunk struct {
 	bytes  []byte
 	due    time.Time
-	buffer *[]byte // that bytes lie in, if it is one of buffers
+	buffer *[]byte // the pooled buffer that holds bytes, if any
 }
 
-// buffers are those of parcels that are worth to be used again.
-var buffers = sync.Pool{New: func() any { b := make([]byte, parcelSize); return &b }}
+// buffers pools the buffers of large chunks.
+var buffers = sync.Pool{New: func() any { b := make([]byte, chunkSize); return &b }}
 
-const worthPooling = 4 << 10
+const minPooledSize = 4 << 10
 
-// read takes frames in until the source ends; its end is queued behind them.
+// read queues frames until the source ends, and then closes the queue.
 func (p *pipe) read() {
 	defer close(p.queue)
 	for {
 		if err := p.frame(p); err != nil {
 			if errors.Is(err, errBadFrame) || errors.Is(err, errTooLarge) || errors.Is(err, errUnmatched) {
-				p.session.cancel() // no peer that speaks Kafka: nothing behind this would make sense
+				p.session.cancel() // the stream is not valid Kafka protocol
 			}
 			return
 		}
-		p.lane.frames.Add(1)
+		p.dir.frames.Add(1)
 	}
 }
 
-// write delivers parcels when they are due.
+// write delivers chunks when they are due.
 func (p *pipe) write() {
-	var last time.Time // order is kept although delays differ (X1)
+	var last time.Time // preserves order despite jitter (X1)
 	for q := range p.queue {
 		if q.due.After(last) {
 			last = q.due
@@ -123,17 +123,17 @@ func (p *pipe) write() {
 			break
 		}
 	}
-	for range p.queue { // only after a failure: lets the reader see it
+	for range p.queue { // after a failure, drain the queue to unblock read
 	}
 	if p.await(last) != nil {
 		return
 	}
 	if p.dst == p.session.client {
-		p.session.cancel() // a broker that hangs up is done with both directions
+		p.session.cancel() // a broker closes both directions at once
 		return
 	}
-	if half, ok := p.dst.(interface{ CloseWrite() error }); ok { // TCP and TLS can
-		_ = half.CloseWrite() // answers to what was sent may still come
+	if half, ok := p.dst.(interface{ CloseWrite() error }); ok { // TCP and TLS support half-close
+		_ = half.CloseWrite() // responses may still arrive
 	} else {
 		p.session.cancel()
 	}
@@ -147,14 +147,14 @@ func (p *pipe) await(due time.Time) error {
 			}
 		}
 	}
-	return p.lane.open(p.session.ctx)
+	return p.dir.open(p.session.ctx)
 }
 
-// send queues bytes, which belong to the pipe from now on.
-func (p *pipe) send(b []byte) error { return p.queueUp(parcel{bytes: b}) }
+// send queues b and takes ownership of it.
+func (p *pipe) send(b []byte) error { return p.enqueue(chunk{bytes: b}) }
 
-func (p *pipe) queueUp(q parcel) error {
-	q.due = p.lane.due(len(q.bytes))
+func (p *pipe) enqueue(q chunk) error {
+	q.due = p.dir.due(len(q.bytes))
 	select {
 	case p.queue <- q:
 		return nil
@@ -163,29 +163,29 @@ func (p *pipe) queueUp(q parcel) error {
 	}
 }
 
-// pass sends the next n bytes on as they come.
+// pass forwards the next n bytes as they arrive.
 func (p *pipe) pass(n int) error {
 	for n > 0 {
 		if _, err := p.in.Peek(1); err != nil {
 			return err
 		}
-		var q parcel
-		if size := min(n, p.lane.parcel(), p.in.Buffered()); size < worthPooling {
+		var q chunk
+		if size := min(n, p.dir.maxChunk(), p.in.Buffered()); size < minPooledSize {
 			q.bytes = make([]byte, size)
 		} else {
 			q.buffer = buffers.Get().(*[]byte)
 			q.bytes = (*q.buffer)[:size]
 		}
-		_, _ = p.in.Read(q.bytes) // they are buffered
+		_, _ = p.in.Read(q.bytes) // cannot fail: the bytes are buffered
 		n -= len(q.bytes)
-		if err := p.queueUp(q); err != nil {
+		if err := p.enqueue(q); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// request passes a request on and remembers it:
+// request forwards a request and records it as pending:
 //
 //	| int32 size | int16 key | int16 version | int32 correlation | … |
 func (s *session) request(p *pipe) error {
@@ -210,19 +210,19 @@ func (s *session) request(p *pipe) error {
 	b := make([]byte, 12)
 	copy(b, head)
 	if c.key == keyApiVersions && c.version > codecMax(c.key) {
-		// We could not read the answer. A version that nobody has makes the broker answer in version 0 that it does not know
-		// it and which it knows (KIP-511), and that answer is capped, so the client comes back with one that we know.
+		// The proxy could not decode the response. An invalid version makes the broker list its versions in a version 0
+		// response (KIP-511). That list is capped, so the client retries with a version that the proxy knows.
 		binary.BigEndian.PutUint16(b[6:], 0x7fff)
 		c.version = 0
 	}
 	if err := s.remember(c); err != nil {
 		return err
 	}
-	_, _ = p.in.Discard(12) // it was peeked
-	// The rest comes in one parcel with the head if it is there: most requests are one write of the client's.
-	if rest := min(size-8, p.in.Buffered(), p.lane.parcel()); rest > 0 {
+	_, _ = p.in.Discard(12) // cannot fail: the bytes were peeked
+	// Send any buffered remainder in the same chunk, because most requests are a single write.
+	if rest := min(size-8, p.in.Buffered(), p.dir.maxChunk()); rest > 0 {
 		b = append(b, make([]byte, rest)...)
-		_, _ = p.in.Read(b[12:]) // it is buffered
+		_, _ = p.in.Read(b[12:]) // cannot fail: the bytes are buffered
 		size -= rest
 	}
 	if err := p.send(b); err != nil {
@@ -241,16 +241,16 @@ func (s *session) remember(c call) error {
 	return nil
 }
 
-// recall finds the request of an answer. Brokers answer a connection's requests in order, but give no answer to some
-// (acks=0): what came before this one has none.
-func (s *session) recall(correlation int32) (c call, found bool) {
+// match finds the request of a response. Brokers respond in order but not to acks=0, so earlier pending requests are
+// dropped.
+func (s *session) match(correlation int32) (c call, found bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, c := range s.pending {
 		if c.correlation == correlation {
 			s.pending = s.pending[i+1:]
 			if len(s.pending) == 0 {
-				s.pending = nil // so that the array does not creep along
+				s.pending = nil // release the backing array
 			}
 			return c, true
 		}
@@ -258,10 +258,10 @@ func (s *session) recall(correlation int32) (c call, found bool) {
 	return c, false
 }
 
-// answer passes an answer on, with the brokers' addresses replaced:
+// response forwards a response, replacing broker addresses:
 //
 //	| int32 size | int32 correlation | … |
-func (s *session) answer(p *pipe) error {
+func (s *session) response(p *pipe) error {
 	head, err := p.in.Peek(4)
 	if err != nil {
 		return err
@@ -276,17 +276,17 @@ func (s *session) answer(p *pipe) error {
 	if head, err = p.in.Peek(8); err != nil {
 		return err
 	}
-	c, found := s.recall(int32(binary.BigEndian.Uint32(head[4:])))
+	c, found := s.match(int32(binary.BigEndian.Uint32(head[4:])))
 	if !found || !holdsAddresses(c) {
 		return p.pass(4 + size)
 	}
 	if size > maxRewrite {
 		return fmt.Errorf("%w: %d bytes of API key %d", errTooLarge, size, c.key)
 	}
-	frame := make([]byte, 0, 4+min(size, parcelSize)) // grows as bytes come: a size is a claim
+	frame := make([]byte, 0, 4+min(size, chunkSize)) // the size is untrusted, so grow as bytes arrive
 	for want := 4 + size; len(frame) < want; {
 		n := len(frame)
-		frame = append(frame, make([]byte, min(want-n, max(n, parcelSize)))...)
+		frame = append(frame, make([]byte, min(want-n, max(n, chunkSize)))...)
 		if _, err := io.ReadFull(p.in, frame[n:]); err != nil {
 			return err
 		}
@@ -296,7 +296,7 @@ func (s *session) answer(p *pipe) error {
 		return fmt.Errorf("%w: %w", errBadFrame, err)
 	}
 	for len(out) > 0 {
-		n := min(len(out), p.lane.parcel())
+		n := min(len(out), p.dir.maxChunk())
 		if err := p.send(out[:n:n]); err != nil {
 			return err
 		}

@@ -195,8 +195,8 @@ type Latency struct {
 func NewLatency(h *hist.Histogram) Latency {
 	q := func(f float64) int64 { return int64(h.Quantile(f)) }
 	return Latency{
-		Count: h.Count(), Clamped: h.Clamped(), MinNs: int64(h.Least()), MeanNs: int64(h.Mean()),
-		P50Ns: q(.5), P90Ns: q(.9), P95Ns: q(.95), P99Ns: q(.99), P999Ns: q(.999), P9999Ns: q(.9999), MaxNs: int64(h.Highest()),
+		Count: h.Count(), Clamped: h.Clamped(), MinNs: int64(h.Min()), MeanNs: int64(h.Mean()),
+		P50Ns: q(.5), P90Ns: q(.9), P95Ns: q(.95), P99Ns: q(.99), P999Ns: q(.999), P9999Ns: q(.9999), MaxNs: int64(h.Max()),
 	}
 }
 

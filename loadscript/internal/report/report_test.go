@@ -55,7 +55,7 @@ func sampleScenario(name string, secs int) Scenario {
 		Drain: Drain{TookNs: 5e6, Converged: true},
 		Ledger: []ledger.Verdict{{
 			Topic: name, Sent: 20_003, Acked: 20_000, Unknown: 3, Lost: 2, Views: []ledger.View{{Name: name, Seen: 19_998}},
-			Examples: []ledger.Example{{Kind: ledger.Lost, Topic: name, Offset: 17, Other: -1, Reader: name, Text: "acknowledged, and not there"}},
+			Examples: []ledger.Example{{Kind: ledger.Lost, Topic: name, Offset: 17, Other: -1, Reader: name, Text: "acknowledged but missing"}},
 		}},
 		Invariants: []Invariant{{Name: "no_loss", Judged: true, Count: 2, Detail: name, Examples: []string{name}}, {Name: "in_order", Judged: true, Pass: true, Detail: "0 out of order"}},
 		Thresholds: []Threshold{{Expr: name, During: name, Shown: "12.0 ms"}, {Expr: "errors.rate < 1%", Shown: "0%", Pass: true}},

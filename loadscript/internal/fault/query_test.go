@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// A broker that is cut off still calls itself the leader. Whoever knows of a later one is believed.
-func TestOldLeadersAreNotBelieved(t *testing.T) {
+// A partitioned broker still claims to be the leader. The response with the highest leader epoch wins.
+func TestStaleLeadersAreIgnored(t *testing.T) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestOldLeadersAreNotBelieved(t *testing.T) {
 	c.ControlKey(int16(kmsg.Metadata), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		leader, epoch := int32(2), int32(5)
-		if c.CurrentNode() != 1 { // most have not heard of it yet
+		if c.CurrentNode() != 1 { // most brokers have stale metadata
 			leader, epoch = 0, 4
 		}
 		resp := req.ResponseKind().(*kmsg.MetadataResponse)
@@ -38,7 +38,8 @@ func TestOldLeadersAreNotBelieved(t *testing.T) {
 		resp.Topics = append(resp.Topics, topic)
 		return resp, nil, true
 	})
-	// Only now: kfake itself describes its brokers otherwise, with racks, and the client drops connections to brokers that are described anew.
+	// Install this only now: kfake's own metadata has racks, and the client drops its connections when a broker's
+	// description changes.
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +49,7 @@ func TestOldLeadersAreNotBelieved(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 10 {
-		v, err := Look(t.Context(), client, &plan.Fault{Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}})
+		v, err := Inspect(t.Context(), client, &plan.Fault{Targets: []plan.Target{{Kind: "leader", Topic: "orders"}}})
 		if err != nil {
 			t.Fatal(err)
 		}

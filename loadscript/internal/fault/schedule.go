@@ -10,27 +10,27 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Beat is one disturbance.
-type Beat struct {
-	At    time.Duration // since the first record was due
+// Injection is one occurrence of a fault.
+type Injection struct {
+	At    time.Duration // on the load clock
 	Until time.Duration // when it is healed
-	Fault *plan.Fault   // never "random": what was drawn
-	After int32         // whom target.rolling() struck last in its row; -1: nobody yet
-	Seed  uint64        // for targets that are drawn
+	Fault *plan.Fault   // for a "random" fault, the choice that was drawn
+	After int32         // the broker that target.rolling() selected last for this fault; -1 if none
+	Seed  uint64        // for random targets
 }
 
-// maxBeats bounds a row.
-const maxBeats = 100_000
+// maxInjections limits the injections of one fault.
+const maxInjections = 100_000
 
-// Rows unfolds the faults of a run of the length end, one row for each in script order (F1).
-func Rows(faults []plan.Fault, seed uint64, end time.Duration) [][]Beat {
-	var rows [][]Beat
+// Schedule expands each fault, in script order, into its injections for a run of length end (F1).
+func Schedule(faults []plan.Fault, seed uint64, end time.Duration) [][]Injection {
+	var all [][]Injection
 	for i := range faults {
 		f := &faults[i]
 		rng := rand.New(rand.NewPCG(f.Seed, 0xfa17))
-		var row []Beat
-		for turn, at := range f.Occurrences(end, maxBeats) {
-			b := Beat{At: at, Fault: f, After: -1, Seed: seed + uint64(i)<<32 + uint64(turn)}
+		var injections []Injection
+		for n, at := range f.Occurrences(end, maxInjections) {
+			b := Injection{At: at, Fault: f, After: -1, Seed: seed + uint64(i)<<32 + uint64(n)}
 			if f.Kind == "random" {
 				b.Fault = &f.Choices[rng.IntN(len(f.Choices))]
 			}
@@ -38,15 +38,15 @@ func Rows(faults []plan.Fault, seed uint64, end time.Duration) [][]Beat {
 			if f.Every > 0 {
 				b.Until = min(b.Until, at+f.Every) // F5
 			}
-			row = append(row, b)
+			injections = append(injections, b)
 		}
-		rows = append(rows, row)
+		all = append(all, injections)
 	}
-	return rows
+	return all
 }
 
-// NeedsLinks says whether any of the faults strikes links, so that clients have to go through proxies from the start: what
-// those cost is then the same inside of a fault and outside.
+// NeedsLinks reports whether any fault is a network fault. Clients then use proxies from the start, so that the
+// proxies' overhead is the same during and outside faults.
 func NeedsLinks(faults []plan.Fault) bool {
 	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
 		switch f.Kind {
@@ -57,14 +57,14 @@ func NeedsLinks(faults []plan.Fault) bool {
 	})
 }
 
-// NeedsFailpoints says whether any of the faults strikes disks or clocks, so that brokers have to be started with failpoints.
+// NeedsFailpoints reports whether any fault affects disks or clocks, which requires brokers started with failpoints.
 func NeedsFailpoints(faults []plan.Fault) bool {
 	return slices.ContainsFunc(faults, func(f plan.Fault) bool {
 		return f.Kind == "slow_disk" || f.Kind == "disk_full" || f.Kind == "clock_skew" || NeedsFailpoints(f.Choices)
 	})
 }
 
-// Name says what a fault is in a few words, as its script has it: "kill leader(payments/0)".
+// Name returns a short name of a fault in the script's terms: "kill leader(payments/0)".
 func Name(f *plan.Fault) string {
 	if f.Kind == "rebalance" {
 		return "rebalance " + f.Group
@@ -98,8 +98,8 @@ func targetName(t plan.Target) string {
 	return t.Kind + "()"
 }
 
-// strength says how hard it strikes, with numbers.
-func strength(f *plan.Fault) string {
+// parameters describes a fault's parameters.
+func parameters(f *plan.Fault) string {
 	switch f.Kind {
 	case "latency":
 		s := plan.FormatDuration(f.Delay)
@@ -115,11 +115,11 @@ func strength(f *plan.Fault) string {
 		if f.Symmetric {
 			return "both directions"
 		}
-		return "what it sends is lost"
+		return "outbound traffic is blocked"
 	case "slow_disk":
 		return "each write and flush takes " + plan.FormatDuration(f.Delay) + " longer"
 	case "disk_full":
-		return "no room for anything new"
+		return "no free space"
 	case "clock_skew":
 		if f.Skew < 0 {
 			return "its clock is " + plan.FormatDuration(-f.Skew) + " behind"

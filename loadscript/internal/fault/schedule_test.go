@@ -15,15 +15,15 @@ import (
 
 const s = time.Second
 
-// spans are the begins and ends of a row.
-func spans(row []Beat) (list [][2]time.Duration) {
+// spans returns the start and end of each injection.
+func spans(row []Injection) (list [][2]time.Duration) {
 	for _, b := range row {
 		list = append(list, [2]time.Duration{b.At, b.Until})
 	}
 	return list
 }
 
-func TestRows(t *testing.T) {
+func TestSchedule(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault plan.Fault
 		want  [][2]time.Duration
@@ -32,30 +32,30 @@ func TestRows(t *testing.T) {
 		"healed with the run":       {plan.Fault{Kind: "pause", At: 95 * s, Duration: 50 * s}, [][2]time.Duration{{95 * s, 100 * s}}},
 		"after the run":             {plan.Fault{Kind: "pause", At: 100 * s, Duration: 5 * s}, nil},
 		"at once":                   {plan.Fault{Kind: "latency", Duration: 100 * s}, [][2]time.Duration{{0, 100 * s}}},
-		"kill for good":             {plan.Fault{Kind: "kill", At: 10 * s}, [][2]time.Duration{{10 * s, 100 * s}}},
+		"kill without restart":      {plan.Fault{Kind: "kill", At: 10 * s}, [][2]time.Duration{{10 * s, 100 * s}}},
 		"kill and back":             {plan.Fault{Kind: "kill", At: 10 * s, RestartAfter: 20 * s}, [][2]time.Duration{{10 * s, 30 * s}}},
 		"restart takes what it may": {plan.Fault{Kind: "restart", At: 10 * s}, [][2]time.Duration{{10 * s, 10 * s}}},
 		"leave and stay away":       {plan.Fault{Kind: "rebalance", At: 10 * s, Leave: 1}, [][2]time.Duration{{10 * s, 10 * s}}},
-		"again and again":           {plan.Fault{Kind: "pause", At: 30 * s, Every: 30 * s, Duration: 5 * s}, [][2]time.Duration{{30 * s, 35 * s}, {60 * s, 65 * s}, {90 * s, 95 * s}}},
+		"repeated":                  {plan.Fault{Kind: "pause", At: 30 * s, Every: 30 * s, Duration: 5 * s}, [][2]time.Duration{{30 * s, 35 * s}, {60 * s, 65 * s}, {90 * s, 95 * s}}},
 		"from a moment on":          {plan.Fault{Kind: "pause", At: 20 * s, Every: 50 * s, Duration: 5 * s}, [][2]time.Duration{{20 * s, 25 * s}, {70 * s, 75 * s}}},
-		"never over itself":         {plan.Fault{Kind: "kill", At: 40 * s, Every: 40 * s}, [][2]time.Duration{{40 * s, 80 * s}, {80 * s, 100 * s}}},
+		"never overlaps itself":     {plan.Fault{Kind: "kill", At: 40 * s, Every: 40 * s}, [][2]time.Duration{{40 * s, 80 * s}, {80 * s, 100 * s}}},
 	} {
-		got := Rows([]plan.Fault{c.fault}, 1, 100*s)
+		got := Schedule([]plan.Fault{c.fault}, 1, 100*s)
 		if !reflect.DeepEqual(spans(got[0]), c.want) {
 			t.Errorf("%s: %v, want %v", name, spans(got[0]), c.want)
 		}
 	}
-	if n := len(Rows([]plan.Fault{{Kind: "pause", Every: 1}}, 1, time.Hour)[0]); n != maxBeats {
-		t.Errorf("an endless row has %d beats, want %d", n, maxBeats)
+	if n := len(Schedule([]plan.Fault{{Kind: "pause", Every: 1}}, 1, time.Hour)[0]); n != maxInjections {
+		t.Errorf("an endless fault has %d injections, want %d", n, maxInjections)
 	}
 }
 
-// F1: the same seed draws the same faults, another one others, and each choice comes in time.
-func TestRandomRows(t *testing.T) {
+// The seed determines the random faults, and every choice is eventually drawn (F1).
+func TestRandomSchedule(t *testing.T) {
 	f := plan.Fault{Kind: "random", At: 10 * s, Every: 10 * s, Seed: 7, Choices: []plan.Fault{{Kind: "kill", RestartAfter: 5 * s}, {Kind: "pause", Duration: 5 * s}, {Kind: "restart"}}}
 	kinds := func(seed uint64) (list []string) {
 		f.Seed = seed
-		for _, b := range Rows([]plan.Fault{f}, 1, time.Hour)[0] {
+		for _, b := range Schedule([]plan.Fault{f}, 1, time.Hour)[0] {
 			list = append(list, b.Fault.Kind)
 		}
 		return list
@@ -68,7 +68,7 @@ func TestRandomRows(t *testing.T) {
 	}
 	for _, k := range []string{"kill", "pause", "restart"} {
 		if !slices.Contains(kinds(7), k) {
-			t.Errorf("%s is never drawn in 360 beats", k)
+			t.Errorf("%s is never drawn in 360 injections", k)
 		}
 	}
 }
@@ -83,7 +83,7 @@ var three = View{
 }
 
 func TestResolve(t *testing.T) {
-	ids := func(b Beat) (list []int32, err error) {
+	ids := func(b Injection) (list []int32, err error) {
 		v, err := three.Resolve(b)
 		for _, x := range v.Brokers {
 			list = append(list, x.ID)
@@ -93,7 +93,7 @@ func TestResolve(t *testing.T) {
 	for name, c := range map[string]struct {
 		targets []plan.Target
 		after   int32
-		want    []int32 // nil: nobody
+		want    []int32 // nil if there is no target
 	}{
 		"leader":             {[]plan.Target{{Kind: "leader", Topic: "orders"}}, 0, []int32{3}},
 		"no leader now":      {[]plan.Target{{Kind: "leader", Topic: "orders", Partition: 1}}, 0, nil},
@@ -111,10 +111,10 @@ func TestResolve(t *testing.T) {
 		"rolling, again":     {[]plan.Target{{Kind: "rolling"}}, 3, []int32{1}},
 		"two, each once":     {[]plan.Target{{Kind: "leader", Topic: "orders"}, {Kind: "broker", ID: 3}, {Kind: "broker", ID: 1}}, 0, []int32{1, 3}},
 	} {
-		got, err := ids(Beat{Fault: &plan.Fault{Targets: c.targets}, After: c.after})
+		got, err := ids(Injection{Fault: &plan.Fault{Targets: c.targets}, After: c.after})
 		if c.want == nil {
-			if !errors.Is(err, errNobody) {
-				t.Errorf("%s: %v, %v; want nobody", name, got, err)
+			if !errors.Is(err, errNoTarget) {
+				t.Errorf("%s: %v, %v; want no target", name, got, err)
 			}
 		} else if err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, %v; want %v", name, got, err, c.want)
@@ -122,7 +122,7 @@ func TestResolve(t *testing.T) {
 	}
 	drawn := map[int32]bool{}
 	for seed := range uint64(100) {
-		b := Beat{Fault: &plan.Fault{Targets: []plan.Target{{Kind: "random"}}}, Seed: seed}
+		b := Injection{Fault: &plan.Fault{Targets: []plan.Target{{Kind: "random"}}}, Seed: seed}
 		got, _ := ids(b)
 		again, _ := ids(b)
 		if len(got) != 1 || !slices.Equal(got, again) {
@@ -133,11 +133,11 @@ func TestResolve(t *testing.T) {
 	if len(drawn) != 3 {
 		t.Errorf("only %v are ever drawn", drawn)
 	}
-	v, err := (&View{}).Resolve(Beat{Fault: &plan.Fault{Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}}}})
+	v, err := (&View{}).Resolve(Injection{Fault: &plan.Fault{Targets: []plan.Target{{Kind: "client", Flow: "produce:orders"}}}})
 	if err != nil || v.String() != "client produce:orders" {
 		t.Errorf("%v, %v", v, err)
 	}
-	if _, err := (&View{}).ids(plan.Target{Kind: "random"}, 0, rand.New(rand.NewPCG(1, 1))); !errors.Is(err, errNobody) {
+	if _, err := (&View{}).ids(plan.Target{Kind: "random"}, 0, rand.New(rand.NewPCG(1, 1))); !errors.Is(err, errNoTarget) {
 		t.Errorf("no broker alive: %v", err)
 	}
 }
@@ -158,11 +158,11 @@ func TestNames(t *testing.T) {
 		{Kind: "partition", Targets: []plan.Target{{Kind: "controller"}, {Kind: "coordinator", Group: "g"}}},
 		{Kind: "rebalance", Group: "billing", Leave: 1, Join: 2},
 	} {
-		got = append(got, Name(&f)+": "+strength(&f))
+		got = append(got, Name(&f)+": "+parameters(&f))
 	}
 	if d := cmp.Diff([]string{
 		"kill leader(payments/0): ", "latency brokers(): 80ms ± 20ms in each direction", "packet_loss broker(2): 1 % of the segments",
-		"bandwidth client(produce:orders): 1MiB/s in each direction", "partition controller(), coordinator(g): what it sends is lost",
+		"bandwidth client(produce:orders): 1MiB/s in each direction", "partition controller(), coordinator(g): outbound traffic is blocked",
 		"rebalance billing: 1 leave, 2 join",
 	}, got); d != "" {
 		t.Error(d)

@@ -16,71 +16,72 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// farAhead is an offset where nothing will be.
+// farAhead is an offset that the log never reaches.
 const farAhead = 1 << 30
 
-// atProduce does the misdeed at one produce request. It answers the request itself, or returns nil to let it through.
-func (b *Broker) atProduce(misdeed func(*kmsg.ProduceRequest) kmsg.Response) {
+// atProduce calls inject for produce request number Options.At. inject returns a response, or nil to let kfake handle
+// the request.
+func (b *Broker) atProduce(inject func(*kmsg.ProduceRequest) kmsg.Response) {
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		if b.requests.Add(1) != int64(b.opts.At) {
 			return nil, nil, false
 		}
-		resp := misdeed(r.(*kmsg.ProduceRequest))
+		resp := inject(r.(*kmsg.ProduceRequest))
 		return resp, nil, resp != nil
 	})
 }
 
 func (b *Broker) lose(req *kmsg.ProduceRequest) kmsg.Response {
-	b.done.Add(1)
-	return answer(req, farAhead, 0)
+	b.injected.Add(1)
+	return produceResponse(req, farAhead, 0)
 }
 
-// early is an offset at which another record of the load is by the time of the misdeed.
+// early is an offset that another record holds by the time the bug triggers.
 const early = 5
 
 func (b *Broker) rollback(req *kmsg.ProduceRequest) kmsg.Response {
-	b.done.Add(1)
-	return answer(req, early, 0)
+	b.injected.Add(1)
+	return produceResponse(req, early, 0)
 }
 
 func (b *Broker) repeat(req *kmsg.ProduceRequest) kmsg.Response {
-	again := keep(req)
+	again := cloneRequest(req)
 	b.wg.Go(func() { b.store(again) })
 	return nil
 }
 
 func (b *Broker) misplace(req *kmsg.ProduceRequest) kmsg.Response {
-	b.apart(func() { b.store(keep(req)) })
-	return answer(req, early, 0)
+	b.offLoop(func() { b.store(cloneRequest(req)) })
+	return produceResponse(req, early, 0)
 }
 
 func (b *Broker) keepRefused(req *kmsg.ProduceRequest) kmsg.Response {
-	b.apart(func() { b.store(keep(req)) })
-	return answer(req, -1, kerr.InvalidRecord.Code)
+	b.offLoop(func() { b.store(cloneRequest(req)) })
+	return produceResponse(req, -1, kerr.InvalidRecord.Code)
 }
 
-// freeze keeps kfake's only loop busy: every connection waits.
+// freeze blocks kfake's only event loop, and so every connection.
 func (b *Broker) freeze(*kmsg.ProduceRequest) kmsg.Response {
-	b.done.Add(1)
+	b.injected.Add(1)
 	b.sleep(b.opts.Pause)
 	return nil
 }
 
-// successors are the batches of a partition that come before the one that reorder keeps back: two producers write to it, and only one of them
-// notices.
+// successors is how many batches overtake the one that reorder holds back. Two producers share the partition, and only
+// one's order is affected.
 const successors = 12
 
-// reorder confirms a batch, keeps it back, and stores it after its successors in the partition.
+// reorder acknowledges a batch and stores it after its successors in the partition.
 func (b *Broker) reorder() {
-	var held *kmsg.ProduceRequest // the control functions of a key run one after another
+	var held *kmsg.ProduceRequest // kfake calls control functions serially
 	passed := 0
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		req := r.(*kmsg.ProduceRequest)
 		if b.requests.Add(1) == int64(b.opts.At) {
-			held = keep(req)
-			return answer(req, farAhead, 0), nil, true
+			held = cloneRequest(req)
+			return produceResponse(req, farAhead, 0), nil, true
 		}
 		if held == nil || req.Topics[0].Partitions[0].Partition != held.Topics[0].Partitions[0].Partition {
 			return nil, nil, false
@@ -93,34 +94,34 @@ func (b *Broker) reorder() {
 	})
 }
 
-// corrupt flips a bit near the end of the first batch, which is in the value of its last record, and computes the batch's
-// checksum anew: it stands at byte 17 and covers all from byte 21 on.
+// corrupt flips a bit in the last value of the first batch, and recomputes the CRC, which is at byte 17 and covers byte
+// 21 onward.
 func (b *Broker) corrupt(req *kmsg.ProduceRequest) kmsg.Response {
 	batch := req.Topics[0].Partitions[0].Records
 	batch[len(batch)-20] ^= 0x10
 	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], crc32.MakeTable(crc32.Castagnoli)))
-	b.done.Add(1)
+	b.injected.Add(1)
 	return nil
 }
 
-// showAborted turns readers with read_committed into ones without: the answer then lists no aborted transactions either.
+// showAborted serves read_committed fetches as read_uncommitted, so the response lists no aborted transactions.
 func (b *Broker) showAborted() {
 	b.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		if req := r.(*kmsg.FetchRequest); req.IsolationLevel == 1 {
 			req.IsolationLevel = 0
-			b.done.Add(1)
+			b.injected.Add(1)
 		}
 		return nil, nil, false
 	})
 }
 
-// undoAt is the end of a transaction that is undone, counted among those of its kind: beyond what a run commits to warm up.
+// undoAt is the commit or abort that undo inverts. It comes after those of the probes.
 const undoAt = 5
 
-// undo turns the end of one transaction into its contrary.
+// undo turns one commit into an abort, or the reverse.
 func (b *Broker) undo(commit bool) {
-	ends := 0 // the control functions of a key run one after another
+	ends := 0 // kfake calls control functions serially
 	b.ControlKey(int16(kmsg.EndTxn), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		req := r.(*kmsg.EndTxnRequest)
@@ -129,20 +130,20 @@ func (b *Broker) undo(commit bool) {
 		}
 		if ends++; ends == undoAt {
 			req.Commit = !commit
-			b.done.Add(1)
+			b.injected.Add(1)
 		}
 		return nil, nil, false
 	})
 }
 
-// forget lets the first commit of each partition through, and answers later ones itself.
+// forget stores the first commit of each partition, and acknowledges later ones without storing them.
 func (b *Broker) forget() {
 	type partition struct {
 		group, topic string
-		id           [16]byte // newer versions name topics by it
+		id           [16]byte // newer versions identify topics by ID
 		number       int32
 	}
-	kept := map[partition]bool{} // the control functions of a key run one after another
+	kept := map[partition]bool{} // kfake calls control functions serially
 	b.ControlKey(int16(kmsg.OffsetCommit), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		req := r.(*kmsg.OffsetCommitRequest)
@@ -162,14 +163,14 @@ func (b *Broker) forget() {
 			resp.Topics = append(resp.Topics, rt)
 		}
 		if later {
-			b.done.Add(1)
+			b.injected.Add(1)
 		}
 		return resp, nil, later
 	})
 }
 
-// answer is the response to a produce request with the same offset, or error, for each partition.
-func answer(req *kmsg.ProduceRequest, base int64, code int16) kmsg.Response {
+// produceResponse returns a response with the same base offset and error code for every partition.
+func produceResponse(req *kmsg.ProduceRequest, base int64, code int16) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.ProduceResponse)
 	for _, t := range req.Topics {
 		rt := kmsg.NewProduceResponseTopic()
@@ -184,7 +185,7 @@ func answer(req *kmsg.ProduceRequest, base int64, code int16) kmsg.Response {
 	return resp
 }
 
-// store puts what a request carries into the log, as from another client.
+// store appends a request's batches through a separate client.
 func (b *Broker) store(req *kmsg.ProduceRequest) {
 	opts := []kgo.Opt{kgo.SeedBrokers(b.ListenAddrs()...)}
 	if b.opts.Network != nil {
@@ -199,14 +200,14 @@ func (b *Broker) store(req *kmsg.ProduceRequest) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	if _, err := req.RequestWith(ctx, client); err != nil {
-		b.fail(fmt.Errorf("storing a batch on the side: %w", err))
+		b.fail(fmt.Errorf("storing a batch through a separate client: %w", err))
 		return
 	}
-	b.done.Add(1)
+	b.injected.Add(1)
 }
 
-// keep copies a request, whose records belong to kfake's connection.
-func keep(req *kmsg.ProduceRequest) *kmsg.ProduceRequest {
+// cloneRequest copies a request, because its records belong to kfake's connection buffer.
+func cloneRequest(req *kmsg.ProduceRequest) *kmsg.ProduceRequest {
 	cp := *req
 	cp.Topics = slices.Clone(req.Topics)
 	for i := range cp.Topics {
@@ -218,14 +219,14 @@ func keep(req *kmsg.ProduceRequest) *kmsg.ProduceRequest {
 	return &cp
 }
 
-// garbler changes one byte of what the broker sends, once it is armed.
+// garbler flips one bit in the broker's output once it is armed.
 type garbler struct {
 	broker  *Broker
 	network func(network, address string) (net.Listener, error)
 	armed   atomic.Bool
 }
 
-// magic begins the stamp of a record of loadscript (gen.Stamp); a record of the load is what is to be changed.
+// magic starts a record's stamp (gen.Stamp). The garbler uses it to find one of the load's records.
 var magic = []byte("LSb1")
 
 func (g *garbler) arm(*kmsg.ProduceRequest) kmsg.Response {
@@ -257,7 +258,7 @@ func (c garbledConn) Write(b []byte) (int, error) {
 	if at := bytes.LastIndex(b, magic); at >= 0 && c.garbler.armed.CompareAndSwap(true, false) {
 		b = bytes.Clone(b)
 		b[at+len(magic)] ^= 1
-		c.garbler.broker.done.Add(1)
+		c.garbler.broker.injected.Add(1)
 	}
 	return c.Conn.Write(b)
 }

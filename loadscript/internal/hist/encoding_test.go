@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// What four processes recorded and sent is what one would have recorded (H4).
+// Histograms from four processes merge to what one process would have recorded (H4).
 func TestMergedIsAsRecordedInOnePlace(t *testing.T) {
 	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
@@ -37,7 +37,7 @@ func TestMergedIsAsRecordedInOnePlace(t *testing.T) {
 	}
 }
 
-// Whatever the bytes are, they are refused or make a histogram that can be used.
+// Any input is either rejected or yields a usable histogram.
 func FuzzUnmarshal(f *testing.F) {
 	h := New()
 	for _, d := range []time.Duration{0, time.Microsecond, time.Second, time.Hour} {

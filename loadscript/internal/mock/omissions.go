@@ -8,27 +8,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Misdeeds that take something away: answers, the end of a log, a whole partition, time.
+// Bugs of omission: missing responses, a truncated log, unreadable partitions and withheld records.
 
-// eachTenth lets the tenth produce request from Options.At on, and every tenth after it, be answered by the function; an answer of nil is none.
-func (b *Broker) eachTenth(answer func(*kmsg.ProduceRequest) (kmsg.Response, error)) {
+// eachTenth passes every tenth produce request from Options.At on to respond. A nil response sends nothing.
+func (b *Broker) eachTenth(respond func(*kmsg.ProduceRequest) (kmsg.Response, error)) {
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		if n := b.requests.Add(1); n < int64(b.opts.At) || n%10 != 0 {
 			return nil, nil, false
 		}
-		b.done.Add(1)
-		resp, err := answer(r.(*kmsg.ProduceRequest))
+		b.injected.Add(1)
+		resp, err := respond(r.(*kmsg.ProduceRequest))
 		return resp, err, true
 	})
 }
 
-// tail is how many records Truncate takes from the end of each partition.
+// tail is how many records Truncate removes from the end of each partition.
 const tail = 10
 
-// truncate says, of logs that are much longer, that they end earlier.
+// truncate reports end offsets that are too low, once the logs are long enough.
 func (b *Broker) truncate() {
-	ends := map[int32]int64{} // of the load's only topic; the control functions run one after another
+	ends := map[int32]int64{} // by partition of the load's only topic; kfake calls control functions serially
 	b.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
 		for _, t := range r.(*kmsg.ProduceRequest).Topics {
@@ -47,7 +47,7 @@ func (b *Broker) truncate() {
 			rt.Topic = t.Topic
 			for _, p := range t.Partitions {
 				if p.Timestamp != -1 || ends[p.Partition] < 20*tail {
-					return nil, nil, false // an honest answer
+					return nil, nil, false // respond correctly
 				}
 				rp := kmsg.NewListOffsetsResponseTopicPartition()
 				rp.Partition, rp.Timestamp, rp.Offset, rp.LeaderEpoch = p.Partition, -1, ends[p.Partition]-tail, 0
@@ -55,17 +55,17 @@ func (b *Broker) truncate() {
 			}
 			resp.Topics = append(resp.Topics, rt)
 		}
-		b.done.Add(1)
+		b.injected.Add(1)
 		return resp, nil, true
 	})
 }
 
-// damage answers fetches of partition 0 with a storage error once the load is under way.
-func (b *Broker) damage() {
-	b.atProduce(func(*kmsg.ProduceRequest) kmsg.Response { b.done.Add(1); return nil })
+// failStorage responds to fetches with a storage error once the load is under way.
+func (b *Broker) failStorage() {
+	b.atProduce(func(*kmsg.ProduceRequest) kmsg.Response { b.injected.Add(1); return nil })
 	b.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
-		if b.done.Load() == 0 {
+		if b.injected.Load() == 0 {
 			return nil, nil, false
 		}
 		req := r.(*kmsg.FetchRequest)
@@ -84,17 +84,17 @@ func (b *Broker) damage() {
 	})
 }
 
-// withhold answers fetches with nothing for a while.
+// withhold returns empty fetch responses for Options.Pause.
 func (b *Broker) withhold() {
 	var until time.Time
 	b.atProduce(func(*kmsg.ProduceRequest) kmsg.Response {
 		until = time.Now().Add(b.opts.Pause)
-		b.done.Add(1)
+		b.injected.Add(1)
 		return nil
 	})
 	b.ControlKey(int16(kmsg.Fetch), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		b.KeepControl()
-		if b.done.Load() == 0 || time.Now().After(until) {
+		if b.injected.Load() == 0 || time.Now().After(until) {
 			return nil, nil, false
 		}
 		return r.(*kmsg.FetchRequest).ResponseKind(), nil, true

@@ -9,12 +9,11 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// A histogram on its way to another process is the counts that are not zero, all as varints. So it takes some hundred bytes, and what is
-// merged there is what would have been recorded in one place (H4).
+// A histogram is encoded as its nonzero counts, in varints. That takes a few hundred bytes and loses nothing (H4).
 //
-//	clamped | { places since the last one, from 1 | count }*
+//	clamped | { distance from the previous index, from 1 | count }*
 
-var errDamaged = errors.New("hist: a histogram is damaged")
+var errCorrupt = errors.New("hist: corrupt histogram")
 
 var base64Encoding = base64.RawStdEncoding
 
@@ -31,7 +30,7 @@ func (h *Histogram) MarshalBinary() ([]byte, error) {
 	return out, nil
 }
 
-// UnmarshalBinary takes what MarshalBinary made, and nothing else: whatever the bytes say, it allocates one histogram.
+// UnmarshalBinary decodes the output of MarshalBinary. It allocates one histogram, whatever the input.
 func (h *Histogram) UnmarshalBinary(b []byte) error {
 	next := func() (v uint64, ok bool) {
 		v, n := binary.Uvarint(b)
@@ -43,44 +42,44 @@ func (h *Histogram) UnmarshalBinary(b []byte) error {
 	}
 	clamped, ok := next()
 	if !ok {
-		return errDamaged
+		return errCorrupt
 	}
 	s := New().hdr.Export()
 	for at := -1; len(b) > 0; {
 		gap, ok := next()
 		n, ok2 := next()
 		if !ok || !ok2 || gap == 0 || gap > uint64(len(s.Counts)-1-at) {
-			return errDamaged
+			return errCorrupt
 		}
 		at += int(gap)
 		s.Counts[at] = int64(n)
 	}
 	if err := s.Validate(); err != nil {
-		return fmt.Errorf("%w: %w", errDamaged, err)
+		return fmt.Errorf("%w: %w", errCorrupt, err)
 	}
 	h.hdr, h.clamped = hdrhistogram.Import(s), int64(clamped)
 	return nil
 }
 
-// SeriesState is a series for another process: by slot, and by part.
+// SeriesState is the serializable content of a series.
 type SeriesState struct {
 	Slots []*Histogram `json:"slots"`
 	Parts []PartState  `json:"parts,omitempty"`
 }
 
-// PartState is one part of it.
+// PartState is the serializable content of a part.
 type PartState struct {
 	Whole *Histogram         `json:"whole"`
 	Slots map[int]*Histogram `json:"slots,omitempty"`
 }
 
-// SecondState is what the last Fold closed.
+// SecondState is the serializable content of one folded second.
 type SecondState struct {
 	All   *Histogram   `json:"all"`
 	Parts []*Histogram `json:"parts,omitempty"`
 }
 
-// MarshalText and UnmarshalText let a histogram stand in JSON.
+// MarshalText encodes the histogram in base64, for JSON.
 func (h *Histogram) MarshalText() ([]byte, error) {
 	b, err := h.MarshalBinary()
 	return base64Encoding.AppendEncode(nil, b), err
@@ -90,12 +89,12 @@ func (h *Histogram) MarshalText() ([]byte, error) {
 func (h *Histogram) UnmarshalText(text []byte) error {
 	b, err := base64Encoding.AppendDecode(nil, text)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errDamaged, err)
+		return fmt.Errorf("%w: %w", errCorrupt, err)
 	}
 	return h.UnmarshalBinary(b)
 }
 
-// State is all that was folded. It shares its histograms with the series.
+// State returns everything folded so far. It shares its histograms with the series.
 func (s *Series) State() SeriesState {
 	out := SeriesState{Slots: s.slots}
 	for _, p := range s.parts {
@@ -104,7 +103,7 @@ func (s *Series) State() SeriesState {
 	return out
 }
 
-// SecondState is the second that the last Fold closed; it is valid until the next one.
+// SecondState returns the last folded second. It is valid until the next Fold.
 func (s *Series) SecondState() SecondState {
 	out := SecondState{All: s.second}
 	for _, p := range s.parts {
@@ -113,12 +112,12 @@ func (s *Series) SecondState() SecondState {
 	return out
 }
 
-var errUnlike = errors.New("hist: the series do not have the same slots and parts")
+var errShape = errors.New("hist: the series do not have the same slots and parts")
 
-// Add merges what another process has folded into a series that is made in the same way.
+// Add merges another process's state into a series with the same slots and parts.
 func (s *Series) Add(from SeriesState) error {
 	if len(from.Slots) != len(s.slots) || len(from.Parts) != len(s.parts) {
-		return errUnlike
+		return errShape
 	}
 	for i, h := range from.Slots {
 		if h != nil && h.hdr != nil {
@@ -138,7 +137,8 @@ func (s *Series) Add(from SeriesState) error {
 	return nil
 }
 
-// Replay takes a second that other processes have closed in the place of a Fold. The slots do not change.
+// Replay replaces Fold for a second that other processes recorded: it makes their sum the last second. The slots do not
+// change.
 func (s *Series) Replay(seconds ...SecondState) (Summary, error) {
 	s.second.Reset()
 	for _, p := range s.parts {
@@ -146,7 +146,7 @@ func (s *Series) Replay(seconds ...SecondState) (Summary, error) {
 	}
 	for _, from := range seconds {
 		if len(from.Parts) != len(s.parts) {
-			return Summary{}, errUnlike
+			return Summary{}, errShape
 		}
 		if from.All != nil && from.All.hdr != nil {
 			s.second.Merge(from.All)
