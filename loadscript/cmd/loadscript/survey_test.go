@@ -32,7 +32,7 @@ func TestClusterInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := command(plan.ExitConfig, "run", "../../../scripts/smoke.star", "--brokers", at, "--only-new-topics", "--out", t.TempDir())
-	if !strings.Contains(out, "made by no run: loadscript-smoke") {
+	if !strings.Contains(out, "no run created these existing topics: loadscript-smoke") {
 		t.Errorf("the verdict does not say why:\n%s", out)
 	}
 }
