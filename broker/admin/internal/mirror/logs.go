@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -53,7 +54,8 @@ func fingerprint(b batch.Batch) string {
 	if b == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%08x", crc32.ChecksumIEEE(b.Records()))
+	sum := crc32.ChecksumIEEE(binary.BigEndian.AppendUint64(nil, uint64(b.BaseTimestamp()))) // markers differ only in this
+	return fmt.Sprintf("%08x", crc32.Update(sum, crc32.IEEETable, b.Records()))
 }
 
 // chunk is consecutive whole batches of one partition.

@@ -156,7 +156,7 @@ func (r *replicator) run(ctx context.Context, leader int32) {
 		deliveries := make([]delivery, 0, len(results))
 		for _, s := range streams {
 			if f, ok := results[s.source.partitionID]; f.err != nil {
-				r.fail(s, f.err)
+				r.fail(ctx, s, f.err)
 			} else if ok {
 				deliveries = append(deliveries, delivery{stream: s, fetched: f, offset: s.next})
 				s.next = f.next
@@ -183,6 +183,9 @@ func (r *replicator) ledBy(leader int32) (streams []*stream) {
 }
 
 func (r *replicator) write(ctx context.Context, deliveries []delivery) {
+	if ctx.Err() != nil {
+		return
+	}
 	var pending []delivery
 	r.mu.Lock()
 	// What a stream fetched before it stopped would leave a gap.
@@ -197,7 +200,7 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 	failures := r.sink(ctx, pending)
 	for _, d := range pending {
 		if err := failures[d.source.partitionID]; err != nil {
-			r.fail(d.stream, err)
+			r.fail(ctx, d.stream, err)
 		}
 	}
 	r.mu.Lock()
@@ -217,10 +220,11 @@ func (r *replicator) write(ctx context.Context, deliveries []delivery) {
 	}
 }
 
-func (r *replicator) fail(s *stream, err error) {
+// fail stops a stream. An error that only reflects the end of the mirror is not a failure of the partition.
+func (r *replicator) fail(ctx context.Context, s *stream, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if id := s.source.partitionID; r.streams[id] == s {
+	if id := s.source.partitionID; r.streams[id] == s && ctx.Err() == nil {
 		delete(r.streams, id)
 		r.errs[id] = err
 		if !permanent(err) {

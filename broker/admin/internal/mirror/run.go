@@ -137,7 +137,7 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 		m.transient = false
 		s, err := m.reconcile(ctx, m.Once && activity.quiet(began))
 		if first && err == nil {
-			err = nothingToMirror(s, m.Once)
+			err = nothingToMirror(s, m.Force)
 		}
 		stalled := time.Since(activity.progressed) > stallTimeouts*m.source.Timeout
 		if ctx.Err() != nil || err != nil && (first || m.Once && (permanent(err) || stalled)) {
@@ -179,13 +179,13 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 	}
 }
 
-// nothingToMirror returns an error if waiting is pointless. With once, verification reports the failed topics instead.
-func nothingToMirror(s *snapshot, once bool) error {
+// nothingToMirror returns an error if waiting is pointless. With force, failed topics can still be cut over.
+func nothingToMirror(s *snapshot, force bool) error {
 	var failures []string
 	for _, t := range s.topics {
 		switch {
 		case t.status == statusCutOver || t.status == statusSkipped:
-		case !permanent(t.err) || once:
+		case !permanent(t.err) || force:
 			return nil
 		default:
 			failures = append(failures, t.err.Error())
