@@ -69,20 +69,26 @@ func (r *reign) run() {
 	clock := time.NewTicker(max(r.o.Session/10, 10*time.Millisecond))
 	defer clock.Stop()
 	balanced := time.Now()
+	var scanned *meta.Image // nil: the partitions are due for a scan
 	for {
 		select {
 		case <-clock.C:
+			scanned = nil
 		case <-r.soon:
 		case <-r.ctx.Done():
 			return
 		}
 		state := r.quorum.Load().State()
 		if !state.Leads {
-			balanced = time.Now()
+			balanced, scanned = time.Now(), nil
 			continue
 		}
 		r.fence(state.Term)
 		r.vote()
+		before := scanned
+		if scanned = r.o.Store.Image(); scanned.RolesUnchanged(before) { // or creating topics in bulk takes quadratic time
+			continue
+		}
 		if len(r.o.Rules.Tidy(r.o.Store.Image())) > 0 {
 			r.decide("have changed settings of topics count", func(i *meta.Image) ([]meta.Change, error) { return r.o.Rules.Tidy(i), nil })
 		}

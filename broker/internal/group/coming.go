@@ -11,6 +11,7 @@ import (
 func (o *Offsets) announced(group string, rows []stored, w partition.Waiter, write func(apply func(error)) error, count func()) error {
 	o.mu.Lock()
 	o.ledgers.add(group).announce(rows)
+	o.ledgers.index(group, rows)
 	o.mu.Unlock()
 	over := func(err error) {
 		o.mu.Lock()
@@ -18,6 +19,12 @@ func (o *Offsets) announced(group string, rows []stored, w partition.Waiter, wri
 		g := o.ledgers.add(group)
 		if g.arrived(rows); err == nil {
 			count()
+		} else {
+			failed := make([]TopicPartition, len(rows))
+			for i, s := range rows {
+				failed[i] = s.TopicPartition
+			}
+			o.ledgers.unindex(group, g, slices.Values(failed))
 		}
 		o.ledgers.tidy(group, g)
 	}

@@ -195,7 +195,7 @@ func (c *Coordinator) LeaveLater(id string, members []Identity, reasons ...strin
 func (c *Coordinator) restore() {
 	if c.limits.Topics != nil { // a crash may have come between the deletion of a topic and that of its offsets
 		now := c.Image()
-		c.Offsets.dropTopics(c.life, func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.replaced(now) })
+		c.Offsets.dropTopics(c.life, c.Offsets.Names(), func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.replaced(now) })
 	}
 	now := time.Now() // not before: the log may be slow, and nobody can be heard of yet
 	for id, f := range c.Offsets.found {
@@ -222,7 +222,7 @@ func (c *Coordinator) restore() {
 // There may be new ones of their names.
 func (c *Coordinator) TopicsDeleted(names ...string) {
 	now := c.Image()
-	c.Offsets.dropTopics(c.life, func(o Committed) bool {
+	c.Offsets.dropTopics(c.life, c.Offsets.groupsOf(names), func(o Committed) bool {
 		t, exists := now.Topic(o.Topic)
 		return slices.Contains(names, o.Topic) && (!exists || o.TopicID != t.ID)
 	})

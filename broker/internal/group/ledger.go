@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -13,8 +14,9 @@ import (
 // ledgers is what all groups have committed. Offsets has the lock for it.
 type ledgers struct {
 	byGroup map[string]*ledger
-	open    map[open]map[string]bool // the groups that transactions under way have offsets for
-	last    int64                    // stored.place of the newest
+	byTopic map[string]map[string]bool // the groups whose ledgers name a topic
+	open    map[open]map[string]bool   // the groups that transactions under way have offsets for
+	last    int64                      // stored.place of the newest
 }
 
 // open is a producer with a transaction under way in a partition of __consumer_offsets.
@@ -39,12 +41,13 @@ type stored struct {
 }
 
 func newLedgers() ledgers {
-	return ledgers{byGroup: map[string]*ledger{}, open: map[open]map[string]bool{}}
+	return ledgers{byGroup: map[string]*ledger{}, byTopic: map[string]map[string]bool{}, open: map[open]map[string]bool{}}
 }
 
 // put makes offsets count.
 func (a *ledgers) put(group string, all ...stored) {
 	g := a.add(group)
+	a.index(group, all)
 	for _, s := range all {
 		a.last++
 		s.place = a.last
@@ -84,7 +87,37 @@ func (a *ledgers) remove(group string, all ...TopicPartition) {
 			}
 		}
 	}
+	a.unindex(group, g, slices.Values(all))
 	a.tidy(group, g)
+}
+
+// index records in byTopic that a group's ledger has these offsets.
+func (a *ledgers) index(group string, all []stored) {
+	for i, s := range all {
+		if i > 0 && s.Topic == all[i-1].Topic || a.byTopic[s.Topic][group] {
+			continue
+		}
+		if a.byTopic[s.Topic] == nil {
+			a.byTopic[s.Topic] = map[string]bool{}
+		}
+		a.byTopic[s.Topic][group] = true
+	}
+}
+
+// unindex updates byTopic after offsets of these partitions have left a group's ledger.
+func (a *ledgers) unindex(group string, g *ledger, removed iter.Seq[TopicPartition]) {
+	unused := map[string]bool{}
+	for tp := range removed {
+		unused[tp.Topic] = true
+	}
+	for _, tp := range g.all() {
+		delete(unused, tp.Topic)
+	}
+	for topic := range unused {
+		if delete(a.byTopic[topic], group); len(a.byTopic[topic]) == 0 {
+			delete(a.byTopic, topic)
+		}
+	}
 }
 
 func (a *ledgers) tidy(group string, g *ledger) {
@@ -96,6 +129,7 @@ func (a *ledgers) tidy(group string, g *ledger) {
 // begin notes offsets that count when the producer's transaction commits.
 func (a *ledgers) begin(l *lane, group string, producer batch.ProducerID, all ...stored) {
 	g := a.add(group)
+	a.index(group, all)
 	if g.pending[producer] == nil {
 		g.pending[producer] = map[TopicPartition]stored{}
 	}
@@ -125,7 +159,10 @@ func (a *ledgers) end(l *lane, producer batch.ProducerID, commit bool) {
 				g.offsets[tp] = s
 			}
 		}
-		delete(g.pending, producer)
+		ended := g.pending[producer]
+		if delete(g.pending, producer); !commit {
+			a.unindex(group, g, maps.Keys(ended))
+		}
 		a.tidy(group, g)
 	}
 	delete(a.open, k)

@@ -252,9 +252,20 @@ func (o *Offsets) dropHeld(l *lane, group string, all []TopicPartition, more []p
 	return l.writeBy(l.appendHeld, more, w.Done)
 }
 
-// dropTopics takes out what groups have committed for topics that are gone.
-func (o *Offsets) dropTopics(ctx context.Context, gone func(Committed) bool) {
-	for _, id := range o.Names() {
+// groupsOf lists the groups that have offsets of any of these topics, decided or not.
+func (o *Offsets) groupsOf(topics []string) (groups []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, topic := range topics {
+		groups = slices.AppendSeq(groups, maps.Keys(o.ledgers.byTopic[topic]))
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}
+
+// dropTopics takes out what these groups have committed for topics that are gone.
+func (o *Offsets) dropTopics(ctx context.Context, groups []string, gone func(Committed) bool) {
+	for _, id := range groups {
 		if len(o.gone(id, gone)) == 0 {
 			continue // who has none does not wait for an append that the disk holds up
 		}

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"maps"
+
 	"github.com/streambus/streambus/broker/internal/immutable"
 	"github.com/streambus/streambus/broker/internal/quota"
 	"github.com/streambus/streambus/engine/batch"
@@ -48,3 +50,17 @@ const EveryBroker int32 = -1
 // Epoch is the leader epoch of a topic's partitions: how often the broker has started since it was created. A start is a
 // change of leadership, since what was not flushed before is gone.
 func (i *Image) Epoch(t *Topic) batch.Epoch { return batch.Epoch(i.starts - t.born) }
+
+// RolesUnchanged reports whether the brokers, their settings and all topics in both images are the same. Topics may have
+// been created or deleted since before, which may be nil. Callers use it to skip scans of all partitions.
+func (i *Image) RolesUnchanged(before *Image) bool {
+	if before == nil || !maps.Equal(before.Registered, i.Registered) || !maps.EqualFunc(before.Brokers, i.Brokers, maps.Equal) {
+		return false
+	}
+	for id := range immutable.Changed(before.ByID, i.ByID) {
+		if before.ByID.Get(id) != nil && i.ByID.Get(id) != nil {
+			return false
+		}
+	}
+	return true
+}

@@ -76,7 +76,7 @@ func (u *upkeep) keepUp() {
 		case <-u.ctx.Done():
 			return
 		}
-		if len(u.wake) == 0 && !onlyCreatesOrDeletes(u.applied, u.store.Image()) {
+		if len(u.wake) == 0 && !u.store.Image().RolesUnchanged(u.applied) {
 			u.tick(time.Now()) // a broker may be fit now that was not
 		}
 		hint := time.AfterFunc(slow, func() {
@@ -88,19 +88,6 @@ func (u *upkeep) keepUp() {
 			u.log.Error("a change of the cluster's metadata could not be carried out here; it is tried again", "err", err)
 		}
 	}
-}
-
-// onlyCreatesOrDeletes reports whether no broker and no remaining topic differs between two images. before may be nil.
-func onlyCreatesOrDeletes(before, after *meta.Image) bool {
-	if before == nil || !maps.Equal(before.Registered, after.Registered) {
-		return false
-	}
-	for id := range immutable.Changed(before.ByID, after.ByID) {
-		if before.ByID.Get(id) != nil && after.ByID.Get(id) != nil {
-			return false
-		}
-	}
-	return true
 }
 
 // hurry has keepUp look again.

@@ -1,0 +1,43 @@
+package group
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/streambus/streambus/engine/batch"
+	"pgregory.net/rapid"
+)
+
+// TestLedgersIndexTopics: byTopic names exactly the groups that have offsets of a topic, so deleting it visits no others.
+func TestLedgersIndexTopics(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		a := newLedgers()
+		for range 40 {
+			group, producer := rapid.SampledFrom([]string{"g", "h"}).Draw(t, "group"), batch.ProducerID(rapid.IntRange(1, 2).Draw(t, "producer"))
+			s := stored{Committed: at(rapid.SampledFrom([]string{"t", "u"}).Draw(t, "topic"), 0, 1)}
+			s.Partition = rapid.Int32Range(0, 1).Draw(t, "partition")
+			switch rapid.IntRange(0, 4).Draw(t, "operation") {
+			case 0:
+				a.put(group, s)
+			case 1:
+				a.begin(nil, group, producer, s)
+			case 2:
+				a.end(nil, producer, rapid.Bool().Draw(t, "commit"))
+			default:
+				a.remove(group, s.TopicPartition)
+			}
+			want := map[string]map[string]bool{}
+			for id, g := range a.byGroup {
+				for _, tp := range g.all() {
+					if want[tp.Topic] == nil {
+						want[tp.Topic] = map[string]bool{}
+					}
+					want[tp.Topic][id] = true
+				}
+			}
+			if !maps.EqualFunc(a.byTopic, want, maps.Equal) {
+				t.Fatalf("indexed %v, want %v", a.byTopic, want)
+			}
+		}
+	})
+}
