@@ -54,7 +54,10 @@ func clientConfig(r *remote) *cobra.Command {
 
 The broker says at which address, by which protocol and by which mechanism. If it has several listeners, the first one with a login counts, or
 --listener names one. Put the user's password in place of PASSWORD: it is not known here. If clients show tokens (OAUTHBEARER), TOKEN_URL is where the identity
-provider gives them out, and PASSWORD the client's secret there; TOKEN_FILE is a file with a token that is kept fresh.`,
+provider gives them out, and PASSWORD the client's secret there; TOKEN_FILE is a file with a token that is kept fresh.
+
+The configuration also has shorter timeouts than the client's defaults, with which it waits 15 s to minutes for a broker that
+the network has cut off silently. Raise them for a slow link or very large batches.`,
 		Example: `  streambus client config --for java --user alice > client.properties
   streambus client config --for librdkafka --user alice --trust ca.pem      also for kcat -F, and what is built on librdkafka
   streambus client config --for kafkajs --listener OUTSIDE --user alice`,

@@ -37,3 +37,25 @@ func TestClientConfigs(t *testing.T) {
 		t.Error("a user's name adds a line of its own")
 	}
 }
+
+// TestClientConfigsShortenRecovery pins the settings for which docs/CLUSTER.md gives measured gaps.
+func TestClientConfigsShortenRecovery(t *testing.T) {
+	for kind, want := range map[string][]string{
+		"java":       {"\nrequest.timeout.ms=5000\n", "\nsocket.connection.setup.timeout.ms=2000\n", "\nsocket.connection.setup.timeout.max.ms=5000\n"},
+		"librdkafka": {"\nsocket.timeout.ms=5000\n", "\nsocket.connection.setup.timeout.ms=5000\n"},
+		"python":     {`"request_timeout_ms": 5000,`},
+		"kafkajs":    {"requestTimeout: 5000,", "metadataMaxAge: 5000"},
+		"go":         {"RequestTimeoutOverhead(2*", "ProduceRequestTimeout(3*", "FetchMaxWait(time.Second)", "DialTimeout(2*", "MetadataMinAge(250*"},
+		"sarama":     {"\nconfig.Net.DialTimeout = 2 *", "\nconfig.Net.ReadTimeout = 5 *"},
+	} {
+		var b strings.Builder
+		if err := configs.ExecuteTemplate(&b, kind, access{Listener: admin.Listener{Address: "h:9092", Protocol: "PLAINTEXT"}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, w := range want {
+			if !strings.Contains(b.String(), w) {
+				t.Errorf("%s lacks %q:\n%s", kind, w, b.String())
+			}
+		}
+	}
+}

@@ -29,6 +29,10 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username={{property (jaas .User)}} password="PASSWORD";
 {{- end}}
 {{- end}}
+# Leave a broker that was cut off silently after 5 s, not 30 s.
+request.timeout.ms=5000
+socket.connection.setup.timeout.ms=2000
+socket.connection.setup.timeout.max.ms=5000
 `,
 	"librdkafka": `
 bootstrap.servers={{line .Address}}
@@ -48,6 +52,9 @@ sasl.username={{line .User}}
 sasl.password=PASSWORD
 {{- end}}
 {{- end}}
+# Leave a broker that was cut off silently after 5 s, not 60 s.
+socket.timeout.ms=5000
+socket.connection.setup.timeout.ms=5000
 `,
 	"python": `
 # kafka-python: KafkaProducer(**config), KafkaConsumer("topic", **config). confluent-kafka takes what --for librdkafka prints.
@@ -76,6 +83,8 @@ config = {
     "sasl_plain_password": "PASSWORD",
 {{- end}}
 {{- end}}
+    # Leave a broker that was cut off silently after 5 s, not 30 s.
+    "request_timeout_ms": 5000,
 }
 `,
 	"kafkajs": `
@@ -96,10 +105,15 @@ const kafka = new Kafka({
 {{- else if .SASL}}
   sasl: { mechanism: {{js (lower .Mechanism)}}, username: {{js .User}}, password: 'PASSWORD' },
 {{- end}}
+  requestTimeout: 5000,
 })
+
+// Pass this to kafka.producer() and kafka.consumer(). With it and requestTimeout they leave a broker that was cut off
+// silently after seconds, not minutes.
+const recovery = { metadataMaxAge: 5000 }
 `,
 	"go": `
-// franz-go, with github.com/twmb/franz-go/pkg/{kgo,sasl/{{if eq .Mechanism "PLAIN"}}plain{{else if eq .Mechanism "OAUTHBEARER"}}oauth{{else}}scram{{end}}}{{if .TLS}} and crypto/tls{{end}}{{if .CA}}, crypto/x509, os{{end}}
+// franz-go, with github.com/twmb/franz-go/pkg/{kgo,sasl/{{if eq .Mechanism "PLAIN"}}plain{{else if eq .Mechanism "OAUTHBEARER"}}oauth{{else}}scram{{end}}}, time{{if .TLS}}, crypto/tls{{end}}{{if .CA}}, crypto/x509, os{{end}}
 {{- if .CA}}
 pem, err := os.ReadFile({{printf "%q" .CA}})
 if err != nil {
@@ -127,6 +141,12 @@ client, err := kgo.NewClient(
 	kgo.SASL(scram.Auth{User: {{printf "%q" .User}}, Pass: "PASSWORD"}.As{{if eq .Mechanism "SCRAM-SHA-512"}}Sha512{{else}}Sha256{{end}}Mechanism()),
 {{- end}}
 {{- end}}
+	// Leave a broker that was cut off silently after 5 s, not 15 s or more.
+	kgo.RequestTimeoutOverhead(2*time.Second),
+	kgo.ProduceRequestTimeout(3*time.Second),
+	kgo.FetchMaxWait(time.Second),
+	kgo.DialTimeout(2*time.Second),
+	kgo.MetadataMinAge(250*time.Millisecond),
 )
 `,
 	"sarama": `
@@ -140,6 +160,9 @@ roots := x509.NewCertPool()
 roots.AppendCertsFromPEM(pem)
 {{- end}}
 config := sarama.NewConfig()
+// Leave a broker that was cut off silently after 5 s, not 30 s.
+config.Net.DialTimeout = 2 * time.Second
+config.Net.ReadTimeout = 5 * time.Second // in a consumer group, raise it above the longest rebalance
 {{- if .TLS}}
 config.Net.TLS.Enable = true
 {{- if .CA}}
