@@ -240,10 +240,10 @@ func TestExistingTopicStays(t *testing.T) {
 		c := fake(t, kfake.SeedTopics(3, "orders"))
 		client := c.client(t)
 		for range 50 {
-			if err := client.ProduceSync(t.Context(), kgo.KeySliceRecord([]byte("k"), []byte("somebody's"))).FirstErr(); err == nil {
+			if err := client.ProduceSync(t.Context(), kgo.KeySliceRecord([]byte("k"), []byte("foreign"))).FirstErr(); err == nil {
 				t.Fatal("produced without a topic")
 			}
-			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("somebody's")}).FirstErr(); err != nil {
+			if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("foreign")}).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -93,7 +93,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 	done := map[*topicState]bool{}
 	var wg sync.WaitGroup
 	errs := make(chan error, 1)
-	var sent, answered atomic.Int64
+	var sent, completed atomic.Int64
 	for _, sh := range p.shards {
 		if len(sh.clients) == 0 {
 			continue
@@ -122,7 +122,7 @@ func (p *prober) send(ctx *setup.IdleContext, again bool) error {
 				sent.Add(1)
 				p.client.Produce(ctx, probes.record(sh, part), func(_ *kgo.Record, err error) {
 					defer wg.Done()
-					if n := answered.Add(1); !again {
+					if n := completed.Add(1); !again {
 						ctx.Progress(int(n), int(sent.Load()), "probe records are acknowledged")
 					}
 					if err != nil {

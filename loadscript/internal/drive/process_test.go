@@ -55,9 +55,9 @@ func TestProcessing(t *testing.T) {
 			{Kind: "rebalance", Group: "billing", Join: 1, At: 300 * time.Millisecond},
 			{Kind: "rebalance", Group: "billing", Leave: 1, At: 900 * time.Millisecond},
 		}},
-		"fenced":                  {ends: []*kerr.Error{kerr.ProducerFenced}},
-		"no answer to the commit": {ends: []*kerr.Error{nil}},
-		"unknown server error":    {ends: []*kerr.Error{kerr.UnknownServerError}},
+		"fenced":                    {ends: []*kerr.Error{kerr.ProducerFenced}},
+		"no response to the commit": {ends: []*kerr.Error{nil}},
+		"unknown server error":      {ends: []*kerr.Error{kerr.UnknownServerError}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -69,7 +69,7 @@ func TestAuthentication(t *testing.T) {
 		"SCRAM-SHA-512":               {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-512", User: "alice", Password: "secret", TokenFile: ""}, ""},
 		"wrong password":              {closed, kclient.Security{TLS: encrypted, Mechanism: "PLAIN", User: "alice", Password: "guess", TokenFile: ""}, `authentication of "alice"`},
 		"wrong SCRAM":                 {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-256", User: "alice", Password: "guess", TokenFile: ""}, `authentication of "alice"`},
-		"nobody":                      {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-512", User: "bob", Password: "secret", TokenFile: ""}, `authentication of "bob"`},
+		"unknown user":                {closed, kclient.Security{TLS: encrypted, Mechanism: "SCRAM-SHA-512", User: "bob", Password: "secret", TokenFile: ""}, `authentication of "bob"`},
 		"a token":                     {closed, kclient.Security{TLS: encrypted, Mechanism: kclient.OAuthBearer, TokenFile: token}, "do not support OAUTHBEARER"},
 		"no SASL":                     {closed, kclient.Security{TLS: encrypted}, "--sasl-mechanism"},
 		"no TLS":                      {closed, kclient.Security{TLS: nil, Mechanism: "PLAIN", User: "alice", Password: "secret", TokenFile: ""}, "--tls"},
@@ -99,7 +99,7 @@ func TestAuthentication(t *testing.T) {
 // Each connection failure is reported with advice.
 func TestConnectionAdvice(t *testing.T) {
 	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts, by its backlog, and never answers
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts, by its backlog, and never responds
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -78,11 +78,11 @@ func TestCommitsThatFail(t *testing.T) {
 		responses []*kerr.Error // responses to EndTxn for the first transaction; nil closes the connection
 		want      func(report.Totals) bool
 	}{
-		"fenced":               {[]*kerr.Error{kerr.ProducerFenced}, refused},
-		"timed out":            {[]*kerr.Error{kerr.InvalidProducerEpoch}, refused},
-		"no answer, fenced":    {[]*kerr.Error{nil, kerr.ProducerFenced}, unknown},
-		"unknown server error": {[]*kerr.Error{kerr.UnknownServerError}, unknown},
-		"no answer, repeated":  {[]*kerr.Error{nil}, committed},
+		"fenced":                {[]*kerr.Error{kerr.ProducerFenced}, refused},
+		"timed out":             {[]*kerr.Error{kerr.InvalidProducerEpoch}, refused},
+		"no response, fenced":   {[]*kerr.Error{nil, kerr.ProducerFenced}, unknown},
+		"unknown server error":  {[]*kerr.Error{kerr.UnknownServerError}, unknown},
+		"no response, repeated": {[]*kerr.Error{nil}, committed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -139,7 +139,7 @@ func TestSlowCommitIsAStall(t *testing.T) {
 		})
 		sc := run(t, c, load(transactional(0), func(sc *plan.Scenario) { sc.Produce[0].Producers = 1 })).Scenarios[0]
 		if longest := time.Duration(sc.Peaks["unavailable_ns"]); longest < slow {
-			t.Errorf("the longest silence is %v, and a commit took at least %v", longest, slow)
+			t.Errorf("the longest stall is %v, and a commit took at least %v", longest, slow)
 		}
 	})
 }

@@ -68,8 +68,8 @@ func (ev *Evaluator) invariants(r *report.Scenario, verifyErr error) {
 	case sum.Unseen > 0:
 		unverified = fmt.Sprintf("no consumer could confirm whether %d acknowledged records are in the log", sum.Unseen)
 	}
-	add := func(name string, judged bool, count int64, detail string, kinds ...ledger.Kind) {
-		v := report.Invariant{Name: name, Judged: judged, Pass: count == 0, Count: count, Detail: detail}
+	add := func(name string, evaluated bool, count int64, detail string, kinds ...ledger.Kind) {
+		v := report.Invariant{Name: name, Judged: evaluated, Pass: count == 0, Count: count, Detail: detail}
 		for _, k := range kinds {
 			v.Examples = append(v.Examples, examples[k]...)
 		}

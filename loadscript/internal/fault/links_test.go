@@ -140,14 +140,14 @@ func TestRulesOfAPartition(t *testing.T) {
 			link     *proxy.Link
 			up, down bool // held
 		}{
-			"client to victim":       {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "b:1"}, symmetric, true},
-			"client to another":      {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "a:1"}, false, false},
-			"struck client to other": {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "a:1"}, true, symmetric},
+			"client to target":         {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "b:1"}, symmetric, true},
+			"client to another":        {&proxy.Link{Flow: "produce:orders", From: -1, To: -1, Upstream: "a:1"}, false, false},
+			"affected client to other": {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "a:1"}, true, symmetric},
 			// on the same side
-			"struck client to victim": {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "b:1"}, false, false},
-			"victim to peer":          {&proxy.Link{From: 2, To: 1}, true, symmetric},
-			"peer to victim":          {&proxy.Link{From: 1, To: 2}, symmetric, true},
-			"peer to peer":            {&proxy.Link{From: 1, To: 3}, false, false},
+			"affected client to target": {&proxy.Link{Flow: "consume:orders", From: -1, To: -1, Upstream: "b:1"}, false, false},
+			"target to peer":            {&proxy.Link{From: 2, To: 1}, true, symmetric},
+			"peer to target":            {&proxy.Link{From: 1, To: 2}, symmetric, true},
+			"peer to peer":              {&proxy.Link{From: 1, To: 3}, false, false},
 		} {
 			var up, down bool
 			for _, r := range rules {

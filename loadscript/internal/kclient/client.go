@@ -54,11 +54,11 @@ func GroupMembers(ctx context.Context, admin *kadm.Client, groups []string) map[
 	var other []string
 	described, _ := admin.DescribeGroups(ctx, groups...) // groups without a response are retried below
 	for _, group := range groups {
-		d, answered := described[group]
+		d, ok := described[group]
 		for _, m := range d.Members {
 			clients[group] = append(clients[group], m.ClientID)
 		}
-		if !answered || d.Err != nil || d.State == "Dead" {
+		if !ok || d.Err != nil || d.State == "Dead" {
 			other = append(other, group)
 		}
 	}

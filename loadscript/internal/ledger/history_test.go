@@ -65,7 +65,7 @@ type modelReader struct {
 
 const (
 	refusals = 1 << iota
-	silences
+	timeouts
 	repeats
 	overtakings
 	transactions
@@ -192,7 +192,7 @@ func (s *model) step() {
 			d.outcome = "failed"
 			s.topic.Stream(producer, partition).Failed(d.Sequence)
 		}
-	case silences:
+	case timeouts:
 		if list := s.send(producer, partition, n); s.rng.IntN(2) == 0 {
 			s.store(list, false)
 		}

@@ -60,12 +60,12 @@ func TestBrokersByMetrics(t *testing.T) {
 	silent.Store(true)
 	b.scrape(t.Context())
 	if r := b.sample()[2]; r.NetIn != -1 {
-		t.Errorf("without an answer: %+v, want no rate", r)
+		t.Errorf("without a response: %+v, want no rate", r)
 	}
 	silent.Store(false)
 	b.scrape(t.Context())
 	if r := b.sample()[2]; r.NetIn <= 0 {
-		t.Errorf("when it answers again: %+v, want the rate since its last answer", r)
+		t.Errorf("when it responds again: %+v, want the rate since its last response", r)
 	}
 	received.Store(0) // restarted
 	b.scrape(t.Context())

@@ -68,7 +68,7 @@ func TestStallTracker(t *testing.T) {
 	long := 0
 	for i, s := range list {
 		if i > 0 && s.BeginNs < list[i-1].EndNs {
-			t.Fatal("silences out of order")
+			t.Fatal("stalls out of order")
 		}
 		if s.EndNs-s.BeginNs >= int64(1090*ms) {
 			long++

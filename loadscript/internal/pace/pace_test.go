@@ -33,9 +33,9 @@ func (v *virtual) Sleep(ctx context.Context, d time.Duration) error {
 // sink is a client with a fixed number of in-flight slots, which it releases only on request.
 type sink struct {
 	clock   *virtual
-	room    func(now time.Duration, taken int64) bool
+	hasSlot func(now time.Duration, taken int64) bool
 	cost    time.Duration // the simulated cost of Send
-	handed  []Dispatch
+	sent    []Dispatch
 	keep    bool
 	taken   int64
 	dropped int64
@@ -44,7 +44,7 @@ type sink struct {
 }
 
 func (s *sink) Acquire() bool {
-	if s.room != nil && !s.room(s.clock.now, s.taken) {
+	if s.hasSlot != nil && !s.hasSlot(s.clock.now, s.taken) {
 		return false
 	}
 	s.taken++
@@ -55,7 +55,7 @@ func (s *sink) Send(h Dispatch) {
 	s.clock.now += s.cost
 	s.worst = max(s.worst, h.Now-h.Intended)
 	if s.keep {
-		s.handed = append(s.handed, h)
+		s.sent = append(s.sent, h)
 	}
 }
 func (s *sink) Idle()                     { s.idles++ }
@@ -76,7 +76,7 @@ func TestAchievedIsOffered(t *testing.T) { // A1, at rates that no ticker delive
 		p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(rate, 2*time.Second)), Share{0, 1})}
 		got := p.Run(t.Context(), s)
 		if want := int64(2 * rate); got.Sent != want || got.Offered != want || got.Dropped != 0 {
-			t.Errorf("%v/s: %+v, want %d handed over", rate, got, want)
+			t.Errorf("%v/s: %+v, want %d sent", rate, got, want)
 		}
 		if limit := 10 * time.Millisecond; s.worst > limit {
 			t.Errorf("%v/s: a record was %v late, want at most %v", rate, s.worst, limit)
@@ -89,7 +89,7 @@ func TestADaySoakOnAVirtualClock(t *testing.T) {
 	s := &sink{clock: c}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(20, 24*time.Hour)), Share{0, 1})}
 	if got := p.Run(t.Context(), s); got.Sent != 20*86400 {
-		t.Errorf("handed over %d records in a day at 20/s, want %d", got.Sent, 20*86400)
+		t.Errorf("sent %d records in a day at 20/s, want %d", got.Sent, 20*86400)
 	}
 	if s.worst > 2*time.Millisecond {
 		t.Errorf("the schedule drifted: a record was %v late", s.worst)
@@ -164,19 +164,19 @@ func TestPoissonKeepsRateAndSeed(t *testing.T) { // A2
 func TestFrozenClientMakesRecordsLateNotFewer(t *testing.T) { // coordinated omission
 	c := &virtual{}
 	frozen := func(now time.Duration, _ int64) bool { return now < 2*time.Second || now >= 4*time.Second }
-	s := &sink{clock: c, room: frozen, keep: true}
+	s := &sink{clock: c, hasSlot: frozen, keep: true}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Share{0, 1})}
 	got := p.Run(t.Context(), s)
 	if got.Sent != 10_000 || got.Dropped != 0 {
-		t.Fatalf("%+v, want all 10,000 handed over", got)
+		t.Fatalf("%+v, want all 10,000 sent", got)
 	}
 	late := 0
-	for i, h := range s.handed {
+	for i, h := range s.sent {
 		if want := time.Duration(i) * time.Millisecond; h.Intended != want {
 			t.Fatalf("record %d intended at %v, want %v", i, h.Intended, want)
 		}
 		if h.Now < h.Intended {
-			t.Fatalf("record %d handed over before its time (A3)", i)
+			t.Fatalf("record %d sent before its time (A3)", i)
 		}
 		if h.Now-h.Intended > 100*time.Millisecond {
 			late++
@@ -193,7 +193,7 @@ func TestFrozenClientMakesRecordsLateNotFewer(t *testing.T) { // coordinated omi
 
 func TestTooLateIsDropped(t *testing.T) { // A4
 	c := &virtual{}
-	s := &sink{clock: c, room: func(now time.Duration, _ int64) bool { return now < time.Second || now >= 15*time.Second }}
+	s := &sink{clock: c, hasSlot: func(now time.Duration, _ int64) bool { return now < time.Second || now >= 15*time.Second }}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, 20*time.Second)), Share{0, 1})}
 	got := p.Run(t.Context(), s)
 	// At 15 s the gate opens; what was due before 5 s is more than 10 s late by then.
@@ -204,7 +204,7 @@ func TestTooLateIsDropped(t *testing.T) { // A4
 
 func TestDeadlineDropsTheRest(t *testing.T) { // A4
 	c := &virtual{}
-	s := &sink{clock: c, room: func(time.Duration, int64) bool { return false }}
+	s := &sink{clock: c, hasSlot: func(time.Duration, int64) bool { return false }}
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(100, time.Second)), Share{0, 1}), Deadline: 3 * time.Second}
 	if got := p.Run(t.Context(), s); got.Dropped != 100 || got.Sent != 0 {
 		t.Errorf("%+v, want 100 dropped", got)
@@ -222,7 +222,7 @@ func TestCancelStopsOffering(t *testing.T) {
 	p := Pacer{Clock: c, Schedule: NewSchedule(scenario(hold(1000, 10*time.Second)), Share{0, 1})}
 	got := p.Run(ctx, s)
 	if got.Sent < 990 || got.Sent > 1010 || got.Dropped != 0 {
-		t.Errorf("%+v, want about 1,000 handed over and the future not counted", got)
+		t.Errorf("%+v, want about 1,000 sent and the future not counted", got)
 	}
 }
 

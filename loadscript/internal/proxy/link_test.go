@@ -208,27 +208,27 @@ func TestSlowness(t *testing.T) {
 func TestHold(t *testing.T) {
 	got := make(chan []byte, 10)
 	n, _, c := between(t, echo(t, func(b []byte) { got <- b }))
-	ask := frameOf([]byte("0000 hello"))
-	answers := make(chan error, 10)
+	request := frameOf([]byte("0000 hello"))
+	responses := make(chan error, 10)
 	send := func() {
-		if _, err := c.Write(ask); err != nil {
+		if _, err := c.Write(request); err != nil {
 			t.Fatal(err)
 		}
 		go func() {
 			_, err := readFrame(c)
-			answers <- err
+			responses <- err
 		}()
 	}
 	send()
 	next(t, got)
-	next(t, answers)
+	next(t, responses)
 
 	undo := n.Apply(Rule{Match: everything, Down: Effect{Hold: true}})
 	send()
 	next(t, got) // it went up
-	quiet(t, answers)
+	quiet(t, responses)
 	undo()
-	if err := next(t, answers); err != nil {
+	if err := next(t, responses); err != nil {
 		t.Fatal(err)
 	}
 
@@ -237,7 +237,7 @@ func TestHold(t *testing.T) {
 	quiet(t, got)
 	undo()
 	next(t, got)
-	if err := next(t, answers); err != nil {
+	if err := next(t, responses); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -491,7 +491,7 @@ func TestNewerApiVersions(t *testing.T) {
 func FuzzFrames(f *testing.F) {
 	f.Add(frameOf([]byte{0, 3, 0, 12, 0, 0, 0, 7, 0xff, 0xff}), framed(named(keyMetadata, 12)))
 	f.Add([]byte{0xff}, []byte{0x16, 3, 1, 0, 5, 1, 2, 3})
-	f.Fuzz(func(t *testing.T, ask, answer []byte) {
+	f.Fuzz(func(t *testing.T, request, response []byte) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Skip(err)
@@ -504,7 +504,7 @@ func FuzzFrames(f *testing.F) {
 				return
 			}
 			_, _ = io.Copy(io.Discard, c)
-			_, _ = c.Write(answer)
+			_, _ = c.Write(response)
 			c.Close()
 		}()
 		n := NewNet(nil)
@@ -516,7 +516,7 @@ func FuzzFrames(f *testing.F) {
 		if err != nil {
 			t.Skip(err)
 		}
-		_, _ = c.Write(ask)
+		_, _ = c.Write(request)
 		_ = c.(*net.TCPConn).CloseWrite()
 		_, _ = io.Copy(io.Discard, c)
 		c.Close()

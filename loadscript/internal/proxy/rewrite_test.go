@@ -114,7 +114,7 @@ func TestRewriteLeavesErrorsAlone(t *testing.T) {
 func TestRewriteRefuses(t *testing.T) {
 	none := func(string, int32) (string, int32, error) { return "", 0, ErrTooMany }
 	if _, err := rewrite(call{key: keyMetadata, version: 12}, framed(named(keyMetadata, 12)), none); !errors.Is(err, ErrTooMany) {
-		t.Errorf("no room for a link: %v", err)
+		t.Errorf("too many links: %v", err)
 	}
 	if _, err := rewrite(call{key: keyMetadata, version: 99}, framed(named(keyMetadata, 12)), none); err == nil {
 		t.Error("an unknown version was rewritten")
