@@ -58,7 +58,7 @@ func (x care) compact(c *compaction) error {
 	}
 	err := c.cleaner.Begin(compact.Round{
 		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds(), KeepEmpty: x.keepsProducer,
-		Aborted: x.aborted(), Levels: o.Levels, KeepDeleting: l.rank.replicated && !l.rank.whole.Load(),
+		Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: l.rank.replicated && !l.rank.whole.Load(),
 	})
 	if err == nil {
 		err = x.mapKeys(c, parts, plan)

@@ -245,7 +245,7 @@ func (c *cut) switchOver() {
 	l.shelf.tail = c.pos
 	if c.learnt != nil {
 		l.memory = *c.learnt
-		l.memory.Producers.Pass(l.e.vol.WallTime(l.e.vol.Elapsed()))
+		l.memory.Producers.SetTime(l.e.vol.WallTime(l.e.vol.Elapsed()))
 	}
 	l.memory.Epochs.Truncate(c.end)
 	l.recent.Clear()

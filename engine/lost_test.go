@@ -62,7 +62,7 @@ func TestOneLostLogIsOffline(t *testing.T) {
 			harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "../"+filepath.Base(dir)+"-away") },
 			back: func(t *testing.T, dir string) { move(t, dir, "../"+filepath.Base(dir)+"-away", "a-0") }, says: "is missing",
 		},
-		"folder renamed":     {harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "a-0.old") }, says: "another name", known: true},
+		"folder renamed":     {harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "a-0.old") }, says: "was renamed", known: true},
 		"log.meta gone":      {harm: func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, "a-0", "log.meta"))) }, says: "log repair", known: true},
 		"log.meta damaged":   {harm: func(t *testing.T, dir string) { flip(t, filepath.Join(dir, "a-0", "log.meta"), 17) }, says: "log repair", known: true},
 		"log.meta too short": {harm: func(t *testing.T, dir string) { must(t, os.Truncate(filepath.Join(dir, "a-0", "log.meta"), 5)) }, says: "log repair", known: true},
@@ -161,7 +161,7 @@ func TestStrangersArePassedOver(t *testing.T) {
 	o.Logger = slog.New(slog.NewTextHandler(&said, nil))
 	e := mustOpen(t, o)
 	for _, name := range []string{".snapshot", ".Trash-0", "backup", "c-0"} {
-		if n := strings.Count(said.String(), "folder="+filepath.Join(dir, name)+" "); n != 1 {
+		if n := strings.Count(said.String(), "dir="+filepath.Join(dir, name)+" "); n != 1 {
 			t.Errorf("%s: %d lines\n%s", name, n, said.String())
 		}
 		if _, err := e.OpenLog(name, LogOptions{}); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "move it out") {

@@ -60,7 +60,7 @@ func (x *opening) loadOrCreate() (*Log, error) {
 	if err != nil {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())
 	}
-	l.memory.Producers.Pass(x.e.vol.WallTime(x.e.vol.Elapsed())) // who writes from now on is as old as that, whatever the records say
+	l.memory.Producers.SetTime(x.e.vol.WallTime(x.e.vol.Elapsed())) // who writes from now on is as old as that, whatever the records say
 	x.e.watermarks.restore(l)
 	return l, nil
 }

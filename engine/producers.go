@@ -50,7 +50,7 @@ func (l *Log) OpenTxn(id batch.ProducerID) (epoch batch.ProducerEpoch, open bool
 func (r Replica) Numbered(id batch.ProducerID) bool {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
-	return r.l.memory.Producers.Numbered(id)
+	return r.l.memory.Producers.HasSequence(id)
 }
 
 // ProducerSnapshot encodes what the log knows of the batches that producers wrote below an offset, for a replica that
@@ -101,7 +101,7 @@ func (x *tidier) forgetProducers(elapsed time.Duration) {
 	logs, known, after := e.catalog.open(), 0, time.Duration(e.tidier.remember.Load())
 	for _, l := range logs {
 		l.mu.Lock()
-		l.memory.Producers.Pass(e.vol.WallTime(elapsed))
+		l.memory.Producers.SetTime(e.vol.WallTime(elapsed))
 		known += l.memory.Producers.Len()
 		l.mu.Unlock()
 	}

@@ -129,8 +129,8 @@ func (v verifier) sealed(p *part) (done bool, err error) {
 	return true, err
 }
 
-func (v verifier) look(p *part, limit func(n int) error) (found []seal.Damage, err error) {
-	err = seal.Verify(v.l.folder.FS, v.l.folder.Path, p.seg.Base, limit, func(d seal.Damage) { found = append(found, d) })
+func (v verifier) look(p *part, limit func(n int) error) (found []seal.Corruption, err error) {
+	err = seal.Verify(v.l.folder.FS, v.l.folder.Path, p.seg.Base, limit, func(d seal.Corruption) { found = append(found, d) })
 	return found, err
 }
 

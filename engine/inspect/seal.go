@@ -178,7 +178,7 @@ func (r seals) blocks(w *window, log string, size int64) error {
 // sealed checks the .log and the indexes against the seal, block by block.
 func (r seals) sealed(dir string, base batch.Offset) error {
 	var stop error
-	err := seal.Verify(r.d, dir, base, nil, func(d seal.Damage) {
+	err := seal.Verify(r.d, dir, base, nil, func(d seal.Corruption) {
 		if stop == nil {
 			p := at(d.Path, d.Lo, d.Hi).offsets(d.First, d.Next)
 			if d.First == batch.NoOffset {

@@ -9,25 +9,26 @@ import (
 	"github.com/streambus/streambus/engine/codec"
 )
 
-// ErrUnreadable: the batch is what its producer sent, for its CRC is right, but its compressed records do not decompress, do
-// not parse, or any records are larger than RecordsLimit. One such batch must not keep a log from being cleaned: Map passes it
-// over and Clean gives it back unchanged, so the caller may count it and go on.
+// ErrUnreadable means that a batch has a valid CRC, but its compressed records do not decompress or parse, or its
+// records exceed RecordsLimit. Such a batch must not block compaction: Map skips it and Clean copies it unchanged, so
+// the caller can count it and continue.
 var ErrUnreadable = errors.New("records cannot be read")
 
-// MemoryFactor times RecordsLimit bounds what a Cleaner holds of one batch: its records decompressed, what is left of them
-// (once), and, for a batch that gets a delete horizon, these with timestamp deltas that may have grown (a record of 7 bytes to
-// 17, in a buffer that grows by half).
+// MemoryFactor times RecordsLimit bounds a Cleaner's memory for one batch: the decompressed records, the retained
+// records, and, when a delete horizon is set, a copy with larger timestamp deltas (a 7-byte record can grow to 17, in a
+// buffer that grows by half).
 const MemoryFactor = codec.MemoryFactor + 1 + 4
 
-// keepScratch is how large a buffer may be to be kept for the next round.
+// keepScratch is the largest buffer that is kept for the next round.
 const keepScratch = 4 << 20
 
 // Options sizes a Cleaner. The zero value gives the defaults.
 type Options struct {
 	MapBytes int // memory for the offset map; default 128 MiB as Kafka's log.cleaner.dedupe.buffer.size
 
-	// RecordsLimit is the largest size of a batch's records, decompressed, in bytes; default 64 MiB, at most 512 MiB. Whoever
-	// raises it has one round of each log start at the log's start: batches that become readable have replaced nothing yet.
+	// RecordsLimit is the maximum decompressed size of a batch's records in bytes; default 64 MiB, at most 512 MiB.
+	// After raising it, start each log's next round at the log start: newly readable batches have not superseded
+	// anything yet.
 	RecordsLimit int
 }
 
@@ -38,41 +39,43 @@ const (
 	maxRecordsLimit     = 512 << 20 // a batch's length is an int32, and records may grow 2.5-fold: see MemoryFactor
 )
 
-// Round is what one pass of cleaning is told.
+// Round holds the parameters of one cleaning pass.
 type Round struct {
 	Start batch.Offset // where the last round ended: everything below is cleaned
-	End   batch.Offset // the map ends here at the latest: the first offset too young, not stable, or of the active segment
+	End   batch.Offset // upper bound of the map: the first offset that is too recent, unstable, or in the active segment
 	NowMs int64        // one reading of the clock for the round
 
 	// DeleteRetentionMs is how long a tombstone is kept after the first round that could have dropped it
 	// (Kafka's delete.retention.ms).
 	DeleteRetentionMs int64
 
-	// Aborted says whether a transactional batch belongs to an aborted transaction; every transaction with a batch below End
-	// must be decided. Nil means that nothing is known: then transactional records replace no others, and transactional tombstones
-	// and markers stay, which is safe but leaves more than need be. Going from nil to a function, a round has to start at the log's start.
+	// Aborted reports whether a transactional batch belongs to an aborted transaction. Every transaction with a batch
+	// below End must be decided. If it is nil, transactional records supersede nothing, and transactional tombstones
+	// and markers are kept, which is safe but wasteful. The first round with a non-nil function must start at the log
+	// start.
 	Aborted func(batch.Batch) bool
 
-	// KeepEmpty says whether a producer's batch that ends at lastOffset must stay, without records, because it holds the last
-	// sequence that is known of the producer. Nil keeps none.
+	// KeepEmpty reports whether the producer's batch that ends at lastOffset must be kept, even without records,
+	// because it holds the producer's last sequence. If it is nil, none is kept.
 	KeepEmpty func(id batch.ProducerID, lastOffset batch.Offset) bool
 
-	// KeepDeleting keeps tombstones and markers beyond their horizon: somebody who has older records may not have them yet.
-	KeepDeleting bool
+	// KeepDeletes keeps tombstones and markers past their horizon, for a replica that has the older records but not
+	// these.
+	KeepDeletes bool
 
-	Levels codec.Levels // how hard to compress batches that lose records
+	Levels codec.Levels // compression levels for rewritten batches
 }
 
-// Stats counts what was done. Counts of Clean add up with Add.
+// Stats counts the work of Clean. Use Add to sum them.
 type Stats struct {
 	Batches, Records, Bytes             int64 // in
 	KeptBatches, KeptRecords, KeptBytes int64 // out
-	Rewritten                           int64 // batches that came out with other bytes
-	Emptied                             int64 // batches that came out with no records
+	Rewritten                           int64 // batches whose bytes changed
+	Emptied                             int64 // batches kept without records
 	NoKey                               int64 // records dropped for having no key
-	Tombstones                          int64 // tombstones dropped, their horizon passed
-	Markers                             int64 // markers of transactions dropped, their horizon passed
-	Unreadable                          int64 // batches given back unchanged with ErrUnreadable
+	Tombstones                          int64 // tombstones dropped after their horizon
+	Markers                             int64 // transaction markers dropped after their horizon
+	Unreadable                          int64 // batches copied unchanged with ErrUnreadable
 }
 
 // Add adds o to s.
@@ -91,8 +94,8 @@ func (s *Stats) Add(o Stats) {
 	s.Unreadable += o.Unreadable
 }
 
-// Cleaner cleans one log at a time, round after round; one may serve many logs in turn. It is not safe for concurrent use. It
-// never keeps a batch that it was given.
+// Cleaner compacts one log at a time, and can be reused for many. It is not safe for concurrent use, and keeps no
+// reference to its input.
 type Cleaner struct {
 	offsets *OffsetMap
 	limit   int
@@ -101,15 +104,15 @@ type Cleaner struct {
 	mapped batch.Offset // the map covers [round.Start, mapped)
 	next   batch.Offset // end of the last batch mapped
 	full   bool
-	live   map[batch.ProducerID]struct{} // those whose transaction has records left, where cleaning is, and no marker yet
+	live   map[batch.ProducerID]struct{} // producers whose current transaction has retained records and no marker yet
 
 	window  [windowSize]entry
 	plain   []byte // records of the batch, decompressed
-	kept    []byte // those that stay
-	rebased []byte // and these with other timestamp deltas
+	kept    []byte // the retained records
+	rebased []byte // the retained records with rebased timestamp deltas
 }
 
-// New takes the memory of the map.
+// New returns a Cleaner and allocates its offset map.
 func New(o Options) (*Cleaner, error) {
 	if o.MapBytes == 0 {
 		o.MapBytes = DefaultMapBytes
@@ -127,10 +130,10 @@ func New(o Options) (*Cleaner, error) {
 	return &Cleaner{offsets: m, limit: o.RecordsLimit, live: map[batch.ProducerID]struct{}{}}, nil
 }
 
-// Begin starts a round with an empty map. Large buffers of the last round are let go.
+// Begin starts a round with an empty map, and frees the last round's large buffers.
 func (c *Cleaner) Begin(r Round) error {
 	if r.Start < 0 || r.End < r.Start || r.End == maxOffset || r.DeleteRetentionMs < 0 {
-		return fmt.Errorf("cleaning round over offsets [%d, %d) with a delete retention of %d ms is impossible", r.Start, r.End, r.DeleteRetentionMs)
+		return fmt.Errorf("invalid cleaning round: offsets [%d, %d), delete retention %d ms", r.Start, r.End, r.DeleteRetentionMs)
 	}
 	c.offsets.Reset()
 	c.round, c.mapped, c.next, c.full = r, r.Start, 0, false
@@ -149,9 +152,9 @@ func (c *Cleaner) Mapped() batch.Offset { return c.mapped }
 // Keys is how many keys the map holds, and how many it can hold.
 func (c *Cleaner) Keys() (n, limit int) { return c.offsets.Len(), c.offsets.Cap() }
 
-// Map enters the batch's keys. Batches come in the order of the log; those below Start are passed over. It returns false when
-// mapping is over because the map is full or End is reached; then the batch, or the rest of it, belongs to a later round.
-// Errors: batch.ErrCorrupt, after which the round is to be given up; ErrUnreadable, after which mapping may go on.
+// Map adds the batch's keys to the offset map. Batches must come in log order; those below Start are skipped. It
+// returns false once the map is full or End is reached; the rest belongs to a later round. Errors: batch.ErrCorrupt,
+// which aborts the round; ErrUnreadable, after which mapping may continue.
 func (c *Cleaner) Map(b batch.Batch) (more bool, err error) {
 	if err := verify(b); err != nil {
 		return false, err
@@ -167,37 +170,37 @@ func (c *Cleaner) Map(b batch.Batch) (more bool, err error) {
 		return true, nil
 	}
 	if b.Control() || c.replacesNothing(b) {
-		c.reach(b.NextOffset())
+		c.advance(b.NextOffset())
 		return !c.full, nil
 	}
 	plain, err := c.records(b)
 	if err == nil {
-		err = c.judge(b, each(b, plain, func(record) {})) // all of it, before any of it counts
+		err = c.classify(b, each(b, plain, func(record) {})) // validate the whole batch before mapping any key
 	}
 	switch {
 	case errors.Is(err, ErrUnreadable):
-		c.reach(b.NextOffset())
+		c.advance(b.NextOffset())
 		return !c.full, err
 	case err != nil:
 		return false, err
 	}
-	c.enter(b, plain)
+	c.mapKeys(b, plain)
 	return !c.full, nil
 }
 
-// replacesNothing says that the batch's records are not to replace older ones.
+// replacesNothing reports whether the batch's records must not supersede older ones.
 func (c *Cleaner) replacesNothing(b batch.Batch) bool {
 	return c.undecided(b) || c.aborted(b)
 }
 
-// undecided says that nobody knows whether the batch's transaction was committed.
+// undecided reports whether the outcome of the batch's transaction is unknown.
 func (c *Cleaner) undecided(b batch.Batch) bool { return b.Transactional() && c.round.Aborted == nil }
 
 func (c *Cleaner) aborted(b batch.Batch) bool {
 	return b.Transactional() && c.round.Aborted != nil && c.round.Aborted(b)
 }
 
-// entry is a record whose key is hashed. Records are taken by the window: see OffsetMap.touch.
+// entry is a record with its key hashed. Records are processed a window at a time; see OffsetMap.prefetch.
 type entry struct {
 	digest
 	at        batch.Offset
@@ -209,19 +212,19 @@ type entry struct {
 
 const windowSize = 64
 
-// enter puts the keys of a batch, up to End or the first that does not fit.
-func (c *Cleaner) enter(b batch.Batch, plain []byte) {
+// mapKeys adds a batch's keys to the map, up to End or the first key that does not fit.
+func (c *Cleaner) mapKeys(b batch.Batch, plain []byte) {
 	for len(plain) > 0 {
 		n := 0
 		for n < windowSize && len(plain) > 0 {
-			r, rest, _ := cut(plain) // each has walked these bytes
+			r, rest, _ := nextRecord(plain) // each has validated these bytes
 			plain = rest
 			if at := b.BaseOffset() + batch.Offset(r.offsetDelta); r.key != nil && at >= c.round.Start && at < c.round.End {
 				c.window[n].digest, c.window[n].at = c.offsets.hash(r.key), at
 				n++
 			}
 		}
-		c.offsets.touch(c.window[:n])
+		c.offsets.prefetch(c.window[:n])
 		for i := range n {
 			if e := &c.window[i]; !c.offsets.put(e.digest, e.at) {
 				c.mapped, c.full = e.at, true
@@ -229,17 +232,16 @@ func (c *Cleaner) enter(b batch.Batch, plain []byte) {
 			}
 		}
 	}
-	c.reach(b.NextOffset())
+	c.advance(b.NextOffset())
 }
 
-// reach moves the end of the map on, to End at most.
-func (c *Cleaner) reach(end batch.Offset) {
+// advance moves the end of the mapped range forward, up to End.
+func (c *Cleaner) advance(end batch.Offset) {
 	c.mapped = min(max(c.mapped, end), c.round.End)
 	c.full = c.mapped == c.round.End
 }
 
-// verify checks what must be right of any batch, and what the arithmetic here rests on. The records are checked where they
-// are walked.
+// verify checks a batch's framing, CRC and header values. The records are checked when they are iterated.
 func verify(b batch.Batch) error {
 	whole, err := batch.First(b)
 	switch {
@@ -259,7 +261,7 @@ func verify(b batch.Batch) error {
 	return nil
 }
 
-// records are the plain records of a batch, valid until the next call; those of an uncompressed one are its own bytes.
+// records returns the batch's uncompressed records, valid until the next call. For an uncompressed batch they alias b.
 func (c *Cleaner) records(b batch.Batch) ([]byte, error) {
 	if b.Codec() == batch.None {
 		if len(b.Records()) > c.limit {
@@ -272,14 +274,14 @@ func (c *Cleaner) records(b batch.Batch) ([]byte, error) {
 	}
 	var err error
 	if c.plain, err = codec.Decode(c.plain[:0], b.Codec(), b.Records(), c.limit); err != nil {
-		return nil, c.judge(b, err)
+		return nil, c.classify(b, err)
 	}
 	return c.plain, nil
 }
 
-// judge says what a defect in the records means. Uncompressed ones were walked when they were appended, so it is the disk's;
-// what lies in a compressed block was never looked at, so it is the producer's.
-func (c *Cleaner) judge(b batch.Batch, err error) error {
+// classify wraps an error in the records. Uncompressed records were validated on append, so the error is disk
+// corruption. Compressed ones were not, so it is the producer's.
+func (c *Cleaner) classify(b batch.Batch, err error) error {
 	if err == nil {
 		return nil
 	}

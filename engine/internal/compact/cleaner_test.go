@@ -56,18 +56,18 @@ func wantOffsets(t testing.TB, log []byte, want ...batch.Offset) {
 func TestOptions(t *testing.T) {
 	for _, o := range []Options{{MapBytes: 1}, {MapBytes: -1}, {RecordsLimit: -1}, {RecordsLimit: maxRecordsLimit + 1}} {
 		if _, err := New(o); err == nil {
-			t.Errorf("%+v was taken", o)
+			t.Errorf("%+v was accepted", o)
 		}
 	}
 	c := newCleaner(t, 1<<10, 1<<10)
 	for _, r := range []Round{{Start: -1}, {Start: 2, End: 1}, {End: math.MaxInt64}, {DeleteRetentionMs: -1}} {
 		if err := c.Begin(r); err == nil {
-			t.Errorf("%+v was taken", r)
+			t.Errorf("%+v was accepted", r)
 		}
 	}
 }
 
-// TestTombstones follows one through its life (KIP-534).
+// TestTombstones follows a tombstone through its lifecycle (KIP-534).
 func TestTombstones(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
 	for _, cd := range codecs {
@@ -76,12 +76,12 @@ func TestTombstones(t *testing.T) {
 		r := Round{End: end, NowMs: 1000, DeleteRetentionMs: 100}
 		log, st := run(t, c, r, log)
 		wantOffsets(t, log, 1, 2, 3, 4)
-		dated := split(t, log)[1]
-		if h, ok := deleteHorizon(dated); !ok || h != 1100 || st.Rewritten != 2 {
+		hasHorizon := split(t, log)[1]
+		if h, ok := deleteHorizon(hasHorizon); !ok || h != 1100 || st.Rewritten != 2 {
 			t.Fatalf("codec %d: horizon %d %v, %+v", cd, h, ok, st)
 		}
-		if rs := unpack(t, dated); rs[0].ms != 7 || rs[1].ms != 1000 || dated.MaxTimestamp() != 1000 {
-			t.Fatalf("timestamps moved: %v, largest %d", rs, dated.MaxTimestamp())
+		if rs := unpack(t, hasHorizon); rs[0].ms != 7 || rs[1].ms != 1000 || hasHorizon.MaxTimestamp() != 1000 {
+			t.Fatalf("timestamps moved: %v, largest %d", rs, hasHorizon.MaxTimestamp())
 		}
 		r.Start, r.NowMs = end, 1099
 		if log, st = run(t, c, r, log); st.Rewritten != 0 || st.Tombstones != 0 {
@@ -108,7 +108,7 @@ func TestTombstoneRetentionSaturates(t *testing.T) {
 	}
 }
 
-// TestLogAppendTime: there the largest timestamp is that of all records, whichever stay.
+// With LogAppendTime the largest timestamp applies to all records, whichever are kept.
 func TestLogAppendTime(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
 	log, end := logOf(t, spec{bits: logAppendTimeBit, records: []rec{{ms: 9000, key: []byte("a"), value: []byte("1")}, kv("b", "1")}}, spec{records: []rec{kv("a", "2")}})
@@ -119,7 +119,7 @@ func TestLogAppendTime(t *testing.T) {
 	}
 }
 
-// TestUndecidedTransactions: with no knowledge of aborts a transactional record replaces nothing, but is replaced.
+// If aborts are unknown, a transactional record supersedes nothing but can be superseded.
 func TestUndecidedTransactions(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
 	log, end := logOf(t, spec{records: []rec{kv("a", "1")}}, spec{bits: transactionalBit, producer: 4, records: []rec{kv("a", "2"), kv("b", "1")}},
@@ -128,7 +128,7 @@ func TestUndecidedTransactions(t *testing.T) {
 	wantOffsets(t, log, 0, 1, 3)
 }
 
-// TestMarkers follows those of an aborted transaction, of a committed one that is replaced, and of one that is not.
+// TestMarkers follows the markers of an aborted transaction, a superseded one and a live one.
 func TestMarkers(t *testing.T) {
 	tx := func(id batch.ProducerID, keys ...string) spec {
 		s := spec{bits: transactionalBit, producer: id}
@@ -140,11 +140,11 @@ func TestMarkers(t *testing.T) {
 	ends := func(id batch.ProducerID, kind byte) spec {
 		return spec{bits: transactionalBit | controlBit, producer: id, records: []rec{{ms: 7, key: []byte{0, 0, 0, kind}, value: make([]byte, 6)}}}
 	}
-	other := ends(2, 9) // of no transaction
+	other := ends(2, 9) // not a transaction marker
 	log, end := logOf(t, tx(1, "a"), ends(1, 0), tx(1, "b"), ends(1, 1), tx(1, "c"), ends(1, 1), other, spec{records: []rec{kv("b", "2"), kv("z", "1")}})
 	c := newCleaner(t, 1<<16, 1<<16)
 	unknown, _ := run(t, c, Round{End: end, NowMs: 1, DeleteRetentionMs: 100}, log)
-	wantOffsets(t, unknown, 0, 1, 3, 4, 5, 6, 7, 8) // b is replaced; whatever else stays, markers do
+	wantOffsets(t, unknown, 0, 1, 3, 4, 5, 6, 7, 8) // b is superseded; all markers are kept
 	keep := batch.Offset(-1)
 	r := Round{
 		End: end, NowMs: 1000, DeleteRetentionMs: 100, Aborted: func(b batch.Batch) bool { return b.BaseOffset() == 0 },
@@ -170,16 +170,16 @@ func TestMarkers(t *testing.T) {
 	}
 	wantOffsets(t, log, 4, 5, 6, 7, 8)
 	if b := split(t, log)[0]; b.BaseOffset() != 3 || b.Count() != 0 || !b.Control() {
-		t.Errorf("of the marker that its producer's epoch is known by, %x is left", []byte(b))
+		t.Errorf("the marker that holds its producer's epoch became %x", []byte(b))
 	}
 	keep = -1
 	if log, st = run(t, c, r, log); st.Markers != 0 || split(t, log)[0].BaseOffset() != 4 {
-		t.Errorf("an emptied marker that nobody wants: %+v", st)
+		t.Errorf("an unneeded empty marker was kept: %+v", st)
 	}
 }
 
-// TestKeysLikeAMarkers: a record of somebody's that has a marker's key neither replaces the marker nor is replaced by it (KAFKA-14055). Without its
-// marker a transaction would be open for ever.
+// A user record with a marker's key neither supersedes the marker nor is superseded by it (KAFKA-14055). Without its
+// marker a transaction would stay open forever.
 func TestKeysLikeAMarkers(t *testing.T) {
 	const commit = "\x00\x00\x00\x01"
 	begun := spec{bits: transactionalBit, producer: 1, records: []rec{kv("a", "1")}}
@@ -194,7 +194,7 @@ func TestKeysLikeAMarkers(t *testing.T) {
 	wantOffsets(t, out, 1, 2, 3)
 }
 
-// TestUndecidedTombstonesStay: else what they delete would come back, since they have replaced nothing.
+// Undecided tombstones have superseded nothing, so dropping them would resurrect the deleted records.
 func TestUndecidedTombstonesStay(t *testing.T) {
 	c := newCleaner(t, 1<<16, 1<<16)
 	log, end := logOf(t, spec{records: []rec{kv("a", "1")}}, spec{bits: transactionalBit, producer: 4, records: []rec{{ms: 1, key: []byte("a")}}})
@@ -209,7 +209,7 @@ func TestUndecidedTombstonesStay(t *testing.T) {
 	wantOffsets(t, log, 1)
 }
 
-// TestRangeEndsInsideBatch: Start and End need not be the borders of batches (K7).
+// Start and End need not be batch boundaries (K7).
 func TestRangeEndsInsideBatch(t *testing.T) {
 	log, end := logOf(t, spec{records: []rec{kv("a", "1"), kv("a", "2"), kv("a", "3"), kv("a", "4")}}, spec{records: []rec{kv("a", "5")}})
 	c := newCleaner(t, SlotSize, 1<<16)
@@ -225,8 +225,8 @@ func TestRangeEndsInsideBatch(t *testing.T) {
 	}
 }
 
-// damage gives a batch of each codec whose CRC is right and whose records are not.
-func damage(t testing.TB, cd batch.Codec) map[string]batch.Batch {
+// invalidBatches returns batches of a codec that have valid CRCs but invalid records.
+func invalidBatches(t testing.TB, cd batch.Codec) map[string]batch.Batch {
 	good := pack(t, spec{codec: cd, records: []rec{kv("a", "1"), kv("b", "2")}})
 	plain, err := codec.Decode(nil, cd, good.Records(), 1<<20)
 	if err != nil {
@@ -240,7 +240,7 @@ func damage(t testing.TB, cd batch.Codec) map[string]batch.Batch {
 		if change != nil {
 			change(out)
 		}
-		seal(out)
+		finalize(out)
 		return out
 	}
 	count := func(n uint32) func(batch.Batch) {
@@ -249,7 +249,7 @@ func damage(t testing.TB, cd batch.Codec) map[string]batch.Batch {
 	lies := bytes.Clone(plain)
 	lies[len(lies)-3] = 0x7e // the last record's value is longer than the record
 	out := map[string]batch.Batch{
-		"cut off":        with(plain[:len(plain)-1], nil),
+		"truncated":      with(plain[:len(plain)-1], nil),
 		"one too many":   with(append(bytes.Clone(plain), plain...), nil),
 		"fewer":          with(plain, count(1)),
 		"value too long": with(lies, nil),
@@ -258,7 +258,7 @@ func damage(t testing.TB, cd batch.Codec) map[string]batch.Batch {
 	}
 	if cd != batch.None {
 		garbage := append(bytes.Clone(good[:batch.HeaderSize]), "this is not compressed"...)
-		seal(garbage)
+		finalize(garbage)
 		out["garbage"] = garbage
 		big := pack(t, spec{codec: cd, records: []rec{kv("a", string(make([]byte, 1<<20)))}})
 		out["too large"] = big
@@ -266,10 +266,10 @@ func damage(t testing.TB, cd batch.Codec) map[string]batch.Batch {
 	return out
 }
 
-// TestUnreadableBatchesStay: one bad producer does not keep the rest from being cleaned; and none of a bad batch's keys counts.
+// One bad producer must not block compaction, and no key of a bad batch may be mapped.
 func TestUnreadableBatchesStay(t *testing.T) {
 	for _, cd := range codecs {
-		for name, bad := range damage(t, cd) {
+		for name, bad := range invalidBatches(t, cd) {
 			c := newCleaner(t, 1<<16, 1<<20)
 			class := ErrUnreadable
 			if cd == batch.None {
@@ -291,7 +291,7 @@ func TestUnreadableBatchesStay(t *testing.T) {
 				t.Fatalf("codec %d %s: %d keys of a batch that cannot be read", cd, name, n-1)
 			}
 			if class == batch.ErrCorrupt {
-				c.mapped = 100 // as if it had not been damaged then
+				c.mapped = 100 // as if it had been intact during Map
 			}
 			out, st, err := c.Clean([]byte("before"), bad)
 			if !errors.Is(err, class) {
@@ -326,8 +326,8 @@ func TestRecordsLimit(t *testing.T) {
 	}
 }
 
-// TestEveryFlipIsRefused: K5. Base offset and leader epoch lie outside the CRC.
-func TestEveryFlipIsRefused(t *testing.T) {
+// TestEveryFlipIsRejected checks K5. The base offset and leader epoch are outside the CRC.
+func TestEveryFlipIsRejected(t *testing.T) {
 	for _, cd := range codecs {
 		good := pack(t, spec{codec: cd, records: []rec{kv("a", "1"), kv("a", "2"), {ms: 1, key: []byte("b")}}})
 		c := newCleaner(t, 1<<16, 1<<20)
@@ -363,7 +363,7 @@ func TestEveryFlipIsRefused(t *testing.T) {
 	}
 	b.Stamp(math.MaxInt64, 5)
 	if _, _, err := c.Clean(nil, b); !errors.Is(err, batch.ErrCorrupt) {
-		t.Fatalf("an offset that ends the world: %v", err)
+		t.Fatalf("an overflowing offset: %v", err)
 	}
 }
 
@@ -375,7 +375,7 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// TestSteadyStateAllocatesNothing: map and clean, with and without losses, uncompressed, snappy, lz4 and zstd.
+// Map and Clean do not allocate in steady state, whether or not records are dropped.
 func TestSteadyStateAllocatesNothing(t *testing.T) {
 	if testenv.Race {
 		t.Skip("pools drop at random under -race")
@@ -411,7 +411,7 @@ func roundOver(t testing.TB, c *Cleaner, bs []batch.Batch, out []byte) []byte {
 	return out
 }
 
-// TestMemoryIsBounded: K6, with the batches that need most: many tiny tombstones, which grow when they get a horizon.
+// TestMemoryIsBounded checks K6 with the worst case: many tiny tombstones, which grow when they get a horizon.
 func TestMemoryIsBounded(t *testing.T) {
 	const limit = 2 << 20
 	var records []rec
@@ -427,7 +427,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		if _, err := c.Map(b); err != nil {
 			t.Fatal(err)
 		}
-		c.offsets.Reset() // so that all stay
+		c.offsets.Reset() // so that all are kept
 		out := make([]byte, 0, 4*limit)
 		if n := allocated(func() {
 			var st Stats
@@ -435,7 +435,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			if out, st, err = c.Clean(out, b); err != nil || st.Rewritten != 1 {
 				t.Fatal(st, err)
 			}
-		}); n > 3*MemoryFactor*limit { // all buffers the growing one went through, not only those alive
+		}); n > 3*MemoryFactor*limit { // includes the buffers discarded while growing
 			t.Errorf("codec %d: %d bytes allocated with a limit of %d", cd, n, limit)
 		}
 		if n := cap(c.plain) + cap(c.kept) + cap(c.rebased); n > MemoryFactor*limit {
@@ -451,7 +451,7 @@ func TestMemoryIsBounded(t *testing.T) {
 func FuzzClean(f *testing.F) {
 	for _, cd := range codecs {
 		f.Add([]byte(pack(f, spec{codec: cd, records: []rec{kv("a", "1"), kv("a", "2"), {ms: 5, key: []byte("b")}, {value: []byte("x")}}})), int64(4), int64(5), true)
-		for _, bad := range damage(f, cd) {
+		for _, bad := range invalidBatches(f, cd) {
 			if len(bad) < 10_000 {
 				f.Add([]byte(bad), int64(1), int64(9), false)
 			}
@@ -463,7 +463,7 @@ func FuzzClean(f *testing.F) {
 		in = bytes.Clone(in)
 		if len(in) >= batch.HeaderSize {
 			in[16] = 2
-			seal(in) // so that the fuzzer gets past the CRC
+			finalize(in) // so that the fuzzer gets past the CRC
 		}
 		r := Round{End: batch.Offset(end & (1<<40 - 1)), NowMs: now, DeleteRetentionMs: 1, KeepEmpty: func(batch.ProducerID, batch.Offset) bool { return keep }}
 		if end&(1<<41) != 0 {
@@ -495,7 +495,7 @@ func FuzzClean(f *testing.F) {
 		}
 		before, after := batch.Batch(in), batch.Batch(out)
 		if before.Check() == nil && after.Check() != nil || after.BaseOffset() != before.BaseOffset() || after.LastOffset() != before.LastOffset() {
-			t.Fatalf("a good batch became a bad one: %v", after.Check())
+			t.Fatalf("a valid batch became invalid: %v", after.Check())
 		}
 		if again, _, err := c.Clean(nil, after); (now+1 > now) && (err != nil || !bytes.Equal(again, out)) {
 			t.Fatalf("cleaning twice changes more: %v\n%x\n%x", err, out, again)

@@ -28,7 +28,7 @@ type tb interface {
 	Fatalf(format string, args ...any)
 }
 
-// spec says how a batch is made; the zero value is one plain batch of no producer.
+// spec describes a batch. The zero value is an uncompressed batch without a producer.
 type spec struct {
 	base     batch.Offset
 	codec    batch.Codec
@@ -37,7 +37,7 @@ type spec struct {
 	records  []rec
 }
 
-// rec is a record as tests know it.
+// rec is a decoded record.
 type rec struct {
 	offset     batch.Offset
 	ms         int64
@@ -49,7 +49,7 @@ func (r rec) String() string {
 	return fmt.Sprintf("%d@%d %q=%q (%s)", r.offset, r.ms, r.key, r.value, r.header)
 }
 
-// pack makes the bytes of a batch.
+// pack encodes a batch.
 func pack(t tb, s spec) batch.Batch {
 	b := batch.Builder{ProducerID: s.producer, ProducerEpoch: 3, BaseSequence: batch.Sequence(s.base), Sequenced: s.producer != 0}
 	for _, r := range s.records {
@@ -66,13 +66,13 @@ func pack(t tb, s spec) batch.Batch {
 	}
 	binary.BigEndian.PutUint16(out[atAttributes:], uint16(s.bits)|uint16(s.codec))
 	batch.Batch(out).Stamp(s.base, 5)
-	seal(out)
+	finalize(out)
 	return out
 }
 
 var decompressor = kgo.DefaultDecompressor()
 
-// unpack has the oracle, franz-go, read a batch.
+// unpack decodes a batch with the oracle, franz-go.
 func unpack(t tb, b batch.Batch) (out []rec) {
 	var k kmsg.RecordBatch
 	if err := k.ReadFrom(b); err != nil {
@@ -104,7 +104,7 @@ func unpack(t tb, b batch.Batch) (out []rec) {
 	return out
 }
 
-// split cuts a log into batches.
+// split splits a log into batches.
 func split(t tb, log []byte) (out []batch.Batch) {
 	for len(log) > 0 {
 		b, err := batch.First(log)
@@ -116,7 +116,7 @@ func split(t tb, log []byte) (out []batch.Batch) {
 	return out
 }
 
-// model is a log and what cleaning must make of it.
+// model is a log and the expected result of compacting it.
 type model struct {
 	specs    map[batch.Offset]spec // as appended, by base offset
 	log      []byte
@@ -170,12 +170,12 @@ func sweep(t tb, c *Cleaner, log []byte) (out []byte, sum Stats) {
 	return out, sum
 }
 
-// expire brings the model's tombstones up to the round; end is where cleaning reaches.
+// expire updates the model's tombstones for a round that cleans up to end.
 func (m *model) expire(r Round, end batch.Offset) {
 	for base, s := range m.specs {
-		h, dated := m.horizon[base]
+		h, hasHorizon := m.horizon[base]
 		for _, x := range s.records {
-			if dated && h <= r.NowMs && x.value == nil && x.offset < end {
+			if hasHorizon && h <= r.NowMs && x.value == nil && x.offset < end {
 				m.gone[x.offset] = true
 			}
 		}
@@ -183,7 +183,7 @@ func (m *model) expire(r Round, end batch.Offset) {
 	want := m.want(end)
 	m.expireMarkers(r, want, end)
 	for base, s := range m.specs {
-		if _, dated := m.horizon[base]; dated || s.bits&controlBit != 0 || base+batch.Offset(len(s.records)) > end {
+		if _, hasHorizon := m.horizon[base]; hasHorizon || s.bits&controlBit != 0 || base+batch.Offset(len(s.records)) > end {
 			continue
 		}
 		for _, x := range s.records {
@@ -199,12 +199,12 @@ func (m *model) expireMarkers(r Round, want map[batch.Offset]rec, end batch.Offs
 	live := map[batch.ProducerID]bool{}
 	for _, base := range slices.Sorted(maps.Keys(m.specs)) {
 		s := m.specs[base]
-		h, dated := m.horizon[base]
+		h, hasHorizon := m.horizon[base]
 		switch marker := s.bits&controlBit != 0; {
-		case base >= end || marker && m.gone[base]: // of another batch, that is its first record
+		case base >= end || marker && m.gone[base]: // for a data batch, gone[base] refers to its first record
 		case marker && live[s.producer]:
 			live[s.producer] = false
-		case marker && !dated:
+		case marker && !hasHorizon:
 			m.horizon[base] = r.NowMs + r.DeleteRetentionMs
 		case marker && h <= r.NowMs:
 			m.gone[base] = true
@@ -284,15 +284,15 @@ func (m *model) compare(t tb, log []byte, end batch.Offset) {
 
 func (m *model) compareHeader(t tb, b batch.Batch, s spec, end batch.Offset) {
 	orig := pack(t, s)
-	h, dated := m.horizon[s.base]
+	h, hasHorizon := m.horizon[s.base]
 	bits := orig.Attributes()
 	if b.Count() == 0 {
 		bits &^= codecMask
 		last := b.NextOffset() == end
 		if !last && !(m.preserve[b.LastOffset()] && s.producer != 0) {
-			t.Fatalf("an empty batch at %d stayed for no reason", s.base)
+			t.Fatalf("the empty batch at %d was kept for no reason", s.base)
 		}
-	} else if dated {
+	} else if hasHorizon {
 		bits |= deleteHorizonBit
 		if b.BaseTimestamp() != h {
 			t.Fatalf("delete horizon %d, want %d", b.BaseTimestamp(), h)
@@ -342,7 +342,7 @@ func genSpec(t *rapid.T) (s spec, aborted, preserve bool) {
 	return s, aborted, preserve
 }
 
-// salted makes a map the same in every run, so that what rapid finds can be repeated.
+// salted makes a map deterministic, so that rapid's failures can be reproduced.
 func salted(m *OffsetMap, salt byte) {
 	m.draw = func(p []byte) {
 		salt++
@@ -396,7 +396,7 @@ func modelRun(t *rapid.T) {
 	}
 }
 
-// TestState is the promise to users, in its simplest form: reading the cleaned log gives the same state as reading all of it.
+// TestState checks the basic guarantee: the compacted log yields the same key-value state as the full log.
 func TestState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var log []byte
@@ -413,7 +413,7 @@ func TestState(t *testing.T) {
 		}
 		cleaned, _ := run(t, c, Round{End: next, NowMs: 1, DeleteRetentionMs: 1}, log)
 		if a, b := state(t, log), state(t, cleaned); !slices.Equal(a, b) {
-			t.Fatalf("all of it gives %v, cleaned it gives %v", a, b)
+			t.Fatalf("the full log gives %v, the compacted log %v", a, b)
 		}
 		if n, _ := c.Keys(); n > 14 || c.Mapped() != next {
 			t.Fatalf("%d keys, mapped to %d of %d", n, c.Mapped(), next)

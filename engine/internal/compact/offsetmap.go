@@ -18,40 +18,41 @@ const SlotSize = int(unsafe.Sizeof(slot{}))
 // LoadFactor is how full an OffsetMap gets, as Kafka's log.cleaner.io.buffer.load.factor.
 const LoadFactor = 0.9
 
-// maxTail is how many slots at the end are nobody's home. What overflows the last home is a queue with load 0.9 (M/D/1): it is
-// longer than k with a chance of about exp(-0.207 k), here 1e-23.
+// maxTail is the number of overflow slots after the last home slot. The overflow behaves like an M/D/1 queue with load
+// 0.9: it exceeds k with a probability of about exp(-0.207 k), here 1e-23.
 const maxTail = 256
 
 // digest is a key's hash.
 type digest struct{ hi, lo uint64 }
 
-// slot is a key's hash and the offset after its last record, so that 0 says free.
+// slot holds a key's hash and the offset after its last record, so that 0 means free.
 type slot struct {
 	digest
 	next int64
 }
 
-// OffsetMap holds the last offset of each key in memory of a fixed size, taken once. It is not safe for concurrent use.
+// OffsetMap maps each key to its last offset, in a fixed amount of memory that is allocated once. It is not safe for
+// concurrent use.
 //
-// It is a table with open addressing, its clusters sorted by hash: a key's home is its hash scaled to the table, keys go right
-// of smaller hashes, and the tail takes what overflows the last home. So a search for a key that is not there, the common case
-// in the cleaned part of a log, ends after about 5 slots at full load, where plain linear probing looks at 50.
+// It uses open addressing with clusters sorted by hash. A key's home slot is its hash scaled to the table, keys are
+// placed after smaller hashes, and the tail takes the overflow. A miss, the common case in the cleaned part of a log,
+// probes about 5 slots at full load, where plain linear probing needs 50.
 type OffsetMap struct {
 	slots []slot
-	home  uint64 // slots that are homes
-	limit int    // keys
+	home  uint64 // number of home slots
+	limit int    // maximum number of keys
 	n     int
-	draw  func([]byte) // fills the salt; crypto/rand but in tests, which want the same table again
+	draw  func([]byte) // fills the salt; tests replace crypto/rand for determinism
 	short [256]byte    // salt and key, for a key that fits
 	long  hash.Hash
 	sum   [sha256.Size]byte
 
-	touched int64 // see touch
+	prefetched int64 // see prefetch
 }
 
 const saltSize = 16
 
-// NewOffsetMap takes sizeBytes of memory, at least SlotSize.
+// NewOffsetMap allocates a map of sizeBytes, at least SlotSize.
 func NewOffsetMap(sizeBytes int) (*OffsetMap, error) {
 	total := sizeBytes / SlotSize
 	if total < 1 {
@@ -64,7 +65,7 @@ func NewOffsetMap(sizeBytes int) (*OffsetMap, error) {
 	return m, nil
 }
 
-// Reset forgets all keys and draws a new salt.
+// Reset removes all keys and draws a new salt.
 func (m *OffsetMap) Reset() {
 	if m.n > 0 {
 		clear(m.slots)
@@ -73,21 +74,21 @@ func (m *OffsetMap) Reset() {
 	m.draw(m.short[:saltSize])
 }
 
-// Len is the number of keys held; Cap is how many there can be.
+// Len returns the number of keys.
 func (m *OffsetMap) Len() int { return m.n }
 
 // Cap is the number of keys that fit. A map of less than 48 KiB may be full a little earlier (see maxTail).
 func (m *OffsetMap) Cap() int { return m.limit }
 
-// Put notes that a record with this key lies at offset; the largest offset of a key wins. It returns false, and changes
-// nothing, when the key is new and the map is full. An empty map takes any key. The key is not kept.
+// Put records that key occurs at offset; the largest offset wins. It returns false and changes nothing if the key is
+// new and the map is full. An empty map accepts any key. Put does not retain key.
 func (m *OffsetMap) Put(key []byte, offset batch.Offset) bool {
 	return m.put(m.hash(key), offset)
 }
 
 func (m *OffsetMap) put(d digest, offset batch.Offset) bool {
 	if offset < 0 || offset == maxOffset {
-		panic(fmt.Sprintf("compact: offset %d has no place in an offset map", offset))
+		panic(fmt.Sprintf("compact: offset %d is out of range for an offset map", offset))
 	}
 	i, found := m.find(d)
 	if found {
@@ -122,18 +123,18 @@ func (m *OffsetMap) get(d digest) batch.Offset {
 	return batch.NoOffset
 }
 
-// touch reads the home of each digest, so that their cache misses, nearly one for every key of a large map, happen at the same
-// time instead of one after the other (1.6 times the speed with records of 100 bytes).
-func (m *OffsetMap) touch(window []entry) {
+// prefetch reads the home slot of each digest, so that their cache misses overlap. That is 1.6 times as fast for
+// 100-byte records.
+func (m *OffsetMap) prefetch(window []entry) {
 	sum := int64(0)
 	for i := range window {
 		home, _ := bits.Mul64(window[i].hi, m.home)
 		sum += m.slots[home].next
 	}
-	m.touched = sum // so that the reads are not optimised away
+	m.prefetched = sum // so that the reads are not optimised away
 }
 
-// find gives the slot that holds the key, or the one where it would have to be.
+// find returns the slot that holds the key, or where it would be inserted.
 func (m *OffsetMap) find(d digest) (at int, found bool) {
 	home, _ := bits.Mul64(d.hi, m.home)
 	for i := int(home); i < len(m.slots); i++ {

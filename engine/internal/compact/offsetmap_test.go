@@ -39,7 +39,7 @@ func TestOffsetMapModel(t *testing.T) {
 				if m.Put(key, o) {
 					want[string(key)] = max(o, old)
 				} else if known || len(want) == 0 {
-					t.Fatalf("put %d: refused a key that it has (%v), or the first", i, known)
+					t.Fatalf("put %d: rejected an existing key (%v) or the first key", i, known)
 				}
 				if m.Len() != len(want) || m.Len() > m.Cap() {
 					t.Fatalf("%d keys, want %d of %d", m.Len(), len(want), m.Cap())
@@ -65,7 +65,7 @@ func TestOffsetMapModel(t *testing.T) {
 	})
 }
 
-// TestOffsetMapFills: a map of a usual size takes all the keys it promises, and searches stay short when it is full.
+// A map of normal size holds Cap keys, and probes stay short when it is full.
 func TestOffsetMapFills(t *testing.T) {
 	m, err := NewOffsetMap(4 << 20)
 	if err != nil {
@@ -82,7 +82,7 @@ func TestOffsetMapFills(t *testing.T) {
 		}
 	}
 	if m.Put([]byte("one more"), 1) {
-		t.Fatal("took more than it has room for")
+		t.Fatal("accepted more than Cap keys")
 	}
 	steps := 0
 	for i := range 10_000 {
@@ -96,7 +96,7 @@ func TestOffsetMapFills(t *testing.T) {
 		steps += at - int(home) + 1
 	}
 	if steps > 10_000*16 {
-		t.Fatalf("%d slots looked at in 10000 searches", steps)
+		t.Fatalf("%d probes in 10000 searches", steps)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Segment is what must be known of one segment of a log to plan its cleaning.
+// Segment describes one segment for planning.
 type Segment struct {
 	Base, Next batch.Offset // its records are in [Base, Next); Next is the Base of the next segment
 	SizeBytes  int64
@@ -22,7 +22,7 @@ type Policy struct {
 	MaxLagMs      int64   // max.compaction.lag.ms: dirty records older than this are cleaned whatever the ratio; 0: no bound
 }
 
-// Plan is what Choose says: the Start and End of a Round, and why.
+// Plan is the result of Choose: the Start and End of a Round, and the reasons for it.
 type Plan struct {
 	Start, End batch.Offset
 	CleanBytes int64 // in segments wholly below Start
@@ -30,8 +30,8 @@ type Plan struct {
 	Overdue    bool  // MaxLagMs is exceeded
 }
 
-// DirtyRatio is the dirty part of what a round would read; of several logs that are due, overdue ones go first, then the
-// dirtiest, as in Kafka.
+// DirtyRatio returns the dirty fraction of the bytes that a round would read. As in Kafka, overdue logs are cleaned
+// first, then the dirtiest.
 func (p Plan) DirtyRatio() float64 {
 	if p.DirtyBytes == 0 {
 		return 0
@@ -39,11 +39,11 @@ func (p Plan) DirtyRatio() float64 {
 	return float64(p.DirtyBytes) / float64(p.CleanBytes+p.DirtyBytes)
 }
 
-// Choose says what a round over a log would clean, and whether one is due. Segments are in order and without holes. cleaned is
-// where the last round ended (0 if there was none; a value outside the log counts as none), stable the first offset that may
-// still change or be undone: the least of the last stable offset, the high watermark and, with replicas, what all of them have.
+// Choose plans a round over a log and reports whether it is due. Segments must be ordered and contiguous. cleaned is
+// where the last round ended; 0 or a value outside the log means that there was none. stable is the first offset that
+// may still change: the minimum of the last stable offset, the high watermark and the replicas' end offsets.
 //
-// A log in which only tombstones wait for their horizon is not due: they go when something is dirty, as in Kafka.
+// As in Kafka, expiring tombstones alone do not make a log due.
 func Choose(segments []Segment, cleaned, stable batch.Offset, p Policy, nowMs int64) (plan Plan, due bool) {
 	if len(segments) == 0 {
 		return Plan{}, false
@@ -66,7 +66,8 @@ func Choose(segments []Segment, cleaned, stable batch.Offset, p Policy, nowMs in
 	return plan, plan.End > plan.Start && (plan.Overdue || plan.DirtyRatio() > p.MinDirtyRatio)
 }
 
-// firstUncleanable is where the active segment begins, or the first dirty one with a record that is too young.
+// firstUncleanable returns the base offset of the active segment, or of the first dirty segment within the minimum
+// compaction lag.
 func firstUncleanable(segments []Segment, start batch.Offset, p Policy, nowMs int64) batch.Offset {
 	for _, s := range segments {
 		if s.Active || s.Next > start && p.MinLagMs > 0 && s.NewestMs > nowMs-p.MinLagMs {
@@ -76,9 +77,8 @@ func firstUncleanable(segments []Segment, start batch.Offset, p Policy, nowMs in
 	return segments[len(segments)-1].Next
 }
 
-// Group joins neighbours among the segments below end so that each group, as large as it was before cleaning, fits one segment
-// of maxBytes: otherwise a log cleaned again and again would end in ever smaller files. A segment that is larger than maxBytes
-// makes a group of its own. The groups are views of segments.
+// Group merges adjacent segments below end into groups whose size before cleaning fits in maxBytes, so that repeated
+// compaction does not leave ever smaller files. A larger segment forms its own group. The groups alias segments.
 func Group(segments []Segment, end batch.Offset, maxBytes int64) (groups [][]Segment) {
 	for len(segments) > 0 && segments[0].Base < end && !segments[0].Active {
 		n, size := 1, segments[0].SizeBytes

@@ -37,7 +37,7 @@ func TestChoose(t *testing.T) {
 		"overdue":                   {200, 400, Policy{MinDirtyRatio: 0.9, MaxLagMs: 700}, 901, Plan{200, 300, 2000, 1000, true}, true},
 		"not yet overdue":           {200, 400, Policy{MinDirtyRatio: 0.9, MaxLagMs: 700}, 900, Plan{200, 300, 2000, 1000, false}, false},
 		"in a segment":              {150, 400, Policy{MinDirtyRatio: 0.5}, 1000, Plan{150, 300, 1000, 2000, false}, true},
-		"cut back":                  {500, 400, Policy{}, 1000, Plan{0, 300, 0, 3000, false}, true},
+		"truncated":                 {500, 400, Policy{}, 1000, Plan{0, 300, 0, 3000, false}, true},
 	} {
 		if got, due := Choose(four(), c.cleaned, c.stable, c.p, c.now); got != c.want || due != c.due {
 			t.Errorf("%s: %+v, due %v; want %+v, %v", name, got, due, c.want, c.due)
@@ -46,7 +46,7 @@ func TestChoose(t *testing.T) {
 	late := four()
 	late[0].NewestMs = 5000 // a producer's clock was wrong
 	if got, _ := Choose(late, 100, 400, Policy{MinLagMs: 500}, 1000); got.End != 300 {
-		t.Errorf("a segment that is clean already holds the others up: ends at %d", got.End)
+		t.Errorf("an already clean segment blocks the others: ends at %d", got.End)
 	}
 	if _, due := Choose(nil, 0, 0, Policy{}, 0); due {
 		t.Error("a log without segments is due")
@@ -72,12 +72,12 @@ func TestGroup(t *testing.T) {
 	}
 	far := []Segment{{Base: 0, Next: 10}, {Base: 10, Next: 1 << 31}, {Base: 1 << 31, Next: 1<<31 + 1}}
 	if g := Group(far, 1<<40, 100); len(g) != 2 || len(g[0]) != 2 {
-		t.Errorf("a group holds offsets that its index cannot name: %v", g)
+		t.Errorf("a group has offsets that its index cannot address: %v", g)
 	}
 }
 
-// TestPlansGetOn: for any segments, a plan lies within the log and what is due gets the log on.
-func TestPlansGetOn(t *testing.T) {
+// For any segments, a plan lies within the log, and a due plan makes progress.
+func TestPlansMakeProgress(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var ss []Segment
 		next := batch.Offset(rapid.IntRange(0, 50).Draw(t, "base"))

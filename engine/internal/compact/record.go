@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Byte positions of header fields that are rewritten here, and attribute bits: see engine/batch/doc.go. Frozen.
+// Positions of the header fields that are rewritten here, and attribute bits; see engine/batch/doc.go.
 const (
 	atLength        = 8
 	atCRC           = 17
@@ -24,8 +24,8 @@ const (
 
 const maxOffset = batch.Offset(math.MaxInt64)
 
-// record is one record as it lies in a batch. Slices are views. Headers are not looked at: the record's length says where it
-// ends, and nothing here depends on them.
+// record is one encoded record. Its slices alias the batch. Headers are not parsed, because the record's length
+// delimits it.
 type record struct {
 	raw         []byte // all of it, with its length
 	afterStamp  []byte // what follows the timestamp delta
@@ -36,8 +36,8 @@ type record struct {
 	tombstone   bool   // the value is null
 }
 
-// cut takes one record off p.
-func cut(p []byte) (r record, rest []byte, ok bool) {
+// nextRecord parses the first record of p.
+func nextRecord(p []byte) (r record, rest []byte, ok bool) {
 	n, body, ok := varint(p)
 	if !ok || n < 1 || n > int64(len(body)) {
 		return r, nil, false
@@ -69,7 +69,7 @@ func cut(p []byte) (r record, rest []byte, ok bool) {
 	return r, rest, true
 }
 
-// varint takes a zigzag varint off p.
+// varint parses a zigzag varint at the start of p.
 func varint(p []byte) (int64, []byte, bool) {
 	if len(p) > 0 && p[0] < 0x80 {
 		u := uint64(p[0])
@@ -82,11 +82,11 @@ func varint(p []byte) (int64, []byte, bool) {
 	return v, p[n:], true
 }
 
-// each calls f for every record of a batch whose plain records are given, checking that they add up to what the header says.
+// each calls f for every uncompressed record of a batch, and checks that the records agree with the header.
 func each(b batch.Batch, plain []byte, f func(record)) error {
 	last := int32(-1)
 	for i := range b.Count() {
-		r, rest, ok := cut(plain)
+		r, rest, ok := nextRecord(plain)
 		if !ok {
 			return fmt.Errorf("record %d of %d does not parse", i, b.Count())
 		}
@@ -102,12 +102,12 @@ func each(b batch.Batch, plain []byte, f func(record)) error {
 	return nil
 }
 
-// appendRebased appends plain records with every timestamp delta counted from a base that is by ms later. Sums wrap, here as
-// in the reader, so the timestamps stay what they were.
+// appendRebased appends the records with their timestamp deltas rebased to a base that is by ms later. The arithmetic
+// wraps, as in readers, so the timestamps are unchanged.
 func appendRebased(dst, plain []byte, by int64) []byte {
 	var head [binary.MaxVarintLen64]byte
 	for len(plain) > 0 {
-		r, rest, ok := cut(plain)
+		r, rest, ok := nextRecord(plain)
 		if !ok {
 			panic(fmt.Sprintf("compact: a record that was kept does not parse, %d bytes before the end", len(plain)))
 		}

@@ -1,35 +1,37 @@
-// Package index is the sparse index of a segment: it answers at which byte to begin looking for an offset, a position or a time. It has
-// two forms with the same answers:
+// Package index is a segment's sparse index. It maps an offset, position or timestamp to the byte at which a search
+// should start. It has two equivalent forms:
 //
-//	Heap    grows with the segment that is appended to; 8.2 bytes an entry in Go's heap
-//	Files   the .index and .timeindex beside a sealed segment, mapped; no heap an entry, nothing to parse when opened
+//	Heap    for the active segment; 8.2 bytes per entry on the Go heap
+//	Files   the mapped .index and .timeindex of a sealed segment; no heap per entry, and no parsing on open
 //
-// It is not durable while it grows, not the truth, and not needed for it: both forms can be rebuilt from the batch headers of the .log,
-// and whoever is told ErrCorrupt or disk.ErrFault does so, or begins at byte 0 meanwhile. It reads no .log and knows no lock.
+// The index is derived data. On ErrCorrupt or disk.ErrFault the caller rebuilds it from the batch headers, and searches
+// from byte 0 meanwhile. The package reads no .log and takes no locks.
 //
 // # The files
 //
-// The layout is Kafka's, so that kafka-dump-log and a Kafka broker read them. All integers are big-endian; %020d is the base offset.
+// The layout is Kafka's, so kafka-dump-log and a Kafka broker can read them. All integers are big-endian; %020d is the
+// base offset.
 //
-//	%020d.index, 8 bytes an entry, rising in both fields:
-//	 0  4  offset    int32  last offset of a batch, counted from the base
-//	 4  4  position  int32  where that batch begins in the .log
+//	%020d.index, 8 bytes per entry, increasing in both fields:
+//	 0  4  offset    int32  last offset of a batch, relative to the base
+//	 4  4  position  int32  position of that batch in the .log
 //
-//	%020d.timeindex, 12 bytes an entry, rising in both fields:
+//	%020d.timeindex, 12 bytes per entry, increasing in both fields:
 //	 0  8  timestamp int64  ms: the largest of all batches up to some entry of .index
-//	 8  4  offset    int32  last offset of the first batch that has it, counted from the base
+//	 8  4  offset    int32  last offset of the first batch with that timestamp, relative to the base
 //
-// An entry is due for a batch that begins more than an interval of bytes after the last one indexed (index.interval.bytes); the .index
-// gets it, and the .timeindex too if the largest timestamp has grown. A segment's first batch has no entry: what lies before all
-// entries begins at byte 0. When the segment is rolled, the .timeindex gets a last entry for the segment's largest timestamp. Sources:
-// Kafka's LogSegment.append and onBecomeInactiveSegment, and what DumpLogSegments holds against an entry.
+// A batch is indexed if it begins more than index.interval.bytes after the last indexed one. The .timeindex gets an
+// entry too if the largest timestamp has grown. The first batch has no entry: a search before all entries starts at
+// byte 0. On roll, the .timeindex gets a final entry for the segment's largest timestamp. Sources: Kafka's
+// LogSegment.append and onBecomeInactiveSegment, and the checks in DumpLogSegments.
 //
-// Kafka preallocates these files and cuts them when they are closed. Here they are written once, at their final length.
+// Kafka preallocates these files and truncates them on close. Here they are written once, at their final length.
 //
 // # Invariants
 //
-//	I1  A floor is the position of a whole batch, or 0, and lies below the segment's end; nothing that was asked for lies before it.
-//	I2  For one segment and interval, Heap and Files give the same floors, but for times, where Heap's may lie up to 126 entries lower.
-//	I3  A file under its final name is whole: written beside, synced, renamed. It is never written again (disk.Mapper, M1).
-//	I4  A lookup allocates nothing, and every load of mapped memory is under disk.Guard.
+//	I1  A floor is 0 or the position of a batch, below the segment's end and at or before the target.
+//	I2  For the same segment and interval, Heap and Files return the same floors, except that Heap's time floors
+//	    may be up to 126 entries lower.
+//	I3  A file under its final name is complete (written, synced, renamed) and immutable (disk.Mapper, M1).
+//	I4  A lookup does not allocate, and every load of mapped memory runs under disk.Guard.
 package index

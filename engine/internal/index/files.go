@@ -13,11 +13,11 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// Bounds are what a sealed segment says of itself; an index that does not fit them is corrupt.
+// Bounds describes a sealed segment. An index that does not fit it is corrupt.
 type Bounds struct {
 	Size int64        // bytes of the .log, below 2^31
 	Next batch.Offset // offset after the last record
-	Sums *Sums        // what the files hold; nil: unknown, so that only their shape is checked
+	Sums *Sums        // expected checksums; if nil, only the structure is checked
 }
 
 // Files is the index of a sealed segment. It is safe for concurrent use until Close.
@@ -27,7 +27,7 @@ type Files struct {
 	offsets, times content
 }
 
-// content is the bytes of one file: mapped, or copied to the heap where that cannot be (b, with m nil).
+// content holds one file: mapped in m, or copied to b if mapping is not possible.
 type content struct {
 	m    *disk.Mapping
 	b    []byte
@@ -42,11 +42,11 @@ func (c *content) bytes() []byte {
 	return c.b
 }
 
-// Open maps the index files of a segment and checks that they are the ones that belong to it: length, order and bounds of the first
-// and last entry and, with b.Sums, every byte. The pages are brought in by mapping, so the checks cost no reads of the disk.
+// Open maps a segment's index files and validates their length, the order and bounds of the first and last entries,
+// and, with b.Sums, every byte. Mapping populates the pages, so the checks need no further reads.
 //
-// Where the FS cannot map, or the kernel has no room for another mapping, the files are read into the heap instead.
-// Errors: ErrCorrupt (rebuild the index), fs.ErrNotExist, I/O errors.
+// If the FS cannot map, or the kernel's mapping limit is reached, the files are read into the heap. Errors: ErrCorrupt
+// (rebuild the index), fs.ErrNotExist, I/O errors.
 func Open(d disk.FS, dir string, base batch.Offset, b Bounds) (*Files, error) {
 	x := &Files{base: base, size: b.Size}
 	err := x.offsets.load(d, offsetName(dir, base), offsetEntry, maxEntries(b.Size))
@@ -62,7 +62,7 @@ func Open(d disk.FS, dir string, base batch.Offset, b Bounds) (*Files, error) {
 	return x, nil
 }
 
-// maxEntries bounds what the index of a .log of size bytes can hold: an entry for each batch, and they have headers.
+// maxEntries bounds the index of a .log of size bytes: at most one entry per batch header.
 func maxEntries(size int64) int64 { return size / batch.HeaderSize }
 
 func (c *content) load(d disk.FS, name string, entry, limit int64) error {
@@ -97,10 +97,10 @@ func readAll(d disk.FS, name string, limit int64) ([]byte, error) {
 	return b, err
 }
 
-// check holds the files against the segment.
+// check validates the files against the segment.
 func (x *Files) check(b Bounds) (err error) {
 	var bad error
-	err = disk.Guard(func() { // the closure only computes: what it finds is trusted only when nothing faulted
+	err = disk.Guard(func() { // the closure's result is valid only if nothing faulted
 		if bad = x.checkShape(b); bad == nil && b.Sums != nil {
 			bad = x.checkSums(*b.Sums)
 		}
@@ -115,20 +115,20 @@ func (x *Files) checkShape(b Bounds) error {
 	if n := x.offsets.n; n > 0 {
 		first, last := x.last(0), x.last(n-1)
 		if first < x.base || first >= last && n > 1 || last >= b.Next {
-			return fmt.Errorf("%w: %s goes from offset %d to %d, the segment holds [%d, %d)",
+			return fmt.Errorf("%w: %s covers offsets %d to %d, but the segment holds [%d, %d)",
 				ErrCorrupt, x.offsets.name, first, last, x.base, b.Next)
 		}
 		if from, to := x.pos(0), x.pos(n-1); from <= 0 || from >= to && n > 1 || to > b.Size-batch.HeaderSize {
-			return fmt.Errorf("%w: %s goes from byte %d to %d, the segment has %d", ErrCorrupt, x.offsets.name, from, to, b.Size)
+			return fmt.Errorf("%w: %s covers bytes %d to %d, but the segment has %d", ErrCorrupt, x.offsets.name, from, to, b.Size)
 		}
 	}
 	if n := x.times.n; n > 0 {
 		first, last := x.newestLast(0), x.newestLast(n-1)
 		if first < x.base || first >= last && n > 1 || last >= b.Next {
-			return fmt.Errorf("%w: %s goes from offset %d to %d, the segment holds [%d, %d)", ErrCorrupt, x.times.name, first, last, x.base, b.Next)
+			return fmt.Errorf("%w: %s covers offsets %d to %d, but the segment holds [%d, %d)", ErrCorrupt, x.times.name, first, last, x.base, b.Next)
 		}
 		if from, to := x.newest(0), x.newest(n-1); from <= NoTime || from >= to && n > 1 {
-			return fmt.Errorf("%w: %s goes from time %d to %d", ErrCorrupt, x.times.name, from, to)
+			return fmt.Errorf("%w: %s has invalid timestamps %d to %d", ErrCorrupt, x.times.name, from, to)
 		}
 	}
 	return nil
@@ -140,7 +140,7 @@ func (x *Files) checkSums(want Sums) error {
 		Times: uint32(x.times.n), TimesCRC: crc32.Checksum(x.times.bytes(), castagnoli),
 	}
 	if got != want {
-		return fmt.Errorf("%w: %s and %s do not hold what the segment was sealed with: %+v, want %+v",
+		return fmt.Errorf("%w: %s and %s do not match the seal: %+v, want %+v",
 			ErrCorrupt, x.offsets.name, x.times.name, got, want)
 	}
 	return nil
@@ -149,10 +149,10 @@ func (x *Files) checkSums(want Sums) error {
 // Len is the number of entries of the .index and the .timeindex.
 func (x *Files) Len() (offsets, times int) { return x.offsets.n, x.times.n }
 
-// Mapped says whether the files are mapped, and not copied to the heap.
+// Mapped reports whether the files are mapped rather than copied to the heap.
 func (x *Files) Mapped() bool { return x.offsets.m != nil && x.times.m != nil }
 
-// Close unmaps. Nobody may look anything up any more.
+// Close unmaps the files. No lookup may follow.
 func (x *Files) Close() (err error) {
 	for _, c := range []*content{&x.offsets, &x.times} {
 		if c.m != nil {
@@ -162,7 +162,7 @@ func (x *Files) Close() (err error) {
 	return err
 }
 
-// last, pos, newest and newestLast read the fields of the i-th entry. Under Guard only.
+// last, pos, newest and newestLast read the fields of entry i. Call them only under disk.Guard.
 
 func (x *Files) last(i int) batch.Offset {
 	return x.base + batch.Offset(int32(binary.BigEndian.Uint32(x.offsets.bytes()[i*offsetEntry:])))
@@ -215,14 +215,14 @@ func (x *Files) floorOffset(offset batch.Offset) int64 {
 	return x.floor(sort.Search(x.offsets.n, func(i int) bool { return x.last(i) > offset }))
 }
 
-// floorTime: the first entry as new as ms was written together with the first index entry behind the batch that it names, or with that
-// batch's own. So the index entry before that batch's last offset is the last one with nothing as new behind it.
+// floorTime finds the first time entry at or after ms. It was written with the first index entry at or after the batch
+// that it names, so the index entry before that batch's last offset is the last one that only older batches precede.
 func (x *Files) floorTime(ms int64) int64 {
 	if ms <= NoTime {
 		return 0
 	}
 	i := sort.Search(x.times.n, func(i int) bool { return x.newest(i) >= ms })
-	if i == x.times.n { // nothing is as new
+	if i == x.times.n { // all batches are older
 		return x.floor(x.offsets.n)
 	}
 	return x.floorOffset(x.newestLast(i) - 1)
@@ -236,13 +236,13 @@ func (x *Files) floor(i int) int64 {
 	return x.pos(i - 1)
 }
 
-// checked keeps a bad entry between the first and the last, which Open without Sums does not look at, from leading out of the segment.
+// checked rejects a position outside the segment. Open without Sums does not validate the inner entries.
 func (x *Files) checked(pos int64, err error) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%s: %w", x.offsets.name, err)
 	}
 	if pos < 0 || pos >= x.size && pos > 0 {
-		return 0, fmt.Errorf("%w: %s leads to byte %d of %d", ErrCorrupt, x.offsets.name, pos, x.size)
+		return 0, fmt.Errorf("%w: %s points to byte %d of %d", ErrCorrupt, x.offsets.name, pos, x.size)
 	}
 	return pos, nil
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-func TestOpenRefuses(t *testing.T) {
-	held(t)
+func TestOpenRejectsCorruption(t *testing.T) {
+	checkLeaks(t)
 	rng := newRand(t)
 	var d *disk.Mem
 	var size int64
 	var next batch.Offset
 	var sums Sums
-	for times := 0; times < 3; { // fewer cannot fall, or cannot be told from zeros
+	for times := 0; times < 3; { // the cases below need at least three time entries
 		d = disk.NewMem()
 		var all []placed
 		all, size = log(rng, 300)
@@ -55,22 +55,22 @@ func TestOpenRefuses(t *testing.T) {
 		"an offset beyond the end":      func(f map[string][]byte) { f[OffsetSuffix][len(f[OffsetSuffix])-8] = 0x70 },
 		"a position beyond the end":     func(f map[string][]byte) { f[OffsetSuffix][len(f[OffsetSuffix])-4] = 0x70 },
 		"a negative position":           func(f map[string][]byte) { f[OffsetSuffix][4] = 0x80 },
-		"entries that fall":             func(f map[string][]byte) { swap(f[OffsetSuffix], 8) },
-		"times that fall":               func(f map[string][]byte) { swap(f[TimeSuffix], 12) },
-		"a time before all times":       func(f map[string][]byte) { f[TimeSuffix][0] = 0x80 },
+		"decreasing entries":            func(f map[string][]byte) { swap(f[OffsetSuffix], 8) },
+		"decreasing times":              func(f map[string][]byte) { swap(f[TimeSuffix], 12) },
+		"a negative time":               func(f map[string][]byte) { f[TimeSuffix][0] = 0x80 },
 		"a time's offset beyond":        func(f map[string][]byte) { f[TimeSuffix][len(f[TimeSuffix])-4] = 0x70 },
 		"nothing but zeros":             func(f map[string][]byte) { clear(f[OffsetSuffix]) },
 		"nothing but zeros, time index": func(f map[string][]byte) { clear(f[TimeSuffix]) },
 	} {
 		for _, b := range []Bounds{{size, next, nil}, {size, next, &sums}} {
-			for _, d := range []disk.FS{put(change), bare{put(change)}} {
+			for _, d := range []disk.FS{put(change), unmappable{put(change)}} {
 				if _, err := Open(d, "/", base, b); !errors.Is(err, ErrCorrupt) {
 					t.Errorf("%s (sums %t): %v", what, b.Sums != nil, err)
 				}
 			}
 		}
 	}
-	for suffix := range whole { // any flip, and any cut, is noticed by the sums
+	for suffix := range whole { // the checksums detect any flip and any truncation
 		for i := range whole[suffix] {
 			flip := put(func(f map[string][]byte) { f[suffix][i] ^= 1 << (i % 8) })
 			if _, err := Open(flip, "/", base, Bounds{size, next, &sums}); !errors.Is(err, ErrCorrupt) {
@@ -101,9 +101,9 @@ func write(t testing.TB, d disk.FS, name string, b []byte) {
 	}
 }
 
-// TestAnEmptyIndex is that of a segment of one batch, or of batches without timestamps.
+// An index is empty for a segment of one batch, or of batches without timestamps.
 func TestAnEmptyIndex(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	for name, d := range map[string]disk.FS{"os": disk.OS{}, "mem": disk.NewMem()} {
 		dir := t.TempDir()
 		if err := d.MkdirAll(dir); err != nil {
@@ -124,9 +124,9 @@ func TestAnEmptyIndex(t *testing.T) {
 	}
 }
 
-// TestAFaultIsAnError cuts a mapped file, which nobody may do (M1), and which must not end the process all the same.
+// Truncating a mapped file violates disk.M1, but must not kill the process.
 func TestAFaultIsAnError(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	dir := t.TempDir()
 	all, size := log(newRand(t), 1000)
 	_, x, _ := both(t, disk.OS{}, dir, all, size, 1)
@@ -151,9 +151,9 @@ func TestAFaultIsAnError(t *testing.T) {
 	}
 }
 
-// TestNoRoomForAMapping: at the kernel's limit of mappings the files are read instead; other failures stay failures.
-func TestNoRoomForAMapping(t *testing.T) {
-	held(t)
+// At the kernel's mapping limit the files are read instead. Other errors are returned.
+func TestMappingLimit(t *testing.T) {
+	checkLeaks(t)
 	d := disk.NewMem()
 	all, size := log(newRand(t), 100)
 	_, _, sums := both(t, d, "/", all, size, 300)
@@ -181,7 +181,7 @@ func TestNoRoomForAMapping(t *testing.T) {
 	}
 }
 
-// FuzzOpen opens whatever a disk may hold under the two names: no panic, no floor outside the segment, no memory beyond the files' own.
+// FuzzOpen opens arbitrary index files. No floor may lie outside the segment.
 func FuzzOpen(f *testing.F) {
 	d := disk.NewMem()
 	all, size := log(rand.New(rand.NewPCG(1, 2)), 50)

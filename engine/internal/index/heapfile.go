@@ -7,17 +7,17 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// A Heap as it is kept in a recap (internal/logstate), little-endian:
+// The encoding of a Heap in a snapshot (internal/logstate), little-endian:
 //
 //	 0  8  base
 //	 8  8  interval
-//	16  8  indexed     position of the last batch with an entry
+//	16  8  indexed     position of the last indexed batch
 //	24 24  newest      time, base offset, position
 //	48  8  newestLast  last offset of that batch
 //	56  4  entries
-//	 then for each run of 127 entries or fewer:
-//	    0  8  newest   time, of all batches up to that of its first entry
-//	    8  …  entries  0 4 last offset, from base · 4 4 position
+//	 then for each chunk of up to 127 entries:
+//	    0  8  newest   largest timestamp up to the batch of its first entry
+//	    8  …  entries  0 4 last offset, relative to base · 4 4 position
 const heapHeader = 60
 
 // Append encodes the index.
@@ -37,8 +37,8 @@ func (x *Heap) Append(dst []byte) []byte {
 	return dst
 }
 
-// ParseHeap decodes what Append wrote, for a segment of size bytes with records in [base, next), and gives what follows. The memory
-// taken is bounded by the bytes given. Error: ErrCorrupt.
+// ParseHeap decodes the output of Append for a segment of size bytes with offsets [base, next), and returns the
+// remaining bytes. Its allocations are bounded by len(b). Error: ErrCorrupt.
 func ParseHeap(b []byte, base batch.Offset, size int64, next batch.Offset) (x Heap, rest []byte, err error) {
 	if len(b) < heapHeader {
 		return x, nil, fmt.Errorf("%w: an index of %d bytes", ErrCorrupt, len(b))
@@ -58,13 +58,13 @@ func ParseHeap(b []byte, base batch.Offset, size int64, next batch.Offset) (x He
 	for i := range n {
 		if i%chunkEntries == 0 {
 			if len(b) < 8 {
-				return Heap{}, nil, fmt.Errorf("%w: it ends in the middle of entry %d", ErrCorrupt, i)
+				return Heap{}, nil, fmt.Errorf("%w: entry %d is truncated", ErrCorrupt, i)
 			}
 			x.chunks = append(x.chunks, &chunk{newest: int64(binary.LittleEndian.Uint64(b))})
 			b = b[8:]
 		}
 		if len(b) < 8 {
-			return Heap{}, nil, fmt.Errorf("%w: it ends in the middle of entry %d", ErrCorrupt, i)
+			return Heap{}, nil, fmt.Errorf("%w: entry %d is truncated", ErrCorrupt, i)
 		}
 		e := entry{binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])}
 		b = b[8:]

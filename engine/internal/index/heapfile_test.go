@@ -24,15 +24,15 @@ func someHeap(batches int) (x Heap, size int64, next batch.Offset) {
 	return x, size, next
 }
 
-// An index that went through a recap answers as before, and goes on as before.
-func TestHeapSurvivesARecap(t *testing.T) {
+// A decoded index gives the same results as the original, also after more appends.
+func TestHeapRoundTrip(t *testing.T) {
 	for _, n := range []int{0, 1, 5, 1000, 3000} {
 		x, size, next := someHeap(n)
 		y, rest, err := ParseHeap(append(x.Append(nil), "rest"...), 500, size, next)
 		if err != nil || string(rest) != "rest" || y.Len() != x.Len() {
 			t.Fatalf("%d batches: %d entries, want %d, %q, %v", n, y.Len(), x.Len(), rest, err)
 		}
-		for range 300 { // both go on
+		for range 300 { // append to both
 			var b batch.Builder
 			b.Add(time.UnixMilli(5), nil, make([]byte, 100))
 			one := b.Batch()
@@ -72,7 +72,7 @@ func FuzzParseHeap(f *testing.F) {
 			}
 		}
 		if got := x.Append(nil); len(got) != len(b)-len(rest) {
-			t.Errorf("%d bytes were taken, %d come back", len(b)-len(rest), len(got))
+			t.Errorf("parsed %d bytes, re-encoded %d", len(b)-len(rest), len(got))
 		}
 	})
 }

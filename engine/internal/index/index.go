@@ -19,19 +19,19 @@ const (
 // DefaultInterval is Kafka's index.interval.bytes.
 const DefaultInterval = 4096
 
-// ErrCorrupt: an index file is not one that belongs to its segment. Rebuild it from the .log.
+// ErrCorrupt means that an index file does not match its segment. Rebuild it from the .log.
 var ErrCorrupt = errors.New("index is corrupt")
 
-// NoTime is the time of a batch without timestamps, and the newest time of no batch at all.
+// NoTime is the timestamp of a batch without timestamps, and the newest time of an empty segment.
 const NoTime = -1
 
-// Index is what both forms answer. On an error the position is 0, which is right if slow (I1).
+// Index is the lookup interface of both forms. On error the position is 0, which is correct but slow (I1).
 type Index interface {
 	// FloorOffset is the position of an indexed batch at or before the one that holds offset.
 	FloorOffset(offset batch.Offset) (pos int64, err error)
 	// FloorPosition is the position of the last indexed batch that begins at or before pos.
 	FloorPosition(pos int64) (int64, error)
-	// FloorTime is the position of an indexed batch at or before the first one that is as new as ms.
+	// FloorTime is the position of an indexed batch at or before the first one with a timestamp of at least ms.
 	FloorTime(ms int64) (int64, error)
 }
 
@@ -47,8 +47,8 @@ type Stamp struct {
 	Pos  int64
 }
 
-// Point is one entry before it takes either form: the batch that ends with Last begins at Pos, and of all batches up to it the one
-// that ends with NewestLast was the first with the largest time, Newest (ms).
+// Point is an index entry in neutral form. The batch that ends at offset Last begins at Pos. Up to there the largest
+// timestamp is Newest (ms), first seen in the batch that ends at NewestLast.
 type Point struct {
 	Last       batch.Offset
 	Pos        int64
@@ -56,7 +56,7 @@ type Point struct {
 	NewestLast batch.Offset
 }
 
-// Tracker decides which batches are due an entry, as Kafka does. It must see every batch of a segment from byte 0 on.
+// Tracker decides which batches to index, as Kafka does. It must see every batch of a segment from byte 0 on.
 type Tracker struct {
 	interval   int64
 	indexed    int64 // position of the last batch with an entry
@@ -64,7 +64,7 @@ type Tracker struct {
 	newestLast batch.Offset
 }
 
-// NewTracker begins a segment. interval is in bytes; below 1 it is DefaultInterval.
+// NewTracker returns a Tracker for an empty segment. An interval below 1 byte means DefaultInterval.
 func NewTracker(interval int64) Tracker {
 	if interval < 1 {
 		interval = DefaultInterval
@@ -72,9 +72,9 @@ func NewTracker(interval int64) Tracker {
 	return Tracker{interval: interval, newest: Stamp{Time: NoTime}}
 }
 
-// Note takes the batch at pos into account; only its header is read. due says that p is to be indexed.
-func (t *Tracker) Note(h batch.Batch, pos int64) (p Point, due bool) {
-	t.Renew(h, pos)
+// Observe processes the header of the batch at pos. If due is true, p must be indexed.
+func (t *Tracker) Observe(h batch.Batch, pos int64) (p Point, due bool) {
+	t.ObserveTime(h, pos)
 	if pos-t.indexed <= t.interval {
 		return Point{}, false
 	}
@@ -82,21 +82,21 @@ func (t *Tracker) Note(h batch.Batch, pos int64) (p Point, due bool) {
 	return Point{Last: h.LastOffset(), Pos: pos, Newest: t.newest.Time, NewestLast: t.newestLast}, true
 }
 
-// Renew is Note for the newest time alone.
-func (t *Tracker) Renew(h batch.Batch, pos int64) {
+// ObserveTime updates only the largest timestamp.
+func (t *Tracker) ObserveTime(h batch.Batch, pos int64) {
 	if ms := h.MaxTimestamp(); ms > t.newest.Time {
 		t.newest, t.newestLast = Stamp{Time: ms, Base: h.BaseOffset(), Pos: pos}, h.LastOffset()
 	}
 }
 
-// Newest is the largest time so far, and where it lies.
+// Newest returns the largest timestamp so far and its batch.
 func (t *Tracker) Newest() Stamp { return t.newest }
 
 // NewestLast is the last offset of the batch that Newest names.
 func (t *Tracker) NewestLast() batch.Offset { return t.newestLast }
 
-// Heap is the index of a segment that is appended to. It is guarded by its owner's lock. Its entries lie in chunks that never move, so
-// that it grows without copying and without slack: 8.2 bytes an entry, at most 2.1 MiB for a GiB of log at Kafka's interval.
+// Heap is the index of an active segment, guarded by its owner's lock. Its entries are in fixed chunks, so it grows
+// without copying or slack: 8.2 bytes per entry, at most 2.1 MiB per GiB of log at Kafka's interval.
 type Heap struct {
 	Tracker
 	base   batch.Offset
@@ -106,25 +106,25 @@ type Heap struct {
 
 // chunk is a run of entries, 1 KiB in all (a size class of Go's allocator).
 type chunk struct {
-	newest  int64 // ms: of all batches up to that of the first entry
+	newest  int64 // largest timestamp, in ms, up to the batch of the first entry
 	entries [chunkEntries]entry
 }
 
 const chunkEntries = 127
 
-// entry says that the batch which ends with base+last begins at pos.
+// entry maps the batch that ends at offset base+last to pos.
 type entry struct {
 	last, pos uint32
 }
 
-// NewHeap begins an index. interval is in bytes; below 1 it is DefaultInterval.
+// NewHeap returns an empty index. An interval below 1 byte means DefaultInterval.
 func NewHeap(base batch.Offset, interval int64) Heap {
 	return Heap{Tracker: NewTracker(interval), base: base}
 }
 
-// Add takes the next batch, which begins at pos; only its header is read.
+// Add processes the header of the next batch, which begins at pos.
 func (x *Heap) Add(h batch.Batch, pos int64) {
-	p, due := x.Note(h, pos)
+	p, due := x.Observe(h, pos)
 	if !due {
 		return
 	}
@@ -150,8 +150,8 @@ func (x *Heap) FloorPosition(pos int64) (int64, error) {
 	return x.floor(sort.Search(x.n, func(i int) bool { return int64(x.at(i).pos) > pos })), nil
 }
 
-// FloorTime implements Index. It is exact to a chunk: lookups by time in the segment that is appended to are rare, and a time for each
-// entry would double the index.
+// FloorTime implements Index with the precision of a chunk. Time lookups in the active segment are rare, and a
+// timestamp per entry would double the index.
 func (x *Heap) FloorTime(ms int64) (int64, error) {
 	i := sort.Search(len(x.chunks), func(i int) bool { return x.chunks[i].newest >= ms })
 	if i == 0 {
@@ -175,7 +175,7 @@ func fileName(dir string, base batch.Offset, suffix string) string {
 	return path.Join(dir, fmt.Sprintf("%020d%s", base, suffix))
 }
 
-// relative counts an offset from the base, as the files hold it. A segment never holds one that does not fit.
+// relative returns an offset relative to base, as the files store it. Every offset of a segment fits.
 func relative(base, offset batch.Offset) uint32 {
 	if offset < base || offset-base > math.MaxInt32 {
 		panic(fmt.Sprintf("index of segment %d: offset %d does not fit", base, offset))

@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
 
 func newRand(t testing.TB) *rand.Rand {
 	seed := testenv.Seed(*seedFlag)
@@ -25,13 +25,13 @@ func newRand(t testing.TB) *rand.Rand {
 
 const base = batch.Offset(5000)
 
-// placed is a batch's header and where it lies.
+// placed is a batch and its position.
 type placed struct {
 	batch.Batch
 	pos int64
 }
 
-// log makes n batches of random sizes, times and gaps; the last element of sizes is the end of the segment.
+// log returns n batches with random sizes, timestamps and gaps, and their total size.
 func log(rng *rand.Rand, n int) (all []placed, size int64) {
 	next := base
 	for range n {
@@ -53,7 +53,7 @@ func log(rng *rand.Rand, n int) (all []placed, size int64) {
 	return all, size
 }
 
-// both builds both forms of one log's index, on Mem under /.
+// both builds both forms of one segment's index.
 func both(t testing.TB, d disk.FS, dir string, all []placed, size, interval int64) (*Heap, *Files, Sums) {
 	t.Helper()
 	h := NewHeap(base, interval)
@@ -65,7 +65,7 @@ func both(t testing.TB, d disk.FS, dir string, all []placed, size, interval int6
 	next := base
 	for _, p := range all {
 		h.Add(p.Batch[:batch.HeaderSize], p.pos)
-		if point, due := tracker.Note(p.Batch, p.pos); due {
+		if point, due := tracker.Observe(p.Batch, p.pos); due {
 			if err := w.Add(point); err != nil {
 				t.Fatal(err)
 			}
@@ -87,7 +87,7 @@ func both(t testing.TB, d disk.FS, dir string, all []placed, size, interval int6
 	return &h, x, sums
 }
 
-func held(t testing.TB) {
+func checkLeaks(t testing.TB) {
 	before, _ := disk.Held()
 	t.Cleanup(func() {
 		if now, _ := disk.Held(); now != before {
@@ -96,13 +96,13 @@ func held(t testing.TB) {
 	})
 }
 
-type bare struct{ disk.FS } // an FS that cannot map
+type unmappable struct{ disk.FS } // an FS that cannot map
 
-// TestBothFormsFloorAlike is I1 and I2: every floor of both forms against a linear search, on every kind of FS.
+// TestBothFormsFloorAlike checks I1 and I2 against a linear search, on every kind of FS.
 func TestBothFormsFloorAlike(t *testing.T) {
-	held(t)
+	checkLeaks(t)
 	rng := newRand(t)
-	for name, d := range map[string]disk.FS{"os": disk.OS{}, "mem": disk.NewMem(), "unmapped": bare{disk.NewMem()}} {
+	for name, d := range map[string]disk.FS{"os": disk.OS{}, "mem": disk.NewMem(), "unmapped": unmappable{disk.NewMem()}} {
 		for i, interval := range []int64{1, 500, 0, 1 << 20} {
 			t.Run(fmt.Sprintf("%s/%d", name, interval), func(t *testing.T) {
 				dir := t.TempDir()
@@ -146,9 +146,9 @@ func floorsMatch(t *testing.T, all []placed, size int64, h *Heap, x *Files) {
 		if n := entriesBetween(t, x, a, b); aerr != nil || berr != nil || !starts[a] || !starts[b] || n < 0 || n >= chunkEntries {
 			t.Fatalf("time %d: heap %d, %v; files %d, %v; %d entries apart", ms, a, aerr, b, berr, n)
 		}
-		floor := b // and so a
+		floor := b // a is at most b
 		if i := slices.IndexFunc(all, func(p placed) bool { return p.MaxTimestamp() >= ms }); i >= 0 && floor > all[i].pos {
-			t.Fatalf("the first batch as new as %d lies at %d, the floor is %d", ms, all[i].pos, floor)
+			t.Fatalf("the first batch at or after time %d is at %d, the floor is %d", ms, all[i].pos, floor)
 		}
 	}
 	for pos := int64(-1); pos <= size; pos++ {
@@ -184,7 +184,7 @@ func entriesBetween(t *testing.T, x *Files, a, b int64) (n int) {
 	return n
 }
 
-// TestHeapIsSmall counts what the index of 1 GiB of log holds at the densest.
+// TestHeapIsSmall measures the densest possible index of 1 GiB of log.
 func TestHeapIsSmall(t *testing.T) {
 	var b batch.Builder
 	b.Add(time.UnixMilli(1), nil, nil)
@@ -241,7 +241,7 @@ func BenchmarkFloorOffset(b *testing.B) {
 	for i := range int64(n) {
 		header.Stamp(base+batch.Offset(i), 1)
 		h.Add(header, i*4097)
-		if p, due := tracker.Note(header, i*4097); due {
+		if p, due := tracker.Observe(header, i*4097); due {
 			if err := w.Add(p); err != nil {
 				b.Fatal(err)
 			}

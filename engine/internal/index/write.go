@@ -16,7 +16,7 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Sums pin the content of both files: how many entries each has, and the CRC-32C of the whole file.
+// Sums holds the entry count and CRC-32C of both files.
 type Sums struct {
 	Offsets, Times       uint32
 	OffsetsCRC, TimesCRC uint32
@@ -30,7 +30,7 @@ const (
 // TmpSuffix ends the names of files being written.
 const TmpSuffix = disk.TmpSuffix
 
-// writeBuffer is how much of each file a Writer holds back, in bytes: a multiple of both entries' sizes.
+// writeBuffer is the size of each file's buffer in bytes, a multiple of both entry sizes.
 const writeBuffer = 24 << 10
 
 var writeBuffers = sync.Pool{New: func() any { b := make([]byte, 0, writeBuffer); return &b }}
@@ -43,7 +43,7 @@ type Writer struct {
 	newest         int64 // the last timestamp written
 }
 
-// Create begins the files of the segment with this base, beside those that may exist. A leftover of an earlier attempt is replaced.
+// Create starts writing a segment's index to temporary files, replacing those of an earlier attempt.
 func Create(d disk.FS, dir string, base batch.Offset) (*Writer, error) {
 	w := &Writer{base: base, newest: NoTime, last: Point{Pos: 0, Last: base - 1}}
 	if err := w.offsets.create(d, offsetName(dir, base)); err != nil {
@@ -56,7 +56,7 @@ func Create(d disk.FS, dir string, base batch.Offset) (*Writer, error) {
 	return w, nil
 }
 
-// Add writes one entry. Offsets and positions must rise; anything else is a bug in the caller and panics.
+// Add writes one entry. It panics unless offsets and positions increase.
 func (w *Writer) Add(p Point) error {
 	if p.Last <= w.last.Last || p.Pos <= w.last.Pos || p.Pos > math.MaxInt32 {
 		panic(fmt.Sprintf("index of segment %d: %+v after %+v", w.base, p, w.last))
@@ -82,9 +82,8 @@ func (w *Writer) addTime(newest int64, last batch.Offset) error {
 	return w.times.add(e[:])
 }
 
-// Commit adds the last entry of the time index for the segment's largest time (t has seen all batches), and puts both files in place,
-// whole and synced (I3). The names are durable after SyncDir of the folder, which is the caller's. Errors are I/O errors; nothing is
-// left of the files then, but for what even removing failed to reach.
+// Commit adds the final time entry from t, which has seen all batches, then syncs both files and renames them into
+// place (I3). The caller must sync the directory. On an I/O error the temporary files are removed if possible.
 func (w *Writer) Commit(t *Tracker) (Sums, error) {
 	err := w.addTime(t.Newest().Time, t.NewestLast())
 	for _, s := range []*stream{&w.offsets, &w.times} {
@@ -107,7 +106,7 @@ func (w *Writer) Commit(t *Tracker) (Sums, error) {
 	}, nil
 }
 
-// Abort gives up, removing what was written.
+// Abort removes the temporary files.
 func (w *Writer) Abort() {
 	w.offsets.abort()
 	w.times.abort()
@@ -173,7 +172,7 @@ func (s *stream) close() error {
 	return f.Close()
 }
 
-// abort removes the unfinished file. An error of it changes nothing: the next Create, or removing the leftovers, comes by again.
+// abort removes the temporary file. Errors are ignored, because the next Create or the leftover cleanup removes it too.
 func (s *stream) abort() {
 	if s.f != nil {
 		_ = s.close()

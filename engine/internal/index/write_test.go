@@ -13,8 +13,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestKafkaReadsTheFiles holds the bytes against what Kafka's LogSegment writes, told once more in other words, and so against what its
-// DumpLogSegments checks: each offset is the last one of the batch at the position, each time that of the batch with the offset.
+// TestKafkaReadsTheFiles compares the files with an independent model of Kafka's LogSegment, and thus with what
+// DumpLogSegments checks: each offset is the last of the batch at its position, and each timestamp is that of the batch
+// with its offset.
 func TestKafkaReadsTheFiles(t *testing.T) {
 	const interval = 700
 	rng := newRand(t)
@@ -73,7 +74,7 @@ func appendTime(list [][2]int64, ms int64, last batch.Offset) [][2]int64 {
 	return append(list, [2]int64{ms, int64(last)})
 }
 
-// TestAnEntryIsDueBeyondTheInterval: not at it (Kafka's rule), and never for the first batch.
+// As in Kafka, an entry is due beyond the interval, not at it, and never for the first batch.
 func TestAnEntryIsDueBeyondTheInterval(t *testing.T) {
 	var b batch.Builder
 	b.Add(time.UnixMilli(1), nil, nil)
@@ -83,13 +84,13 @@ func TestAnEntryIsDueBeyondTheInterval(t *testing.T) {
 		pos int64
 		due bool
 	}{{0, false}, {61, false}, {100, false}, {101, true}, {162, false}, {201, false}, {202, true}, {1000, true}} {
-		if p, due := tracker.Note(h, c.pos); due != c.due || due && p.Pos != c.pos {
+		if p, due := tracker.Observe(h, c.pos); due != c.due || due && p.Pos != c.pos {
 			t.Errorf("at byte %d: due %t, %+v", c.pos, due, p)
 		}
 	}
 }
 
-// TestWriterLeavesNothingBehind fails every operation of a Writer in turn.
+// TestWriterLeavesNothingBehind fails each operation of a Writer.
 func TestWriterLeavesNothingBehind(t *testing.T) {
 	all, _ := log(newRand(t), 200)
 	broken := errors.New("broken")
@@ -107,7 +108,7 @@ func TestWriterLeavesNothingBehind(t *testing.T) {
 			if len(entries) != 2 {
 				t.Errorf("%v after success", entries)
 			}
-			t.Logf("%d operations failed in turn", n)
+			t.Logf("failed each of %d operations", n)
 			return
 		}
 		for _, e := range entries {
@@ -125,7 +126,7 @@ func writeAll(d disk.FS, dir string, all []placed) error {
 	}
 	t := NewTracker(100)
 	for _, p := range all {
-		if point, due := t.Note(p.Batch, p.pos); due {
+		if point, due := t.Observe(p.Batch, p.pos); due {
 			if err := w.Add(point); err != nil {
 				w.Abort()
 				return err
@@ -136,7 +137,7 @@ func writeAll(d disk.FS, dir string, all []placed) error {
 	return err
 }
 
-func TestWriterRefusesWhatDoesNotRise(t *testing.T) {
+func TestWriterRejectsDecreasingEntries(t *testing.T) {
 	for what, p := range map[string][]Point{
 		"offset":    {{Last: base + 5, Pos: 100}, {Last: base + 5, Pos: 200}},
 		"position":  {{Last: base + 5, Pos: 100}, {Last: base + 6, Pos: 100}},
@@ -151,7 +152,7 @@ func TestWriterRefusesWhatDoesNotRise(t *testing.T) {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s went unnoticed", what)
+					t.Errorf("%s did not panic", what)
 				}
 			}()
 			for _, p := range p {
@@ -163,7 +164,7 @@ func TestWriterRefusesWhatDoesNotRise(t *testing.T) {
 	}
 }
 
-// TestCrash cuts the power after every operation of writing an index: what is found under the final names is whole (I3).
+// TestCrash cuts the power after every write operation. Files under their final names must be complete (I3).
 func TestCrash(t *testing.T) {
 	rng := newRand(t)
 	all, size := log(rng, 200)
@@ -189,7 +190,7 @@ func TestCrash(t *testing.T) {
 					t.Fatal(err)
 				}
 			} else if !errors.Is(err, fs.ErrNotExist) {
-				t.Fatalf("cut after %d operations: half a file is found: %v", n, err)
+				t.Fatalf("crash after %d operations left a partial file: %v", n, err)
 			}
 		}
 		if err == nil {

@@ -100,7 +100,7 @@ func (m *State) Trim(start batch.Offset) {
 
 // ExpireProducers removes producers that have been idle for the given time and have no open transaction.
 func (m *State) ExpireProducers(after time.Duration) {
-	m.Producers.Forget(after, func(id batch.ProducerID) bool {
+	m.Producers.Expire(after, func(id batch.ProducerID) bool {
 		_, open := m.Txns.Of(id)
 		return open
 	})
@@ -122,7 +122,7 @@ func (m *State) Rollback(tail []batch.Batch) bool {
 		}
 	}
 	end := tail[0].BaseOffset()
-	if !m.Producers.Without(tail, end) {
+	if !m.Producers.Rollback(tail, end) {
 		return false
 	}
 	m.Epochs.Truncate(end)

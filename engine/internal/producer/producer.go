@@ -1,23 +1,26 @@
-// Package producer remembers what idempotent producers have written to one log, so that a batch sent again is recognised and
-// a gap is refused (KIP-98). It is pure: no clock, no I/O; time is what Pass says. It is rebuilt from batch headers, in log order, when a log is
-// opened.
+// Package producer tracks the state of idempotent producers in one log, to detect duplicate batches and sequence gaps
+// (KIP-98). It is pure: no I/O, and no clock other than SetTime. When a log is opened, the state is rebuilt from the
+// batch headers in order.
 //
-// It does not know transactions (internal/txn does). Of their markers it takes the epoch: one that ends a transaction in a newer epoch
-// fences what the producer sent before and arrives after it (KIP-890).
+// Transactions are tracked by internal/txn. This package uses only a marker's epochs: a marker with a newer producer
+// epoch fences the producer's delayed batches (KIP-890).
 //
 // # Invariants
 //
-//	I1  A batch accepted from a producer continues its last one, or begins a newer epoch at sequence 0, or is the first that
-//	    this table knows of that producer (older state may have been evicted, as in Kafka), markers aside. A marker may begin an epoch, too.
-//	I2  A batch equal in epoch and sequences to one of the last Window batches is a duplicate and has that batch's offsets.
-//	I3  At most MaxProducers are remembered; beyond it those that wrote longest ago are forgotten. Forget forgets those that wrote too long ago
-//	    (KIP-854).
-//	I4  A marker has no sequence: it is never a duplicate and never out of order, only fenced, and leaves the sequences of its epoch. So it is
-//	    with a batch without sequences (the offsets that the group coordinator writes for a transaction), whose epoch counts in the same way.
-//	I5  A marker is fenced, too, if a coordinator of a higher epoch has ended a transaction of its producer: it was under way when that one took
-//	    over, and may come in the middle of the next transaction (KAFKA-9144).
-//	I6  Of two markers of one coordinator Ended knows the older one by its number. Numbers are not in a snapshot: what was sent to a process does not
-//	    come to the next one.
+//	I1  An accepted batch continues its producer's last one, begins a newer epoch at sequence 0, or is that
+//	    producer's first known data batch (older state may have been evicted, as in Kafka). A marker may also
+//	    begin an epoch.
+//	I2  A batch with the same epoch and sequences as one of the last Window batches is a duplicate, and gets that
+//	    batch's offsets.
+//	I3  At most MaxProducers are tracked; beyond that the least recent writers are evicted. Expire removes idle
+//	    producers (KIP-854).
+//	I4  A marker has no sequence: it can be fenced, but is never a duplicate or out of order, and does not change
+//	    its epoch's sequences. The same holds for a batch without sequences, such as the group coordinator's
+//	    transactional offsets.
+//	I5  A marker is also fenced if a coordinator with a higher epoch has ended a transaction of its producer. It was
+//	    in flight during the failover, and could arrive in the middle of the next transaction (KAFKA-9144).
+//	I6  Ended orders two markers of one coordinator by their numbers. Snapshots omit the numbers, because a request
+//	    sent to one process never reaches the next.
 package producer
 
 import (
@@ -32,53 +35,53 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Window is how many batches of a producer are remembered: clients may have as many in flight.
+// Window is the number of batches kept per producer, which is the most that a client may have in flight.
 const Window = 5
 
 // MaxProducers bounds the memory of a Table to about 9 MiB.
 const MaxProducers = 1 << 16
 
-// Why a batch is refused.
+// The reasons for rejecting a batch.
 var (
 	ErrOutOfOrder = errors.New("sequence is out of order")
 	ErrFenced     = errors.New("producer epoch is fenced")
 	ErrReplaced   = errors.New("the transaction coordinator has been replaced")
 )
 
-// Table is what one log knows. The zero value is empty. It is not safe for concurrent use: the log's lock guards it.
+// Table is the producer state of one log. The zero value is empty. The log's lock guards it.
 type Table struct {
 	of   map[batch.ProducerID]*state
-	most int   // the most that of has held since it was made: a map does not shrink
-	now  stamp // 0: not told yet
+	peak int   // peak size of the map since it was allocated, because maps do not shrink
+	now  stamp // 0 until SetTime
 
-	coordinators map[batch.ProducerID]ending // of the last transactions of producers in of, if they had any
+	coordinators map[batch.ProducerID]lastMarker // the last marker of each tracked producer, if any
 }
 
-// ending is how a transaction has ended.
-type ending struct {
-	by     int32 // the epoch of its coordinator
-	number int64 // the highest that a marker of that one had (batch.NumberedMarker); 0: it is not known
+// lastMarker identifies the marker that ended a transaction.
+type lastMarker struct {
+	by     int32 // coordinator epoch
+	number int64 // highest marker number from that coordinator (batch.NumberedMarker); 0 if unknown
 }
 
-// anySequence stands in the place of the first one of a producer of which nothing but a marker is known: what it wrote before may be gone, and it
-// goes on from there, if the marker has not raised its epoch.
+// anySequence replaces the first sequence of a producer known only from a marker. Its earlier batches may have been
+// deleted, and it continues their sequence unless the marker bumped its epoch.
 const anySequence batch.Sequence = -2
 
-// state is small, since most producers write once and are never heard of again.
+// state is kept small, because most producers write only once.
 type state struct {
-	before *before // the batches before the newest one; nil: there are none
-	newest sent    // last is NoSequence when a marker began the epoch, and nothing followed; then base is the marker's offset
-	seen   stamp   // when it wrote last; 0: not known
+	before *history // the batches before the newest one, or nil
+	newest sent     // if only a marker began the epoch, last is NoSequence and base is the marker's offset
+	seen   stamp    // time of the last write; 0 if unknown
 	epoch  batch.ProducerEpoch
 }
 
-// before is a ring of batches.
-type before struct {
+// history is a ring of batches.
+type history struct {
 	n, next uint8 // valid entries, and where the next one goes
 	ring    [Window - 1]sent
 }
 
-// stamp is a time in s since 1970: it has room until 2106.
+// stamp is Unix time in seconds. It overflows in 2106.
 type stamp uint32
 
 func stampOf(ms int64) stamp { return stamp(min(max(ms/1000, 0), math.MaxUint32)) }
@@ -88,7 +91,7 @@ type sent struct {
 	base        batch.Offset
 }
 
-// Len is the number of producers remembered.
+// Len returns the number of tracked producers.
 func (t *Table) Len() int { return len(t.of) }
 
 // Epoch is the newest epoch that a producer has written in.
@@ -100,14 +103,14 @@ func (t *Table) Epoch(id batch.ProducerID) (e batch.ProducerEpoch, known bool) {
 	return s.epoch, true
 }
 
-// Numbered says whether it is known which sequence a producer goes on with; else the next one may be any (I1).
-func (t *Table) Numbered(id batch.ProducerID) bool {
+// HasSequence reports whether a producer's next sequence is known. Otherwise any is accepted (I1).
+func (t *Table) HasSequence(id batch.ProducerID) bool {
 	s := t.of[id]
 	return s != nil && s.newest.first != anySequence
 }
 
-// Check says what to do with a batch that arrives: accept (duplicate false, no error), answer as a duplicate that lies at
-// base, or refuse (ErrOutOfOrder, ErrFenced, ErrReplaced). It changes nothing and allocates nothing unless it refuses.
+// Check validates an incoming batch. If it is a duplicate, base is the offset of the original. Check changes nothing,
+// and allocates only on error. Errors: ErrOutOfOrder, ErrFenced, ErrReplaced.
 func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err error) {
 	id := b.ProducerID()
 	if id == batch.NoProducerID {
@@ -123,7 +126,7 @@ func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err err
 		return 0, false, fmt.Errorf("%w: producer %d has epoch %d, batch has %d", ErrFenced, id, s.epoch, epoch)
 	case b.Control():
 		if by, ended := coordinator(b); ended && by < t.Coordinator(id) {
-			return 0, false, fmt.Errorf("%w: producer %d had one of epoch %d, this marker is of one of epoch %d", ErrReplaced, id, t.Coordinator(id), by)
+			return 0, false, fmt.Errorf("%w: producer %d has seen coordinator epoch %d, but the marker has %d", ErrReplaced, id, t.Coordinator(id), by)
 		}
 		return 0, false, nil // I4
 	case first == batch.NoSequence: // I4
@@ -151,7 +154,8 @@ func (t *Table) Check(b batch.Batch) (base batch.Offset, duplicate bool, err err
 	return 0, false, nil
 }
 
-// Update notes a batch that was appended; h needs to hold its header only. Before the table is told the time, the batch's own counts.
+// Update records an appended batch; h needs only its header. Until SetTime is called, the batch's timestamp is the
+// producer's last write time.
 func (t *Table) Update(h batch.Batch) {
 	id := h.ProducerID()
 	if id == batch.NoProducerID {
@@ -165,19 +169,19 @@ func (t *Table) Update(h batch.Batch) {
 		if len(t.of) >= MaxProducers {
 			t.evict()
 		}
-		s = begun(h)
+		s = newState(h)
 		s.newest.first = anySequence
 		t.of[id] = s
-		t.most = max(t.most, len(t.of))
+		t.peak = max(t.peak, len(t.of))
 	}
 	if s.epoch != h.ProducerEpoch() {
-		*s = *begun(h)
+		*s = *newState(h)
 	}
 	if s.seen = t.now; s.seen == 0 {
 		s.seen = stampOf(h.MaxTimestamp())
 	}
 	if by, ended := coordinator(h); ended {
-		t.end(id, ending{by, batch.MarkerNumber(h)})
+		t.end(id, lastMarker{by, batch.MarkerNumber(h)})
 	}
 	if h.Control() || h.BaseSequence() == batch.NoSequence { // I4
 		return
@@ -185,7 +189,7 @@ func (t *Table) Update(h batch.Batch) {
 	s.push(sent{first: h.BaseSequence(), last: h.LastSequence(), base: h.BaseOffset()})
 }
 
-// coordinator is the epoch of the transaction coordinator that had a marker written; false: the batch is none.
+// coordinator returns the coordinator epoch of a marker. ended is false for other batches.
 func coordinator(b batch.Batch) (epoch int32, ended bool) {
 	if !b.Control() {
 		return 0, false
@@ -194,7 +198,7 @@ func coordinator(b batch.Batch) (epoch int32, ended bool) {
 	return epoch, ok && epoch != batch.NoCoordinatorEpoch
 }
 
-// Coordinator is the epoch of the coordinator that ended the producer's last transaction; NoCoordinatorEpoch: it is not known.
+// Coordinator returns the epoch of the coordinator that ended the producer's last transaction, or NoCoordinatorEpoch.
 func (t *Table) Coordinator(id batch.ProducerID) int32 {
 	if last, known := t.coordinators[id]; known {
 		return last.by
@@ -202,8 +206,8 @@ func (t *Table) Coordinator(id batch.ProducerID) int32 {
 	return batch.NoCoordinatorEpoch
 }
 
-// Ended says whether the transaction that a marker is for has ended already, because the last marker of its producer is a newer one of the same
-// coordinator, or this one itself.
+// Ended reports whether a marker's transaction has already ended: the producer's last marker is this one, or a newer
+// one from the same coordinator.
 func (t *Table) Ended(marker batch.Batch) bool {
 	last, known := t.coordinators[marker.ProducerID()]
 	if !known || last.number == 0 {
@@ -214,9 +218,9 @@ func (t *Table) Ended(marker batch.Batch) bool {
 	return ends && by == last.by && number > 0 && number <= last.number
 }
 
-func (t *Table) end(id batch.ProducerID, e ending) {
+func (t *Table) end(id batch.ProducerID, e lastMarker) {
 	if t.coordinators == nil {
-		t.coordinators = make(map[batch.ProducerID]ending)
+		t.coordinators = make(map[batch.ProducerID]lastMarker)
 	}
 	if last := t.coordinators[id]; last.by == e.by {
 		e.number = max(e.number, last.number)
@@ -224,25 +228,25 @@ func (t *Table) end(id batch.ProducerID, e ending) {
 	t.coordinators[id] = e
 }
 
-// drop forgets a producer.
+// drop removes a producer.
 func (t *Table) drop(id batch.ProducerID) {
 	delete(t.of, id)
 	delete(t.coordinators, id)
 }
 
-// begun is a producer of which only the epoch of h is known.
-func begun(h batch.Batch) *state {
+// newState returns the state of a producer that has only begun the epoch of h.
+func newState(h batch.Batch) *state {
 	return &state{epoch: h.ProducerEpoch(), newest: sent{batch.NoSequence, batch.NoSequence, h.BaseOffset()}}
 }
 
-// wrote says whether the producer has sent a batch in its epoch.
+// wrote reports whether the producer has sent a batch in its epoch.
 func (s *state) wrote() bool { return s.newest.last != batch.NoSequence }
 
-// push notes the newest batch.
+// push records the newest batch.
 func (s *state) push(e sent) {
 	if s.wrote() {
 		if s.before == nil {
-			s.before = new(before)
+			s.before = new(history)
 		}
 		b := s.before
 		b.ring[b.next] = s.newest
@@ -259,8 +263,9 @@ func (t *Table) Each(f func(id batch.ProducerID, epoch batch.ProducerEpoch, last
 	}
 }
 
-// Needs says whether a batch that ends at an offset must stay for its producer to be known, whatever is lost of the log from end on: it is the newest
-// one below, or the marker that began the epoch. Where all that is remembered lies above, any may be.
+// Needs reports whether compaction must keep the batch that ends at offset last, so that its producer's state survives
+// a truncation to end. That is the producer's newest batch below end, or the marker that began its epoch. If all
+// tracked batches are at or above end, any batch may be needed.
 func (t *Table) Needs(id batch.ProducerID, last, end batch.Offset) bool {
 	s := t.of[id]
 	if s == nil {
@@ -281,13 +286,13 @@ func (t *Table) Needs(id batch.ProducerID, last, end batch.Offset) bool {
 // end is the offset of the last record.
 func (e sent) end() batch.Offset {
 	records := int64(e.last) - int64(e.first)
-	if records < 0 { // sequences went round
+	if records < 0 { // the sequence wrapped around
 		records += 1 << 31
 	}
 	return e.base + batch.Offset(records)
 }
 
-// evict forgets the half of the producers that wrote longest ago.
+// evict removes the less recently active half of the producers.
 func (t *Table) evict() {
 	ats := make([]batch.Offset, 0, len(t.of))
 	for _, s := range t.of {
@@ -302,12 +307,12 @@ func (t *Table) evict() {
 	}
 }
 
-// Pass tells the time, by which producers are seen from then on. It should go on steadily.
-func (t *Table) Pass(now time.Time) { t.now = max(stampOf(now.UnixMilli()), 1) }
+// SetTime sets the time recorded for later writes. It should not jump.
+func (t *Table) SetTime(now time.Time) { t.now = max(stampOf(now.UnixMilli()), 1) }
 
-// Forget forgets the producers that wrote nothing for so long before the time that Pass told last, but for those of which busy says that they
-// have a transaction open. One of which is not known when it wrote, or that wrote in the future, is taken to have written just now.
-func (t *Table) Forget(after time.Duration, busy func(batch.ProducerID) bool) {
+// Expire removes the producers that have been idle for the given duration as of the last SetTime, unless busy reports
+// an open transaction. A last write time that is unknown or in the future is reset to now.
+func (t *Table) Expire(after time.Duration, busy func(batch.ProducerID) bool) {
 	limit := int64(t.now) - int64((after+time.Second-1)/time.Second)
 	for id, s := range t.of {
 		if s.seen == 0 || s.seen > t.now {
@@ -317,21 +322,21 @@ func (t *Table) Forget(after time.Duration, busy func(batch.ProducerID) bool) {
 			t.drop(id)
 		}
 	}
-	if len(t.of) < t.most/4 {
+	if len(t.of) < t.peak/4 {
 		of := make(map[batch.ProducerID]*state, len(t.of))
 		maps.Copy(of, t.of)
-		t.of, t.most, t.coordinators = of, len(of), maps.Clone(t.coordinators)
+		t.of, t.peak, t.coordinators = of, len(of), maps.Clone(t.coordinators)
 	}
 }
 
-// Without takes back the last batches of the log, which begin at end, of which the headers are given. It says no, and changes nothing, if
-// nothing of what one of their producers sent before is known: whether there was anything, and in which epoch, only the log can tell.
-func (t *Table) Without(tail []batch.Batch, end batch.Offset) bool {
+// Rollback undoes the log's last batches, given their headers and first offset. It changes nothing and returns false if
+// one of their producers has no earlier tracked batch, because only the log can then supply its previous state.
+func (t *Table) Rollback(tail []batch.Batch, end batch.Offset) bool {
 	before := map[batch.ProducerID]*state{}
 	for _, h := range tail {
 		id := h.ProducerID()
 		s := t.of[id]
-		if s == nil || before[id] != nil { // it was forgotten since
+		if s == nil || before[id] != nil { // expired since, or already handled
 			continue
 		}
 		if before[id] = s.until(end); before[id] == nil {
@@ -344,7 +349,7 @@ func (t *Table) Without(tail []batch.Batch, end batch.Offset) bool {
 	return true
 }
 
-// Below is what was known before an offset, as far as that can be told: nothing of those that have begun an epoch or sent Window batches since.
+// Below returns the state as of an offset. It omits producers that have since begun an epoch or sent Window batches.
 func (t *Table) Below(end batch.Offset) Table {
 	was := Table{of: map[batch.ProducerID]*state{}}
 	for id, s := range t.of {
@@ -361,11 +366,11 @@ func (t *Table) Below(end batch.Offset) Table {
 			was.end(id, last)
 		}
 	}
-	was.most = len(was.of)
+	was.peak = len(was.of)
 	return was
 }
 
-// until is what was known of a producer before an offset; nil when that cannot be told.
+// until returns a producer's state as of an offset, or nil if that is unknown.
 func (s *state) until(end batch.Offset) *state {
 	was := &state{seen: s.seen, epoch: s.epoch, newest: sent{batch.NoSequence, batch.NoSequence, 0}}
 	for e := range s.all() {
@@ -379,7 +384,7 @@ func (s *state) until(end batch.Offset) *state {
 	return was
 }
 
-// all gives the batches that are remembered, the oldest first.
+// all yields the tracked batches, oldest first.
 func (s *state) all() iter.Seq[sent] {
 	return func(yield func(sent) bool) {
 		if b := s.before; b != nil {

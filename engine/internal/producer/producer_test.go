@@ -31,14 +31,14 @@ func marker(id batch.ProducerID, epoch batch.ProducerEpoch, base batch.Offset) b
 	return markerOf(id, epoch, 1, base)
 }
 
-// markerOf is one of a coordinator's epoch.
+// markerOf returns a marker with the given coordinator epoch.
 func markerOf(id batch.ProducerID, epoch batch.ProducerEpoch, coordinator int32, base batch.Offset) batch.Batch {
 	b := batch.EndTxnMarker(batch.Commit, id, epoch, coordinator, time.UnixMilli(1))
 	b.Stamp(base, 0)
 	return b
 }
 
-// accept puts a batch to the table as a log does, and gives what came of it.
+// accept checks and applies a batch as a log does, and returns the outcome.
 func accept(t *Table, b batch.Batch) string {
 	base, duplicate, err := t.Check(b)
 	switch {
@@ -65,23 +65,24 @@ func TestTable(t *testing.T) {
 		want  string
 	}
 	for name, sends := range map[string][]send{
-		"in order":                    {{0, 0, 3, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 2, "accepted"}},
-		"the first may be anything":   {{5, 77, 1, "accepted"}, {5, 78, 1, "accepted"}}, // older state may have been evicted
-		"again":                       {{0, 0, 3, "accepted"}, {0, 0, 3, "duplicate of 0"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
-		"a gap":                       {{0, 0, 3, "accepted"}, {0, 4, 1, "out of order"}, {0, 3, 1, "accepted"}},
-		"a part of one again":         {{0, 0, 3, "accepted"}, {0, 0, 2, "out of order"}, {0, 1, 2, "out of order"}},
-		"across the end of the range": {{0, math.MaxInt32 - 1, 3, "accepted"}, {0, 1, 1, "accepted"}, {0, math.MaxInt32 - 1, 3, "duplicate of 0"}},
-		"without sequences":           {{3, -1, 3, "accepted"}, {3, -1, 3, "accepted"}, {2, -1, 1, "fenced"}, {4, -1, 1, "accepted"}, {3, -1, 1, "fenced"}}, // I4
-		"an older epoch":              {{3, 0, 1, "accepted"}, {2, 1, 1, "fenced"}, {2, 0, 1, "fenced"}},
-		"a newer epoch begins at 0":   {{3, 0, 9, "accepted"}, {4, 9, 1, "out of order"}, {4, 0, 1, "accepted"}, {4, 1, 1, "accepted"}},
-		"a newer epoch forgets":       {{3, 0, 1, "accepted"}, {4, 0, 1, "accepted"}, {4, 0, 1, "duplicate of 1"}, {3, 0, 1, "fenced"}},
-		"five are remembered": {{0, 0, 1, "accepted"}, {0, 1, 1, "accepted"}, {0, 2, 1, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 1, "accepted"},
+		"in order":                        {{0, 0, 3, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 2, "accepted"}},
+		"the first may be anything":       {{5, 77, 1, "accepted"}, {5, 78, 1, "accepted"}}, // older state may have been evicted
+		"again":                           {{0, 0, 3, "accepted"}, {0, 0, 3, "duplicate of 0"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
+		"a gap":                           {{0, 0, 3, "accepted"}, {0, 4, 1, "out of order"}, {0, 3, 1, "accepted"}},
+		"a partial duplicate":             {{0, 0, 3, "accepted"}, {0, 0, 2, "out of order"}, {0, 1, 2, "out of order"}},
+		"sequence wraparound":             {{0, math.MaxInt32 - 1, 3, "accepted"}, {0, 1, 1, "accepted"}, {0, math.MaxInt32 - 1, 3, "duplicate of 0"}},
+		"without sequences":               {{3, -1, 3, "accepted"}, {3, -1, 3, "accepted"}, {2, -1, 1, "fenced"}, {4, -1, 1, "accepted"}, {3, -1, 1, "fenced"}}, // I4
+		"an older epoch":                  {{3, 0, 1, "accepted"}, {2, 1, 1, "fenced"}, {2, 0, 1, "fenced"}},
+		"a newer epoch begins at 0":       {{3, 0, 9, "accepted"}, {4, 9, 1, "out of order"}, {4, 0, 1, "accepted"}, {4, 1, 1, "accepted"}},
+		"a newer epoch resets the window": {{3, 0, 1, "accepted"}, {4, 0, 1, "accepted"}, {4, 0, 1, "duplicate of 1"}, {3, 0, 1, "fenced"}},
+		"the window holds five batches": {{0, 0, 1, "accepted"}, {0, 1, 1, "accepted"}, {0, 2, 1, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 1, "accepted"},
 			{0, 0, 1, "duplicate of 0"}, {0, 5, 1, "accepted"}, {0, 1, 1, "duplicate of 1"}, {0, 0, 1, "out of order"}},
-		"a marker has no sequence":       {{0, 0, 3, "accepted"}, {0, 0, 0, "accepted"}, {0, 0, 0, "accepted"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
-		"a marker begins an epoch":       {{0, 0, 3, "accepted"}, {1, 0, 0, "accepted"}, {0, 3, 1, "fenced"}, {1, 3, 1, "out of order"}, {1, 0, 1, "accepted"}, {1, 1, 1, "accepted"}},
-		"a marker of an older epoch":     {{3, 0, 1, "accepted"}, {2, 0, 0, "fenced"}, {3, 1, 1, "accepted"}},
-		"a marker of an unknown one":     {{4, 0, 0, "accepted"}, {3, 0, 1, "fenced"}, {4, 7, 1, "accepted"}, {4, 9, 1, "out of order"}}, // what it wrote before may be gone
-		"an epoch newer than a marker's": {{4, 0, 0, "accepted"}, {5, 7, 1, "out of order"}, {5, 0, 1, "accepted"}},
+		"a marker has no sequence":   {{0, 0, 3, "accepted"}, {0, 0, 0, "accepted"}, {0, 0, 0, "accepted"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
+		"a marker begins an epoch":   {{0, 0, 3, "accepted"}, {1, 0, 0, "accepted"}, {0, 3, 1, "fenced"}, {1, 3, 1, "out of order"}, {1, 0, 1, "accepted"}, {1, 1, 1, "accepted"}},
+		"a marker of an older epoch": {{3, 0, 1, "accepted"}, {2, 0, 0, "fenced"}, {3, 1, 1, "accepted"}},
+		// its earlier batches may have been deleted
+		"a marker of an unknown producer": {{4, 0, 0, "accepted"}, {3, 0, 1, "fenced"}, {4, 7, 1, "accepted"}, {4, 9, 1, "out of order"}},
+		"an epoch newer than a marker's":  {{4, 0, 0, "accepted"}, {5, 7, 1, "out of order"}, {5, 0, 1, "accepted"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var table Table
@@ -103,18 +104,18 @@ func TestTable(t *testing.T) {
 	}
 }
 
-func TestWhoHasNoIDIsNotLookedAt(t *testing.T) {
+func TestBatchesWithoutProducerIDAreIgnored(t *testing.T) {
 	var table Table
 	var b batch.Builder
 	b.Add(time.UnixMilli(1), nil, nil)
-	nobodys := b.Batch()
+	anonymous := b.Batch()
 	for range 3 {
-		if got := accept(&table, nobodys); got != "accepted" {
+		if got := accept(&table, anonymous); got != "accepted" {
 			t.Error(got)
 		}
 	}
 	if table.Len() != 0 {
-		t.Errorf("%d are remembered", table.Len())
+		t.Errorf("%d producers are tracked", table.Len())
 	}
 }
 
@@ -128,14 +129,14 @@ func TestTableIsBounded(t *testing.T) {
 		}
 	}
 	if _, dup, _ := table.Check(b); !dup {
-		t.Error("the newest was forgotten")
+		t.Error("the newest producer was evicted")
 	}
 	if _, dup, _ := table.Check(batchOf(0, 0, 0, 1, 0)); dup {
 		t.Error("the oldest is still there")
 	}
 }
 
-// A marker that was under way when another coordinator took over would end the next transaction (I5). The same one twice is as good as once.
+// A marker in flight during a coordinator failover would end the next transaction (I5). A repeated marker is harmless.
 func TestMarkersOfAReplacedCoordinator(t *testing.T) {
 	var table Table
 	at := batch.Offset(0)
@@ -158,8 +159,8 @@ func TestMarkersOfAReplacedCoordinator(t *testing.T) {
 	if err != nil || again.Coordinator(1) != 6 || again.Coordinator(2) != 4 || again.Coordinator(3) != batch.NoCoordinatorEpoch {
 		t.Errorf("from a snapshot: %d, %d, %d; %v", again.Coordinator(1), again.Coordinator(2), again.Coordinator(3), err)
 	}
-	table.Pass(time.Now())
-	if table.Forget(0, func(batch.ProducerID) bool { return false }); table.Len() != 0 || len(table.coordinators) != 0 {
+	table.SetTime(time.Now())
+	if table.Expire(0, func(batch.ProducerID) bool { return false }); table.Len() != 0 || len(table.coordinators) != 0 {
 		t.Errorf("%d producers and %d coordinators are left", table.Len(), len(table.coordinators))
 	}
 }
@@ -187,8 +188,8 @@ func draw(t *rapid.T, end batch.Offset) batch.Batch {
 	return batchOf(id, epoch, batch.Sequence(rapid.IntRange(0, 8).Draw(t, "sequence")), rapid.IntRange(1, 3).Draw(t, "records"), end)
 }
 
-// A table rebuilt from the log at any moment answers as the one that saw it all: otherwise a crash would let a duplicate in.
-func TestRebuiltTableAnswersAlike(t *testing.T) {
+// A table rebuilt from the log must behave like the live one; otherwise a crash would admit a duplicate.
+func TestRebuiltTableIsEquivalent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var live Table
 		var log []batch.Batch
@@ -210,7 +211,7 @@ func TestRebuiltTableAnswersAlike(t *testing.T) {
 			if dup { // I2
 				for _, old := range log {
 					if old.BaseOffset() == base && (old.ProducerID() != b.ProducerID() || old.BaseSequence() != b.BaseSequence() || old.Count() != b.Count()) {
-						t.Fatalf("answered with the offsets of another batch")
+						t.Fatalf("a duplicate got the offsets of another batch")
 					}
 				}
 			}
@@ -219,15 +220,15 @@ func TestRebuiltTableAnswersAlike(t *testing.T) {
 				log = append(log, b)
 				end = b.NextOffset()
 				if last := end - 1; !b.Control() && !live.Needs(b.ProducerID(), last, end) || live.Needs(b.ProducerID(), end, end) {
-					t.Fatalf("the newest batch ends at %d, and it is not known to", last)
+					t.Fatalf("Needs is wrong for the newest batch, which ends at %d", last)
 				}
 			}
 		}
 	})
 }
 
-// A table that went through a snapshot answers as before.
-func TestSnapshotAnswersAlike(t *testing.T) {
+// A decoded snapshot behaves like the original table.
+func TestSnapshotRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table Table
 		end := batch.Offset(0)
@@ -270,20 +271,20 @@ func FuzzSnapshot(f *testing.F) {
 			return
 		}
 		if again := table.Append(nil); len(again) != len(b)-len(rest) {
-			t.Errorf("%d bytes were taken, %d come back", len(b)-len(rest), len(again))
+			t.Errorf("parsed %d bytes, re-encoded %d", len(b)-len(rest), len(again))
 		}
 	})
 }
 
-// TestMarkersKeepTheirProducerKnown: a transaction may be open for long, and its marker is the last that is heard of the producer. Were that forgotten
-// as early as its records, one of a coordinator that was replaced could end the next transaction (KAFKA-9144).
+// A marker counts as activity of its producer. If the producer expired with its older records, a replaced coordinator's
+// marker could end the next transaction (KAFKA-9144).
 func TestMarkersKeepTheirProducerKnown(t *testing.T) {
 	var table Table
 	const day = 24 * time.Hour
-	at, nobody := time.UnixMilli(1e12), func(batch.ProducerID) bool { return false }
+	at, notBusy := time.UnixMilli(1e12), func(batch.ProducerID) bool { return false }
 	later := func(d time.Duration) {
 		at = at.Add(d)
-		table.Pass(at)
+		table.SetTime(at)
 	}
 	expect := func(b batch.Batch, want string) {
 		t.Helper()
@@ -296,17 +297,17 @@ func TestMarkersKeepTheirProducerKnown(t *testing.T) {
 	later(day - time.Hour)
 	expect(markerOf(1, 0, 6, 1), "accepted")
 	later(2 * time.Hour)
-	table.Forget(day, nobody)
+	table.Expire(day, notBusy)
 	expect(sentBatch(0, 1, 1, 2), "accepted") // the next transaction, in the same epoch
 	expect(markerOf(1, 0, 5, 3), "replaced")
 	later(day + time.Hour)
-	if table.Forget(day, nobody); table.Len() != 0 {
-		t.Error("it is known for ever")
+	if table.Expire(day, notBusy); table.Len() != 0 {
+		t.Error("the producer never expired")
 	}
 }
 
-// TestNeedsWhatIsCommitted: what a producer sent last may be cut off yet, and then the one before must be there.
-func TestNeedsWhatIsCommitted(t *testing.T) {
+// A producer's last batch may yet be truncated, so the one before it must be kept.
+func TestNeedsTheLastCommittedBatch(t *testing.T) {
 	var table Table
 	for i := range batch.Offset(3) {
 		table.Update(sentBatch(0, batch.Sequence(i), 1, i))

@@ -9,18 +9,19 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// A snapshot of a Table, little-endian. (Kafka's .snapshot files keep one batch of each producer; here all of the Window are kept,
-// since after a crash a client may repeat any of its five batches in flight.)
+// The encoding of a Table, little-endian. Kafka's .snapshot files keep one batch per producer. This keeps the whole
+// Window, because after a crash a client may retry any of its five batches in flight.
 //
 //	0  4  producers
 //	   then for each:
 //	    0  8  id
 //	    8  2  epoch
-//	   10  1  batches  0 to 5, of which the last is the newest; 0: a marker began the epoch
-//	   11  1  flags    bit 0: when it wrote last follows, in s since 1970, 4 bytes; older programs did not write it
-//	                   bit 1: then the epoch of the coordinator that ended its last transaction, 4 bytes; older programs did not write it
-//	   …  …  a batch, 16 bytes:  0 4 first sequence · 4 4 last sequence · 8 8 base offset; if there are none, 8 bytes:  the marker's offset,
-//	      or its complement where nothing was known before it
+//	   10  1  batches  0 to 5, oldest first; 0 means that a marker began the epoch
+//	   11  1  flags    bit 0: the last write time follows, 4 bytes of Unix seconds
+//	                   bit 1: the coordinator epoch of its last marker follows, 4 bytes
+//	                   (older releases wrote neither)
+//	   …  …  each batch, 16 bytes:  0 4 first sequence · 4 4 last sequence · 8 8 base offset
+//	         or, without batches, 8 bytes: the marker's offset, complemented if no earlier state was known
 const (
 	producerSize = 12
 	seenSize     = 4
@@ -30,8 +31,8 @@ const (
 	timed, coordinated = 1, 2 // flags
 )
 
-// ErrSnapshot: the bytes are not a snapshot.
-var ErrSnapshot = errors.New("bad snapshot of producers")
+// ErrSnapshot means that the data is not a valid producer snapshot.
+var ErrSnapshot = errors.New("invalid producer snapshot")
 
 // Append encodes the table.
 func (t *Table) Append(dst []byte) []byte {
@@ -64,7 +65,7 @@ func (t *Table) Append(dst []byte) []byte {
 	return dst
 }
 
-// batches is how many are remembered.
+// batches returns the number of tracked batches.
 func (s *state) batches() int {
 	switch {
 	case !s.wrote():
@@ -81,7 +82,8 @@ func (e sent) append(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint64(dst, uint64(e.base))
 }
 
-// Parse decodes what Append wrote and gives what follows it. The memory taken is bounded by the bytes given. Error: ErrSnapshot.
+// Parse decodes the output of Append, and returns the remaining bytes. Its allocations are bounded by len(b). Error:
+// ErrSnapshot.
 func Parse(b []byte) (t Table, rest []byte, err error) {
 	if len(b) < 4 {
 		return t, nil, fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))
@@ -91,7 +93,7 @@ func Parse(b []byte) (t Table, rest []byte, err error) {
 	if n > MaxProducers || n > len(b)/(producerSize+markerSize) {
 		return t, nil, fmt.Errorf("%w: %d producers in %d bytes", ErrSnapshot, n, len(b))
 	}
-	t.of, t.most = make(map[batch.ProducerID]*state, n), n
+	t.of, t.peak = make(map[batch.ProducerID]*state, n), n
 	for range n {
 		if b, err = t.parseProducer(b); err != nil {
 			return Table{}, nil, err
@@ -102,7 +104,7 @@ func Parse(b []byte) (t Table, rest []byte, err error) {
 
 func (t *Table) parseProducer(b []byte) (rest []byte, err error) {
 	if len(b) < producerSize {
-		return nil, fmt.Errorf("%w: it ends in the middle of a producer", ErrSnapshot)
+		return nil, fmt.Errorf("%w: truncated producer entry", ErrSnapshot)
 	}
 	id, n, flags := batch.ProducerID(binary.LittleEndian.Uint64(b)), int(b[10]), b[11]
 	more := bits.OnesCount8(flags) * seenSize
@@ -116,7 +118,7 @@ func (t *Table) parseProducer(b []byte) (rest []byte, err error) {
 		b = b[seenSize:]
 	}
 	if flags&coordinated != 0 {
-		t.end(id, ending{by: int32(binary.LittleEndian.Uint32(b))})
+		t.end(id, lastMarker{by: int32(binary.LittleEndian.Uint32(b))})
 		b = b[seenSize:]
 	}
 	if n == 0 {

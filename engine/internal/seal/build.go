@@ -11,29 +11,30 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// Source is the .log to be sealed. It must be synced (L1) and not change any more.
+// Source describes the .log to seal. It must be synced (L1) and immutable.
 type Source struct {
 	Dir      string
 	Base     batch.Offset
 	Log      io.ReaderAt
 	Size     int64         // of the .log, below 2^31 bytes
-	Interval int64         // bytes of log for an index entry; below 1: index.DefaultInterval
+	Interval int64         // index interval in bytes; below 1 it is index.DefaultInterval
 	LogID    uint64        // of the log
 	End      batch.Offset  // first offset of the segment that follows
 	Aborted  []txn.Aborted // the transactions whose abort markers it holds
 	Limit    Limiter       // may be nil
-	Draft    *Draft        // of all Size bytes, in place of reading them; may be nil
-	// Accept is asked, when all was read, whether it is what it should be; nothing is put in place after an error, which is returned.
-	// May be nil.
+	Draft    *Draft        // if not nil, covers all Size bytes and replaces reading them
+	// Accept, if not nil, validates the header after the scan. If it fails, Build installs no files and returns its
+	// error.
 	Accept func(Header) error
 }
 
-// Build reads the .log once in steps of 1 MiB and checks every batch, unless it has a Draft. It puts the .index, .timeindex, .txnindex (where there is something for
-// it) and .seal in place, each whole and synced, the seal last. The names are durable after SyncDir of the folder, which is the caller's. Existing files are replaced; who has
-// them mapped keeps the old ones.
+// Build reads the .log once in 1 MiB steps and verifies every batch, unless it has a Draft. It then syncs and installs
+// the .index, .timeindex, .txnindex (if not empty) and, last, the .seal. The caller must sync the directory. Existing
+// files are replaced, and existing mappings stay valid.
 //
-// Errors: ErrCorrupt when the .log is not whole good batches below End (it is then not sealed: quarantine it), Accept's, the Limiter's, I/O errors. After an
-// error no new seal is in place, and an old one beside new indexes does not pass for theirs (Header.Index and Aborted).
+// Errors: ErrCorrupt if the .log is not a sequence of valid batches below End (quarantine it), errors from Accept or
+// the Limiter, I/O errors. On error no new seal is installed, and an old seal does not validate the new indexes
+// (Header.Index and Aborted).
 func Build(d disk.FS, s Source) (Header, error) {
 	log := file(s.Dir, s.Base, ".log")
 	w, err := index.Create(d, s.Dir, s.Base)
@@ -70,26 +71,26 @@ func Build(d disk.FS, s Source) (Header, error) {
 	return h, nil
 }
 
-// scanned is what all batches of a .log add up to.
+// scanned is the result of scanning a .log.
 type scanned struct {
 	h       Header
 	tracker *index.Tracker
 	sums    *summer
 }
 
-// header completes the header, but for the checksums of the side files.
+// header returns the header without the checksums of the side files.
 func (x scanned) header() (Header, error) {
 	h := x.h
 	if h.Next > h.End {
-		return h, fmt.Errorf("%w: it ends at offset %d, and the next segment begins at %d", ErrCorrupt, h.Next, h.End)
+		return h, fmt.Errorf("%w: the segment ends at offset %d, but the next one begins at %d", ErrCorrupt, h.Next, h.End)
 	}
 	x.sums.end()
 	h.Newest = x.tracker.Newest()
-	h.firstCRC, h.lastCRC = x.sums.pins()
+	h.firstCRC, h.lastCRC = x.sums.endCRCs()
 	return h, nil
 }
 
-// count takes the next batch into account.
+// count adds the next batch to the header.
 func (h *Header) count(b batch.Batch) {
 	h.Next = b.NextOffset()
 	h.Prefix = b.PrefixSum(h.Prefix)
@@ -107,7 +108,7 @@ func scan(s Source, w *index.Writer) (scanned, error) {
 		if err != nil {
 			return scanned{}, err
 		}
-		if p, due := t.Note(b, in.at); due {
+		if p, due := t.Observe(b, in.at); due {
 			if err := w.Add(p); err != nil {
 				return scanned{}, err
 			}

@@ -1,57 +1,59 @@
-// Package seal is the side file of a sealed segment: what the segment holds, so that it opens without being read, and a checksum of
-// every 64 KiB block of it, so that no flipped bit goes unnoticed. (The CRC of a Kafka batch leaves its first 21 bytes out, and
-// nothing covers what is not a batch.)
+// Package seal implements the .seal file of a sealed segment. It summarizes the segment, so that it opens without a
+// scan, and holds a checksum of every 64 KiB block, so that any flipped bit is detected. (A Kafka batch's CRC omits its
+// first 21 bytes, and nothing else covers bytes outside batches.)
 //
-//	Build      reads a .log once, checks every batch of it, and writes the .index, .timeindex, .txnindex and .seal
-//	Draft      spares Build the reading: it is given the batches as they are appended
+//	Build      reads a .log once, verifies every batch, and writes the .index, .timeindex, .txnindex and .seal
+//	Draft      receives batches as they are appended, so that Build need not read them
 //	Read       reads the header of a .seal
-//	CheckPins  says whether a .log looks like the one that was sealed, by its first and last 4 KiB
-//	ReadTable  reads the checksums of the blocks, so that a reader can hold what it reads against them
-//	Verify     reads a .log against its .seal and reports every damaged range
+//	CheckEnds  checks the first and last 4 KiB of a .log against the seal
+//	ReadTable  reads the block checksums, for verifying reads
+//	Verify     reads a whole .log and reports every corrupt range
 //
-// It never changes a .log, repairs nothing, and does not know who reads a segment: that is internal/segment's. A seal is not the
-// truth: one that is missing, damaged or contradicted by its .log is made again by Build, which believes nothing but the batches.
+// The package never changes a .log and does not track readers; internal/segment does. A seal is derived data: Build
+// recreates a missing, corrupt or mismatched one from the batches alone.
 //
 // # The file %020d.seal, all integers little-endian
 //
 //	   0  8  magic      "SBSEALED"
 //	   8  4  crc        CRC-32C of bytes [12, 4096)
 //	  12  4  version    2
-//	  16  8  base       first offset of the segment, as in its name
-//	  24  8  next       offset after the last record; base when there is none
+//	  16  8  base       base offset of the segment, as in its name
+//	  24  8  next       offset after the last record; base if there is none
 //	  32  8  size       bytes of the .log, below 2^31
-//	  40  8  newest     ms, the largest timestamp; -1: none
-//	  48  8  newestAt   base offset of the first batch that has it
-//	  56  8  newestPos  where that batch begins
-//	  64  8  batches    how many
+//	  40  8  newest     largest timestamp in ms, or -1
+//	  48  8  newestAt   base offset of the first batch with that timestamp
+//	  56  8  newestPos  position of that batch
+//	  64  8  batches    number of batches
 //	  72  4  blockSize  65536
 //	  76  4  blocks     size / blockSize, rounded up
 //	  80  4  tableCRC   CRC-32C of the table
-//	  84  4  offsets    entries of the .index
+//	  84  4  offsets    entries in the .index
 //	  88  4  offsetsCRC CRC-32C of the whole .index
-//	  92  4  times      entries of the .timeindex
+//	  92  4  times      entries in the .timeindex
 //	  96  4  timesCRC   CRC-32C of the whole .timeindex
-//	 100  4  prefixes   batch.PrefixSum over all batches: what it was while they were appended, compared before they were sealed
-//	 104  8  end        first offset of the segment that followed when this one was sealed: at or above next, and above it where
-//	                    compaction left nothing. So a segment that is missing from a log is noticed
-//	 112  8  log        id of the log, so that another log's files are noticed
-//	 120  4  firstCRC   CRC-32C of the first 4096 bytes of the .log, or of all when there are fewer
-//	 124  4  lastCRC    the same of the last 4096
-//	 128  4  aborted    entries of the .txnindex; 0: there is none
-//	 132  4  abortedCRC CRC-32C of the whole .txnindex; 0 when there is none
+//	 100  4  prefixes   batch.PrefixSum of all batches, verified against the sum kept while appending
+//	 104  8  end        base offset of the next segment at sealing time, which exposes a missing segment;
+//	                    equal to next, or above it after compaction
+//	 112  8  log        log ID, which exposes another log's files
+//	 120  4  firstCRC   CRC-32C of the first 4096 bytes of the .log, or of all of a shorter one
+//	 124  4  lastCRC    the same for the last 4096 bytes
+//	 128  4  aborted    entries in the .txnindex; 0 if there is no such file
+//	 132  4  abortedCRC CRC-32C of the whole .txnindex, or 0
 //	 136  …  zeros to the end of the page
-//	4096  …  the table: 4 bytes for each block of the .log, its CRC-32C; the last block may be short
+//	4096  …  the table: the CRC-32C of each block of the .log, 4 bytes each; the last block may be short
 //
-// The header is a page, so that opening costs one read, and its CRC pins everything else: the table, the indexes and, through the
-// table, the .log. What the .txnindex holds cannot be made from the .log alone (internal/txn), so Build is given it and believes it. A file of another length than 4096 + 4 × blocks is not a seal.
+// The header is one page, so opening costs one read. Its CRC transitively covers the table, the indexes and the .log.
+// The .txnindex cannot be derived from this .log alone (internal/txn), so Build takes its entries on trust. A seal's
+// length must be 4096 + 4 × blocks.
 //
-// firstCRC and lastCRC are for opening: a .log that took the place of another (both are named by their base, and those of logs that are
-// written alike have the same size) is told by two reads of a page, where the first and last block would be two of 64 KiB.
+// firstCRC and lastCRC let an open detect a swapped .log, which may have the same name and size, with two page reads
+// instead of two 64 KiB blocks.
 //
 // # Invariants
 //
-//	L1  A seal under its final name is whole: written beside, synced, renamed, after the .log was synced and the indexes were in place.
-//	L2  Build seals nothing but whole, good batches with rising offsets, from the first byte of the .log to the last.
-//	L3  Every changed bit of the .log, the indexes or the seal is reported by Verify, and none by it that is not changed.
-//	L4  Memory is bounded: 1 MiB of the .log at a time, and the largest batch.
+//	L1  A seal under its final name is complete (written, synced, renamed), and is installed after the .log is
+//	    synced and the indexes are in place.
+//	L2  Build seals only a .log that consists entirely of valid batches with increasing offsets.
+//	L3  Verify reports every changed bit of the .log, the indexes or the seal, and has no false positives.
+//	L4  Memory is bounded by 1 MiB of the .log plus the largest batch.
 package seal

@@ -20,7 +20,7 @@ func NewDraft(base batch.Offset, interval int64) *Draft {
 
 // Add takes the next batch of the .log, which the caller has validated.
 func (d *Draft) Add(b batch.Batch) {
-	if p, due := d.tracker.Note(b, d.h.Size); due {
+	if p, due := d.tracker.Observe(b, d.h.Size); due {
 		d.points = append(d.points, p)
 	}
 	d.h.count(b)

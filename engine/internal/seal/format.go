@@ -15,10 +15,10 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// Suffix ends the name of the file, after the base offset.
+// Suffix is the suffix of a seal's file name.
 const Suffix = ".seal"
 
-// BlockSize is how many bytes of the .log one checksum covers. Frozen: it is in every file.
+// BlockSize is the number of bytes that one checksum covers. It is part of the on-disk format.
 const BlockSize = 64 << 10
 
 const (
@@ -26,16 +26,16 @@ const (
 	version    = 2
 	headerSize = disk.PageSize
 	headerUsed = 136
-	pinSize    = 4096
+	endSize    = 4096
 	blockCRC   = 4
 )
 
-// ErrCorrupt: a .seal, or the .log to be sealed, does not hold what it should.
+// ErrCorrupt means that a .seal, or the .log being sealed, is invalid.
 var ErrCorrupt = errors.New("seal or segment is corrupt")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Header is what a seal says of its segment.
+// Header is a seal's summary of its segment.
 type Header struct {
 	Base, Next batch.Offset // the segment holds records of [Base, Next)
 	Size       int64        // bytes of the .log
@@ -48,7 +48,7 @@ type Header struct {
 	Aborted    txn.Sum      // of the .txnindex; zero: there is none
 
 	tableCRC          uint32
-	firstCRC, lastCRC uint32 // pins
+	firstCRC, lastCRC uint32 // see CheckEnds
 }
 
 // blocks is how many checksums the table has.
@@ -100,10 +100,10 @@ func parse(b []byte, base batch.Offset) (Header, error) {
 		return Header{}, fmt.Errorf("%w: not a seal", ErrCorrupt)
 	}
 	if got, want := crc32.Checksum(b[12:], castagnoli), le.Uint32(b[8:]); got != want {
-		return Header{}, fmt.Errorf("%w: the CRC of the header is %08x, it says %08x", ErrCorrupt, got, want)
+		return Header{}, fmt.Errorf("%w: header CRC is %08x, want %08x", ErrCorrupt, got, want)
 	}
 	if v, size := le.Uint32(b[12:]), le.Uint32(b[72:]); v != version || size != BlockSize {
-		return Header{}, fmt.Errorf("%w: version %d with blocks of %d bytes, this program knows version %d with %d; another one may have written it",
+		return Header{}, fmt.Errorf("%w: unsupported version %d with %d-byte blocks; this release reads version %d with %d-byte blocks",
 			ErrCorrupt, v, size, version, BlockSize)
 	}
 	h := Header{
@@ -127,7 +127,7 @@ func parse(b []byte, base batch.Offset) (Header, error) {
 	return h, nil
 }
 
-// Read reads the header of a seal, and nothing else of it. Errors: fs.ErrNotExist, ErrCorrupt, I/O errors, all naming the file.
+// Read reads only the header of a seal. Errors: fs.ErrNotExist, ErrCorrupt, I/O errors, all naming the file.
 func Read(d disk.FS, dir string, base batch.Offset) (Header, error) {
 	f, h, err := open(d, Name(dir, base), base)
 	if err != nil {
@@ -152,13 +152,13 @@ func open(d disk.FS, name string, base batch.Offset) (f disk.File, h Header, err
 		err = fmt.Errorf("%w: %d bytes, want %d", ErrCorrupt, size, want)
 	}
 	if err != nil {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 		return nil, Header{}, fmt.Errorf("%s: %w", name, err)
 	}
 	return f, h, nil
 }
 
-// readFull is disk.ReadFull, with a file that is too short being a corrupt one.
+// readFull is disk.ReadFull, but reports a short file as ErrCorrupt.
 func readFull(f disk.File, p []byte, off int64) error {
 	err := disk.ReadFull(f, p, off)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -167,24 +167,25 @@ func readFull(f disk.File, p []byte, off int64) error {
 	return err
 }
 
-// CheckPins says whether the .log begins and ends as it did when it was sealed. It reads 8 KiB of it. Errors: ErrCorrupt, I/O errors.
-func (h *Header) CheckPins(log io.ReaderAt) error {
-	b := make([]byte, min(pinSize, h.Size))
-	for _, pin := range []struct {
+// CheckEnds checks that the first and last 4 KiB of the .log are unchanged since sealing. Errors: ErrCorrupt, I/O
+// errors.
+func (h *Header) CheckEnds(log io.ReaderAt) error {
+	b := make([]byte, min(endSize, h.Size))
+	for _, end := range []struct {
 		at   int64
 		want uint32
 	}{{0, h.firstCRC}, {h.Size - int64(len(b)), h.lastCRC}} {
-		if n, err := log.ReadAt(b, pin.at); n < len(b) {
+		if n, err := log.ReadAt(b, end.at); n < len(b) {
 			if err == nil || errors.Is(err, io.EOF) {
-				return fmt.Errorf("%w: it ends at byte %d, not %d", ErrCorrupt, pin.at+int64(n), h.Size)
+				return fmt.Errorf("%w: it ends at byte %d, not %d", ErrCorrupt, end.at+int64(n), h.Size)
 			}
 			return err
 		}
-		if got := crc32.Checksum(b, castagnoli); got != pin.want {
-			return fmt.Errorf("%w: the CRC of bytes [%d, %d) is %08x, it was sealed with %08x", ErrCorrupt, pin.at, pin.at+int64(len(b)), got, pin.want)
+		if got := crc32.Checksum(b, castagnoli); got != end.want {
+			return fmt.Errorf("%w: CRC of bytes [%d, %d) is %08x, but the seal says %08x", ErrCorrupt, end.at, end.at+int64(len(b)), got, end.want)
 		}
-		if h.Size <= pinSize {
-			break // both pins are the whole of it
+		if h.Size <= endSize {
+			break // both checksums cover the whole file
 		}
 	}
 	return nil
@@ -193,16 +194,16 @@ func (h *Header) CheckPins(log io.ReaderAt) error {
 // Table is the checksums of a .log's blocks as the .seal holds them, 4 bytes each.
 type Table []byte
 
-// ReadTable reads the table of a segment whose header was read before: it must stand in the file still. Errors: as Read.
+// ReadTable reads a seal's table, and checks that the file still has the header h. Errors: as for Read.
 func ReadTable(d disk.FS, dir string, h Header) (Table, error) {
 	name := Name(dir, h.Base)
 	f, now, err := open(d, name, h.Base)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	if now != h {
-		return nil, fmt.Errorf("%s: %w: it was replaced by that of another .log", name, ErrCorrupt)
+		return nil, fmt.Errorf("%s: %w: replaced by the seal of another .log", name, ErrCorrupt)
 	}
 	t, err := readTable(f, h)
 	if err != nil {
@@ -214,8 +215,8 @@ func ReadTable(d disk.FS, dir string, h Header) (Table, error) {
 // Sum is the checksum of the i-th block.
 func (t Table) Sum(i int64) uint32 { return binary.LittleEndian.Uint32(t[i*blockCRC:]) }
 
-// Holds says whether b is the i-th block as it was sealed.
-func (t Table) Holds(i int64, b []byte) bool { return crc32.Checksum(b, castagnoli) == t.Sum(i) }
+// Matches reports whether b matches the checksum of block i.
+func (t Table) Matches(i int64, b []byte) bool { return crc32.Checksum(b, castagnoli) == t.Sum(i) }
 
 // readTable reads and checks the checksums of the blocks.
 func readTable(f disk.File, h Header) (Table, error) {
@@ -224,7 +225,7 @@ func readTable(f disk.File, h Header) (Table, error) {
 		return nil, err
 	}
 	if got := crc32.Checksum(table, castagnoli); got != h.tableCRC {
-		return nil, fmt.Errorf("%w: the CRC of the table is %08x, the header says %08x", ErrCorrupt, got, h.tableCRC)
+		return nil, fmt.Errorf("%w: table CRC is %08x, but the header says %08x", ErrCorrupt, got, h.tableCRC)
 	}
 	return table, nil
 }

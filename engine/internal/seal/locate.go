@@ -7,33 +7,33 @@ import (
 	"github.com/streambus/streambus/engine/internal/index"
 )
 
-// locator names the records that lie in damaged blocks of a .log. It believes no header that a good checksum does not cover.
+// locator maps corrupt blocks of a .log to offsets. It trusts only headers in intact blocks.
 type locator struct {
 	f    io.ReaderAt
 	h    Header
-	x    *index.Files           // may be nil: then what is named is wider
-	good func(block int64) bool // holds what was sealed
+	x    *index.Files           // may be nil, which widens the result
+	good func(block int64) bool // reports whether a block is intact
 }
 
-// Locate names the records [first, next) of the batches that overlap [lo, hi), a run of damaged blocks with good ones, or the ends of the
-// .log, around it. It is wider than need be, by an index interval at most, where the headers that would tell are damaged too.
+// Locate returns the offsets [first, next) of the batches that overlap [lo, hi), a maximal run of corrupt blocks. If
+// the relevant headers are corrupt too, the range may be too wide by up to an index interval.
 func Locate(log io.ReaderAt, h Header, t Table, x *index.Files, lo, hi int64) (first, next batch.Offset) {
 	pool := buffers.Get().(*[]byte)
 	defer buffers.Put(pool)
-	last, was := int64(-1), false // headers lie close together
+	last, was := int64(-1), false // cache the last block, because headers are close together
 	l := locator{f: log, h: h, x: x, good: func(block int64) bool {
 		if block == last {
 			return was
 		}
 		b := (*pool)[:min(BlockSize, h.Size-block*BlockSize)]
-		n, _ := log.ReadAt(b, block*BlockSize) // a block that cannot be read is not good
-		last, was = block, n == len(b) && t.Holds(block, b)
+		n, _ := log.ReadAt(b, block*BlockSize) // an unreadable block counts as corrupt
+		last, was = block, n == len(b) && t.Matches(block, b)
 		return was
 	}}
 	return l.touched(lo, hi)
 }
 
-// touched names the offsets of the batches that overlap [lo, hi), a run of bad blocks with good ones around it.
+// touched returns the offsets of the batches that overlap [lo, hi), a maximal run of corrupt blocks.
 func (l *locator) touched(lo, hi int64) (first, next batch.Offset) {
 	first, next = l.h.Base, l.h.Next
 	pos, found := l.floor(lo), false
@@ -42,7 +42,7 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset) {
 		if !ok {
 			break
 		}
-		size, _ := batch.SizeOf(h) // header has looked
+		size, _ := batch.SizeOf(h) // header has validated it
 		switch {
 		case pos+size <= lo:
 			first = h.NextOffset()
@@ -53,7 +53,7 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset) {
 			return first, h.NextOffset()
 		}
 	}
-	for l.x != nil { // the end cannot be walked to: the next batch that is indexed and whose header is good is harmless
+	for l.x != nil { // the walk stopped early, so use the next indexed batch with an intact header
 		at, ok, err := l.x.NextPosition(hi)
 		if !ok || err != nil {
 			break
@@ -66,14 +66,14 @@ func (l *locator) touched(lo, hi int64) (first, next batch.Offset) {
 	return first, next
 }
 
-// floor is the last indexed batch at or before pos whose header is good.
+// floor returns the last indexed batch at or before pos whose header is intact.
 func (l *locator) floor(pos int64) int64 {
 	for l.x != nil && pos > 0 {
 		at, err := l.x.FloorPosition(pos)
 		if err != nil {
 			return 0
 		}
-		if l.sound(at) {
+		if l.intact(at) {
 			return at
 		}
 		pos = at - 1
@@ -81,19 +81,19 @@ func (l *locator) floor(pos int64) int64 {
 	return 0
 }
 
-// sound says that the bytes of a header at pos are covered by good checksums.
-func (l *locator) sound(pos int64) bool {
+// intact reports whether the header at pos lies in intact blocks.
+func (l *locator) intact(pos int64) bool {
 	end := pos + batch.HeaderSize
 	return end <= l.h.Size && l.good(pos/BlockSize) && l.good((end-1)/BlockSize)
 }
 
-// header reads the header at pos, if it is good.
+// header reads the header at pos, if it is intact.
 func (l *locator) header(pos int64) (batch.Batch, bool) {
-	if !l.sound(pos) {
+	if !l.intact(pos) {
 		return nil, false
 	}
 	h := make(batch.Batch, batch.HeaderSize)
-	if n, _ := l.f.ReadAt(h, pos); n < len(h) { // what cannot be read is not good
+	if n, _ := l.f.ReadAt(h, pos); n < len(h) { // unreadable counts as corrupt
 		return nil, false
 	}
 	size, err := batch.SizeOf(h)

@@ -20,7 +20,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0: the tier's")
+var seedFlag = flag.Uint64("seed", 0, "seed of the random tests; 0 uses the test tier's seed")
 
 func newRand(t testing.TB) *rand.Rand {
 	seed := testenv.Seed(*seedFlag)
@@ -85,7 +85,7 @@ func content(t testing.TB, d disk.FS, name string) []byte {
 	return b
 }
 
-// sealed gives a disk with a sealed segment of these bytes.
+// sealed returns a disk with a sealed segment of these bytes.
 func sealed(t testing.TB, log []byte) (*disk.Mem, Header) {
 	t.Helper()
 	d := disk.NewMem()
@@ -101,7 +101,7 @@ func source(log []byte) Source {
 	return Source{Dir: "/", Base: base, Log: bytes.NewReader(log), Size: int64(len(log)), LogID: 77, End: base + 1<<40, Aborted: aborted(len(log))}
 }
 
-// aborted is an entry for a .log of this size that is not small.
+// aborted returns one entry for a large .log, and none for a small one.
 func aborted(size int) []txn.Aborted {
 	if size < 10_000 {
 		return nil
@@ -109,21 +109,21 @@ func aborted(size int) []txn.Aborted {
 	return []txn.Aborted{{ProducerID: batch.ProducerID(size), First: base - 9, Last: base, LastStable: base + 1}}
 }
 
-// readAborted gives the .txnindex that a header speaks of.
+// readAborted reads the .txnindex that h describes.
 func readAborted(d disk.FS, h Header) ([]txn.Aborted, error) {
 	x, err := txn.ReadFile(d, "/", base, txn.Bounds{Size: h.Size, Next: h.Next, Sum: &h.Aborted})
 	return x.Entries(), err
 }
 
-func verify(t testing.TB, d disk.FS) (all []Damage) {
+func verify(t testing.TB, d disk.FS) (all []Corruption) {
 	t.Helper()
-	if err := Verify(d, "/", base, nil, func(x Damage) { all = append(all, x) }); err != nil {
+	if err := Verify(d, "/", base, nil, func(x Corruption) { all = append(all, x) }); err != nil {
 		t.Fatal(err)
 	}
 	return all
 }
 
-func TestBuildSaysWhatTheSegmentHolds(t *testing.T) {
+func TestBuildDescribesTheSegment(t *testing.T) {
 	rng := newRand(t)
 	for _, size := range []int{0, 1, BlockSize, 3*step + 12345} {
 		for _, record := range []int{300, 700 << 10, 2 * step} { // also batches larger than a step
@@ -170,13 +170,13 @@ func TestBuildSaysWhatTheSegmentHolds(t *testing.T) {
 				t.Errorf("%d bytes with aborted transactions %v, %v", len(log), got, err)
 			}
 			if bad := verify(t, d); len(bad) > 0 {
-				t.Errorf("L3: a good segment of %d bytes is reported: %+v", len(log), bad)
+				t.Errorf("L3: an intact segment of %d bytes is reported: %+v", len(log), bad)
 			}
 		}
 	}
 }
 
-// countingReader notes the largest read, and whether all are in order and once.
+// countingReader records the largest read, and rejects non-sequential reads.
 type countingReader struct {
 	*bytes.Reader
 	at      int64
@@ -205,7 +205,7 @@ func TestBuildReadsOnceInSteps(t *testing.T) {
 		t.Errorf("read up to %d of %d, at most %d at once, asked for %d", r.at, len(log), r.largest, asked)
 	}
 	s.Log = bytes.NewReader(log)
-	if n := testing.AllocsPerRun(3, func() { // L4: bounded, whatever the size (the files on Mem grow, so not by bytes)
+	if n := testing.AllocsPerRun(3, func() { // L4; it counts allocations, not bytes, because Mem's files grow
 		if _, err := newScan(s); err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +214,7 @@ func TestBuildReadsOnceInSteps(t *testing.T) {
 	}
 }
 
-// newScan goes through the batches without an index.
+// newScan scans the batches without building an index.
 func newScan(s Source) (Header, error) {
 	s.Interval = 1 << 40
 	all, err := scan(s, nil)
@@ -224,8 +224,8 @@ func newScan(s Source) (Header, error) {
 	return all.header()
 }
 
-// TestBuildRefuses is L2.
-func TestBuildRefuses(t *testing.T) {
+// TestBuildRejectsInvalidLogs checks L2.
+func TestBuildRejectsInvalidLogs(t *testing.T) {
 	rng := newRand(t)
 	log, all := fill(rng, 200<<10, 2000)
 	last := all[len(all)-1]
@@ -236,8 +236,8 @@ func TestBuildRefuses(t *testing.T) {
 	}
 	flipped := func(at int64) []byte { b := slices.Clone(log); b[at] ^= 0x10; return b }
 	for what, b := range map[string][]byte{
-		"a cut header":                      log[:last.pos+40],
-		"a cut batch":                       log[:len(log)-1],
+		"a truncated header":                log[:last.pos+40],
+		"a truncated batch":                 log[:len(log)-1],
 		"bytes after the last batch":        append(slices.Clone(log), 0),
 		"zeros after the last batch":        append(slices.Clone(log), make([]byte, 4096)...),
 		"a flip in the records":             flipped(all[5].pos + 70),
@@ -261,27 +261,27 @@ func TestBuildRefuses(t *testing.T) {
 	short := source(log)
 	short.Size++
 	if _, err := Build(disk.NewMem(), short); !errors.Is(err, ErrCorrupt) {
-		t.Error("a file shorter than said:", err)
+		t.Error("a file shorter than Size:", err)
 	}
 	stop := errors.New("stop")
 	over := source(log)
 	over.End = last.NextOffset() - 1
 	if _, err := Build(disk.NewMem(), over); !errors.Is(err, ErrCorrupt) {
-		t.Error("a segment that goes on where the next one begins:", err)
+		t.Error("a segment that overlaps the next one:", err)
 	}
 	no := errors.New("no")
-	picky, d := source(log), disk.NewMem()
-	picky.Accept = func(h Header) error {
+	rejecting, d := source(log), disk.NewMem()
+	rejecting.Accept = func(h Header) error {
 		if h.Next != last.NextOffset() || h.Prefix == 0 {
-			t.Errorf("asked about %+v", h)
+			t.Errorf("Accept got %+v", h)
 		}
 		return no
 	}
-	if _, err := Build(d, picky); !errors.Is(err, no) {
-		t.Error("not accepted, and:", err)
+	if _, err := Build(d, rejecting); !errors.Is(err, no) {
+		t.Error("after Accept failed:", err)
 	}
 	if entries, _ := d.ReadDir("/"); len(entries) > 0 {
-		t.Errorf("not accepted, and %v are there", entries)
+		t.Errorf("after Accept failed, %v remain", entries)
 	}
 	limited := source(log)
 	limited.Limit = func(int) error { return stop }
@@ -290,33 +290,33 @@ func TestBuildRefuses(t *testing.T) {
 	}
 }
 
-// TestPins: every flip in the first and last 4 KiB, or in all of a small .log, is told by two reads of a page; so is one that is shorter.
-func TestPins(t *testing.T) {
+// CheckEnds detects a shorter file, and any flip in the first or last 4 KiB.
+func TestCheckEnds(t *testing.T) {
 	rng := newRand(t)
 	for _, size := range []int{0, 300, 4000, 9000, 70_000} {
 		log, _ := fill(rng, size, 500)
 		_, h := sealed(t, log)
-		if err := h.CheckPins(bytes.NewReader(log)); err != nil {
+		if err := h.CheckEnds(bytes.NewReader(log)); err != nil {
 			t.Fatalf("%d bytes: %v", len(log), err)
 		}
 		stride := testenv.Size(97, 1)
 		for bit := 0; bit < 8*len(log); bit += stride {
 			i := bit / 8
 			log[i] ^= 1 << (bit % 8)
-			err := h.CheckPins(bytes.NewReader(log))
+			err := h.CheckEnds(bytes.NewReader(log))
 			log[i] ^= 1 << (bit % 8)
-			if pinned := i < 4096 || i >= len(log)-4096; pinned != errors.Is(err, ErrCorrupt) {
-				t.Fatalf("bit %d of %d bytes, pinned %t: %v", bit, len(log), pinned, err)
+			if covered := i < 4096 || i >= len(log)-4096; covered != errors.Is(err, ErrCorrupt) {
+				t.Fatalf("bit %d of %d bytes, pinned %t: %v", bit, len(log), covered, err)
 			}
 		}
-		if len(log) > 0 && !errors.Is(h.CheckPins(bytes.NewReader(log[1:])), ErrCorrupt) {
+		if len(log) > 0 && !errors.Is(h.CheckEnds(bytes.NewReader(log[1:])), ErrCorrupt) {
 			t.Errorf("%d bytes and one is missing", len(log))
 		}
 	}
 }
 
-// TestReadTableWantsTheSealThatWasOpened: one that was replaced, harmed or removed meanwhile is not taken for it.
-func TestReadTableWantsTheSealThatWasOpened(t *testing.T) {
+// ReadTable rejects a seal that was replaced, corrupted or removed after it was opened.
+func TestReadTableRejectsAChangedSeal(t *testing.T) {
 	log, _ := fill(newRand(t), 3*BlockSize, 2000)
 	d, h := sealed(t, log)
 	name := Name("/", base)
@@ -339,7 +339,7 @@ func TestReadTableWantsTheSealThatWasOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := ReadTable(d, "/", h); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("replaced, and %v", err)
+		t.Errorf("replaced seal: %v", err)
 	}
 	if err := d.Remove(name); err != nil {
 		t.Fatal(err)
@@ -349,7 +349,8 @@ func TestReadTableWantsTheSealThatWasOpened(t *testing.T) {
 	}
 }
 
-// TestCrash cuts the power after every operation of Build: a seal that is found is whole, and one beside other indexes is not theirs.
+// TestCrash cuts the power after every operation of Build. A surviving seal must be complete, and must reject indexes
+// that are not its own.
 func TestCrash(t *testing.T) {
 	rng := newRand(t)
 	log, _ := fill(rng, 3*BlockSize, 2000)
@@ -370,12 +371,13 @@ func TestCrash(t *testing.T) {
 			}
 			return nil
 		}), source(log))
-		for _, keep := range []float64{0, 1, 0.1, 0.1, 0.5, 0.5, 0.5, 0.9, 0.9, 0.9} { // 0 and 1 make sure of what is counted below
+		// 0 and 1 guarantee the outcomes counted below
+		for _, keep := range []float64{0, 1, 0.1, 0.1, 0.5, 0.5, 0.5, 0.9, 0.9, 0.9} {
 			after := mem.Crash(rng, keep)
 			states++
 			h, rerr := Read(after, "/", base)
 			if rerr != nil || h != want && h != was {
-				t.Fatalf("cut after %d operations: %+v, %v", n, h, rerr)
+				t.Fatalf("crash after %d operations: %+v, %v", n, h, rerr)
 			}
 			x, xerr := index.Open(after, "/", base, index.Bounds{Size: h.Size, Next: h.Next, Sums: &h.Index})
 			switch {
@@ -394,7 +396,7 @@ func TestCrash(t *testing.T) {
 				size = len(old)
 			}
 			if got, err := readAborted(after, h); err == nil && !slices.Equal(got, aborted(size)) || err != nil && !errors.Is(err, txn.ErrCorrupt) {
-				t.Fatalf("cut after %d operations: aborted %v, %v", n, got, err)
+				t.Fatalf("crash after %d operations: aborted %v, %v", n, got, err)
 			}
 		}
 		if err == nil {
@@ -406,7 +408,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// FuzzRead parses whatever a disk may hold as a seal: no panic, and no memory beyond the table's.
+// FuzzRead reads and verifies arbitrary seal files.
 func FuzzRead(f *testing.F) {
 	log, _ := fill(rand.New(rand.NewPCG(3, 4)), 3*BlockSize, 5000)
 	d, _ := sealed(f, log)
@@ -432,7 +434,7 @@ func FuzzRead(f *testing.F) {
 		if err == nil && (h.Base != base || h.Size < 0 || h.End < h.Next || int64(len(b)) != headerSize+4*h.blocks()) {
 			t.Fatalf("%+v", h)
 		}
-		if err := Verify(d, "/", base, nil, func(x Damage) {
+		if err := Verify(d, "/", base, nil, func(x Corruption) {
 			if x.Lo > x.Hi || x.Err == nil {
 				t.Fatalf("%+v", x)
 			}
@@ -442,7 +444,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// FuzzBuild seals whatever a disk may hold as a .log: no panic, and what is sealed verifies and scans.
+// FuzzBuild seals arbitrary .log files. Whatever it seals must verify and parse.
 func FuzzBuild(f *testing.F) {
 	log, all := fill(rand.New(rand.NewPCG(5, 6)), 3000, 300)
 	f.Add(log)
@@ -464,7 +466,7 @@ func FuzzBuild(f *testing.F) {
 		for rest := log; len(rest) > 0; n++ {
 			b, err := batch.First(rest)
 			if err != nil || b.Check() != nil {
-				t.Fatal("sealed what is no batch")
+				t.Fatal("sealed an invalid batch")
 			}
 			rest = rest[len(b):]
 		}

@@ -15,14 +15,14 @@ import (
 // step is how much of a .log is read at once: a whole number of blocks.
 const step = 1 << 20
 
-// maxBatch is the largest batch that Build takes into memory to check it. The commit log takes none above its file's size, of which
-// this is the default.
+// maxBatch is the largest batch that Build loads to verify. It equals the default commit log file size, which bounds
+// batches.
 const maxBatch = 256 << 20
 
-// Limiter is asked before n bytes of a .log are read, and may wait; its error ends the reading. nil: no limit.
+// Limiter is called before n bytes are read, and may block. Its error aborts the read. A nil Limiter imposes no limit.
 type Limiter func(n int) error
 
-func (l Limiter) ask(n int) error {
+func (l Limiter) wait(n int) error {
 	if l == nil {
 		return nil
 	}
@@ -31,14 +31,14 @@ func (l Limiter) ask(n int) error {
 
 var buffers = sync.Pool{New: func() any { b := make([]byte, 2*step); return &b }}
 
-// stream reads a .log from front to back in steps, keeps what is still needed, and sums the blocks as they come by.
+// stream reads a .log sequentially in steps, buffers the unconsumed bytes, and checksums the blocks.
 type stream struct {
 	r      io.ReaderAt
 	size   int64 // of the .log
 	limit  Limiter
 	pool   *[]byte
 	buf    []byte // the pool's, or a larger one for a large batch
-	lo, hi int    // buf[lo:hi] is read and still needed
+	lo, hi int    // buf[lo:hi] is read but not consumed
 	at     int64  // the position of buf[lo]
 	sums   summer
 }
@@ -50,8 +50,8 @@ func newStream(r io.ReaderAt, size int64, limit Limiter) *stream {
 
 func (s *stream) close() { buffers.Put(s.pool) }
 
-// need gives the next n bytes without going past them; they are valid until the next call. There must be as many.
-func (s *stream) need(n int) ([]byte, error) {
+// peek returns the next n bytes, which must exist, without consuming them. They are valid until the next call.
+func (s *stream) peek(n int) ([]byte, error) {
 	for s.hi-s.lo < n {
 		if err := s.read(n); err != nil {
 			return nil, err
@@ -60,7 +60,7 @@ func (s *stream) need(n int) ([]byte, error) {
 	return s.buf[s.lo : s.lo+n], nil
 }
 
-// read brings in the next step, making room for n bytes in all.
+// read reads the next step, growing the buffer to hold n bytes.
 func (s *stream) read(n int) error {
 	have := s.hi - s.lo
 	from := s.at + int64(have)
@@ -73,7 +73,7 @@ func (s *stream) read(n int) error {
 		copy(to, s.buf[s.lo:s.hi])
 		s.buf, s.lo, s.hi = to, 0, have
 	}
-	if err := s.limit.ask(want); err != nil {
+	if err := s.limit.wait(want); err != nil {
 		return err
 	}
 	fresh := s.buf[s.hi : s.hi+want]
@@ -89,25 +89,25 @@ func (s *stream) read(n int) error {
 	return nil
 }
 
-// skip goes past n bytes that need gave.
+// skip consumes n bytes that peek returned.
 func (s *stream) skip(n int) {
 	s.lo += n
 	s.at += int64(n)
 }
 
-// summer sums the blocks of what it is given in order, and its first and last bytes.
+// summer computes the block checksums of sequential data, and keeps its first and last bytes.
 type summer struct {
 	table []byte
 	crc   uint32
 	have  int // bytes of the block that crc covers
 
-	first, last []byte // at most pinSize each
+	first, last []byte // at most endSize each
 }
 
 func (s *summer) add(p []byte) {
-	s.first = append(s.first, p[:min(len(p), pinSize-len(s.first))]...)
-	tail := p[max(0, len(p)-pinSize):]
-	keep := min(len(s.last), pinSize-len(tail))
+	s.first = append(s.first, p[:min(len(p), endSize-len(s.first))]...)
+	tail := p[max(0, len(p)-endSize):]
+	keep := min(len(s.last), endSize-len(tail))
 	s.last = append(append(s.last[:0], s.last[len(s.last)-keep:]...), tail...)
 	for len(p) > 0 {
 		n := min(len(p), BlockSize-s.have)
@@ -120,7 +120,7 @@ func (s *summer) add(p []byte) {
 	}
 }
 
-// end closes a block, if one is begun.
+// end finishes the current block, if any.
 func (s *summer) end() {
 	if s.have > 0 {
 		s.table = binary.LittleEndian.AppendUint32(s.table, s.crc)
@@ -128,18 +128,18 @@ func (s *summer) end() {
 	s.crc, s.have = 0, 0
 }
 
-// pins are the checksums of the first and last bytes.
-func (s *summer) pins() (first, last uint32) {
+// endCRCs returns the checksums of the first and last bytes.
+func (s *summer) endCRCs() (first, last uint32) {
 	return crc32.Checksum(s.first, castagnoli), crc32.Checksum(s.last, castagnoli)
 }
 
-// next takes the next batch off the stream, checked in full (L2). after is the offset that it may not lie below.
+// next returns the next batch, fully verified (L2). Its base offset must be at least after.
 func (s *stream) next(base, after batch.Offset) (batch.Batch, error) {
 	left := s.size - s.at
 	if left < batch.HeaderSize {
-		return nil, fmt.Errorf("%w: at byte %d %d bytes are left, a batch header has %d", ErrCorrupt, s.at, left, batch.HeaderSize)
+		return nil, fmt.Errorf("%w: at byte %d: only %d bytes remain, but a batch header has %d", ErrCorrupt, s.at, left, batch.HeaderSize)
 	}
-	head, err := s.need(batch.HeaderSize)
+	head, err := s.peek(batch.HeaderSize)
 	if err != nil {
 		return nil, err
 	}
@@ -148,16 +148,16 @@ func (s *stream) next(base, after batch.Offset) (batch.Batch, error) {
 		return nil, fmt.Errorf("%w: at byte %d: %w", ErrCorrupt, s.at, err)
 	}
 	if n > left {
-		return nil, fmt.Errorf("%w: at byte %d a batch of %d bytes, and %d are left", ErrCorrupt, s.at, n, left)
+		return nil, fmt.Errorf("%w: at byte %d: batch of %d bytes, but only %d remain", ErrCorrupt, s.at, n, left)
 	}
 	h := batch.Batch(head)
 	if o, delta := h.BaseOffset(), int64(h.LastOffsetDelta()); o < after || delta < 0 || int64(o-base) > math.MaxInt32-delta {
-		return nil, fmt.Errorf("%w: at byte %d a batch with offset %d and %d after it, in segment %d from offset %d on", ErrCorrupt, s.at, o, delta, base, after)
+		return nil, fmt.Errorf("%w: at byte %d: invalid base offset %d or last offset delta %d in segment %d, want offsets from %d", ErrCorrupt, s.at, o, delta, base, after)
 	}
 	if n > maxBatch {
-		return nil, fmt.Errorf("at byte %d a batch of %d bytes: at most %d can be checked and sealed", s.at, n, maxBatch)
+		return nil, fmt.Errorf("at byte %d: batch of %d bytes exceeds the limit of %d for sealing", s.at, n, maxBatch)
 	}
-	b, err := s.need(int(n))
+	b, err := s.peek(int(n))
 	if err != nil {
 		return nil, err
 	}

@@ -52,14 +52,14 @@ func TestEveryFlipIsReported(t *testing.T) {
 		}
 	}
 	if bad := verify(t, d); len(bad) > 0 {
-		t.Errorf("restored, and still: %+v", bad)
+		t.Errorf("the restored segment is reported: %+v", bad)
 	}
 	t.Logf("%d bits flipped, all reported", flips)
 }
 
-// TestDamageNamesWhatItTouches flips random bits of a larger segment: the blocks named are exactly the changed ones, and the records
-// named hold every batch that a changed block overlaps, and little else.
-func TestDamageNamesWhatItTouches(t *testing.T) {
+// TestCorruptionIsLocated flips random bits of a larger segment. Verify must report exactly the changed blocks, and
+// offsets that cover every overlapping batch and little more.
+func TestCorruptionIsLocated(t *testing.T) {
 	rng := newRand(t)
 	rounds := testenv.Size(9, 60)
 	for round := range rounds {
@@ -109,7 +109,7 @@ func TestDamageNamesWhatItTouches(t *testing.T) {
 			t.Error(err)
 		}
 		if !equalKeys(named, changed) {
-			t.Fatalf("round %d: blocks %v are named, %v were changed", round, named, changed)
+			t.Fatalf("round %d: reported blocks %v, changed %v", round, named, changed)
 		}
 	}
 }
@@ -123,11 +123,11 @@ func equalKeys(a, b map[int64]bool) bool {
 	return len(a) == len(b)
 }
 
-// checkTouched: [First, Next) covers each batch that overlaps [Lo, Hi), and goes beyond them by no more than what lies between the
-// nearest batches that are indexed and have undamaged headers.
-func checkTouched(t *testing.T, all []placed, h Header, x Damage, changed map[int64]bool) {
+// checkTouched checks that [First, Next) covers each batch that overlaps [Lo, Hi), and extends no further than the
+// nearest indexed batches with intact headers.
+func checkTouched(t *testing.T, all []placed, h Header, x Corruption, changed map[int64]bool) {
 	t.Helper()
-	harmed := func(p placed) bool { return changed[p.pos/BlockSize] || changed[(p.pos+batch.HeaderSize-1)/BlockSize] }
+	corrupt := func(p placed) bool { return changed[p.pos/BlockSize] || changed[(p.pos+batch.HeaderSize-1)/BlockSize] }
 	first, next := -1, 0
 	for i, p := range all {
 		if p.pos < x.Hi && p.pos+int64(len(p.Batch)) > x.Lo {
@@ -140,15 +140,15 @@ func checkTouched(t *testing.T, all []placed, h Header, x Damage, changed map[in
 	if x.First > all[first].BaseOffset() || x.Next < all[next-1].NextOffset() {
 		t.Fatalf("%+v: batches %d to %d are touched, records [%d, %d)", x, first, next-1, all[first].BaseOffset(), all[next-1].NextOffset())
 	}
-	for first > 0 && harmed(all[first-1]) { // what cannot be known
+	for first > 0 && corrupt(all[first-1]) { // their offsets are unknowable
 		first--
 	}
 	floor, ceil := base, h.Next
 	if first > 0 {
 		floor = all[first-1].NextOffset()
 	}
-	for ; next < len(all); next++ { // at most an index interval of good headers, or all the harmed ones
-		if !harmed(all[next]) && all[next].pos >= x.Hi+2*index.DefaultInterval+int64(len(all[next].Batch)) {
+	for ; next < len(all); next++ { // at most one index interval of intact headers, plus the corrupt ones
+		if !corrupt(all[next]) && all[next].pos >= x.Hi+2*index.DefaultInterval+int64(len(all[next].Batch)) {
 			ceil = all[next].BaseOffset()
 			break
 		}
@@ -158,7 +158,7 @@ func checkTouched(t *testing.T, all []placed, h Header, x Damage, changed map[in
 	}
 }
 
-func TestVerifyOfFilesThatAreNotThere(t *testing.T) {
+func TestVerifyMissingAndResizedFiles(t *testing.T) {
 	log, _ := fill(newRand(t), 3*BlockSize, 2000)
 	size := int64(len(log))
 	fresh := func() *disk.Mem { d, _ := sealed(t, log); return d }
@@ -173,29 +173,29 @@ func TestVerifyOfFilesThatAreNotThere(t *testing.T) {
 	}
 	last := (size - 1) / BlockSize * BlockSize
 	for what, c := range map[string]struct {
-		harm func(d *disk.Mem)
-		want Damage
+		corrupt func(d *disk.Mem)
+		want    Corruption
 	}{
-		"no log":         {func(d *disk.Mem) { _ = d.Remove(logName) }, Damage{Path: logName, Hi: size}},
-		"a log cut":      {func(d *disk.Mem) { cut(d, logName, size-1) }, Damage{Path: logName, Lo: last, Hi: size}},
-		"a log of none":  {func(d *disk.Mem) { cut(d, logName, 0) }, Damage{Path: logName, Hi: size}},
-		"a log grown":    {func(d *disk.Mem) { cut(d, logName, size+5) }, Damage{Path: logName, Lo: size, Hi: size + 5}},
-		"no index":       {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.index") }, Damage{Path: "/00000000000000007000.index"}},
-		"an index cut":   {func(d *disk.Mem) { cut(d, "/00000000000000007000.timeindex", 3) }, Damage{Path: "/00000000000000007000.timeindex"}},
-		"no .txnindex":   {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.txnindex") }, Damage{Path: "/00000000000000007000.txnindex"}},
-		"a seal cut":     {func(d *disk.Mem) { cut(d, Name("/", base), 4096+4) }, Damage{Path: Name("/", base)}},
-		"a seal grown":   {func(d *disk.Mem) { cut(d, Name("/", base), 9999) }, Damage{Path: Name("/", base)}},
-		"a seal of none": {func(d *disk.Mem) { cut(d, Name("/", base), 0) }, Damage{Path: Name("/", base)}},
+		"no log":            {func(d *disk.Mem) { _ = d.Remove(logName) }, Corruption{Path: logName, Hi: size}},
+		"a truncated log":   {func(d *disk.Mem) { cut(d, logName, size-1) }, Corruption{Path: logName, Lo: last, Hi: size}},
+		"an empty log":      {func(d *disk.Mem) { cut(d, logName, 0) }, Corruption{Path: logName, Hi: size}},
+		"an extended log":   {func(d *disk.Mem) { cut(d, logName, size+5) }, Corruption{Path: logName, Lo: size, Hi: size + 5}},
+		"no index":          {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.index") }, Corruption{Path: "/00000000000000007000.index"}},
+		"a truncated index": {func(d *disk.Mem) { cut(d, "/00000000000000007000.timeindex", 3) }, Corruption{Path: "/00000000000000007000.timeindex"}},
+		"no .txnindex":      {func(d *disk.Mem) { _ = d.Remove("/00000000000000007000.txnindex") }, Corruption{Path: "/00000000000000007000.txnindex"}},
+		"a truncated seal":  {func(d *disk.Mem) { cut(d, Name("/", base), 4096+4) }, Corruption{Path: Name("/", base)}},
+		"an extended seal":  {func(d *disk.Mem) { cut(d, Name("/", base), 9999) }, Corruption{Path: Name("/", base)}},
+		"an empty seal":     {func(d *disk.Mem) { cut(d, Name("/", base), 0) }, Corruption{Path: Name("/", base)}},
 		"another's seal": {func(d *disk.Mem) {
 			b := content(t, d, Name("/", base))
 			h, _ := parse(b[:headerSize], base)
 			h.Base--
 			f, _ := d.Open(Name("/", base))
 			_ = f.WriteVec([][]byte{h.append(nil)}, 0)
-		}, Damage{Path: Name("/", base)}},
+		}, Corruption{Path: Name("/", base)}},
 	} {
 		d := fresh()
-		c.harm(d)
+		c.corrupt(d)
 		bad := verify(t, d)
 		if len(bad) != 1 || bad[0].Path != c.want.Path || c.want.Hi > 0 && (bad[0].Lo != c.want.Lo || bad[0].Hi != c.want.Hi) || bad[0].Err == nil {
 			t.Errorf("%s: %+v, want %+v", what, bad, c.want)
@@ -210,8 +210,8 @@ func TestVerifyOfFilesThatAreNotThere(t *testing.T) {
 	}
 }
 
-// TestVerifyOfADiskThatCannotRead: EIO is damage of the block that it hits, other errors end the work.
-func TestVerifyOfADiskThatCannotRead(t *testing.T) {
+// EIO is corruption of the affected block. Other errors abort Verify.
+func TestVerifyReadErrors(t *testing.T) {
 	log, all := fill(newRand(t), 5*BlockSize, 2000)
 	mem, _ := sealed(t, log)
 	d := badSector{mem, 2*BlockSize + 100, syscall.EIO}
@@ -220,7 +220,7 @@ func TestVerifyOfADiskThatCannotRead(t *testing.T) {
 		t.Fatalf("%+v", bad)
 	}
 	if first := all[0].BaseOffset(); bad[0].First <= first || bad[0].Next >= all[len(all)-1].NextOffset() {
-		t.Errorf("%+v: wider than need be", bad)
+		t.Errorf("%+v: range is too wide", bad)
 	}
 	d.err = syscall.EBADF
 	if err := Verify(d, "/", base, nil, nil); !errors.Is(err, syscall.EBADF) {
@@ -274,7 +274,7 @@ func (f badFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// TestVerifyChangesNothing: not a byte, not a name, whatever the damage.
+// Verify only reads, whatever it finds.
 func TestVerifyChangesNothing(t *testing.T) {
 	log, _ := fill(newRand(t), 2*BlockSize, 2000)
 	d, _ := sealed(t, log)

@@ -212,7 +212,7 @@ func (c *checker) short(at int64, u, end int) error {
 // blocks compares blocks with the seal's table.
 func (c *checker) blocks(p []byte, pos int64) error {
 	bad := func(i int) bool {
-		return i < len(p) && !c.x.table.Holds((pos+int64(i))/blockSize, p[i:min(i+blockSize, len(p))])
+		return i < len(p) && !c.x.table.Matches((pos+int64(i))/blockSize, p[i:min(i+blockSize, len(p))])
 	}
 	for i := 0; i < len(p); i += blockSize {
 		if !bad(i) {

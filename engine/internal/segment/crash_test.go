@@ -106,7 +106,7 @@ func TestSealCrash(t *testing.T) {
 				opened++
 				lookups(t, again, all)
 				release(t, again)
-				if err := seal.Verify(after, "/d", 0, nil, func(x seal.Damage) { t.Errorf("%+v", x) }); err != nil {
+				if err := seal.Verify(after, "/d", 0, nil, func(x seal.Corruption) { t.Errorf("%+v", x) }); err != nil {
 					t.Error(err)
 				}
 				if err := RemoveLeftovers(after, "/d"); err != nil {

@@ -23,7 +23,7 @@ func (s *Segment) Resume(from *Segment, pos int64) error {
 	for _, r := range ranges {
 		err := s.Walk(r[0], int64(at.pos), func(p int64, h batch.Batch, _ int64) bool {
 			if p < r[1] {
-				x.Renew(h, p)
+				x.ObserveTime(h, p)
 			}
 			return p < r[1]
 		})

@@ -167,7 +167,7 @@ func (s *Segment) openSideFiles(dir string, log uint64) error {
 	if size != h.Size {
 		return fmt.Errorf("%w: %s has %d bytes, but was sealed with %d", ErrCorrupt, s.Path, size, h.Size)
 	}
-	if err := h.CheckPins(s.file); errors.Is(err, seal.ErrCorrupt) {
+	if err := h.CheckEnds(s.file); errors.Is(err, seal.ErrCorrupt) {
 		return fmt.Errorf("%w: %s was replaced or modified after it was sealed: %w", ErrCorrupt, s.Path, err)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", s.Path, err)

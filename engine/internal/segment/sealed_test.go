@@ -187,7 +187,7 @@ func TestSealPreservesLookups(t *testing.T) {
 				t.Error("lookups changed after reopening")
 			}
 			release(t, again)
-			if err := seal.Verify(d, dir, base, nil, func(x seal.Damage) { t.Errorf("%+v", x) }); err != nil {
+			if err := seal.Verify(d, dir, base, nil, func(x seal.Corruption) { t.Errorf("%+v", x) }); err != nil {
 				t.Error(err)
 			}
 		}

@@ -1,10 +1,10 @@
-// Package txn is what one log knows of transactions (KIP-98), so that consumers who want only committed records can be told how far they
-// may read and what to leave out: which transactions are open (Table), and which were aborted (Index). It is pure but for reading and
-// writing the files of sealed segments: no clock, no goroutine, no lock; the log's lock guards it.
+// Package txn tracks the transactions of one log (KIP-98): which are open (Table) and which were aborted (Index). From
+// these, read_committed consumers get the last stable offset and the list of aborted transactions. Apart from reading
+// and writing .txnindex files it is pure; the log's lock guards it.
 //
-// It is not a transaction coordinator: it decides nothing, times nothing out, and refuses no batch. It does not check producers' epochs or
-// sequences (internal/producer does), does not know which marker was allowed (whoever appends does), and filters no records: as in Kafka,
-// the consumer does, by the list that Collect gives.
+// It is not a transaction coordinator: it decides nothing, times nothing out and rejects no batch. internal/producer
+// checks epochs and sequences, and the append path validates markers. As in Kafka, the consumer filters records, using
+// the result of Collect.
 //
 //	producer 1   ──[a1 a2]───────[a3]──────────X abort────────────────
 //	producer 2   ────────────[b1]─────────────────────✓ commit────────
@@ -12,43 +12,45 @@
 //	last stable    0  0       0   0            2      6               for a high watermark of 6
 //	aborted                                    {producer 1, first 0, last 4, last stable 2}
 //
-// A transaction begins with its producer's first transactional batch and ends with the marker, a control batch. The last stable offset is
-// that below which everything is decided: a consumer of committed records reads no further, and drops what aborted ones wrote.
+// A transaction begins with its producer's first transactional batch and ends with a marker, which is a control batch.
+// Every transaction below the last stable offset is decided. A read_committed consumer reads no further, and drops the
+// records of aborted transactions.
 //
 // # How the engine uses it
 //
-//	a batch is flushed     a, aborted := table.Update(b); if aborted, the last segment's index.Add(a)
-//	high watermark moved   table.Settle(high), so that no more is kept than is asked for
-//	read of committed      upper = min(upper, max(start, table.Stable(high))); then, for the segment that holds from and those after it:
-//	                       dst, done = index.Collect(dst, from, upper), until done
-//	roll                   when index.Full() too; the new segment gets an index of its own
-//	seal                   sum, err := WriteFile(…, index.Entries()) before the .seal, which is to hold sum; SyncDir is the caller's
-//	open, sealed           ReadFile, or nothing at all when the seal says that there are no entries
-//	recap                  table.Append, Index.AppendBefore of the segments that are not sealed; Parse, ParseIndex, then Update with the batches that follow
-//	open, no recap         Update with all batches of the log in order; their entries go to the segments that hold the markers
-//	cut                    the same with what is left: a Table cannot go back
-//	trim                   table.Settle(start). A transaction that began below start stays open, and Stable may lie below start
-//	compaction             a new segment's entries are those of the segments that it replaces, one after another
+//	batch flushed         a, aborted := table.Update(b); if aborted, the last segment's index.Add(a)
+//	high watermark moved  table.Settle(high), to discard decided transactions
+//	read_committed fetch  upper = min(upper, max(start, table.Stable(high))); then, from the segment that holds
+//	                      from: dst, done = index.Collect(dst, from, upper), until done
+//	roll                  also when index.Full(); the new segment gets its own index
+//	seal                  sum, err := WriteFile(…, index.Entries()) before the .seal, which stores sum
+//	open, sealed          ReadFile, unless the seal says that there are no entries
+//	snapshot              table.Append, and Index.AppendBefore for unsealed segments; on open, Parse and
+//	                      ParseIndex, then Update with the later batches
+//	open, no snapshot     Update with every batch in order; each entry goes to its marker's segment
+//	truncate              the same with the remaining batches, because a Table cannot roll back
+//	trim                  table.Settle(start); an older transaction stays open, so Stable may be below start
+//	compaction            a new segment's entries are those of the replaced segments, concatenated
 //
-// Rebuilding is Update once more. Of data batches it reads the header alone; control batches must be there as far as their first record
-// goes, so a walk over headers reads those, 78 or 86 bytes, as well. There is no way to rebuild one segment's entries alone: the transactions that
-// were open where it begins are in the segments before it.
+// Update reads only the header of a data batch, but needs the first record of a control batch, so a header scan reads
+// control batches (78 or 86 bytes) whole. One segment's entries cannot be rebuilt alone, because transactions open at
+// its start begin in earlier segments.
 //
 // # Invariants
 //
-//	T1  A producer has at most one open transaction. It begins with the first batch that has records, and ends with the next marker of
-//	    that producer, whatever the epoch. A marker without a transaction ends nothing, and what cannot be read as a marker is none.
-//	T2  Stable(high) is the least of high, the first offsets of open transactions, and those of transactions whose marker lies at or above
-//	    high: their end may yet be cut off. It is lower than that only while more than MaxDecided/2 markers lie at or above high,
-//	    and never lower than when the transactions of these began.
-//	T3  Open transactions are kept in the order of their first offsets, so the first one is found in no time.
-//	T4  The entries of an Index rise in Last and do not fall in LastStable; First < Last, and LastStable is at most Last+1.
-//	T5  When upper is at most a last stable offset, Collect over the segments gives every aborted transaction with a record in [from, upper),
-//	    and done is true only where no later segment has one.
-//	T6  A file under its final name is whole (disk.ReplaceFile). None is the same as one without entries.
-//	T7  A Table or Index that was written down and read again answers as before.
+//	T1  A producer has at most one open transaction. It begins with the first non-empty batch and ends with that
+//	    producer's next marker, in any epoch. Unreadable markers and markers without a transaction are ignored.
+//	T2  Stable(high) is the minimum of high and the first offsets of the transactions that are open or whose marker
+//	    is at or above high, and so may yet be truncated. It is lower only while more than MaxDecided/2 markers are
+//	    at or above high, and never lower than it was when their transactions began.
+//	T3  Open transactions are ordered by first offset, so the oldest is found in constant time.
+//	T4  In an Index, Last increases and LastStable never decreases; First < Last, and LastStable <= Last+1.
+//	T5  If upper is at most a last stable offset, Collect over the segments returns every aborted transaction with
+//	    a record in [from, upper), and done is true only if no later segment has one.
+//	T6  A file under its final name is complete (disk.ReplaceFile). A missing file means no entries.
+//	T7  Encoding and decoding a Table or Index preserves its behavior.
 //
-// Nothing here is durable by itself, and nothing is the truth: all of it can be rebuilt from the log.
+// All of this state is derived, and can be rebuilt from the log.
 //
-// Sources: KIP-98; Kafka's ProducerStateManager for what is stable, TransactionIndex for what is collected.
+// Sources: KIP-98; Kafka's ProducerStateManager for the last stable offset, and TransactionIndex for Collect.
 package txn

@@ -12,29 +12,28 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// The file of a sealed segment, %020d.txnindex with the segment's base offset, is its entries and nothing else: Kafka's layout, so that
-// kafka-dump-log reads it. There is none where there are no entries. What it must hold is pinned by a Sum elsewhere, since an entry that is
-// wrong hides records or shows them.
+// A sealed segment's %020d.txnindex holds only its entries, in Kafka's layout, so kafka-dump-log can read it. A segment
+// without entries has no file. The seal stores its Sum, because a wrong entry would hide or expose records.
 
-// Suffix ends the name of the file, after the base offset.
+// Suffix is the suffix of a transaction index's file name.
 const Suffix = ".txnindex"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Sum pins the content of a file. The zero Sum is that of no entries.
+// Sum is the entry count and checksum of a file. The zero Sum means no entries.
 type Sum struct {
 	Entries uint32
 	CRC     uint32 // CRC-32C of the whole file
 }
 
-// Size is the length of the file, in bytes; at 0 there is none.
+// Size returns the length of the file in bytes; 0 means that there is no file.
 func (s Sum) Size() int64 { return int64(s.Entries) * entrySize }
 
-// Bounds are what a sealed segment says of itself; a file that does not fit them is corrupt.
+// Bounds describes a sealed segment. A file that does not fit it is corrupt.
 type Bounds struct {
 	Size int64        // bytes of the .log
 	Next batch.Offset // offset after the last record
-	Sum  *Sum         // what the file holds; nil: unknown, so that only its shape is checked
+	Sum  *Sum         // expected checksum; if nil, only the structure is checked
 }
 
 // Name is the path of the file of the segment that begins at base.
@@ -42,8 +41,8 @@ func Name(dir string, base batch.Offset) string {
 	return path.Join(dir, fmt.Sprintf("%020d%s", base, Suffix))
 }
 
-// WriteFile puts the file of a segment in place, whole and synced, or sees to it that there is none when there are no entries. The name, or
-// that there is none, is durable after SyncDir of the folder, which is the caller's. Errors are I/O errors.
+// WriteFile atomically writes a segment's file, or removes it if there are no entries. The caller must sync the
+// directory. Errors: I/O errors.
 func WriteFile(d disk.FS, dir string, base batch.Offset, entries []Aborted) (Sum, error) {
 	name := Name(dir, base)
 	if len(entries) == 0 {
@@ -65,11 +64,11 @@ func sumOf(b []byte) Sum {
 	return Sum{Entries: uint32(len(b) / entrySize), CRC: crc32.Checksum(b, castagnoli)}
 }
 
-// ReadFile reads the file of the segment that begins at base into the heap, 32 bytes an entry. No file is no entries, but when b.Sum says
-// that there are some. Errors: ErrCorrupt (rebuild from the batches), I/O errors.
+// ReadFile reads a segment's file into the heap, at 32 bytes per entry. A missing file means no entries, unless b.Sum
+// says otherwise. Errors: ErrCorrupt (rebuild from the batches), I/O errors.
 func ReadFile(d disk.FS, dir string, base batch.Offset, b Bounds) (Index, error) {
 	name := Name(dir, base)
-	raw, err := disk.ReadFile(d, name, b.Size/batch.HeaderSize*entrySize) // each entry has its marker, a batch of its own, in the .log
+	raw, err := disk.ReadFile(d, name, b.Size/batch.HeaderSize*entrySize) // each entry needs a marker batch in the .log
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case errors.Is(err, disk.ErrOversized), errors.Is(err, io.ErrUnexpectedEOF):
@@ -78,7 +77,7 @@ func ReadFile(d disk.FS, dir string, base batch.Offset, b Bounds) (Index, error)
 		return Index{}, err
 	}
 	if got := sumOf(raw); b.Sum != nil && got != *b.Sum {
-		return Index{}, fmt.Errorf("%w: %s does not hold what the segment was sealed with: %+v, want %+v", ErrCorrupt, name, got, *b.Sum)
+		return Index{}, fmt.Errorf("%w: %s does not match the seal: %+v, want %+v", ErrCorrupt, name, got, *b.Sum)
 	}
 	x, err := parseEntries(raw, base, b.Next)
 	if err != nil {

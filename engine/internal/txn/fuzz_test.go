@@ -30,7 +30,7 @@ func someTable() *Table {
 	return &table
 }
 
-// FuzzParse: what is taken is encoded to the same bytes, and can be gone on with.
+// FuzzParse checks that an accepted table round-trips and can be updated.
 func FuzzParse(f *testing.F) {
 	f.Add(someTable().Append(nil), int64(6))
 	f.Add((&Table{}).Append(nil), int64(0))
@@ -53,7 +53,7 @@ func FuzzParse(f *testing.F) {
 		if first, ok := table.FirstOpen(); stable > batch.Offset(next) || ok && stable > first {
 			t.Errorf("stable %d", stable)
 		}
-		if next < 0 || next > 1<<62 { // nor can a log be there
+		if next < 0 || next > 1<<62 { // no log has such offsets
 			return
 		}
 		for i, x := range []batch.Batch{data(1, 1, true), marker(1, batch.Abort), marker(4, batch.Commit)} {
@@ -63,7 +63,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzEntries feeds both places where entries are read from.
+// FuzzEntries covers both the file and the snapshot encoding of entries.
 func FuzzEntries(f *testing.F) {
 	f.Add(appendEntries(nil, four()), int64(5), int64(60))
 	f.Add([]byte{}, int64(0), int64(0))
@@ -112,7 +112,7 @@ func FuzzParseIndex(f *testing.F) {
 	})
 }
 
-// FuzzUpdate gives a Table two batches of any bytes: whatever a client sent, if batch.Check let it in, must not end the process.
+// FuzzUpdate applies two arbitrary batches. Nothing that a client can send may panic.
 func FuzzUpdate(f *testing.F) {
 	f.Add([]byte(data(1, 1, true)), []byte(marker(1, batch.Abort)))
 	f.Add([]byte(control(1)), []byte(emptied(marker(1, batch.Abort))))

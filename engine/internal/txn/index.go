@@ -11,21 +11,21 @@ import (
 // MaxAborted is how many entries an Index may have before its segment should be rolled, which bounds it to 32 MiB of heap.
 const MaxAborted = 1 << 20
 
-// Aborted is a transaction that was aborted: its producer's transactional records of [First, Last) are to be left out.
+// Aborted is an aborted transaction. Consumers must skip its producer's transactional records in [First, Last).
 type Aborted struct {
 	ProducerID batch.ProducerID
-	First      batch.Offset // of its first record, maybe in a segment before
+	First      batch.Offset // of its first record, possibly in an earlier segment
 	Last       batch.Offset // of the marker
-	LastStable batch.Offset // with this marker written, and no regard for the high watermark
+	LastStable batch.Offset // after this marker, ignoring the high watermark
 }
 
-// Index is the aborted transactions whose markers one segment holds. The zero value is empty. One that gets no more entries, as that of a
-// sealed segment, needs no lock.
+// Index lists the aborted transactions whose markers are in one segment. The zero value is empty. An Index that no
+// longer changes, such as a sealed segment's, needs no lock.
 type Index struct {
 	entries []Aborted // T4
 }
 
-// Add appends an entry. Last must rise and LastStable not fall; anything else is a bug in the caller and panics.
+// Add appends an entry. It panics if the entry violates T4.
 func (x *Index) Add(a Aborted) {
 	if !a.follows(x.last()) {
 		panic(fmt.Sprintf("T4: %+v after %+v", a, x.last()))
@@ -33,8 +33,9 @@ func (x *Index) Add(a Aborted) {
 	x.entries = append(x.entries, a)
 }
 
-// Carry appends an entry of another Index, that of a segment which this one replaces; Last must rise. Of Indexes that were not made in one
-// go, one may have been rebuilt when segments before it were gone, and so know of more that is stable than the next: what was stable stays so.
+// Carry appends an entry from a segment that this one replaces; Last must increase. An index that was rebuilt after
+// earlier segments were deleted may have higher last stable offsets than its successor, so Carry keeps LastStable from
+// decreasing.
 func (x *Index) Carry(a Aborted) {
 	a.LastStable = max(a.LastStable, x.last().LastStable)
 	x.Add(a)
@@ -47,7 +48,7 @@ func (x *Index) last() Aborted {
 	return x.entries[len(x.entries)-1]
 }
 
-// follows says that a can be the entry after before (T4).
+// follows reports whether a may come after before (T4).
 func (a Aborted) follows(before Aborted) bool {
 	return a.ProducerID >= 0 && 0 <= a.First && a.First < a.Last && before.Last < a.Last && before.LastStable <= a.LastStable && a.LastStable <= a.Last+1
 }
@@ -55,15 +56,15 @@ func (a Aborted) follows(before Aborted) bool {
 // Len is the number of entries.
 func (x *Index) Len() int { return len(x.entries) }
 
-// Full says that the segment should be rolled before it gets another marker.
+// Full reports whether the segment should be rolled before the next marker.
 func (x *Index) Full() bool { return len(x.entries) >= MaxAborted }
 
-// Entries are all entries. The slice is read only, and stays as it is whatever follows, so it may be written to a file without the lock.
+// Entries returns all entries. The slice is read-only and unaffected by later changes, so it may be used without the
+// lock.
 func (x *Index) Entries() []Aborted { return x.entries[:len(x.entries):len(x.entries)] }
 
-// Collect appends to dst the transactions that a consumer of committed records must know to read [from, upper): those that end at or
-// after from and begin before upper. done says that all of them are found; else go on with the next segment, if there is one. Begin with the
-// segment that holds from. Beyond what is appended it allocates nothing.
+// Collect appends to dst the aborted transactions that overlap [from, upper). Start with the segment that holds from,
+// and continue with the next one until done is true. It allocates only to grow dst.
 func (x *Index) Collect(dst []Aborted, from, upper batch.Offset) (out []Aborted, done bool) {
 	all := x.entries
 	i := sort.Search(len(all), func(i int) bool { return all[i].Last >= from })
@@ -74,14 +75,14 @@ func (x *Index) Collect(dst []Aborted, from, upper batch.Offset) (out []Aborted,
 		if a.First < upper {
 			dst = append(dst, a)
 		}
-		if a.LastStable >= upper { // what ends later began at or after it
+		if a.LastStable >= upper { // transactions that end later began at or after LastStable
 			return dst, true
 		}
 	}
 	return dst, false
 }
 
-// An entry, as Kafka has it in .txnindex files, 34 bytes, big-endian. Frozen.
+// An entry in Kafka's .txnindex format, 34 bytes, big-endian:
 //
 //	 0  2  version           int16  0
 //	 2  8  producerId        int64
@@ -89,23 +90,23 @@ func (x *Index) Collect(dst []Aborted, from, upper batch.Offset) (out []Aborted,
 //	18  8  lastOffset        int64  of the marker
 //	26  8  lastStableOffset  int64
 //
-// An Index in a recap:
+// An Index in a snapshot:
 //
-//	0  4  entries  little-endian, how many follow
+//	0  4  entries  their number, little-endian
 //	4  …  the entries
 const (
 	entrySize    = 34
 	entryVersion = 0
 )
 
-// AppendBefore encodes for a recap what the Index was when its segment ended at next.
+// AppendBefore encodes the entries whose markers are below next, for a snapshot.
 func (x *Index) AppendBefore(dst []byte, next batch.Offset) []byte {
 	n := sort.Search(len(x.entries), func(i int) bool { return x.entries[i].Last >= next })
 	return appendEntries(binary.LittleEndian.AppendUint32(dst, uint32(n)), x.entries[:n])
 }
 
-// ParseIndex decodes what AppendBefore wrote of a segment that begins at base and ended at next, and gives what follows it. The memory taken is
-// bounded by the bytes given. Error: ErrCorrupt.
+// ParseIndex decodes the output of AppendBefore for a segment with offsets [base, next), and returns the remaining
+// bytes. Its allocations are bounded by len(b). Error: ErrCorrupt.
 func ParseIndex(b []byte, base, next batch.Offset) (x Index, rest []byte, err error) {
 	if len(b) < 4 {
 		return x, nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
@@ -142,7 +143,7 @@ func parseEntries(b []byte, base, next batch.Offset) (x Index, err error) {
 	x.entries = make([]Aborted, 0, len(b)/entrySize)
 	for ; len(b) > 0; b = b[entrySize:] {
 		if v := be.Uint16(b); v != entryVersion {
-			return Index{}, fmt.Errorf("%w: entry %d has version %d, this program knows %d", ErrCorrupt, len(x.entries), v, entryVersion)
+			return Index{}, fmt.Errorf("%w: entry %d has version %d; this release reads %d", ErrCorrupt, len(x.entries), v, entryVersion)
 		}
 		a := Aborted{
 			ProducerID: batch.ProducerID(be.Uint64(b[2:])), First: batch.Offset(be.Uint64(b[10:])),

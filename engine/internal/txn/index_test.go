@@ -39,12 +39,12 @@ func TestCollect(t *testing.T) {
 		{"up to a first record", 0, 3, nil, true},
 		{"with a first record", 0, 4, []batch.Offset{10}, true},
 		{"from a marker on", 10, 12, []batch.Offset{10}, true},
-		{"from behind a marker on", 11, 12, nil, true},
-		{"what began before and ends after", 15, 18, []batch.Offset{30}, true},
+		{"from after a marker", 11, 12, nil, true},
+		{"a transaction that spans the range", 15, 18, []batch.Offset{30}, true},
 		{"all", 0, 51, []batch.Offset{10, 25, 30, 50}, true},
-		{"above what was stable at the last marker", 0, 52, []batch.Offset{10, 25, 30, 50}, false},
-		{"behind all", 51, 55, nil, false},
-		{"behind all, known to be all", 51, 51, nil, true},
+		{"above the last marker's stable offset", 0, 52, []batch.Offset{10, 25, 30, 50}, false},
+		{"after all", 51, 55, nil, false},
+		{"after all, and complete", 51, 51, nil, true},
 		{"nothing", 28, 28, []batch.Offset{30}, true},
 	} {
 		got, done := x.Collect([]Aborted{{ProducerID: 77}}, c.from, c.upper)
@@ -74,22 +74,22 @@ func TestCollectAllocatesNothing(t *testing.T) {
 	}
 }
 
-func TestAddRefusesDisorder(t *testing.T) {
+func TestAddRejectsInvalidEntries(t *testing.T) {
 	for what, bad := range map[string]Aborted{
-		"the same marker":                   {4, 41, 50, 51},
-		"a marker before the last":          {4, 41, 49, 51},
-		"a last stable offset that falls":   {4, 41, 55, 50},
-		"a last stable offset not yet":      {4, 41, 55, 57},
-		"an end before the start":           {4, 60, 55, 56},
-		"an end at the start":               {4, 55, 55, 56},
-		"a start before all":                {4, -1, 55, 56},
-		"no producer":                       {-1, 41, 55, 56},
-		"the end of all offsets, and after": {4, 41, math.MaxInt64, math.MinInt64},
+		"the same marker":                        {4, 41, 50, 51},
+		"a marker before the last":               {4, 41, 49, 51},
+		"a decreasing last stable offset":        {4, 41, 55, 50},
+		"a last stable offset beyond the marker": {4, 41, 55, 57},
+		"an end before the start":                {4, 60, 55, 56},
+		"an end at the start":                    {4, 55, 55, 56},
+		"a negative start":                       {4, -1, 55, 56},
+		"no producer":                            {-1, 41, 55, 56},
+		"an overflowing offset":                  {4, 41, math.MaxInt64, math.MinInt64},
 	} {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s was taken", what)
+					t.Errorf("%s was accepted", what)
 				}
 			}()
 			x := indexOf(four())
@@ -98,7 +98,7 @@ func TestAddRefusesDisorder(t *testing.T) {
 	}
 }
 
-// A segment that was rebuilt without those before it knows of later last stable offsets than the one behind it, which was not.
+// A segment that was rebuilt without its predecessors may have higher last stable offsets than its successor.
 func TestCarry(t *testing.T) {
 	x := indexOf([]Aborted{{1, 3, 10, 11}})
 	x.Carry(Aborted{2, 20, 25, 2})
@@ -108,7 +108,7 @@ func TestCarry(t *testing.T) {
 	}
 	defer func() {
 		if recover() == nil {
-			t.Error("a marker before the last was taken")
+			t.Error("an out-of-order marker was accepted")
 		}
 	}()
 	x.Carry(Aborted{2, 20, 34, 36})
@@ -126,14 +126,14 @@ func TestEntriesStayAsTheyAre(t *testing.T) {
 func TestFullIsToBeRolled(t *testing.T) {
 	x := Index{entries: make([]Aborted, MaxAborted-1)}
 	if x.Full() {
-		t.Error("full before it is")
+		t.Error("full too early")
 	}
 	if x.entries = append(x.entries, Aborted{}); !x.Full() || x.Len() != MaxAborted {
 		t.Error("not full")
 	}
 }
 
-// TestFileIsKafkas: the bytes are read by Kafka and its tools.
+// The file format must match Kafka's exactly.
 func TestFileIsKafkas(t *testing.T) {
 	d := disk.NewMem()
 	sum, err := WriteFile(d, "/", 5, four()[:2])
@@ -179,7 +179,7 @@ func TestWriteAndRead(t *testing.T) {
 	}
 }
 
-func TestReadRefuses(t *testing.T) {
+func TestReadRejectsCorruption(t *testing.T) {
 	encoded := appendEntries(nil, four())
 	b := Bounds{Size: 61 * 4, Next: 60}
 	sum := sumOf(encoded)
@@ -192,19 +192,19 @@ func TestReadRefuses(t *testing.T) {
 		return d
 	}
 	for what, content := range map[string][]byte{
-		"half an entry":                 encoded[:len(encoded)-17],
-		"a byte more":                   append(slices.Clone(encoded), 0),
-		"another version":               change(1, 1),
-		"a negative producer":           change(2, 0x80),
-		"a negative first offset":       change(10, 0x80),
-		"a first offset at the last":    change(17, 10),
-		"a last offset before the base": change(25, 4),
-		"a last offset that falls":      change(34+25, 9),
-		"a last offset at the end":      change(3*34+25, 60),
-		"a stable offset that falls":    change(34+33, 1),
-		"a stable offset not yet":       change(3*34+33, 52),
-		"entries that fall":             append(slices.Clone(encoded[34:]), encoded[:34]...),
-		"nothing but zeros":             make([]byte, 34*4),
+		"half an entry":                     encoded[:len(encoded)-17],
+		"a byte more":                       append(slices.Clone(encoded), 0),
+		"another version":                   change(1, 1),
+		"a negative producer":               change(2, 0x80),
+		"a negative first offset":           change(10, 0x80),
+		"a first offset at the last":        change(17, 10),
+		"a last offset before the base":     change(25, 4),
+		"a decreasing last offset":          change(34+25, 9),
+		"a last offset at the end":          change(3*34+25, 60),
+		"a decreasing stable offset":        change(34+33, 1),
+		"a stable offset beyond the marker": change(3*34+33, 52),
+		"decreasing entries":                append(slices.Clone(encoded[34:]), encoded[:34]...),
+		"nothing but zeros":                 make([]byte, 34*4),
 	} {
 		for _, s := range []*Sum{nil, &sum} {
 			b.Sum = s
@@ -236,11 +236,11 @@ func TestReadRefuses(t *testing.T) {
 		return nil
 	})
 	if _, err := ReadFile(broken, "/", 5, b); err == nil || errors.Is(err, ErrCorrupt) {
-		t.Errorf("a disk that does not read: %v", err)
+		t.Errorf("a read error: %v", err)
 	}
 }
 
-// TestWriteFails: the disk's errors come through, and no half of a file stays under any name.
+// WriteFile returns disk errors and leaves no partial file.
 func TestWriteFails(t *testing.T) {
 	for _, op := range []disk.Op{"create", "write", "sync", "rename", "remove"} {
 		mem := disk.NewMem()
@@ -262,34 +262,34 @@ func TestWriteFails(t *testing.T) {
 	}
 }
 
-func TestSnapshotsRefuse(t *testing.T) {
+func TestParseRejectsCorruption(t *testing.T) {
 	good := someTable().Append(nil) // open: 1 at 0, 4 at 4; ended: 1 to 3, 2 to 5
 	if len(good) != 8+2*18+2*16 {
 		t.Fatalf("%d bytes", len(good))
 	}
 	change := func(at int, v byte) []byte { c := slices.Clone(good); c[at] = v; return c }
 	for what, b := range map[string][]byte{
-		"no header":                 good[:7],
-		"more open than there are":  change(0, 200),
-		"very many":                 change(3, 0xff),
-		"more ended than there are": change(4, 200),
-		"more ended than are kept":  append(append([]byte{0, 0, 0, 0, 1, 4, 0, 0}, good[8:]...), make([]byte, 1<<20)...),
-		"a negative producer":       change(15, 0x80),
-		"a negative first offset":   change(23, 0x80),
-		"a negative epoch":          change(25, 0x80),
-		"a producer twice":          change(26, 1),
-		"first offsets that fall":   change(34, 0),
-		"a first offset at the end": change(34, 6),
-		"an end before its start":   change(44+8, 1),
-		"an end at the end":         change(60+8, 6),
-		"ends that fall":            change(60+8, 3),
-		"starts of ended that fall": change(60, 1),
-		"a negative start":          change(44+7, 0x80),
-		"an end beyond all offsets": change(60+15, 0x7f),
-		"an end before all offsets": change(60+15, 0x80),
-		"it ends in the middle":     good[:len(good)-1],
-		"it ends in an open one":    good[:20],
-		"entries of another log":    good, // read as of one that ends before
+		"no header":                         good[:7],
+		"more open than there are":          change(0, 200),
+		"very many":                         change(3, 0xff),
+		"more ended than there are":         change(4, 200),
+		"more ended than are kept":          append(append([]byte{0, 0, 0, 0, 1, 4, 0, 0}, good[8:]...), make([]byte, 1<<20)...),
+		"a negative producer":               change(15, 0x80),
+		"a negative first offset":           change(23, 0x80),
+		"a negative epoch":                  change(25, 0x80),
+		"a producer twice":                  change(26, 1),
+		"decreasing first offsets":          change(34, 0),
+		"a first offset at the end":         change(34, 6),
+		"an end before its start":           change(44+8, 1),
+		"an end at the end":                 change(60+8, 6),
+		"decreasing markers":                change(60+8, 3),
+		"decreasing starts of decided ones": change(60, 1),
+		"a negative start":                  change(44+7, 0x80),
+		"an end beyond all offsets":         change(60+15, 0x7f),
+		"an end before all offsets":         change(60+15, 0x80),
+		"truncated":                         good[:len(good)-1],
+		"truncated in an open transaction":  good[:20],
+		"entries of another log":            good, // parsed with a lower end offset
 	} {
 		next := batch.Offset(6)
 		if what == "entries of another log" {
@@ -303,12 +303,12 @@ func TestSnapshotsRefuse(t *testing.T) {
 		t.Error(err)
 	}
 	for what, b := range map[string][]byte{
-		"no count":              {1, 0, 0},
-		"more than there are":   {1, 0, 0, 0, 0, 0},
-		"very many":             {0xff, 0xff, 0xff, 0xff},
-		"what is no entry":      append([]byte{1, 0, 0, 0}, make([]byte, 34)...),
-		"an entry beyond":       (&Index{entries: []Aborted{{1, 3, 60, 4}}}).AppendBefore(nil, 1<<62),
-		"an entry of one below": (&Index{entries: []Aborted{{1, 3, 4, 4}}}).AppendBefore(nil, 1<<62),
+		"no count":                   {1, 0, 0},
+		"more than there are":        {1, 0, 0, 0, 0, 0},
+		"very many":                  {0xff, 0xff, 0xff, 0xff},
+		"an invalid entry":           append([]byte{1, 0, 0, 0}, make([]byte, 34)...),
+		"an entry above the segment": (&Index{entries: []Aborted{{1, 3, 60, 4}}}).AppendBefore(nil, 1<<62),
+		"an entry below the segment": (&Index{entries: []Aborted{{1, 3, 4, 4}}}).AppendBefore(nil, 1<<62),
 	} {
 		if x, _, err := ParseIndex(b, 5, 60); !errors.Is(err, ErrCorrupt) || x.Len() > 0 {
 			t.Errorf("%s: %v", what, err)

@@ -14,13 +14,13 @@ import (
 )
 
 var (
-	seedFlag      = flag.Uint64("seed", 0, "seed of the first random history; 0: the tier's")
-	historiesFlag = flag.Int("histories", testenv.Size(500, 3000), "how many random histories are told")
+	seedFlag      = flag.Uint64("seed", 0, "seed of the first random history; 0 uses the test tier's seed")
+	historiesFlag = flag.Int("histories", testenv.Size(500, 3000), "number of random histories")
 )
 
-// TestModel tells random histories of a log: appends by several producers, rolls, seals, restarts, cuts, trims. After each step a consumer
-// of committed records must see what the naive model below says, however it cuts its reads, and so must what is stable, for every
-// high watermark.
+// TestModel runs random histories of appends by several producers, rolls, seals, restarts, truncations and trims. After
+// each step the last stable offset must match the naive model for every high watermark, and so must the records that a
+// read_committed consumer sees, however it splits its fetches.
 func TestModel(t *testing.T) {
 	seed := testenv.Seed(*seedFlag)
 	histories := *historiesFlag
@@ -31,39 +31,39 @@ func TestModel(t *testing.T) {
 			h.step()
 		}
 		if h.err != nil {
-			t.Fatalf("%v\nrepeat with: go test ./engine/internal/txn -run '^%s$' -seed=%d -histories=1\n%s", h.err, t.Name(), seed+i, h.told.String())
+			t.Fatalf("%v\nrepeat with: go test ./engine/internal/txn -run '^%s$' -seed=%d -histories=1\n%s", h.err, t.Name(), seed+i, h.trace.String())
 		}
 		aborted += len(naiveAborted(h.all))
 		reads += h.reads
 	}
 	t.Logf("seed %d: %d histories, %d transactions aborted, %d reads", seed, histories, aborted, reads)
 	if histories >= 100 && (aborted < histories || reads < histories) {
-		t.Error("next to nothing was tried")
+		t.Error("too little coverage")
 	}
 }
 
-// part is a segment: its index, and what was sealed.
-type part struct {
+// modelSegment is a segment's index and, once sealed, its checksum.
+type modelSegment struct {
 	base  batch.Offset
 	index Index
 	sum   *Sum
 }
 
 type history struct {
-	rng     *rand.Rand
-	d       disk.FS
-	all     []batch.Batch // what the Table has seen, in order
-	parts   []*part
-	table   Table
-	next    batch.Offset
-	settled batch.Offset
-	reads   int
-	told    bytes.Buffer
-	err     error // the first one ends the history
+	rng      *rand.Rand
+	d        disk.FS
+	all      []batch.Batch // what the Table has seen, in order
+	segments []*modelSegment
+	table    Table
+	next     batch.Offset
+	settled  batch.Offset
+	reads    int
+	trace    bytes.Buffer
+	err      error // the first one ends the history
 }
 
 func newHistory(seed uint64) *history {
-	return &history{rng: rand.New(rand.NewPCG(seed, 0)), d: disk.NewMem(), parts: []*part{{}}}
+	return &history{rng: rand.New(rand.NewPCG(seed, 0)), d: disk.NewMem(), segments: []*modelSegment{{}}}
 }
 
 func (h *history) fail(format string, args ...any) {
@@ -82,19 +82,19 @@ func (h *history) step() {
 	case n < 80:
 		h.roll()
 	case n < 86:
-		h.recap()
+		h.snapshot()
 	case n < 89:
-		h.cut(h.next)
-		h.tell("rebuilt")
+		h.truncate(h.next)
+		h.tracef("rebuilt")
 	case n < 91:
-		h.cut(h.boundary(max(h.settled, h.start())))
-		h.tell("cut at %d", h.next)
+		h.truncate(h.boundary(max(h.settled, h.start())))
+		h.tracef("truncated at %d", h.next)
 	case n < 93:
 		h.trim()
 	default:
 		h.settled = h.boundary(h.settled)
 		h.table.Settle(h.settled)
-		h.tell("settled %d", h.settled)
+		h.tracef("settled %d", h.settled)
 	}
 	h.checkStable()
 	if h.rng.IntN(4) == 0 {
@@ -102,11 +102,11 @@ func (h *history) step() {
 	}
 }
 
-func (h *history) tell(format string, args ...any) { fmt.Fprintf(&h.told, format+"\n", args...) }
+func (h *history) tracef(format string, args ...any) { fmt.Fprintf(&h.trace, format+"\n", args...) }
 
-func (h *history) start() batch.Offset { return h.parts[0].base }
+func (h *history) start() batch.Offset { return h.segments[0].base }
 
-// boundary is a random end of a batch, or the log's end, from least on.
+// boundary returns a random batch boundary, or the log's end, that is at least least.
 func (h *history) boundary(least batch.Offset) batch.Offset {
 	ends := []batch.Offset{max(least, h.next)}
 	for _, b := range h.all {
@@ -146,19 +146,19 @@ func (h *history) append(b batch.Batch) {
 	h.next = b.NextOffset()
 	h.all = append(h.all, b)
 	c, _, ok := b.ControlType()
-	h.tell("[%d, %d) producer %d, %d records, transactional %t, control %t, type %d %t", b.BaseOffset(), b.NextOffset(), b.ProducerID(), b.Count(), b.Transactional(), b.Control(), c, ok)
+	h.tracef("[%d, %d) producer %d, %d records, transactional %t, control %t, type %d %t", b.BaseOffset(), b.NextOffset(), b.ProducerID(), b.Count(), b.Transactional(), b.Control(), c, ok)
 	h.update(b)
 }
 
 func (h *history) update(b batch.Batch) {
 	if a, aborted := h.table.Update(b); aborted {
-		h.parts[len(h.parts)-1].index.Add(a)
+		h.segments[len(h.segments)-1].index.Add(a)
 	}
 }
 
 // roll seals the last segment and begins another.
 func (h *history) roll() {
-	last := h.parts[len(h.parts)-1]
+	last := h.segments[len(h.segments)-1]
 	if last.base == h.next {
 		return
 	}
@@ -167,27 +167,27 @@ func (h *history) roll() {
 		h.fail("sealing %d: %v", last.base, err)
 	}
 	last.sum = &sum
-	h.parts = append(h.parts, &part{base: h.next})
-	h.tell("rolled at %d", h.next)
+	h.segments = append(h.segments, &modelSegment{base: h.next})
+	h.tracef("rolled at %d", h.next)
 }
 
-// recap is a restart by what was written down (T7).
-func (h *history) recap() {
-	last := h.parts[len(h.parts)-1]
+// snapshot restarts from the encoded state (T7).
+func (h *history) snapshot() {
+	last := h.segments[len(h.segments)-1]
 	b := append(last.index.AppendBefore(h.table.Append([]byte("x")), 1<<62), "rest"...)
 	table, rest, err := Parse(b[1:], h.next)
 	if err != nil {
-		h.fail("recap: %v", err)
+		h.fail("snapshot: %v", err)
 		return
 	}
 	index, rest, err := ParseIndex(rest, last.base, h.next)
 	if err != nil || string(rest) != "rest" || !bytes.Equal(index.AppendBefore(table.Append([]byte("x")), 1<<62), b[:len(b)-4]) {
-		h.fail("recap: %v, %d bytes are left", err, len(rest))
+		h.fail("snapshot: %v, %d bytes are left", err, len(rest))
 		return
 	}
 	h.table, last.index = table, index
-	for i, p := range h.parts[:len(h.parts)-1] {
-		b := Bounds{Size: 1 << 20, Next: h.parts[i+1].base, Sum: p.sum}
+	for i, p := range h.segments[:len(h.segments)-1] {
+		b := Bounds{Size: 1 << 20, Next: h.segments[i+1].base, Sum: p.sum}
 		if h.rng.IntN(2) == 0 {
 			b.Sum = nil
 		}
@@ -195,21 +195,21 @@ func (h *history) recap() {
 			h.fail("restart: %v", err)
 		}
 	}
-	h.tell("restarted")
+	h.tracef("restarted")
 }
 
-// cut takes away what lies at or above end, and rebuilds everything from what is left: headers, and whole control batches.
-func (h *history) cut(end batch.Offset) {
+// truncate removes offsets from end on, and rebuilds all state from the remaining headers and control batches.
+func (h *history) truncate(end batch.Offset) {
 	h.table = Table{}
 	h.next = h.start()
 	var all []batch.Batch
-	old := h.parts
-	h.parts = nil
+	old := h.segments
+	h.segments = nil
 	for i, p := range old {
 		if i > 0 && p.base > end {
 			break
 		}
-		h.parts = append(h.parts, &part{base: p.base, sum: p.sum})
+		h.segments = append(h.segments, &modelSegment{base: p.base, sum: p.sum})
 		for _, b := range h.all {
 			inside := b.BaseOffset() >= p.base && (i == len(old)-1 || b.BaseOffset() < old[i+1].base)
 			if !inside || b.BaseOffset() >= end {
@@ -222,27 +222,27 @@ func (h *history) cut(end batch.Offset) {
 			h.update(b)
 		}
 	}
-	for i, p := range h.parts[:len(h.parts)-1] { // a rebuilt index is sealed anew, as when its file was damaged
+	for i, p := range h.segments[:len(h.segments)-1] { // reseal the rebuilt index, as after corruption of its file
 		sum, err := WriteFile(h.d, "/", p.base, p.index.Entries())
 		if err != nil {
-			h.fail("sealing %d: %v", h.parts[i].base, err)
+			h.fail("sealing %d: %v", h.segments[i].base, err)
 		}
 		p.sum = &sum
 	}
 	h.all, h.next = all, end
 }
 
-// trim drops segments from the front; the Table goes on as it was.
+// trim drops segments from the front, and leaves the Table unchanged.
 func (h *history) trim() {
-	n := h.rng.IntN(len(h.parts))
-	for n > 0 && h.parts[n].base > h.settled {
+	n := h.rng.IntN(len(h.segments))
+	for n > 0 && h.segments[n].base > h.settled {
 		n--
 	}
-	h.parts = h.parts[n:]
-	h.tell("trimmed to %d", h.start())
+	h.segments = h.segments[n:]
+	h.tracef("trimmed to %d", h.start())
 }
 
-// checkStable asks for what is stable at every high watermark that may be asked for (T2).
+// checkStable checks the last stable offset for every valid high watermark (T2).
 func (h *history) checkStable() {
 	ends := outcomes(h.all)
 	for _, b := range h.all {
@@ -273,7 +273,7 @@ func (h *history) checkReads(high batch.Offset) {
 	var got, want []batch.Offset
 	ends := outcomes(h.all)
 	stable := max(h.start(), h.table.Stable(high))
-	begin := h.start() // or any offset, be it within a batch
+	begin := h.start() // or any offset, even inside a batch
 	if h.rng.IntN(2) == 0 {
 		begin += batch.Offset(h.rng.Int64N(int64(stable-begin) + 1))
 	}
@@ -298,8 +298,8 @@ func (h *history) checkReads(high batch.Offset) {
 	}
 }
 
-// fetch is one answer, and what a consumer takes of it (KIP-98, as the Java client does): it walks the aborted transactions by first offset
-// along with the batches.
+// fetch filters one fetch response as the Java client does (KIP-98): it walks the aborted transactions, ordered by
+// first offset, along with the batches.
 func (h *history) fetch(dst []batch.Offset, from, upper batch.Offset) []batch.Offset {
 	h.reads++
 	list := h.collect(from, upper)
@@ -326,11 +326,11 @@ func (h *history) fetch(dst []batch.Offset, from, upper batch.Offset) []batch.Of
 	return dst
 }
 
-// collect walks the segments, and holds what it finds against all that there is (T5).
+// collect walks the segments and compares the result with the model (T5).
 func (h *history) collect(from, upper batch.Offset) (list []Aborted) {
 	done := false
-	for i, p := range h.parts {
-		if i+1 < len(h.parts) && h.parts[i+1].base <= from || done {
+	for i, p := range h.segments {
+		if i+1 < len(h.segments) && h.segments[i+1].base <= from || done {
 			continue
 		}
 		list, done = p.index.Collect(list, from, upper)
@@ -361,13 +361,13 @@ func isType(b batch.Batch, want batch.ControlType) bool {
 	return ok && c == want
 }
 
-// What outcomes says of a batch that no marker decides.
+// The outcomes of batches that no marker decides.
 const (
-	plain     = -1 // there is nothing to decide
+	plain     = -1 // not part of a transaction
 	undecided = -2
 )
 
-// outcomes is the naive model: for each batch, the place in all of the marker that decides it.
+// outcomes is the naive model: for each batch, the index in all of the marker that decides it.
 func outcomes(all []batch.Batch) []int {
 	out := make([]int, len(all))
 	for i, b := range all {
@@ -385,7 +385,7 @@ func outcomes(all []batch.Batch) []int {
 	return out
 }
 
-// naiveStable is the first record whose fate may be unknown at a high watermark.
+// naiveStable returns the first offset that is undecided at a high watermark.
 func naiveStable(all []batch.Batch, ends []int, high batch.Offset) batch.Offset {
 	stable := high
 	for i, b := range all {

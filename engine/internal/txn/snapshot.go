@@ -7,12 +7,12 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// A Table written down, little-endian:
+// The encoding of a Table, little-endian:
 //
-//	0  4  open     how many follow, in the order of first offsets
-//	4  4  decided  how many follow, in the order of first offsets and of markers
-//	8  …  an open transaction, 18 bytes:  0 8 producer id · 8 8 first offset · 16 2 producer epoch
-//	…  …  one that has ended, 16 bytes:   0 8 first offset · 8 8 offset of the marker
+//	0  4  open     number of open transactions, ordered by first offset
+//	4  4  decided  number of decided transactions, ordered by first offset and marker
+//	8  …  each open transaction, 18 bytes:  0 8 producer ID · 8 8 first offset · 16 2 producer epoch
+//	…  …  each decided one, 16 bytes:       0 8 first offset · 8 8 offset of the marker
 const (
 	tableHeader = 8
 	openSize    = 18
@@ -37,8 +37,8 @@ func (t *Table) Append(dst []byte) []byte {
 	return dst
 }
 
-// Parse decodes what Append wrote of a log that ended at next, and gives what follows it. The memory taken is bounded by the bytes given.
-// Error: ErrCorrupt.
+// Parse decodes the output of Append for a log that ended at next, and returns the remaining bytes. Its allocations are
+// bounded by len(b). Error: ErrCorrupt.
 func Parse(b []byte, next batch.Offset) (t Table, rest []byte, err error) {
 	if len(b) < tableHeader {
 		return t, nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
@@ -46,7 +46,7 @@ func Parse(b []byte, next batch.Offset) (t Table, rest []byte, err error) {
 	open, ended := int64(binary.LittleEndian.Uint32(b)), int64(binary.LittleEndian.Uint32(b[4:]))
 	b = b[tableHeader:]
 	if ended > MaxDecided || open*openSize+ended*decidedSize > int64(len(b)) {
-		return t, nil, fmt.Errorf("%w: %d open transactions and %d that have ended in %d bytes", ErrCorrupt, open, ended, len(b))
+		return t, nil, fmt.Errorf("%w: %d open and %d decided transactions in %d bytes", ErrCorrupt, open, ended, len(b))
 	}
 	if open > 0 {
 		t.of = make(map[batch.ProducerID]*node, open)

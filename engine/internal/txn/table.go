@@ -9,31 +9,34 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// MaxOpen is how many open transactions whoever appends should let a log have, which bounds a Table to about 6 MiB. The Table itself
-// takes what is in the log.
+// MaxOpen is the limit of open transactions that the append path should enforce, which bounds a Table to about 6 MiB.
+// The Table itself accepts whatever is in the log.
 const MaxOpen = 1 << 16
 
-// MaxDecided is how many transactions that have ended are kept until Settle, 16 bytes each. Beyond it the older half become one (T2).
+// MaxDecided is the number of decided transactions kept until Settle, at 16 bytes each. Beyond it the older half are
+// merged (T2).
 const MaxDecided = 1 << 10
 
-// ErrCorrupt: the bytes are not what was written, or not of this log. Rebuild from the batches.
+// ErrCorrupt means that encoded state is invalid or belongs to another log. Rebuild it from the batches.
 var ErrCorrupt = errors.New("transaction state is corrupt")
 
-// Open is a transaction that has not ended: its first record is at First, and its first batch was written with Epoch.
+// Open is an open transaction. First is the offset of its first record, and Epoch the producer epoch of its first
+// batch.
 type Open struct {
 	ProducerID batch.ProducerID
 	Epoch      batch.ProducerEpoch
 	First      batch.Offset
 }
 
-// Table is the transactions of one log that are not settled yet. The zero value is empty. Once copied, only the copy may be used.
+// Table holds one log's open and recently decided transactions. The zero value is empty. After a Table is copied, only
+// the copy may be used.
 type Table struct {
 	of             map[batch.ProducerID]*node
 	oldest, newest *node     // T3
-	decided        []decided // rising in first and in marker, so those at or above a high watermark begin with the least first
+	decided        []decided // increasing in both first and marker
 }
 
-// node is a place in the list of open transactions.
+// node is an element of the list of open transactions.
 type node struct {
 	Open
 	older, newer *node
@@ -44,9 +47,9 @@ type decided struct {
 	first, marker batch.Offset
 }
 
-// Update takes a batch into account; the batches of a log come in order. When it ends a transaction by aborting it, a is the entry for the
-// index of the segment that holds the batch. Of data batches only the header is read; for control batches see batch.ControlType. It
-// allocates only when a transaction begins or ends, and costs next to nothing for batches outside of transactions.
+// Update applies the log's next batch. If it is an abort marker that ends a transaction, a is the entry for the index
+// of its segment. Only the header of a data batch is read; for control batches see batch.ControlType. Update allocates
+// only when a transaction begins or ends, and is nearly free for non-transactional batches.
 func (t *Table) Update(b batch.Batch) (a Aborted, aborted bool) {
 	if !b.Transactional() && !b.Control() {
 		return a, false
@@ -55,7 +58,7 @@ func (t *Table) Update(b batch.Batch) (a Aborted, aborted bool) {
 }
 
 func (t *Table) update(b batch.Batch) (a Aborted, aborted bool) {
-	if b.ProducerID() < 0 { // nobody could end it
+	if b.ProducerID() < 0 { // no marker could end it
 		return a, false
 	}
 	if !b.Control() {
@@ -69,8 +72,8 @@ func (t *Table) update(b batch.Batch) (a Aborted, aborted bool) {
 	return t.end(b.ProducerID(), b.BaseOffset(), c == batch.Abort)
 }
 
-// begin opens a transaction unless one is open. A batch that compaction has emptied opens none: there is nothing in it to wait for, and
-// Kafka's cleaner may have taken its marker away.
+// begin opens a transaction unless one is open. A batch emptied by compaction opens none: it has no records to wait
+// for, and Kafka's cleaner may have removed its marker.
 func (t *Table) begin(b batch.Batch) {
 	id := b.ProducerID()
 	if t.of[id] != nil || b.Count() == 0 {
@@ -103,7 +106,7 @@ func (t *Table) end(id batch.ProducerID, marker batch.Offset, abort bool) (a Abo
 		return a, false
 	}
 	if last := len(t.decided) - 1; marker <= n.First || last >= 0 && marker <= t.decided[last].marker {
-		panic(fmt.Sprintf("T3: the transaction of producer %d that begins at offset %d ends at %d, or the last one after it", id, n.First, marker))
+		panic(fmt.Sprintf("T3: the transaction of producer %d that begins at offset %d has an out-of-order marker at %d", id, n.First, marker))
 	}
 	delete(t.of, id)
 	t.unlink(n)
@@ -131,8 +134,8 @@ func (t *Table) unlink(n *node) {
 	}
 }
 
-// decide notes a transaction that has ended. Those that ended before it and began after it count for nothing any more: where their
-// marker lies at or above a high watermark, so does this one's.
+// decide records a decided transaction. It drops those nested inside it: whenever their marker is at or above a high
+// watermark, so is this one's.
 func (t *Table) decide(d decided) {
 	all := t.decided
 	for len(all) > 0 && all[len(all)-1].first >= d.first {
@@ -153,8 +156,8 @@ func (t *Table) FirstOpen() (first batch.Offset, ok bool) {
 	return t.oldest.First, true
 }
 
-// Stable is the last stable offset for a high watermark: everything below is decided, and will stay so (T2). high must not be below one
-// given to Settle. After a trim the result may lie below the log's start. It takes the logarithm of the markers since Settle.
+// Stable returns the last stable offset for a high watermark (T2). high must not be below a value passed to Settle.
+// After a trim the result may be below the log start offset. It takes logarithmic time in the markers since Settle.
 func (t *Table) Stable(high batch.Offset) batch.Offset {
 	stable := high
 	if t.oldest != nil {
@@ -166,8 +169,8 @@ func (t *Table) Stable(high batch.Offset) batch.Offset {
 	return stable
 }
 
-// Settle says that the high watermark has reached high, and will not be lower again for this Table: what has ended below is forgotten. Who
-// never calls it is answered right all the same, but for what T2 says.
+// Settle discards the transactions decided below high; the high watermark must not fall below it afterwards. Calling it
+// is optional, within the limits of T2.
 func (t *Table) Settle(high batch.Offset) {
 	t.decided = slices.Delete(t.decided, 0, t.undecided(high))
 }

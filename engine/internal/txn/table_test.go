@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// atCount and the rest are places of the batch's header (batch/doc.go) that tests write to.
+// Positions and bits of the batch header (batch/doc.go) that these tests modify.
 const (
 	atAttributes     = 22
 	atCount          = 57
@@ -44,23 +44,24 @@ func control(id batch.ProducerID) batch.Batch {
 	return out
 }
 
-// emptied is what a compaction leaves of a batch that must stay.
+// emptied returns the header that compaction leaves of a batch.
 func emptied(b batch.Batch) batch.Batch {
 	b = b[:batch.HeaderSize:batch.HeaderSize]
 	copy(b[atCount:], []byte{0, 0, 0, 0})
 	return b
 }
 
-// teller plays a log to a Table, one word at a time.
-type teller struct {
+// player applies a scripted log to a Table.
+type player struct {
 	Table
 	next batch.Offset
-	high batch.Offset // -1: all is replicated
+	high batch.Offset // -1 means that everything is replicated
 }
 
-// does gives what a step changes. A step is an operation and a producer: `data 1`, `plain 1`, `none`, `commit 1`, `abort 1`, `leader 1` (a
-// control batch of another type), `emptied-data 1`, `emptied-abort 1`, `unreadable-abort 1`; `high N` is the high watermark from now on.
-func (l *teller) does(step string) string {
+// play applies a step and returns the resulting state. A step is an operation and a producer: `data 1`, `plain 1`,
+// `none`, `commit 1`, `abort 1`, `leader 1` (a control batch of another type), `emptied-data 1`, `emptied-abort 1`,
+// `unreadable-abort 1`. `high N` sets the high watermark.
+func (l *player) play(step string) string {
 	op, arg, _ := strings.Cut(step, " ")
 	var n int64
 	_, _ = fmt.Sscan(arg, &n) // 0 when there is none
@@ -83,7 +84,7 @@ func (l *teller) does(step string) string {
 	return l.state(l.Update(b))
 }
 
-func (l *teller) state(a Aborted, aborted bool) string {
+func (l *player) state(a Aborted, aborted bool) string {
 	high := l.next
 	if l.high >= 0 {
 		high = l.high
@@ -96,8 +97,8 @@ func (l *teller) state(a Aborted, aborted bool) string {
 }
 
 func TestAsKafkaDoes(t *testing.T) {
-	type story []struct{ step, want string }
-	for name, s := range map[string]story{
+	type script []struct{ step, want string }
+	for name, s := range map[string]script{
 		"without transactions all is stable": {{"none", "stable 2"}, {"plain 1", "stable 4"}, {"plain 1", "stable 6"}},
 		"an open transaction holds the last stable offset at its first record": {
 			{"none", "stable 2"}, {"data 1", "stable 2"}, {"data 1", "stable 2"}, {"none", "stable 2"}, {"commit 1", "stable 9"}},
@@ -110,42 +111,42 @@ func TestAsKafkaDoes(t *testing.T) {
 			{"data 1", "stable 0"}, {"data 2", "stable 0"}, {"data 3", "stable 0"}, {"commit 2", "stable 0"}, {"commit 1", "stable 4"}, {"abort 3", "stable 9, aborted 3 [4, 8] 9"}},
 		"a producer's next transaction is another": {
 			{"data 1", "stable 0"}, {"abort 1", "stable 3, aborted 1 [0, 2] 3"}, {"data 1", "stable 3"}, {"abort 1", "stable 6, aborted 1 [3, 5] 6"}},
-		"a marker without a transaction ends nothing": { // it is written all the same, and not indexed
+		"a marker without a transaction ends nothing": { // it is still written, but not indexed
 			{"abort 1", "stable 1"}, {"commit 1", "stable 2"}, {"data 2", "stable 2"}, {"abort 1", "stable 2"}, {"abort 2", "stable 6, aborted 2 [2, 5] 6"}, {"abort 2", "stable 7"}},
-		"only a transaction's own producer ends it":        {{"data 1", "stable 0"}, {"abort 2", "stable 0"}, {"commit 1", "stable 4"}},
-		"control batches of other types say nothing":       {{"leader 1", "stable 1"}, {"data 1", "stable 1"}, {"leader 1", "stable 1"}, {"commit 1", "stable 5"}},
-		"an emptied marker says nothing":                   {{"data 1", "stable 0"}, {"emptied-abort 1", "stable 0"}, {"abort 1", "stable 4, aborted 1 [0, 3] 4"}},
-		"an unreadable marker says nothing":                {{"data 1", "stable 0"}, {"unreadable-abort 1", "stable 0"}},
-		"an emptied batch begins nothing":                  {{"emptied-data 1", "stable 2"}, {"abort 1", "stable 3"}, {"emptied-data 1", "stable 5"}, {"data 1", "stable 5"}},
-		"a transactional batch of no producer is no one's": {{"none-transactional", "stable 2"}},
-		"a plain batch within a transaction changes nothing": { // the append refuses it
+		"only a transaction's own producer ends it":           {{"data 1", "stable 0"}, {"abort 2", "stable 0"}, {"commit 1", "stable 4"}},
+		"control batches of other types are ignored":          {{"leader 1", "stable 1"}, {"data 1", "stable 1"}, {"leader 1", "stable 1"}, {"commit 1", "stable 5"}},
+		"an emptied marker is ignored":                        {{"data 1", "stable 0"}, {"emptied-abort 1", "stable 0"}, {"abort 1", "stable 4, aborted 1 [0, 3] 4"}},
+		"an unreadable marker is ignored":                     {{"data 1", "stable 0"}, {"unreadable-abort 1", "stable 0"}},
+		"an emptied batch begins nothing":                     {{"emptied-data 1", "stable 2"}, {"abort 1", "stable 3"}, {"emptied-data 1", "stable 5"}, {"data 1", "stable 5"}},
+		"a transactional batch without a producer is ignored": {{"none-transactional", "stable 2"}},
+		"a plain batch within a transaction changes nothing": { // the append path rejects it
 			{"data 1", "stable 0"}, {"plain 1", "stable 0"}, {"commit 1", "stable 5"}},
-		"the high watermark bounds what is stable": {{"high 0", "stable 0"}, {"none", "stable 0"}, {"high 2", "stable 2"}, {"none", "stable 2"}},
-		"a transaction that begins above the high watermark counts for nothing": {
+		"the high watermark bounds the last stable offset": {{"high 0", "stable 0"}, {"none", "stable 0"}, {"high 2", "stable 2"}, {"none", "stable 2"}},
+		"a transaction that begins above the high watermark is ignored": {
 			{"none", "stable 2"}, {"data 1", "stable 2"}, {"high 1", "stable 1"}},
-		"what has ended is not stable until its marker is replicated": {
+		"a transaction is not stable until its marker is replicated": {
 			{"high 0", "stable 0"}, {"none", "stable 0"}, {"data 1", "stable 0"}, {"commit 1", "stable 0"}, {"high 2", "stable 2"}, {"high 3", "stable 2"},
 			{"high 4", "stable 2"}, {"high 5", "stable 5"}},
-		"of those not replicated the first counts, also when it ended last": {
+		"the oldest unreplicated transaction counts, even if it ended last": {
 			{"high 0", "stable 0"}, {"none", "stable 0"}, {"data 1", "stable 0"}, {"data 2", "stable 0"}, {"commit 2", "stable 0"}, {"high 7", "stable 2"},
 			{"commit 1", "stable 2"}, {"high 8", "stable 8"}},
-		"of those not replicated the first counts, also when it ended first": {
+		"the oldest unreplicated transaction counts, even if it ended first": {
 			{"high 0", "stable 0"}, {"data 1", "stable 0"}, {"commit 1", "stable 0"}, {"data 2", "stable 0"}, {"high 2", "stable 0"}, {"commit 2", "stable 0"},
 			{"high 3", "stable 3"}, {"high 5", "stable 3"}, {"high 6", "stable 6"}},
 	} {
-		l := teller{high: -1}
+		l := player{high: -1}
 		for i, c := range s {
-			if got := l.does(c.step); got != c.want {
+			if got := l.play(c.step); got != c.want {
 				t.Errorf("%s: step %d, %s: %s, want %s", name, i, c.step, got, c.want)
 			}
 		}
 	}
 }
 
-func TestOpenTransactionsAreTold(t *testing.T) {
-	l := teller{high: -1}
+func TestOpenTransactionsAreListed(t *testing.T) {
+	l := player{high: -1}
 	for _, step := range []string{"data 5", "none", "data 3", "data 5", "data 4", "commit 3"} {
-		l.does(step)
+		l.play(step)
 	}
 	var got []Open
 	l.Each(func(o Open) bool { got = append(got, o); return true })
@@ -160,12 +161,12 @@ func TestOpenTransactionsAreTold(t *testing.T) {
 	}
 	n := 0
 	if l.Each(func(Open) bool { n++; return false }); n != 1 {
-		t.Errorf("told of %d after the first", n)
+		t.Errorf("Each made %d calls although f returned false", n)
 	}
 }
 
-// TestNobodySettles: a Table that is never told of the high watermark stays small, and errs to the safe side only (T2).
-func TestNobodySettles(t *testing.T) {
+// Without Settle, a Table stays bounded and errs only toward a lower last stable offset (T2).
+func TestTableIsBoundedWithoutSettle(t *testing.T) {
 	var table Table
 	var begun []batch.Offset
 	next := batch.Offset(0)
@@ -198,19 +199,19 @@ func TestNobodySettles(t *testing.T) {
 	}
 }
 
-func TestDisorderPanics(t *testing.T) {
+func TestOutOfOrderBatchesPanic(t *testing.T) {
 	at := func(b batch.Batch, o batch.Offset) batch.Batch { b.Stamp(o, 0); return b }
 	for name, all := range map[string][]batch.Batch{
-		"a beginning before one":     {at(data(1, 1, true), 5), at(data(2, 1, true), 5)},
+		"a start at another's start": {at(data(1, 1, true), 5), at(data(2, 1, true), 5)},
 		"an end before its start":    {at(data(1, 1, true), 5), at(marker(1, batch.Abort), 4)},
 		"an end before another's":    {at(data(1, 1, true), 5), at(data(2, 1, true), 6), at(marker(1, batch.Abort), 9), at(marker(2, batch.Abort), 9)},
 		"an end in the transaction":  {at(data(1, 1, true), 5), at(marker(1, batch.Abort), 5)},
-		"an end before, of a commit": {at(data(1, 1, true), 5), at(marker(1, batch.Commit), 3)},
+		"a commit before its start":  {at(data(1, 1, true), 5), at(marker(1, batch.Commit), 3)},
 	} {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s was taken", name)
+					t.Errorf("%s was accepted", name)
 				}
 			}()
 			var table Table
@@ -221,8 +222,8 @@ func TestDisorderPanics(t *testing.T) {
 	}
 }
 
-// TestWhatIsCommonAllocatesNothing: batches outside of transactions, those that go on with one, and asking.
-func TestWhatIsCommonAllocatesNothing(t *testing.T) {
+// Non-transactional batches, batches of an open transaction, and queries do not allocate.
+func TestCommonPathAllocatesNothing(t *testing.T) {
 	var table Table
 	for id := range batch.ProducerID(1000) {
 		b := data(id, 1, true)
@@ -262,7 +263,7 @@ func BenchmarkUpdateWithin(b *testing.B) {
 	}
 }
 
-// BenchmarkTransaction begins and ends one while 10,000 others are open, and asks for what is stable.
+// BenchmarkTransaction ends and begins a transaction while 10,000 others are open, and computes the last stable offset.
 func BenchmarkTransaction(b *testing.B) {
 	var table Table
 	rng := rand.New(rand.NewPCG(1, 1))

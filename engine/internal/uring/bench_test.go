@@ -23,14 +23,14 @@ const coldBytes = 512 << 20
 
 const fadviseDontNeed = 4 // POSIX_FADV_DONTNEED
 
-// BenchmarkColdReads reads blocks of a file in random order, none of them in the page cache, with so many in flight:
+// BenchmarkColdReads reads uncached blocks of a file in random order, at queue depth N:
 //
-//	pread    so many goroutines, each with ReadAt in a loop
-//	batch    one goroutine with batches of so many
-//	callers  so many goroutines, each with batches of one
+//	pread    N goroutines, each calling ReadAt in a loop
+//	batch    one goroutine with batches of N
+//	callers  N goroutines, each with batches of one
 //
-// Beside the time it reports the CPU time of the process and how many threads it has had. Threads never end, so run each in a
-// process of its own, alternating, and take medians:
+// It also reports the process's CPU time and thread count. Threads never exit, so run each mode in its own process,
+// interleaved, and take medians:
 //
 //	for i in 1 2 3 4 5; do for m in pread batch callers; do go test -tags iouring -ldflags=-checklinkname=0 \
 //	  -run '^$' -bench "ColdReads/direct/4KiB/64/$m\$" -benchtime 20000x ./engine/internal/uring; done; done
@@ -50,7 +50,7 @@ func BenchmarkColdReads(b *testing.B) {
 	}
 }
 
-// coldReads is one benchmark: blocks in random order, taken by whoever comes.
+// coldReads is the state of one benchmark: a random order of blocks, shared by the workers.
 type coldReads struct {
 	s     *FS
 	f     disk.File
@@ -136,7 +136,7 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// threads counts those of the process, the kernel's workers for the ring among them.
+// threads counts the process's threads, including the kernel's io_uring workers.
 func threads(b *testing.B) float64 {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"runtime"
 	"syscall"
 	"time"
 
@@ -17,21 +16,21 @@ const commitEntries = 128
 // maxVec is the kernel's limit of buffers in one write (IOV_MAX).
 const maxVec = 1024
 
-// NewQueue implements disk.Queuer with a ring of the caller's own. Where the kernel grants no further ring, it reports that to
-// OnFailure's function and uses system calls.
+// NewQueue implements disk.Queuer with a dedicated ring. If the kernel refuses another ring, it calls the OnFailure
+// callback and falls back to system calls.
 func (s *FS) NewQueue() disk.Queue {
 	s.mu.Lock()
-	tell := s.tell
+	onFailure := s.onFailure
 	s.mu.Unlock()
-	if tell == nil {
-		tell = func(error) {}
+	if onFailure == nil {
+		onFailure = func(error) {}
 	}
 	q, err := openQueue(commitEntries)
 	if err != nil {
-		tell(err)
+		onFailure(err)
 		return disk.Syscalls{}
 	}
-	return &commitQueue{q: q, tell: tell}
+	return &commitQueue{q: q, onFailure: onFailure}
 }
 
 // commitQueue is a disk.Queue on a ring. Its owner submits and reaps, so there is no lock and no hand-off to another goroutine. The owner
@@ -40,9 +39,9 @@ func (s *FS) NewQueue() disk.Queue {
 // The ring only does the common case. An operation that did not run, and a write that was short, are repeated whole by a system call.
 // An error is never retried (U6).
 type commitQueue struct {
-	q    queue
-	tell func(error)
-	off  bool // the ring has failed (U7)
+	q         queue
+	onFailure func(error)
+	off       bool // the ring has failed (U7)
 
 	ops      []operation // since the last drain; the index is the tag
 	unsent   int         // pushed, and not taken by the kernel yet
@@ -154,18 +153,10 @@ func (c *commitQueue) push(op operation, r request) {
 }
 
 func (c *commitQueue) submit() {
-	for tries := 0; c.unsent > 0; tries++ {
-		n, err := c.q.submit()
-		n = min(max(n, 0), c.unsent)
-		c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
-		switch {
-		case err == nil && n > 0, err == syscall.EINTR:
-			tries = 0
-		case err != nil && err != syscall.EAGAIN && err != syscall.EBUSY, tries >= maxTries:
-			c.fail(fmt.Errorf("submit: %d taken, %d left: %w", n, c.unsent, err))
-		default:
-			runtime.Gosched()
-		}
+	n, err := submitAll(c.q, c.unsent)
+	c.unsent, c.inFlight = c.unsent-n, c.inFlight+n
+	if err != nil {
+		c.fail(err)
 	}
 }
 
@@ -190,7 +181,7 @@ func (c *commitQueue) drain() {
 // fail stops using the ring. Nothing is submitted again, so requests that the kernel has not taken never run.
 func (c *commitQueue) fail(err error) {
 	if !c.off {
-		c.tell(fmt.Errorf("io_uring: %w", err))
+		c.onFailure(fmt.Errorf("io_uring: %w", err))
 	}
 	c.off, c.unsent = true, 0
 }

@@ -37,7 +37,7 @@ func writeAndSync(t *testing.T, s *FS, q disk.Queue, n int) (writeErr, syncErr e
 	for i, w := range writes {
 		got, _ := os.ReadFile(filepath.Join(dir, fmt.Sprint(i)))
 		if writeErr = errors.Join(writeErr, w.Err); w.Err == nil && !bytes.Equal(got, append(make([]byte, disk.PageSize), pages...)) {
-			t.Errorf("file %d has other bytes than were written", i)
+			t.Errorf("file %d has the wrong content", i)
 		}
 	}
 	return writeErr, q.Sync(syncs)
@@ -74,12 +74,12 @@ func TestCommitQueueResults(t *testing.T) {
 			defer func() { _ = s.Close() }()
 			ring := newMemQueue(1, commitEntries)
 			ring.odd, ring.submitErr, ring.syncResult = 3, c.submitErr, func(request) int32 { return c.res }
-			var told error
-			q := &commitQueue{q: ring, tell: func(err error) { told = err }}
+			var reported error
+			q := &commitQueue{q: ring, onFailure: func(err error) { reported = err }}
 			defer q.Close()
 			werr, serr := writeAndSync(t, s, q, 3)
-			if !errors.Is(werr, c.want) || !errors.Is(serr, c.want) || !errors.Is(told, c.submitErr) || c.want != nil && !disk.SyncFailed(serr) {
-				t.Errorf("write: %v, sync: %v, ring: %v", werr, serr, told)
+			if !errors.Is(werr, c.want) || !errors.Is(serr, c.want) || !errors.Is(reported, c.submitErr) || c.want != nil && !disk.SyncFailed(serr) {
+				t.Errorf("write: %v, sync: %v, ring: %v", werr, serr, reported)
 			}
 		})
 	}

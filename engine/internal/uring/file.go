@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// wrap makes a file that the ring can use, where there is a descriptor.
+// wrap wraps a file for use by the ring, if it has a descriptor.
 func (s *FS) wrap(name string) func(disk.File, error) (disk.File, error) {
 	return func(inner disk.File, err error) (disk.File, error) {
 		if err != nil {
@@ -28,8 +28,8 @@ func (s *FS) wrap(name string) func(disk.File, error) (disk.File, error) {
 	}
 }
 
-// file is a disk.File whose descriptor stays valid while the ring uses it (U8): closed and opened again, the same number would
-// name another file.
+// file is a disk.File whose descriptor stays valid while the ring uses it (U8). Otherwise its number could be reused
+// for another file.
 type file struct {
 	disk.File
 	fs   *FS
@@ -42,7 +42,7 @@ type file struct {
 	closed bool
 }
 
-// plain is the file below, whose calls go past the ring.
+// plain returns the wrapped file, whose calls bypass the ring.
 func plain(f disk.File) disk.File {
 	if w, ok := f.(*file); ok {
 		return w.File
@@ -52,8 +52,8 @@ func plain(f disk.File) disk.File {
 
 var lone = sync.Pool{New: func() any { return new([1]disk.ReadOp) }}
 
-// ReadAt reads what the page cache has by one plain call that cannot block, and the rest through the ring, so that many cold reads
-// at once do not take a thread each.
+// ReadAt reads cached data with one non-blocking system call and the rest through the ring, so that concurrent cold
+// reads do not need a thread each.
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	n, err := f.ReadCached(p, off)
 	if !errors.Is(err, disk.ErrCold) {
@@ -68,22 +68,22 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// WriteBack implements disk.WriteBacker as far as the file below does.
+// WriteBack implements disk.WriteBacker if the wrapped file does.
 func (f *file) WriteBack(off, n int64) error { return disk.WriteBack(f.File, off, n) }
 
-// Reserve implements disk.Reserver as far as the file below does.
+// Reserve implements disk.Reserver if the wrapped file does.
 func (f *file) Reserve(size int64) (reserved bool, err error) { return disk.Reserve(f.File, size) }
 
-// ReadCached implements disk.Cached as far as the file below does.
+// ReadCached implements disk.Cached if the wrapped file does.
 func (f *file) ReadCached(p []byte, off int64) (int, error) {
 	if !f.hold() {
-		return f.File.ReadAt(p, off) // says that it is closed
+		return f.File.ReadAt(p, off) // reports that the file is closed
 	}
 	defer f.release()
 	return disk.ReadCached(f.File, p, off)
 }
 
-// InCache implements disk.Cached as far as the file below does.
+// InCache implements disk.Cached if the wrapped file does.
 func (f *file) InCache(off, n int64) bool {
 	if !f.hold() {
 		return false
@@ -92,15 +92,15 @@ func (f *file) InCache(off, n int64) bool {
 	return disk.InCache(f.File, off, n)
 }
 
-// WriteVecUncached implements disk.Uncached as far as the file below does.
+// WriteVecUncached implements disk.Uncached if the wrapped file does.
 func (f *file) WriteVecUncached(bufs [][]byte, off int64) error {
 	return disk.WriteVecUncached(f.File, bufs, off)
 }
 
-// Times implements disk.Dated as far as the file below does.
+// Times implements disk.Dated if the wrapped file does.
 func (f *file) Times() (created, modified time.Time, err error) { return disk.Times(f.File) }
 
-// SetModified implements disk.Dated as far as the file below does.
+// SetModified implements disk.Dated if the wrapped file does.
 func (f *file) SetModified(at time.Time) error { return disk.SetModified(f.File, at) }
 
 // hold keeps the descriptor valid until release; false when the file is closed.

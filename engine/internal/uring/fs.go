@@ -12,16 +12,16 @@ import (
 	"github.com/streambus/streambus/engine/internal/lock"
 )
 
-// MaxEntries is the most entries that Open takes.
+// MaxEntries is the largest ring size that Open accepts.
 const MaxEntries = 4096
 
-// drainPatience is how long a failed ring may take to answer what it holds (U7).
-const drainPatience = 30 * time.Second
+// drainTimeout is how long a failed ring may take to complete its requests (U7).
+const drainTimeout = 30 * time.Second
 
-// errStopped: wait was ended by stop.
+// errStopped is returned by wait after stop.
 var errStopped = errors.New("stopped")
 
-// errPlain marks an operation, until its batch returns, that a plain call must do or finish.
+// errPlain marks an operation that a plain system call must do or finish before its batch returns.
 var errPlain = errors.New("not done by the ring")
 
 // request is one operation for the queue: a read into buf, a write of vec, or else a sync of length bytes (0: the whole file).
@@ -35,47 +35,47 @@ type request struct {
 	tag     uint64
 }
 
-// completion is the answer to the request with this tag: res is the result of the system call, or -errno.
+// completion is the result of the request with this tag: res is the system call's result, or -errno.
 type completion struct {
 	tag uint64
 	res int32
 }
 
-// queue is a ring as FS sees it: giouring's (ring.go), or in tests one of memory.
+// queue is the interface to a ring: giouring's (ring.go), or an in-memory one in tests.
 type queue interface {
 	// push prepares a request; false when the submission queue is full. Under FS.mu.
 	push(r request) bool
-	// submit hands over what was pushed and says how many of it, in order, were taken. Under FS.mu.
+	// submit submits the pushed requests in order, and returns how many the kernel consumed. Under FS.mu.
 	submit() (int, error)
-	// wait parks the reaper until there is a completion, and may return early. Errors: errStopped; any other, for instance when
-	// the time that deadline set is over, is a failure of the ring.
+	// wait parks the reaper until there is a completion, and may return early. Any error but errStopped, such as an
+	// expired deadline, is a failure of the ring.
 	wait() error
 	// reap takes completions. Only the reaper calls it.
 	reap(c []completion) int
-	// deadline ends wait at a time. Any goroutine may call it.
+	// deadline sets a deadline for wait. Any goroutine may call it.
 	deadline(t time.Time)
-	// stop ends wait for good. Any goroutine may call it, more than once.
+	// stop makes wait return errStopped from now on. Any goroutine may call it, more than once.
 	stop()
-	// exit gives the ring up. It holds nothing any more, and nothing else is called after it.
+	// exit destroys the ring, which must be empty. It is the last call.
 	exit()
 }
 
 // FS is a disk.FS and disk.BatchReader on a ring. It is safe for concurrent use. Files that it created or opened go through
 // the ring; a batch may hold others, which are read by their own ReadAt.
 type FS struct {
-	disk.FS // all that has no depth
+	disk.FS // handles the synchronous operations
 
-	mu      lock.Mutex
-	room    sync.Cond // a slot is free, or the ring is off
-	q       queue
-	slots   *table
-	unsent  []uint64 // tags pushed and not yet taken by submit, in order
-	off     bool     // nothing more is sent: closed, or failed
-	err     error    // why the ring failed
-	lone    bool     // a caller is at a lone read
-	tell    func(error)
-	reaper  sync.WaitGroup // and the call of tell
-	patient time.Duration
+	mu        lock.Mutex
+	slotFree  sync.Cond // a slot is free, or the ring is off
+	q         queue
+	slots     *table
+	unsent    []uint64 // tags pushed and not yet taken by submit, in order
+	off       bool     // nothing more is submitted: closed or failed
+	err       error    // why the ring failed
+	lone      bool     // a caller is in readAlone
+	onFailure func(error)
+	reaper    sync.WaitGroup // also counts calls of onFailure
+	timeout   time.Duration
 }
 
 var (
@@ -84,8 +84,8 @@ var (
 	_ disk.Mapper      = (*FS)(nil)
 )
 
-// Open makes a ring with room for entries operations in flight, 1 to MaxEntries, over inner. Close it after use. Error: the
-// program was built without io_uring, or the kernel grants none (a sandbox, sysctl kernel.io_uring_disabled, no memory).
+// Open wraps inner with a ring of 1 to MaxEntries entries. The caller must Close it. It fails if the program was built
+// without io_uring or the kernel refuses a ring (a sandbox, sysctl kernel.io_uring_disabled, no memory).
 func Open(inner disk.FS, entries int) (*FS, error) {
 	if entries < 1 || entries > MaxEntries {
 		return nil, fmt.Errorf("io_uring: %d entries: must be 1 to %d", entries, MaxEntries)
@@ -97,7 +97,7 @@ func Open(inner disk.FS, entries int) (*FS, error) {
 	return newFS(inner, q, entries), nil
 }
 
-// Probe is nil when Open would find a ring; otherwise it says why not.
+// Probe returns nil if Open would succeed, and the reason otherwise.
 func Probe() error {
 	q, err := openQueue(2)
 	if err != nil {
@@ -109,40 +109,41 @@ func Probe() error {
 }
 
 func newFS(inner disk.FS, q queue, entries int) *FS {
-	s := &FS{FS: inner, q: q, slots: newTable(entries), unsent: make([]uint64, 0, entries), patient: drainPatience}
-	s.room.L = &s.mu
+	s := &FS{FS: inner, q: q, slots: newTable(entries), unsent: make([]uint64, 0, entries), timeout: drainTimeout}
+	s.slotFree.L = &s.mu
 	s.reaper.Go(s.reap)
 	return s
 }
 
-// Map implements disk.Mapper as far as the FS below does.
+// Map implements disk.Mapper if the wrapped FS does.
 func (s *FS) Map(name string) (*disk.Mapping, error) { return disk.Map(s.FS, name) }
 
-// OnFailure sets what is told, once and in a goroutine of its own, that the ring was given up; at once if it was already. Batches
-// go on by plain calls all the same. Call it before the first batch. Close waits for tell, so tell must not call Close.
-func (s *FS) OnFailure(tell func(error)) {
+// OnFailure sets a callback that runs once, in its own goroutine, when the ring fails, or at once if it already has.
+// Batches then fall back to system calls. Call it before the first batch. Close waits for the callback, which therefore
+// must not call Close.
+func (s *FS) OnFailure(onFailure func(error)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tell = tell
+	s.onFailure = onFailure
 	if s.err != nil {
-		s.reaper.Go(func() { tell(s.err) })
+		s.reaper.Go(func() { onFailure(s.err) })
 	}
 }
 
-// Err is why the ring was given up, or nil.
+// Err returns the reason why the ring failed, or nil.
 func (s *FS) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
 }
 
-// Close waits for what is in flight and gives the ring up. Files stay open, and batches go on by plain calls. It returns why
-// the ring failed, if it did. Closing twice is harmless.
+// Close waits for requests in flight and destroys the ring. Files stay open, and later batches use system calls. It
+// returns the ring's failure, if any. Closing twice is harmless.
 func (s *FS) Close() error {
 	s.mu.Lock()
 	s.off = true
-	s.settle()
-	s.room.Broadcast()
+	s.stopIfIdle()
+	s.slotFree.Broadcast()
 	s.mu.Unlock()
 	s.reaper.Wait()
 	return s.Err()
@@ -150,15 +151,15 @@ func (s *FS) Close() error {
 
 var jobs = sync.Pool{New: func() any { return &job{done: make(chan struct{}, 1)} }}
 
-// ReadBatch implements disk.BatchReader. Each op gets what File.ReadAt would give; ops, their buffers and files belong to the
-// ring until it returns. Buffers may lie anywhere but must not be used by anyone else meanwhile; they may overlap in the files.
+// ReadBatch implements disk.BatchReader. Each op gets the result that File.ReadAt would give. The ops, their buffers
+// and their files belong to the ring until it returns. File ranges may overlap.
 func (s *FS) ReadBatch(ops []disk.ReadOp) {
 	if len(ops) == 1 && s.readAlone(&ops[0]) {
 		return
 	}
 	j := jobs.Get().(*job)
 	s.mu.Lock()
-	j.left = 1 // this function's own, so that the job is not done before all is sent
+	j.left = 1 // this function's own count, so that the job cannot finish before everything is submitted
 	for i := range ops {
 		op := &ops[i]
 		op.N, op.Err = 0, errPlain
@@ -178,8 +179,9 @@ func (s *FS) ReadBatch(ops []disk.ReadOp) {
 	jobs.Put(j)
 }
 
-// readAlone does a read by a plain call when it would be alone in the ring: then a hand-over to the reaper and back is all that the
-// ring adds, a quarter to the time of a cold read and more to its CPU. One at a time, so threads do not add up.
+// readAlone uses a system call for a read that would be alone in the ring, where the hand-off to the reaper and back
+// would add a quarter to a cold read's latency and more to its CPU time. Only one runs at a time, so threads do not
+// pile up.
 func (s *FS) readAlone(op *disk.ReadOp) bool {
 	s.mu.Lock()
 	alone := !s.lone && s.slots.live() == 0
@@ -195,8 +197,8 @@ func (s *FS) readAlone(op *disk.ReadOp) bool {
 	return true
 }
 
-// SyncBatch is File.Sync of every file, at once. It returns the first error by place; then nothing is known about any file, and
-// no sync may be tried again (disk, D3).
+// SyncBatch syncs all files concurrently and returns the error of the first that failed. The state of every file is
+// then unknown, and no sync may be retried (disk.D3).
 func (s *FS) SyncBatch(files []disk.File) error {
 	errs := make([]error, len(files))
 	j := jobs.Get().(*job)
@@ -225,17 +227,17 @@ func (s *FS) SyncBatch(files []disk.File) error {
 	return nil
 }
 
-// admit holds a file for the ring and waits for a free slot; nil when the operation is one for a plain call. It may give up
-// s.mu while it waits.
+// admit holds a file for the ring and waits for a free slot, during which it releases s.mu. It returns nil if the
+// operation must use a system call.
 func (s *FS) admit(any disk.File, fit bool) *file {
 	f, ok := any.(*file)
 	if !ok || !fit {
 		return nil
 	}
 	for !s.off && s.slots.full() {
-		s.submit() // what is pushed must not wait for what waits for it
+		s.submit() // pushed requests must be submitted before waiting for their slots
 		if !s.off && s.slots.full() {
-			s.room.Wait()
+			s.slotFree.Wait()
 		}
 	}
 	if s.off || !f.hold() {
@@ -255,14 +257,14 @@ func (s *FS) finishSending(j *job) {
 	}
 }
 
-// push prepares the request of a slot. Under s.mu, as all below.
+// push prepares the request of a slot. It and the functions below require s.mu.
 func (s *FS) push(tag uint64) {
 	t, err := s.slots.find(tag)
 	if err != nil {
 		panic("uring: " + err.Error())
 	}
 	s.unsent = append(s.unsent, tag)
-	if s.off { // only for what failed on the way: submit has given up and will not come back
+	if s.off { // the ring failed meanwhile, and submit will not run again
 		s.dropUnsent()
 		return
 	}
@@ -271,40 +273,55 @@ func (s *FS) push(tag uint64) {
 	}
 }
 
-// submit sends what was pushed. It does not wait for answers.
+// submit submits the pushed requests without waiting for completions.
 func (s *FS) submit() {
-	for tries := 0; len(s.unsent) > 0 && s.err == nil; tries++ {
-		n, err := s.q.submit()
-		if n > 0 {
-			s.unsent = s.unsent[:copy(s.unsent, s.unsent[min(n, len(s.unsent)):])]
+	if s.err != nil {
+		return
+	}
+	n, err := submitAll(s.q, len(s.unsent))
+	s.unsent = s.unsent[:copy(s.unsent, s.unsent[n:])]
+	if err != nil {
+		s.fail(err)
+	}
+}
+
+// submitAll submits q's pushed requests, retrying transient errors, and returns how many the kernel consumed. An error
+// means that the ring has failed.
+func submitAll(q queue, pushed int) (consumed int, err error) {
+	for tries := 0; consumed < pushed; tries++ {
+		n, err := q.submit()
+		n = min(max(n, 0), pushed-consumed)
+		consumed += n
+		if n > 0 || err == syscall.EINTR {
 			tries = 0
 		}
 		switch {
 		case err == nil && n > 0, err == syscall.EINTR:
 		case err != nil && err != syscall.EAGAIN && err != syscall.EBUSY, tries >= maxTries:
-			s.fail(fmt.Errorf("submit: %d taken, %d left: %w", n, len(s.unsent), err))
+			return consumed, fmt.Errorf("submit: %d of %d requests consumed: %w", consumed, pushed, err)
 		default:
 			runtime.Gosched()
 		}
 	}
+	return consumed, nil
 }
 
-// fail gives the ring up (U7).
+// fail stops using the ring (U7).
 func (s *FS) fail(err error) {
 	if s.err != nil {
 		return
 	}
 	s.off, s.err = true, fmt.Errorf("io_uring: %w", err)
 	s.dropUnsent()
-	s.q.deadline(time.Now().Add(s.patient))
-	if tell := s.tell; tell != nil {
-		s.reaper.Go(func() { tell(s.err) })
+	s.q.deadline(time.Now().Add(s.timeout))
+	if onFailure := s.onFailure; onFailure != nil {
+		s.reaper.Go(func() { onFailure(s.err) })
 	}
-	s.settle()
-	s.room.Broadcast()
+	s.stopIfIdle()
+	s.slotFree.Broadcast()
 }
 
-// dropUnsent gives back what the kernel did not take, and never will.
+// dropUnsent hands the requests that the kernel will never consume to system calls.
 func (s *FS) dropUnsent() {
 	for _, tag := range s.unsent {
 		s.finish(tag, stepPlain)
@@ -312,14 +329,14 @@ func (s *FS) dropUnsent() {
 	s.unsent = s.unsent[:0]
 }
 
-// settle ends the reaper when the ring is off and holds nothing.
-func (s *FS) settle() {
+// stopIfIdle stops the reaper if the ring is off and empty.
+func (s *FS) stopIfIdle() {
 	if s.off && s.slots.live() == 0 {
 		s.q.stop()
 	}
 }
 
-// finish gives back a slot.
+// finish releases a slot.
 func (s *FS) finish(tag uint64, how step) {
 	t, err := s.slots.find(tag)
 	if err != nil {
@@ -349,21 +366,21 @@ func (s *FS) reap() {
 		case errors.Is(err, errStopped):
 			return
 		default:
-			s.cannotWait(err)
+			s.waitFailed(err)
 		}
 	}
 }
 
-// cannotWait gives the ring up, or when it was given up already and still holds buffers, ends the process (U7).
-func (s *FS) cannotWait(err error) {
+// waitFailed fails the ring. If it has already failed and still holds buffers, it ends the process (U7).
+func (s *FS) waitFailed(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.err != nil && s.slots.live() == 0 { // all were answered as the patience ended
-		s.settle()
+	if s.err != nil && s.slots.live() == 0 { // everything completed just as the timeout expired
+		s.stopIfIdle()
 		return
 	}
 	if s.err != nil {
-		panic(fmt.Sprintf("U7: %d requests unanswered (%v, patience %v) after: %v", s.slots.live(), err, s.patient, s.err))
+		panic(fmt.Sprintf("U7: %d requests did not complete (%v, timeout %v) after: %v", s.slots.live(), err, s.timeout, s.err))
 	}
 	s.fail(fmt.Errorf("wait: %w", err))
 }
@@ -378,7 +395,7 @@ func (s *FS) complete(list []completion) {
 			s.fail(err)
 			continue
 		}
-		how := t.answer(c.res)
+		how := t.complete(c.res)
 		if how == stepAgain {
 			s.push(s.slots.renew(c.tag))
 		} else {
@@ -387,9 +404,9 @@ func (s *FS) complete(list []completion) {
 	}
 	s.submit()
 	if full {
-		s.room.Broadcast()
+		s.slotFree.Broadcast()
 	}
-	s.settle()
+	s.stopIfIdle()
 }
 
 // Create implements disk.FS.
@@ -398,7 +415,7 @@ func (s *FS) Create(name string) (disk.File, error) { return s.wrap(name)(s.FS.C
 // Open implements disk.FS.
 func (s *FS) Open(name string) (disk.File, error) { return s.wrap(name)(s.FS.Open(name)) }
 
-// OpenDirect implements disk.DirectOpener as far as the FS below does.
+// OpenDirect implements disk.DirectOpener if the wrapped FS does.
 func (s *FS) OpenDirect(name string) (disk.File, error) {
 	return s.wrap(name)(disk.OpenDirect(s.FS, name))
 }

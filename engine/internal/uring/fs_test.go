@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(hang.Guard(m)) }
 
-var seedFlag = flag.Uint64("uring.seed", 0, "seed of the random tests; 0: the tier's")
+var seedFlag = flag.Uint64("uring.seed", 0, "seed of the random tests; 0 uses the test tier's seed")
 
 func newRand(t *testing.T) (*rand.Rand, uint64) {
 	seed := testenv.Seed(*seedFlag)
@@ -82,7 +82,7 @@ func create(t *testing.T, s disk.FS, rng *rand.Rand, size int) (disk.File, []byt
 	return f, content
 }
 
-// randomOps are reads of files that begin and end anywhere, past the end too, some of no length.
+// randomOps returns reads at random ranges, including empty ones and those past the end of the file.
 func randomOps(rng *rand.Rand, files []disk.File, size, n int) []disk.ReadOp {
 	ops := make([]disk.ReadOp, n)
 	for i := range ops {
@@ -99,8 +99,8 @@ func randomOps(rng *rand.Rand, files []disk.File, size, n int) []disk.ReadOp {
 	return ops
 }
 
-// compare checks each op against a ReadAt of the file below, which never goes to the ring. That of the ring's own file does when the page cache cannot
-// answer at once, though the page may be there.
+// compare checks each op against a ReadAt of the wrapped file, which never uses the ring. The wrapper's ReadAt may use
+// it even for a cached page.
 func compare(t *testing.T, ops []disk.ReadOp) {
 	t.Helper()
 	for i, op := range ops {
@@ -148,8 +148,8 @@ func TestManyGoroutines(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if q, ok := s.q.(*memQueue); ok && q.most > 16 {
-			t.Errorf("U3: %d requests in flight with 16 slots", q.most)
+		if q, ok := s.q.(*memQueue); ok && q.peak > 16 {
+			t.Errorf("U3: %d requests in flight with 16 slots", q.peak)
 		}
 	})
 }
@@ -181,9 +181,9 @@ func TestErrorsAreThoseOfReadAt(t *testing.T) {
 		if err := closed.Close(); err != nil {
 			t.Fatal(err)
 		}
-		folder := wrapDescriptor(t, s, d)
+		dirFile := wrapDescriptor(t, s, d)
 		ops := []disk.ReadOp{
-			{File: closed, P: make([]byte, 10)}, {File: folder, P: make([]byte, 10)}, {File: good, P: make([]byte, 10), Off: -1},
+			{File: closed, P: make([]byte, 10)}, {File: dirFile, P: make([]byte, 10)}, {File: good, P: make([]byte, 10), Off: -1},
 			{File: good, P: make([]byte, 10)}, {File: good, P: nil, Off: 5000}, {File: good, P: make([]byte, 10), Off: 5000}, {File: closed},
 		}
 		s.ReadBatch(ops)
@@ -197,7 +197,7 @@ func TestErrorsAreThoseOfReadAt(t *testing.T) {
 			t.Errorf("%v, %d", ops[2].Err, ops[3].N)
 		}
 		if err := s.Err(); err != nil {
-			t.Error("errors of files are not the ring's:", err)
+			t.Error("a file error failed the ring:", err)
 		}
 	})
 }
@@ -227,7 +227,7 @@ func TestCloseOfAFileWaits(t *testing.T) {
 	gate := true
 	q.withhold = func(request) bool { return gate }
 	s := newFS(disk.OS{}, q, 4)
-	s.lone = true // no shortcut
+	s.lone = true // disable the single-read shortcut
 	rng := rand.New(rand.NewPCG(1, 1))
 	f, content := create(t, s, rng, 1000)
 	ops := []disk.ReadOp{{File: f, P: make([]byte, 1000)}}
@@ -241,7 +241,7 @@ func TestCloseOfAFileWaits(t *testing.T) {
 	if _, err := w.File.Size(); err != nil {
 		t.Error("closed under a read:", err)
 	}
-	late := []disk.ReadOp{{File: f, P: make([]byte, 10)}} // goes to ReadAt of a file about to close: either answer is right
+	late := []disk.ReadOp{{File: f, P: make([]byte, 10)}} // falls back to ReadAt on a closing file, so either result is valid
 	s.ReadBatch(late)
 	q.set(func() { gate = false })
 	wg.Wait()
@@ -275,7 +275,7 @@ func TestCloseDrains(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		wg.Wait() // they go on by plain reads
+		wg.Wait() // they fall back to plain reads
 	})
 }
 
@@ -295,11 +295,11 @@ func TestReadBatchAllocatesNothing(t *testing.T) {
 	})
 }
 
-// TestLoneReadIsPlain counts what goes to the ring: nothing of a batch of one that is alone, everything else.
+// A single read on an idle ring bypasses it. All other reads use it.
 func TestLoneReadIsPlain(t *testing.T) {
 	q := newMemQueue(1, 4)
-	asked := 0
-	q.readResult = func(request) (int32, bool) { asked++; return 0, false }
+	requests := 0
+	q.readResult = func(request) (int32, bool) { requests++; return 0, false }
 	s := newFS(disk.OS{}, q, 4)
 	f, _ := create(t, s, rand.New(rand.NewPCG(1, 1)), 1000)
 	for n, want := range []int{0, 0, 2, 5, 9} {
@@ -309,8 +309,8 @@ func TestLoneReadIsPlain(t *testing.T) {
 		}
 		s.ReadBatch(ops)
 		compare(t, ops)
-		if asked != want {
-			t.Errorf("after a batch of %d: %d reads by the ring, want %d", n, asked, want)
+		if requests != want {
+			t.Errorf("after a batch of %d: %d reads by the ring, want %d", n, requests, want)
 		}
 	}
 	if err := s.Close(); err != nil || s.lone {
@@ -343,7 +343,7 @@ func TestOpen(t *testing.T) {
 	}
 }
 
-// TestInCachePassesThrough: a file of the ring says what the file below it says, and nothing of a closed one.
+// A wrapper reports the inner file's cache state, and false once it is closed.
 func TestInCachePassesThrough(t *testing.T) {
 	everywhere(t, 4, func(t *testing.T, s *FS, _ *rand.Rand) {
 		name := path.Join(t.TempDir(), "f")
@@ -370,7 +370,7 @@ func TestInCachePassesThrough(t *testing.T) {
 	})
 }
 
-// TestUnderFailpoints: batches that come through failpoints still go to the ring, and what a full disk refuses does not.
+// Batches still reach the ring through failpoints, and writes to a full disk still fail.
 func TestUnderFailpoints(t *testing.T) {
 	rng, seed := newRand(t)
 	q := newMemQueue(seed, 8)
@@ -384,8 +384,8 @@ func TestUnderFailpoints(t *testing.T) {
 	ops := randomOps(rng, []disk.File{a, b}, 10_000, 20)
 	d.(disk.BatchReader).ReadBatch(ops)
 	compare(t, ops)
-	if q.most < 2 {
-		t.Errorf("at most %d requests of a batch of 20 were in the ring at once", q.most)
+	if q.peak < 2 {
+		t.Errorf("at most %d requests of a batch of 20 were in the ring at once", q.peak)
 	}
 	p.Set(disk.Fault{Full: true})
 	if err := disk.SyncAll(d, []disk.File{a, b}); err != nil || syncs != 2 {

@@ -11,11 +11,11 @@ import (
 	"github.com/streambus/streambus/engine/internal/hang"
 )
 
-// TestLocalBufferIsMovedToTheHeap reads into an array that is a local variable while stacks grow and shrink around it: the kernel
-// would write to where the stack was. It holds because the slot table makes the array escape, which the allocations show.
+// TestLocalBufferIsMovedToTheHeap reads into a local array while stacks grow and shrink. If the array were on the
+// stack, the kernel would write to its old address. The slot table makes it escape, as the allocation count shows.
 func TestLocalBufferIsMovedToTheHeap(t *testing.T) {
 	everywhere(t, 16, func(t *testing.T, s *FS, rng *rand.Rand) {
-		s.lone = true // no shortcut
+		s.lone = true // disable the single-read shortcut
 		f, content := create(t, s, rng, 64<<10)
 		read := func(off int) bool {
 			var buf [512]byte
@@ -63,13 +63,13 @@ func deep(n int, f func() bool) bool {
 	return f()
 }
 
-// TestBufferIsReferencedUntilTheAnswer checks U1 directly: while a request is held, the slot refers to its buffer; then it does not.
-func TestBufferIsReferencedUntilTheAnswer(t *testing.T) {
+// TestBufferIsReferencedUntilCompletion checks U1: the slot references the buffer only while the request is in flight.
+func TestBufferIsReferencedUntilCompletion(t *testing.T) {
 	q := newMemQueue(1, 4)
 	gate := true
 	q.withhold = func(request) bool { return gate }
 	s := newFS(disk.OS{}, q, 4)
-	s.lone = true // no shortcut
+	s.lone = true // disable the single-read shortcut
 	f, _ := create(t, s, rand.New(rand.NewPCG(1, 1)), 1000)
 	freed := make(chan struct{})
 	done := make(chan struct{})
@@ -80,7 +80,7 @@ func TestBufferIsReferencedUntilTheAnswer(t *testing.T) {
 		s.ReadBatch([]disk.ReadOp{{File: f, P: p[:]}})
 	}()
 	hang.Until(func() bool { q.mu.Lock(); defer q.mu.Unlock(); return len(q.held) == 1 })
-	q.set(func() { q.held[0].buf = append([]byte(nil), q.held[0].buf...) }) // as the kernel: no reference of its own
+	q.set(func() { q.held[0].buf = append([]byte(nil), q.held[0].buf...) }) // like the kernel, hold no Go reference
 	runtime.GC()
 	runtime.GC()
 	select {

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// memQueue is a queue without a ring: it takes requests in parts, answers them in any order, cuts reads short, interrupts, and
-// lies when told to. It reads real descriptors, so that what a batch gives can be compared with the file.
+// memQueue is a simulated ring. It consumes requests partially, completes them in any order, shortens and interrupts
+// reads, and injects bogus completions. It reads real descriptors, so that results can be compared with the file.
 type memQueue struct {
 	mu      sync.Mutex
 	change  sync.Cond
@@ -22,12 +22,12 @@ type memQueue struct {
 	overdue bool // the deadline is over
 	stopped bool
 	exited  bool
-	most    int // held at once, ever
+	peak    int // peak number of requests in flight
 
-	odd        int                           // one answer of so many is not the plain one; 0 = none
-	submitErr  error                         // what submit says from now on
-	withhold   func(request) bool            // requests that are never answered
-	stray      []completion                  // answers that nobody asked for
+	odd        int                           // one result in this many is unusual; 0 for none
+	submitErr  error                         // returned by submit if not nil
+	withhold   func(request) bool            // selects requests that do not complete
+	stray      []completion                  // completions without a request
 	syncResult func(r request) (res int32)   // nil: 0
 	readResult func(r request) (int32, bool) // false: read
 }
@@ -63,14 +63,14 @@ func (q *memQueue) submit() (int, error) {
 	}
 	q.held = append(q.held, q.pushed[:n]...)
 	q.pushed = slices.Delete(q.pushed, 0, n)
-	q.most = max(q.most, len(q.held))
+	q.peak = max(q.peak, len(q.held))
 	q.change.Broadcast()
 	return n, nil
 }
 
 func (q *memQueue) oddly() bool { return q.odd > 0 && q.rng.IntN(q.odd) == 0 }
 
-// ready is the place of a request that may be answered, -1 when there is none.
+// ready returns the index of a request that may complete, or -1.
 func (q *memQueue) ready() int {
 	var at []int
 	for i, r := range q.held {
@@ -113,13 +113,13 @@ func (q *memQueue) reap(c []completion) (n int) {
 		}
 		r := q.held[i]
 		q.held = slices.Delete(q.held, i, i+1)
-		c[n] = completion{tag: r.tag, res: q.answer(r)}
+		c[n] = completion{tag: r.tag, res: q.result(r)}
 		n++
 	}
 	return n
 }
 
-func (q *memQueue) answer(r request) int32 {
+func (q *memQueue) result(r request) int32 {
 	if r.buf == nil {
 		if q.syncResult != nil {
 			return q.syncResult(r)
@@ -144,8 +144,8 @@ func (q *memQueue) answer(r request) int32 {
 	return int32(n)
 }
 
-// say adds an answer that nobody asked for.
-func (q *memQueue) say(c completion) {
+// inject adds a completion without a request.
+func (q *memQueue) inject(c completion) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.stray = append(q.stray, c)

@@ -14,20 +14,20 @@ import (
 	"github.com/pawelgaczynski/giouring"
 )
 
-// Built says whether the program was built with io_uring.
+// Built reports whether the program was built with io_uring.
 const Built = true
 
-// ring is a queue by giouring, of which it uses: set-up and exit, SQE fetch, submit, CQ peek and advance, and the preparation of
-// reads, writes and fsyncs. The rest is full of traps: flags of a slot's last use that stay for its next one, descriptors handed over as 8 bytes where
-// the kernel reads 4, errors that are dropped, addresses of memory on a stack that has moved on.
+// ring implements queue with giouring. It uses only setup and exit, SQE fetch, submit, CQ peek and advance, and the
+// preparation of reads, writes and fsyncs. The rest of giouring is unsafe: it keeps stale SQE flags, passes 8-byte
+// descriptors where the kernel reads 4, drops errors, and passes addresses of movable stack memory.
 type ring struct {
 	g    *giouring.Ring
-	cqes [64]*giouring.CompletionQueueEvent // reap's
+	cqes [64]*giouring.CompletionQueueEvent // scratch space for reap
 
 	// poll is a second descriptor of the ring in the runtime's poller: the reaper parks there like on a socket, without a thread.
 	poll    *os.File
 	raw     syscall.RawConn
-	ready   func(uintptr) bool // there are completions; made once, so that a wait allocates nothing
+	ready   func(uintptr) bool // reports completions; created once, so that wait does not allocate
 	stopped atomic.Bool
 }
 
@@ -56,11 +56,11 @@ func (r *ring) openPoll() error {
 	if errno != 0 {
 		return errno
 	}
-	if err := syscall.SetNonblock(int(fd), true); err != nil { // what makes os.NewFile try the poller
+	if err := syscall.SetNonblock(int(fd), true); err != nil { // makes os.NewFile register it with the poller
 		return errors.Join(err, syscall.Close(int(fd)))
 	}
 	r.poll = os.NewFile(fd, "io_uring")
-	if err := r.poll.SetReadDeadline(time.Time{}); err != nil { // fails where the poller has not taken it
+	if err := r.poll.SetReadDeadline(time.Time{}); err != nil { // fails if the poller did not accept it
 		return errors.Join(err, r.poll.Close())
 	}
 	raw, err := r.poll.SyscallConn()
@@ -82,7 +82,8 @@ func (r *ring) push(q request) bool {
 
 const rwfDsync = 2 // RWF_DSYNC
 
-// prepare fills an SQE. The caller keeps q.buf referenced (U1): the address in an SQE is a number to the collector.
+// prepare fills an SQE. The caller keeps q.buf referenced (U1), because the collector does not see the address in an
+// SQE.
 func prepare(sqe *giouring.SubmissionQueueEntry, q request) {
 	*sqe = giouring.SubmissionQueueEntry{} // U5
 	switch {
@@ -122,7 +123,7 @@ func (r *ring) reap(c []completion) int {
 	return int(n)
 }
 
-func (r *ring) deadline(t time.Time) { _ = r.poll.SetReadDeadline(t) } // fails only when stopped, and then nobody waits
+func (r *ring) deadline(t time.Time) { _ = r.poll.SetReadDeadline(t) } // fails only after stop, when there is no waiter
 
 func (r *ring) stop() {
 	if !r.stopped.Swap(true) {

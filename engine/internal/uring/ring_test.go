@@ -29,7 +29,7 @@ func init() {
 	}
 }
 
-// TestSQEIsCleared checks U5: what a slot held before does not show in what is prepared next.
+// TestSQEIsCleared checks U5: an SQE's old content does not leak into the next request.
 func TestSQEIsCleared(t *testing.T) {
 	buf := make([]byte, 10)
 	for _, r := range []request{{fd: 3, tag: 9}, {fd: 3, buf: buf, off: 77, tag: 9}} {
@@ -43,7 +43,7 @@ func TestSQEIsCleared(t *testing.T) {
 			t.Errorf("prepared over an old entry:\n%+v\nover a clear one:\n%+v", dirty, fresh)
 		}
 	}
-	var sqe giouring.SubmissionQueueEntry // why: giouring leaves the flags of the fsync to the read
+	var sqe giouring.SubmissionQueueEntry // the reason for U5: giouring leaves the fsync's flags in the read
 	sqe.PrepareFsync(3, giouring.FsyncDatasync)
 	sqe.PrepareRead(3, 0, 10, 0)
 	if sqe.OpcodeFlags == 0 {
@@ -59,7 +59,7 @@ func TestReadAfterSyncInTheSameSlot(t *testing.T) {
 		t.Skip(err)
 	}
 	plain := 0
-	s.lone = true // no shortcut
+	s.lone = true // disable the single-read shortcut
 	f, content := create(t, s, rand.New(rand.NewPCG(1, 1)), 10_000)
 	w := f.(*file)
 	w.File = plainCounter{w.File, &plain}
@@ -96,7 +96,7 @@ func TestReadsGoThroughTheRing(t *testing.T) {
 		t.Skip(err)
 	}
 	plain := 0
-	s.lone = true // no shortcut
+	s.lone = true // disable the single-read shortcut
 	f, content := create(t, s, rand.New(rand.NewPCG(1, 1)), 10_000)
 	w := f.(*file)
 	w.File = plainCounter{w.File, &plain}
@@ -117,14 +117,14 @@ func TestReadsGoThroughTheRing(t *testing.T) {
 	}
 }
 
-// TestStrayCompletion lets the kernel answer a request that no slot made.
+// TestStrayCompletion makes the kernel complete a request that has no slot.
 func TestStrayCompletion(t *testing.T) {
 	s, err := Open(disk.OS{}, 4)
 	if err != nil {
 		t.Skip(err)
 	}
-	told := make(chan error, 2)
-	s.OnFailure(func(err error) { told <- err })
+	reported := make(chan error, 2)
+	s.OnFailure(func(err error) { reported <- err })
 	f, _ := create(t, s, rand.New(rand.NewPCG(1, 1)), 10_000)
 	s.mu.Lock()
 	ok := s.q.push(request{fd: f.(*file).fd, tag: 5 << 32})
@@ -132,12 +132,12 @@ func TestStrayCompletion(t *testing.T) {
 		t.Fatal(ok, n, err)
 	}
 	s.mu.Unlock()
-	err = <-told
+	err = <-reported
 	ops := []disk.ReadOp{{File: f, P: make([]byte, 10_000)}, {File: f, P: make([]byte, 10), Off: 9_995}}
 	s.ReadBatch(ops)
 	compare(t, ops)
 	if cerr := s.Close(); err == nil || cerr != err {
-		t.Errorf("told %v, Close says %v", err, cerr)
+		t.Errorf("callback got %v, Close returned %v", err, cerr)
 	}
 }
 

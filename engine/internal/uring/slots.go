@@ -8,14 +8,14 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// task is one operation while the ring has it.
+// task is one operation in flight.
 type task struct {
 	job   *job
 	file  *file        // held (U8)
 	op    *disk.ReadOp // the read; nil for a sync
 	err   *error       // where the result of a sync goes; nil for a read
-	buf   []byte       // what of op.P is still to be filled: the reference of U1
-	tries int          // answers that said "again" without progress
+	buf   []byte       // the unfilled part of op.P; the reference that U1 requires
+	tries int          // consecutive retries without progress
 }
 
 // job is one batch: it is done when left is 0.
@@ -24,23 +24,23 @@ type job struct {
 	done chan struct{} // capacity 1
 }
 
-// maxTries is how often an answer may say "again" without progress before the operation is done by a plain call.
+// maxTries is the number of retries without progress before giving up on the ring.
 const maxTries = 64
 
-// maxRead is the most that one request asks for: the kernel's limit of a read is a page below 2 GiB.
+// maxRead is the largest read in one request. The kernel's limit is one page below 2 GiB.
 const maxRead = 1 << 30
 
-// step is what to do with a task after an answer.
+// step is the next action for a task after a completion.
 type step int
 
 const (
-	stepDone  step = iota // the result stands
-	stepAgain             // submit what is left
-	stepPlain             // do what is left by a plain call: its answer counts (U6)
+	stepDone  step = iota // the result is final
+	stepAgain             // submit the remainder
+	stepPlain             // finish with a system call, whose result is final (U6)
 )
 
-// answer notes the result of a request, which is that of a system call with -errno, and says how to go on.
-func (t *task) answer(res int32) step {
+// complete records a request's result, which is -errno on error, and returns the next step.
+func (t *task) complete(res int32) step {
 	if t.op == nil {
 		return t.synced(res)
 	}
@@ -62,8 +62,8 @@ func (t *task) answer(res int32) step {
 	}
 }
 
-// synced is answer for a sync. Only one that never began, or was interrupted, is asked again: an error is reported once, and a
-// second sync would deny it (D3).
+// synced is complete for a sync. Only a sync that never started or was interrupted is retried: the kernel reports an
+// error once, and a second sync would hide it (disk.D3).
 func (t *task) synced(res int32) step {
 	if res >= 0 {
 		return stepDone
@@ -90,7 +90,7 @@ func (t *task) retry(errno syscall.Errno, otherwise step) step {
 	return stepAgain
 }
 
-// request is what the ring is asked to do: fill buf from off on, or with buf nil fdatasync.
+// request returns the task's request: a read into buf, or an fdatasync if buf is nil.
 func (t *task) request(tag uint64) request {
 	r := request{fd: t.file.fd, tag: tag}
 	if t.op != nil {
@@ -140,7 +140,7 @@ func (t *table) take(k task) (tag uint64) {
 
 func (t *table) tag(i uint32) uint64 { return uint64(t.slots[i].generation)<<32 | uint64(i) }
 
-// find is the task that a tag names. Error: nobody waits for this answer (U2).
+// find returns the task of a tag. It fails for a stale or invalid tag (U2).
 func (t *table) find(tag uint64) (*task, error) {
 	i := uint32(tag)
 	if uint64(i) >= uint64(len(t.slots)) {
@@ -153,14 +153,14 @@ func (t *table) find(tag uint64) (*task, error) {
 	return &s.task, nil
 }
 
-// renew makes the tag of a slot in use invalid and gives its next one.
+// renew invalidates a live slot's tag and returns its next one.
 func (t *table) renew(tag uint64) uint64 {
 	i := t.mustLive(tag)
 	t.slots[i].generation++
 	return t.tag(i)
 }
 
-// drop gives a slot back, and with it every reference it held.
+// drop frees a slot and clears its references.
 func (t *table) drop(tag uint64) {
 	i := t.mustLive(tag)
 	s := &t.slots[i]

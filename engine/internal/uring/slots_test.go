@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// FuzzSlots drives the table with any order of takes, drops, renewals, and tags that are stale, forged or good, beside a model.
-// Two bytes are one operation: what, and on which.
+// FuzzSlots compares the table with a model under any sequence of takes, drops, renewals, and lookups of stale, forged
+// or valid tags. Two bytes encode an operation and its target.
 func FuzzSlots(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 0, 1, 0, 0, 0, 3, 0, 2, 1, 4, 9})
 	f.Add([]byte{0, 0, 2, 0, 3, 0, 1, 0, 3, 1, 3, 2, 4, 0, 4, 1})
@@ -41,12 +41,12 @@ func FuzzSlots(f *testing.F) {
 				ops[tag], dead, live[i] = ops[live[i]], append(dead, live[i]), tag
 			case what%5 == 3 && len(dead) > 0:
 				if _, err := tab.find(dead[which%len(dead)]); err == nil {
-					t.Fatalf("the stale tag %x was believed", dead[which%len(dead)])
+					t.Fatalf("the stale tag %x was accepted", dead[which%len(dead)])
 				}
 			case what%5 == 4 && len(script) >= 10:
 				tag := binary.LittleEndian.Uint64(script[2:])
 				if k, err := tab.find(tag); err == nil && (ops[tag] == nil || k.op != ops[tag]) {
-					t.Fatalf("the forged tag %x was believed", tag)
+					t.Fatalf("the forged tag %x was accepted", tag)
 				}
 			}
 			for _, tag := range live {
@@ -74,7 +74,7 @@ func TestMisuseOfTagsPanics(t *testing.T) {
 		func() {
 			defer func() {
 				if recover() == nil {
-					t.Errorf("%s of a stale tag went through", name)
+					t.Errorf("%s of a stale tag did not panic", name)
 				}
 			}()
 			f()
