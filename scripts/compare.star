@@ -1,10 +1,10 @@
-"""Two settings of the producer against each other, in one run: A B A B …, so that what changes on the machine meanwhile hits both.
+"""An A/B comparison of two producer configurations, interleaved so that machine drift affects both.
 
-A is what Kafka's clients do if nobody says anything; B waits a little for fuller batches and compresses them. Each round is a
-scenario of its own with the same seed, so both sides send the same records, and the report has them in the order in which they
-ran: a-1, b-1, a-2 and so on. One round says little: only if the worst of one side is better than the best of the other in 4
-rounds can it be told from chance. For two programs instead of two settings there is `loadscript run --ab`.
-Takes 4 minutes as it stands: 2 settings, 4 rounds, 30 s each; --duration 40s makes each round short.
+A sends immediately without compression; B lingers for larger batches and compresses them. Each round is a scenario with
+the same seed, so both sides send the same records. The report lists them in order: a-1, b-1, a-2 and so on. With 4
+rounds, a difference is significant only if one side's worst round beats the other's best. To compare two broker
+binaries, use `loadscript run --ab`.
+Takes 4 minutes by default: 2 configurations, 4 rounds, 30 s each; --duration 40s shortens the rounds.
 """
 
 load("@std/payloads.star", "order_event")
@@ -13,7 +13,7 @@ load("//lib/rates.star", "at_least")
 duration = param("duration", dur("4m"), help = "length of the whole run, shared evenly by all rounds")
 rounds = param("rounds", 4, help = "rounds of each side")
 rate = param("rate", "5k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 4, help = "members of the consumer group")
 partitions = param("partitions", 6, help = "partitions of the topic")
 a_linger = param("a_linger", dur("0s"), help = "A: how long a producer waits for more records")
@@ -22,10 +22,10 @@ a_acks = param("a_acks", "all", help = "A: all, 1 or 0")
 b_linger = param("b_linger", dur("5ms"), help = "B: how long a producer waits for more records")
 b_compression = param("b_compression", "lz4", help = "B: none, gzip, snappy, lz4 or zstd")
 b_acks = param("b_acks", "all", help = "B: all, 1 or 0")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 if rounds < 1:
-    fail("no rounds, nothing to compare: give it --rounds 1 or more")
+    fail("--rounds must be at least 1")
 
 each = duration / (2 * rounds)
 

@@ -1,23 +1,23 @@
-"""A consumer group under change: members leave, come back and join while records flow.
+"""Consumer group rebalances: members leave, rejoin and join under load.
 
-Shows how long a group stands still when its partitions are dealt out anew, how far it falls behind meanwhile, and that what it
-commits is right: never more than was delivered, never back behind an earlier commit. A second group, of the protocol that
-Kafka 4 brought (KIP-848), goes through the same, to compare; --second-protocol classic makes both the same.
-Takes 5 minutes as it stands; --duration 30s makes it short.
+Shows how long a rebalance stalls the group, how much lag builds up, and that its committed offsets are correct: never
+beyond the delivered records and never before an earlier commit. A second group does the same with the KIP-848 protocol,
+for comparison; --second-protocol classic gives both the same protocol.
+Takes 5 minutes by default; --duration 30s shortens it.
 """
 
 load("//lib/rates.star", "per_second")
 
 duration = param("duration", dur("5m"), help = "length of the run; the changes are spread over it")
 rate = param("rate", "2k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 6, help = "members of each group at the start, 2 or more")
 partitions = param("partitions", 12, help = "partitions of the topic")
 second_protocol = param("second_protocol", "consumer", help = "protocol of the second group: consumer or classic")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 if consumers < 2:
-    fail("a group of %d has no member to spare: give it --consumers 2 or more" % consumers)
+    fail("a group of %d has no member to spare: use --consumers 2 or more" % consumers)
 
 events = topic("loadscript-group", partitions = partitions)
 

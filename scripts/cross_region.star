@@ -1,24 +1,24 @@
-"""The same load over three distances: on the machine, across a data centre, and between regions.
+"""The same load at three network distances: local, within a data centre, and between regions.
 
-The distance is played by loadscript's own links between clients and brokers, so no root and no second machine are needed: a
-round trip takes 2 ms longer in the stage "datacentre" and 50 to 100 ms longer in the stage "region". Shows what distance does
-to latency and that it need not do anything to throughput, if the client keeps enough records in flight.
-Takes 6 minutes as it stands; --duration 30s makes it short.
+loadscript's proxy between clients and brokers adds the latency, so neither root nor a second machine is needed. It adds
+2 ms per round trip in the stage "datacentre" and 50 to 100 ms in the stage "region". Shows that distance raises latency
+but need not reduce throughput if the client keeps enough records in flight.
+Takes 6 minutes by default; --duration 30s shortens it.
 """
 
 load("//lib/rates.star", "at_least")
 
 duration = param("duration", dur("6m"), help = "length of the run, a third for each distance")
 rate = param("rate", "1k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 4, help = "members of the consumer group")
 partitions = param("partitions", 6, help = "partitions of the topic")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 events = topic("loadscript-regions", partitions = partitions)
 clients = [target.client("produce:loadscript-regions"), target.client("consume:loadscript-regions:loadscript-regions")]
 third = duration / 3
-settle = min(dur("2s"), third / 10)  # the links are left alone for so long before they are set anew
+settle = min(dur("2s"), third / 10)  # pause between two latency settings
 
 scenario(
     "cross-region",

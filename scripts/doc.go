@@ -1,6 +1,6 @@
-// Package scripts holds load scripts that are ready to run: `loadscript run scripts/spike.star`, or, as they are part of loadscript,
-// `loadscript run spike.star` where there is no checkout. Its tests hold every script to the guide's figures and flags, and run it against a
-// real broker in a short form. The plans in testdata are the language's golden test (loadscript/internal/script).
+// Package scripts embeds the ready-to-run load scripts: `loadscript run scripts/spike.star`, or `loadscript run
+// spike.star` outside a checkout. Its tests check each script against the guide's figures and flags, and run a short
+// form against a real broker. The plans in testdata are golden files of loadscript/internal/script.
 package scripts
 
 import "embed"

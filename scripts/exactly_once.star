@@ -1,21 +1,21 @@
-"""Orders become invoices, each exactly once: read, processed and committed in one transaction, as Kafka Streams does.
+"""Exactly-once processing: a transactional loop turns orders into invoices, like Kafka Streams.
 
-Some transactions are aborted, instances leave and come back, and with --kill a broker dies: all the same every order must come out
-once, and in order. Shows what a record waits for that, and what the reader of the invoices sees.
-Takes 2 minutes as it stands; --duration 20s makes it short.
+Some transactions are aborted, instances leave and rejoin, and with --kill a broker crashes. Every order must still
+yield exactly one invoice, in order. Shows the processing latency and what a consumer of the invoices sees.
+Takes 2 minutes by default; --duration 20s shortens it.
 """
 
 duration = param("duration", dur("2m"), help = "length of the run")
 rate = param("rate", "1k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
-instances = param("instances", 4, help = "instances of the application in between, 2 or more")
+producers = param("producers", 4, help = "number of producers")
+instances = param("instances", 4, help = "application instances, 2 or more")
 partitions = param("partitions", 12, help = "partitions of both topics")
 commit = param("commit", "100ms", help = "length of a transaction: Kafka Streams' commit.interval.ms")
-kill = param("kill", False, help = "kill a leader after half of the time; needs a cluster that the run starts, such as --nodes 3")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+kill = param("kill", False, help = "kill a leader halfway through; needs a cluster that the run starts, such as --nodes 3")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 if instances < 2:
-    fail("of %d instances none can leave: give it --instances 2 or more" % instances)
+    fail("with %d instances, none can leave: use --instances 2 or more" % instances)
 
 orders = topic("loadscript-orders", partitions = partitions)
 

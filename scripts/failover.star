@@ -1,30 +1,29 @@
-"""Kill, freeze and cut off brokers under load: nothing that was acknowledged may be lost, repeated or reordered.
+"""Failover: kills, pauses and isolates brokers. No acknowledged record may be lost, duplicated or reordered.
 
-Records go in transactions, some of which are aborted on purpose, and a group reads what was committed. Meanwhile the broker
-that leads partition 0 is killed and comes back, is frozen, is cut off, and gets slow links. Shows how long each of them keeps
-records waiting, and how soon rate and latency are as before.
-Without --brokers, one StreamBus broker is started and killed. `--nodes 3` starts three, and then the followers and the controller
-have their turn too; `--nodes 3 --cluster kafka:3` starts Apache Kafka's instead. Faults of processes need a cluster that the run
-starts.
-Takes 5 minutes as it stands; --duration 1m makes everything shorter.
+Producers use transactions and abort some deliberately; a read_committed group consumes the rest. Meanwhile the leader
+of partition 0 is killed and restarted, paused, partitioned, and given network latency. Shows the unavailability and
+recovery time of each fault.
+By default, the run starts one StreamBus broker. `--nodes 3` starts three and also targets followers and the controller;
+`--nodes 3 --cluster kafka:3` starts Apache Kafka instead. Process faults need a cluster that the run starts.
+Takes 5 minutes by default; --duration 1m shortens it.
 """
 
 load("//lib/rates.star", "per_second")
 
 duration = param("duration", dur("5m"), help = "length of the run; the faults are spread over it")
-nodes = param("nodes", 1, help = "brokers of the cluster that is started")
+nodes = param("nodes", 1, help = "number of brokers to start")
 
-# Three brokers that share two cores hardly take 3k/s in such small transactions, and would never catch up after a fault.
+# Three brokers on two cores barely sustain 3k/s in such small transactions, and would never catch up after a fault.
 rate = param("rate", "3k/s" if nodes == 1 else "1k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 3, help = "members of the consumer group")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 replicas = min(nodes, 3)
 payments = topic("loadscript-payments", partitions = 6, replication = replicas, min_insync = max(1, replicas - 1))
 leader = target.leader(payments, partition = 0)
 
-# A record's outcome is known when its transaction ends: so none lasts longer than a tenth of a second.
+# A record's outcome is known only when its transaction ends, so each lasts at most a tenth of a second.
 records = max(1, min(50, int((per_second(rate) or 500) / producers / 10)))
 
 def at(share):
@@ -62,7 +61,7 @@ scenario(
         "produce.unavailable.max < 60s",
         "recovery.time < 30s",
         threshold("produce.latency.p99 < 500ms", outside_faults = True),
-        # A producer waits for the end of each transaction, so it cannot send while a fault lasts. What is 10 s late is dropped.
+        # A producer waits for the end of each transaction, so it cannot send during a fault. Records 10 s late are dropped.
         threshold("dropped <= 0", outside_faults = True),
     ],
 )

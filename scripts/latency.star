@@ -1,17 +1,17 @@
-"""Latency at a modest load, against the targets that users of a broker count on.
+"""Latency at moderate load, checked against typical latency targets.
 
-Records come as independent users send them (poisson arrivals), from a rate that leaves the cluster most of its capacity.
-Latency counts from the moment at which a record was due, so a pause of the broker is felt by every record that came in it.
-Takes 5 minutes as it stands; --duration 30s makes it short, but then a p99.9 means little at less than 1,000/s.
+Records arrive as from independent users (Poisson arrivals), at a rate well below the cluster's capacity. Latency is
+measured from the intended send time, so a broker pause affects every record that was due during it.
+Takes 5 minutes by default. --duration 30s shortens it, but p99.9 is then unreliable below 1,000/s.
 """
 
 duration = param("duration", dur("5m"), help = "length of the run")
 rate = param("rate", "1k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 4, help = "members of the consumer group")
 partitions = param("partitions", 6, help = "partitions of the topic")
-size = param("size", "1KiB", help = "size of a value")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+size = param("size", "1KiB", help = "size of each value")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 events = topic("loadscript-latency", partitions = partitions)
 

@@ -1,20 +1,19 @@
-"""A network that fails: a broker is cut off, in both directions and in one, and then its links are bad in every other way.
+"""Network faults: symmetric and one-way partitions, then packet loss, a bandwidth limit and latency.
 
-Nothing happens to the broker itself: clients reach it by links of loadscript's own, which are cut, thinned, narrowed and
-delayed. Shows how long records wait, that none is lost or sent twice although answers to them got lost, and how soon all is as
-before. The broker is the one that leads partition 0. With --nodes 3 it is cut off from the other brokers too, the link to one of
-its followers breaks, and another broker takes over; of a cluster that --brokers names, whose brokers cannot be cut off from each
-other, it is the clients that are cut off.
-Takes 4 minutes as it stands; --duration 40s makes everything shorter.
+The broker keeps running; the faults are injected in loadscript's proxy. Shows how long records wait, that lost
+acknowledgements cause no loss or duplicates, and how soon the cluster recovers. The target is the leader of partition
+0. With --nodes 3, it is also isolated from the other brokers, the link to one follower breaks, and a new leader is
+elected. With --brokers, inter-broker traffic cannot be intercepted, so the clients are isolated instead.
+Takes 4 minutes by default; --duration 40s shortens it.
 """
 
 duration = param("duration", dur("4m"), help = "length of the run; the faults are spread over it")
 rate = param("rate", "1k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 3, help = "members of the consumer group")
 partitions = param("partitions", 6, help = "partitions of the topic")
-nodes = param("nodes", 1, help = "brokers of the cluster that is started")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+nodes = param("nodes", 1, help = "number of brokers to start")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 events = topic("loadscript-partition", partitions = partitions)
 leader = target.leader(events, partition = 0)
@@ -27,7 +26,7 @@ lasts = min(dur("20s"), at(8))
 
 faults = [
     fault.partition(cut, at = at(10), duration = lasts),
-    fault.partition(cut, at = at(30), duration = lasts, symmetric = False),  # requests arrive, answers do not
+    fault.partition(cut, at = at(30), duration = lasts, symmetric = False),  # requests arrive, responses do not
     fault.packet_loss(leader, loss = "2%", at = at(50), duration = lasts),
     fault.bandwidth(leader, limit = "1MiB/s", at = at(65), duration = lasts),
     fault.latency(leader, delay = "100ms", jitter = "50ms", at = at(80), duration = lasts),

@@ -1,4 +1,4 @@
-"""The arithmetic of the scripts: what --duration and the other settings make of their plans."""
+"""Tests of the plans that the scripts produce for --duration and other parameters."""
 
 def test_duration_is_the_length_of_the_run():
     for script in ["throughput", "latency", "soak", "spike", "failover", "consumer_group", "exactly_once", "partition", "rolling_restart", "cross_region", "sizing", "compare"]:
@@ -19,7 +19,7 @@ def test_faults_begin_within_the_run():
     for script in ["failover", "consumer_group", "partition", "cross_region"]:
         for length in ["20s", "5m"]:
             p = plan(script + ".star", duration = length)
-            assert.true(len(p.fault_times) > 1, msg = script + " has hardly a fault")
+            assert.true(len(p.fault_times) > 1, msg = script + " has too few faults")
             for t in p.fault_times:
                 assert.true(t < p.duration, msg = "%s: a fault at %s of %s" % (script, t, p.duration))
 
@@ -50,5 +50,5 @@ def test_a_group_that_processes_needs_an_instance_to_spare():
 def test_soak_only_restarts_what_is_ours():
     ours = plan("soak.star").fault_times
     theirs = plan("soak.star", brokers = "a:9092").fault_times
-    assert.true(len(ours) > len(theirs), msg = "a cluster of somebody else would be restarted")
+    assert.true(len(ours) > len(theirs), msg = "an external cluster would be restarted")
     assert.eq(len(plan("soak.star", duration = "10m").fault_times), 0)

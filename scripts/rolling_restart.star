@@ -1,18 +1,18 @@
-"""Restart the brokers of a cluster one after the other under load, as an upgrade does: clients notice nothing but a moment's wait.
+"""A rolling restart under load, as in an upgrade: clients should see only a brief pause.
 
-Each broker in turn is asked to end (SIGTERM), hands over what it leads, and is started again with the same data. Shows how long
-records wait each time, that none is lost, repeated or reordered, and that no request fails for good.
-Three StreamBus brokers are started, or with `--cluster kafka:3` Apache Kafka's.
-Takes 2 minutes as it stands; --duration 30s makes everything shorter.
+Each broker in sequence gets SIGTERM, transfers its leaderships, and restarts with the same data. Shows how long records
+wait each time, that none is lost, duplicated or reordered, and that no request fails permanently.
+Starts three StreamBus brokers, or Apache Kafka with `--cluster kafka:3`.
+Takes 2 minutes by default; --duration 30s shortens it.
 """
 
 duration = param("duration", dur("2m"), help = "length of the run; the restarts are spread over it")
 rate = param("rate", "2k/s", help = "records per second, all producers together")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 3, help = "members of the consumer group")
 partitions = param("partitions", 12, help = "partitions of the topic")
-nodes = param("nodes", 3, help = "brokers of the cluster that is started")
-brokers = param("brokers", "", help = "not for this script, which restarts brokers: a run can do that to its own only")
+nodes = param("nodes", 3, help = "number of brokers to start")
+brokers = param("brokers", "", help = "not supported: this script can restart only brokers that the run starts")
 
 replicas = min(nodes, 3)
 orders = topic("loadscript-rolling", partitions = partitions, replication = replicas, min_insync = max(1, replicas - 1))

@@ -52,7 +52,7 @@ func loadscript(t *testing.T, args ...string) (stdout, stderr string, code int) 
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
 }
 
-// Every script says what it shows and how long it takes, and takes the cluster's address.
+// Every script documents its purpose and duration, and accepts --brokers.
 func TestHelp(t *testing.T) {
 	t.Parallel()
 	for _, name := range all(t) {
@@ -69,7 +69,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// The guide's scenarios, with its flags as it writes them: they are what the scripts do anyway.
+// The guide's flags match the scripts' defaults.
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -112,7 +112,8 @@ func TestGuide(t *testing.T) {
 	}
 }
 
-// The faults of failover.star outlast the time after which a record is dropped. If those records counted, it would fail whatever it is run against.
+// The faults of failover.star outlast the time after which a record is dropped. If those records counted, it would fail
+// against any cluster.
 func TestFailoverDropsOnlyInFaults(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []string{"1", "3"} {
@@ -133,7 +134,7 @@ func TestFailoverDropsOnlyInFaults(t *testing.T) {
 	}
 }
 
-// The scripts' own tests, of their arithmetic; and all of them are formatted.
+// The scripts' own tests pass, and all scripts are formatted.
 func TestScriptTests(t *testing.T) {
 	t.Parallel()
 	if out, errs, code := loadscript(t, "test", "."); code != 0 {

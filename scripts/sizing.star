@@ -1,11 +1,10 @@
-"""Hardware sizing: which size of installation can this machine be? Small, medium and large, one after the other.
+"""Hardware sizing: tests this machine at the rates of a small, a medium and a large installation.
 
-Each size has its rate, and the question is what it costs: for each 10,000 records per second less than one core, less than
-500 MB of memory, and less than 10 % of network on top of the records themselves. Producers wait up to 20 ms for fuller batches:
-requests of one or two records alone cost more than that. Each size is a scenario with its own verdict, so the report says which
-the machine reaches; the run passes if it reaches all. On a machine that runs both the broker and this program they share the
-cores, so a size that is not reached here may be on two.
-Takes 6 minutes as it stands, 2 for each size, and the time to drain; --duration 30s makes it short, --only medium tries one.
+Each size has a rate and a resource budget per 10,000 records per second: under one core, under 500 MB of memory, and
+under 10 % network overhead. Producers linger up to 20 ms, because requests of one or two records exceed that budget.
+Each size is a scenario with its own verdict, and the run passes if all do. If the broker and loadscript share a machine,
+they compete for its cores, so a size that fails here may pass on two machines.
+Takes 6 minutes by default, 2 per size, plus the drain; --duration 30s shortens it, --only medium runs one size.
 """
 
 load("//lib/rates.star", "at_least", "per_second")
@@ -14,20 +13,20 @@ duration = param("duration", dur("6m"), help = "length of the run, a third for e
 small = param("small", "5k/s", help = "records per second of a small installation")
 medium = param("medium", "20k/s", help = "records per second of a medium one")
 large = param("large", "100k/s", help = "records per second of a large one")
-producers = param("producers", 10, help = "clients that produce")
+producers = param("producers", 10, help = "number of producers")
 consumers = param("consumers", 10, help = "members of the consumer group")
 partitions = param("partitions", 12, help = "partitions of the topic")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 value_bytes = 1024
 third = duration / 3
 
 def budget(rate):
-    """What a size may cost. A cluster somewhere else cannot be measured; its own monitoring has these figures."""
+    """The resource budget of a size. The usage of a remote cluster cannot be measured; see its own monitoring."""
     per = per_second(rate)
     if brokers or not per:
         return []
-    tens = max(1.0, per / 10000)  # a small installation may take what 10,000 records per second may
+    tens = max(1.0, per / 10000)  # the minimum budget is that of 10,000 records per second
     return [
         "broker.cpu < %g" % tens,
         "broker.memory.rss.max < %dMB" % int(500 * tens),

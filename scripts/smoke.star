@@ -1,3 +1,3 @@
-"""Half a minute of light load: is the broker there, and does it keep what it is given?"""
+"""Half a minute of light load: checks that the broker is up and loses no records."""
 
 scenario("smoke", produce("loadscript-smoke"), rate = "1k/s", duration = "30s")

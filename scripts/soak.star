@@ -1,10 +1,9 @@
-"""Twenty-four hours at a steady rate: looks for leaks, drift and slow decay.
+"""A soak test: 24 hours at a constant rate, to find leaks and gradual degradation.
 
-What grows a little every hour is seen in no short run: memory, file descriptors and goroutines of the broker, and the latency
-itself, must not climb (trends, by least squares over the whole run). A group loses a member every hour and gets it back, a second
-group is slow on purpose, and a broker of our own is restarted every six hours. Records expire after an hour, so the disk stays
-small.
-Takes 24 hours as it stands; --duration 10m gives a first idea, and trends of short runs are marked as weak.
+Least-squares trends over the whole run limit the growth of latency and of the broker's memory, file descriptors and
+goroutines. Every hour a group member leaves and rejoins, a second group is deliberately slow, and an embedded broker is
+restarted every six hours. Retention is one hour, so disk usage stays small.
+Takes 24 hours by default. --duration 10m gives a first impression; trends of short runs are marked as weak.
 """
 
 load("@std/limits.star", "no_leaks")
@@ -13,16 +12,16 @@ load("//lib/rates.star", "per_second")
 
 duration = param("duration", dur("24h"), help = "length of the steady part")
 rate = param("rate", "5k/s", help = "records per second, all producers together")
-producers = param("producers", 8, help = "clients that produce")
+producers = param("producers", 8, help = "number of producers")
 consumers = param("consumers", 6, help = "members of the consumer group loadscript-ledger")
 partitions = param("partitions", 24, help = "partitions of the topic")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 events = topic("loadscript-soak", partitions = partitions, config = {"retention.ms": "3600000", "segment.ms": "600000"})
 
 faults = [fault.rebalance("loadscript-ledger", leave = 1, rejoin_after = "30s", every = "1h")] if duration > dur("1h") else []
 if not brokers and duration > dur("6h"):
-    faults.append(fault.restart(target.rolling(), every = "6h"))  # an upgrade; only a broker of our own can be restarted
+    faults.append(fault.restart(target.rolling(), every = "6h"))  # an upgrade; only an embedded broker can be restarted
 
 scenario(
     "soak",
@@ -37,7 +36,7 @@ scenario(
         idempotent = True,
     ),
     consume(events, group = "loadscript-ledger", members = consumers, commit = "1s"),
-    consume(events, group = "loadscript-audit", members = 2, think_time = "100us", commit = "5s"),  # a slow reader on purpose
+    consume(events, group = "loadscript-audit", members = 2, think_time = "100us", commit = "5s"),  # a deliberately slow consumer
     stages = [hold(duration, rate, name = "steady")],
     arrivals = "poisson",
     warmup = min(dur("10m"), duration / 10),
@@ -49,5 +48,5 @@ scenario(
         trend("generator.memory.rss", slope = "< 1MiB/h"),
         "consume.lag.max{group=loadscript-ledger} < %d" % max(1000, int(30 * (per_second(rate) or 5000))),
         "errors.rate < 0.01%",
-    ] + ([] if brokers else no_leaks()),  # the processes of a cluster somewhere else cannot be looked into
+    ] + ([] if brokers else no_leaks()),  # a remote cluster's processes cannot be inspected
 )

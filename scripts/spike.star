@@ -1,23 +1,23 @@
-"""A spike: many times the usual load for a moment, then back to normal.
+"""A spike: a short burst at many times the baseline rate, then back to normal.
 
-Shows what a sudden crowd does to latency, and whether the broker comes back afterwards: the stage "after" is judged on
-its own. Producers are idempotent and wait for all in-sync replicas, so nothing may be lost, repeated or reordered.
-Takes 5 minutes as it stands, with ten times the load for half a minute, and the time to drain; --duration 1m makes it short.
+Shows how a sudden peak affects latency and whether the broker recovers; the stage "after" has its own thresholds.
+Producers are idempotent and use acks=all, so no record may be lost, duplicated or reordered.
+Takes 5 minutes by default, with ten times the load for half a minute, plus the drain; --duration 1m shortens it.
 """
 
 duration = param("duration", dur("5m"), help = "length of the whole run")
-rate = param("rate", "1k/s", help = "usual load: records per second, all producers together")
-spike_rate = param("spike_rate", "10k/s", help = "load during the spike")
+rate = param("rate", "1k/s", help = "baseline rate: records per second, all producers together")
+spike_rate = param("spike_rate", "10k/s", help = "rate during the spike")
 spike_duration = param("spike_duration", dur("30s"), help = "length of the spike, without its two ramps of 2s")
-producers = param("producers", 4, help = "clients that produce")
+producers = param("producers", 4, help = "number of producers")
 consumers = param("consumers", 4, help = "members of the consumer group")
 partitions = param("partitions", 12, help = "partitions of the topic")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 ramp_time = dur("2s")
-around = duration - spike_duration - 2 * ramp_time  # what is left for before and after
+around = duration - spike_duration - 2 * ramp_time  # baseline time before and after
 if around < dur("2s"):
-    fail("a spike of %s with two ramps of %s does not fit into %s: give it --duration %s or more" %
+    fail("a spike of %s with two ramps of %s does not fit into %s: use --duration %s or more" %
          (spike_duration, ramp_time, duration, spike_duration + 2 * ramp_time + dur("2s")))
 before = min(dur("30s"), around / 2)
 

@@ -1,20 +1,20 @@
-"""Peak load: as much as the cluster is sized for, held for ten minutes, and the usual load afterwards.
+"""A stress test: the cluster's rated peak load for ten minutes, then baseline load.
 
-Shows what happens at the limit: how latency grows, whether anything is dropped or refused, and whether the cluster comes back
-once the peak is over. The stage "after", at a tenth of the rate, is judged on its own.
-Takes 11 minutes as it stands, and the time to drain; --duration 1m holds the peak for one minute.
+Shows how latency grows at the limit, whether records are dropped or rejected, and whether the cluster recovers. The
+stage "after", at a tenth of the rate, has its own thresholds.
+Takes 11 minutes by default, plus the drain; --duration 1m holds the peak for one minute.
 """
 
 load("//lib/rates.star", "at_least")
 
-duration = param("duration", dur("10m"), help = "how long the peak is held; the ramp before it and the usual load after it take a tenth more")
+duration = param("duration", dur("10m"), help = "length of the peak; the ramp before it and the baseline after it add a tenth")
 rate = param("rate", "50k/s", help = "records per second at the peak, all producers together")
 usual = param("usual", "5k/s", help = "records per second after the peak")
-producers = param("producers", 20, help = "clients that produce")
+producers = param("producers", 20, help = "number of producers")
 consumers = param("consumers", 20, help = "members of the consumer group")
 partitions = param("partitions", 24, help = "partitions of the topic")
-size = param("size", "1KiB", help = "size of a value")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+size = param("size", "1KiB", help = "size of each value")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 events = topic("loadscript-stress", partitions = partitions)
 around = max(dur("1s"), min(dur("30s"), duration / 20))

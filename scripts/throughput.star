@@ -1,19 +1,19 @@
-"""Sustained throughput: the same load for half an hour, and the cluster must keep up to the end.
+"""Sustained throughput: a constant load for half an hour.
 
-Shows whether a rate that looks fine for a minute is one that the cluster can live with: what it acknowledges must stay within
-1 % of what it is offered, in every minute, and the consumers must not fall behind.
-Takes 30 minutes as it stands, and the time to drain; --duration 1m makes it short.
+Shows whether a rate that looks fine for a minute is sustainable. In every minute, the acknowledged rate must stay
+within 1 % of the offered rate, and the consumers must keep up.
+Takes 30 minutes by default, plus the drain; --duration 1m shortens it.
 """
 
 load("//lib/rates.star", "at_least")
 
 duration = param("duration", dur("30m"), help = "length of the run")
 rate = param("rate", "10k/s", help = "records per second, all producers together")
-producers = param("producers", 10, help = "clients that produce")
+producers = param("producers", 10, help = "number of producers")
 consumers = param("consumers", 10, help = "members of the consumer group")
 partitions = param("partitions", 12, help = "partitions of the topic")
-size = param("size", "1KiB", help = "size of a value")
-brokers = param("brokers", "", help = "bootstrap host:port,… of the cluster; none: a broker of its own is started")
+size = param("size", "1KiB", help = "size of each value")
+brokers = param("brokers", "", help = "bootstrap servers, as host:port,…; default: start an embedded broker")
 
 events = topic("loadscript-throughput", partitions = partitions)
 

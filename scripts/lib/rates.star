@@ -1,9 +1,9 @@
-"""Arithmetic with rates, for thresholds that follow from a script's settings: per_second("20k/s") is 20000.0."""
+"""Rate arithmetic, for thresholds derived from a script's parameters: per_second("20k/s") is 20000.0."""
 
 def per_second(rate):
     """Records per second of "500/s", "20k/s", "600/m" or a number; None for anything else.
 
-    None is for what only hold() and ramp() can tell, such as "50MiB/s", or what is no rate at all: they say what is wrong.
+    Byte rates such as "50MiB/s" and invalid rates give None; hold() and ramp() resolve or report them.
     """
     if type(rate) in ("int", "float"):
         return float(rate)
@@ -19,7 +19,7 @@ def per_second(rate):
     return float(number) * scale / per
 
 def at_least(rate, share = 0.99):
-    """The threshold that so much of the rate is acknowledged, in a list; an empty list where that cannot be computed.
+    """A list with the threshold that this share of the rate is acknowledged; empty if it cannot be computed.
 
     It is a whole-run mean, so the first and the last second weigh little.
     """

@@ -1,8 +1,8 @@
-"""Whatever can go wrong with three brokers, drawn by a seed: nothing that was acknowledged may be lost, repeated or reordered."""
+"""Seeded random faults on three brokers. No acknowledged record may be lost, duplicated or reordered."""
 
-faults = param("faults", 10, help = "how many")
-draw = param("draw", 1, help = "the seed by which they are drawn")
-every = param("every", dur("6s"), help = "from one to the next")
+faults = param("faults", 10, help = "number of faults")
+draw = param("draw", 1, help = "seed for choosing the faults")
+every = param("every", dur("6s"), help = "interval between faults")
 rate = param("rate", "300/s", help = "records per second")
 
 orders = topic("chaos", partitions = 6, replication = 3, min_insync = 2, config = {"segment.bytes": "1048576"})
@@ -18,7 +18,7 @@ scenario(
     stages = [hold(every * (faults + 1), rate, name = "steady")],
     faults = [fault.random(
         [
-            fault.kill(target.brokers(), restart_after = "1s"),  # the power goes
+            fault.kill(target.brokers(), restart_after = "1s"),  # like a power failure
             fault.kill(target.controller(), restart_after = lasts),
             fault.kill([leader, follower], restart_after = lasts),
             fault.pause(leader, duration = lasts),

@@ -1,7 +1,7 @@
-"""Kill whoever leads partition 0, again and again: nothing that was acknowledged may be lost, repeated or reordered."""
+"""Repeatedly kills the leader of partition 0. No acknowledged record may be lost, duplicated or reordered."""
 
-kills = param("kills", 50, help = "how many")
-every = param("every", dur("1.8s"), help = "from one to the next")
+kills = param("kills", 50, help = "number of faults")
+every = param("every", dur("1.8s"), help = "interval between faults")
 rate = param("rate", "500/s", help = "records per second")
 
 orders = topic("kills", partitions = 6, replication = 3, min_insync = 2)

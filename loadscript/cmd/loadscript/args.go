@@ -23,19 +23,19 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 )
 
-// commandLine is what the arguments of run, check and plan say. A script declares flags of its own, which are known only
-// after it has run: so these commands split their arguments by hand. What pflag knows is its; any other --name or
-// --name=value is a setting for the script; what is left are scripts. The order is free.
+// commandLine holds the parsed arguments of run, check and plan. A script's own flags are known only after it has been
+// evaluated, so these commands split their arguments themselves: known flags go to pflag, any other --name or
+// --name=value is a script setting, and the rest are scripts. They can appear in any order.
 type commandLine struct {
 	scripts  []string
 	settings []script.Setting
 	help     bool
 }
 
-// strconvTail is the part of pflag's messages that only a Go programmer understands.
+// strconvTail matches the Go-specific end of pflag's error messages.
 var strconvTail = regexp.MustCompile(`: strconv\..*$`)
 
-// splitArgs sorts the arguments and parses those that belong to flags.
+// splitArgs classifies the arguments and parses the known flags.
 func splitArgs(flags *pflag.FlagSet, args []string) (commandLine, error) {
 	var cl commandLine
 	var known []string
@@ -50,7 +50,7 @@ func splitArgs(flags *pflag.FlagSet, args []string) (commandLine, error) {
 			cl.help = true
 		case !strings.HasPrefix(a, "-") || a == "-":
 			if !isScript[i] && len(cl.scripts) > 0 {
-				return cl, usagef("what is %q? Settings are written --name value", a)
+				return cl, usagef("unexpected argument %q: write parameters as --name value", a)
 			}
 			cl.scripts = append(cl.scripts, a)
 		default:
@@ -81,8 +81,8 @@ func splitArgs(flags *pflag.FlagSet, args []string) (commandLine, error) {
 	return cl, nil
 }
 
-// scriptArgs marks the arguments that name scripts: those that end in .star and are not the value of a known flag. With
-// them out of the way, `--verbose x.star` does not take the script for the value of --verbose.
+// scriptArgs marks the arguments that name scripts: those that end in .star and are not the value of a known flag. This
+// keeps `--verbose x.star` from taking the script as the flag's value.
 func scriptArgs(flags *pflag.FlagSet, args []string) map[int]bool {
 	marks := map[int]bool{}
 	for i := 0; i < len(args); i++ {
@@ -100,7 +100,7 @@ func scriptArgs(flags *pflag.FlagSet, args []string) map[int]bool {
 	return marks
 }
 
-// flagWords says whether the first argument is a known flag and how many arguments it takes up with its value.
+// flagWords reports whether args[0] is a known flag, and how many arguments it consumes.
 func flagWords(flags *pflag.FlagSet, args []string) (words int, known bool, err error) {
 	if args[0] == "-" {
 		return 0, false, nil
@@ -124,11 +124,11 @@ func flagWords(flags *pflag.FlagSet, args []string) (words int, known bool, err 
 	return 2, true, nil
 }
 
-// unknownFlag reads a setting for the script. Without "=", the next argument is its value unless that is a flag or a script.
+// unknownFlag parses a script setting. Without "=", the next argument is the value unless it is a flag or a script.
 func unknownFlag(args []string, i int, isScript map[int]bool) (script.Setting, int, error) {
 	a := args[i]
 	if !strings.HasPrefix(a, "--") {
-		return script.Setting{}, 0, usagef("unknown flag %s: settings of a script are written --name value or -p name=value", a)
+		return script.Setting{}, 0, usagef("unknown flag %s: write script parameters as --name value or -p name=value", a)
 	}
 	name, value, ok := strings.Cut(a[2:], "=")
 	set := script.Setting{Name: name, Value: value, Flag: "--" + name}
@@ -143,7 +143,7 @@ func unknownFlag(args []string, i int, isScript map[int]bool) (script.Setting, i
 	return set, 1, nil
 }
 
-// isNumber tells a negative number from a flag.
+// isNumber distinguishes a negative number from a flag.
 func isNumber(a string) bool { return len(a) > 1 && a[0] == '-' && a[1] >= '0' && a[1] <= '9' }
 
 // scriptFlags are the flags that run, check and plan share.
@@ -154,12 +154,12 @@ type scriptFlags struct {
 	only    string
 
 	maxSteps uint64
-	stdin    []byte // the script that is called "-"
-	omb      string // a workload of the Open Messaging Benchmark instead of a script
-	driver   string // … and a driver file of it
+	stdin    []byte // content of the script "-"
+	omb      string // an Open Messaging Benchmark workload to use instead of a script
+	driver   string // its driver file
 }
 
-// read reads the script, or the workload.
+// read evaluates the script or imports the workload.
 func (f *scriptFlags) read(ctx context.Context, path string, settings []script.Setting, stderr io.Writer) (*script.Script, error) {
 	if f.omb == "" {
 		return sandbox.Read(ctx, f.options(path, settings, stderr))
@@ -169,7 +169,7 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 	return s, err
 }
 
-// options are how a script is read.
+// options returns the options for evaluating the script.
 func (f *scriptFlags) options(path string, settings []script.Setting, stderr io.Writer) script.Options {
 	o := script.Options{Path: strings.TrimPrefix(path, ownPrefix), Settings: settings, Print: stderr, MaxSteps: f.maxSteps, Shipped: shipped(path)}
 	if path == stdinPath {
@@ -179,18 +179,18 @@ func (f *scriptFlags) options(path string, settings []script.Setting, stderr io.
 }
 
 func (f *scriptFlags) add(flags *pflag.FlagSet) {
-	flags.StringArrayVarP(&f.params, "param", "p", nil, "set a parameter of the script: -p `name=value` is --name value")
-	flags.StringVar(&f.brokers, "brokers", "", "bootstrap `host:port,...` of the cluster (also --bootstrap-server); none: a broker of its own is started")
+	flags.StringArrayVarP(&f.params, "param", "p", nil, "set a script parameter: -p `name=value` is the same as --name value")
+	flags.StringVar(&f.brokers, "brokers", "", "bootstrap servers, as `host:port,...` (also --bootstrap-server); default: start an embedded broker")
 	flags.StringVar(&f.brokers, "bootstrap-server", "", "the same as --brokers")
 	flags.Lookup("bootstrap-server").Hidden = true
-	flags.StringVar(&f.only, "only", "", "take only the scenario with this `name`")
-	flags.StringVar(&f.omb, "import-omb", "", "take the workload `file` of an Open Messaging Benchmark instead of a script")
-	flags.StringVar(&f.driver, "omb-driver", "", "with --import-omb: the benchmark's `file` for Kafka, with what clients and topics are set to")
-	flags.Uint64Var(&f.maxSteps, "max-steps", 0, "`number` of steps that a script may take while it is read (default 10 million)")
-	flags.Uint64Var(&f.seed, "seed", 0, "`number` that replaces the seed of every scenario")
+	flags.StringVar(&f.only, "only", "", "select only the scenario with this `name`")
+	flags.StringVar(&f.omb, "import-omb", "", "use an Open Messaging Benchmark workload `file` instead of a script")
+	flags.StringVar(&f.driver, "omb-driver", "", "with --import-omb: the Kafka driver `file`, which configures clients and topics")
+	flags.Uint64Var(&f.maxSteps, "max-steps", 0, "maximum `number` of Starlark steps for evaluating the script (default 10 million)")
+	flags.Uint64Var(&f.seed, "seed", 0, "override every scenario's seed with this `number`")
 }
 
-// settings turns the flags that concern the script into settings, in front of those written --name.
+// settings returns the script settings from -p and --brokers, followed by those written as --name.
 func (f *scriptFlags) settings(flags *pflag.FlagSet, cl commandLine) ([]script.Setting, error) {
 	var out []script.Setting
 	for _, p := range f.params {
@@ -218,13 +218,14 @@ func flagNames(flags *pflag.FlagSet) []string {
 	return names
 }
 
-// loaded is a script that was read without mistakes, cut down to what the flags ask for.
+// loaded is a valid script with the command-line flags applied.
 type loaded struct {
 	plan    *plan.Plan
 	brokers []string
 }
 
-// load reads a script with its settings. Mistakes are printed to stderr; the error then only carries the exit code.
+// load evaluates a script with its settings. It prints diagnostics to stderr; the error then carries only the exit
+// code.
 func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, settings []script.Setting, stderr io.Writer) (*loaded, error) {
 	s, err := f.read(ctx, path, settings, stderr)
 	if err := loadError(ctx, path, err, stderr); err != nil {
@@ -239,7 +240,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 	if err := unknownSettings(cmd, path, s); err != nil {
 		return nil, err
 	}
-	if problems := s.Plan.Check(); len(problems) > 0 { // another rate or length may not fit
+	if problems := s.Plan.Check(); len(problems) > 0 { // scaling may have made the plan invalid
 		mistakes(problems).Print(stderr)
 		return nil, &exit{code: plan.ExitScript}
 	}
@@ -264,7 +265,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 	return out, nil
 }
 
-// cutDown applies --only and --seed.
+// applyTo applies --only and --seed.
 func (f *scriptFlags) cutDown(flags *pflag.FlagSet, p *plan.Plan) error {
 	if f.only != "" {
 		i := slices.IndexFunc(p.Scenarios, func(s plan.Scenario) bool { return s.Name == f.only })
@@ -288,7 +289,7 @@ func (f *scriptFlags) cutDown(flags *pflag.FlagSet, p *plan.Plan) error {
 	return nil
 }
 
-// loadError prints why a script could not be read and returns the exit code as an error; nil if it could.
+// loadError prints a script's load error and converts it to an exit code. It returns nil for nil.
 func loadError(ctx context.Context, path string, err error, stderr io.Writer) error {
 	var mistakes script.Errors
 	var pe *fs.PathError
@@ -301,15 +302,15 @@ func loadError(ctx context.Context, path string, err error, stderr io.Writer) er
 		mistakes.Print(stderr)
 		return &exit{code: mistakes.ExitCode()}
 	case errors.Is(err, fs.ErrNotExist):
-		msg := fmt.Sprintf("there is no script %s", path)
+		msg := fmt.Sprintf("script not found: %s", path)
 		if n := nearShipped(path); n != "" && strings.HasPrefix(path, ownPrefix) {
 			msg += fmt.Sprintf(": did you mean %s%s?", ownPrefix, n)
 		} else if n := nearScript(path); n != "" {
 			msg += fmt.Sprintf(": did you mean %s?", n)
 		} else if n := nearShipped(path); n != "" {
-			msg += fmt.Sprintf(": did you mean %s, which comes with loadscript?", n)
+			msg += fmt.Sprintf(": did you mean the bundled script %s?", n)
 		} else {
-			msg += "; `loadscript list` names those that there are, `loadscript new` writes one to begin with"
+			msg += "; `loadscript list` shows the available scripts, `loadscript new` creates one"
 		}
 		return &exit{code: plan.ExitConfig, msg: msg}
 	case errors.As(err, &pe):
@@ -319,14 +320,14 @@ func loadError(ctx context.Context, path string, err error, stderr io.Writer) er
 	}
 }
 
-// nearScript looks beside a missing script, and in ./scripts, for the one that was meant.
+// nearScript suggests a script from the missing one's directory or from ./scripts.
 func nearScript(path string) string {
 	base := filepath.Base(path)
 	if !strings.HasSuffix(base, ".star") {
 		base += ".star"
 	}
 	dirs := []string{filepath.Dir(path), "scripts"}
-	for _, dir := range dirs { // the very name elsewhere, before a similar one here
+	for _, dir := range dirs { // prefer an exact name elsewhere to a similar one here
 		if slices.Contains(starFiles(dir), base) && filepath.Join(dir, base) != path {
 			return filepath.Join(dir, base)
 		}
@@ -353,8 +354,7 @@ func starFiles(dir string) []string {
 	return names
 }
 
-// unknownSettings reports settings that no param() declared. A broker list is not one: it concerns the run. Nor are the
-// common ones: see rescale.
+// unknownSettings reports settings that no param() declared, other than brokers and the common settings (see rescale).
 func unknownSettings(cmd *cobra.Command, path string, s *script.Script) error {
 	var msgs []string
 	for _, set := range s.Unused {

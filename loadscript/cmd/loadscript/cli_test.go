@@ -23,7 +23,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestCLI runs the stories in testdata as a shell would. `exits CODE loadscript …` checks the exit code.
+// TestCLI runs the testscript files in testdata. `exits CODE loadscript …` checks the exit code.
 func TestCLI(t *testing.T) {
 	t.Parallel()
 	scripts, err := filepath.Abs("../../../scripts")
@@ -39,7 +39,7 @@ func TestCLI(t *testing.T) {
 			return os.CopyFS(filepath.Join(env.WorkDir, "scripts"), os.DirFS(scripts))
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){"exits": exits},
-		Condition: func(cond string) (bool, error) { // bounded: the readers of scripts have a memory limit
+		Condition: func(cond string) (bool, error) { // bounded: the sandbox has a memory limit
 			if cond != "bounded" {
 				return false, fmt.Errorf("unknown condition %q", cond)
 			}
@@ -54,7 +54,7 @@ func exits(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	want, err := strconv.Atoi(args[0])
 	if err != nil {
-		ts.Fatalf("%s is no exit code", args[0])
+		ts.Fatalf("invalid exit code %s", args[0])
 	}
 	code := 0
 	var failed *exec.ExitError
@@ -99,7 +99,7 @@ func TestSignals(t *testing.T) {
 		expect("stopping: stopped by a signal")
 		ended := make(chan error)
 		go func() { ended <- cmd.Wait() }()
-		for again := true; again; { // one that follows at once is the first one again
+		for again := true; again; { // an immediate repeat counts as the first signal
 			if sig == syscall.SIGHUP {
 				cmd.Process.Signal(sig) // never the second signal
 				sig = syscall.SIGTERM

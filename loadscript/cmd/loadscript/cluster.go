@@ -19,19 +19,19 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
-// clusterFlags are which cluster a run starts for itself.
+// clusterFlags select the cluster that a run starts.
 type clusterFlags struct {
 	cluster   string // "local", "local:3", "kafka:3"; empty: StreamBus, as many brokers as the script asks for
 	kafkaHome string
 }
 
 func (f *clusterFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.cluster, "cluster", "", "`kind:brokers` of the cluster that the run starts on this machine: local:3 (StreamBus; the default is local with as many as the script asks for) or kafka:3")
-	flags.StringVar(&f.kafkaHome, "kafka-home", os.Getenv("KAFKA_HOME"), "`folder` with the jars of Apache Kafka 4, for --cluster kafka:3 (also KAFKA_HOME)")
-	flags.Lookup("kafka-home").DefValue = "" // help does not depend on who asks
+	flags.StringVar(&f.cluster, "cluster", "", "cluster to start on this machine, as `kind:brokers`: local:3 (StreamBus) or kafka:3; default: local, with as many brokers as the script asks for")
+	flags.StringVar(&f.kafkaHome, "kafka-home", os.Getenv("KAFKA_HOME"), "`directory` of Apache Kafka 4 or its jars, for --cluster kafka:3 (also KAFKA_HOME)")
+	flags.Lookup("kafka-home").DefValue = "" // keep the help independent of the environment
 }
 
-// options says what to start for a plan.
+// options returns the cluster options for a plan.
 func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 	o := cluster.Options{Kind: cluster.StreamBus, Nodes: 1, KafkaHome: f.kafkaHome}
 	for i := range p.Scenarios {
@@ -48,26 +48,26 @@ func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 	if counted {
 		n, err := strconv.Atoi(count)
 		if err != nil || n < 1 {
-			return o, usagef("--cluster %s: %q is no number of brokers; for example --cluster kafka:3", f.cluster, count)
+			return o, usagef("--cluster %s: invalid broker count %q; for example --cluster kafka:3", f.cluster, count)
 		}
 		o.Nodes = n
 	}
 	switch kind {
 	case "local", cluster.StreamBus:
 	case cluster.Kafka:
-		o.Kind, o.Failpoints = cluster.Kafka, false // it has none: a fault that needs them is a mistake of the script then
+		o.Kind, o.Failpoints = cluster.Kafka, false // Kafka has none; CheckOn rejects faults that need them
 	default:
 		return o, usagef("--cluster %s: want local, local:3 or kafka:3", f.cluster)
 	}
 	return o, nil
 }
 
-// ability is what can be done to the cluster of a run, for plan.CheckOn.
+// capabilities describes the run's cluster, for plan.CheckOn.
 func ability(brokers []string, o cluster.Options) plan.Capabilities {
 	links := []string{"latency", "packet_loss", "bandwidth", "partition", "rebalance", "random"}
 	if len(brokers) > 0 {
-		// --brokers wins over local(…): the script then runs on what it was given.
-		return plan.Capabilities{Name: "the brokers of --brokers, whose processes are not ours", MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds,
+		// --brokers overrides local(…).
+		return plan.Capabilities{Name: "the brokers of --brokers, whose processes the run does not control", MaxLocal: plan.MaxClients, Faults: links, Roles: plan.TargetKinds,
 			Hint: "loadscript run --cluster local:3 …"}
 	}
 	a := plan.Capabilities{
@@ -86,7 +86,7 @@ func ability(brokers []string, o cluster.Options) plan.Capabilities {
 	return a
 }
 
-// mistakes shows problems of a plan as those of its script are shown.
+// diagnostics converts plan problems to script diagnostics.
 func mistakes(problems []plan.Problem) script.Errors {
 	var list script.Errors
 	for _, p := range problems {
@@ -95,7 +95,7 @@ func mistakes(problems []plan.Problem) script.Errors {
 		if err != nil {
 			text, err = readShipped(p.Pos.File)
 		}
-		if err == nil { // without it the place must do
+		if err == nil { // on error, show only the position
 			if lines := strings.Split(string(text), "\n"); p.Pos.Line >= 1 && p.Pos.Line <= len(lines) {
 				d.Source = lines[p.Pos.Line-1]
 			}
@@ -105,7 +105,7 @@ func mistakes(problems []plan.Problem) script.Errors {
 	return list
 }
 
-// startCluster starts the cluster of a run; the logs go to the results folder.
+// startCluster starts the run's cluster, with its logs in the results directory.
 func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progress *report.Progress) (*cluster.Cluster, error) {
 	dir := opts.Out
 	if dir == "" {
@@ -122,7 +122,7 @@ func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progr
 	return c, nil
 }
 
-// use points the engine at a cluster of our own.
+// useCluster points the engine at a cluster that the run started.
 func use(c *cluster.Cluster, o *drive.Options) {
 	o.Brokers, o.Dead, o.Control, o.Peers, o.FreeSpace = c.Addrs(), c.Dead(), c, c.Peers(), c.Room
 	o.BrokerPIDs = func() map[int32]int {
@@ -141,7 +141,7 @@ func use(c *cluster.Cluster, o *drive.Options) {
 	o.Cluster.Embedded, o.Cluster.Shared, o.Dedicated = true, true, true
 }
 
-// asked says whether an error of Start is one of what was asked for.
+// isConfigError reports whether an error from cluster.Start is due to the user's setup.
 func asked(err error) bool {
 	return errors.Is(err, cluster.ErrNoBinary) || errors.Is(err, cluster.ErrNoKafka)
 }

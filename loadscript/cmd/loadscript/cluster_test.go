@@ -22,7 +22,7 @@ func TestClusterFlag(t *testing.T) {
 		}
 	}
 	for text, says := range map[string]string{
-		"kafka:0": "no number of brokers", "kafka:x": "no number of brokers", "redpanda:3": "want local, local:3 or kafka:3",
+		"kafka:0": "invalid broker count", "kafka:x": "invalid broker count", "redpanda:3": "want local, local:3 or kafka:3",
 	} {
 		if _, err := (&clusterFlags{cluster: text}).options(&plan.Plan{}); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("--cluster %s: %v, want an error that says %q", text, err, says)
@@ -44,12 +44,12 @@ func TestClusterFlag(t *testing.T) {
 			t.Errorf("%+v, %v: faults of disks need failpoints, and no links", o, err)
 		}
 		if problems := p.CheckOn(ability(nil, cluster.Options{Kind: cluster.StreamBus, Nodes: 1})); len(problems) > 0 {
-			t.Errorf("%s: %v: a StreamBus that the run starts can take it", f.Kind, problems)
+			t.Errorf("%s: %v: an embedded StreamBus supports it", f.Kind, problems)
 		}
 	}
 }
 
-// What the cluster at hand cannot take is a mistake of the script, with its place, before anything is started.
+// An unsupported fault is a script error with its position, reported before anything starts.
 func TestFaultsThatTheClusterCannotTake(t *testing.T) {
 	dir := t.TempDir()
 	script := filepath.Join(dir, "failover.star")
@@ -74,10 +74,10 @@ scenario(
 		code plan.ExitCode
 		says []string
 	}{
-		"--cluster local:3":               {plan.ExitScript, []string{"failover.star:7:", "local(brokers = 4) cannot be had on 3 StreamBus brokers", "--cluster local:4"}},
+		"--cluster local:3":               {plan.ExitScript, []string{"failover.star:7:", "local(brokers = 4) is not available on 3 StreamBus brokers", "--cluster local:4"}},
 		"--brokers 127.0.0.1:1":           {plan.ExitScript, []string{"failover.star:9:", "fault.kill cannot be applied", "--cluster local:3", "failover.star:10:", "fault.slow_disk cannot be applied to the brokers of --brokers", "failover.star:11:", "fault.disk_full cannot be applied to the brokers of --brokers", "failover.star:12:", "fault.clock_skew cannot be applied to the brokers of --brokers", "--cluster local:1"}},
-		"--cluster kafka:3":               {plan.ExitScript, []string{"failover.star:10:", "fault.slow_disk cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker", "failover.star:11:", "fault.disk_full cannot be applied to 3 brokers of Apache Kafka", "failover.star:12:", "fault.clock_skew cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker", "only root", "--cluster local:1"}},
-		"--cluster kafka:3 --brokers x:1": {plan.ExitConfig, []string{"exclude each other"}},
+		"--cluster kafka:3":               {plan.ExitScript, []string{"failover.star:10:", "fault.slow_disk cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker", "failover.star:11:", "fault.disk_full cannot be applied to 3 brokers of Apache Kafka", "failover.star:12:", "fault.clock_skew cannot be applied to 3 brokers of Apache Kafka: it needs a StreamBus broker", "requires root", "--cluster local:1"}},
+		"--cluster kafka:3 --brokers x:1": {plan.ExitConfig, []string{"mutually exclusive"}},
 	} {
 		var errs bytes.Buffer
 		code := execute(t.Context(), append([]string{"run", script, "--out", filepath.Join(dir, "out")}, strings.Fields(args)...), &errs, &errs)
@@ -91,12 +91,12 @@ scenario(
 		}
 	}
 	if _, err := os.Stat(filepath.Join(dir, "out")); err == nil {
-		t.Error("a run that never began made a results folder")
+		t.Error("a run that never started created a results directory")
 	}
 	var errs bytes.Buffer
 	p := tinyPlan()
 	code := runPlan(t.Context(), p, runOptions{Cluster: clusterFlags{cluster: "kafka:3", kafkaHome: dir}, Out: t.TempDir(), Stdout: &errs, Stderr: &errs})
 	if code != plan.ExitConfig || !strings.Contains(errs.String(), "kafka-server-4") {
-		t.Errorf("a folder without Kafka: exit code %d\n%s", code, errs.String())
+		t.Errorf("a directory without Kafka: exit code %d\n%s", code, errs.String())
 	}
 }

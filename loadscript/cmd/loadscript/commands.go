@@ -23,11 +23,11 @@ import (
 	"github.com/streambus/streambus/tools/columns"
 )
 
-// scriptCommand makes run, check and plan, which share how a command line is read.
+// scriptCommand builds run, check or plan, which share their command-line parsing.
 func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f *scriptFlags, run func(cmd *cobra.Command, cl commandLine) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Long: long, Example: example,
-		DisableFlagParsing: true, // splitArgs parses: the script's own flags are not known here
+		DisableFlagParsing: true, // splitArgs parses, because the script's flags are not known yet
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return []string{"star"}, cobra.ShellCompDirectiveFilterFileExt
 		},
@@ -44,7 +44,7 @@ func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f
 			}
 			cl.scripts = []string{f.omb}
 		} else if f.driver != "" {
-			return usagef("--omb-driver belongs to a workload: give it --import-omb FILE as well")
+			return usagef("--omb-driver requires --import-omb FILE")
 		}
 		if slices.Contains(cl.scripts, stdinPath) {
 			if f.stdin, err = readStdin(os.Stdin); err != nil {
@@ -65,7 +65,7 @@ func scriptCommand(use, short, long, example string, stdout, stderr io.Writer, f
 	return cmd
 }
 
-// scriptHelp is the command's help, with the script's own parameters in front of the flags if a script is named.
+// scriptHelp prints the command's help. If a script is named, its parameters precede the flags.
 func scriptHelp(cmd *cobra.Command, cl commandLine, f *scriptFlags, stdout, stderr io.Writer) error {
 	if len(cl.scripts) == 0 {
 		return cmd.Help()
@@ -88,13 +88,13 @@ func scriptHelp(cmd *cobra.Command, cl commandLine, f *scriptFlags, stdout, stde
 	flags := cmd.Flags()
 	for _, p := range s.Params {
 		if p.Name == "brokers" {
-			flags.Lookup("brokers").Hidden = true // listed with the script's own
+			flags.Lookup("brokers").Hidden = true // already listed among the script's parameters
 		}
 	}
 	fmt.Fprintf(&text, "Flags:\n%s", flags.FlagUsages())
 	_, _ = io.WriteString(stdout, columns.Help(text.String(), columns.Of(stdout)))
 	if loadErr != nil {
-		fmt.Fprintf(stderr, "\nthis script has mistakes, so this list may be incomplete: `loadscript check %s` shows them\n", path)
+		fmt.Fprintf(stderr, "\nthis script has errors, so the list may be incomplete: run `loadscript check %s`\n", path)
 	}
 	return nil
 }
@@ -117,17 +117,18 @@ func printParams(w io.Writer, path string, params []plan.Param) {
 	fmt.Fprintln(w)
 }
 
-const runLong = `Reads the script, then puts its load on the cluster and judges what happened: thresholds, and that no record was
-lost, repeated, reordered or changed. Without --brokers, a StreamBus broker of its own is started for the run, or with
---nodes 3 a cluster of three, for faults that need replicas; --cluster kafka:3 starts Apache Kafka's instead. A fault that
-the cluster at hand cannot take is a mistake of the script (107), shown before anything is started.
+const runLong = `Runs a script's load against a cluster, evaluates its thresholds, and verifies that no record was lost, duplicated,
+reordered or corrupted. Without --brokers, the run starts an embedded StreamBus broker. --nodes 3 starts three, for
+faults that need replicas, and --cluster kafka:3 starts Apache Kafka instead. A fault that the cluster does not support
+is a script error (107), reported before anything starts.
 
-Parameters that the script declares with param() are flags: ` + "`loadscript run SCRIPT --help`" + ` lists them. --rate,
---duration and --nodes work with every script: if it does not declare them, all rates and all times change in proportion.
-Without a script, --topic, --rate, --duration and --size describe a steady load (` + "`loadscript run @std/load.star --help`" + `).
-The first interrupt ends the load and still writes the report (exit code 105); a second one stops at once.
-Exit codes: 0 passed, 99 a threshold failed, 96 an invariant was violated, 95 the measurement is invalid, 94 the
-cluster could not be reached, 104 bad flags, 105 stopped by a signal, 107 the script is wrong.`
+Parameters that the script declares with param() become flags; ` + "`loadscript run SCRIPT --help`" + ` lists them. --rate,
+--duration and --nodes work with every script: if it does not declare them, all rates and times scale proportionally.
+Without a script, --topic, --rate, --duration and --size define a constant load (` + "`loadscript run @std/load.star --help`" + `).
+
+The first interrupt stops the load and still writes the report (exit code 105); a second one exits immediately.
+Exit codes: 0 passed, 99 threshold failed, 96 invariant violated, 95 invalid measurement, 94 cluster unreachable,
+104 invalid flags, 105 stopped by a signal, 107 script error.`
 
 func newRun(stdout, stderr io.Writer) *cobra.Command {
 	f, secure, many, part := &scriptFlags{}, &securityFlags{}, &manyRuns{}, &segmentFlags{}
@@ -140,24 +141,24 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
   loadscript run scripts/failover.star --nodes 3
   loadscript run scripts/failover.star --nodes 3 --cluster kafka --kafka-home ~/kafka_2.13-4.4.0
   loadscript run scripts/spike.star --help
-  loadscript run @std/spike.star                         # the one in the program, whatever files there are
+  loadscript run @std/spike.star                         # the bundled script, ignoring local files
   loadscript run --topic orders --rate 2k/s --duration 30s --size 1KiB
   loadscript run - < my.star`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			return run(cmd, cl, f, secure, many, part, opts)
 		})
 	flags := cmd.Flags()
-	flags.StringVarP(&opts.Out, "out", "o", "", "`folder` for the report (default loadscript-results/SCRIPT-TIME)")
-	flags.BoolVarP(&opts.Quiet, "quiet", "q", false, "no progress, only the verdict")
-	flags.StringVar(&opts.Format, "format", "text", "how the verdict is printed: `text|json|kafka-perf`, the last as kafka-producer-perf-test's final line")
-	flags.StringVar(&opts.Live.Prometheus, "prometheus", "", "serve the run's metrics at http://`host:port`/metrics while it goes")
-	flags.StringVar(&opts.Live.RemoteWrite, "remote-write", "", "send the run's metrics to this remote-write `URL` of Prometheus")
-	flags.IntVar(&many.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: of each side, 10 if not given)")
-	flags.StringVar(&many.ab, "ab", "", "two streambus binaries in turns, compared at the end: `base=PATH,cand=PATH`")
-	flags.StringVar(&opts.Streambus, "streambus", "", "`path` of the streambus binary, for the broker of its own")
+	flags.StringVarP(&opts.Out, "out", "o", "", "`directory` for the results (default loadscript-results/SCRIPT-TIME)")
+	flags.BoolVarP(&opts.Quiet, "quiet", "q", false, "hide progress; print only the summary")
+	flags.StringVar(&opts.Format, "format", "text", "summary format: `text|json|kafka-perf`; kafka-perf matches the final line of kafka-producer-perf-test")
+	flags.StringVar(&opts.Live.Prometheus, "prometheus", "", "serve live metrics at http://`host:port`/metrics")
+	flags.StringVar(&opts.Live.RemoteWrite, "remote-write", "", "send live metrics to this Prometheus remote-write `URL`")
+	flags.IntVar(&many.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
+	flags.StringVar(&many.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
+	flags.StringVar(&opts.Streambus, "streambus", "", "`path` of the streambus binary for the embedded broker")
 	opts.Cluster.add(flags)
-	flags.BoolVar(&opts.NewTopics, "only-new-topics", false, "send nothing, and end with exit code 104, if a topic to send to is there already and no run made or filled it")
-	flags.DurationVar(&opts.Prepare, "prepare-limit", drive.DefaultPrepare, "`time` after which a preparation that stands still is given up")
-	flags.StringVar(&opts.Registry, "schema-registry", "", "`URL` of a schema registry: values of gen.avro and gen.protobuf begin with the id that it gives them")
+	flags.BoolVar(&opts.NewTopics, "only-new-topics", false, "exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
+	flags.DurationVar(&opts.Prepare, "prepare-limit", drive.DefaultPrepare, "give up if setup makes no progress for this `time`")
+	flags.StringVar(&opts.Registry, "schema-registry", "", "`URL` of a schema registry; gen.avro and gen.protobuf values are prefixed with their schema ID")
 	part.add(flags)
 	secure.add(flags)
 	return cmd
@@ -213,7 +214,7 @@ func checkFormat(format string, more ...string) error {
 	return nil
 }
 
-// oneScript is the script that run and plan take.
+// oneScript returns the single script argument of run or plan, and its settings.
 func oneScript(cmd *cobra.Command, cl commandLine, f *scriptFlags) (string, []script.Setting, error) {
 	if len(cl.scripts) > 1 {
 		return "", nil, usagef("%s takes one script, not %s", cmd.CommandPath(), strings.Join(cl.scripts, " and "))
@@ -225,18 +226,18 @@ func oneScript(cmd *cobra.Command, cl commandLine, f *scriptFlags) (string, []sc
 func newCheck(stdout, stderr io.Writer) *cobra.Command {
 	f := &scriptFlags{}
 	var format string
-	cmd := scriptCommand("check SCRIPT… [flags]", "Show every mistake in scripts",
-		`Reads scripts as run does and shows every mistake with its place, without any network. Exit code 0 if there is none,
-107 if there are, 104 if only the command line is wrong.`,
+	cmd := scriptCommand("check SCRIPT… [flags]", "Check scripts for errors",
+		`Evaluates scripts as run does, without using the network, and reports every error with its position. The exit code is
+0 if there are none, 107 for script errors, and 104 if only the command line is invalid.`,
 		`  loadscript check scripts/*.star
-  loadscript check scripts/spike.star --duration 30s     # do these settings fit?
+  loadscript check scripts/spike.star --duration 30s     # check with these parameters
   loadscript check --format json scripts/spike.star      # for editors`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			if err := checkFormat(format); err != nil {
 				return err
 			}
 			return check(cmd, cl, f, format, stdout, stderr)
 		})
-	cmd.Flags().StringVar(&format, "format", "text", "how mistakes are printed: `text|json`")
+	cmd.Flags().StringVar(&format, "format", "text", "output format: `text|json`")
 	return cmd
 }
 
@@ -250,8 +251,8 @@ func check(cmd *cobra.Command, cl commandLine, f *scriptFlags, format string, st
 	}
 	worst := plan.ExitPass
 	for _, path := range cl.scripts {
-		if strings.HasSuffix(path, script.TestSuffix) { // for *.star
-			fmt.Fprintf(stdout, "%s: holds tests; `loadscript test` runs them\n", path)
+		if strings.HasSuffix(path, script.TestSuffix) { // matched by *.star
+			fmt.Fprintf(stdout, "%s: test file; run it with `loadscript test`\n", path)
 			continue
 		}
 		l, err := load(cmd.Context(), cmd, path, f, settings, stderr)
@@ -274,7 +275,7 @@ func check(cmd *cobra.Command, cl commandLine, f *scriptFlags, format string, st
 	return nil
 }
 
-// summary is a plan in a few words.
+// summary describes a plan in one line.
 func summary(p *plan.Plan) string {
 	var d time.Duration
 	var n int64
@@ -289,7 +290,7 @@ func summary(p *plan.Plan) string {
 	return fmt.Sprintf("%d %s, %s records in %s", len(p.Scenarios), word, plan.FormatCount(n), plan.FormatDuration(d))
 }
 
-// checkJSON prints the mistakes of all scripts as one list.
+// checkJSON prints the diagnostics of all scripts as one list.
 func checkJSON(cmd *cobra.Command, cl commandLine, f *scriptFlags, settings []script.Setting, stdout, stderr io.Writer) error {
 	all, worst := script.Errors{}, plan.ExitPass
 	for _, path := range cl.scripts {
@@ -326,14 +327,13 @@ func newPlan(stdout, stderr io.Writer) *cobra.Command {
 	f, secure := &scriptFlags{}, &securityFlags{}
 	var asJSON bool
 	var width int
-	cmd := scriptCommand("plan SCRIPT [flags]", "Show what a script would do",
-		`Reads the script and shows the offered rate over time, the totals, and what the cluster must allow. With --brokers it
-also asks the cluster, without changing anything, which topics and consumer groups of the plan others use there, and
-says what a run would do about it. With --json it prints the plan itself, exactly what the engine is given, and asks
-nobody.`,
+	cmd := scriptCommand("plan SCRIPT [flags]", "Preview a script's load without running it",
+		`Shows a script's offered rate over time, its totals and its cluster requirements. With --brokers, it also checks,
+read-only, which of the plan's topics and consumer groups are already in use and how a run would treat them. With
+--json, it prints the plan exactly as the engine receives it and does not contact the cluster.`,
 		`  loadscript plan scripts/spike.star
   loadscript plan scripts/spike.star --spike-rate 50k/s --duration 1m
-  loadscript plan scripts/spike.star --brokers host:9092  # is anything of it in use there?
+  loadscript plan scripts/spike.star --brokers host:9092  # check for topics and groups in use
   loadscript plan --json scripts/spike.star`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
 			path, settings, err := oneScript(cmd, cl, f)
 			if err != nil {
@@ -357,19 +357,19 @@ nobody.`,
 		})
 	secure.add(cmd.Flags())
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the plan as JSON")
-	cmd.Flags().IntVar(&width, "width", 0, "`columns` of the chart (default: the terminal's, or 100)")
+	cmd.Flags().IntVar(&width, "width", 0, "chart width in `columns` (default: the terminal width, or 100)")
 	return cmd
 }
 
-// chartWidth is the width asked for, that of the terminal, or 100.
+// chartWidth returns the requested width, the terminal's width, or 100.
 func chartWidth(w io.Writer, asked int) int {
 	return cmp.Or(max(asked, 0), columns.Of(w), 100)
 }
 
 func newDoc(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
-		Use: "doc [NAME]", Short: "The language: built-ins, units, thresholds",
-		Long: "Prints what a built-in does and takes. Without a name, lists all of them and the other pages.",
+		Use: "doc [NAME]", Short: "Show the language reference",
+		Long: "Prints the reference for a built-in, module or topic. Without a name, lists them all.",
 		Example: `  loadscript doc
   loadscript doc produce
   loadscript doc gen.bytes
@@ -391,9 +391,9 @@ func newDoc(stdout io.Writer) *cobra.Command {
 				return nil
 			}
 			if n := diag.Nearest(name, docgen.Names()); n != "" {
-				return usagef("nothing is called %q: did you mean `loadscript doc %s`?", name, n)
+				return usagef("no documentation for %q: did you mean `loadscript doc %s`?", name, n)
 			}
-			return usagef("nothing is called %q: `loadscript doc` lists everything", name)
+			return usagef("no documentation for %q: `loadscript doc` lists all names", name)
 		},
 	}
 }

@@ -12,26 +12,26 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-const compareLong = `Holds runs against each other. Each argument is a results folder of run, a folder of several (as run --repeat makes
-it) or a pattern in quotes; the first is the one that the others are held against.
+const compareLong = `Compares runs statistically. Each argument is a results directory, a directory of them (as written by run --repeat),
+or a quoted glob pattern. The first argument is the baseline.
 
-The unit is a run, because the records inside one depend on each other. Medians have 95 % confidence intervals (from
-six runs on), differences are judged by the Mann-Whitney U test, corrected over all metrics by Holm's method. If no
-difference is beyond noise ("~"), the smallest that would have been is printed. Ten runs of each side, in turns, are
-the usual number: run --ab does that.`
+Each run is one sample, because the records within a run are not independent. Medians have 95 % confidence intervals
+from six runs on. Differences are tested with the Mann-Whitney U test, with Holm's correction over all metrics. For a
+difference that is not significant ("~"), the smallest detectable change is shown. Ten interleaved runs per side are
+recommended; run --ab does that.`
 
 func newCompare(stdout io.Writer) *cobra.Command {
 	var asJSON, gate bool
 	var page string
 	var margin float64
 	cmd := &cobra.Command{
-		Use: "compare A B [C…]", Short: "Do runs differ, beyond noise?", Long: compareLong,
+		Use: "compare A B [C…]", Short: "Compare runs for significant differences", Long: compareLong,
 		Example: `  loadscript compare out/base out/cand
   loadscript compare 'results/monday-*' 'results/tuesday-*' --html compare.html
-  loadscript compare out/base out/cand --gate --margin 3    # for CI: fails if something is worse`,
+  loadscript compare out/base out/cand --gate --margin 3    # for CI: fail on a regression`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return usagef("compare needs two sides at least: loadscript compare out/base out/cand")
+				return usagef("compare needs at least two sides: loadscript compare out/base out/cand")
 			}
 			return nil
 		},
@@ -54,36 +54,36 @@ func newCompare(stdout io.Writer) *cobra.Command {
 				write = compare.WriteJSON
 			}
 			if err := write(stdout, c); err != nil {
-				return &exit{code: plan.ExitInternal, msg: fmt.Sprintf("printing the comparison: %v", err)}
+				return &exit{code: plan.ExitInternal, msg: fmt.Sprintf("print comparison: %v", err)}
 			}
 			if rows := c.Regressed(); gate && len(rows) > 0 {
 				var names []string
 				for _, r := range rows {
 					names = append(names, r.Scenario+" "+r.Metric)
 				}
-				return &exit{code: plan.ExitThreshold, msg: fmt.Sprintf("worse by more than %v %%, beyond noise: %s", margin, strings.Join(names, ", "))}
+				return &exit{code: plan.ExitThreshold, msg: fmt.Sprintf("significant regression of more than %v %%: %s", margin, strings.Join(names, ", "))}
 			}
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print it as JSON")
-	cmd.Flags().StringVar(&page, "html", "", "write a page with the runs drawn side by side to this `file`")
-	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargin, "changes below so many `percent` are slight")
-	cmd.Flags().BoolVar(&gate, "gate", false, "exit code 99 if something is worse beyond noise and the margin")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	cmd.Flags().StringVar(&page, "html", "", "write an HTML comparison to this `file`")
+	cmd.Flags().Float64Var(&margin, "margin", 100*compare.DefaultMargin, "report changes below this `percent` as slight")
+	cmd.Flags().BoolVar(&gate, "gate", false, "exit with code 99 on a significant regression beyond the margin")
 	return cmd
 }
 
 func writeComparePage(path string, c *compare.Comparison, groups []compare.Group) error {
 	f, err := os.Create(path)
 	if err != nil {
-		return fmt.Errorf("the page of the comparison: %w", err)
+		return fmt.Errorf("write comparison page: %w", err)
 	}
 	err = compare.WritePage(f, c, groups)
 	if e := f.Close(); err == nil {
 		err = e
 	}
 	if err != nil {
-		return fmt.Errorf("the page of the comparison: %s", fileTrouble(err))
+		return fmt.Errorf("write comparison page: %s", fileTrouble(err))
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// A disk without room: the verdict is printed, and the files are kept elsewhere.
+// On a full disk, the summary is still printed and the files are written elsewhere.
 func TestRunPlanOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	if err := syscall.Mount("loadscript-test", dir, "tmpfs", 0, "size=64k"); err != nil {
@@ -35,7 +35,7 @@ func TestRunPlanOnAFullDisk(t *testing.T) {
 	t.Setenv("TMPDIR", spare)
 	var out, errs bytes.Buffer
 	code := runPlan(t.Context(), tinyPlan(), runOptions{Brokers: c.ListenAddrs(), Out: filepath.Join(dir, "out"), Quiet: true, Stdout: &out, Stderr: &errs})
-	if code != plan.ExitInternal || !strings.Contains(errs.String(), "no space left on device (free some, or choose another folder with --out)") {
+	if code != plan.ExitInternal || !strings.Contains(errs.String(), "no space left on device (free some space, or choose another directory with --out)") {
 		t.Errorf("exit code %d\n%s", code, errs.String())
 	}
 	if !strings.Contains(out.String(), "300 acknowledged, 0 lost") || !strings.Contains(out.String(), spare) {

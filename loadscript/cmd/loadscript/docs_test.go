@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/tools/pages"
 )
 
-// TestDocs: docs/LOADSCRIPT_CLI.md is what the commands say of themselves.
+// docs/LOADSCRIPT_CLI.md matches the commands' help.
 func TestDocs(t *testing.T) {
 	pages.Same(t, "../../../docs/LOADSCRIPT_CLI.md", pages.Commands(newRoot(io.Discard, io.Discard)), *update)
 }

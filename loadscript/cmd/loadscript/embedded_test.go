@@ -30,7 +30,7 @@ func TestRunPlanWithEmbeddedBroker(t *testing.T) {
 		t.Errorf("exit code %d, results %+v", code, res.Verdict)
 	}
 	if len(res.Preflight) < 8 {
-		t.Errorf("the machine was not looked at: %v", res.Preflight)
+		t.Errorf("no preflight checks: %v", res.Preflight)
 	}
 	if errs.Len() > 0 {
 		t.Errorf("quiet, and on stderr: %s", errs.String())
@@ -78,7 +78,7 @@ func TestABTakesTurns(t *testing.T) {
 	for _, d := range []string{"base/1", "cand/1", "base/2", "cand/2"} {
 		i := strings.Index(out.String(), filepath.Join(dir, d))
 		if i <= at {
-			t.Errorf("%s is not in its turn:\n%s", d, out.String())
+			t.Errorf("%s ran out of order:\n%s", d, out.String())
 		}
 		at = i
 		if _, err := report.ReadResults(filepath.Join(dir, d)); err != nil {

@@ -19,16 +19,16 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
-// formatFlags are those of gofmt, which its users know.
+// formatFlags mirror gofmt's flags.
 type formatFlags struct{ list, diff, write bool }
 
 func newFmt(stdin io.Reader, stdout, stderr io.Writer) *cobra.Command {
 	var f formatFlags
 	cmd := &cobra.Command{
-		Use: "fmt [FILE | FOLDER]…", Short: "Format scripts",
-		Long: `Formats scripts as buildifier does. Without -w nothing is changed: the formatted text goes to stdout, or with -l the
-names of the files that would change, or with -d what would change. Without files it reads stdin. A file that is
-no Starlark is left alone. Exit code 107 if there is one; with -l and -d also 99 if a file would change, for CI.`,
+		Use: "fmt [FILE | DIR]…", Short: "Format scripts",
+		Long: `Formats scripts in buildifier style. By default it prints the result to stdout; -l lists the files that would change,
+-d shows a diff, and only -w modifies files. Without arguments it reads stdin. A file with a syntax error is left
+unchanged, and the exit code is 107. With -l or -d, the exit code is 99 if a file would change.`,
 		Example: `  loadscript fmt -w scripts
   loadscript fmt -d scripts/spike.star`,
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -51,19 +51,19 @@ no Starlark is left alone. Exit code 107 if there is one; with -l and -d also 99
 		},
 	}
 	flags := cmd.Flags()
-	flags.BoolVarP(&f.list, "list", "l", false, "only name the files that would change")
-	flags.BoolVarP(&f.diff, "diff", "d", false, "show what would change")
-	flags.BoolVarP(&f.write, "write", "w", false, "write the files back")
+	flags.BoolVarP(&f.list, "list", "l", false, "list the files that would change")
+	flags.BoolVarP(&f.diff, "diff", "d", false, "show a diff of the changes")
+	flags.BoolVarP(&f.write, "write", "w", false, "rewrite the files in place")
 	return cmd
 }
 
-// scriptFiles are the files named, and all scripts in the folders named or below them.
+// scriptFiles returns the named files, and all scripts under the named directories.
 func scriptFiles(args []string) ([]string, error) {
 	var files []string
 	for _, a := range args {
 		st, err := os.Stat(a)
 		if err != nil {
-			return nil, usagef("there is no %s", a)
+			return nil, usagef("%s: no such file or directory", a)
 		}
 		if !st.IsDir() {
 			files = append(files, a)
@@ -109,7 +109,7 @@ func (f *formatFlags) all(files []string, stdout, stderr io.Writer) error {
 	return nil
 }
 
-// one formats one text and says so as the flags ask. The text is nil if it is no Starlark.
+// one formats one text and prints what the flags ask for. It returns nil text on a syntax error.
 func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) ([]byte, error) {
 	formatted, err := format(name, text)
 	if err != nil {
@@ -135,9 +135,9 @@ func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) ([
 	return formatted, nil
 }
 
-// format is the text as buildifier prints it, without the changes that it makes to Bazel's own files.
+// format formats like buildifier, without its Bazel-specific rewrites.
 func format(name string, text []byte) ([]byte, error) {
-	text = saved.Text(text) // as run reads it
+	text = saved.Text(text) // decode as run does
 	if err := script.CheckSyntax(name, text); err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func format(name string, text []byte) ([]byte, error) {
 	return build.FormatWithoutRewriting(file), nil
 }
 
-// writeBack replaces a file at once, with its permissions.
+// writeBack replaces a file atomically and keeps its permissions.
 func writeBack(path string, text []byte) error {
 	st, err := os.Stat(path)
 	if err != nil {
@@ -165,7 +165,7 @@ func writeBack(path string, text []byte) error {
 		return err
 	}
 	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real // the file, not the link to it
+		path = real // replace the target, not the link
 	}
 	return os.Rename(tmp.Name(), path)
 }

@@ -1,9 +1,9 @@
-// Command loadscript is a load tester for Kafka-protocol brokers whose scenarios are Starlark scripts.
+// Command loadscript is a load tester for Kafka-protocol brokers, with scenarios written in Starlark.
 //
 //	loadscript run scripts/spike.star --rate 5k/s
 //
-// main.go is the process (signals, exit codes), root.go the command tree, args.go the command line of a script, and run.go the
-// hand-over to the engine.
+// main.go handles signals and exit codes, root.go builds the command tree, args.go parses a script's command line, and
+// run.go calls the engine.
 package main
 
 import (
@@ -24,22 +24,23 @@ func main() {
 	os.Exit(int(mainCode()))
 }
 
-// mainCode is the whole program: the first signal ends the context, the second the process.
+// mainCode runs the program and returns its exit code.
 func mainCode() plan.ExitCode {
 	ctx, stop := onSignals(context.Background())
 	defer stop()
 	return execute(ctx, os.Args[1:], os.Stdout, os.Stderr)
 }
 
-// doubled is how close a second signal must follow to be the first one again: timeout(1) sends each to its child and then to the
-// group that the child is in.
+// duplicateWindow is the interval within which a second signal counts as a duplicate of the first. timeout(1) sends
+// each signal to its child and then to the child's process group.
 const doubled = 100 * time.Millisecond
 
-// errSignal is why the context ends.
+// errSignal is the context's cancellation cause after a signal.
 var errSignal = errors.New("stopped by a signal")
 
-// onSignals ends the context on the first INT, TERM or HUP, so that the report can still be written, and the process on the second. A closed
-// terminal says HUP by its shell and by the kernel: that is no second signal, and output that nobody takes any more must not end the process.
+// onSignals cancels the context on the first SIGINT, SIGTERM or SIGHUP, so the report can still be written, and exits
+// on the second. A closed terminal delivers SIGHUP from both the shell and the kernel, so SIGHUP never counts as the
+// second signal, and it makes the process ignore SIGPIPE.
 func onSignals(parent context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	signals := make(chan os.Signal, 2)
@@ -64,7 +65,7 @@ func onSignals(parent context.Context) (context.Context, func()) {
 					if time.Since(first) < doubled || sig == syscall.SIGHUP {
 						continue
 					}
-					fmt.Fprintln(os.Stderr, "loadscript: stopped at once by a second signal: of a run there is no report and nothing is verified, its folder has the series so far")
+					fmt.Fprintln(os.Stderr, "loadscript: second signal, exiting immediately: no report and no verification; the results directory has the time series so far")
 					os.Exit(int(plan.ExitKilled))
 				}
 				first = time.Now()

@@ -20,7 +20,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var update = flag.Bool("update", false, "write what the program prints into the expectations of testdata")
+var update = flag.Bool("update", false, "rewrite the golden files in testdata")
 
 // waitEnv makes the test binary wait for signals instead of testing.
 const waitEnv = "LOADSCRIPT_TEST_WAIT"
@@ -34,7 +34,8 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"loadscript": main})
 }
 
-// later are flags that came after scripts had been written which may have parameters of these names. Such a script keeps them, and gets them by -p.
+// newerFlags were added after scripts could already declare parameters with these names. Such a script keeps its
+// parameter and sets it with -p.
 var later = []string{"omb_driver", "only_new_topics", "prepare_limit", "run_id", "sasl_token_file", "schema_registry", "segment", "start_at"}
 
 // TestScriptsKeepTheirParameters: a new flag breaks no script.
@@ -54,7 +55,8 @@ func TestScriptsKeepTheirParameters(t *testing.T) {
 	}
 }
 
-// A script cannot declare a parameter that is a flag of the commands which read it: it could never be set.
+// A script cannot declare a parameter named like a flag of the commands that evaluate it, because it could never be
+// set.
 func TestFlagsAreReserved(t *testing.T) {
 	root := newRoot(io.Discard, io.Discard)
 	for _, name := range []string{"run", "check", "plan"} {
@@ -84,6 +86,6 @@ func TestSignalsStop(t *testing.T) {
 	ctx, stop := onSignals(context.Background())
 	stop()
 	if ctx.Err() == nil {
-		t.Error("the context lives on")
+		t.Error("the context was not cancelled")
 	}
 }

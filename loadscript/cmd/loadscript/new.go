@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// firstScript is what a new script says. %s is its name.
-const firstScript = `"""What this load is for, in a line: loadscript list shows it."""
+// firstScript is the template of a new script. %[1]s is its name.
+const firstScript = `"""Describe this load test in one line; loadscript list shows it."""
 
 rate = param("rate", "1k/s", help = "records per second")
 duration = param("duration", "30s", help = "length of the run")
@@ -31,14 +31,13 @@ scenario(
 )
 `
 
-// notInNames are the characters of a file's name that a topic cannot have.
+// notInNames matches the characters that a topic name cannot contain.
 var notInNames = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
 
 func newNew(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
-		Use: "new [NAME]", Short: "Write a small script to begin with",
-		Long: `Writes a small script to begin with into NAME.star (default: script.star), which must not exist yet. It runs as it
-stands.`,
+		Use: "new [NAME]", Short: "Create a starter script",
+		Long: `Writes a ready-to-run starter script to NAME.star (default: script.star). The file must not exist yet.`,
 		Example: `  loadscript new checkout
   loadscript run checkout.star --rate 5k/s`,
 		Args: cobra.MaximumNArgs(1),
@@ -49,12 +48,12 @@ stands.`,
 			}
 			name := notInNames.ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".star"), "-")
 			if strings.Trim(name, ".-") == "" {
-				return usagef("%q is no name for a script; for example `loadscript new checkout`", args[0])
+				return usagef("invalid script name %q; for example `loadscript new checkout`", args[0])
 			}
 			f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 			switch {
 			case errors.Is(err, fs.ErrExist):
-				return usagef("%s is there already: choose another name", path)
+				return usagef("%s already exists: choose another name", path)
 			case err != nil:
 				return usagef("%v", err)
 			}
@@ -64,8 +63,8 @@ stands.`,
 			if err := f.Close(); err != nil {
 				return fmt.Errorf("writing %s: %w", path, err)
 			}
-			// As it was called: in a checkout that is bin/loadscript.
-			_, err = fmt.Fprintf(stdout, "%s is written\n  %[2]s run %[1]s                        # against a broker of its own\n  %[2]s run %[1]s --brokers host:9092\n", path, os.Args[0])
+			// Use the name that the program was called by, such as bin/loadscript.
+			_, err = fmt.Fprintf(stdout, "created %s\n  %[2]s run %[1]s                        # against an embedded broker\n  %[2]s run %[1]s --brokers host:9092\n", path, os.Args[0])
 			return err
 		},
 	}

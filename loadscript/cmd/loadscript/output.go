@@ -17,39 +17,39 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// liveOptions say who hears of the run while it goes.
+// liveOptions configure the export of live metrics.
 type liveOptions struct {
 	Prometheus  string // host:port to serve on
 	RemoteWrite string // URL to send to
 }
 
-// outputs are what is written and told while a run goes.
+// outputs are the files and exporters that are written during a run.
 type outputs struct {
-	sink   report.Sink // nil: nobody listens
+	sink   report.Sink // nil if there are no outputs
 	files  *report.Recorder
-	parcel *parcel // of a segment
+	parcel *parcel // only with --segment
 	server *live.Server
 	pusher *live.Pusher
 	code   plan.ExitCode
 }
 
-// openOutputs opens what the options ask for. Failing now is kinder than after the run.
+// openOutputs opens the requested outputs before the run, so that errors surface early.
 func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, err error) {
 	o := &outputs{}
 	var tee report.Tee
 	defer func() {
 		if err != nil {
-			o.close(io.Discard) // the error at hand is the one to tell
+			o.close(io.Discard) // report the original error
 		}
 	}()
 	if opts.Out != "" {
 		if o.files, err = report.NewRecorder(opts.Out, p); err != nil {
-			return nil, fmt.Errorf("the results folder %s: %s", opts.Out, fileTrouble(err))
+			return nil, fmt.Errorf("results directory %s: %s", opts.Out, fileTrouble(err))
 		}
 		tee = append(tee, o.files)
 		if opts.Segment.Of > 0 {
 			if o.parcel, err = createParcel(opts.Out); err != nil {
-				return nil, fmt.Errorf("the results folder %s: %s", opts.Out, fileTrouble(err))
+				return nil, fmt.Errorf("results directory %s: %s", opts.Out, fileTrouble(err))
 			}
 		}
 	}
@@ -58,14 +58,14 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 		tee = append(tee, metrics)
 		if opts.Live.Prometheus != "" {
 			if o.server, err = live.Serve(opts.Live.Prometheus, metrics); err != nil {
-				return nil, fmt.Errorf("--prometheus %s: %w: want host:port of this machine that is free, for example :9100", opts.Live.Prometheus, err)
+				return nil, fmt.Errorf("--prometheus %s: %w: want a free local host:port, for example :9100", opts.Live.Prometheus, err)
 			}
 			if !opts.Quiet {
 				note(fmt.Sprintf("metrics at http://%s/metrics", o.server.Addr))
 			}
 		}
 		if opts.Live.RemoteWrite != "" {
-			o.pusher, err = live.NewPusher(opts.Live.RemoteWrite, metrics, func(err error) { note(fmt.Sprintf("remote write: %v; the run goes on", err)) })
+			o.pusher, err = live.NewPusher(opts.Live.RemoteWrite, metrics, func(err error) { note(fmt.Sprintf("remote write: %v; the run continues", err)) })
 			if err != nil {
 				return nil, fmt.Errorf("--remote-write: %w", err)
 			}
@@ -77,8 +77,8 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 	return o, nil
 }
 
-// close ends all of them and says what went wrong. Files that are not whole are a failure of loadscript; metrics that did not
-// arrive are not, since the report has them. The second call does nothing.
+// close closes all outputs and reports their errors. An incomplete file fails the run; undelivered metrics do not,
+// since the report has them. It is idempotent.
 func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 	if o.pusher != nil {
 		if err := o.pusher.Close(); err != nil {
@@ -88,20 +88,20 @@ func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 	}
 	if o.server != nil {
 		if err := o.server.Close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: ending the metrics server: %v\n", err)
+			fmt.Fprintf(stderr, "loadscript: stop metrics server: %v\n", err)
 		}
 		o.server = nil
 	}
 	if o.parcel != nil {
 		if err := o.parcel.close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: %s is not whole, and this segment cannot be merged: %s\n", parcelFile, fileTrouble(err))
+			fmt.Fprintf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", parcelFile, fileTrouble(err))
 			o.code = plan.ExitInternal
 		}
 		o.parcel = nil
 	}
 	if o.files != nil {
 		if err := o.files.Close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: what was written during the run is not whole: %s\n", fileTrouble(err))
+			fmt.Fprintf(stderr, "loadscript: the files written during the run are incomplete: %s\n", fileTrouble(err))
 			o.code = plan.ExitInternal
 		}
 		o.files = nil
@@ -109,19 +109,19 @@ func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 	return o.code
 }
 
-// fileTrouble is an error about files, with what would help.
+// describeFileError formats a file error with advice.
 func fileTrouble(err error) string {
 	text := strings.ReplaceAll(err.Error(), "\n", "; ")
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return text + " (free some, or choose another folder with --out)"
+		return text + " (free some space, or choose another directory with --out)"
 	case errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
-		return text + " (choose a folder of yours with --out)"
+		return text + " (choose a writable directory with --out)"
 	}
 	return text
 }
 
-// programVersion is what the results and the metrics say of this program.
+// programVersion returns the version string used in results and metrics.
 func programVersion() string {
 	b := readBuildInfo()
 	commit := b.Commit
@@ -134,14 +134,14 @@ func programVersion() string {
 	return fmt.Sprintf("%s (%s)", b.Version, commit)
 }
 
-// loadStatement finds the modules of a script: their names are constants.
+// loadStatement matches a script's load statements, whose module names are always literals.
 var loadStatement = regexp.MustCompile(`(?m)^\s*load\(\s*["']([^"']+)["']`)
 
-// maxSources bounds the files that are looked at for their hashes.
+// maxSources limits the files that are hashed.
 const maxSources = 64
 
-// sources are the script and the modules below its folder that it loads, with hashes. A file that cannot be read any more is
-// left out: the plan was made already.
+// sources returns the script and the local modules that it loads, with their hashes. It skips files that are no longer
+// readable, since the plan is already built.
 func sources(script string) (list []report.Source) {
 	read := os.ReadFile
 	if shipped(script) {

@@ -161,7 +161,7 @@ func TestRepeatAndCompare(t *testing.T) {
 	if code := execute(t.Context(), []string{"compare", filepath.Join(dir, "a"), filepath.Join(dir, "b"), "--html", page, "--gate"}, &out, &errs); code != plan.ExitPass {
 		t.Errorf("exit code %d: %s", code, errs.String())
 	}
-	if st, err := os.Stat(page); err != nil || st.Size() == 0 || !strings.Contains(out.String(), "with so few runs no change could be believed") {
+	if st, err := os.Stat(page); err != nil || st.Size() == 0 || !strings.Contains(out.String(), "too few runs to detect any change") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }
@@ -178,7 +178,7 @@ func TestRepeatThatIsInterruptedAtOnce(t *testing.T) {
 	}
 }
 
-// What a run tells on its way does not follow its number on the same line.
+// A run's notes do not follow its number on the same line.
 func TestRunsThatTalk(t *testing.T) {
 	t.Parallel()
 	var out, errs bytes.Buffer

@@ -14,11 +14,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// manyRuns is --repeat and --ab.
+// repeatFlags holds --repeat and --ab.
 type manyRuns struct {
 	repeat int
 	ab     string
-	sides  []side // of --ab
+	sides  []side // parsed from --ab
 }
 
 // side is a binary under test.
@@ -28,7 +28,7 @@ const defaultRepeat = 10
 
 func (m *manyRuns) asked() bool { return m.repeat > 1 || m.ab != "" }
 
-// check looks at the flags and what they name.
+// check validates the flags and the binaries that they name.
 func (m *manyRuns) check(flags *pflag.FlagSet) error {
 	if flags.Changed("repeat") && m.repeat < 1 {
 		return usagef("--repeat %d: want a number of runs, such as 10", m.repeat)
@@ -38,10 +38,10 @@ func (m *manyRuns) check(flags *pflag.FlagSet) error {
 	}
 	for _, name := range []string{"brokers", "bootstrap-server", "streambus", "cluster"} {
 		if flags.Changed(name) {
-			return usagef("--ab starts its own brokers: leave --%s out", name)
+			return usagef("--ab starts its own brokers and cannot be combined with --%s", name)
 		}
 	}
-	const want = "want two names with the streambus binaries they stand for: --ab base=./old/streambus,cand=bin/streambus"
+	const want = "want two named streambus binaries: --ab base=./old/streambus,cand=bin/streambus"
 	m.sides = nil
 	for _, part := range strings.Split(m.ab, ",") {
 		name, path, ok := strings.Cut(part, "=")
@@ -49,7 +49,7 @@ func (m *manyRuns) check(flags *pflag.FlagSet) error {
 			return usagef("--ab %s: %s", m.ab, want)
 		}
 		if st, err := os.Stat(path); err != nil || st.IsDir() || st.Mode()&0o111 == 0 {
-			return usagef("--ab: %s is no program that can be started", path)
+			return usagef("--ab: %s is not an executable file", path)
 		}
 		m.sides = append(m.sides, side{name, path})
 	}
@@ -62,8 +62,8 @@ func (m *manyRuns) check(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// run drives the plan again and again and returns the worst verdict. --ab takes turns, so that a machine that drifts does so for
-// both sides, and compares at the end. A signal ends it after the run at hand.
+// run repeats the plan and returns the most severe exit code. --ab interleaves the sides, so that machine drift affects
+// both, and compares them at the end. After a signal, no further run starts.
 func (m *manyRuns) run(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 	sides := m.sides
 	if len(sides) == 0 {
@@ -85,14 +85,14 @@ func (m *manyRuns) run(ctx context.Context, p *plan.Plan, opts runOptions) plan.
 			groups[j] = filepath.Join(root, s.name)
 			one.Streambus, one.Out = s.binary, filepath.Join(groups[j], strconv.Itoa(i+1))
 			end := "  "
-			if !opts.Quiet { // the run itself has more to say before its verdict
+			if !opts.Quiet { // the run prints progress before its result
 				end = "\n"
 			}
 			fmt.Fprintf(one.Stdout, "run %d of %d%s", i*len(sides)+j+1, m.repeat*len(sides), end)
 			c := runPlan(ctx, p, one)
 			code = plan.Worse(code, c)
 			if _, err := os.Stat(filepath.Join(one.Out, "results.json")); err != nil {
-				return code // nothing was driven: the next would not be either
+				return code // the run did not start, and neither would the next
 			}
 			done++
 		}
@@ -102,7 +102,7 @@ func (m *manyRuns) run(ctx context.Context, p *plan.Plan, opts runOptions) plan.
 		code = plan.Worse(code, plan.ExitSignal)
 	}
 	if done < len(sides) {
-		return code // one side never ran: there is nothing to sum up
+		return code // one side never ran, so there is nothing to summarize
 	}
 	if err := summarize(opts, root, groups); err != nil {
 		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
@@ -111,7 +111,7 @@ func (m *manyRuns) run(ctx context.Context, p *plan.Plan, opts runOptions) plan.
 	return code
 }
 
-// comparePage is the name of the comparison in the results folder.
+// comparePage is the comparison's file name in the results directory.
 const comparePage = "compare.html"
 
 // summarize prints the medians of one group, or the comparison of two.

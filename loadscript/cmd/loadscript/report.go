@@ -17,14 +17,13 @@ import (
 func newReport(stdout io.Writer) *cobra.Command {
 	var quiet bool
 	cmd := &cobra.Command{
-		Use: "report FOLDER…", Short: "Make the report of a run again",
-		Long: `Reads results.json in a results folder and writes what is made from it again: report.html, bench.txt, junit.xml, and
-series.csv and events.jsonl if they are not there. Then it prints the verdict. The exit code says whether that worked,
-not how the run ended.`,
+		Use: "report DIR…", Short: "Regenerate the report of a run",
+		Long: `Reads results.json in a results directory and regenerates report.html, bench.txt and junit.xml, plus series.csv and
+events.jsonl if they are missing. It then prints the summary. The exit code reflects this command, not the run.`,
 		Example: `  loadscript report loadscript-results/spike-20261125-101500`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("report needs a results folder of run: loadscript report loadscript-results/…")
+				return usagef("report needs a results directory: loadscript report loadscript-results/…")
 			}
 			return nil
 		},
@@ -32,7 +31,7 @@ not how the run ended.`,
 			for _, dir := range args {
 				res, err := report.ReadResults(dir)
 				if errors.Is(err, fs.ErrNotExist) {
-					return usagef("%s holds no %s: is it a results folder of `loadscript run`?", dir, report.ResultsFile)
+					return usagef("%s contains no %s: is it a results directory of `loadscript run`?", dir, report.ResultsFile)
 				}
 				if err != nil {
 					return usagef("%s", strings.TrimPrefix(err.Error(), "report: "))
@@ -44,7 +43,7 @@ not how the run ended.`,
 					continue
 				}
 				if err := report.WriteVerdict(stdout, res, []string{"report   " + filepath.Join(dir, report.PageFile)}, colored(stdout)); err != nil {
-					return &exit{code: plan.ExitInternal, msg: fmt.Sprintf("printing the verdict: %v", err)}
+					return &exit{code: plan.ExitInternal, msg: fmt.Sprintf("print summary: %v", err)}
 				}
 			}
 			return nil

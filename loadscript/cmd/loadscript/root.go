@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/tools/columns"
 )
 
-// exit carries an exit code through cobra. Its message has been printed unless msg is set.
+// exit carries an exit code through cobra. If msg is empty, the error has already been printed.
 type exit struct {
 	code plan.ExitCode
 	msg  string
@@ -31,7 +31,7 @@ func usagef(format string, args ...any) error {
 // execute runs one command line and returns the exit code of the process.
 func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.ExitCode {
 	if len(args) > 0 && strings.HasSuffix(args[0], ".star") {
-		fmt.Fprintf(stderr, "loadscript: what is to be done with %s?\n  did you mean `loadscript run %s`?\n", args[0], strings.Join(args, " "))
+		fmt.Fprintf(stderr, "loadscript: missing command before %s\n  did you mean `loadscript run %s`?\n", args[0], strings.Join(args, " "))
 		return plan.ExitConfig
 	}
 	root := newRoot(stdout, stderr)
@@ -48,7 +48,7 @@ func execute(ctx context.Context, args []string, stdout, stderr io.Writer) plan.
 			fmt.Fprintf(stderr, "loadscript: %s\n", e.msg)
 		}
 		return e.code
-	default: // cobra's own: unknown commands and flags, wrong numbers of arguments
+	default: // cobra's errors: unknown commands or flags, wrong argument counts
 		msg := strings.TrimSpace(err.Error())
 		fmt.Fprintf(stderr, "loadscript: %s\n", msg)
 		if hint := unknownCommandHint(args, msg); hint != "" {
@@ -77,29 +77,29 @@ func unknownCommandHint(args []string, msg string) string {
 	return ""
 }
 
-const rootLong = `loadscript puts a described load on a Kafka-protocol broker, measures what it does to every record, and
-verifies that none was lost, repeated, reordered or changed.
+const rootLong = `loadscript is a load tester for Kafka-protocol brokers. It measures latency and throughput, injects faults, and
+verifies that no record was lost, duplicated, reordered or corrupted.
 
-A load is a script. The shortest one:
+A load test is a Starlark script. The shortest one:
 
   scenario("smoke", produce("loadscript-orders"), rate = "1k/s", duration = "30s")
 
-A script runs once and yields a plan; then the clock starts. So a script can be checked and its plan looked at
-before anything is sent.`
+A script is evaluated into a plan before the run starts, so you can check it and preview its load without sending
+anything.`
 
-const rootExample = `  loadscript run scripts/smoke.star                      # against a broker of its own
+const rootExample = `  loadscript run scripts/smoke.star                      # against an embedded broker
   loadscript run scripts/spike.star --brokers host:9092 --rate 5k/s
-  loadscript run scripts/spike.star --help               # what this script lets you set
-  loadscript plan scripts/spike.star                     # what it would do, without doing it
-  loadscript check scripts/*.star                        # every mistake, for CI
-  loadscript doc                                         # the language
+  loadscript run scripts/spike.star --help               # list the script's parameters
+  loadscript plan scripts/spike.star                     # preview the load
+  loadscript check scripts/*.star                        # report errors, for CI
+  loadscript doc                                         # the language reference
   loadscript doc produce`
 
 func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	which, asked := newVersion(stdout), false
 	root := &cobra.Command{
 		Use:           "loadscript",
-		Short:         "Load tests for Kafka-protocol brokers, as scripts",
+		Short:         "Scripted load tests for Kafka-protocol brokers",
 		Long:          rootLong,
 		Example:       rootExample,
 		SilenceUsage:  true,
@@ -112,14 +112,14 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 			return cmd.Help()
 		},
 	}
-	root.Flags().BoolVar(&asked, "version", false, "print which program this is")
+	root.Flags().BoolVar(&asked, "version", false, "print version information")
 	root.SuggestionsMinimumDistance = -1
 	root.DisableSuggestions = true
 	root.CompletionOptions.HiddenDefaultCmd = false
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, err) })
 	root.AddCommand(newRun(stdout, stderr), newCheck(stdout, stderr), newPlan(stdout, stderr), newCompare(stdout), newMerge(stdout, stderr), newReport(stdout), newTest(stdout, stderr),
 		newFmt(os.Stdin, stdout, stderr), newDoc(stdout), newList(stdout), newNew(stdout), newSelftest(stdout), which)
-	root.InitDefaultCompletionCmd("completion") // any argument: the commands are there already
+	root.InitDefaultCompletionCmd("completion") // the argument is irrelevant: the subcommands already exist
 	for _, c := range root.Commands() {
 		if c.Name() == "completion" {
 			c.Args, c.RunE = cobra.NoArgs, func(cmd *cobra.Command, _ []string) error { return cmd.Help() }

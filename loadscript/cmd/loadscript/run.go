@@ -23,15 +23,15 @@ import (
 	"github.com/streambus/streambus/tools/columns"
 )
 
-// runOptions is what the command line says about a run, beside the plan.
+// runOptions holds the command-line options of a run, apart from the plan.
 type runOptions struct {
 	Brokers   []string // host:port; empty = start the embedded cluster
-	Out       string   // folder of the report; it may not exist yet
-	Only      string   // name of the one scenario to drive; the plan is cut down to it already
-	Seed      *uint64  // --seed; already written into every scenario of the plan
-	Quiet     bool     // no progress, only the verdict
-	Format    string   // "text", "json" or "kafka-perf": how the verdict is printed on Stdout
-	Brief     bool     // a line instead of the verdict: one run of many
+	Out       string   // results directory; may not exist yet
+	Only      string   // --only; already applied to the plan
+	Seed      *uint64  // --seed; already applied to the plan
+	Quiet     bool     // hide progress
+	Format    string   // summary format: "text", "json" or "kafka-perf"
+	Brief     bool     // print a brief summary, for repeated runs
 	Live      liveOptions
 	Sources   []report.Source // of the plan
 	Security  kclient.Security
@@ -41,15 +41,15 @@ type runOptions struct {
 	RunID     uint64           // --run-id; 0: a random one
 	Registry  string           // --schema-registry; empty: none
 	Cluster   clusterFlags     // what to start when Brokers is empty
-	Streambus string           // path of the streambus binary for the embedded cluster; empty = look for it
+	Streambus string           // streambus binary for the embedded cluster; empty = search for it
 	Stdout    io.Writer
 	Stderr    io.Writer
 }
 
-// brokerLog is the name of the embedded broker's log in the results folder.
+// brokerLog is the embedded broker's log file in the results directory.
 const brokerLog = "broker.log"
 
-// runPlan drives the plan and returns the verdict. ctx ends on the first signal: what was measured is still reported.
+// runPlan runs the plan and returns the exit code. If a signal cancels ctx, it still reports the partial results.
 func runPlan(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 	res, code := measure(ctx, p, opts)
 	if res == nil {
@@ -58,15 +58,15 @@ func runPlan(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 	return plan.Worse(code, deliver(res, opts))
 }
 
-// measure drives the plan. Without results nothing was driven, and the code says why. With them the code is that of the outputs
-// that are written as the run goes; the verdict's is in the results.
+// measure runs the plan. If the results are nil, the run did not start and the code gives the reason. Otherwise the
+// code reflects only the streamed outputs, and the verdict is in the results.
 func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Results, plan.ExitCode) {
 	own, err := opts.Cluster.options(p)
 	if err == nil && len(opts.Brokers) > 0 && opts.Cluster.cluster != "" {
-		err = usagef("--cluster %s and --brokers exclude each other: a run starts its cluster, or is given one", opts.Cluster.cluster)
+		err = usagef("--cluster %s and --brokers are mutually exclusive", opts.Cluster.cluster)
 	}
 	if err == nil && len(opts.Brokers) == 0 && own.Kind == cluster.StreamBus && runtime.GOOS != "linux" {
-		err = usagef("a StreamBus broker runs on Linux only, so none can be started here: name a cluster with --brokers, or start Apache Kafka with --cluster kafka:1")
+		err = usagef("the embedded StreamBus broker requires Linux: use --brokers, or start Apache Kafka with --cluster kafka:1")
 	}
 	if err != nil {
 		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
@@ -84,7 +84,7 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	}
 	if opts.Out != "" {
 		if err := os.MkdirAll(opts.Out, 0o755); err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: the results folder: %v\n", err)
+			fmt.Fprintf(opts.Stderr, "loadscript: results directory: %v\n", err)
 			return nil, plan.ExitConfig
 		}
 	}
@@ -102,17 +102,17 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
-	defer out.close(opts.Stderr) // a second time does nothing
+	defer out.close(opts.Stderr) // idempotent
 	if out.parcel != nil {
 		options.Segment.Partial = out.parcel
 	}
 	options.Sink = out.sink
-	preflight := checks.Quick(ctx) // while this machine is still as the load will find it
+	preflight := checks.Quick(ctx) // before the cluster adds its own load
 	var c *cluster.Cluster
 	if len(opts.Brokers) == 0 {
 		if c, err = startCluster(ctx, own, opts, progress); err != nil {
 			if ctx.Err() != nil {
-				fmt.Fprintln(opts.Stderr, "loadscript: stopped by a signal before the cluster was up: nothing was sent")
+				fmt.Fprintln(opts.Stderr, "loadscript: stopped by a signal before the cluster was up; nothing was sent")
 				return nil, plan.ExitSignal
 			}
 			fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
@@ -128,37 +128,37 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 	said := make(chan struct{})
 	unsaid := context.AfterFunc(ctx, func() {
 		defer close(said)
-		progress.Note("stopped by a signal: the load ends, what was sent is verified, the report is written; a second signal stops at once")
+		progress.Note("stopped by a signal: ending the load, verifying sent records and writing the report; a second signal exits immediately")
 	})
 	res := drive.Run(ctx, p, options)
 	if !unsaid() {
-		<-said // before others write where it does
+		<-said // let the note finish before anything else is printed
 	}
 	progress.Done()
 	if c != nil {
 		if res.Verdict.ExitCode == int(plan.ExitUnreachable) {
-			select { // the connection breaks a moment before the process is known to be gone
+			select { // the connection breaks just before the process exit is observed
 			case <-c.Dead():
 			case <-time.After(time.Second):
 			}
 		}
 		res.Cluster.Exit = c.Exit()
 		if c.Stop() {
-			progress.Note("the broker did not end within 10 s of SIGTERM and was killed")
+			progress.Note("the broker did not exit within 10 s of SIGTERM and was killed")
 		}
 	}
 	res.Version, res.Sources, res.Preflight = programVersion(), opts.Sources, preflight
 	return res, out.close(opts.Stderr)
 }
 
-// deliver writes the files and prints the verdict.
+// deliver writes the result files and prints the summary.
 func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 	code := plan.ExitCode(res.Verdict.ExitCode)
 	var files []string
 	if opts.Out != "" {
 		dir, err := writeFiles(opts.Out, res)
 		if err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: the report is not whole: %s; the verdict below is\n", fileTrouble(err))
+			fmt.Fprintf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n", fileTrouble(err))
 			code = plan.Worse(code, plan.ExitInternal)
 		}
 		if dir != "" {
@@ -180,14 +180,14 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 		err = report.WriteVerdict(opts.Stdout, res, files, colored(opts.Stdout))
 	}
 	if err != nil {
-		fmt.Fprintf(opts.Stderr, "loadscript: printing the verdict: %v\n", err)
+		fmt.Fprintf(opts.Stderr, "loadscript: print summary: %v\n", err)
 		code = plan.Worse(code, plan.ExitInternal)
 	}
 	return code
 }
 
-// writeFiles writes the files into dir or, where that fails, into a fresh temporary folder: a run may have taken hours. It
-// returns where they are, empty if nowhere, and what went wrong.
+// writeFiles writes the result files to dir. If that fails, it falls back to a temporary directory, because the run may
+// have taken hours. It returns the directory used, or "" if both failed, and any error.
 func writeFiles(dir string, res *report.Results) (string, error) {
 	err := report.WriteFiles(dir, res)
 	if err == nil {
@@ -195,24 +195,24 @@ func writeFiles(dir string, res *report.Results) (string, error) {
 	}
 	advice := ""
 	if errors.Is(err, syscall.ENOSPC) {
-		advice = "; make room, or give --out a folder on another disk"
+		advice = "; free some space, or set --out to a directory on another disk"
 	}
 	spare, tempErr := os.MkdirTemp("", "loadscript-results-")
 	if tempErr == nil {
 		tempErr = report.WriteFiles(spare, res)
 	}
 	if tempErr != nil {
-		return "", fmt.Errorf("%w%s; nor could they be kept in a temporary folder: %w", err, advice, tempErr)
+		return "", fmt.Errorf("%w%s; writing to a temporary directory also failed: %w", err, advice, tempErr)
 	}
-	return spare, fmt.Errorf("%w%s; this time they are in %s", err, advice, spare)
+	return spare, fmt.Errorf("%w%s; they were written to %s instead", err, advice, spare)
 }
 
-// colored says whether w is a terminal that wants colors (https://no-color.org).
+// colored reports whether w is a terminal with colors enabled (https://no-color.org).
 func colored(w io.Writer) bool {
 	return columns.Of(w) > 0 && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-// local says whether all brokers are on this machine's loopback.
+// local reports whether all brokers are on the loopback interface.
 func local(brokers []string) bool {
 	for _, b := range brokers {
 		host, _, err := net.SplitHostPort(b)

@@ -18,8 +18,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// tinyPlan offers 300 records in 0.3 s. Its threshold on a latency keeps the verdict of a busy machine out of the test: see
-// drive's rules of validity.
+// tinyPlan offers 300 records in 0.3 s. Its latency threshold keeps a busy machine from invalidating the run; see the
+// validity rules in package evaluate.
 func tinyPlan() *plan.Plan {
 	topic := plan.Topic{Name: "orders", Partitions: 2, Replication: 1}
 	return &plan.Plan{Script: "tiny.star", Scenarios: []plan.Scenario{{
@@ -70,7 +70,7 @@ func TestRunPlanWithoutBinary(t *testing.T) {
 	}
 }
 
-// A broker that goes away for good: what it acknowledged until then is in the report, and the verdict says what to look at.
+// If the broker disappears for good, the report keeps what was acknowledged and the verdict says what to check.
 func TestRunPlanWhenBrokersGoAway(t *testing.T) {
 	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
@@ -94,7 +94,8 @@ func TestRunPlanWhenBrokersGoAway(t *testing.T) {
 				stored += info.HighWatermark
 			}
 		}
-		for before := requests.Load(); requests.Load() < before+6; time.Sleep(5 * time.Millisecond) { // five wait for an answer at most
+		// at most five records are in flight
+		for before := requests.Load(); requests.Load() < before+6; time.Sleep(5 * time.Millisecond) {
 		}
 		c.Close()
 	})
@@ -111,7 +112,7 @@ func TestRunPlanWhenBrokersGoAway(t *testing.T) {
 	}
 }
 
-// A login that is right, and one that is not.
+// Authentication with a correct and with a wrong password.
 func TestRunPlanWithAWrongPassword(t *testing.T) {
 	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-256", "alice", "secret"))

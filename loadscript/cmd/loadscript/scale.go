@@ -9,22 +9,22 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
 
-// A command line without a script is that of the program's own load.star: all that it says is a parameter there.
+// plainScript runs if the command line names no script; the flags are then its parameters.
 const plainScript = ownPrefix + "load.star"
 
-// common are the settings that every script has, whether it declares them or not.
+// commonSettings work with every script, even if it does not declare them.
 var common = []string{"rate", "duration", "nodes"}
 
-// rescale gives a plan whose script does not declare them another rate, another length, and another cluster.
+// rescale applies --rate, --duration and --nodes to a script that does not declare them.
 func rescale(s *script.Script) error {
 	for _, set := range s.Unused {
-		scale, help := scaleRate, "highest rate of the load, all others in proportion"
+		scale, help := scaleRate, "peak rate; all other rates scale proportionally"
 		switch set.Name {
 		case "rate":
 		case "duration":
-			scale, help = scaleDuration, "length of the load, all else in it in proportion"
+			scale, help = scaleDuration, "length of the load; all times scale proportionally"
 		case "nodes":
-			scale, help = scaleCluster, "brokers of the cluster that is started"
+			scale, help = scaleCluster, "number of brokers to start"
 		default:
 			continue
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/wire/bearer"
 )
 
-// securityFlags are how run comes in at a cluster that wants TLS or a login. They have the names that streambus gives them.
+// securityFlags configure TLS and SASL authentication. They have the same names as in streambus.
 type securityFlags struct {
 	tls                           bool
 	ca, cert, key, serverName     string
@@ -27,19 +27,20 @@ type securityFlags struct {
 
 func (f *securityFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.tls, "tls", false, "connect with TLS")
-	flags.StringVar(&f.ca, "tls-ca", "", "`file` with the certificates to trust, in PEM (implies --tls; default: the system's)")
-	flags.StringVar(&f.cert, "tls-cert", "", "`file` with a client certificate, in PEM (implies --tls)")
-	flags.StringVar(&f.key, "tls-key", "", "`file` with its key, in PEM")
-	flags.StringVar(&f.serverName, "tls-server-name", "", "`name` that the brokers' certificates must have, if it is not their address")
-	flags.StringVar(&f.mechanism, "sasl-mechanism", "", "log in by `PLAIN`, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
-	flags.StringVar(&f.user, "sasl-user", "", "`name` to log in as")
+	flags.StringVar(&f.ca, "tls-ca", "", "PEM `file` of CA certificates to trust (implies --tls; default: the system's)")
+	flags.StringVar(&f.cert, "tls-cert", "", "PEM `file` with the client certificate, for mutual TLS (implies --tls)")
+	flags.StringVar(&f.key, "tls-key", "", "PEM `file` with the client's private key")
+	flags.StringVar(&f.serverName, "tls-server-name", "", "`name` to verify in the brokers' certificates, if it differs from their address")
+	flags.StringVar(&f.mechanism, "sasl-mechanism", "", "SASL `mechanism`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
+	flags.StringVar(&f.user, "sasl-user", "", "SASL user `name`")
 	flags.StringVar(&f.passwordFile, "sasl-password-file", "", "`file` whose first line is the password")
-	flags.StringVar(&f.tokenFile, "sasl-token-file", "", "`file` with a token of an identity provider, to log in by OAUTHBEARER; it is read at each login")
+	flags.StringVar(&f.tokenFile, "sasl-token-file", "", "`file` with an OAUTHBEARER token; it is reread at each authentication")
 }
 
-// orElse fills in what no flag says from the environment, which streambus reads, too: STREAMBUS_SASL_USER is --sasl-user.
+// fromEnv fills unset flags from the environment variables that streambus also uses, such as STREAMBUS_SASL_USER for
+// --sasl-user.
 func (f *securityFlags) orElse(environment func(string) string) error {
-	byToken, byUser := f.tokenFile != "", f.user != "" // one way to log in that a flag names has the others count for nothing
+	byToken, byUser := f.tokenFile != "", f.user != "" // a method chosen by flag overrides the other in the environment
 	for name, field := range map[string]*string{
 		"TLS_CA": &f.ca, "TLS_CERT": &f.cert, "TLS_KEY": &f.key, "TLS_SERVER_NAME": &f.serverName,
 		"SASL_MECHANISM": &f.mechanism, "SASL_USER": &f.user, "SASL_PASSWORD_FILE": &f.passwordFile, "SASL_TOKEN_FILE": &f.tokenFile,
@@ -60,7 +61,8 @@ func (f *securityFlags) orElse(environment func(string) string) error {
 	return nil
 }
 
-// security reads the files that the flags name. brokers is what --brokers said: a broker of our own wants no login, whatever the environment has.
+// security loads the files that the flags name. brokers is the value of --brokers; if it is empty, the environment is
+// ignored, because the embedded broker needs no authentication.
 func (f *securityFlags) security(brokers []string) (s kclient.Security, err error) {
 	if len(brokers) > 0 {
 		if err := f.orElse(os.Getenv); err != nil {
@@ -71,7 +73,7 @@ func (f *securityFlags) security(brokers []string) (s kclient.Security, err erro
 		return s, nil
 	}
 	if len(brokers) == 0 {
-		return s, usagef("--tls and --sasl flags are for a cluster that --brokers names: the broker of its own that a run starts has neither")
+		return s, usagef("--tls and --sasl flags require --brokers: the embedded broker uses neither")
 	}
 	if f.tls || f.ca != "" || f.cert != "" || f.key != "" || f.serverName != "" {
 		if s.TLS, err = f.config(); err != nil {
@@ -95,7 +97,7 @@ func (f *securityFlags) security(brokers []string) (s kclient.Security, err erro
 	}
 	if s.Mechanism == kclient.OAuthBearer {
 		if f.tokenFile == "" || f.user != "" || f.passwordFile != "" {
-			return s, usagef("--sasl-mechanism %s needs --sasl-token-file, and neither user nor password: the token says who it is", s.Mechanism)
+			return s, usagef("--sasl-mechanism %s needs --sasl-token-file and takes no user or password: the token identifies the principal", s.Mechanism)
 		}
 		if _, err := bearer.Read(f.tokenFile); err != nil {
 			return s, usagef("--sasl-token-file: %v", err)
@@ -126,11 +128,11 @@ func (f *securityFlags) config() (*tls.Config, error) {
 		}
 		c.RootCAs = x509.NewCertPool()
 		if !c.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, usagef("--tls-ca %s: there is no certificate in it; it must be PEM", f.ca)
+			return nil, usagef("--tls-ca %s: no PEM certificate found", f.ca)
 		}
 	}
 	if (f.cert == "") != (f.key == "") {
-		return nil, usagef("--tls-cert and --tls-key belong together: give both")
+		return nil, usagef("--tls-cert and --tls-key must be used together")
 	}
 	if f.cert != "" {
 		pair, err := tls.LoadX509KeyPair(f.cert, f.key)

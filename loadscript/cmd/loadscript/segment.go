@@ -20,21 +20,21 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
-// segmentFlags are --segment and what belongs to it.
+// segmentFlags holds --segment and its related flags.
 type segmentFlags struct {
 	segment, start, runID string
 }
 
-// parcelFile is what a segment leaves in its results folder for `loadscript merge`.
+// partialFile holds a segment's partial results, for `loadscript merge`.
 const parcelFile = "segment.json.gz"
 
 func (f *segmentFlags) add(flags *pflag.FlagSet) {
-	flags.StringVar(&f.segment, "segment", "", "carry out a part of the run, as `2/4`: the others are other machines' (`loadscript merge` judges them together)")
-	flags.StringVar(&f.runID, "run-id", "", "`name` of the run, the same for all of its segments, and never used before")
-	flags.StringVar(&f.start, "start-at", "", "`time` at which the segments begin, as 2026-12-18T16:00:00Z; none: as soon as all are ready")
+	flags.StringVar(&f.segment, "segment", "", "run one segment of a distributed run, such as `2/4`; `loadscript merge` combines the results")
+	flags.StringVar(&f.runID, "run-id", "", "unique `name` of the run, the same for all of its segments")
+	flags.StringVar(&f.start, "start-at", "", "start `time` of the segments, such as 2026-12-18T16:00:00Z; default: as soon as all are ready")
 }
 
-// read checks the flags. The run id is 0 where none was given.
+// read validates the flags. runID is 0 if none was given.
 func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string, many *manyRuns) (g workload.Segment, runID uint64, err error) {
 	if f.runID != "" {
 		sum := fnv.New64a()
@@ -43,29 +43,29 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 	}
 	if f.segment == "" {
 		if f.start != "" {
-			return g, 0, usagef("--start-at is for a run of several machines: give it --segment 1/4 as well")
+			return g, 0, usagef("--start-at requires --segment, such as --segment 1/4")
 		}
 		return g, runID, nil
 	}
 	var rest string
 	if n, _ := fmt.Sscanf(f.segment+" .", "%d/%d %s", &g.Index, &g.Of, &rest); n != 3 || rest != "." || g.Index < 1 || g.Index > g.Of || g.Of > workload.MaxSegments {
-		return g, 0, usagef("--segment %s: want which part of how many, from 1/4 to 4/4, and at most %d", f.segment, workload.MaxSegments)
+		return g, 0, usagef("--segment %s: want INDEX/COUNT, such as 1/4 to 4/4, with at most %d segments", f.segment, workload.MaxSegments)
 	}
 	if f.start != "" {
 		if g.Start, err = time.Parse(time.RFC3339, f.start); err != nil {
 			return g, 0, usagef("--start-at %s: want a time such as %s", f.start, time.Now().Add(time.Minute).UTC().Format(time.RFC3339))
 		}
 		if time.Until(g.Start) < 0 {
-			return g, 0, usagef("--start-at %s is over: it is %s", f.start, time.Now().UTC().Format(time.RFC3339))
+			return g, 0, usagef("--start-at %s is in the past: it is now %s", f.start, time.Now().UTC().Format(time.RFC3339))
 		}
 	}
 	switch {
 	case f.runID == "":
-		return g, 0, usagef("--segment needs --run-id NAME, the same for all segments, by which they find each other")
+		return g, 0, usagef("--segment needs --run-id NAME, which must be the same for all segments")
 	case len(brokers) == 0:
 		return g, 0, usagef("--segment needs --brokers: all segments load the same cluster")
 	case many.asked():
-		return g, 0, usagef("--segment and --repeat exclude each other: give each run a --run-id of its own")
+		return g, 0, usagef("--segment and --repeat are mutually exclusive: each run needs its own --run-id")
 	}
 	if err := g.Validate(p); err != nil {
 		return g, 0, usagef("%v", err)
@@ -73,7 +73,7 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 	return g, runID, nil
 }
 
-// parcel is the file that a segment leaves. Nothing of it is lost silently: close says what went wrong.
+// partialWriter writes partialFile. close returns any write error.
 type parcel struct {
 	file *os.File
 	zip  *gzip.Writer
@@ -91,20 +91,20 @@ func (p *parcel) Write(b []byte) (int, error) { return p.zip.Write(b) }
 
 func (p *parcel) close() error { return errors.Join(p.zip.Close(), p.file.Close()) }
 
-const mergeLong = `Adds up what the segments of a run have left in their results folders, and judges the whole: counts, histograms and the
-account of every record are joined, so percentiles, thresholds and promises are those of one run. Copy the folders to
-one machine first; ` + parcelFile + ` in each is enough. The exit code is that of the run.`
+const mergeLong = `Combines the results of a distributed run's segments and evaluates them as one run. Counts, histograms and
+verification data are merged, so percentiles, thresholds and invariants cover the whole run. Copy the results
+directories to one machine first; only ` + parcelFile + ` is needed from each. The exit code is that of the run.`
 
 func newMerge(stdout, stderr io.Writer) *cobra.Command {
 	opts := runOptions{Stdout: stdout, Stderr: stderr}
 	cmd := &cobra.Command{
-		Use: "merge FOLDER…", Short: "Judge the segments of a run together", Long: mergeLong,
-		Example: `  loadscript run soak.star --brokers host:9092 --run-id today --segment 1/2 --out r1     # here
-  loadscript run soak.star --brokers host:9092 --run-id today --segment 2/2 --out r2     # and there
+		Use: "merge DIR…", Short: "Merge the segments of a distributed run", Long: mergeLong,
+		Example: `  loadscript run soak.star --brokers host:9092 --run-id today --segment 1/2 --out r1     # on machine 1
+  loadscript run soak.star --brokers host:9092 --run-id today --segment 2/2 --out r2     # on machine 2
   loadscript merge r1 r2 --out all`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("merge needs the results folders of all segments: loadscript merge r1 r2 --out all")
+				return usagef("merge needs the results directories of all segments: loadscript merge r1 r2 --out all")
 			}
 			return nil
 		},
@@ -121,8 +121,8 @@ func newMerge(stdout, stderr io.Writer) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().StringVarP(&opts.Out, "out", "o", "", "`folder` for the report (default loadscript-results/merged-TIME)")
-	cmd.Flags().StringVar(&opts.Format, "format", "text", "how the verdict is printed: `text|json|kafka-perf`")
+	cmd.Flags().StringVarP(&opts.Out, "out", "o", "", "`directory` for the results (default loadscript-results/merged-TIME)")
+	cmd.Flags().StringVar(&opts.Format, "format", "text", "summary format: `text|json|kafka-perf`")
 	return cmd
 }
 
@@ -135,12 +135,12 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 	for _, dir := range dirs {
 		f, err := os.Open(filepath.Join(dir, parcelFile))
 		if errors.Is(err, fs.ErrNotExist) {
-			return fail(plan.ExitConfig, "%s holds no %s: is it a results folder of `loadscript run --segment`?", dir, parcelFile)
+			return fail(plan.ExitConfig, "%s contains no %s: is it a results directory of `loadscript run --segment`?", dir, parcelFile)
 		}
 		if err != nil {
 			return fail(plan.ExitConfig, "%v", err)
 		}
-		defer f.Close() // only read
+		defer f.Close() // read-only
 		unzipped, err := gzip.NewReader(f)
 		if err != nil {
 			return fail(plan.ExitConfig, "%s: %v", f.Name(), err)
@@ -152,11 +152,11 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		parcels = append(parcels, p)
 	}
 	if err := os.MkdirAll(opts.Out, 0o755); err != nil {
-		return fail(plan.ExitConfig, "the results folder: %v", err)
+		return fail(plan.ExitConfig, "results directory: %v", err)
 	}
 	files, err := report.NewRecorder(opts.Out, parcels[0].Plan())
 	if err != nil {
-		return fail(plan.ExitConfig, "the results folder %s: %s", opts.Out, fileTrouble(err))
+		return fail(plan.ExitConfig, "results directory %s: %s", opts.Out, fileTrouble(err))
 	}
 	res, err := distributed.Merge(parcels, distributed.MergeOptions{Sink: files})
 	if e := files.Close(); e != nil && err == nil {

@@ -20,16 +20,16 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-const selftestLong = `Tries loadscript itself, on a broker in this process that misbehaves on purpose: it loses a confirmed record, repeats
-one, swaps their order, changes a byte, refuses, gives no answer, and so on. Each invariant must fire on its misdeed, and on
-nothing else. Then the broker answers after delays whose distribution is known, and the percentiles that loadscript measures
-must be within 1 % of it; and it freezes for 2 s, which must show in the percentiles. Takes about 20 seconds; exit code 0 if
-all of it held, 1 if not.`
+const selftestLong = `Tests loadscript against an in-process broker with injected faults: it loses an acknowledged record, duplicates one,
+reorders records, corrupts a byte, rejects or ignores requests, and so on. Each invariant must fire on its own fault and
+on no other. The broker then delays responses by a known distribution, and the measured percentiles must be within 1 %
+of it. Finally, a 2 s stall must show in the percentiles. Takes about 20 seconds; the exit code is 0 if all checks
+pass and 1 otherwise.`
 
 func newSelftest(stdout io.Writer) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "selftest", Short: "Does loadscript notice a broker that misbehaves?", Long: selftestLong,
+		Use: "selftest", Short: "Verify that loadscript detects a faulty broker", Long: selftestLong,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			res := selftest(cmd.Context())
@@ -48,22 +48,22 @@ func newSelftest(stdout io.Writer) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print it as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 
-// trial is one run against a broker with one misdeed.
+// trial is one run against a broker with one injected fault.
 type trial struct {
 	misdeed mock.Bug
-	how     string // for people: of two trials with one misdeed
-	fires   string // the invariant, or the metric of a threshold, that must fire, and no other invariant may; empty: none
+	how     string // distinguishes trials with the same fault
+	fires   string // the only invariant, or the threshold metric, that must fire; empty: none
 	change  func(*plan.Scenario)
 }
 
-// unreadable is the misdeed that keeps readers from what they would have to verify.
+// unreadable is the fault that keeps consumers from reading the records to verify.
 const unreadable = mock.StorageError
 
-// trials names for each invariant the misdeeds that break it and nothing else.
+// trials pairs each invariant with the faults that violate it and no other.
 var trials = []trial{
 	{mock.NoBug, "", "", withReader},
 	{mock.Lose, "", "no_loss", nil},
@@ -94,14 +94,15 @@ var trials = []trial{
 // selftestValue is the size of the values in bytes.
 const selftestValue = 200
 
-// selftestPlan is 1,000 records a second for 1.5 s, verified in every way.
+// selftestPlan produces 1,000 records per second for 1.5 s, with full verification.
 func selftestPlan(change func(*plan.Scenario)) *plan.Plan {
 	sc := plan.Scenario{
 		Name: "selftest",
 		Produce: []plan.Produce{{
 			Topic: plan.Topic{Name: "orders", Partitions: 3, Replication: 1}, Producers: 2,
 			Value: plan.Value{Kind: "bytes", Size: selftestValue}, Key: plan.Key{Kind: "none"},
-			Acks: "all", Compression: "none", BatchBytes: 2000, // so that they come in more requests than a misdeed waits for, on a busy machine, too
+			// small batches, so that enough requests trigger the fault even on a busy machine
+			Acks: "all", Compression: "none", BatchBytes: 2000,
 		}},
 		Stages:   []plan.Stage{{Kind: "hold", Name: "steady", Duration: 1500 * time.Millisecond, From: 1000, To: 1000}},
 		Arrivals: plan.Uniform, Drain: 5 * time.Second, Seed: 1,
@@ -120,7 +121,7 @@ func withReader(sc *plan.Scenario) {
 	}}
 }
 
-// withTransactions sends in transactions, a quarter of which is aborted, to a group that must not see those.
+// withTransactions produces transactionally, aborts a quarter of the transactions, and consumes with read_committed.
 func withTransactions(sc *plan.Scenario) {
 	withReader(sc)
 	sc.Produce[0].Idempotent, sc.Produce[0].Transaction = true, &plan.Txn{Records: 20, Abort: 0.25}
@@ -128,7 +129,7 @@ func withTransactions(sc *plan.Scenario) {
 	sc.Verify = append(sc.Verify, plan.ReadCommitted)
 }
 
-// withProcess lets a group make new records of what is sent, a quarter of its transactions being aborted.
+// withProcess adds a process(…) flow that aborts a quarter of its transactions.
 func withProcess(sc *plan.Scenario) {
 	withReader(sc)
 	sc.Produce[0].Idempotent = true
@@ -150,19 +151,19 @@ type selftestResult struct {
 	ElapsedNs  int64         `json:"elapsed_ns"`
 }
 
-// trialResult is a row of the table: the misdeed and what fired.
+// trialResult is one row of the table: the fault and what fired.
 type trialResult struct {
 	Misdeed string           `json:"misdeed"`
-	Done    int              `json:"done"`  // how often the broker did it
+	Done    int              `json:"done"`  // how often the broker injected it
 	Fires   string           `json:"fires"` // the invariant that had to fire
 	Counts  map[string]int64 `json:"counts"`
 	Failure string           `json:"failure,omitempty"`
 }
 
-// atOnce is how many trials run side by side: more would keep two cores so busy that brokers do not get to their misdeeds.
+// parallelTrials limits concurrency; more would load two cores so much that faults might not trigger.
 const atOnce = 6
 
-// selftest runs all trials, some at once, and then measures, alone: that is about single milliseconds.
+// selftest runs the trials concurrently, then the latency test alone, because it needs millisecond accuracy.
 func selftest(ctx context.Context) *selftestResult {
 	begun := time.Now()
 	res := &selftestResult{Failures: []string{}, Trials: make([]trialResult, len(trials))}
@@ -201,7 +202,7 @@ func (r *selftestResult) fail(what, why string) {
 	}
 }
 
-// unfired names the invariants that no trial is about: a new one needs its misdeed here.
+// unfired reports the invariants that no trial covers; each new invariant needs one.
 func unfired(r *selftestResult) string {
 	var names []string
 	for _, name := range r.Invariants {
@@ -212,10 +213,11 @@ func unfired(r *selftestResult) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return "no misdeed tries " + strings.Join(names, ", ")
+	return "no injected fault covers " + strings.Join(names, ", ")
 }
 
-// drivePlan runs a plan against a mock broker, on the loopback or on a network in memory. The machine's load is no matter here: verdicts about the generator are off.
+// drivePlan runs a plan against a mock broker, over loopback or an in-memory network. The generator's validity checks
+// are disabled, so machine load does not matter.
 func drivePlan(ctx context.Context, p *plan.Plan, b *mock.Broker, network *mock.Network) (report.Scenario, error) {
 	opts := drive.Options{Brokers: b.ListenAddrs(), RunID: selftestRun, LagFloor: time.Hour, CPUShare: 1000, LateLimit: time.Minute}
 	if network != nil {
@@ -226,12 +228,12 @@ func drivePlan(ctx context.Context, p *plan.Plan, b *mock.Broker, network *mock.
 	case ctx.Err() != nil:
 		return report.Scenario{}, errors.New("stopped by a signal")
 	case len(res.Scenarios) != 1 || !res.Scenarios[0].Ran:
-		return report.Scenario{}, fmt.Errorf("the run did not begin: %s", strings.Join(res.Verdict.Reasons, "; "))
+		return report.Scenario{}, fmt.Errorf("the run did not start: %s", strings.Join(res.Verdict.Reasons, "; "))
 	}
 	return res.Scenarios[0], b.Err()
 }
 
-// selftestRun is the id in the stamps of our records.
+// selftestRun is the run ID in the records' stamps.
 const selftestRun = 0x5e1f7e57
 
 func (t trial) name() string {
@@ -245,7 +247,8 @@ func (t trial) name() string {
 	return name
 }
 
-// run gives the broker more time if it did not get to its misdeed: on a busy machine many records share a request, and it counts requests.
+// run retries with a longer run if the fault did not trigger. Faults are triggered by request count, and a busy machine
+// batches more records per request.
 func (t trial) run(ctx context.Context, network *mock.Network) (r trialResult) {
 	for longer := time.Duration(1); longer <= 4; longer *= 2 {
 		r = t.once(ctx, network, longer)
@@ -256,7 +259,7 @@ func (t trial) run(ctx context.Context, network *mock.Network) (r trialResult) {
 	return r
 }
 
-// once is a run that takes longer than planned, by a factor.
+// once runs the trial with its duration multiplied by longer.
 func (t trial) once(ctx context.Context, network *mock.Network, longer time.Duration) trialResult {
 	r := trialResult{Misdeed: t.name(), Fires: t.fires, Counts: map[string]int64{}}
 	b, err := mock.Start(mock.Options{Bug: t.misdeed, Network: network})
@@ -268,7 +271,7 @@ func (t trial) once(ctx context.Context, network *mock.Network, longer time.Dura
 	p := selftestPlan(t.change)
 	p.Scenarios[0].Stages[0].Duration *= longer
 	if t.misdeed == mock.NoBug {
-		p.Scenarios[0].Drain = time.Minute // readers get to the end, however busy the machine
+		p.Scenarios[0].Drain = time.Minute // let consumers finish even on a busy machine
 	}
 	sc, err := drivePlan(ctx, p, b, network)
 	if err != nil {
@@ -280,25 +283,25 @@ func (t trial) once(ctx context.Context, network *mock.Network, longer time.Dura
 	return r
 }
 
-// latencies is how many records produce.latency is of.
+// latencies returns the sample count of produce.latency.
 func latencies(sc report.Scenario) int64 {
 	return sc.Metrics[slices.IndexFunc(sc.Metrics, func(m report.Metric) bool { return m.Name == "produce.latency" })].Whole.Count
 }
 
-// judge says what is wrong with a trial, "" if nothing is.
+// check returns the trial's failures, or "" if it passed.
 func (t trial) judge(r *trialResult, sc report.Scenario) string {
 	var wrong []string
 	for _, v := range sc.Invariants {
 		r.Counts[v.Name] = v.Count
 		switch fired := v.Count > 0; {
 		case !v.Judged:
-			wrong = append(wrong, v.Name+" was not judged")
+			wrong = append(wrong, v.Name+" was not evaluated")
 		case fired && v.Name != t.fires:
 			wrong = append(wrong, fmt.Sprintf("%s fired, and should not have: %s", v.Name, strings.Join(v.Examples, "; ")))
 		case !fired && v.Name == t.fires:
 			wrong = append(wrong, v.Name+" did not fire")
 		case fired && len(v.Examples) == 0:
-			wrong = append(wrong, v.Name+" fired without an example that proves it")
+			wrong = append(wrong, v.Name+" fired without an example")
 		case !fired && !v.Pass && t.misdeed != unreadable:
 			wrong = append(wrong, v.Name+" was not verified: "+v.Detail)
 		}
@@ -313,15 +316,15 @@ func (t trial) judge(r *trialResult, sc report.Scenario) string {
 		wrong = append(wrong, fmt.Sprintf("%d bytes are reported of %d values of %d bytes", n.Bytes, n.Acked, selftestValue))
 	}
 	if n := sc.Totals; n.Unknown > 0 && latencies(sc) < n.Acked+n.Unknown {
-		wrong = append(wrong, "the records without an answer are missing in the latencies")
+		wrong = append(wrong, "unacknowledged records are missing from the latencies")
 	}
 	if t.misdeed != mock.NoBug && r.Done == 0 {
-		wrong = append(wrong, "the broker did not get to its misdeed")
+		wrong = append(wrong, "the broker did not inject its fault")
 	}
 	return strings.Join(wrong, "; ")
 }
 
-// The known distribution: large beside what a busy machine adds, and with enough records for its p99.9.
+// selftestDelay is the known distribution. Its delays are large compared with a busy machine's noise.
 var selftestDelay = mock.Lognormal{Median: 250 * time.Millisecond, Sigma: 0.3}
 
 const (
@@ -335,7 +338,7 @@ const (
 // latencyResult compares percentiles.
 type latencyResult struct {
 	Records int64       `json:"records"`
-	Tries   int         `json:"tries"` // more than one: the machine was too busy before
+	Tries   int         `json:"tries"` // more than one if the machine was busy
 	Rows    []latencyAt `json:"percentiles"`
 	Failure string      `json:"failure,omitempty"`
 }
@@ -344,13 +347,13 @@ type latencyResult struct {
 type latencyAt struct {
 	Name       string  `json:"name"`
 	KnownNs    int64   `json:"known_ns"`    // of the distribution
-	BrokerNs   int64   `json:"broker_ns"`   // of what the broker did: from when a record was due until it wrote the answer
+	BrokerNs   int64   `json:"broker_ns"`   // observed by the broker, from the intended send time to its response
 	MeasuredNs int64   `json:"measured_ns"` // by loadscript: produce.latency
-	Off        float64 `json:"off"`         // measured beside known, a fraction
+	Off        float64 `json:"off"`         // relative error of measured against known
 }
 
-// tryLatency measures a known distribution. A machine that is busy with something else adds milliseconds of its own now and
-// then, to the broker's timers and to our reading of answers alike; so there are a few tries, and each must have every record.
+// tryLatency measures a known distribution. A busy machine occasionally delays both the broker's timers and the client
+// by milliseconds, so it makes a few attempts; each must account for every record.
 func tryLatency(ctx context.Context) (r latencyResult) {
 	for try := 1; try <= delayTries && ctx.Err() == nil; try++ {
 		r = measureDelays(ctx, uint64(try), nil)
@@ -406,22 +409,22 @@ func measureDelays(ctx context.Context, seed uint64, network *mock.Network) (r l
 	}
 	r.Failure = strings.Join(wrong, "; ")
 	if busy {
-		r.Failure += ": the broker's answers came late, too, so the machine is busy with something else; try again when it is not"
+		r.Failure += ": the broker's responses were late too, so the machine is busy; try again when it is idle"
 	}
 	return r
 }
 
-// freezeResult is what a freeze of 2 s looks like.
+// freezeResult is the measured effect of a 2 s stall.
 type freezeResult struct {
 	PauseNs    int64  `json:"pause_ns"`
-	IntendedNs int64  `json:"p99_intended_ns"` // p99 from when records were due: produce.latency
-	SentNs     int64  `json:"p99_sent_ns"`     // p99 from when they were really sent: produce.service_time
+	IntendedNs int64  `json:"p99_intended_ns"` // from the intended send time: produce.latency
+	SentNs     int64  `json:"p99_sent_ns"`     // from the actual send time: produce.service_time
 	Failure    string `json:"failure,omitempty"`
 }
 
-// tryFreeze lets the broker freeze for a third of the run. Records due evenly in the freeze wait from 2 s down to nothing, so
-// the hundredth of all records that waited longest waited more than 1.94 s; but with 8 records in flight only 8 of 2,400 were
-// sent into it, and a p99 counted from the real send does not know.
+// tryFreeze checks for coordinated omission by stalling the broker for a third of the run. Records due during the stall
+// wait between 2 s and 0, so the slowest 1% of all records wait more than 1.94 s. With 8 records in flight, only 8 of
+// 2,400 are actually sent during the stall, so a p99 measured from the actual send misses it.
 func tryFreeze(ctx context.Context, network *mock.Network) (r freezeResult) {
 	const pause = 2 * time.Second
 	r.PauseNs = int64(pause)
@@ -455,15 +458,15 @@ func tryFreeze(ctx context.Context, network *mock.Network) (r freezeResult) {
 	case r.IntendedNs < int64(pause)*95/100:
 		r.Failure = "a freeze of 2 s does not show in the p99: " + report.FormatLatency(r.IntendedNs)
 	case r.SentNs > r.IntendedNs/2:
-		r.Failure = "the time from the real send shows it too: the in-flight limit did not hold"
+		r.Failure = "the service time also shows the freeze: the in-flight limit was not enforced"
 	}
 	return r
 }
 
-// write prints the result for people.
+// write prints the result as text.
 func (r *selftestResult) write(w io.Writer) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(tw, "misdeed\t%s\n", strings.Join(r.Invariants, "\t"))
+	fmt.Fprintf(tw, "fault\t%s\n", strings.Join(r.Invariants, "\t"))
 	for _, t := range r.Trials {
 		fmt.Fprintf(tw, "%s", t.Misdeed)
 		for _, name := range r.Invariants {
@@ -482,15 +485,15 @@ func (r *selftestResult) write(w io.Writer) error {
 	}
 	tw.Flush()
 	fmt.Fprintf(w, "\nlatency of %d records, delayed by a lognormal distribution\n\n", r.Latency.Records)
-	fmt.Fprintf(tw, "\tknown\tbroker\tmeasured\toff\n")
+	fmt.Fprintf(tw, "\tknown\tbroker\tmeasured\terror\n")
 	for _, p := range r.Latency.Rows {
 		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%+.2f %%\n", p.Name, report.FormatLatency(p.KnownNs), report.FormatLatency(p.BrokerNs),
 			report.FormatLatency(p.MeasuredNs), 100*p.Off)
 	}
 	tw.Flush()
 	fmt.Fprintf(w, "\na freeze of %s\n\n", report.FormatLatency(r.Freeze.PauseNs))
-	fmt.Fprintf(tw, "p99 from when records were due\t%s\n", report.FormatLatency(r.Freeze.IntendedNs))
-	fmt.Fprintf(tw, "p99 from when they were sent\t%s\n", report.FormatLatency(r.Freeze.SentNs))
+	fmt.Fprintf(tw, "p99 from the intended send time\t%s\n", report.FormatLatency(r.Freeze.IntendedNs))
+	fmt.Fprintf(tw, "p99 from the actual send time\t%s\n", report.FormatLatency(r.Freeze.SentNs))
 	tw.Flush()
 	verdict := "PASS"
 	if !r.Pass {

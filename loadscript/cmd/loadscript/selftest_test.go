@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// Every invariant fires on its misdeed, and on nothing else; and there is a misdeed for every invariant.
+// Every invariant fires on its injected fault and on no other, and every invariant has such a fault.
 func TestInvariantsFire(t *testing.T) {
 	t.Parallel()
 	tried := map[string]bool{}
@@ -32,15 +32,15 @@ func TestInvariantsFire(t *testing.T) {
 			}
 			for name := range r.Counts {
 				if !tried[name] {
-					t.Errorf("no misdeed tries %s", name)
+					t.Errorf("no injected fault covers %s", name)
 				}
 			}
 		})
 	}
 }
 
-// Percentiles are those of the known distribution, to 1 %. On a network in memory, with a clock of its own, where a busy machine
-// adds nothing: a clock that stands still while anything runs.
+// Measured percentiles are within 1 % of the known distribution. The in-memory network and virtual clock exclude noise
+// from a busy machine.
 func TestPercentilesOfAKnownDistribution(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -64,7 +64,7 @@ func TestFreezeShows(t *testing.T) {
 	})
 }
 
-// The table says what was missed and what was a false alarm, and the command fails then.
+// The table shows misses and false alarms, and the command fails.
 func TestSelftestTable(t *testing.T) {
 	t.Parallel()
 	r := &selftestResult{

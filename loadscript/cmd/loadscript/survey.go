@@ -11,10 +11,10 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 )
 
-// surveyLimit is how long plan waits for a cluster: the plan is there without it.
+// surveyTimeout limits how long plan waits for the cluster; the plan is printed regardless.
 const surveyLimit = 5 * time.Second
 
-// survey prints what a run would meet on the cluster.
+// survey prints which of the plan's topics and groups are already in use on the cluster.
 func survey(ctx context.Context, w io.Writer, l *loaded, security kclient.Security) error {
 	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
@@ -22,9 +22,9 @@ func survey(ctx context.Context, w io.Writer, l *loaded, security kclient.Securi
 	at := strings.Join(l.brokers, ",")
 	switch {
 	case err != nil:
-		notes = []string{fmt.Sprintf("could not be asked who uses its topics and groups: %v", err)}
+		notes = []string{fmt.Sprintf("could not check which topics and groups are in use: %v", err)}
 	case len(notes) == 0:
-		notes = []string{"nobody else uses the topics and groups of this plan"}
+		notes = []string{"none of the plan's topics and groups is in use"}
 	}
 	_, err = fmt.Fprintf(w, "\non %s\n  %s\n", at, strings.Join(notes, "\n  "))
 	return err

@@ -17,8 +17,8 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// screen is what a terminal shows that knows line feeds, returns, "up n", "erase below" and colors: what the display uses.
-// Anything else is an error.
+// screen emulates a terminal with the features that the display uses: line feed, carriage return, cursor up, erase
+// below and colors. Anything else is an error.
 type screen struct {
 	lines   []string
 	row     int
@@ -140,7 +140,7 @@ func onTerminal(t *testing.T, write func(tty *os.File)) []string {
 	t.Helper()
 	master, tty, err := pty.Open()
 	if err != nil {
-		t.Skipf("no terminal can be had: %v", err)
+		t.Skipf("cannot open a terminal: %v", err)
 	}
 	defer master.Close()
 	if err := pty.Setsize(tty, &pty.Winsize{Rows: 24, Cols: 80}); err != nil {
@@ -154,7 +154,7 @@ func onTerminal(t *testing.T, write func(tty *os.File)) []string {
 	return strings.Split(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
 }
 
-// TestTextsFitATerminal: helps and lists, but for examples.
+// Help texts and lists fit the terminal, except for examples.
 func TestTextsFitATerminal(t *testing.T) {
 	for _, args := range [][]string{{"run", "--help"}, {"run", "@std/spike.star", "--help"}, {"list"}, {"doc"}} {
 		lines := onTerminal(t, func(tty *os.File) {

@@ -17,23 +17,23 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 )
 
-const testLong = `Runs the functions test_… in files …_test.star: the files named, and those in the folders named or below them
-(default: the current folder). Nothing is sent anywhere: a test looks at what scripts add up to.
+const testLong = `Runs the functions named test_… in the given …_test.star files, or in all such files under the given directories
+(default: the current directory). Tests inspect the plans of scripts and do not use the network.
 
   def test_short_spike():
       p = plan("spike.star", duration = "1m")
       assert.eq(p.duration, dur("1m"))
       assert.true(p.peak_rate <= 10000, msg = "the spike is too high")
 
-plan(SCRIPT, **PARAMETERS) gives records, duration, peak_rate, bytes, fault_times, and scenarios with the same and
-name, stages, thresholds and verify. assert has eq, ne, true, contains and fails.
-Exit code 0 if all hold, 107 if not.`
+plan(SCRIPT, **PARAMETERS) returns records, duration, peak_rate, bytes, fault_times and scenarios. Each scenario has
+the same totals, plus name, stages, thresholds and verify. assert has eq, ne, true, contains and fails.
+The exit code is 0 if all tests pass and 107 otherwise.`
 
 func newTest(stdout, stderr io.Writer) *cobra.Command {
 	var run string
 	var asJSON, verbose bool
 	cmd := &cobra.Command{
-		Use: "test [FILE | FOLDER]…", Short: "Run the tests of scripts", Long: testLong,
+		Use: "test [FILE | DIR]…", Short: "Run script tests", Long: testLong,
 		Example: `  loadscript test
   loadscript test scripts --run spike -v`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -50,11 +50,11 @@ func newTest(stdout, stderr io.Writer) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&run, "run", "", "run only tests whose names match this `pattern`")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the results as JSON")
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "name every test")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "list every test")
 	return cmd
 }
 
-// testFiles finds the files of tests.
+// testFiles returns the test files that the arguments name or contain.
 func testFiles(args []string) ([]string, error) {
 	if len(args) == 0 {
 		args = []string{"."}
@@ -64,9 +64,9 @@ func testFiles(args []string) ([]string, error) {
 		st, err := os.Stat(a)
 		switch {
 		case err != nil:
-			return nil, usagef("there is no %s", a)
+			return nil, usagef("%s: no such file or directory", a)
 		case !st.IsDir() && !strings.HasSuffix(a, script.TestSuffix):
-			return nil, usagef("%s is no file of tests: those end in %s", a, script.TestSuffix)
+			return nil, usagef("%s is not a test file: the name must end in %s", a, script.TestSuffix)
 		case !st.IsDir():
 			files = append(files, a)
 			continue
@@ -82,16 +82,16 @@ func testFiles(args []string) ([]string, error) {
 		}
 	}
 	if len(files) == 0 {
-		return nil, usagef("there are no files …%s in %s", script.TestSuffix, strings.Join(args, ", "))
+		return nil, usagef("no *%s files in %s", script.TestSuffix, strings.Join(args, ", "))
 	}
 	return files, nil
 }
 
-// fileTests is the JSON of one file.
+// fileTests holds the results of one test file.
 type fileTests struct {
 	File   string              `json:"file"`
 	Tests  []script.TestResult `json:"tests"`
-	Errors script.Errors       `json:"errors,omitempty"` // the file itself is wrong
+	Errors script.Errors       `json:"errors,omitempty"` // errors in the file itself
 }
 
 func runTests(ctx context.Context, files []string, only *regexp.Regexp, asJSON, verbose bool, stdout, stderr io.Writer) error {

@@ -9,22 +9,23 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// buildInfo says which program this is.
+// buildInfo identifies this build.
 type buildInfo struct {
 	Version string `json:"version"`
 	Commit  string `json:"commit"`
-	Dirty   bool   `json:"dirty,omitempty"` // built from a changed tree
+	Dirty   bool   `json:"dirty,omitempty"` // built with uncommitted changes
 	Go      string `json:"go"`
 	OS      string `json:"os"`
 	Arch    string `json:"arch"`
 }
 
 func readBuildInfo() buildInfo {
-	info, _ := debug.ReadBuildInfo() // nil where there is none
+	info, _ := debug.ReadBuildInfo() // nil if unavailable
 	return about(info)
 }
 
-// about takes what the Go command wrote into the program: the tag of a release, a pseudo-version, or "(devel)" where it saw no git.
+// about extracts the version that the go command embedded: a release tag, a pseudo-version, or "(devel)" without VCS
+// information.
 func about(info *debug.BuildInfo) buildInfo {
 	b := buildInfo{Version: "unknown", Commit: "unknown", Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if info == nil {
@@ -47,7 +48,7 @@ func about(info *debug.BuildInfo) buildInfo {
 func newVersion(stdout io.Writer) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use: "version", Short: "Which program this is",
+		Use: "version", Short: "Print version information",
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			b := readBuildInfo()
@@ -62,6 +63,6 @@ func newVersion(stdout io.Writer) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print it as JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }

@@ -4,11 +4,10 @@ package cluster
 
 import "syscall"
 
-// childAttr is how brokers are started: in a process group of their own. If loadscript is killed, they live on until the next run that starts
-// some finds them.
+// childAttr starts a broker in its own process group. If loadscript is killed, the broker keeps running.
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// socketpair is a line to a child. A child that is started at this very moment may get it, too.
+// socketpair returns a close-on-exec socket pair. A child started concurrently may still inherit it.
 func socketpair() ([2]int, error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err == nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
 
-// What can be wrong with what was asked for, as opposed to a broker that does not come up.
+// Configuration errors, as opposed to a broker that fails to start.
 var (
 	ErrNoBinary = errors.New("no streambus binary found")
 	ErrNoKafka  = errors.New("no Apache Kafka found")
@@ -29,50 +29,50 @@ const (
 	Kafka     = "kafka"
 )
 
-// maxNodes is the largest cluster: each link between two nodes has an address of its own, 127.77.FROM.TO.
+// maxNodes limits the cluster size, since each link has its own address, 127.77.FROM.TO.
 const maxNodes = 100
 
 // Options of Start. The zero value means the defaults; Log is required.
 type Options struct {
 	Kind      string        // StreamBus, the default, or Kafka
 	Nodes     int           // default 1
-	Binary    string        // StreamBus: path of streambus; empty = look for it
-	KafkaHome string        // Kafka: a folder with its jars, or with libs/ that holds them
-	JVM       []string      // Kafka: flags of java, over a small heap and the quick compiler
-	Config    []string      // settings "key=value" of every broker, over those made here
-	Links     bool          // links between the brokers go through a net of proxies: see Peers
-	Log       string        // file that gets the output; further nodes get one beside it: "broker-2.log"
-	Ready     time.Duration // limit until a node answers; default 30 s, for Kafka 2 minutes
-	Stop      time.Duration // limit between TERM and KILL; default 10 s, for Kafka 1 minute
-	Dir       string        // where the data folder is made; empty = the system's folder for temporary files
+	Binary    string        // StreamBus: path of streambus; empty = search for it
+	KafkaHome string        // Kafka: directory with the jars, directly or in libs/
+	JVM       []string      // Kafka: java flags; default: a small heap and the C1 compiler
+	Config    []string      // "key=value" settings that override the generated ones on every broker
+	Links     bool          // route inter-broker traffic through proxies; see Peers
+	Log       string        // log file of node 1; others get a suffix: "broker-2.log"
+	Ready     time.Duration // startup timeout; default 30 s, for Kafka 2 minutes
+	Stop      time.Duration // time between SIGTERM and SIGKILL; default 10 s, for Kafka 1 minute
+	Dir       string        // parent of the data directory; empty = the system's temporary directory
 
-	Failpoints bool // StreamBus: its disk can be made slow and full (Disk), and its clock wrong (Clock), which costs it a little all the time
+	Failpoints bool // StreamBus: enable Disk and Clock faults, at a small constant overhead
 }
 
-// Cluster is a set of running brokers. Its methods may be called from several goroutines, for one node from one at a time.
+// Cluster is a set of running brokers. Its methods are safe for concurrent use on different nodes.
 type Cluster struct {
 	opts  Options
 	dir   string
 	lock  *os.File // on dir: see sweep.go
 	ports reservation
 	nodes nodes
-	peers *proxy.Net // nil: the brokers talk to each other directly, or there is one
+	peers *proxy.Net // nil without Options.Links, or with one broker
 	dead  chan struct{}
 	once  sync.Once // Stop
 
 	mu     sync.Mutex
-	fallen *process // guarded by mu: the first that ended without being asked to
+	fallen *process // guarded by mu: the first process that exited unexpectedly
 }
 
 // Node is one broker.
 type Node struct {
 	ID   int32
 	Addr string // host:port for clients
-	PID  int    // of the process that runs now, or ran last
-	HTTP string // host:port of its /metrics; empty: it has none
+	PID  int    // of the current or last process
+	HTTP string // host:port of /metrics; empty if there is none
 }
 
-// defaults fills in what is zero, and refuses what cannot be.
+// defaults fills in unset options and validates the rest.
 func (o *Options) defaults() error {
 	if o.Kind == "" {
 		o.Kind = StreamBus
@@ -83,10 +83,10 @@ func (o *Options) defaults() error {
 	case o.Kind == Kafka:
 		ready, stop = 2*time.Minute, time.Minute // a JVM on a busy machine
 	case o.Kind != StreamBus:
-		return fmt.Errorf("cluster: there is no cluster of kind %q: want %s or %s", o.Kind, StreamBus, Kafka)
+		return fmt.Errorf("cluster: unknown kind %q: want %s or %s", o.Kind, StreamBus, Kafka)
 	}
 	if o.Kind == Kafka && o.Failpoints {
-		return errors.New("cluster: Apache Kafka has no failpoints: nothing can be done to its disks and clocks")
+		return errors.New("cluster: Apache Kafka has no failpoints, so disk and clock faults are not supported")
 	}
 	if o.Nodes > maxNodes {
 		return fmt.Errorf("cluster: %d brokers on one machine: at most %d", o.Nodes, maxNodes)
@@ -100,7 +100,8 @@ func (o *Options) defaults() error {
 	return nil
 }
 
-// Start starts the brokers and waits until they answer. The end of ctx ends the waiting, not the brokers: call Stop.
+// Start starts the brokers and waits until they are ready. Cancelling ctx only ends the wait; the caller must call
+// Stop.
 func Start(ctx context.Context, opts Options) (*Cluster, error) {
 	if err := opts.defaults(); err != nil {
 		return nil, err
@@ -129,11 +130,11 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 	return c, nil
 }
 
-// launchAll starts every node before it waits for any: none of several is ready without others.
+// launchAll starts every node before waiting for any, since a node needs its peers to become ready.
 func (c *Cluster) launchAll(ctx context.Context) error {
 	for _, n := range c.nodes {
-		if err := os.Truncate(n.log, 0); err != nil && !errors.Is(err, os.ErrNotExist) { // an earlier run's
-			return fmt.Errorf("cluster: the broker's log: %w", err)
+		if err := os.Truncate(n.log, 0); err != nil && !errors.Is(err, os.ErrNotExist) { // left by an earlier run
+			return fmt.Errorf("cluster: broker log: %w", err)
 		}
 		if err := c.spawn(n); err != nil {
 			return err
@@ -161,7 +162,7 @@ func (c *Cluster) spawn(n *node) error {
 	return err
 }
 
-// mourn notes a death that nobody asked for.
+// onCrash records an unexpected exit.
 func (c *Cluster) mourn(p *process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,15 +172,14 @@ func (c *Cluster) mourn(p *process) {
 	}
 }
 
-// reservation is ports that one cluster has, three for each node.
+// reservation holds a cluster's ports, three per node.
 type reservation struct {
 	numbers []int
-	held    []net.PacketConn // by which other clusters know that they are taken, also while nobody listens
+	held    []net.PacketConn // UDP sockets that mark the ports as taken, even while a broker is down
 }
 
-// freePorts finds ports of 127.0.0.1 that nobody has at the moment, below those that the kernel hands out by itself: a broker
-// that is down for a while shall find its port free when it comes back. For the same reason each is held against other clusters,
-// until close, by the UDP port of its number, which no broker needs.
+// freePorts reserves free loopback ports below the ephemeral range, so a restarted broker finds its port still free. It
+// also binds the UDP port of the same number, which no broker uses, to keep other clusters off it until close.
 func freePorts(n int) (found reservation, err error) {
 	for taken := 0; len(found.numbers) < n; {
 		port := 12_000 + rand.IntN(20_000)
@@ -220,10 +220,10 @@ func (c *Cluster) Nodes() []Node {
 // Addrs lists host:port of all brokers.
 func (c *Cluster) Addrs() []string { return c.nodes.addrs() }
 
-// Peers is the net of the links between the brokers; nil without Options.Links, or with one broker.
+// Peers returns the proxied links between the brokers; nil without Options.Links, or with one broker.
 func (c *Cluster) Peers() *proxy.Net { return c.peers }
 
-// Describe says what runs, for people: "streambus (/usr/bin/streambus)".
+// Describe returns the binary, addresses and PIDs, for display.
 func (c *Cluster) Describe() string {
 	var list []string
 	for _, n := range c.Nodes() {
@@ -235,10 +235,10 @@ func (c *Cluster) Describe() string {
 	return c.opts.Binary + " on " + strings.Join(list, "; ")
 }
 
-// Dead is closed when a broker ended by itself.
+// Dead is closed when a broker exits unexpectedly.
 func (c *Cluster) Dead() <-chan struct{} { return c.dead }
 
-// Exit says how a broker that ended by itself did so, with the last lines of its log; "" if none did.
+// Exit returns the exit status and log tail of a broker that exited unexpectedly, or "" if none did.
 func (c *Cluster) Exit() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -248,15 +248,15 @@ func (c *Cluster) Exit() string {
 	return c.fallen.exit()
 }
 
-// Room is how many bytes are free where the brokers keep their data, and where that is.
+// FreeSpace returns the free bytes on the brokers' file system, and their data directory.
 func (c *Cluster) Room() (free int64, dir string, err error) {
 	var st unix.Statfs_t
 	err = unix.Statfs(c.dir, &st)
 	return int64(st.Bavail) * int64(st.Bsize), c.dir, err
 }
 
-// Stop ends the brokers and removes their data. It may be called more than once. forced is true when one had to be killed that
-// should have ended on its own.
+// Stop stops the brokers and removes their data. It is idempotent. forced reports that a broker had to be killed after
+// the shutdown timeout.
 func (c *Cluster) Stop() (forced bool) {
 	c.once.Do(func() {
 		var wg sync.WaitGroup
@@ -267,8 +267,8 @@ func (c *Cluster) Stop() (forced bool) {
 				continue
 			}
 			wg.Go(func() {
-				// Kafka's nodes would hand over their leaders to each other in turn, for half a minute and for nothing: the
-				// data goes.
+				// A controlled shutdown of all Kafka nodes would transfer leadership between them for half a minute,
+				// only for the data to be deleted.
 				if c.opts.Kind == Kafka {
 					p.kill()
 				} else if !p.terminate(c.opts.Stop) {
@@ -284,7 +284,7 @@ func (c *Cluster) Stop() (forced bool) {
 			c.peers.Close()
 		}
 		c.ports.close()
-		_ = os.RemoveAll(c.dir) // nothing is left that could use it
+		_ = os.RemoveAll(c.dir) // no process uses it any more
 		_ = c.lock.Close()
 	})
 	return forced

@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// start starts the stand-in with a fault.
+// start starts the fake broker with a fault.
 func start(t *testing.T, fault string, opts Options) (*Cluster, error) {
 	t.Helper()
 	t.Setenv("FAKE_STREAMBUS", fault)
@@ -57,7 +57,7 @@ func TestStartAnswersAndStops(t *testing.T) { // C1, C2
 		t.Fatal(err)
 	}
 	if err := ask(t, c.Addrs()[0]); err != nil {
-		t.Errorf("the broker does not answer: %v", err)
+		t.Errorf("the broker does not respond: %v", err)
 	}
 	if c.Exit() != "" {
 		t.Errorf("it runs, and Exit says %q", c.Exit())
@@ -87,7 +87,7 @@ func TestCrashIsReportedWithTheLog(t *testing.T) { // C3
 	select {
 	case <-c.Dead():
 	case <-time.After(time.Minute):
-		t.Fatal("nobody noticed the crash")
+		t.Fatal("the crash was not detected")
 	}
 	if e := c.Exit(); !strings.Contains(e, "exit status 3") || !strings.Contains(e, "something terrible") {
 		t.Errorf("Exit says %q", e)
@@ -106,8 +106,8 @@ func TestDeafBrokerIsKilled(t *testing.T) { // C1
 
 func TestNeverReady(t *testing.T) { startInVain(t, "mute", "starting on", Options{}) }
 
-// startInVain starts the stand-in with a fault by which it is never ready, and wants an error that says so. How long a machine needs to get as far
-// as the fault, nobody knows: so it gets little time at first, and then more.
+// expectStartError starts the fake broker with a fault that keeps it from becoming ready, and expects a matching error.
+// The time needed to reach the fault depends on the machine, so the timeout grows with each attempt.
 func startInVain(t *testing.T, fault, says string, opts Options) {
 	t.Helper()
 	for opts.Ready = time.Second; ; opts.Ready *= 4 {
@@ -136,7 +136,7 @@ func TestInterruptedWhileStarting(t *testing.T) {
 	}
 }
 
-// A broker that is killed and launched again is another process with the same address and the same data (C4).
+// A relaunched broker is a new process with the same address and data (C4).
 func TestKillAndLaunch(t *testing.T) {
 	c, err := start(t, "", Options{})
 	if err != nil {
@@ -151,7 +151,7 @@ func TestKillAndLaunch(t *testing.T) {
 		if !gone(pid) || ask(t, addr) == nil {
 			t.Errorf("after %s: gone %t", name, gone(pid))
 		}
-		if err := end(addr); err == nil || !strings.Contains(err.Error(), "down already") {
+		if err := end(addr); err == nil || !strings.Contains(err.Error(), "already down") {
 			t.Errorf("%s of a broker that is down: %v", name, err)
 		}
 		if err := c.Launch(t.Context(), addr); err != nil {
@@ -170,7 +170,7 @@ func TestKillAndLaunch(t *testing.T) {
 	default:
 	}
 	if err := c.Kill("127.0.0.1:1"); err == nil {
-		t.Error("a broker that is not ours was killed")
+		t.Error("killed a broker that is not in the cluster")
 	}
 }
 
@@ -184,7 +184,7 @@ func TestShutdownOfADeafBroker(t *testing.T) {
 	}
 }
 
-// A paused broker keeps its connections and says nothing; resumed, it answers what was asked meanwhile. Stop ends it either way.
+// A paused broker keeps its connections but does not respond until it resumes. Stop works in either state.
 func TestPauseAndResume(t *testing.T) {
 	c, err := start(t, "", Options{})
 	if err != nil {

@@ -8,23 +8,23 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// Down says whether the process of the broker at addr has ended.
+// Down reports whether the broker at addr has exited.
 func (c *Cluster) Down(addr string) bool {
 	n, err := c.nodes.at(addr)
 	return err == nil && n.process().gone()
 }
 
-// Kill ends the process of the broker at addr as a kill -9 does. It is gone when Kill returns.
+// Kill sends SIGKILL to the broker at addr and waits for it to exit.
 func (c *Cluster) Kill(addr string) error {
 	n, p, err := c.nodes.running(addr)
 	if err == nil {
-		c.closeLinks(n) // first: the others dial again the moment that their connections break
+		c.closeLinks(n) // first, because peers redial as soon as their connections break
 		p.kill()
 	}
 	return err
 }
 
-// Shutdown asks the broker at addr to end, and waits. One that does not end in time is killed, and that is an error.
+// Shutdown stops the broker at addr gracefully. After the timeout it kills the broker and returns an error.
 func (c *Cluster) Shutdown(addr string) error {
 	n, p, err := c.nodes.running(addr)
 	if err != nil {
@@ -33,20 +33,20 @@ func (c *Cluster) Shutdown(addr string) error {
 	defer c.closeLinks(n)
 	if !p.terminate(c.opts.Stop) {
 		p.kill()
-		return fmt.Errorf("cluster: %s on %s did not end within %s of SIGTERM and was killed", n.name, addr, c.opts.Stop)
+		return fmt.Errorf("cluster: %s on %s did not exit within %s of SIGTERM and was killed", n.name, addr, c.opts.Stop)
 	}
 	return nil
 }
 
-// Launch starts the broker at addr again, with the same address and data, and waits until it answers. One that ends because its disk is
-// full is started again and again until there is room, or ctx ends, as whoever watches over brokers would.
+// Launch restarts the broker at addr with the same address and data, and waits until it is ready. Like a process
+// supervisor, it keeps restarting a broker that exits on a full disk, until there is space or ctx ends.
 func (c *Cluster) Launch(ctx context.Context, addr string) error {
 	n, err := c.nodes.at(addr)
 	if err != nil {
 		return err
 	}
 	if p := n.process(); !p.gone() {
-		return fmt.Errorf("cluster: %s on %s runs already", n.name, addr)
+		return fmt.Errorf("cluster: %s on %s is already running", n.name, addr)
 	}
 	for {
 		err := c.launch(ctx, n)
@@ -59,7 +59,7 @@ func (c *Cluster) Launch(ctx context.Context, addr string) error {
 	}
 }
 
-// relaunch is how long a broker that found no room is left alone.
+// relaunchDelay is the pause before restarting a broker whose disk is full.
 const relaunch = 500 * time.Millisecond
 
 func (c *Cluster) launch(ctx context.Context, n *node) error {
@@ -76,7 +76,7 @@ func (c *Cluster) launch(ctx context.Context, n *node) error {
 	return nil
 }
 
-// Pause stops the process of the broker at addr where it is (SIGSTOP): its connections stay open and say nothing.
+// Pause suspends the broker at addr with SIGSTOP. Its connections stay open.
 func (c *Cluster) Pause(ctx context.Context, addr string) error {
 	_, p, err := c.nodes.running(addr)
 	if err != nil {
@@ -85,7 +85,7 @@ func (c *Cluster) Pause(ctx context.Context, addr string) error {
 	return p.freeze(ctx, true)
 }
 
-// Resume lets it go on. One that was killed meanwhile has nothing left to go on with.
+// Resume continues a paused broker. It does nothing if the broker was killed meanwhile.
 func (c *Cluster) Resume(ctx context.Context, addr string) error {
 	n, err := c.nodes.at(addr)
 	if err != nil {

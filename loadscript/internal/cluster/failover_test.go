@@ -21,13 +21,13 @@ import (
 )
 
 var (
-	failoverFaults     = flag.Int("failover.faults", 5, "how often BenchmarkFailover does each thing to StreamBus")
-	failoverPeer       = flag.Int("failover.peer", 2, "how often it does it to Apache Kafka; 0: never")
-	failoverPartitions = flag.Int("failover.partitions", 100, "partitions of the topic, three copies each")
-	failoverOnly       = flag.String("failover.only", "", "what is done, with commas between; empty: all")
+	failoverFaults     = flag.Int("failover.faults", 5, "repetitions of each BenchmarkFailover event on StreamBus")
+	failoverPeer       = flag.Int("failover.peer", 2, "repetitions on Apache Kafka; 0: skip it")
+	failoverPartitions = flag.Int("failover.partitions", 100, "partitions of the topic, with replication factor 3")
+	failoverOnly       = flag.String("failover.only", "", "comma-separated events to run; empty: all")
 )
 
-// things are what can happen to the broker that leads a partition, and how long nobody can write to that then.
+// events are the faults that hit a partition leader. Each returns the resulting write unavailability.
 var things = []thing{
 	{"calm", nothing, (*failover).calm}, {"leader", nothing, (*failover).killLeader}, {"controller", nothing, (*failover).killController},
 	{"move", nothing, (*failover).move}, {"shutdown", nothing, (*failover).shutdown}, {"exit", nothing, (*failover).exit}, {"power", nothing, (*failover).power},
@@ -40,31 +40,31 @@ type thing struct {
 	do    func(*failover) (time.Duration, error)
 }
 
-// need is what a cluster has to have for a thing, and the others do without.
+// need is the cluster feature that an event requires.
 type need int
 
 const (
 	nothing    need = iota
-	links           // through proxies, which cost time
-	failpoints      // in its disks; Apache Kafka has none
+	links           // proxied links, which add latency
+	failpoints      // disk failpoints; Apache Kafka has none
 )
 
-// BenchmarkFailover measures for how long a partition with three copies, two of which must have a record, takes none when something happens to its
-// leader, with StreamBus and then with Apache Kafka:
+// BenchmarkFailover measures how long a partition (replication factor 3, min.insync.replicas=2) rejects writes after an
+// event on its leader, on StreamBus and then on Apache Kafka:
 //
-//	calm        nothing happens: what the machine and its disk do by themselves
-//	leader      it is killed by -9
-//	controller  the same, and it is the controller too
-//	silent      it is cut off from the other brokers, and nothing says so; counted is when new clients can write
-//	            (silent-controller: it is the controller too)
-//	hang        its disk does not answer any more
-//	move        another replica is made the leader
-//	shutdown    it is asked to end (SIGTERM)
-//	exit        not a gap: how long it takes to end then
-//	power       all are killed, and two are started again; counted from their start
-//	throughput  records of 100 B a second, all acknowledged by three flushed copies (Kafka: in three page caches)
+//	calm        no event: the baseline of the machine and its disk
+//	leader      the leader is killed with SIGKILL
+//	controller  the same, and it is also the controller
+//	silent      it is silently partitioned from the other brokers; measured until a new client can write
+//	            (silent-controller: it is also the controller)
+//	hang        its disk hangs
+//	move        another replica is elected leader
+//	shutdown    controlled shutdown (SIGTERM)
+//	exit        not a gap: the time that a controlled shutdown takes
+//	power       all brokers are killed and two restarted; measured from their start
+//	throughput  100 B records per second, acknowledged by three flushed replicas (Kafka: in three page caches)
 //
-// The client asks for the cluster's state at once when a connection breaks: what remains is the cluster's part.
+// The client refreshes metadata as soon as a connection breaks, so the result reflects the cluster alone.
 func BenchmarkFailover(b *testing.B) {
 	found := map[string]map[string][]float64{}
 	for _, kind := range []string{StreamBus, Kafka} {
@@ -84,7 +84,7 @@ func BenchmarkFailover(b *testing.B) {
 			return
 		}
 		b.Run("event="+name, func(b *testing.B) {
-			for b.Loop() { // it has been done
+			for b.Loop() { // already measured
 			}
 			b.ReportMetric(0, "ns/op")
 			for kind, prefix := range map[string]string{StreamBus: "", Kafka: "kafka-"} {
@@ -102,7 +102,7 @@ func BenchmarkFailover(b *testing.B) {
 	report("throughput", "records/s")
 }
 
-// runFailovers does to one cluster what needs the same.
+// runFailovers runs all events with the same need on one cluster.
 func runFailovers(b *testing.B, kind string, count int, needs need, out map[string][]float64) {
 	b.Helper()
 	chosen := func(name string) bool {
@@ -121,7 +121,7 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	}
 	fail := b.Errorf
 	if kind == Kafka {
-		fail = b.Logf // what StreamBus did is worth knowing all the same
+		fail = b.Logf // the StreamBus results are still useful
 	}
 	c, err := Start(b.Context(), o)
 	if err != nil {
@@ -170,7 +170,7 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	}
 }
 
-// failover is a cluster to which things happen, and a client that writes to one partition all the time.
+// failover is a cluster under test and a client that writes to one partition continuously.
 type failover struct {
 	c         *Cluster
 	ctx       context.Context
@@ -184,7 +184,7 @@ type failover struct {
 
 const failoverTopic = "failover"
 
-// newProbe is a client that loses no time by itself.
+// newProbe returns a client with minimal backoff.
 func newProbe(seeds []string) (*kgo.Client, error) {
 	return kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(20*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }), kgo.DialTimeout(time.Second), kgo.RetryTimeout(time.Minute), kgo.DisableClientMetrics())
@@ -210,7 +210,8 @@ func (f *failover) write(ctx context.Context) {
 		select {
 		case <-clock.C:
 		case <-ctx.Done():
-			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // without it franz-go may wait for ever for a partition that nobody leads
+			// franz-go may otherwise wait forever for a leaderless partition
+			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 			defer cancel()
 			_ = f.client.AbortBufferedRecords(ctx)
 			return
@@ -230,7 +231,7 @@ func (f *failover) write(ctx context.Context) {
 	}
 }
 
-// gap does something, and gives the longest pause from then until records have been flowing for half a second.
+// gap calls do and returns the longest pause in acknowledgements until records have flowed again for half a second.
 func (f *failover) gap(do func() error) (time.Duration, error) {
 	f.mu.Lock()
 	begun := time.Now()
@@ -254,7 +255,7 @@ func (f *failover) gap(do func() error) (time.Duration, error) {
 	return 0, errors.New("nothing is acknowledged after a minute")
 }
 
-// state is what the cluster says of itself: its controller, and the partitions.
+// state returns the active controller and the topic's partitions.
 func (f *failover) state() (controller int32, all []kmsg.MetadataResponseTopicPartition, err error) {
 	ctx, cancel := context.WithTimeout(f.ctx, 5*time.Second)
 	defer cancel()
@@ -272,12 +273,12 @@ func (f *failover) state() (controller int32, all []kmsg.MetadataResponseTopicPa
 	quorum.Topics = append(quorum.Topics, log)
 	q, err := quorum.RequestWith(ctx, f.client)
 	if err != nil || len(q.Topics) == 0 || len(m.Topics) == 0 {
-		return 0, nil, errors.Join(err, errors.New("the cluster does not know itself"))
+		return 0, nil, errors.Join(err, errors.New("incomplete cluster metadata"))
 	}
 	return q.Topics[0].Partitions[0].LeaderID, m.Topics[0].Partitions, nil
 }
 
-// whole waits until every broker runs and every partition has all of its copies.
+// awaitFullISR restarts stopped brokers and waits until every partition has a full ISR.
 func (f *failover) whole() (err error) {
 	for _, n := range f.c.nodes {
 		if n.process().gone() {
@@ -295,12 +296,12 @@ func (f *failover) whole() (err error) {
 		if missing < 0 && len(all) > 0 && controller > 0 {
 			return nil
 		}
-		err = fmt.Errorf("partition %d of %d lacks a copy", missing, len(all))
+		err = fmt.Errorf("partition %d of %d is under-replicated", missing, len(all))
 	}
 	return err
 }
 
-// aim has records go to a partition whose leader is the controller, or is not, and gives that leader.
+// aim directs writes to a partition whose leader is, or is not, the controller, and returns that leader.
 func (f *failover) aim(controls bool) (*node, error) {
 	controller, all, err := f.state()
 	if err != nil {
@@ -309,7 +310,7 @@ func (f *failover) aim(controls bool) (*node, error) {
 	for _, p := range all {
 		if (p.Leader == controller) == controls {
 			f.partition.Store(p.Partition)
-			time.Sleep(300 * time.Millisecond) // until they do
+			time.Sleep(300 * time.Millisecond) // until writes reach it
 			return f.c.nodes[p.Leader-1], nil
 		}
 	}
@@ -357,7 +358,8 @@ func (f *failover) cutLeader() (time.Duration, error) { return f.cut(false) }
 
 func (f *failover) cutController() (time.Duration, error) { return f.cut(true) }
 
-// cut cuts the links of a leader. Old clients of it are not measured: no broker can shorten their timeouts.
+// cut partitions a leader from its peers. Its existing clients are not measured, because no broker can shorten their
+// timeouts.
 func (f *failover) cut(controls bool) (time.Duration, error) {
 	n, err := f.aim(controls)
 	if err != nil {
@@ -374,7 +376,7 @@ func (f *failover) cut(controls bool) (time.Duration, error) {
 	return f.firstWrite(others, heal)
 }
 
-// hang has the disk of a leader take what it is given, and not answer.
+// hang makes a leader's disk I/O hang.
 func (f *failover) hang() (time.Duration, error) {
 	n, err := f.aim(false)
 	if err != nil {
@@ -389,7 +391,8 @@ func (f *failover) hang() (time.Duration, error) {
 	return took, errors.Join(err, healed)
 }
 
-// firstWrite is when the first of many new clients gets a record written. heal is called then: the others take their time to give up.
+// firstWrite returns the time until the first of many new clients writes a record. It then calls heal, so the remaining
+// clients can finish.
 func (f *failover) firstWrite(seeds []string, heal func()) (time.Duration, error) {
 	begun := time.Now()
 	ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
@@ -425,7 +428,7 @@ func (f *failover) firstWrite(seeds []string, heal func()) (time.Duration, error
 	}
 }
 
-// move has the second replica of a partition lead it.
+// move elects the partition's second replica as leader.
 func (f *failover) move() (time.Duration, error) {
 	if _, err := f.aim(false); err != nil {
 		return 0, err
@@ -471,12 +474,12 @@ func (f *failover) power() (time.Duration, error) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, n := range f.c.nodes[:2] {
-		wg.Go(func() { _ = f.c.Launch(f.ctx, n.addr) }) // whole finds one that did not start
+		wg.Go(func() { _ = f.c.Launch(f.ctx, n.addr) }) // awaitFullISR detects a failed start
 	}
 	return f.firstWrite(f.c.Addrs()[:2], func() {})
 }
 
-// full is how many records a second are acknowledged at full speed.
+// throughput returns the acknowledged records per second at full speed.
 func (f *failover) full(length time.Duration) float64 {
 	client, err := kgo.NewClient(kgo.SeedBrokers(f.c.Addrs()...), kgo.DefaultProduceTopic(failoverTopic), kgo.ProducerLinger(10*time.Millisecond), kgo.MaxBufferedRecords(200_000))
 	if err != nil {

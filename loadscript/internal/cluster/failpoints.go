@@ -12,64 +12,64 @@ import (
 	"time"
 )
 
-// failpointsVariable names, to a broker of StreamBus, the descriptor by which its parent makes its disk slow or full, or its clock wrong. Its package
-// broker/internal/failpoint has the words that are said on it.
+// failpointsVariable tells a StreamBus broker the file descriptor on which its parent controls disk and clock faults.
+// broker/internal/failpoint defines the protocol.
 const failpointsVariable = "STREAMBUS_FAILPOINTS"
 
-// childFD is what the first of exec.Cmd.ExtraFiles is to the child.
+// childFD is the child's descriptor for the first of exec.Cmd.ExtraFiles.
 const childFD = 3
 
-// ailment is what is wrong with a broker. The zero value: nothing.
+// injection is a set of disk and clock faults. The zero value injects nothing.
 type ailment struct {
-	delay time.Duration // each write and flush of its disk takes so much longer
-	full  bool          // its disk is
-	skew  time.Duration // its clock is so much ahead
+	delay time.Duration // added to each write and flush
+	full  bool          // the disk is full
+	skew  time.Duration // clock offset; positive is ahead
 }
 
-// mostDelay and mostSkew are the largest delay and skew that a broker takes.
+// maxDelay and maxSkew are the largest values that a broker accepts.
 const (
 	mostDelay = time.Hour
 	mostSkew  = 10 * 365 * 24 * time.Hour
 )
 
-// and is both at once: they come from different faults on the same broker.
+// and combines the injections of two faults on the same broker.
 func (f ailment) and(o ailment) ailment {
 	return ailment{min(f.delay+o.delay, mostDelay), f.full || o.full, max(min(f.skew+o.skew, mostSkew), -mostSkew)}
 }
 
-// struck is how many operations of a broker felt its faults since it was started.
+// hits counts the operations that faults affected since the broker started.
 type struck struct {
 	slowed, refused int64
-	misled          int64 // it looked at the clock, and that was wrong
+	misled          int64 // skewed clock reads
 }
 
-// points is the line to the failpoints of one process. What is said on it is answered in order.
+// failpointConn is the connection to one process's failpoints. Responses arrive in request order.
 type points struct {
 	mu    sync.Mutex
 	conn  net.Conn
 	in    *bufio.Reader
-	id    uint64 // of the newest request
-	heard uint64 // the newest request that was answered
-	last  struck // by that answer
+	id    uint64 // of the latest request
+	heard uint64 // ID of the latest response
+	last  struck // from the latest response
 }
 
-// newPoints makes a line, and its end for the child, which the caller closes when that was started.
+// newFailpointConn returns a connection and the child's end, which the caller closes after starting the child.
 func newPoints() (*points, *os.File, error) {
 	fds, err := socketpair()
 	if err != nil {
-		return nil, nil, fmt.Errorf("cluster: a line to the broker's failpoints: %w", os.NewSyscallError("socketpair", err))
+		return nil, nil, fmt.Errorf("cluster: create failpoint connection: %w", os.NewSyscallError("socketpair", err))
 	}
 	own, child := os.NewFile(uintptr(fds[0]), "failpoints"), os.NewFile(uintptr(fds[1]), "failpoints")
-	conn, err := net.FileConn(own) // a copy
+	conn, err := net.FileConn(own) // duplicates the descriptor
 	_ = own.Close()
 	if err != nil {
 		_ = child.Close()
-		return nil, nil, fmt.Errorf("cluster: a line to the broker's failpoints: %w", err)
+		return nil, nil, fmt.Errorf("cluster: create failpoint connection: %w", err)
 	}
 	return &points{conn: conn, in: bufio.NewReader(conn)}, child, nil
 }
 
-// tell says what is wrong from now on, and does not wait for the answer.
+// send sets the injected faults without waiting for the response.
 func (p *points) tell(f ailment) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -78,16 +78,16 @@ func (p *points) tell(f ailment) error {
 
 func (p *points) say(f ailment) error {
 	p.id++
-	_ = p.conn.SetWriteDeadline(time.Now().Add(answerLimit)) // an error shows at the write
+	_ = p.conn.SetWriteDeadline(time.Now().Add(answerLimit)) // an error shows up in the write
 	_, err := fmt.Fprintf(p.conn, "%d delay=%s full=%t skew=%s\n", p.id, f.delay, f.full, f.skew)
 	return err
 }
 
-// answerLimit is how long a broker may take to answer, busy as the machine may be, for who sets no limit. A paused one takes as long as
-// it is.
+// responseTimeout is the default wait for a response, generous enough for a busy machine. A paused broker does not
+// respond until it resumes.
 const answerLimit = 10 * time.Second
 
-// set is tell, and waits until it is so.
+// set is like send, but waits until the faults are in effect.
 func (p *points) set(ctx context.Context, f ailment) (struck, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -97,20 +97,20 @@ func (p *points) set(ctx context.Context, f ailment) (struck, error) {
 	return p.answer(ctx)
 }
 
-// settled waits until what was said last is so.
+// settled waits until the latest request is in effect.
 func (p *points) settled(ctx context.Context) (struck, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.answer(ctx)
 }
 
-// answer reads until the answer to the newest request. Callers hold mu.
+// readResponse reads up to the response to the latest request. The caller holds mu.
 func (p *points) answer(ctx context.Context) (struck, error) {
 	until, limited := ctx.Deadline()
 	if !limited {
 		until = time.Now().Add(answerLimit)
 	}
-	_ = p.conn.SetReadDeadline(until) // an error shows at the read
+	_ = p.conn.SetReadDeadline(until) // an error shows up in the read
 	for p.heard < p.id {
 		line, err := p.in.ReadString('\n')
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -125,22 +125,22 @@ func (p *points) answer(ctx context.Context) (struck, error) {
 	return p.last, nil
 }
 
-var errNoAnswer = errors.New("it does not answer")
+var errNoAnswer = errors.New("the broker does not respond")
 
-// parseAnswer reads one line of a broker.
+// parseResponse parses one response line.
 func parseAnswer(line string) (id uint64, s struck, err error) {
 	n, err := fmt.Sscanf(line, "%d ok slowed=%d refused=%d misled=%d", &id, &s.slowed, &s.refused, &s.misled)
 	if n == 4 && err == nil && min(s.slowed, s.refused, s.misled) >= 0 {
 		return id, s, nil
 	}
-	return id, struck{}, fmt.Errorf("it says %q", line)
+	return id, struck{}, fmt.Errorf("unexpected response %q", line)
 }
 
 func (p *points) close() { _ = p.conn.Close() }
 
-// Disk delays each write and flush of the broker at addr, or fills its disk, or both, until heal is called, also when the broker is
-// started again meanwhile. Several such faults add up. It is in force when Disk returns, and gone when heal does. felt is how many
-// writes and flushes were slowed, or how many requests for room were refused; -1: not known, for the broker has ended meanwhile.
+// Disk delays each write and flush of the broker at addr, fills its disk, or both, until heal is called. The fault
+// survives restarts, and concurrent faults add up. It is in effect when Disk returns and removed when heal returns.
+// heal returns the number of delayed operations or rejected allocations, or -1 if the broker exited meanwhile.
 func (c *Cluster) Disk(ctx context.Context, addr string, delay time.Duration, full bool) (heal func(context.Context) (felt int64, err error), err error) {
 	felt := func(s struck) int64 { return s.slowed }
 	if full {
@@ -149,7 +149,8 @@ func (c *Cluster) Disk(ctx context.Context, addr string, delay time.Duration, fu
 	return c.ail(ctx, addr, ailment{delay: delay, full: full}, felt)
 }
 
-// Clock moves the clock of the broker at addr, behind with a minus, as Disk does with its disk. felt is how often it looked at the clock.
+// Clock shifts the clock of the broker at addr by skew, and otherwise works like Disk. heal returns the number of
+// skewed clock reads.
 func (c *Cluster) Clock(ctx context.Context, addr string, skew time.Duration) (heal func(context.Context) (felt int64, err error), err error) {
 	return c.ail(ctx, addr, ailment{skew: skew}, func(s struck) int64 { return s.misled })
 }
@@ -160,20 +161,20 @@ func (c *Cluster) ail(ctx context.Context, addr string, f ailment, felt func(str
 		return nil, err
 	}
 	if p.points == nil {
-		return nil, fmt.Errorf("cluster: %s was started without failpoints, so nothing can be done to its disk or clock", n.name)
+		return nil, fmt.Errorf("cluster: %s was started without failpoints, so disk and clock faults are not supported", n.name)
 	}
 	p, before, err := n.ail(ctx, func() { n.faults[&f] = true })
 	if err != nil {
-		_, _, _ = n.ail(ctx, func() { delete(n.faults, &f) }) // whatever it has understood
-		return nil, fmt.Errorf("cluster: the failpoints of %s on %s: %w", n.name, addr, err)
+		_, _, _ = n.ail(ctx, func() { delete(n.faults, &f) }) // undo it in case the broker received it
+		return nil, fmt.Errorf("cluster: failpoints of %s on %s: %w", n.name, addr, err)
 	}
 	return func(ctx context.Context) (int64, error) {
 		now, after, err := n.ail(ctx, func() { delete(n.faults, &f) })
 		switch {
 		case now.gone():
-			return -1, nil // nothing is wrong with it when it is started again
+			return -1, nil // the fault is gone at the next start
 		case err != nil:
-			return -1, fmt.Errorf("cluster: the failpoints of %s on %s: %w", n.name, addr, err)
+			return -1, fmt.Errorf("cluster: failpoints of %s on %s: %w", n.name, addr, err)
 		case now != p:
 			return -1, nil
 		}
@@ -181,17 +182,17 @@ func (c *Cluster) ail(ctx context.Context, addr string, f ailment, felt func(str
 	}, nil
 }
 
-// ail changes the node's faults, and tells its process what is wrong now.
+// updateFaults applies change to the node's faults and sends the result to its process.
 func (n *node) ail(ctx context.Context, change func()) (p *process, s struck, err error) {
 	n.ailing.Lock()
 	defer n.ailing.Unlock()
 	change()
-	p = n.process() // none is started meanwhile
+	p = n.process() // faultMu blocks restarts
 	if p.gone() {
-		return p, s, errors.New("it has ended")
+		return p, s, errors.New("the broker has exited")
 	}
 	s, err = p.points.set(ctx, n.fault())
-	if err != nil && !errors.Is(err, errNoAnswer) { // a broken line: it is about to end
+	if err != nil && !errors.Is(err, errNoAnswer) { // a broken connection means that the broker is exiting
 		select {
 		case <-p.ended:
 		case <-time.After(stateLimit):
@@ -200,7 +201,7 @@ func (n *node) ail(ctx context.Context, change func()) (p *process, s struck, er
 	return p, s, err
 }
 
-// fault is all that is wrong with the node. Callers hold ailing.
+// fault returns the node's combined faults. The caller holds faultMu.
 func (n *node) fault() (all ailment) {
 	for f := range n.faults {
 		all = all.and(*f)
@@ -208,9 +209,9 @@ func (n *node) fault() (all ailment) {
 	return all
 }
 
-// spawnAiling is spawn for a broker with failpoints. The first word on its line is what is wrong from the start.
+// spawnWithFailpoints starts a broker with failpoints. The first request on its connection carries the active faults.
 func (n *node) spawnAiling(died func(*process)) error {
-	n.ailing.Lock() // so that no fault comes or goes between that word and the process being the node's
+	n.ailing.Lock() // keep the faults unchanged until the process is attached to the node
 	defer n.ailing.Unlock()
 	line, child, err := newPoints()
 	if err != nil {
@@ -232,14 +233,14 @@ func (n *node) spawnAiling(died func(*process)) error {
 	return nil
 }
 
-// awaitPoints waits until the broker has heard the first word, which it does before anything else.
+// awaitFailpoints waits for the response to the first request, which the broker handles before anything else.
 func (n *node) awaitPoints(ctx context.Context) error {
 	p := n.process()
 	if p.points == nil {
 		return nil
 	}
 	if _, err := p.points.settled(ctx); err != nil {
-		return fmt.Errorf("cluster: %s knows no failpoints of disk and clock, which faults of this script need: %w; use the streambus that came with this loadscript", n.name, err)
+		return fmt.Errorf("cluster: %s does not support the disk and clock failpoints that this script's faults need: %w; use the streambus binary that came with this loadscript", n.name, err)
 	}
 	return nil
 }

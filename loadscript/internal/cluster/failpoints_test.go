@@ -13,13 +13,13 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// startAiling starts the stand-in with failpoints.
+// startWithFailpoints starts the fake broker with failpoints.
 func startAiling(t *testing.T, fault string, opts Options) (*Cluster, error) {
 	opts.Failpoints = true
 	return start(t, fault, opts)
 }
 
-// told is what the stand-in's failpoints were told, without the numbers, since it was started last.
+// requests returns the failpoint requests, without IDs, that the fake broker received since its last start.
 func told(t *testing.T, c *Cluster) (words []string) {
 	t.Helper()
 	text, err := os.ReadFile(c.opts.Log)
@@ -38,7 +38,7 @@ func told(t *testing.T, c *Cluster) (words []string) {
 	return words
 }
 
-// count is how often the stand-in has said something.
+// count returns how often text occurs in the fake broker's log.
 func count(t *testing.T, c *Cluster, text string) int {
 	t.Helper()
 	log, err := os.ReadFile(c.opts.Log)
@@ -51,11 +51,11 @@ func count(t *testing.T, c *Cluster, text string) int {
 func expectTold(t *testing.T, c *Cluster, want ...string) {
 	t.Helper()
 	if got := told(t, c); !slices.Equal(got, want) {
-		t.Errorf("the broker was told\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(want, "\n  "))
+		t.Errorf("the broker received\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(want, "\n  "))
 	}
 }
 
-// disk strikes and must succeed.
+// disk injects a disk fault and fails the test on error.
 func disk(t *testing.T, c *Cluster, delay time.Duration, full bool) (heal func() int64) {
 	t.Helper()
 	f, err := c.Disk(t.Context(), c.Addrs()[0], delay, full)
@@ -74,7 +74,7 @@ func disk(t *testing.T, c *Cluster, delay time.Duration, full bool) (heal func()
 
 const well = "delay=0s full=false skew=0s"
 
-// Faults of a disk add up, and each is healed alone (C4).
+// Disk faults add up, and each heals independently (C4).
 func TestDiskFaultsAddUp(t *testing.T) {
 	c, err := startAiling(t, "", Options{})
 	if err != nil {
@@ -99,7 +99,7 @@ func TestDiskFaultsAddUp(t *testing.T) {
 	}
 }
 
-// Skews of a clock add up, to ten years at most, beside what is wrong with the disk.
+// Clock skews add up to at most ten years, independently of disk faults.
 func TestClockFaultsAddUp(t *testing.T) {
 	c, err := startAiling(t, "", Options{})
 	if err != nil {
@@ -128,7 +128,7 @@ func TestClockFaultsAddUp(t *testing.T) {
 		"delay=0s full=true skew=87599h59m55s", "delay=0s full=false skew=87599h59m55s", "delay=0s full=false skew=-5s", well)
 }
 
-// A disk stays as it is made while the broker is killed and started again, and is healed while it is down (C5).
+// A disk fault survives a restart, and can be healed while the broker is down (C5).
 func TestDiskFaultOutlivesTheBroker(t *testing.T) {
 	c, err := startAiling(t, "", Options{})
 	if err != nil {
@@ -139,8 +139,8 @@ func TestDiskFaultOutlivesTheBroker(t *testing.T) {
 	if err := c.Kill(addr); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Disk(t.Context(), addr, time.Second, false); err == nil || !strings.Contains(err.Error(), "down already") {
-		t.Errorf("the disk of a broker that is down was struck: %v", err)
+	if _, err := c.Disk(t.Context(), addr, time.Second, false); err == nil || !strings.Contains(err.Error(), "already down") {
+		t.Errorf("injected a disk fault into a stopped broker: %v", err)
 	}
 	if err := c.Launch(t.Context(), addr); err != nil {
 		t.Fatal(err)
@@ -163,7 +163,7 @@ func TestDiskFaultOutlivesTheBroker(t *testing.T) {
 	expectTold(t, c, well)
 }
 
-// A paused broker does not answer; what it was told meanwhile is healed again, and it hears of that when it goes on.
+// A fault on a paused broker times out and is rolled back; the broker sees both requests when it resumes.
 func TestDiskOfAPausedBroker(t *testing.T) {
 	c, err := startAiling(t, "", Options{})
 	if err != nil {
@@ -175,18 +175,18 @@ func TestDiskOfAPausedBroker(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := c.Disk(ctx, addr, 0, true); err == nil || !strings.Contains(err.Error(), "does not answer") {
+	if _, err := c.Disk(ctx, addr, 0, true); err == nil || !strings.Contains(err.Error(), "does not respond") {
 		t.Errorf("error %v, want one that it does not answer", err)
 	}
 	if err := c.Resume(t.Context(), addr); err != nil {
 		t.Fatal(err)
 	}
-	heal := disk(t, c, time.Second, false) // the answers to what it was told before are not taken for this one's
+	heal := disk(t, c, time.Second, false) // earlier responses must not be mistaken for this one
 	heal()
 	expectTold(t, c, well, "delay=0s full=true skew=0s", well, "delay=1s full=false skew=0s", well)
 }
 
-// A broker that cannot start on a full disk is started again until there is room, and nobody takes it for dead.
+// A broker that cannot start on a full disk is restarted until there is space, and is not reported as crashed.
 func TestLaunchOnAFullDisk(t *testing.T) {
 	c, err := startAiling(t, "starving", Options{})
 	if err != nil {
@@ -202,7 +202,7 @@ func TestLaunchOnAFullDisk(t *testing.T) {
 	defer cancel()
 	go func() { launched <- c.Launch(patience, addr) }()
 	deadline := time.After(2 * time.Minute)
-	for tries := 0; tries < 4; { // the first was before, on a disk in good health
+	for tries := 0; tries < 4; { // the first start was on a healthy disk
 		tries = count(t, c, "starting on")
 		select {
 		case err := <-launched:
@@ -221,7 +221,7 @@ func TestLaunchOnAFullDisk(t *testing.T) {
 	}
 	select {
 	case <-c.Dead():
-		t.Errorf("a broker that waits for room is taken for dead: %s", c.Exit())
+		t.Errorf("a broker that waits for disk space is reported as crashed: %s", c.Exit())
 	default:
 	}
 	heal = disk(t, c, 0, true)
@@ -242,7 +242,7 @@ func TestLaunchOnAFullDisk(t *testing.T) {
 
 func TestBrokersWithoutFailpoints(t *testing.T) {
 	for _, fault := range []string{"no points", "garbled points", "silent points"} {
-		startInVain(t, fault, "knows no failpoints", Options{Failpoints: true})
+		startInVain(t, fault, "does not support the disk and clock failpoints", Options{Failpoints: true})
 	}
 	c, err := start(t, "", Options{})
 	if err != nil {

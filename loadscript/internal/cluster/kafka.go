@@ -15,7 +15,7 @@ import (
 // findKafka returns the class path of the jars in home or home/libs, and the java to run them with.
 func findKafka(home string) (classes, java string, err error) {
 	if home == "" {
-		return "", "", fmt.Errorf("%w: say where its jars are with --kafka-home FOLDER, or in KAFKA_HOME", ErrNoKafka)
+		return "", "", fmt.Errorf("%w: set --kafka-home DIR or KAFKA_HOME", ErrNoKafka)
 	}
 	for _, dir := range []string{filepath.Join(home, "libs"), home} {
 		if jars, _ := filepath.Glob(filepath.Join(dir, "kafka-server-4.*.jar")); len(jars) > 0 { // the pattern is well formed
@@ -24,7 +24,7 @@ func findKafka(home string) (classes, java string, err error) {
 		}
 	}
 	if classes == "" {
-		return "", "", fmt.Errorf("%w in %s: want kafka-server-4.*.jar and what it needs there, or in libs below it", ErrNoKafka, home)
+		return "", "", fmt.Errorf("%w in %s: want kafka-server-4.*.jar and its dependencies there or in libs/", ErrNoKafka, home)
 	}
 	java = "java"
 	if jdk := os.Getenv("JAVA_HOME"); jdk != "" {
@@ -36,19 +36,19 @@ func findKafka(home string) (classes, java string, err error) {
 	return classes, java, nil
 }
 
-// kafkaNode is where a node listens. Each port is of 127.0.0.1.
+// kafkaNode holds a node's loopback ports.
 type kafkaNode struct {
 	client, peer, quorum int
 }
 
-// kafkaNodes makes nodes that are broker and controller in one (KRaft's combined mode), with replicas and quorum as a small
-// production cluster has them. Clients are told each broker's own address: a proxy.Front puts itself between as it needs to.
-// For the links between brokers, "node-2" is what node 2 advertises to the others, and each JVM has a hosts file of its own:
+// kafkaNodes creates nodes in KRaft combined mode, with the replication and quorum of a small production cluster. Each
+// broker advertises its real address to clients; a proxy.Front is inserted if needed. To its peers, node 2 advertises
+// "node-2", which each JVM resolves through its own hosts file:
 //
 //	node 1's JVM: node-1 = 127.0.0.1    node-2 = 127.77.1.2    node-3 = 127.77.1.3
 //	a link on 127.77.1.2, port P2 -----> node 2 on 127.0.0.1, port P2          (and the same for the quorum's port)
 //
-// so that there is a link for each direction of each pair, although Kafka gives each broker one address only.
+// This gives one link per direction of each pair, although a Kafka broker advertises only one address.
 func kafkaNodes(ctx context.Context, o *Options, folder string, free []int) (list nodes, links *proxy.Net, err error) {
 	classes, java, err := findKafka(o.KafkaHome)
 	if err != nil {
@@ -58,7 +58,8 @@ func kafkaNodes(ctx context.Context, o *Options, folder string, free []int) (lis
 	for p := range slices.Chunk(free, 3) {
 		ports = append(ports, kafkaNode{p[0], p[1], p[2]})
 	}
-	links, err = openLinks(o, func(to int) []int { return []int{ports[to-1].peer, ports[to-1].quorum} }) // for what brokers ask each other, and for the quorum
+	// inter-broker and quorum traffic
+	links, err = openLinks(o, func(to int) []int { return []int{ports[to-1].peer, ports[to-1].quorum} })
 	if err != nil {
 		return nil, links, err
 	}
@@ -75,8 +76,8 @@ func kafkaNodes(ctx context.Context, o *Options, folder string, free []int) (lis
 		if err := os.WriteFile(config, []byte(kafkaConfig(id, ports, filepath.Join(dir, "data"), o.Config)), 0o600); err != nil {
 			return nil, links, fmt.Errorf("cluster: %w", err)
 		}
-		// Only the C1 compiler and a small heap: three JVMs and the load share a machine here, so this is for what a cluster
-		// does under faults. How fast Kafka is shows on machines of its own, with --brokers.
+		// Use the C1 compiler and a small heap, since three JVMs share the machine with the generator. This setup tests
+		// behavior under faults; measure Kafka's performance on dedicated machines with --brokers.
 		jvm := o.JVM
 		if jvm == nil {
 			jvm = []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-XX:-UsePerfData"}
@@ -84,7 +85,7 @@ func kafkaNodes(ctx context.Context, o *Options, folder string, free []int) (lis
 		jvm = append(slices.Clip(jvm), "-Djdk.net.hosts.file="+hosts, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", classes)
 		format := exec.CommandContext(ctx, java, append(jvm, "kafka.tools.StorageTool", "format", "-t", "TG9hZHNjcmlwdENsdXN0ZQ", "-c", config)...)
 		if out, err := format.CombinedOutput(); err != nil {
-			return nil, links, fmt.Errorf("cluster: preparing the data folder of Kafka node %d: %w\n%s", id, err, strings.TrimSpace(string(out)))
+			return nil, links, fmt.Errorf("cluster: format storage of Kafka node %d: %w\n%s", id, err, strings.TrimSpace(string(out)))
 		}
 		list = append(list, &node{
 			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", ports[i].client), log: logFile(o.Log, id), name: fmt.Sprintf("Kafka node %d", id),
@@ -94,7 +95,8 @@ func kafkaNodes(ctx context.Context, o *Options, folder string, free []int) (lis
 	return list, links, nil
 }
 
-// kafkaHosts is the hosts file of one of the nodes, which reach each other by links or directly. With it, Java asks no other resolver.
+// kafkaHosts returns a node's hosts file, which resolves its peers to links or directly. Java then uses no other
+// resolver.
 func kafkaHosts(id, nodes int, linked bool) string {
 	var b strings.Builder
 	b.WriteString("127.0.0.1 localhost\n")

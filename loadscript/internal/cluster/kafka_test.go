@@ -21,7 +21,7 @@ func kafkaHome(t *testing.T) string {
 	return home
 }
 
-// Three nodes come up, know each other, and talk to each other through the links and in no other way.
+// Three nodes form a cluster and communicate only through the links.
 func TestKafkaCluster(t *testing.T) {
 	c, err := Start(t.Context(), Options{Kind: Kafka, Nodes: 3, KafkaHome: kafkaHome(t), Links: true, Log: filepath.Join(t.TempDir(), "broker.log")})
 	if err != nil {

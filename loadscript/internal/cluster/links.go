@@ -6,11 +6,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
 
-// linkAddr is the host of the link by which node from reaches node to.
+// linkAddr returns the host of the link from one node to another.
 func linkAddr(from, to int) string { return fmt.Sprintf("127.77.%d.%d", from, to) }
 
-// closeLinks has the links to a node refuse connections until it is started again, as its own port does. By that brokers tell one that has ended from
-// one that is silent, and take over at once.
+// closeLinks makes the links to a node refuse connections until it restarts, as its own port does. Peers rely on that
+// to tell a crashed broker from an unresponsive one, and fail over immediately.
 func (c *Cluster) closeLinks(n *node) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -19,7 +19,7 @@ func (c *Cluster) closeLinks(n *node) {
 	}
 }
 
-// reopenLinks ends that.
+// reopenLinks undoes closeLinks.
 func (n *node) reopenLinks() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -29,8 +29,8 @@ func (n *node) reopenLinks() {
 	}
 }
 
-// openLinks opens links by which each node reaches the ports of each other one. They are nil if nobody asks for them, or there is one node. After
-// an error those that were opened are there all the same.
+// openLinks opens a link from each node to each port of every other node. It returns nil without Options.Links or with
+// one node. On error it also returns the links opened so far.
 func openLinks(o *Options, ports func(to int) []int) (*proxy.Net, error) {
 	if !o.Links || o.Nodes < 2 {
 		return nil, nil

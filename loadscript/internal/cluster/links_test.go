@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// Three brokers come up, know each other, and talk to each other through the links and in no other way.
+// Three brokers form a cluster and communicate only through the links.
 func TestStreamBusCluster(t *testing.T) {
 	binary := testenv.Program(t, "streambus")
 	c, err := Start(t.Context(), Options{Nodes: 3, Binary: binary, Links: true, Dir: testenv.MemDir(t),
@@ -29,7 +29,8 @@ func TestStreamBusCluster(t *testing.T) {
 	refusesWhileDown(t, c)
 }
 
-// refusesWhileDown holds the links to a broker to what its own port does. If they took connections, the others would wait for a session to end.
+// refusesWhileDown checks that the links to a stopped broker refuse connections. Otherwise its peers would wait for a
+// session timeout.
 func refusesWhileDown(t *testing.T, c *Cluster) {
 	t.Helper()
 	victim := c.Nodes()[2]

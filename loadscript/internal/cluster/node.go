@@ -14,21 +14,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// node is one broker and the command that runs it, again and again if need be.
+// node is one broker and the command that starts or restarts it.
 type node struct {
 	id      int32
 	addr    string
-	http    string // host:port; empty: it serves none
+	http    string // host:port; empty if there is none
 	log     string
 	name    string // for messages: "streambus", "Kafka node 2"
 	command func() *exec.Cmd
 
 	mu     sync.Mutex
 	proc   *process // guarded by mu
-	reopen func()   // guarded by mu: the links to it; nil: they take connections
+	reopen func()   // guarded by mu: reopens the links to the node; nil if they are open
 
-	ailing sync.Mutex        // held across a word to the failpoints and its answer; before mu
-	faults map[*ailment]bool // guarded by ailing; of StreamBus
+	ailing sync.Mutex        // held across a failpoint request and its response; acquired before mu
+	faults map[*ailment]bool // guarded by faultMu; StreamBus only
 }
 
 func (n *node) set(p *process) {
@@ -43,7 +43,7 @@ func (n *node) process() *process {
 	return n.proc
 }
 
-// await waits until the node answers and knows of so many brokers.
+// await waits until the node responds and lists at least this many brokers.
 func (n *node) await(ctx context.Context, brokers int) error {
 	if err := n.process().await(ctx, n.name+" on "+n.addr, func(ctx context.Context) error { return ping(ctx, n.addr, brokers) }); err != nil {
 		return err
@@ -51,11 +51,11 @@ func (n *node) await(ctx context.Context, brokers int) error {
 	return n.awaitPoints(ctx)
 }
 
-// ping asks one broker for ApiVersions, and for the brokers that it knows of.
+// ping sends ApiVersions to a broker and checks the broker count in its metadata.
 func ping(ctx context.Context, addr string, brokers int) error {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
 	if err != nil {
-		return err // cheap way out while nobody listens
+		return err // fail fast while the port is closed
 	}
 	_ = conn.Close()
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RequestRetries(0), kgo.DialTimeout(time.Second), kgo.DisableClientMetrics())
@@ -77,7 +77,7 @@ func ping(ctx context.Context, addr string, brokers int) error {
 	return err
 }
 
-// logFile is the log of a node: that of the first is log itself.
+// logFile returns a node's log path; node 1 uses log unchanged.
 func logFile(log string, id int) string {
 	if id == 1 {
 		return log
@@ -86,7 +86,7 @@ func logFile(log string, id int) string {
 	return fmt.Sprintf("%s-%d%s", strings.TrimSuffix(log, ext), id, ext)
 }
 
-// nodes are those of a cluster, in order of their ids.
+// nodes holds a cluster's nodes in ID order.
 type nodes []*node
 
 func (ns nodes) addrs() (list []string) {
@@ -102,10 +102,10 @@ func (ns nodes) at(addr string) (*node, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("cluster: %s is not a broker of this run: %v are", addr, ns.addrs())
+	return nil, fmt.Errorf("cluster: %s is not a broker of this run, which has %v", addr, ns.addrs())
 }
 
-// running is the node's process if it has not ended.
+// running returns the node at addr and its process, or an error if it has exited.
 func (ns nodes) running(addr string) (*node, *process, error) {
 	n, err := ns.at(addr)
 	if err != nil {
@@ -113,7 +113,7 @@ func (ns nodes) running(addr string) (*node, *process, error) {
 	}
 	p := n.process()
 	if p.gone() {
-		return nil, nil, fmt.Errorf("cluster: %s on %s is down already", n.name, addr)
+		return nil, nil, fmt.Errorf("cluster: %s on %s is already down", n.name, addr)
 	}
 	return n, p, nil
 }

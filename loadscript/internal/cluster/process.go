@@ -18,20 +18,21 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// process is one run of a broker. It is used once: a node that is started again gets a new one.
+// process is one execution of a broker. A restarted node gets a new one.
 type process struct {
 	cmd     *exec.Cmd
 	log     string
-	points  *points        // nil: it has no failpoints; closed when it ended, or was not started
-	ended   chan struct{}  // closed when the process ended
+	points  *points        // nil without failpoints; closed when the process exits or fails to start
+	ended   chan struct{}  // closed when the process exits
 	waitErr error          // valid once ended is closed
-	asked   atomic.Bool    // its end was asked for
-	noRoom  bool           // it was started on a disk that was made full
-	ready   atomic.Bool    // it was seen to answer, when it was started by Launch
-	died    func(*process) // called when it ended without being asked to, nor for want of room, after ended
+	asked   atomic.Bool    // the exit was requested
+	noRoom  bool           // started with a disk-full fault active
+	ready   atomic.Bool    // became ready after Launch
+	died    func(*process) // called after ended on an unexpected exit, except one due to a full disk
 }
 
-// spawn starts a command whose output is appended to the file log. Of p, died must be set, and points and noRoom where they apply.
+// spawn starts cmd and appends its output to the file log. The caller must set p.onCrash, and p.failpoints and
+// p.diskFull if they apply.
 func (p *process) spawn(cmd *exec.Cmd, log string) error {
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	if err != nil {
@@ -39,13 +40,13 @@ func (p *process) spawn(cmd *exec.Cmd, log string) error {
 	}
 	defer out.Close()
 	cmd.Stdout, cmd.Stderr = out, out
-	// Its own process group, so that a Ctrl-C on the terminal reaches us alone and the broker lives until the report is done.
+	// A separate process group keeps Ctrl-C from reaching the broker, which must live until the report is done.
 	cmd.SysProcAttr = childAttr()
 	p.cmd, p.log, p.ended = cmd, log, make(chan struct{})
 	started := make(chan error, 1)
 	go func() {
-		// The parent death signal comes when the *thread* that forked ends, so this goroutine keeps its thread until the
-		// process is gone (golang/go#27505).
+		// The parent death signal fires when the forking thread exits, so this goroutine stays locked to its thread
+		// until the process is gone (golang/go#27505).
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
@@ -59,7 +60,7 @@ func (p *process) spawn(cmd *exec.Cmd, log string) error {
 			p.points.close()
 		}
 		if !p.asked.Load() && !p.starved() {
-			p.died(p) // after ended, so that exit has an answer
+			p.died(p) // after ended, so that exit can report the status
 		}
 	}()
 	if err := <-started; err != nil {
@@ -77,21 +78,22 @@ func (p *process) gone() bool {
 	}
 }
 
-// starved says that it ended because it was started on a full disk: nothing that has gone wrong with the run.
+// failedOnFullDisk reports whether the process exited during startup because of an injected full disk, which is
+// expected.
 func (p *process) starved() bool { return p.gone() && p.noRoom && !p.ready.Load() && !p.asked.Load() }
 
-// kill ends it at once, paused or not.
+// kill kills the process, even if it is paused, and waits for it.
 func (p *process) kill() {
 	p.asked.Store(true)
-	_ = p.cmd.Process.Kill() // it may have ended this very moment
+	_ = p.cmd.Process.Kill() // it may have just exited
 	<-p.ended
 }
 
-// terminate asks it to end and waits; it says whether it did within the limit.
+// terminate sends SIGTERM and reports whether the process exited within limit.
 func (p *process) terminate(limit time.Duration) bool {
 	p.asked.Store(true)
-	_ = p.cmd.Process.Signal(syscall.SIGCONT) // a paused process hears nothing
-	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may end this very moment
+	_ = p.cmd.Process.Signal(syscall.SIGCONT) // a stopped process does not handle signals
+	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have just exited
 	t := time.NewTimer(limit)
 	defer t.Stop()
 	select {
@@ -105,7 +107,7 @@ func (p *process) terminate(limit time.Duration) bool {
 // stateLimit bounds the wait for the kernel to have stopped or continued all threads of a process.
 const stateLimit = 10 * time.Second
 
-// freeze stops or continues the process and waits until the kernel says so.
+// freeze stops or continues the process and waits until /proc shows the new state.
 func (p *process) freeze(ctx context.Context, stop bool) error {
 	sig, verb := syscall.SIGCONT, "continue"
 	if stop {
@@ -129,12 +131,12 @@ func (p *process) freeze(ctx context.Context, stop bool) error {
 			return nil
 		}
 		if err := pace.Sleep(ctx, 5*time.Millisecond); err != nil {
-			return fmt.Errorf("cluster: the process %d does not %s: it is in state %s after %s", p.cmd.Process.Pid, verb, stat.State, stateLimit)
+			return fmt.Errorf("cluster: process %d did not %s: it is in state %s after %s", p.cmd.Process.Pid, verb, stat.State, stateLimit)
 		}
 	}
 }
 
-// exit says how it ended, with the last lines of its log; "" while it runs, or if it was asked to.
+// exit returns the exit status and log tail, or "" if the process is running or its exit was requested.
 func (p *process) exit() string {
 	if !p.gone() || p.asked.Load() {
 		return ""
@@ -159,7 +161,7 @@ func tail(path string) string {
 	}
 	defer f.Close()
 	if st, err := f.Stat(); err == nil && st.Size() > tailBytes {
-		_, _ = f.Seek(-tailBytes, io.SeekEnd) // else it is read from the start and cut below
+		_, _ = f.Seek(-tailBytes, io.SeekEnd) // on error, the start of the log is quoted
 	}
 	b, err := io.ReadAll(io.LimitReader(f, tailBytes))
 	if err != nil {
@@ -175,7 +177,7 @@ func tail(path string) string {
 	return "  " + strings.Join(lines, "\n  ")
 }
 
-// await asks ready until it says yes, the process ends, or ctx does.
+// await polls ready until it succeeds, the process exits, or ctx ends.
 func (p *process) await(ctx context.Context, what string, ready func(context.Context) error) error {
 	for {
 		err := ready(ctx)
@@ -187,10 +189,10 @@ func (p *process) await(ctx context.Context, what string, ready func(context.Con
 		case <-t.C:
 		case <-p.ended:
 			t.Stop()
-			return fmt.Errorf("cluster: %s ended before it was ready: %s", what, p.exit())
+			return fmt.Errorf("cluster: %s exited before it was ready: %s", what, p.exit())
 		case <-ctx.Done():
 			t.Stop()
-			return fmt.Errorf("cluster: %s did not answer: %w; its log ends with:\n%s", what, errors.Join(ctx.Err(), err), tail(p.log))
+			return fmt.Errorf("cluster: %s did not respond: %w; its log ends with:\n%s", what, errors.Join(ctx.Err(), err), tail(p.log))
 		}
 	}
 }

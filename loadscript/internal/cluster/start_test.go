@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// The largest cluster has 300 ports. Drawn one by one, two of them would be the same, and some of another cluster that starts now.
+// The largest cluster needs 300 ports. Without reservation, random choices would collide within it and with another
+// cluster.
 func TestPortsAreDifferent(t *testing.T) {
 	var all []int
 	for range 2 {
@@ -34,11 +35,11 @@ func TestWhatCannotBeStarted(t *testing.T) {
 		is   error
 		says string
 	}{
-		"no folder of jars": {Options{Kind: Kafka, Nodes: 3}, ErrNoKafka, "--kafka-home"},
-		"a folder without":  {Options{Kind: Kafka, KafkaHome: empty}, ErrNoKafka, empty},
-		"a kind of no kind": {Options{Kind: "zookeeper"}, nil, "zookeeper"},
-		"too many":          {Options{Kind: Kafka, Nodes: 1000}, nil, "at most"},
-		"Kafka's disks":     {Options{Kind: Kafka, Failpoints: true}, nil, "no failpoints"},
+		"no Kafka home": {Options{Kind: Kafka, Nodes: 3}, ErrNoKafka, "--kafka-home"},
+		"no jars":       {Options{Kind: Kafka, KafkaHome: empty}, ErrNoKafka, empty},
+		"unknown kind":  {Options{Kind: "zookeeper"}, nil, "zookeeper"},
+		"too many":      {Options{Kind: Kafka, Nodes: 1000}, nil, "at most"},
+		"Kafka's disks": {Options{Kind: Kafka, Failpoints: true}, nil, "no failpoints"},
 	} {
 		c.opts.Dir, c.opts.Log = t.TempDir(), filepath.Join(t.TempDir(), "log")
 		_, err := Start(t.Context(), c.opts)

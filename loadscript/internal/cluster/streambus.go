@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/proxy"
 )
 
-// Find returns the streambus binary: the one asked for, else the one beside this program, else the one in PATH.
+// Find returns the streambus binary: the requested path, else the one next to this program, else the one in PATH.
 func Find(asked string) (string, error) {
 	if asked != "" {
 		path, err := exec.LookPath(asked)
@@ -31,14 +31,15 @@ func Find(asked string) (string, error) {
 	if path, err := exec.LookPath("streambus"); err == nil {
 		return path, nil
 	}
-	return "", fmt.Errorf("%w: neither beside loadscript nor in PATH. Build it with `go build -o bin/ ./broker/cmd/streambus ./loadscript/cmd/loadscript`, "+
-		"or say where it is with --streambus PATH, or name a running cluster with --brokers HOST:PORT", ErrNoBinary)
+	return "", fmt.Errorf("%w next to loadscript or in PATH. Build it with `go build -o bin/ ./broker/cmd/streambus ./loadscript/cmd/loadscript`, "+
+		"set --streambus PATH, or use a running cluster with --brokers HOST:PORT", ErrNoBinary)
 }
 
-// streamBusNode is where a node listens. Each port is of 127.0.0.1.
+// streamBusNode holds a node's loopback ports.
 type streamBusNode struct{ client, peer, web int }
 
-// streamBusNodes makes one broker, or several that are a cluster. Each is told by inter.broker.address.overrides that the others are reached by links:
+// streamBusNodes creates a standalone broker or a cluster. inter.broker.address.overrides routes each node's peer
+// traffic through the links:
 //
 //	node 1 dials 127.77.1.2, port P2 -----> node 2 on 127.0.0.1, port P2
 func streamBusNodes(_ context.Context, o *Options, folder string, free []int) (list nodes, links *proxy.Net, err error) {
@@ -71,7 +72,7 @@ func streamBusNodes(_ context.Context, o *Options, folder string, free []int) (l
 	return list, links, nil
 }
 
-// streamBusConfig is what a node is told of itself and of the others, which it reaches by links or directly.
+// streamBusConfig returns a node's listener and cluster settings. If linked, it reaches its peers through the links.
 func streamBusConfig(id int, ports []streamBusNode, linked bool) []string {
 	clients := fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[id-1].client)
 	if len(ports) == 1 {

@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A run that was killed could not remove the data folder of its brokers, which ended with it. The next one does: whoever has a folder holds
-// a lock on a file in it, which the kernel gives up with the process.
+// A killed run cannot remove its brokers' data directory, so the next run does. The owner of a directory holds a lock
+// on a file in it, which the kernel releases when the process exits.
 //
 //	loadscript-broker-651237397/
-//	  owner         locked by the loadscript that made the folder
+//	  owner         locked by the loadscript that created the directory
 //	  data/.lock    locked by its broker, if that is StreamBus
 
 const (
@@ -23,16 +23,17 @@ const (
 	ownerFile     = "owner"
 )
 
-// own makes a data folder in dir (empty: the system's for temporary files) and locks it until the file is closed.
+// createLockedDir creates a data directory in parent (empty: the system's temporary directory) and locks it until the
+// file is closed.
 func own(dir string) (folder string, lock *os.File, err error) {
 	if folder, err = os.MkdirTemp(dir, folderPattern); err != nil {
 		return "", nil, err
 	}
-	// Until it is locked, the folder is younger than this process: see abandoned.
+	// Until it is locked, the directory is protected by being newer than this process; see abandoned.
 	lock, err = os.OpenFile(filepath.Join(folder, ownerFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err == nil {
 		if err = unix.Flock(int(lock.Fd()), unix.LOCK_EX); err == nil {
-			_, err = fmt.Fprintln(lock, os.Getpid()) // for people
+			_, err = fmt.Fprintln(lock, os.Getpid()) // informational
 		}
 	}
 	if err != nil {
@@ -42,7 +43,8 @@ func own(dir string) (folder string, lock *os.File, err error) {
 	return folder, lock, nil
 }
 
-// sweep removes the folders of runs that are gone. What cannot be removed stays: it is not ours, or the next run tries again.
+// sweep removes the directories of runs that have exited. It ignores errors: the directory belongs to another user, or
+// the next run retries.
 func sweep(dir string) {
 	if dir == "" {
 		dir = os.TempDir()
@@ -58,7 +60,7 @@ func sweep(dir string) {
 	}
 }
 
-// abandoned says whether nobody uses a folder any more.
+// abandoned reports whether no process uses the directory.
 func abandoned(folder string) bool {
 	if held(filepath.Join(folder, "data", ".lock")) {
 		return false
@@ -67,12 +69,12 @@ func abandoned(folder string) bool {
 	if st, err := os.Stat(owner); err == nil && st.Size() > 0 {
 		return !held(owner)
 	}
-	// Its run is about to lock it, or is of a version that did not: such a run may have its broker down for a while, as a fault.
+	// Its run is about to lock it, or is an older version without locks whose broker may be down because of a fault.
 	st, err := os.Stat(folder)
 	return err == nil && !runsSince(st.ModTime())
 }
 
-// held says whether a process has locked the file, or may have.
+// held reports whether the file is, or may be, locked.
 func held(name string) bool {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -82,7 +84,7 @@ func held(name string) bool {
 	return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil
 }
 
-// runsSince says whether a loadscript other than this one runs that is at least as old as t.
+// runsSince reports whether another loadscript process has been running since t or earlier.
 func runsSince(t time.Time) bool {
 	fs, err := procfs.NewDefaultFS()
 	if err != nil {
@@ -96,7 +98,7 @@ func runsSince(t time.Time) bool {
 	if err != nil {
 		return true
 	}
-	const ticks = 100 // a second has so many, whatever the kernel's own clock does
+	const ticks = 100 // USER_HZ, independent of the kernel's tick rate
 	for _, p := range processes {
 		stat, err := p.Stat()
 		if err != nil || p.PID == os.Getpid() || !strings.HasPrefix(stat.Comm, "loadscript") || stat.State == "Z" {

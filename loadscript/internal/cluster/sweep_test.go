@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Folders of runs that are gone are removed, and no other: not one that its run holds, nor one whose broker does.
+// sweep removes only the directories that neither a run nor a broker has locked.
 func TestSweep(t *testing.T) {
 	dir := t.TempDir()
 	used, lock, err := own(dir)
@@ -20,7 +20,7 @@ func TestSweep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	released.Close() // as the kernel does with those of a process that is killed
+	released.Close() // as when the process is killed
 	serving, released, err := own(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -37,7 +37,7 @@ func TestSweep(t *testing.T) {
 	if err := unix.Flock(int(broker.Fd()), unix.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}
-	other := filepath.Join(dir, "somebody-else's")
+	other := filepath.Join(dir, "unrelated")
 	if err := os.Mkdir(other, 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// Comparison is what was found: the first group against each other one.
+// Comparison holds the results of comparing the first group with each other group.
 type Comparison struct {
 	Alpha  float64     `json:"alpha"`
 	Margin float64     `json:"margin"` // changes smaller than this fraction are called slight
@@ -16,10 +16,10 @@ type Comparison struct {
 	Pairs  []Pair      `json:"pairs"`
 }
 
-// GroupInfo is a group and how its runs ended.
+// GroupInfo summarizes a group's runs.
 type GroupInfo struct {
 	Label   string   `json:"label"`
-	Runs    []string `json:"runs"` // folders
+	Runs    []string `json:"runs"` // results directories
 	Passed  int      `json:"passed"`
 	Invalid int      `json:"invalid"` // runs with an invalid measurement
 }
@@ -31,24 +31,24 @@ type Pair struct {
 	Rows        []Row    `json:"rows"`
 	VerdictP    float64  `json:"verdict_p"` // Fisher's exact test of how many passed
 	Verdict     string   `json:"verdict"`
-	Differences []string `json:"differences,omitempty"` // what the two were run with
+	Differences []string `json:"differences,omitempty"` // differences in configuration
 	Warnings    []string `json:"warnings,omitempty"`
 }
 
-// Outcome is the judgement of a row.
+// Outcome is the result of comparing one metric.
 type Outcome string
 
-// The outcomes. Slight changes are beyond noise and within the margin.
+// The outcomes. A slight change is significant but within the margin.
 const (
 	Better       Outcome = "better"
 	Worse        Outcome = "worse"
 	SlightBetter Outcome = "slightly better"
 	SlightWorse  Outcome = "slightly worse"
-	Noise        Outcome = "~"          // not beyond noise
-	Same         Outcome = "same"       // every run of both has the same number
+	Noise        Outcome = "~"          // not significant
+	Same         Outcome = "same"       // identical in every run of both groups
 	NoInference  Outcome = "one run"    // C1
-	TooFew       Outcome = "too few"    // so few runs that no change could be believed
-	NotInAll     Outcome = "not in all" // some runs have no such number, or too few samples for it (C3)
+	TooFew       Outcome = "too few"    // too few runs for any change to be significant
+	NotInAll     Outcome = "not in all" // missing, or too few samples, in some runs (C3)
 )
 
 // Row is one metric of one scenario.
@@ -58,19 +58,19 @@ type Row struct {
 	Higher   bool     `json:"higher_is_better"`
 	A        Summary  `json:"a"`
 	B        Summary  `json:"b"`
-	Effect   *float64 `json:"effect"`     // of the medians, a fraction of A's; null when that is 0
+	Effect   *float64 `json:"effect"`     // change of the median as a fraction of A's; null if that is 0
 	P        *float64 `json:"p"`          // null where nothing was tested
-	Holm     *float64 `json:"p_holm"`     // corrected over the rows of the pair
-	Seen     *float64 `json:"detectable"` // C2: smallest change that could have been seen, a fraction; null: none, or not known
+	Holm     *float64 `json:"p_holm"`     // Holm-corrected over the pair's rows
+	Seen     *float64 `json:"detectable"` // C2: smallest detectable change, as a fraction; null: none or unknown
 	Spread   *float64 `json:"p_spread"`   // of the Kolmogorov-Smirnov test, corrected like p_holm
 	Outcome  Outcome  `json:"outcome"`
 	show     func(float64) string
 }
 
-// DefaultMargin is the change below which even a sure one is called slight.
+// DefaultMargin is the fraction below which a significant change is called slight.
 const DefaultMargin = 0.05
 
-// Compare holds the first group against each other one. margin is a fraction.
+// Compare compares the first group with each other group. margin is a fraction.
 func Compare(groups []Group, margin float64) *Comparison {
 	c := &Comparison{Alpha: alpha, Margin: margin}
 	for i := range groups {
@@ -111,21 +111,21 @@ func comparePair(a, b *Group, ia, ib GroupInfo, margin float64) Pair {
 	return p
 }
 
-// verdict says whether the outcome of the runs has changed.
+// verdict describes whether the pass rate changed.
 func verdict(a, b GroupInfo, p float64) string {
 	text := fmt.Sprintf("passed: %d of %d → %d of %d", a.Passed, len(a.Runs), b.Passed, len(b.Runs))
 	switch {
 	case a.Passed*len(b.Runs) == b.Passed*len(a.Runs):
 		return text + ", no change"
 	case len(a.Runs) == 1 || len(b.Runs) == 1:
-		return text + ", of which one run says nothing about chance"
+		return text + ", but one run allows no inference"
 	case p <= alpha:
-		return text + ", beyond chance (" + pValue(p) + ")"
+		return text + ", significant (" + pValue(p) + ")"
 	}
-	return text + ", which chance may have done (" + pValue(p) + ")"
+	return text + ", not significant (" + pValue(p) + ")"
 }
 
-// scenarios are those that both groups ran, in the order of the first run.
+// scenarios returns the scenarios that both groups ran, in the order of the first run.
 func scenarios(a, b *Group) (names []string) {
 	for i := range a.Runs[0].Scenarios {
 		name := a.Runs[0].Scenarios[i].Name
@@ -178,7 +178,7 @@ func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
 	return row, true
 }
 
-// judge tests the rows of a pair together.
+// testRows tests a pair's rows jointly.
 func judge(rows []Row, margin float64) {
 	var tested []*Row
 	var p, spread []float64
@@ -203,7 +203,7 @@ func judge(rows []Row, margin float64) {
 	for i, h := range holm(p) {
 		r := tested[i]
 		r.Holm = &h
-		// What the first step of Holm's method asks for: the change that is found whatever the other rows say.
+		// Use the level of Holm's first step, at which a change is detected regardless of the other rows.
 		seen := detectable(r.A.Values, r.B.Values, alpha/float64(len(tested)))
 		if !math.IsInf(seen, 0) && !math.IsNaN(seen) {
 			r.Seen = &seen
@@ -231,7 +231,7 @@ func outcome(r *Row, p, margin float64) Outcome {
 	return Worse
 }
 
-// Regressed lists the rows that are worse by more than the margin, beyond noise.
+// Regressed returns the rows that are significantly worse by more than the margin.
 func (c *Comparison) Regressed() (rows []Row) {
 	for _, p := range c.Pairs {
 		for _, r := range p.Rows {
@@ -243,29 +243,29 @@ func (c *Comparison) Regressed() (rows []Row) {
 	return rows
 }
 
-// warnings are what weakens the comparison.
+// warnings lists the weaknesses of the comparison.
 func warnings(a, b *Group, ia, ib GroupInfo, rows []Row) (list []string) {
 	n, m := len(a.Runs), len(b.Runs)
 	switch {
 	case n < 2 || m < 2:
-		list = append(list, "one run on a side shows no noise, so nothing can be said about whether a difference is real: `loadscript run --repeat 10`, or `--ab`")
+		list = append(list, "with only one run on a side, noise is unknown and no difference can be tested; use `loadscript run --repeat 10` or `--ab`")
 	case slices.ContainsFunc(rows, func(r Row) bool { return r.Outcome == TooFew }):
-		list = append(list, fmt.Sprintf("with %d and %d runs no change can be told from chance, however large, for so many metrics are looked at; 10 of each is the usual number", n, m))
+		list = append(list, fmt.Sprintf("with %d and %d runs, no change can be significant across this many metrics; 10 runs per side are recommended", n, m))
 	case n < 10 || m < 10:
-		list = append(list, fmt.Sprintf("%d and %d runs see only large changes; 10 of each is the usual number, and they must not be repeated until something turns out significant", n, m))
+		list = append(list, fmt.Sprintf("%d and %d runs detect only large changes; use 10 per side, and do not rerun until a result becomes significant", n, m))
 	}
 	if n > 1 && m > 1 && alternations(a, b) == 1 {
-		list = append(list, "all runs of one side came before those of the other: a machine that drifts looks like a change; `loadscript run --ab` takes turns")
+		list = append(list, "the runs were not interleaved, so machine drift can look like a change; `loadscript run --ab` interleaves them")
 	}
 	for _, g := range []GroupInfo{ia, ib} {
 		if g.Invalid > 0 {
-			list = append(list, fmt.Sprintf("%s: %d of %d runs are invalid measurements; their numbers are in here", g.Label, g.Invalid, len(g.Runs)))
+			list = append(list, fmt.Sprintf("%s: %d of %d runs are invalid measurements; they are included", g.Label, g.Invalid, len(g.Runs)))
 		}
 	}
 	return list
 }
 
-// alternations counts how often the side changes when all runs are put in the order in which they started.
+// alternations counts the changes of side when the runs are ordered by start time.
 func alternations(a, b *Group) int {
 	type run struct {
 		at   int64

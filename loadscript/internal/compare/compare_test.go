@@ -19,9 +19,9 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-var pages = flag.String("pages", "", "leave the pages in this folder, to look at")
+var pages = flag.String("pages", "", "keep the rendered pages in this directory")
 
-// run is a plausible run: latencies around p50 and p99 milliseconds with some noise between runs.
+// run returns a realistic run, with latencies near p50 and p99 milliseconds and noise between runs.
 func run(rnd *rand.Rand, at time.Time, p50, p99, noise float64) *report.Results {
 	f := func(v float64) int64 { return int64(v * 1e6 * (1 + rnd.NormFloat64()*noise)) }
 	l := report.Latency{Count: 50_000, P50Ns: f(p50), P99Ns: f(p99), P999Ns: f(p99 * 2), MaxNs: f(p99 * 5)}
@@ -46,7 +46,7 @@ func run(rnd *rand.Rand, at time.Time, p50, p99, noise float64) *report.Results 
 	}
 }
 
-// groups are n runs of each side, in turns, B's p99 larger by the factor.
+// groups returns n interleaved runs per side, with B's p99 scaled by factor.
 func groups(n int, noise, factor float64, seed uint64) []Group {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	a, b := Group{Label: "out/base"}, Group{Label: "out/cand"}
@@ -95,7 +95,7 @@ func TestAChangeIsFoundAndOnlyThat(t *testing.T) {
 	}
 }
 
-// TestNoChangeIsRarelySeen plays many comparisons of equal sides: at most 5 % of them may find anything (Holm controls that).
+// Holm's correction keeps the false positive rate of comparisons between equal sides at 5 %.
 func TestNoChangeIsRarelySeen(t *testing.T) {
 	const n = 200
 	found := 0
@@ -133,14 +133,14 @@ func TestOneRunSaysNothing(t *testing.T) { // C1
 		}
 	}
 	var b bytes.Buffer
-	if err := WriteText(&b, c); err != nil || !strings.Contains(b.String(), "nothing can be said") || len(c.Regressed()) != 0 {
+	if err := WriteText(&b, c); err != nil || !strings.Contains(b.String(), "no difference can be tested") || len(c.Regressed()) != 0 {
 		t.Errorf("%v\n%s", err, b.String())
 	}
 }
 
 func TestFewRunsAreTooFew(t *testing.T) {
 	c := Compare(groups(3, .03, 3, 1), DefaultMargin)
-	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != TooFew || r.Seen != nil || !strings.Contains(strings.Join(c.Pairs[0].Warnings, "\n"), "no change can be told from chance") {
+	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != TooFew || r.Seen != nil || !strings.Contains(strings.Join(c.Pairs[0].Warnings, "\n"), "no change can be significant") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -163,7 +163,7 @@ func TestTheSameMedianAndEverySecondRunSlow(t *testing.T) {
 	}
 	rows[0].A, rows[0].B = summarize(rows[0].A.Values), summarize(rows[0].B.Values)
 	judge(rows, DefaultMargin)
-	if rows[0].Outcome != Noise || !strings.Contains(rows[0].finding(), "spread differently, p=0.0") {
+	if rows[0].Outcome != Noise || !strings.Contains(rows[0].finding(), "distributions differ, p=0.0") {
 		t.Errorf("%s: %s", rows[0].Outcome, rows[0].finding())
 	}
 }
@@ -178,12 +178,12 @@ func TestWarnings(t *testing.T) {
 	g[1].Runs[0].Scenarios[0].Validity.Valid = false
 	p := Compare(g, DefaultMargin).Pairs[0]
 	all := strings.Join(append(p.Warnings, p.Differences...), "\n")
-	for _, want := range []string{"takes turns", "4 and 4 runs", "1 of 4 runs are invalid", "--linger: 0ms → 5ms"} {
+	for _, want := range []string{"not interleaved", "4 and 4 runs", "1 of 4 runs are invalid", "--linger: 0ms → 5ms"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("no %q in\n%s", want, all)
 		}
 	}
-	if !strings.Contains(p.Verdict, "4 of 4 → 0 of 4, beyond chance (p=0.029)") {
+	if !strings.Contains(p.Verdict, "4 of 4 → 0 of 4, significant (p=0.029)") {
 		t.Errorf("verdict %q", p.Verdict)
 	}
 }
@@ -228,7 +228,7 @@ func TestPage(t *testing.T) {
 	}
 	html := b.String()
 	if strings.Contains(html, hostile) || strings.Contains(html, "<script") || strings.Contains(html, "NaN") || strings.Contains(html, "style=") {
-		t.Error("a name, a script or a number that is none reached the page")
+		t.Error("an unescaped name, a script or NaN reached the page")
 	}
 	if n := strings.Count(html, "<polyline"); n != 19 {
 		t.Errorf("%d curves, want one for each run that has the scenario", n)
@@ -271,7 +271,7 @@ func TestLoad(t *testing.T) {
 	if s := strings.Join(got, " "); s != "base/1 base/2 base/10 cand-a cand-b base/2" {
 		t.Errorf("runs %s", s)
 	}
-	for args, want := range map[string]string{"base base": "named twice", "nowhere base": "there is no folder", "base/2/.. base/1/nothing": "there is no folder"} {
+	for args, want := range map[string]string{"base base": "given twice", "nowhere base": "directory not found", "base/2/.. base/1/nothing": "directory not found"} {
 		list := strings.Fields(args)
 		for i := range list {
 			list[i] = dir + "/" + list[i]
@@ -283,7 +283,7 @@ func TestLoad(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "cand-a", report.ResultsFile), []byte("{"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load([]string{filepath.Join(dir, "cand-a")}); err == nil || !strings.Contains(err.Error(), "damaged") {
+	if _, err := Load([]string{filepath.Join(dir, "cand-a")}); err == nil || !strings.Contains(err.Error(), "corrupt") {
 		t.Errorf("half a file: %v", err)
 	}
 }

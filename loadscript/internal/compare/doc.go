@@ -1,17 +1,17 @@
-// Package compare judges whether runs differ: groups of results folders, each group the same plan repeated, the first group the
-// one that others are held against. It drives nothing and it judges no single run: report and drive do.
+// Package compare tests whether groups of runs differ. Each group is a set of results directories from repeating one
+// plan, and the first group is the baseline.
 //
 //	out/base/1 … out/base/10  --> Group A --\
 //	out/cand/1 … out/cand/10  --> Group B ---> Compare --> Comparison --> WriteText, WriteJSON, WritePage
 //
-// The unit is a run: the records inside one are not independent, so they are never tested against each other. Medians have
-// confidence intervals by order statistics, groups are compared by the Mann-Whitney U test, and the p-values of all metrics of a
-// pair of groups are corrected together by Holm's method. A second test, Kolmogorov's and Smirnov's, looks for a different spread.
+// Each run is one sample, because the records within a run are not independent. Medians have confidence intervals from
+// order statistics. Groups are compared with the Mann-Whitney U test, and the p-values of all metrics of a pair are
+// corrected together by Holm's method. A Kolmogorov-Smirnov test additionally detects differences in distribution.
 //
 // Invariants:
 //
-//	C1  One run on either side: numbers, and no inference.
-//	C2  Every "~" says the smallest change that this comparison could have seen.
+//	C1  With one run on either side, numbers are shown but nothing is inferred.
+//	C2  Every "~" states the smallest change that the comparison could have detected.
 //	C3  A percentile that had too few samples in any run is not compared.
-//	C4  Reading the same folders gives the same output: simulations have a fixed seed.
+//	C4  The same input gives the same output: simulations have a fixed seed.
 package compare

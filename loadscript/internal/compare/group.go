@@ -20,8 +20,8 @@ type Group struct {
 	Runs  []*report.Results
 }
 
-// Load reads the runs of each argument: a results folder, a folder that holds some (as run --repeat makes it), or a pattern of
-// either.
+// Load reads one group per argument: a results directory, a directory of them (as written by run --repeat), or a glob
+// pattern of either.
 func Load(args []string) ([]Group, error) {
 	var groups []Group
 	for _, arg := range args {
@@ -45,14 +45,14 @@ func Load(args []string) ([]Group, error) {
 	for i := range groups {
 		for j := range i {
 			if groups[i].Label == groups[j].Label {
-				return nil, fmt.Errorf("compare: %s is named twice: a run compared with itself says nothing", groups[i].Label)
+				return nil, fmt.Errorf("compare: %s is given twice: cannot compare runs with themselves", groups[i].Label)
 			}
 		}
 	}
 	return groups, nil
 }
 
-// paths is what a pattern stands for; a name that exists stands for itself, whatever signs it has.
+// paths expands a glob pattern. An existing path is taken literally.
 func paths(arg string) []string {
 	if _, err := os.Stat(arg); err == nil {
 		return []string{arg}
@@ -64,7 +64,7 @@ func paths(arg string) []string {
 	return []string{arg}
 }
 
-// resultDirs is the folder itself if it holds results, or those of its folders that do.
+// resultDirs returns path if it contains results, and otherwise its subdirectories that do.
 func resultDirs(path string) ([]string, error) {
 	if _, err := os.Stat(filepath.Join(path, report.ResultsFile)); err == nil {
 		return []string{path}, nil
@@ -72,7 +72,7 @@ func resultDirs(path string) ([]string, error) {
 	entries, err := os.ReadDir(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, fmt.Errorf("compare: there is no folder %s: give the folders that `loadscript run --out` wrote", path)
+		return nil, fmt.Errorf("compare: directory not found: %s; pass the directories that `loadscript run --out` wrote", path)
 	case err != nil:
 		return nil, fmt.Errorf("compare: %w", err)
 	}
@@ -84,13 +84,13 @@ func resultDirs(path string) ([]string, error) {
 		}
 	}
 	if len(dirs) == 0 {
-		return nil, fmt.Errorf("compare: %s holds no %s, and none of its folders does: is it a results folder of `loadscript run`?", path, report.ResultsFile)
+		return nil, fmt.Errorf("compare: %s and its subdirectories contain no %s: is it a results directory of `loadscript run`?", path, report.ResultsFile)
 	}
 	slices.SortFunc(dirs, naturally)
 	return dirs, nil
 }
 
-// naturally orders names with numbers at their end: 2 before 10.
+// naturalOrder sorts numeric base names by value: 2 before 10.
 func naturally(a, b string) int {
 	na, ea := strconv.Atoi(filepath.Base(a))
 	nb, eb := strconv.Atoi(filepath.Base(b))

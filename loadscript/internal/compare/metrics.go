@@ -10,15 +10,15 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// metric is a number that a run has per scenario.
+// metric is a per-scenario result of a run.
 type metric struct {
 	name   string
-	higher bool // is better
+	higher bool // higher is better
 	show   func(float64) string
 	of     func(*report.Scenario) (float64, bool) // false: the run does not have it
 }
 
-// metrics are what is compared: a handful, since each one more makes Holm's correction harder on all.
+// metrics lists the compared metrics. The list is short, because each one makes Holm's correction stricter for all.
 var metrics = []metric{
 	{"produce.rate", true, showRate, func(s *report.Scenario) (float64, bool) {
 		return s.Totals.AckedRate, len(s.Config.Produce) > 0
@@ -53,8 +53,8 @@ func latency(name string, q float64, of func(*report.Latency) int64) func(*repor
 	}
 }
 
-// recovery is the slowest recovery in nanoseconds. A run that never recovered has no number: its verdict says so. Nor has one of
-// which the slowest was cut short by the next fault.
+// recovery returns the slowest recovery time in nanoseconds. It is undefined if the run never recovered, which its
+// verdict reports, or if the next fault interrupted the slowest recovery.
 func recovery(s *report.Scenario) (float64, bool) {
 	worst, least := int64(0), int64(0)
 	for i := range s.Recoveries {
@@ -83,7 +83,7 @@ func brokerCPU(s *report.Scenario) (float64, bool) {
 	return cpu / float64(max(acked, 1)) * 1e6, acked > 0 && cpu > 0
 }
 
-// differences lists what two groups were run with that is not the same, beside what was measured.
+// differences lists the configuration differences between two runs.
 func differences(a, b *report.Results) (list []string) {
 	differ := func(what, x, y string) {
 		if x != y {
@@ -92,7 +92,7 @@ func differences(a, b *report.Results) (list []string) {
 	}
 	differ("script", a.Script, b.Script)
 	if a.Script == b.Script && len(a.Sources) > 0 && len(b.Sources) > 0 && fmt.Sprint(a.Sources) != fmt.Sprint(b.Sources) {
-		list = append(list, "the script's text has changed")
+		list = append(list, "the script's content changed")
 	}
 	values := map[string]string{}
 	for _, p := range b.Params {
@@ -102,7 +102,7 @@ func differences(a, b *report.Results) (list []string) {
 		differ("--"+p.Name, p.Value, values[p.Name])
 	}
 	differ("machine", a.Host.Name, b.Host.Name)
-	differ("processor", a.Host.CPU, b.Host.CPU)
+	differ("CPU", a.Host.CPU, b.Host.CPU)
 	differ("cores", fmt.Sprint(a.Host.Cores), fmt.Sprint(b.Host.Cores))
 	differ("brokers", fmt.Sprint(a.Cluster.Nodes), fmt.Sprint(b.Cluster.Nodes))
 	differ("broker settings", settings(a), settings(b))
@@ -119,7 +119,7 @@ func orNone(s string) string {
 	return s
 }
 
-// settings are those of the brokers but for where each listens and keeps its data, which differ in every run of a broker of its own.
+// settings returns the broker settings, except listeners and data directories, which differ for every embedded broker.
 func settings(r *report.Results) string {
 	var list []string
 	for _, c := range r.Cluster.Config {

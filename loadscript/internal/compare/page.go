@@ -20,7 +20,7 @@ var (
 
 var pageTemplate = template.Must(template.New("compare").Parse(pageHTML))
 
-// comparePage is what the template sees. Strings are escaped by html/template; the style and the drawings are ours.
+// comparePage is the template's data. html/template escapes the strings; the style is an embedded asset.
 type comparePage struct {
 	*Comparison
 	CSP   string
@@ -45,12 +45,12 @@ type rowView struct {
 	Dots                           dotPlot
 }
 
-// dotPlot is a line of dots per group over one scale. Coordinates are those of the drawing, 560 wide.
+// dotPlot has one row of dots per group on a shared scale. Coordinates are in SVG units, 560 wide.
 type dotPlot struct {
 	Lines  []dotLine
 	Ticks  []tick
 	Height float64
-	Label  string // for those who do not see it
+	Label  string // for screen readers
 }
 
 type dotLine struct {
@@ -80,7 +80,7 @@ type curvePath struct {
 	Class, Points string
 }
 
-// WritePage writes the comparison as one HTML file without scripts. groups are those that c was made of.
+// WritePage writes the comparison as one HTML file without scripts. groups must be those passed to Compare.
 func WritePage(w io.Writer, c *Comparison, groups []Group) error {
 	style := report.Style() + pageCSS
 	page := comparePage{
@@ -116,7 +116,7 @@ func class(o Outcome) string {
 	return "info"
 }
 
-// The drawing of dots.
+// Dot plot dimensions.
 const (
 	dotWidth  = 560.0
 	dotMargin = 14.0
@@ -150,7 +150,7 @@ func dots(p *Pair, r *Row) dotPlot {
 			l.Label, l.Class = p.B, "b"
 		}
 		for j, v := range s.Values {
-			l.Dots = append(l.Dots, point{x(v), l.Y + float64(j%3-1)*4}) // three rows, so that equal runs do not hide each other
+			l.Dots = append(l.Dots, point{x(v), l.Y + float64(j%3-1)*4}) // three rows, so that equal values do not overlap
 		}
 		if s.Lo != nil {
 			l.Lo, l.Width = x(*s.Lo), max(x(*s.Hi)-x(*s.Lo), 1)
@@ -168,7 +168,7 @@ func dots(p *Pair, r *Row) dotPlot {
 	return plot
 }
 
-// The drawing of curves.
+// Percentile plot dimensions.
 const (
 	curveWidth, curveHeight = 520.0, 280.0
 	curveLeft, curveBottom  = 64.0, 26.0
@@ -210,7 +210,7 @@ func curves(a, b *Group, scenario string) (list []curveView) {
 	return list
 }
 
-// meaningful leaves out the points beyond which fewer than ten samples lie; the last point is at twice the number of samples.
+// reliable drops the points with fewer than ten samples beyond them. The last point is at twice the sample count.
 func meaningful(points []report.CurvePoint) []report.CurvePoint {
 	enough := points[len(points)-1].Inverse / 20
 	for i, p := range points {
@@ -266,7 +266,7 @@ func (v *curveView) draw(lines [][]report.CurvePoint, classes []string) {
 	}
 }
 
-// shortLatency is a latency without a tail of zeros: "10 ms".
+// shortLatency formats a latency without trailing zeros: "10 ms".
 func shortLatency(ns float64) string {
 	number, unit, _ := strings.Cut(report.FormatLatency(int64(ns)), " ")
 	if strings.Contains(number, ".") {

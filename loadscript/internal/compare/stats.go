@@ -9,7 +9,7 @@ import (
 	"golang.org/x/perf/benchmath"
 )
 
-// alpha is the level at which a change is believed, after Holm's correction.
+// alpha is the significance level after Holm's correction.
 const alpha = 0.05
 
 // Summary is the median of a group's runs with its interval.
@@ -37,12 +37,13 @@ func uTest(a, b []float64) float64 {
 	return benchmath.AssumeNothing.Compare(x, y).P
 }
 
-// ksTest is the two-sided p-value of the Kolmogorov-Smirnov test, exact by counting lattice paths (Hodges 1957); with ties it is on
-// the safe side. It sees what the U test does not: the same median, and every third run slow.
+// ksTest returns the two-sided p-value of the Kolmogorov-Smirnov test, computed exactly by counting lattice paths
+// (Hodges 1957); with ties it is conservative. It detects what the U test misses, such as equal medians with every
+// third run slow.
 func ksTest(a, b []float64) float64 {
 	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 	n, m := len(a), len(b)
-	apart := func(i, j int) int { // of the two distributions, times n*m
+	apart := func(i, j int) int { // between the two empirical distributions, times n*m
 		if d := i*m - j*n; d >= 0 {
 			return d
 		}
@@ -65,7 +66,7 @@ func ksTest(a, b []float64) float64 {
 		}
 		worst = max(worst, apart(i, j))
 	}
-	// inside[j]: the chance that a random order of i of A's and j of B's never got so far apart.
+	// inside[j] is the probability that a random ordering of i values of A and j of B stays below that distance.
 	inside := make([]float64, m+1)
 	for i := range n + 1 {
 		for j := range m + 1 {
@@ -74,7 +75,7 @@ func ksTest(a, b []float64) float64 {
 				inside[0] = 1
 			case i == 0:
 				inside[j] = inside[j-1]
-			case j == 0: // as it was: all of the first i+j are A's
+			case j == 0: // unchanged: the first i+j values are all from A
 			default:
 				// The last of i+j is one of A's with a chance of i/(i+j).
 				inside[j] = (inside[j]*float64(i) + inside[j-1]*float64(j)) / float64(i+j)
@@ -87,7 +88,7 @@ func ksTest(a, b []float64) float64 {
 	return min(1, 1-inside[m])
 }
 
-// holm corrects p-values that are looked at together (Holm 1979).
+// holm corrects p-values for multiple comparisons (Holm 1979).
 func holm(p []float64) []float64 {
 	order := make([]int, len(p))
 	for i := range order {
@@ -121,7 +122,7 @@ func fisher(a, n, b, m int) float64 {
 	return min(p, 1)
 }
 
-// maxExact bounds the exact distribution of U; beyond it is normal enough.
+// maxExact is the largest sample size for the exact distribution of U; larger ones use the normal approximation.
 const maxExact = 40
 
 // criticalU is the largest U of the smaller side for which the two-sided p-value is at most level, with samples of n and m
@@ -160,14 +161,14 @@ func criticalU(n, m int, level float64) int {
 	return n * m
 }
 
-// The simulation behind detectable.
+// Parameters of the power simulation.
 const (
 	powerRuns = 1000
 	wantPower = 0.8
 )
 
-// power is how often the U test at that critical value finds a shift between samples of n and m with normal noise, both in the
-// same unit.
+// power estimates how often the U test at this critical value detects a shift between samples of size n and m with
+// normal noise. noise and shift have the same unit.
 func power(n, m, critical int, noise, shift float64, seed uint64) float64 {
 	rnd := rand.New(rand.NewPCG(seed, 7))
 	a, found := make([]float64, n), 0
@@ -191,9 +192,9 @@ func power(n, m, critical int, noise, shift float64, seed uint64) float64 {
 	return float64(found) / powerRuns
 }
 
-// detectable is the smallest change, as a fraction of the median, that such samples would have shown with a chance of 80 % at
-// the level: their own scatter taken as normal noise, the U test simulated. +Inf when no change can be seen with so few runs,
-// NaN when the samples do not scatter at all.
+// detectable returns the smallest change, as a fraction of the median, that the U test detects with 80 % power at this
+// level. It simulates normal noise with the samples' spread. It returns +Inf if there are too few runs to detect any
+// change, and NaN if the samples have no spread.
 func detectable(a, b []float64, level float64) float64 {
 	critical := criticalU(len(a), len(b), level)
 	if critical < 0 {
@@ -219,7 +220,7 @@ func detectable(a, b []float64, level float64) float64 {
 	return hi
 }
 
-// scatter is the standard deviation of the samples around their own means, as a fraction of those; NaN when a mean is 0.
+// scatter returns the samples' pooled coefficient of variation, or NaN if a mean is 0.
 func scatter(samples ...[]float64) float64 {
 	sum, free := 0.0, 0
 	for _, s := range samples {

@@ -93,7 +93,7 @@ func TestFisher(t *testing.T) {
 	}
 }
 
-// The powers that were simulated when the method was chosen, with another program.
+// The expected powers come from an independent simulation.
 func TestPower(t *testing.T) {
 	for _, c := range []struct {
 		n           int

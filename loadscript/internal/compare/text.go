@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 )
 
-// WriteJSON prints the comparison for programs.
+// WriteJSON prints the comparison as JSON.
 func WriteJSON(w io.Writer, c *Comparison) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", " ")
@@ -17,13 +17,13 @@ func WriteJSON(w io.Writer, c *Comparison) error {
 	return enc.Encode(c)
 }
 
-// WriteText prints the comparison for people.
+// WriteText prints the comparison as text.
 func WriteText(w io.Writer, c *Comparison) error {
 	var b strings.Builder
 	for i := range c.Pairs {
 		writePair(&b, c, i)
 	}
-	for _, l := range strings.SplitAfter(b.String(), "\n") { // columns leave blanks behind the last one
+	for _, l := range strings.SplitAfter(b.String(), "\n") { // tabwriter pads the last column
 		if _, err := io.WriteString(w, strings.TrimRight(l, " \n")+l[len(strings.TrimRight(l, "\n")):]); err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func writePair(b *strings.Builder, c *Comparison, i int) {
 			r := &p.Rows[j]
 			fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", r.Metric, r.median(&r.A), r.interval(&r.A), r.median(&r.B), r.interval(&r.B), r.change(), r.finding())
 		}
-		_ = tw.Flush() // into memory
+		_ = tw.Flush() // cannot fail: writes to memory
 	}
 	b.WriteByte('\n')
 	for _, text := range p.Warnings {
@@ -88,7 +88,7 @@ func (r *Row) change() string {
 	return fmt.Sprintf("%+.1f%%", 100**r.Effect)
 }
 
-// pValue never says that something is certain.
+// pValue formats a p-value without ever rounding it to 0.
 func pValue(p float64) string {
 	if p < .001 {
 		return "p<0.001"
@@ -96,24 +96,24 @@ func pValue(p float64) string {
 	return fmt.Sprintf("p=%.3f", p)
 }
 
-// finding is the judgement in words, with what could have been seen (C2).
+// finding describes the outcome, with the smallest detectable change (C2).
 func (r *Row) finding() string {
 	switch r.Outcome {
 	case NotInAll:
-		return "not compared: some runs have no such number, or too few samples for it"
+		return "not compared: missing, or too few samples, in some runs"
 	case NoInference:
 		return "one run: no inference"
 	case Same:
 		return "the same in every run"
 	case TooFew:
-		return "~ " + pValue(*r.Holm) + ", with so few runs no change could be believed"
+		return "~ " + pValue(*r.Holm) + ", too few runs to detect any change"
 	case Noise:
-		text := "what could have been seen is not known"
+		text := "detectable change unknown"
 		if r.Seen != nil {
-			text = fmt.Sprintf("could have seen %.1f%%", 100**r.Seen)
+			text = fmt.Sprintf("smallest detectable change %.1f%%", 100**r.Seen)
 		}
 		if *r.Spread <= alpha {
-			text += "; but the runs are spread differently, " + pValue(*r.Spread)
+			text += "; but the distributions differ, " + pValue(*r.Spread)
 		}
 		return "~ " + pValue(*r.Holm) + ", " + text
 	}
@@ -138,25 +138,25 @@ func WriteGroup(w io.Writer, g Group) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s, %d passed\n", g.Label, count(len(g.Runs), "run"), inf.Passed)
 	if inf.Invalid > 0 {
-		fmt.Fprintf(&b, "note: %d of them are invalid measurements; their numbers are in here\n", inf.Invalid)
+		fmt.Fprintf(&b, "note: %d of them are invalid measurements; they are included\n", inf.Invalid)
 	}
 	scenario := ""
 	tw := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, r := range groupRows(&g) {
 		if r.Scenario != scenario {
-			_ = tw.Flush() // into memory
+			_ = tw.Flush() // cannot fail: writes to memory
 			scenario = r.Scenario
 			fmt.Fprintf(&b, "\nscenario %s\n", scenario)
-			fmt.Fprintln(tw, "  metric\tmedian\t95% CI\tleast\tmost")
+			fmt.Fprintln(tw, "  metric\tmedian\t95% CI\tmin\tmax")
 		}
 		fmt.Fprintf(tw, "  %s\t%s\t%s\t%s\t%s\n", r.Metric, r.median(&r.A), r.interval(&r.A), r.show(slices.Min(r.A.Values)), r.show(slices.Max(r.A.Values)))
 	}
-	_ = tw.Flush() // into memory
+	_ = tw.Flush() // cannot fail: writes to memory
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-// WriteGroupJSON prints the medians of repeated runs for programs.
+// WriteGroupJSON prints the medians of repeated runs as JSON.
 func WriteGroupJSON(w io.Writer, g Group) error {
 	type row struct {
 		Scenario string `json:"scenario"`

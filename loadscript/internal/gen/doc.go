@@ -1,13 +1,13 @@
-// Package gen makes what records consist of: keys, values, and the stamp by which a record is known again when it comes back.
-// It is not the schedule (pace) and keeps no account of what was sent (ledger). Everything is drawn from seeded generators:
-// the same plan and seed give the same keys and values.
+// Package gen generates record keys, values, and the stamp that identifies a record when it is consumed. It does no
+// scheduling (see pace) and no verification (see ledger). All generators are seeded: the same plan and seed give the
+// same keys and values.
 //
 // Invariants:
 //
-//	G1  A value has exactly the size that the plan says, stamp included; only JSON and templates whose own text is longer are
-//	    longer, for cutting them would break them.
-//	G2  Decode(Encode(x)) = x; any change of a stamped record's key, value or stamp is seen (CRC-32C over all of them).
-//	G3  Partition(key, n) is what Kafka's Java client chooses for the same key.
-//	G4  Making a value or a key allocates nothing once the buffer has room for the longest.
-//	G5  A stamp never changes a value that means something: it goes over the head of gen.bytes, and to a header of all others.
+//	G1  A value has exactly the planned size, stamp included. Only JSON and templates whose own text is longer
+//	    exceed it, because truncation would break them.
+//	G2  Decode(Encode(x)) = x, and any change to a stamped record's key, value or stamp is detected (CRC-32C).
+//	G3  Partition(key, n) matches the default partitioner of Kafka's Java client.
+//	G4  Generating a value or key does not allocate once the buffer fits the longest one.
+//	G5  A stamp never alters a structured value: it overwrites the start of gen.bytes, and otherwise goes in a header.
 package gen

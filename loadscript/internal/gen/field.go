@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Field finds a member of a JSON object, by its path ("customer.id"), and returns what a key is made of it: text without its quotes,
-// everything else as it stands. ok is false if there is none, or it is null. It reads no more of the value than it has to, and allocates
-// only for text with escapes.
+// Field returns the field of a JSON object at path ("customer.id") as a key: a string unquoted, anything else verbatim.
+// ok is false if the field is missing or null. It stops scanning at the field, and allocates only for strings with
+// escapes.
 func Field(value []byte, path []string) (member []byte, ok bool) {
 	s := scanner{value}
 	for i, name := range path {
@@ -43,12 +43,12 @@ func Field(value []byte, path []string) (member []byte, ok bool) {
 // FieldPath splits a path.
 func FieldPath(path string) []string { return strings.Split(path, ".") }
 
-// scanner walks over JSON that is taken to be right: what it makes of anything else is some bytes of it, or nothing.
+// scanner walks JSON without validating it. For invalid input it yields some of the bytes, or nothing.
 type scanner struct{ rest []byte }
 
 func (s *scanner) blanks() { s.rest = bytes.TrimLeft(s.rest, " \t\r\n") }
 
-// enter goes into an object, to the value of a member.
+// enter advances into an object, to the value of the named field.
 func (s *scanner) enter(name string) bool {
 	s.blanks()
 	if len(s.rest) == 0 || s.rest[0] != '{' {
@@ -81,7 +81,7 @@ func (s *scanner) enter(name string) bool {
 	}
 }
 
-// after is what follows the value that is next: a comma or the end of what is around it.
+// after returns the input after the next value, starting at a comma or closing bracket.
 func (s *scanner) after() []byte {
 	depth := 0
 	for i := 0; i < len(s.rest); i++ {
@@ -108,7 +108,7 @@ func (s *scanner) after() []byte {
 	return nil
 }
 
-// textEnd is how long the text in quotes is that b begins with; -1 if it does not end.
+// stringEnd returns the length of the quoted string at the start of b, or -1 if it is unterminated.
 func textEnd(b []byte) int {
 	for i := 1; i < len(b); i++ {
 		switch b[i] {

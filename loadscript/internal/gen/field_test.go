@@ -19,7 +19,7 @@ func TestField(t *testing.T) {
 	}
 }
 
-// Of any JSON object it finds what encoding/json finds; of anything else it ends.
+// Field agrees with encoding/json on any JSON object, and terminates on any other input.
 func FuzzField(f *testing.F) {
 	for _, s := range []string{`{"a":1}`, `{"b":"\"","a":"x\\"}`, `{"a":{"a":[]}}`, `{"a"`, `{"a":"`, `[{"a":1}]`, `{"b":[{"a":2},"}"],"a":null}`} {
 		f.Add([]byte(s))

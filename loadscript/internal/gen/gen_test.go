@@ -92,7 +92,7 @@ func TestStampSeesEveryChange(t *testing.T) { // G2
 	})
 }
 
-// A tombstone that became an empty value keeps its key, and the other way round a key is lost.
+// The stamp distinguishes a tombstone from an empty value, since compaction treats them differently.
 func TestStampTellsNullFromEmpty(t *testing.T) {
 	for _, value := range [][]byte{nil, {}} {
 		header := make([]byte, StampSize)
@@ -126,8 +126,8 @@ func TestStampSeesCutAndSwappedParts(t *testing.T) {
 		}
 	}
 	for name, r := range map[string]record{
-		"somebody's value":  {value: []byte("hello")},
-		"somebody's header": {value: []byte("hello"), header: []byte{}},
+		"foreign value":  {value: []byte("hello")},
+		"foreign header": {value: []byte("hello"), header: []byte{}},
 	} {
 		if _, condition := Decode(r.key, r.value, r.header); condition != Unknown {
 			t.Errorf("%s: condition %d, want unknown", name, condition)
@@ -262,7 +262,7 @@ func TestHotKeysGetTheirShare(t *testing.T) {
 func TestKeysInTurn(t *testing.T) {
 	for _, kind := range []string{"sequential", "round_robin"} {
 		seen := map[string]int{}
-		for worker := range 3 { // three workers together walk through all keys
+		for worker := range 3 { // three workers together cover all keys
 			g, err := NewKeys(plan.Key{Kind: kind, N: 9}, 1, worker, 3)
 			if err != nil {
 				t.Fatal(err)

@@ -19,14 +19,14 @@ type Keys struct {
 	hot     uint64 // number of hot keys
 	share   float64
 	pool    [][]byte
-	path    []string // of the member of the value that is the key; nil: the value has nothing to do with it
+	path    []string // path of the key field in the value; nil if keys are independent of values
 	zipf    *zipf
 	mix     scramble
 	rng     *rand.Rand
 }
 
-// NewKeys returns the keys of one worker out of workers; round_robin and sequential keys are dealt out so that the workers
-// together walk through all of them.
+// NewKeys returns the key generator of one worker. round_robin and sequential keys are interleaved, so the workers
+// together cover all of them.
 func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 	g := &Keys{
 		kind:    k.Kind,
@@ -52,7 +52,7 @@ func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 		g.share, g.mix = k.Share, newScramble(g.n)
 	case "file":
 		if len(k.Pool) == 0 {
-			return nil, fmt.Errorf("gen: %q holds no keys", k.Path)
+			return nil, fmt.Errorf("gen: %q contains no keys", k.Path)
 		}
 		g.pool, g.n = k.Pool, uint64(len(k.Pool))
 	default:
@@ -61,7 +61,7 @@ func NewKeys(k plan.Key, seed uint64, worker, workers int) (*Keys, error) {
 	return g, nil
 }
 
-// MaxKeySize is the longest numbered key that Append writes, in bytes; those of a file are as long as its lines.
+// MaxKeySize is the length in bytes of the longest numbered key. Keys from a file can be longer.
 const MaxKeySize = 24
 
 // Append appends the next key to dst ("key-" and a decimal number, or a line of the file) and returns it; ok is false for
@@ -76,16 +76,16 @@ func (g *Keys) Append(dst []byte) (key []byte, ok bool) {
 	return strconv.AppendUint(append(dst, "key-"...), g.next(), 10), true
 }
 
-// OfValue says whether keys are members of the values: then Member gives them, and Append does not.
+// OfValue reports whether keys are fields of the values. If so, use Member instead of Append.
 func (g *Keys) OfValue() bool { return g.path != nil }
 
-// Member appends the key that is in the value to dst; ok is false if there is none in it.
+// Member appends the value's key field to dst; ok is false if the field is missing.
 func (g *Keys) Member(dst, value []byte) (key []byte, ok bool) {
 	member, ok := Field(value, g.path)
 	return append(dst, member...), ok
 }
 
-// next is the number of the next key, in [0, n); sequential counts on for ever when n is 0.
+// next returns the next key number in [0, n). Sequential keys are unbounded if n is 0.
 func (g *Keys) next() uint64 {
 	switch g.kind {
 	case "sequential", "round_robin", "file":
@@ -163,8 +163,8 @@ func expm1Over(x float64) float64 {
 	return 1 + x*0.5*(1+x/3*(1+0.25*x))
 }
 
-// scramble is a fixed permutation of [0, n), so that popular ranks are not neighbouring keys. It walks cycles of a
-// permutation of the next power of two, at most a few steps on average.
+// scramble is a fixed permutation of [0, n) that keeps popular ranks from mapping to adjacent keys. It cycle-walks a
+// permutation of the next power of two, which takes few steps on average.
 type scramble struct {
 	n, mask uint64
 	shift   int

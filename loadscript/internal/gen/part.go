@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// part is a piece of a value, compiled: it appends itself and allocates nothing.
+// part is a compiled piece of a value. It appends itself without allocating.
 type part interface {
 	append(g *Values, dst []byte) []byte
 }
@@ -34,8 +34,8 @@ type compiler struct {
 	worker, workers uint64
 }
 
-// noiseBytes is the size of the random bytes, or words, that values are cut from. Slices of the bytes repeat within a batch, so
-// each value is also combined with its own random word: a compressor sees no match, which a test checks.
+// noiseBytes is the size of the pool of random bytes or words from which values are sliced. Slices repeat within a
+// batch, so each value is also XORed with its own random word to keep it incompressible.
 const noiseBytes = 256 << 10
 
 func (c compiler) noise() []byte {
@@ -95,7 +95,7 @@ func (c compiler) json(v plan.Value) (part, error) {
 	for i, f := range v.Fields {
 		inner, err := c.json(f.Value)
 		if err != nil {
-			return nil, fmt.Errorf("%w (member %q)", err, f.Name)
+			return nil, fmt.Errorf("%w (field %q)", err, f.Name)
 		}
 		name := append(appendString([]byte{"{,"[min(i, 1)]}, []byte(f.Name)), ':')
 		l = append(l, literal(name), inner)
@@ -106,8 +106,7 @@ func (c compiler) json(v plan.Value) (part, error) {
 	return join(append(l, literal("}"))), nil
 }
 
-// whole compiles the value of a record or a header: like plain, but None is no value at all, which deletes the key in a compacted
-// topic, and not an empty one.
+// topLevel compiles a record or header value. It is like plain, except that None yields a tombstone.
 func (c compiler) whole(v plan.Value) (part, error) {
 	switch {
 	case v.Kind == "pick":
@@ -118,7 +117,7 @@ func (c compiler) whole(v plan.Value) (part, error) {
 	return c.plain(v)
 }
 
-// plain compiles a value that stands alone or in a template.
+// plain compiles a standalone value or a template placeholder.
 func (c compiler) plain(v plan.Value) (part, error) {
 	switch v.Kind {
 	case "bytes":
@@ -141,7 +140,7 @@ func (c compiler) plain(v plan.Value) (part, error) {
 		return now{}, nil
 	case "int":
 		if v.Lo > v.Hi {
-			return nil, fmt.Errorf("gen: int from %d to %d: there is none", v.Lo, v.Hi)
+			return nil, fmt.Errorf("gen: empty int range from %d to %d", v.Lo, v.Hi)
 		}
 		return integer{v.Lo, uint64(v.Hi) - uint64(v.Lo)}, nil
 	case "filler":
@@ -180,7 +179,7 @@ func (c compiler) pick(v plan.Value, compile func(plan.Value) (part, error)) (pa
 
 func (c compiler) pool(lines [][]byte, v plan.Value) (part, error) {
 	if len(lines) == 0 {
-		return nil, fmt.Errorf("gen: %q holds no values", v.Path)
+		return nil, fmt.Errorf("gen: %q contains no values", v.Path)
 	}
 	return &pool{lines: lines, next: c.worker % uint64(len(lines)), step: c.workers % uint64(len(lines))}, nil
 }
@@ -193,7 +192,7 @@ func (c compiler) template(v plan.Value) (part, error) {
 	for _, m := range placeholder.FindAllStringSubmatchIndex(v.Text, -1) {
 		i, err := strconv.Atoi(v.Text[m[2]:m[3]])
 		if err != nil || i >= len(v.List) {
-			return nil, fmt.Errorf("gen: the template names value %s of %d", v.Text[m[2]:m[3]], len(v.List))
+			return nil, fmt.Errorf("gen: the template refers to value %s of %d", v.Text[m[2]:m[3]], len(v.List))
 		}
 		inner, err := c.plain(v.List[i])
 		if err != nil {
@@ -205,7 +204,7 @@ func (c compiler) template(v plan.Value) (part, error) {
 	return join(append(l, literal(v.Text[at:]))), nil
 }
 
-// join flattens lists and merges literals that meet.
+// join flattens lists and merges adjacent literals.
 func join(l list) part {
 	var out list
 	for _, p := range l {
@@ -231,7 +230,7 @@ type literal []byte
 
 func (p literal) append(_ *Values, dst []byte) []byte { return append(dst, p...) }
 
-// null is a record without a value.
+// null is a tombstone.
 type null struct{}
 
 func (null) append(g *Values, dst []byte) []byte {
@@ -252,7 +251,8 @@ type pick []part
 
 func (p pick) append(g *Values, dst []byte) []byte { return p[g.rng.IntN(len(p))].append(g, dst) }
 
-// pool gives its lines in turn. An empty one is no value: lines of files are not empty, and gen.custom says None so.
+// pool cycles through its lines. An empty line is a tombstone: files yield no empty lines, and gen.custom encodes None
+// this way.
 type pool struct {
 	lines      [][]byte
 	next, step uint64
@@ -287,7 +287,7 @@ func (p integer) append(g *Values, dst []byte) []byte {
 	return strconv.AppendInt(dst, int64(uint64(p.lo)+n), 10)
 }
 
-// uuid is a random one (version 4, RFC 9562).
+// uuid is a random UUID (version 4, RFC 9562).
 type uuid struct{}
 
 func (uuid) append(g *Values, dst []byte) []byte {
@@ -305,14 +305,14 @@ func (uuid) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// now is the time of sending: RFC 3339, UTC, microseconds, always 27 bytes.
+// now is the send time: RFC 3339, UTC, microseconds, always 27 bytes.
 type now struct{}
 
 func (now) append(g *Values, dst []byte) []byte {
 	return time.Unix(0, g.nowNs).UTC().AppendFormat(dst, "2006-01-02T15:04:05.000000Z")
 }
 
-// filler marks the place that Append fills up to the size of the value; only the first of a value grows.
+// filler marks where Append pads the value to its size. Only a value's first filler grows.
 type filler struct{}
 
 func (filler) append(g *Values, dst []byte) []byte {
@@ -322,7 +322,7 @@ func (filler) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// prose is a stretch of the words.
+// prose is a slice of the word pool.
 type prose struct {
 	sizes *sizes
 	words []byte
@@ -338,7 +338,7 @@ func (p *prose) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// random is bytes: noise, then the part that compresses away.
+// random is random bytes followed by a compressible tail.
 type random struct {
 	sizes        *sizes
 	compressible float64
@@ -366,7 +366,7 @@ func (p *random) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// printable is random in letters, digits, "-" and "_": bytes that may stand in a text.
+// printable is like random, restricted to letters, digits, "-" and "_".
 type printable struct{ *random }
 
 func (p printable) append(g *Values, dst []byte) []byte {
@@ -380,7 +380,7 @@ func (p printable) append(g *Values, dst []byte) []byte {
 	return dst
 }
 
-// quoted is a text as a JSON string.
+// quoted encodes its content as a JSON string.
 type quoted struct{ inner part }
 
 func (p quoted) append(g *Values, dst []byte) []byte {
@@ -389,7 +389,7 @@ func (p quoted) append(g *Values, dst []byte) []byte {
 	g.scratch = p.inner.append(g, g.scratch[:0])
 	cut := g.fillAt
 	dst = append(dst, '"')
-	if cut >= 0 { // the filler moves with the text around it
+	if cut >= 0 { // escaping moves the filler's position
 		dst = appendEscaped(dst, g.scratch[:cut])
 		g.fillAt = len(dst)
 		dst = appendEscaped(dst, g.scratch[cut:])
@@ -406,7 +406,7 @@ func appendString(dst, text []byte) []byte {
 	return append(appendEscaped(append(dst, '"'), text), '"')
 }
 
-// appendEscaped writes text as the inside of a JSON string (RFC 8259); what is not UTF-8 becomes U+FFFD.
+// appendEscaped appends text as the content of a JSON string (RFC 8259). Invalid UTF-8 becomes U+FFFD.
 func appendEscaped(dst, text []byte) []byte {
 	const digits = "0123456789abcdef"
 	for len(text) > 0 {

@@ -1,8 +1,8 @@
 package gen
 
-// Partition is the partition that Kafka's clients choose for a keyed record: murmur2, sign bit off, modulo. loadscript
-// partitions itself, because the sequence in a stamp counts per (producer, partition) and must be known before the client
-// takes the record.
+// Partition returns the partition that Kafka's clients choose for a key: murmur2 without the sign bit, modulo the
+// partition count. loadscript partitions records itself, because a stamp's sequence is per (producer, partition) and
+// must be known before the record reaches the client.
 func Partition(key []byte, partitions int32) int32 {
 	return int32(murmur2(key)&0x7fffffff) % partitions
 }

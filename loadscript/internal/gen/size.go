@@ -13,7 +13,7 @@ type sizes struct {
 	kind    string
 	a, b    float64 // uniform: ends; normal: mean, deviation; lognormal: mean and deviation of the logarithm
 	values  []int
-	bounds  []float64 // of the values: their cumulative weights, the last is 1
+	bounds  []float64 // cumulative weights of the values; the last is 1
 	fixed   int
 	largest int
 }
@@ -37,15 +37,15 @@ func newSizes(size int, d *plan.Sizes) (*sizes, error) {
 		}
 	case "uniform":
 		if d.A > d.B || d.A < 0 {
-			return nil, fmt.Errorf("gen: sizes from %v to %v: there are none", d.A, d.B)
+			return nil, fmt.Errorf("gen: invalid size range from %v to %v", d.A, d.B)
 		}
 	case "normal":
 		if d.B < 0 {
-			return nil, fmt.Errorf("gen: a standard deviation of %v bytes", d.B)
+			return nil, fmt.Errorf("gen: invalid standard deviation of %v bytes", d.B)
 		}
 	case "lognormal":
 		if !(d.A > 0 && d.B >= d.A) {
-			return nil, fmt.Errorf("gen: a lognormal size with p50 = %v and p99 = %v bytes", d.A, d.B)
+			return nil, fmt.Errorf("gen: invalid lognormal size with p50 = %v and p99 = %v bytes", d.A, d.B)
 		}
 		s.a, s.b = math.Log(d.A), (math.Log(d.B)-math.Log(d.A))/z99
 	case "mix":
@@ -55,7 +55,7 @@ func newSizes(size int, d *plan.Sizes) (*sizes, error) {
 		sum := 0.0
 		for _, w := range d.Weights {
 			if !(w > 0) {
-				return nil, fmt.Errorf("gen: a weight of %v: it must be above 0", w)
+				return nil, fmt.Errorf("gen: weight %v must be above 0", w)
 			}
 			sum += w
 		}
@@ -65,7 +65,7 @@ func newSizes(size int, d *plan.Sizes) (*sizes, error) {
 			s.bounds = append(s.bounds, at)
 		}
 	default:
-		return nil, fmt.Errorf("gen: unknown distribution of sizes %q", d.Kind)
+		return nil, fmt.Errorf("gen: unknown size distribution %q", d.Kind)
 	}
 	return s, nil
 }

@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// Stamp identifies a record. It stands at the head of the value, or, when the value is shorter than StampSize or not ours to
-// write over (JSON, text, lines of a file), in a record header named StampHeader.
+// Stamp identifies a record. It is stored at the start of the value or, if the value is shorter than StampSize or must
+// not be overwritten (JSON, text, lines of a file), in a record header named StampHeader.
 //
 //	 0   4  magic "LSb1"
 //	 4   4  CRC-32C of [8, 48), then the key, then the rest of the value (all of it when the stamp is in a header)
@@ -19,10 +19,10 @@ import (
 //	44   4  value length, stamp included when it is in the value; 0xffffffff = no value (a tombstone)
 //	48
 //
-// All integers are big endian. Why CRC-32C: it is in the standard library with the processor's own instruction (17 to 27
-// GB/s), finds every burst of up to 32 bits, and with length and position inside the checked bytes a whole stray batch cannot
-// pass for another. xxh3 would be no faster at these sizes and needs a dependency. It is computed here over the record alone,
-// before the client builds its batch, so a broker that recomputes batch checksums cannot launder a change.
+// All integers are big endian. CRC-32C is hardware-accelerated in the standard library (17 to 27 GB/s) and detects
+// every burst of up to 32 bits; xxh3 would be no faster at these sizes and needs a dependency. The checksum covers
+// length and position, so a misplaced batch cannot pass for another. It is computed per record before the client builds
+// its batch, so a broker that recomputes batch checksums cannot hide corruption.
 type Stamp struct {
 	RunID      uint64
 	IntendedNs int64 // nanoseconds since 1970
@@ -34,7 +34,7 @@ type Stamp struct {
 // StampSize is the size of an encoded stamp in bytes. Records on disk carry it: never change it without a new magic.
 const StampSize = 48
 
-// StampHeader is the name of the record header that carries the stamp that the value cannot.
+// StampHeader is the record header that carries the stamp if the value cannot.
 const StampHeader = "loadscript"
 
 const (
@@ -45,8 +45,8 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode stamps a record: into header (StampSize bytes), or, where that is nil, over the head of the value, which then must
-// have room for it. The checksum covers key and value in both cases. Other headers are not covered.
+// Encode writes the stamp to header (StampSize bytes) or, if header is nil, over the start of value, which must be long
+// enough. In both cases the checksum covers the key and value, but no other headers.
 func Encode(s Stamp, key, value, header []byte) {
 	dst, rest := header, value
 	if header == nil {
@@ -67,7 +67,7 @@ func Encode(s Stamp, key, value, header []byte) {
 	binary.BigEndian.PutUint32(dst[4:], checksum(dst, key, rest))
 }
 
-// valueLength tells a tombstone from an empty value: a broker that makes one of the other deletes a key, or keeps it.
+// valueLength distinguishes a tombstone from an empty value, since confusing them wrongly deletes or keeps a key.
 func valueLength(value []byte) uint32 {
 	if value == nil {
 		return noValue
@@ -81,18 +81,18 @@ func checksum(stamp, key, rest []byte) uint32 {
 	return crc32.Update(sum, castagnoli, rest)
 }
 
-// Condition is what Decode found.
+// Condition is the result of checking a record's stamp.
 type Condition int
 
-// The conditions of a record read back.
+// The conditions of a consumed record.
 const (
-	Intact  Condition = iota // a stamp, and all of the record is as it was sent
-	Damaged                  // a stamp, but key, value or stamp were changed
-	Unknown                  // no stamp: not a record of loadscript, or its magic is gone
+	Intact  Condition = iota // stamped and unchanged
+	Damaged                  // stamped, but the key, value or stamp is corrupt
+	Unknown                  // no stamp: a foreign record, or its magic is corrupt
 )
 
-// Decode reads a record's stamp. header is the value of the header named StampHeader, nil without one. It reads nothing
-// beyond the slices and keeps none of them. For Damaged the stamp is what the bytes say: it may be wrong.
+// Decode reads a record's stamp. header is the value of the StampHeader header, or nil. Decode does not retain the
+// slices. For Damaged, the returned stamp may be wrong.
 func Decode(key, value, header []byte) (Stamp, Condition) {
 	src, rest := header, value
 	if header == nil {

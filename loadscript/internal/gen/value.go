@@ -8,21 +8,21 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
 
-// Values makes record values. It is not safe for concurrent use: one per worker.
+// Values generates record values. It is not safe for concurrent use: each worker has its own.
 type Values struct {
 	root    part
 	kind    string
-	sizes   *sizes // what to fill up to; nil: the value is as long as its parts
+	sizes   *sizes // target size for padding; nil: no padding
 	mean    int
 	rng     *rand.Rand
-	nowNs   int64  // time of the value being made
-	fillAt  int    // where the first filler of the value being made stands; -1: none yet
-	null    bool   // the value being made is none
+	nowNs   int64  // timestamp of the current value
+	fillAt  int    // offset of the current value's first filler; -1: none yet
+	null    bool   // the current value is a tombstone
 	scratch []byte // for templates inside JSON
 }
 
-// NewValues returns the values of one worker out of workers; what goes in turn (gen.seq, lines of a file) is dealt out so
-// that the workers together walk through all of it.
+// NewValues returns the value generator of one worker. Sequences (gen.seq, lines of a file) are interleaved, so the
+// workers together cover all items.
 func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) {
 	g := &Values{kind: v.Kind, mean: v.Size, rng: rand.New(rand.NewPCG(seed, 0xda3e39cb94b95bdb^uint64(worker)))}
 	if g.kind == "" {
@@ -42,7 +42,7 @@ func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) 
 		return nil, err
 	}
 	switch g.kind {
-	case "json", "template", "filler": // what has a length of its own, and is filled up to the size that the plan asks for
+	case "json", "template", "filler": // kinds with a natural length, which are padded to the planned size
 		if v.Size > 0 || v.Sizes != nil {
 			g.sizes, err = newSizes(v.Size, v.Sizes)
 		}
@@ -50,7 +50,7 @@ func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) 
 	return g, err
 }
 
-// Mean is the mean size in bytes of the values that a plan describes: by its own words where they say it, else by making some.
+// Mean returns the mean value size in bytes: from the plan if it gives one, otherwise by sampling.
 func Mean(v plan.Value) (float64, error) {
 	if v.Size > 0 || v.Sizes != nil || v.Kind == "const" || v.Kind == "" || v.Kind == "bytes" {
 		return v.MeanSize(), nil
@@ -69,18 +69,18 @@ func Mean(v plan.Value) (float64, error) {
 	return float64(sum) / draws, nil
 }
 
-// Size is the mean size of the values in bytes as the plan says it; 0 where it does not.
+// Size returns the planned mean value size in bytes, or 0 if the plan gives none.
 func (g *Values) Size() int { return g.mean }
 
-// Stamped says whether the head of a value may be written over: only of bytes that mean nothing. All others take their stamp
-// in a record header, so that JSON stays JSON.
+// Stamped reports whether the stamp may overwrite the start of a value, which is true only for random bytes. Other
+// kinds carry the stamp in a header, so JSON stays valid.
 func (g *Values) Stamped() bool { return g.kind == "bytes" }
 
-// Null says whether the last value made was none: a tombstone, for which Append appended nothing.
+// Null reports whether the last value was a tombstone, for which Append appended nothing.
 func (g *Values) Null() bool { return g.null }
 
-// Append appends the next value to dst; nowNs (since 1970) is what gen.now() writes. Once dst has room for the longest value,
-// nothing is allocated.
+// Append appends the next value to dst; nowNs is the Unix time for gen.now(). It does not allocate once dst fits the
+// longest value.
 func (g *Values) Append(dst []byte, nowNs int64) []byte {
 	g.nowNs, g.fillAt, g.null = nowNs, -1, false
 	if g.sizes == nil {
@@ -91,7 +91,7 @@ func (g *Values) Append(dst []byte, nowNs int64) []byte {
 	dst = g.root.append(g, dst)
 	missing := want - (len(dst) - start)
 	switch {
-	case missing <= 0: // what the script wrote out is longer: cutting it would break it
+	case missing <= 0: // already too long; truncation would break it
 	case g.fillAt >= 0:
 		dst = appendFiller(dst, missing)
 		copy(dst[g.fillAt+missing:], dst[g.fillAt:len(dst)-missing])
@@ -104,8 +104,8 @@ func (g *Values) Append(dst []byte, nowNs int64) []byte {
 	return dst
 }
 
-// pad makes a JSON text longer by missing bytes: by a last member or element that is filler, or, where that has no room, by
-// spaces, which mean nothing in JSON.
+// pad lengthens a JSON text by missing bytes, with a trailing filler field or element or, if that does not fit, with
+// spaces.
 func pad(dst []byte, start, missing int) []byte {
 	last := dst[len(dst)-1]
 	head := ""
@@ -130,7 +130,7 @@ func pad(dst []byte, start, missing int) []byte {
 	return append(dst, '"', last)
 }
 
-// fillerText is what filler and the compressible part of bytes repeat. It needs no escape in JSON.
+// fillerText is repeated in padding and in the compressible part of bytes. It needs no escaping in JSON.
 const fillerText = "the quick brown fox jumps over the lazy dog; "
 
 func fill(dst []byte) {
@@ -146,7 +146,7 @@ func appendFiller(dst []byte, n int) []byte {
 	return append(dst, fillerText[:n]...)
 }
 
-// vocabulary is what texts consist of: frequent English words.
+// vocabulary is the common English words of gen.text.
 var vocabulary = []string{
 	"the", "of", "and", "to", "in", "that", "is", "was", "for", "on", "are", "with", "as", "his", "they", "at", "be", "this",
 	"from", "have", "or", "by", "one", "had", "not", "but", "what", "all", "were", "when", "we", "there", "can", "an", "your",
@@ -157,5 +157,5 @@ var vocabulary = []string{
 	"delivery", "street", "number", "country", "message", "system", "morning", "evening", "between", "thousand", "question",
 }
 
-// errKind is what an unknown kind of value gets.
+// errKind returns the error for an unknown value kind.
 func errKind(kind string) error { return fmt.Errorf("gen: unknown kind of value %q", kind) }

@@ -25,7 +25,7 @@ func values(t testing.TB, v plan.Value, seed uint64) *Values {
 
 const at = 1_700_000_000_123_456_789 // 2023-11-14T22:13:20.123456Z
 
-// leaves are all that can stand in a document.
+// leaves are all the kinds that a document can contain.
 var leaves = []plan.Value{
 	{Kind: "seq"}, {Kind: "uuid"}, {Kind: "now"}, {Kind: "int", Lo: -3, Hi: 3}, {Kind: "const", Text: `"a \"b\" \\ c"`}, {Kind: "const", Text: "null"},
 	{Kind: "pick", List: []plan.Value{{Kind: "const", Text: `"eur"`}, {Kind: "const", Text: `12.5`}}},
@@ -46,7 +46,7 @@ func document(size int, fillerAt int) plan.Value {
 	return doc
 }
 
-// What comes out is JSON, with its members in the script's order, of the size that the plan asks for (G1).
+// The output is valid JSON of the planned size, with fields in script order (G1).
 func TestDocumentsAreJSON(t *testing.T) {
 	for _, fillerAt := range []int{-1, 0, 5} {
 		for _, size := range []int{0, 100, 600, 601, 605, 2000} {
@@ -107,7 +107,7 @@ func TestLeavesMean(t *testing.T) {
 	}
 }
 
-// A template's own text stands as it is written; with a size it is filled up.
+// A template's literal text is kept verbatim, and it is padded if it has a size.
 func TestTemplates(t *testing.T) {
 	g := values(t, plan.Value{Kind: "template", Text: "id={{1}};{{0}}|{{1}}", List: []plan.Value{{Kind: "const", Text: `"x"`}, {Kind: "seq"}}}, 1)
 	for _, want := range []string{"id=0;x|0", "id=1;x|1"} {
@@ -123,7 +123,7 @@ func TestTemplates(t *testing.T) {
 	}
 }
 
-// Workers share what goes in turn.
+// Workers interleave sequences.
 func TestWorkersTakeTurns(t *testing.T) {
 	v := plan.Value{Kind: "template", Text: "{{0}} {{1}}", List: []plan.Value{
 		{Kind: "seq"}, {Kind: "pool", Pool: [][]byte{[]byte("a"), []byte("b"), []byte("c"), []byte("d"), []byte("e")}},
@@ -180,7 +180,7 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-// The stamp of whatever is made can be read back, and leaves the value alone where it means something (G2, G5).
+// Every kind of value can be stamped and decoded, and structured values stay unchanged (G2, G5).
 func TestStampFitsEveryKind(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := rapid.SampledFrom(append(leaves, document(900, 2), plan.Value{Kind: "filler", Size: 30})).Draw(t, "value")
@@ -300,7 +300,7 @@ func TestNoneIsATombstone(t *testing.T) {
 	}
 }
 
-// The mean size that a plan says, which a rate in bytes is divided by, is that of the values that are sent.
+// The mean size used to convert byte rates matches the generated values.
 func TestMeanIsOfWhatIsMade(t *testing.T) {
 	sizes := func(kind string, a, b float64, most int) plan.Value {
 		s := plan.Sizes{Kind: kind, A: a, B: b, Max: most}

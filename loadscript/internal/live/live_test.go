@@ -20,7 +20,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
-// running is a run in its second scenario, with a fault in force.
+// running returns a run in its second scenario, with an active fault.
 func running() *Metrics {
 	m := NewMetrics(&plan.Plan{Script: "x.star", Scenarios: []plan.Scenario{
 		{Name: "first"}, {Name: "second", Stages: []plan.Stage{{Name: "before", Duration: time.Second}, {Name: "peak", Duration: time.Minute}}},
@@ -31,7 +31,7 @@ func running() *Metrics {
 	}
 	h.Record(40 * time.Millisecond)
 	latencies := map[string]*hist.Histogram{"produce.latency": h}
-	m.Second("first", report.Second{}, latencies) // before any scenario: nobody's
+	m.Second("first", report.Second{}, latencies) // ignored: no scenario has begun
 	for _, name := range []string{"first", "second"} {
 		m.End("first")
 		m.Begin(name, time.Now())
@@ -51,7 +51,7 @@ func running() *Metrics {
 	return m
 }
 
-// expected is what a reader sees of running.
+// expected lists series that running must export.
 var expected = []string{
 	`streambus_benchmark_info{script="x.star",version="1.0"} 1`,
 	`streambus_benchmark_records_total{outcome="acked",scenario="first"} 202`,
@@ -69,7 +69,7 @@ var expected = []string{
 	`streambus_benchmark_latency_seconds_count{metric="produce.latency",scenario="second"} 202`,
 }
 
-// unexpected is what a reader must not see.
+// unexpected lists series that it must not export.
 var unexpected = []string{`fault="pause`, `rate_records{kind="offered",scenario="first"}`, `process="brokers"`}
 
 func TestScrape(t *testing.T) {
@@ -228,7 +228,7 @@ func TestRemoteWrite(t *testing.T) {
 	}
 }
 
-// A receiver that cannot take a state now gets it later, and the next ones after it.
+// A request that fails temporarily is retried, and later requests stay in order.
 func TestRemoteWriteTriesAgain(t *testing.T) {
 	var mu sync.Mutex
 	codes := []int{http.StatusServiceUnavailable, http.StatusTooManyRequests, http.StatusNoContent, http.StatusInternalServerError, http.StatusNoContent}
@@ -257,7 +257,7 @@ func TestRemoteWriteTriesAgain(t *testing.T) {
 	}
 }
 
-// A fault that is over, or a group that is gone, must not stay on a dashboard.
+// A healed fault or a removed group must not linger on a dashboard.
 func TestRemoteWriteEndsWhatIsGone(t *testing.T) {
 	m := running()
 	registry := prometheus.NewRegistry()

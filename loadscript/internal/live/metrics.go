@@ -26,39 +26,40 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 }
 
 var (
-	latencyDesc  = desc("latency_seconds", "Latency of records, by metric of loadscript; from the intended send time but for produce.service_time.", "scenario", "metric")
-	recordsDesc  = desc("records_total", "Records, by what became of them.", "scenario", "outcome")
+	latencyDesc  = desc("latency_seconds", "Record latency by loadscript metric. Measured from the intended send time, except for produce.service_time.", "scenario", "metric")
+	recordsDesc  = desc("records_total", "Records by outcome. The outcome handed counts records sent to the client.", "scenario", "outcome")
 	rateDesc     = desc("rate_records", "Records per second in the last second.", "scenario", "kind")
-	errorsDesc   = desc("errors_total", "Records that failed or whose fate is unknown.", "scenario")
-	inFlightDesc = desc("in_flight_records", "Records given to the client and without an answer.", "scenario")
-	lagDesc      = desc("lag_records", "Records that a group is behind; the empty group is the slowest reader.", "scenario", "group")
+	errorsDesc   = desc("errors_total", "Records that failed or have an unknown outcome.", "scenario")
+	inFlightDesc = desc("in_flight_records", "Records sent to the client and not yet acknowledged.", "scenario")
+	lagDesc      = desc("lag_records", "Consumer lag in records. The empty group is the slowest consumer.", "scenario", "group")
 	elapsedDesc  = desc("elapsed_seconds", "Time since the scenario's first record was due.", "scenario")
-	cpuDesc      = desc("cpu_cores", "Cores in use in the last second.", "scenario", "process")
-	stageDesc    = desc("stage", "1 for the stage that the scenario is in.", "scenario", "stage")
-	faultDesc    = desc("fault", "1 for each fault in force.", "scenario", "fault", "target")
-	infoDesc     = desc("info", "The run: always 1.", "script", "version")
+	cpuDesc      = desc("cpu_cores", "CPU cores in use in the last second.", "scenario", "process")
+	stageDesc    = desc("stage", "1 for the scenario's current stage.", "scenario", "stage")
+	faultDesc    = desc("fault", "1 for each active fault.", "scenario", "fault", "target")
+	infoDesc     = desc("info", "Script and loadscript version of the run; always 1.", "script", "version")
 )
 
-// Metrics is the state of a run for Prometheus. It is a report.Sink and a prometheus.Collector; both may be used at the same time.
+// Metrics exposes a run to Prometheus. It implements report.Sink and prometheus.Collector, and is safe for concurrent
+// use.
 type Metrics struct {
 	plan    *plan.Plan
 	version string
 
 	mu        sync.Mutex
-	scenarios []*scenario // that have begun; guarded by mu, as all below them
+	scenarios []*scenario // started scenarios; mu guards them and their fields
 }
 
 type scenario struct {
 	name    string
-	planned *plan.Scenario // nil if the plan does not know it
+	planned *plan.Scenario // nil if the scenario is not in the plan
 	latency map[string]*buckets
 	last    report.Second
-	total   report.Second // counts added up
+	total   report.Second // cumulative counts
 	ended   bool
 	faults  []report.Event
 }
 
-// buckets is a histogram that only grows.
+// buckets is a cumulative histogram.
 type buckets struct {
 	counts []int64 // up to each edge
 	n      int64
@@ -104,7 +105,7 @@ func (m *Metrics) Second(name string, row report.Second, latencies map[string]*h
 	}
 }
 
-// Event follows the faults in force. A fault is told when it begins, and again when it has ended.
+// Event tracks the active faults. Each fault is reported at its start and again at its end.
 func (m *Metrics) Event(name string, e report.Event) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -118,7 +119,7 @@ func (m *Metrics) Event(name string, e report.Event) {
 	}
 }
 
-// End is the end of a scenario.
+// End marks a scenario as ended.
 func (m *Metrics) End(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -127,7 +128,7 @@ func (m *Metrics) End(name string) {
 	}
 }
 
-// running finds a scenario that goes on. Caller holds mu.
+// running returns the running scenario with that name, or nil. The caller holds mu.
 func (m *Metrics) running(name string) *scenario {
 	for _, s := range slices.Backward(m.scenarios) {
 		if s.name == name && !s.ended {
@@ -137,10 +138,10 @@ func (m *Metrics) running(name string) *scenario {
 	return nil
 }
 
-// Describe sends no descriptions: the label values come and go.
+// Describe sends no descriptors, which makes this an unchecked collector: its series come and go.
 func (m *Metrics) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends the state. Counters of scenarios that have ended stay; their gauges go.
+// Collect sends the current values. Ended scenarios keep their counters but not their gauges.
 func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -201,7 +202,7 @@ func (s *scenario) gauges(send func(*prometheus.Desc, prometheus.ValueType, floa
 	if s.planned != nil {
 		gauge(stageDesc, 1, report.PlannedStage(s.planned, time.Duration(row.TNs)))
 	}
-	// Two of the same name at the same time are one series.
+	// Concurrent faults with the same name and target form one series.
 	in := map[[2]string]bool{}
 	for _, f := range s.faults {
 		in[[2]string{f.Name, f.Target}] = true

@@ -19,23 +19,22 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/pace"
 )
 
-// pushEvery is how often a Pusher takes the state, pushLimit how long a request may take, and closeLimit how long the last ones may take together.
+// pushEvery is the sampling interval, pushTimeout limits one request, and closeTimeout limits all requests in Close.
 const (
 	pushEvery  = 5 * time.Second
 	pushLimit  = 5 * time.Second
 	closeLimit = 10 * time.Second
 )
 
-// A state that is refused for the moment is sent again, later each time, while newer ones wait behind it: the endpoint takes the samples of a
-// series in their order.
+// A request that fails temporarily is retried with exponential backoff. Newer requests queue behind it, because the
+// endpoint needs each series' samples in order.
 const (
 	firstRetry  = 100 * time.Millisecond
 	lastRetry   = 5 * time.Second
-	mostWaiting = 120 // states, ten minutes; the oldest is given up first
+	mostWaiting = 120 // requests (ten minutes); the oldest is dropped first
 )
 
-// Pusher sends the state to a remote-write endpoint (Prometheus remote write 1.0) every 5 s. Close sends the last state, and that the series end
-// with it. It returns what went wrong, if no request came through since.
+// Pusher sends the metrics to a Prometheus remote-write 1.0 endpoint every 5 s.
 type Pusher struct {
 	url      string
 	agent    string
@@ -45,23 +44,23 @@ type Pusher struct {
 	stop     context.CancelFunc
 	wg       sync.WaitGroup
 
-	// Owned by the goroutine until it has ended.
-	waiting [][]byte // requests that have not come through, the oldest first
+	// Owned by the goroutine until it exits.
+	waiting [][]byte // unsent requests, oldest first
 	retry   time.Duration
 	err     error // of the last request
-	failed  int   // requests that were given up
+	failed  int   // dropped requests
 	sent    int
 }
 
-// NewPusher starts sending. report is told of the first failure; it is called from another goroutine.
+// NewPusher starts sending. It calls report once, from another goroutine, on the first failure.
 func NewPusher(endpoint string, m *Metrics, report func(error)) (*Pusher, error) {
 	u, err := url.Parse(endpoint)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
-		return nil, fmt.Errorf("%q is no URL of a remote-write endpoint: write http://prometheus:9090/api/v1/write", endpoint)
+		return nil, fmt.Errorf("invalid remote-write URL %q: want a URL such as http://prometheus:9090/api/v1/write", endpoint)
 	}
 	p := &Pusher{url: endpoint, agent: "loadscript/" + m.version, registry: prometheus.NewRegistry(), client: &http.Client{Timeout: pushLimit, Transport: &http.Transport{}}}
 	p.registry.MustRegister(m)
-	p.series.instance, _ = os.Hostname() // an empty label is no label
+	p.series.instance, _ = os.Hostname() // on error the label is empty and omitted
 	ctx, cancel := context.WithCancel(context.Background())
 	p.stop = cancel
 	p.wg.Go(func() { p.run(ctx, report) })
@@ -91,7 +90,7 @@ func (p *Pusher) run(ctx context.Context, report func(error)) {
 	}
 }
 
-// Close sends the last state.
+// Close sends the final values and staleness markers. It returns an error if the last request failed.
 func (p *Pusher) Close() error {
 	p.stop()
 	p.wg.Wait()
@@ -109,7 +108,7 @@ func (p *Pusher) Close() error {
 	return nil
 }
 
-// take has the state of now sent.
+// sample queues the current values.
 func (p *Pusher) take(now time.Time) {
 	families, err := p.registry.Gather()
 	if err != nil {
@@ -131,7 +130,7 @@ func (p *Pusher) add(request []byte) {
 	p.waiting = append(p.waiting, request)
 }
 
-// send sends what waits. It returns false where that should be tried again after p.retry.
+// send sends the queued requests. It returns false if the caller should retry after p.retry.
 func (p *Pusher) send(ctx context.Context) bool {
 	for len(p.waiting) > 0 {
 		passes, err := p.post(ctx, p.waiting[0])
@@ -152,7 +151,7 @@ func (p *Pusher) send(ctx context.Context) bool {
 	return true
 }
 
-// post makes one request. An error passes if the same request may come through later.
+// post sends one request and reports whether an error is retriable.
 func (p *Pusher) post(ctx context.Context, body []byte) (passes bool, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, p.url, bytes.NewReader(snappy.Encode(nil, body)))
 	if err != nil {
@@ -167,7 +166,7 @@ func (p *Pusher) post(ctx context.Context, body []byte) (passes bool, err error)
 		return true, err
 	}
 	defer resp.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // only to say more about a refusal
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // only for the error message
 	if resp.StatusCode/100 != 2 {
 		return resp.StatusCode/100 == 5 || resp.StatusCode == http.StatusTooManyRequests, fmt.Errorf("%s %s", resp.Status, strings.TrimSpace(string(text)))
 	}

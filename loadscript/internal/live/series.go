@@ -12,14 +12,15 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// stale is the value by which Prometheus knows that a series has ended: a NaN that no computation gives. Without it the last value stays on
+// stale is Prometheus's staleness marker, a special NaN that ends a series. Without it, the last value stays on
 // dashboards for five minutes.
 var stale = math.Float64frombits(0x7ff0000000000002)
 
-// series makes requests of remote write. It knows which series it has sent, to say of each when it has ended.
+// series encodes remote-write requests. It tracks the series that it has sent, to mark each one stale when it
+// disappears.
 type series struct {
 	instance string
-	live     map[string]bool // by their labels, as they are encoded
+	live     map[string]bool // by encoded labels
 	at       time.Time       // of the last request
 }
 
@@ -72,7 +73,7 @@ func (s *series) request(families []*dto.MetricFamily, at time.Time) []byte {
 	return out
 }
 
-// end says of all series that they have ended.
+// end marks all series stale.
 func (s *series) end() []byte { return s.request(nil, s.at.Add(time.Millisecond)) }
 
 func encodeLabels(labels map[string]string) (out []byte) {

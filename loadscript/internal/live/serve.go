@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Server answers scrapes. Close ends it.
+// Server serves Prometheus scrapes.
 type Server struct {
-	Addr string // where it listens: host:port
+	Addr string // listen address, as host:port
 	http *http.Server
 	done chan struct{}
 }
@@ -31,12 +31,12 @@ func Serve(addr string, m *Metrics) (*Server, error) {
 	s := &Server{Addr: l.Addr().String(), http: &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}, done: make(chan struct{})}
 	go func() {
 		defer close(s.done)
-		_ = s.http.Serve(l) // ends with ErrServerClosed; what goes wrong with one scrape is the scraper's to tell
+		_ = s.http.Serve(l) // returns ErrServerClosed; the scraper reports failed scrapes
 	}()
 	return s, nil
 }
 
-// Close answers the scrapes at hand, for at most two seconds, and ends.
+// Close waits up to two seconds for active scrapes and stops the server.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()

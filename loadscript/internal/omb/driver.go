@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
-// A driver file says how the benchmark's clients work and what its topics are like:
+// driver holds the client and topic settings of a driver file:
 //
 //	name: Kafka
 //	driverClass: io.openmessaging.benchmark.driver.kafka.KafkaBenchmarkDriver
@@ -26,8 +26,8 @@ import (
 //	topicConfig: |                       and commonConfig, producerConfig, consumerConfig: Java properties
 //	  min.insync.replicas=2
 //
-// What it says of the clients' buffers and sockets is a matter of the Java client, and changes nothing here. What would change the load and
-// cannot be had is a mistake, with its line.
+// Buffer and socket settings are specific to the Java client and are ignored. An unsupported setting that would change
+// the load is an error.
 type driver struct {
 	brokers     []string
 	replication int
@@ -42,16 +42,16 @@ type driver struct {
 	start       string
 }
 
-// newDriver is the benchmark's Kafka driver as its files have it most often.
+// newDriver returns the most common settings of the benchmark's Kafka drivers.
 func newDriver() *driver {
 	return &driver{acks: "all", compression: "none", linger: driverLinger, batch: driverBatch, idempotent: true, commit: plan.Commit{Kind: "poll"},
 		isolation: "read_uncommitted", start: "earliest"}
 }
 
-// setting is what a property of a client means here.
+// setting maps a client property to the driver.
 type setting struct {
 	name string
-	set  func(d *driver, value string) error // nil: it changes nothing here
+	set  func(d *driver, value string) error // nil: no effect
 }
 
 var (
@@ -95,7 +95,7 @@ var (
 			return err
 		}},
 	}
-	// indifferent are properties of the Java client that do not change what is sent, or when.
+	// ignoredProperties are Java client properties that do not change what is sent, or when.
 	indifferent = []string{"client.id", "client.dns.lookup", "key.serializer", "value.serializer", "key.deserializer", "value.deserializer", "buffer.memory", "send.buffer.bytes",
 		"receive.buffer.bytes", "max.request.size", "max.block.ms", "request.timeout.ms", "delivery.timeout.ms", "default.api.timeout.ms", "retries", "retry.backoff.ms", "metadata.max.age.ms",
 		"max.in.flight.requests.per.connection", "connections.max.idle.ms", "fetch.min.bytes", "fetch.max.bytes", "fetch.max.wait.ms", "max.partition.fetch.bytes", "max.poll.records",
@@ -126,13 +126,13 @@ func milliseconds(v string, to *time.Duration) error {
 	return nil
 }
 
-// loadDriver reads a driver file. The mistakes are script.Errors.
+// loadDriver reads a driver file. Validation errors are script.Errors.
 func loadDriver(path string) (*driver, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() // only read
+	defer f.Close() // read-only
 	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err == nil && len(text) > maxFile {
 		err = &fs.PathError{Op: "read", Path: path, Err: errors.New("is larger than 1MiB")}
@@ -150,10 +150,10 @@ func parseDriver(path string, text []byte) (*driver, error) {
 		name, value := pair[0], pair[1]
 		var err error
 		switch name.Value {
-		case "name", "reset": // topics of earlier runs are none of ours to delete
+		case "name", "reset": // loadscript never deletes topics of earlier runs
 		case "driverClass":
 			if !strings.Contains(value.Value, ".kafka.") {
-				err = errors.New("is not the driver for Kafka, and a Kafka cluster is what is loaded")
+				err = errors.New("is not the Kafka driver, the only one supported")
 			}
 		case "replicationFactor":
 			if d.replication, err = strconv.Atoi(value.Value); err != nil || d.replication < 1 || d.replication > 100 {
@@ -171,7 +171,7 @@ func parseDriver(path string, text []byte) (*driver, error) {
 		case "consumerConfig":
 			r.properties(value, d.setter(consumerSettings))
 		default:
-			err = errors.New("is no setting of the Kafka driver")
+			err = errors.New("is not a setting of the Kafka driver")
 		}
 		if err != nil {
 			r.bad(r.pos(name), fmt.Sprintf("%s: %v", name.Value, err), "", "")
@@ -197,15 +197,15 @@ func (d *driver) setter(known []setting) func(key, value string) error {
 		case slices.Contains(indifferent, key):
 			return nil
 		case strings.HasPrefix(key, "security.") || strings.HasPrefix(key, "sasl.") || strings.HasPrefix(key, "ssl."):
-			return errors.New("logins and certificates are given on the command line: `loadscript run --help` lists --tls, --sasl and what belongs to them")
+			return errors.New("set authentication and TLS on the command line: see the --tls and --sasl flags in `loadscript run --help`")
 		case strings.HasPrefix(key, "transaction"):
 			return errors.New("write a script for transactions: produce(…, transaction = txn(records = 50))")
 		}
-		return errors.New("this property of the Java client has no counterpart here: take it out if the load does not depend on it")
+		return errors.New("this Java client property is not supported: remove it if the load does not depend on it")
 	}
 }
 
-// properties reads lines of key=value in a text of several lines.
+// properties parses a multi-line block of key=value lines.
 func (r *reading) properties(text *yaml.Node, set func(key, value string) error) {
 	for i, line := range strings.Split(text.Value, "\n") {
 		line = strings.TrimSpace(line)
@@ -235,7 +235,7 @@ func (r *reading) line(n int) string {
 	return r.lines[n-1]
 }
 
-// promises are what the clients may count on, as scripts have it by default.
+// invariants returns the guarantees of the client settings, like verify = "auto" in a script.
 func (d *driver) promises() (list []plan.Invariant) {
 	if d.acks == "all" {
 		list = append(list, plan.NoLoss)

@@ -91,16 +91,16 @@ func TestDriverFile(t *testing.T) {
 
 func TestMistakesOfADriverFile(t *testing.T) {
 	for text, want := range map[string]string{
-		"driverClass: io.openmessaging.benchmark.driver.pulsar.PulsarBenchmarkDriver": "driver.yaml:1:1: driverClass: is not the driver for Kafka",
+		"driverClass: io.openmessaging.benchmark.driver.pulsar.PulsarBenchmarkDriver": "driver.yaml:1:1: driverClass: is not the Kafka driver",
 		"replicationFactor: x":                          "driver.yaml:1:1: replicationFactor: must be a whole number from 1 to 100",
 		"producerConfig: |\n  acks=2\n":                 `driver.yaml:2:3: acks: must be one of all, 1, 0, not "2"`,
-		"\nproducerConfig: |\n\n  acks=1\n  lingr.ms=2": "driver.yaml:5:3: lingr.ms: this property of the Java client has no counterpart here",
-		"commonConfig: |\n  security.protocol=SASL_SSL": "security.protocol: logins and certificates are given on the command line",
+		"\nproducerConfig: |\n\n  acks=1\n  lingr.ms=2": "driver.yaml:5:3: lingr.ms: this Java client property is not supported",
+		"commonConfig: |\n  security.protocol=SASL_SSL": "security.protocol: set authentication and TLS on the command line",
 		"producerConfig: |\n  transactional.id=x":       "write a script for transactions",
 		"producerConfig: |\n  acks":                     "acks: must be key=value",
-		"pooledConfig: x":                               "pooledConfig: is no setting of the Kafka driver",
-		"- a":                                           "this is no driver: it must be a list of settings",
-		"a: [":                                          "this is not YAML",
+		"pooledConfig: x":                               "pooledConfig: is not a setting of the Kafka driver",
+		"- a":                                           "invalid driver file: want a mapping of settings",
+		"a: [":                                          "invalid YAML",
 	} {
 		if _, got := loadBoth(t, text); !strings.Contains(got, want) {
 			t.Errorf("%q: no %q in\n%s", text, want, got)
@@ -117,7 +117,7 @@ func FuzzDriver(f *testing.F) {
 			return
 		}
 		if s, err := parse("workload.yaml", []byte(smallWorkload), d); err == nil && s.Plan.Check() != nil {
-			t.Errorf("%q makes a plan that cannot be driven", text)
+			t.Errorf("%q yields an invalid plan", text)
 		}
 	})
 }

@@ -27,22 +27,22 @@ const (
 	maxFile   = 1 << 20
 	maxTopics = 5_000
 	maxFlows  = 10_000 // topics times subscriptions
-	maxSteps  = 10_000 // of a rate that rises
+	maxSteps  = 10_000 // of a rising rate
 )
 
-// What the benchmark's Kafka driver uses unless its file says otherwise.
+// Defaults of the benchmark's Kafka driver.
 const (
 	driverLinger  = time.Millisecond
 	driverBatch   = 1 << 20
 	drain         = time.Minute
-	boundlessRate = 10_000_000     // a second: what the benchmark's files say for "as many as go"
-	drainBacklog  = 24 * time.Hour // the benchmark goes on until a backlog is gone
+	boundlessRate = 10_000_000     // records per second; the benchmark's convention for full speed
+	drainBacklog  = 24 * time.Hour // the benchmark runs until the backlog is drained
 )
 
-// distributedKeys is how many different keys the benchmark's key distributors deal out.
+// distributedKeys is the number of distinct keys of the benchmark's key distributors.
 const distributedKeys = 10_000
 
-// workload is the file, with the place of each key.
+// workload holds the settings of a workload file.
 type workload struct {
 	Name                    string
 	Topics                  int
@@ -60,7 +60,7 @@ type workload struct {
 	TestDurationMinutes     float64
 	WarmupDurationMinutes   float64
 
-	// Of some of its branches.
+	// Used by some branches of the benchmark.
 	ProducerStartRate        float64
 	ProducerIncrementRate    float64
 	ProducerIncrementSeconds float64
@@ -79,29 +79,30 @@ var keys = []key{
 	{"topics", "number of topics", "topics: 1", whole(1, maxTopics, func(w *workload) *int { return &w.Topics })},
 	{"partitionsPerTopic", "partitions of each topic", "partitionsPerTopic: 16", whole(1, plan.MaxPartitions, func(w *workload) *int { return &w.PartitionsPerTopic })},
 	{"keyDistributor", "how keys are chosen: NO_KEY, KEY_ROUND_ROBIN, RANDOM_NANO", `keyDistributor: "NO_KEY"`, distributor},
-	{"messageSize", "bytes of each value", "messageSize: 1024", whole(1, plan.MaxValueBytes, func(w *workload) *int { return &w.MessageSize })},
+	{"messageSize", "size of each value in bytes", "messageSize: 1024", whole(1, plan.MaxValueBytes, func(w *workload) *int { return &w.MessageSize })},
 	{"useRandomizedPayloads", "random values instead of a payload file", "useRandomizedPayloads: true", boolean(func(w *workload) *bool { return &w.UseRandomizedPayloads })},
-	{"randomBytesRatio", "part of a random value that does not compress", "randomBytesRatio: 0.5", number(0, 1, func(w *workload) *float64 { return &w.RandomBytesRatio })},
-	{"randomizedPayloadPoolSize", "how many random values there are; here each is new", "randomizedPayloadPoolSize: 1000", ignored(1, math.MaxInt32)},
+	{"randomBytesRatio", "incompressible fraction of a random value", "randomBytesRatio: 0.5", number(0, 1, func(w *workload) *float64 { return &w.RandomBytesRatio })},
+	{"randomizedPayloadPoolSize", "number of random values; ignored, since every value is new", "randomizedPayloadPoolSize: 1000", ignored(1, math.MaxInt32)},
 	{"payloadFile", "file that holds the value", `payloadFile: "payload/payload-1Kb.data"`, text(func(w *workload) *string { return &w.PayloadFile })},
 	{"subscriptionsPerTopic", "consumer groups of each topic", "subscriptionsPerTopic: 1", whole(0, 10_000, func(w *workload) *int { return &w.SubscriptionsPerTopic })},
 	{"producersPerTopic", "producers of each topic", "producersPerTopic: 1", whole(1, plan.MaxClients, func(w *workload) *int { return &w.ProducersPerTopic })},
 	{"consumerPerSubscription", "members of each consumer group", "consumerPerSubscription: 1", whole(1, plan.MaxClients, func(w *workload) *int { return &w.ConsumerPerSubscription })},
-	{"producerRate", "records per second of all producers together; 0: find the highest; 10000000 or more: as many as go", "producerRate: 50000", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerRate })},
-	{"consumerBacklogSizeGB", "how much piles up before the consumers start", "consumerBacklogSizeGB: 0", number(0, 1<<20, func(w *workload) *float64 { return &w.ConsumerBacklogSizeGB })},
-	{"backlogDrainRatio", "when a backlog counts as drained; here it is drained to the end", "backlogDrainRatio: 1.0", ignored(0, 1)},
-	{"testDurationMinutes", "how long is measured", "testDurationMinutes: 15", number(0, 366*24*60, func(w *workload) *float64 { return &w.TestDurationMinutes })},
-	{"producerStartRate", "the first rate, where it rises or the highest is looked for", "producerStartRate: 10000", number(1, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerStartRate })},
-	{"producerIncrementRate", "by how much the rate rises from producerStartRate to producerRate; 0: it does not", "producerIncrementRate: 100", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerIncrementRate })},
-	{"producerIncrementSeconds", "how long each rate lasts where it rises", "producerIncrementSeconds: 60", number(1, 366*24*3600, func(w *workload) *float64 { return &w.ProducerIncrementSeconds })},
-	{"acceptableBacklog", "what the benchmark's search lets pile up; here a rate must be kept up with", "acceptableBacklog: 10000", ignored(0, math.MaxInt32)},
-	{"messageRateReceivedForSubscription", "percent that a filter lets through; Kafka has none", "messageRateReceivedForSubscription: 100", ignored(0, 100)},
-	{"producerPauseBeforeDrain", "seconds without load before a backlog is drained; only 0", "producerPauseBeforeDrain: 0", never},
-	{"producerPauseDuringDrain", "whether nothing is sent while a backlog is drained; only 0", "producerPauseDuringDrain: 0", never},
-	{"warmupDurationMinutes", "how long before is not measured", "warmupDurationMinutes: 1", number(0, 366*24*60, func(w *workload) *float64 { return &w.WarmupDurationMinutes })},
+	{"producerRate", "total records per second; 0: find the maximum; 10000000 or more: full speed", "producerRate: 50000", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerRate })},
+	{"consumerBacklogSizeGB", "backlog to build before the consumers start", "consumerBacklogSizeGB: 0", number(0, 1<<20, func(w *workload) *float64 { return &w.ConsumerBacklogSizeGB })},
+	{"backlogDrainRatio", "ignored: the backlog is always drained completely", "backlogDrainRatio: 1.0", ignored(0, 1)},
+	{"testDurationMinutes", "length of the measurement", "testDurationMinutes: 15", number(0, 366*24*60, func(w *workload) *float64 { return &w.TestDurationMinutes })},
+	{"producerStartRate", "initial rate of a rising load or a search", "producerStartRate: 10000", number(1, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerStartRate })},
+	{"producerIncrementRate", "step from producerStartRate to producerRate; 0: constant rate", "producerIncrementRate: 100", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerIncrementRate })},
+	{"producerIncrementSeconds", "length of each step", "producerIncrementSeconds: 60", number(1, 366*24*3600, func(w *workload) *float64 { return &w.ProducerIncrementSeconds })},
+	{"acceptableBacklog", "ignored: consumers must keep up with each probed rate", "acceptableBacklog: 10000", ignored(0, math.MaxInt32)},
+	{"messageRateReceivedForSubscription", "ignored: Kafka has no subscription filters", "messageRateReceivedForSubscription: 100", ignored(0, 100)},
+	{"producerPauseBeforeDrain", "pause before draining a backlog; only 0 is supported", "producerPauseBeforeDrain: 0", never},
+	{"producerPauseDuringDrain", "pause while draining a backlog; only 0 is supported", "producerPauseDuringDrain: 0", never},
+	{"warmupDurationMinutes", "length of the warm-up", "warmupDurationMinutes: 1", number(0, 366*24*60, func(w *workload) *float64 { return &w.WarmupDurationMinutes })},
 }
 
-// Load reads a workload file, and a driver file unless its path is empty. The error is a script.Errors with every mistake, or an *fs.PathError.
+// Load reads a workload file and, unless driverPath is empty, a driver file. The error is a script.Errors or an
+// *fs.PathError.
 func Load(path, driverPath string) (s *script.Script, err error) {
 	d := newDriver()
 	if driverPath != "" {
@@ -124,7 +125,7 @@ func Load(path, driverPath string) (s *script.Script, err error) {
 	return parse(path, saved.Text(text), d)
 }
 
-// Parse reads a workload from its text; a payload file is looked for beside path.
+// Parse parses a workload's text. A payload file is resolved relative to path.
 func Parse(path string, text []byte) (*script.Script, error) { return parse(path, text, newDriver()) }
 
 func parse(path string, text []byte, d *driver) (*script.Script, error) {
@@ -147,11 +148,11 @@ func parse(path string, text []byte, d *driver) (*script.Script, error) {
 	return &script.Script{Plan: p, Doc: p.Title, Named: d.brokers}, nil
 }
 
-// reading is one file.
+// parser holds the state for parsing one file.
 type reading struct {
 	path   string
 	lines  []string
-	at     map[string]*yaml.Node // the keys that are there
+	at     map[string]*yaml.Node // the keys seen
 	errors script.Errors
 }
 
@@ -172,13 +173,13 @@ func (r *reading) bad(pos plan.Pos, msg, suggest, example string) {
 	r.errors = append(r.errors, d)
 }
 
-// placeholder is a value that the benchmark takes from its environment, with what it is if that has none: nothing of a load comes
-// from the environment here.
+// placeholder matches an environment variable reference with a default. The default is always used, because a load
+// never depends on the environment.
 var placeholder = regexp.MustCompile(`^\$\{\w+:-([^}]*)\}$`)
 
 var yamlLine = regexp.MustCompile(`line (\d+): (.*)`)
 
-// settings are the keys and values of a file; what is no such list is a mistake.
+// settings returns the file's key-value pairs, and reports an error if it is not a mapping.
 func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
@@ -188,7 +189,7 @@ func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 			pos.Line = max(pos.Line, 1)
 			msg = m[2]
 		}
-		r.bad(pos, "this is not YAML: "+msg, "", "")
+		r.bad(pos, "invalid YAML: "+msg, "", "")
 		return nil
 	}
 	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
@@ -196,7 +197,7 @@ func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 		if what == "driver" {
 			example = "replicationFactor: 3"
 		}
-		r.bad(r.pos(nil), fmt.Sprintf("this is no %s: it must be a list of settings", what), "", example)
+		r.bad(r.pos(nil), fmt.Sprintf("invalid %s file: want a mapping of settings", what), "", example)
 		return nil
 	}
 	list := doc.Content[0].Content
@@ -206,7 +207,7 @@ func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 	return pairs
 }
 
-// read takes the keys one by one, so that each mistake has its line.
+// read applies the keys one by one, so that each error has a position.
 func (r *reading) read(w *workload, text []byte) {
 	for _, pair := range r.settings(text, "workload") {
 		name, value := pair[0], pair[1]
@@ -216,7 +217,7 @@ func (r *reading) read(w *workload, text []byte) {
 			continue
 		}
 		if r.at[name.Value] != nil {
-			r.bad(r.pos(name), fmt.Sprintf("%s stands twice", name.Value), "", "")
+			r.bad(r.pos(name), fmt.Sprintf("%s is given twice", name.Value), "", "")
 			continue
 		}
 		r.at[name.Value] = name
@@ -241,10 +242,10 @@ func (r *reading) unknown(name *yaml.Node) {
 			example = k.example
 		}
 	}
-	r.bad(r.pos(name), fmt.Sprintf("a workload has no setting %q", name.Value), suggest, example)
+	r.bad(r.pos(name), fmt.Sprintf("unknown workload setting %q", name.Value), suggest, example)
 }
 
-// whole checks what concerns more than one key.
+// crossCheck validates the constraints between keys.
 func (r *reading) whole(w *workload) {
 	for _, name := range []string{"topics", "partitionsPerTopic", "messageSize", "subscriptionsPerTopic", "producersPerTopic", "producerRate", "testDurationMinutes"} {
 		if r.at[name] != nil {
@@ -269,12 +270,12 @@ func (r *reading) whole(w *workload) {
 		r.bad(r.pos(r.at["consumerBacklogSizeGB"]), "a backlog needs consumers that drain it", "", "subscriptionsPerTopic: 1")
 	}
 	if !w.UseRandomizedPayloads && w.PayloadFile == "" {
-		r.bad(r.pos(r.at["messageSize"]), "there is neither a payloadFile nor useRandomizedPayloads: what are the values?", "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
+		r.bad(r.pos(r.at["messageSize"]), "no values: set payloadFile or useRandomizedPayloads", "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
 	}
 }
 
-// payload reads the payload file: beside the workload, in the folder above (the benchmark keeps payload/ beside workloads/), or
-// from where the program was started.
+// payload reads the payload file from the workload's directory, its parent (the benchmark keeps payload/ next to
+// workloads/), or the current directory.
 func (r *reading) payload(w *workload) []byte {
 	dir := filepath.Dir(r.path)
 	for _, place := range []string{dir, filepath.Dir(filepath.Clean(dir)), "."} {
@@ -296,13 +297,13 @@ func (r *reading) payload(w *workload) []byte {
 		}
 		return text
 	}
-	r.bad(r.pos(r.at["payloadFile"]), fmt.Sprintf("there is no file %s beside the workload, in the folder above, or here", w.PayloadFile), "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
+	r.bad(r.pos(r.at["payloadFile"]), fmt.Sprintf("file not found: %s; searched the workload's directory, its parent and the current directory", w.PayloadFile), "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
 	return nil
 }
 
 var unfitForTopics = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
 
-// plan is the workload as scenarios: one, or with a backlog first one without consumers.
+// plan converts the workload to one scenario, preceded by a producer-only one if it has a backlog.
 func (r *reading) plan(w *workload, d *driver) *plan.Plan {
 	name := firstNonEmpty(w.Name, strings.TrimSuffix(filepath.Base(r.path), filepath.Ext(r.path)))
 	p := &plan.Plan{Script: r.path, Title: "workload of the Open Messaging Benchmark: " + name}
@@ -347,12 +348,13 @@ func (r *reading) plan(w *workload, d *driver) *plan.Plan {
 	return p
 }
 
-// boundless says whether the rate stands for as much as goes: the benchmark's sender waits for room, and no cluster takes so many.
+// fullSpeed reports whether the rate means full speed: no cluster reaches it, and the benchmark's producer blocks on
+// backpressure.
 func (w *workload) boundless() bool {
 	return w.ProducerRate >= boundlessRate && w.ProducerIncrementRate == 0
 }
 
-// stages is one steady load, or one that rises from the first rate to the last, which is held to the end.
+// stages returns a constant load, or steps from the start rate to the final rate, which is then held.
 func (r *reading) stages(w *workload, warmup, test time.Duration) (list []plan.Stage) {
 	hold := func(name string, d time.Duration, rate float64) {
 		list = append(list, plan.Stage{Kind: "hold", Name: name, Pos: r.pos(r.at["producerRate"]), Duration: d, From: rate, To: rate})
@@ -371,7 +373,8 @@ func (r *reading) stages(w *workload, warmup, test time.Duration) (list []plan.S
 	return list
 }
 
-// backlog fills the topics before anybody reads them. The benchmark counts every subscription's backlog.
+// backlog returns the scenario that fills the topics before the consumers start. The benchmark sums the backlog over
+// all subscriptions.
 func (r *reading) backlog(w *workload, s plan.Scenario) plan.Scenario {
 	s.Name += ", backlog"
 	s.Consume = nil
@@ -385,8 +388,8 @@ func (r *reading) backlog(w *workload, s plan.Scenario) plan.Scenario {
 	return s
 }
 
-// highest looks for the highest rate that is kept up with: where it is not, latency counted from the intended time grows
-// without bound. A test is some ten tries long.
+// maxRateSearch searches for the highest sustainable rate. Above it, latency from the intended send time grows without
+// bound. The test duration allows about ten probes.
 func (r *reading) highest(s plan.Scenario, test time.Duration) *plan.Executor {
 	e := &plan.Executor{Kind: "find_max_rate", Pos: r.pos(r.at["producerRate"]), StartRate: 10_000, Tolerance: 0.05, Hold: min(max(test/10, 10*time.Second), time.Minute)}
 	metrics := []string{"produce.latency"}
@@ -454,17 +457,17 @@ func ignored(lo, hi float64) func(*workload, *yaml.Node) error {
 	return number(lo, hi, func(*workload) *float64 { return new(float64) })
 }
 
-// never takes a setting that would change the load in a way that is not there.
+// onlyZero rejects an unsupported setting unless it is 0.
 func never(_ *workload, v *yaml.Node) error {
 	if v.Value != "0" {
-		return errors.New("is not there: producers go on while a backlog is drained")
+		return errors.New("is not supported: producers keep running while a backlog is drained")
 	}
 	return nil
 }
 
 func boolean(field func(*workload) *bool) func(*workload, *yaml.Node) error {
 	return func(w *workload, v *yaml.Node) error {
-		value := strings.ToLower(v.Value) // TRUE and True are YAML's, too
+		value := strings.ToLower(v.Value) // YAML also allows TRUE and True
 		if v.Kind != yaml.ScalarNode || value != "true" && value != "false" {
 			return fmt.Errorf("must be true or false, not %q", v.Value)
 		}

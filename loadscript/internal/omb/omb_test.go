@@ -34,7 +34,7 @@ consumerBacklogSizeGB: 0
 testDurationMinutes: 15
 `
 
-// layout makes workloads/ and payload/ beside each other, as the benchmark has them.
+// layout creates workloads/ and payload/ as siblings, like the benchmark.
 func layout(t *testing.T, text string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -108,7 +108,7 @@ func TestOtherWorkloads(t *testing.T) {
 	}
 }
 
-// Half of the benchmark's files ask for ten million records a second, and mean as many as go.
+// Half of the benchmark's files use ten million records per second to mean full speed.
 func TestFullSpeed(t *testing.T) {
 	text := strings.Replace(usual, "producerRate: 50000", "producerRate: 10000000", 1)
 	s := load(t, text).Scenarios[0]
@@ -124,7 +124,7 @@ func TestFullSpeed(t *testing.T) {
 	}
 }
 
-// Some of the benchmark's files have a rate that rises, and durations that its environment may change.
+// Some of the benchmark's files have a rising rate, and durations taken from the environment.
 func TestRisingRate(t *testing.T) {
 	text := strings.NewReplacer("producerRate: 50000", "producerStartRate: 100\nproducerRate: 350\nproducerIncrementRate: 100\nproducerIncrementSeconds: 30\nacceptableBacklog: 1",
 		"testDurationMinutes: 15", "testDurationMinutes: ${ombTestDuration:-4}\nproducerPauseDuringDrain: 0\nmessageRateReceivedForSubscription: 50").Replace(usual)
@@ -154,22 +154,22 @@ func TestMistakes(t *testing.T) {
 		want     string
 		suggest  string
 	}{
-		{"producerRate:", "producrRate:", 12, `a workload has no setting "producrRate"`, "producerRate"},
+		{"producerRate:", "producrRate:", 12, `unknown workload setting "producrRate"`, "producerRate"},
 		{"topics: 1", "topics: one", 4, `topics: must be a whole number from 1 to 5,000, not "one"`, ""},
 		{"topics: 1", "topics: [1, 2]", 4, "topics: must be a whole number", ""},
-		{"topics: 1", "topics: 1\ntopics: 2", 5, "topics stands twice", ""},
+		{"topics: 1", "topics: 1\ntopics: 2", 5, "topics is given twice", ""},
 		{"topics: 1\n", "", 1, "topics is missing: number of topics", ""},
 		{"NO_KEY", "SOME_KEY", 6, "must be one of NO_KEY, KEY_ROUND_ROBIN, RANDOM_NANO", ""},
-		{"1Kb.data", "2Kb.data", 8, "there is no file payload/payload-2Kb.data", ""},
+		{"1Kb.data", "2Kb.data", 8, "file not found: payload/payload-2Kb.data", ""},
 		{"messageSize: 1024", "messageSize: 1000", 8, "has 1024 bytes, but messageSize is 1000", ""},
-		{`payloadFile: "payload/payload-1Kb.data"`, "", 7, "neither a payloadFile nor useRandomizedPayloads", ""},
+		{`payloadFile: "payload/payload-1Kb.data"`, "", 7, "set payloadFile or useRandomizedPayloads", ""},
 		{`payloadFile: "payload/payload-1Kb.data"`, "useRandomizedPayloads: yes", 8, "must be true or false", ""},
 		{"producerRate: 50000", "producerRate: -1", 12, "must be a number from 0", ""},
 		{"testDurationMinutes: 15", "testDurationMinutes: 0", 14, "must be above 0", ""},
 		{"consumerPerSubscription: 1\n", "", 9, "consumerPerSubscription is missing", ""},
 		{"subscriptionsPerTopic: 1\nconsumerPerSubscription: 1", "subscriptionsPerTopic: 0\nconsumerPerSubscription: 1\n#", 13, "", ""},
-		{"name: 1-topic", "name: [", 2, "not YAML", ""},
-		{"name: 1-topic", "\x00", 1, "not YAML", ""},
+		{"name: 1-topic", "name: [", 2, "invalid YAML", ""},
+		{"name: 1-topic", "\x00", 1, "invalid YAML", ""},
 	} {
 		_, err := Load(layout(t, strings.Replace(usual, tc.old, tc.new, 1)), "")
 		var mistakes script.Errors
@@ -178,7 +178,7 @@ func TestMistakes(t *testing.T) {
 			continue
 		case !errors.As(err, &mistakes):
 			t.Errorf("%q: %T %v", tc.new, err, err)
-		case mistakes[0].Pos.Line != tc.line && tc.want != "not YAML" || !strings.Contains(mistakes[0].Message, tc.want) || mistakes[0].Suggest != tc.suggest:
+		case mistakes[0].Pos.Line != tc.line && tc.want != "invalid YAML" || !strings.Contains(mistakes[0].Message, tc.want) || mistakes[0].Suggest != tc.suggest:
 			t.Errorf("%q: line %d %s | %s, want line %d %s | %s", tc.new, mistakes[0].Pos.Line, mistakes[0].Message, mistakes[0].Suggest, tc.line, tc.want, tc.suggest)
 		}
 	}
@@ -191,7 +191,7 @@ func TestMistakes(t *testing.T) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	// All at once.
+	// All errors are reported together.
 	_, err := Load(layout(t, strings.NewReplacer("topics: 1", "topics: 0", "messageSize: 1024", "messageSize: big", "producerRate", "rate").Replace(usual)), "")
 	var mistakes script.Errors
 	if !errors.As(err, &mistakes) || len(mistakes) != 3 {
@@ -210,7 +210,7 @@ func FuzzWorkload(f *testing.F) {
 		switch {
 		case err == nil:
 			if s.Plan == nil || len(s.Plan.Check()) > 0 {
-				t.Errorf("a plan with problems was let through: %+v", s.Plan)
+				t.Errorf("an invalid plan was accepted: %+v", s.Plan)
 			}
 		case !errors.As(err, &mistakes):
 			t.Errorf("%T %v", err, err)

@@ -16,7 +16,7 @@ func TestFramed(t *testing.T) {
 	}
 }
 
-// The records are within the file, in order, or it is refused.
+// Framed either accounts for every byte or returns an error.
 func FuzzFramed(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x01a"))
 	f.Add([]byte("\xff\xff\xff\xff"))

@@ -1,3 +1,4 @@
-// Package saved reads text and sample records out of files as people save them: with a byte-order mark, in UTF-16, compressed,
-// as one pretty-printed JSON document or as a spreadsheet's table. What it cannot read it names. It opens no files.
+// Package saved decodes text and sample records from files in the formats that editors and tools write: with a byte
+// order mark, in UTF-16, gzipped, as pretty-printed JSON or as CSV. It names unsupported formats in its errors, and
+// opens no files.
 package saved

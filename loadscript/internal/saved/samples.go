@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// IsTable says whether a file of that name is a table, whose first row usually is a header.
+// IsTable reports whether the name is that of a CSV or TSV file, whose first row is usually a header.
 func IsTable(name string) bool {
 	ext := extension(name)
 	return ext == ".csv" || ext == ".tsv"
@@ -15,13 +15,13 @@ func IsTable(name string) bool {
 
 func extension(name string) string { return path.Ext(strings.TrimSuffix(strings.ToLower(name), ".gz")) }
 
-// Samples are the records of a file of at most limit bytes, unpacked.
+// Samples returns the records of a file that decompresses to at most limit bytes.
 //
-//	.csv, .tsv   its rows, a header too; a cell in quotes may have line ends in it
-//	JSON         the elements of an array, or the documents, that stand on several lines: each on one line, without blanks
-//	all others   their lines as they are, without line ends and empty ones
+//	.csv, .tsv   its rows, including the header; quoted cells may contain newlines
+//	JSON         the array elements or documents of multi-line JSON, each compacted to one line
+//	all others   its non-empty lines, without line endings
 //
-// Records are slices of raw where they can be.
+// The records are slices of raw where possible.
 func Samples(name string, raw []byte, limit int) ([][]byte, error) {
 	raw, err := unpack(raw, limit)
 	if err != nil {
@@ -47,7 +47,7 @@ func lines(text []byte) (list [][]byte) {
 	return list
 }
 
-// rows are lines, but for line ends between quotes. A doubled quote within quotes changes nothing: it closes and opens.
+// rows splits at newlines outside quotes. An escaped quote ("") needs no special case: it closes and reopens.
 func rows(text []byte) (list [][]byte) {
 	begin, quoted := 0, false
 	for i, c := range text {
@@ -68,8 +68,8 @@ func rows(text []byte) (list [][]byte) {
 	return kept
 }
 
-// documents are the JSON documents of a text that has some of them on several lines; nil if it is lines of JSON, or no JSON. Of an
-// array they are its elements. whole says that the file should be one document: then an array on a single line is one, too.
+// documents returns the documents or array elements of multi-line JSON, or nil for NDJSON and non-JSON text. If whole
+// is set, the file should be one document, so a single-line array is split too.
 func documents(text []byte, lines [][]byte, whole bool) (list [][]byte) {
 	if len(lines) == 0 || lines[0][0] != '{' && lines[0][0] != '[' {
 		return nil
@@ -79,14 +79,14 @@ func documents(text []byte, lines [][]byte, whole bool) (list [][]byte) {
 	}
 	compact := func(document []byte) {
 		var out bytes.Buffer
-		_ = json.Compact(&out, document) // it has been decoded: it is valid
+		_ = json.Compact(&out, document) // already decoded, so it is valid
 		list = append(list, out.Bytes())
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	for d.More() {
 		var document json.RawMessage
 		if d.Decode(&document) != nil {
-			return nil // lines that only begin like JSON: "[info] started"
+			return nil // lines that only start like JSON: "[info] started"
 		}
 		var elements []json.RawMessage
 		if document[0] != '[' || json.Unmarshal(document, &elements) != nil {

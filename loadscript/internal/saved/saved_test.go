@@ -34,7 +34,7 @@ func zipped(t testing.TB, text string) []byte {
 	return out.Bytes()
 }
 
-// The same text, however it is saved, is the same text.
+// Every supported encoding decodes to the same text.
 func TestTextHoweverSaved(t *testing.T) {
 	const text = "größe = \"π 😀\"\r\nzweite\n"
 	for name, raw := range map[string][]byte{
@@ -99,7 +99,7 @@ func TestSamples(t *testing.T) {
 
 func TestSamplesThatAreNone(t *testing.T) {
 	for name, raw := range map[string][]byte{
-		"zstd": []byte("\x28\xb5\x2f\xfdxxxx"), "zip": []byte("PK\x03\x04xxxx"), "damaged": zipped(t, "abc")[:15], "larger than": zipped(t, strings.Repeat("x", 2<<20)),
+		"zstd": []byte("\x28\xb5\x2f\xfdxxxx"), "zip": []byte("PK\x03\x04xxxx"), "corrupt": zipped(t, "abc")[:15], "larger than": zipped(t, strings.Repeat("x", 2<<20)),
 	} {
 		if _, err := Samples("x.txt", raw, 1<<20); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v, want the cause by name", name, err)

@@ -10,7 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Text is a file's text in UTF-8: without a byte-order mark, from UTF-16 if it is that. What is UTF-8 already is not copied.
+// Text returns a file's content as UTF-8 without a byte order mark, converting from UTF-16 if needed. It does not copy
+// UTF-8 input.
 func Text(raw []byte) []byte {
 	if text, ok := bytes.CutPrefix(raw, []byte("\xef\xbb\xbf")); ok {
 		return text
@@ -28,7 +29,8 @@ func Text(raw []byte) []byte {
 	return raw
 }
 
-// halfEmpty says whether text begins as UTF-16 without a mark does: every other byte, from the given one on, is 0 and no other is.
+// looksUTF16 reports whether raw starts like UTF-16 without a byte order mark: exactly every second byte, starting at
+// from, is 0.
 func halfEmpty(raw []byte, from int) bool {
 	head := raw[:min(len(raw), 64)&^1]
 	for i, c := range head {
@@ -39,7 +41,7 @@ func halfEmpty(raw []byte, from int) bool {
 	return len(head) >= 4
 }
 
-// fromUTF16 decodes units whose low and high byte stand at the given places.
+// fromUTF16 decodes code units whose low and high bytes are at the given offsets.
 func fromUTF16(raw []byte, low, high int) []byte {
 	text := make([]byte, 0, len(raw)/2+len(raw)/8)
 	unit := func(i int) rune { return rune(raw[i+low]) | rune(raw[i+high])<<8 }
@@ -59,7 +61,8 @@ func fromUTF16(raw []byte, low, high int) []byte {
 	return text
 }
 
-// CheckUTF8 names the first line that is not UTF-8: a file in an old code page would lose its letters without a word.
+// CheckUTF8 reports the first line that is not UTF-8. A file in a legacy code page would otherwise lose characters
+// silently.
 func CheckUTF8(text []byte) error {
 	if utf8.Valid(text) {
 		return nil
@@ -77,17 +80,17 @@ func CheckUTF8(text []byte) error {
 	}
 }
 
-// packed are formats that are told by how they begin.
+// unsupportedFormats are recognized by their magic bytes.
 var packed = []struct{ magic, name string }{
-	{"\x28\xb5\x2f\xfd", "zstd"}, {"BZh", "bzip2"}, {"\xfd7zXZ", "xz"}, {"PK\x03\x04", "a zip archive or a spreadsheet's own format"},
+	{"\x28\xb5\x2f\xfd", "zstd"}, {"BZh", "bzip2"}, {"\xfd7zXZ", "xz"}, {"PK\x03\x04", "a zip archive or a spreadsheet file"},
 	{"\x04\x22\x4d\x18", "lz4"}, {"PAR1", "Parquet"}, {"Obj\x01", "Avro's container format"},
 }
 
-// unpack returns what a compressed file holds, at most limit bytes, and says of other packed forms what they are.
+// unpack decompresses gzip, up to limit bytes, and rejects other container formats by name.
 func unpack(raw []byte, limit int) ([]byte, error) {
 	for _, p := range packed {
 		if bytes.HasPrefix(raw, []byte(p.magic)) {
-			return nil, fmt.Errorf("is %s: unpack it first, or save it as text with one record a line", p.name)
+			return nil, fmt.Errorf("is %s: extract it first, or save it as text with one record per line", p.name)
 		}
 	}
 	if !bytes.HasPrefix(raw, []byte("\x1f\x8b")) {
@@ -95,11 +98,11 @@ func unpack(raw []byte, limit int) ([]byte, error) {
 	}
 	z, err := gzip.NewReader(bytes.NewReader(raw))
 	if err != nil {
-		return nil, fmt.Errorf("is gzip, and damaged: %w", err)
+		return nil, fmt.Errorf("is a corrupt gzip file: %w", err)
 	}
 	text, err := io.ReadAll(io.LimitReader(z, int64(limit)+1))
 	if err != nil {
-		return nil, fmt.Errorf("is gzip, and damaged: %w", err)
+		return nil, fmt.Errorf("is a corrupt gzip file: %w", err)
 	}
 	if len(text) > limit {
 		return nil, errTooLarge(limit)
@@ -108,5 +111,5 @@ func unpack(raw []byte, limit int) ([]byte, error) {
 }
 
 func errTooLarge(limit int) error {
-	return errors.New("is larger than " + fmt.Sprint(limit>>20) + "MiB when it is unpacked")
+	return errors.New("is larger than " + fmt.Sprint(limit>>20) + "MiB when decompressed")
 }

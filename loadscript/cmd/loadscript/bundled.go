@@ -22,16 +22,16 @@ import (
 	"github.com/streambus/streambus/tools/columns"
 )
 
-// The scripts that come with loadscript are part of the program. They are found by their names, with or without the folder that a checkout
-// has them in, where no such file lies.
+// The bundled scripts are embedded in the program. They are found by name, with or without the scripts/ prefix, unless
+// a local file has that name.
 
-// shippedFolder is the name that the scripts' folder has in a checkout and in packages.
+// bundledDir is the scripts' directory in a checkout and in packages.
 const shippedFolder = "scripts"
 
-// ownPrefix before its name means a script of the program, whatever files there are.
+// bundledPrefix selects a bundled script even if a local file has the same name.
 const ownPrefix = "@std/"
 
-// shipped says whether a path means a script that is part of the program.
+// bundled reports whether path refers to a bundled script.
 func shipped(path string) bool {
 	if name, own := strings.CutPrefix(path, ownPrefix); own {
 		return slices.Contains(shippedNames(), name)
@@ -51,15 +51,15 @@ func shipped(path string) bool {
 	return true
 }
 
-// readShipped reads a script of the program, or a module that one loads.
+// readBundled reads a bundled script or module.
 func readShipped(path string) ([]byte, error) {
 	name := strings.TrimPrefix(filepath.ToSlash(filepath.Clean(path)), ownPrefix)
 	return scripts.Files.ReadFile(strings.TrimPrefix(name, shippedFolder+"/"))
 }
 
-// shippedNames lists the scripts of the program.
+// bundledNames lists the bundled scripts.
 func shippedNames() (names []string) {
-	entries, _ := scripts.Files.ReadDir(".") // embedded: it is there
+	entries, _ := scripts.Files.ReadDir(".") // embedded, so it cannot fail
 	for _, e := range entries {
 		if !e.IsDir() && !strings.HasSuffix(e.Name(), script.TestSuffix) {
 			names = append(names, e.Name())
@@ -68,7 +68,7 @@ func shippedNames() (names []string) {
 	return names
 }
 
-// nearShipped is the script of the program that a wrong path may mean; "" if there is none.
+// nearBundled suggests a bundled script for a missing path, or returns "".
 func nearShipped(path string) string {
 	name := filepath.Base(path)
 	if !strings.HasSuffix(name, ".star") {
@@ -82,13 +82,13 @@ func nearShipped(path string) string {
 	return diag.Nearest(name, shippedNames())
 }
 
-// A script is read from stdin if its path is "-". Its results and messages call it stdin.
+// The path "-" reads a script from stdin. Results and messages call it stdin.
 const (
 	stdinPath = "-"
 	stdinName = "stdin"
 )
 
-const maxStdin = 1<<20 + 1 // a byte more than a script may have
+const maxStdin = 1<<20 + 1 // one byte more than the script size limit
 
 func readStdin(r io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxStdin))
@@ -101,7 +101,7 @@ func readStdin(r io.Reader) ([]byte, error) {
 	return text, nil
 }
 
-// length is how long a script's load takes with the parameters that it has; "?" when that is not known or the script is wrong.
+// length formats a script's duration with default parameters, or "?" if it is unknown or the script has errors.
 func length(cmd *cobra.Command, path string) string {
 	s, err := sandbox.Read(cmd.Context(), (&scriptFlags{}).options(path, nil, nil))
 	if err != nil {
@@ -120,10 +120,9 @@ func length(cmd *cobra.Command, path string) string {
 
 func newList(stdout io.Writer) *cobra.Command {
 	return &cobra.Command{
-		Use: "list [FOLDER]", Short: "List the scripts in a folder, and those that come with loadscript",
-		Long: `Lists the scripts in a folder (default: scripts, or the current one) with how long they take as they stand and the first line
-of what they say about themselves. Without a folder it also lists the scripts that come with loadscript: they are run by
-their names alone.`,
+		Use: "list [DIR]", Short: "List local and bundled scripts",
+		Long: `Lists the scripts in a directory (default: scripts, or the current directory) with their default duration and the first
+line of their docstring. Without an argument it also lists the bundled scripts, which you can run by name.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir := shippedFolder
@@ -133,7 +132,7 @@ their names alone.`,
 				dir = "."
 			}
 			if _, err := os.Stat(dir); err != nil {
-				return usagef("there is no folder %s", dir)
+				return usagef("directory not found: %s", dir)
 			}
 			var paths []string
 			for _, name := range starFiles(dir) {
@@ -142,7 +141,7 @@ their names alone.`,
 				}
 			}
 			if len(args) > 0 && len(paths) == 0 {
-				return usagef("there are no .star files in %s", dir)
+				return usagef("no .star files in %s", dir)
 			}
 			if len(args) == 0 {
 				for _, name := range shippedNames() {
@@ -171,7 +170,7 @@ func listScripts(cmd *cobra.Command, w io.Writer, paths []string) error {
 		}
 		fmt.Fprintf(tw, "%s\t%s\t%s\n", path, length(cmd, path), title)
 	}
-	_ = tw.Flush() // into memory
+	_ = tw.Flush() // cannot fail: writes to memory
 	_, err := io.WriteString(w, columns.Tables(table.String(), columns.Of(w)))
 	return err
 }
