@@ -171,7 +171,7 @@ func (f *scriptFlags) read(ctx context.Context, path string, settings []script.S
 
 // options returns the options for evaluating the script.
 func (f *scriptFlags) options(path string, settings []script.Setting, stderr io.Writer) script.Options {
-	o := script.Options{Path: strings.TrimPrefix(path, ownPrefix), Settings: settings, Print: stderr, MaxSteps: f.maxSteps, Shipped: shipped(path)}
+	o := script.Options{Path: strings.TrimPrefix(path, bundledPrefix), Settings: settings, Print: stderr, MaxSteps: f.maxSteps, Bundled: bundled(path)}
 	if path == stdinPath {
 		o.Path, o.Source = stdinName, f.stdin
 	}
@@ -241,7 +241,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 		return nil, err
 	}
 	if problems := s.Plan.Check(); len(problems) > 0 { // scaling may have made the plan invalid
-		mistakes(problems).Print(stderr)
+		diagnostics(problems).Print(stderr)
 		return nil, &exit{code: plan.ExitScript}
 	}
 	out := &loaded{plan: s.Plan, brokers: s.Brokers()}
@@ -256,7 +256,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 			return nil, usagef("--brokers %s: %q is not host:port; for example --brokers localhost:9092", strings.Join(out.brokers, ","), b)
 		}
 	}
-	if err := f.cutDown(cmd.Flags(), out.plan); err != nil {
+	if err := f.applyTo(cmd.Flags(), out.plan); err != nil {
 		return nil, err
 	}
 	for _, n := range out.plan.Notes() {
@@ -266,7 +266,7 @@ func load(ctx context.Context, cmd *cobra.Command, path string, f *scriptFlags, 
 }
 
 // applyTo applies --only and --seed.
-func (f *scriptFlags) cutDown(flags *pflag.FlagSet, p *plan.Plan) error {
+func (f *scriptFlags) applyTo(flags *pflag.FlagSet, p *plan.Plan) error {
 	if f.only != "" {
 		i := slices.IndexFunc(p.Scenarios, func(s plan.Scenario) bool { return s.Name == f.only })
 		if i < 0 {
@@ -291,23 +291,23 @@ func (f *scriptFlags) cutDown(flags *pflag.FlagSet, p *plan.Plan) error {
 
 // loadError prints a script's load error and converts it to an exit code. It returns nil for nil.
 func loadError(ctx context.Context, path string, err error, stderr io.Writer) error {
-	var mistakes script.Errors
+	var diags script.Errors
 	var pe *fs.PathError
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
 		return &exit{code: plan.ExitSignal, msg: context.Cause(ctx).Error()}
-	case errors.As(err, &mistakes):
-		mistakes.Print(stderr)
-		return &exit{code: mistakes.ExitCode()}
+	case errors.As(err, &diags):
+		diags.Print(stderr)
+		return &exit{code: diags.ExitCode()}
 	case errors.Is(err, fs.ErrNotExist):
 		msg := fmt.Sprintf("script not found: %s", path)
-		if n := nearShipped(path); n != "" && strings.HasPrefix(path, ownPrefix) {
-			msg += fmt.Sprintf(": did you mean %s%s?", ownPrefix, n)
+		if n := nearBundled(path); n != "" && strings.HasPrefix(path, bundledPrefix) {
+			msg += fmt.Sprintf(": did you mean %s%s?", bundledPrefix, n)
 		} else if n := nearScript(path); n != "" {
 			msg += fmt.Sprintf(": did you mean %s?", n)
-		} else if n := nearShipped(path); n != "" {
+		} else if n := nearBundled(path); n != "" {
 			msg += fmt.Sprintf(": did you mean the bundled script %s?", n)
 		} else {
 			msg += "; `loadscript list` shows the available scripts, `loadscript new` creates one"
@@ -358,10 +358,10 @@ func starFiles(dir string) []string {
 func unknownSettings(cmd *cobra.Command, path string, s *script.Script) error {
 	var msgs []string
 	for _, set := range s.Unused {
-		if set.Name == "brokers" || slices.Contains(common, set.Name) {
+		if set.Name == "brokers" || slices.Contains(commonSettings, set.Name) {
 			continue
 		}
-		candidates := append(flagNames(cmd.Flags()), common...)
+		candidates := append(flagNames(cmd.Flags()), commonSettings...)
 		for _, p := range s.Params {
 			candidates = append(candidates, script.Dashed(p.Name))
 		}

@@ -26,24 +26,24 @@ import (
 // a local file has that name.
 
 // bundledDir is the scripts' directory in a checkout and in packages.
-const shippedFolder = "scripts"
+const bundledDir = "scripts"
 
 // bundledPrefix selects a bundled script even if a local file has the same name.
-const ownPrefix = "@std/"
+const bundledPrefix = "@std/"
 
 // bundled reports whether path refers to a bundled script.
-func shipped(path string) bool {
-	if name, own := strings.CutPrefix(path, ownPrefix); own {
-		return slices.Contains(shippedNames(), name)
+func bundled(path string) bool {
+	if name, own := strings.CutPrefix(path, bundledPrefix); own {
+		return slices.Contains(bundledNames(), name)
 	}
 	name := filepath.Base(path)
-	if dir := filepath.Dir(path); dir != "." && dir != shippedFolder {
+	if dir := filepath.Dir(path); dir != "." && dir != bundledDir {
 		return false
 	}
 	if _, err := fs.Stat(scripts.Files, name); err != nil || !strings.HasSuffix(name, ".star") {
 		return false
 	}
-	for _, own := range []string{path, filepath.Join(shippedFolder, name)} {
+	for _, own := range []string{path, filepath.Join(bundledDir, name)} {
 		if _, err := os.Lstat(own); !errors.Is(err, fs.ErrNotExist) {
 			return false
 		}
@@ -52,13 +52,13 @@ func shipped(path string) bool {
 }
 
 // readBundled reads a bundled script or module.
-func readShipped(path string) ([]byte, error) {
-	name := strings.TrimPrefix(filepath.ToSlash(filepath.Clean(path)), ownPrefix)
-	return scripts.Files.ReadFile(strings.TrimPrefix(name, shippedFolder+"/"))
+func readBundled(path string) ([]byte, error) {
+	name := strings.TrimPrefix(filepath.ToSlash(filepath.Clean(path)), bundledPrefix)
+	return scripts.Files.ReadFile(strings.TrimPrefix(name, bundledDir+"/"))
 }
 
 // bundledNames lists the bundled scripts.
-func shippedNames() (names []string) {
+func bundledNames() (names []string) {
 	entries, _ := scripts.Files.ReadDir(".") // embedded, so it cannot fail
 	for _, e := range entries {
 		if !e.IsDir() && !strings.HasSuffix(e.Name(), script.TestSuffix) {
@@ -69,17 +69,17 @@ func shippedNames() (names []string) {
 }
 
 // nearBundled suggests a bundled script for a missing path, or returns "".
-func nearShipped(path string) string {
+func nearBundled(path string) string {
 	name := filepath.Base(path)
 	if !strings.HasSuffix(name, ".star") {
 		name += ".star"
 	}
-	for _, n := range shippedNames() {
+	for _, n := range bundledNames() {
 		if n == name {
 			return n
 		}
 	}
-	return diag.Nearest(name, shippedNames())
+	return diag.Nearest(name, bundledNames())
 }
 
 // The path "-" reads a script from stdin. Results and messages call it stdin.
@@ -125,7 +125,7 @@ func newList(stdout io.Writer) *cobra.Command {
 line of their docstring. Without an argument it also lists the bundled scripts, which you can run by name.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			dir := shippedFolder
+			dir := bundledDir
 			if len(args) > 0 {
 				dir = args[0]
 			} else if st, err := os.Stat(dir); err != nil || !st.IsDir() {
@@ -144,8 +144,8 @@ line of their docstring. Without an argument it also lists the bundled scripts, 
 				return usagef("no .star files in %s", dir)
 			}
 			if len(args) == 0 {
-				for _, name := range shippedNames() {
-					if shipped(name) {
+				for _, name := range bundledNames() {
+					if bundled(name) {
 						paths = append(paths, name)
 					}
 				}
@@ -160,8 +160,8 @@ func listScripts(cmd *cobra.Command, w io.Writer, paths []string) error {
 	tw := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
 	for _, path := range paths {
 		title, err := script.Title(path)
-		if shipped(path) {
-			if text, readErr := readShipped(path); readErr == nil {
+		if bundled(path) {
+			if text, readErr := readBundled(path); readErr == nil {
 				title, err = script.TitleOf(path, text)
 			}
 		}

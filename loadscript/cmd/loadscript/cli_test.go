@@ -108,7 +108,7 @@ func TestSignals(t *testing.T) {
 			select {
 			case <-ended:
 				again = false
-			case <-time.After(doubled):
+			case <-time.After(duplicateWindow):
 			}
 		}
 		if got := cmd.ProcessState.ExitCode(); got != int(plan.ExitKilled) {

@@ -63,7 +63,7 @@ func (f *clusterFlags) options(p *plan.Plan) (cluster.Options, error) {
 }
 
 // capabilities describes the run's cluster, for plan.CheckOn.
-func ability(brokers []string, o cluster.Options) plan.Capabilities {
+func capabilities(brokers []string, o cluster.Options) plan.Capabilities {
 	links := []string{"latency", "packet_loss", "bandwidth", "partition", "rebalance", "random"}
 	if len(brokers) > 0 {
 		// --brokers overrides local(…).
@@ -87,13 +87,13 @@ func ability(brokers []string, o cluster.Options) plan.Capabilities {
 }
 
 // diagnostics converts plan problems to script diagnostics.
-func mistakes(problems []plan.Problem) script.Errors {
+func diagnostics(problems []plan.Problem) script.Errors {
 	var list script.Errors
 	for _, p := range problems {
 		d := script.Diagnostic{Pos: p.Pos, Width: 1, Message: p.Message, Example: p.Example}
 		text, err := os.ReadFile(p.Pos.File)
 		if err != nil {
-			text, err = readShipped(p.Pos.File)
+			text, err = readBundled(p.Pos.File)
 		}
 		if err == nil { // on error, show only the position
 			if lines := strings.Split(string(text), "\n"); p.Pos.Line >= 1 && p.Pos.Line <= len(lines) {
@@ -123,8 +123,8 @@ func startCluster(ctx context.Context, o cluster.Options, opts runOptions, progr
 }
 
 // useCluster points the engine at a cluster that the run started.
-func use(c *cluster.Cluster, o *drive.Options) {
-	o.Brokers, o.Dead, o.Control, o.Peers, o.FreeSpace = c.Addrs(), c.Dead(), c, c.Peers(), c.Room
+func useCluster(c *cluster.Cluster, o *drive.Options) {
+	o.Brokers, o.Dead, o.Control, o.Peers, o.FreeSpace = c.Addrs(), c.Dead(), c, c.Peers(), c.FreeSpace
 	o.BrokerPIDs = func() map[int32]int {
 		pids := map[int32]int{}
 		for _, n := range c.Nodes() {
@@ -142,6 +142,6 @@ func use(c *cluster.Cluster, o *drive.Options) {
 }
 
 // isConfigError reports whether an error from cluster.Start is due to the user's setup.
-func asked(err error) bool {
+func isConfigError(err error) bool {
 	return errors.Is(err, cluster.ErrNoBinary) || errors.Is(err, cluster.ErrNoKafka)
 }

@@ -43,14 +43,14 @@ func TestClusterFlag(t *testing.T) {
 		if o, err := (&clusterFlags{}).options(p); err != nil || !o.Failpoints || o.Links {
 			t.Errorf("%+v, %v: faults of disks need failpoints, and no links", o, err)
 		}
-		if problems := p.CheckOn(ability(nil, cluster.Options{Kind: cluster.StreamBus, Nodes: 1})); len(problems) > 0 {
+		if problems := p.CheckOn(capabilities(nil, cluster.Options{Kind: cluster.StreamBus, Nodes: 1})); len(problems) > 0 {
 			t.Errorf("%s: %v: an embedded StreamBus supports it", f.Kind, problems)
 		}
 	}
 }
 
 // An unsupported fault is a script error with its position, reported before anything starts.
-func TestFaultsThatTheClusterCannotTake(t *testing.T) {
+func TestUnsupportedFaults(t *testing.T) {
 	dir := t.TempDir()
 	script := filepath.Join(dir, "failover.star")
 	if err := os.WriteFile(script, []byte(`orders = topic("orders", partitions = 1)

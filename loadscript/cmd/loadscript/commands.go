@@ -76,7 +76,7 @@ func scriptHelp(cmd *cobra.Command, cl commandLine, f *scriptFlags, stdout, stde
 	}
 	path := cl.scripts[0]
 	s, loadErr := f.read(cmd.Context(), path, settings, nil)
-	if _, mistakes := loadErr.(script.Errors); loadErr != nil && !mistakes {
+	if _, diags := loadErr.(script.Errors); loadErr != nil && !diags {
 		return loadError(cmd.Context(), path, loadErr, stderr)
 	}
 	var text strings.Builder
@@ -131,7 +131,7 @@ Exit codes: 0 passed, 99 threshold failed, 96 invariant violated, 95 invalid mea
 104 invalid flags, 105 stopped by a signal, 107 script error.`
 
 func newRun(stdout, stderr io.Writer) *cobra.Command {
-	f, secure, many, part := &scriptFlags{}, &securityFlags{}, &manyRuns{}, &segmentFlags{}
+	f, secure, repeats, part := &scriptFlags{}, &securityFlags{}, &repeatFlags{}, &segmentFlags{}
 	opts := &runOptions{Stdout: stdout, Stderr: stderr}
 	cmd := scriptCommand("run SCRIPT [flags]", "Run a script against a cluster", runLong,
 		`  loadscript run scripts/smoke.star
@@ -144,7 +144,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
   loadscript run @std/spike.star                         # the bundled script, ignoring local files
   loadscript run --topic orders --rate 2k/s --duration 30s --size 1KiB
   loadscript run - < my.star`, stdout, stderr, f, func(cmd *cobra.Command, cl commandLine) error {
-			return run(cmd, cl, f, secure, many, part, opts)
+			return run(cmd, cl, f, secure, repeats, part, opts)
 		})
 	flags := cmd.Flags()
 	flags.StringVarP(&opts.Out, "out", "o", "", "`directory` for the results (default loadscript-results/SCRIPT-TIME)")
@@ -152,8 +152,8 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	flags.StringVar(&opts.Format, "format", "text", "summary format: `text|json|kafka-perf`; kafka-perf matches the final line of kafka-producer-perf-test")
 	flags.StringVar(&opts.Live.Prometheus, "prometheus", "", "serve live metrics at http://`host:port`/metrics")
 	flags.StringVar(&opts.Live.RemoteWrite, "remote-write", "", "send live metrics to this Prometheus remote-write `URL`")
-	flags.IntVar(&many.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
-	flags.StringVar(&many.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
+	flags.IntVar(&repeats.repeat, "repeat", 0, "run `N` times, into OUT/1, OUT/2, … (with --ab: per side, default 10)")
+	flags.StringVar(&repeats.ab, "ab", "", "compare two streambus binaries in interleaved runs: `base=PATH,cand=PATH`")
 	flags.StringVar(&opts.Streambus, "streambus", "", "`path` of the streambus binary for the embedded broker")
 	opts.Cluster.add(flags)
 	flags.BoolVar(&opts.NewTopics, "only-new-topics", false, "exit with code 104 before sending if a target topic exists and was not created or filled by loadscript")
@@ -164,7 +164,7 @@ func newRun(stdout, stderr io.Writer) *cobra.Command {
 	return cmd
 }
 
-func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFlags, many *manyRuns, part *segmentFlags, opts *runOptions) error {
+func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFlags, repeats *repeatFlags, part *segmentFlags, opts *runOptions) error {
 	path, settings, err := oneScript(cmd, cl, f)
 	if err != nil {
 		return err
@@ -172,7 +172,7 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if err := checkFormat(opts.Format, "kafka-perf"); err != nil {
 		return err
 	}
-	if err := many.check(cmd.Flags()); err != nil {
+	if err := repeats.check(cmd.Flags()); err != nil {
 		return err
 	}
 	l, err := load(cmd.Context(), cmd, path, f, settings, opts.Stderr)
@@ -183,7 +183,7 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	if opts.Security, err = secure.security(l.brokers); err != nil {
 		return err
 	}
-	if opts.Segment, opts.RunID, err = part.read(cmd.Flags(), l.plan, l.brokers, many); err != nil {
+	if opts.Segment, opts.RunID, err = part.read(cmd.Flags(), l.plan, l.brokers, repeats); err != nil {
 		return err
 	}
 	if cmd.Flags().Changed("seed") {
@@ -198,8 +198,8 @@ func run(cmd *cobra.Command, cl commandLine, f *scriptFlags, secure *securityFla
 	}
 	opts.Sources = sources(path)
 	start := runPlan
-	if many.asked() {
-		start = many.run
+	if repeats.enabled() {
+		start = repeats.run
 	}
 	if code := start(cmd.Context(), l.plan, *opts); code != plan.ExitPass {
 		return &exit{code: code}
@@ -298,9 +298,9 @@ func checkJSON(cmd *cobra.Command, cl commandLine, f *scriptFlags, settings []sc
 			continue
 		}
 		s, err := f.read(cmd.Context(), path, settings, stderr)
-		if mistakes, ok := err.(script.Errors); ok {
-			all = append(all, mistakes...)
-			worst = plan.Worse(worst, mistakes.ExitCode())
+		if diags, ok := err.(script.Errors); ok {
+			all = append(all, diags...)
+			worst = plan.Worse(worst, diags.ExitCode())
 		} else if err := loadError(cmd.Context(), path, err, stderr); err != nil {
 			return err
 		} else if err := errors.Join(rescale(s), unknownSettings(cmd, path, s)); err != nil {

@@ -83,7 +83,7 @@ func writeComparePage(path string, c *compare.Comparison, groups []compare.Group
 		err = e
 	}
 	if err != nil {
-		return fmt.Errorf("write comparison page: %s", fileTrouble(err))
+		return fmt.Errorf("write comparison page: %s", describeFileError(err))
 	}
 	return nil
 }

@@ -60,17 +60,17 @@ func TestRunPlanInterruptedAtOnce(t *testing.T) {
 	if code := runPlan(ctx, tinyPlan(), runOptions{Streambus: testenv.Program(t, "fakestreambus"), Out: t.TempDir(), Stdout: &out, Stderr: &errs}); code != plan.ExitSignal {
 		t.Errorf("exit code %d, want %d: %s", code, plan.ExitSignal, errs.String())
 	}
-	if said := errs.String(); !strings.Contains(said, "before the cluster was up") || strings.Contains(said, "its log ends with") {
-		t.Errorf("it says %q", said)
+	if noted := errs.String(); !strings.Contains(noted, "before the cluster was up") || strings.Contains(noted, "its log ends with") {
+		t.Errorf("it says %q", noted)
 	}
 }
 
-func TestABTakesTurns(t *testing.T) {
+func TestABInterleaves(t *testing.T) {
 	bin := testenv.Program(t, "fakestreambus")
 	t.Setenv("TMPDIR", t.TempDir())
 	dir := t.TempDir()
 	var out, errs bytes.Buffer
-	m := &manyRuns{repeat: 2, sides: []side{{"base", bin}, {"cand", bin}}}
+	m := &repeatFlags{repeat: 2, sides: []side{{"base", bin}, {"cand", bin}}}
 	if code := m.run(t.Context(), tinyPlan(), runOptions{Out: dir, Format: "text", Quiet: true, Stdout: &out, Stderr: &errs}); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}

@@ -113,11 +113,11 @@ func (f *formatFlags) all(files []string, stdout, stderr io.Writer) error {
 func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) ([]byte, error) {
 	formatted, err := format(name, text)
 	if err != nil {
-		var mistakes script.Errors
-		if !errors.As(err, &mistakes) {
+		var diags script.Errors
+		if !errors.As(err, &diags) {
 			return nil, err
 		}
-		mistakes.Print(stderr)
+		diags.Print(stderr)
 		return nil, &exit{code: plan.ExitScript}
 	}
 	changed := !bytes.Equal(text, formatted)

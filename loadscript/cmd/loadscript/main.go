@@ -33,7 +33,7 @@ func mainCode() plan.ExitCode {
 
 // duplicateWindow is the interval within which a second signal counts as a duplicate of the first. timeout(1) sends
 // each signal to its child and then to the child's process group.
-const doubled = 100 * time.Millisecond
+const duplicateWindow = 100 * time.Millisecond
 
 // errSignal is the context's cancellation cause after a signal.
 var errSignal = errors.New("stopped by a signal")
@@ -62,7 +62,7 @@ func onSignals(parent context.Context) (context.Context, func()) {
 					signal.Ignore(syscall.SIGPIPE)
 				}
 				if !first.IsZero() {
-					if time.Since(first) < doubled || sig == syscall.SIGHUP {
+					if time.Since(first) < duplicateWindow || sig == syscall.SIGHUP {
 						continue
 					}
 					fmt.Fprintln(os.Stderr, "loadscript: second signal, exiting immediately: no report and no verification; the results directory has the time series so far")

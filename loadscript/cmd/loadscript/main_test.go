@@ -36,11 +36,11 @@ func TestMain(m *testing.M) {
 
 // newerFlags were added after scripts could already declare parameters with these names. Such a script keeps its
 // parameter and sets it with -p.
-var later = []string{"omb_driver", "only_new_topics", "prepare_limit", "run_id", "sasl_token_file", "schema_registry", "segment", "start_at"}
+var newerFlags = []string{"omb_driver", "only_new_topics", "prepare_limit", "run_id", "sasl_token_file", "schema_registry", "segment", "start_at"}
 
 // TestScriptsKeepTheirParameters: a new flag breaks no script.
 func TestScriptsKeepTheirParameters(t *testing.T) {
-	for _, name := range later {
+	for _, name := range newerFlags {
 		file := filepath.Join(t.TempDir(), "load.star")
 		text := fmt.Sprintf("n = param(%q, 2)\nscenario(\"load\", produce(\"t\", producers = n), rate = \"1/s\", duration = \"1s\")\n", name)
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -65,7 +65,7 @@ func TestFlagsAreReserved(t *testing.T) {
 			t.Fatal(err)
 		}
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if n := strings.ReplaceAll(f.Name, "-", "_"); n != "brokers" && !slices.Contains(script.ReservedFlags, n) && !slices.Contains(later, n) {
+			if n := strings.ReplaceAll(f.Name, "-", "_"); n != "brokers" && !slices.Contains(script.ReservedFlags, n) && !slices.Contains(newerFlags, n) {
 				t.Errorf("--%s of loadscript %s is not among script.ReservedFlags", f.Name, name)
 			}
 		})

@@ -25,12 +25,12 @@ type liveOptions struct {
 
 // outputs are the files and exporters that are written during a run.
 type outputs struct {
-	sink   report.Sink // nil if there are no outputs
-	files  *report.Recorder
-	parcel *parcel // only with --segment
-	server *live.Server
-	pusher *live.Pusher
-	code   plan.ExitCode
+	sink    report.Sink // nil if there are no outputs
+	files   *report.Recorder
+	partial *partialWriter // only with --segment
+	server  *live.Server
+	pusher  *live.Pusher
+	code    plan.ExitCode
 }
 
 // openOutputs opens the requested outputs before the run, so that errors surface early.
@@ -44,12 +44,12 @@ func openOutputs(p *plan.Plan, opts runOptions, note func(string)) (_ *outputs, 
 	}()
 	if opts.Out != "" {
 		if o.files, err = report.NewRecorder(opts.Out, p); err != nil {
-			return nil, fmt.Errorf("results directory %s: %s", opts.Out, fileTrouble(err))
+			return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
 		}
 		tee = append(tee, o.files)
 		if opts.Segment.Of > 0 {
-			if o.parcel, err = createParcel(opts.Out); err != nil {
-				return nil, fmt.Errorf("results directory %s: %s", opts.Out, fileTrouble(err))
+			if o.partial, err = createPartial(opts.Out); err != nil {
+				return nil, fmt.Errorf("results directory %s: %s", opts.Out, describeFileError(err))
 			}
 		}
 	}
@@ -92,16 +92,16 @@ func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 		}
 		o.server = nil
 	}
-	if o.parcel != nil {
-		if err := o.parcel.close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", parcelFile, fileTrouble(err))
+	if o.partial != nil {
+		if err := o.partial.close(); err != nil {
+			fmt.Fprintf(stderr, "loadscript: %s is incomplete, so this segment cannot be merged: %s\n", partialFile, describeFileError(err))
 			o.code = plan.ExitInternal
 		}
-		o.parcel = nil
+		o.partial = nil
 	}
 	if o.files != nil {
 		if err := o.files.Close(); err != nil {
-			fmt.Fprintf(stderr, "loadscript: the files written during the run are incomplete: %s\n", fileTrouble(err))
+			fmt.Fprintf(stderr, "loadscript: the files written during the run are incomplete: %s\n", describeFileError(err))
 			o.code = plan.ExitInternal
 		}
 		o.files = nil
@@ -110,7 +110,7 @@ func (o *outputs) close(stderr io.Writer) plan.ExitCode {
 }
 
 // describeFileError formats a file error with advice.
-func fileTrouble(err error) string {
+func describeFileError(err error) string {
 	text := strings.ReplaceAll(err.Error(), "\n", "; ")
 	switch {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
@@ -144,8 +144,8 @@ const maxSources = 64
 // readable, since the plan is already built.
 func sources(script string) (list []report.Source) {
 	read := os.ReadFile
-	if shipped(script) {
-		read = readShipped
+	if bundled(script) {
+		read = readBundled
 	}
 	root := filepath.Dir(script)
 	todo, seen := []string{script}, map[string]bool{}

@@ -80,7 +80,7 @@ func TestRemoteWriteOfARun(t *testing.T) {
 	}
 }
 
-func TestBadOutputsAreToldBeforeTheRun(t *testing.T) {
+func TestBadOutputsFailBeforeTheRun(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -136,7 +136,7 @@ func TestRepeatAndCompare(t *testing.T) {
 	brokers := fakeCluster(t)
 	dir := t.TempDir()
 	var out, errs bytes.Buffer
-	m := &manyRuns{repeat: 2}
+	m := &repeatFlags{repeat: 2}
 	for _, side := range []string{"a", "b"} {
 		code := m.run(t.Context(), tinyPlan(), runOptions{Brokers: brokers, Out: filepath.Join(dir, side), Format: "json", Quiet: true, Stdout: &out, Stderr: &errs})
 		if code != plan.ExitPass {
@@ -171,7 +171,7 @@ func TestRepeatThatIsInterruptedAtOnce(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out, errs bytes.Buffer
-	m := &manyRuns{repeat: 3, sides: []side{{"base", "/bin/false"}, {"cand", "/bin/false"}}}
+	m := &repeatFlags{repeat: 3, sides: []side{{"base", "/bin/false"}, {"cand", "/bin/false"}}}
 	code := m.run(ctx, tinyPlan(), runOptions{Out: t.TempDir(), Format: "text", Quiet: true, Stdout: &out, Stderr: &errs})
 	if code != plan.ExitSignal || !strings.Contains(errs.String(), "stopped after 0 of 6 runs") || out.Len() > 0 {
 		t.Errorf("exit code %d\n%s%s", code, out.String(), errs.String())
@@ -179,10 +179,10 @@ func TestRepeatThatIsInterruptedAtOnce(t *testing.T) {
 }
 
 // A run's notes do not follow its number on the same line.
-func TestRunsThatTalk(t *testing.T) {
+func TestRepeatWithProgress(t *testing.T) {
 	t.Parallel()
 	var out, errs bytes.Buffer
-	m := &manyRuns{repeat: 1}
+	m := &repeatFlags{repeat: 1}
 	if code := m.run(t.Context(), tinyPlan(), runOptions{Brokers: fakeCluster(t), Out: t.TempDir(), Format: "text", Stdout: &out, Stderr: &errs}); code != plan.ExitPass {
 		t.Fatalf("exit code %d\n%s%s", code, out.String(), errs.String())
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // repeatFlags holds --repeat and --ab.
-type manyRuns struct {
+type repeatFlags struct {
 	repeat int
 	ab     string
 	sides  []side // parsed from --ab
@@ -26,10 +26,10 @@ type side struct{ name, binary string }
 
 const defaultRepeat = 10
 
-func (m *manyRuns) asked() bool { return m.repeat > 1 || m.ab != "" }
+func (m *repeatFlags) enabled() bool { return m.repeat > 1 || m.ab != "" }
 
 // check validates the flags and the binaries that they name.
-func (m *manyRuns) check(flags *pflag.FlagSet) error {
+func (m *repeatFlags) check(flags *pflag.FlagSet) error {
 	if flags.Changed("repeat") && m.repeat < 1 {
 		return usagef("--repeat %d: want a number of runs, such as 10", m.repeat)
 	}
@@ -64,7 +64,7 @@ func (m *manyRuns) check(flags *pflag.FlagSet) error {
 
 // run repeats the plan and returns the most severe exit code. --ab interleaves the sides, so that machine drift affects
 // both, and compares them at the end. After a signal, no further run starts.
-func (m *manyRuns) run(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
+func (m *repeatFlags) run(ctx context.Context, p *plan.Plan, opts runOptions) plan.ExitCode {
 	sides := m.sides
 	if len(sides) == 0 {
 		sides = []side{{"", opts.Streambus}}

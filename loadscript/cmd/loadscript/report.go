@@ -37,7 +37,7 @@ events.jsonl if they are missing. It then prints the summary. The exit code refl
 					return usagef("%s", strings.TrimPrefix(err.Error(), "report: "))
 				}
 				if err := report.WriteFiles(dir, res); err != nil {
-					return &exit{code: plan.ExitInternal, msg: fileTrouble(err)}
+					return &exit{code: plan.ExitInternal, msg: describeFileError(err)}
 				}
 				if quiet {
 					continue

@@ -72,8 +72,8 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
 		return nil, plan.ExitConfig
 	}
-	if problems := p.CheckOn(ability(opts.Brokers, own)); len(problems) > 0 {
-		mistakes(problems).Print(opts.Stderr)
+	if problems := p.CheckOn(capabilities(opts.Brokers, own)); len(problems) > 0 {
+		diagnostics(problems).Print(opts.Stderr)
 		return nil, plan.ExitScript
 	}
 	if opts.Registry != "" {
@@ -103,8 +103,8 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 		return nil, plan.ExitConfig
 	}
 	defer out.close(opts.Stderr) // idempotent
-	if out.parcel != nil {
-		options.Segment.Partial = out.parcel
+	if out.partial != nil {
+		options.Segment.Partial = out.partial
 	}
 	options.Sink = out.sink
 	preflight := checks.Quick(ctx) // before the cluster adds its own load
@@ -117,22 +117,22 @@ func measure(ctx context.Context, p *plan.Plan, opts runOptions) (*report.Result
 			}
 			fmt.Fprintf(opts.Stderr, "loadscript: %v\n", err)
 			switch {
-			case asked(err):
+			case isConfigError(err):
 				return nil, plan.ExitConfig
 			}
 			return nil, plan.ExitUnreachable
 		}
 		defer c.Stop()
-		use(c, &options)
+		useCluster(c, &options)
 	}
-	said := make(chan struct{})
-	unsaid := context.AfterFunc(ctx, func() {
-		defer close(said)
+	noted := make(chan struct{})
+	stopNote := context.AfterFunc(ctx, func() {
+		defer close(noted)
 		progress.Note("stopped by a signal: ending the load, verifying sent records and writing the report; a second signal exits immediately")
 	})
 	res := drive.Run(ctx, p, options)
-	if !unsaid() {
-		<-said // let the note finish before anything else is printed
+	if !stopNote() {
+		<-noted // let the note finish before anything else is printed
 	}
 	progress.Done()
 	if c != nil {
@@ -158,7 +158,7 @@ func deliver(res *report.Results, opts runOptions) plan.ExitCode {
 	if opts.Out != "" {
 		dir, err := writeFiles(opts.Out, res)
 		if err != nil {
-			fmt.Fprintf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n", fileTrouble(err))
+			fmt.Fprintf(opts.Stderr, "loadscript: the result files are incomplete: %s; the summary below is complete\n", describeFileError(err))
 			code = plan.Worse(code, plan.ExitInternal)
 		}
 		if dir != "" {

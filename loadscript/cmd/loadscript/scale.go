@@ -10,10 +10,10 @@ import (
 )
 
 // plainScript runs if the command line names no script; the flags are then its parameters.
-const plainScript = ownPrefix + "load.star"
+const plainScript = bundledPrefix + "load.star"
 
 // commonSettings work with every script, even if it does not declare them.
-var common = []string{"rate", "duration", "nodes"}
+var commonSettings = []string{"rate", "duration", "nodes"}
 
 // rescale applies --rate, --duration and --nodes to a script that does not declare them.
 func rescale(s *script.Script) error {

@@ -39,7 +39,7 @@ func (f *securityFlags) add(flags *pflag.FlagSet) {
 
 // fromEnv fills unset flags from the environment variables that streambus also uses, such as STREAMBUS_SASL_USER for
 // --sasl-user.
-func (f *securityFlags) orElse(environment func(string) string) error {
+func (f *securityFlags) fromEnv(environment func(string) string) error {
 	byToken, byUser := f.tokenFile != "", f.user != "" // a method chosen by flag overrides the other in the environment
 	for name, field := range map[string]*string{
 		"TLS_CA": &f.ca, "TLS_CERT": &f.cert, "TLS_KEY": &f.key, "TLS_SERVER_NAME": &f.serverName,
@@ -65,7 +65,7 @@ func (f *securityFlags) orElse(environment func(string) string) error {
 // ignored, because the embedded broker needs no authentication.
 func (f *securityFlags) security(brokers []string) (s kclient.Security, err error) {
 	if len(brokers) > 0 {
-		if err := f.orElse(os.Getenv); err != nil {
+		if err := f.fromEnv(os.Getenv); err != nil {
 			return s, err
 		}
 	}

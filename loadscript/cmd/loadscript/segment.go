@@ -26,7 +26,7 @@ type segmentFlags struct {
 }
 
 // partialFile holds a segment's partial results, for `loadscript merge`.
-const parcelFile = "segment.json.gz"
+const partialFile = "segment.json.gz"
 
 func (f *segmentFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.segment, "segment", "", "run one segment of a distributed run, such as `2/4`; `loadscript merge` combines the results")
@@ -35,7 +35,7 @@ func (f *segmentFlags) add(flags *pflag.FlagSet) {
 }
 
 // read validates the flags. runID is 0 if none was given.
-func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string, many *manyRuns) (g workload.Segment, runID uint64, err error) {
+func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string, repeats *repeatFlags) (g workload.Segment, runID uint64, err error) {
 	if f.runID != "" {
 		sum := fnv.New64a()
 		_, _ = io.WriteString(sum, f.runID) // cannot fail
@@ -64,7 +64,7 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 		return g, 0, usagef("--segment needs --run-id NAME, which must be the same for all segments")
 	case len(brokers) == 0:
 		return g, 0, usagef("--segment needs --brokers: all segments load the same cluster")
-	case many.asked():
+	case repeats.enabled():
 		return g, 0, usagef("--segment and --repeat are mutually exclusive: each run needs its own --run-id")
 	}
 	if err := g.Validate(p); err != nil {
@@ -74,26 +74,26 @@ func (f *segmentFlags) read(flags *pflag.FlagSet, p *plan.Plan, brokers []string
 }
 
 // partialWriter writes partialFile. close returns any write error.
-type parcel struct {
+type partialWriter struct {
 	file *os.File
 	zip  *gzip.Writer
 }
 
-func createParcel(dir string) (*parcel, error) {
-	f, err := os.Create(filepath.Join(dir, parcelFile))
+func createPartial(dir string) (*partialWriter, error) {
+	f, err := os.Create(filepath.Join(dir, partialFile))
 	if err != nil {
 		return nil, err
 	}
-	return &parcel{f, gzip.NewWriter(f)}, nil
+	return &partialWriter{f, gzip.NewWriter(f)}, nil
 }
 
-func (p *parcel) Write(b []byte) (int, error) { return p.zip.Write(b) }
+func (p *partialWriter) Write(b []byte) (int, error) { return p.zip.Write(b) }
 
-func (p *parcel) close() error { return errors.Join(p.zip.Close(), p.file.Close()) }
+func (p *partialWriter) close() error { return errors.Join(p.zip.Close(), p.file.Close()) }
 
 const mergeLong = `Combines the results of a distributed run's segments and evaluates them as one run. Counts, histograms and
 verification data are merged, so percentiles, thresholds and invariants cover the whole run. Copy the results
-directories to one machine first; only ` + parcelFile + ` is needed from each. The exit code is that of the run.`
+directories to one machine first; only ` + partialFile + ` is needed from each. The exit code is that of the run.`
 
 func newMerge(stdout, stderr io.Writer) *cobra.Command {
 	opts := runOptions{Stdout: stdout, Stderr: stderr}
@@ -131,11 +131,11 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		fmt.Fprintf(opts.Stderr, "loadscript: "+format+"\n", a...)
 		return code
 	}
-	var parcels []*distributed.Partial
+	var partials []*distributed.Partial
 	for _, dir := range dirs {
-		f, err := os.Open(filepath.Join(dir, parcelFile))
+		f, err := os.Open(filepath.Join(dir, partialFile))
 		if errors.Is(err, fs.ErrNotExist) {
-			return fail(plan.ExitConfig, "%s contains no %s: is it a results directory of `loadscript run --segment`?", dir, parcelFile)
+			return fail(plan.ExitConfig, "%s contains no %s: is it a results directory of `loadscript run --segment`?", dir, partialFile)
 		}
 		if err != nil {
 			return fail(plan.ExitConfig, "%v", err)
@@ -149,18 +149,18 @@ func merge(dirs []string, opts runOptions) plan.ExitCode {
 		if err != nil {
 			return fail(plan.ExitConfig, "%s: %v", f.Name(), err)
 		}
-		parcels = append(parcels, p)
+		partials = append(partials, p)
 	}
 	if err := os.MkdirAll(opts.Out, 0o755); err != nil {
 		return fail(plan.ExitConfig, "results directory: %v", err)
 	}
-	files, err := report.NewRecorder(opts.Out, parcels[0].Plan())
+	files, err := report.NewRecorder(opts.Out, partials[0].Plan())
 	if err != nil {
-		return fail(plan.ExitConfig, "results directory %s: %s", opts.Out, fileTrouble(err))
+		return fail(plan.ExitConfig, "results directory %s: %s", opts.Out, describeFileError(err))
 	}
-	res, err := distributed.Merge(parcels, distributed.MergeOptions{Sink: files})
+	res, err := distributed.Merge(partials, distributed.MergeOptions{Sink: files})
 	if e := files.Close(); e != nil && err == nil {
-		return fail(plan.ExitInternal, "%s", fileTrouble(e))
+		return fail(plan.ExitInternal, "%s", describeFileError(e))
 	}
 	if err != nil {
 		return fail(plan.ExitConfig, "%v", err)

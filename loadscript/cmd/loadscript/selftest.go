@@ -54,10 +54,10 @@ func newSelftest(stdout io.Writer) *cobra.Command {
 
 // trial is one run against a broker with one injected fault.
 type trial struct {
-	misdeed mock.Bug
-	how     string // distinguishes trials with the same fault
-	fires   string // the only invariant, or the threshold metric, that must fire; empty: none
-	change  func(*plan.Scenario)
+	fault  mock.Bug
+	how    string // distinguishes trials with the same fault
+	fires  string // the only invariant, or the threshold metric, that must fire; empty: none
+	change func(*plan.Scenario)
 }
 
 // unreadable is the fault that keeps consumers from reading the records to verify.
@@ -153,7 +153,7 @@ type selftestResult struct {
 
 // trialResult is one row of the table: the fault and what fired.
 type trialResult struct {
-	Misdeed string           `json:"misdeed"`
+	Fault   string           `json:"misdeed"`
 	Done    int              `json:"done"`  // how often the broker injected it
 	Fires   string           `json:"fires"` // the invariant that had to fire
 	Counts  map[string]int64 `json:"counts"`
@@ -161,19 +161,19 @@ type trialResult struct {
 }
 
 // parallelTrials limits concurrency; more would load two cores so much that faults might not trigger.
-const atOnce = 6
+const parallelTrials = 6
 
 // selftest runs the trials concurrently, then the latency test alone, because it needs millisecond accuracy.
 func selftest(ctx context.Context) *selftestResult {
 	begun := time.Now()
 	res := &selftestResult{Failures: []string{}, Trials: make([]trialResult, len(trials))}
 	var wg sync.WaitGroup
-	turns := make(chan struct{}, atOnce)
+	slots := make(chan struct{}, parallelTrials)
 	for i, t := range trials {
 		wg.Go(func() {
-			turns <- struct{}{}
+			slots <- struct{}{}
 			res.Trials[i] = t.run(ctx, nil)
-			<-turns
+			<-slots
 		})
 	}
 	wg.Go(func() { res.Freeze = tryFreeze(ctx, nil) })
@@ -185,7 +185,7 @@ func selftest(ctx context.Context) *selftestResult {
 				res.Invariants = append(res.Invariants, name)
 			}
 		}
-		res.fail(t.Misdeed, t.Failure)
+		res.fail(t.Fault, t.Failure)
 	}
 	slices.Sort(res.Invariants)
 	res.fail("freeze", res.Freeze.Failure)
@@ -237,8 +237,8 @@ func drivePlan(ctx context.Context, p *plan.Plan, b *mock.Broker, network *mock.
 const selftestRun = 0x5e1f7e57
 
 func (t trial) name() string {
-	name := string(t.misdeed)
-	if t.misdeed == mock.NoBug {
+	name := string(t.fault)
+	if t.fault == mock.NoBug {
 		name = "none"
 	}
 	if t.how != "" {
@@ -252,7 +252,7 @@ func (t trial) name() string {
 func (t trial) run(ctx context.Context, network *mock.Network) (r trialResult) {
 	for longer := time.Duration(1); longer <= 4; longer *= 2 {
 		r = t.once(ctx, network, longer)
-		if t.misdeed == mock.NoBug || r.Done > 0 || ctx.Err() != nil {
+		if t.fault == mock.NoBug || r.Done > 0 || ctx.Err() != nil {
 			break
 		}
 	}
@@ -261,8 +261,8 @@ func (t trial) run(ctx context.Context, network *mock.Network) (r trialResult) {
 
 // once runs the trial with its duration multiplied by longer.
 func (t trial) once(ctx context.Context, network *mock.Network, longer time.Duration) trialResult {
-	r := trialResult{Misdeed: t.name(), Fires: t.fires, Counts: map[string]int64{}}
-	b, err := mock.Start(mock.Options{Bug: t.misdeed, Network: network})
+	r := trialResult{Fault: t.name(), Fires: t.fires, Counts: map[string]int64{}}
+	b, err := mock.Start(mock.Options{Bug: t.fault, Network: network})
 	if err != nil {
 		r.Failure = err.Error()
 		return r
@@ -270,7 +270,7 @@ func (t trial) once(ctx context.Context, network *mock.Network, longer time.Dura
 	defer b.Close()
 	p := selftestPlan(t.change)
 	p.Scenarios[0].Stages[0].Duration *= longer
-	if t.misdeed == mock.NoBug {
+	if t.fault == mock.NoBug {
 		p.Scenarios[0].Drain = time.Minute // let consumers finish even on a busy machine
 	}
 	sc, err := drivePlan(ctx, p, b, network)
@@ -279,7 +279,7 @@ func (t trial) once(ctx context.Context, network *mock.Network, longer time.Dura
 		return r
 	}
 	r.Done = b.Injected()
-	r.Failure = t.judge(&r, sc)
+	r.Failure = t.check(&r, sc)
 	return r
 }
 
@@ -289,7 +289,7 @@ func latencies(sc report.Scenario) int64 {
 }
 
 // check returns the trial's failures, or "" if it passed.
-func (t trial) judge(r *trialResult, sc report.Scenario) string {
+func (t trial) check(r *trialResult, sc report.Scenario) string {
 	var wrong []string
 	for _, v := range sc.Invariants {
 		r.Counts[v.Name] = v.Count
@@ -302,7 +302,7 @@ func (t trial) judge(r *trialResult, sc report.Scenario) string {
 			wrong = append(wrong, v.Name+" did not fire")
 		case fired && len(v.Examples) == 0:
 			wrong = append(wrong, v.Name+" fired without an example")
-		case !fired && !v.Pass && t.misdeed != unreadable:
+		case !fired && !v.Pass && t.fault != unreadable:
 			wrong = append(wrong, v.Name+" was not verified: "+v.Detail)
 		}
 	}
@@ -318,7 +318,7 @@ func (t trial) judge(r *trialResult, sc report.Scenario) string {
 	if n := sc.Totals; n.Unknown > 0 && latencies(sc) < n.Acked+n.Unknown {
 		wrong = append(wrong, "unacknowledged records are missing from the latencies")
 	}
-	if t.misdeed != mock.NoBug && r.Done == 0 {
+	if t.fault != mock.NoBug && r.Done == 0 {
 		wrong = append(wrong, "the broker did not inject its fault")
 	}
 	return strings.Join(wrong, "; ")
@@ -468,7 +468,7 @@ func (r *selftestResult) write(w io.Writer) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(tw, "fault\t%s\n", strings.Join(r.Invariants, "\t"))
 	for _, t := range r.Trials {
-		fmt.Fprintf(tw, "%s", t.Misdeed)
+		fmt.Fprintf(tw, "%s", t.Fault)
 		for _, name := range r.Invariants {
 			cell := "."
 			switch fired := t.Counts[name] > 0; {

@@ -21,7 +21,7 @@ func TestInvariantsFire(t *testing.T) {
 		t.Run(trial.name(), func(t *testing.T) {
 			t.Parallel()
 			var r trialResult
-			switch trial.misdeed {
+			switch trial.fault {
 			case mock.Withhold, mock.Ignore: // the first never lets consumers block; the second differs on in-memory pipes
 				r = trial.run(t.Context(), nil)
 			default:
@@ -70,8 +70,8 @@ func TestSelftestTable(t *testing.T) {
 	r := &selftestResult{
 		Invariants: []string{"in_order", "no_loss"},
 		Trials: []trialResult{
-			{Misdeed: string(mock.Lose), Fires: "no_loss", Counts: map[string]int64{"no_loss": 0, "in_order": 2}},
-			{Misdeed: string(mock.Reorder), Fires: "in_order", Counts: map[string]int64{"no_loss": 0, "in_order": 1}},
+			{Fault: string(mock.Lose), Fires: "no_loss", Counts: map[string]int64{"no_loss": 0, "in_order": 2}},
+			{Fault: string(mock.Reorder), Fires: "in_order", Counts: map[string]int64{"no_loss": 0, "in_order": 1}},
 		},
 		Failures: []string{"lose: no_loss did not fire"},
 	}

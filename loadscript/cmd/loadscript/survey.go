@@ -12,13 +12,13 @@ import (
 )
 
 // surveyTimeout limits how long plan waits for the cluster; the plan is printed regardless.
-const surveyLimit = 5 * time.Second
+const surveyTimeout = 5 * time.Second
 
 // survey prints which of the plan's topics and groups are already in use on the cluster.
 func survey(ctx context.Context, w io.Writer, l *loaded, security kclient.Security) error {
-	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	notes, err := drive.Survey(ctx, l.plan, drive.Options{Brokers: l.brokers, Security: security, Prepare: surveyLimit})
+	notes, err := drive.Survey(ctx, l.plan, drive.Options{Brokers: l.brokers, Security: security, Prepare: surveyTimeout})
 	at := strings.Join(l.brokers, ",")
 	switch {
 	case err != nil:

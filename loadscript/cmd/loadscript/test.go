@@ -99,11 +99,11 @@ func runTests(ctx context.Context, files []string, only *regexp.Regexp, asJSON, 
 	all := []fileTests{}
 	for _, file := range files {
 		results, err := sandbox.ReadTests(ctx, script.Options{Path: file, Print: stderr}, only)
-		mistakes, wrong := err.(script.Errors)
+		diags, wrong := err.(script.Errors)
 		if err != nil && !wrong {
 			return loadError(ctx, file, err, stderr)
 		}
-		f := fileTests{File: file, Tests: results, Errors: mistakes}
+		f := fileTests{File: file, Tests: results, Errors: diags}
 		all = append(all, f)
 		if f.failed() {
 			worst = plan.ExitScript

@@ -60,8 +60,8 @@ type Cluster struct {
 	dead  chan struct{}
 	once  sync.Once // Stop
 
-	mu     sync.Mutex
-	fallen *process // guarded by mu: the first process that exited unexpectedly
+	mu      sync.Mutex
+	crashed *process // guarded by mu: the first process that exited unexpectedly
 }
 
 // Node is one broker.
@@ -112,7 +112,7 @@ func Start(ctx context.Context, opts Options) (*Cluster, error) {
 		prepare = kafkaNodes
 	}
 	sweep(opts.Dir)
-	dir, lock, err := own(opts.Dir)
+	dir, lock, err := createLockedDir(opts.Dir)
 	if err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
@@ -152,9 +152,9 @@ func (c *Cluster) launchAll(ctx context.Context) error {
 
 func (c *Cluster) spawn(n *node) error {
 	if c.opts.Failpoints {
-		return n.spawnAiling(c.mourn)
+		return n.spawnWithFailpoints(c.onCrash)
 	}
-	p := &process{died: c.mourn}
+	p := &process{onCrash: c.onCrash}
 	err := p.spawn(n.command(), n.log)
 	if err == nil {
 		n.set(p)
@@ -163,11 +163,11 @@ func (c *Cluster) spawn(n *node) error {
 }
 
 // onCrash records an unexpected exit.
-func (c *Cluster) mourn(p *process) {
+func (c *Cluster) onCrash(p *process) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.fallen == nil {
-		c.fallen = p
+	if c.crashed == nil {
+		c.crashed = p
 		close(c.dead)
 	}
 }
@@ -242,14 +242,14 @@ func (c *Cluster) Dead() <-chan struct{} { return c.dead }
 func (c *Cluster) Exit() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.fallen == nil {
+	if c.crashed == nil {
 		return ""
 	}
-	return c.fallen.exit()
+	return c.crashed.exit()
 }
 
 // FreeSpace returns the free bytes on the brokers' file system, and their data directory.
-func (c *Cluster) Room() (free int64, dir string, err error) {
+func (c *Cluster) FreeSpace() (free int64, dir string, err error) {
 	var st unix.Statfs_t
 	err = unix.Statfs(c.dir, &st)
 	return int64(st.Bavail) * int64(st.Bsize), c.dir, err

@@ -82,7 +82,7 @@ func TestCrashIsReportedWithTheLog(t *testing.T) { // C3
 		t.Fatal(err)
 	}
 	if err := ask(t, c.Addrs()[0]); err == nil {
-		t.Error("it answered, and should have crashed")
+		t.Error("it responded, and should have crashed")
 	}
 	select {
 	case <-c.Dead():
@@ -104,19 +104,19 @@ func TestDeafBrokerIsKilled(t *testing.T) { // C1
 	}
 }
 
-func TestNeverReady(t *testing.T) { startInVain(t, "mute", "starting on", Options{}) }
+func TestNeverReady(t *testing.T) { expectStartError(t, "mute", "starting on", Options{}) }
 
 // expectStartError starts the fake broker with a fault that keeps it from becoming ready, and expects a matching error.
 // The time needed to reach the fault depends on the machine, so the timeout grows with each attempt.
-func startInVain(t *testing.T, fault, says string, opts Options) {
+func expectStartError(t *testing.T, fault, want string, opts Options) {
 	t.Helper()
 	for opts.Ready = time.Second; ; opts.Ready *= 4 {
 		_, err := start(t, fault, opts)
-		if err != nil && strings.Contains(err.Error(), says) {
+		if err != nil && strings.Contains(err.Error(), want) {
 			return
 		}
 		if err == nil || opts.Ready > time.Minute {
-			t.Fatalf("%s: error %v, want one that says %q", fault, err, says)
+			t.Fatalf("%s: error %v, want one that says %q", fault, err, want)
 		}
 	}
 }
@@ -194,17 +194,17 @@ func TestPauseAndResume(t *testing.T) {
 	if err := c.Pause(t.Context(), addr); err != nil {
 		t.Fatal(err)
 	}
-	answered := make(chan error, 1)
-	go func() { answered <- ask(t, addr) }()
+	responded := make(chan error, 1)
+	go func() { responded <- ask(t, addr) }()
 	select {
-	case err := <-answered:
-		t.Errorf("a paused broker answered: %v", err)
+	case err := <-responded:
+		t.Errorf("a paused broker responded: %v", err)
 	case <-time.After(100 * time.Millisecond):
 	}
 	if err := c.Resume(t.Context(), addr); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-answered; err != nil {
+	if err := <-responded; err != nil {
 		t.Error(err)
 	}
 	if err := c.Pause(t.Context(), addr); err != nil {

@@ -50,17 +50,17 @@ func (c *Cluster) Launch(ctx context.Context, addr string) error {
 	}
 	for {
 		err := c.launch(ctx, n)
-		if err == nil || !n.process().starved() {
+		if err == nil || !n.process().failedOnFullDisk() {
 			return err
 		}
-		if pace.Sleep(ctx, relaunch) != nil {
+		if pace.Sleep(ctx, relaunchDelay) != nil {
 			return err
 		}
 	}
 }
 
 // relaunchDelay is the pause before restarting a broker whose disk is full.
-const relaunch = 500 * time.Millisecond
+const relaunchDelay = 500 * time.Millisecond
 
 func (c *Cluster) launch(ctx context.Context, n *node) error {
 	n.reopenLinks()

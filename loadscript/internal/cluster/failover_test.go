@@ -28,13 +28,13 @@ var (
 )
 
 // events are the faults that hit a partition leader. Each returns the resulting write unavailability.
-var things = []thing{
+var events = []event{
 	{"calm", nothing, (*failover).calm}, {"leader", nothing, (*failover).killLeader}, {"controller", nothing, (*failover).killController},
 	{"move", nothing, (*failover).move}, {"shutdown", nothing, (*failover).shutdown}, {"exit", nothing, (*failover).exit}, {"power", nothing, (*failover).power},
 	{"silent", links, (*failover).cutLeader}, {"silent-controller", links, (*failover).cutController}, {"hang", failpoints, (*failover).hang},
 }
 
-type thing struct {
+type event struct {
 	name  string
 	needs need
 	do    func(*failover) (time.Duration, error)
@@ -96,7 +96,7 @@ func BenchmarkFailover(b *testing.B) {
 			}
 		})
 	}
-	for _, t := range things {
+	for _, t := range events {
 		report(t.name, "ms")
 	}
 	report("throughput", "records/s")
@@ -108,8 +108,8 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	chosen := func(name string) bool {
 		return *failoverOnly == "" || slices.Contains(strings.Split(*failoverOnly, ","), name)
 	}
-	todo := slices.Clone(things)
-	todo = slices.DeleteFunc(todo, func(t thing) bool { return t.needs != needs || !chosen(t.name) })
+	todo := slices.Clone(events)
+	todo = slices.DeleteFunc(todo, func(t event) bool { return t.needs != needs || !chosen(t.name) })
 	full := needs == nothing && chosen("throughput")
 	if len(todo) == 0 && !full {
 		return
@@ -144,7 +144,7 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	defer stop()
 	for _, t := range todo {
 		for range count {
-			if err := f.whole(); err != nil {
+			if err := f.awaitFullISR(); err != nil {
 				fail("%s, before %s: %v; nothing more is measured with it", kind, t.name, err)
 				return
 			}
@@ -160,12 +160,12 @@ func runFailovers(b *testing.B, kind string, count int, needs need, out map[stri
 	stop()
 	wg.Wait()
 	if full {
-		if err := f.whole(); err != nil {
+		if err := f.awaitFullISR(); err != nil {
 			b.Fatal(err)
 		}
-		f.full(20 * time.Second) // a new cluster of Kafka acknowledges nothing at first
+		f.throughput(20 * time.Second) // a new cluster of Kafka acknowledges nothing at first
 		for range 3 {
-			out["throughput"] = append(out["throughput"], f.full(5*time.Second))
+			out["throughput"] = append(out["throughput"], f.throughput(5*time.Second))
 		}
 	}
 }
@@ -279,7 +279,7 @@ func (f *failover) state() (controller int32, all []kmsg.MetadataResponseTopicPa
 }
 
 // awaitFullISR restarts stopped brokers and waits until every partition has a full ISR.
-func (f *failover) whole() (err error) {
+func (f *failover) awaitFullISR() (err error) {
 	for _, n := range f.c.nodes {
 		if n.process().gone() {
 			if err := f.c.Launch(f.ctx, n.addr); err != nil {
@@ -480,7 +480,7 @@ func (f *failover) power() (time.Duration, error) {
 }
 
 // throughput returns the acknowledged records per second at full speed.
-func (f *failover) full(length time.Duration) float64 {
+func (f *failover) throughput(length time.Duration) float64 {
 	client, err := kgo.NewClient(kgo.SeedBrokers(f.c.Addrs()...), kgo.DefaultProduceTopic(failoverTopic), kgo.ProducerLinger(10*time.Millisecond), kgo.MaxBufferedRecords(200_000))
 	if err != nil {
 		return 0

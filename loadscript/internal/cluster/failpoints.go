@@ -20,7 +20,7 @@ const failpointsVariable = "STREAMBUS_FAILPOINTS"
 const childFD = 3
 
 // injection is a set of disk and clock faults. The zero value injects nothing.
-type ailment struct {
+type injection struct {
 	delay time.Duration // added to each write and flush
 	full  bool          // the disk is full
 	skew  time.Duration // clock offset; positive is ahead
@@ -28,33 +28,33 @@ type ailment struct {
 
 // maxDelay and maxSkew are the largest values that a broker accepts.
 const (
-	mostDelay = time.Hour
-	mostSkew  = 10 * 365 * 24 * time.Hour
+	maxDelay = time.Hour
+	maxSkew  = 10 * 365 * 24 * time.Hour
 )
 
 // and combines the injections of two faults on the same broker.
-func (f ailment) and(o ailment) ailment {
-	return ailment{min(f.delay+o.delay, mostDelay), f.full || o.full, max(min(f.skew+o.skew, mostSkew), -mostSkew)}
+func (f injection) and(o injection) injection {
+	return injection{min(f.delay+o.delay, maxDelay), f.full || o.full, max(min(f.skew+o.skew, maxSkew), -maxSkew)}
 }
 
 // hits counts the operations that faults affected since the broker started.
-type struck struct {
+type hits struct {
 	slowed, refused int64
 	misled          int64 // skewed clock reads
 }
 
 // failpointConn is the connection to one process's failpoints. Responses arrive in request order.
-type points struct {
+type failpointConn struct {
 	mu    sync.Mutex
 	conn  net.Conn
 	in    *bufio.Reader
 	id    uint64 // of the latest request
-	heard uint64 // ID of the latest response
-	last  struck // from the latest response
+	acked uint64 // ID of the latest response
+	last  hits   // from the latest response
 }
 
 // newFailpointConn returns a connection and the child's end, which the caller closes after starting the child.
-func newPoints() (*points, *os.File, error) {
+func newFailpointConn() (*failpointConn, *os.File, error) {
 	fds, err := socketpair()
 	if err != nil {
 		return nil, nil, fmt.Errorf("cluster: create failpoint connection: %w", os.NewSyscallError("socketpair", err))
@@ -66,110 +66,110 @@ func newPoints() (*points, *os.File, error) {
 		_ = child.Close()
 		return nil, nil, fmt.Errorf("cluster: create failpoint connection: %w", err)
 	}
-	return &points{conn: conn, in: bufio.NewReader(conn)}, child, nil
+	return &failpointConn{conn: conn, in: bufio.NewReader(conn)}, child, nil
 }
 
 // send sets the injected faults without waiting for the response.
-func (p *points) tell(f ailment) error {
+func (p *failpointConn) send(f injection) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.say(f)
+	return p.write(f)
 }
 
-func (p *points) say(f ailment) error {
+func (p *failpointConn) write(f injection) error {
 	p.id++
-	_ = p.conn.SetWriteDeadline(time.Now().Add(answerLimit)) // an error shows up in the write
+	_ = p.conn.SetWriteDeadline(time.Now().Add(responseTimeout)) // an error shows up in the write
 	_, err := fmt.Fprintf(p.conn, "%d delay=%s full=%t skew=%s\n", p.id, f.delay, f.full, f.skew)
 	return err
 }
 
 // responseTimeout is the default wait for a response, generous enough for a busy machine. A paused broker does not
 // respond until it resumes.
-const answerLimit = 10 * time.Second
+const responseTimeout = 10 * time.Second
 
 // set is like send, but waits until the faults are in effect.
-func (p *points) set(ctx context.Context, f ailment) (struck, error) {
+func (p *failpointConn) set(ctx context.Context, f injection) (hits, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.say(f); err != nil {
-		return struck{}, err
+	if err := p.write(f); err != nil {
+		return hits{}, err
 	}
-	return p.answer(ctx)
+	return p.readResponse(ctx)
 }
 
 // settled waits until the latest request is in effect.
-func (p *points) settled(ctx context.Context) (struck, error) {
+func (p *failpointConn) settled(ctx context.Context) (hits, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.answer(ctx)
+	return p.readResponse(ctx)
 }
 
 // readResponse reads up to the response to the latest request. The caller holds mu.
-func (p *points) answer(ctx context.Context) (struck, error) {
+func (p *failpointConn) readResponse(ctx context.Context) (hits, error) {
 	until, limited := ctx.Deadline()
 	if !limited {
-		until = time.Now().Add(answerLimit)
+		until = time.Now().Add(responseTimeout)
 	}
 	_ = p.conn.SetReadDeadline(until) // an error shows up in the read
-	for p.heard < p.id {
+	for p.acked < p.id {
 		line, err := p.in.ReadString('\n')
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			return struck{}, errNoAnswer
+			return hits{}, errNoResponse
 		} else if err != nil {
-			return struck{}, err
+			return hits{}, err
 		}
-		if p.heard, p.last, err = parseAnswer(strings.TrimSuffix(line, "\n")); err != nil {
-			return struck{}, err
+		if p.acked, p.last, err = parseResponse(strings.TrimSuffix(line, "\n")); err != nil {
+			return hits{}, err
 		}
 	}
 	return p.last, nil
 }
 
-var errNoAnswer = errors.New("the broker does not respond")
+var errNoResponse = errors.New("the broker does not respond")
 
 // parseResponse parses one response line.
-func parseAnswer(line string) (id uint64, s struck, err error) {
+func parseResponse(line string) (id uint64, s hits, err error) {
 	n, err := fmt.Sscanf(line, "%d ok slowed=%d refused=%d misled=%d", &id, &s.slowed, &s.refused, &s.misled)
 	if n == 4 && err == nil && min(s.slowed, s.refused, s.misled) >= 0 {
 		return id, s, nil
 	}
-	return id, struck{}, fmt.Errorf("unexpected response %q", line)
+	return id, hits{}, fmt.Errorf("unexpected response %q", line)
 }
 
-func (p *points) close() { _ = p.conn.Close() }
+func (p *failpointConn) close() { _ = p.conn.Close() }
 
 // Disk delays each write and flush of the broker at addr, fills its disk, or both, until heal is called. The fault
 // survives restarts, and concurrent faults add up. It is in effect when Disk returns and removed when heal returns.
 // heal returns the number of delayed operations or rejected allocations, or -1 if the broker exited meanwhile.
-func (c *Cluster) Disk(ctx context.Context, addr string, delay time.Duration, full bool) (heal func(context.Context) (felt int64, err error), err error) {
-	felt := func(s struck) int64 { return s.slowed }
+func (c *Cluster) Disk(ctx context.Context, addr string, delay time.Duration, full bool) (heal func(context.Context) (affected int64, err error), err error) {
+	affected := func(s hits) int64 { return s.slowed }
 	if full {
-		felt = func(s struck) int64 { return s.refused }
+		affected = func(s hits) int64 { return s.refused }
 	}
-	return c.ail(ctx, addr, ailment{delay: delay, full: full}, felt)
+	return c.inject(ctx, addr, injection{delay: delay, full: full}, affected)
 }
 
 // Clock shifts the clock of the broker at addr by skew, and otherwise works like Disk. heal returns the number of
 // skewed clock reads.
-func (c *Cluster) Clock(ctx context.Context, addr string, skew time.Duration) (heal func(context.Context) (felt int64, err error), err error) {
-	return c.ail(ctx, addr, ailment{skew: skew}, func(s struck) int64 { return s.misled })
+func (c *Cluster) Clock(ctx context.Context, addr string, skew time.Duration) (heal func(context.Context) (affected int64, err error), err error) {
+	return c.inject(ctx, addr, injection{skew: skew}, func(s hits) int64 { return s.misled })
 }
 
-func (c *Cluster) ail(ctx context.Context, addr string, f ailment, felt func(struck) int64) (heal func(context.Context) (int64, error), err error) {
+func (c *Cluster) inject(ctx context.Context, addr string, f injection, affected func(hits) int64) (heal func(context.Context) (int64, error), err error) {
 	n, p, err := c.nodes.running(addr)
 	if err != nil {
 		return nil, err
 	}
-	if p.points == nil {
+	if p.failpoints == nil {
 		return nil, fmt.Errorf("cluster: %s was started without failpoints, so disk and clock faults are not supported", n.name)
 	}
-	p, before, err := n.ail(ctx, func() { n.faults[&f] = true })
+	p, before, err := n.updateFaults(ctx, func() { n.faults[&f] = true })
 	if err != nil {
-		_, _, _ = n.ail(ctx, func() { delete(n.faults, &f) }) // undo it in case the broker received it
+		_, _, _ = n.updateFaults(ctx, func() { delete(n.faults, &f) }) // undo it in case the broker received it
 		return nil, fmt.Errorf("cluster: failpoints of %s on %s: %w", n.name, addr, err)
 	}
 	return func(ctx context.Context) (int64, error) {
-		now, after, err := n.ail(ctx, func() { delete(n.faults, &f) })
+		now, after, err := n.updateFaults(ctx, func() { delete(n.faults, &f) })
 		switch {
 		case now.gone():
 			return -1, nil // the fault is gone at the next start
@@ -178,21 +178,21 @@ func (c *Cluster) ail(ctx context.Context, addr string, f ailment, felt func(str
 		case now != p:
 			return -1, nil
 		}
-		return felt(after) - felt(before), nil
+		return affected(after) - affected(before), nil
 	}, nil
 }
 
 // updateFaults applies change to the node's faults and sends the result to its process.
-func (n *node) ail(ctx context.Context, change func()) (p *process, s struck, err error) {
-	n.ailing.Lock()
-	defer n.ailing.Unlock()
+func (n *node) updateFaults(ctx context.Context, change func()) (p *process, s hits, err error) {
+	n.faultMu.Lock()
+	defer n.faultMu.Unlock()
 	change()
 	p = n.process() // faultMu blocks restarts
 	if p.gone() {
 		return p, s, errors.New("the broker has exited")
 	}
-	s, err = p.points.set(ctx, n.fault())
-	if err != nil && !errors.Is(err, errNoAnswer) { // a broken connection means that the broker is exiting
+	s, err = p.failpoints.set(ctx, n.fault())
+	if err != nil && !errors.Is(err, errNoResponse) { // a broken connection means that the broker is exiting
 		select {
 		case <-p.ended:
 		case <-time.After(stateLimit):
@@ -202,7 +202,7 @@ func (n *node) ail(ctx context.Context, change func()) (p *process, s struck, er
 }
 
 // fault returns the node's combined faults. The caller holds faultMu.
-func (n *node) fault() (all ailment) {
+func (n *node) fault() (all injection) {
 	for f := range n.faults {
 		all = all.and(*f)
 	}
@@ -210,10 +210,10 @@ func (n *node) fault() (all ailment) {
 }
 
 // spawnWithFailpoints starts a broker with failpoints. The first request on its connection carries the active faults.
-func (n *node) spawnAiling(died func(*process)) error {
-	n.ailing.Lock() // keep the faults unchanged until the process is attached to the node
-	defer n.ailing.Unlock()
-	line, child, err := newPoints()
+func (n *node) spawnWithFailpoints(onCrash func(*process)) error {
+	n.faultMu.Lock() // keep the faults unchanged until the process is attached to the node
+	defer n.faultMu.Unlock()
+	line, child, err := newFailpointConn()
 	if err != nil {
 		return err
 	}
@@ -221,8 +221,8 @@ func (n *node) spawnAiling(died func(*process)) error {
 	cmd := n.command()
 	cmd.ExtraFiles = []*os.File{child}
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", failpointsVariable, childFD))
-	p := &process{points: line, noRoom: n.fault().full, died: died}
-	if err = line.tell(n.fault()); err == nil {
+	p := &process{failpoints: line, diskFull: n.fault().full, onCrash: onCrash}
+	if err = line.send(n.fault()); err == nil {
 		err = p.spawn(cmd, n.log)
 	}
 	if err != nil {
@@ -234,12 +234,12 @@ func (n *node) spawnAiling(died func(*process)) error {
 }
 
 // awaitFailpoints waits for the response to the first request, which the broker handles before anything else.
-func (n *node) awaitPoints(ctx context.Context) error {
+func (n *node) awaitFailpoints(ctx context.Context) error {
 	p := n.process()
-	if p.points == nil {
+	if p.failpoints == nil {
 		return nil
 	}
-	if _, err := p.points.settled(ctx); err != nil {
+	if _, err := p.failpoints.settled(ctx); err != nil {
 		return fmt.Errorf("cluster: %s does not support the disk and clock failpoints that this script's faults need: %w; use the streambus binary that came with this loadscript", n.name, err)
 	}
 	return nil

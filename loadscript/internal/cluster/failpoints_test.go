@@ -14,13 +14,13 @@ import (
 )
 
 // startWithFailpoints starts the fake broker with failpoints.
-func startAiling(t *testing.T, fault string, opts Options) (*Cluster, error) {
+func startWithFailpoints(t *testing.T, fault string, opts Options) (*Cluster, error) {
 	opts.Failpoints = true
 	return start(t, fault, opts)
 }
 
 // requests returns the failpoint requests, without IDs, that the fake broker received since its last start.
-func told(t *testing.T, c *Cluster) (words []string) {
+func requests(t *testing.T, c *Cluster) (words []string) {
 	t.Helper()
 	text, err := os.ReadFile(c.opts.Log)
 	if err != nil {
@@ -48,9 +48,9 @@ func count(t *testing.T, c *Cluster, text string) int {
 	return strings.Count(string(log), text)
 }
 
-func expectTold(t *testing.T, c *Cluster, want ...string) {
+func expectRequests(t *testing.T, c *Cluster, want ...string) {
 	t.Helper()
-	if got := told(t, c); !slices.Equal(got, want) {
+	if got := requests(t, c); !slices.Equal(got, want) {
 		t.Errorf("the broker received\n  %s\nwant\n  %s", strings.Join(got, "\n  "), strings.Join(want, "\n  "))
 	}
 }
@@ -72,11 +72,11 @@ func disk(t *testing.T, c *Cluster, delay time.Duration, full bool) (heal func()
 	}
 }
 
-const well = "delay=0s full=false skew=0s"
+const healthy = "delay=0s full=false skew=0s"
 
 // Disk faults add up, and each heals independently (C4).
 func TestDiskFaultsAddUp(t *testing.T) {
-	c, err := startAiling(t, "", Options{})
+	c, err := startWithFailpoints(t, "", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,8 +92,8 @@ func TestDiskFaultsAddUp(t *testing.T) {
 	forever := disk(t, c, time.Hour, false)
 	slower()
 	forever()
-	expectTold(t, c, well, "delay=100ms full=false skew=0s", "delay=150ms full=false skew=0s", "delay=150ms full=true skew=0s", "delay=50ms full=true skew=0s", "delay=50ms full=false skew=0s",
-		"delay=1h0m0s full=false skew=0s", "delay=1h0m0s full=false skew=0s", well)
+	expectRequests(t, c, healthy, "delay=100ms full=false skew=0s", "delay=150ms full=false skew=0s", "delay=150ms full=true skew=0s", "delay=50ms full=true skew=0s", "delay=50ms full=false skew=0s",
+		"delay=1h0m0s full=false skew=0s", "delay=1h0m0s full=false skew=0s", healthy)
 	if _, err := c.Disk(t.Context(), "127.0.0.1:1", 0, true); err == nil || !strings.Contains(err.Error(), "not a broker of this run") {
 		t.Errorf("a broker that is not ours: %v", err)
 	}
@@ -101,7 +101,7 @@ func TestDiskFaultsAddUp(t *testing.T) {
 
 // Clock skews add up to at most ten years, independently of disk faults.
 func TestClockFaultsAddUp(t *testing.T) {
-	c, err := startAiling(t, "", Options{})
+	c, err := startWithFailpoints(t, "", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func TestClockFaultsAddUp(t *testing.T) {
 			}
 		}
 	}
-	ahead := clock(mostSkew)
+	ahead := clock(maxSkew)
 	further := clock(time.Hour)
 	full := disk(t, c, 0, true)
 	further()
@@ -124,13 +124,13 @@ func TestClockFaultsAddUp(t *testing.T) {
 	full()
 	ahead()
 	behind()
-	expectTold(t, c, well, "delay=0s full=false skew=87600h0m0s", "delay=0s full=false skew=87600h0m0s", "delay=0s full=true skew=87600h0m0s", "delay=0s full=true skew=87600h0m0s",
-		"delay=0s full=true skew=87599h59m55s", "delay=0s full=false skew=87599h59m55s", "delay=0s full=false skew=-5s", well)
+	expectRequests(t, c, healthy, "delay=0s full=false skew=87600h0m0s", "delay=0s full=false skew=87600h0m0s", "delay=0s full=true skew=87600h0m0s", "delay=0s full=true skew=87600h0m0s",
+		"delay=0s full=true skew=87599h59m55s", "delay=0s full=false skew=87599h59m55s", "delay=0s full=false skew=-5s", healthy)
 }
 
 // A disk fault survives a restart, and can be healed while the broker is down (C5).
 func TestDiskFaultOutlivesTheBroker(t *testing.T) {
-	c, err := startAiling(t, "", Options{})
+	c, err := startWithFailpoints(t, "", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,12 +145,12 @@ func TestDiskFaultOutlivesTheBroker(t *testing.T) {
 	if err := c.Launch(t.Context(), addr); err != nil {
 		t.Fatal(err)
 	}
-	expectTold(t, c, "delay=0s full=true skew=0s")
+	expectRequests(t, c, "delay=0s full=true skew=0s")
 	slow := disk(t, c, time.Second, false)
 	if n := full(); n != -1 {
 		t.Errorf("another process says that %d operations of the first one were refused", n)
 	}
-	expectTold(t, c, "delay=0s full=true skew=0s", "delay=1s full=true skew=0s", "delay=1s full=false skew=0s")
+	expectRequests(t, c, "delay=0s full=true skew=0s", "delay=1s full=true skew=0s", "delay=1s full=false skew=0s")
 	if err := c.Shutdown(addr); err != nil {
 		t.Fatal(err)
 	}
@@ -160,12 +160,12 @@ func TestDiskFaultOutlivesTheBroker(t *testing.T) {
 	if err := c.Launch(t.Context(), addr); err != nil {
 		t.Fatal(err)
 	}
-	expectTold(t, c, well)
+	expectRequests(t, c, healthy)
 }
 
 // A fault on a paused broker times out and is rolled back; the broker sees both requests when it resumes.
 func TestDiskOfAPausedBroker(t *testing.T) {
-	c, err := startAiling(t, "", Options{})
+	c, err := startWithFailpoints(t, "", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,19 +176,19 @@ func TestDiskOfAPausedBroker(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := c.Disk(ctx, addr, 0, true); err == nil || !strings.Contains(err.Error(), "does not respond") {
-		t.Errorf("error %v, want one that it does not answer", err)
+		t.Errorf("error %v, want a response timeout", err)
 	}
 	if err := c.Resume(t.Context(), addr); err != nil {
 		t.Fatal(err)
 	}
 	heal := disk(t, c, time.Second, false) // earlier responses must not be mistaken for this one
 	heal()
-	expectTold(t, c, well, "delay=0s full=true skew=0s", well, "delay=1s full=false skew=0s", well)
+	expectRequests(t, c, healthy, "delay=0s full=true skew=0s", healthy, "delay=1s full=false skew=0s", healthy)
 }
 
 // A broker that cannot start on a full disk is restarted until there is space, and is not reported as crashed.
 func TestLaunchOnAFullDisk(t *testing.T) {
-	c, err := startAiling(t, "starving", Options{})
+	c, err := startWithFailpoints(t, "starving", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,9 +198,9 @@ func TestLaunchOnAFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	launched := make(chan error, 1)
-	patience, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	launchCtx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	go func() { launched <- c.Launch(patience, addr) }()
+	go func() { launched <- c.Launch(launchCtx, addr) }()
 	deadline := time.After(2 * time.Minute)
 	for tries := 0; tries < 4; { // the first start was on a healthy disk
 		tries = count(t, c, "starting on")
@@ -242,7 +242,7 @@ func TestLaunchOnAFullDisk(t *testing.T) {
 
 func TestBrokersWithoutFailpoints(t *testing.T) {
 	for _, fault := range []string{"no points", "garbled points", "silent points"} {
-		startInVain(t, fault, "does not support the disk and clock failpoints", Options{Failpoints: true})
+		expectStartError(t, fault, "does not support the disk and clock failpoints", Options{Failpoints: true})
 	}
 	c, err := start(t, "", Options{})
 	if err != nil {

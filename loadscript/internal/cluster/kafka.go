@@ -49,7 +49,7 @@ type kafkaNode struct {
 //	a link on 127.77.1.2, port P2 -----> node 2 on 127.0.0.1, port P2          (and the same for the quorum's port)
 //
 // This gives one link per direction of each pair, although a Kafka broker advertises only one address.
-func kafkaNodes(ctx context.Context, o *Options, folder string, free []int) (list nodes, links *proxy.Net, err error) {
+func kafkaNodes(ctx context.Context, o *Options, root string, free []int) (list nodes, links *proxy.Net, err error) {
 	classes, java, err := findKafka(o.KafkaHome)
 	if err != nil {
 		return nil, nil, err
@@ -65,7 +65,7 @@ func kafkaNodes(ctx context.Context, o *Options, folder string, free []int) (lis
 	}
 	for i := range ports {
 		id := i + 1
-		dir := filepath.Join(folder, fmt.Sprint(id))
+		dir := filepath.Join(root, fmt.Sprint(id))
 		hosts, config := filepath.Join(dir, "hosts"), filepath.Join(dir, "server.properties")
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, links, fmt.Errorf("cluster: %w", err)

@@ -27,8 +27,8 @@ type node struct {
 	proc   *process // guarded by mu
 	reopen func()   // guarded by mu: reopens the links to the node; nil if they are open
 
-	ailing sync.Mutex        // held across a failpoint request and its response; acquired before mu
-	faults map[*ailment]bool // guarded by faultMu; StreamBus only
+	faultMu sync.Mutex          // held across a failpoint request and its response; acquired before mu
+	faults  map[*injection]bool // guarded by faultMu; StreamBus only
 }
 
 func (n *node) set(p *process) {
@@ -48,7 +48,7 @@ func (n *node) await(ctx context.Context, brokers int) error {
 	if err := n.process().await(ctx, n.name+" on "+n.addr, func(ctx context.Context) error { return ping(ctx, n.addr, brokers) }); err != nil {
 		return err
 	}
-	return n.awaitPoints(ctx)
+	return n.awaitFailpoints(ctx)
 }
 
 // ping sends ApiVersions to a broker and checks the broker count in its metadata.

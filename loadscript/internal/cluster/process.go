@@ -20,15 +20,15 @@ import (
 
 // process is one execution of a broker. A restarted node gets a new one.
 type process struct {
-	cmd     *exec.Cmd
-	log     string
-	points  *points        // nil without failpoints; closed when the process exits or fails to start
-	ended   chan struct{}  // closed when the process exits
-	waitErr error          // valid once ended is closed
-	asked   atomic.Bool    // the exit was requested
-	noRoom  bool           // started with a disk-full fault active
-	ready   atomic.Bool    // became ready after Launch
-	died    func(*process) // called after ended on an unexpected exit, except one due to a full disk
+	cmd           *exec.Cmd
+	log           string
+	failpoints    *failpointConn // nil without failpoints; closed when the process exits or fails to start
+	ended         chan struct{}  // closed when the process exits
+	waitErr       error          // valid once ended is closed
+	exitRequested atomic.Bool    // the exit was requested
+	diskFull      bool           // started with a disk-full fault active
+	ready         atomic.Bool    // became ready after Launch
+	onCrash       func(*process) // called after ended on an unexpected exit, except one due to a full disk
 }
 
 // spawn starts cmd and appends its output to the file log. The caller must set p.onCrash, and p.failpoints and
@@ -56,11 +56,11 @@ func (p *process) spawn(cmd *exec.Cmd, log string) error {
 		}
 		p.waitErr = cmd.Wait()
 		close(p.ended)
-		if p.points != nil {
-			p.points.close()
+		if p.failpoints != nil {
+			p.failpoints.close()
 		}
-		if !p.asked.Load() && !p.starved() {
-			p.died(p) // after ended, so that exit can report the status
+		if !p.exitRequested.Load() && !p.failedOnFullDisk() {
+			p.onCrash(p) // after ended, so that exit can report the status
 		}
 	}()
 	if err := <-started; err != nil {
@@ -80,18 +80,20 @@ func (p *process) gone() bool {
 
 // failedOnFullDisk reports whether the process exited during startup because of an injected full disk, which is
 // expected.
-func (p *process) starved() bool { return p.gone() && p.noRoom && !p.ready.Load() && !p.asked.Load() }
+func (p *process) failedOnFullDisk() bool {
+	return p.gone() && p.diskFull && !p.ready.Load() && !p.exitRequested.Load()
+}
 
 // kill kills the process, even if it is paused, and waits for it.
 func (p *process) kill() {
-	p.asked.Store(true)
+	p.exitRequested.Store(true)
 	_ = p.cmd.Process.Kill() // it may have just exited
 	<-p.ended
 }
 
 // terminate sends SIGTERM and reports whether the process exited within limit.
 func (p *process) terminate(limit time.Duration) bool {
-	p.asked.Store(true)
+	p.exitRequested.Store(true)
 	_ = p.cmd.Process.Signal(syscall.SIGCONT) // a stopped process does not handle signals
 	_ = p.cmd.Process.Signal(syscall.SIGTERM) // it may have just exited
 	t := time.NewTimer(limit)
@@ -138,7 +140,7 @@ func (p *process) freeze(ctx context.Context, stop bool) error {
 
 // exit returns the exit status and log tail, or "" if the process is running or its exit was requested.
 func (p *process) exit() string {
-	if !p.gone() || p.asked.Load() {
+	if !p.gone() || p.exitRequested.Load() {
 		return ""
 	}
 	how := "exit status 0"

@@ -33,7 +33,7 @@ func TestWhatCannotBeStarted(t *testing.T) {
 	for name, c := range map[string]struct {
 		opts Options
 		is   error
-		says string
+		want string
 	}{
 		"no Kafka home": {Options{Kind: Kafka, Nodes: 3}, ErrNoKafka, "--kafka-home"},
 		"no jars":       {Options{Kind: Kafka, KafkaHome: empty}, ErrNoKafka, empty},
@@ -43,8 +43,8 @@ func TestWhatCannotBeStarted(t *testing.T) {
 	} {
 		c.opts.Dir, c.opts.Log = t.TempDir(), filepath.Join(t.TempDir(), "log")
 		_, err := Start(t.Context(), c.opts)
-		if err == nil || c.is != nil && !errors.Is(err, c.is) || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: error %v, want %v that says %q", name, err, c.is, c.says)
+		if err == nil || c.is != nil && !errors.Is(err, c.is) || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s: error %v, want %v that says %q", name, err, c.is, c.want)
 		}
 		if left, _ := os.ReadDir(c.opts.Dir); len(left) > 0 {
 			t.Errorf("%s: left behind: %v", name, left)

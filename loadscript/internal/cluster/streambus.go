@@ -13,11 +13,11 @@ import (
 )
 
 // Find returns the streambus binary: the requested path, else the one next to this program, else the one in PATH.
-func Find(asked string) (string, error) {
-	if asked != "" {
-		path, err := exec.LookPath(asked)
+func Find(requested string) (string, error) {
+	if requested != "" {
+		path, err := exec.LookPath(requested)
 		if err != nil {
-			return "", fmt.Errorf("%w at %s: %w", ErrNoBinary, asked, err)
+			return "", fmt.Errorf("%w at %s: %w", ErrNoBinary, requested, err)
 		}
 		return path, nil
 	}
@@ -42,7 +42,7 @@ type streamBusNode struct{ client, peer, web int }
 // traffic through the links:
 //
 //	node 1 dials 127.77.1.2, port P2 -----> node 2 on 127.0.0.1, port P2
-func streamBusNodes(_ context.Context, o *Options, folder string, free []int) (list nodes, links *proxy.Net, err error) {
+func streamBusNodes(_ context.Context, o *Options, root string, free []int) (list nodes, links *proxy.Net, err error) {
 	binary, err := Find(o.Binary)
 	if err != nil {
 		return nil, nil, err
@@ -59,9 +59,9 @@ func streamBusNodes(_ context.Context, o *Options, folder string, free []int) (l
 		id := i + 1
 		n := &node{
 			id: int32(id), addr: fmt.Sprintf("127.0.0.1:%d", p.client), http: fmt.Sprintf("127.0.0.1:%d", p.web), log: logFile(o.Log, id), name: binary,
-			faults: map[*ailment]bool{},
+			faults: map[*injection]bool{},
 		}
-		args := []string{"broker", "--data-dir", filepath.Join(folder, fmt.Sprint("data", id))}
+		args := []string{"broker", "--data-dir", filepath.Join(root, fmt.Sprint("data", id))}
 		for _, s := range slices.Concat([]string{"http.listeners=http://" + n.http, "group.initial.rebalance.delay.ms=100", "commit.log.file.bytes=67108864"},
 			streamBusConfig(id, ports, links != nil), o.Config) {
 			args = append(args, "--set", s)

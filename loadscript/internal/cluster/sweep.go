@@ -19,28 +19,28 @@ import (
 //	  data/.lock    locked by its broker, if that is StreamBus
 
 const (
-	folderPattern = "loadscript-broker-"
-	ownerFile     = "owner"
+	dirPrefix = "loadscript-broker-"
+	ownerFile = "owner"
 )
 
 // createLockedDir creates a data directory in parent (empty: the system's temporary directory) and locks it until the
 // file is closed.
-func own(dir string) (folder string, lock *os.File, err error) {
-	if folder, err = os.MkdirTemp(dir, folderPattern); err != nil {
+func createLockedDir(parent string) (root string, lock *os.File, err error) {
+	if root, err = os.MkdirTemp(parent, dirPrefix); err != nil {
 		return "", nil, err
 	}
 	// Until it is locked, the directory is protected by being newer than this process; see abandoned.
-	lock, err = os.OpenFile(filepath.Join(folder, ownerFile), os.O_CREATE|os.O_RDWR, 0o600)
+	lock, err = os.OpenFile(filepath.Join(root, ownerFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err == nil {
 		if err = unix.Flock(int(lock.Fd()), unix.LOCK_EX); err == nil {
 			_, err = fmt.Fprintln(lock, os.Getpid()) // informational
 		}
 	}
 	if err != nil {
-		_ = os.RemoveAll(folder)
+		_ = os.RemoveAll(root)
 		return "", nil, err
 	}
-	return folder, lock, nil
+	return root, lock, nil
 }
 
 // sweep removes the directories of runs that have exited. It ignores errors: the directory belongs to another user, or
@@ -54,23 +54,23 @@ func sweep(dir string) {
 		return
 	}
 	for _, e := range entries {
-		if folder := filepath.Join(dir, e.Name()); e.IsDir() && strings.HasPrefix(e.Name(), folderPattern) && abandoned(folder) {
-			_ = os.RemoveAll(folder)
+		if root := filepath.Join(dir, e.Name()); e.IsDir() && strings.HasPrefix(e.Name(), dirPrefix) && abandoned(root) {
+			_ = os.RemoveAll(root)
 		}
 	}
 }
 
 // abandoned reports whether no process uses the directory.
-func abandoned(folder string) bool {
-	if held(filepath.Join(folder, "data", ".lock")) {
+func abandoned(root string) bool {
+	if held(filepath.Join(root, "data", ".lock")) {
 		return false
 	}
-	owner := filepath.Join(folder, ownerFile)
+	owner := filepath.Join(root, ownerFile)
 	if st, err := os.Stat(owner); err == nil && st.Size() > 0 {
 		return !held(owner)
 	}
 	// Its run is about to lock it, or is an older version without locks whose broker may be down because of a fault.
-	st, err := os.Stat(folder)
+	st, err := os.Stat(root)
 	return err == nil && !runsSince(st.ModTime())
 }
 

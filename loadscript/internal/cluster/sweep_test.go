@@ -11,17 +11,17 @@ import (
 // sweep removes only the directories that neither a run nor a broker has locked.
 func TestSweep(t *testing.T) {
 	dir := t.TempDir()
-	used, lock, err := own(dir)
+	used, lock, err := createLockedDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer lock.Close()
-	dead, released, err := own(dir)
+	dead, released, err := createLockedDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	released.Close() // as when the process is killed
-	serving, released, err := own(dir)
+	serving, released, err := createLockedDir(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,9 +42,9 @@ func TestSweep(t *testing.T) {
 		t.Fatal(err)
 	}
 	sweep(dir)
-	for folder, stays := range map[string]bool{used: true, dead: false, serving: true, other: true} {
-		if _, err := os.Stat(folder); (err == nil) != stays {
-			t.Errorf("%s: %v, want it to stay: %v", filepath.Base(folder), err, stays)
+	for root, stays := range map[string]bool{used: true, dead: false, serving: true, other: true} {
+		if _, err := os.Stat(root); (err == nil) != stays {
+			t.Errorf("%s: %v, want it to stay: %v", filepath.Base(root), err, stays)
 		}
 	}
 }

@@ -53,18 +53,18 @@ const (
 
 // Row is one metric of one scenario.
 type Row struct {
-	Scenario string   `json:"scenario"`
-	Metric   string   `json:"metric"`
-	Higher   bool     `json:"higher_is_better"`
-	A        Summary  `json:"a"`
-	B        Summary  `json:"b"`
-	Effect   *float64 `json:"effect"`     // change of the median as a fraction of A's; null if that is 0
-	P        *float64 `json:"p"`          // null where nothing was tested
-	Holm     *float64 `json:"p_holm"`     // Holm-corrected over the pair's rows
-	Seen     *float64 `json:"detectable"` // C2: smallest detectable change, as a fraction; null: none or unknown
-	Spread   *float64 `json:"p_spread"`   // of the Kolmogorov-Smirnov test, corrected like p_holm
-	Outcome  Outcome  `json:"outcome"`
-	show     func(float64) string
+	Scenario   string   `json:"scenario"`
+	Metric     string   `json:"metric"`
+	Higher     bool     `json:"higher_is_better"`
+	A          Summary  `json:"a"`
+	B          Summary  `json:"b"`
+	Effect     *float64 `json:"effect"`     // change of the median as a fraction of A's; null if that is 0
+	P          *float64 `json:"p"`          // null where nothing was tested
+	Holm       *float64 `json:"p_holm"`     // Holm-corrected over the pair's rows
+	Detectable *float64 `json:"detectable"` // C2: smallest detectable change, as a fraction; null: none or unknown
+	Spread     *float64 `json:"p_spread"`   // of the Kolmogorov-Smirnov test, corrected like p_holm
+	Outcome    Outcome  `json:"outcome"`
+	show       func(float64) string
 }
 
 // DefaultMargin is the fraction below which a significant change is called slight.
@@ -106,7 +106,7 @@ func comparePair(a, b *Group, ia, ib GroupInfo, margin float64) Pair {
 			}
 		}
 	}
-	judge(p.Rows, margin)
+	testRows(p.Rows, margin)
 	p.Warnings = warnings(a, b, ia, ib, p.Rows)
 	return p
 }
@@ -179,7 +179,7 @@ func newRow(a, b *Group, scenario string, m *metric) (Row, bool) {
 }
 
 // testRows tests a pair's rows jointly.
-func judge(rows []Row, margin float64) {
+func testRows(rows []Row, margin float64) {
 	var tested []*Row
 	var p, spread []float64
 	for i := range rows {
@@ -206,7 +206,7 @@ func judge(rows []Row, margin float64) {
 		// Use the level of Holm's first step, at which a change is detected regardless of the other rows.
 		seen := detectable(r.A.Values, r.B.Values, alpha/float64(len(tested)))
 		if !math.IsInf(seen, 0) && !math.IsNaN(seen) {
-			r.Seen = &seen
+			r.Detectable = &seen
 		}
 		r.Outcome = outcome(r, h, margin)
 		if r.Outcome == Noise && criticalU(len(r.A.Values), len(r.B.Values), alpha/float64(len(tested))) < 0 {

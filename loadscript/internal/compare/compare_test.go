@@ -76,7 +76,7 @@ func TestAChangeIsFoundAndOnlyThat(t *testing.T) {
 		t.Errorf("p99: %s, %v, p=%v", r.Outcome, *r.Effect, *r.Holm)
 	}
 	r := rowOf(t, c, "produce.latency.p50")
-	if r.Outcome != Noise || r.Seen == nil || *r.Seen < .03 || *r.Seen > .12 { // C2
+	if r.Outcome != Noise || r.Detectable == nil || *r.Detectable < .03 || *r.Detectable > .12 { // C2
 		t.Errorf("p50: %+v", r)
 	}
 	if r := rowOf(t, c, "produce.rate"); r.Outcome != Same {
@@ -125,7 +125,7 @@ func TestNoChangeIsRarelySeen(t *testing.T) {
 	}
 }
 
-func TestOneRunSaysNothing(t *testing.T) { // C1
+func TestOneRunAllowsNoInference(t *testing.T) { // C1
 	c := Compare(groups(1, .03, 3, 1), DefaultMargin)
 	for _, r := range c.Pairs[0].Rows {
 		if r.Outcome != NoInference || r.P != nil {
@@ -140,7 +140,7 @@ func TestOneRunSaysNothing(t *testing.T) { // C1
 
 func TestFewRunsAreTooFew(t *testing.T) {
 	c := Compare(groups(3, .03, 3, 1), DefaultMargin)
-	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != TooFew || r.Seen != nil || !strings.Contains(strings.Join(c.Pairs[0].Warnings, "\n"), "no change can be significant") {
+	if r := rowOf(t, c, "produce.latency.p99"); r.Outcome != TooFew || r.Detectable != nil || !strings.Contains(strings.Join(c.Pairs[0].Warnings, "\n"), "no change can be significant") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -162,7 +162,7 @@ func TestTheSameMedianAndEverySecondRunSlow(t *testing.T) {
 		rows[0].A.Values, rows[0].B.Values = append(rows[0].A.Values, quick), append(rows[0].B.Values, slow)
 	}
 	rows[0].A, rows[0].B = summarize(rows[0].A.Values), summarize(rows[0].B.Values)
-	judge(rows, DefaultMargin)
+	testRows(rows, DefaultMargin)
 	if rows[0].Outcome != Noise || !strings.Contains(rows[0].finding(), "distributions differ, p=0.0") {
 		t.Errorf("%s: %s", rows[0].Outcome, rows[0].finding())
 	}

@@ -58,7 +58,7 @@ func paths(arg string) []string {
 		return []string{arg}
 	}
 	if list, err := filepath.Glob(arg); err == nil && len(list) > 0 {
-		slices.SortFunc(list, naturally)
+		slices.SortFunc(list, naturalOrder)
 		return list
 	}
 	return []string{arg}
@@ -86,12 +86,12 @@ func resultDirs(path string) ([]string, error) {
 	if len(dirs) == 0 {
 		return nil, fmt.Errorf("compare: %s and its subdirectories contain no %s: is it a results directory of `loadscript run`?", path, report.ResultsFile)
 	}
-	slices.SortFunc(dirs, naturally)
+	slices.SortFunc(dirs, naturalOrder)
 	return dirs, nil
 }
 
 // naturalOrder sorts numeric base names by value: 2 before 10.
-func naturally(a, b string) int {
+func naturalOrder(a, b string) int {
 	na, ea := strconv.Atoi(filepath.Base(a))
 	nb, eb := strconv.Atoi(filepath.Base(b))
 	if ea == nil && eb == nil && na != nb {

@@ -120,7 +120,7 @@ func class(o Outcome) string {
 const (
 	dotWidth  = 560.0
 	dotMargin = 14.0
-	laneHigh  = 26.0
+	rowHeight = 26.0
 )
 
 func dots(p *Pair, r *Row) dotPlot {
@@ -140,12 +140,12 @@ func dots(p *Pair, r *Row) dotPlot {
 	x := func(v float64) float64 {
 		return math.Round(10*(dotMargin+(v-lo)/(hi-lo)*(dotWidth-2*dotMargin))) / 10
 	}
-	plot := dotPlot{Height: 2*laneHigh + 22, Label: fmt.Sprintf("%s: %s, then %s", r.Metric, r.median(&r.A), r.median(&r.B))}
+	plot := dotPlot{Height: 2*rowHeight + 22, Label: fmt.Sprintf("%s: %s, then %s", r.Metric, r.median(&r.A), r.median(&r.B))}
 	for i, s := range []*Summary{&r.A, &r.B} {
 		if s.N == 0 {
 			continue
 		}
-		l := dotLine{Label: p.A, Class: "a", Y: laneHigh*float64(i) + laneHigh/2, MedianX: x(s.Median), Median: r.median(s), Interval: r.interval(s)}
+		l := dotLine{Label: p.A, Class: "a", Y: rowHeight*float64(i) + rowHeight/2, MedianX: x(s.Median), Median: r.median(s), Interval: r.interval(s)}
 		if i == 1 {
 			l.Label, l.Class = p.B, "b"
 		}
@@ -195,7 +195,7 @@ func curves(a, b *Group, scenario string) (list []curveView) {
 				if s := find(r, scenario); s != nil {
 					for _, c := range s.Curves {
 						if c.Metric == metric && c.Stage == stage && len(c.Points) > 1 {
-							lines, classes = append(lines, meaningful(c.Points)), append(classes, []string{"a", "b"}[i])
+							lines, classes = append(lines, reliable(c.Points)), append(classes, []string{"a", "b"}[i])
 						}
 					}
 				}
@@ -211,7 +211,7 @@ func curves(a, b *Group, scenario string) (list []curveView) {
 }
 
 // reliable drops the points with fewer than ten samples beyond them. The last point is at twice the sample count.
-func meaningful(points []report.CurvePoint) []report.CurvePoint {
+func reliable(points []report.CurvePoint) []report.CurvePoint {
 	enough := points[len(points)-1].Inverse / 20
 	for i, p := range points {
 		if p.Inverse > enough && i > 1 {

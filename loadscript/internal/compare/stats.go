@@ -43,7 +43,7 @@ func uTest(a, b []float64) float64 {
 func ksTest(a, b []float64) float64 {
 	a, b = slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b))
 	n, m := len(a), len(b)
-	apart := func(i, j int) int { // between the two empirical distributions, times n*m
+	distance := func(i, j int) int { // between the two empirical distributions, times n*m
 		if d := i*m - j*n; d >= 0 {
 			return d
 		}
@@ -64,7 +64,7 @@ func ksTest(a, b []float64) float64 {
 		for j < m && b[j] == v {
 			j++
 		}
-		worst = max(worst, apart(i, j))
+		worst = max(worst, distance(i, j))
 	}
 	// inside[j] is the probability that a random ordering of i values of A and j of B stays below that distance.
 	inside := make([]float64, m+1)
@@ -80,7 +80,7 @@ func ksTest(a, b []float64) float64 {
 				// The last of i+j is one of A's with a chance of i/(i+j).
 				inside[j] = (inside[j]*float64(i) + inside[j-1]*float64(j)) / float64(i+j)
 			}
-			if apart(i, j) >= worst {
+			if distance(i, j) >= worst {
 				inside[j] = 0
 			}
 		}

@@ -109,8 +109,8 @@ func (r *Row) finding() string {
 		return "~ " + pValue(*r.Holm) + ", too few runs to detect any change"
 	case Noise:
 		text := "detectable change unknown"
-		if r.Seen != nil {
-			text = fmt.Sprintf("smallest detectable change %.1f%%", 100**r.Seen)
+		if r.Detectable != nil {
+			text = fmt.Sprintf("smallest detectable change %.1f%%", 100**r.Detectable)
 		}
 		if *r.Spread <= alpha {
 			text += "; but the distributions differ, " + pValue(*r.Spread)

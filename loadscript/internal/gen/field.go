@@ -18,7 +18,7 @@ func Field(value []byte, path []string) (member []byte, ok bool) {
 		if i < len(path)-1 {
 			continue
 		}
-		s.blanks()
+		s.skipSpace()
 		after := s.after()
 		raw := bytes.TrimRight(s.rest[:len(s.rest)-len(after)], " \t\r\n")
 		switch {
@@ -26,7 +26,7 @@ func Field(value []byte, path []string) (member []byte, ok bool) {
 			return nil, false
 		case raw[0] != '"':
 			return raw, true
-		case textEnd(raw) != len(raw):
+		case stringEnd(raw) != len(raw):
 			return nil, false
 		case bytes.IndexByte(raw, '\\') < 0:
 			return raw[1 : len(raw)-1], true
@@ -46,27 +46,27 @@ func FieldPath(path string) []string { return strings.Split(path, ".") }
 // scanner walks JSON without validating it. For invalid input it yields some of the bytes, or nothing.
 type scanner struct{ rest []byte }
 
-func (s *scanner) blanks() { s.rest = bytes.TrimLeft(s.rest, " \t\r\n") }
+func (s *scanner) skipSpace() { s.rest = bytes.TrimLeft(s.rest, " \t\r\n") }
 
 // enter advances into an object, to the value of the named field.
 func (s *scanner) enter(name string) bool {
-	s.blanks()
+	s.skipSpace()
 	if len(s.rest) == 0 || s.rest[0] != '{' {
 		return false
 	}
 	s.rest = s.rest[1:]
 	for {
-		s.blanks()
+		s.skipSpace()
 		if len(s.rest) == 0 || s.rest[0] != '"' {
 			return false
 		}
-		end := textEnd(s.rest)
+		end := stringEnd(s.rest)
 		if end < 0 {
 			return false
 		}
 		same := string(s.rest[1:end-1]) == name
 		s.rest = s.rest[end:]
-		s.blanks()
+		s.skipSpace()
 		if len(s.rest) == 0 || s.rest[0] != ':' {
 			return false
 		}
@@ -87,7 +87,7 @@ func (s *scanner) after() []byte {
 	for i := 0; i < len(s.rest); i++ {
 		switch s.rest[i] {
 		case '"':
-			end := textEnd(s.rest[i:])
+			end := stringEnd(s.rest[i:])
 			if end < 0 {
 				return nil
 			}
@@ -109,7 +109,7 @@ func (s *scanner) after() []byte {
 }
 
 // stringEnd returns the length of the quoted string at the start of b, or -1 if it is unterminated.
-func textEnd(b []byte) int {
+func stringEnd(b []byte) int {
 	for i := 1; i < len(b); i++ {
 		switch b[i] {
 		case '\\':

@@ -259,7 +259,7 @@ func TestHotKeysGetTheirShare(t *testing.T) {
 	}
 }
 
-func TestKeysInTurn(t *testing.T) {
+func TestSequentialKeys(t *testing.T) {
 	for _, kind := range []string{"sequential", "round_robin"} {
 		seen := map[string]int{}
 		for worker := range 3 { // three workers together cover all keys

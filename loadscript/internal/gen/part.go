@@ -107,10 +107,10 @@ func (c compiler) json(v plan.Value) (part, error) {
 }
 
 // topLevel compiles a record or header value. It is like plain, except that None yields a tombstone.
-func (c compiler) whole(v plan.Value) (part, error) {
+func (c compiler) topLevel(v plan.Value) (part, error) {
 	switch {
 	case v.Kind == "pick":
-		return c.pick(v, c.whole)
+		return c.pick(v, c.topLevel)
 	case v.Kind == "const" && v.Text == "null":
 		return null{}, nil
 	}

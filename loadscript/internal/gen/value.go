@@ -36,7 +36,7 @@ func NewValues(v plan.Value, seed uint64, worker, workers int) (*Values, error) 
 	case "json":
 		g.root, err = c.json(v)
 	default:
-		g.root, err = c.whole(v)
+		g.root, err = c.topLevel(v)
 	}
 	if err != nil {
 		return nil, err

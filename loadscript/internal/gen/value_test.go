@@ -124,7 +124,7 @@ func TestTemplates(t *testing.T) {
 }
 
 // Workers interleave sequences.
-func TestWorkersTakeTurns(t *testing.T) {
+func TestWorkersInterleave(t *testing.T) {
 	v := plan.Value{Kind: "template", Text: "{{0}} {{1}}", List: []plan.Value{
 		{Kind: "seq"}, {Kind: "pool", Pool: [][]byte{[]byte("a"), []byte("b"), []byte("c"), []byte("d"), []byte("e")}},
 	}}
@@ -204,7 +204,7 @@ func TestStampFitsEveryKind(t *testing.T) {
 	})
 }
 
-func TestMakingAllocatesNothing(t *testing.T) { // G4
+func TestGeneratingDoesNotAllocate(t *testing.T) { // G4
 	k, err := NewKeys(plan.Key{Kind: "zipf", N: 1000, S: 0.99}, 1, 0, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -301,9 +301,9 @@ func TestNoneIsATombstone(t *testing.T) {
 }
 
 // The mean size used to convert byte rates matches the generated values.
-func TestMeanIsOfWhatIsMade(t *testing.T) {
-	sizes := func(kind string, a, b float64, most int) plan.Value {
-		s := plan.Sizes{Kind: kind, A: a, B: b, Max: most}
+func TestMeanMatchesGeneratedValues(t *testing.T) {
+	sizes := func(kind string, a, b float64, limit int) plan.Value {
+		s := plan.Sizes{Kind: kind, A: a, B: b, Max: limit}
 		return plan.Value{Kind: "bytes", Size: int(s.Mean() + 0.5), Sizes: &s}
 	}
 	for name, v := range map[string]plan.Value{

@@ -232,17 +232,17 @@ func TestRemoteWrite(t *testing.T) {
 func TestRemoteWriteTriesAgain(t *testing.T) {
 	var mu sync.Mutex
 	codes := []int{http.StatusServiceUnavailable, http.StatusTooManyRequests, http.StatusNoContent, http.StatusInternalServerError, http.StatusNoContent}
-	var asked []string // code and body of each request
+	var requests []string // code and body of each request
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
 		body, err := io.ReadAll(r.Body)
-		if err != nil || r.Header.Get("User-Agent") != "loadscript/1.0" || len(asked) == len(codes) {
-			t.Errorf("request %d: %v, headers %v", len(asked), err, r.Header)
+		if err != nil || r.Header.Get("User-Agent") != "loadscript/1.0" || len(requests) == len(codes) {
+			t.Errorf("request %d: %v, headers %v", len(requests), err, r.Header)
 			return
 		}
-		w.WriteHeader(codes[len(asked)])
-		asked = append(asked, string(body))
+		w.WriteHeader(codes[len(requests)])
+		requests = append(requests, string(body))
 	}))
 	defer receiver.Close()
 	p, err := NewPusher(receiver.URL, running(), func(err error) { t.Error(err) })
@@ -252,8 +252,8 @@ func TestRemoteWriteTriesAgain(t *testing.T) {
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if len(asked) != 5 || asked[0] != asked[1] || asked[1] != asked[2] || asked[2] == asked[3] || asked[3] != asked[4] {
-		t.Errorf("%d requests; want the state three times, and then the end of the series twice", len(asked))
+	if len(requests) != 5 || requests[0] != requests[1] || requests[1] != requests[2] || requests[2] == requests[3] || requests[3] != requests[4] {
+		t.Errorf("%d requests; want the state three times, and then the end of the series twice", len(requests))
 	}
 }
 

@@ -21,17 +21,17 @@ import (
 
 // pushEvery is the sampling interval, pushTimeout limits one request, and closeTimeout limits all requests in Close.
 const (
-	pushEvery  = 5 * time.Second
-	pushLimit  = 5 * time.Second
-	closeLimit = 10 * time.Second
+	pushEvery    = 5 * time.Second
+	pushTimeout  = 5 * time.Second
+	closeTimeout = 10 * time.Second
 )
 
 // A request that fails temporarily is retried with exponential backoff. Newer requests queue behind it, because the
 // endpoint needs each series' samples in order.
 const (
-	firstRetry  = 100 * time.Millisecond
-	lastRetry   = 5 * time.Second
-	mostWaiting = 120 // requests (ten minutes); the oldest is dropped first
+	firstRetry = 100 * time.Millisecond
+	lastRetry  = 5 * time.Second
+	maxQueued  = 120 // requests (ten minutes); the oldest is dropped first
 )
 
 // Pusher sends the metrics to a Prometheus remote-write 1.0 endpoint every 5 s.
@@ -45,11 +45,11 @@ type Pusher struct {
 	wg       sync.WaitGroup
 
 	// Owned by the goroutine until it exits.
-	waiting [][]byte // unsent requests, oldest first
-	retry   time.Duration
-	err     error // of the last request
-	failed  int   // dropped requests
-	sent    int
+	queue  [][]byte // unsent requests, oldest first
+	retry  time.Duration
+	err    error // of the last request
+	failed int   // dropped requests
+	sent   int
 }
 
 // NewPusher starts sending. It calls report once, from another goroutine, on the first failure.
@@ -58,7 +58,7 @@ func NewPusher(endpoint string, m *Metrics, report func(error)) (*Pusher, error)
 	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" {
 		return nil, fmt.Errorf("invalid remote-write URL %q: want a URL such as http://prometheus:9090/api/v1/write", endpoint)
 	}
-	p := &Pusher{url: endpoint, agent: "loadscript/" + m.version, registry: prometheus.NewRegistry(), client: &http.Client{Timeout: pushLimit, Transport: &http.Transport{}}}
+	p := &Pusher{url: endpoint, agent: "loadscript/" + m.version, registry: prometheus.NewRegistry(), client: &http.Client{Timeout: pushTimeout, Transport: &http.Transport{}}}
 	p.registry.MustRegister(m)
 	p.series.instance, _ = os.Hostname() // on error the label is empty and omitted
 	ctx, cancel := context.WithCancel(context.Background())
@@ -70,21 +70,21 @@ func NewPusher(endpoint string, m *Metrics, report func(error)) (*Pusher, error)
 func (p *Pusher) run(ctx context.Context, report func(error)) {
 	tick := time.NewTicker(pushEvery)
 	defer tick.Stop()
-	told := false
+	reported := false
 	var again <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			p.take(time.Now())
+			p.sample(time.Now())
 		case <-again:
 		}
 		if again = nil; !p.send(ctx) {
 			again = time.After(p.retry)
 		}
-		if p.err != nil && !told && ctx.Err() == nil {
-			told = true
+		if p.err != nil && !reported && ctx.Err() == nil {
+			reported = true
 			report(p.err)
 		}
 	}
@@ -94,13 +94,13 @@ func (p *Pusher) run(ctx context.Context, report func(error)) {
 func (p *Pusher) Close() error {
 	p.stop()
 	p.wg.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), closeLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	p.take(time.Now())
+	p.sample(time.Now())
 	p.add(p.series.end())
 	for !p.send(ctx) && pace.Sleep(ctx, p.retry) == nil {
 	}
-	p.failed += len(p.waiting)
+	p.failed += len(p.queue)
 	p.client.CloseIdleConnections()
 	if p.err != nil {
 		return fmt.Errorf("live: remote write to %s: %w (%d of %d requests failed)", p.url, p.err, p.failed, p.failed+p.sent)
@@ -109,7 +109,7 @@ func (p *Pusher) Close() error {
 }
 
 // sample queues the current values.
-func (p *Pusher) take(now time.Time) {
+func (p *Pusher) sample(now time.Time) {
 	families, err := p.registry.Gather()
 	if err != nil {
 		p.err = err
@@ -123,25 +123,25 @@ func (p *Pusher) add(request []byte) {
 	if len(request) == 0 {
 		return
 	}
-	if len(p.waiting) == mostWaiting {
-		p.waiting = p.waiting[1:]
+	if len(p.queue) == maxQueued {
+		p.queue = p.queue[1:]
 		p.failed++
 	}
-	p.waiting = append(p.waiting, request)
+	p.queue = append(p.queue, request)
 }
 
 // send sends the queued requests. It returns false if the caller should retry after p.retry.
 func (p *Pusher) send(ctx context.Context) bool {
-	for len(p.waiting) > 0 {
-		passes, err := p.post(ctx, p.waiting[0])
+	for len(p.queue) > 0 {
+		retriable, err := p.post(ctx, p.queue[0])
 		if ctx.Err() != nil && errors.Is(err, context.Canceled) {
 			return false // Close sends it
 		}
-		if p.err = err; err != nil && passes {
+		if p.err = err; err != nil && retriable {
 			p.retry = min(max(2*p.retry, firstRetry), lastRetry)
 			return false
 		}
-		p.waiting, p.retry = p.waiting[1:], 0
+		p.queue, p.retry = p.queue[1:], 0
 		if err != nil {
 			p.failed++
 		} else {
@@ -152,7 +152,7 @@ func (p *Pusher) send(ctx context.Context) bool {
 }
 
 // post sends one request and reports whether an error is retriable.
-func (p *Pusher) post(ctx context.Context, body []byte) (passes bool, err error) {
+func (p *Pusher) post(ctx context.Context, body []byte) (retriable bool, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, p.url, bytes.NewReader(snappy.Encode(nil, body)))
 	if err != nil {
 		return false, err

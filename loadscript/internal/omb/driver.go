@@ -96,7 +96,7 @@ var (
 		}},
 	}
 	// ignoredProperties are Java client properties that do not change what is sent, or when.
-	indifferent = []string{"client.id", "client.dns.lookup", "key.serializer", "value.serializer", "key.deserializer", "value.deserializer", "buffer.memory", "send.buffer.bytes",
+	ignoredProperties = []string{"client.id", "client.dns.lookup", "key.serializer", "value.serializer", "key.deserializer", "value.deserializer", "buffer.memory", "send.buffer.bytes",
 		"receive.buffer.bytes", "max.request.size", "max.block.ms", "request.timeout.ms", "delivery.timeout.ms", "default.api.timeout.ms", "retries", "retry.backoff.ms", "metadata.max.age.ms",
 		"max.in.flight.requests.per.connection", "connections.max.idle.ms", "fetch.min.bytes", "fetch.max.bytes", "fetch.max.wait.ms", "max.partition.fetch.bytes", "max.poll.records",
 		"max.poll.interval.ms", "session.timeout.ms", "heartbeat.interval.ms", "reconnect.backoff.ms", "reconnect.backoff.max.ms", "partitioner.class"}
@@ -144,7 +144,7 @@ func loadDriver(path string) (*driver, error) {
 }
 
 func parseDriver(path string, text []byte) (*driver, error) {
-	r := &reading{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{}}
+	r := &parser{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{}}
 	d := newDriver()
 	for _, pair := range r.settings(text, "driver") {
 		name, value := pair[0], pair[1]
@@ -174,7 +174,7 @@ func parseDriver(path string, text []byte) (*driver, error) {
 			err = errors.New("is not a setting of the Kafka driver")
 		}
 		if err != nil {
-			r.bad(r.pos(name), fmt.Sprintf("%s: %v", name.Value, err), "", "")
+			r.report(r.pos(name), fmt.Sprintf("%s: %v", name.Value, err), "", "")
 		}
 	}
 	if d.acks != "all" {
@@ -194,7 +194,7 @@ func (d *driver) setter(known []setting) func(key, value string) error {
 			}
 		}
 		switch {
-		case slices.Contains(indifferent, key):
+		case slices.Contains(ignoredProperties, key):
 			return nil
 		case strings.HasPrefix(key, "security.") || strings.HasPrefix(key, "sasl.") || strings.HasPrefix(key, "ssl."):
 			return errors.New("set authentication and TLS on the command line: see the --tls and --sasl flags in `loadscript run --help`")
@@ -206,7 +206,7 @@ func (d *driver) setter(known []setting) func(key, value string) error {
 }
 
 // properties parses a multi-line block of key=value lines.
-func (r *reading) properties(text *yaml.Node, set func(key, value string) error) {
+func (r *parser) properties(text *yaml.Node, set func(key, value string) error) {
 	for i, line := range strings.Split(text.Value, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || line[0] == '#' || line[0] == '!' {
@@ -223,12 +223,12 @@ func (r *reading) properties(text *yaml.Node, set func(key, value string) error)
 				pos.Line += i + 1
 				pos.Column = 1 + len(r.line(pos.Line)) - len(strings.TrimLeft(r.line(pos.Line), " \t"))
 			}
-			r.bad(pos, fmt.Sprintf("%s: %v", strings.TrimSpace(key), err), "", "")
+			r.report(pos, fmt.Sprintf("%s: %v", strings.TrimSpace(key), err), "", "")
 		}
 	}
 }
 
-func (r *reading) line(n int) string {
+func (r *parser) line(n int) string {
 	if n < 1 || n > len(r.lines) {
 		return ""
 	}
@@ -236,7 +236,7 @@ func (r *reading) line(n int) string {
 }
 
 // invariants returns the guarantees of the client settings, like verify = "auto" in a script.
-func (d *driver) promises() (list []plan.Invariant) {
+func (d *driver) invariants() (list []plan.Invariant) {
 	if d.acks == "all" {
 		list = append(list, plan.NoLoss)
 	}

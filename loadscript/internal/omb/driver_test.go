@@ -55,10 +55,10 @@ func loadBoth(t *testing.T, driver string) (*script.Script, string) {
 		}
 	}
 	s, err := Load(filepath.Join(dir, "workload.yaml"), filepath.Join(dir, "driver.yaml"))
-	var mistakes script.Errors
-	if errors.As(err, &mistakes) {
+	var diags script.Errors
+	if errors.As(err, &diags) {
 		var out strings.Builder
-		mistakes.Print(&out)
+		diags.Print(&out)
 		return nil, out.String()
 	}
 	if err != nil {
@@ -68,9 +68,9 @@ func loadBoth(t *testing.T, driver string) (*script.Script, string) {
 }
 
 func TestDriverFile(t *testing.T) {
-	s, mistakes := loadBoth(t, smallDriver)
-	if mistakes != "" {
-		t.Fatal(mistakes)
+	s, diags := loadBoth(t, smallDriver)
+	if diags != "" {
+		t.Fatal(diags)
 	}
 	sc := s.Plan.Scenarios[0]
 	p, c := sc.Produce[0], sc.Consume[0]
@@ -89,7 +89,7 @@ func TestDriverFile(t *testing.T) {
 	}
 }
 
-func TestMistakesOfADriverFile(t *testing.T) {
+func TestDriverFileErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"driverClass: io.openmessaging.benchmark.driver.pulsar.PulsarBenchmarkDriver": "driver.yaml:1:1: driverClass: is not the Kafka driver",
 		"replicationFactor: x":                          "driver.yaml:1:1: replicationFactor: must be a whole number from 1 to 100",

@@ -35,7 +35,7 @@ const (
 	driverLinger  = time.Millisecond
 	driverBatch   = 1 << 20
 	drain         = time.Minute
-	boundlessRate = 10_000_000     // records per second; the benchmark's convention for full speed
+	fullSpeedRate = 10_000_000     // records per second; the benchmark's convention for full speed
 	drainBacklog  = 24 * time.Hour // the benchmark runs until the backlog is drained
 )
 
@@ -76,17 +76,17 @@ type key struct {
 
 var keys = []key{
 	{"name", "name of the workload", `name: 1 topic 16 partitions 1kb`, text(func(w *workload) *string { return &w.Name })},
-	{"topics", "number of topics", "topics: 1", whole(1, maxTopics, func(w *workload) *int { return &w.Topics })},
-	{"partitionsPerTopic", "partitions of each topic", "partitionsPerTopic: 16", whole(1, plan.MaxPartitions, func(w *workload) *int { return &w.PartitionsPerTopic })},
+	{"topics", "number of topics", "topics: 1", integer(1, maxTopics, func(w *workload) *int { return &w.Topics })},
+	{"partitionsPerTopic", "partitions of each topic", "partitionsPerTopic: 16", integer(1, plan.MaxPartitions, func(w *workload) *int { return &w.PartitionsPerTopic })},
 	{"keyDistributor", "how keys are chosen: NO_KEY, KEY_ROUND_ROBIN, RANDOM_NANO", `keyDistributor: "NO_KEY"`, distributor},
-	{"messageSize", "size of each value in bytes", "messageSize: 1024", whole(1, plan.MaxValueBytes, func(w *workload) *int { return &w.MessageSize })},
+	{"messageSize", "size of each value in bytes", "messageSize: 1024", integer(1, plan.MaxValueBytes, func(w *workload) *int { return &w.MessageSize })},
 	{"useRandomizedPayloads", "random values instead of a payload file", "useRandomizedPayloads: true", boolean(func(w *workload) *bool { return &w.UseRandomizedPayloads })},
 	{"randomBytesRatio", "incompressible fraction of a random value", "randomBytesRatio: 0.5", number(0, 1, func(w *workload) *float64 { return &w.RandomBytesRatio })},
 	{"randomizedPayloadPoolSize", "number of random values; ignored, since every value is new", "randomizedPayloadPoolSize: 1000", ignored(1, math.MaxInt32)},
 	{"payloadFile", "file that holds the value", `payloadFile: "payload/payload-1Kb.data"`, text(func(w *workload) *string { return &w.PayloadFile })},
-	{"subscriptionsPerTopic", "consumer groups of each topic", "subscriptionsPerTopic: 1", whole(0, 10_000, func(w *workload) *int { return &w.SubscriptionsPerTopic })},
-	{"producersPerTopic", "producers of each topic", "producersPerTopic: 1", whole(1, plan.MaxClients, func(w *workload) *int { return &w.ProducersPerTopic })},
-	{"consumerPerSubscription", "members of each consumer group", "consumerPerSubscription: 1", whole(1, plan.MaxClients, func(w *workload) *int { return &w.ConsumerPerSubscription })},
+	{"subscriptionsPerTopic", "consumer groups of each topic", "subscriptionsPerTopic: 1", integer(0, 10_000, func(w *workload) *int { return &w.SubscriptionsPerTopic })},
+	{"producersPerTopic", "producers of each topic", "producersPerTopic: 1", integer(1, plan.MaxClients, func(w *workload) *int { return &w.ProducersPerTopic })},
+	{"consumerPerSubscription", "members of each consumer group", "consumerPerSubscription: 1", integer(1, plan.MaxClients, func(w *workload) *int { return &w.ConsumerPerSubscription })},
 	{"producerRate", "total records per second; 0: find the maximum; 10000000 or more: full speed", "producerRate: 50000", number(0, plan.MaxRate, func(w *workload) *float64 { return &w.ProducerRate })},
 	{"consumerBacklogSizeGB", "backlog to build before the consumers start", "consumerBacklogSizeGB: 0", number(0, 1<<20, func(w *workload) *float64 { return &w.ConsumerBacklogSizeGB })},
 	{"backlogDrainRatio", "ignored: the backlog is always drained completely", "backlogDrainRatio: 1.0", ignored(0, 1)},
@@ -96,8 +96,8 @@ var keys = []key{
 	{"producerIncrementSeconds", "length of each step", "producerIncrementSeconds: 60", number(1, 366*24*3600, func(w *workload) *float64 { return &w.ProducerIncrementSeconds })},
 	{"acceptableBacklog", "ignored: consumers must keep up with each probed rate", "acceptableBacklog: 10000", ignored(0, math.MaxInt32)},
 	{"messageRateReceivedForSubscription", "ignored: Kafka has no subscription filters", "messageRateReceivedForSubscription: 100", ignored(0, 100)},
-	{"producerPauseBeforeDrain", "pause before draining a backlog; only 0 is supported", "producerPauseBeforeDrain: 0", never},
-	{"producerPauseDuringDrain", "pause while draining a backlog; only 0 is supported", "producerPauseDuringDrain: 0", never},
+	{"producerPauseBeforeDrain", "pause before draining a backlog; only 0 is supported", "producerPauseBeforeDrain: 0", onlyZero},
+	{"producerPauseDuringDrain", "pause while draining a backlog; only 0 is supported", "producerPauseDuringDrain: 0", onlyZero},
 	{"warmupDurationMinutes", "length of the warm-up", "warmupDurationMinutes: 1", number(0, 366*24*60, func(w *workload) *float64 { return &w.WarmupDurationMinutes })},
 }
 
@@ -129,17 +129,17 @@ func Load(path, driverPath string) (s *script.Script, err error) {
 func Parse(path string, text []byte) (*script.Script, error) { return parse(path, text, newDriver()) }
 
 func parse(path string, text []byte, d *driver) (*script.Script, error) {
-	r := &reading{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{}}
+	r := &parser{path: path, lines: strings.Split(string(text), "\n"), at: map[string]*yaml.Node{}}
 	w := &workload{KeyDistributor: "NO_KEY", WarmupDurationMinutes: 1, ProducerStartRate: 10_000, ProducerIncrementSeconds: 60}
 	r.read(w, text)
 	if len(r.errors) == 0 {
-		r.whole(w)
+		r.crossCheck(w)
 	}
 	var p *plan.Plan
 	if len(r.errors) == 0 {
 		p = r.plan(w, d)
 		for _, pr := range p.Check() {
-			r.bad(pr.Pos, pr.Message, "", pr.Example)
+			r.report(pr.Pos, pr.Message, "", pr.Example)
 		}
 	}
 	if len(r.errors) > 0 {
@@ -149,21 +149,21 @@ func parse(path string, text []byte, d *driver) (*script.Script, error) {
 }
 
 // parser holds the state for parsing one file.
-type reading struct {
+type parser struct {
 	path   string
 	lines  []string
 	at     map[string]*yaml.Node // the keys seen
 	errors script.Errors
 }
 
-func (r *reading) pos(n *yaml.Node) plan.Pos {
+func (r *parser) pos(n *yaml.Node) plan.Pos {
 	if n == nil {
 		return plan.Pos{File: r.path, Line: 1, Column: 1}
 	}
 	return plan.Pos{File: r.path, Line: max(n.Line, 1), Column: max(n.Column, 1)}
 }
 
-func (r *reading) bad(pos plan.Pos, msg, suggest, example string) {
+func (r *parser) report(pos plan.Pos, msg, suggest, example string) {
 	d := script.Diagnostic{Pos: pos, Width: 1, Message: msg, Suggest: suggest, Example: example}
 	if pos.Line <= len(r.lines) {
 		d.Source = strings.TrimRight(r.lines[pos.Line-1], "\r")
@@ -180,7 +180,7 @@ var placeholder = regexp.MustCompile(`^\$\{\w+:-([^}]*)\}$`)
 var yamlLine = regexp.MustCompile(`line (\d+): (.*)`)
 
 // settings returns the file's key-value pairs, and reports an error if it is not a mapping.
-func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
+func (r *parser) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		pos, msg := r.pos(nil), strings.TrimPrefix(err.Error(), "yaml: ")
@@ -189,7 +189,7 @@ func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 			pos.Line = max(pos.Line, 1)
 			msg = m[2]
 		}
-		r.bad(pos, "invalid YAML: "+msg, "", "")
+		r.report(pos, "invalid YAML: "+msg, "", "")
 		return nil
 	}
 	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
@@ -197,7 +197,7 @@ func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 		if what == "driver" {
 			example = "replicationFactor: 3"
 		}
-		r.bad(r.pos(nil), fmt.Sprintf("invalid %s file: want a mapping of settings", what), "", example)
+		r.report(r.pos(nil), fmt.Sprintf("invalid %s file: want a mapping of settings", what), "", example)
 		return nil
 	}
 	list := doc.Content[0].Content
@@ -208,7 +208,7 @@ func (r *reading) settings(text []byte, what string) (pairs [][2]*yaml.Node) {
 }
 
 // read applies the keys one by one, so that each error has a position.
-func (r *reading) read(w *workload, text []byte) {
+func (r *parser) read(w *workload, text []byte) {
 	for _, pair := range r.settings(text, "workload") {
 		name, value := pair[0], pair[1]
 		j := slices.IndexFunc(keys, func(k key) bool { return k.name == name.Value })
@@ -217,7 +217,7 @@ func (r *reading) read(w *workload, text []byte) {
 			continue
 		}
 		if r.at[name.Value] != nil {
-			r.bad(r.pos(name), fmt.Sprintf("%s is given twice", name.Value), "", "")
+			r.report(r.pos(name), fmt.Sprintf("%s is given twice", name.Value), "", "")
 			continue
 		}
 		r.at[name.Value] = name
@@ -225,12 +225,12 @@ func (r *reading) read(w *workload, text []byte) {
 			value.Value = m[1]
 		}
 		if err := keys[j].set(w, value); err != nil {
-			r.bad(r.pos(value), fmt.Sprintf("%s: %v", name.Value, err), "", keys[j].example)
+			r.report(r.pos(value), fmt.Sprintf("%s: %v", name.Value, err), "", keys[j].example)
 		}
 	}
 }
 
-func (r *reading) unknown(name *yaml.Node) {
+func (r *parser) unknown(name *yaml.Node) {
 	var names []string
 	for _, k := range keys {
 		names = append(names, k.name)
@@ -242,41 +242,41 @@ func (r *reading) unknown(name *yaml.Node) {
 			example = k.example
 		}
 	}
-	r.bad(r.pos(name), fmt.Sprintf("unknown workload setting %q", name.Value), suggest, example)
+	r.report(r.pos(name), fmt.Sprintf("unknown workload setting %q", name.Value), suggest, example)
 }
 
 // crossCheck validates the constraints between keys.
-func (r *reading) whole(w *workload) {
+func (r *parser) crossCheck(w *workload) {
 	for _, name := range []string{"topics", "partitionsPerTopic", "messageSize", "subscriptionsPerTopic", "producersPerTopic", "producerRate", "testDurationMinutes"} {
 		if r.at[name] != nil {
 			continue
 		}
 		for _, k := range keys {
 			if k.name == name {
-				r.bad(r.pos(nil), fmt.Sprintf("%s is missing: %s", name, k.doc), "", k.example)
+				r.report(r.pos(nil), fmt.Sprintf("%s is missing: %s", name, k.doc), "", k.example)
 			}
 		}
 	}
 	if w.SubscriptionsPerTopic > 0 && r.at["consumerPerSubscription"] == nil {
-		r.bad(r.pos(r.at["subscriptionsPerTopic"]), "consumerPerSubscription is missing: members of each consumer group", "", "consumerPerSubscription: 1")
+		r.report(r.pos(r.at["subscriptionsPerTopic"]), "consumerPerSubscription is missing: members of each consumer group", "", "consumerPerSubscription: 1")
 	}
 	if r.at["testDurationMinutes"] != nil && w.TestDurationMinutes == 0 {
-		r.bad(r.pos(r.at["testDurationMinutes"]), "testDurationMinutes must be above 0", "", "testDurationMinutes: 15")
+		r.report(r.pos(r.at["testDurationMinutes"]), "testDurationMinutes must be above 0", "", "testDurationMinutes: 15")
 	}
 	if w.Topics*max(w.SubscriptionsPerTopic, 1) > maxFlows {
-		r.bad(r.pos(r.at["topics"]), fmt.Sprintf("%d topics with %d subscriptions each are more than %s", w.Topics, w.SubscriptionsPerTopic, plan.FormatCount(maxFlows)), "", "topics: 100")
+		r.report(r.pos(r.at["topics"]), fmt.Sprintf("%d topics with %d subscriptions each are more than %s", w.Topics, w.SubscriptionsPerTopic, plan.FormatCount(maxFlows)), "", "topics: 100")
 	}
 	if w.ConsumerBacklogSizeGB > 0 && w.SubscriptionsPerTopic == 0 {
-		r.bad(r.pos(r.at["consumerBacklogSizeGB"]), "a backlog needs consumers that drain it", "", "subscriptionsPerTopic: 1")
+		r.report(r.pos(r.at["consumerBacklogSizeGB"]), "a backlog needs consumers that drain it", "", "subscriptionsPerTopic: 1")
 	}
 	if !w.UseRandomizedPayloads && w.PayloadFile == "" {
-		r.bad(r.pos(r.at["messageSize"]), "no values: set payloadFile or useRandomizedPayloads", "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
+		r.report(r.pos(r.at["messageSize"]), "no values: set payloadFile or useRandomizedPayloads", "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
 	}
 }
 
 // payload reads the payload file from the workload's directory, its parent (the benchmark keeps payload/ next to
 // workloads/), or the current directory.
-func (r *reading) payload(w *workload) []byte {
+func (r *parser) payload(w *workload) []byte {
 	dir := filepath.Dir(r.path)
 	for _, place := range []string{dir, filepath.Dir(filepath.Clean(dir)), "."} {
 		path := w.PayloadFile
@@ -293,18 +293,18 @@ func (r *reading) payload(w *workload) []byte {
 			continue
 		}
 		if len(text) != w.MessageSize {
-			r.bad(r.pos(r.at["payloadFile"]), fmt.Sprintf("%s has %d bytes, but messageSize is %d", path, len(text), w.MessageSize), "", fmt.Sprintf("messageSize: %d", len(text)))
+			r.report(r.pos(r.at["payloadFile"]), fmt.Sprintf("%s has %d bytes, but messageSize is %d", path, len(text), w.MessageSize), "", fmt.Sprintf("messageSize: %d", len(text)))
 		}
 		return text
 	}
-	r.bad(r.pos(r.at["payloadFile"]), fmt.Sprintf("file not found: %s; searched the workload's directory, its parent and the current directory", w.PayloadFile), "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
+	r.report(r.pos(r.at["payloadFile"]), fmt.Sprintf("file not found: %s; searched the workload's directory, its parent and the current directory", w.PayloadFile), "", "useRandomizedPayloads: true\nrandomBytesRatio: 0.5")
 	return nil
 }
 
-var unfitForTopics = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
+var invalidTopicChars = regexp.MustCompile(`[^a-zA-Z0-9._-]+`)
 
 // plan converts the workload to one scenario, preceded by a producer-only one if it has a backlog.
-func (r *reading) plan(w *workload, d *driver) *plan.Plan {
+func (r *parser) plan(w *workload, d *driver) *plan.Plan {
 	name := firstNonEmpty(w.Name, strings.TrimSuffix(filepath.Base(r.path), filepath.Ext(r.path)))
 	p := &plan.Plan{Script: r.path, Title: "workload of the Open Messaging Benchmark: " + name}
 	value := plan.Value{Kind: "bytes", Size: w.MessageSize, Compressible: 1 - w.RandomBytesRatio}
@@ -314,8 +314,8 @@ func (r *reading) plan(w *workload, d *driver) *plan.Plan {
 		}
 	}
 	s := plan.Scenario{Name: name, Pos: r.pos(r.at["name"]), Arrivals: plan.Uniform, Drain: drain, Seed: 1, Stages: []plan.Stage{},
-		Verify: d.promises()}
-	base := strings.Trim(unfitForTopics.ReplaceAllString(name, "-"), "-.")
+		Verify: d.invariants()}
+	base := strings.Trim(invalidTopicChars.ReplaceAllString(name, "-"), "-.")
 	base = firstNonEmpty(base[:min(len(base), 200)], "omb")
 	for i := range w.Topics {
 		t := plan.Topic{Name: fmt.Sprintf("%s-%d", base, i), Pos: r.pos(r.at["topics"]), Partitions: w.PartitionsPerTopic, Replication: d.replication, Config: d.topic}
@@ -335,13 +335,13 @@ func (r *reading) plan(w *workload, d *driver) *plan.Plan {
 			s.Backlog, s.Drain = true, drainBacklog
 		}
 		s.Warmup = warmup
-		if w.boundless() {
+		if w.fullSpeed() {
 			s.Executor = &plan.Executor{Kind: "full_speed", Pos: r.pos(r.at["producerRate"]), Duration: warmup + test}
 		} else {
 			s.Stages = r.stages(w, warmup, test)
 		}
 	} else {
-		s.Executor = r.highest(s, test)
+		s.Executor = r.maxRateSearch(s, test)
 		s.Executor.StartRate = w.ProducerStartRate
 	}
 	p.Scenarios = append(p.Scenarios, s)
@@ -350,12 +350,12 @@ func (r *reading) plan(w *workload, d *driver) *plan.Plan {
 
 // fullSpeed reports whether the rate means full speed: no cluster reaches it, and the benchmark's producer blocks on
 // backpressure.
-func (w *workload) boundless() bool {
-	return w.ProducerRate >= boundlessRate && w.ProducerIncrementRate == 0
+func (w *workload) fullSpeed() bool {
+	return w.ProducerRate >= fullSpeedRate && w.ProducerIncrementRate == 0
 }
 
 // stages returns a constant load, or steps from the start rate to the final rate, which is then held.
-func (r *reading) stages(w *workload, warmup, test time.Duration) (list []plan.Stage) {
+func (r *parser) stages(w *workload, warmup, test time.Duration) (list []plan.Stage) {
 	hold := func(name string, d time.Duration, rate float64) {
 		list = append(list, plan.Stage{Kind: "hold", Name: name, Pos: r.pos(r.at["producerRate"]), Duration: d, From: rate, To: rate})
 	}
@@ -375,11 +375,11 @@ func (r *reading) stages(w *workload, warmup, test time.Duration) (list []plan.S
 
 // backlog returns the scenario that fills the topics before the consumers start. The benchmark sums the backlog over
 // all subscriptions.
-func (r *reading) backlog(w *workload, s plan.Scenario) plan.Scenario {
+func (r *parser) backlog(w *workload, s plan.Scenario) plan.Scenario {
 	s.Name += ", backlog"
 	s.Consume = nil
 	records := int64(math.Ceil(w.ConsumerBacklogSizeGB * (1 << 30) / float64(w.MessageSize) / float64(w.SubscriptionsPerTopic)))
-	if w.ProducerRate == 0 || w.boundless() {
+	if w.ProducerRate == 0 || w.fullSpeed() {
 		s.Executor = &plan.Executor{Kind: "records", Pos: r.pos(r.at["consumerBacklogSizeGB"]), Records: records}
 		return s
 	}
@@ -390,7 +390,7 @@ func (r *reading) backlog(w *workload, s plan.Scenario) plan.Scenario {
 
 // maxRateSearch searches for the highest sustainable rate. Above it, latency from the intended send time grows without
 // bound. The test duration allows about ten probes.
-func (r *reading) highest(s plan.Scenario, test time.Duration) *plan.Executor {
+func (r *parser) maxRateSearch(s plan.Scenario, test time.Duration) *plan.Executor {
 	e := &plan.Executor{Kind: "find_max_rate", Pos: r.pos(r.at["producerRate"]), StartRate: 10_000, Tolerance: 0.05, Hold: min(max(test/10, 10*time.Second), time.Minute)}
 	metrics := []string{"produce.latency"}
 	if len(s.Consume) > 0 {
@@ -431,7 +431,7 @@ func text(field func(*workload) *string) func(*workload, *yaml.Node) error {
 	}
 }
 
-func whole(lo, hi int, field func(*workload) *int) func(*workload, *yaml.Node) error {
+func integer(lo, hi int, field func(*workload) *int) func(*workload, *yaml.Node) error {
 	return func(w *workload, v *yaml.Node) error {
 		n, err := strconv.ParseInt(v.Value, 10, 64)
 		if v.Kind != yaml.ScalarNode || err != nil || n < int64(lo) || n > int64(hi) {
@@ -458,7 +458,7 @@ func ignored(lo, hi float64) func(*workload, *yaml.Node) error {
 }
 
 // onlyZero rejects an unsupported setting unless it is 0.
-func never(_ *workload, v *yaml.Node) error {
+func onlyZero(_ *workload, v *yaml.Node) error {
 	if v.Value != "0" {
 		return errors.New("is not supported: producers keep running while a backlog is drained")
 	}

@@ -91,15 +91,15 @@ func TestOtherWorkloads(t *testing.T) {
 		t.Errorf("%+v", most)
 	}
 
-	piled := load(t, strings.Replace(usual, "consumerBacklogSizeGB: 0", "consumerBacklogSizeGB: 2", 1))
-	if len(piled.Scenarios) != 2 {
-		t.Fatalf("%d scenarios", len(piled.Scenarios))
+	withBacklog := load(t, strings.Replace(usual, "consumerBacklogSizeGB: 0", "consumerBacklogSizeGB: 2", 1))
+	if len(withBacklog.Scenarios) != 2 {
+		t.Fatalf("%d scenarios", len(withBacklog.Scenarios))
 	}
-	first := piled.Scenarios[0]
-	if got := first.Records(); got != 2<<20 || len(first.Consume) != 0 || first.Produce[0].Topic.Name != piled.Scenarios[1].Consume[0].Topic.Name { // 2 GiB of 1 KiB
+	first := withBacklog.Scenarios[0]
+	if got := first.Records(); got != 2<<20 || len(first.Consume) != 0 || first.Produce[0].Topic.Name != withBacklog.Scenarios[1].Consume[0].Topic.Name { // 2 GiB of 1 KiB
 		t.Errorf("%d records, %+v", got, first)
 	}
-	if second := piled.Scenarios[1]; !second.Backlog || first.Backlog || second.Drain < time.Hour {
+	if second := withBacklog.Scenarios[1]; !second.Backlog || first.Backlog || second.Drain < time.Hour {
 		t.Errorf("the backlog is not part of the load: %+v", second)
 	}
 	both := load(t, strings.NewReplacer("consumerBacklogSizeGB: 0", "consumerBacklogSizeGB: 1", "producerRate: 50000", "producerRate: 0").Replace(usual))
@@ -115,8 +115,8 @@ func TestFullSpeed(t *testing.T) {
 	if e := s.Executor; e == nil || e.Kind != "full_speed" || e.Duration != 16*time.Minute || s.Warmup != time.Minute || len(s.Stages) != 0 {
 		t.Errorf("%+v, executor %+v", s, s.Executor)
 	}
-	piled := load(t, strings.Replace(text, "consumerBacklogSizeGB: 0", "consumerBacklogSizeGB: 1", 1))
-	if e := piled.Scenarios[0].Executor; e == nil || e.Records != 1<<20 {
+	withBacklog := load(t, strings.Replace(text, "consumerBacklogSizeGB: 0", "consumerBacklogSizeGB: 1", 1))
+	if e := withBacklog.Scenarios[0].Executor; e == nil || e.Records != 1<<20 {
 		t.Errorf("backlog: %+v", e)
 	}
 	if e := load(t, strings.Replace(text, "10000000", "9999999", 1)).Scenarios[0].Executor; e != nil {
@@ -147,7 +147,7 @@ func TestRisingRate(t *testing.T) {
 	}
 }
 
-func TestMistakes(t *testing.T) {
+func TestErrors(t *testing.T) {
 	for _, tc := range []struct {
 		old, new string
 		line     int
@@ -172,29 +172,29 @@ func TestMistakes(t *testing.T) {
 		{"name: 1-topic", "\x00", 1, "invalid YAML", ""},
 	} {
 		_, err := Load(layout(t, strings.Replace(usual, tc.old, tc.new, 1)), "")
-		var mistakes script.Errors
+		var diags script.Errors
 		switch {
 		case tc.want == "" && err == nil:
 			continue
-		case !errors.As(err, &mistakes):
+		case !errors.As(err, &diags):
 			t.Errorf("%q: %T %v", tc.new, err, err)
-		case mistakes[0].Pos.Line != tc.line && tc.want != "invalid YAML" || !strings.Contains(mistakes[0].Message, tc.want) || mistakes[0].Suggest != tc.suggest:
-			t.Errorf("%q: line %d %s | %s, want line %d %s | %s", tc.new, mistakes[0].Pos.Line, mistakes[0].Message, mistakes[0].Suggest, tc.line, tc.want, tc.suggest)
+		case diags[0].Pos.Line != tc.line && tc.want != "invalid YAML" || !strings.Contains(diags[0].Message, tc.want) || diags[0].Suggest != tc.suggest:
+			t.Errorf("%q: line %d %s | %s, want line %d %s | %s", tc.new, diags[0].Pos.Line, diags[0].Message, diags[0].Suggest, tc.line, tc.want, tc.suggest)
 		}
 	}
 	if _, err := Load("testdata/none.yaml", ""); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("missing file: %v", err)
 	}
 	for _, text := range []string{"", "5", "- a\n- b", "a: &a [*a]"} {
-		var mistakes script.Errors
-		if _, err := Parse("w.yaml", []byte(text)); !errors.As(err, &mistakes) {
+		var diags script.Errors
+		if _, err := Parse("w.yaml", []byte(text)); !errors.As(err, &diags) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
 	// All errors are reported together.
 	_, err := Load(layout(t, strings.NewReplacer("topics: 1", "topics: 0", "messageSize: 1024", "messageSize: big", "producerRate", "rate").Replace(usual)), "")
-	var mistakes script.Errors
-	if !errors.As(err, &mistakes) || len(mistakes) != 3 {
+	var diags script.Errors
+	if !errors.As(err, &diags) || len(diags) != 3 {
 		t.Errorf("%v", err)
 	}
 }
@@ -206,17 +206,17 @@ func FuzzWorkload(f *testing.F) {
 	f.Add("topics: 10000\nsubscriptionsPerTopic: 10000")
 	f.Fuzz(func(t *testing.T, text string) {
 		s, err := Parse("no-such-folder/w.yaml", []byte(text))
-		var mistakes script.Errors
+		var diags script.Errors
 		switch {
 		case err == nil:
 			if s.Plan == nil || len(s.Plan.Check()) > 0 {
 				t.Errorf("an invalid plan was accepted: %+v", s.Plan)
 			}
-		case !errors.As(err, &mistakes):
+		case !errors.As(err, &diags):
 			t.Errorf("%T %v", err, err)
 		default:
 			var out strings.Builder
-			mistakes.Print(&out)
+			diags.Print(&out)
 		}
 	})
 }

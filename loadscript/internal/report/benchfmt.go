@@ -119,7 +119,7 @@ func benchWord(s string) string {
 	return s
 }
 
-// configKey makes a configuration key: lower case, no blanks, no colon.
+// configKey makes a configuration key: lower case, without spaces or colons.
 func configKey(s string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

@@ -176,13 +176,13 @@ func cards(s *Scenario) []card {
 		}
 	}
 	list = append(list, card{"Records", formatCount(t.Acked), formatBytes(t.Bytes) + " of values; " + s.outcome(), ""})
-	bad, judged := int64(0), false
+	bad, verified := int64(0), false
 	for _, v := range s.Invariants {
 		if v.Judged {
-			bad, judged = bad+v.Count, true
+			bad, verified = bad+v.Count, true
 		}
 	}
-	if judged {
+	if verified {
 		c := card{"Invariant violations", formatCount(bad), "lost, duplicated, reordered, corrupted", "good"}
 		if bad > 0 {
 			c.Class = "bad"

@@ -97,7 +97,7 @@ func TestSamples(t *testing.T) {
 	}
 }
 
-func TestSamplesThatAreNone(t *testing.T) {
+func TestUnreadableSamples(t *testing.T) {
 	for name, raw := range map[string][]byte{
 		"zstd": []byte("\x28\xb5\x2f\xfdxxxx"), "zip": []byte("PK\x03\x04xxxx"), "corrupt": zipped(t, "abc")[:15], "larger than": zipped(t, strings.Repeat("x", 2<<20)),
 	} {

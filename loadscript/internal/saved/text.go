@@ -21,9 +21,9 @@ func Text(raw []byte) []byte {
 		return fromUTF16(raw[2:], 0, 1)
 	case bytes.HasPrefix(raw, []byte("\xfe\xff")):
 		return fromUTF16(raw[2:], 1, 0)
-	case halfEmpty(raw, 1):
+	case looksUTF16(raw, 1):
 		return fromUTF16(raw, 0, 1)
-	case halfEmpty(raw, 0):
+	case looksUTF16(raw, 0):
 		return fromUTF16(raw, 1, 0)
 	}
 	return raw
@@ -31,7 +31,7 @@ func Text(raw []byte) []byte {
 
 // looksUTF16 reports whether raw starts like UTF-16 without a byte order mark: exactly every second byte, starting at
 // from, is 0.
-func halfEmpty(raw []byte, from int) bool {
+func looksUTF16(raw []byte, from int) bool {
 	head := raw[:min(len(raw), 64)&^1]
 	for i, c := range head {
 		if (c == 0) != (i%2 == from) {
@@ -81,14 +81,14 @@ func CheckUTF8(text []byte) error {
 }
 
 // unsupportedFormats are recognized by their magic bytes.
-var packed = []struct{ magic, name string }{
+var unsupportedFormats = []struct{ magic, name string }{
 	{"\x28\xb5\x2f\xfd", "zstd"}, {"BZh", "bzip2"}, {"\xfd7zXZ", "xz"}, {"PK\x03\x04", "a zip archive or a spreadsheet file"},
 	{"\x04\x22\x4d\x18", "lz4"}, {"PAR1", "Parquet"}, {"Obj\x01", "Avro's container format"},
 }
 
 // unpack decompresses gzip, up to limit bytes, and rejects other container formats by name.
 func unpack(raw []byte, limit int) ([]byte, error) {
-	for _, p := range packed {
+	for _, p := range unsupportedFormats {
 		if bytes.HasPrefix(raw, []byte(p.magic)) {
 			return nil, fmt.Errorf("is %s: extract it first, or save it as text with one record per line", p.name)
 		}

@@ -131,14 +131,14 @@ func (d Diagnostic) window() (line, pad string, width int) {
 		shownRunes[len(shownRunes)-1] = '…'
 	}
 	width = max(min(width, to-col), 1)
-	blanks := make([]rune, 0, col-from)
+	padding := make([]rune, 0, col-from)
 	for _, r := range runes[from:col] {
 		if r != '\t' {
 			r = ' '
 		}
-		blanks = append(blanks, r)
+		padding = append(padding, r)
 	}
-	return string(shownRunes), string(blanks), width
+	return string(shownRunes), string(padding), width
 }
 
 func clean(s string) string {

@@ -21,7 +21,7 @@ import (
 type Options struct {
 	Path     string             // the script; also its name in messages
 	Source   []byte             // nil = read Path; modules are resolved next to Path either way
-	Shipped  bool               // Path names a script embedded in package scripts
+	Bundled  bool               // Path names a script embedded in package scripts
 	Settings []Setting          // command-line parameters, in order
 	Print    io.Writer          // output of print(); nil = discard
 	MaxSteps uint64             // per file; 0 = 10 million, about 100 ms
@@ -74,7 +74,7 @@ func Load(ctx context.Context, opts Options) (*Script, error) {
 // open reads the script and opens its directory.
 func (s *session) open() ([]byte, error) {
 	text := s.opts.Source
-	if s.opts.Shipped && text == nil {
+	if s.opts.Bundled && text == nil {
 		s.dir.root = embeddedFS{}
 		return scripts.Files.ReadFile(filepath.Base(s.opts.Path))
 	}
