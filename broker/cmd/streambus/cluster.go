@@ -81,7 +81,9 @@ func unregisterCommand(r *remote) *cobra.Command {
 	return &cobra.Command{
 		Use: "unregister ID", Aliases: []string{"forget"}, Short: "Remove a decommissioned broker from the cluster", Args: cobra.ExactArgs(1),
 		Long: `Remove a decommissioned broker from the cluster. It must be stopped and hold no replicas: ` + "`streambus cluster drain ID`" + `
-reassigns them, whether the broker is running or not. If it is a quorum voter, another broker takes its vote.`,
+reassigns them, whether the broker is running or not. If it is a quorum voter, another broker takes its vote.
+
+The former name of this command, forget, still works.`,
 		Example: "  streambus cluster unregister 3",
 		RunE: listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Done, error) {
 			id, err := brokerID(args[0])

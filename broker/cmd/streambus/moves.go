@@ -37,7 +37,9 @@ func reassignCommand(r *remote) *cobra.Command {
 	c := &cobra.Command{
 		Use: "reassign TOPIC[:PARTITION,...] --to ID,...", Aliases: []string{"move"}, Short: "Reassign partitions to the given brokers", Args: cobra.ExactArgs(1),
 		Long: `Reassign partitions: each gets a replica on every broker that --to names, and on no other. The first broker is the preferred
-leader; with several partitions the brokers take turns. Clients keep working meanwhile.`,
+leader; with several partitions the brokers take turns. Clients keep working meanwhile.
+
+The former name of this command, move, still works.`,
 		Example: "  streambus cluster reassign orders:0 --to 2,3,1\n  streambus cluster reassign orders --to 1,2,4 --throttle 50MB",
 	}
 	throttle := movingFlags(c, &how)
