@@ -1,8 +1,15 @@
-// Command fakestreambus stands in for `streambus broker` in tests: kfake behind the same command line. FAKE_STREAMBUS picks a
-// fault: "crash" exits 3 once something connected after the first answer, "deaf" ignores SIGTERM, "mute" never listens,
-// "refuse" ends at once. Its failpoints write down what they are told and claim that 10 more operations felt it each time;
-// "garbled points" says something else, "silent points" nothing, and "no points" closes the line, as one that has none does;
-// "starving" does not start on a full disk.
+// Command fakestreambus replaces `streambus broker` in tests: it runs kfake behind the same command line. Its failpoint
+// handler logs each command and reports at least 10 more affected operations each time.
+//
+// FAKE_STREAMBUS selects a fault:
+//   - "crash" exits with status 3 on the first connection after its first response.
+//   - "deaf" ignores SIGTERM.
+//   - "mute" never listens.
+//   - "refuse" exits immediately.
+//   - "garbled points" sends malformed replies to failpoint commands.
+//   - "silent points" never replies to them.
+//   - "no points" closes the control channel, like a broker built without failpoints.
+//   - "starving" fails to start on a full disk.
 package main
 
 import (
@@ -77,7 +84,7 @@ func main() {
 	c.Close()
 }
 
-// late is a listener that takes no connection before the broker is as it shall be.
+// late is a listener that accepts no connections until the broker is configured.
 type late struct {
 	net.Listener
 	prepared <-chan struct{}
@@ -88,7 +95,7 @@ func (l late) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-// points answers the first word, and the others in the background.
+// points handles the first failpoint command synchronously and the rest in the background.
 func points(line *os.File, fault string) {
 	switch fault {
 	case "no points":
