@@ -7,21 +7,21 @@ import (
 	"hash/crc32"
 )
 
-// Offset is a record's place in a partition, counted from 0. NoOffset means none.
+// Offset is a record's position in a partition, counted from 0. NoOffset means none.
 type Offset int64
 
 // Epoch is a leader epoch. NoEpoch means unknown.
 type Epoch int32
 
-// ProducerID names an idempotent producer; ProducerEpoch fences its older incarnations; Sequence counts its records in one
-// partition, from 0 to 2^31-1 and round again.
+// ProducerID identifies an idempotent producer, and ProducerEpoch fences its older incarnations. Sequence numbers its
+// records in one partition, from 0 to 2^31-1 with wraparound.
 type (
 	ProducerID    int64
 	ProducerEpoch int16
 	Sequence      int32
 )
 
-// What the fields hold when they hold nothing.
+// The values of unset fields.
 const (
 	NoOffset     Offset     = -1
 	NoEpoch      Epoch      = -1
@@ -29,15 +29,15 @@ const (
 	NoSequence   Sequence   = -1
 )
 
-// HeaderSize is the size of a batch without records, in bytes. Overhead is the part before batchLength starts to count.
-// PrefixSize is the part that the batch's own CRC leaves out.
+// HeaderSize is the size in bytes of a batch without records. Overhead is the part that batchLength does not count.
+// PrefixSize is the part that the batch's CRC does not cover.
 const (
 	HeaderSize = 61
 	Overhead   = 12
 	PrefixSize = atAttributes
 )
 
-// Byte positions of the header's fields. Frozen: they are on disks and on the wire.
+// Byte positions of the header's fields, fixed by the disk and wire format.
 const (
 	atBaseOffset      = 0
 	atLength          = 8
@@ -75,22 +75,22 @@ const (
 	Zstd
 )
 
-// ErrCorrupt is the class of every defect found in a batch: wrong CRC, impossible lengths, wrong counts.
+// ErrCorrupt wraps every defect found in a batch: a wrong CRC, invalid lengths or wrong counts.
 var ErrCorrupt = errors.New("corrupt record batch")
 
-// ErrShort says that the bytes end before the batch does; more bytes may make it whole.
-var ErrShort = errors.New("record batch is cut off")
+// ErrShort means that the data ends before the batch does. More data may complete it.
+var ErrShort = errors.New("record batch is truncated")
 
-// ErrMagic says that the batch has a format other than v2.
+// ErrMagic means that the batch's format is not v2.
 var ErrMagic = errors.New("record batch format is not v2")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Batch is a view of one whole batch. It owns nothing: it is as long-lived as the bytes it was cut from.
+// Batch is a view of one whole batch. It aliases the bytes that it was parsed from.
 type Batch []byte
 
-// First cuts the first batch off b. It looks at lengths and magic only; Check looks at the rest.
-// Errors: ErrShort when b ends too early, ErrCorrupt when the length is impossible, ErrMagic.
+// First returns the first batch in b. It checks only the length and magic; Check verifies the rest. Errors: ErrShort,
+// ErrCorrupt for an invalid length, ErrMagic.
 func First(b []byte) (Batch, error) {
 	if len(b) < HeaderSize {
 		return nil, fmt.Errorf("%w: %d bytes, a header has %d", ErrShort, len(b), HeaderSize)
@@ -108,8 +108,8 @@ func First(b []byte) (Batch, error) {
 	return Batch(b[:n:n]), nil
 }
 
-// SizeOf reads the whole size, in bytes, of the batch whose first Overhead+5 bytes are in b, without needing the rest.
-// Errors as First, but for the missing rest.
+// SizeOf returns the size in bytes of the batch whose first Overhead+5 bytes are in b. Errors: as for First, except
+// that the rest of the batch may be missing.
 func SizeOf(b []byte) (int64, error) {
 	if len(b) < atMagic+1 {
 		return 0, fmt.Errorf("%w: %d bytes do not hold a length and magic", ErrShort, len(b))
@@ -145,13 +145,13 @@ func (b Batch) Attributes() int16 { return int16(binary.BigEndian.Uint16(b[atAtt
 // Codec is the compression of the records.
 func (b Batch) Codec() Codec { return Codec(b.Attributes() & codecMask) }
 
-// Control says that the batch holds a transaction marker, not user records.
+// Control reports whether the batch holds a transaction marker rather than user records.
 func (b Batch) Control() bool { return b.Attributes()&controlBit != 0 }
 
-// DeleteHorizon says that the base timestamp is the time from which tombstones may go (KIP-534).
+// DeleteHorizon reports whether the base timestamp is the time from which tombstones may be removed (KIP-534).
 func (b Batch) DeleteHorizon() bool { return b.Attributes()&horizonBit != 0 }
 
-// Transactional says that the batch belongs to a transaction.
+// Transactional reports whether the batch belongs to a transaction.
 func (b Batch) Transactional() bool { return b.Attributes()&transactionalBit != 0 }
 
 // LastOffsetDelta is the distance from the first to the last record's offset.
@@ -160,7 +160,8 @@ func (b Batch) LastOffsetDelta() int32 { return int32(binary.BigEndian.Uint32(b[
 // BaseTimestamp is the first record's timestamp in milliseconds.
 func (b Batch) BaseTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[atBaseTimestamp:])) }
 
-// MaxTimestamp is the largest timestamp in milliseconds: of a batch from a producer what he claims, of one in a log what is so (SetMaxTimestamp).
+// MaxTimestamp is the largest timestamp in milliseconds. It is unverified in a batch from a producer, and exact in a
+// stored one (SetMaxTimestamp).
 func (b Batch) MaxTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[atMaxTimestamp:])) }
 
 // ProducerID is the idempotent producer, or NoProducerID.
@@ -180,8 +181,8 @@ func (b Batch) LastSequence() Sequence { return b.BaseSequence().Add(b.LastOffse
 // Count is the number of records.
 func (b Batch) Count() int32 { return int32(binary.BigEndian.Uint32(b[atCount:])) }
 
-// Plain gives the batch as it would be without compression, when records are its records decompressed. It is for reading only: its
-// CRC is not right. dst is appended to.
+// Plain appends to dst an uncompressed form of the batch, given its decompressed records. The result is only for
+// reading, because its CRC is invalid.
 func (b Batch) Plain(dst, records []byte) Batch {
 	at := len(dst)
 	dst = append(append(dst, b[:HeaderSize]...), records...)
@@ -194,7 +195,7 @@ func (b Batch) Plain(dst, records []byte) Batch {
 // Records are the bytes after the header.
 func (b Batch) Records() []byte { return b[HeaderSize:] }
 
-// Add moves a sequence on by n records, wrapping as Kafka's clients do.
+// Add advances a sequence by n records, wrapping as Kafka's clients do.
 func (s Sequence) Add(n int32) Sequence {
 	return Sequence((int64(s) + int64(n)) & 0x7fffffff)
 }
@@ -205,24 +206,23 @@ func (b Batch) Stamp(base Offset, epoch Epoch) {
 	binary.BigEndian.PutUint32(b[atLeaderEpoch:], uint32(epoch))
 }
 
-// strange marks the ids of another cluster's producers. This one's never get so high, so the two are never taken for each other.
-const strange ProducerID = 1 << 62
+// foreignBit marks the producer IDs of another cluster. Local IDs never get this high, so the two cannot collide.
+const foreignBit ProducerID = 1 << 62
 
-// Strange says whether the id is that of another cluster's producer.
-func (id ProducerID) Strange() bool { return id >= 0 && id&strange != 0 }
+// Foreign reports whether the ID belongs to a producer of another cluster.
+func (id ProducerID) Foreign() bool { return id >= 0 && id&foreignBit != 0 }
 
-// Adopt makes a batch that another cluster has stored one of this cluster's, in place: it gets a leader epoch, and its producer an id that
-// nobody has here. All else stays.
+// Adopt converts a batch from another cluster in place: it sets the leader epoch and marks the producer ID as foreign.
 func (b Batch) Adopt(epoch Epoch) {
 	b.Stamp(b.BaseOffset(), epoch)
-	if id := b.ProducerID(); id >= 0 && !id.Strange() {
-		binary.BigEndian.PutUint64(b[atProducerID:], uint64(id|strange))
+	if id := b.ProducerID(); id >= 0 && !id.Foreign() {
+		binary.BigEndian.PutUint64(b[atProducerID:], uint64(id|foreignBit))
 		binary.BigEndian.PutUint32(b[atCRC:], b.ComputeCRC())
 	}
 }
 
-// Renumber makes a batch one at no place yet, as a producer would send it; one without idempotence has NoProducerID, -1 and NoSequence. It must not be
-// Transactional.
+// Renumber resets a stored batch to the form in which the given producer would send it. For a non-idempotent producer,
+// pass NoProducerID, -1 and NoSequence. The batch must not be Transactional.
 func (b Batch) Renumber(id ProducerID, epoch ProducerEpoch, first Sequence) {
 	b.Stamp(0, NoEpoch)
 	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes())&^logAppendTimeBit) // which only brokers may set
@@ -235,12 +235,12 @@ func (b Batch) Renumber(id ProducerID, epoch ProducerEpoch, first Sequence) {
 // ComputeCRC is the CRC-32C that the header should hold.
 func (b Batch) ComputeCRC() uint32 { return crc32.Checksum(b[atAttributes:], castagnoli) }
 
-// PrefixSum carries a chain of CRC-32C over the prefixes of batches on by that of b: sum is the chain before it, 0 at the first batch.
-// The chain and the batches' own CRCs leave no bit of a run of batches out. Only the header need be there.
+// PrefixSum extends a running CRC-32C with the first PrefixSize bytes of b; sum is 0 for the first batch. Together with
+// the batches' own CRCs it covers every bit of a sequence of batches. b needs only its header.
 func (b Batch) PrefixSum(sum uint32) uint32 { return crc32.Update(sum, castagnoli, b[:PrefixSize]) }
 
-// Check says whether the batch is one that may be stored (B2). It allocates nothing when the batch is good.
-// Errors: ErrCorrupt wrapped with what is wrong.
+// Check verifies that the batch may be stored (B2). It allocates only on error. Error: ErrCorrupt, wrapped with the
+// reason.
 func (b Batch) Check() error {
 	if err := b.checkHeader(); err != nil || b.Codec() != None {
 		return err
@@ -264,11 +264,12 @@ func (b Batch) checkHeader() error {
 	return nil
 }
 
-// unnumbered says that a batch may have no sequence: the group coordinator writes the offsets of a transaction in its producer's name.
+// unnumbered reports whether this is a transactional batch without a sequence, as the group coordinator writes on a
+// producer's behalf for its offsets.
 func (b Batch) unnumbered() bool { return b.Transactional() && b.BaseSequence() == NoSequence }
 
-// CheckFresh is Check for a batch straight from a producer, which has no gaps: as many records as offsets, at least one; and sequences, if
-// it has an id.
+// CheckFresh is Check for a batch from a producer. It also requires at least one record, no offset gaps, and a sequence
+// if there is a producer ID.
 func (b Batch) CheckFresh() error {
 	if err := b.CheckFreshHeader(); err != nil || b.Codec() != None {
 		return err
@@ -276,7 +277,7 @@ func (b Batch) CheckFresh() error {
 	return b.checkRecords()
 }
 
-// CheckFreshHeader is CheckFresh without a look at the records, for who walks them anyway (Scan).
+// CheckFreshHeader is CheckFresh without the records, for callers that Scan them anyway.
 func (b Batch) CheckFreshHeader() error {
 	if b.ProducerID() != NoProducerID && b.unnumbered() && !b.Control() {
 		return fmt.Errorf("%w: producer id %d without a sequence", ErrCorrupt, b.ProducerID())

@@ -90,7 +90,7 @@ func TestFirst(t *testing.T) {
 	good := build(1)
 	for n := range good {
 		if _, err := First(good[:n]); !errors.Is(err, ErrShort) {
-			t.Fatalf("cut to %d bytes: %v", n, err)
+			t.Fatalf("truncated to %d bytes: %v", n, err)
 		}
 	}
 	two := append(bytes.Clone(good), good...)
@@ -111,23 +111,23 @@ func TestFirst(t *testing.T) {
 	}
 }
 
-// TestLyingCountsAreRefused rewrites fields and mends the CRC, as a hostile producer would.
-func TestLyingCountsAreRefused(t *testing.T) {
-	for name, lie := range map[string]func(b Batch){
-		"more records":       func(b Batch) { b[60]++ },
-		"fewer records":      func(b Batch) { b[60]-- },
-		"no records":         func(b Batch) { b[60] = 0 },
-		"negative count":     func(b Batch) { b[57] = 0xff },
-		"larger last delta":  func(b Batch) { b[26]++ },
-		"unknown codec":      func(b Batch) { b[22] |= 7 },
-		"negative epoch":     func(b Batch) { b[51] = 0xff },
-		"negative sequence":  func(b Batch) { b[53] = 0xff },
-		"producer id -2":     func(b Batch) { copy(b[43:], []byte{255, 255, 255, 255, 255, 255, 255, 254}) },
-		"record too long":    func(b Batch) { b[HeaderSize]++ },
-		"record length lies": func(b Batch) { b[HeaderSize] = 0x7f },
+// TestInvalidCountsAreRejected rewrites fields and fixes the CRC, as a hostile producer would.
+func TestInvalidCountsAreRejected(t *testing.T) {
+	for name, tamper := range map[string]func(b Batch){
+		"more records":        func(b Batch) { b[60]++ },
+		"fewer records":       func(b Batch) { b[60]-- },
+		"no records":          func(b Batch) { b[60] = 0 },
+		"negative count":      func(b Batch) { b[57] = 0xff },
+		"larger last delta":   func(b Batch) { b[26]++ },
+		"unknown codec":       func(b Batch) { b[22] |= 7 },
+		"negative epoch":      func(b Batch) { b[51] = 0xff },
+		"negative sequence":   func(b Batch) { b[53] = 0xff },
+		"producer id -2":      func(b Batch) { copy(b[43:], []byte{255, 255, 255, 255, 255, 255, 255, 254}) },
+		"record too long":     func(b Batch) { b[HeaderSize]++ },
+		"wrong record length": func(b Batch) { b[HeaderSize] = 0x7f },
 	} {
 		b := build(4)
-		lie(b)
+		tamper(b)
 		if err := seal(b).CheckFresh(); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -139,7 +139,7 @@ func TestCheckAllocatesNothing(t *testing.T) {
 	if n := testing.AllocsPerRun(100, func() {
 		b.Stamp(5, 1)
 		if x, err := First(b); err != nil || x.CheckFresh() != nil {
-			t.Fatal("a good batch was refused")
+			t.Fatal("a valid batch was rejected")
 		}
 	}); n != 0 {
 		t.Fatalf("%v allocations", n)
@@ -149,12 +149,12 @@ func TestCheckAllocatesNothing(t *testing.T) {
 func FuzzBatch(f *testing.F) {
 	f.Add([]byte(build(3)), true)
 	f.Add([]byte(build(1))[:70], false)
-	f.Fuzz(func(t *testing.T, in []byte, mend bool) {
+	f.Fuzz(func(t *testing.T, in []byte, fixCRC bool) {
 		b, err := First(bytes.Clone(in))
 		if err != nil {
 			return
 		}
-		if mend { // so that the fuzzer gets past the CRC
+		if fixCRC { // so that the fuzzer gets past the CRC
 			old := bytes.Clone(b[:12])
 			seal(b)
 			copy(b, old)
@@ -181,9 +181,8 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// TestPrefixSumAndCRCLeaveNothingOut flips every bit of a batch: its own CRC notices, or the chain over the prefixes does, and never both
-// are silent.
-func TestPrefixSumAndCRCLeaveNothingOut(t *testing.T) {
+// TestPrefixSumAndCRCCoverEveryBit flips every bit of a batch. The CRC or the prefix sum must change.
+func TestPrefixSumAndCRCCoverEveryBit(t *testing.T) {
 	var x Builder
 	x.Add(time.UnixMilli(5), []byte("k"), []byte("value"))
 	b := x.Batch()
@@ -192,12 +191,12 @@ func TestPrefixSumAndCRCLeaveNothingOut(t *testing.T) {
 	for bit := range 8 * len(b) {
 		b[bit/8] ^= 1 << (bit % 8)
 		if b.ComputeCRC() == b.CRC() && b.PrefixSum(before) == want {
-			t.Errorf("bit %d goes unnoticed", bit)
+			t.Errorf("flip of bit %d is not detected", bit)
 		}
 		b[bit/8] ^= 1 << (bit % 8)
 	}
 	if b.PrefixSum(before) != want || b[:HeaderSize].PrefixSum(before) != want || b.PrefixSum(0) == want {
-		t.Error("the sum is not one of the prefix and of what came before")
+		t.Error("the sum must depend on exactly the prefix and the previous sum")
 	}
 	if n := testing.AllocsPerRun(100, func() { b.PrefixSum(before) }); n > 0 {
 		t.Errorf("%v allocations", n)

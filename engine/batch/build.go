@@ -11,8 +11,8 @@ type Builder struct {
 	ProducerID    ProducerID // 0 with Sequenced false means none
 	ProducerEpoch ProducerEpoch
 	BaseSequence  Sequence
-	Sequenced     bool // the three fields above count
-	Transactional bool // the records count when the producer's transaction commits; only with Sequenced
+	Sequenced     bool // the three fields above are used
+	Transactional bool // the records are part of a transaction; requires Sequenced
 
 	buf   []byte
 	first int64
@@ -44,8 +44,8 @@ func (b *Builder) Add(at time.Time, key, value []byte, headers ...Header) {
 	b.count++
 }
 
-// Batch seals what was added and starts anew; nil when nothing was. Offsets start at 0 and the epoch is NoEpoch until the
-// log stamps them. The caller owns the bytes.
+// Batch returns the added records as a batch, or nil if there are none, and resets the Builder. The base offset is 0
+// and the epoch NoEpoch until the log stamps them. The caller owns the bytes.
 func (b *Builder) Batch() Batch {
 	if b.count == 0 {
 		return nil

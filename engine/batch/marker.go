@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// ControlType says what a control batch tells. Kafka knows more types (those of its metadata log): who reads a log passes them over.
+// ControlType is the type of a control batch. Kafka defines more types for its metadata log, which readers skip.
 type ControlType int16
 
-// What ends a transaction.
+// The transaction markers.
 const (
 	Abort  ControlType = 0
 	Commit ControlType = 1
@@ -18,22 +18,22 @@ const (
 // NoCoordinatorEpoch is the coordinator epoch of a control batch that does not end a transaction.
 const NoCoordinatorEpoch int32 = -1
 
-// The key and value of the one record of a control batch, big-endian. Frozen.
+// The key and value of a control batch's only record, big-endian:
 //
-//	key    0  2  version           int16   0; a later one only adds to it
+//	key    0  2  version           int16   0; later versions only append fields
 //	       2  2  type              int16   0 abort, 1 commit
-//	value  0  2  version           int16   0; a later one only adds to it
+//	value  0  2  version           int16   0; later versions only append fields
 //	       2  4  coordinatorEpoch  int32   of the transaction coordinator that decided
-//	       6  8  number            int64   only of a NumberedMarker; Kafka's have none
+//	       6  8  number            int64   only in a NumberedMarker; not in Kafka's markers
 const (
 	controlKey    = 4
 	controlValue  = 6
 	numberedValue = 14
 )
 
-// ControlType reads the first record of a control batch; no more of the batch needs to be there. coordinatorEpoch is
-// NoCoordinatorEpoch for types other than Abort and Commit. ok is false, and nothing may be concluded, when the batch is not a control
-// batch, has no record (Kafka's cleaner empties markers), is compressed, which no control batch may be, or does not parse.
+// ControlType parses the first record of a control batch; the rest may be missing. coordinatorEpoch is
+// NoCoordinatorEpoch for types other than Abort and Commit. ok is false if the batch is not a control batch, is empty
+// (Kafka's cleaner empties markers), is compressed, which is invalid, or does not parse.
 func (b Batch) ControlType() (t ControlType, coordinatorEpoch int32, ok bool) {
 	if !b.Control() || b.Codec() != None || b.Count() < 1 {
 		return 0, 0, false
@@ -58,24 +58,25 @@ func MarkerNumber(b Batch) int64 {
 		return 0
 	}
 	r, _, _, _ := parseRecord(b.Records())
-	if len(r.Value) != numberedValue || binary.BigEndian.Uint16(r.Value) != 0 { // what later versions of Kafka add is something else
+	if len(r.Value) != numberedValue || binary.BigEndian.Uint16(r.Value) != 0 { // later versions may append other fields
 		return 0
 	}
 	return int64(binary.BigEndian.Uint64(r.Value[controlValue:]))
 }
 
-// EndTxnMarker builds the batch that ends a producer's transaction, as the transaction coordinator has it written to each partition:
-// 78 bytes. Offset and leader epoch are stamped by the log, as always. A type other than Abort and Commit panics.
+// EndTxnMarker builds the 78-byte marker that the transaction coordinator writes to each partition to end a
+// transaction. The log stamps its offset and leader epoch. It panics for a type other than Abort and Commit.
 func EndTxnMarker(t ControlType, id ProducerID, epoch ProducerEpoch, coordinatorEpoch int32, at time.Time) Batch {
 	return NumberedMarker(t, id, epoch, coordinatorEpoch, 0, at)
 }
 
-// NumberedMarker is EndTxnMarker for a marker that comes from another broker. It may come twice, and the second time in the middle of the producer's next
-// transaction, which may have the same epoch. number rises with each marker that a coordinator of one epoch sends, so that the log knows the older one;
-// 0: there is none. It takes 8 bytes more, which others than StreamBus pass over.
+// NumberedMarker is EndTxnMarker for a marker sent by another broker. A retry of it may arrive during the producer's
+// next transaction, which can have the same epoch. number increases with each marker that a coordinator sends in one
+// epoch, so that the log can recognize a stale one; 0 means none. It adds 8 bytes, which other Kafka implementations
+// ignore.
 func NumberedMarker(t ControlType, id ProducerID, epoch ProducerEpoch, coordinatorEpoch int32, number int64, at time.Time) Batch {
 	if t != Abort && t != Commit {
-		panic(fmt.Sprintf("control type %d ends no transaction", t))
+		panic(fmt.Sprintf("control type %d is not a transaction marker", t))
 	}
 	key := binary.BigEndian.AppendUint16(make([]byte, 2, controlKey), uint16(t))
 	value := binary.BigEndian.AppendUint32(make([]byte, 2, numberedValue), uint32(coordinatorEpoch))

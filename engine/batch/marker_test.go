@@ -55,7 +55,7 @@ func TestMarkerAgreesWithOracle(t *testing.T) {
 	}
 }
 
-// TestNumberedMarkers: who knows of no number reads them like others.
+// Readers that know nothing of marker numbers parse numbered markers normally.
 func TestNumberedMarkers(t *testing.T) {
 	const number = 1<<40 + 5
 	b := NumberedMarker(Commit, 9, 3, 5, number, time.UnixMilli(77))
@@ -79,7 +79,7 @@ func TestNumberedMarkers(t *testing.T) {
 		"without":                    abortOf7(),
 		"what a later version added": control([]byte{0, 0, 0, 1}, []byte{0, 1, 0, 0, 0, 9, 1, 1, 1, 1, 1, 1, 1, 1}),
 		"no marker":                  build(1),
-		"cut off":                    b[:80],
+		"truncated":                  b[:80],
 	} {
 		if n := MarkerNumber(b); n != 0 {
 			t.Errorf("%s: number %d", name, n)
@@ -109,25 +109,25 @@ func TestControlType(t *testing.T) {
 		epoch int32
 		ok    bool
 	}{
-		"commit":                       {control(commit, epoch), Commit, 9, true},
-		"abort":                        {control(key{0, 0, 0, 0}, epoch), Abort, 9, true},
-		"later versions add":           {control(key{0, 1, 0, 1, 5}, value{0, 1, 0, 0, 0, 9, 8, 8}), Commit, 9, true},
-		"a type of the metadata log":   {control(key{0, 0, 0, 2}, nil), 2, NoCoordinatorEpoch, true},
-		"a type nobody knows":          {control(key{0, 0, 0xff, 0xff}, nil), -1, NoCoordinatorEpoch, true},
-		"negative version of the key":  {control(key{0xff, 0xff, 0, 1}, epoch), 0, 0, false},
-		"negative version, value":      {control(commit, value{0x80, 0, 0, 0, 0, 9}), 0, 0, false},
-		"a key cut off":                {control(commit[:3], epoch), 0, 0, false},
-		"no key":                       {control(nil, epoch), 0, 0, false},
-		"a value cut off":              {control(commit, epoch[:5]), 0, 0, false},
-		"no value":                     {control(commit, nil), 0, 0, false},
-		"not a control batch":          {build(1), 0, 0, false},
-		"compressed":                   {with(control(commit, epoch), func(b Batch) { b[22] |= byte(Zstd) }), 0, 0, false},
-		"emptied by a cleaner":         {with(control(commit, epoch)[:HeaderSize], func(b Batch) { b[60] = 0 }), 0, 0, false},
-		"negative count":               {with(control(commit, epoch), func(b Batch) { b[57] = 0xff }), 0, 0, false},
-		"the header alone":             {control(commit, epoch)[:HeaderSize], 0, 0, false},
-		"cut off in the record":        {control(commit, epoch)[:77], 0, 0, false},
-		"a record longer than it is":   {with(control(commit, epoch), func(b Batch) { b[HeaderSize] = 0x7e }), 0, 0, false},
-		"what follows need not be had": {append(control(commit, epoch), 1, 2, 3), Commit, 9, true},
+		"commit":                      {control(commit, epoch), Commit, 9, true},
+		"abort":                       {control(key{0, 0, 0, 0}, epoch), Abort, 9, true},
+		"later versions add":          {control(key{0, 1, 0, 1, 5}, value{0, 1, 0, 0, 0, 9, 8, 8}), Commit, 9, true},
+		"a type of the metadata log":  {control(key{0, 0, 0, 2}, nil), 2, NoCoordinatorEpoch, true},
+		"an unknown type":             {control(key{0, 0, 0xff, 0xff}, nil), -1, NoCoordinatorEpoch, true},
+		"negative version of the key": {control(key{0xff, 0xff, 0, 1}, epoch), 0, 0, false},
+		"negative version, value":     {control(commit, value{0x80, 0, 0, 0, 0, 9}), 0, 0, false},
+		"a truncated key":             {control(commit[:3], epoch), 0, 0, false},
+		"no key":                      {control(nil, epoch), 0, 0, false},
+		"a truncated value":           {control(commit, epoch[:5]), 0, 0, false},
+		"no value":                    {control(commit, nil), 0, 0, false},
+		"not a control batch":         {build(1), 0, 0, false},
+		"compressed":                  {with(control(commit, epoch), func(b Batch) { b[22] |= byte(Zstd) }), 0, 0, false},
+		"emptied by a cleaner":        {with(control(commit, epoch)[:HeaderSize], func(b Batch) { b[60] = 0 }), 0, 0, false},
+		"negative count":              {with(control(commit, epoch), func(b Batch) { b[57] = 0xff }), 0, 0, false},
+		"the header alone":            {control(commit, epoch)[:HeaderSize], 0, 0, false},
+		"a truncated record":          {control(commit, epoch)[:77], 0, 0, false},
+		"a record longer than it is":  {with(control(commit, epoch), func(b Batch) { b[HeaderSize] = 0x7e }), 0, 0, false},
+		"trailing bytes":              {append(control(commit, epoch), 1, 2, 3), Commit, 9, true},
 	} {
 		if got, e, ok := c.b.ControlType(); got != c.t || e != c.epoch || ok != c.ok {
 			t.Errorf("%s: type %d, coordinator epoch %d, %t; want %d, %d, %t", name, got, e, ok, c.t, c.epoch, c.ok)
@@ -164,7 +164,7 @@ func FuzzControlType(f *testing.F) {
 		c, epoch, ok := b.ControlType()
 		if !ok || c != Abort && c != Commit {
 			if n := MarkerNumber(b); n != 0 {
-				t.Errorf("number %d of what is no marker", n)
+				t.Errorf("a batch that is not a marker has number %d", n)
 			}
 			return
 		}
@@ -177,7 +177,7 @@ func FuzzControlType(f *testing.F) {
 		}
 		if whole, err := First(in); err == nil && !bytes.Equal(whole, in) {
 			if c2, epoch2, ok := whole.ControlType(); ok && (c2 != c || epoch2 != epoch) {
-				t.Error("what follows the batch changed what it says")
+				t.Error("trailing bytes changed the result")
 			}
 		}
 	})

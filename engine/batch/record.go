@@ -8,7 +8,7 @@ import (
 // Record is one record of an uncompressed batch. Key, Value and header bytes are views into the batch; nil means null.
 type Record struct {
 	Offset    Offset
-	Timestamp int64 // ms; the broker's where it stamped the batch
+	Timestamp int64 // ms; the broker's time for LogAppendTime
 	Key       []byte
 	Value     []byte
 	headers   []byte
@@ -71,7 +71,7 @@ func (b Batch) checkRecords() error {
 	return s.Err()
 }
 
-// parseRecord takes one record off p. Timestamp in r is still the delta.
+// parseRecord parses the first record of p. r.Timestamp is still the delta.
 func parseRecord(p []byte) (r Record, offsetDelta int32, rest []byte, ok bool) {
 	n, p, ok := varint(p)
 	if !ok || n < 1 || n > int64(len(p)) {
@@ -109,7 +109,7 @@ func parseRecord(p []byte) (r Record, offsetDelta int32, rest []byte, ok bool) {
 	return r, int32(d), rest, len(body) == 0
 }
 
-// lengthPrefixed takes a varint length and that many bytes off p; -1 gives nil, 0 gives an empty slice.
+// lengthPrefixed parses a varint length and that many bytes. A length of -1 gives nil, and 0 an empty slice.
 func lengthPrefixed(p []byte) (v, rest []byte, ok bool) {
 	n, p, ok := varint(p)
 	if !ok || n < -1 || n > int64(len(p)) {

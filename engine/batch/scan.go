@@ -7,14 +7,14 @@ import (
 	"math"
 )
 
-// Pieces gives the records section of a batch, uncompressed, piece by piece. What Next returned may change when Next is called again;
-// it is empty only where there happens to be nothing. After the last piece comes io.EOF.
+// Pieces yields the uncompressed records of a batch in pieces. A piece may be empty, and is valid until the next call.
+// After the last piece Next returns io.EOF.
 type Pieces interface {
 	Next() ([]byte, error)
 }
 
-// Scanner walks the records of a batch without their keys and values, which it passes over: what says whether a batch is one, and of when
-// it is, needs none of them in memory. It is to Each what a table of contents is to a book.
+// Scanner iterates over a batch's records and skips their keys and values, so that a batch can be validated and its
+// timestamps read without holding the records in memory.
 //
 //	s := b.Scan(pieces)
 //	for s.Next() {
@@ -22,17 +22,17 @@ type Pieces interface {
 //	}
 //	if err := s.Err(); err != nil {
 //
-// It holds the records to what Check asks of uncompressed ones (B2): as many as the header says, their lengths right, their offset deltas
-// rising to the last one, and nothing behind them.
+// It applies the checks that Check applies to uncompressed records (B2): the count, the lengths, increasing offset
+// deltas, and no trailing bytes.
 type Scanner struct {
 	Index     int32 // of the record in the batch
-	Timestamp int64 // ms, as the producer wrote it, whoever stamped the batch
+	Timestamp int64 // ms, as the producer wrote it, even for LogAppendTime
 	HasKey    bool
-	Delta     int32 // its offset, less the batch's
+	Delta     int32 // offset relative to the batch's
 
-	pieces    Pieces // nil: all is in p
-	p         []byte // what is here of the record, or between two records of the piece
-	after     []byte // what is here behind the record
+	pieces    Pieces // nil if all records are in p
+	p         []byte // the buffered part of the record or, between records, of the piece
+	after     []byte // buffered bytes after the record
 	more      int64  // bytes of the record that are in later pieces
 	size      int64  // of the record
 	count     int32
@@ -41,7 +41,7 @@ type Scanner struct {
 	err       error
 }
 
-// Scan gives a Scanner of b's records: those in pieces, or b's own where pieces is nil and b is not compressed.
+// Scan returns a Scanner over the records in pieces or, if pieces is nil, over those of the uncompressed batch b.
 func (b Batch) Scan(pieces Pieces) Scanner {
 	s := Scanner{Index: -1, pieces: pieces, more: math.MaxInt64, count: b.Count(), lastDelta: b.LastOffsetDelta(), Delta: -1, base: b.BaseTimestamp()}
 	if pieces == nil {
@@ -52,7 +52,7 @@ func (b Batch) Scan(pieces Pieces) Scanner {
 	return s
 }
 
-// Next moves on to the next record. It returns false after the last, and when something is wrong.
+// Next advances to the next record. It returns false after the last one, and on error.
 func (s *Scanner) Next() bool {
 	if s.err != nil {
 		return false
@@ -77,7 +77,7 @@ func (s *Scanner) Next() bool {
 // Size is the length of the current record in bytes, without its length prefix.
 func (s *Scanner) Size() int64 { return s.size }
 
-// Err is what was wrong, nil when all records were walked: ErrCorrupt, or an error of the pieces.
+// Err returns the first error: ErrCorrupt, or an error from the Pieces.
 func (s *Scanner) Err() error {
 	if errors.Is(s.err, io.EOF) {
 		return nil
@@ -85,14 +85,14 @@ func (s *Scanner) Err() error {
 	return s.err
 }
 
-// fail keeps the first error: where the pieces could not be had, no record could be read either.
+// fail keeps the first error, since a failure of the Pieces also makes the record unparsable.
 func (s *Scanner) fail(format string, args ...any) {
 	if s.err == nil || s.err == io.EOF {
 		s.err = fmt.Errorf(format, args...)
 	}
 }
 
-// end looks for what must not be there. It asks for all pieces, which is what makes their codec look at its checksums.
+// end checks for trailing bytes. It reads all pieces, which makes the codec verify its checksums.
 func (s *Scanner) end() {
 	for len(s.p) == 0 && s.refill() {
 	}
@@ -104,7 +104,7 @@ func (s *Scanner) end() {
 	}
 }
 
-// wholeRecord is the common case and the quick one: the record lies in p.
+// wholeRecord is the fast path for a record that lies entirely in p.
 func (s *Scanner) wholeRecord() bool {
 	r, delta, rest, ok := parseRecord(s.p)
 	if ok {
@@ -114,7 +114,7 @@ func (s *Scanner) wholeRecord() bool {
 	return ok
 }
 
-// record walks one record that goes on in the next piece, or is none.
+// record is the slow path for a record that spans pieces or is invalid.
 func (s *Scanner) record() bool {
 	n, ok := s.varint()
 	if !ok || n < 1 || !s.begin(n) {
@@ -162,7 +162,7 @@ func (s *Scanner) begin(n int64) bool {
 	return true
 }
 
-// finish widens them again, where the record has been used up.
+// finish widens them again. It fails unless the record was consumed entirely.
 func (s *Scanner) finish() bool {
 	if len(s.p) != 0 || s.more != 0 {
 		return false
@@ -174,7 +174,7 @@ func (s *Scanner) finish() bool {
 	return true
 }
 
-// refill puts the next piece into p, which must be empty, as far as it is the record's. It returns false where there is none.
+// refill loads the record's part of the next piece into p, which must be empty. It returns false if there is none.
 func (s *Scanner) refill() bool {
 	if s.more == 0 || s.err != nil {
 		return false
@@ -194,8 +194,8 @@ func (s *Scanner) refill() bool {
 	return true
 }
 
-// field passes over a length and as many bytes; there is false where the length says null.
-func (s *Scanner) field() (there, ok bool) {
+// field skips a length-prefixed field. present is false for null.
+func (s *Scanner) field() (present, ok bool) {
 	n, ok := s.varint()
 	if !ok || n < -1 {
 		return false, false
@@ -233,7 +233,7 @@ func (s *Scanner) varint() (int64, bool) {
 	return s.longVarint()
 }
 
-// longVarint reads a varint that may go on in the next piece.
+// longVarint reads a varint that may span pieces.
 func (s *Scanner) longVarint() (int64, bool) {
 	var u uint64
 	for shift := 0; shift < 70; shift += 7 {

@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// cut gives bytes in pieces of one size, and an empty one now and then. The piece before is overwritten, as a decoder's window is.
-type cut struct {
+// chunker yields pieces of one size, and occasionally an empty one. It overwrites the previous piece, as a decoder's
+// window does.
+type chunker struct {
 	rest   []byte
 	size   int
 	window []byte
@@ -20,7 +21,7 @@ type cut struct {
 	err    error // at the end, in place of io.EOF
 }
 
-func (c *cut) Next() ([]byte, error) {
+func (c *chunker) Next() ([]byte, error) {
 	clear(c.window)
 	if c.turn++; c.turn%3 == 0 {
 		return nil, nil
@@ -37,7 +38,7 @@ func (c *cut) Next() ([]byte, error) {
 	return c.window, nil
 }
 
-// walk is all that a Scanner says of a batch.
+// walk returns everything that a Scanner reports about a batch.
 func walk(b Batch, p Pieces) (string, error) {
 	var out []byte
 	s := b.Scan(p)
@@ -45,12 +46,12 @@ func walk(b Batch, p Pieces) (string, error) {
 		out = fmt.Appendln(out, s.Index, s.Timestamp, s.HasKey)
 	}
 	if s.Next() {
-		return "", errors.New("it goes on after its end")
+		return "", errors.New("Next returned true after the end")
 	}
 	return string(out), s.Err()
 }
 
-// mixed is a batch of records that differ in all that a Scanner has to pass over.
+// mixed returns a batch whose records vary in every field that a Scanner skips.
 func mixed() Batch {
 	var b Builder
 	for i, size := range []int{0, 1, 63, 64, 300, 9000} {
@@ -67,7 +68,7 @@ func TestScanInPieces(t *testing.T) {
 	b := mixed()
 	want := "0 1000000 true\n1 930000 false\n2 860000 true\n3 790000 false\n4 720000 true\n5 650000 false\n"
 	for _, size := range []int{1, 2, 3, 7, 64, 1000, len(b)} {
-		if got, err := walk(b, &cut{rest: b.Records(), size: size}); err != nil || got != want {
+		if got, err := walk(b, &chunker{rest: b.Records(), size: size}); err != nil || got != want {
 			t.Errorf("pieces of %d bytes: %v\n%s", size, err, got)
 		}
 	}
@@ -76,17 +77,17 @@ func TestScanInPieces(t *testing.T) {
 	}
 }
 
-func TestScanAsksThePiecesToTheEnd(t *testing.T) {
+func TestScanReadsAllPieces(t *testing.T) {
 	b := mixed()
 	broken := errors.New("checksum is wrong")
-	if _, err := walk(b, &cut{rest: b.Records(), size: 100, err: broken}); !errors.Is(err, broken) {
+	if _, err := walk(b, &chunker{rest: b.Records(), size: 100, err: broken}); !errors.Is(err, broken) {
 		t.Errorf("after the last record: %v", err)
 	}
-	if _, err := walk(b, &cut{rest: b.Records()[:500], size: 100, err: broken}); !errors.Is(err, broken) {
+	if _, err := walk(b, &chunker{rest: b.Records()[:500], size: 100, err: broken}); !errors.Is(err, broken) {
 		t.Errorf("within a record: %v", err)
 	}
-	for name, records := range map[string][]byte{"cut off": b.Records()[:len(b.Records())-1], "a byte too many": append(bytes.Clone(b.Records()), 0), "none": nil} {
-		if _, err := walk(b, &cut{rest: records, size: 100}); !errors.Is(err, ErrCorrupt) {
+	for name, records := range map[string][]byte{"truncated": b.Records()[:len(b.Records())-1], "a byte too many": append(bytes.Clone(b.Records()), 0), "none": nil} {
+		if _, err := walk(b, &chunker{rest: records, size: 100}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -94,7 +95,7 @@ func TestScanAsksThePiecesToTheEnd(t *testing.T) {
 
 func TestScanAllocatesNothing(t *testing.T) {
 	b := mixed()
-	c := &cut{window: make([]byte, 0, 100), size: 100}
+	c := &chunker{window: make([]byte, 0, 100), size: 100}
 	if n := testing.AllocsPerRun(100, func() {
 		c.rest = b.Records()
 		s := b.Scan(c)
@@ -108,7 +109,7 @@ func TestScanAllocatesNothing(t *testing.T) {
 	}
 }
 
-// FuzzScan: however the records are cut, a Scanner says the same of them, and what it takes Each reads, too.
+// FuzzScan checks that the result does not depend on the piece size, and agrees with Each.
 func FuzzScan(f *testing.F) {
 	f.Add([]byte(mixed().Records()), int32(6), 50)
 	f.Add([]byte(build(3).Records()), int32(3), 1)
@@ -121,7 +122,7 @@ func FuzzScan(f *testing.F) {
 		binary.BigEndian.PutUint32(b[atCount:], uint32(count))
 		binary.BigEndian.PutUint32(b[atLastOffsetDelta:], uint32(max(count-1, 0)))
 		whole, err := walk(b, nil)
-		pieces, err2 := walk(b, &cut{rest: records, size: max(1, size%1000)})
+		pieces, err2 := walk(b, &chunker{rest: records, size: max(1, size%1000)})
 		if whole != pieces || (err == nil) != (err2 == nil) {
 			t.Fatalf("whole: %v\n%s\nin pieces: %v\n%s", err, whole, err2, pieces)
 		}

@@ -2,19 +2,19 @@ package batch
 
 import "encoding/binary"
 
-// LogAppendTime says that the broker has stamped the batch: all its records have its max timestamp.
+// LogAppendTime reports whether the broker has stamped the batch, so that all records have its max timestamp.
 func (b Batch) LogAppendTime() bool { return b.Attributes()&logAppendTimeBit != 0 }
 
-// StampTime gives all records of the batch the broker's time, in ms, in place: attribute bit, max timestamp and CRC. The CRC must
-// have been checked before, since it is computed anew.
+// StampTime sets the batch to LogAppendTime with the given time in ms, in place. It recomputes the CRC, so verify that
+// first.
 func (b Batch) StampTime(ms int64) {
 	binary.BigEndian.PutUint16(b[atAttributes:], uint16(b.Attributes()|logAppendTimeBit))
 	binary.BigEndian.PutUint64(b[atMaxTimestamp:], uint64(ms))
 	binary.BigEndian.PutUint32(b[atCRC:], b.ComputeCRC())
 }
 
-// SetMaxTimestamp says what the largest timestamp of the records is, in ms, and that each has its own, in place. The CRC must have been
-// checked before; it is computed anew where the batch said something else.
+// SetMaxTimestamp sets the largest record timestamp in ms and clears LogAppendTime, in place. If anything changes it
+// recomputes the CRC, so verify that first.
 func (b Batch) SetMaxTimestamp(ms int64) {
 	if b.MaxTimestamp() == ms && !b.LogAppendTime() {
 		return
@@ -24,8 +24,8 @@ func (b Batch) SetMaxTimestamp(ms int64) {
 	binary.BigEndian.PutUint32(b[atCRC:], b.ComputeCRC())
 }
 
-// Recoded completes a batch whose records were compressed anew: out is room for a header (HeaderSize bytes) and the records as codec
-// c made them. All that the header of b says stays but for codec, length and CRC. The caller owns out, which is the batch.
+// Recoded completes a recompressed batch. out holds HeaderSize spare bytes and then the records, compressed with c. The
+// header is copied from b with a new codec, length and CRC. The result aliases out.
 func (b Batch) Recoded(out []byte, c Codec) Batch {
 	copy(out, b[:HeaderSize])
 	n := Batch(out)
@@ -35,6 +35,6 @@ func (b Batch) Recoded(out []byte, c Codec) Batch {
 	return n
 }
 
-// CheckRecords walks the records of an uncompressed batch as Check does, without the CRC: for batches that Plain made.
-// Errors: ErrCorrupt.
+// CheckRecords validates the records of an uncompressed batch as Check does, but not the CRC, for the result of Plain.
+// Error: ErrCorrupt.
 func (b Batch) CheckRecords() error { return b.checkRecords() }

@@ -21,7 +21,7 @@ func TestStampTime(t *testing.T) {
 	n := 0
 	_ = x.Each(func(r Record) bool {
 		if n++; r.Timestamp != 5555 {
-			t.Errorf("record %d is of %d", r.Offset, r.Timestamp)
+			t.Errorf("record %d has timestamp %d", r.Offset, r.Timestamp)
 		}
 		return true
 	})
@@ -42,7 +42,7 @@ func TestRecoded(t *testing.T) {
 	}
 	z := y.Recoded(append(make([]byte, HeaderSize), x.Records()...), None)
 	if err := z.Check(); err != nil || string(z) != string(x) {
-		t.Errorf("%v: there and back is not the same", err)
+		t.Errorf("%v: the round trip changed the batch", err)
 	}
 	if err := z.CheckRecords(); err != nil {
 		t.Error(err)

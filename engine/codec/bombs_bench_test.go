@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// BenchmarkCodec_Bomb is what a megabyte costs that holds a gigabyte, and lies about it where it can, until it is refused at 16 MiB.
+// BenchmarkCodec_Bomb measures rejecting a decompression bomb, with false sizes where possible, at a limit of 16 MiB.
 func BenchmarkCodec_Bomb(b *testing.B) {
 	const limit = 16 << 20
 	zeros := make([]byte, 256<<20)
@@ -25,9 +25,9 @@ func BenchmarkCodec_Bomb(b *testing.B) {
 	} {
 		b.Run("codec="+bomb.name, func(b *testing.B) {
 			b.ReportAllocs()
-			room := make([]byte, 0, limit+128<<10)
+			bufSize := make([]byte, 0, limit+128<<10)
 			for b.Loop() {
-				if _, err := Decode(room, bomb.c, bomb.in, limit); !errors.Is(err, ErrTooLarge) {
+				if _, err := Decode(bufSize, bomb.c, bomb.in, limit); !errors.Is(err, ErrTooLarge) {
 					b.Fatal(err)
 				}
 			}

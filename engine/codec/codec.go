@@ -9,28 +9,29 @@ import (
 )
 
 var (
-	// ErrCorrupt: the bytes are not what the codec says they are. Nobody can read them, so do not try again.
+	// ErrCorrupt means that the data is invalid for its codec. Retrying cannot help.
 	ErrCorrupt = errors.New("compressed records are corrupt")
-	// ErrTooLarge: the records are larger than the limit given. A larger limit may read them.
+	// ErrTooLarge means that the records exceed the given limit. A larger limit may succeed.
 	ErrTooLarge = errors.New("records are too large when decompressed")
 )
 
-// MaxLimit is the largest limit that Decode takes: a batch's length is an int32, and so is what Java clients can hold of it.
+// MaxLimit is the largest limit that Decode accepts. A batch's length is an int32, as is the buffer size of Java
+// clients.
 const MaxLimit = 1<<31 - 1
 
-// The bound of C1. The factor is the old and the new buffer while the output grows; the overhead is the tables of a decoder
-// and, for zstd, the block by which it notices that the room is used up.
+// The memory bound of C1. The factor covers the old and new buffers while the output grows. The overhead covers a
+// decoder's tables and zstd's extra block for detecting overflow.
 const (
 	MemoryFactor = 3
 	Overhead     = 2 << 20
 )
 
-// firstRoom is the least that a decoder reserves when the input does not say how large the output is.
-const firstRoom = 4 << 10
+// minBuffer is the smallest allocation when the input does not declare its decompressed size.
+const minBuffer = 4 << 10
 
-// Decode decompresses src and appends the result, at most limit bytes, to dst. src is not kept and must not overlap the room
-// behind dst. It allocates nothing when dst has the room (zstd: and 128 KiB more), but for gzip's Huffman tables.
-// Errors: ErrCorrupt (an unknown codec too), ErrTooLarge.
+// Decode decompresses src and appends at most limit bytes to dst. src is not retained and must not overlap dst's spare
+// capacity. If dst has enough capacity (for zstd, 128 KiB extra), Decode allocates only gzip's Huffman tables. Errors:
+// ErrCorrupt (also for an unknown codec), ErrTooLarge.
 func Decode(dst []byte, c batch.Codec, src []byte, limit int) ([]byte, error) {
 	if limit < 0 || limit > MaxLimit {
 		panic(fmt.Sprintf("codec: limit %d is not in [0, %d]", limit, MaxLimit))
@@ -60,8 +61,8 @@ func Decode(dst []byte, c batch.Codec, src []byte, limit int) ([]byte, error) {
 	return out, nil
 }
 
-// Encode compresses src at each codec's default level and appends the result to dst. src is not kept and must not overlap the room behind dst.
-// Errors: only for an unknown codec, and for more than MaxLimit bytes.
+// Encode compresses src at the codec's default level and appends the result to dst. src is not retained and must not
+// overlap dst's spare capacity. It fails only for an unknown codec or more than MaxLimit bytes.
 func Encode(dst []byte, c batch.Codec, src []byte) ([]byte, error) {
 	return Levels{}.Encode(dst, c, src)
 }
@@ -80,18 +81,18 @@ func (a *appender) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// must says that writing to memory failed, which it cannot.
+// must panics on an error that cannot happen when writing to memory.
 func must(err error) {
 	if err != nil {
 		panic("codec: compressing into memory failed: " + err.Error())
 	}
 }
 
-// ensure gives dst, which holds used bytes of output, room for need more. When it has to grow it doubles, so that the copies
-// of a growing output stay below its size, but never beyond left more bytes; need may.
+// ensure grows dst, which holds used bytes of output, to fit need more. It doubles the capacity to amortize copying,
+// but by no more than left bytes unless need is larger.
 func ensure(dst []byte, used, need, left int) []byte {
 	if cap(dst)-len(dst) >= need {
 		return dst
 	}
-	return slices.Grow(dst, max(need, min(max(used, firstRoom), left)))
+	return slices.Grow(dst, max(need, min(max(used, minBuffer), left)))
 }

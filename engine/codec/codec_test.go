@@ -100,22 +100,22 @@ func TestAgreesWithOracle(t *testing.T) {
 	}
 }
 
-// TestLimitIsExact: C1 and C2 at the limit and one below it, with and without room in dst.
+// TestLimitIsExact checks C1 and C2 at the limit and one below it, with and without spare capacity in dst.
 func TestLimitIsExact(t *testing.T) {
 	for _, c := range codecs {
 		for i, plain := range payloads() {
 			for _, packed := range [][]byte{encode(t, c, plain), oracleEncode(t, c, plain)} {
-				for _, room := range []int{0, 10, 2 << 20} {
-					dst := append(make([]byte, 0, 3+room), "abc"...)
+				for _, bufSize := range []int{0, 10, 2 << 20} {
+					dst := append(make([]byte, 0, 3+bufSize), "abc"...)
 					if got, err := Decode(dst, c, packed, len(plain)); err != nil || len(got) != 3+len(plain) {
-						t.Fatalf("codec %d payload %d room %d: %d bytes, %v", c, i, room, len(got), err)
+						t.Fatalf("codec %d payload %d capacity %d: %d bytes, %v", c, i, bufSize, len(got), err)
 					}
 					if len(plain) == 0 {
 						continue
 					}
 					got, err := Decode(dst, c, packed, len(plain)-1)
 					if !errors.Is(err, ErrTooLarge) || string(got) != "abc" {
-						t.Fatalf("codec %d payload %d room %d, limit one short: %q…, %v", c, i, room, got[:3], err)
+						t.Fatalf("codec %d payload %d capacity %d, limit one short: %q…, %v", c, i, bufSize, got[:3], err)
 					}
 				}
 			}
@@ -151,9 +151,9 @@ func TestSnappyForms(t *testing.T) {
 	}
 	for name, in := range map[string][]byte{
 		"nothing":           {},
-		"header cut":        stream[:15],
-		"length cut":        stream[:18],
-		"block cut":         stream[:len(stream)-1],
+		"truncated header":  stream[:15],
+		"truncated length":  stream[:18],
+		"truncated block":   stream[:len(stream)-1],
 		"claims 21 MB":      {0x80, 0x80, 0x80, 0x0a, 0},
 		"length goes past":  append(bytes.Clone(xerialHeader), 0xff, 0xff, 0xff, 0xff, 1),
 		"block claims more": append(bytes.Clone(xerialHeader), 0, 0, 0, 2, 0xff, 0x7f),
@@ -349,28 +349,28 @@ func TestSteadyStateAllocates(t *testing.T) {
 	for _, c := range codecs {
 		packed := encode(t, c, plain)
 		out, back := make([]byte, 0, len(plain)+zstdSlack), make([]byte, 0, 2*len(plain))
-		most := 0.0
+		bound := 0.0
 		if c == batch.Gzip || testenv.Race { // flate builds Huffman link tables; under -race pools drop at random
-			most = 100
+			bound = 100
 		}
 		if n := testing.AllocsPerRun(50, func() {
 			if _, err := Decode(out, c, packed, len(plain)); err != nil {
 				t.Fatal(err)
 			}
-		}); n > most {
+		}); n > bound {
 			t.Errorf("codec %d: %v allocations to decode", c, n)
 		}
 		if n := testing.AllocsPerRun(50, func() {
 			if _, err := Encode(back, c, plain); err != nil {
 				t.Fatal(err)
 			}
-		}); n > most {
+		}); n > bound {
 			t.Errorf("codec %d: %v allocations to encode", c, n)
 		}
 	}
 }
 
-// TestConcurrentUse: the pools hand no coder to two goroutines, and damaged input leaves none in a bad state (C3).
+// The pools never share a coder between goroutines, and corrupt input leaves none in a bad state (C3).
 func TestConcurrentUse(t *testing.T) {
 	all := payloads()
 	var wg sync.WaitGroup
@@ -386,7 +386,7 @@ func TestConcurrentUse(t *testing.T) {
 				}
 				if bad := bytes.Clone(packed); len(bad) > 0 {
 					bad[r.IntN(len(bad))] ^= 1 << r.IntN(8)
-					_, _ = Decode(nil, c, bad[:r.IntN(len(bad)+1)], 1<<20) // only what it leaves behind matters here
+					_, _ = Decode(nil, c, bad[:r.IntN(len(bad)+1)], 1<<20) // only the coder's state afterwards matters
 				}
 				if got, err := Decode(nil, c, packed, len(plain)); err != nil || !bytes.Equal(got, plain) {
 					t.Errorf("codec %d: %d of %d bytes, %v", c, len(got), len(plain), err)
@@ -397,8 +397,8 @@ func TestConcurrentUse(t *testing.T) {
 	wg.Wait()
 }
 
-// fuzzDecode: no panic, bounded output and memory, what is read can be written and read again, and the oracle reads the same
-// (not asked about snappy: franz-go takes only the first header of a stream for one).
+// fuzzDecode checks that output and memory are bounded, and that accepted input round-trips and agrees with the oracle.
+// The oracle is skipped for snappy, because franz-go recognizes only a stream's first header.
 func fuzzDecode(f *testing.F, c batch.Codec) {
 	for _, p := range payloads()[:8] {
 		f.Add(encode(f, c, p), 1<<16)
@@ -421,7 +421,7 @@ func fuzzDecode(f *testing.F, c batch.Codec) {
 		if c != batch.Snappy {
 			want, err := kgo.DefaultDecompressor().Decompress(in, kgo.CompressionCodecType(c))
 			if err != nil && c == batch.Gzip && in[len(in)-1] == 0 {
-				return // the oracle does not pass over zeros behind the last member
+				return // the oracle does not skip zeros after the last member
 			}
 			if err != nil || !bytes.Equal(want, got) {
 				t.Fatalf("the oracle reads %d bytes, not %d, %v", len(want), len(got), err)

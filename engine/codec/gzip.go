@@ -26,7 +26,7 @@ func (g *gunzipper) start(src []byte) error {
 	return g.member()
 }
 
-// free gives the gunzipper back. The pool must not hold the caller's bytes.
+// free returns the gunzipper to the pool, without a reference to the caller's bytes.
 func (g *gunzipper) free() {
 	g.in = nil
 	g.src.Reset(nil)
@@ -41,8 +41,8 @@ func (g *gunzipper) member() error {
 	return nil
 }
 
-// read decompresses into p, across the members. Zeros behind the last one are passed over, as gzip(1) and Java do. Errors: io.EOF, with
-// nothing read, when all checksums were right; ErrCorrupt.
+// read decompresses into p across members, and skips trailing zeros as gzip(1) and Java do. Errors: io.EOF, with
+// nothing read, after all checksums have been verified; ErrCorrupt.
 func (g *gunzipper) read(p []byte) (int, error) {
 	for {
 		n, err := g.r.Read(p)
@@ -87,7 +87,7 @@ func decodeGzip(dst, src []byte, limit int) ([]byte, error) {
 	}
 }
 
-// atLimit tells an output of exactly limit bytes from a larger one. Only here is the checksum at the end reached.
+// atLimit distinguishes an output of exactly limit bytes from a larger one, and reaches the final checksum.
 func (g *gunzipper) atLimit(limit int) error {
 	for {
 		n, err := g.read(g.over[:])

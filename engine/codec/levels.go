@@ -11,11 +11,11 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Levels say how hard each codec tries, in Kafka's numbers (KIP-390). The zero value is the defaults; what is out of range counts as the
-// nearest that is in it.
+// Levels holds each codec's compression level, in Kafka's numbering (KIP-390). The zero value means the defaults, and
+// values out of range are clamped.
 type Levels struct {
 	Gzip int // 1 (fast) to 9 (small); -1 and 0 are the library's default
-	LZ4  int // 1 to 17; 9 and 0 are the fast way, as in Kafka
+	LZ4  int // 1 to 17; 9 and 0 select the fast compressor, as in Kafka
 	Zstd int // up to 22; 0 is 3. The library has four steps: below 3, from 3, from 6, from 10
 }
 
@@ -39,7 +39,7 @@ func (l Levels) Encode(dst []byte, c batch.Codec, src []byte) ([]byte, error) {
 	return dst, fmt.Errorf("codec %d is unknown: give one of 0 to %d", c, batch.Zstd)
 }
 
-// pools keeps encoders by level: one that was made for another would not do.
+// pools keeps one pool of encoders for each level.
 type pools[L comparable] struct{ byLevel sync.Map }
 
 func (p *pools[L]) at(level L) *sync.Pool {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestLevels: at every level that Kafka has, others can read what is written, and a higher one ends below a lower.
+// The oracle can read the output of every Kafka level, and a higher level compresses better.
 func TestLevels(t *testing.T) {
 	plain := payloads()[6] // 100 bytes of text
 	large := payloads()[16]

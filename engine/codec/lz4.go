@@ -47,7 +47,7 @@ type lz4Frame struct {
 	content uint64 // bytes in the whole frame, if flg has lz4ContentSize
 }
 
-// lz4Blocks takes the frames of a stream apart, block by block.
+// lz4Blocks splits a stream of frames into blocks.
 type lz4Blocks struct {
 	src    []byte // what is left
 	frame  lz4Frame
@@ -56,8 +56,8 @@ type lz4Blocks struct {
 	sum    xxhash // of them
 }
 
-// next gives the next block. Errors: io.EOF after the last frame; ErrCorrupt; ErrTooLarge for a frame that says it holds more than limit
-// bytes.
+// next returns the next block. Errors: io.EOF after the last frame; ErrCorrupt; ErrTooLarge for a frame that declares
+// more than limit bytes.
 func (s *lz4Blocks) next(limit int) (block []byte, stored bool, err error) {
 	for {
 		if !s.inside {
@@ -87,7 +87,7 @@ func (s *lz4Blocks) next(limit int) (block []byte, stored bool, err error) {
 	}
 }
 
-// cut takes a block of n bytes off src.
+// cut consumes a block of n bytes.
 func (s *lz4Blocks) cut(n int) ([]byte, error) {
 	if n > s.frame.block || n > len(s.src) {
 		return nil, corrupt("lz4: block of %d bytes, the largest allowed has %d and %d are left", n, s.frame.block, len(s.src))
@@ -102,14 +102,14 @@ func (s *lz4Blocks) cut(n int) ([]byte, error) {
 	return block, nil
 }
 
-// took is to be called with what each block held.
-func (s *lz4Blocks) took(plain []byte) {
+// decoded must be called with each block's decompressed content.
+func (s *lz4Blocks) decoded(plain []byte) {
 	if s.held += uint64(len(plain)); s.frame.flg&lz4ContentSum != 0 {
 		s.sum.write(plain)
 	}
 }
 
-// end looks at what follows the end mark of a frame.
+// end checks the content size and checksum after a frame's end mark.
 func (s *lz4Blocks) end() error {
 	if s.inside = false; s.frame.flg&lz4ContentSize != 0 && s.held != s.frame.content {
 		return corrupt("lz4: frame holds %d bytes, it says %d", s.held, s.frame.content)
@@ -141,12 +141,12 @@ func decodeLZ4(dst, src []byte, limit int) ([]byte, error) {
 		if dst, err = s.frame.appendBlock(dst, begin, block, stored, left); err != nil {
 			return nil, err
 		}
-		s.took(dst[before:])
+		s.decoded(dst[before:])
 	}
 }
 
-// lz4Room is how much a block can hold, as the first frame says.
-func lz4Room(src []byte, limit int) (int, error) {
+// lz4BufferSize returns the largest decompressed block size, according to the first frame.
+func lz4BufferSize(src []byte, limit int) (int, error) {
 	if len(src) == 0 {
 		return 0, errNoLZ4
 	}
@@ -184,8 +184,8 @@ func cutLZ4Header(src []byte) (f lz4Frame, rest []byte, err error) {
 	return f, src[size:], nil
 }
 
-// appendBlock takes room for one byte more than the limit at most: a block that needs more is too large, or so corrupt that
-// nobody can tell.
+// appendBlock decompresses into at most limit+1 bytes. A block that needs more is reported as too large, although it
+// may be corrupt.
 func (f lz4Frame) appendBlock(dst []byte, begin int, block []byte, stored bool, limit int) ([]byte, error) {
 	if stored {
 		if len(block) > limit {
@@ -193,11 +193,11 @@ func (f lz4Frame) appendBlock(dst []byte, begin int, block []byte, stored bool, 
 		}
 		return append(ensure(dst, len(dst)-begin, len(block), limit), block...), nil
 	}
-	most := min(f.block, lz4MaxRatio*len(block))
-	dst = ensure(dst, len(dst)-begin, min(most, limit+1), limit)
-	n, err := lz4.UncompressBlock(block, dst[len(dst):len(dst)+min(most, limit+1)])
+	bound := min(f.block, lz4MaxRatio*len(block))
+	dst = ensure(dst, len(dst)-begin, min(bound, limit+1), limit)
+	n, err := lz4.UncompressBlock(block, dst[len(dst):len(dst)+min(bound, limit+1)])
 	switch {
-	case n > limit || err != nil && limit < most:
+	case n > limit || err != nil && limit < bound:
 		return nil, tooLarge(limit)
 	case err != nil:
 		return nil, corrupt("lz4: block of %d bytes: %v", len(block), err)

@@ -7,54 +7,55 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// gzipWindow is how much of gzip's output a Reader gives at once.
+// gzipWindow is the size of the pieces that a Reader yields for gzip.
 const gzipWindow = 32 << 10
 
-// Reader decompresses records piece by piece, for who only walks them (it is a batch.Pieces): gzip, lz4 and snappy-java's stream in
-// windows of 32 KiB to 4 MiB, which stay in the processor's cache; one raw block of snappy, and zstd, at once, as the libraries do these
-// faster so.
+// Reader decompresses records incrementally, and implements batch.Pieces. It yields gzip, lz4 and snappy-java's stream
+// in windows of 32 KiB to 4 MiB, which stay in the CPU cache. It yields raw snappy and zstd in one piece, which is
+// faster in those libraries.
 //
 //	err := r.Reset(b.Codec(), b.Records(), 16<<20)
 //	s := b.Scan(r)
 //	for s.Next() { … }
 //	r.Free(1 << 20)
 //
-// The zero value is ready for Reset. It is for one goroutine. Used again and again it allocates nothing, but for gzip's Huffman tables.
+// The zero value is ready for Reset. A Reader is not safe for concurrent use. When reused, it allocates only gzip's
+// Huffman tables.
 type Reader struct {
-	codec  batch.Codec
-	src    []byte // of snappy's stream what is left
-	limit  int
-	left   int // of limit
-	room   int
-	buf    []byte
-	stream bool // snappy-java's
-	lz4    lz4Blocks
-	gzip   *gunzipper
-	done   bool // all was given, or an error
+	codec   batch.Codec
+	src     []byte // the remaining input
+	limit   int
+	left    int // of limit
+	bufSize int
+	buf     []byte
+	stream  bool // snappy-java's
+	lz4     lz4Blocks
+	gzip    *gunzipper
+	done    bool // all pieces were returned, or an error occurred
 }
 
-// Reset begins with src, which may hold limit bytes at most and must stay as it is until Free. Errors: ErrCorrupt (an unknown codec, too),
-// ErrTooLarge, as far as sizes can tell.
+// Reset starts reading src, which may decompress to at most limit bytes and must not change until Free. Errors:
+// ErrCorrupt (also for an unknown codec), and ErrTooLarge if the declared sizes exceed the limit.
 func (r *Reader) Reset(c batch.Codec, src []byte, limit int) error {
 	r.Free(cap(r.buf))
 	r.codec, r.src, r.limit, r.left, r.done = c, src, limit, limit, false
 	var err error
 	switch c {
 	case batch.None:
-		if r.room = 0; len(src) > limit {
+		if r.bufSize = 0; len(src) > limit {
 			err = tooLarge(limit)
 		}
 	case batch.Gzip:
-		r.room = gzipWindow
+		r.bufSize = gzipWindow
 	case batch.Snappy:
 		r.stream = bytes.HasPrefix(src, xerialMagic)
-		r.room, err = snappyRoom(src, limit)
+		r.bufSize, err = snappyBufferSize(src, limit)
 	case batch.LZ4:
 		r.lz4.src = src
-		r.room, err = lz4Room(src, limit)
+		r.bufSize, err = lz4BufferSize(src, limit)
 	case batch.Zstd:
-		if r.room, err = zstdRoom(src, limit); err == nil {
-			r.room += zstdSlack
+		if r.bufSize, err = zstdBufferSize(src, limit); err == nil {
+			r.bufSize += zstdSlack
 		}
 	default:
 		err = corrupt("codec %d is unknown", c)
@@ -63,11 +64,11 @@ func (r *Reader) Reset(c batch.Codec, src []byte, limit int) error {
 	return err
 }
 
-// Room is how many bytes of memory the Reader needs for its pieces, beside the tables of its decoder; where lz4's frames differ, as the
-// first one says. They are taken by the first Next.
-func (r *Reader) Room() int { return r.room }
+// BufferSize returns the bytes that the first Next allocates for pieces, excluding the decoder's tables. For lz4 it is
+// based on the first frame.
+func (r *Reader) BufferSize() int { return r.bufSize }
 
-// Free lets go of what Reset was given, and of the Reader's memory where that is more than keep bytes.
+// Free drops the reference to the input, and the buffer too if it is larger than keep bytes.
 func (r *Reader) Free(keep int) {
 	if r.gzip != nil {
 		r.gzip.free()
@@ -79,14 +80,14 @@ func (r *Reader) Free(keep int) {
 	}
 }
 
-// Next gives the next piece, which is good until the next call. Errors: io.EOF after the last, when all checksums were right; ErrCorrupt;
-// ErrTooLarge.
+// Next returns the next piece, which is valid until the next call. Errors: io.EOF after the last piece, once all
+// checksums have been verified; ErrCorrupt; ErrTooLarge.
 func (r *Reader) Next() ([]byte, error) {
 	if r.done {
 		return nil, io.EOF
 	}
-	if cap(r.buf) < r.room {
-		r.buf = make([]byte, r.room)
+	if cap(r.buf) < r.bufSize {
+		r.buf = make([]byte, r.bufSize)
 	}
 	piece, err := r.next()
 	if err != nil {
@@ -110,7 +111,7 @@ func (r *Reader) next() ([]byte, error) {
 		return r.nextLZ4()
 	case batch.Zstd:
 		r.done = true
-		return zstdInto(r.buf[:0], r.src, r.room-zstdSlack, r.limit)
+		return zstdInto(r.buf[:0], r.src, r.bufSize-zstdSlack, r.limit)
 	}
 	r.done = true
 	return r.src, nil
@@ -145,8 +146,8 @@ func (r *Reader) nextLZ4() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if stored { // as it is
-		r.lz4.took(block)
+	if stored { // uncompressed
+		r.lz4.decoded(block)
 		return block, nil
 	}
 	out, err := r.lz4.frame.appendBlock(r.buf[:0], 0, block, false, r.left)
@@ -154,6 +155,6 @@ func (r *Reader) nextLZ4() ([]byte, error) {
 		return nil, err
 	}
 	r.buf = out[:0]
-	r.lz4.took(out)
+	r.lz4.decoded(out)
 	return out, nil
 }

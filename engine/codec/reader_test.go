@@ -30,7 +30,7 @@ func readAll(r *Reader, c batch.Codec, packed []byte, limit int) ([]byte, error)
 	}
 }
 
-// TestReaderAgreesWithDecode: one Reader, used for everything, gives what Decode gives, and keeps to the same limit.
+// A reused Reader returns what Decode returns, and enforces the same limit.
 func TestReaderAgreesWithDecode(t *testing.T) {
 	var r Reader
 	for _, c := range codecs {
@@ -46,7 +46,7 @@ func TestReaderAgreesWithDecode(t *testing.T) {
 				}
 				if n := len(packed); c != batch.None && n > 0 {
 					if got, err := readAll(&r, c, packed[:n-1], len(plain)); err == nil {
-						t.Fatalf("codec %d payload %d, cut off: %d bytes", c, i, len(got))
+						t.Fatalf("codec %d payload %d, truncated: %d bytes", c, i, len(got))
 					}
 				}
 			}
@@ -54,8 +54,8 @@ func TestReaderAgreesWithDecode(t *testing.T) {
 	}
 }
 
-// TestReaderKeepsToItsRoom: what a bomb says and holds takes no more memory than Room says and the limit allows.
-func TestReaderKeepsToItsRoom(t *testing.T) {
+// A decompression bomb uses no more memory than BufferSize and the limit allow.
+func TestReaderMemoryIsBounded(t *testing.T) {
 	zeros := make([]byte, 64<<20)
 	const limit = 1 << 20
 	for name, in := range map[string]struct {
@@ -79,8 +79,8 @@ func TestReaderKeepsToItsRoom(t *testing.T) {
 			if !errors.Is(err, ErrTooLarge) {
 				t.Errorf("%s: %v", name, err)
 			}
-		}); cap(r.buf) > r.Room()+8192 || r.Room() > limit+zstdSlack || n > limit+Overhead {
-			t.Errorf("%s: room for %d bytes, %d taken, %d allocated", name, r.Room(), cap(r.buf), n)
+		}); cap(r.buf) > r.BufferSize()+8192 || r.BufferSize() > limit+zstdSlack || n > limit+Overhead {
+			t.Errorf("%s: BufferSize %d, buffer of %d bytes, %d allocated", name, r.BufferSize(), cap(r.buf), n)
 		}
 		if r.Free(0); r.buf != nil {
 			t.Errorf("%s: Free keeps %d bytes", name, cap(r.buf))
@@ -93,9 +93,9 @@ func TestReaderAllocatesNothing(t *testing.T) {
 	var r Reader
 	for _, c := range codecs {
 		packed := encode(t, c, plain)
-		most := 0.0
+		bound := 0.0
 		if c == batch.Gzip || testenv.Race { // as in TestSteadyStateAllocates
-			most = 100
+			bound = 100
 		}
 		if n := testing.AllocsPerRun(50, func() {
 			if err := r.Reset(c, packed, len(plain)); err != nil {
@@ -108,7 +108,7 @@ func TestReaderAllocatesNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-		}); n > most {
+		}); n > bound {
 			t.Errorf("codec %d: %v allocations", c, n)
 		}
 	}
@@ -131,8 +131,8 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// TestZerosBehindGzip: gzip(1) and Java's GZIPInputStream pass over them.
-func TestZerosBehindGzip(t *testing.T) {
+// gzip(1) and Java's GZIPInputStream skip trailing zeros.
+func TestZerosAfterGzip(t *testing.T) {
 	one := encode(t, batch.Gzip, []byte("one"))
 	padded := append(bytes.Clone(one), make([]byte, 300)...)
 	var r Reader
@@ -145,7 +145,7 @@ func TestZerosBehindGzip(t *testing.T) {
 			t.Errorf("Reader, limit %d: %q, %v", limit, got, err)
 		}
 	}
-	for name, in := range map[string][]byte{"junk behind": append(bytes.Clone(one), "ju\x00\x00"...), "only zeros": make([]byte, 30), "a member behind zeros": append(bytes.Clone(padded), one...)} {
+	for name, in := range map[string][]byte{"trailing junk": append(bytes.Clone(one), "ju\x00\x00"...), "only zeros": make([]byte, 30), "a member after zeros": append(bytes.Clone(padded), one...)} {
 		if got, err := Decode(nil, batch.Gzip, in, 1<<20); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}

@@ -27,12 +27,12 @@ const (
 	xerialBlock      = 32 << 10 // bytes of records to a block, snappy-java's default
 )
 
-// maxSnappyRatio is how much larger than itself a raw block can become: the best element is 3 bytes that copy 64. A block
-// that claims more is corrupt, and is refused before the memory it claims is taken.
+// maxSnappyRatio bounds a raw block's expansion: the best element is 3 bytes that copy 64. A block that claims more is
+// rejected as corrupt before any allocation.
 const maxSnappyRatio = 22
 
-// decodeSnappy goes over the blocks of a stream twice: each says how much it holds, so what is too large is refused before anything is
-// decompressed, and the room is taken at once.
+// decodeSnappy makes two passes over a stream. The first sums the declared block sizes, so that oversized input is
+// rejected before decompression and the output is allocated once.
 func decodeSnappy(dst, src []byte, limit int) ([]byte, error) {
 	if !bytes.HasPrefix(src, xerialMagic) {
 		return decodeSnappyBlock(dst, len(dst), src, limit)
@@ -53,7 +53,7 @@ func decodeSnappy(dst, src []byte, limit int) ([]byte, error) {
 	return dst, nil
 }
 
-// claimedSnappy is how much the blocks of a stream say they hold, together at most limit, and the largest of them.
+// claimedSnappy returns the total and the largest declared size of a stream's blocks. The total must not exceed limit.
 func claimedSnappy(src []byte, limit int) (all, largest int, err error) {
 	err = eachSnappyBlock(src, func(block []byte) error {
 		n, err := snappyLen(block, limit-all)
@@ -63,8 +63,8 @@ func claimedSnappy(src []byte, limit int) (all, largest int, err error) {
 	return all, largest, err
 }
 
-// snappyRoom is how much the largest block holds.
-func snappyRoom(src []byte, limit int) (int, error) {
+// snappyBufferSize returns the decompressed size of the largest block.
+func snappyBufferSize(src []byte, limit int) (int, error) {
 	if !bytes.HasPrefix(src, xerialMagic) {
 		return snappyLen(src, limit)
 	}
@@ -89,11 +89,11 @@ func eachSnappyBlock(src []byte, f func(block []byte) error) error {
 	}
 }
 
-// cutSnappyBlock takes the next block of a stream off src, and headers before it; io.EOF where there is none.
+// cutSnappyBlock returns the next block of a stream, skipping headers, or io.EOF.
 func cutSnappyBlock(src []byte) (block, rest []byte, err error) {
 	for bytes.HasPrefix(src, xerialMagic) {
 		if len(src) < xerialHeaderSize {
-			return nil, nil, corrupt("snappy stream header of %d bytes, it has %d", len(src), xerialHeaderSize)
+			return nil, nil, corrupt("snappy stream header of %d bytes, want %d", len(src), xerialHeaderSize)
 		}
 		src = src[xerialHeaderSize:]
 	}
@@ -110,7 +110,7 @@ func cutSnappyBlock(src []byte) (block, rest []byte, err error) {
 	return src[:n], src[n:], nil
 }
 
-// snappyLen is how much a block says it holds, which is possible, and at most limit.
+// snappyLen returns a block's declared size, after checking that it is plausible and at most limit.
 func snappyLen(block []byte, limit int) (int, error) {
 	n, err := s2.DecodedLen(block)
 	switch {

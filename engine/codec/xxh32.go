@@ -23,7 +23,7 @@ func xxh32(p []byte) uint32 {
 
 // xxhash is XXH32 with seed 0 of what is written, in any pieces. The zero value is ready.
 type xxhash struct {
-	lanes [4]uint32 // less their seeds
+	lanes [4]uint32 // minus their seeds
 	size  uint32
 	rest  [16]byte // size%16 bytes that do not fill a stripe yet
 }
@@ -48,7 +48,7 @@ func (x *xxhash) write(p []byte) {
 	copy(x.rest[:], p)
 }
 
-// stripes takes all whole stripes of 16 bytes off p.
+// stripes consumes all whole 16-byte stripes of p.
 func (x *xxhash) stripes(p []byte) []byte {
 	a, b, c, d := x.lanes[0]+xxhSeeds[0], x.lanes[1]+xxhSeeds[1], x.lanes[2]+xxhSeeds[2], x.lanes[3]+xxhSeeds[3]
 	for ; len(p) >= 16; p = p[16:] {

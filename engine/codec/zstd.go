@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// zstdWindow is the largest window that is read. A window is no memory here: a whole frame is decoded into the output.
-	// So the output's limit must not limit the window, as WithDecoderMaxMemory does: Java's producer names a window of 2 MiB
-	// for a batch of 100 bytes.
+	// zstdWindow is the largest window that is accepted. It costs no memory, because a whole frame is decoded into the
+	// output. The output limit must therefore not restrict the window, as WithDecoderMaxMemory would: Java's producer
+	// declares a 2 MiB window for a 100-byte batch.
 	zstdWindow      = 128 << 20
 	zstdWriteWindow = 1 << 20
-	zstdBlock       = 128 << 10      // the most that a block holds
-	zstdSlack       = zstdBlock + 64 // a block, and what the library's copies may touch behind it
+	zstdBlock       = 128 << 10      // maximum decompressed block size
+	zstdSlack       = zstdBlock + 64 // one block, plus what the library's copies may write past it
 )
 
 var zstdDecoders = sync.Pool{New: func() any {
@@ -25,42 +25,41 @@ var zstdDecoders = sync.Pool{New: func() any {
 	return d
 }}
 
-// decodeZstd decodes into room for all that the frames can hold, as the headers of their blocks tell: Java's producer does not say in the
-// frame how large its content is.
+// decodeZstd sizes its buffer from the block headers, because Java's producer omits the frame's content size.
 //
-// The library reports a block that does not fit as any other damage. So there is always one block more room than counted: who
-// fails with the counted room used up ran out of it, and who fails before did not.
+// The library reports a block that does not fit like any other corruption. The buffer therefore has one extra block: a
+// failure beyond the computed size is an overflow, and an earlier one is corruption.
 func decodeZstd(dst, src []byte, limit int) ([]byte, error) {
-	room, err := zstdRoom(src, limit)
+	bufSize, err := zstdBufferSize(src, limit)
 	if err != nil {
 		return nil, err
 	}
-	return zstdInto(dst, src, room, limit)
+	return zstdInto(dst, src, bufSize, limit)
 }
 
-// zstdInto decodes into as much room as zstdRoom said.
-func zstdInto(dst, src []byte, room, limit int) ([]byte, error) {
+// zstdInto decodes into a buffer of the size that zstdBufferSize returned.
+func zstdInto(dst, src []byte, bufSize, limit int) ([]byte, error) {
 	d := zstdDecoders.Get().(*zstd.Decoder)
 	defer zstdDecoders.Put(d)
 	begin := len(dst)
-	dst = slices.Grow(dst, room+zstdSlack)
-	out, err := d.DecodeAll(src, dst[begin:begin:begin+room+zstdSlack])
+	dst = slices.Grow(dst, bufSize+zstdSlack)
+	out, err := d.DecodeAll(src, dst[begin:begin:begin+bufSize+zstdSlack])
 	switch {
-	case err == nil && len(out) <= room:
+	case err == nil && len(out) <= bufSize:
 		return append(dst, out...), nil // the library may have moved it; where it has not, this copies a slice onto itself
-	case room == limit && (err == nil || len(out) > room || errors.Is(err, zstd.ErrDecoderSizeExceeded)):
+	case bufSize == limit && (err == nil || len(out) > bufSize || errors.Is(err, zstd.ErrDecoderSizeExceeded)):
 		return nil, tooLarge(limit)
 	}
 	return nil, corrupt("zstd: %v", err)
 }
 
-// zstdRoom is how much the frames in src hold at most, and at most limit. Frames whose sizes alone go beyond the limit are refused before
-// anything is decompressed.
-func zstdRoom(src []byte, limit int) (int, error) {
+// zstdBufferSize returns an upper bound of the decompressed size, capped at limit. It rejects frames whose declared
+// sizes exceed the limit.
+func zstdBufferSize(src []byte, limit int) (int, error) {
 	if len(src) == 0 {
 		return 0, corrupt("zstd: no frame")
 	}
-	claimed, most := uint64(0), 0
+	claimed, bound := uint64(0), 0
 	for rest := src; len(rest) > 0; {
 		var h zstd.Header
 		if err := h.Decode(rest); err != nil {
@@ -71,21 +70,21 @@ func zstdRoom(src []byte, limit int) (int, error) {
 		}
 		size, held, ok := zstdFrame(rest, &h)
 		if !ok {
-			return 0, corrupt("zstd: a frame ends too soon")
+			return 0, corrupt("zstd: truncated frame")
 		}
 		if h.HasFCS {
 			held = min(held, int(h.FrameContentSize))
 		}
-		rest, most = rest[size:], min(most+held, limit)
+		rest, bound = rest[size:], min(bound+held, limit)
 	}
-	return most, nil
+	return bound, nil
 }
 
-// zstdFrame is how long a frame is and how much it holds at most, by the headers of its blocks (RFC 8878, 3.1.1.2); false when src ends
-// before the frame does.
+// zstdFrame returns a frame's length and maximum decompressed size, from its block headers (RFC 8878, 3.1.1.2). ok is
+// false if the frame is truncated.
 //
-//	bits   0        1..2                                  3..23
-//	       last     0 raw, 1 one byte repeated, 2 packed   bytes that follow (of type 1: one, which stands for so many)
+//	bits   0        1..2                           3..23
+//	       last     0 raw, 1 RLE, 2 compressed     size (for RLE: the repeat count of the one byte that follows)
 func zstdFrame(src []byte, h *zstd.Header) (size, held int, ok bool) {
 	if h.Skippable {
 		size = h.HeaderSize + int(h.SkippableSize)

@@ -59,7 +59,7 @@ func (w *watcher) wait(end batch.Offset) error {
 	return w.err
 }
 
-// log is an open log and how many batches it was given.
+// log is an open log and the number of batches appended to it.
 type log struct {
 	*engine.Log
 	w *watcher
@@ -93,7 +93,7 @@ func (s *store) open(name string, d engine.Durability) (*log, error) {
 	return s.logs[name], nil
 }
 
-// makeBatch is the i-th batch: 1 to 5 records, the codecs in turn, the producer 7 or none, and a size that differs.
+// makeBatch returns batch i: 1 to 5 records of varying size, with the codecs in rotation.
 func makeBatch(i int) batch.Batch {
 	b := batch.Builder{}
 	for j := range i%5 + 1 {
@@ -189,7 +189,7 @@ func build(t testing.TB, fs disk.FS, dir string) *store {
 	return s
 }
 
-// sealed waits until every segment of a log but the last has its seal.
+// sealed waits until every segment of a log except the last is sealed.
 func (s *store) sealed(t testing.TB, name string) {
 	t.Helper()
 	hang.Until(func() bool {
@@ -208,7 +208,7 @@ func (s *store) sealed(t testing.TB, name string) {
 	})
 }
 
-// removed waits until nothing that was dropped is left.
+// removed waits until all dropped logs are deleted.
 func (s *store) removed(t testing.TB) {
 	t.Helper()
 	hang.Until(func() bool {
@@ -225,14 +225,14 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// gathered is a sink that keeps everything.
-type gathered struct {
+// collector is a sink that keeps everything.
+type collector struct {
 	rows     []inspect.Row
 	findings []inspect.Finding
 	kinds    map[string]int
 }
 
-func (g *gathered) Row(r inspect.Row) error {
+func (g *collector) Row(r inspect.Row) error {
 	if g.kinds == nil {
 		g.kinds = map[string]int{}
 	}
@@ -241,12 +241,12 @@ func (g *gathered) Row(r inspect.Row) error {
 	return nil
 }
 
-func (g *gathered) Finding(f inspect.Finding) error {
+func (g *collector) Finding(f inspect.Finding) error {
 	g.findings = append(g.findings, f)
 	return nil
 }
 
-func (g *gathered) damage() (out []inspect.Finding) {
+func (g *collector) corruption() (out []inspect.Finding) {
 	for _, f := range g.findings {
 		if f.Damage {
 			out = append(out, f)
@@ -255,16 +255,16 @@ func (g *gathered) damage() (out []inspect.Finding) {
 	return out
 }
 
-func look(t testing.TB, fs disk.FS, name string, o inspect.Options) *gathered {
+func inspectPath(t testing.TB, fs disk.FS, name string, o inspect.Options) *collector {
 	t.Helper()
-	g := &gathered{}
+	g := &collector{}
 	if err := inspect.Path(inspect.ReadOnly(fs), name, o, g); err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
 	return g
 }
 
-// files reads all files below a folder.
+// files reads all files below a directory.
 func files(t testing.TB, fs disk.FS, dir string) map[string][]byte {
 	t.Helper()
 	out := map[string][]byte{}
@@ -290,11 +290,11 @@ func files(t testing.TB, fs disk.FS, dir string) map[string][]byte {
 	return out
 }
 
-// synced is what a disk has after a power cut at this moment: the commit log has what was flushed, and no segment has, though the engine may have
-// written it there.
+// synced returns the disk after a power cut that loses all unsynced data: flushed records are in the commit log but not
+// in their segments.
 func synced(m *disk.Mem) *disk.Mem { return m.Crash(rand.New(rand.NewPCG(1, 1)), 0) }
 
-// diskOf makes a memory disk of files.
+// diskOf returns an in-memory disk that holds the files.
 func diskOf(t testing.TB, all map[string][]byte) *disk.Mem {
 	t.Helper()
 	m := disk.NewMem()

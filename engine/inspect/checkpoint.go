@@ -11,7 +11,7 @@ import (
 
 var le = binary.LittleEndian
 
-// The checkpoint: drawn in engine/internal/commit/checkpoint.go.
+// The checkpoint format; see engine/internal/commit/checkpoint.go.
 const (
 	checkpointMagic  = "SBCHKPT3"
 	checkpointHeader = 40
@@ -20,42 +20,42 @@ const (
 	maxName          = 255
 )
 
-// known is what a checkpoint says.
-type known struct {
+// checkpointState is the content of a checkpoint.
+type checkpointState struct {
 	lsn   uint64
 	next  uint64 // log id
 	clean bool
-	file  uint32 // sequence of the newest commit-log file in use, plus 1; 0: none
+	file  uint32 // sequence of the newest commit log file in use, plus 1; 0 if there is none
 	logs  map[uint64]*logState
 }
 
 // logState is one log as of the checkpoint.
 type logState struct {
-	id         uint64
-	name       string
-	start, end batch.Offset
-	segment    batch.Offset
-	position   int64
-	lsn        uint64
-	cuts       uint32
-	unlogged   bool
-	cutting    bool
-	compacted  bool
-	placing    bool
-	cleaned    batch.Offset
-	prefixes   uint32
-	rolled     int64 // segments below that one without a seal
-	half       bool  // a copy that lacks something still
+	id          uint64
+	name        string
+	start, end  batch.Offset
+	segment     batch.Offset
+	position    int64
+	lsn         uint64
+	truncations uint32
+	unlogged    bool
+	truncating  bool
+	compacted   bool
+	placing     bool
+	cleaned     batch.Offset
+	prefixes    uint32
+	rolled      int64 // number of earlier segments that are not sealed
+	initialSync bool  // a replica in initial sync
 }
 
-// checkpoint reads the file. k is nil when it cannot be believed.
-func (r checkpoints) checkpoint(name string, keep bool) (k *known, err error) {
+// checkpoint reads a checkpoint file. k is nil if it is invalid.
+func (r checkpoints) checkpoint(name string, keep bool) (k *checkpointState, err error) {
 	w, err := r.open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer w.close()
-	k = &known{logs: map[uint64]*logState{}}
+	k = &checkpointState{logs: map[uint64]*logState{}}
 	good, n, err := r.checkpointHeader(w, k)
 	if err != nil || n < 0 {
 		return nil, err
@@ -67,10 +67,10 @@ func (r checkpoints) checkpoint(name string, keep bool) (k *known, err error) {
 			return nil, err
 		}
 		if bad != "" {
-			return nil, r.damage(at(name, pos, w.size), "log %d of %d: %s; restore the file from a copy", i, n, bad)
+			return nil, r.corrupt(at(name, pos, w.size), "log %d of %d: %s; restore the file from a backup", i, n, bad)
 		}
 		if keep && len(k.logs) >= MaxLogs {
-			return nil, fmt.Errorf("%s names more than %d logs: too many to be compared with their folders; verify the folders one by one", name, MaxLogs)
+			return nil, fmt.Errorf("%s lists more than %d logs, too many to verify together; verify their directories one by one", name, MaxLogs)
 		}
 		if keep {
 			k.logs[s.id] = s
@@ -84,7 +84,7 @@ func (r checkpoints) checkpoint(name string, keep bool) (k *known, err error) {
 	}
 	if pos != w.size {
 		good = false
-		err = r.damage(at(name, pos, w.size), "%d bytes after the last of %d logs", w.size-pos, n)
+		err = r.corrupt(at(name, pos, w.size), "%d bytes after the last of %d logs", w.size-pos, n)
 	}
 	if !good {
 		return nil, err
@@ -92,14 +92,14 @@ func (r checkpoints) checkpoint(name string, keep bool) (k *known, err error) {
 	return k, err
 }
 
-// checkpointHeader reads and shows the header; n is below 0 when nothing that follows can be read.
-func (r checkpoints) checkpointHeader(w *window, k *known) (good bool, n int64, err error) {
+// checkpointHeader reads and prints the header. n is negative if the rest cannot be read.
+func (r checkpoints) checkpointHeader(w *window, k *checkpointState) (good bool, n int64, err error) {
 	h, err := w.bytes(0, int(min(checkpointHeader, w.size)))
 	if err != nil {
 		return false, -1, r.unreadable(w, 0, err)
 	}
 	if len(h) < checkpointHeader || string(h[:8]) != checkpointMagic {
-		return false, -1, r.damage(at(w.name, 0, w.size), "not a checkpoint: it does not begin with %q; restore it or the data directory from a copy", checkpointMagic)
+		return false, -1, r.corrupt(at(w.name, 0, w.size), "not a checkpoint: it does not begin with %q; restore the file or the data directory from a backup", checkpointMagic)
 	}
 	crc := le.Uint32(h[8:])
 	n = int64(le.Uint32(h[12:]))
@@ -111,7 +111,7 @@ func (r checkpoints) checkpointHeader(w *window, k *known) (good bool, n int64, 
 	got := crc32.Update(rest, castagnoli, []byte(checkpointMagic))
 	good = got == crc
 	if !good {
-		if err := r.damage(at(w.name, 0, w.size), "the checksum is %s, the header says %s; restore it or the data directory from a copy", hex32(got), hex32(crc)); err != nil {
+		if err := r.corrupt(at(w.name, 0, w.size), "checksum is %s, but the header says %s; restore the file or the data directory from a backup", hex32(got), hex32(crc)); err != nil {
 			return false, -1, err
 		}
 	}
@@ -122,10 +122,10 @@ func (r checkpoints) checkpointHeader(w *window, k *known) (good bool, n int64, 
 	return good, n, err
 }
 
-// checkpointLog reads one log. bad says why it cannot be.
+// checkpointLog reads one log entry. bad describes an invalid one.
 func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int64, bad string, err error) {
 	if w.size-pos < logStateSize {
-		return nil, 0, fmt.Sprintf("%d bytes are left, it needs %d at least", w.size-pos, logStateSize), nil
+		return nil, 0, fmt.Sprintf("only %d bytes remain, want at least %d", w.size-pos, logStateSize), nil
 	}
 	b, err := w.bytes(pos, logStateSize)
 	if err != nil {
@@ -134,12 +134,12 @@ func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int6
 	flags := le.Uint32(b[52:])
 	s = &logState{
 		id: le.Uint64(b), start: batch.Offset(le.Uint64(b[8:])), end: batch.Offset(le.Uint64(b[16:])), segment: batch.Offset(le.Uint64(b[24:])),
-		position: int64(le.Uint32(b[32:])), lsn: le.Uint64(b[40:]), cuts: le.Uint32(b[48:]), unlogged: flags&1 != 0, cutting: flags&2 != 0, compacted: flags&4 != 0,
-		cleaned: batch.Offset(le.Uint64(b[56:])), prefixes: le.Uint32(b[64:]), half: flags>>8 != 0, placing: flags&8 != 0,
+		position: int64(le.Uint32(b[32:])), lsn: le.Uint64(b[40:]), truncations: le.Uint32(b[48:]), unlogged: flags&1 != 0, truncating: flags&2 != 0, compacted: flags&4 != 0,
+		cleaned: batch.Offset(le.Uint64(b[56:])), prefixes: le.Uint32(b[64:]), initialSync: flags>>8 != 0, placing: flags&8 != 0,
 	}
 	n, rolled := int64(le.Uint32(b[36:])), int64(le.Uint32(b[68:]))
 	if n > maxName || n+rolled*chainSize > w.size-pos-logStateSize {
-		return nil, 0, fmt.Sprintf("its name has %d bytes (%d are allowed) and %d rolled segments follow, %d bytes are left", n, maxName, rolled, w.size-pos-logStateSize), nil
+		return nil, 0, fmt.Sprintf("name of %d bytes (limit %d) and %d rolled segments, with %d bytes remaining", n, maxName, rolled, w.size-pos-logStateSize), nil
 	}
 	s.rolled = rolled
 	if b, err = w.bytes(pos+logStateSize, int(n)); err != nil {
@@ -152,18 +152,18 @@ func (r checkpoints) checkpointLog(w *window, pos int64) (s *logState, size int6
 func (s *logState) fields(pos int64) []Field {
 	return []Field{
 		{"at", pos}, {"id", s.id}, {"start", int64(s.start)}, {"end", int64(s.end)}, {"segment", int64(s.segment)}, {"position", s.position},
-		{"lsn", s.lsn}, {"cuts", int64(s.cuts)}, {"unlogged", s.unlogged}, {"cutting", s.cutting}, {"compacted", s.compacted},
-		{"cleaned", int64(s.cleaned)}, {"prefixes", hex32(s.prefixes)}, {"rolled", s.rolled}, {"half", s.half}, {"name", s.name},
+		{"lsn", s.lsn}, {"cuts", int64(s.truncations)}, {"unlogged", s.unlogged}, {"cutting", s.truncating}, {"compacted", s.compacted},
+		{"cleaned", int64(s.cleaned)}, {"prefixes", hex32(s.prefixes)}, {"rolled", s.rolled}, {"half", s.initialSync}, {"name", s.name},
 	}
 }
 
-// log.meta: drawn in engine/internal/logdir/meta.go.
+// The log.meta format; see engine/internal/logdir/meta.go.
 const (
 	metaMagic = "SBLOG001"
 	metaSize  = 24
 )
 
-// meta reads a log's id; ok is false when it cannot be believed.
+// meta reads a log's ID. ok is false if the file is invalid.
 func (r checkpoints) meta(name string) (id uint64, ok bool, err error) {
 	w, err := r.open(name)
 	if err != nil {
@@ -175,12 +175,12 @@ func (r checkpoints) meta(name string) (id uint64, ok bool, err error) {
 		return 0, false, r.unreadable(w, 0, err)
 	}
 	if w.size != metaSize || string(b[:8]) != metaMagic {
-		return 0, false, r.damage(at(name, 0, w.size), "not a log.meta: want %d bytes that begin with %q; restore it from a copy", metaSize, metaMagic)
+		return 0, false, r.corrupt(at(name, 0, w.size), "not a log.meta: want %d bytes that begin with %q; restore it from a backup", metaSize, metaMagic)
 	}
 	got, want := crcOf(b[12:]), le.Uint32(b[8:])
 	id = le.Uint64(b[16:])
 	if got != want {
-		if err := r.damage(at(name, 0, w.size), "the checksum is %s, the file says %s; restore it from a copy", hex32(got), hex32(want)); err != nil {
+		if err := r.corrupt(at(name, 0, w.size), "checksum is %s, but the file says %s; restore it from a backup", hex32(got), hex32(want)); err != nil {
 			return 0, false, err
 		}
 	}
@@ -190,7 +190,7 @@ func (r checkpoints) meta(name string) (id uint64, ok bool, err error) {
 	return id, got == want, err
 }
 
-// line shows a file that holds a line of text: who holds, or held, the data directory; how far the scrubber is.
+// line prints a one-line text file: the lock holder's process ID, or the scrubber's progress.
 func (r checkpoints) line(name, kind, field string) error {
 	w, err := r.open(name)
 	if err != nil {

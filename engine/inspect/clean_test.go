@@ -20,7 +20,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestCleanDirectoryHasNoFindings: V4 at rest, for the directory as a whole, each folder and each file.
+// TestCleanDirectoryHasNoFindings checks V4 after a clean shutdown, for the data directory, each subdirectory and each
+// file.
 func TestCleanDirectoryHasNoFindings(t *testing.T) {
 	mem := disk.NewMem()
 	s := build(t, mem, "/d")
@@ -28,16 +29,16 @@ func TestCleanDirectoryHasNoFindings(t *testing.T) {
 	must(t, s.Close())
 	before := files(t, mem, "/d")
 	for _, o := range []inspect.Options{{Verify: true}, {}, {Records: true, Values: true}} {
-		if g := look(t, mem, "/d", o); len(g.findings) > 0 {
+		if g := inspectPath(t, mem, "/d", o); len(g.findings) > 0 {
 			t.Errorf("%+v: %+v", o, g.findings)
 		}
 		for _, name := range []string{"/d/commit", "/d/orders-0", "/d/trimmed-0", "/d/cut-0", "/d/loose-0", "/d/timed-0", "/d/ledger-0"} {
-			if g := look(t, mem, name, o); len(g.findings) > 0 {
+			if g := inspectPath(t, mem, name, o); len(g.findings) > 0 {
 				t.Errorf("%s: %+v", name, g.findings)
 			}
 		}
 		for name := range before {
-			if g := look(t, mem, name, o); len(g.findings) > 0 {
+			if g := inspectPath(t, mem, name, o); len(g.findings) > 0 {
 				t.Errorf("%s: %+v", name, g.findings)
 			}
 		}
@@ -49,14 +50,14 @@ func TestCleanDirectoryHasNoFindings(t *testing.T) {
 	}
 }
 
-// TestRowsSayWhatWasWritten: every batch and every record, of every codec, in segments and in the commit log.
-func TestRowsSayWhatWasWritten(t *testing.T) {
+// The rows show every batch and record, of every codec, in segments and in the commit log.
+func TestRowsShowWhatWasWritten(t *testing.T) {
 	mem := disk.NewMem()
 	s := build(t, mem, "/d")
 	s.sealed(t, "orders-0")
 	s.sealed(t, "ledger-0")
 	must(t, s.Close())
-	g := look(t, mem, "/d/orders-0", inspect.Options{Records: true, Values: true})
+	g := inspectPath(t, mem, "/d/orders-0", inspect.Options{Records: true, Values: true})
 	want := map[string]int{"meta": 1, "recap": 1, "heap": 1}
 	for i := range 140 {
 		want["batch"]++
@@ -72,9 +73,9 @@ func TestRowsSayWhatWasWritten(t *testing.T) {
 			t.Errorf("no row of kind %s", kind)
 		}
 	}
-	ledger := look(t, mem, "/d/ledger-0", inspect.Options{})
+	ledger := inspectPath(t, mem, "/d/ledger-0", inspect.Options{})
 	if k := ledger.kinds; k["open"] != 30 || k["aborted"] != 30 || k["unsealed"] != 1 {
-		t.Errorf("%d open and %d aborted transactions, %d segments with their own, want 30, 30 and 1", k["open"], k["aborted"], k["unsealed"])
+		t.Errorf("%d open and %d aborted transactions, %d unsealed segments; want 30, 30 and 1", k["open"], k["aborted"], k["unsealed"])
 	}
 	i, j := 0, 0
 	for _, r := range g.rows {
@@ -90,7 +91,7 @@ func TestRowsSayWhatWasWritten(t *testing.T) {
 		}
 		j++
 	}
-	all := look(t, mem, "/d", inspect.Options{})
+	all := inspectPath(t, mem, "/d", inspect.Options{})
 	if all.kinds["checkpoint"] != 1 || all.kinds["log"] != 6 || all.kinds["frame"] == 0 || all.kinds["entry"] < all.kinds["frame"] {
 		t.Errorf("rows: %v", all.kinds)
 	}
@@ -105,12 +106,11 @@ func field(r inspect.Row, name string) any {
 	return nil
 }
 
-// TestFromAndMax: what is asked for, and no more.
 func TestFromAndMax(t *testing.T) {
 	mem := disk.NewMem()
 	s := build(t, mem, "/d")
 	must(t, s.Close())
-	g := look(t, mem, "/d/orders-0", inspect.Options{Records: true, From: 200})
+	g := inspectPath(t, mem, "/d/orders-0", inspect.Options{Records: true, From: 200})
 	for _, r := range g.rows {
 		if r.Kind == "record" && field(r, "offset").(int64) < 200 || r.Kind == "batch" && field(r, "last").(int64) < 200 {
 			t.Fatalf("%+v", r)
@@ -119,31 +119,31 @@ func TestFromAndMax(t *testing.T) {
 	if g.kinds["record"] == 0 {
 		t.Fatal("nothing is left")
 	}
-	if g := look(t, mem, "/d/orders-0/00000000000000000000.log", inspect.Options{Max: 3}); len(g.rows) != 3 {
+	if g := inspectPath(t, mem, "/d/orders-0/00000000000000000000.log", inspect.Options{Max: 3}); len(g.rows) != 3 {
 		t.Errorf("%d rows, want 3", len(g.rows))
 	}
 }
 
-var statesFlag = flag.Int("inspect.states", testenv.Size(30, 150), "how many crashes TestCrashCopiesHaveNoDamage looks at")
-var seedFlag = flag.Uint64("inspect.seed", 0, "seed of TestCrashCopiesHaveNoDamage; 0: the tier's")
+var statesFlag = flag.Int("inspect.states", testenv.Size(30, 150), "number of crash states that TestCrashStatesAreNotCorrupt checks")
+var seedFlag = flag.Uint64("inspect.seed", 0, "seed of TestCrashStatesAreNotCorrupt; 0 uses the test tier's seed")
 
-// TestCrashCopiesHaveNoDamage: V4 after a crash at any moment, with any part of what was not synced; and again when the engine has
-// recovered from it.
-func TestCrashCopiesHaveNoDamage(t *testing.T) {
+// TestCrashStatesAreNotCorrupt checks V4 after a crash at any moment that keeps any part of the unsynced data, and
+// again after recovery.
+func TestCrashStatesAreNotCorrupt(t *testing.T) {
 	seed := testenv.Seed(*seedFlag)
 	n := *statesFlag
-	t.Logf("repeat: go test ./engine/inspect -run TestCrashCopiesHaveNoDamage -inspect.seed=%d -inspect.states=%d", seed, n)
+	t.Logf("repeat: go test ./engine/inspect -run TestCrashStatesAreNotCorrupt -inspect.seed=%d -inspect.states=%d", seed, n)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	for states := 0; states < n; {
 		mem := disk.NewMem()
-		for life := 0; life < 3 && states < n; life++ {
+		for run := 0; run < 3 && states < n; run++ {
 			after, done, err := history(mem, rng)
 			must(t, err)
 			for _, crashed := range after {
-				if g := look(t, crashed, "/d", inspect.Options{Verify: true}); len(g.damage()) > 0 {
-					t.Fatalf("state %d, life %d: %+v", states, life, g.damage())
+				if g := inspectPath(t, crashed, "/d", inspect.Options{Verify: true}); len(g.corruption()) > 0 {
+					t.Fatalf("state %d, run %d: %+v", states, run, g.corruption())
 				}
-				look(t, crashed, "/d", inspect.Options{Records: true}) // no error
+				inspectPath(t, crashed, "/d", inspect.Options{Records: true}) // no error
 				states++
 			}
 			must(t, done())
@@ -151,17 +151,18 @@ func TestCrashCopiesHaveNoDamage(t *testing.T) {
 		}
 		s, err := openStore(mem, "/d")
 		must(t, err)
-		if g := look(t, mem, "/d", inspect.Options{Verify: true}); len(g.damage()) > 0 {
-			t.Fatalf("recovered: %+v", g.damage())
+		if g := inspectPath(t, mem, "/d", inspect.Options{Verify: true}); len(g.corruption()) > 0 {
+			t.Fatalf("recovered: %+v", g.corruption())
 		}
 		must(t, s.Close())
-		if g := look(t, mem, "/d", inspect.Options{Verify: true}); len(g.damage()) > 0 {
+		if g := inspectPath(t, mem, "/d", inspect.Options{Verify: true}); len(g.corruption()) > 0 {
 			t.Fatalf("recovered and closed: %+v", g.findings)
 		}
 	}
 }
 
-// history does a dozen random things, with one log compacted beside, and crashes between them; done stops the engine, which knows nothing of it.
+// history runs a dozen random operations while one log is compacted, and takes crash states between them. done stops
+// the engine, which the crashes do not affect.
 func history(mem *disk.Mem, rng *rand.Rand) (after []*disk.Mem, done func() error, err error) {
 	s, err := openStore(mem, "/d")
 	if err != nil {
@@ -177,7 +178,7 @@ func history(mem *disk.Mem, rng *rand.Rand) (after []*disk.Mem, done func() erro
 			}
 			l.n = rng.IntN(100)
 		}
-		// A cut into the batch that holds the start leaves the end below it.
+		// Truncating into the batch that holds the start offset leaves the end below the start.
 		somewhere := l.StartOffset() + batch.Offset(rng.Int64N(max(int64(l.FlushedEnd()-l.StartOffset()), 0)+1))
 		switch k := rng.IntN(10); {
 		case k < 6:
@@ -193,7 +194,7 @@ func history(mem *disk.Mem, rng *rand.Rand) (after []*disk.Mem, done func() erro
 		if err != nil {
 			return nil, nil, err
 		}
-		for range rng.IntN(8) * rng.IntN(200) { // something may be at work beside
+		for range rng.IntN(8) * rng.IntN(200) { // let background work run
 			runtime.Gosched()
 		}
 		if rng.IntN(3) == 0 {
@@ -204,7 +205,8 @@ func history(mem *disk.Mem, rng *rand.Rand) (after []*disk.Mem, done func() erro
 	return after, s.Close, nil
 }
 
-// TestLiveCopy: the folder of a running engine that is idle, copied file by file from a real disk, and looked at in place.
+// TestLiveCopy verifies the directory of a running, idle engine on a real disk, both in place and as a file-by-file
+// copy.
 func TestLiveCopy(t *testing.T) {
 	dir := t.TempDir()
 	s := build(t, disk.OS{}, filepath.Join(dir, "live"))
@@ -217,20 +219,20 @@ func TestLiveCopy(t *testing.T) {
 	for _, where := range []string{"live", "copy"} {
 		if where == "copy" {
 			err := fs.ErrNotExist
-			for errors.Is(err, fs.ErrNotExist) { // the engine gave a new file its name meanwhile
+			for errors.Is(err, fs.ErrNotExist) { // the engine renamed a file during the copy
 				must(t, os.RemoveAll(filepath.Join(dir, "copy")))
 				err = os.CopyFS(filepath.Join(dir, "copy"), os.DirFS(filepath.Join(dir, "live")))
 			}
 			must(t, err)
 		}
-		if g := look(t, disk.OS{}, filepath.Join(dir, where), inspect.Options{Verify: true}); len(g.damage()) > 0 {
-			t.Errorf("%s: %+v", where, g.damage())
+		if g := inspectPath(t, disk.OS{}, filepath.Join(dir, where), inspect.Options{Verify: true}); len(g.corruption()) > 0 {
+			t.Errorf("%s: %+v", where, g.corruption())
 		}
 	}
 	must(t, s.Close())
 }
 
-// TestBusyEngine: an engine that writes, trims, recycles and checkpoints all the while has no damage, at any look.
+// An engine that constantly writes, trims, recycles and checkpoints never appears corrupt.
 func TestBusyEngine(t *testing.T) {
 	mem := disk.NewMem()
 	s := build(t, mem, "/d")
@@ -255,8 +257,8 @@ func TestBusyEngine(t *testing.T) {
 		}
 	}()
 	for i := range 60 {
-		if g := look(t, mem, []string{"/d", "/d/commit", "/d/trimmed-0"}[i%3], inspect.Options{Verify: true}); len(g.damage()) > 0 {
-			t.Errorf("look %d: %+v", i, g.damage())
+		if g := inspectPath(t, mem, []string{"/d", "/d/commit", "/d/trimmed-0"}[i%3], inspect.Options{Verify: true}); len(g.corruption()) > 0 {
+			t.Errorf("pass %d: %+v", i, g.corruption())
 		}
 	}
 	close(stop)

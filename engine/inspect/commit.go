@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// The commit log: drawn in engine/internal/commit/frame.go.
+// The commit log format; see engine/internal/commit/frame.go.
 const (
 	commitSuffix = ".commit"
 	spareSuffix  = ".spare"
@@ -54,11 +54,11 @@ type frame struct {
 	payload      int64
 	entries      int
 	crc          uint32
-	turn         bool // a mark: the log goes on in the next file
+	rotate       bool // in a mark: the log continues in the next file
 	confirmed    bool // a frame or mark follows it; set only for replay.each
 }
 
-// mark says that it is one: a frame of nothing, which says that all below durable was flushed, and that a real one overwrites.
+// mark reports whether f is a mark: an empty frame that states that everything below durable was flushed.
 func (f frame) mark() bool { return f.entries == 0 }
 
 func (f frame) table() int64 { return frameHeader + int64(f.entries)*entrySize }
@@ -81,35 +81,36 @@ type entry struct {
 	header   batch.Batch  // of a placed batch
 }
 
-// replay is what the frames are read for: where reading begins, how far it came, and who is told of the entries of whole frames.
+// replay is the state of a pass over the frames. each receives the entries of intact frames.
 type replay struct {
-	from  uint64 // frames below are covered by the checkpoint
-	end   uint64 // every frame below is whole
-	clean bool   // nothing can follow from
-	gap   bool   // frames are damaged: what follows from entries is not to be believed
-	read  *read  // the file looked at before; nil: none, or not to its end
-	next  string // the file in which that one says the log goes on; empty: it says nothing
+	from  uint64        // frames below are covered by the checkpoint
+	end   uint64        // every frame below this LSN is intact
+	clean bool          // clean shutdown: nothing follows from
+	gap   bool          // some frames are corrupt, so later entries cannot be interpreted
+	prev  *filePosition // the previous file, or nil
+	next  string        // the file in which the previous one says that the log continues, if any
 	each  func(file string, f frame, e entry) error
 }
 
-// read is how far the frames of a file go.
-type read struct {
+// filePosition is the end of a file's frames.
+type filePosition struct {
 	file     string
 	sequence uint64
-	pos      int64  // where the first frame that is not there would begin
+	pos      int64  // where the next frame would begin
 	lsn      uint64 // of it
 }
 
-// replayOf is what the checkpoint of a data directory says of the commit log, for what is looked at alone.
-func (r folders) replayOf(dir string) *replay {
-	if k := checkpoints(r).knownBeside(path.Join(dir, checkpointName)); k != nil {
+// replayOf returns the replay state from a data directory's checkpoint, for a file or directory that is inspected
+// alone.
+func (r dirs) replayOf(dir string) *replay {
+	if k := checkpoints(r).loadIfValid(path.Join(dir, checkpointName)); k != nil {
 		return &replay{from: k.lsn, clean: k.clean}
 	}
 	return &replay{}
 }
 
-// commitLog reads one file. p is nil for a file that is looked at alone.
-func (r folders) commitLog(name string, p *replay) error {
+// commitLog reads one file. p is nil if the file is inspected alone.
+func (r dirs) commitLog(name string, p *replay) error {
 	w, err := r.open(name)
 	if err != nil {
 		return err
@@ -127,7 +128,7 @@ func (r folders) commitLog(name string, p *replay) error {
 		p.end = max(p.end, c.start)
 	}
 	if w.size != c.bytes {
-		if err := r.damage(at(name, min(w.size, c.bytes), max(w.size, c.bytes)), "the file has %d bytes, its header says %d", w.size, c.bytes); err != nil {
+		if err := r.corrupt(at(name, min(w.size, c.bytes), max(w.size, c.bytes)), "the file has %d bytes, but its header says %d", w.size, c.bytes); err != nil {
 			return err
 		}
 	}
@@ -144,7 +145,7 @@ func (c *commitFile) header() (ok bool, err error) {
 		if strings.HasSuffix(c.name, spareSuffix) {
 			return false, c.blank()
 		}
-		return false, c.damage(at(c.name, 0, commitHeader), "no header of a commit-log file: it does not begin with %q; restore it or the data directory from a copy", commitMagic)
+		return false, c.corrupt(at(c.name, 0, commitHeader), "no header of a commit log file: it does not begin with %q; restore the file or the data directory from a backup", commitMagic)
 	}
 	version, crc, got := le.Uint32(b[8:]), le.Uint32(b[12:]), crc32.Update(crcOf(b[16:commitHeader]), castagnoli, b[:12])
 	c.seq, c.generation, c.start, c.bytes = le.Uint64(b[16:]), le.Uint64(b[24:]), le.Uint64(b[32:]), int64(le.Uint64(b[40:]))
@@ -153,13 +154,13 @@ func (c *commitFile) header() (ok bool, err error) {
 	seq, serr := strconv.ParseUint(digits, 10, 64)
 	switch here := at(c.name, 0, commitHeader); {
 	case got != crc:
-		ok, err = false, c.damage(here, "the checksum of the header is %s, it says %s; restore it from a copy", hex32(got), hex32(crc))
+		ok, err = false, c.corrupt(here, "header checksum is %s, want %s; restore the file from a backup", hex32(got), hex32(crc))
 	case version != commitVer && version != placingVer:
-		ok, err = false, c.damage(here, "version %d, this program reads %d and %d: another one may have written it", version, commitVer, placingVer)
+		ok, err = false, c.corrupt(here, "unsupported version %d; this release reads %d and %d", version, commitVer, placingVer)
 	case c.bytes < minCommit || c.bytes%disk.PageSize != 0 || c.start%disk.PageSize != 0 || c.start > 1<<62 || c.bytes > 1<<62:
-		ok, err = false, c.damage(here, "impossible values: %d bytes from LSN %d on", c.bytes, c.start)
+		ok, err = false, c.corrupt(here, "invalid header: %d bytes from LSN %d", c.bytes, c.start)
 	case named && (serr != nil || seq != c.seq):
-		err = c.damage(here, "the header belongs to file %d", c.seq)
+		err = c.corrupt(here, "the header belongs to file %d", c.seq)
 	}
 	if err != nil || !c.show() {
 		return ok, err
@@ -168,7 +169,7 @@ func (c *commitFile) header() (ok bool, err error) {
 		Field{"lsn", c.start}, Field{"bytes", c.bytes}, Field{"crc", hex32(crc)}, Field{"state", state(ok)})
 }
 
-// blank shows a spare that was never in use.
+// blank prints a spare that was never used.
 func (c *commitFile) blank() error {
 	if !c.show() {
 		return nil
@@ -176,18 +177,18 @@ func (c *commitFile) blank() error {
 	return c.row(c.name, "spare", Field{"at", int64(0)}, Field{"bytes", c.size})
 }
 
-// frames goes through the frames of this use of the file.
+// frames reads the frames of the file's current generation.
 func (c *commitFile) frames(p *replay) error {
 	at := c.start
 	p.next = ""
-	defer func() { p.read = &read{c.name, c.seq, c.position(at), at} }()
+	defer func() { p.prev = &filePosition{c.name, c.seq, c.position(at), at} }()
 	for at < c.end() {
 		f, bad, err := c.frame(at, p)
 		if err != nil {
 			return err
 		}
 		if bad == "" && f.mark() {
-			if f.turn && c.end() > p.from && !p.clean {
+			if f.rotate && c.end() > p.from && !p.clean {
 				p.next = path.Join(path.Dir(c.name), fmt.Sprintf("%020d%s", c.seq+1, commitSuffix))
 			}
 			return nil
@@ -197,7 +198,7 @@ func (c *commitFile) frames(p *replay) error {
 			at = f.next()
 			continue
 		}
-		next, err := c.broken(at, bad, p)
+		next, err := c.invalidFrame(at, bad, p)
 		if err != nil || next == 0 {
 			return err
 		}
@@ -208,7 +209,7 @@ func (c *commitFile) frames(p *replay) error {
 	return nil
 }
 
-// frame reads, shows and reports the frame at an LSN. bad says why there is no whole one.
+// frame reads, prints and checks the frame at an LSN. bad says why there is no intact one.
 func (c *commitFile) frame(at uint64, p *replay) (f frame, bad string, err error) {
 	f, bad, err = c.parse(at)
 	if err != nil || bad != "" {
@@ -218,20 +219,20 @@ func (c *commitFile) frame(at uint64, p *replay) (f frame, bad string, err error
 		return f, "", err
 	}
 	if c.show() && f.mark() {
-		err = c.row(c.name, "mark", Field{"at", f.pos}, Field{"lsn", f.lsn}, Field{"durable", f.durable}, Field{"generation", hex64(c.generation)}, Field{"crc", hex32(f.crc)}, Field{"turn", f.turn}, Field{"state", state(true)})
+		err = c.row(c.name, "mark", Field{"at", f.pos}, Field{"lsn", f.lsn}, Field{"durable", f.durable}, Field{"generation", hex64(c.generation)}, Field{"crc", hex32(f.crc)}, Field{"turn", f.rotate}, Field{"state", state(true)})
 	} else if c.show() {
 		err = c.row(c.name, "frame", Field{"at", f.pos}, Field{"lsn", f.lsn}, Field{"durable", f.durable}, Field{"entries", int64(f.entries)},
 			Field{"payload", f.payload}, Field{"size", f.size()}, Field{"generation", hex64(c.generation)}, Field{"crc", hex32(f.crc)}, Field{"state", state(bad == "")})
 	}
 	if err == nil && bad == "" {
-		err = c.lastOfTheFileBefore(f, p)
+		err = c.checkPreviousFile(f, p)
 	}
 	if err != nil || bad != "" {
 		return f, bad, err
 	}
 	if f.durable > p.end && f.lsn >= p.from && p.each != nil {
-		err = c.damage(place{c.name, f.pos, f.pos + f.size(), batch.NoOffset, batch.NoOffset},
-			"the frame at LSN %d was written when everything below LSN %d was flushed, but the log before it can be read only to LSN %d; restore the missing file from a copy", f.lsn, f.durable, p.end)
+		err = c.corrupt(location{c.name, f.pos, f.pos + f.size(), batch.NoOffset, batch.NoOffset},
+			"the frame at LSN %d says that everything below LSN %d was flushed, but the log is readable only up to LSN %d; restore the missing file from a backup", f.lsn, f.durable, p.end)
 		if err != nil {
 			return f, "", err
 		}
@@ -239,22 +240,22 @@ func (c *commitFile) frame(at uint64, p *replay) (f frame, bad string, err error
 	return f, "", c.entries(f, p)
 }
 
-// lastOfTheFileBefore reports what a first frame proves: that there were more frames in the file before than can be read. Where recovery
-// needs them, that is told with the frame.
-func (c *commitFile) lastOfTheFileBefore(f frame, p *replay) error {
-	r := p.read
+// checkPreviousFile reports frames of the previous file that this file's first frame proves were flushed but that
+// cannot be read. If recovery needs them, frame reports that instead.
+func (c *commitFile) checkPreviousFile(f frame, p *replay) error {
+	r := p.prev
 	if r == nil || r.sequence+1 != c.seq || f.lsn != c.start || f.durable <= r.lsn || r.lsn >= p.from {
 		return nil
 	}
-	return c.damage(at(r.file, r.pos, r.pos+int64(f.durable-r.lsn)),
-		"the frame at LSN %d is damaged or gone, but that at LSN %d, in the next file, says that it was flushed; the checkpoint covers it, so recovery does not need it", r.lsn, f.lsn)
+	return c.corrupt(at(r.file, r.pos, r.pos+int64(f.durable-r.lsn)),
+		"the frame at LSN %d is corrupt or missing, but the frame at LSN %d in the next file says that it was flushed; the checkpoint covers it, so recovery does not need it", r.lsn, f.lsn)
 }
 
 // parse reads a frame's header.
 func (c *commitFile) parse(at uint64) (f frame, bad string, err error) {
 	f.pos = c.position(at)
 	if c.size-f.pos < frameHeader {
-		return f, "the file ends", nil
+		return f, "unexpected end of file", nil
 	}
 	b, err := c.window.bytes(f.pos, frameHeader)
 	if err != nil {
@@ -269,39 +270,39 @@ func (c *commitFile) parseAt(b []byte, at uint64) (f frame, bad string, err erro
 		return f, "no frame", nil
 	}
 	if g := le.Uint64(b[8:]); g != c.generation {
-		return f, "no frame", nil // of an earlier use of the file
+		return f, "no frame", nil // a stale frame of an earlier generation
 	}
 	pay, n := le.Uint64(b[32:]), le.Uint32(b[40:])
 	f.crc, f.lsn, f.durable = le.Uint32(b[4:]), le.Uint64(b[16:]), le.Uint64(b[24:])
 	if f.lsn != at || f.durable > at || pay > maxPayload || n > maxEntries {
-		return f, fmt.Sprintf("impossible values: LSN %d, durable %d, %d entries, %d bytes", f.lsn, f.durable, n, pay), nil
+		return f, fmt.Sprintf("invalid header: LSN %d, durable %d, %d entries, %d bytes", f.lsn, f.durable, n, pay), nil
 	}
 	f.payload, f.entries = int64(pay), int(n)
 	turn := le.Uint32(b[44:])
 	if got := crcOf(b[8:frameHeader]); f.mark() && (pay != 0 || turn > 1 || got != f.crc) {
-		return f, fmt.Sprintf("a mark of %d bytes, turn %d, with checksum %s, and it says %s", pay, turn, hex32(got), hex32(f.crc)), nil
+		return f, fmt.Sprintf("invalid mark: %d payload bytes, turn %d, checksum %s, want %s", pay, turn, hex32(got), hex32(f.crc)), nil
 	}
-	f.turn = f.mark() && turn == 1
+	f.rotate = f.mark() && turn == 1
 	if f.pos+f.size() > c.bytes || f.pos+f.size() > c.size {
-		return f, fmt.Sprintf("it has %d bytes, and the file ends before", f.size()), nil
+		return f, fmt.Sprintf("its %d bytes extend past the end of the file", f.size()), nil
 	}
 	return f, "", nil
 }
 
-// readTable keeps the header and table of a frame, at most 3 MiB, so that entries and batches can be read in turn.
+// readTable buffers a frame's header and table, at most 3 MiB, so that entries and batches can be read alternately.
 func (c *commitFile) readTable(f frame) error {
 	n := int(f.table())
 	c.tab = slices.Grow(c.tab[:0], n)[:n]
 	return disk.ReadFull(c.f, c.tab, f.pos)
 }
 
-// check sums the table and holds every batch against it.
+// check verifies the table's checksum, and every batch against the table.
 func (c *commitFile) check(f frame) (bad string, err error) {
 	if err := c.readTable(f); err != nil {
 		return "", err
 	}
 	if got := crcOf(c.tab[8:]); got != f.crc {
-		return fmt.Sprintf("the checksum of the table is %s, it says %s", hex32(got), hex32(f.crc)), nil
+		return fmt.Sprintf("table checksum is %s, want %s", hex32(got), hex32(f.crc)), nil
 	}
 	pos, end := f.pos+f.table(), f.pos+f.size()
 	for i := range f.entries {
@@ -326,7 +327,7 @@ func (c *commitFile) entry(i int) entry {
 	}
 }
 
-// checkEntry holds the batch at pos against its entry, and fills in where it ends.
+// checkEntry verifies the batch at pos against its entry, and sets e.next.
 func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error) {
 	if e.size == 0 && (e.kind == kindDrop || e.kind == kindTrim) {
 		if e.base < 0 {
@@ -338,7 +339,7 @@ func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error
 		return c.checkPlaced(e, pos, end)
 	}
 	if e.kind != kindAppend || e.size < batch.HeaderSize || e.size > end-pos || e.position < 0 {
-		return fmt.Sprintf("kind %d with %d bytes of %d, for byte %d of a segment", e.kind, e.size, end-pos, e.position), nil
+		return fmt.Sprintf("invalid entry: kind %d, size %d with %d bytes remaining, segment position %d", e.kind, e.size, end-pos, e.position), nil
 	}
 	b, err := c.window.bytes(pos, batch.HeaderSize)
 	if err != nil {
@@ -351,7 +352,7 @@ func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error
 	case serr != nil:
 		return serr.Error(), nil
 	case n != e.size || h.BaseOffset() != e.base || h.LeaderEpoch() != e.epoch || h.CRC() != e.crc:
-		return fmt.Sprintf("the batch has offset %d, epoch %d, %d bytes and CRC %s, the table says %d, %d, %d and %s",
+		return fmt.Sprintf("the batch has offset %d, epoch %d, %d bytes and CRC %s, but the table says %d, %d, %d and %s",
 			h.BaseOffset(), h.LeaderEpoch(), n, hex32(h.CRC()), e.base, e.epoch, e.size, hex32(e.crc)), nil
 	}
 	got, err := c.crc(pos+batchCRCFrom, pos+e.size)
@@ -359,15 +360,15 @@ func (c *commitFile) checkEntry(e *entry, pos, end int64) (bad string, err error
 		return "", err
 	}
 	if got != e.crc {
-		return fmt.Sprintf("the CRC of the batch is %s, it says %s", hex32(got), hex32(e.crc)), nil
+		return fmt.Sprintf("batch CRC is %s, want %s", hex32(got), hex32(e.crc)), nil
 	}
 	return "", nil
 }
 
-// batchCRCFrom is where the bytes begin that a batch's CRC covers.
+// batchCRCFrom is the first byte that a batch's CRC covers.
 const batchCRCFrom = 21
 
-// entries shows and hands over the entries of a whole frame.
+// entries prints the entries of an intact frame and passes them to p.each.
 func (c *commitFile) entries(f frame, p *replay) error {
 	if !c.show() && p.each == nil {
 		return nil
@@ -399,7 +400,7 @@ func (c *commitFile) entries(f frame, p *replay) error {
 	return nil
 }
 
-// head fills in where the batch of a checked entry ends, and what the header of a placed one says.
+// head completes a checked entry from its batch header: the next offset and, for a placed batch, its size and CRC.
 func (c *commitFile) head(e *entry, pos int64) error {
 	b, err := c.window.bytes(pos, batch.HeaderSize)
 	if err != nil {
@@ -427,10 +428,11 @@ func kindName(k byte) string {
 	return fmt.Sprintf("kind%d", k)
 }
 
-// broken says what a frame that is not whole means: the end of what was written, a torn write, or corruption. Since no frame is
-// written before the one below it is flushed, a later one tells (commit.C1, C2). next is where frames go on, 0 when they do not.
-func (c *commitFile) broken(lsn uint64, bad string, p *replay) (next uint64, err error) {
-	begun := false // a header of this use stands here
+// invalidFrame classifies an invalid frame as the end of the log, a torn write or corruption. No frame is written
+// before the previous one is flushed, so a later frame proves corruption (commit.C1, C2). next is the LSN at which
+// frames resume, or 0.
+func (c *commitFile) invalidFrame(lsn uint64, bad string, p *replay) (next uint64, err error) {
+	begun := false // a header of this generation is at lsn
 	for pos := c.position(lsn); pos+frameHeader <= min(c.bytes, c.size); pos += disk.PageSize {
 		b, err := c.window.bytes(pos, frameHeader)
 		if err != nil {
@@ -447,23 +449,23 @@ func (c *commitFile) broken(lsn uint64, bad string, p *replay) (next uint64, err
 		}
 		if why == "" && f.durable > lsn {
 			if p.clean && here >= p.from {
-				break // left from before
+				break // stale
 			}
-			return here, c.damage(at(c.name, c.position(lsn), pos),
-				"the frame at LSN %d is damaged (%s), but the one at LSN %d says that it was flushed; restore the file or the data directory from a copy", lsn, bad, here)
+			return here, c.corrupt(at(c.name, c.position(lsn), pos),
+				"the frame at LSN %d is corrupt (%s), but the frame at LSN %d says that it was flushed; restore the file or the data directory from a backup", lsn, bad, here)
 		}
 	}
 	if lsn < p.from && p.from > c.end() && begun {
-		return 0, c.damage(at(c.name, c.position(lsn), c.position(c.end())),
-			"the frame at LSN %d is damaged (%s), and the log went on in the next file; the checkpoint covers it, so recovery does not need it", lsn, bad)
+		return 0, c.corrupt(at(c.name, c.position(lsn), c.position(c.end())),
+			"the frame at LSN %d is corrupt (%s), and the log continued in the next file; the checkpoint covers it, so recovery does not need it", lsn, bad)
 	}
 	if lsn < p.from && p.from <= c.end() {
-		return p.from, c.damage(at(c.name, c.position(lsn), c.position(p.from)),
-			"the frame at LSN %d is damaged (%s); the checkpoint covers everything below LSN %d, so recovery does not need it", lsn, bad, p.from)
+		return p.from, c.corrupt(at(c.name, c.position(lsn), c.position(p.from)),
+			"the frame at LSN %d is corrupt (%s); the checkpoint covers everything below LSN %d, so recovery does not need it", lsn, bad, p.from)
 	}
 	if begun {
 		return 0, c.note(at(c.name, c.position(lsn), c.position(lsn)+frameHeader),
-			"torn: the last frame, at LSN %d, is not whole (%s); it was being written when the program or the machine stopped, and nobody was promised it", lsn, bad)
+			"torn: the last frame, at LSN %d, is incomplete (%s); it was being written at a crash and was never acknowledged", lsn, bad)
 	}
 	return 0, nil
 }

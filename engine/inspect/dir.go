@@ -10,8 +10,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// logDir shows all files of a log's folder, or verifies them as a whole. k may be nil.
-func (r folders) logDir(dir string, k *known) error {
+// logDir prints all files of a log directory, or verifies them together. k may be nil.
+func (r dirs) logDir(dir string, k *checkpointState) error {
 	entries, err := r.d.ReadDir(dir)
 	if err != nil {
 		return err
@@ -26,7 +26,7 @@ func (r folders) logDir(dir string, k *known) error {
 			continue
 		}
 		if err := r.file(name); isMissing(err) {
-			continue // gone meanwhile
+			continue // deleted meanwhile
 		} else if errors.Is(err, ErrUnknown) {
 			err = r.note(at(name, 0, 0), "not a file of the engine")
 			if err != nil {
@@ -39,8 +39,8 @@ func (r folders) logDir(dir string, k *known) error {
 	return nil
 }
 
-// below says that a file is of a segment that ends before Options.From.
-func (r folders) below(name string, bases []batch.Offset) bool {
+// below reports whether a file belongs to a segment that ends before Options.From.
+func (r dirs) below(name string, bases []batch.Offset) bool {
 	for _, suffix := range []string{logSuffix, sealSuffix, timeSuffix, indexSuffix, txnSuffix} {
 		if base, ok := baseOf(name, suffix); ok {
 			i := slices.IndexFunc(bases, func(b batch.Offset) bool { return b > base })
@@ -61,25 +61,25 @@ func basesOf(entries []disk.Entry) (out []batch.Offset) {
 	return out
 }
 
-// logDirAlone is logDir for a folder that was named, with the checkpoint beside it.
-func (r folders) logDirAlone(dir string) error {
+// logDirAlone is logDir for a directory named by the caller. It uses the parent directory's checkpoint.
+func (r dirs) logDirAlone(dir string) error {
 	checkpoint := path.Join(path.Dir(dir), checkpointName)
-	return r.settled(r.stampOf(checkpoint, dir), func(r *run) error { return folders{r}.logDir(dir, checkpoints{r}.knownBeside(checkpoint)) })
+	return r.rechecked(r.stampOf(checkpoint, dir), func(r *run) error { return dirs{r}.logDir(dir, checkpoints{r}.loadIfValid(checkpoint)) })
 }
 
-// commitDirAlone is commitDir for a folder that was named.
-func (r folders) commitDirAlone(dir string) error {
-	return r.settled(nil, func(r *run) error { return folders{r}.commitDir(dir, folders{r}.replayOf(path.Dir(dir))) })
+// commitDirAlone is commitDir for a directory named by the caller.
+func (r dirs) commitDirAlone(dir string) error {
+	return r.rechecked(nil, func(r *run) error { return dirs{r}.commitDir(dir, dirs{r}.replayOf(path.Dir(dir))) })
 }
 
 // commitDir shows or verifies the commit log.
-func (r folders) commitDir(dir string, p *replay) error {
+func (r dirs) commitDir(dir string, p *replay) error {
 	entries, err := r.d.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	var last *commitEnd
-	p.read = nil
+	p.prev = nil
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
 		switch {
@@ -112,7 +112,7 @@ type commitEnd struct {
 }
 
 // inOrder checks that a file follows the one before it, and that the first is not above the checkpoint.
-func (r folders) inOrder(name string, last *commitEnd, p *replay) (*commitEnd, error) {
+func (r dirs) inOrder(name string, last *commitEnd, p *replay) (*commitEnd, error) {
 	w, err := r.open(name)
 	if err != nil {
 		return last, err
@@ -123,29 +123,29 @@ func (r folders) inOrder(name string, last *commitEnd, p *replay) (*commitEnd, e
 		return nil, err
 	}
 	if p.clean || c.end() <= p.from {
-		return nil, nil // nothing of it is needed: it may have been recycled, in any order
+		return nil, nil // the file is not needed, and may have been recycled in any order
 	}
 	now := &commitEnd{c.seq, c.end()}
 	switch {
 	case last != nil && (c.seq != last.sequence+1 || c.start != last.lsn):
-		err = r.damage(at(name, 0, commitHeader), "the file is number %d and begins at LSN %d, the one before it is number %d and ends at LSN %d: one is missing; restore it from a copy",
+		err = r.corrupt(at(name, 0, commitHeader), "file %d begins at LSN %d, but the previous file, %d, ends at LSN %d: a file is missing; restore it from a backup",
 			c.seq, c.start, last.sequence, last.lsn)
 	case last == nil && p.from > 0 && c.start > p.from:
-		err = r.damage(at(name, 0, commitHeader), "the file begins at LSN %d, and the checkpoint at LSN %d: the file that it points into is missing; restore it from a copy", c.start, p.from)
+		err = r.corrupt(at(name, 0, commitHeader), "the first file begins at LSN %d, after the checkpoint's LSN %d: a file is missing; restore it from a backup", c.start, p.from)
 	}
 	return now, err
 }
 
 // dataDir shows all files of a data directory, or verifies them as a whole.
-func (r folders) dataDir(dir string, entries []disk.Entry) error {
+func (r dirs) dataDir(dir string, entries []disk.Entry) error {
 	if r.o.Verify {
-		return r.dataDirWhole(dir)
+		return r.verifyDataDir(dir)
 	}
-	var dirs []string
+	var subdirs []string
 	for _, e := range entries {
 		name := path.Join(dir, e.Name)
 		if e.Dir {
-			dirs = append(dirs, e.Name)
+			subdirs = append(subdirs, e.Name)
 			continue
 		}
 		if e.Name == socketName {
@@ -159,7 +159,7 @@ func (r folders) dataDir(dir string, entries []disk.Entry) error {
 			return err
 		}
 	}
-	for _, d := range dirs {
+	for _, d := range subdirs {
 		name := path.Join(dir, d)
 		var err error
 		switch {

@@ -1,34 +1,36 @@
-// Package inspect reads the files of a data directory and says in rows what they hold and in findings what is wrong with them: the
-// inside of tools/logdump, which cannot import engine/internal.
+// Package inspect reads the files of a data directory, and reports their contents as rows and their problems as
+// findings. It implements `streambus log` and tools/logdump, which cannot import engine/internal.
 //
-// It is read only. It never opens the engine, takes no lock, repairs nothing, and decides nothing: what recovery would do about a
-// finding is the engine's. The formats are drawn beside the code that writes them (engine/FORMAT.md says where); the readers here are
-// written after the drawings and not shared with the writers, so that a mistake in one shows in the other.
+// It is read-only: it never opens the engine, takes no lock and repairs nothing. The formats are documented beside
+// their writers (see engine/FORMAT.md). The readers here follow that documentation instead of sharing the writers'
+// code, so that a bug in one shows up in the other.
 //
-// While a broker runs, its files change under the reader: the newest batch may be half written, a file may be renamed or gone. Damage
-// stays, and such a finding is gone at the next look: so a folder in which damage was found, and which changed meanwhile, is looked at
-// again by itself (settle.go).
+// A running broker changes files under the reader: the newest batch may be incomplete, and a file may be renamed or
+// deleted. Such findings are transient while corruption persists, so a directory that had findings and changed
+// meanwhile is checked again (recheck.go).
 //
 //	err := inspect.Path(inspect.ReadOnly(disk.OS{}), "/var/lib/streambus", inspect.Options{Verify: true}, sink)
 //
-// # What is damage, and what is a note
+// # Kinds of findings
 //
-//	damage  bytes that the engine counts on do not hold what was written, or a side file contradicts what it speaks for
-//	note    bytes that nobody was promised: a torn last frame, what lies above the checkpoint, leftovers of work cut off, and what a
-//	        repair has moved aside
+//	damage  corruption: data that the engine relies on differs from what was written, or a side file contradicts
+//	        its segment
+//	note    data without a durability guarantee: a torn last frame, data above the checkpoint, leftovers of
+//	        interrupted work, and files that a repair has moved aside
 //
-// A log above its checkpoint is the commit log's to restore, or, when it is unlogged, the page cache's to lose. So there only notes are
-// made; below it everything must be whole. A recap is written without a sync: one that a power cut may have left so is a note.
+// Above its checkpoint a log is restored from the commit log or, if unlogged, may lose data, so problems there are only
+// notes. Below the checkpoint everything must be intact. A state snapshot is written without an fsync, so one that
+// looks torn is a note.
 //
-// What no check can see: a last frame of the commit log that was flushed and then lost looks like a torn one, unless a mark lies behind
-// it; the leader epochs of batches above the checkpoint, or in a segment that was rolled and has no seal yet, and bytes between a frame
-// and the next page, are covered by nothing.
+// Some corruption is undetectable. A last frame that was flushed and then lost looks torn unless a mark follows it. No
+// checksum covers the padding after a frame, or the leader epochs of batches above the checkpoint or in a rolled,
+// unsealed segment.
 //
 // # Invariants
 //
-//	V1  Nothing is written, created, renamed or removed: the FS given by ReadOnly refuses it.
-//	V2  Memory is bounded whatever the files say: one window of 1 MiB for each open file, one batch of at most MaxBatch, its records
-//	    of at most Options.DecodeLimit (codec.C1), and 100 bytes for each log that a checkpoint names, of at most MaxLogs.
-//	V3  Hostile bytes make findings, never panics.
-//	V4  A directory as the engine leaves it, at rest or after a crash at any moment, has no damage.
+//	V1  Nothing is written, created, renamed or removed: the FS from ReadOnly rejects that.
+//	V2  Memory is bounded for any input: a 1 MiB window per open file, one batch of at most MaxBatch, its records
+//	    up to Options.DecodeLimit (codec.C1), and 100 bytes for each of at most MaxLogs logs in a checkpoint.
+//	V3  Hostile input produces findings, never panics.
+//	V4  A directory that the engine leaves, after a shutdown or a crash at any moment, has no corruption.
 package inspect

@@ -10,8 +10,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// ReadOnly gives a view of d by which nothing can be changed: what would fails with EROFS. For disk.OS files are opened for reading
-// only, so that read permission is enough.
+// ReadOnly returns a view of d in which every mutation fails with EROFS. On disk.OS it opens files read-only, so read
+// permission is enough.
 func ReadOnly(d disk.FS) disk.FS { return readOnly{d} }
 
 type readOnly struct{ inner disk.FS }
@@ -27,7 +27,7 @@ func (r readOnly) Open(name string) (disk.File, error) {
 		}
 		return readOnlyFile{f, f.Size, f, name}, nil
 	}
-	// A folder of FIFOs and devices is no data directory; without O_NONBLOCK a FIFO would block for ever.
+	// Without O_NONBLOCK, opening a FIFO would block forever.
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func (r readOnly) Open(name string) (disk.File, error) {
 		err = fmt.Errorf("%s is a %v, not a file", name, st.Mode().Type())
 	}
 	if err != nil {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 		return nil, err
 	}
 	return readOnlyFile{f, func() (int64, error) {

@@ -13,16 +13,17 @@ import (
 
 func sorted(m map[string][]byte) []string { return slices.Sorted(maps.Keys(m)) }
 
-// fuzzNames are one name of each kind; the last ones are known by their bytes only.
+// fuzzNames has one name of each kind. The last ones are recognized only by their content.
 var fuzzNames = []string{
 	"checkpoint", ".lock", "00000000000000000003.commit", "1.spare", "log.meta", "recap", "00000000000000000000.log", "00000000000000000000.index",
 	"00000000000000000000.timeindex", "00000000000000000000.seal", "checkpoint.tmp", "00000000000000000000.log.deleted", "recap.damaged2",
 	"0.log", "unknown",
 }
 
-// FuzzFile: V2 and V3, for every kind of name; beside the file lies a good segment, and above it a checkpoint of the same bytes.
+// FuzzFile checks V2 and V3 for every kind of file name, next to a valid segment and under a checkpoint of the same
+// bytes.
 func FuzzFile(f *testing.F) {
-	all := whole(f)
+	all := cleanFiles(f)
 	log := all["/d/orders-0/00000000000000000000.log"]
 	seen := map[string]bool{}
 	for _, name := range sorted(all) {
@@ -43,20 +44,20 @@ func FuzzFile(f *testing.F) {
 		m["/d/commit/00000000000000000003.commit"] = b
 		fs := diskOf(t, m)
 		for _, o := range []inspect.Options{{Verify: true}, {Records: true, Values: true, DecodeLimit: 1 << 20}, {Max: 2, From: 3}} {
-			err := inspect.File(inspect.ReadOnly(fs), "/d/l/"+name, o, &gathered{})
+			err := inspect.File(inspect.ReadOnly(fs), "/d/l/"+name, o, &collector{})
 			if err != nil && !errors.Is(err, inspect.ErrUnknown) {
 				t.Fatalf("%s: %v", name, err)
 			}
-			if err := inspect.Path(inspect.ReadOnly(fs), "/d", o, &gathered{}); err != nil {
+			if err := inspect.Path(inspect.ReadOnly(fs), "/d", o, &collector{}); err != nil {
 				t.Fatal(err)
 			}
 		}
 	})
 }
 
-// TestReadErrorsAreErrors: what cannot be read is not called good, and not called damaged, but for what the disk itself says is.
+// A read error other than EIO is returned, not reported as a finding or ignored.
 func TestReadErrorsAreErrors(t *testing.T) {
-	all := whole(t)
+	all := cleanFiles(t)
 	for _, name := range sorted(all) {
 		broken := disk.Inject(diskOf(t, all), func(op disk.Op, n string) error {
 			if op == "read" && n == name {
@@ -64,7 +65,7 @@ func TestReadErrorsAreErrors(t *testing.T) {
 			}
 			return nil
 		})
-		err := inspect.Path(inspect.ReadOnly(broken), name, inspect.Options{Records: true}, &gathered{})
+		err := inspect.Path(inspect.ReadOnly(broken), name, inspect.Options{Records: true}, &collector{})
 		if !errors.Is(err, errInjected) && len(all[name]) > 0 {
 			t.Errorf("%s: %v", name, err)
 		}

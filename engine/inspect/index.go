@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// The indexes: drawn in engine/internal/index/doc.go.
+// The index formats; see engine/internal/index/doc.go.
 const (
 	indexSuffix = ".index"
 	timeSuffix  = ".timeindex"
@@ -19,10 +19,10 @@ type points struct {
 	*window
 	entry int64
 	pos   int64 // of the entry that follows
-	bad   bool  // reported: what follows is not compared any more
+	bad   bool  // already reported, so later entries are not compared
 }
 
-// next gives the entry that follows: the position or time, and the last offset counted from the base. ok is false at the end.
+// next returns the next entry's position or timestamp, and its relative offset. ok is false at the end.
 func (p *points) next() (value int64, relative int32, ok bool, err error) {
 	if p.pos+p.entry > p.size {
 		return 0, 0, false, nil
@@ -46,7 +46,7 @@ func (r indexes) openPoints(name string, entry int64) (*points, error) {
 	}
 	p := &points{window: w, entry: entry}
 	if left := w.size % entry; left != 0 {
-		if err := r.damage(at(name, w.size-left, w.size), "%d bytes, not a multiple of %d; remove it, the next start makes it anew", w.size, entry); err != nil {
+		if err := r.corrupt(at(name, w.size-left, w.size), "size %d is not a multiple of %d; remove the file, and the next start rebuilds it", w.size, entry); err != nil {
 			w.close()
 			return nil, err
 		}
@@ -54,11 +54,11 @@ func (r indexes) openPoints(name string, entry int64) (*points, error) {
 	return p, nil
 }
 
-// index shows and checks the shape of an index file: both fields rise.
+// index prints an index file and checks that both fields increase.
 func (r indexes) index(name, suffix string, entry int64) error {
 	base, ok := baseOf(name, suffix)
 	if !ok {
-		if err := r.damage(at(name, 0, 0), "the name is not that of an index: 20 digits and %s", suffix); err != nil {
+		if err := r.corrupt(at(name, 0, 0), "invalid index name: want 20 digits and %s", suffix); err != nil {
 			return err
 		}
 	}
@@ -75,12 +75,9 @@ func (r indexes) index(name, suffix string, entry int64) error {
 			return r.unreadable(p.window, pos, err)
 		}
 		good := value > lastValue && relative > lastRelative
-		if entry == timeEntry { // the last entry may be of a batch in the middle, but never before an earlier one
-			good = value > lastValue && relative > lastRelative
-		}
 		lastValue, lastRelative = value, relative
 		if !good {
-			if err := r.damage(at(name, pos, pos+entry), "the entry does not rise: %d, offset %d", value, relative); err != nil {
+			if err := r.corrupt(at(name, pos, pos+entry), "the entry is out of order: %d, offset %d", value, relative); err != nil {
 				return err
 			}
 		}
@@ -98,7 +95,7 @@ func (r indexes) index(name, suffix string, entry int64) error {
 	}
 }
 
-// indexCheck holds the index files of a segment against its batches while they go by. A nil one checks nothing.
+// indexCheck compares a segment's index files with its batches as they are read. A nil indexCheck checks nothing.
 type indexCheck struct {
 	base           batch.Offset
 	offsets, times *points // nil: there is none
@@ -110,10 +107,10 @@ type indexCheck struct {
 	timeRelative   int32
 	newest         int64
 	last           batch.Offset
-	loud           *run // nil: the run that reads the .log
+	reportTo       *run // receives the findings; if nil, the run that reads the .log does
 }
 
-// openIndexCheck opens what there is of index files.
+// openIndexCheck opens the index files that exist.
 func (r indexes) openIndexCheck(offsets, times string, base batch.Offset) (*indexCheck, error) {
 	c := &indexCheck{base: base, newest: -1, last: base - 1}
 	var err error
@@ -156,29 +153,29 @@ func (c *indexCheck) nextTime() (err error) {
 	return err
 }
 
-func (c *indexCheck) teller(r *run) *run {
-	if c.loud != nil {
-		return c.loud
+func (c *indexCheck) reporter(r *run) *run {
+	if c.reportTo != nil {
+		return c.reportTo
 	}
 	return r
 }
 
-const remake = "remove the .seal, .index and .timeindex of the segment while the broker is stopped; the next start makes them anew"
+const rebuildAdvice = "stop the broker and remove the segment's .seal, .index and .timeindex; the next start rebuilds them"
 
-// batch compares the entries that speak of the batch at pos.
+// batch checks the entries that refer to the batch at pos.
 func (c *indexCheck) batch(r *run, h batch.Batch, pos int64) error {
 	if c == nil {
 		return nil
 	}
-	r = c.teller(r)
+	r = c.reporter(r)
 	c.last = h.LastOffset()
 	c.newest = max(c.newest, h.MaxTimestamp())
 	for c.hasOffset && !c.offsets.bad && c.position <= pos {
 		if c.position < pos || c.base+batch.Offset(c.relative) != h.LastOffset() {
 			c.offsets.bad = true
-			return r.damage(at(c.offsets.name, c.offsets.pos-indexEntry, c.offsets.pos),
-				"the entry says that a batch which ends with offset %d begins at byte %d; the one that begins at byte %d ends with %d; %s",
-				c.base+batch.Offset(c.relative), c.position, pos, h.LastOffset(), remake)
+			return r.corrupt(at(c.offsets.name, c.offsets.pos-indexEntry, c.offsets.pos),
+				"the entry says that the batch with last offset %d begins at byte %d, but the batch at byte %d has last offset %d; %s",
+				c.base+batch.Offset(c.relative), c.position, pos, h.LastOffset(), rebuildAdvice)
 		}
 		if err := c.nextOffset(); err != nil {
 			return r.unreadable(c.offsets.window, c.offsets.pos, err)
@@ -187,9 +184,9 @@ func (c *indexCheck) batch(r *run, h batch.Batch, pos int64) error {
 	for c.hasTime && !c.times.bad && c.base+batch.Offset(c.timeRelative) <= h.LastOffset() {
 		if c.base+batch.Offset(c.timeRelative) != h.LastOffset() || c.time != h.MaxTimestamp() || c.time != c.newest {
 			c.times.bad = true
-			return r.damage(at(c.times.name, c.times.pos-timeEntry, c.times.pos),
-				"the entry says that %d is the largest time up to the batch which ends with offset %d; the one that ends with %d has %d, the largest is %d; %s",
-				c.time, c.base+batch.Offset(c.timeRelative), h.LastOffset(), h.MaxTimestamp(), c.newest, remake)
+			return r.corrupt(at(c.times.name, c.times.pos-timeEntry, c.times.pos),
+				"the entry says that %d is the largest timestamp up to offset %d, but the batch with last offset %d has %d, and the largest is %d; %s",
+				c.time, c.base+batch.Offset(c.timeRelative), h.LastOffset(), h.MaxTimestamp(), c.newest, rebuildAdvice)
 		}
 		if err := c.nextTime(); err != nil {
 			return r.unreadable(c.times.window, c.times.pos, err)
@@ -198,14 +195,14 @@ func (c *indexCheck) batch(r *run, h batch.Batch, pos int64) error {
 	return nil
 }
 
-// skip leaves out the entries of a stretch that cannot be read.
+// skip stops comparing entries after an unreadable range.
 func (c *indexCheck) skip(int64) {
 	if c == nil {
 		return
 	}
 	for _, p := range []*points{c.offsets, c.times} {
 		if p != nil {
-			p.bad = true // the .log's damage is told already; the seal's checksums look at the indexes
+			p.bad = true // the .log's corruption is already reported, and the seal's checksums cover the indexes
 		}
 	}
 }
@@ -215,12 +212,12 @@ func (c *indexCheck) end(r *run, size int64) error {
 	if c == nil {
 		return nil
 	}
-	r = c.teller(r)
+	r = c.reporter(r)
 	if c.hasOffset && !c.offsets.bad {
-		return r.damage(at(c.offsets.name, c.offsets.pos-indexEntry, c.offsets.size), "the entry leads to byte %d, and no batch begins there: the .log has %d bytes; %s", c.position, size, remake)
+		return r.corrupt(at(c.offsets.name, c.offsets.pos-indexEntry, c.offsets.size), "the entry points to byte %d, where no batch begins; the .log has %d bytes; %s", c.position, size, rebuildAdvice)
 	}
 	if c.hasTime && !c.times.bad {
-		return r.damage(at(c.times.name, c.times.pos-timeEntry, c.times.size), "the entry speaks of offset %d, the .log ends with %d; %s", c.base+batch.Offset(c.timeRelative), c.last, remake)
+		return r.corrupt(at(c.times.name, c.times.pos-timeEntry, c.times.size), "the entry refers to offset %d, but the .log ends at %d; %s", c.base+batch.Offset(c.timeRelative), c.last, rebuildAdvice)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 const (
 	lockName       = ".lock"
 	scrubName      = ".scrub"
-	socketName     = "broker.sock" // the broker's, while it runs
+	socketName     = "broker.sock" // created by a running broker
 	checkpointName = "checkpoint"
 	watermarkName  = "checkpoint.hwm"
 	commitName     = "commit"
@@ -29,41 +29,42 @@ const (
 	asideSuffix    = ".damaged" // or .damaged2, .damaged3, …: engine/repair renames to it
 )
 
-// ErrUnknown: neither the name nor the first bytes are those of a file of the engine.
+// ErrUnknown means that neither the name nor the first bytes identify an engine file.
 var ErrUnknown = errors.New("not a file of the engine")
 
-// Path shows or verifies what lies at name: a data directory, a log's folder, the folder of the commit log, or a file. name must be
-// absolute or have its folders in it, since what lies beside it is looked at too. Errors: ErrUnknown, those of the sink, I/O errors.
+// Path prints or verifies a data directory, a log directory, the commit log directory, or a file. name must be absolute
+// or include its parent directories, because neighboring files are read too. Errors: ErrUnknown, errors from the sink,
+// I/O errors.
 func Path(d disk.FS, name string, o Options, sink Sink) error {
 	name = path.Clean(name)
 	r := &run{d: d, o: o, sink: sink}
 	if f, err := d.Open(name); err == nil {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 		return r.file(name)
 	}
 	entries, err := d.ReadDir(name)
 	if err != nil {
-		return r.file(name) // its error is the better one
+		return r.file(name) // it gives the more useful error
 	}
 	has := func(n string) bool {
 		return slices.ContainsFunc(entries, func(e disk.Entry) bool { return e.Name == n })
 	}
 	switch {
 	case has(metaName):
-		return folders{r}.logDirAlone(name)
+		return dirs{r}.logDirAlone(name)
 	case has(checkpointName), has(commitName):
-		return folders{r}.dataDir(name, entries)
+		return dirs{r}.dataDir(name, entries)
 	case slices.ContainsFunc(entries, func(e disk.Entry) bool { return isCommit(e.Name) }):
-		return folders{r}.commitDirAlone(name)
+		return dirs{r}.commitDirAlone(name)
 	case slices.ContainsFunc(entries, func(e disk.Entry) bool { _, ok := baseOf(e.Name, logSuffix); return ok }):
-		return folders{r}.logDirAlone(name)
+		return dirs{r}.logDirAlone(name)
 	case slices.ContainsFunc(entries, func(e disk.Entry) bool { return e.Dir }):
-		return folders{r}.dataDir(name, entries)
+		return dirs{r}.dataDir(name, entries)
 	}
-	return fmt.Errorf("%s: %w: a data directory holds a checkpoint, a log's folder %s and segments", name, ErrUnknown, metaName)
+	return fmt.Errorf("%s: %w: a data directory holds a checkpoint, and a log directory holds %s and segments", name, ErrUnknown, metaName)
 }
 
-// File is Path for a file only. A segment is held against the checkpoint of the data directory that it lies in, if there is one.
+// File is Path for a single file. A segment is checked against its data directory's checkpoint, if there is one.
 func File(d disk.FS, name string, o Options, sink Sink) error {
 	r := &run{d: d, o: o, sink: sink}
 	return r.file(path.Clean(name))
@@ -73,13 +74,13 @@ func isCommit(name string) bool {
 	return strings.HasSuffix(name, commitSuffix) || strings.HasSuffix(name, spareSuffix)
 }
 
-// quietly is a run that tells nobody anything, for what is looked at on the way.
+// quietly returns a run that reports nothing, for auxiliary reads.
 func (r *run) quietly() *run {
 	return &run{d: r.d, o: Options{Verify: true}, sink: r.sink, quiet: true}
 }
 
-// knownBeside reads a checkpoint if there is a good one.
-func (r checkpoints) knownBeside(name string) *known {
+// loadIfValid returns a checkpoint, or nil if it is missing or invalid.
+func (r checkpoints) loadIfValid(name string) *checkpointState {
 	k, err := checkpoints{r.quietly()}.checkpoint(name, true)
 	if err != nil {
 		return nil
@@ -97,24 +98,24 @@ func (r *run) file(name string) error {
 	return err
 }
 
-// fileOf knows the kind by the name, and where that says nothing, by the first bytes.
+// fileOf dispatches on the file's name or, failing that, on its first bytes.
 func (r *run) fileOf(name, base string) error {
 	switch {
 	case strings.HasSuffix(base, logSuffix+swapSuffix):
-		if err := r.note(at(name, 0, 0), "a compacted segment that takes its place at the next start"); err != nil {
+		if err := r.note(at(name, 0, 0), "a compacted segment; the next start swaps it in"); err != nil {
 			return err
 		}
 		_, err := r.segment(name, everything, nil, nil)
 		return err
 	case strings.HasSuffix(base, tmpSuffix), strings.HasSuffix(base, deletedSuffix), strings.HasSuffix(base, logSuffix+cleanedSuffix):
-		if err := r.note(at(name, 0, 0), "a leftover of work that was cut off; the next start removes it"); err != nil || r.o.Verify {
+		if err := r.note(at(name, 0, 0), "a leftover of interrupted work; the next start removes it"); err != nil || r.o.Verify {
 			return err
 		}
 		lenient := *r
 		lenient.quiet = true
 		return lenient.fileOf(name, leftoverOf(base))
 	case isAside(base):
-		if err := r.note(at(name, 0, 0), "a damaged file that a repair has moved aside; nothing reads it"); err != nil || r.o.Verify {
+		if err := r.note(at(name, 0, 0), "a corrupt file that a repair moved aside; it is not used"); err != nil || r.o.Verify {
 			return err
 		}
 		lenient := *r
@@ -133,13 +134,13 @@ func (r *run) fileOf(name, base string) error {
 		_, _, err := checkpoints{r}.meta(name)
 		return err
 	case base == logstate.SnapshotFile, base == logstate.StartSnapshotFile:
-		return recaps{r}.recap(name)
+		return snapshots{r}.snapshot(name)
 	case strings.HasSuffix(base, commitSuffix):
-		return folders{r}.commitLog(name, nil)
+		return dirs{r}.commitLog(name, nil)
 	case strings.HasSuffix(base, spareSuffix):
 		spare := *r
-		spare.quiet = true // nothing in it counts
-		return folders{&spare}.commitLog(name, nil)
+		spare.quiet = true // a spare's content is irrelevant
+		return dirs{&spare}.commitLog(name, nil)
 	case strings.HasSuffix(base, sealSuffix):
 		return seals{r}.seal(name)
 	case strings.HasSuffix(base, timeSuffix), strings.HasSuffix(base, indexSuffix):
@@ -152,12 +153,12 @@ func (r *run) fileOf(name, base string) error {
 	return r.fileByMagic(name)
 }
 
-// isAside says whether a file has the name of one that a repair has moved aside.
+// isAside reports whether name is that of a file that a repair has moved aside.
 func isAside(name string) bool {
 	return strings.HasSuffix(strings.TrimRight(name, "0123456789"), asideSuffix)
 }
 
-// leftoverOf is the name that a leftover was to have, or had.
+// leftoverOf returns a leftover's original or intended name.
 func leftoverOf(name string) string {
 	if isAside(name) {
 		name = strings.TrimRight(name, "0123456789")
@@ -187,7 +188,7 @@ func (r *run) fileByMagic(name string) error {
 		return r.fileOf(name, checkpointName)
 	case metaMagic:
 		return r.fileOf(name, metaName)
-	case recapMagic:
+	case snapshotMagic:
 		return r.fileOf(name, logstate.SnapshotFile)
 	case commitMagic:
 		return r.fileOf(name, commitSuffix)
@@ -197,16 +198,16 @@ func (r *run) fileByMagic(name string) error {
 	if n, err := batch.SizeOf(b); err == nil && n <= w.size {
 		return r.fileOf(name, logSuffix)
 	}
-	return fmt.Errorf("%s: %w: neither its name nor its first bytes are known", name, ErrUnknown)
+	return fmt.Errorf("%s: %w: unknown name and unknown content", name, ErrUnknown)
 }
 
-// segmentFile is a .log looked at alone: what the checkpoint promises of it is found out on the way.
+// segmentFile inspects a single .log, using the data directory's checkpoint if it can be read.
 func (r *run) segmentFile(name string) error {
 	ext, comp := everything, &compaction{}
 	if base, ok := baseOf(name, logSuffix); ok {
 		dir := path.Dir(name)
 		id, good, err := checkpoints{r.quietly()}.meta(path.Join(dir, metaName))
-		if k := (checkpoints{r}).knownBeside(path.Join(path.Dir(dir), checkpointName)); k != nil && good && err == nil {
+		if k := (checkpoints{r}).loadIfValid(path.Join(path.Dir(dir), checkpointName)); k != nil && good && err == nil {
 			ext = k.extent(id, base)
 			comp.seen = k.logs[id] != nil && k.logs[id].compacted
 		}
@@ -214,10 +215,10 @@ func (r *run) segmentFile(name string) error {
 	if _, err := r.segment(name, ext, nil, comp); err != nil {
 		return err
 	}
-	return comp.tell(r)
+	return comp.report(r)
 }
 
-// indexFile is an index looked at alone; its .log, where it is there, is read for nothing but what the index says of it.
+// indexFile inspects a single index. Its .log, if present, is read only to check the entries.
 func (r *run) indexFile(name string) error {
 	suffix, entry := indexSuffix, int64(indexEntry)
 	offsets, times := name, ""
@@ -230,9 +231,9 @@ func (r *run) indexFile(name string) error {
 	base, ok := baseOf(name, suffix)
 	log := strings.TrimSuffix(name, suffix) + logSuffix
 	if f, err := r.d.Open(log); !ok || err != nil {
-		return r.note(at(name, 0, 0), "its .log is not beside it: only the order of the entries was checked")
+		return r.note(at(name, 0, 0), "its .log is missing, so only the order of the entries was checked")
 	} else {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 	}
 	silent := *r
 	silent.quiet, silent.o.Verify = true, true
@@ -241,13 +242,13 @@ func (r *run) indexFile(name string) error {
 		return err
 	}
 	defer check.close()
-	check.loud = r
+	check.reportTo = r
 	_, err = silent.segment(log, everything, check, nil)
 	return err
 }
 
-// extent is what the checkpoint promises of a segment.
-func (k *known) extent(id uint64, base batch.Offset) extent {
+// extent returns what the checkpoint guarantees about a segment.
+func (k *checkpointState) extent(id uint64, base batch.Offset) extent {
 	if k == nil {
 		return everything
 	}
@@ -263,21 +264,21 @@ func (k *known) extent(id uint64, base batch.Offset) extent {
 	}
 	ext := extent{next: batch.NoOffset, limit: batch.NoOffset}
 	if base == s.segment {
-		ext.sure, ext.next, ext.prefixes, ext.summed, ext.gap = s.position, s.end, s.prefixes, "the checkpoint", s.compacted
+		ext.durable, ext.next, ext.prefixes, ext.sumSource, ext.gap = s.position, s.end, s.prefixes, "the checkpoint", s.compacted
 	}
 	switch {
 	case k.clean && s.placing:
 		ext.above = "it is the padding of a direct write, which the next start removes"
 	case k.clean:
-	case s.cutting:
-		ext.above = "it lies above the checkpoint and was cut off"
+	case s.truncating:
+		ext.above = "it is above the checkpoint and was truncated"
 	case s.unlogged:
-		ext.above = "it lies above the checkpoint of an unlogged log, and the next start takes the whole batches before it"
+		ext.above = "it is above the checkpoint of an unlogged log; the next start keeps the complete batches before it"
 	default:
-		ext.above = "it lies above the checkpoint, where the commit log is what counts"
+		ext.above = "it is above the checkpoint, where the commit log is authoritative"
 	}
 	return ext
 }
 
-// all says that everything of the segment is promised.
-func (e extent) all() bool { return e.sure == math.MaxInt64 }
+// all reports whether the whole segment must be intact.
+func (e extent) all() bool { return e.durable == math.MaxInt64 }

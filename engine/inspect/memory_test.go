@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/engine/inspect"
 )
 
-// TestMemoryIsBounded: V2, for a batch of 200 MiB in a file of holes, and for counts that no file can hold.
+// TestMemoryIsBounded checks V2 for a 200 MiB batch in a sparse file, and for impossible counts.
 func TestMemoryIsBounded(t *testing.T) {
 	dir := t.TempDir()
 	huge := filepath.Join(dir, "00000000000000000000.log")
@@ -30,13 +30,13 @@ func TestMemoryIsBounded(t *testing.T) {
 	for _, name := range []string{huge, recap} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		g := look(t, disk.OS{}, name, inspect.Options{Records: true})
+		g := inspectPath(t, disk.OS{}, name, inspect.Options{Records: true})
 		runtime.ReadMemStats(&after)
 		if n := after.TotalAlloc - before.TotalAlloc; n > 8<<20 {
 			t.Errorf("%s: %d MiB were allocated", name, n>>20)
 		}
-		if len(g.damage()) == 0 {
-			t.Errorf("%s: no damage", name)
+		if len(g.corruption()) == 0 {
+			t.Errorf("%s: no corruption reported", name)
 		}
 	}
 }

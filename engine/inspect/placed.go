@@ -11,14 +11,14 @@ import (
 // checkPlaced checks the entry of a placed batch, whose payload at pos is the batch's header.
 func (c *commitFile) checkPlaced(e *entry, pos, end int64) (bad string, err error) {
 	if e.size != batch.HeaderSize || e.size > end-pos || e.position < 0 {
-		return fmt.Sprintf("a placed batch with a header of %d bytes of %d, for byte %d of a segment", e.size, end-pos, e.position), nil
+		return fmt.Sprintf("invalid placed entry: header of %d bytes with %d remaining, segment position %d", e.size, end-pos, e.position), nil
 	}
 	h, err := c.window.bytes(pos, batch.HeaderSize)
 	if err != nil {
 		return "", err
 	}
 	if got := crcOf(h); got != e.crc {
-		return fmt.Sprintf("the CRC of the batch's header is %s, the table says %s", hex32(got), hex32(e.crc)), nil
+		return fmt.Sprintf("CRC of the batch header is %s, but the table says %s", hex32(got), hex32(e.crc)), nil
 	}
 	if _, err := batch.SizeOf(h); err != nil {
 		return err.Error(), nil
@@ -35,7 +35,7 @@ func (c *commitFile) confirmed(f frame) (bool, error) {
 // placed checks that a batch above the checkpoint is in its segment, which has its only copy.
 func (v *verifier) placed(f frame, e entry) error {
 	name := path.Join(v.dir, v.found[e.log], fmt.Sprintf("%020d%s", e.segment, logSuffix))
-	bad, err := v.holds(name, e)
+	bad, err := v.checkSegment(name, e)
 	if bad == "" || err != nil {
 		return err
 	}
@@ -44,11 +44,11 @@ func (v *verifier) placed(f frame, e entry) error {
 	if !f.confirmed {
 		return v.note(where, "torn: %s; it belongs to the last frame, at LSN %d, which was never acknowledged", bad, f.lsn)
 	}
-	return v.damage(where, "%s, although the frame at LSN %d says that it was flushed; restore the file from a copy", bad, f.lsn)
+	return v.corrupt(where, "%s, although the frame at LSN %d says that it was flushed; restore the file from a backup", bad, f.lsn)
 }
 
-// holds says why a segment does not hold the batch of a placed entry; "" if it does.
-func (v *verifier) holds(name string, e entry) (bad string, err error) {
+// checkSegment returns the reason why a segment does not hold the batch of a placed entry, or "" if it does.
+func (v *verifier) checkSegment(name string, e entry) (bad string, err error) {
 	w, err := v.open(name)
 	if isMissing(err) {
 		return "the segment is missing", nil
@@ -69,7 +69,7 @@ func (v *verifier) holds(name string, e entry) (bad string, err error) {
 	}
 	got, err := w.crc(e.position+batchCRCFrom, w.size)
 	if err == nil && got != e.header.CRC() {
-		bad = fmt.Sprintf("the CRC of a batch is %s, it says %s", hex32(got), hex32(e.header.CRC()))
+		bad = fmt.Sprintf("CRC of a batch is %s, want %s", hex32(got), hex32(e.header.CRC()))
 	}
 	return bad, err
 }

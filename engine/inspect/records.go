@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/engine/codec"
 )
 
-// Attribute bits of a batch: drawn in engine/batch/doc.go.
+// Attribute bits of a batch; see engine/batch/doc.go.
 const (
 	appendTimeBit = 0x08
 	horizonBit    = 0x40
@@ -36,10 +36,10 @@ func flags(h batch.Batch) string {
 	return strings.Join(out, ",")
 }
 
-// showBatch shows a batch and, if they are asked for, its records. b is nil when it is too large.
+// showBatch prints a batch and, if requested, its records. b is nil if the batch is too large.
 func (s *segmentReader) showBatch(h, b batch.Batch, pos, n int64, good bool) error {
 	first, horizon := Millis(h.BaseTimestamp()), Millis(-1)
-	if h.Attributes()&horizonBit != 0 { // it stands in the place of the base timestamp (KIP-534)
+	if h.Attributes()&horizonBit != 0 { // it replaces the base timestamp (KIP-534)
 		first, horizon = -1, first
 	}
 	err := s.row(s.name, "batch", Field{"at", pos}, Field{"base", int64(h.BaseOffset())}, Field{"last", int64(h.LastOffset())}, Field{"size", n},
@@ -56,11 +56,11 @@ func (s *segmentReader) showBatch(h, b batch.Batch, pos, n int64, good bool) err
 func (s *segmentReader) showRecords(h, b batch.Batch, pos, n int64) error {
 	here := at(s.name, pos, pos+n).offsets(h.BaseOffset(), h.NextOffset())
 	if b == nil {
-		return s.note(here, "the batch has %d bytes: records of more than %d are not shown", n, MaxBatch)
+		return s.note(here, "the batch has %d bytes; records are not shown for batches over %d", n, MaxBatch)
 	}
 	plain, err := s.plain(b)
 	if err != nil {
-		return s.damage(here, "the records cannot be decompressed: %v", err)
+		return s.corrupt(here, "the records cannot be decompressed: %v", err)
 	}
 	var stop error
 	err = plain.Each(func(rec batch.Record) bool {
@@ -73,7 +73,7 @@ func (s *segmentReader) showRecords(h, b batch.Batch, pos, n int64) error {
 		return stop
 	}
 	if err != nil {
-		return s.damage(here, "%v", err)
+		return s.corrupt(here, "%v", err)
 	}
 	return nil
 }

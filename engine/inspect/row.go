@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// Row is one thing that a file holds.
+// Row is one item of a file's content.
 type Row struct {
 	File   string
 	Kind   string // one lower-case word; all rows of a kind have the same fields, but for those that Options add
@@ -21,37 +21,37 @@ type Field struct {
 	Value any
 }
 
-// Millis is a time in milliseconds since 1970; below 0 it is none.
+// Millis is Unix time in milliseconds. A negative value means none.
 type Millis int64
 
-// Bytes are contents; nil means null. They are valid during the call only.
+// Bytes is raw content; nil means null. It is valid only during the call.
 type Bytes []byte
 
-// Finding is something wrong, or worth knowing.
+// Finding reports corruption, or a note.
 type Finding struct {
-	Damage      bool // else a note
+	Damage      bool // true for corruption, false for a note
 	File        string
 	Lo, Hi      int64        // bytes [Lo, Hi) of the file
-	First, Next batch.Offset // records [First, Next) may be harmed; both NoOffset when none are, or none can be named
+	First, Next batch.Offset // offsets [First, Next) may be affected; both are NoOffset if none are, or if they are unknown
 	What        string       // what was found, and what to do
 }
 
-// Sink takes what is found. An error ends the work and is returned.
+// Sink receives rows and findings. An error from it aborts the inspection and is returned.
 type Sink interface {
 	Row(Row) error
 	Finding(Finding) error
 }
 
-// Options choose what is read and told.
+// Options selects what is read and reported.
 type Options struct {
-	Verify      bool         // no rows, only findings; folders are checked as a whole
+	Verify      bool         // report only findings, and check directories as a whole
 	Records     bool         // a row for each record
 	Values      bool         // keys, values and headers too
-	From        batch.Offset // leave out batches, records and index entries below
-	Max         int64        // rows of a file at most; 0: no limit
-	Compacted   bool         // gaps between offsets are no damage: the logs are compacted
-	DecodeLimit int          // bytes of the records of one batch, decompressed; default 64 MiB
-	// Progress is told how far a file is read, about every MiB; may be nil.
+	From        batch.Offset // omit batches, records and index entries below this offset
+	Max         int64        // maximum rows per file; 0 for no limit
+	Compacted   bool         // the logs are compacted, so offset gaps are not corruption
+	DecodeLimit int          // maximum decompressed size of one batch's records in bytes; default 64 MiB
+	// Progress, if not nil, is called after about every MiB of a file.
 	Progress func(file string, done, total int64)
 }
 
@@ -59,7 +59,7 @@ type Options struct {
 const (
 	// MaxBatch is the largest batch, in bytes, of which more than the CRC is checked.
 	MaxBatch = 64 << 20
-	// MaxLogs is how many logs of a checkpoint can be compared with their folders.
+	// MaxLogs is the most logs in a checkpoint that can be verified against their directories.
 	MaxLogs = 1 << 20
 
 	defaultDecodeLimit = 64 << 20
@@ -73,17 +73,17 @@ type run struct {
 	d     disk.FS
 	o     Options
 	sink  Sink
-	rows  int64 // of the present file
-	quiet bool  // findings are dropped: the file holds nothing that counts
+	rows  int64 // of the current file
+	quiet bool  // findings are dropped
 }
 
-// What a run does with one kind of file, or with folders.
+// These types group a run's methods by the kind of file.
 type (
-	recaps      struct{ *run }
+	snapshots   struct{ *run }
 	seals       struct{ *run }
 	indexes     struct{ *run } // of offsets, times and aborted transactions
-	checkpoints struct{ *run } // and log.meta, and what they know of a log
-	folders     struct{ *run }
+	checkpoints struct{ *run } // and log.meta
+	dirs        struct{ *run }
 )
 
 func (r *run) show() bool { return !r.o.Verify }
@@ -96,31 +96,35 @@ func (r *run) row(file, kind string, fields ...Field) error {
 	return r.sink.Row(Row{File: file, Kind: kind, Fields: fields})
 }
 
-// place is where a finding is.
-type place struct {
+// location identifies the bytes and offsets of a finding.
+type location struct {
 	file        string
 	lo, hi      int64
 	first, next batch.Offset
 }
 
-func at(file string, lo, hi int64) place {
-	return place{file, lo, hi, batch.NoOffset, batch.NoOffset}
+func at(file string, lo, hi int64) location {
+	return location{file, lo, hi, batch.NoOffset, batch.NoOffset}
 }
 
-func (p place) offsets(first, next batch.Offset) place {
+func (p location) offsets(first, next batch.Offset) location {
 	p.first, p.next = first, next
 	return p
 }
 
-func (r *run) damage(p place, format string, args ...any) error { return r.find(true, p, format, args) }
-func (r *run) note(p place, format string, args ...any) error   { return r.find(false, p, format, args) }
-
-// report is damage or, where nothing was promised, a note.
-func (r *run) report(promised bool, p place, format string, args ...any) error {
-	return r.find(promised, p, format, args)
+func (r *run) corrupt(p location, format string, args ...any) error {
+	return r.find(true, p, format, args)
+}
+func (r *run) note(p location, format string, args ...any) error {
+	return r.find(false, p, format, args)
 }
 
-func (r *run) find(damage bool, p place, format string, args []any) error {
+// report reports corruption if the data was durable, and a note otherwise.
+func (r *run) report(durable bool, p location, format string, args ...any) error {
+	return r.find(durable, p, format, args)
+}
+
+func (r *run) find(damage bool, p location, format string, args []any) error {
 	if r.quiet {
 		return nil
 	}

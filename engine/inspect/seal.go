@@ -11,28 +11,28 @@ import (
 	"github.com/streambus/streambus/engine/internal/seal"
 )
 
-// The seal: drawn in engine/internal/seal/doc.go.
+// The seal format; see engine/internal/seal/doc.go.
 const (
 	sealSuffix  = ".seal"
 	sealMagic   = "SBSEALED"
 	sealVersion = 2
 	sealHeader  = disk.PageSize
 	blockCRC    = 4
-	sealPin     = 4096
+	sealEndSize = 4096
 )
 
-// sealHead is what other files are held against.
+// sealHead holds the header fields that other files are checked against.
 type sealHead struct {
 	base, next, end batch.Offset
 	size            int64
 	log             uint64
-	first, last     uint32 // pins
+	first, last     uint32 // checksums of the .log's first and last 4 KiB
 	prefixes        uint32
 	aborted         int64 // entries of the .txnindex
 	abortedCRC      uint32
 }
 
-// seal shows a seal, and checks it and everything that it seals and that is there.
+// seal prints a seal, and checks it and the files that it covers.
 func (r seals) seal(name string) error {
 	w, err := r.open(name)
 	if err != nil {
@@ -51,27 +51,27 @@ func (r seals) seal(name string) error {
 		}
 	}
 	if f, err := r.d.Open(log); isMissing(err) || !named {
-		return r.note(at(name, 0, w.size), "its .log is not beside it: only the seal itself was checked")
+		return r.note(at(name, 0, w.size), "its .log is missing, so only the seal itself was checked")
 	} else if err != nil {
 		return err
 	} else {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 	}
-	if err := r.pins(log, h); err != nil && !isMissing(err) {
+	if err := r.checkEnds(log, h); err != nil && !isMissing(err) {
 		return err
 	}
 	return r.sealed(path.Dir(name), h.base)
 }
 
-// pins checks the first and last bytes of the .log, by which an opening engine knows it.
-func (r seals) pins(log string, h sealHead) error {
+// checkEnds checks the first and last bytes of the .log, which the engine uses to identify it on open.
+func (r seals) checkEnds(log string, h sealHead) error {
 	w, err := r.open(log)
 	if err != nil {
 		return err
 	}
 	defer w.close()
-	n := min(sealPin, h.size)
-	if w.size != h.size { // told with the blocks
+	n := min(sealEndSize, h.size)
+	if w.size != h.size { // reported with the blocks
 		return nil
 	}
 	first, err := w.crc(0, n)
@@ -83,15 +83,15 @@ func (r seals) pins(log string, h sealHead) error {
 	case err != nil:
 		return r.unreadable(w, h.size-n, err)
 	case first != h.first && last != h.last:
-		return r.damage(at(log, 0, h.size).offsets(h.base, h.next), "neither its first nor its last %d bytes are those that were sealed: it is another file, or damaged; restore it from a copy", n)
+		return r.corrupt(at(log, 0, h.size).offsets(h.base, h.next), "neither its first nor its last %d bytes match what was sealed: the file was replaced or is corrupt; restore it from a backup", n)
 	}
-	return nil // a single one is told with its block
+	return nil // a single mismatch is reported with its block
 }
 
 // sealHeader shows and checks the header and the table's checksum.
 func (r seals) sealHeader(w *window) (h sealHead, ok bool, err error) {
 	if w.size < sealHeader {
-		return h, false, r.damage(at(w.name, 0, w.size), "%d bytes, a seal has %d at least; %s", w.size, sealHeader, remake)
+		return h, false, r.corrupt(at(w.name, 0, w.size), "%d bytes, but a seal has at least %d; %s", w.size, sealHeader, rebuildAdvice)
 	}
 	b, err := w.bytes(0, sealHeader)
 	if err != nil {
@@ -113,18 +113,18 @@ func (r seals) sealHeader(w *window) (h sealHead, ok bool, err error) {
 	head := at(w.name, 0, sealHeader)
 	switch {
 	case string(b[:8]) != sealMagic:
-		return h, false, r.damage(head, "not a seal: it does not begin with %q; %s", sealMagic, remake)
+		return h, false, r.corrupt(head, "not a seal: it does not begin with %q; %s", sealMagic, rebuildAdvice)
 	case got != crc:
-		err = r.damage(head, "the checksum of the header is %s, it says %s; %s", hex32(got), hex32(crc), remake)
+		err = r.corrupt(head, "header checksum is %s, want %s; %s", hex32(got), hex32(crc), rebuildAdvice)
 	case le.Uint32(b[12:]) != sealVersion || le.Uint32(b[72:]) != seal.BlockSize:
-		err = r.damage(head, "version %d with blocks of %d bytes, this program reads version %d with %d: another one may have written it",
+		err = r.corrupt(head, "unsupported version %d with %d-byte blocks; this release reads version %d with %d-byte blocks",
 			le.Uint32(b[12:]), le.Uint32(b[72:]), sealVersion, seal.BlockSize)
 	case isNamed && h.base != named:
-		err = r.damage(head, "it seals segment %d, not %d: the files were mixed up; %s", h.base, named, remake)
+		err = r.corrupt(head, "it seals segment %d, not %d: the files were mixed up; %s", h.base, named, rebuildAdvice)
 	case h.next < h.base || h.end < h.next:
-		err = r.damage(head, "impossible values: records of [%d, %d), and the next segment begins at %d; %s", h.base, h.next, h.end, remake)
+		err = r.corrupt(head, "invalid header: offsets [%d, %d), next segment at %d; %s", h.base, h.next, h.end, rebuildAdvice)
 	case h.size < 0 || h.size > 1<<31 || blocks != (h.size+seal.BlockSize-1)/seal.BlockSize || w.size != sealHeader+blockCRC*blocks:
-		err = r.damage(head, "the file has %d bytes, the header says %d blocks of a .log of %d bytes; %s", w.size, blocks, h.size, remake)
+		err = r.corrupt(head, "the file has %d bytes, but the header says %d blocks for a .log of %d bytes; %s", w.size, blocks, h.size, rebuildAdvice)
 	default:
 		ok = true
 	}
@@ -143,12 +143,12 @@ func (r seals) sealTable(w *window, want uint32) (ok bool, err error) {
 		return false, r.unreadable(w, sealHeader, err)
 	}
 	if got != want {
-		return false, r.damage(at(w.name, sealHeader, w.size), "the checksum of the table is %s, the header says %s; %s", hex32(got), hex32(want), remake)
+		return false, r.corrupt(at(w.name, sealHeader, w.size), "table checksum is %s, but the header says %s; %s", hex32(got), hex32(want), rebuildAdvice)
 	}
 	return true, nil
 }
 
-// blocks shows the checksum of each block, and whether the .log has it.
+// blocks prints each block's checksum, and whether the .log matches it.
 func (r seals) blocks(w *window, log string, size int64) error {
 	l, err := r.open(log)
 	if err != nil && !isMissing(err) {
@@ -182,16 +182,16 @@ func (r seals) sealed(dir string, base batch.Offset) error {
 		if stop == nil {
 			p := at(d.Path, d.Lo, d.Hi).offsets(d.First, d.Next)
 			if d.First == batch.NoOffset {
-				stop = r.damage(p, "%v; %s", d.Err, remake)
+				stop = r.corrupt(p, "%v; %s", d.Err, rebuildAdvice)
 			} else {
-				stop = r.damage(p, "%v; restore the file from a copy, or delete the records", d.Err)
+				stop = r.corrupt(p, "%v; restore the file from a backup, or delete the records", d.Err)
 			}
 		}
 	})
 	if stop != nil {
 		return stop
 	}
-	if errors.Is(err, fs.ErrNotExist) { // gone meanwhile
+	if errors.Is(err, fs.ErrNotExist) { // deleted meanwhile
 		return nil
 	}
 	return err

@@ -15,22 +15,22 @@ import (
 
 const logSuffix = ".log"
 
-// extent is what is promised of a segment.
+// extent describes what is guaranteed about a segment.
 type extent struct {
-	sure  int64        // bytes below must be whole batches; math.MaxInt64: all of the file
-	next  batch.Offset // the offset after them; NoOffset: unknown
-	above string       // why bytes above may be anything; "" when there must be none
-	limit batch.Offset // no offset is at or above; NoOffset: unknown
-	gap   bool         // offsets below next may be missing: a compacted log may have been cut where some were
+	durable int64        // the bytes below this must be intact batches; math.MaxInt64 for the whole file
+	next    batch.Offset // the offset after them; NoOffset: unknown
+	above   string       // why later bytes may be invalid; "" if there must be none
+	limit   batch.Offset // exclusive upper bound of the offsets; NoOffset if unknown
+	gap     bool         // offsets below next may be missing, because a compacted log may have been truncated in a gap
 
-	prefixes uint32 // the chain over the prefixes of the batches below sure (batch.PrefixSum)
-	summed   string // who says so; "": nobody
+	prefixes  uint32 // batch.PrefixSum of the batches below durable
+	sumSource string // the source of prefixes; "" if there is none
 }
 
-// everything is promised of a segment of which nothing else is known.
-var everything = extent{sure: math.MaxInt64, next: batch.NoOffset, limit: batch.NoOffset}
+// everything is the extent of a segment about which nothing else is known: all of it must be intact.
+var everything = extent{durable: math.MaxInt64, next: batch.NoOffset, limit: batch.NoOffset}
 
-// segmentReader goes through a segment once.
+// segmentReader reads a segment once, in order.
 type segmentReader struct {
 	*run
 	*window
@@ -39,18 +39,18 @@ type segmentReader struct {
 	want  batch.Offset // offsets below have been seen
 	pos   int64
 	count int64       // good batches
-	sum   uint32      // the chain over the prefixes of all batches
-	holes bool        // some were lost, so sum is nothing to go by
+	sum   uint32      // the prefix sum of all batches
+	holes bool        // some batches were unreadable, so sum is meaningless
 	check *indexCheck // may be nil
-	tail  bool        // above the promise nothing is read further
+	tail  bool        // the reader is past the durable part, where it stops at the first invalid batch
 	comp  *compaction // gaps of the log
 	body  []byte      // of a batch with its records decompressed
 }
 
-// compaction gathers the gaps of a log: without compaction, there are none.
+// compaction collects a log's offset gaps, which are valid only if it was compacted.
 type compaction struct {
-	seen bool // a batch shows it
-	gaps []place
+	seen bool // there is evidence of compaction
+	gaps []location
 }
 
 const maxGaps = 1000
@@ -71,7 +71,7 @@ func (r *run) segment(name string, ext extent, check *indexCheck, comp *compacti
 	}
 	defer w.close()
 	if !named {
-		if err := r.damage(at(name, 0, w.size), "the name is not that of a segment: 20 digits and %s; move it away", logSuffix); err != nil {
+		if err := r.corrupt(at(name, 0, w.size), "invalid segment name: want 20 digits and %s; move the file out of the directory", logSuffix); err != nil {
 			return base, err
 		}
 		base = 0
@@ -83,14 +83,14 @@ func (r *run) segment(name string, ext extent, check *indexCheck, comp *compacti
 	return s.want, s.finish()
 }
 
-// sure says that the byte at pos is one that must be good.
-func (s *segmentReader) sure(pos int64) bool { return pos < s.ext.sure || s.ext.above == "" }
+// mustBeIntact reports whether the byte at pos must be valid.
+func (s *segmentReader) mustBeIntact(pos int64) bool { return pos < s.ext.durable || s.ext.above == "" }
 
 func (s *segmentReader) batches() error {
 	for s.pos < s.size {
-		if !s.tail && !s.sure(s.pos) {
+		if !s.tail && !s.mustBeIntact(s.pos) {
 			s.tail = true
-			if err := s.atPromise(); err != nil {
+			if err := s.checkDurableEnd(); err != nil {
 				return err
 			}
 		}
@@ -114,11 +114,11 @@ func (s *segmentReader) batches() error {
 	return nil
 }
 
-// header reads the header at pos; bad says why no batch can be there. The header is a copy.
+// header returns a copy of the header at pos. bad says why it is invalid.
 func (s *segmentReader) header(pos int64) (h batch.Batch, n int64, bad string, err error) {
 	left := s.size - pos
 	if left < batch.HeaderSize {
-		return nil, 0, fmt.Sprintf("%d bytes are left, a batch header has %d", left, batch.HeaderSize), nil
+		return nil, 0, fmt.Sprintf("only %d bytes left, but a batch header has %d", left, batch.HeaderSize), nil
 	}
 	b, err := s.bytes(pos, batch.HeaderSize)
 	if err != nil {
@@ -131,18 +131,18 @@ func (s *segmentReader) header(pos int64) (h batch.Batch, n int64, bad string, e
 	case serr != nil:
 		return nil, 0, serr.Error(), nil
 	case n > left:
-		return nil, 0, fmt.Sprintf("a batch of %d bytes, and %d are left", n, left), nil
+		return nil, 0, fmt.Sprintf("a batch of %d bytes, but only %d are left", n, left), nil
 	case o < s.want:
-		return nil, 0, fmt.Sprintf("offset %d, where %d or more is due", o, s.want), nil
+		return nil, 0, fmt.Sprintf("offset %d, want at least %d", o, s.want), nil
 	case delta < 0 || int64(o-s.base) > math.MaxInt32-delta:
-		return nil, 0, fmt.Sprintf("offset %d and %d after it do not fit a segment that begins at %d", o, delta, s.base), nil
-	case s.sure(pos) && s.ext.limit >= 0 && o+batch.Offset(delta) >= s.ext.limit:
-		return nil, 0, fmt.Sprintf("offset %d and %d after it, where %d is the next that is elsewhere", o, delta, s.ext.limit), nil
+		return nil, 0, fmt.Sprintf("base offset %d with last offset delta %d does not fit a segment that begins at %d", o, delta, s.base), nil
+	case s.mustBeIntact(pos) && s.ext.limit >= 0 && o+batch.Offset(delta) >= s.ext.limit:
+		return nil, 0, fmt.Sprintf("base offset %d with last offset delta %d, but the segment's offsets must be below %d", o, delta, s.ext.limit), nil
 	}
 	return h, n, "", nil
 }
 
-// batch shows and checks the batch at pos, and goes past it.
+// batch prints and checks the batch at pos, and advances past it.
 func (s *segmentReader) batch(h batch.Batch, n int64) error {
 	pos := s.pos
 	shown := s.show() && h.NextOffset() > s.o.From
@@ -150,7 +150,7 @@ func (s *segmentReader) batch(h batch.Batch, n int64) error {
 	var b batch.Batch
 	if shown || !s.show() {
 		var err error
-		if b, bad, err = s.whole(h, n); err != nil {
+		if b, bad, err = s.readBatch(h, n); err != nil {
 			return s.unreadable(s.window, pos, err)
 		}
 	}
@@ -158,9 +158,9 @@ func (s *segmentReader) batch(h batch.Batch, n int64) error {
 		return s.rest(bad.Error())
 	}
 	s.gap(h)
-	s.comp.note(h)
+	s.comp.observe(h)
 	if bad != nil {
-		err := s.damage(at(s.name, pos, pos+n).offsets(h.BaseOffset(), h.NextOffset()), "%v; restore the file from a copy, or delete the records", bad)
+		err := s.corrupt(at(s.name, pos, pos+n).offsets(h.BaseOffset(), h.NextOffset()), "%v; restore the file from a backup, or delete the records", bad)
 		if err != nil {
 			return err
 		}
@@ -178,20 +178,20 @@ func (s *segmentReader) batch(h batch.Batch, n int64) error {
 	return nil
 }
 
-// sumOf carries the chain over the prefixes of batches on.
+// sumOf extends the prefix sum with a batch.
 func sumOf(h batch.Batch, sum uint32) uint32 { return crc32.Update(sum, castagnoli, h[:batchCRCFrom]) }
 
-// summed compares the chain over the prefixes below pos with what it should be.
-func (s *segmentReader) summed() error {
-	if s.ext.summed == "" || s.holes || s.sum == s.ext.prefixes {
+// checkPrefixSum compares the prefix sum below pos with the expected one.
+func (s *segmentReader) checkPrefixSum() error {
+	if s.ext.sumSource == "" || s.holes || s.sum == s.ext.prefixes {
 		return nil
 	}
-	return s.damage(at(s.name, 0, s.pos).offsets(s.base, s.want), "the first %d bytes of all batches add up to %s, %s says %s: an offset, epoch or length was changed; restore the file from a copy",
-		batchCRCFrom, hex32(s.sum), s.ext.summed, hex32(s.ext.prefixes))
+	return s.corrupt(at(s.name, 0, s.pos).offsets(s.base, s.want), "the checksum of the first %d bytes of all batches is %s, but %s says %s: an offset, epoch or length was changed; restore the file from a backup",
+		batchCRCFrom, hex32(s.sum), s.ext.sumSource, hex32(s.ext.prefixes))
 }
 
-// whole reads the batch and checks it. b is nil when it is too large for more than its CRC.
-func (s *segmentReader) whole(h batch.Batch, n int64) (b batch.Batch, bad, err error) {
+// readBatch reads and checks the batch. If it exceeds MaxBatch, only its CRC is checked and b is nil.
+func (s *segmentReader) readBatch(h batch.Batch, n int64) (b batch.Batch, bad, err error) {
 	if n > MaxBatch {
 		got, err := s.crc(s.pos+batchCRCFrom, s.pos+n)
 		if err == nil && got != h.CRC() {
@@ -207,35 +207,35 @@ func (s *segmentReader) whole(h batch.Batch, n int64) (b batch.Batch, bad, err e
 	return b, b.Check(), nil
 }
 
-// gap notes offsets that no batch holds.
+// gap records offsets that no batch holds.
 func (s *segmentReader) gap(h batch.Batch) {
 	if h.BaseOffset() == s.want || s.o.Compacted {
 		return
 	}
-	s.comp.gap(at(s.name, s.pos, s.pos+8).offsets(s.want, h.BaseOffset())) // the base offset may be what is damaged
+	s.comp.gap(at(s.name, s.pos, s.pos+8).offsets(s.want, h.BaseOffset())) // the base offset itself may be corrupt
 }
 
-// gap keeps a gap for tell.
-func (c *compaction) gap(p place) {
+// gap saves a gap for report.
+func (c *compaction) gap(p location) {
 	if c != nil && len(c.gaps) < maxGaps {
 		c.gaps = append(c.gaps, p)
 	}
 }
 
-// note looks for what only the log cleaner makes: a delete horizon, or offsets that are not all there.
-func (c *compaction) note(h batch.Batch) {
+// observe looks for evidence of the log cleaner: a delete horizon, or missing offsets within a batch.
+func (c *compaction) observe(h batch.Batch) {
 	if c != nil && !h.Control() && (h.Attributes()&horizonBit != 0 || h.Count() != h.LastOffsetDelta()+1) {
 		c.seen = true
 	}
 }
 
-// tell reports the gaps, once all batches of the log were seen.
-func (c *compaction) tell(r *run) error {
+// report reports the gaps, after all batches of the log have been read.
+func (c *compaction) report(r *run) error {
 	for _, p := range c.gaps {
 		if c.seen {
 			continue
 		}
-		err := r.damage(p, "offsets [%d, %d) are missing at byte %d: a file, or a part of one, was lost, or the offset there is damaged; restore the file from a copy (if the log is compacted, use --compacted)",
+		err := r.corrupt(p, "offsets [%d, %d) are missing at byte %d: data was lost, or the offset there is corrupt; restore the file from a backup (if the log is compacted, use --compacted)",
 			p.first, p.next, p.lo)
 		if err != nil {
 			return err
@@ -244,25 +244,25 @@ func (c *compaction) tell(r *run) error {
 	return nil
 }
 
-// atPromise compares what was read with what the checkpoint says ends here.
-func (s *segmentReader) atPromise() error {
-	if s.ext.gap && s.pos == s.ext.sure {
+// checkDurableEnd compares the reader's position with the end that the checkpoint records.
+func (s *segmentReader) checkDurableEnd() error {
+	if s.ext.gap && s.pos == s.ext.durable {
 		s.want = max(s.want, s.ext.next)
 	}
-	if s.ext.next != batch.NoOffset && s.pos == s.ext.sure && s.want != s.ext.next {
-		return s.damage(at(s.name, s.pos, s.pos).offsets(min(s.want, s.ext.next), max(s.want, s.ext.next)),
-			"byte %d is where offset %d ends, but the checkpoint says %d", s.pos, s.want, s.ext.next)
+	if s.ext.next != batch.NoOffset && s.pos == s.ext.durable && s.want != s.ext.next {
+		return s.corrupt(at(s.name, s.pos, s.pos).offsets(min(s.want, s.ext.next), max(s.want, s.ext.next)),
+			"the next offset at byte %d is %d, but the checkpoint says %d", s.pos, s.want, s.ext.next)
 	}
-	if s.pos > s.ext.sure {
-		return s.damage(at(s.name, s.ext.sure, s.pos), "the checkpoint says that byte %d ends a batch, but one goes on to byte %d", s.ext.sure, s.pos)
+	if s.pos > s.ext.durable {
+		return s.corrupt(at(s.name, s.ext.durable, s.pos), "the checkpoint says that a batch ends at byte %d, but it extends to byte %d", s.ext.durable, s.pos)
 	}
-	if s.pos == s.ext.sure {
-		return s.summed()
+	if s.pos == s.ext.durable {
+		return s.checkPrefixSum()
 	}
 	return nil
 }
 
-// rest is what lies above the promise and is no batch.
+// rest reports invalid data after the durable part, as a note.
 func (s *segmentReader) rest(bad string) error {
 	lo := s.pos
 	s.pos = s.size
@@ -271,36 +271,36 @@ func (s *segmentReader) rest(bad string) error {
 			return s.note(at(s.name, lo, s.size), "zero padding of a direct write, which is normal in a log's last segment")
 		}
 	}
-	return s.note(at(s.name, lo, s.size), "no whole batch: %s; %s", bad, s.ext.above)
+	return s.note(at(s.name, lo, s.size), "incomplete batch: %s; %s", bad, s.ext.above)
 }
 
-// finish checks the end.
+// finish checks the end of the segment.
 func (s *segmentReader) finish() error {
-	if s.ext.sure != math.MaxInt64 {
+	if s.ext.durable != math.MaxInt64 {
 		switch {
-		case s.size < s.ext.sure:
-			return s.damage(at(s.name, s.size, s.ext.sure).offsets(s.want, max(s.ext.next, batch.NoOffset)),
-				"the file has %d bytes, but %d were durable; restore it from a copy", s.size, s.ext.sure)
-		case s.ext.above == "" && s.size > s.ext.sure:
-			return s.damage(at(s.name, s.ext.sure, s.size), "the checkpoint of a clean stop says %d bytes, the file has %d; restore one of them from a copy", s.ext.sure, s.size)
+		case s.size < s.ext.durable:
+			return s.corrupt(at(s.name, s.size, s.ext.durable).offsets(s.want, max(s.ext.next, batch.NoOffset)),
+				"the file has %d bytes, but %d were durable; restore it from a backup", s.size, s.ext.durable)
+		case s.ext.above == "" && s.size > s.ext.durable:
+			return s.corrupt(at(s.name, s.ext.durable, s.size), "the checkpoint of a clean shutdown says %d bytes, but the file has %d; restore one of them from a backup", s.ext.durable, s.size)
 		case !s.tail:
-			if err := s.atPromise(); err != nil {
+			if err := s.checkDurableEnd(); err != nil {
 				return err
 			}
 		}
 	}
-	if s.ext.sure == math.MaxInt64 && s.pos == s.size {
-		if err := s.summed(); err != nil {
+	if s.ext.durable == math.MaxInt64 && s.pos == s.size {
+		if err := s.checkPrefixSum(); err != nil {
 			return err
 		}
 	}
 	return s.check.end(s.run, s.size)
 }
 
-// maxTries bounds how many places are tried as the beginning of a batch behind a damaged one.
+// maxTries bounds the number of candidate positions tried after a corrupt batch.
 const maxTries = 64
 
-// lost reports a stretch in which no batch can be found, and goes on behind it.
+// lost reports a byte range without a valid batch, and resumes after it.
 func (s *segmentReader) lost(bad string) error {
 	lo := s.pos
 	first := s.want
@@ -325,10 +325,10 @@ func (s *segmentReader) lost(bad string) error {
 			return err
 		}
 	}
-	return s.damage(p, "no batch: %s; restore the file from a copy", bad)
+	return s.corrupt(p, "invalid batch: %s; restore the file from a backup", bad)
 }
 
-// resync looks for the next good batch from pos on. next is NoOffset, and pos the end of the file, when none is found.
+// resync finds the next valid batch from pos on. If there is none, it returns the end of the file and NoOffset.
 func (s *segmentReader) resync(pos int64) (at int64, next batch.Offset, err error) {
 	for tries := 0; pos+batch.HeaderSize <= s.size && tries < maxTries; pos++ {
 		b, err := s.bytes(pos, batch.HeaderSize)

@@ -7,15 +7,15 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Transactions: the .txnindex is drawn in engine/internal/txn/index.go, what a recap says of them in internal/txn/snapshot.go and
-// internal/logstate/file.go.
+// The transaction formats; see engine/internal/txn/index.go for the .txnindex, and internal/txn/snapshot.go and
+// internal/logstate/file.go for the state snapshot.
 const (
 	txnSuffix    = ".txnindex"
 	abortedEntry = 34
 )
 
-// recapTransactions shows the transactions that are open, and those that have ended and are not settled.
-func (r recaps) recapTransactions(c *cursor) error {
+// snapshotTransactions prints the open transactions, and the decided ones that are still tracked.
+func (r snapshots) snapshotTransactions(c *cursor) error {
 	b, err := c.take(8)
 	if err != nil {
 		return err
@@ -49,8 +49,8 @@ func (r recaps) recapTransactions(c *cursor) error {
 	return nil
 }
 
-// recapAborted shows the aborted transactions of the segments that are not sealed.
-func (r recaps) recapAborted(c *cursor) error {
+// snapshotAborted prints the aborted transactions of the unsealed segments.
+func (r snapshots) snapshotAborted(c *cursor) error {
 	b, err := c.take(4)
 	if err != nil {
 		return err
@@ -92,7 +92,7 @@ func (r indexes) aborted(name string, at int64, b []byte) (a abortedTxn, err err
 	return a, err
 }
 
-// txnIndex shows a .txnindex and checks the order of its entries, and against its seal, when that is beside it.
+// txnIndex prints a .txnindex, checks the order of its entries, and checks it against its seal if there is one.
 func (r indexes) txnIndex(name string) error {
 	w, err := r.open(name)
 	if err != nil {
@@ -100,12 +100,12 @@ func (r indexes) txnIndex(name string) error {
 	}
 	defer w.close()
 	if _, ok := baseOf(name, txnSuffix); !ok {
-		if err := r.damage(at(name, 0, 0), "the name is not that of an index: 20 digits and %s", txnSuffix); err != nil {
+		if err := r.corrupt(at(name, 0, 0), "invalid index name: want 20 digits and %s", txnSuffix); err != nil {
 			return err
 		}
 	}
 	if w.size%abortedEntry != 0 {
-		if err := r.damage(at(name, 0, w.size), "%d bytes, not a multiple of %d; %s", w.size, abortedEntry, remakeTxn); err != nil {
+		if err := r.corrupt(at(name, 0, w.size), "size %d is not a multiple of %d; %s", w.size, abortedEntry, rebuildTxnAdvice); err != nil {
 			return err
 		}
 	}
@@ -121,7 +121,7 @@ func (r indexes) txnIndex(name string) error {
 			return err
 		}
 		if be.Uint16(b) != 0 || a.first < 0 || a.first >= a.last || a.last <= before.last || a.stable < before.stable || a.stable > a.last+1 {
-			if err := r.damage(at(name, pos, pos+abortedEntry), "the entry does not follow the one before it, or cannot be; %s", remakeTxn); err != nil {
+			if err := r.corrupt(at(name, pos, pos+abortedEntry), "the entry is invalid or out of order; %s", rebuildTxnAdvice); err != nil {
 				return err
 			}
 		}
@@ -130,12 +130,12 @@ func (r indexes) txnIndex(name string) error {
 	return r.txnSealed(w)
 }
 
-const remakeTxn = "remove the .seal and the .txnindex of the segment while the broker is stopped; the next start makes them anew"
+const rebuildTxnAdvice = "stop the broker and remove the segment's .seal and .txnindex; the next start rebuilds them"
 
 func (r indexes) txnSealed(w *window) error {
 	s, err := r.open(strings.TrimSuffix(w.name, txnSuffix) + sealSuffix)
 	if isMissing(err) {
-		return r.note(at(w.name, 0, w.size), "its .seal is not beside it: only the order of the entries was checked")
+		return r.note(at(w.name, 0, w.size), "its .seal is missing, so only the order of the entries was checked")
 	} else if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (r indexes) txnSealed(w *window) error {
 		return r.unreadable(w, 0, err)
 	}
 	if w.size != h.aborted*abortedEntry || got != h.abortedCRC {
-		return r.damage(at(w.name, 0, w.size), "it has %d bytes with the checksum %s, the seal says %d entries and %s; %s", w.size, hex32(got), h.aborted, hex32(h.abortedCRC), remakeTxn)
+		return r.corrupt(at(w.name, 0, w.size), "it has %d bytes and checksum %s, but the seal says %d entries and %s; %s", w.size, hex32(got), h.aborted, hex32(h.abortedCRC), rebuildTxnAdvice)
 	}
 	return nil
 }

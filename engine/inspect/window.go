@@ -17,12 +17,12 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // window is a file read in steps, mostly forward (V2).
 type window struct {
-	f    disk.File
-	name string
-	size int64 // when it was opened
-	buf  []byte
-	lo   int64 // of buf in the file
-	tell func(file string, done, total int64)
+	f        disk.File
+	name     string
+	size     int64 // when it was opened
+	buf      []byte
+	lo       int64 // of buf in the file
+	progress func(file string, done, total int64)
 }
 
 func (r *run) open(name string) (*window, error) {
@@ -32,15 +32,15 @@ func (r *run) open(name string) (*window, error) {
 	}
 	size, err := f.Size()
 	if err != nil {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 		return nil, err
 	}
-	return &window{f: f, name: name, size: size, tell: r.o.Progress}, nil
+	return &window{f: f, name: name, size: size, progress: r.o.Progress}, nil
 }
 
-func (w *window) close() { _ = w.f.Close() } // only read
+func (w *window) close() { _ = w.f.Close() } // read-only
 
-// bytes gives n bytes at pos, valid until the next call. n is bounded by the caller. io.ErrUnexpectedEOF when the file ends first.
+// bytes returns n bytes at pos, valid until the next call, or io.ErrUnexpectedEOF. The caller bounds n.
 func (w *window) bytes(pos int64, n int) ([]byte, error) {
 	if pos < 0 || n < 0 || pos > w.size || int64(n) > w.size-pos {
 		return nil, io.ErrUnexpectedEOF
@@ -55,8 +55,8 @@ func (w *window) bytes(pos int64, n int) ([]byte, error) {
 			w.buf = w.buf[:0]
 			return nil, err
 		}
-		if w.tell != nil {
-			w.tell(w.name, pos+int64(want), w.size)
+		if w.progress != nil {
+			w.progress(w.name, pos+int64(want), w.size)
 		}
 	}
 	return w.buf[pos-w.lo:][:n], nil
@@ -64,7 +64,7 @@ func (w *window) bytes(pos int64, n int) ([]byte, error) {
 
 func crcOf(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
-// crc sums [lo, hi) in steps.
+// crc computes the CRC of [lo, hi).
 func (w *window) crc(lo, hi int64) (sum uint32, err error) {
 	for lo < hi {
 		b, err := w.bytes(lo, int(min(step, hi-lo)))
@@ -77,18 +77,18 @@ func (w *window) crc(lo, hi int64) (sum uint32, err error) {
 	return sum, nil
 }
 
-// unreadable turns an error of reading into a finding where it says something of the file; others are returned.
+// unreadable turns a short read or EIO into a finding, and returns other errors.
 func (r *run) unreadable(w *window, pos int64, err error) error {
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		if size, serr := w.f.Size(); serr == nil && size < w.size {
-			return r.note(at(w.name, size, w.size), "the file became shorter while it was read: does a broker run? Look again")
+			return r.note(at(w.name, size, w.size), "the file shrank while it was read, probably because a broker is running; check again")
 		}
-		return r.damage(at(w.name, w.size, w.size), "the file ends in the middle of what begins at byte %d", pos)
+		return r.corrupt(at(w.name, w.size, w.size), "the file is truncated within the item at byte %d", pos)
 	case errors.Is(err, syscall.EIO):
-		return r.damage(at(w.name, pos, w.size), "the disk cannot read it: %v; copy what can be read to another disk", err)
+		return r.corrupt(at(w.name, pos, w.size), "read error: %v; copy the readable data to another disk", err)
 	}
 	return err
 }

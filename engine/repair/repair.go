@@ -1,23 +1,22 @@
-// Package repair does to the data directory of a stopped broker what is safe, and nothing else: files that only repeat what is written
-// elsewhere, and that are damaged, are moved aside, so that the next start makes them anew. It decides by the findings of engine/inspect.
+// Package repair makes the safe repairs to a stopped broker's data directory. Based on the findings of engine/inspect,
+// it moves corrupt derived files aside, so that the next start rebuilds them.
 //
-// It never touches records (.log) or the commit log: for those there is a copy, or there is nothing. A checkpoint or a log's identity that is
-// lost is the engine's to make anew.
-// It cuts nothing off: a torn end is the engine's to judge, at its next start.
+// It never touches segments (.log) or the commit log, which only a backup can restore. The engine itself rebuilds a
+// lost checkpoint or log.meta, and truncates torn writes at its next start.
 //
-//	findings ── PlanOf (pure) ──▶ steps, and what is left ── Run ──▶ renames, each folder synced
+//	findings ── PlanOf (pure) ──▶ steps and unrepairable findings ── Run ──▶ renames, each directory synced
 //
-// # What is safe
+// # What is safe to move
 //
-//	.seal .index .timeindex   of a segment whose .log is sound: all three go together, since they speak of each other
-//	recap                     always: it is a shortcut for the start
-//	recap.first               always: only producers who send again what is deleted by now would miss it
+//	.seal .index .timeindex   if the segment's .log is intact; all three together, because they refer to each other
+//	recap                     always: this state snapshot only speeds up the start
+//	recap.first               always: it matters only to producers that retry records that are already deleted
 //
 // # Invariants
 //
-//	R1  Nothing is removed: a file is renamed to NAME.damaged, or NAME.damaged2, …, beside where it was.
-//	R2  A segment with a finding of damage in its .log keeps its side files: they are the witness of what was there.
-//	R3  Whoever runs it holds the directory's lock.
+//	R1  Nothing is removed: a file is renamed in place to NAME.damaged, NAME.damaged2, and so on.
+//	R2  A segment with a corrupt .log keeps its side files, as evidence of what it held.
+//	R3  The caller holds the data directory's lock.
 package repair
 
 import (
@@ -37,14 +36,14 @@ import (
 // Step is one file to move aside.
 type Step struct {
 	File string `json:"file"`
-	To   string `json:"to"` // where it was moved; a name only, "" before Run
+	To   string `json:"to"` // the new base name; "" before Run
 	Why  string `json:"why"`
 }
 
-// MaxFindings bounds what Collect keeps.
+// MaxFindings is the most findings that Findings keeps.
 const MaxFindings = 100_000
 
-// Findings keeps what inspect finds damaged.
+// Findings is an inspect.Sink that collects corruption and counts notes.
 type Findings struct {
 	Damage []inspect.Finding
 	Notes  int
@@ -75,12 +74,12 @@ const (
 
 var sideSuffixes = []string{".seal", ".index", ".timeindex"}
 
-// PlanOf says what may be done about findings, in the order of names, and which of them nothing can be done about.
+// PlanOf returns the repair steps for the findings, sorted by file name, and the findings that cannot be repaired.
 func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
-	harmed := map[string]bool{} // segments, by path without suffix
+	corrupt := map[string]bool{} // segments, by path without suffix
 	for _, f := range found {
 		if seg, ok := strings.CutSuffix(f.File, logSuffix); ok {
-			harmed[seg] = true
+			corrupt[seg] = true
 		}
 	}
 	planned := map[string]bool{}
@@ -95,9 +94,9 @@ func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
 		switch {
 		case path.Base(f.File) == logstate.SnapshotFile, path.Base(f.File) == logstate.StartSnapshotFile:
 			add(f.File, f.What)
-		case side && !harmed[seg] && f.First == batch.NoOffset:
+		case side && !corrupt[seg] && f.First == batch.NoOffset:
 			for _, suffix := range sideSuffixes {
-				why := "speaks of the same segment as " + path.Base(f.File)
+				why := "belongs to the same segment as " + path.Base(f.File)
 				if seg+suffix == f.File {
 					why = f.What
 				}
@@ -111,7 +110,7 @@ func PlanOf(found []inspect.Finding) (steps []Step, left []inspect.Finding) {
 	return steps, left
 }
 
-// segmentOf is a side file's segment, by its path without suffix.
+// segmentOf returns the path, without suffix, of a side file's segment.
 func segmentOf(file string) (seg string, side bool) {
 	for _, suffix := range sideSuffixes {
 		if seg, ok := strings.CutSuffix(file, suffix); ok && len(path.Base(seg)) == nameDigits {
@@ -121,8 +120,8 @@ func segmentOf(file string) (seg string, side bool) {
 	return "", false
 }
 
-// Run takes the steps, in order, and tells of each before the next: done is called with the step as it was taken. A file that there is not
-// is passed over. Errors: those of the disk; what was told is done then, and durable but for the last folder.
+// Run performs the steps in order, and calls done after each. It skips missing files. Errors: I/O errors and errors
+// from done; every step reported until then is complete and durable.
 func Run(d disk.FS, steps []Step, done func(Step) error) error {
 	for _, s := range steps {
 		dir := path.Dir(s.File)
@@ -147,7 +146,7 @@ func Run(d disk.FS, steps []Step, done func(Step) error) error {
 	return nil
 }
 
-// freeName is where a file can be moved without taking another one's place (R1).
+// freeName returns an unused name to move a file to (R1).
 func freeName(d disk.FS, file string) (string, error) {
 	entries, err := d.ReadDir(path.Dir(file))
 	if err != nil {

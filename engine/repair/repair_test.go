@@ -38,7 +38,7 @@ func (w *watcher) Flushed(end batch.Offset) {
 
 func (w *watcher) Failed(err error) { panic(err) }
 
-// data makes a directory with one log of several sealed segments, closed.
+// data returns a closed data directory with one log of several sealed segments.
 func data(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -55,7 +55,7 @@ func data(t *testing.T) string {
 		w.cond.Wait()
 	}
 	w.mu.Unlock()
-	if _, err := e.Verify(nil); err != nil { // it has everything written to segments, which are sealed then
+	if _, err := e.Verify(nil); err != nil { // forces write-back, after which the segments are sealed
 		t.Fatal(err)
 	}
 	hang.Until(func() bool { s := e.Stats(); return s.Sealed >= s.Segments-1 })
@@ -101,9 +101,9 @@ func flip(t *testing.T, name string, at int) {
 	}
 }
 
-// TestSideFilesAreMadeAnew: a bit of each side file of each kind is flipped, one of the magic and one behind it; after the repair nothing
-// is damaged, the file that was moved aside is noted once, and the engine opens the directory with every record.
-func TestSideFilesAreMadeAnew(t *testing.T) {
+// TestSideFilesAreRebuilt flips a bit in and after the magic of each kind of side file. After the repair there must be
+// no corruption, one note per moved file, and every record.
+func TestSideFilesAreRebuilt(t *testing.T) {
 	dir := data(t)
 	log := filepath.Join(dir, "orders-0")
 	entries, err := os.ReadDir(log)
@@ -123,7 +123,7 @@ func TestSideFilesAreMadeAnew(t *testing.T) {
 		}
 		tried[kind] = true
 		for _, at := range []int{5, 20} {
-			t.Run(fmt.Sprint(kind, at), func(t *testing.T) { mendOne(t, filepath.Dir(log), entry.Name(), at) })
+			t.Run(fmt.Sprint(kind, at), func(t *testing.T) { repairOne(t, filepath.Dir(log), entry.Name(), at) })
 		}
 	}
 	for _, kind := range []string{".seal", ".index", ".timeindex"} {
@@ -133,8 +133,8 @@ func TestSideFilesAreMadeAnew(t *testing.T) {
 	}
 }
 
-// mendOne has a copy of a directory with a bit of one file flipped mended.
-func mendOne(t *testing.T, whole, name string, at int) {
+// repairOne copies a directory, flips a bit of one file, and repairs it.
+func repairOne(t *testing.T, whole, name string, at int) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.CopyFS(dir, os.DirFS(whole)); err != nil {
@@ -143,7 +143,7 @@ func mendOne(t *testing.T, whole, name string, at int) {
 	flip(t, filepath.Join(dir, "orders-0", name), at)
 	found := verify(t, dir)
 	if len(found) == 0 {
-		t.Skip("nobody was promised these bytes")
+		t.Skip("these bytes have no durability guarantee")
 	}
 	steps, left := repair.PlanOf(found)
 	if len(left) > 0 {
@@ -158,7 +158,7 @@ func mendOne(t *testing.T, whole, name string, at int) {
 		t.Fatal(err)
 	}
 	if len(after.Damage) > 0 || after.Notes != n {
-		t.Errorf("after the repair %d notes, want %d, and damage %+v", after.Notes, n, after.Damage)
+		t.Errorf("after the repair: %d notes, want %d; corruption %+v", after.Notes, n, after.Damage)
 	}
 	e, l, _ := open(t, dir)
 	if l.StartOffset() != 0 || l.FlushedEnd() != records {
@@ -171,11 +171,11 @@ func mendOne(t *testing.T, whole, name string, at int) {
 		t.Error(err)
 	}
 	if found := verify(t, dir); len(found) > 0 {
-		t.Errorf("damaged after a start: %+v", found)
+		t.Errorf("corrupt after a start: %+v", found)
 	}
 }
 
-// TestRecordsAreLeftAlone: a damaged .log is nothing to be mended, and keeps its witnesses (R2).
+// A corrupt .log is not repaired, and keeps its side files (R2).
 func TestRecordsAreLeftAlone(t *testing.T) {
 	dir := data(t)
 	name := filepath.Join(dir, "orders-0", strings.Repeat("0", 20)+".log")
@@ -203,7 +203,7 @@ func names(t *testing.T, dir string) (all []string) {
 	return all
 }
 
-// TestNothingIsReplaced: what was moved aside earlier stays (R1), and a file that is gone is no error.
+// Files moved aside earlier are kept (R1), and a missing file is not an error.
 func TestNothingIsReplaced(t *testing.T) {
 	d := disk.NewMem()
 	must := func(err error) {

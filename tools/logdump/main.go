@@ -54,7 +54,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	out := show.New(c.format == "json", buffered)
 	bar := show.NewProgress(stderr)
 	if c.o.Verify { // rows show by themselves how far it is
-		c.o.Progress = bar.Tell()
+		c.o.Progress = bar.Callback()
 	}
 	code := exitGood
 	failed := 0

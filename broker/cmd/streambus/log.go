@@ -158,7 +158,7 @@ func look(c *cobra.Command, paths []string, o inspect.Options, f format, bar *sh
 	out := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
 	printer := show.New(f.json, out)
 	if bar != nil {
-		o.Progress = bar.Tell()
+		o.Progress = bar.Callback()
 		defer bar.Clear()
 	}
 	var errs []error
@@ -316,7 +316,7 @@ func mend(c *cobra.Command, dir string, f format, dry bool, giveUp []string) err
 	}
 	bar := show.NewProgress(c.ErrOrStderr())
 	var found repair.Findings
-	err = inspect.Path(inspect.ReadOnly(disk.OS{}), dir, inspect.Options{Verify: true, Progress: bar.Tell()}, &found)
+	err = inspect.Path(inspect.ReadOnly(disk.OS{}), dir, inspect.Options{Verify: true, Progress: bar.Callback()}, &found)
 	bar.Clear()
 	if err != nil {
 		return explainFile(err)

@@ -1,5 +1,5 @@
-// Package show writes what inspect finds for people, awk and jq: rows in columns, or JSON lines; and a line that says how far long work
-// is. It is shared by tools/logdump and `streambus log`, whose help says what the output means. It decides nothing.
+// Package show prints the results of inspect as text columns or JSON lines, and shows a progress line. tools/logdump
+// and `streambus log` share it, and their help explains the output.
 //
-// Text is plain ASCII in columns that are never empty: whatever the files hold, nothing of it steers a terminal.
+// Text output is plain ASCII and no column is empty, so it suits awk, and file content cannot inject terminal escapes.
 package show

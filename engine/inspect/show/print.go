@@ -15,11 +15,11 @@ import (
 	"github.com/streambus/streambus/engine/inspect"
 )
 
-// Printer is an inspect.Sink that writes text or JSON lines. One goroutine may use it.
+// Printer is an inspect.Sink that writes text or JSON lines. It is not safe for concurrent use.
 type Printer struct {
 	w      io.Writer
 	json   bool
-	file   string // text: that the last heading was for
+	file   string // text: the file of the last heading
 	names  string // text: columns of the last heading
 	widths []int  // text: of the columns so far
 	line   bytes.Buffer
@@ -27,10 +27,10 @@ type Printer struct {
 	notes  int
 }
 
-// New makes a Printer of JSON lines or text.
+// New returns a Printer that writes JSON lines or text to w.
 func New(json bool, w io.Writer) *Printer { return &Printer{w: w, json: json} }
 
-// Found is how many findings of each kind were printed.
+// Found returns the number of findings of each kind printed so far.
 func (p *Printer) Found() (damage, notes int) { return p.damage, p.notes }
 
 // Row implements inspect.Sink.
@@ -62,7 +62,7 @@ func (p *Printer) Finding(f inspect.Finding) error {
 	}
 	fields = append([]inspect.Field{{Name: "file", Value: f.File}}, fields...)
 	p.heading("", "damage", append(fields, inspect.Field{Name: "what"}))
-	p.widths = nil // findings are told apart by their words, and not aligned
+	p.widths = nil // findings are not aligned
 	p.line.WriteString(kind)
 	for _, v := range fields {
 		p.line.WriteByte(' ')
@@ -79,7 +79,7 @@ func (p *Printer) flush() error {
 	return err
 }
 
-// offset is an offset that may be none.
+// offset returns nil for NoOffset.
 func offset(o batch.Offset) any {
 	if o == batch.NoOffset {
 		return nil
@@ -113,7 +113,7 @@ func (p *Printer) heading(file, kind string, fields []inspect.Field) {
 	p.line.WriteByte('\n')
 }
 
-// maxPad is the widest that a column is made for the sake of looks.
+// maxPad is the widest that a column is padded.
 const maxPad = 24
 
 func (p *Printer) columns(kind string, fields []inspect.Field) {
@@ -134,7 +134,7 @@ func (p *Printer) columns(kind string, fields []inspect.Field) {
 
 const timeLayout = "2006-01-02T15:04:05.000Z"
 
-// word is a value as one column.
+// word formats a value as one column.
 func word(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -167,7 +167,7 @@ func word(v any) string {
 	panic(fmt.Sprintf("show: a field of type %T", v))
 }
 
-// plain is a word as it is, if that is safe, and quoted if not.
+// plain returns s unchanged if it is a safe single word, and quoted otherwise.
 func plain(s string) string {
 	if s == "" {
 		return "-"
@@ -180,7 +180,7 @@ func plain(s string) string {
 	return s
 }
 
-// oneLine keeps words readable and everything else from reaching a terminal.
+// oneLine escapes everything but printable ASCII.
 func oneLine(s string) string {
 	q := strconv.QuoteToASCII(s)
 	return strings.ReplaceAll(q[1:len(q)-1], `\"`, `"`)
@@ -208,7 +208,7 @@ func (p *Printer) object(kind, file string, fields []inspect.Field) {
 	p.line.WriteString("}\n")
 }
 
-// headers are many under one name, so they are an array of key and value.
+// headers writes the record headers as an array of key-value pairs, because their field names repeat.
 func (p *Printer) headers(fields []inspect.Field) {
 	p.line.WriteString(`,"headerList":[`)
 	for i, f := range fields {
@@ -250,7 +250,7 @@ func (p *Printer) value(v any) {
 func (p *Printer) encode(v any) {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(fmt.Sprintf("show: a field of type %T: %v", v, err)) // there are none but words and numbers
+		panic(fmt.Sprintf("show: a field of type %T: %v", v, err)) // fields are only strings, numbers and booleans
 	}
 	p.line.Write(b)
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Progress is a line on a terminal that says how far long work is.
+// Progress shows a progress line on a terminal.
 type Progress struct {
 	w     io.Writer // nil: not a terminal
 	begun time.Time
@@ -16,13 +16,13 @@ type Progress struct {
 	shown bool
 }
 
-// Work that is done before a person wonders needs no line, and one that changes too fast cannot be read.
+// The line appears only for slow work, and updates at a readable rate.
 const (
-	patience = time.Second
-	interval = 200 * time.Millisecond
+	showAfter = time.Second
+	interval  = 200 * time.Millisecond
 )
 
-// NewProgress makes one for stderr. It shows nothing where that is no terminal.
+// NewProgress returns a Progress for stderr. It shows nothing unless stderr is a terminal.
 func NewProgress(stderr io.Writer) *Progress {
 	p := &Progress{begun: time.Now()}
 	f, ok := stderr.(*os.File)
@@ -35,14 +35,14 @@ func NewProgress(stderr io.Writer) *Progress {
 	return p
 }
 
-// Tell is for inspect.Options.Progress; nil when nobody would see it.
-func (p *Progress) Tell() func(file string, done, total int64) {
+// Callback returns a function for inspect.Options.Progress, or nil if there is no terminal.
+func (p *Progress) Callback() func(file string, done, total int64) {
 	if p.w == nil {
 		return nil
 	}
 	return func(file string, done, total int64) {
 		now := time.Now()
-		if now.Sub(p.begun) < patience || now.Sub(p.last) < interval || total == 0 {
+		if now.Sub(p.begun) < showAfter || now.Sub(p.last) < interval || total == 0 {
 			return
 		}
 		p.last, p.shown = now, true
@@ -50,7 +50,7 @@ func (p *Progress) Tell() func(file string, done, total int64) {
 	}
 }
 
-// Clear takes the line away.
+// Clear erases the line.
 func (p *Progress) Clear() {
 	if p.shown {
 		fmt.Fprint(p.w, "\r\x1b[K")

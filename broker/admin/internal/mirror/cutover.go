@@ -153,7 +153,7 @@ func (m *mirror) abortOrphansOn(ctx context.Context, leader int32, routes []rout
 				return c.wrap(err, "look for open transactions in "+t.Topic, "READ on topic "+t.Topic)
 			}
 			for _, x := range p.ActiveProducers {
-				if x.CurrentTxnStartOffset >= 0 && batch.ProducerID(x.ProducerID).Strange() {
+				if x.CurrentTxnStartOffset >= 0 && batch.ProducerID(x.ProducerID).Foreign() {
 					abort.Markers = append(abort.Markers, kmsg.WriteTxnMarkersRequestMarker{
 						ProducerID: x.ProducerID, ProducerEpoch: int16(x.ProducerEpoch), CoordinatorEpoch: max(x.CoordinatorEpoch, 0),
 						Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: t.Topic, Partitions: []int32{p.Partition}}},

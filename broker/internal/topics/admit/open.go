@@ -79,7 +79,7 @@ func (r *Rules) open(b batch.Batch, now int64) (out batch.Batch, newest int64, e
 		if err := o.reader.Reset(b.Codec(), b.Records(), limit); err != nil {
 			return nil, 0, opened(err)
 		}
-		room := o.reader.Room()
+		room := o.reader.BufferSize()
 		defer borrow(room).Release(int64(room) + tables)
 		newest, err = r.look(b.Scan(&o.reader), maxRecord, now)
 		return b, newest, err

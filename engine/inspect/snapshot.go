@@ -9,25 +9,24 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// The recap: drawn in engine/internal/logstate/file.go, the index in it in internal/index/heapfile.go, the prefix sums in
-// internal/segment/sums.go, the producers in internal/producer/snapshot.go, the transactions in
-// internal/txn/snapshot.go.
+// The state snapshot format; see engine/internal/logstate/file.go, and for its parts internal/index/heapfile.go,
+// internal/segment/sums.go, internal/producer/snapshot.go and internal/txn/snapshot.go.
 const (
-	recapMagic    = "SBRECAP3"
-	recapHeader   = 64
-	recapEpoch    = 12
-	heapHeader    = 60
-	heapRun       = 127
-	groupSize     = 12
-	producerSize  = 12
-	sentSize      = 16
-	seenSize      = 4
-	sentMost      = 5
-	markerSize    = 8
-	producersMost = 1 << 16
-	openSize      = 18
-	endedSize     = 16
-	unsealedSize  = 24 // with the number of entries
+	snapshotMagic     = "SBRECAP3"
+	snapshotHeader    = 64
+	snapshotEpochSize = 12
+	heapHeader        = 60
+	heapRun           = 127
+	groupSize         = 12
+	producerSize      = 12
+	sentSize          = 16
+	seenSize          = 4
+	maxSent           = 5
+	markerSize        = 8
+	maxProducers      = 1 << 16
+	openSize          = 18
+	endedSize         = 16
+	unsealedSize      = 24 // with the number of entries
 )
 
 // cursor reads a file front to back.
@@ -42,8 +41,8 @@ func (c *cursor) take(n int) ([]byte, error) {
 	return b, err
 }
 
-// recap shows and checks a recap.
-func (r recaps) recap(name string) error {
+// snapshot prints and checks a state snapshot.
+func (r snapshots) snapshot(name string) error {
 	w, err := r.open(name)
 	if err != nil {
 		return err
@@ -53,15 +52,15 @@ func (r recaps) recap(name string) error {
 	if err != nil {
 		return r.unreadable(w, 0, err)
 	}
-	bad := func(p place, format string, args ...any) error {
-		return r.report(!torn, p, format+"; the next start ignores it and reads the log instead", args...)
+	bad := func(p location, format string, args ...any) error {
+		return r.report(!torn, p, format+"; the next start ignores it and scans the log instead", args...)
 	}
-	h, err := w.bytes(0, int(min(w.size, recapHeader)))
+	h, err := w.bytes(0, int(min(w.size, snapshotHeader)))
 	if err != nil {
 		return r.unreadable(w, 0, err)
 	}
-	if len(h) < recapHeader || string(h[:8]) != recapMagic {
-		return bad(at(name, 0, w.size), "not a recap: want %d bytes at least that begin with %q", recapHeader, recapMagic)
+	if len(h) < snapshotHeader || string(h[:8]) != snapshotMagic {
+		return bad(at(name, 0, w.size), "not a state snapshot: want at least %d bytes that begin with %q", snapshotHeader, snapshotMagic)
 	}
 	crc, cuts, epochs := le.Uint32(h[8:]), le.Uint32(h[12:]), int64(le.Uint32(h[60:]))
 	fields := []Field{
@@ -73,7 +72,7 @@ func (r recaps) recap(name string) error {
 		return r.unreadable(w, 0, err)
 	}
 	if got != crc {
-		if err := bad(at(name, 0, w.size), "the checksum is %s, the file says %s", hex32(got), hex32(crc)); err != nil {
+		if err := bad(at(name, 0, w.size), "checksum is %s, but the file says %s", hex32(got), hex32(crc)); err != nil {
 			return err
 		}
 	}
@@ -82,16 +81,16 @@ func (r recaps) recap(name string) error {
 			return err
 		}
 	}
-	c := &cursor{w, recapHeader}
+	c := &cursor{w, snapshotHeader}
 	for _, part := range []func() error{
-		func() error { return r.recapEpochs(c, epochs) }, func() error { return r.recapIndex(c) }, func() error { return r.recapSums(c, int64(le.Uint64(h[24:]))) },
-		func() error { return r.recapProducers(c) }, func() error { return r.recapTransactions(c) }, func() error { return r.recapAborted(c) },
+		func() error { return r.snapshotEpochs(c, epochs) }, func() error { return r.snapshotIndex(c) }, func() error { return r.snapshotSums(c, int64(le.Uint64(h[24:]))) },
+		func() error { return r.snapshotProducers(c) }, func() error { return r.snapshotTransactions(c) }, func() error { return r.snapshotAborted(c) },
 	} {
 		if err := part(); errors.Is(err, io.ErrUnexpectedEOF) {
 			if got != crc {
-				return nil // told already
+				return nil // already reported
 			}
-			return bad(at(name, c.pos, w.size), "the file ends in the middle of what it should hold")
+			return bad(at(name, c.pos, w.size), "the file is truncated")
 		} else if err != nil {
 			return err
 		}
@@ -102,7 +101,8 @@ func (r recaps) recap(name string) error {
 	return nil
 }
 
-// torn says whether the file is as a power cut may leave one that was not synced: whole sectors of zeros, or cut off at a sector.
+// torn reports whether the file looks like an unsynced write after a power cut: it has a sector of zeros, or ends on a
+// sector boundary.
 func (w *window) torn() (bool, error) {
 	if w.size%disk.SectorSize == 0 {
 		return true, nil
@@ -120,10 +120,10 @@ func (w *window) torn() (bool, error) {
 	return false, nil
 }
 
-func (r recaps) recapEpochs(c *cursor, n int64) error {
+func (r snapshots) snapshotEpochs(c *cursor, n int64) error {
 	for range n {
 		at := c.pos
-		b, err := c.take(recapEpoch)
+		b, err := c.take(snapshotEpochSize)
 		if err != nil {
 			return err
 		}
@@ -137,7 +137,7 @@ func (r recaps) recapEpochs(c *cursor, n int64) error {
 	return nil
 }
 
-func (r recaps) recapIndex(c *cursor) error {
+func (r snapshots) snapshotIndex(c *cursor) error {
 	at := c.pos
 	b, err := c.take(heapHeader)
 	if err != nil {
@@ -165,8 +165,8 @@ func (r recaps) recapIndex(c *cursor) error {
 	return err
 }
 
-// recapSums shows the chain over the prefixes of the batches, and where it stood at each 64 KiB.
-func (r recaps) recapSums(c *cursor, base int64) error {
+// snapshotSums prints the prefix sum of the batches, and its value at each 64 KiB.
+func (r snapshots) snapshotSums(c *cursor, base int64) error {
 	at := c.pos
 	b, err := c.take(8)
 	if err != nil {
@@ -188,14 +188,14 @@ func (r recaps) recapSums(c *cursor, base int64) error {
 	return err
 }
 
-func (r recaps) recapProducers(c *cursor) error {
+func (r snapshots) snapshotProducers(c *cursor) error {
 	b, err := c.take(4)
 	if err != nil {
 		return err
 	}
 	n := int64(le.Uint32(b))
-	if n > producersMost {
-		return io.ErrUnexpectedEOF // more than there can be
+	if n > maxProducers {
+		return io.ErrUnexpectedEOF // an impossible count
 	}
 	for range n {
 		at := c.pos
@@ -203,10 +203,10 @@ func (r recaps) recapProducers(c *cursor) error {
 			return err
 		}
 		id, epoch, sent := int64(le.Uint64(b)), int16(le.Uint16(b[8:])), int64(b[10])
-		if sent > sentMost || b[11] > 3 {
+		if sent > maxSent || b[11] > 3 {
 			return io.ErrUnexpectedEOF
 		}
-		// When it wrote last, and the epoch of its last coordinator; older programs did not write them.
+		// Skip the last write time and the coordinator epoch, which older releases did not write.
 		if _, err = c.take(bits.OnesCount8(b[11]) * seenSize); err != nil {
 			return err
 		}

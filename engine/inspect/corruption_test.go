@@ -16,8 +16,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// whole is a directory at rest, with what may be flipped in each file without anybody noticing.
-func whole(t testing.TB) map[string][]byte {
+// cleanFiles returns the files of a cleanly closed data directory.
+func cleanFiles(t testing.TB) map[string][]byte {
 	t.Helper()
 	mem := disk.NewMem()
 	s := build(t, mem, "/d")
@@ -28,13 +28,13 @@ func whole(t testing.TB) map[string][]byte {
 	return files(t, mem, "/d")
 }
 
-// covered says which bytes of a file are pinned by anything.
+// covered returns a function that reports whether a checksum covers a byte of the file.
 func covered(t testing.TB, mem disk.FS, name string, size int) func(int) bool {
 	switch {
-	case strings.HasSuffix(name, ".commit"): // the header, and frames; not the rest of pages, and what an earlier use left
+	case strings.HasSuffix(name, ".commit"): // the header and the frames, but not padding or stale data
 		type span struct{ lo, hi int }
 		spans := []span{{0, 48}}
-		for _, r := range look(t, mem, name, inspect.Options{}).rows {
+		for _, r := range inspectPath(t, mem, name, inspect.Options{}).rows {
 			if r.Kind == "frame" {
 				lo := int(field(r, "at").(int64))
 				spans = append(spans, span{lo, lo + int(field(r, "size").(int64))})
@@ -54,10 +54,10 @@ func covered(t testing.TB, mem disk.FS, name string, size int) func(int) bool {
 	return func(i int) bool { return i < size }
 }
 
-// TestEveryFlipIsFound: one bit of any byte that anything pins, in every file, is damage, named with its file; and where it is in a
-// segment, with bytes and offsets around it.
+// A flip in any checksummed byte of any file is reported as corruption of that file. In a segment, the finding includes
+// the byte and its offsets.
 func TestEveryFlipIsFound(t *testing.T) {
-	all := whole(t)
+	all := cleanFiles(t)
 	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 2))
@@ -78,23 +78,23 @@ func TestEveryFlipIsFound(t *testing.T) {
 			f, err := mem.Open(name)
 			must(t, err)
 			must(t, f.WriteVec([][]byte{{b[i] ^ 1<<rng.IntN(8)}}, int64(i)))
-			g := look(t, mem, "/d", inspect.Options{Verify: true})
-			if !named(g.damage(), name, int64(i)) {
+			g := inspectPath(t, mem, "/d", inspect.Options{Verify: true})
+			if !reported(g.corruption(), name, int64(i)) {
 				t.Fatalf("%s: a flip of byte %d of %d is not found: %+v", name, i, len(b), g.findings)
 			}
-			look(t, mem, name, inspect.Options{Records: true, Values: true})
+			inspectPath(t, mem, name, inspect.Options{Records: true, Values: true})
 			must(t, f.WriteVec([][]byte{b[i : i+1]}, int64(i)))
 			must(t, f.Close())
 		}
 	}
-	if g := look(t, mem, "/d", inspect.Options{Verify: true}); len(g.findings) > 0 {
-		t.Fatalf("all is as it was, and there is %+v", g.findings)
+	if g := inspectPath(t, mem, "/d", inspect.Options{Verify: true}); len(g.findings) > 0 {
+		t.Fatalf("the restored directory has findings: %+v", g.findings)
 	}
 	t.Logf("%d flips in %d files", flips, len(all))
 }
 
-// named says that a finding speaks of the byte of the file; for a segment, with offsets.
-func named(all []inspect.Finding, name string, i int64) bool {
+// reported checks whether a finding covers the byte of the file, with offsets if it is a segment.
+func reported(all []inspect.Finding, name string, i int64) bool {
 	for _, f := range all {
 		if f.File == name && f.Lo <= i && i < max(f.Hi, f.Lo+1) {
 			return !strings.HasSuffix(name, ".log") || f.Lo == f.Hi || f.First != batch.NoOffset
@@ -103,9 +103,9 @@ func named(all []inspect.Finding, name string, i int64) bool {
 	return false
 }
 
-// TestLostAndMixedUpFilesAreFound: each kind of thing that can happen to a whole file.
+// TestLostAndMixedUpFilesAreFound deletes, truncates, swaps and renames whole files.
 func TestLostAndMixedUpFilesAreFound(t *testing.T) {
-	all := whole(t)
+	all := cleanFiles(t)
 	segments := func(dir string) (out []string) {
 		for _, name := range sorted(all) {
 			if strings.HasPrefix(name, dir) && path.Ext(name) == ".log" {
@@ -126,23 +126,23 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 	}{
 		"checkpoint deleted":       {func(m map[string][]byte) { delete(m, "/d/checkpoint") }, "/d/checkpoint", "missing"},
 		"checkpoint empty":         {func(m map[string][]byte) { m["/d/checkpoint"] = nil }, "/d/checkpoint", "not a checkpoint"},
-		"checkpoint cut":           {func(m map[string][]byte) { m["/d/checkpoint"] = m["/d/checkpoint"][:90] }, "/d/checkpoint", "checksum"},
+		"checkpoint truncated":     {func(m map[string][]byte) { m["/d/checkpoint"] = m["/d/checkpoint"][:90] }, "/d/checkpoint", "checksum"},
 		"meta deleted":             {func(m map[string][]byte) { delete(m, "/d/cut-0/log.meta") }, "/d/cut-0/log.meta", "no log.meta"},
 		"meta of another log":      {func(m map[string][]byte) { m["/d/cut-0/log.meta"] = m["/d/orders-0/log.meta"] }, "/d/orders-0/log.meta", "same log"},
 		"first segment deleted":    {func(m map[string][]byte) { delete(m, orders[0]) }, "/d/orders-0", "segments are missing"},
 		"middle segment deleted":   {func(m map[string][]byte) { delete(m, orders[1]); delete(m, side(orders[1], ".seal")) }, orders[2], "missing"},
 		"last segment deleted":     {func(m map[string][]byte) { delete(m, orders[len(orders)-1]) }, orders[len(orders)-1], "missing"},
-		"last segment cut":         {func(m map[string][]byte) { last := orders[len(orders)-1]; m[last] = m[last][:len(m[last])-1] }, orders[len(orders)-1], "left"},
+		"last segment truncated":   {func(m map[string][]byte) { last := orders[len(orders)-1]; m[last] = m[last][:len(m[last])-1] }, orders[len(orders)-1], "left"},
 		"last segment too long":    {func(m map[string][]byte) { last := orders[len(orders)-1]; m[last] = append(bytes.Clone(m[last]), 0) }, orders[len(orders)-1], "left"},
-		"sealed segment cut":       {func(m map[string][]byte) { m[orders[1]] = m[orders[1]][:len(m[orders[1]])-7] }, orders[1], "seal"},
+		"sealed segment truncated": {func(m map[string][]byte) { m[orders[1]] = m[orders[1]][:len(m[orders[1]])-7] }, orders[1], "seal"},
 		"sealed segment zeroed":    {func(m map[string][]byte) { m[orders[1]] = make([]byte, len(m[orders[1]])) }, orders[1], "restore"},
 		"segments swapped":         {func(m map[string][]byte) { m[orders[0]], m[orders[1]] = m[orders[1]], m[orders[0]] }, orders[0], "restore"},
-		"segment of another place": {func(m map[string][]byte) { m[orders[0]] = m[orders[2]] }, orders[0], "sealed"},
+		"segment of another place": {func(m map[string][]byte) { m[orders[0]] = m[orders[2]] }, orders[0], "the seal says"},
 		"segment renamed":          {func(m map[string][]byte) { m["/d/orders-0/7.log"] = m[orders[0]]; delete(m, orders[0]) }, "/d/orders-0/7.log", "name"},
 		"seals swapped":            {func(m map[string][]byte) { m[side(orders[0], ".seal")] = m[side(orders[1], ".seal")] }, side(orders[0], ".seal"), "mixed up"},
-		"seal cut":                 {func(m map[string][]byte) { n := side(orders[0], ".seal"); m[n] = m[n][:4096] }, side(orders[0], ".seal"), "blocks"},
+		"seal truncated":           {func(m map[string][]byte) { n := side(orders[0], ".seal"); m[n] = m[n][:4096] }, side(orders[0], ".seal"), "blocks"},
 		"index deleted":            {func(m map[string][]byte) { delete(m, side(orders[0], ".index")) }, side(orders[0], ".index"), "not exist"},
-		"index cut":                {func(m map[string][]byte) { n := side(orders[0], ".index"); m[n] = m[n][:len(m[n])-8] }, side(orders[0], ".index"), "sealed with"},
+		"index truncated":          {func(m map[string][]byte) { n := side(orders[0], ".index"); m[n] = m[n][:len(m[n])-8] }, side(orders[0], ".index"), "the seal says"},
 		"index without a seal": {func(m map[string][]byte) {
 			delete(m, side(orders[0], ".seal"))
 			n := side(orders[0], ".index")
@@ -152,9 +152,9 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 			delete(m, side(orders[0], ".seal"))
 			n := side(orders[0], ".timeindex")
 			m[n] = m[side(orders[1], ".timeindex")]
-		}, side(orders[0], ".timeindex"), "largest time"},
-		"folder deleted": {func(m map[string][]byte) { drop(m, "/d/cut-0/") }, "/d/checkpoint", "missing"},
-		"folder copied":  {func(m map[string][]byte) { again(m, "/d/cut-0/", "/d/copy-0/") }, "/d/cut-0/log.meta", "same log"},
+		}, side(orders[0], ".timeindex"), "largest timestamp"},
+		"directory deleted": {func(m map[string][]byte) { drop(m, "/d/cut-0/") }, "/d/checkpoint", "missing"},
+		"directory copied":  {func(m map[string][]byte) { copyDir(m, "/d/cut-0/", "/d/copy-0/") }, "/d/cut-0/log.meta", "same log"},
 		"seals of two logs swapped": {func(m map[string][]byte) {
 			a, b := side(orders[0], ".seal"), side(cut[0], ".seal")
 			m[a], m[b] = m[b], m[a]
@@ -163,31 +163,31 @@ func TestLostAndMixedUpFilesAreFound(t *testing.T) {
 			last := orders[len(orders)-1]
 			m[last] = bytes.Clone(m[last])
 			m[last][15] ^= 1
-		}, orders[len(orders)-1], "add up to"},
-		"recap of nothing": {func(m map[string][]byte) { m["/d/cut-0/recap"] = []byte("nonsense") }, "/d/cut-0/recap", "not a recap"},
-		"commit-log file renamed": {func(m map[string][]byte) {
+		}, orders[len(orders)-1], "checksum of the first"},
+		"invalid snapshot": {func(m map[string][]byte) { m["/d/cut-0/recap"] = []byte("nonsense") }, "/d/cut-0/recap", "not a state snapshot"},
+		"commit log file renamed": {func(m map[string][]byte) {
 			n := commits(m)[0]
 			m["/d/commit/00000000000000099999.commit"] = m[n]
 			delete(m, n)
 		}, "/d/commit/00000000000000099999.commit", "belongs to"},
-		"commit-log file cut":    {func(m map[string][]byte) { n := commits(m)[0]; m[n] = m[n][:8192] }, commits(all)[0], "its header says"},
-		"commit-log file zeroed": {func(m map[string][]byte) { n := commits(m)[0]; m[n] = make([]byte, len(m[n])) }, commits(all)[0], "no header"},
+		"commit log file truncated": {func(m map[string][]byte) { n := commits(m)[0]; m[n] = m[n][:8192] }, commits(all)[0], "its header says"},
+		"commit log file zeroed":    {func(m map[string][]byte) { n := commits(m)[0]; m[n] = make([]byte, len(m[n])) }, commits(all)[0], "no header"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			m := maps.Clone(all)
 			c.do(m)
-			g := look(t, diskOf(t, m), "/d", inspect.Options{Verify: true})
-			for _, f := range g.damage() {
+			g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true})
+			for _, f := range g.corruption() {
 				if f.File == c.file && strings.Contains(f.What, c.says) {
 					return
 				}
 			}
-			t.Errorf("nothing says %q of %s: %+v", c.says, c.file, g.findings)
+			t.Errorf("no finding says %q about %s: %+v", c.says, c.file, g.findings)
 		})
 	}
 }
 
-// TestCommitLogOfACrash: with the frames of a crash above the checkpoint, a lost one is found, and the last is taken for torn.
+// Among the frames above the checkpoint, a corrupt one is reported, unless it is the last, which counts as torn.
 func TestCommitLogOfACrash(t *testing.T) {
 	mem := disk.NewMem()
 	s, err := openStore(mem, "/d")
@@ -199,7 +199,7 @@ func TestCommitLogOfACrash(t *testing.T) {
 	must(t, s.Close())
 	name := commits(all)[0]
 	var frames []inspect.Row
-	for _, r := range look(t, diskOf(t, all), name, inspect.Options{}).rows {
+	for _, r := range inspectPath(t, diskOf(t, all), name, inspect.Options{}).rows {
 		if r.Kind == "frame" {
 			frames = append(frames, r)
 		}
@@ -208,28 +208,28 @@ func TestCommitLogOfACrash(t *testing.T) {
 		t.Fatalf("%d frames", len(frames))
 	}
 	unmark(all, name, frames[29])
-	flip := func(i int) *gathered {
+	flip := func(i int) *collector {
 		m := maps.Clone(all)
 		b := bytes.Clone(m[name])
 		b[field(frames[i], "at").(int64)+60] ^= 4
 		m[name] = b
-		return look(t, diskOf(t, m), "/d", inspect.Options{Verify: true})
+		return inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true})
 	}
-	if g := flip(29); len(g.damage()) > 0 || len(g.findings) == 0 || !strings.Contains(g.findings[0].What, "torn") {
+	if g := flip(29); len(g.corruption()) > 0 || len(g.findings) == 0 || !strings.Contains(g.findings[0].What, "torn") {
 		t.Errorf("the last frame: %+v", g.findings)
 	}
 	at := field(frames[12], "at").(int64)
-	if g := flip(12); len(g.damage()) != 1 || g.damage()[0].File != name || g.damage()[0].Lo != at || !strings.Contains(g.damage()[0].What, "flushed") {
+	if g := flip(12); len(g.corruption()) != 1 || g.corruption()[0].File != name || g.corruption()[0].Lo != at || !strings.Contains(g.corruption()[0].What, "flushed") {
 		t.Errorf("frame 12: %+v", g.findings)
 	}
 	m := maps.Clone(all)
 	drop(m, "/d/a/")
-	if g := look(t, diskOf(t, m), "/d", inspect.Options{Verify: true}); len(g.damage()) == 0 || !strings.Contains(g.damage()[0].What, "folder") {
-		t.Errorf("without the folder: %+v", g.findings)
+	if g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true}); len(g.corruption()) == 0 || !strings.Contains(g.corruption()[0].What, "directory") {
+		t.Errorf("without the directory: %+v", g.findings)
 	}
 }
 
-// unmark wipes the mark behind the last frame, if it was written already, and says where it stands.
+// unmark wipes the mark after the last frame, if there is one, and returns its position.
 func unmark(all map[string][]byte, name string, last inspect.Row) (at int64) {
 	at = field(last, "at").(int64) + field(last, "size").(int64)
 	at = (at + disk.PageSize - 1) / disk.PageSize * disk.PageSize
@@ -238,16 +238,16 @@ func unmark(all map[string][]byte, name string, last inspect.Row) (at int64) {
 	return at
 }
 
-// TestLostSegmentOfACompactedLog: offsets may be missing, but a whole file may not.
+// A compacted log may have offset gaps, but not a missing segment.
 func TestLostSegmentOfACompactedLog(t *testing.T) {
-	all := whole(t)
+	all := cleanFiles(t)
 	var logs []string
 	for _, name := range sorted(all) {
 		if strings.HasPrefix(name, "/d/orders-0/") && path.Ext(name) == ".log" {
 			logs = append(logs, name)
 		}
 	}
-	if g := look(t, diskOf(t, all), "/d", inspect.Options{Verify: true, Compacted: true}); len(g.findings) > 0 {
+	if g := inspectPath(t, diskOf(t, all), "/d", inspect.Options{Verify: true, Compacted: true}); len(g.findings) > 0 {
 		t.Errorf("%+v", g.findings)
 	}
 	for i := 1; i+1 < len(logs); i++ {
@@ -255,14 +255,14 @@ func TestLostSegmentOfACompactedLog(t *testing.T) {
 		for _, suffix := range []string{".log", ".seal", ".index", ".timeindex"} {
 			delete(m, strings.TrimSuffix(logs[i], ".log")+suffix)
 		}
-		g := look(t, diskOf(t, m), "/d", inspect.Options{Verify: true, Compacted: true})
-		if len(g.damage()) != 1 || g.damage()[0].File != logs[i] || !strings.Contains(g.damage()[0].What, "missing") {
+		g := inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true, Compacted: true})
+		if len(g.corruption()) != 1 || g.corruption()[0].File != logs[i] || !strings.Contains(g.corruption()[0].What, "missing") {
 			t.Errorf("without %s: %+v", logs[i], g.findings)
 		}
 	}
 }
 
-// TestMarksAreShownAndProve: a mark behind the last frame is a row, and makes damage of what would be a torn write without it.
+// A mark is printed as a row, and turns an apparent torn write into corruption.
 func TestMarksAreShownAndProve(t *testing.T) {
 	mem := disk.NewMem()
 	s, err := openStore(mem, "/d")
@@ -274,7 +274,7 @@ func TestMarksAreShownAndProve(t *testing.T) {
 	must(t, s.Close())
 	name := commits(all)[0]
 	var last inspect.Row
-	for _, r := range look(t, diskOf(t, all), name, inspect.Options{}).rows {
+	for _, r := range inspectPath(t, diskOf(t, all), name, inspect.Options{}).rows {
 		if r.Kind == "frame" {
 			last = r
 		}
@@ -287,34 +287,34 @@ func TestMarksAreShownAndProve(t *testing.T) {
 	binary.LittleEndian.PutUint64(mark[16:], lsn)
 	binary.LittleEndian.PutUint64(mark[24:], lsn)
 	binary.LittleEndian.PutUint32(mark[4:], crc32.Checksum(mark[8:], crc32.MakeTable(crc32.Castagnoli)))
-	with := func(mark []byte, flipped int64) *gathered {
+	with := func(mark []byte, flipped int64) *collector {
 		m := maps.Clone(all)
 		b := bytes.Clone(m[name])
 		copy(b[next:], mark)
 		b[flipped] ^= 4
 		m[name] = b
-		if g := look(t, diskOf(t, m), name, inspect.Options{Records: true}); g.kinds["mark"] != 1 && flipped < next && mark != nil {
+		if g := inspectPath(t, diskOf(t, m), name, inspect.Options{Records: true}); g.kinds["mark"] != 1 && flipped < next && mark != nil {
 			t.Errorf("rows %v", g.kinds)
 		}
-		return look(t, diskOf(t, m), "/d", inspect.Options{Verify: true})
+		return inspectPath(t, diskOf(t, m), "/d", inspect.Options{Verify: true})
 	}
-	if g := with(mark, next+100); len(g.findings) > 0 { // nothing lies there
+	if g := with(mark, next+100); len(g.findings) > 0 { // an unused byte
 		t.Errorf("%+v", g.findings)
 	}
-	if g := with(mark, next+20); len(g.damage()) > 0 {
-		t.Errorf("a mark that is damaged: %+v", g.findings)
+	if g := with(mark, next+20); len(g.corruption()) > 0 {
+		t.Errorf("a corrupt mark: %+v", g.findings)
 	}
-	if g := with(nil, at+60); len(g.damage()) > 0 {
+	if g := with(nil, at+60); len(g.corruption()) > 0 {
 		t.Errorf("without a mark: %+v", g.findings)
 	}
 	for _, flipped := range []int64{at, at + 5, at + 20, at + 60, at + 150} {
-		if g := with(mark, flipped); len(g.damage()) != 1 || g.damage()[0].File != name || !strings.Contains(g.damage()[0].What, "flushed") {
+		if g := with(mark, flipped); len(g.corruption()) != 1 || g.corruption()[0].File != name || !strings.Contains(g.corruption()[0].What, "flushed") {
 			t.Errorf("byte %d: %+v", flipped, g.findings)
 		}
 	}
 }
 
-// TestGapsOfACompactedLog: a batch that is not there is damage, unless the log is compacted.
+// A missing batch is corruption unless the log is compacted.
 func TestGapsOfACompactedLog(t *testing.T) {
 	var all []byte
 	for i := range 6 {
@@ -326,11 +326,11 @@ func TestGapsOfACompactedLog(t *testing.T) {
 	}
 	name := "/x/00000000000000000000.log"
 	fs := diskOf(t, map[string][]byte{name: all})
-	g := look(t, fs, name, inspect.Options{Verify: true})
-	if len(g.damage()) != 1 || g.damage()[0].First != 3 || g.damage()[0].Next != 4 {
+	g := inspectPath(t, fs, name, inspect.Options{Verify: true})
+	if len(g.corruption()) != 1 || g.corruption()[0].First != 3 || g.corruption()[0].Next != 4 {
 		t.Errorf("%+v", g.findings)
 	}
-	if g := look(t, fs, name, inspect.Options{Verify: true, Compacted: true}); len(g.findings) > 0 {
+	if g := inspectPath(t, fs, name, inspect.Options{Verify: true, Compacted: true}); len(g.findings) > 0 {
 		t.Errorf("compacted: %+v", g.findings)
 	}
 }
@@ -352,7 +352,7 @@ func drop(m map[string][]byte, prefix string) {
 	}
 }
 
-func again(m map[string][]byte, from, to string) {
+func copyDir(m map[string][]byte, from, to string) {
 	for name, b := range maps.Clone(m) {
 		if rest, ok := strings.CutPrefix(name, from); ok {
 			m[to+rest] = b
