@@ -174,7 +174,7 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 	c.bytes(hex(10, 0, 18, 0, 99, 0, 0, 0, 42, 0, 0))
 	var resp wire.APIVersionsResponse
 	c.recv(0, 42, &resp)
-	if resp.ErrorCode != wire.CodeUnsupportedVersion || len(resp.APIKeys) != 1 || resp.APIKeys[0] != (wire.Range{Key: wire.KeyAPIVersions, Max: 4}) {
+	if resp.ErrorCode != wire.CodeUnsupportedVersion || len(resp.APIKeys) != 1 || resp.APIKeys[0] != (wire.Range{Key: wire.KeyAPIVersions, Max: 5}) {
 		t.Errorf("%+v", resp)
 	}
 	c.call(3, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1.0")}, &resp) // the connection goes on

@@ -61,7 +61,7 @@ var Own = []*Def{
 	def("streambus_response_memory_bytes", Gauge, "Memory reserved for decoded requests and unsent responses."),
 	def("streambus_response_memory_limit_bytes", Gauge, "The limit of that memory: a quarter of the broker's memory limit, at most 4 GiB."),
 	def("streambus_response_memory_waiting", Gauge, "Requests that wait for response memory."),
-	def("streambus_response_memory_refusals_total", Counter, "Requests refused because they need too much response memory, or waited 30 s for it."),
+	def("streambus_response_memory_refusals_total", Counter, "Requests refused because they need too much response memory, waited 30 s for it, or found too many others waiting."),
 	def("streambus_response_memory_evictions_total", Counter, "Unsent responses whose connections were closed because other requests needed their memory."),
 	def("streambus_tls_handshakes_total", Counter, "TLS handshakes, by how they ended: done or failed.", "listener", "result"),
 	def("streambus_tls_certificate_expiry_timestamp_seconds", Gauge, "When a listener's certificate ends, since 1970: the broker's own (server), and the first of those above it and of those that sign clients' (ca).", "listener", "role"),
