@@ -49,6 +49,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	cluster.GiveUpFenced(store, &o.calls)
 	membership := o.membership(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.doors.registered(), b.engine.Flushing, b.now
+	membership.Exhausted = func() bool { return len(b.engine.Lacks()) > 0 }
 	o.cluster = cluster.New(membership)
 	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, Brokers: l.Name, Logger: b.o.Logger, Draining: b.rounds.draining})
 	o.server = listen.Serve([]listen.Door{b.doors.forBrokers(o.calls.Dialer.Plain, peers, func(p listen.Peer) listen.Session {

@@ -33,6 +33,7 @@ type Options struct {
 	Factor    func(*meta.Topic) int // replicas that a topic should have as soon as there are so many brokers; 0: as it has; nil: all as they have
 	Yielder   Yielder
 	Flushing  func() time.Duration // how long the disk has owed an answer; nil: nobody knows
+	Exhausted func() bool          // this broker is out of disk space or file descriptors; nil: never
 	// Serve answers a client's request that another broker has forwarded, as the controller.
 	Serve func(ctx context.Context, who rpc.Caller, request []byte) ([]byte, error)
 	// Create creates a topic that another broker needs for itself, as the controller.
@@ -76,6 +77,11 @@ func New(o Options) *Cluster {
 	if o.Factor == nil {
 		o.Factor = func(*meta.Topic) int { return 0 }
 	}
+	if o.Exhausted == nil {
+		o.Exhausted = func() bool { return false }
+	}
+	exhausted := &exhaustion{log: o.Logger, reported: map[int32]time.Time{}}
+	o.Rules.Exhausted = exhausted.has
 	g := &ground{o: o}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	c := &Cluster{ground: g, peers: newPeers(g)}
@@ -90,7 +96,7 @@ func New(o Options) *Cluster {
 	c.spread = &spread{peers: c.peers, all: map[int32]followed{}}
 	c.reign.elect = c.Elect
 	c.doubts.ended = c.reign.gone
-	c.desk = &desk{ground: g, reign: c.reign}
+	c.desk = &desk{ground: g, reign: c.reign, exhausted: exhausted}
 	c.peers.decide = c.desk.answer
 	c.wires.gone = c.gone
 	return c
@@ -151,6 +157,7 @@ func (c *Cluster) Open(ctx context.Context) error {
 	}
 	c.joined.Store(true)
 	c.wg.Go(c.stay)
+	c.wg.Go(c.reportExhaustion)
 	if c.o.Flushing != nil {
 		c.wg.Go(c.watchDisk)
 	}

@@ -96,6 +96,7 @@ func (r *reign) run() {
 			r.decide("give the brokers' own topics more replicas", func(i *meta.Image) ([]meta.Change, error) { return r.o.Rules.Widen(i, r.o.Factor), nil })
 		}
 		r.handOver(r.o.Rules.Due(r.o.Store.Image(), balancedAtOnce))
+		r.handOver(r.o.Rules.Unwritable(r.o.Store.Image(), balancedAtOnce))
 		if r.o.Balance > 0 && time.Since(balanced) > r.o.Balance {
 			balanced = time.Now()
 			r.handOver(r.o.Rules.Astray(r.o.Store.Image(), balancedAtOnce))

@@ -15,7 +15,8 @@ import (
 // desk answers as the controller.
 type desk struct {
 	*ground
-	reign *reign
+	reign     *reign
+	exhausted *exhaustion
 }
 
 // answer answers one call.
@@ -77,6 +78,9 @@ func (d *desk) takeIn(ctx context.Context, b meta.Broker) (rpc.MetadataIndex, er
 
 // takeState lets a broker lead, or go. One that does not answer the controller stays as it is, and asks again: see hear.
 func (d *desk) takeState(ctx context.Context, s rpc.BrokerState) (rpc.BrokerStatus, error) {
+	if s.Exhausted {
+		d.exhausted.report(s.Node)
+	}
 	answers := d.reign.isAlive(s.Node)
 	err := d.o.Store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
 		if s.Leave {

@@ -11,6 +11,7 @@
 //	found.go           who founds a cluster, when all begin with empty disks
 //	presence.go        this broker as the controller knows it: registered, ready, replaced
 //	departure.go       others do what this broker does: when it goes down, when its copies are damaged, and (hang.go) when its disk hangs
+//	exhaustion.go      a broker that is out of disk space or file descriptors, and the controller's record of it
 //	lookout.go         what is said of other brokers: who is waited for, whose clock is off
 //	doubts.go          who may have ended, a moment before the controller says so
 //	probes.go          whether a broker is there now, for who cannot wait until that is noticed

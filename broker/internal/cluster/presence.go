@@ -91,6 +91,7 @@ func (me *presence) tell(ctx context.Context) (fenced bool, err error) {
 	}
 	var s rpc.BrokerStatus
 	now := rpc.BrokerState{Node: me.o.Node, Epoch: b.Epoch, Ready: me.ready.Load() && !me.hangs.Load(), Leave: me.leaving.Load()}
+	now.Exhausted = me.o.Exhausted()
 	err = me.ask(ctx, rpc.CallState, now, &s)
 	return s.Fenced, err
 }

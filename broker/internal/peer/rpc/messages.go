@@ -85,6 +85,8 @@ type BrokerState struct {
 	Epoch int64 `json:"Epoch"` // broker epoch
 	Ready bool  `json:"Ready"` // it can lead; false: its disk is stalled
 	Leave bool  `json:"Leave"` // it requests a controlled shutdown
+
+	Exhausted bool `json:"Exhausted,omitzero"` // it is out of disk space or file descriptors; older brokers omit it
 }
 
 // BrokerStatus is the controller's view of the broker after a BrokerState.

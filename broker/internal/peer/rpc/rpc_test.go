@@ -52,7 +52,7 @@ var samples = map[int8][2]any{
 	CallRaft:        {EncodeRaft(1, 2, "b1:9093", []byte("raft")), []byte(nil)},
 	CallGreet:       {greeting, greeting},
 	CallRegister:    {FromBroker(broker), index},
-	CallState:       {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true}, BrokerStatus{Fenced: true}},
+	CallState:       {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true}, BrokerStatus{Fenced: true}},
 	CallAlterISR:    {AlterISR{Node: 2, Epoch: 17, All: []Proposal{FromProposal(proposal)}}, AlterISRResult{[]bool{true}}},
 	CallForward:     {EncodeForward(caller, []byte("request")), EncodeForwardResult(42, []byte("response"))},
 	CallProducerIDs: {Empty{}, ProducerIDBlock{First: 1000, End: 2000}},
