@@ -1,13 +1,18 @@
 package broker_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
+	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/api"
 	"github.com/streambus/streambus/broker/internal/mirrortest"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TestMirror runs the mirror's scenarios with StreamBus as the source. broker/clients runs them with Apache Kafka.
@@ -16,6 +21,86 @@ func TestMirror(t *testing.T) {
 	source := startLocked(t, memDir(t), mirrortest.SourceSettings...)
 	mirrortest.Run(t, mirrortest.Source{Addr: source.addr, SASLAddr: source.Address("SASL_PLAINTEXT").String()},
 		func(t *testing.T, settings ...string) string { return start(t, memDir(t), settings...).addr })
+}
+
+// TestMirrorIntoCluster: followers take placeholders, gaps and markers too. Every write needs all three replicas.
+func TestMirrorIntoCluster(t *testing.T) {
+	t.Parallel()
+	source := start(t, memDir(t), mirrortest.SourceSettings...)
+	mirrortest.Run(t, mirrortest.Source{Addr: source.addr}, func(t *testing.T, _ ...string) string {
+		return startThree(t, "default.replication.factor=3", "min.insync.replicas=3").brokers[0].addr
+	}, "emptied", "compacted", "transactions")
+}
+
+// TestMirrorCompactedTail: the end offset is mirrored although compaction has removed the last batch, as older versions of
+// Kafka may do.
+func TestMirrorCompactedTail(t *testing.T) {
+	t.Parallel()
+	source, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(source.Close)
+	ctx, b := within(t, patience), start(t, memDir(t))
+	from, to := connect(t, source.ListenAddrs()[0]), connect(t, b.addr)
+	if _, err := from.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"cleanup.policy": "compact"}}, "t"); err != nil {
+		t.Fatal(err)
+	}
+	source.ControlKey(int16(kmsg.ListOffsets), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp, p := req.ResponseKind().(*kmsg.ListOffsetsResponse), kmsg.ListOffsetsResponseTopicPartition{}
+		if req.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp == -1 {
+			p.Offset = 5
+		}
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsResponseTopicPartition{p}}}
+		return resp, nil, true
+	})
+	source.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		source.KeepControl()
+		resp, asked := req.ResponseKind().(*kmsg.FetchResponse), req.(*kmsg.FetchRequest).Topics[0]
+		p := kmsg.NewFetchResponseTopicPartition()
+		p.HighWatermark = 5
+		resp.Topics = []kmsg.FetchResponseTopic{{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: []kmsg.FetchResponseTopicPartition{p}}}
+		time.Sleep(20 * time.Millisecond) // a broker would wait for records
+		return resp, nil, true
+	})
+	if _, err := to.Cutover(ctx, from, admin.Mirroring{}); err != nil {
+		t.Fatal(err)
+	}
+	if end, _ := dial(t, b.addr).latest("t"); end != 5 {
+		t.Errorf("the log ends at %d", end)
+	}
+}
+
+// TestMirrorBatchesRequests: the number of round trips to the source does not grow with the number of topics.
+func TestMirrorBatchesRequests(t *testing.T) {
+	t.Parallel()
+	names := make([]string, 150)
+	for i := range names {
+		names[i] = fmt.Sprint("t", i)
+	}
+	source, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, names...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(source.Close)
+	source.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+		n := len(names)
+		switch req := req.(type) {
+		case *kmsg.DescribeConfigsRequest:
+			n = len(req.Resources)
+		case *kmsg.ListOffsetsRequest:
+			n = len(req.Topics)
+		}
+		if n != len(names) {
+			t.Errorf("a %T names %d topics", req, n)
+		}
+		return nil, nil, false
+	})
+	from, to := connect(t, source.ListenAddrs()[0]), connect(t, start(t, memDir(t)).addr)
+	if done, err := to.Cutover(t.Context(), from, admin.Mirroring{}); err != nil || len(done) != len(names) {
+		t.Errorf("%d topics are cut over: %v", len(done), err)
+	}
 }
 
 // TestMirrorPrecondition: a log that has lost mirrored batches refuses the following ones, instead of leaving a gap.

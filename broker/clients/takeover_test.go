@@ -164,8 +164,8 @@ func (k kind) fill(ctx context.Context, t *testing.T, p *peer, n int) {
 	}
 }
 
-// TestTakeOver takes 20 topics over from Apache Kafka while it runs, as `streambus mirror` says: the same records at the same offsets, though the
-// command, Kafka and StreamBus are killed in between, and five groups that go on at exactly their place.
+// TestTakeOver migrates 20 topics and five groups from a running Apache Kafka, and fails back. Records and committed offsets
+// are equal afterwards, although the command, Kafka and StreamBus are killed on the way.
 func TestTakeOver(t *testing.T) {
 	requireJars(t, "kafka-4")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*rowLimit)
@@ -266,7 +266,7 @@ func TestTakeOver(t *testing.T) {
 		t.Fatalf("%d orders are copied\n%s", copied(), to.logs)
 	}
 	if err := produceOne(ctx, to, "orders"); err == nil {
-		t.Error("a producer wrote to a copy")
+		t.Error("a producer wrote to a mirror topic")
 	}
 	end(mirror)
 	out, err := exec.CommandContext(ctx, program, append([]string{"mirror", "cutover"}, args[1:]...)...).CombinedOutput()
@@ -301,10 +301,10 @@ func TestTakeOver(t *testing.T) {
 		}
 	}
 	if err := produceOne(ctx, to, "orders"); err != nil {
-		t.Errorf("after the topic was turned over: %v", err)
+		t.Errorf("after the cutover: %v", err)
 	}
 
-	// The way back: what came since goes to the same offsets there.
+	// Failback: the new records get the same offsets on Kafka.
 	var returned []string
 	for _, k := range all {
 		if k.name == "orders" || k.name == "clicks.v1" || k.name == "trimmed-whole" {
@@ -320,7 +320,7 @@ func TestTakeOver(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	if diff := cmp.Diff(readAll(ctx, t, to, true, returned...), readAll(ctx, t, from, true, returned...)); diff != "" {
-		t.Errorf("after the way back (-StreamBus +Kafka):\n%.2000s", diff)
+		t.Errorf("after the failback (-StreamBus +Kafka):\n%.2000s", diff)
 	}
 	at, err := source.FetchOffsets(ctx, "group-0")
 	if place, there := at.Lookup("orders", 0); err != nil || !there || place.At != 4321 {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -32,9 +33,12 @@ type StartTarget func(t *testing.T, settings ...string) string
 // patience bounds a scenario that would otherwise hang.
 const patience = 4 * time.Minute
 
-// Run runs all scenarios in parallel. They share the source, and each has its own target.
-func Run(t *testing.T, source Source, start StartTarget) {
+// Run runs the named scenarios, or all, in parallel. They share the source, and each has its own target.
+func Run(t *testing.T, source Source, start StartTarget, names ...string) {
 	for _, s := range scenarios {
+		if len(names) > 0 && !slices.Contains(names, s.name) {
+			continue
+		}
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -259,6 +263,9 @@ func (c *cluster) commit(group, topic string, at int64) {
 func (c *cluster) committed(group, topic string) int64 {
 	c.e.Helper()
 	all, err := c.adm.FetchOffsets(c.e.ctx, c.e.prefix+group)
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return -1
+	}
 	c.e.must(err)
 	if o, ok := all.Lookup(topic, 0); ok {
 		return o.At

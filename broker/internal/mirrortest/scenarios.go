@@ -27,6 +27,7 @@ var scenarios = []struct {
 	{"replaced", replacedSource, nil},
 	{"stateless", resumesWithoutState, []string{"min.insync.replicas=2"}},
 	{"groups", movedGroups, nil},
+	{"members", groupWithMembers, []string{"group.initial.rebalance.delay.ms=0"}},
 	{"acls", revokedACLs, withAuthorizer},
 	{"running", badTopicsBesideGoodOnes, nil},
 	{"permissions", missingPermissions, nil},
@@ -106,6 +107,11 @@ func settingsConverge(e *env) {
 	e.source.set(own, "cleanup.policy", "compact,delete")
 	e.target.set(ledger, "min.insync.replicas", "3")
 	e.target.set(ledger, "retention.ms", "1") // a mirror topic does not apply it
+	control := e.target.create("control", "retention.ms=1")
+	for end := range int64(2) { // the second retention check has visited every topic
+		e.target.produce(control, "k", 1)
+		e.eventually("retention has run", func() bool { return e.target.span(control).start > end })
+	}
 	e.wantDifference(e.verify(e.options()), own+"/retention.ms", own+"/cleanup.policy", ledger+"/retention.ms")
 	e.must(e.cutover(e.options()))
 	e.target.wantSetting(own, "min.insync.replicas", "2", false)
@@ -168,6 +174,22 @@ func resumesWithoutState(e *env) {
 	e.target.wantCommitted("stale", same, 120)
 	e.target.wantCommitted("moved", same, 90)
 	e.target.wantSetting(same, "min.insync.replicas", "2", false)
+}
+
+// groupWithMembers: a group that has had a member on the target is not rewound by a later process.
+func groupWithMembers(e *env) {
+	orders := e.source.create("orders")
+	e.source.produce(orders, "k", 100)
+	e.source.commit("g", orders, 50)
+	stop := e.background(e.options())
+	e.eventually("the offset is mirrored", func() bool { return e.target.committed("g", orders) == 50 })
+	member := e.target.client(kgo.ConsumerGroup(e.prefix+"g"), kgo.ConsumeTopics(orders), kgo.DisableAutoCommit())
+	e.eventually("the member is noticed", func() bool { return strings.Contains(e.said(), "has members") })
+	stop()
+	member.Close()
+	e.source.commit("g", orders, 10)
+	e.must(e.cutover(e.options()))
+	e.target.wantCommitted("g", orders, 50)
 }
 
 // movedGroups: each run is a new process to the mirror, and none of these consumers ever shows as a member.
@@ -329,6 +351,9 @@ func openTransaction(e *env) {
 	if got := e.target.read(topic, 0, 2); string(got[0].Key) != "committed" || string(got[1].Key) != "new" {
 		e.Errorf("a consumer reads %s and %s", got[0].Key, got[1].Key)
 	}
+	end := e.source.span(topic).end
+	e.must(producer.EndTransaction(e.ctx, kgo.TryAbort)) // as the source does when the transaction times out
+	e.eventually("the source has the marker", func() bool { return e.source.span(topic).end > end })
 	e.must(e.verify(e.options()))
 	if err := e.cutover(e.options()); err == nil || !strings.Contains(err.Error(), "already been cut over") {
 		e.Errorf("a second cutover: %v", err)

@@ -159,8 +159,8 @@ func (c *Cluster) firstBatches(ctx context.Context, cursors []cursor) map[partit
 		found := map[partitionID]fetched{}
 		// A broker exceeds the size limit for the first partition only, so the limit grows for those that got nothing,
 		// and what is still missing after that is fetched alone.
-		ask := func(cursors []cursor, limit int32) (missing []cursor) {
-			results := c.fetch(ctx, leader, cursors, limit, 0)
+		ask := func(cursors []cursor, limit int32, wait time.Duration) (missing []cursor) {
+			results := c.fetch(ctx, leader, cursors, limit, wait)
 			for _, at := range cursors {
 				f, ok := results[at.partitionID]
 				if !ok || f.err == nil && f.first() == nil && len(cursors) > 1 {
@@ -173,14 +173,14 @@ func (c *Cluster) firstBatches(ctx context.Context, cursors []cursor) map[partit
 			return missing
 		}
 		for limit := int32(16 << 10); len(pending) > 1; limit = min(limit*8, partitionFetchBytes) {
-			missing := ask(pending, limit)
+			missing := ask(pending, limit, 0)
 			stuck := limit == partitionFetchBytes && len(missing) == len(pending)
 			if pending = missing; stuck {
 				break
 			}
 		}
 		for _, at := range pending {
-			if len(ask([]cursor{at}, 16<<10)) > 0 {
+			if len(ask([]cursor{at}, 16<<10, fetchWait)) > 0 {
 				found[at.partitionID] = fetched{err: c.wrap(errThrottled, "fetch "+at.String(), "")}
 			}
 		}

@@ -125,7 +125,7 @@ func compareCutOver(t *topic, e evidence) Check {
 		if err := cmp.Or(t.source.err, source.err, target.err, last.err); err != nil {
 			return unknown("topic", t.name, err)
 		}
-		if source.end > target.end || compared && !last.matches(t.compacted()) {
+		if source.end > target.end || compared && !last.matches(t.compacted()) && !last.bothAbort() {
 			c.Result = Differs
 			c.Detail = fmt.Sprintf("partition %d of the source has records that the target lacks: a producer wrote there "+
 				"after the cutover; move that producer, and send those records again", i)

@@ -237,6 +237,12 @@ func TestTailMatches(t *testing.T) {
 	}
 }
 
+func TestEmptyFetchIsNoEvidence(t *testing.T) {
+	if !(tail{target: batchAt(0, "a")}).inconclusive() || (tail{target: batch.Placeholder(0)}).inconclusive() {
+		t.Error("only a placeholder explains that the source returns nothing")
+	}
+}
+
 func TestCutChunk(t *testing.T) {
 	whole := slices.Concat(batchAt(8, "ab"), batchAt(20, "c"))
 	c, err := cutChunk(slices.Concat(whole, batchAt(21, "d")[:40]), 9)

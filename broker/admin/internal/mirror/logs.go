@@ -28,6 +28,12 @@ type tail struct {
 	err            error
 }
 
+// inconclusive reports whether a batch is missing that a log without compaction must have. That is no evidence of
+// divergence: a broker with tiered storage returns nothing when a remote read is slow.
+func (t tail) inconclusive() bool {
+	return t.target == nil || t.source == nil && !t.target.IsPlaceholder()
+}
+
 // matches reports whether both batches stem from the same write. Truncation and re-creation replace a suffix of the log,
 // so a match vouches for the earlier batches too. Producer IDs and leader epochs differ by design.
 func (t tail) matches(compacted bool) bool {
@@ -44,6 +50,19 @@ func (t tail) matches(compacted bool) bool {
 		return true // compaction and recompression preserve only the offsets of a batch
 	}
 	return a.BaseTimestamp() == b.BaseTimestamp() && bytes.Equal(a.Records(), b.Records())
+}
+
+// bothAbort reports whether each cluster has aborted a transaction that was open at the cutover: the target at once, and
+// the source when it timed out.
+func (t tail) bothAbort() bool {
+	aborts := func(b batch.Batch) bool {
+		if b == nil || int64(b.BaseOffset()) != t.offset {
+			return false
+		}
+		kind, _, ok := b.ControlType()
+		return ok && kind == batch.Abort
+	}
+	return aborts(t.source) && aborts(t.target)
 }
 
 // rewritten reports whether compaction has changed the records of a batch.

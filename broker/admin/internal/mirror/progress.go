@@ -69,7 +69,11 @@ func (p *progress) takeNotes() []string {
 	defer p.mu.Unlock()
 	notes := p.notes
 	for _, text := range slices.Sorted(maps.Keys(p.byTopic)) {
-		notes = append(notes, fmt.Sprintf("topic %s: %s", abridge(p.byTopic[text], ", "), text))
+		noun := "topic"
+		if len(p.byTopic[text]) > 1 {
+			noun = "topics"
+		}
+		notes = append(notes, fmt.Sprintf("%s %s: %s", noun, abridge(p.byTopic[text], ", "), text))
 	}
 	p.notes, p.byTopic = nil, nil
 	return notes

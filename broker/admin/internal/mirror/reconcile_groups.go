@@ -37,6 +37,7 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 	}
 	var changes []groupChange
 	var entries []entry
+	var notes []string
 	for _, g := range groups {
 		if g.err != nil {
 			m.report(g.err)
@@ -48,7 +49,7 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 			if g.targetMembers {
 				evidence = "has members"
 			}
-			m.progress.note(fmt.Sprintf("group %s %s here, on the %s: it has moved, and is never rewound", g.name, evidence, m.target.Name))
+			notes = append(notes, fmt.Sprintf("group %s %s here, on the %s: it has moved, and is never rewound", g.name, evidence, m.target.Name))
 		}
 		c := planGroup(g, targets, s.sourceCluster, m.writer, final)
 		if entries = append(entries, c.before...); len(c.commits)+len(c.deletes) > 0 {
@@ -57,6 +58,9 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 	}
 	if err := m.store.write(ctx, entries); err != nil {
 		return err
+	}
+	for _, text := range notes {
+		m.progress.note(text)
 	}
 
 	failures := make([]error, len(changes))

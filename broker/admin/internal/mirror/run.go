@@ -26,9 +26,10 @@ type Options struct {
 const (
 	// quietPeriod is how long the source's end offsets must stand still before its producers count as stopped.
 	quietPeriod = 3 * time.Second
-	// roundInterval is the least pause between the rounds of a running mirror, and shortInterval the one when a stream
-	// has failed or the caller is waiting.
-	roundInterval = 3 * time.Second
+	// A running mirror pauses for minInterval to maxInterval between rounds. shortInterval applies when a stream has
+	// failed or the caller is waiting.
+	minInterval   = 3 * time.Second
+	maxInterval   = 20 * time.Second
 	shortInterval = 500 * time.Millisecond
 	// stallTimeouts is for how many request timeouts Once waits out errors while nothing progresses.
 	stallTimeouts = 6
@@ -170,9 +171,9 @@ func (m *mirror) rounds(ctx context.Context) (*verification, error) {
 		}
 		if !m.Once {
 			select {
-			case <-time.After(max(roundInterval, 4*took)):
+			case <-time.After(min(max(4*took, minInterval), maxInterval)):
 			case <-m.streams.failed:
-				sleep(ctx, took)
+				sleep(ctx, min(took, minInterval))
 			case <-ctx.Done():
 			}
 		}

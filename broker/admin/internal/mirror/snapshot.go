@@ -112,7 +112,9 @@ func logsOf(topics map[string]*side) (logs []*partitionLog) {
 // readTails reads the last batch that both clusters hold, of those partitions that have one and that wanted accepts.
 func (m *mirror) readTails(ctx context.Context, topics []*topic, wanted func(partitionID) bool) map[partitionID]tail {
 	var sources, targets []cursor
+	compacted := map[string]bool{}
 	for _, t := range topics {
+		compacted[t.name] = t.compacted()
 		t.pairs(func(source, target *partitionLog) {
 			if offset, ok := lastCommonOffset(source, target); ok && wanted(source.partitionID) {
 				sources, targets = append(sources, cursor{source.route, offset}), append(targets, cursor{target.route, offset})
@@ -123,7 +125,11 @@ func (m *mirror) readTails(ctx context.Context, topics []*topic, wanted func(par
 	tails := make(map[partitionID]tail, len(sources))
 	for _, at := range sources {
 		source, target := fromSource[at.partitionID], fromTarget[at.partitionID]
-		tails[at.partitionID] = tail{at.offset, source.first(), target.first(), cmp.Or(source.err, target.err)}
+		last := tail{at.offset, source.first(), target.first(), cmp.Or(source.err, target.err)}
+		if last.err == nil && !compacted[at.topic] && last.inconclusive() {
+			last.err = fmt.Errorf("a fetch of %s at offset %d returned no batch", at.partitionID, at.offset)
+		}
+		tails[at.partitionID] = last
 	}
 	return tails
 }
