@@ -283,7 +283,8 @@ func (c *cluster) wantCommitted(group, topic string, want int64) {
 // read returns the first n committed records of partition 0 from an offset on.
 func (c *cluster) read(topic string, from int64, n int) (all []*kgo.Record) {
 	c.e.Helper()
-	client := c.client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+	client := c.client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(from)}}))
 	for len(all) < n {
 		fetches := client.PollFetches(c.e.ctx)
@@ -327,7 +328,8 @@ func (c *cluster) set(topic, key, value string) {
 
 func (e *env) allow(user, operation, resource, name string) admin.ACL {
 	return admin.ACL{
-		Principal: "User:" + e.prefix + user, Host: "*", Permission: "ALLOW", Operation: operation, Resource: resource, Name: name, Pattern: "LITERAL",
+		Principal: "User:" + e.prefix + user, Host: "*", Permission: "ALLOW",
+		Operation: operation, Resource: resource, Name: name, Pattern: "LITERAL",
 	}
 }
 

@@ -102,7 +102,8 @@ func (f fetched) first() batch.Batch {
 
 // fetch reads uncommitted, so that aborted records and their markers are mirrored too. It names the leader epoch, so that
 // an unclean election cannot go unnoticed. A throttling broker may leave partitions out of the result.
-func (c *Cluster) fetch(ctx context.Context, leader int32, cursors []cursor, partitionBytes int32, wait time.Duration) map[partitionID]fetched {
+func (c *Cluster) fetch(ctx context.Context, leader int32, cursors []cursor, partitionBytes int32,
+	wait time.Duration) map[partitionID]fetched {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, fetchBytes
 	names, offsets := topicNames{}, map[partitionID]int64{}

@@ -112,10 +112,12 @@ func (w *failbackWriter) write(ctx context.Context, deliveries []delivery) map[p
 		for _, d := range deliveries {
 			id := d.target.partitionID
 			b, err := nextFailbackBatch(&d)
-			if err != nil {
+			switch p, ok := w.producer(id); {
+			case err != nil:
 				failures[id] = err
-			} else if b != nil {
-				p, _ := w.producer(id)
+			case !ok: // an earlier stream's last write has found it expired
+				failures[id] = w.target.wrap(kerr.UnknownProducerID, "write to "+id.String(), "")
+			case b != nil:
 				sent, payloads, bases[id] = append(sent, d), append(payloads, payload{d.target, p.sign(b)}), int64(b.BaseOffset())
 			}
 		}

@@ -213,9 +213,11 @@ func (m *mirror) noteSettings(t *topic, p settingsPlan) {
 	for key, value := range p.set {
 		switch was := t.target.settings[key].value; {
 		case !source[key].override:
-			m.progress.noteTopic(t.name, fmt.Sprintf("set %s=%s, which the source inherits from its brokers; the target had %s", key, value, was))
+			m.progress.noteTopic(t.name,
+				fmt.Sprintf("set %s=%s, which the source inherits from its brokers; the target had %s", key, value, was))
 		case weakens(key, was, value):
-			m.progress.noteTopic(t.name, fmt.Sprintf("set %s=%s as on the source, which is less durable than the target's %s", key, value, was))
+			m.progress.noteTopic(t.name,
+				fmt.Sprintf("set %s=%s as on the source, which is less durable than the target's %s", key, value, was))
 		}
 	}
 }

@@ -49,7 +49,8 @@ func (m *mirror) syncGroups(ctx context.Context, s *snapshot, final bool) error 
 			if g.targetMembers {
 				evidence = "has members"
 			}
-			notes = append(notes, fmt.Sprintf("group %s %s here, on the %s: it has moved, and is never rewound", g.name, evidence, m.target.Name))
+			notes = append(notes, fmt.Sprintf("group %s %s here, on the %s: it has moved, and is never rewound",
+				g.name, evidence, m.target.Name))
 		}
 		c := planGroup(g, targets, s.sourceCluster, m.writer, final)
 		if entries = append(entries, c.before...); len(c.commits)+len(c.deletes) > 0 {
