@@ -13,8 +13,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// cow is a disk in memory that begins as an image and copies a file only when it is written to, so that a million starts on
-// damaged copies of one image cost little. It knows no power cuts: disk.Mem does.
+// cow is an in-memory disk that starts from an image and copies a file on its first write, which makes many starts on
+// corrupted copies of one image cheap. Unlike disk.Mem, it does not simulate power loss.
 type cow struct {
 	mu    sync.Mutex
 	files map[string]*cowFile
@@ -24,10 +24,10 @@ type cow struct {
 type cowFile struct {
 	c     *cow
 	data  []byte
-	owned bool // data is not the image's
+	owned bool // data is a private copy
 }
 
-// newCow begins with the image; its slices are not written to.
+// newCow returns a disk backed by image. It never modifies the image's slices.
 func newCow(image map[string][]byte) *cow {
 	c := &cow{files: make(map[string]*cowFile, len(image)), dirs: map[string]bool{"/": true}}
 	for name, b := range image {
@@ -39,7 +39,7 @@ func newCow(image map[string][]byte) *cow {
 	return c
 }
 
-func notThere(op, name string) error { return &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist} }
+func notExist(op, name string) error { return &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist} }
 
 func (c *cow) Create(name string) (disk.File, error) {
 	c.mu.Lock()
@@ -48,7 +48,7 @@ func (c *cow) Create(name string) (disk.File, error) {
 		return nil, &fs.PathError{Op: "create", Path: name, Err: fs.ErrExist}
 	}
 	if !c.dirs[path.Dir(name)] {
-		return nil, notThere("create", name)
+		return nil, notExist("create", name)
 	}
 	f := &cowFile{c: c, owned: true}
 	c.files[name] = f
@@ -60,7 +60,7 @@ func (c *cow) Open(name string) (disk.File, error) {
 	defer c.mu.Unlock()
 	f := c.files[name]
 	if f == nil {
-		return nil, notThere("open", name)
+		return nil, notExist("open", name)
 	}
 	return f, nil
 }
@@ -83,7 +83,7 @@ func (c *cow) Rename(oldName, newName string) error {
 		found = true
 	}
 	if !found {
-		return notThere("rename", oldName)
+		return notExist("rename", oldName)
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (c *cow) Remove(name string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.files[name] == nil && !c.dirs[name] {
-		return notThere("remove", name)
+		return notExist("remove", name)
 	}
 	delete(c.files, name)
 	delete(c.dirs, name)
@@ -112,7 +112,7 @@ func (c *cow) ReadDir(name string) ([]disk.Entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.dirs[name] {
-		return nil, notThere("readdir", name)
+		return nil, notExist("readdir", name)
 	}
 	var out []disk.Entry
 	for d := range c.dirs {

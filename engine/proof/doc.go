@@ -1,24 +1,26 @@
-// Package proof holds the tests that try to make the storage engine lose, change or invent data, through its public API and
-// the disk interface only. It is not a second set of unit tests: it knows no format and no internal of the engine, and what it
-// accepts is written down in one place, the ledger (ledger_test.go).
+// Package proof holds black-box tests that try to make the storage engine lose, change or invent data. They use only
+// the public API and the disk interface, and know no file format. One model, the ledger (ledger_test.go), defines what
+// they accept.
 //
-//	kill_test.go      a real process (package victim) killed at random moments and at named points
-//	power_test.go     ext4 and XFS images that lose power by the shutdown ioctl while the victim writes
-//	group_test.go     a power cut that keeps any subset of one group's writes; power_test.go repeats it on ext4 and XFS
-//	fault_test.go     every disk operation made to fail, with every errno, once and for ever
-//	full_test.go      a file system of 64 MiB that is really full, again and again
-//	flip_test.go      every file with flipped bits, cut off, zeroed, swapped, deleted
-//	lies_test.go      disks that lie and buffers that are reused: the checks above must notice, or they are blind
+//	kill_test.go        a real process (package victim) killed at random times and at named points
+//	power_test.go       ext4 and XFS images that lose power through the shutdown ioctl while the victim writes
+//	group_test.go       a power cut that keeps any subset of one group's writes; power_test.go repeats it on ext4 and XFS
+//	fault_test.go       every disk operation fails with every errno, once or permanently
+//	full_test.go        a real 64 MiB file system is filled repeatedly
+//	flip_test.go        every file is bit-flipped, truncated, zeroed, swapped and deleted
+//	planted_test.go     planted disk and buffer-reuse bugs, which the ledger must catch
+//	regression_test.go  minimized cases of the bugs that these tests found
 //
-// # What is claimed, and checked by the ledger after each restart
+// # Guarantees that the ledger checks after each restart
 //
-//	L1  Every acknowledged batch is there, at the offset that was acknowledged, byte for byte.
-//	L2  Nothing is there that was not appended, and nothing twice.
-//	L3  Offsets have no gaps, and the batches of one writer stand in the order in which it appended them, without holes.
-//	L4  A dropped log is gone; one that is being dropped is there whole or gone.
-//	L5  After a failed write or sync of the commit log nothing is acknowledged; after one of a segment nothing that is flushed once the
-//	    engine knows of it. A lack (room, descriptors, memory) fails nothing else: the engine lives on.
-//	L6  No panic, no hang, no descriptor left open.
+//	L1  Every acknowledged batch is present, byte for byte, at its acknowledged offset.
+//	L2  Every batch present was appended, and none is duplicated.
+//	L3  Offsets have no gaps, and each writer's batches appear in append order with none missing.
+//	L4  A dropped log is gone. A log whose drop was interrupted is either complete or gone.
+//	L5  After a commit-log write or sync fails, the engine acknowledges nothing. After a segment write or sync fails,
+//	    it acknowledges nothing that is flushed once it has seen the failure. Resource exhaustion (disk space, file
+//	    descriptors, memory) in any other operation does not fail the engine.
+//	L6  The engine does not panic, hang or leak a file descriptor.
 //
-// Each random test prints its seed and a line that repeats it. `make crash` runs the long versions.
+// Each randomized test prints its seed and a command that reproduces it. `make crash` runs the long versions.
 package proof

@@ -21,52 +21,52 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var faultsFlag = flag.Int("proof.faults", 1, "how many histories TestEveryOperationFails goes through")
+var faultsFlag = flag.Int("proof.faults", 1, "number of histories that TestEveryOperationFails runs")
 
-// faultOps are the operations of disk.Inject, the folder's sync among them.
+// faultOps lists the operations of disk.Inject, including the directory sync.
 var faultOps = []disk.Op{
 	"create", "open", "rename", "remove", "mkdir", "readdir", "syncdir", "free", "lock", "read", "write", "sync", "allocate", "truncate", "size",
 }
 
-// errShort stands for an operation that was done in part.
-var errShort = fmt.Errorf("in part: %w", io.ErrShortWrite)
+// errShort simulates a partial read or write.
+var errShort = fmt.Errorf("partial transfer: %w", io.ErrShortWrite)
 
 var faultErrors = []error{
 	syscall.EIO, syscall.ENOSPC, syscall.EROFS, syscall.EMFILE, syscall.ENOMEM, syscall.EAGAIN, syscall.EINTR, errShort,
 }
 
-// fault is one case: the n-th operation fails, once or from then on.
+// fault is one test case: the n-th operation fails, once or from then on.
 type fault struct {
-	op      disk.Op
-	n       int64
-	err     error
-	forever bool
-	seed    uint64 // of the history
+	op        disk.Op
+	n         int64
+	err       error
+	permanent bool
+	seed      uint64 // selects the history
 }
 
 func (f fault) String() string {
 	how := "once"
-	if f.forever {
-		how = "for ever"
+	if f.permanent {
+		how = "permanently"
 	}
 	return fmt.Sprintf("%s number %d fails %s with %v (history %d)", f.op, f.n, how, f.err, f.seed)
 }
 
-// faulty is a disk on which one fault happens.
+// faulty is a disk that injects one fault.
 type faulty struct {
 	fault
 	count  atomic.Int64
 	healed atomic.Bool
-	files  atomic.Int64 // open ones
+	files  atomic.Int64 // number of open files
 
 	engine atomic.Pointer[engine.Engine]
 
-	mu      sync.Mutex
-	hit     string // kind of the first file that was hit
-	others  bool   // something was hit that does not pass
-	wounded bool   // a segment was hit in a write: no acknowledgement of what is flushed when the engine knows (L5)
-	fatal   bool   // the commit log was hit in a write or sync, or flushed something when the engine knew: none from now on (L5)
-	breach  error
+	mu            sync.Mutex
+	hit           string // kind of the first file that the fault hit
+	unsurvivable  bool   // the fault hit an operation that may fail the engine
+	segmentFailed bool   // a segment write failed; flushes after the engine sees that must not be acknowledged (L5)
+	fatal         bool   // no further acknowledgement is allowed (L5)
+	violation     error
 }
 
 func (f *faulty) around(c *victim.Call, do func() error) error {
@@ -74,7 +74,7 @@ func (f *faulty) around(c *victim.Call, do func() error) error {
 		f.files.Add(-1)
 		return do()
 	}
-	err := f.strike(c, do)
+	err := f.inject(c, do)
 	if c.Op == "sync" && kind(c.Name) == "*.commit" {
 		f.groupFlushed()
 	}
@@ -84,11 +84,11 @@ func (f *faulty) around(c *victim.Call, do func() error) error {
 	return err
 }
 
-func (f *faulty) strike(c *victim.Call, do func() error) error {
+func (f *faulty) inject(c *victim.Call, do func() error) error {
 	if f.healed.Load() || c.Op != f.op {
 		return do()
 	}
-	if n := f.count.Add(1); n < f.n || n > f.n && !f.forever {
+	if n := f.count.Add(1); n < f.n || n > f.n && !f.permanent {
 		return do()
 	}
 	f.mu.Lock()
@@ -96,56 +96,58 @@ func (f *faulty) strike(c *victim.Call, do func() error) error {
 	if f.hit == "" {
 		f.hit = k
 	}
-	f.others = f.others || !f.passing(k)
-	f.wounded = f.wounded || c.Op == "write" && k == "*.log" && !f.lack()
+	f.unsurvivable = f.unsurvivable || !f.survivable(k)
+	f.segmentFailed = f.segmentFailed || c.Op == "write" && k == "*.log" && !f.shortage()
 	f.fatal = f.fatal || k == "*.commit" && (c.Op == "write" || c.Op == "sync")
 	f.mu.Unlock()
 	if f.err == errShort {
-		f.half(c)
+		f.transferHalf(c)
 	}
-	return fmt.Errorf("%w: %w", errInjected, &fs.PathError{Op: string(c.Op), Path: c.Name, Err: f.err}) // as a real disk has it
+	// wrapped as the OS would
+	return fmt.Errorf("%w: %w", errInjected, &fs.PathError{Op: string(c.Op), Path: c.Name, Err: f.err})
 }
 
-// groupFlushed notes whether a group was flushed that may not be acknowledged: segments are written by another goroutine than the one
-// that acknowledges, which may be just about to do so when a write fails.
+// groupFlushed records whether the flushed group may still be acknowledged. Segments are written by another goroutine
+// than the committer, which may be about to acknowledge when a write fails.
 func (f *faulty) groupFlushed() {
 	e := f.engine.Load()
 	known := e != nil && e.Err() != nil
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.fatal = f.fatal || f.wounded && known
+	f.fatal = f.fatal || f.segmentFailed && known
 }
 
-// half does half of a write or read.
-func (f *faulty) half(c *victim.Call) {
+// transferHalf performs the first half of a write or read.
+func (f *faulty) transferHalf(c *victim.Call) {
 	switch c.Op {
 	case "write":
 		all := slices.Concat(c.Bufs...)
-		_ = c.File.WriteVec([][]byte{all[:len(all)/2]}, c.Off) // in memory; does not fail
+		_ = c.File.WriteVec([][]byte{all[:len(all)/2]}, c.Off) // in memory; cannot fail
 	case "read":
 		c.N, _ = c.File.ReadAt(c.P[:len(c.P)/2], c.Off)
 	}
 }
 
-// flushed is asked at each acknowledgement.
+// flushed is called on each acknowledgement.
 func (f *faulty) flushed() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.fatal && f.breach == nil {
-		f.breach = errors.New("acknowledged after a failed write or sync (L5)")
+	if f.fatal && f.violation == nil {
+		f.violation = errors.New("acknowledged after a failed write or sync (L5)")
 	}
 }
 
-// lack says that the errno is one for a lack of something that comes back.
-func (f fault) lack() bool {
+// shortage reports whether the errno means temporary resource exhaustion.
+func (f fault) shortage() bool {
 	return f.err == syscall.ENOSPC || f.err == syscall.EMFILE || f.err == syscall.ENOMEM
 }
 
-// passing says that the operation on this kind of file may lack something, and the engine lives on: what waits for it is refused, or tried
-// again. Not so a write or sync of the commit log, which is what an acknowledgement rests on, nor any other sync that has begun.
-func (f fault) passing(kind string) bool {
+// survivable reports whether the engine must survive this fault on this kind of file, by rejecting or retrying the
+// operation. That holds for resource exhaustion, except in a commit-log write, on which acknowledgements depend, and in
+// any sync that has started.
+func (f fault) survivable(kind string) bool {
 	switch {
-	case !f.lack(), f.op == "sync":
+	case !f.shortage(), f.op == "sync":
 		return false
 	case f.op == "syncdir":
 		return f.err == syscall.EMFILE
@@ -155,9 +157,9 @@ func (f fault) passing(kind string) bool {
 
 const faultBatches = 40
 
-// TestEveryOperationFails plays one history over and over; in each run another operation fails, for every kind of operation,
-// every errno, once and for ever, and every place in the history. After each run the disk is healed, the power cut or not,
-// and the ledger checked.
+// TestEveryOperationFails replays one history many times and fails a different operation each time: every kind of
+// operation, every errno, once and permanently, at every position. It then clears the fault and checks the ledger, with
+// and without a power cut.
 func TestEveryOperationFails(t *testing.T) {
 	seed, repeat := seeded(t)
 	for h := range *faultsFlag {
@@ -171,8 +173,8 @@ func TestEveryOperationFails(t *testing.T) {
 	}
 }
 
-// faultCases counts the operations of a history without faults and gives one case for each that may fail. The count of another
-// run may differ by a few, since goroutines race: the cases go a little beyond it.
+// faultCases counts the operations of a fault-free history and returns the cases for each. Goroutine scheduling changes
+// the count slightly between runs, so the cases go a little beyond it.
 func faultCases(seed uint64) (cases []fault) {
 	counts := map[disk.Op]int64{}
 	var mu sync.Mutex
@@ -182,9 +184,9 @@ func faultCases(seed uint64) (cases []fault) {
 		mu.Unlock()
 		return do()
 	})
-	for life := range uint64(2) {
-		p := &player{l: newLedger(), rng: newRand(seed, life)}
-		p.l.life = uint32(life)
+	for run := range uint64(2) {
+		p := &player{l: newLedger(), rng: newRand(seed, run)}
+		p.l.run = uint32(run)
 		_ = p.play(fs, faultBatches, nil)
 	}
 	for _, op := range faultOps {
@@ -200,7 +202,8 @@ func faultCases(seed uint64) (cases []fault) {
 	return cases
 }
 
-// chooseFaults keeps, every place with EIO and ENOSPC, and of the other errnos some; per commit, 300 in all.
+// chooseFaults keeps every EIO and ENOSPC case and a sample of the others. Outside the nightly tier it keeps 300 in
+// total.
 func chooseFaults(cases []fault, rng *rand.Rand) (out []fault) {
 	for _, c := range cases {
 		if c.err == syscall.EIO || c.err == syscall.ENOSPC || rng.IntN(8) == 0 {
@@ -251,30 +254,31 @@ func runFaults(t *testing.T, cases []fault, repeat string) string {
 	return b.String()
 }
 
-// runFault plays two lives with the fault in force, and checks. The row says what was struck, the outcome how the engine took it.
+// runFault plays two process runs with the fault active and checks the result. row names the failed operation, and
+// outcome the engine's reaction.
 func runFault(c fault) (row, outcome string, err error) {
 	mem := disk.NewMem()
 	f := &faulty{fault: c}
 	fs := victim.Around(mem, f.around)
 	l := newLedger()
-	must(c.String(), func() {
-		for life := range uint64(2) {
-			p := &player{l: l, rng: newRand(c.seed, life), heal: func() {}, opened: f.engine.Store}
-			if c.lack() {
+	mustFinish(c.String(), func() {
+		for run := range uint64(2) {
+			p := &player{l: l, rng: newRand(c.seed, run), heal: func() {}, opened: f.engine.Store}
+			if c.shortage() {
 				p.heal = func() { f.healed.Store(true) }
 			}
 			err = p.play(fs, faultBatches, f.flushed)
 			outcome = worse(outcome, p.outcome())
-			if err = errors.Join(err, f.judge(p)); err != nil {
+			if err = errors.Join(err, f.verify(p)); err != nil {
 				return
 			}
 		}
 		f.healed.Store(true)
-		err = restarts(l, mem, c.seed+uint64(c.n))
+		err = checkRestarts(l, mem, c.seed+uint64(c.n))
 	})
 	row = fmt.Sprintf("%s %s, error", c.op, f.hit)
-	if c.lack() {
-		row = fmt.Sprintf("%s %s, lack", c.op, f.hit)
+	if c.shortage() {
+		row = fmt.Sprintf("%s %s, shortage", c.op, f.hit)
 	}
 	if f.hit == "" {
 		row = "not reached"
@@ -287,7 +291,7 @@ func (p *player) outcome() string {
 	case p.e == nil:
 		return "c: start refused"
 	case p.e.Err() != nil:
-		return "b: failed for good"
+		return "b: engine failed"
 	case len(p.failures) > 0:
 		return "a: refused"
 	case p.refused > 0:
@@ -298,34 +302,34 @@ func (p *player) outcome() string {
 
 func worse(a, b string) string { return max(a, b) }
 
-// judge says what was wrong with one life.
-func (f *faulty) judge(p *player) error {
+// verify returns the first violation in one process run.
+func (f *faulty) verify(p *player) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.breach != nil {
-		return f.breach
+	if f.violation != nil {
+		return f.violation
 	}
-	f.fatal, f.wounded = false, false // the next life is another process
+	f.fatal, f.segmentFailed = false, false // the next run is a new process
 	f.engine.Store(nil)
 	if n := f.files.Load(); n != 0 {
-		return fmt.Errorf("%d files were left open; the engine had said %w", n, errors.Join(p.failures...))
+		return fmt.Errorf("%d files were left open; engine errors: %w", n, errors.Join(p.failures...))
 	}
 	for _, err := range p.failures {
 		if !errors.Is(err, errInjected) && !errors.Is(err, engine.ErrFailed) && !errors.Is(err, engine.ErrClosed) {
-			return fmt.Errorf("failed for another reason: %w", err)
+			return fmt.Errorf("unexpected error: %w", err)
 		}
 		if f.op != "read" && strings.HasPrefix(err.Error(), "Read ") {
-			return fmt.Errorf("reads do not go on: %w", err)
+			return fmt.Errorf("reads stopped working: %w", err)
 		}
 	}
-	if f.hit != "" && !f.others && p.e != nil && p.e.Err() != nil {
-		return fmt.Errorf("%s %s: a lack that passes has ended the engine: %w", f.op, f.hit, p.e.Err())
+	if f.hit != "" && !f.unsurvivable && p.e != nil && p.e.Err() != nil {
+		return fmt.Errorf("%s %s: temporary resource exhaustion failed the engine: %w", f.op, f.hit, p.e.Err())
 	}
 	return nil
 }
 
-// restarts checks the ledger on what two power cuts may leave, and on the disk as it is.
-func restarts(l *ledger, mem *disk.Mem, seed uint64) error {
+// checkRestarts checks the ledger after two different power cuts and after a plain restart.
+func checkRestarts(l *ledger, mem *disk.Mem, seed uint64) error {
 	for i, keep := range []float64{0, 0.6} {
 		copied := l.clone()
 		if err := copied.check(mem.Crash(newRand(seed, uint64(i)), keep), "/d"); err != nil {
@@ -339,11 +343,11 @@ func restarts(l *ledger, mem *disk.Mem, seed uint64) error {
 }
 
 func (l *ledger) clone() *ledger {
-	out := &ledger{book: map[string]*account{}, life: l.life}
-	for name, a := range l.book {
+	out := &ledger{logs: map[string]*logModel{}, run: l.run}
+	for name, a := range l.logs {
 		b := *a
 		b.acked = maps.Clone(a.acked)
-		out.book[name] = &b
+		out.logs[name] = &b
 	}
 	return out
 }

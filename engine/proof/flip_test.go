@@ -22,15 +22,16 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var flipsFlag = flag.Int("proof.flips", testenv.Size(3000, 20000), "how many bits of segments and commit-log files are flipped, drawn at random; -1: every bit")
+var flipsFlag = flag.Int("proof.flips", testenv.Size(3000, 20000), "number of random bit flips in segments and commit-log files; -1 flips every bit")
 
-// undetected is what damage the engine does not notice today, by file kind, damage, and what came of it. The test fails when
-// it finds anything else. A line that is not found any more is printed: then strike it out.
+// undetected lists the corruption that the engine is known to miss, by image, file kind, corruption class and outcome.
+// Any other miss fails the test. The nightly tier logs entries that no longer occur, so that they can be removed.
 var undetected = map[string]string{
-	// The mark behind the last frame is not synced: where a power cut loses it, damage of that frame looks like a torn write (FORMAT.md).
+	// The mark after the last frame is not synced. If a power cut loses it, corruption of that frame looks like a torn
+	// write (FORMAT.md).
 	"crashed *.commit flip: " + lastGone:        "FORMAT.md",
 	"crashed *.commit zero sector: " + lastGone: "FORMAT.md",
-	// So does damage of a batch that this frame places.
+	// So does corruption of a batch that this frame places.
 	"crashed *.log flip: " + lastGone:        "FORMAT.md",
 	"crashed *.log zero sector: " + lastGone: "FORMAT.md",
 	"crashed *.log zero tail: " + lastGone:   "FORMAT.md",
@@ -38,21 +39,22 @@ var undetected = map[string]string{
 	"crashed *.log delete: " + lastGone:      "FORMAT.md",
 	"crashed *.log swap: " + lastGone:        "FORMAT.md",
 	"crashed *.log zero: " + lastGone:        "FORMAT.md",
-	// Frames that end the commit log, and the mark behind them, wiped: they are taken for never written, unless a segment holds more.
+	// If the last frames and the mark after them are zeroed, they appear never to have been written, unless a segment
+	// holds their batches.
 	"crashed *.commit zero tail: " + lastGone: "FORMAT.md",
 	"crashed *.commit zero tail: " + gone:     "FORMAT.md",
 }
 
-// image is a data directory, and what a reader must find in it.
+// image is a data directory and the contents that a reader must find in it.
 type image struct {
-	name  string // how it was closed
+	name  string // "clean" or "crashed"
 	files map[string][]byte
-	old   map[string][]byte // the small files of an earlier moment
-	want  map[string][]byte // by log: its bytes
-	last  string            // the log that the last batch was appended to, alone in its frame
+	old   map[string][]byte // the files at an earlier time
+	want  map[string][]byte // expected bytes of each log
+	last  string            // the log of the last batch, which is alone in its frame
 }
 
-// flipOptions have no cache: what is damaged is what is read.
+// flipOptions disables the cache, so that reads see the corrupted files.
 func flipOptions(fs disk.FS) engine.Options {
 	o := victim.Options(fs, "/d")
 	o.CacheBytes = -1
@@ -63,8 +65,8 @@ func flipLogOptions(w engine.Observer) engine.LogOptions {
 	return engine.LogOptions{Observer: w, SegmentBytes: 50_000, IndexIntervalBytes: 4096}
 }
 
-// buildImages writes about 1 MiB to three logs and takes one image while the engine runs, as a crash would leave it, and one
-// after Close.
+// buildImages writes about 1 MiB to three logs. It takes one image while the engine runs, as a crash would leave it,
+// and one after Close.
 func buildImages(t *testing.T, seed uint64) []*image {
 	mem, rng := disk.NewMem(), newRand(seed, 3)
 	e, err := engine.Open(context.Background(), flipOptions(mem))
@@ -107,7 +109,7 @@ func buildImages(t *testing.T, seed uint64) []*image {
 	return []*image{&clean, crashed}
 }
 
-// mustCopy copies a disk as it is at one moment: the engine may be at work on it.
+// mustCopy takes a point-in-time copy of a disk that the engine may be writing.
 func mustCopy(t *testing.T, mem *disk.Mem) map[string][]byte {
 	t.Helper()
 	files, err := copyDisk(mem.Crash(newRand(1, 1), 1), "/d")
@@ -117,7 +119,7 @@ func mustCopy(t *testing.T, mem *disk.Mem) map[string][]byte {
 	return files
 }
 
-// The outcomes of damage. The first three are sound.
+// The outcomes of corruption. The first three are acceptable.
 const (
 	refused    = "refused"
 	atRead     = "found by the reader"
@@ -126,19 +128,19 @@ const (
 	otherError   = "refused, not as ErrCorrupt"
 	changedEpoch = "changed partitionLeaderEpoch"
 	byOffset     = "only the reader's offset check"
-	nothing      = "a read that gives nothing"
+	emptyRead    = "empty read"
 	lastGone     = "the last batch gone"
 	gone         = "acknowledged batches gone"
 )
 
-// outcome starts on the files and reads everything, as a reader that checks each batch and its offsets. It is refused when
-// Open, OpenLog or Read say ErrCorrupt, atRead when the batch's own check finds it. Without logs it looks at all.
+// outcome opens the files and reads the given logs, or all logs, checking each batch and its offsets. It returns
+// refused if Open, OpenLog or Read return ErrCorrupt, and atRead if a batch fails its own check.
 func (im *image) outcome(files map[string][]byte, logs ...string) string {
 	e, err := engine.Open(context.Background(), flipOptions(newCow(files)))
 	if err != nil {
 		return refusal(err)
 	}
-	defer func() { _ = e.Close() }() // a damaged log does not matter to the others
+	defer func() { _ = e.Close() }() // a corrupt log does not affect the others
 	worst := unaffected
 	if len(logs) == 0 {
 		logs = slices.Sorted(maps.Keys(im.want))
@@ -200,7 +202,7 @@ func (im *image) compare(log *engine.Log, name string, from, end batch.Offset) s
 			want, b = want[len(one):], b[len(one):]
 		}
 		if next <= from {
-			return nothing
+			return emptyRead
 		}
 		from = next
 	}
@@ -216,12 +218,12 @@ func (im *image) compare(log *engine.Log, name string, from, end batch.Offset) s
 func mustFirst(b []byte) batch.Batch {
 	one, err := batch.First(b)
 	if err != nil {
-		panic(fmt.Sprintf("the test's own bytes are not batches: %v", err))
+		panic(fmt.Sprintf("invalid test data: %v", err))
 	}
 	return one
 }
 
-// difference names the field in which two batches differ that both pass Check.
+// difference names the field in which two valid batches differ.
 func difference(want, got batch.Batch) string {
 	switch {
 	case got.BaseOffset() != want.BaseOffset():
@@ -232,38 +234,38 @@ func difference(want, got batch.Batch) string {
 	return "changed"
 }
 
-// damage is one thing done to a file of an image.
-type damage struct {
-	what string // the class, for the table
+// corruption is one modification of a file in an image.
+type corruption struct {
+	what string // class, for the report
 	file string
 	how  string
 	do   func(files map[string][]byte)
 }
 
-func flip(name string, bit int) damage {
-	return damage{"flip", name, fmt.Sprintf("bit %d", bit), func(files map[string][]byte) {
+func flip(name string, bit int) corruption {
+	return corruption{"flip", name, fmt.Sprintf("bit %d", bit), func(files map[string][]byte) {
 		b := slices.Clone(files[name])
 		b[bit/8] ^= 1 << (bit % 8)
 		files[name] = b
 	}}
 }
 
-// whole are the damages to a file as a whole.
-func (im *image) whole(name string, rng *rand.Rand) (out []damage) {
+// fileCorruptions returns the corruptions of a file other than bit flips.
+func (im *image) fileCorruptions(name string, rng *rand.Rand) (out []corruption) {
 	add := func(what, how string, f func(b []byte) []byte) {
-		out = append(out, damage{what, name, how, func(files map[string][]byte) { files[name] = f(slices.Clone(files[name])) }})
+		out = append(out, corruption{what, name, how, func(files map[string][]byte) { files[name] = f(slices.Clone(files[name])) }})
 	}
 	n := len(im.files[name])
 	add("zero", "all", func(b []byte) []byte { clear(b); return b })
-	add("cut", "to nothing", func([]byte) []byte { return nil })
+	add("cut", "to 0 bytes", func([]byte) []byte { return nil })
 	add("longer", "by 100 bytes", func(b []byte) []byte { return append(b, make([]byte, 100)...) })
-	out = append(out, damage{"delete", name, "", func(files map[string][]byte) { delete(files, name) }})
+	out = append(out, corruption{"delete", name, "", func(files map[string][]byte) { delete(files, name) }})
 	if old, ok := im.old[name]; ok && !bytes.Equal(old, im.files[name]) {
-		add("stale", "as it was", func([]byte) []byte { return old })
+		add("stale", "earlier version", func([]byte) []byte { return old })
 	}
 	for _, other := range slices.Sorted(maps.Keys(im.files)) {
 		if kind(other) == kind(name) && other > name {
-			out = append(out, damage{"swap", name, "with " + other, func(files map[string][]byte) {
+			out = append(out, corruption{"swap", name, "with " + other, func(files map[string][]byte) {
 				files[name], files[other] = files[other], files[name]
 			}})
 		}
@@ -280,12 +282,12 @@ func (im *image) whole(name string, rng *rand.Rand) (out []damage) {
 	return out
 }
 
-// damages lists what is done to an image: everything to each file as a whole, every bit of small files flipped, and of the
-// others as many bits as flips says, one in three of them in a header; -1 is every bit.
-func (im *image) damages(flips int, rng *rand.Rand) (out []damage) {
+// corruptions lists the cases for an image: all fileCorruptions, every bit of the small files, and flips random bits of
+// the large ones, a third of them in a header. If flips is -1, it flips every bit.
+func (im *image) corruptions(flips int, rng *rand.Rand) (out []corruption) {
 	var large []string
 	for _, name := range slices.Sorted(maps.Keys(im.files)) {
-		out = append(out, im.whole(name, rng)...)
+		out = append(out, im.fileCorruptions(name, rng)...)
 		n := len(im.files[name])
 		switch {
 		case kind(name) == "*.spare": // not in use
@@ -313,9 +315,9 @@ func (im *image) damages(flips int, rng *rand.Rand) (out []damage) {
 	return out
 }
 
-// TestDamage starts on damaged copies of a data directory, one damage each: flipped bits, and files cut off, zeroed, swapped,
-// deleted, taken from an earlier time. What the engine serves as good must be what was written.
-func TestDamage(t *testing.T) {
+// TestCorruption opens copies of a data directory with one corruption each: a flipped bit, or a file that is truncated,
+// zeroed, swapped, deleted or stale. Any data that the engine serves must be what was written.
+func TestCorruption(t *testing.T) {
 	seed, repeat := seeded(t)
 	flips := *flipsFlag / 2
 	if *flipsFlag < 0 {
@@ -325,9 +327,9 @@ func TestDamage(t *testing.T) {
 	found := newFindings()
 	for _, im := range buildImages(t, seed) {
 		if got := im.outcome(im.files); got != unaffected {
-			t.Fatalf("the %s image without damage: %s%s", im.name, got, repeat(seed, ""))
+			t.Fatalf("uncorrupted %s image: %s%s", im.name, got, repeat(seed, ""))
 		}
-		list := im.damages(flips, rng)
+		list := im.corruptions(flips, rng)
 		if !testenv.Nightly() && *flipsFlag >= 0 {
 			rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 			list = list[:1500]
@@ -340,7 +342,7 @@ func TestDamage(t *testing.T) {
 	found.report(t, repeat(seed, ""))
 }
 
-func (im *image) tryAll(list []damage, found *findings) {
+func (im *image) tryAll(list []corruption, found *findings) {
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	for range 2 {
@@ -350,17 +352,17 @@ func (im *image) tryAll(list []damage, found *findings) {
 				files := maps.Clone(im.files)
 				d.do(files)
 				var only []string
-				if kind(d.file) == "*.log" && d.what == "flip" && i%8 != 0 { // the other logs now and then
+				if kind(d.file) == "*.log" && d.what == "flip" && i%8 != 0 { // read the other logs in one case of eight
 					only = []string{path.Base(path.Dir(d.file))}
 				}
-				must(d.file+" "+d.what, func() { found.add(im.name, d, im.outcome(files, only...)) })
+				mustFinish(d.file+" "+d.what, func() { found.add(im.name, d, im.outcome(files, only...)) })
 			}
 		})
 	}
 	wg.Wait()
 }
 
-// flipRunning flips bits of segments under an engine that runs, and reads the place.
+// flipRunning flips segment bits under a running engine and reads the affected batch.
 func (im *image) flipRunning(t *testing.T, flips int, rng *rand.Rand, found *findings) {
 	c := newCow(im.files)
 	e, err := engine.Open(context.Background(), flipOptions(c))
@@ -378,7 +380,7 @@ func (im *image) flipRunning(t *testing.T, flips int, rng *rand.Rand, found *fin
 	for range flips {
 		name := names[rng.IntN(len(names))]
 		bit := rng.IntN(8 * len(im.files[name]))
-		if rng.IntN(4) == 0 { // more often in a header, outside the batch's CRC
+		if rng.IntN(4) == 0 { // favor the header bytes outside the batch's CRC
 			bit = rng.IntN(8 * 21)
 		}
 		from, end := span(im.files[name], bit/8)
@@ -397,7 +399,7 @@ func (c *cow) flip(name string, bit int) {
 	f.data[bit/8] ^= 1 << (bit % 8)
 }
 
-// span gives the offsets of the batch that holds a byte of a segment.
+// span returns the offset range of the batch that holds byte at of a segment.
 func span(b []byte, at int) (from, end batch.Offset) {
 	for {
 		one := mustFirst(b)
@@ -409,18 +411,18 @@ func span(b []byte, at int) (from, end batch.Offset) {
 	}
 }
 
-// findings counts outcomes by class of damage.
+// findings counts outcomes by corruption class.
 type findings struct {
 	mu    sync.Mutex
-	table map[string]map[string]int // "clean *.log flip" -> outcome -> times
-	first map[string]string         // of each outcome that is not sound: one case
+	table map[string]map[string]int // "clean *.log flip" -> outcome -> count
+	first map[string]string         // one example of each unacceptable outcome
 }
 
 func newFindings() *findings {
 	return &findings{table: map[string]map[string]int{}, first: map[string]string{}}
 }
 
-func (f *findings) add(state string, d damage, outcome string) {
+func (f *findings) add(state string, d corruption, outcome string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	class := fmt.Sprintf("%s %s %s", state, kind(d.file), d.what)
@@ -445,7 +447,7 @@ func (f *findings) report(t *testing.T, repeat string) {
 			total += f.table[class][outcome]
 		}
 	}
-	t.Logf("%d damages; by state, file, damage: outcomes%s", total, b.String())
+	t.Logf("%d corruptions; outcomes by state, file and class:%s", total, b.String())
 	for _, key := range slices.Sorted(maps.Keys(f.first)) {
 		if why, known := undetected[key]; known {
 			t.Logf("undetected, known: %s (%s); for example %s", key, why, f.first[key])
@@ -455,7 +457,7 @@ func (f *findings) report(t *testing.T, repeat string) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(undetected)) {
 		if f.first[key] == "" && testenv.Nightly() {
-			t.Logf("not found any more, or not drawn this time: %s", key)
+			t.Logf("no longer occurs, or was not sampled: %s", key)
 		}
 	}
 }

@@ -19,22 +19,22 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var fillsFlag = flag.Int("proof.fills", testenv.Size(2, 3), "how often TestDiskFull fills the disk")
+var fillsFlag = flag.Int("proof.fills", testenv.Size(2, 3), "number of times that TestDiskFull fills the disk")
 
-// TestDiskFull fills an ext4 of 64 MiB until a batch is refused, reads everything, drops a log, and goes on, without a restart
-// (I2). Every batch that was taken is acknowledged, none in part.
+// TestDiskFull fills a 64 MiB ext4 until a batch is rejected, reads everything, drops a log and continues without a
+// restart (I2). Every accepted batch is acknowledged in full.
 func TestDiskFull(t *testing.T) {
 	fills := *fillsFlag
 	v := newVolume(t, "ext4", 64<<20)
 	f := &filler{t: t, l: newLedger(), dir: filepath.Join(v.dir, "data"), logs: map[string]*playedLog{}}
-	f.l.life = 1
-	t.Cleanup(func() { _ = f.e.Close() }) // also after a failure; before the volume is unmounted
+	f.l.run = 1
+	t.Cleanup(func() { _ = f.e.Close() }) // runs before the volume is unmounted, even after a failure
 	f.open()
 	for n := range fills {
 		f.fill(n)
 		f.read()
 		f.drop()
-		if n%3 == 1 { // a restart on a disk that was just full
+		if n%3 == 1 { // restart on a disk that was just full
 			f.close()
 			f.open()
 		}
@@ -75,7 +75,8 @@ func (f *filler) attach(name string, l *playedLog) {
 	l.w = &watch{Watcher: victim.NewWatcher()}
 	o := engine.LogOptions{Observer: l.w, SegmentBytes: 4 << 20, MaxBatchBytes: 256 << 10}
 	log, err := f.e.OpenLog(name, o)
-	for end := time.Now().Add(patience); errors.Is(err, engine.ErrFull) && time.Now().Before(end); { // the files of a log that was dropped go in the background
+	// a dropped log's files are deleted in the background
+	for end := time.Now().Add(hangTimeout); errors.Is(err, engine.ErrFull) && time.Now().Before(end); {
 		time.Sleep(10 * time.Millisecond)
 		log, err = f.e.OpenLog(name, o)
 	}
@@ -92,7 +93,7 @@ func (f *filler) close() {
 	}
 }
 
-// fill appends to two logs until both are refused with ErrFull.
+// fill creates a log and appends to every log until it returns ErrFull.
 func (f *filler) fill(round int) {
 	f.t.Helper()
 	name := fmt.Sprintf("t-%d", f.next)
@@ -124,7 +125,7 @@ func (f *filler) fill(round int) {
 		}
 	}
 	if err := f.e.Err(); err != nil {
-		f.t.Fatalf("round %d: a full disk has ended the engine: %v", round, err)
+		f.t.Fatalf("round %d: a full disk failed the engine: %v", round, err)
 	}
 }
 
@@ -137,21 +138,21 @@ func (f *filler) read() {
 			f.t.Fatalf("reading on a full disk: %v", err)
 		}
 		if acked := f.l.of(name).acked; !maps.Equal(found, acked) {
-			f.t.Fatalf("log %s: %d batches are read, %d were acknowledged", name, len(found), len(acked))
+			f.t.Fatalf("log %s: read %d batches, %d were acknowledged", name, len(found), len(acked))
 		}
 	}
 }
 
-// drop removes the largest log, so that there is room again.
+// drop removes the largest log to free space.
 func (f *filler) drop() {
 	f.t.Helper()
 	name := slices.MaxFunc(slices.Collect(maps.Keys(f.logs)), func(a, b string) int {
 		return int(f.logs[a].log.SizeBytes() - f.logs[b].log.SizeBytes())
 	})
-	f.l.dropping(name, mark{1, 0})
+	f.l.dropping(name, incarnation{1, 0})
 	if err := f.e.Drop(name); err != nil {
 		f.t.Fatalf("Drop on a full disk: %v", err)
 	}
-	f.l.dropped(name, mark{1, 0})
+	f.l.dropped(name, incarnation{1, 0})
 	delete(f.logs, name)
 }

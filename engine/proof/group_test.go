@@ -14,27 +14,27 @@ import (
 	"github.com/streambus/streambus/engine/proof/victim"
 )
 
-// fate is which part of a write survives a power cut.
-type fate struct{ front, back bool }
+// survival says which parts of a write survive a power cut.
+type survival struct{ front, back bool }
 
-var fates = []fate{{true, true}, {}, {front: true}, {back: true}}
+var survivals = []survival{{true, true}, {}, {front: true}, {back: true}}
 
-// groupCut is a power cut during one group commit. The group has a large batch for each of two logs, which is written to its segment,
-// and a smaller one for a third log, which is written to the frame.
+// groupCut is a power cut during one group commit. The group has a large batch for each of two logs, which is written
+// to its segment, and a smaller one for a third log, which is written to the frame.
 type groupCut struct {
-	io    string
-	fates [3]fate // of the two segment writes and of the frame
+	io        string
+	survivals [3]survival // of the two segment writes and of the frame
 }
 
 const placedFrom = 20_000
 
 var groupSizes = map[string]int{"t-0": 30_000, "t-1": 30_000, "t-2": 12_000}
 
-// everySubset calls play for both write paths and every combination of the first n fates.
+// everySubset calls play for both write paths and every combination of the first n survivals.
 func everySubset(t *testing.T, n int, play func(groupCut) error) {
 	for _, io := range []string{"auto", "sync"} {
 		for i := range n * n * n {
-			c := groupCut{io, [3]fate{fates[i%n], fates[i/n%n], fates[i/n/n]}}
+			c := groupCut{io, [3]survival{survivals[i%n], survivals[i/n%n], survivals[i/n/n]}}
 			if err := play(c); err != nil {
 				t.Fatalf("%+v: %v", c, err)
 			}
@@ -42,18 +42,19 @@ func everySubset(t *testing.T, n int, play func(groupCut) error) {
 	}
 }
 
-// TestGroupCutAtEverySubset checks that a group survives a power cut whole or not at all, and harms nothing that was acknowledged.
+// TestGroupCutAtEverySubset checks that a group survives a power cut entirely or not at all, and that acknowledged data
+// is unharmed.
 func TestGroupCutAtEverySubset(t *testing.T) {
-	everySubset(t, len(fates), func(c groupCut) error {
+	everySubset(t, len(survivals), func(c groupCut) error {
 		mem := disk.NewMem()
 		return c.play(mem, "/d", func() (disk.FS, error) { return mem.Crash(newRand(1, 1), 0), nil })
 	})
 }
 
-// play writes three groups and cuts the power during the last, by calling cut, which returns the disk as it comes back.
+// play writes three groups and cuts the power during the last. cut returns the disk as it is after the power returns.
 func (c groupCut) play(fs disk.FS, dir string, cut func() (disk.FS, error)) error {
-	book := newLedger()
-	if err := c.write(fs, dir, book); err != nil {
+	model := newLedger()
+	if err := c.write(fs, dir, model); err != nil {
 		return err
 	}
 	fs, err := cut()
@@ -65,7 +66,7 @@ func (c groupCut) play(fs disk.FS, dir string, cut func() (disk.FS, error)) erro
 		return err
 	}
 	want := 2
-	if c.fates == [3]fate{fates[0], fates[0], fates[0]} {
+	if c.survivals == [3]survival{survivals[0], survivals[0], survivals[0]} {
 		want = 3
 	}
 	for name := range groupSizes {
@@ -78,10 +79,10 @@ func (c groupCut) play(fs disk.FS, dir string, cut func() (disk.FS, error)) erro
 			err = errors.Join(err, fmt.Errorf("%s has %d batches, want %d", name, len(found), want), lerr)
 		}
 	}
-	return errors.Join(err, e.Close(), book.check(fs, dir))
+	return errors.Join(err, e.Close(), model.check(fs, dir))
 }
 
-func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
+func (c groupCut) write(fs disk.FS, dir string, model *ledger) error {
 	var doomed, off atomic.Bool
 	var writes atomic.Int32
 	o := victim.Options(victim.Around(fs, func(call *victim.Call, do func() error) error {
@@ -93,7 +94,7 @@ func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
 		case call.Op == "write" && (isCommit(call.Name) || path.Ext(call.Name) == ".log" && groupSizes[path.Base(path.Dir(call.Name))] > placedFrom):
 			n := writes.Add(1)
 			defer off.Store(isCommit(call.Name)) // the frame is the last write of a group
-			return c.fates[n-1].apply(call)
+			return c.survivals[n-1].apply(call)
 		}
 		return do()
 	}), dir)
@@ -110,10 +111,10 @@ func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
 	if err != nil {
 		return err
 	}
-	book.creating("gate")
+	model.creating("gate")
 	var logs []*playedLog
 	for _, name := range []string{"t-0", "t-1", "t-2"} {
-		book.creating(name)
+		model.creating(name)
 		l := &playedLog{name: name, w: &watch{Watcher: victim.NewWatcher()}}
 		if l.log, err = e.OpenLog(name, engine.LogOptions{Observer: l.w}); err != nil {
 			return err
@@ -136,9 +137,9 @@ func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
 		}
 		for _, l := range logs {
 			if err := l.w.Wait(l.sent[0].next); (err != nil) != doomed.Load() {
-				return fmt.Errorf("round %d of %s ends with %v", round, l.name, err)
+				return fmt.Errorf("round %d of %s returned %v", round, l.name, err)
 			}
-			if err := (&player{l: book}).note(l); err != nil {
+			if err := (&player{l: model}).recordAcks(l); err != nil {
 				return err
 			}
 		}
@@ -149,17 +150,17 @@ func (c groupCut) write(fs disk.FS, dir string, book *ledger) error {
 	return nil
 }
 
-// batchOfAbout makes a batch of size bytes, or up to a fifth fewer.
+// batchOfAbout returns a batch of between 0.8*size and size bytes.
 func batchOfAbout(id victim.ID, size int) batch.Batch {
-	for most := size; ; most += most / 10 {
-		if b := victim.Make(id, most); len(b) <= size && len(b) >= size-size/5 {
+	for limit := size; ; limit += limit / 10 {
+		if b := victim.Make(id, limit); len(b) <= size && len(b) >= size-size/5 {
 			return b
 		}
 	}
 }
 
-// apply makes the surviving part of a write durable. The parts meet at a page boundary, as direct I/O needs.
-func (f fate) apply(c *victim.Call) error {
+// apply makes the surviving part of a write durable. The parts meet at a page boundary, as direct I/O requires.
+func (f survival) apply(c *victim.Call) error {
 	size := int((&disk.WriteOp{Bufs: c.Bufs}).Len())
 	arena, err := disk.NewArena(size)
 	if err != nil {

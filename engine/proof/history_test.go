@@ -15,21 +15,21 @@ import (
 	"github.com/streambus/streambus/engine/proof/victim"
 )
 
-// player plays one life of a process on a disk, in one goroutine, and keeps the ledger. It goes on after errors as a careless
-// caller would, since nothing may be acknowledged then.
+// player simulates one process run on a disk, in one goroutine, and updates the ledger. It continues after errors like
+// a careless caller, to check that nothing is acknowledged then.
 type player struct {
 	l     *ledger
 	rng   *rand.Rand
 	e     *engine.Engine
 	logs  map[string]*playedLog
 	incs  map[string]uint32
-	owner func(b batch.Batch) engine.Owner // of each batch; default victim.Scribbler
-	heal  func()                           // ends a fault, if one is in force
+	owner func(b batch.Batch) engine.Owner // returns each batch's owner; default victim.Scribbler
+	heal  func()                           // clears the active fault, if any
 
-	failures []error              // what the engine said that was not nil
-	refused  int                  // batches refused for lack of room
-	opened   func(*engine.Engine) // told of each engine; may be nil
-	dead     error                // the engine has said ErrFailed to an Append: it takes nothing more
+	failures []error              // errors that the engine returned
+	refused  int                  // batches rejected with ErrFull
+	opened   func(*engine.Engine) // called with each new engine; may be nil
+	dead     error                // set once Append has returned ErrFailed; later appends must fail
 }
 
 type playedLog struct {
@@ -46,7 +46,7 @@ type sentBatch struct {
 	base, next batch.Offset
 }
 
-// watch is a Watcher that looks, at each acknowledgement, whether there may be one.
+// watch is a Watcher that calls check on each acknowledgement.
 type watch struct {
 	*victim.Watcher
 	check func()
@@ -67,11 +67,11 @@ func (p *player) failed(what string, err error) error {
 	return err
 }
 
-// play opens the engine, appends batches to logs that it creates and drops, and closes it. The result is a breach of what is
-// claimed; errors of the engine are in failures.
+// play opens the engine, creates, appends to and drops logs, and closes the engine. It returns a violated guarantee, if
+// any, and collects the engine's errors in failures.
 func (p *player) play(fs disk.FS, batches int, flushed func()) error {
 	p.logs, p.incs = map[string]*playedLog{}, map[string]uint32{}
-	p.l.life++
+	p.l.run++
 	o := historyOptions(fs)
 	o.IO = victim.WritePath(p.rng.Uint64())
 	e, err := engine.Open(context.Background(), o)
@@ -82,13 +82,13 @@ func (p *player) play(fs disk.FS, batches int, flushed func()) error {
 	if p.opened != nil {
 		p.opened(e)
 	}
-	breach := p.steps(batches, flushed)
-	p.operated(func() { _ = p.failed("Close", e.Close()) })
-	p.harvest()
-	return breach
+	violation := p.steps(batches, flushed)
+	p.withOperator(func() { _ = p.failed("Close", e.Close()) })
+	p.recordAllAcks()
+	return violation
 }
 
-// historyOptions are the victim's, with a reserve, so that Free is asked.
+// historyOptions returns the victim's options plus a reserve, so that the engine calls Free.
 func historyOptions(fs disk.FS) engine.Options {
 	o := victim.Options(fs, "/d")
 	o.ReserveBytes = 1
@@ -136,7 +136,7 @@ func (p *player) open(name string, flushed func()) *playedLog {
 		}
 		p.heal()
 		w = &watch{victim.NewWatcher(), flushed}
-		if log, err = p.e.OpenLog(name, victim.LogOptions(w)); p.failed("OpenLog, healed", err) != nil {
+		if log, err = p.e.OpenLog(name, victim.LogOptions(w)); p.failed("OpenLog after clearing the fault", err) != nil {
 			return nil
 		}
 	}
@@ -145,10 +145,10 @@ func (p *player) open(name string, flushed func()) *playedLog {
 	return l
 }
 
-// append appends one batch, and two times of three waits until everything sent is flushed or the engine has failed.
+// append appends one batch. Two times in three, it then waits until the batch is flushed or the engine has failed.
 func (p *player) append(l *playedLog) error {
 	dead := p.dead
-	id := victim.ID{Log: l.name, Life: p.l.life, Inc: l.inc, Seq: l.seq}
+	id := victim.ID{Log: l.name, Life: p.l.run, Inc: l.inc, Seq: l.seq}
 	b := victim.Make(id, 1+p.rng.IntN(2000))
 	var own engine.Owner = whileAlive{p.e, victim.Scribbler(b)}
 	if p.owner != nil {
@@ -169,18 +169,18 @@ func (p *player) append(l *playedLog) error {
 		return nil
 	}
 	if dead != nil {
-		return fmt.Errorf("a batch was taken after the engine had failed (%w)", dead)
+		return fmt.Errorf("Append succeeded after the engine had failed (%w)", dead)
 	}
 	l.seq++
 	l.sent = append(l.sent, sentBatch{id, at.Base, at.Last + 1})
 	if p.rng.IntN(3) > 0 {
-		p.operated(func() { _ = p.failed("flush "+l.name, l.w.Wait(at.Last+1)) })
-		return p.note(l)
+		p.withOperator(func() { _ = p.failed("flush "+l.name, l.w.Wait(at.Last+1)) })
+		return p.recordAcks(l)
 	}
 	return nil
 }
 
-// whileAlive scribbles over a released batch, but not when the engine has failed: see TestNothingIsReadAfterRelease.
+// whileAlive overwrites a released batch unless the engine has failed; see TestNothingIsReadAfterRelease.
 type whileAlive struct {
 	e *engine.Engine
 	s victim.Scribbler
@@ -192,8 +192,8 @@ func (w whileAlive) Release() {
 	}
 }
 
-// note enters what is acknowledged into the ledger.
-func (p *player) note(l *playedLog) error {
+// recordAcks enters the acknowledged batches into the ledger.
+func (p *player) recordAcks(l *playedLog) error {
 	end := l.w.End()
 	for len(l.sent) > 0 && l.sent[0].next <= end {
 		if err := p.l.acknowledged(l.sent[0].id, l.sent[0].base); err != nil {
@@ -204,39 +204,39 @@ func (p *player) note(l *playedLog) error {
 	return nil
 }
 
-func (p *player) harvest() {
+func (p *player) recordAllAcks() {
 	for _, l := range p.logs {
-		_ = p.note(l) // two batches at one offset would be found by the check as well
+		_ = p.recordAcks(l) // the ledger check also finds two batches at one offset
 	}
 }
 
-// read reads what is flushed. An error of the disk is a failure, wrong bytes are a breach.
+// read reads the flushed batches. A disk error goes into failures; wrong data is a violation.
 func (p *player) read(l *playedLog) error {
 	found, err := readAll(l.log)
-	if err != nil && isBreach(err) {
+	if err != nil && isViolation(err) {
 		return err
 	}
 	_ = p.failed("Read "+l.name, err)
 	if err == nil {
 		a := p.l.of(l.name)
 		for base, id := range a.acked {
-			if a.dropping && !a.gone(id) {
-				continue // of before a Drop that was cut off in an earlier life
+			if a.dropping && !a.afterDrop(id) {
+				continue // predates a Drop that was interrupted in an earlier run
 			}
 			if got := found[base]; got != id {
-				return fmt.Errorf("log %s: %v was acknowledged at offset %d, where a read finds %v", l.name, id, base, got)
+				return fmt.Errorf("log %s: %v was acknowledged at offset %d, but a read returns %v", l.name, id, base, got)
 			}
 		}
 	}
 	return nil
 }
 
-// operatorDelay is when somebody makes room for a commit log that waits for a checkpoint, for which there is none. The engine tries
-// again every second.
+// operatorDelay is how long a simulated operator takes to free space when the commit log is waiting for a checkpoint
+// that the full disk prevents. The engine retries every second.
 const operatorDelay = 3 * time.Second
 
-// operated does what may have to wait until there is room, for as long as it takes an operator to see to that.
-func (p *player) operated(f func()) {
+// withOperator runs f, which may block on a full disk, and clears the fault if f takes longer than operatorDelay.
+func (p *player) withOperator(f func()) {
 	if p.heal != nil {
 		defer time.AfterFunc(operatorDelay, p.heal).Stop()
 	}
@@ -248,27 +248,27 @@ func (p *player) drop(name string) {
 	if l == nil {
 		return
 	}
-	m := mark{p.l.life, l.inc}
+	m := incarnation{p.l.run, l.inc}
 	p.l.dropping(name, m)
-	_ = p.note(l)
+	_ = p.recordAcks(l)
 	var err error
-	p.operated(func() { err = p.failed("Drop "+name, p.e.Drop(name)) })
-	_ = p.note(l)
-	delete(p.logs, name) // it may be gone though the disk has failed: it is not read any more
+	p.withOperator(func() { err = p.failed("Drop "+name, p.e.Drop(name)) })
+	_ = p.recordAcks(l)
+	delete(p.logs, name) // the log may be gone even if Drop failed, so stop reading it
 	p.incs[name]++
 	if err == nil {
 		p.l.dropped(name, m)
 	}
 }
 
-// isBreach tells wrong data from an operation that failed: the disk's own errors are errnos or carry errInjected.
-func isBreach(err error) bool {
+// isViolation distinguishes wrong data from a failed operation, whose error wraps errInjected or ErrClosed.
+func isViolation(err error) bool {
 	return !errors.Is(err, errInjected) && !errors.Is(err, engine.ErrClosed)
 }
 
 var errInjected = errors.New("injected")
 
-// kind is a file name without its numbers, for tables: "3.spare" and "12.spare" are one kind of file.
+// kind returns a file name without its numbers, for reports: "3.spare" and "12.spare" are both "*.spare".
 func kind(name string) string {
 	base := path.Base(name)
 	switch ext := path.Ext(base); ext {

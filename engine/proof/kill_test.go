@@ -20,13 +20,13 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var killsFlag = flag.Int("proof.kills", testenv.Size(24, 200), "how often TestKill kills the victim")
+var killsFlag = flag.Int("proof.kills", testenv.Size(24, 200), "number of times that TestKill kills the victim")
 
-// killPoints are the named moments at which the victim kills itself, WHEN:OP:PATTERN, with how far the count of such operations
-// goes in one life.
+// killPoints lists the points, as WHEN:OP:PATTERN, at which the victim kills itself, and about how often each is
+// reached in one run.
 var killPoints = []struct {
 	point string
-	most  int
+	limit int
 }{
 	{"before:write:*.commit", 60}, // before a commit
 	{"after:write:*.commit", 60},  // written, not flushed
@@ -43,7 +43,7 @@ var killPoints = []struct {
 	{"after:sync:checkpoint.tmp", 4},
 	{"before:rename:checkpoint.tmp", 4},
 	{"after:rename:checkpoint.tmp", 4},
-	{"after:syncdir:data", 6},     // a checkpoint, a new log, a dropped one
+	{"after:syncdir:data", 6},     // a checkpoint, a new log or a dropped log
 	{"before:rename:*.commit", 4}, // recycling
 	{"after:rename:*.commit", 4},  //
 	{"after:write:*.spare", 4},    // the new header
@@ -62,8 +62,8 @@ var killPoints = []struct {
 	{"after:*:*", 2000},
 }
 
-// TestKill kills a real process with SIGKILL at random moments and at every named point, and checks after each restart what
-// the process had been promised. Some restarts are killed as well, in the middle of their recovery.
+// TestKill sends SIGKILL to a real process at random times and at every named point, and checks the acknowledged
+// batches after each restart. It also kills some restarts during recovery.
 func TestKill(t *testing.T) {
 	kills := *killsFlag
 	seed, repeat := seeded(t)
@@ -71,13 +71,13 @@ func TestKill(t *testing.T) {
 	for round := 0; total.kills < kills; round++ {
 		var wg sync.WaitGroup
 		errs := make([]error, 2)
-		for lane := range errs { // two folders at a time
-			wg.Go(func() { errs[lane] = killRound(t, seed+uint64(2*round+lane), total) })
+		for worker := range errs { // two directories at a time
+			wg.Go(func() { errs[worker] = killRound(t, seed+uint64(2*round+worker), total) })
 		}
 		wg.Wait()
-		for lane, err := range errs {
+		for worker, err := range errs {
 			if err != nil {
-				t.Fatalf("%v%s", err, repeat(seed+uint64(2*round+lane), "-proof.kills=1"))
+				t.Fatalf("%v%s", err, repeat(seed+uint64(2*round+worker), "-proof.kills=1"))
 			}
 		}
 	}
@@ -89,10 +89,10 @@ func TestKill(t *testing.T) {
 			t.Errorf("no victim ever died at %s: does the point still exist?", p.point)
 		}
 	}
-	t.Logf("%d kills, %d of them at %d of %d named points; %d clean ends; %d acknowledgements held, %d batches read; seed %d",
+	t.Logf("%d kills, %d of them at %d of %d named points; %d clean exits; %d acknowledgements verified, %d batches read; seed %d",
 		total.kills, total.atPoint, named, len(killPoints), total.clean, total.acks, total.found, seed)
 	if total.acks < 20*total.kills {
-		t.Errorf("only %d acknowledgements: the victims hardly lived", total.acks)
+		t.Errorf("only %d acknowledgements: the victims died too early", total.acks)
 	}
 }
 
@@ -102,31 +102,31 @@ type tally struct {
 	points                             map[string]int
 }
 
-// killRound lets a few victims live and die on one folder.
+// killRound runs and kills several victims, one after another, on one directory.
 func killRound(t *testing.T, seed uint64, total *tally) error {
 	rng := newRand(seed, 2)
 	dir := filepath.Join(t.TempDir(), "data")
-	defer func() { _ = os.RemoveAll(dir) }() // thousands of rounds should not pile up until the end of the test
+	defer func() { _ = os.RemoveAll(dir) }() // thousands of rounds would otherwise accumulate until the test ends
 	l := newLedger()
-	var story []string
+	var history []string
 	for range 8 {
-		l.life++
+		l.run++
 		point := ""
 		if rng.IntN(4) > 0 {
 			p := killPoints[rng.IntN(len(killPoints))]
-			point = fmt.Sprintf("%s:%d", p.point, 1+rng.IntN(p.most))
+			point = fmt.Sprintf("%s:%d", p.point, 1+rng.IntN(p.limit))
 		}
-		status, err := l.live(rng, dir, point, total)
-		story = append(story, fmt.Sprintf("life %d %s: %s", l.life, point, status))
+		status, err := l.runVictim(rng, dir, point, total)
+		history = append(history, fmt.Sprintf("run %d %s: %s", l.run, point, status))
 		if err == nil && rng.IntN(3) > 0 {
 			err = l.check(disk.OS{}, dir)
 		}
 		if err != nil {
-			return fmt.Errorf("%w\n%s", err, strings.Join(story, "\n"))
+			return fmt.Errorf("%w\n%s", err, strings.Join(history, "\n"))
 		}
 	}
 	if err := l.check(disk.OS{}, dir); err != nil {
-		return fmt.Errorf("%w\n%s", err, strings.Join(story, "\n"))
+		return fmt.Errorf("%w\n%s", err, strings.Join(history, "\n"))
 	}
 	total.mu.Lock()
 	defer total.mu.Unlock()
@@ -135,9 +135,9 @@ func killRound(t *testing.T, seed uint64, total *tally) error {
 	return nil
 }
 
-// live runs one victim until it has killed itself, or is killed.
-func (l *ledger) live(rng *rand.Rand, dir, point string, total *tally) (status string, err error) {
-	args := []string{"-dir", dir, "-life", fmt.Sprint(l.life), "-seed", fmt.Sprint(rng.Uint64()), "-batches", "1500"}
+// runVictim runs one victim until it exits, kills itself or is killed.
+func (l *ledger) runVictim(rng *rand.Rand, dir, point string, total *tally) (status string, err error) {
+	args := []string{"-dir", dir, "-life", fmt.Sprint(l.run), "-seed", fmt.Sprint(rng.Uint64()), "-batches", "1500"}
 	if point != "" {
 		args = append(args, "-die", point)
 	}
@@ -146,16 +146,16 @@ func (l *ledger) live(rng *rand.Rand, dir, point string, total *tally) (status s
 		return "", err
 	}
 	defer v.reap()
-	acks := 1 + rng.IntN(200) // after so many, whatever time they take, it is killed, if it does not die by itself
+	acks := 1 + rng.IntN(200) // kill it after this many acknowledgements, unless it dies first
 	if point != "" {
 		acks = 600
 	}
-	moment := time.Duration(rng.IntN(10_000)) * time.Microsecond // between two of them
-	if rng.IntN(8) == 0 {                                        // perhaps before it is ready
+	moment := time.Duration(rng.IntN(10_000)) * time.Microsecond // kill between two acknowledgements
+	if rng.IntN(8) == 0 {                                        // possibly before it is ready
 		defer time.AfterFunc(6*moment, v.kill).Stop()
 	}
-	defer time.AfterFunc(patience, v.explain).Stop()
-	heard, closed, err := l.listen(v.out, func(word string) {
+	defer time.AfterFunc(hangTimeout, v.dumpStacks).Stop()
+	problem, closed, err := l.listen(v.out, func(word string) {
 		if word != "a" {
 			return
 		}
@@ -164,8 +164,8 @@ func (l *ledger) live(rng *rand.Rand, dir, point string, total *tally) (status s
 		}
 	})
 	status = v.reap()
-	if err == nil && (heard != "" || status != "signal: killed" && (status != "exit status 0" || !closed)) {
-		err = fmt.Errorf("the victim said %q and ended with %s; on its standard error: %s", heard, status, v.errs.String())
+	if err == nil && (problem != "" || status != "signal: killed" && (status != "exit status 0" || !closed)) {
+		err = fmt.Errorf("victim printed %q and ended with %s; stderr: %s", problem, status, v.errs.String())
 	}
 	total.mu.Lock()
 	defer total.mu.Unlock()
@@ -191,17 +191,17 @@ type process struct {
 
 	once   sync.Once
 	status string
-	killed flagged
+	killed syncFlag
 }
 
-// flagged is set once.
-type flagged struct {
+// syncFlag is a flag that can be set once, safely from any goroutine.
+type syncFlag struct {
 	mu  sync.Mutex
 	set bool
 }
 
-func (f *flagged) Load() bool { f.mu.Lock(); defer f.mu.Unlock(); return f.set }
-func (f *flagged) Set()       { f.mu.Lock(); defer f.mu.Unlock(); f.set = true }
+func (f *syncFlag) Load() bool { f.mu.Lock(); defer f.mu.Unlock(); return f.set }
+func (f *syncFlag) Set()       { f.mu.Lock(); defer f.mu.Unlock(); f.set = true }
 
 func startVictim(args ...string) (*process, error) {
 	exe, err := os.Executable()
@@ -217,7 +217,7 @@ func startVictim(args ...string) (*process, error) {
 	v.cmd.Stdout, v.cmd.Stderr = w, &v.errs
 	v.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	err = v.cmd.Start()
-	_ = w.Close() // the victim has its own
+	_ = w.Close() // the child has its own copy
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
@@ -227,19 +227,19 @@ func startVictim(args ...string) (*process, error) {
 // kill sends SIGKILL to this victim only.
 func (v *process) kill() {
 	v.killed.Set()
-	_ = v.cmd.Process.Kill() // it may be gone already
+	_ = v.cmd.Process.Kill() // it may have exited already
 }
 
-// explain ends a victim that hangs. What its goroutines wait for is on its standard error then.
-func (v *process) explain() { _ = v.cmd.Process.Signal(syscall.SIGQUIT) }
+// dumpStacks ends a hung victim with SIGQUIT, which writes its goroutine stacks to stderr.
+func (v *process) dumpStacks() { _ = v.cmd.Process.Signal(syscall.SIGQUIT) }
 
-// reap waits for the end of the victim, killing it if it does not end by itself once its output is closed. It may be called twice.
+// reap closes the victim's output and waits for it to exit, killing it after hangTimeout. It is idempotent.
 func (v *process) reap() string {
 	v.once.Do(func() {
-		alarm := time.AfterFunc(patience, v.kill)
+		alarm := time.AfterFunc(hangTimeout, v.kill)
 		defer alarm.Stop()
 		_ = v.out.Close()
-		_ = v.cmd.Wait() // ProcessState says how it ended
+		_ = v.cmd.Wait() // ProcessState holds the exit status
 		v.status = v.cmd.ProcessState.String()
 	})
 	return v.status

@@ -17,68 +17,70 @@ import (
 	"github.com/streambus/streambus/engine/proof/victim"
 )
 
-// ledger is what a test was promised, by log.
+// ledger records, for each log, what the engine has acknowledged.
 type ledger struct {
-	book  map[string]*account
-	life  uint32 // the latest
-	acks  int    // promises checked so far
+	logs  map[string]*logModel
+	run   uint32 // number of the latest process run
+	acks  int    // acknowledgements recorded so far
 	found int    // batches read in checks so far
 }
 
-func newLedger() *ledger { return &ledger{book: map[string]*account{}} }
+func newLedger() *ledger { return &ledger{logs: map[string]*logModel{}} }
 
-// account is what was promised of one log.
-type account struct {
+// logModel is the expected state of one log.
+type logModel struct {
 	acked    map[batch.Offset]victim.ID // by base offset
-	since    mark                       // batches of incarnations below were dropped
-	exists   bool                       // seen, or something of it was acknowledged
+	since    incarnation                // earlier incarnations were dropped
+	exists   bool                       // seen on disk, or has an acknowledged batch
 	maybe    bool                       // OpenLog was called, so it may exist
 	dropping bool                       // Drop was called, and the victim died before it returned
-	drop     mark                       // the incarnation that was being dropped
-	again    bool                       // OpenLog was called since
+	drop     incarnation                // the incarnation that was being dropped
+	reopened bool                       // OpenLog was called since
 }
 
-// mark orders the incarnations of one log.
-type mark struct{ life, inc uint32 }
+// incarnation orders the incarnations of one log.
+type incarnation struct{ run, inc uint32 }
 
-func (m mark) below(o mark) bool { return m.life < o.life || m.life == o.life && m.inc < o.inc }
+func (m incarnation) below(o incarnation) bool {
+	return m.run < o.run || m.run == o.run && m.inc < o.inc
+}
 
-func markOf(id victim.ID) mark { return mark{id.Life, id.Inc} }
+func incarnationOf(id victim.ID) incarnation { return incarnation{id.Life, id.Inc} }
 
-func (l *ledger) of(log string) *account {
-	a := l.book[log]
+func (l *ledger) of(log string) *logModel {
+	a := l.logs[log]
 	if a == nil {
-		a = &account{acked: map[batch.Offset]victim.ID{}}
-		l.book[log] = a
+		a = &logModel{acked: map[batch.Offset]victim.ID{}}
+		l.logs[log] = a
 	}
 	return a
 }
 
 func (l *ledger) creating(log string) {
 	a := l.of(log)
-	a.maybe, a.again = true, true
+	a.maybe, a.reopened = true, true
 }
 
-func (l *ledger) dropping(log string, m mark) {
+func (l *ledger) dropping(log string, m incarnation) {
 	a := l.of(log)
-	a.dropping, a.drop, a.again = true, m, false
+	a.dropping, a.drop, a.reopened = true, m, false
 }
 
-// dropped notes that the incarnation of a log is gone for good.
-func (l *ledger) dropped(log string, m mark) {
-	l.book[log] = &account{acked: map[batch.Offset]victim.ID{}, since: mark{m.life, m.inc + 1}}
+// dropped records that an incarnation of a log is permanently gone.
+func (l *ledger) dropped(log string, m incarnation) {
+	l.logs[log] = &logModel{acked: map[batch.Offset]victim.ID{}, since: incarnation{m.run, m.inc + 1}}
 }
 
 func (l *ledger) acknowledged(id victim.ID, base batch.Offset) error {
 	a := l.of(id.Log)
-	if markOf(id).below(a.since) {
-		return nil // the line was overtaken by that of the Drop
+	if incarnationOf(id).below(a.since) {
+		return nil // the Drop's line overtook this one
 	}
-	if other, ok := a.acked[base]; ok && other != id && a.dropping && a.gone(id) && !a.gone(other) {
-		l.settleDrop(id.Log, a) // offsets begin anew, so the Drop that was cut off has happened
+	if other, ok := a.acked[base]; ok && other != id && a.dropping && a.afterDrop(id) && !a.afterDrop(other) {
+		l.settleDrop(id.Log, a) // offsets restarted, so the interrupted Drop took effect
 		a = l.of(id.Log)
 	} else if ok && other != id {
-		return fmt.Errorf("log %s: offset %d was given to %v and to %v", id.Log, base, other, id)
+		return fmt.Errorf("log %s: offset %d was assigned to both %v and %v", id.Log, base, other, id)
 	}
 	a.acked[base] = id
 	a.exists = true
@@ -86,29 +88,30 @@ func (l *ledger) acknowledged(id victim.ID, base batch.Offset) error {
 	return nil
 }
 
-// gone says that a batch can be there although the Drop that was cut off has happened.
-func (a *account) gone(id victim.ID) bool { return id.Life > a.drop.life }
+// afterDrop reports whether a batch was appended after the interrupted Drop, and so exists even if the Drop took
+// effect.
+func (a *logModel) afterDrop(id victim.ID) bool { return id.Life > a.drop.run }
 
-// settleDrop notes that a Drop that was cut off has happened: what was acknowledged before it is not owed any more.
-func (l *ledger) settleDrop(log string, a *account) {
-	l.dropped(log, mark{a.drop.life, 1 << 30})
-	b := l.book[log]
+// settleDrop records that an interrupted Drop took effect, so batches acknowledged before it are no longer expected.
+func (l *ledger) settleDrop(log string, a *logModel) {
+	l.dropped(log, incarnation{a.drop.run, 1 << 30})
+	b := l.logs[log]
 	b.maybe = a.maybe
 	for base, id := range a.acked {
-		if a.gone(id) {
+		if a.afterDrop(id) {
 			b.acked[base], b.exists = id, true
 		}
 	}
 }
 
-// listen takes in what a victim says until it ends; said is told the first word of each line: "ready" when its Open has returned, "a" for an
-// acknowledgement. The first x or f line, and whether it closed cleanly, are the result.
-func (l *ledger) listen(r io.Reader, said func(word string)) (heard string, closed bool, err error) {
+// listen reads a victim's output to the end and calls onLine with the first word of each line, such as "ready" or "a".
+// It returns the victim's x or f line, if any, and whether the victim closed cleanly.
+func (l *ledger) listen(r io.Reader, onLine func(word string)) (problem string, closed bool, err error) {
 	in := bufio.NewScanner(r)
 	for in.Scan() {
 		line := in.Text()
 		word, rest, _ := strings.Cut(line, " ")
-		said(word)
+		onLine(word)
 		var id victim.ID
 		var base batch.Offset
 		var n int
@@ -119,32 +122,33 @@ func (l *ledger) listen(r io.Reader, said func(word string)) (heard string, clos
 		case "c", "d", "D":
 			n, _ = fmt.Sscan(rest, &id.Log, &id.Inc)
 			if n != 2 {
-				return heard, closed, fmt.Errorf("the victim said %q", line)
+				return problem, closed, fmt.Errorf("malformed victim output %q", line)
 			}
 			switch word {
 			case "c":
 				l.creating(id.Log)
 			case "d":
-				l.dropping(id.Log, mark{l.life, id.Inc})
+				l.dropping(id.Log, incarnation{l.run, id.Inc})
 			default:
-				l.dropped(id.Log, mark{l.life, id.Inc})
+				l.dropped(id.Log, incarnation{l.run, id.Inc})
 			}
 		case "a":
 			n, _ = fmt.Sscan(rest, &id.Log, &id.Life, &id.Inc, &id.Writer, &id.Seq, &base)
 			if n != 6 {
-				return heard, closed, fmt.Errorf("the victim said %q", line)
+				return problem, closed, fmt.Errorf("malformed victim output %q", line)
 			}
 			if err := l.acknowledged(id, base); err != nil {
-				return heard, closed, err
+				return problem, closed, err
 			}
 		default:
-			heard = line
+			problem = line
 		}
 	}
-	return heard, closed, in.Err()
+	return problem, closed, in.Err()
 }
 
-// check opens what is on the disk and holds it against the ledger (L1 to L4). What it finds must be there for ever after.
+// check opens the engine on the disk and compares it with the ledger (L1 to L4). Every batch that it finds is expected
+// in all later checks.
 func (l *ledger) check(fs disk.FS, dir string) (err error) {
 	e, err := engine.Open(context.Background(), victim.Options(fs, dir))
 	if err != nil {
@@ -157,23 +161,23 @@ func (l *ledger) check(fs disk.FS, dir string) (err error) {
 func (l *ledger) compare(e *engine.Engine) error {
 	names := e.Names()
 	for _, name := range names {
-		if l.book[name] == nil {
+		if l.logs[name] == nil {
 			return fmt.Errorf("log %s was never created", name)
 		}
 	}
-	for name, a := range l.book {
-		there := slices.Contains(names, name)
+	for name, a := range l.logs {
+		exists := slices.Contains(names, name)
 		switch {
-		case there && !a.exists && !a.maybe:
-			return fmt.Errorf("log %s is back: it was dropped", name)
-		case !there && a.exists && !a.dropping:
+		case exists && !a.exists && !a.maybe:
+			return fmt.Errorf("dropped log %s reappeared", name)
+		case !exists && a.exists && !a.dropping:
 			return fmt.Errorf("log %s is gone with %d acknowledged batches", name, len(a.acked))
-		case !there && a.dropping:
+		case !exists && a.dropping:
 			l.settleDrop(name, a)
-			if l.book[name].exists {
-				return fmt.Errorf("log %s is gone with %d acknowledged batches", name, len(l.book[name].acked))
+			if l.logs[name].exists {
+				return fmt.Errorf("log %s is gone with %d acknowledged batches", name, len(l.logs[name].acked))
 			}
-		case !there:
+		case !exists:
 			a.maybe = false
 		default:
 			if err := l.compareLog(e, name, a); err != nil {
@@ -184,7 +188,7 @@ func (l *ledger) compare(e *engine.Engine) error {
 	return nil
 }
 
-func (l *ledger) compareLog(e *engine.Engine, name string, a *account) error {
+func (l *ledger) compareLog(e *engine.Engine, name string, a *logModel) error {
 	log, err := e.OpenLog(name, victim.LogOptions(nil))
 	if err != nil {
 		return fmt.Errorf("OpenLog %s: %w", name, err)
@@ -194,36 +198,36 @@ func (l *ledger) compareLog(e *engine.Engine, name string, a *account) error {
 		return err
 	}
 	l.found += len(found)
-	if a.dropping && a.again && !slices.ContainsFunc(slices.Collect(maps.Values(found)), func(id victim.ID) bool { return !a.gone(id) }) {
-		l.settleDrop(name, a) // nothing from before the Drop that was cut off: then nothing at all of it may be missed
-		a = l.book[name]
+	if a.dropping && a.reopened && !slices.ContainsFunc(slices.Collect(maps.Values(found)), func(id victim.ID) bool { return !a.afterDrop(id) }) {
+		l.settleDrop(name, a) // no batch predates the interrupted Drop, so the Drop took effect
+		a = l.logs[name]
 	}
 	for base, id := range a.acked {
 		if got, ok := found[base]; !ok || got != id {
-			return fmt.Errorf("log %s holds %d batches up to offset %d: at offset %d, where %v was acknowledged, is %v", name, len(found), log.FlushedEnd(), base, id, got)
+			return fmt.Errorf("log %s holds %d batches up to offset %d: at offset %d, %v was acknowledged but %v was found", name, len(found), log.FlushedEnd(), base, id, got)
 		}
 	}
-	if err := order(found); err != nil {
+	if err := checkOrder(found); err != nil {
 		return fmt.Errorf("log %s: %w", name, err)
 	}
 	for _, id := range found {
-		if id.Life > l.life || markOf(id).below(a.since) {
-			return fmt.Errorf("log %s holds %v, but its life is %d and what is below %v was dropped", name, id, l.life, a.since)
+		if id.Life > l.run || incarnationOf(id).below(a.since) {
+			return fmt.Errorf("log %s holds %v, but the latest run is %d and everything below %v was dropped", name, id, l.run, a.since)
 		}
 	}
-	*a = account{acked: found, since: a.since, exists: true}
+	*a = logModel{acked: found, since: a.since, exists: true}
 	return nil
 }
 
-// order says whether no batch is there twice, and each writer's stand in order without holes (L2, L3).
-func order(found map[batch.Offset]victim.ID) error {
-	next := map[victim.ID]uint32{} // by writer: Seq is 0
+// checkOrder checks that no batch is duplicated and that each writer's batches are in order with none missing (L2, L3).
+func checkOrder(found map[batch.Offset]victim.ID) error {
+	next := map[victim.ID]uint32{} // keyed by writer: an ID with Seq 0
 	for _, base := range slices.Sorted(maps.Keys(found)) {
 		id := found[base]
 		writer := id
 		writer.Seq = 0
 		if id.Seq != next[writer] {
-			return fmt.Errorf("at offset %d is %v, but batch %d of this writer is next", base, id, next[writer])
+			return fmt.Errorf("offset %d holds %v, but batch %d of this writer is next", base, id, next[writer])
 		}
 		next[writer]++
 	}
@@ -244,13 +248,13 @@ func readAll(log *engine.Log) (map[batch.Offset]victim.ID, error) {
 			return found, err
 		}
 		if at <= before {
-			return found, fmt.Errorf("log %s: a read at offset %d of %d gave nothing", log.Name(), at, end)
+			return found, fmt.Errorf("log %s: empty read at offset %d of %d", log.Name(), at, end)
 		}
 	}
 	return found, nil
 }
 
-// TestLedgerSeesEachFault feeds the ledger one history for each thing that it must refuse.
+// TestLedgerSeesEachFault gives the ledger one history for each violation that it must detect.
 func TestLedgerSeesEachFault(t *testing.T) {
 	id := func(inc, seq uint32) victim.ID { return victim.ID{Log: "t-0", Life: 1, Inc: inc, Writer: 2, Seq: seq} }
 	store := func(t *testing.T, ids ...victim.ID) disk.FS {
@@ -282,8 +286,8 @@ func TestLedgerSeesEachFault(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		stored []victim.ID
-		told   func(l *ledger) error
-		want   string // "" is no fault
+		record func(l *ledger) error
+		want   string // "" means no violation
 	}{
 		"good":           {[]victim.ID{id(0, 0), id(0, 1)}, func(l *ledger) error { return l.acknowledged(id(0, 1), base(id(0, 0))) }, ""},
 		"lost":           {[]victim.ID{id(0, 0)}, func(l *ledger) error { return l.acknowledged(id(0, 1), base(id(0, 0))) }, "was acknowledged"},
@@ -291,26 +295,26 @@ func TestLedgerSeesEachFault(t *testing.T) {
 		"twice":          {[]victim.ID{id(0, 0), id(0, 0)}, func(*ledger) error { return nil }, "is next"},
 		"hole":           {[]victim.ID{id(0, 0), id(0, 2)}, func(*ledger) error { return nil }, "is next"},
 		"order":          {[]victim.ID{id(0, 1), id(0, 0)}, func(*ledger) error { return nil }, "is next"},
-		"back from drop": {[]victim.ID{id(0, 0)}, func(l *ledger) error { l.dropped("t-0", mark{1, 0}); l.creating("t-0"); return nil }, "was dropped"},
-		"not dropped":    {[]victim.ID{id(0, 0)}, func(l *ledger) error { l.dropped("t-0", mark{1, 0}); return nil }, "is back"},
+		"back from drop": {[]victim.ID{id(0, 0)}, func(l *ledger) error { l.dropped("t-0", incarnation{1, 0}); l.creating("t-0"); return nil }, "was dropped"},
+		"not dropped":    {[]victim.ID{id(0, 0)}, func(l *ledger) error { l.dropped("t-0", incarnation{1, 0}); return nil }, "reappeared"},
 		"another log":    {[]victim.ID{{Log: "t-1", Life: 1}}, func(*ledger) error { return nil }, "never appended"},
-		"future":         {[]victim.ID{{Log: "t-0", Life: 9}}, func(*ledger) error { return nil }, "its life is"},
+		"future":         {[]victim.ID{{Log: "t-0", Life: 9}}, func(*ledger) error { return nil }, "the latest run is"},
 		"log gone":       {nil, func(l *ledger) error { return l.acknowledged(victim.ID{Log: "t-7"}, 0) }, "is gone"},
 		"two at offset": {nil, func(l *ledger) error {
 			return errors.Join(l.acknowledged(id(0, 0), 0), l.acknowledged(id(0, 1), 0))
-		}, "was given to"},
+		}, "was assigned to both"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := store(t, c.stored...)
 			l := newLedger()
-			l.life = 1
+			l.run = 1
 			l.creating("t-0")
-			err := c.told(l)
+			err := c.record(l)
 			if err == nil {
 				err = l.check(fs, "/d")
 			}
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-				t.Errorf("the ledger says %v, want %q", err, c.want)
+				t.Errorf("ledger returned %v, want %q", err, c.want)
 			}
 		})
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// victimEnv makes this test program be the victim: so the victim has the same build tags, and needs no second build.
+// victimEnv makes the test binary run as the victim, which therefore has the same build tags and needs no separate
+// build.
 const victimEnv = "STREAMBUS_PROOF_VICTIM"
 
 func TestMain(m *testing.M) {
@@ -25,9 +26,9 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(hang.Guard(m))
 }
 
-var seedFlag = flag.Uint64("proof.seed", 0, "seed of the random tests; 0: the tier's")
+var seedFlag = flag.Uint64("proof.seed", 0, "seed of the randomized tests; 0 uses the test tier's seed")
 
-// seeded gives the seed, and the line that repeats the test with it.
+// seeded returns the seed and a function that formats the command to reproduce the test.
 func seeded(t *testing.T) (seed uint64, repeat func(seed uint64, flags string) string) {
 	seed = testenv.Seed(*seedFlag)
 	return seed, func(seed uint64, flags string) string {
@@ -37,12 +38,12 @@ func seeded(t *testing.T) (seed uint64, repeat func(seed uint64, flags string) s
 
 func newRand(seed, stream uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, stream)) }
 
-// patience ends a test that hangs. It is no measurement: nothing that works takes a hundredth of it.
-const patience = 2 * time.Minute
+// hangTimeout ends a test that hangs. It is over a hundred times longer than any step should take.
+const hangTimeout = 2 * time.Minute
 
-// must finish f, or the program ends with all stacks.
-func must(what string, f func()) {
-	alarm := time.AfterFunc(patience, func() { panic("hangs: " + what) })
+// mustFinish runs f and panics if f takes longer than hangTimeout.
+func mustFinish(what string, f func()) {
+	alarm := time.AfterFunc(hangTimeout, func() { panic("hangs: " + what) })
 	defer alarm.Stop()
 	f()
 }

@@ -14,13 +14,13 @@ import (
 	"unsafe"
 )
 
-// volume is a file system in a file, on a loop device, mounted below the test's own folder.
+// volume is a file system image on a loop device, mounted under the test's temporary directory.
 type volume struct {
 	kind, image, loop, dir string
 	mounted                bool
 }
 
-// tool finds a program that may lie where only root looks.
+// tool finds a program on PATH or in the sbin directories.
 func tool(name string) (string, error) {
 	if at, err := exec.LookPath(name); err == nil {
 		return at, nil
@@ -45,7 +45,7 @@ func runTool(name string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// newVolume makes and mounts one, or skips the test and says why. It is unmounted and detached at the end, however the test ends.
+// newVolume creates and mounts a volume, or skips the test with the reason. Test cleanup unmounts and detaches it.
 func newVolume(t *testing.T, kind string, size int64) *volume {
 	t.Helper()
 	if os.Getuid() != 0 {
@@ -71,7 +71,7 @@ func newVolume(t *testing.T, kind string, size int64) *volume {
 	v.loop = loop
 	t.Cleanup(func() {
 		if err := v.unmount(); err != nil {
-			t.Errorf("%s stays mounted: %v", v.dir, err)
+			t.Errorf("unmount %s: %v", v.dir, err)
 		}
 		if _, err := runTool("losetup", "-d", v.loop); err != nil {
 			t.Error(err)
@@ -104,7 +104,7 @@ func (v *volume) unmount() error {
 	return nil
 }
 
-// The shutdown of a file system: everything that was not synced is lost, as when the power goes.
+// The shutdown ioctl discards everything that was not synced, like a power cut.
 //
 //	FS_IOC_SHUTDOWN, the same as XFS_IOC_GOINGDOWN and EXT4_IOC_SHUTDOWN   _IOR('X', 125, uint32)
 const (
@@ -118,7 +118,7 @@ func (v *volume) powerCut(flag uint32) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = d.Close() }() // only asked
+	defer func() { _ = d.Close() }() // nothing was written
 	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, d.Fd(), iocShutdown, uintptr(unsafe.Pointer(&flag))); errno != 0 {
 		return &os.PathError{Op: "shutdown", Path: v.dir, Err: errno}
 	}

@@ -16,10 +16,10 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var powerFlag = flag.Int("proof.powercuts", testenv.Size(2, 5), "how many power cuts on each file system")
+var powerFlag = flag.Int("proof.powercuts", testenv.Size(2, 5), "number of power cuts on each file system")
 
-// TestPowerCut lets a real ext4 and a real XFS lose power, by the shutdown ioctl on a loop-mounted image, while the victim
-// writes, and checks after each mount what it had been promised.
+// TestPowerCut shuts down a loop-mounted ext4 and XFS while the victim writes, and checks the acknowledged batches
+// after each remount.
 func TestPowerCut(t *testing.T) {
 	for _, kind := range []string{"ext4", "xfs"} {
 		t.Run(kind, func(t *testing.T) { cutPower(t, kind) })
@@ -33,7 +33,7 @@ func TestGroupCutOnRealFileSystems(t *testing.T) {
 			t.Parallel()
 			v := newVolume(t, kind, 320<<20)
 			n := 0
-			everySubset(t, testenv.Size(2, len(fates)), func(c groupCut) error {
+			everySubset(t, testenv.Size(2, len(survivals)), func(c groupCut) error {
 				n++
 				return c.play(disk.OS{}, filepath.Join(v.dir, fmt.Sprint(n)), func() (disk.FS, error) {
 					return disk.OS{}, errors.Join(v.powerCut(goDownDropsLogs), v.unmount(), v.mount())
@@ -46,7 +46,7 @@ func TestGroupCutOnRealFileSystems(t *testing.T) {
 func cutPower(t *testing.T, kind string) {
 	cuts := *powerFlag
 	seed := testenv.Seed(*seedFlag)
-	v := newVolume(t, kind, 320<<20) // XFS takes no less than 300 MiB
+	v := newVolume(t, kind, 320<<20) // XFS needs at least 300 MiB
 	dir := filepath.Join(v.dir, "data")
 	l := newLedger()
 	probe, kept := 0, 0
@@ -62,17 +62,17 @@ func cutPower(t *testing.T, kind string) {
 			t.Fatalf("power cut %d on %s: %v\nrepeat: go test ./engine/proof -count=1 -run 'TestPowerCut/%s' -proof.seed=%d -proof.powercuts=%d", n+1, kind, err, kind, seed, n+1)
 		}
 	}
-	t.Logf("%d power cuts on %s: %d acknowledged batches held; of %d files that nobody synced %d were kept; seed %d", cuts, kind, l.acks, probe, kept, seed)
+	t.Logf("%d power cuts on %s: %d acknowledged batches verified; of %d unsynced files, %d survived; seed %d", cuts, kind, l.acks, probe, kept, seed)
 	if kept > probe/2 {
-		t.Errorf("%d of %d files that nobody synced survived: the power was hardly cut", kept, probe)
+		t.Errorf("%d of %d unsynced files survived: the simulated power cut is ineffective", kept, probe)
 	}
 }
 
-// cutOnce is one life on the volume, ended by the loss of power, and the check after it.
+// cutOnce runs one victim on the volume, cuts the power and checks the ledger.
 func (l *ledger) cutOnce(v *volume, dir string, seed uint64, probe, kept *int) error {
 	rng := newRand(seed, 6)
-	l.life++
-	p, err := startVictim("-dir", dir, "-life", fmt.Sprint(l.life), "-seed", fmt.Sprint(seed), "-batches", "1000000")
+	l.run++
+	p, err := startVictim("-dir", dir, "-life", fmt.Sprint(l.run), "-seed", fmt.Sprint(seed), "-batches", "1000000")
 	if err != nil {
 		return err
 	}
@@ -81,11 +81,11 @@ func (l *ledger) cutOnce(v *volume, dir string, seed uint64, probe, kept *int) e
 	if rng.IntN(4) == 0 {
 		flag = goDownFlushLog
 	}
-	witness := filepath.Join(v.dir, fmt.Sprintf("unsynced-%d", l.life)) // proves that the cut loses what was not synced
+	witness := filepath.Join(v.dir, fmt.Sprintf("unsynced-%d", l.run)) // shows that the cut loses unsynced data
 	cut := make(chan error, 1)
 	after := time.Duration(1+rng.IntN(150)) * time.Millisecond
 	started := false
-	heard, closed, err := l.listen(p.out, func(word string) {
+	problem, closed, err := l.listen(p.out, func(word string) {
 		if word != "ready" {
 			return
 		}
@@ -93,7 +93,7 @@ func (l *ledger) cutOnce(v *volume, dir string, seed uint64, probe, kept *int) e
 		time.AfterFunc(after, func() {
 			werr := os.WriteFile(witness, make([]byte, 5000), 0o600)
 			cerr := v.powerCut(flag)
-			p.kill() // it gets EIO, and ends by itself or so
+			p.kill() // it may already have exited on EIO
 			if cerr == nil {
 				cerr = werr
 			}
@@ -106,8 +106,8 @@ func (l *ledger) cutOnce(v *volume, dir string, seed uint64, probe, kept *int) e
 		}
 	}
 	status := p.reap()
-	if err != nil || closed || !started || strings.HasPrefix(heard, "x ") {
-		return fmt.Errorf("the victim said %q and ended with %s: %w; on its standard error: %s", heard, status, err, p.errs.String())
+	if err != nil || closed || !started || strings.HasPrefix(problem, "x ") {
+		return fmt.Errorf("victim printed %q and ended with %s: %w; stderr: %s", problem, status, err, p.errs.String())
 	}
 	if err := v.unmount(); err != nil {
 		return err

@@ -8,22 +8,22 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// Call is one operation on a disk, as Around shows it.
+// Call describes one disk operation to the function given to Around.
 type Call struct {
 	Op   disk.Op
-	Name string // the path now: a file that was renamed after it was opened goes by its new name
-	To   string // of a rename
+	Name string // the current path, which follows renames of an open file
+	To   string // rename: the new path
 
-	File   disk.File // of an operation on a file: the one below
+	File   disk.File // file operations: the wrapped file
 	Direct bool      // the file was opened for direct I/O
-	Bufs   [][]byte  // of a write: the caller's own buffers
-	P      []byte    // of a read
-	N      int       // of a read: how much there was, for the caller
-	Off    int64     // of a read, write, truncate or allocate: where, or the size
+	Bufs   [][]byte  // write: the caller's buffers, not copies
+	P      []byte    // read: the destination
+	N      int       // read: the byte count to return to the caller
+	Off    int64     // read, write: the position; truncate, allocate: the size
 }
 
-// Around wraps a disk: each operation becomes a call of around, which may look, do it, do it twice, leave it out, or return an
-// error of its own. Beside the operations of disk.Inject there is "close". Around is called from many goroutines.
+// Around wraps a disk so that every operation calls around, which may observe, perform, repeat, skip or fail it. The
+// operations are those of disk.Inject plus "close". around is called concurrently.
 func Around(inner disk.FS, around func(c *Call, do func() error) error) disk.FS {
 	return &aroundFS{inner: inner, around: around, names: map[*nameCell]bool{}}
 }
@@ -44,7 +44,7 @@ func (a *aroundFS) file(op disk.Op, name string, open func(string) (disk.File, e
 	err := a.around(&Call{Op: op, Name: name}, func() (err error) { f, err = open(name); return err })
 	if err != nil {
 		if f != nil {
-			_ = f.Close() // opened, and then made to fail
+			_ = f.Close() // around failed the call after the file was opened
 		}
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (a *aroundFS) Create(name string) (disk.File, error) {
 }
 func (a *aroundFS) Open(name string) (disk.File, error) { return a.file("open", name, a.inner.Open) }
 
-// OpenDirect implements disk.DirectOpener as far as the disk below does.
+// OpenDirect implements disk.DirectOpener if the wrapped disk does.
 func (a *aroundFS) OpenDirect(name string) (disk.File, error) {
 	f, err := a.file("open", name, func(name string) (disk.File, error) { return disk.OpenDirect(a.inner, name) })
 	if err == nil {
@@ -110,7 +110,7 @@ func (a *aroundFS) Free(name string) (n int64, err error) {
 func (a *aroundFS) Lock(name string) (c io.Closer, err error) {
 	err = a.around(&Call{Op: "lock", Name: name}, func() (err error) { c, err = a.inner.Lock(name); return err })
 	if err != nil && c != nil {
-		_ = c.Close() // taken, and then made to fail
+		_ = c.Close() // around failed the call after the lock was taken
 		c = nil
 	}
 	return c, err
@@ -123,7 +123,7 @@ type aroundFile struct {
 	direct bool
 }
 
-func (f *aroundFile) ask(c *Call, do func() error) error {
+func (f *aroundFile) call(c *Call, do func() error) error {
 	f.fs.mu.Lock()
 	c.Name, c.File, c.Direct = f.cell.path, f.File, f.direct
 	f.fs.mu.Unlock()
@@ -132,37 +132,37 @@ func (f *aroundFile) ask(c *Call, do func() error) error {
 
 func (f *aroundFile) ReadAt(p []byte, off int64) (int, error) {
 	c := &Call{Op: "read", P: p, Off: off}
-	err := f.ask(c, func() (err error) { c.N, err = f.File.ReadAt(p, off); return err })
+	err := f.call(c, func() (err error) { c.N, err = f.File.ReadAt(p, off); return err })
 	return c.N, err
 }
 
 func (f *aroundFile) WriteVec(bufs [][]byte, off int64) error {
-	return f.ask(&Call{Op: "write", Bufs: bufs, Off: off}, func() error { return f.File.WriteVec(bufs, off) })
+	return f.call(&Call{Op: "write", Bufs: bufs, Off: off}, func() error { return f.File.WriteVec(bufs, off) })
 }
 
-func (f *aroundFile) Sync() error { return f.ask(&Call{Op: "sync"}, f.File.Sync) }
+func (f *aroundFile) Sync() error { return f.call(&Call{Op: "sync"}, f.File.Sync) }
 
 func (f *aroundFile) Allocate(size int64) error {
-	return f.ask(&Call{Op: "allocate", Off: size}, func() error { return f.File.Allocate(size) })
+	return f.call(&Call{Op: "allocate", Off: size}, func() error { return f.File.Allocate(size) })
 }
 
-// Reserve implements disk.Reserver as far as the file below does; to who asks, it is an allocate.
+// Reserve implements disk.Reserver if the wrapped file does. The hook sees it as "allocate".
 func (f *aroundFile) Reserve(size int64) (reserved bool, err error) {
-	err = f.ask(&Call{Op: "allocate", Off: size}, func() (err error) { reserved, err = disk.Reserve(f.File, size); return err })
+	err = f.call(&Call{Op: "allocate", Off: size}, func() (err error) { reserved, err = disk.Reserve(f.File, size); return err })
 	return reserved, err
 }
 
 func (f *aroundFile) Truncate(size int64) error {
-	return f.ask(&Call{Op: "truncate", Off: size}, func() error { return f.File.Truncate(size) })
+	return f.call(&Call{Op: "truncate", Off: size}, func() error { return f.File.Truncate(size) })
 }
 
 func (f *aroundFile) Size() (n int64, err error) {
-	err = f.ask(&Call{Op: "size"}, func() (err error) { n, err = f.File.Size(); return err })
+	err = f.call(&Call{Op: "size"}, func() (err error) { n, err = f.File.Size(); return err })
 	return n, err
 }
 
 func (f *aroundFile) Close() error {
-	err := f.ask(&Call{Op: "close"}, f.File.Close)
+	err := f.call(&Call{Op: "close"}, f.File.Close)
 	f.fs.mu.Lock()
 	delete(f.fs.names, f.cell)
 	f.fs.mu.Unlock()

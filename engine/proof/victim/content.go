@@ -13,16 +13,16 @@ import (
 // Epoch is the leader epoch with which every batch is appended.
 const Epoch batch.Epoch = 7
 
-// ID names a batch. No two that are appended anywhere in one test are equal, and Make gives the same bytes for it every time.
+// ID identifies a batch. IDs are unique within a test, and Make is deterministic for a given ID and size.
 type ID struct {
 	Log    string
-	Life   uint32 // of the process
-	Inc    uint32 // of the log within the life: counts how often it was dropped
+	Life   uint32 // number of the process run
+	Inc    uint32 // incarnation of the log: how often it was dropped in this run
 	Writer uint32
-	Seq    uint32 // counts the batches of this writer, in this incarnation of the log, in this life
+	Seq    uint32 // counts this writer's batches in this incarnation and run
 }
 
-// keySize is the length of a record's key: hash of the log's name, life, inc, writer, seq, largest size.
+// keySize is the length of a record's key: the hash of the log name, then Life, Inc, Writer, Seq and the size limit.
 const keySize = 8 + 5*4
 
 func hashOf(log string) uint64 {
@@ -31,7 +31,8 @@ func hashOf(log string) uint64 {
 	return h.Sum64()
 }
 
-// Make builds the batch of an ID: 1 to 3 records of random bytes, up to size bytes in all, each with the ID in its key.
+// Make builds the batch for an ID: 1 to 3 records with at most size pseudo-random bytes in total, each with the ID in
+// its key.
 func Make(id ID, size int) batch.Batch {
 	key := make([]byte, 0, keySize)
 	key = binary.BigEndian.AppendUint64(key, hashOf(id.Log))
@@ -53,13 +54,13 @@ func Make(id ID, size int) batch.Batch {
 	return b.Batch()
 }
 
-// Check says which ID a stored batch has, and whether it is that batch byte for byte, as appended at its offset.
+// Check returns the ID of a stored batch and verifies, byte for byte, that it is the batch that was appended.
 func Check(log string, b batch.Batch) (id ID, err error) {
 	if err := b.Check(); err != nil {
 		return id, err
 	}
 	var key []byte
-	_ = b.Each(func(r batch.Record) bool { key = r.Key; return false }) // Check has looked at the records
+	_ = b.Each(func(r batch.Record) bool { key = r.Key; return false }) // b.Check has validated the records
 	if len(key) != keySize || binary.BigEndian.Uint64(key) != hashOf(log) {
 		return id, fmt.Errorf("batch at offset %d was never appended to %s (key %x)", b.BaseOffset(), log, key)
 	}

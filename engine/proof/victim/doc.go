@@ -1,11 +1,12 @@
-// Package victim is the program that the proof kills: an engine on a real folder, writers that append numbered batches to
-// several logs, a reader that checks what they wrote, and logs that are dropped and made anew. It tells its parent through a
-// pipe what it was promised. It is also the home of what the proof's tests share with it: the batches that can be told apart
-// (content.go) and a disk whose every operation can be watched, failed or falsified (around.go).
+// Package victim is the program that the tests of package proof kill. It runs an engine on a real directory, with
+// writers that append numbered batches to several logs and sometimes drop and recreate a log, and a reader that
+// verifies the batches. It reports every acknowledgement to its parent through a pipe. The parent holds the ledger and
+// decides whether a run was correct.
 //
-// It decides nothing about right or wrong but for what its reader sees: the parent holds the ledger.
+// The package also holds helpers shared with those tests: self-identifying batches (content.go) and a disk wrapper that
+// can observe, fail or falsify any operation (around.go).
 //
-// # What it says, one line each
+// # Output lines
 //
 //	ready                              Open has returned
 //	c LOG INC                          OpenLog is about to be called for a log that may not exist
@@ -13,9 +14,9 @@
 //	d LOG INC                          Drop is about to be called
 //	D LOG INC                          Drop has returned
 //	f TEXT                             the engine has failed; nothing follows
-//	x TEXT                             something that must not be; the program ends with status 3
+//	x TEXT                             a guarantee was violated; the program exits with status 3
 //	closed                             Close has returned
 //
-// A line is written by one write(2) of at most PIPE_BUF bytes, so lines of many goroutines never mix, and what was said
-// before a SIGKILL is in the pipe.
+// Each line is one write(2) of at most PIPE_BUF bytes, so lines from different goroutines never interleave, and every
+// line written before a SIGKILL is in the pipe.
 package victim

@@ -22,8 +22,8 @@ import (
 // cacheBytes is small, so that some reads are served from memory and some from files.
 const cacheBytes = 128 << 10
 
-// Options are what makes files small and everything frequent: rolls, checkpoints, recycling, placed batches.
-// The parent opens with the same.
+// Options returns engine options with small files, so that rolls, checkpoints, recycling and placed batches are
+// frequent. The parent uses the same options.
 func Options(fs disk.FS, dir string) engine.Options {
 	return engine.Options{
 		FS: fs, Dir: dir, CommitFileBytes: 64 << 10, CommitFiles: 3, GroupBytes: 16 << 10, ReserveBytes: -1,
@@ -31,10 +31,11 @@ func Options(fs disk.FS, dir string) engine.Options {
 	}
 }
 
-// WritePath is an engine.Options.IO: direct I/O for two numbers in three, and buffered I/O for the third.
+// WritePath returns a value for engine.Options.IO: direct I/O for two in three values of n, and buffered I/O for the
+// third.
 func WritePath(n uint64) string { return []string{"auto", "auto", "sync"}[n%3] }
 
-// LogOptions go with Options.
+// LogOptions returns the log options that match Options.
 func LogOptions(o engine.Observer) engine.LogOptions {
 	return engine.LogOptions{Observer: o, SegmentBytes: 6000, IndexIntervalBytes: 500}
 }
@@ -42,23 +43,23 @@ func LogOptions(o engine.Observer) engine.LogOptions {
 const (
 	logs    = 6
 	writers = 4
-	maxSize = 1500 // of a batch, but for its headers, in bytes
+	maxSize = 1500 // bytes of record values in a batch
 	window  = 4    // batches that a writer has in flight
 )
 
-// Main is the program. It returns the exit status: 0 after a clean Close, 2 for wrong arguments, 3 when something was seen that
-// must not be, 4 when the disk failed.
+// Main runs the program and returns its exit status: 0 after a clean Close, 2 for invalid arguments, 3 for a violated
+// guarantee and 4 for a disk failure.
 func Main(args []string) int {
 	f := flag.NewFlagSet("victim", flag.ContinueOnError)
 	dir := f.String("dir", "", "data directory")
-	life := f.Uint("life", 0, "number of this life")
+	life := f.Uint("life", 0, "number of this process run")
 	seed := f.Uint64("seed", 1, "seed")
-	batches := f.Int64("batches", 3000, "stop after this many")
-	die := f.String("die", "", "WHEN:OP:PATTERN:N: end by SIGKILL before or after the N-th operation OP on a name that matches")
+	batches := f.Int64("batches", 3000, "stop after this many batches")
+	die := f.String("die", "", "WHEN:OP:PATTERN:N: die by SIGKILL before or after the N-th operation OP on a matching name")
 	if err := f.Parse(args); err != nil || *dir == "" {
 		return 2
 	}
-	fs, err := deadly(*die)
+	fs, err := killingFS(*die)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
@@ -68,9 +69,9 @@ func Main(args []string) int {
 	return v.run(fs, *dir)
 }
 
-// deadly is a disk that kills the process at the operation that the text names. Without a text it is nil: the engine chooses, and uses
-// io_uring where it can.
-func deadly(text string) (disk.FS, error) {
+// killingFS returns a disk that kills the process at the operation that text names. For an empty text it returns nil,
+// so that the engine picks its default disk and uses io_uring if available.
+func killingFS(text string) (disk.FS, error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -88,39 +89,39 @@ func deadly(text string) (disk.FS, error) {
 	var left atomic.Int64
 	left.Store(n)
 	return Around(disk.OS{}, func(c *Call, do func() error) error {
-		matches, _ := path.Match(part[2], path.Base(c.Name)) // the pattern is good
+		matches, _ := path.Match(part[2], path.Base(c.Name)) // the pattern was validated above
 		now := matches && (part[1] == "*" || part[1] == string(c.Op)) && left.Add(-1) == 0
 		if now && part[0] == "before" {
-			perish()
+			killSelf()
 		}
 		err := do()
 		if now {
-			perish()
+			killSelf()
 		}
 		return err
 	}), nil
 }
 
-// perish ends the process as kill -9 does.
-func perish() {
+// killSelf sends SIGKILL to this process.
+func killSelf() {
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
-	select {} // until it arrives
+	select {} // wait for the signal
 }
 
-// program is the state of one life.
+// program is the state of one process run.
 type program struct {
-	life uint32
-	seed uint64
-	left atomic.Int64 // batches to go
-	e    *engine.Engine
-	slot [logs]slot
-	ends atomic.Int32 // exit status, once not 0
+	life   uint32
+	seed   uint64
+	left   atomic.Int64 // batches left to append
+	e      *engine.Engine
+	slot   [logs]slot
+	status atomic.Int32 // exit status; the first nonzero value wins
 
 	stop chan struct{}
 	once sync.Once
 }
 
-// slot is one log by name. Appends share its lock, drops take it alone.
+// slot holds the log of one name. Appends take the read lock, and drops take the write lock.
 type slot struct {
 	sync.RWMutex
 	name string
@@ -130,13 +131,13 @@ type slot struct {
 	seq  [writers]uint32 // of each writer's next batch
 }
 
-func say(format string, a ...any) {
-	_, _ = os.Stdout.WriteString(fmt.Sprintf(format, a...) + "\n") // without a parent there is nobody to tell
+func report(format string, a ...any) {
+	_, _ = os.Stdout.WriteString(fmt.Sprintf(format, a...) + "\n") // fails only if the parent is gone
 }
 
 func (p *program) end(status int32, format string, a ...any) {
-	if p.ends.CompareAndSwap(0, status) {
-		say(format, a...)
+	if p.status.CompareAndSwap(0, status) {
+		report(format, a...)
 	}
 	p.once.Do(func() { close(p.stop) })
 }
@@ -147,14 +148,14 @@ func (p *program) run(fs disk.FS, dir string) int {
 	o.IO = WritePath(p.seed)
 	e, err := engine.Open(context.Background(), o)
 	if err != nil {
-		say("x Open: %v", err)
+		report("x Open: %v", err)
 		return 3
 	}
 	p.e = e
 	for i := range p.slot {
 		p.slot[i].name = fmt.Sprintf("t-%d", i)
 	}
-	say("ready")
+	report("ready")
 	var wg, rest sync.WaitGroup
 	for w := range writers {
 		wg.Go(func() { p.write(uint32(w), rand.New(rand.NewPCG(p.seed, uint64(w)))) })
@@ -165,13 +166,13 @@ func (p *program) run(fs disk.FS, dir string) int {
 	rest.Wait()
 	if err := e.Close(); err != nil {
 		p.fault("Close", err)
-	} else if p.ends.Load() == 0 {
-		say("closed")
+	} else if p.status.Load() == 0 {
+		report("closed")
 	}
-	return int(p.ends.Load())
+	return int(p.status.Load())
 }
 
-// fault sorts an error: the end of the disk, or something that must not be.
+// fault reports an error as either a disk failure or a violation, and stops the program.
 func (p *program) fault(what string, err error) {
 	if errors.Is(err, engine.ErrFailed) || errors.Is(err, syscall.EIO) || p.e.Err() != nil {
 		p.end(4, "f %s: %v", what, err)
@@ -189,7 +190,7 @@ func (p *program) stopped() bool {
 	}
 }
 
-// sent is a batch that waits for its acknowledgement.
+// sent is a batch that awaits its acknowledgement.
 type sent struct {
 	id   ID
 	base batch.Offset
@@ -228,7 +229,7 @@ func (p *program) appendTo(s *slot, writer uint32, rng *rand.Rand) (out sent, ok
 		if s.log != nil {
 			break
 		}
-		s.RUnlock() // dropped by another writer just now
+		s.RUnlock() // another writer just dropped it
 	}
 	defer s.RUnlock()
 	id := ID{Log: s.name, Life: p.life, Inc: s.inc, Writer: writer, Seq: s.seq[writer]}
@@ -242,7 +243,7 @@ func (p *program) appendTo(s *slot, writer uint32, rng *rand.Rand) (out sent, ok
 	return sent{id: id, base: at.Base, next: at.Last + 1, w: s.w}, true
 }
 
-// open makes sure that the slot has its log.
+// open opens the slot's log if necessary.
 func (p *program) open(s *slot) bool {
 	s.RLock()
 	have := s.log != nil
@@ -255,7 +256,7 @@ func (p *program) open(s *slot) bool {
 	if s.log != nil {
 		return true
 	}
-	say("c %s %d", s.name, s.inc)
+	report("c %s %d", s.name, s.inc)
 	s.w = NewWatcher()
 	l, err := p.e.OpenLog(s.name, LogOptions(s.w))
 	if err != nil {
@@ -272,30 +273,30 @@ func (p *program) drop(s *slot) bool {
 	if s.log == nil {
 		return true
 	}
-	say("d %s %d", s.name, s.inc)
+	report("d %s %d", s.name, s.inc)
 	if err := p.e.Drop(s.name); err != nil {
 		p.fault("Drop "+s.name, err)
 		return false
 	}
-	say("D %s %d", s.name, s.inc)
+	report("D %s %d", s.name, s.inc)
 	s.log, s.w, s.seq = nil, nil, [writers]uint32{}
 	s.inc++
 	return true
 }
 
-// confirm waits for acknowledgements and passes them on.
+// confirm waits for acknowledgements and reports them to the parent.
 func (p *program) confirm(list []sent) bool {
 	for _, s := range list {
 		if err := s.w.Wait(s.next); err != nil {
 			p.fault("flush", err)
 			return false
 		}
-		say("a %s %d %d %d %d %d", s.id.Log, s.id.Life, s.id.Inc, s.id.Writer, s.id.Seq, s.base)
+		report("a %s %d %d %d %d %d", s.id.Log, s.id.Life, s.id.Inc, s.id.Writer, s.id.Seq, s.base)
 	}
 	return true
 }
 
-// read reads what is flushed, at random places, until the writers are done.
+// read reads flushed batches at random offsets until the writers finish.
 func (p *program) read(rng *rand.Rand) {
 	for !p.stopped() {
 		s := &p.slot[rng.IntN(logs)]
@@ -316,7 +317,7 @@ func (p *program) read(rng *rand.Rand) {
 	}
 }
 
-// Read reads one span and checks every batch in it: contiguous, and byte for byte what was appended. each may be nil.
+// Read reads one span and checks that its batches are contiguous and identical to what was appended. each may be nil.
 func Read(l *engine.Log, from, end batch.Offset, maxBytes int, each func(ID, batch.Batch)) error {
 	span, err := l.Read(from, end, maxBytes)
 	if err != nil {
@@ -338,7 +339,7 @@ func Read(l *engine.Log, from, end batch.Offset, maxBytes int, each func(ID, bat
 			return fmt.Errorf("log %s: %w", l.Name(), err)
 		}
 		if at == batch.NoOffset && one.BaseOffset() > from || at != batch.NoOffset && one.BaseOffset() != at {
-			return fmt.Errorf("log %s: a batch at offset %d where %d should be", l.Name(), one.BaseOffset(), max(at, from))
+			return fmt.Errorf("log %s: batch at offset %d, want %d", l.Name(), one.BaseOffset(), max(at, from))
 		}
 		if each != nil {
 			each(id, one)
@@ -347,7 +348,7 @@ func Read(l *engine.Log, from, end batch.Offset, maxBytes int, each func(ID, bat
 		b = b[len(one):]
 	}
 	if at != batch.NoOffset && at != span.Next() {
-		return fmt.Errorf("log %s: the span says it ends at offset %d, its last batch at %d", l.Name(), span.Next(), at)
+		return fmt.Errorf("log %s: the span ends at offset %d, but its last batch ends at %d", l.Name(), span.Next(), at)
 	}
 	if at == batch.NoOffset && from < end {
 		return fmt.Errorf("log %s: nothing at offset %d, flushed up to %d", l.Name(), from, end)
@@ -355,7 +356,7 @@ func Read(l *engine.Log, from, end batch.Offset, maxBytes int, each func(ID, bat
 	return nil
 }
 
-// Scribbler overwrites a batch as soon as it is released: whoever still uses it then stores garbage.
+// Scribbler overwrites a batch on release, so that any later use stores garbage.
 type Scribbler batch.Batch
 
 // Release implements engine.Owner.
@@ -373,7 +374,7 @@ type Watcher struct {
 	err  error
 }
 
-// NewWatcher makes one for a new log; for one that has records the first Flushed sets the end.
+// NewWatcher returns a Watcher at offset 0. For a log with records, the first Flushed call sets the end.
 func NewWatcher() *Watcher {
 	w := &Watcher{}
 	w.cond.L = &w.mu
@@ -399,7 +400,7 @@ func (w *Watcher) Failed(err error) {
 	w.cond.Broadcast()
 }
 
-// Wait returns when everything below end is flushed, or with the error after which it never will be.
+// Wait blocks until all offsets below end are flushed, or returns the error that prevents it.
 func (w *Watcher) Wait(end batch.Offset) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -412,7 +413,7 @@ func (w *Watcher) Wait(end batch.Offset) error {
 	return w.err
 }
 
-// End is how far the log is flushed.
+// End returns the flushed end offset.
 func (w *Watcher) End() batch.Offset {
 	w.mu.Lock()
 	defer w.mu.Unlock()

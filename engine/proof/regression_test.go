@@ -18,11 +18,11 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// The tests of this file are what the others found, each made small. One that is skipped says what is wrong still.
+// This file holds minimized cases of the bugs that the other tests found.
 
-// TestFolderIsSyncedAfterAFailedStart: the process dies, or the sync fails, between making the data directory and syncing its
-// parent. The next start finds the directory there, and must not believe that it is durable.
-func TestFolderIsSyncedAfterAFailedStart(t *testing.T) {
+// TestDataDirIsSyncedAfterAFailedStart interrupts a start between creating the data directory and syncing its parent.
+// The next start finds the directory and must not assume that it is durable.
+func TestDataDirIsSyncedAfterAFailedStart(t *testing.T) {
 	mem := disk.NewMem()
 	failing := disk.Inject(mem, func(op disk.Op, name string) error {
 		if op == "syncdir" && name == "/" {
@@ -31,7 +31,7 @@ func TestFolderIsSyncedAfterAFailedStart(t *testing.T) {
 		return nil
 	})
 	if _, err := engine.Open(context.Background(), victim.Options(failing, "/d")); err == nil {
-		t.Fatal("the parent's sync failed, and Open says nothing")
+		t.Fatal("Open succeeded although the parent's sync failed")
 	}
 	l := newLedger()
 	p := &player{l: l, rng: newRand(1, 1)}
@@ -43,8 +43,8 @@ func TestFolderIsSyncedAfterAFailedStart(t *testing.T) {
 	}
 }
 
-// TestRollAgainAfterAFullDisk: a roll finds the disk full. The batch is refused; when there is room again, the next one must be
-// taken.
+// TestRollAgainAfterAFullDisk checks that a roll on a full disk rejects the batch, and that appends succeed once space
+// is free.
 func TestRollAgainAfterAFullDisk(t *testing.T) {
 	var full atomic.Bool
 	full.Store(true)
@@ -58,7 +58,7 @@ func TestRollAgainAfterAFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = e.Close() }() // its error is the engine's
+	defer func() { _ = e.Close() }() // would repeat the engine's error
 	log, err := e.OpenLog("t-0", victim.LogOptions(nil))
 	if err != nil {
 		t.Fatal(err)
@@ -67,17 +67,17 @@ func TestRollAgainAfterAFullDisk(t *testing.T) {
 		_, err = log.Append(victim.Make(victim.ID{Log: "t-0", Seq: seq}, 2000), victim.Epoch, nil)
 	}
 	if !errors.Is(err, engine.ErrFull) {
-		t.Fatalf("the roll says %v", err)
+		t.Fatalf("roll returned %v, want ErrFull", err)
 	}
 	full.Store(false)
 	if _, err := log.Append(victim.Make(victim.ID{Log: "t-0", Seq: 999}, 2000), victim.Epoch, nil); err != nil {
-		t.Errorf("with room again: %v", err)
+		t.Errorf("append after freeing space: %v", err)
 	}
 }
 
-// TestDropThatIsReplayedIsDurable: the process dies after the frame of a Drop is written and before it is synced. The next start
-// sees the frame in the page cache and moves the folder away, durably; then the power goes before its checkpoint is written, and
-// the frame with it. The log must be there, or gone; the start after that must not be refused.
+// TestDropThatIsReplayedIsDurable kills the process after a Drop's frame is written but before it is synced. The next
+// start reads the frame from the page cache and durably renames the log directory. A power cut then loses the frame
+// before a checkpoint is written. The following start must succeed, with the log either present or gone.
 func TestDropThatIsReplayedIsDurable(t *testing.T) {
 	mem := disk.NewMem()
 	var dropping atomic.Bool
@@ -90,7 +90,7 @@ func TestDropThatIsReplayedIsDurable(t *testing.T) {
 	l := newLedger()
 	l.creating("t-0")
 	var e *engine.Engine
-	for range 2 { // the second time the checkpoint knows the log
+	for range 2 { // the second time, the log is in the checkpoint
 		var err error
 		if e, err = engine.Open(context.Background(), victim.Options(fs, "/d")); err != nil {
 			t.Fatal(err)
@@ -106,9 +106,9 @@ func TestDropThatIsReplayedIsDurable(t *testing.T) {
 		}
 	}
 	dropping.Store(true)
-	l.dropping("t-0", mark{})
+	l.dropping("t-0", incarnation{})
 	if e.Drop("t-0") == nil || e.Close() == nil {
-		t.Fatal("the sync failed, and Drop or Close say nothing")
+		t.Fatal("Drop or Close succeeded although the sync failed")
 	}
 	cut := disk.Inject(mem, func(op disk.Op, name string) error {
 		if op == "create" && path.Base(name) == "checkpoint.tmp" {
@@ -117,15 +117,15 @@ func TestDropThatIsReplayedIsDurable(t *testing.T) {
 		return nil
 	})
 	if _, err := engine.Open(context.Background(), victim.Options(cut, "/d")); !errors.Is(err, errInjected) {
-		t.Fatalf("recovery that is cut off says %v", err)
+		t.Fatalf("interrupted recovery returned %v", err)
 	}
 	if err := l.check(mem.Crash(newRand(1, 2), 0), "/d"); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestCheckpointOnAFullDisk: another program has eaten the reserve, so a checkpoint finds no room. That ends nothing: the old
-// checkpoint is good, and the next one may find room.
+// TestCheckpointOnAFullDisk simulates another program using up the reserve, so that a checkpoint fails with ENOSPC. The
+// engine continues: the old checkpoint is still valid, and the next may succeed.
 func TestCheckpointOnAFullDisk(t *testing.T) {
 	var full atomic.Bool
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -138,14 +138,14 @@ func TestCheckpointOnAFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = e.Close() }() // its error is the engine's
+	defer func() { _ = e.Close() }() // would repeat the engine's error
 	w := victim.NewWatcher()
 	log, err := e.OpenLog("t-0", victim.LogOptions(w))
 	if err != nil {
 		t.Fatal(err)
 	}
 	full.Store(true)
-	for seq := range uint32(20) { // more than half of a commit-log file: a checkpoint is asked for
+	for seq := range uint32(20) { // more than half a commit-log file, which triggers a checkpoint
 		full.Store(seq < 12)
 		at, err := log.Append(victim.Make(victim.ID{Log: "t-0", Seq: seq}, 100), victim.Epoch, nil)
 		if err == nil {
@@ -157,8 +157,8 @@ func TestCheckpointOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestReadErrorIsNotCorruption: the disk cannot read. That says nothing about the bytes, and must not be called corruption:
-// what is corrupt is quarantined.
+// TestReadErrorIsNotCorruption checks that an I/O error is not reported as corruption, which would quarantine intact
+// data.
 func TestReadErrorIsNotCorruption(t *testing.T) {
 	mem := disk.NewMem()
 	var broken atomic.Bool
@@ -172,7 +172,7 @@ func TestReadErrorIsNotCorruption(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = e.Close() }() // nothing is lost here
+	defer func() { _ = e.Close() }() // irrelevant to this test
 	w := victim.NewWatcher()
 	log, err := e.OpenLog("t-0", victim.LogOptions(w))
 	if err != nil {
@@ -189,12 +189,12 @@ func TestReadErrorIsNotCorruption(t *testing.T) {
 	}
 	broken.Store(true)
 	if err := victim.Read(log, 0, at.Last+1, 150, nil); !errors.Is(err, syscall.EIO) || errors.Is(err, engine.ErrCorrupt) {
-		t.Errorf("a read that failed: %v", err)
+		t.Errorf("failed read returned %v", err)
 	}
 }
 
-// TestNothingIsReadAfterRelease needs -race: the flush of a batch fails while Append has only just queued it, and its owner
-// reuses the memory, as he may.
+// TestNothingIsReadAfterRelease needs -race. A flush fails just after Append has queued a batch, and the batch's owner
+// reuses the released memory.
 func TestNothingIsReadAfterRelease(t *testing.T) {
 	times := testenv.Size(300, 3000)
 	for i := range times {
@@ -213,8 +213,8 @@ func TestNothingIsReadAfterRelease(t *testing.T) {
 	}
 }
 
-// damaged builds the image that a crash or a Close leaves, does something to its files, and gives what came of it.
-func damaged(t *testing.T, how string, change func(im *image, files map[string][]byte)) string {
+// corruptedOutcome applies change to the "crashed" or "clean" image and returns the outcome.
+func corruptedOutcome(t *testing.T, how string, change func(im *image, files map[string][]byte)) string {
 	t.Helper()
 	for _, im := range buildImages(t, 1) {
 		if im.name == how {
@@ -237,10 +237,10 @@ func filesOf(files map[string][]byte, k string) (out []string) {
 	return out
 }
 
-// TestLostCommitLogIsNoticed: after a crash the newest file of the commit log is missing. What it held was acknowledged.
+// TestLostCommitLogIsNoticed deletes or truncates the commit-log files after a crash. Their contents were acknowledged.
 func TestLostCommitLogIsNoticed(t *testing.T) {
 	for _, how := range []string{"delete", "cut"} {
-		got := damaged(t, "crashed", func(_ *image, files map[string][]byte) {
+		got := corruptedOutcome(t, "crashed", func(_ *image, files map[string][]byte) {
 			list := filesOf(files, "*.commit")
 			for _, name := range list {
 				if how == "cut" {
@@ -256,10 +256,10 @@ func TestLostCommitLogIsNoticed(t *testing.T) {
 	}
 }
 
-// TestLostSegmentIsNoticed: a segment in the middle of a log is missing, or empty.
+// TestLostSegmentIsNoticed deletes or empties a segment in the middle of a log.
 func TestLostSegmentIsNoticed(t *testing.T) {
 	for _, how := range []string{"delete", "empty"} {
-		got := damaged(t, "clean", func(_ *image, files map[string][]byte) {
+		got := corruptedOutcome(t, "clean", func(_ *image, files map[string][]byte) {
 			name := filesOf(files, "*.log")[2]
 			if how == "delete" {
 				delete(files, name)
@@ -273,7 +273,8 @@ func TestLostSegmentIsNoticed(t *testing.T) {
 	}
 }
 
-// TestAnyLostSegmentIsNoticed: any one segment is missing, also one that replay goes on in. One that it begins, it makes anew.
+// TestAnyLostSegmentIsNoticed deletes each segment in turn, including one that replay appends to. Replay recreates a
+// segment that is entirely in the commit log.
 func TestAnyLostSegmentIsNoticed(t *testing.T) {
 	for _, im := range buildImages(t, 1) {
 		for _, name := range filesOf(im.files, "*.log") {
@@ -286,10 +287,10 @@ func TestAnyLostSegmentIsNoticed(t *testing.T) {
 	}
 }
 
-// TestFlippedOffsetOfASealedSegmentIsNoticed: a bit of a base offset, which lies outside the batch's CRC, in the first 4 KiB of a sealed
-// segment, which are looked at when it is opened.
+// TestFlippedOffsetOfASealedSegmentIsNoticed flips a bit of a base offset, which the batch's CRC does not cover, in the
+// first 4 KiB of a sealed segment. Opening the segment checks those bytes.
 func TestFlippedOffsetOfASealedSegmentIsNoticed(t *testing.T) {
-	got := damaged(t, "clean", func(_ *image, files map[string][]byte) {
+	got := corruptedOutcome(t, "clean", func(_ *image, files map[string][]byte) {
 		flip("/d/t-0/00000000000000000000.log", 36).do(files)
 	})
 	if got != refused {
@@ -297,9 +298,9 @@ func TestFlippedOffsetOfASealedSegmentIsNoticed(t *testing.T) {
 	}
 }
 
-// TestSwappedSegmentsAreNoticed: two logs' first segments change places.
+// TestSwappedSegmentsAreNoticed swaps the first segments of two logs.
 func TestSwappedSegmentsAreNoticed(t *testing.T) {
-	got := damaged(t, "clean", func(_ *image, files map[string][]byte) {
+	got := corruptedOutcome(t, "clean", func(_ *image, files map[string][]byte) {
 		a, b := "/d/t-0/00000000000000000000.log", "/d/t-1/00000000000000000000.log"
 		files[a], files[b] = files[b], files[a]
 	})
@@ -341,7 +342,7 @@ func readFile(fs disk.FS, name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	size, err := f.Size()
 	if err != nil {
 		return nil, err
