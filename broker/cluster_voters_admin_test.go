@@ -1,0 +1,58 @@
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// TestOperatorMovesVotes has brokers 1 to 3 in three racks, and broker 4 in the rack of broker 1.
+func TestOperatorMovesVotes(t *testing.T) {
+	t.Parallel()
+	c := startThree(t, "controller.quorum.election.timeout.ms=1000")
+	ports := freeport.Find(t, 2)
+	startWith(t, broker.Options{}, memDir(t), slices.Concat(c.sets[0][2:], []string{
+		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",
+	})...)
+	ctx, a := within(t, 2*patience), connect(t, c.brokers[1].addr)
+	votersOf := func(all []admin.QuorumMember) (ids []int32) {
+		for _, m := range all {
+			if m.Role != "observer" {
+				ids = append(ids, m.ID)
+			}
+		}
+		return ids
+	}
+	testenv.Eventually(t, "broker 4 observes", func() bool {
+		all, _ := a.Voters(ctx)
+		return len(all) == 4 && all[3].Lag == 0 && all[3].State == "here" && slices.Equal(votersOf(all), []int32{1, 2, 3})
+	})
+	for _, step := range []struct {
+		name    string
+		do      func() ([]admin.QuorumMember, error)
+		want    []int32
+		refusal string
+	}{
+		{"remove 1", func() ([]admin.QuorumMember, error) { return a.RemoveVoter(ctx, 1) }, []int32{2, 3, 4}, ""},
+		{"add the voter 4", func() ([]admin.QuorumMember, error) { return a.AddVoter(ctx, 4) }, []int32{2, 3, 4}, ""},
+		{"move 3 1", func() ([]admin.QuorumMember, error) { return a.MoveVoter(ctx, 3, 1) }, []int32{2, 3, 4}, "rack-1 would hold a majority"},
+		{"remove 4", func() ([]admin.QuorumMember, error) { return a.RemoveVoter(ctx, 4) }, []int32{1, 2, 3}, ""},
+	} {
+		all, err := step.do()
+		if (err != nil) != (step.refusal != "") || err != nil && !strings.Contains(err.Error(), step.refusal) {
+			t.Fatalf("%s: %v, want %q", step.name, err, step.refusal)
+		}
+		if err != nil {
+			all, err = a.Voters(ctx)
+		}
+		if got := votersOf(all); err != nil || !slices.Equal(got, step.want) {
+			t.Fatalf("%s: voters %v, want %v (%v)", step.name, got, step.want, err)
+		}
+	}
+}
