@@ -66,8 +66,8 @@ func kmsgVarint(b []byte) (n, width int) {
 	return int(v), len(b) - len(rest)
 }
 
-// TestCheckFindsEveryFlip flips every bit of a batch. Bytes 0 to 15 are outside the CRC: the log stamps 0..7 and 12..15, and a wrong
-// length shows in the structure.
+// TestCheckFindsEveryFlip flips every bit of a batch. Bytes 0 to 15 are outside the CRC: the log stamps 0..7 and
+// 12..15, and a wrong length shows in the structure.
 func TestCheckFindsEveryFlip(t *testing.T) {
 	good := build(4)
 	for i := range good {

@@ -123,8 +123,8 @@ func TestLimitIsExact(t *testing.T) {
 	}
 }
 
-// handMadeStream is snappy-java's stream of 100 times 'a', written by hand from the two formats: header, block length 9, then
-// the length 100, the literal 'a', copies of 64 and 35 bytes at distance 1.
+// handMadeStream is snappy-java's stream of 100 times 'a', written by hand from the two formats: header, block length
+// 9, then the length 100, the literal 'a', copies of 64 and 35 bytes at distance 1.
 const handMadeStream = "82534e415050590000000001000000010000000964" + "0061" + "fe0100" + "8a0100"
 
 func TestSnappyForms(t *testing.T) {
@@ -226,7 +226,8 @@ func TestXXH32(t *testing.T) {
 	}
 }
 
-// TestZstdForms: frames as Java's producer streams them (window of 2 MiB, no content size), a large window, several frames.
+// TestZstdForms: frames as Java's producer streams them (window of 2 MiB, no content size), a large window, several
+// frames.
 func TestZstdForms(t *testing.T) {
 	plain := payloads()[len(payloads())-1]
 	stream := func(window int, p []byte) []byte {

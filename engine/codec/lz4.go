@@ -20,9 +20,9 @@ import (
 //	.  4    end mark         0
 //	.  0|4  content checksum XXH32 of what the blocks hold
 //
-// Frames are taken apart here and only blocks are given to the library, whose own frame reader keeps up to 12 MiB of buffers,
-// carries history from one input into the next (C3), and reads what Kafka refuses: legacy frames and blocks that depend on
-// each other.
+// Frames are taken apart here and only blocks are given to the library, whose own frame reader keeps up to 12 MiB of
+// buffers, carries history from one input into the next (C3), and reads what Kafka refuses: legacy frames and blocks
+// that depend on each other.
 const (
 	lz4Magic           = 0x184D2204
 	lz4HeaderSize      = 7 // without a content size

@@ -28,7 +28,7 @@ type xxhash struct {
 	rest  [16]byte // size%16 bytes that do not fill a stripe yet
 }
 
-// xxhSeeds are what the lanes begin with.
+// xxhSeeds are the initial values of the lanes.
 var xxhSeeds = func() [4]uint32 {
 	var seed uint32 // 0; a variable, so that the sums may wrap
 	return [4]uint32{seed + prime1 + prime2, seed + prime2, seed, seed - prime1}

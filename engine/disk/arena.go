@@ -36,8 +36,8 @@ func NewArena(size int) (*Arena, error) {
 	return &Arena{m: m}, nil
 }
 
-// UseHugePages asks the kernel to back the arena with transparent huge pages. A direct write then pins few pages, and reaches the
-// device in few segments. The kernel may ignore it.
+// UseHugePages asks the kernel to back the arena with transparent huge pages. A direct write then pins few pages, and
+// reaches the device in few segments. The kernel may ignore it.
 func (a *Arena) UseHugePages() { _ = unix.Madvise(a.m, unix.MADV_HUGEPAGE) }
 
 // Bytes is the whole arena, valid until Free.

@@ -58,7 +58,8 @@ func eventually(cond func() bool) bool {
 	return false
 }
 
-// TestInCache reads pages of a cold file in random order: a range is in the cache when all of its pages were read, and only then.
+// TestInCache reads pages of a cold file in random order: a range is in the cache when all of its pages were read, and
+// only then.
 func TestInCache(t *testing.T) {
 	const pages = 40
 	f := cold(t, path.Join(t.TempDir(), "f"), pages*PageSize-100)

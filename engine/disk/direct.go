@@ -12,8 +12,9 @@ import (
 
 // DirectOpener is an FS that can bypass the page cache (O_DIRECT).
 type DirectOpener interface {
-	// OpenDirect opens an existing file for direct I/O: the address and length of every buffer, and every offset, must be multiples
-	// of PageSize. A direct write is not durable before a sync. Other handles of the file see it when it has completed.
+	// OpenDirect opens an existing file for direct I/O: the address and length of every buffer, and every offset, must
+	// be multiples of PageSize. A direct write is not durable before a sync. Other handles of the file see it when it
+	// has completed.
 	OpenDirect(name string) (File, error)
 }
 
@@ -25,7 +26,8 @@ func OpenDirect(fs FS, name string) (File, error) {
 	return nil, fmt.Errorf("direct I/O: %w", errors.ErrUnsupported)
 }
 
-// DirectRefused reports whether an error of OpenDirect, or of I/O on such a file, means that the file system does not support it.
+// DirectRefused reports whether an error of OpenDirect, or of I/O on such a file, means that the file system does not
+// support it.
 func DirectRefused(err error) bool {
 	return errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported)
 }

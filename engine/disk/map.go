@@ -65,7 +65,8 @@ func newMapping(b []byte, unmap func() error) *Mapping {
 	return &Mapping{b: b, unmap: unmap}
 }
 
-// Bytes is the file's content, valid until Close; nil after it. Read it inside Guard only (M3) and never write to it (M2).
+// Bytes is the file's content, valid until Close; nil after it. Read it inside Guard only (M3) and never write to it
+// (M2).
 func (m *Mapping) Bytes() []byte { return m.b }
 
 // Close unmaps. Closing twice is a bug in the reference counting and panics.

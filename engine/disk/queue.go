@@ -25,7 +25,8 @@ func (op *WriteOp) Len() (n int64) {
 	return n
 }
 
-// SyncOp makes at least the bytes [Off, Off+Len) of a file durable, and the file's size. The zero range is the whole file.
+// SyncOp makes at least the bytes [Off, Off+Len) of a file durable, and the file's size. The zero range is the whole
+// file.
 type SyncOp struct {
 	File     File
 	Off, Len int64
@@ -37,7 +38,8 @@ type Queue interface {
 	Write(op *WriteOp)
 	// Wait returns when every write has completed.
 	Wait()
-	// Sync does all syncs concurrently. No write may be in flight. After an error nothing is known about any of the files (D3).
+	// Sync does all syncs concurrently. No write may be in flight. After an error nothing is known about any of the
+	// files (D3).
 	Sync(ops []SyncOp) error
 	// Close releases the queue. No write may be in flight.
 	Close()

@@ -123,7 +123,8 @@ func sequenced(b batch.Batch, id batch.ProducerID, seq batch.Sequence) batch.Bat
 	return b
 }
 
-// transactions appends n transactions of as many producers: every third is aborted, every third committed, every third left open.
+// transactions appends n transactions of as many producers: every third is aborted, every third committed, every third
+// left open.
 func (l *log) transactions(n int) error {
 	for i := range n {
 		b := sequenced(makeBatch(5*i), batch.ProducerID(i), 0)

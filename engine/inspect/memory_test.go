@@ -21,13 +21,13 @@ func TestMemoryIsBounded(t *testing.T) {
 	h[16] = 2
 	must(t, os.WriteFile(huge, h, 0o600))
 	must(t, os.Truncate(huge, 200<<20))
-	recap := filepath.Join(dir, "recap")
+	snapshot := filepath.Join(dir, "recap")
 	b := append([]byte("SBRECAP1"), make([]byte, 93)...)
 	for i := range 93 {
 		b[8+i] = 0xff
 	}
-	must(t, os.WriteFile(recap, b, 0o600))
-	for _, name := range []string{huge, recap} {
+	must(t, os.WriteFile(snapshot, b, 0o600))
+	for _, name := range []string{huge, snapshot} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		g := inspectPath(t, disk.OS{}, name, inspect.Options{Records: true})

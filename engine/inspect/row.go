@@ -124,12 +124,12 @@ func (r *run) report(durable bool, p location, format string, args ...any) error
 	return r.find(durable, p, format, args)
 }
 
-func (r *run) find(damage bool, p location, format string, args []any) error {
+func (r *run) find(corrupt bool, p location, format string, args []any) error {
 	if r.quiet {
 		return nil
 	}
 	return r.sink.Finding(Finding{
-		Damage: damage, File: p.file, Lo: p.lo, Hi: p.hi, First: p.first, Next: p.next, What: fmt.Sprintf(format, args...),
+		Damage: corrupt, File: p.file, Lo: p.lo, Hi: p.hi, First: p.first, Next: p.next, What: fmt.Sprintf(format, args...),
 	})
 }
 

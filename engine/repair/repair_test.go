@@ -164,8 +164,8 @@ func repairOne(t *testing.T, whole, name string, at int) {
 	if l.StartOffset() != 0 || l.FlushedEnd() != records {
 		t.Errorf("records [%d, %d) are there", l.StartOffset(), l.FlushedEnd())
 	}
-	if damage, err := e.Verify(nil); err != nil || len(damage) > 0 {
-		t.Errorf("%v, %v", damage, err)
+	if corrupt, err := e.Verify(nil); err != nil || len(corrupt) > 0 {
+		t.Errorf("%v, %v", corrupt, err)
 	}
 	if err := e.Close(); err != nil {
 		t.Error(err)

@@ -17,21 +17,21 @@ import (
 
 // Printer is an inspect.Sink that writes text or JSON lines. It is not safe for concurrent use.
 type Printer struct {
-	w      io.Writer
-	json   bool
-	file   string // text: the file of the last heading
-	names  string // text: columns of the last heading
-	widths []int  // text: of the columns so far
-	line   bytes.Buffer
-	damage int
-	notes  int
+	w       io.Writer
+	json    bool
+	file    string // text: the file of the last heading
+	names   string // text: columns of the last heading
+	widths  []int  // text: of the columns so far
+	line    bytes.Buffer
+	corrupt int
+	notes   int
 }
 
 // New returns a Printer that writes JSON lines or text to w.
 func New(json bool, w io.Writer) *Printer { return &Printer{w: w, json: json} }
 
 // Found returns the number of findings of each kind printed so far.
-func (p *Printer) Found() (damage, notes int) { return p.damage, p.notes }
+func (p *Printer) Found() (corrupt, notes int) { return p.corrupt, p.notes }
 
 // Row implements inspect.Sink.
 func (p *Printer) Row(r inspect.Row) error {
@@ -50,7 +50,7 @@ func (p *Printer) Finding(f inspect.Finding) error {
 	kind := "note"
 	if f.Damage {
 		kind = "damage"
-		p.damage++
+		p.corrupt++
 	} else {
 		p.notes++
 	}

@@ -44,7 +44,8 @@ type Options struct {
 	QueueBytes int64  // maximum queued bytes
 	Placing    bool   // Target may place batches. Releases before file version 3 cannot read such a log
 
-	// Direct lets small frames bypass the page cache. DirectRefused, which may be nil, is called if the file system then refuses one.
+	// Direct lets small frames bypass the page cache. DirectRefused, which may be nil, is called if the file system
+	// then refuses one.
 	Direct        bool
 	DirectRefused func(error)
 
@@ -370,8 +371,8 @@ func (c *Committer) commit(group []Entry) error {
 	return nil
 }
 
-// askForCheckpoint calls Full when half of the log's capacity has been committed since the last checkpoint. Placed batches count: they
-// take no space in the log, but a start after a crash reads their headers from the segments.
+// askForCheckpoint calls Full when half of the log's capacity has been committed since the last checkpoint. Placed
+// batches count: they take no space in the log, but a start after a crash reads their headers from the segments.
 func (c *Committer) askForCheckpoint(group []Entry, frameBytes int64) {
 	var placed int64
 	for i := range group {

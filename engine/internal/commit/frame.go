@@ -115,7 +115,8 @@ const (
 // ErrCorrupt means that flushed data in the commit log is corrupt.
 var ErrCorrupt = errors.New("commit log is corrupt")
 
-// ErrTorn is what Replay's apply returns, having applied nothing, for a frame whose Unconfirmed batches are not all in their segments.
+// ErrTorn is what Replay's apply returns, having applied nothing, for a frame whose Unconfirmed batches are not all in
+// their segments.
 var ErrTorn = errors.New("the last frame is torn")
 
 // MaxPlaced is the maximum number of bytes that one frame places for one log. Recovery truncates no more than that, so

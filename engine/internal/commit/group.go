@@ -3,9 +3,9 @@ package commit
 import "time"
 
 const (
-	// groupTime is how long the flush of a group should take at most while there are small batches, because each waits for the group in
-	// flight and then for its own. bulkGroupTime applies after mixedGroups groups without one: a larger group spreads the cost of its
-	// syncs over more bytes.
+	// groupTime is how long the flush of a group should take at most while there are small batches, because each waits
+	// for the group in flight and then for its own. bulkGroupTime applies after mixedGroups groups without one: a
+	// larger group spreads the cost of its syncs over more bytes.
 	groupTime     = 20 * time.Millisecond
 	bulkGroupTime = 60 * time.Millisecond
 	mixedGroups   = 16
@@ -37,8 +37,8 @@ func newGrouper(maxBytes int64) grouper {
 	return grouper{maxBytes: maxBytes, budget: min(maxBytes, minBudget), waiting: map[uint64]bool{}}
 }
 
-// take moves a group from the queue to dst: at least one entry, and those at the front that fit the budget. Small entries further back
-// join them if no earlier entry of their log stays behind, so the order within each log is kept.
+// take moves a group from the queue to dst: at least one entry, and those at the front that fit the budget. Small
+// entries further back join them if no earlier entry of their log stays behind, so the order within each log is kept.
 func (g *grouper) take(dst, queue []Entry) (group, rest []Entry) {
 	limit := g.budget - g.budget/16
 	g.taken, rest = frameHeader, queue[:0]

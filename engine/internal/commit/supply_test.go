@@ -19,19 +19,19 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var roomSeed = flag.Uint64("room.seed", 0, "seed of TestLogRotatesOnAFullDisk; 0 uses the test tier's seed")
+var fullSeed = flag.Uint64("full.seed", 0, "seed of TestLogRotatesOnAFullDisk; 0 uses the test tier's seed")
 
 // TestLogRotatesOnAFullDisk injects ENOSPC and EMFILE, intermittently or permanently, while checkpoints arrive at any
 // moment, even between a failure and its handling. The log must keep rotating through its first two files, and survive
 // a power cut at any failure.
 func TestLogRotatesOnAFullDisk(t *testing.T) {
-	seed := testenv.Seed(*roomSeed)
+	seed := testenv.Seed(*fullSeed)
 	refused, rounds := 0, testenv.Rounds(100, 100)
 	for i := range uint64(rounds) {
 		synctest.Test(t, func(t *testing.T) { // the supply retries after a second
 			n, err := rotateWithFaults(t, rand.New(rand.NewPCG(seed+i, 3)))
 			if err != nil {
-				t.Fatalf("%v\nrepeat: go test ./engine/internal/commit -run '^TestLogRotatesOnAFullDisk$' -room.seed=%d", err, seed+i)
+				t.Fatalf("%v\nrepeat: go test ./engine/internal/commit -run '^TestLogRotatesOnAFullDisk$' -full.seed=%d", err, seed+i)
 			}
 			refused += n
 		})

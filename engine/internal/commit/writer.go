@@ -4,8 +4,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// maxDirectFrame is the size up to which a frame bypasses the page cache. Direct I/O saves the most CPU on small frames. Large ones are
-// most of what a start after a crash of the process replays, which is faster from the page cache.
+// maxDirectFrame is the size up to which a frame bypasses the page cache. Direct I/O saves the most CPU on small
+// frames. Large ones are most of what a start after a crash of the process replays, which is faster from the page
+// cache.
 const maxDirectFrame = 256 << 10
 
 // writer writes frames and marks. It belongs to the commit goroutine.

@@ -9,7 +9,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// benchLog makes a log of size bytes, before compression, of 16 records a batch; half of the records are replaced by later ones.
+// benchLog makes a log of size bytes, before compression, of 16 records a batch; half of the records are replaced by
+// later ones.
 func benchLog(t testing.TB, cd batch.Codec, size, recordSize int) (log []byte, end batch.Offset) {
 	r := rand.New(rand.NewPCG(7, 7))
 	n := size / recordSize

@@ -58,7 +58,8 @@ func NewOffsetMap(sizeBytes int) (*OffsetMap, error) {
 	if total < 1 {
 		return nil, fmt.Errorf("offset map of %d bytes has no slot: give it at least %d", sizeBytes, SlotSize)
 	}
-	m := &OffsetMap{slots: make([]slot, total), long: sha256.New(), draw: func(p []byte) { _, _ = rand.Read(p) }} // Read cannot fail
+	// Read cannot fail
+	m := &OffsetMap{slots: make([]slot, total), long: sha256.New(), draw: func(p []byte) { _, _ = rand.Read(p) }}
 	m.home = uint64(total - min(total/8, maxTail))
 	m.limit = max(1, int(float64(m.home)*LoadFactor))
 	m.draw(m.short[:saltSize])

@@ -35,7 +35,8 @@ const writeBuffer = 24 << 10
 
 var writeBuffers = sync.Pool{New: func() any { b := make([]byte, 0, writeBuffer); return &b }}
 
-// Writer writes the two files of a segment, in memory bounded by 48 KiB. It is used by one goroutine, and ends with Commit or Abort.
+// Writer writes the two files of a segment, in memory bounded by 48 KiB. It is used by one goroutine, and ends with
+// Commit or Abort.
 type Writer struct {
 	base           batch.Offset
 	offsets, times stream

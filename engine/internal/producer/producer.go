@@ -256,7 +256,8 @@ func (s *state) push(e sent) {
 	s.newest = e
 }
 
-// Each calls f for each producer, in any order: its epoch, the sequence of its last record in it, and where its newest batch begins.
+// Each calls f for each producer, in any order: its epoch, the sequence of its last record in it, and where its newest
+// batch begins.
 func (t *Table) Each(f func(id batch.ProducerID, epoch batch.ProducerEpoch, last batch.Sequence, at batch.Offset)) {
 	for id, s := range t.of {
 		f(id, s.epoch, s.newest.last, s.newest.base)

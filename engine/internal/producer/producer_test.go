@@ -65,13 +65,15 @@ func TestTable(t *testing.T) {
 		want  string
 	}
 	for name, sends := range map[string][]send{
-		"in order":                        {{0, 0, 3, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 2, "accepted"}},
-		"the first may be anything":       {{5, 77, 1, "accepted"}, {5, 78, 1, "accepted"}}, // older state may have been evicted
-		"again":                           {{0, 0, 3, "accepted"}, {0, 0, 3, "duplicate of 0"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
-		"a gap":                           {{0, 0, 3, "accepted"}, {0, 4, 1, "out of order"}, {0, 3, 1, "accepted"}},
-		"a partial duplicate":             {{0, 0, 3, "accepted"}, {0, 0, 2, "out of order"}, {0, 1, 2, "out of order"}},
-		"sequence wraparound":             {{0, math.MaxInt32 - 1, 3, "accepted"}, {0, 1, 1, "accepted"}, {0, math.MaxInt32 - 1, 3, "duplicate of 0"}},
-		"without sequences":               {{3, -1, 3, "accepted"}, {3, -1, 3, "accepted"}, {2, -1, 1, "fenced"}, {4, -1, 1, "accepted"}, {3, -1, 1, "fenced"}}, // I4
+		"in order": {{0, 0, 3, "accepted"}, {0, 3, 1, "accepted"}, {0, 4, 2, "accepted"}},
+		// older state may have been evicted
+		"the first may be anything": {{5, 77, 1, "accepted"}, {5, 78, 1, "accepted"}},
+		"again":                     {{0, 0, 3, "accepted"}, {0, 0, 3, "duplicate of 0"}, {0, 3, 1, "accepted"}, {0, 0, 3, "duplicate of 0"}},
+		"a gap":                     {{0, 0, 3, "accepted"}, {0, 4, 1, "out of order"}, {0, 3, 1, "accepted"}},
+		"a partial duplicate":       {{0, 0, 3, "accepted"}, {0, 0, 2, "out of order"}, {0, 1, 2, "out of order"}},
+		"sequence wraparound":       {{0, math.MaxInt32 - 1, 3, "accepted"}, {0, 1, 1, "accepted"}, {0, math.MaxInt32 - 1, 3, "duplicate of 0"}},
+		// I4
+		"without sequences":               {{3, -1, 3, "accepted"}, {3, -1, 3, "accepted"}, {2, -1, 1, "fenced"}, {4, -1, 1, "accepted"}, {3, -1, 1, "fenced"}},
 		"an older epoch":                  {{3, 0, 1, "accepted"}, {2, 1, 1, "fenced"}, {2, 0, 1, "fenced"}},
 		"a newer epoch begins at 0":       {{3, 0, 9, "accepted"}, {4, 9, 1, "out of order"}, {4, 0, 1, "accepted"}, {4, 1, 1, "accepted"}},
 		"a newer epoch resets the window": {{3, 0, 1, "accepted"}, {4, 0, 1, "accepted"}, {4, 0, 1, "duplicate of 1"}, {3, 0, 1, "fenced"}},

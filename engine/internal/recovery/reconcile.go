@@ -109,7 +109,8 @@ func (r *recovery) extend(s *commit.LogState) error {
 		}
 		if base > s.Segment {
 			if s.Placing { // the segment that ends here may be padded
-				if err := r.truncateSegment(f, *s); err != nil && !errors.Is(err, fault.ErrCorrupt) { // opening the log reports that
+				// opening the log reports that
+				if err := r.truncateSegment(f, *s); err != nil && !errors.Is(err, fault.ErrCorrupt) {
 					return err
 				}
 			}

@@ -5,7 +5,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/index"
 )
 
-// Draft is a seal computed from the batches as they are appended, so that Build need not read the .log. It is not safe for concurrent use.
+// Draft is a seal computed from the batches as they are appended, so that Build need not read the .log. It is not safe
+// for concurrent use.
 type Draft struct {
 	h       Header
 	tracker index.Tracker

@@ -335,8 +335,8 @@ func FuzzOpenSealed(f *testing.F) {
 	})
 }
 
-// BenchmarkOpen opens 1,000 segments, each with the index of 10 MiB of log (2,600 entries), by their seals and by scanning their headers.
-// heap-B is what the open segments hold of the heap.
+// BenchmarkOpen opens 1,000 segments, each with the index of 10 MiB of log (2,600 entries), by their seals and by
+// scanning their headers. heap-B is what the open segments hold of the heap.
 func BenchmarkOpen(b *testing.B) {
 	const segments = 1000
 	d, dir := disk.OS{}, b.TempDir()

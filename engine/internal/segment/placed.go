@@ -14,15 +14,16 @@ type direct struct {
 	noDraft bool
 }
 
-// The draft is dropped when it has more index entries than one for each draftBytesPerPoint, beyond the first draftPoints. That bounds it
-// to 4 MiB for a GiB, and saves the checksums for logs of small batches, which the page cache holds.
+// The draft is dropped when it has more index entries than one for each draftBytesPerPoint, beyond the first
+// draftPoints. That bounds it to 4 MiB for a GiB, and saves the checksums for logs of small batches, which the page
+// cache holds.
 const (
 	draftBytesPerPoint = 8 << 10
 	draftPoints        = 128
 )
 
-// Draft adds the batch at pos to the segment's seal. A batch may be added twice. If the segment has had a direct write and every batch
-// was added, Seal does not read the file. Only the goroutine that writes the segment may call it.
+// Draft adds the batch at pos to the segment's seal. A batch may be added twice. If the segment has had a direct write
+// and every batch was added, Seal does not read the file. Only the goroutine that writes the segment may call it.
 func (s *Segment) Draft(b batch.Batch, pos int64) {
 	if s.draft == nil && pos == 0 && !s.noDraft {
 		s.draft = seal.NewDraft(s.Base, s.interval)

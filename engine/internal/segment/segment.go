@@ -181,7 +181,8 @@ func (s *Segment) Release() error {
 	return errors.Join(err, s.file.Close())
 }
 
-// Append makes the batch at position Size, which was just written, readable; h needs to hold its header only, size is the whole batch's.
+// Append makes the batch at position Size, which was just written, readable; h needs to hold its header only, size is
+// the whole batch's.
 func (s *Segment) Append(h batch.Batch, size int64) {
 	s.mustBeActive(s.Path, "append to")
 	if at := len(s.prefixes.groups); s.add(h, size) {

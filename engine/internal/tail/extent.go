@@ -24,7 +24,8 @@ func (x *Extent) evicted() bool { return x.chunk.generation.Load() != x.ref.gene
 // Extents is a list of extents in offset order. There may be gaps between them. The log's lock guards it.
 type Extents []Extent
 
-// Add appends an extent and drops evicted ones from the front, so that the size of the cache bounds the length of the list.
+// Add appends an extent and drops evicted ones from the front, so that the size of the cache bounds the length of the
+// list.
 func (xs *Extents) Add(x Extent) {
 	list := *xs
 	for len(list) > 0 && list[0].evicted() {
@@ -63,8 +64,9 @@ func (p *Pinned) Release() {
 	p.Bufs, p.chunks, p.Size = p.Bufs[:0], p.chunks[:0], 0
 }
 
-// Read pins batches into the empty p, beginning with the one that holds from: those that end at or below end, up to maxBytes but at
-// least one. It stops at a gap between extents and at an evicted one. It returns the offset after the last batch pinned.
+// Read pins batches into the empty p, beginning with the one that holds from: those that end at or below end, up to
+// maxBytes but at least one. It stops at a gap between extents and at an evicted one. It returns the offset after the
+// last batch pinned.
 func (xs Extents) Read(p *Pinned, from, end batch.Offset, maxBytes int) (next batch.Offset) {
 	next = from
 	for i := sort.Search(len(xs), func(i int) bool { return xs[i].Next > from }); i < len(xs) && xs[i].Base <= next; i++ {
@@ -89,8 +91,8 @@ func (xs Extents) Read(p *Pinned, from, end batch.Offset, maxBytes int) (next ba
 	return next
 }
 
-// slice returns the batches of b within [from, end) that fit into maxBytes, and the offset after them. With atLeastOne the first
-// batch may be larger.
+// slice returns the batches of b within [from, end) that fit into maxBytes, and the offset after them. With atLeastOne
+// the first batch may be larger.
 func slice(b []byte, from, end batch.Offset, maxBytes int, atLeastOne bool) (run []byte, next batch.Offset) {
 	lo, hi := 0, 0
 	for hi < len(b) {

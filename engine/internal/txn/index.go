@@ -8,7 +8,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// MaxAborted is how many entries an Index may have before its segment should be rolled, which bounds it to 32 MiB of heap.
+// MaxAborted is how many entries an Index may have before its segment should be rolled, which bounds it to 32 MiB of
+// heap.
 const MaxAborted = 1 << 20
 
 // Aborted is an aborted transaction. Consumers must skip its producer's transactional records in [First, Last).

@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestKafkaRebuildsTheSame: testdata holds three segments of one log and the .txnindex files that Kafka 3.9.1 (LogSegment.recover, run on
-// the segments alone) made for them. Some transactions go from one segment to the next.
+// TestKafkaRebuildsTheSame: testdata holds three segments of one log and the .txnindex files that Kafka 3.9.1
+// (LogSegment.recover, run on the segments alone) made for them. Some transactions go from one segment to the next.
 func TestKafkaRebuildsTheSame(t *testing.T) {
 	const dir = "testdata/kafka-3.9.1"
 	var table Table

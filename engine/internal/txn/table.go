@@ -191,7 +191,8 @@ func (t *Table) Of(id batch.ProducerID) (o Open, ok bool) {
 	return o, false
 }
 
-// Each calls f for every open transaction, in the order of first offsets, until f returns false. f must not change the Table.
+// Each calls f for every open transaction, in the order of first offsets, until f returns false. f must not change the
+// Table.
 func (t *Table) Each(f func(Open) bool) {
 	for n := t.oldest; n != nil && f(n.Open); n = n.newer {
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// coldBytes is the size of the file that the cold reads go to; every block is read at most once between two drops of the cache.
+// coldBytes is the size of the file that the cold reads go to; every block is read at most once between two drops of
+// the cache.
 const coldBytes = 512 << 20
 
 const fadviseDontNeed = 4 // POSIX_FADV_DONTNEED

@@ -33,11 +33,11 @@ func (s *FS) NewQueue() disk.Queue {
 	return &commitQueue{q: q, onFailure: onFailure}
 }
 
-// commitQueue is a disk.Queue on a ring. Its owner submits and reaps, so there is no lock and no hand-off to another goroutine. The owner
-// keeps the files open (U8).
+// commitQueue is a disk.Queue on a ring. Its owner submits and reaps, so there is no lock and no hand-off to another
+// goroutine. The owner keeps the files open (U8).
 //
-// The ring only does the common case. An operation that did not run, and a write that was short, are repeated whole by a system call.
-// An error is never retried (U6).
+// The ring only does the common case. An operation that did not run, and a write that was short, are repeated whole by
+// a system call. An error is never retried (U6).
 type commitQueue struct {
 	q         queue
 	onFailure func(error)

@@ -24,7 +24,8 @@ var errStopped = errors.New("stopped")
 // errPlain marks an operation that a plain system call must do or finish before its batch returns.
 var errPlain = errors.New("not done by the ring")
 
-// request is one operation for the queue: a read into buf, a write of vec, or else a sync of length bytes (0: the whole file).
+// request is one operation for the queue: a read into buf, a write of vec, or else a sync of length bytes (0: the whole
+// file).
 type request struct {
 	fd      int
 	buf     []byte
@@ -60,8 +61,8 @@ type queue interface {
 	exit()
 }
 
-// FS is a disk.FS and disk.BatchReader on a ring. It is safe for concurrent use. Files that it created or opened go through
-// the ring; a batch may hold others, which are read by their own ReadAt.
+// FS is a disk.FS and disk.BatchReader on a ring. It is safe for concurrent use. Files that it created or opened go
+// through the ring; a batch may hold others, which are read by their own ReadAt.
 type FS struct {
 	disk.FS // handles the synchronous operations
 

@@ -24,7 +24,8 @@ type ring struct {
 	g    *giouring.Ring
 	cqes [64]*giouring.CompletionQueueEvent // scratch space for reap
 
-	// poll is a second descriptor of the ring in the runtime's poller: the reaper parks there like on a socket, without a thread.
+	// poll is a second descriptor of the ring in the runtime's poller: the reaper parks there like on a socket, without
+	// a thread.
 	poll    *os.File
 	raw     syscall.RawConn
 	ready   func(uintptr) bool // reports completions; created once, so that wait does not allocate

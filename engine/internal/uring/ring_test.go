@@ -51,8 +51,8 @@ func TestSQEIsCleared(t *testing.T) {
 	}
 }
 
-// TestReadAfterSyncInTheSameSlot does the same with the kernel: on a ring of one entry a read after an fdatasync would carry its
-// flag, which for a read is RWF_HIPRI, and be refused.
+// TestReadAfterSyncInTheSameSlot does the same with the kernel: on a ring of one entry a read after an fdatasync would
+// carry its flag, which for a read is RWF_HIPRI, and be refused.
 func TestReadAfterSyncInTheSameSlot(t *testing.T) {
 	s, err := Open(disk.OS{}, 1)
 	if err != nil {
@@ -191,7 +191,8 @@ func TestNothingLeaks(t *testing.T) {
 	if after := descriptors(t); after != before {
 		t.Errorf("%d descriptors before, %d after", before, after)
 	}
-	for deadline := time.Now().Add(time.Minute); runtime.NumGoroutine() > goroutines; runtime.Gosched() { // one may be about to return
+	// one may be about to return
+	for deadline := time.Now().Add(time.Minute); runtime.NumGoroutine() > goroutines; runtime.Gosched() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d goroutines before, %d after", goroutines, runtime.NumGoroutine())
 		}
