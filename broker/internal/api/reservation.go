@@ -174,7 +174,12 @@ func (r *request) decodeWithin(fixed, each int, decode func(most int) (elements 
 		return err
 	}
 	most := min(max((r.largest()-fixed)/each, 0), mostNamed)
-	for bound := fewElements; ; bound *= 4 {
+	hot := r.memory.prepaid > 0
+	bound := fewElements
+	if hot { // a producer or consumer names about as much as last time
+		bound = max(bound, r.session.named+r.session.named/8)
+	}
+	for ; ; bound *= 4 {
 		bound = min(bound, most, len(r.body))
 		if bound > fewElements || fixed > bodyCopies*smallBody {
 			r.memory.tryResize(0)
@@ -185,6 +190,9 @@ func (r *request) decodeWithin(fixed, each int, decode func(most int) (elements 
 		elements, err := decode(bound)
 		switch {
 		case err == nil:
+			if hot {
+				r.session.named = elements
+			}
 			return r.resize(fixed + min(elements, bound)*each)
 		case !errors.Is(err, wire.ErrBudget) || bound == len(r.body) || bound == mostNamed:
 			return err

@@ -30,6 +30,7 @@ type session struct {
 
 	account *memory.Account // nil: requests reserve nothing
 	lease   *memory.Lease   // of the request that is being begun
+	named   int             // elements of its last Produce or Fetch request
 }
 
 // become has the requests from now on be those of id. It is the reader's, too.
