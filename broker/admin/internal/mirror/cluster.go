@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -104,14 +103,13 @@ func (c *Cluster) metadata(ctx context.Context, names ...string) (metadata, erro
 	return m, nil
 }
 
-// probeName returns a name that no resource has, so that only a wildcard ACL or a superuser is authorized for it.
-func probeName() string { return "streambus-mirror-probe-" + rand.Text() }
+// probeName is a name that no resource has, so that only a wildcard ACL or a superuser is authorized for it.
+const probeName = "__streambus_mirror_probe"
 
 // seesAllTopics reports whether the principal may describe any topic. Metadata omits the others silently.
 func (c *Cluster) seesAllTopics(ctx context.Context) (bool, error) {
-	name := probeName()
-	m, err := c.metadata(ctx, name)
-	return m.topics[name] == nil || !denied(m.topics[name].err), err
+	m, err := c.metadata(ctx, probeName)
+	return m.topics[probeName] == nil || !denied(m.topics[probeName].err), err
 }
 
 // routed is anything that is addressed to the leader of a partition.

@@ -28,17 +28,15 @@ func (c *Cluster) listGroups(ctx context.Context) (map[string]bool, error) {
 
 // checkSeesAllGroups returns an error if listGroups may omit groups, which brokers do silently.
 func (c *Cluster) checkSeesAllGroups(ctx context.Context) error {
-	name := probeName()
-	probe := c.fetchOffsets(ctx, []string{name})[name].err
-	if !denied(probe) {
-		return probe
-	}
 	// DescribeACLs needs the same permission as listing all groups, and says so when it is missing.
-	_, err := c.describeACLs(ctx, &name)
+	_, err := c.describeACLs(ctx, new(probeName))
 	if err == nil || errors.Is(err, kerr.SecurityDisabled) {
 		return nil
 	}
 	if !permanent(err) {
+		return err
+	}
+	if err := c.fetchOffsets(ctx, []string{probeName})[probeName].err; !denied(err) {
 		return err
 	}
 	return c.wrap(kerr.GroupAuthorizationFailed, "list all groups", "DESCRIBE on the cluster or on group *; "+
