@@ -285,7 +285,7 @@ fuzz: ## run every fuzz function of the module for FUZZTIME=30s each; FUZZ=regex
 
 .PHONY: docs
 docs: ## write the pages in docs/ that are made from the programs, the tables in the code and bench/results
-	$(GO) test -count=1 ./broker/cmd/streambus ./broker/internal/stat ./broker/internal/api -run '^Test(Docs|Served)$$' -rewrite
+	$(GO) test -count=1 ./broker/cmd/streambus ./broker/internal/metrics ./broker/internal/api -run '^Test(Docs|Served)$$' -rewrite
 	$(GO) test -count=1 ./broker/clients -run '^Test(Docs|Odd)$$' -rewrite
 	$(GO) test -count=1 ./loadscript/internal/script/docgen ./loadscript/cmd/loadscript -run '^Test(Page|Docs)$$' -update
 	$(GO) run ./tools/benchreport docs

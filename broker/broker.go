@@ -13,14 +13,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/api"
 	"github.com/streambus/streambus/broker/internal/audit"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/console"
 	"github.com/streambus/streambus/broker/internal/failpoint"
+	"github.com/streambus/streambus/broker/internal/httpd"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/partition"
 	"github.com/streambus/streambus/broker/internal/quota"
-	"github.com/streambus/streambus/broker/internal/stat"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
@@ -56,8 +56,8 @@ type Broker struct {
 	now     func() time.Time // the wall clock: what is stamped, shown, and compared with stamps. Durations are measured by time.Now
 	memory  memory.Plan
 	health  *health
-	stats   *stat.Gatherer
-	console *console.Server   // nil: off
+	stats   *metrics.Gatherer
+	console *httpd.Server     // nil: off
 	points  *failpoint.Points // nil: off
 
 	engine       *engine.Engine
@@ -89,7 +89,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 		b.health.dir = o.Config.DataDir()
 	}
 	version, goVersion := buildVersion()
-	b.stats = stat.New(version, goVersion, b.health.state)
+	b.stats = metrics.New(version, goVersion, b.health.state)
 	b.memory = divideMemory(o.Config, o.Logger)
 	var err error
 	if b.console, err = openConsole(o, b.health, b.stats, b.doors.certificate(httpName), b.audit); err != nil {
@@ -129,7 +129,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	if reserve == 0 {
 		reserve = -1 // the engine's word for none
 	}
-	b.health.enter(stat.Recovering)
+	b.health.enter(metrics.Recovering)
 	b.engine, err = engine.Open(ctx, engine.Options{
 		Replayed: func(n int) { b.health.replayed.Store(int64(n)) },
 		Dir:      c.DataDir(), FS: b.o.FS, IO: c.Value("disk.io").Raw, Logger: b.o.Logger, ReserveBytes: reserve,
@@ -213,7 +213,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	}
 	endpoints := b.doors.endpoints()
 	bound, told := b.doors.addresses(endpoints)
-	requests := &stat.Requests{}
+	requests := &metrics.Requests{}
 	responses := memory.NewPool(b.memory.Responses)
 	handlers := api.New(api.Options{
 		Memory: responses,
@@ -250,7 +250,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	if len(b.doors.certificates) > 0 {
 		b.rounds.every(certificatesInterval, func() { b.doors.look(b.o.Logger, b.now, false) })
 	}
-	b.stats.Attach(&stat.Sources{
+	b.stats.Attach(&metrics.Sources{
 		NodeID: int32(c.Int("node.id")), Address: endpoints[b.doors.listeners[0].Name].String(),
 		Engine: b.engine, Topics: b.topics.Catalog, Groups: b.coordinators.groups, Listen: b.server, Requests: requests, Certificates: b.doors.ends, Audit: b.audit,
 		Cluster: b.others.counted(), Responses: responses,
@@ -266,7 +266,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		disk := stall{log: b.o.Logger}
 		b.rounds.every(time.Second, func() { disk.look(b.engine.Flushing(), time.Now()) })
 	}
-	b.health.enter(stat.Ready)
+	b.health.enter(metrics.Ready)
 	s := b.engine.Summary()
 	recovery := "clean"
 	if !s.Clean {
@@ -339,7 +339,7 @@ func (b *Broker) Close() error {
 }
 
 func (b *Broker) close() (err error) {
-	b.health.enter(stat.Draining)
+	b.health.enter(metrics.Draining)
 	if b.engine != nil { // requests, groups and transactions may wait for room on the disk
 		defer time.AfterFunc(DrainTimeout, b.engine.Hurry).Stop()
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/metrics"
 )
 
 // certificatesInterval is how often the files are looked at. Kubernetes swaps folders and network mounts say nothing, so nobody could tell.
@@ -165,10 +165,10 @@ func (d *doors) look(log *slog.Logger, now func() time.Time, insist bool) {
 }
 
 // ends are the certificates as metrics show them.
-func (d *doors) ends() []stat.Certificate {
-	out := make([]stat.Certificate, len(d.certificates))
+func (d *doors) ends() []metrics.Certificate {
+	out := make([]metrics.Certificate, len(d.certificates))
 	for i, c := range d.certificates {
-		out[i] = stat.Certificate{Listener: c.listener, ReloadFailed: c.keeper.Failed()}
+		out[i] = metrics.Certificate{Listener: c.listener, ReloadFailed: c.keeper.Failed()}
 		out[i].Server, out[i].CA = c.keeper.Identity().Expiry()
 	}
 	return out

@@ -14,13 +14,13 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/audit"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/console"
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/httpd"
+	"github.com/streambus/streambus/broker/internal/metrics"
 )
 
 // openConsole starts the HTTP listener; nil: there is to be none. An address that nobody has chosen is not worth refusing to start for. x is its
 // certificate, where it has one.
-func openConsole(o Options, h *health, s *stat.Gatherer, x *certificate, a *audit.Log) (*console.Server, error) {
+func openConsole(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audit.Log) (*httpd.Server, error) {
 	e, on, chosen := o.Config.HTTP()
 	if !on {
 		return nil, nil
@@ -46,9 +46,9 @@ func openConsole(o Options, h *health, s *stat.Gatherer, x *certificate, a *audi
 		return nil, fmt.Errorf("%w for HTTP on %s: %w; choose another address (--set http.listeners=http://%s) or none (--set http.listeners=)",
 			ErrListen, e.Addr(), err, "127.0.0.1:PORT")
 	}
-	c := console.Options{
+	c := httpd.Options{
 		Source: h, Own: s.Own(), Kafka: s.Kafka(), Pprof: o.Config.Bool("http.pprof.enable"), Loopback: e.Loopback(), Logger: o.Logger,
-		Token: console.Token{File: token},
+		Token: httpd.Token{File: token},
 	}
 	if x != nil {
 		c.TLS = x.keeper.Config
@@ -59,18 +59,18 @@ func openConsole(o Options, h *health, s *stat.Gatherer, x *certificate, a *audi
 			return slices.Contains(o.Config.Value("http.hosts").Items, name) || x.keeper.Identity().Certificate.Leaf.VerifyHostname(name) == nil
 		}
 	}
-	served := console.Serve(ln, c)
+	served := httpd.Serve(ln, c)
 	o.Logger.Info("health and metrics are served", "http", served.Addr())
 	return served, nil
 }
 
 // checkHTTPToken reads http.token.file. An empty file is only a warning, because a token written later takes effect.
 func checkHTTPToken(c *config.Config) (warning string, err error) {
-	token := console.Token{File: c.Value("http.token.file").Raw}
+	token := httpd.Token{File: c.Value("http.token.file").Raw}
 	if token.File == "" {
 		return "", nil
 	}
-	if _, err := token.Read(); errors.Is(err, console.ErrEmptyToken) {
+	if _, err := token.Read(); errors.Is(err, httpd.ErrEmptyToken) {
 		return "http.token.file: " + err.Error(), nil
 	} else if err != nil {
 		return "", fmt.Errorf("%w: http.token.file: %w", config.ErrInvalid, err)
@@ -81,7 +81,7 @@ func checkHTTPToken(c *config.Config) (warning string, err error) {
 // consoleTimeout is how long a scrape under way may take when the broker is down.
 const consoleTimeout = 2 * time.Second
 
-func closeConsole(s *console.Server) error {
+func closeConsole(s *httpd.Server) error {
 	if s == nil {
 		return nil
 	}

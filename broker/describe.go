@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/authn/jwks"
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/login/jwks"
 )
 
 // Describe says in a line for each listener of a configuration where it is, what is spoken there, how clients show who they are, and what they

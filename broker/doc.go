@@ -16,8 +16,8 @@
 //	internal/txn       transactions: who owns an id, what it is part of, how it ends
 //	internal/meta      the metadata, as a log of records
 //	internal/quota     how long a client is held up that uses more than it was granted
-//	internal/stat      the numbers of all packages, as Prometheus metrics
-//	internal/console   HTTP: health, readiness, metrics; open before recovery begins
+//	internal/metrics      the numbers of all packages, as Prometheus metrics
+//	internal/httpd   HTTP: health, readiness, metrics; open before recovery begins
 //	internal/failpoint a slow or full disk, or a wrong clock, at the word of whoever started the broker to break it; off otherwise
 //
 // Broker itself has the order of things. What needs more than a few lines of its own to be put together is a type here:

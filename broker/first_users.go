@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/streambus/streambus/broker/internal/authn"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/login"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/tools/textfile"
 )
@@ -22,7 +22,7 @@ func readBootstrapUsers(path string) (all []meta.ScramUpsert, names []string, er
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %s: %w", config.ErrInvalid, bootstrapUsersKey, err)
 	}
-	if all, names, err = login.ParseUsers(string(text)); err != nil {
+	if all, names, err = authn.ParseUsers(string(text)); err != nil {
 		return nil, nil, fmt.Errorf("%w: %s: %s: %w", config.ErrInvalid, bootstrapUsersKey, path, err)
 	}
 	return all, names, nil

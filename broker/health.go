@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/api"
-	"github.com/streambus/streambus/broker/internal/console"
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/httpd"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine"
 	"golang.org/x/sys/unix"
@@ -19,7 +19,7 @@ import (
 // health says what the broker is at, to the HTTP listener. It is there before anything else and takes no lock.
 type health struct {
 	dir      string // "": not a directory of the operating system
-	stage    atomic.Pointer[stat.State]
+	stage    atomic.Pointer[metrics.State]
 	engine   atomic.Pointer[engine.Engine]
 	topics   atomic.Pointer[topics.Catalog]
 	replayed atomic.Int64                  // group commits
@@ -30,21 +30,21 @@ type health struct {
 
 func newHealth(dir string) *health {
 	h := &health{dir: dir}
-	h.enter(stat.Starting)
+	h.enter(metrics.Starting)
 	return h
 }
 
-func (h *health) enter(s stat.State) { h.stage.Store(&s) }
+func (h *health) enter(s metrics.State) { h.stage.Store(&s) }
 
 // state is what counts of the stage and the disk.
-func (h *health) state() stat.State {
+func (h *health) state() metrics.State {
 	if e := h.engine.Load(); e != nil && e.Err() != nil {
-		return stat.Failed
+		return metrics.Failed
 	}
 	return *h.stage.Load()
 }
 
-// Alive implements console.Source. The directory is asked for, not written to: a probe must not wait for a disk that is busy.
+// Alive implements httpd.Source. The directory is asked for, not written to: a probe must not wait for a disk that is busy.
 func (h *health) Alive() error {
 	e := h.engine.Load()
 	if e == nil {
@@ -67,36 +67,36 @@ func (h *health) writable() error {
 	return nil
 }
 
-// Ready implements console.Source.
-func (h *health) Ready() console.Readiness {
+// Ready implements httpd.Source.
+func (h *health) Ready() httpd.Readiness {
 	s := h.state()
-	r := console.Readiness{State: string(s)}
+	r := httpd.Readiness{State: string(s)}
 	switch s {
-	case stat.Starting:
-		r.Reasons = []console.Reason{{Code: "starting", Message: "the data directory is being opened"}}
-	case stat.Recovering:
-		r.Reasons = []console.Reason{{Code: "recovering", Message: "what was acknowledged before is being brought back; this takes as long as there is to read"}}
+	case metrics.Starting:
+		r.Reasons = []httpd.Reason{{Code: "starting", Message: "the data directory is being opened"}}
+	case metrics.Recovering:
+		r.Reasons = []httpd.Reason{{Code: "recovering", Message: "what was acknowledged before is being brought back; this takes as long as there is to read"}}
 		r.Progress = map[string]any{"group_commits_replayed": h.replayed.Load()}
 		if e := h.engine.Load(); e != nil {
 			r.Progress["logs_open"], r.Progress["logs"] = e.Opened()
 		}
 		if why := h.waiting(); why != "" {
-			r.Reasons = []console.Reason{{Code: "waiting_for_brokers", Message: "this broker waits: " + why}}
+			r.Reasons = []httpd.Reason{{Code: "waiting_for_brokers", Message: "this broker waits: " + why}}
 		}
-	case stat.Draining:
-		r.Reasons = []console.Reason{{Code: "draining", Message: "the broker is going down: requests under way are answered, new ones are not taken"}}
-	case stat.Failed:
-		r.Reasons = []console.Reason{{Code: "disk_failed", Message: h.engine.Load().Err().Error() + "; restart the broker, so that it recovers"}}
+	case metrics.Draining:
+		r.Reasons = []httpd.Reason{{Code: "draining", Message: "the broker is going down: requests under way are answered, new ones are not taken"}}
+	case metrics.Failed:
+		r.Reasons = []httpd.Reason{{Code: "disk_failed", Message: h.engine.Load().Err().Error() + "; restart the broker, so that it recovers"}}
 	}
-	if err := h.Alive(); err != nil && s != stat.Failed {
-		r.Reasons = append(r.Reasons, console.Reason{Code: "disk_unwritable", Message: err.Error()})
+	if err := h.Alive(); err != nil && s != metrics.Failed {
+		r.Reasons = append(r.Reasons, httpd.Reason{Code: "disk_unwritable", Message: err.Error()})
 	}
-	if n := h.catchingUp(); s == stat.Ready && n > 0 {
-		r.Reasons = append(r.Reasons, console.Reason{Code: "catching_up", Message: fmt.Sprintf("%d partitions lack records that were written while this broker was away; do not stop another broker yet", n)})
+	if n := h.catchingUp(); s == metrics.Ready && n > 0 {
+		r.Reasons = append(r.Reasons, httpd.Reason{Code: "catching_up", Message: fmt.Sprintf("%d partitions lack records that were written while this broker was away; do not stop another broker yet", n)})
 	}
 	r.Ready = len(r.Reasons) == 0
-	if why := h.waiting(); s == stat.Ready && why != "" {
-		r.Reasons = append(r.Reasons, console.Reason{Code: "no_controller", Message: why})
+	if why := h.waiting(); s == metrics.Ready && why != "" {
+		r.Reasons = append(r.Reasons, httpd.Reason{Code: "no_controller", Message: why})
 	}
 	r.Reasons = append(r.Reasons, h.ailments()...)
 	return r
@@ -125,28 +125,28 @@ func (h *health) catchingUp() int {
 }
 
 // ailments are what is wrong though the broker serves: whoever sent it no traffic for that would take away the rest, and the way to mend it.
-func (h *health) ailments() (all []console.Reason) {
+func (h *health) ailments() (all []httpd.Reason) {
 	e := h.engine.Load()
 	if e == nil {
 		return nil
 	}
 	if owed := e.Flushing(); owed > hangsAfter {
-		all = append(all, console.Reason{Code: "disk_hangs", Message: fmt.Sprintf("the disk has not answered for %v: clients that write wait until it does; see dmesg and iostat -x 1", owed.Round(time.Second))})
+		all = append(all, httpd.Reason{Code: "disk_hangs", Message: fmt.Sprintf("the disk has not answered for %v: clients that write wait until it does; see dmesg and iostat -x 1", owed.Round(time.Second))})
 	}
 	for _, l := range e.Lacks() {
 		code := "disk_full"
 		if errors.Is(l.Err, engine.ErrScarce) {
 			code = "files_exhausted"
 		}
-		all = append(all, console.Reason{Code: code, Message: fmt.Sprintf("since %s: %v", l.Since.UTC().Format(time.RFC3339), l.Err)})
+		all = append(all, httpd.Reason{Code: code, Message: fmt.Sprintf("since %s: %v", l.Since.UTC().Format(time.RFC3339), l.Err)})
 	}
 	if t := h.topics.Load(); t != nil {
 		if n := t.Offline(); n > 0 {
-			all = append(all, console.Reason{Code: "partitions_offline", Message: fmt.Sprintf("%d damaged partitions are not served; the log of the start names them, and says what to do", n)})
+			all = append(all, httpd.Reason{Code: "partitions_offline", Message: fmt.Sprintf("%d damaged partitions are not served; the log of the start names them, and says what to do", n)})
 		}
 	}
 	if n := e.Damaged(); n > 0 {
-		all = append(all, console.Reason{Code: "records_damaged", Message: fmt.Sprintf("%d stretches of records are damaged and not served; the log names them, and says what to do", n)})
+		all = append(all, httpd.Reason{Code: "records_damaged", Message: fmt.Sprintf("%d stretches of records are damaged and not served; the log names them, and says what to do", n)})
 	}
 	return all
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/immutable"
 	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/disk"
 )
@@ -18,9 +18,9 @@ import (
 func TestEveryStageHasItsReason(t *testing.T) {
 	h := newHealth("")
 	for _, c := range []struct {
-		stage stat.State
+		stage metrics.State
 		code  string
-	}{{stat.Starting, "starting"}, {stat.Recovering, "recovering"}, {stat.Ready, ""}, {stat.Draining, "draining"}} {
+	}{{metrics.Starting, "starting"}, {metrics.Recovering, "recovering"}, {metrics.Ready, ""}, {metrics.Draining, "draining"}} {
 		h.enter(c.stage)
 		r := h.Ready()
 		if r.Ready != (c.code == "") || r.State != string(c.stage) || r.Ready != (len(r.Reasons) == 0) {
@@ -39,7 +39,7 @@ func TestEveryStageHasItsReason(t *testing.T) {
 func TestUnwritableDirectoryIsTold(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	h := newHealth(dir)
-	h.enter(stat.Ready)
+	h.enter(metrics.Ready)
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 64 << 10, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func TestAFullDiskIsAReason(t *testing.T) {
 	for errno, code := range map[error]string{syscall.ENOSPC: "disk_full", syscall.EMFILE: "files_exhausted"} {
 		h := newHealth("")
 		e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", CommitFileBytes: 64 << 10, ReserveBytes: -1, FS: disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
-			if op == "mkdir" && h.state() == stat.Ready {
+			if op == "mkdir" && h.state() == metrics.Ready {
 				return errno
 			}
 			return nil
@@ -75,7 +75,7 @@ func TestAFullDiskIsAReason(t *testing.T) {
 		}
 		defer e.Close()
 		h.engine.Store(e)
-		h.enter(stat.Ready)
+		h.enter(metrics.Ready)
 		if r := h.Ready(); !r.Ready || len(r.Reasons) > 0 {
 			t.Errorf("%+v", r)
 		}
@@ -96,7 +96,7 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 	h, missing := newHealth(""), 2
 	count := func() int { return missing }
 	h.behind.Store(&count)
-	h.enter(stat.Ready)
+	h.enter(metrics.Ready)
 	if r := h.Ready(); r.Ready || len(r.Reasons) != 1 || r.Reasons[0].Code != "catching_up" {
 		t.Errorf("%+v", r)
 	}

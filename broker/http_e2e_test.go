@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -119,7 +119,7 @@ func everyNameIsDocumented(t *testing.T, metrics string) {
 			t.Errorf("%s (%s) is served and not documented", m[1], m[2])
 		}
 	}
-	for _, d := range append(append([]*stat.Def{}, stat.Own...), stat.Kafka...) {
+	for _, d := range append(append([]*metrics.Def{}, metrics.Own...), metrics.Kafka...) {
 		if !served[d.Name] {
 			t.Errorf("%s is documented and not served", d.Name)
 		}

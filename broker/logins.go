@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/authn"
+	"github.com/streambus/streambus/broker/internal/authn/jwks"
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/broker/internal/login"
-	"github.com/streambus/streambus/broker/internal/login/jwks"
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
@@ -37,7 +37,7 @@ type users interface {
 // byListener gives how the clients of each listener log in; those of a listener that is not among them do not.
 func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) {
 	c, out := l.config, map[string]*api.Login{}
-	var desk *login.Desk
+	var desk *authn.Desk
 	for _, door := range c.Listeners() {
 		if !door.Protocol.SASL() {
 			continue
@@ -47,7 +47,7 @@ func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) 
 			if err != nil {
 				return nil, err
 			}
-			desk = login.New(login.Options{Verifiers: l.store, Secret: secret[:], Hashings: max(runtime.GOMAXPROCS(0)/2, 1)})
+			desk = authn.New(authn.Options{Verifiers: l.store, Secret: secret[:], Hashings: max(runtime.GOMAXPROCS(0)/2, 1)})
 		}
 		x := &api.Login{
 			Desk: desk, Protocol: string(door.Protocol), Mechanisms: c.For(door.Name, "sasl.enabled.mechanisms").Items,
@@ -70,7 +70,7 @@ func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) 
 }
 
 // tokens returns a listener's OAUTHBEARER validator. Its keys are refreshed until the broker closes.
-func (l *logins) tokens(ctx context.Context, listener config.Listener) (*login.Tokens, error) {
+func (l *logins) tokens(ctx context.Context, listener config.Listener) (*authn.Tokens, error) {
 	o, err := jwksOptions(l.config, listener)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (l *logins) tokens(ctx context.Context, listener config.Listener) (*login.T
 	}
 	l.keys = append(l.keys, keys)
 	get := func(key string) config.Value { return l.config.OAuth(listener, key) }
-	return &login.Tokens{
+	return &authn.Tokens{
 		Keys: keys, Issuer: get("sasl.oauthbearer.expected.issuer").Raw, Audiences: get("sasl.oauthbearer.expected.audience").Items,
 		AnyIssuer: get("sasl.oauthbearer.allow.unverified.issuer").On, AnyAudience: get("sasl.oauthbearer.allow.unverified.audience").On,
 		Subject: get("sasl.oauthbearer.sub.claim.name").Raw, Prefix: get("sasl.oauthbearer.principal.prefix").Raw,

@@ -5,18 +5,18 @@ import (
 
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
 
 // counted is what metrics say of the others; nil: there are none.
-func (o *others) counted() *stat.Cluster {
+func (o *others) counted() *metrics.Cluster {
 	if o == nil {
 		return nil
 	}
 	s := o.topics.Store()
-	return &stat.Cluster{
+	return &metrics.Cluster{
 		Image: s.Image, Decides: s.Decides, Received: o.copies.Received, Ends: o.ends,
 		Controlled: func() bool { return o.cluster.Controller() != meta.NoBroker },
 	}
@@ -25,7 +25,7 @@ func (o *others) counted() *stat.Cluster {
 // endsVersion is the version of ListOffsets that brokers speak to each other.
 const endsVersion = 7
 
-// ends is stat.Cluster.Ends. What the leader does not say for whatever reason is not known.
+// ends is metrics.Cluster.Ends. What the leader does not say for whatever reason is not known.
 func (o *others) ends(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
 	address := addressOf(o.topics.Store().Image(), leader)
 	var answer wire.ListOffsetsResponse

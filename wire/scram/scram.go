@@ -1,4 +1,4 @@
-// Package scram logs clients in by SCRAM. It is franz-go's, but for a server that would keep them busy. The broker's side is broker/internal/login.
+// Package scram logs clients in by SCRAM. It is franz-go's, but for a server that would keep them busy. The broker's side is broker/internal/authn.
 package scram
 
 import (

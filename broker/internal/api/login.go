@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/authn"
 	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/broker/internal/login"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -24,7 +24,7 @@ import (
 
 // Login is how the clients of a listener log in.
 type Login struct {
-	Desk         *login.Desk
+	Desk         *authn.Desk
 	Protocol     string                   // that the clients need, for the log
 	Mechanisms   []string                 // that are taken, the best first
 	MaxLife      map[string]time.Duration // until re-authentication, by mechanism; 0: never
@@ -43,7 +43,7 @@ type entry struct {
 	*Login
 	hangUp    func()
 	began     time.Time
-	talk      login.Conversation // under way; nil: none
+	talk      authn.Conversation // under way; nil: none
 	mechanism string             // of talk, or of the login that succeeded
 	bare      bool               // talk's messages come without headers
 	user      string             // who has logged in; "": nobody yet
@@ -113,13 +113,13 @@ func chooseMechanism(r *request, mechanism string) wire.ErrorCode {
 	return wire.CodeNone
 }
 
-// step hands the client's next message to the conversation. A refusal is a *login.Refusal, for the log; the connection ends with it, unless there is an
+// step hands the client's next message to the conversation. A refusal is a *authn.Refusal, for the log; the connection ends with it, unless there is an
 // answer as well.
 func (c *session) step(ctx context.Context, in []byte) (out []byte, life time.Duration, err error) {
 	e := c.entry
 	if len(in) > e.MessageBytes {
 		e.over = true
-		return nil, 0, &login.Refusal{Why: fmt.Sprintf("a message of %d bytes; at most %d are taken (sasl.server.max.receive.size)", len(in), e.MessageBytes)}
+		return nil, 0, &authn.Refusal{Why: fmt.Sprintf("a message of %d bytes; at most %d are taken (sasl.server.max.receive.size)", len(in), e.MessageBytes)}
 	}
 	within, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -138,24 +138,24 @@ func (c *session) step(ctx context.Context, in []byte) (out []byte, life time.Du
 	return out, life, nil
 }
 
-// enter makes who has proved a name that user. Errors: *login.Refusal.
-func (c *session) enter(ctx context.Context, r *login.Result) (life time.Duration, err error) {
+// enter makes who has proved a name that user. Errors: *authn.Refusal.
+func (c *session) enter(ctx context.Context, r *authn.Result) (life time.Duration, err error) {
 	e := c.entry
 	if e.user != "" && e.user != r.User {
-		return 0, &login.Refusal{User: r.User, Why: fmt.Sprintf("the connection was that of %.100q", e.user)}
+		return 0, &authn.Refusal{User: r.User, Why: fmt.Sprintf("the connection was that of %.100q", e.user)}
 	}
 	life = e.MaxLife[e.mechanism]
 	if !r.Expires.IsZero() {
 		left := r.Expires.Sub(c.s.Now())
 		if left <= 0 {
-			return 0, &login.Refusal{User: r.User, Why: fmt.Sprintf("the token expired %v ago", -left.Round(time.Second))}
+			return 0, &authn.Refusal{User: r.User, Why: fmt.Sprintf("the token expired %v ago", -left.Round(time.Second))}
 		}
 		if life == 0 || left < life {
 			life = left
 		}
 	}
 	if r.Stored && !c.s.present.add(ctx, c, r.User) {
-		return 0, &login.Refusal{User: r.User, Why: "the user was deleted meanwhile"}
+		return 0, &authn.Refusal{User: r.User, Why: "the user was deleted meanwhile"}
 	}
 	id := *c.who.id
 	id.Principal, id.Mechanism, id.Expires = "User:"+r.User, e.mechanism, time.Time{}
@@ -176,7 +176,7 @@ func loginFailed(r *request, err error) time.Duration {
 		return e.delay
 	}
 	user, why := "", err.Error()
-	if refusal := (*login.Refusal)(nil); errors.As(err, &refusal) {
+	if refusal := (*authn.Refusal)(nil); errors.As(err, &refusal) {
 		user = refusal.User
 	}
 	r.s.Security.Audit.Refused(r.id.Listener, e.mechanism)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/wire"
 )
 
@@ -18,19 +18,19 @@ func TestEveryRequestIsCounted(t *testing.T) {
 	if _, answered := f.do(t.Context(), ok); !answered {
 		t.Fatal("closed")
 	}
-	if got, want := f.Requests.Of(wire.KeyHeartbeat), (stat.Counts{Total: 1, Ended: 1, Errors: 1}); got != want {
+	if got, want := f.Requests.Of(wire.KeyHeartbeat), (metrics.Counts{Total: 1, Ended: 1, Errors: 1}); got != want {
 		t.Errorf("answered with an error: %+v, want %+v", got, want)
 	}
 	if _, answered := f.do(t.Context(), ok[:len(ok)-3]); answered {
 		t.Fatal("half a request was answered")
 	}
-	if got, want := f.Requests.Of(wire.KeyHeartbeat), (stat.Counts{Total: 2, Ended: 2, Errors: 1}); got != want || f.Requests.Malformed.Load() != 1 {
+	if got, want := f.Requests.Of(wire.KeyHeartbeat), (metrics.Counts{Total: 2, Ended: 2, Errors: 1}); got != want || f.Requests.Malformed.Load() != 1 {
 		t.Errorf("malformed: %+v, want %+v; %d malformed", got, want, f.Requests.Malformed.Load())
 	}
 	if _, answered := f.do(t.Context(), frameOf(9, &wire.ProduceRequest{Acks: 0})); !answered { // nothing to be told, and nothing wrong
 		t.Fatal("closed")
 	}
-	if got, want := f.Requests.Of(wire.KeyProduce), (stat.Counts{Total: 1, Ended: 1}); got != want {
+	if got, want := f.Requests.Of(wire.KeyProduce), (metrics.Counts{Total: 1, Ended: 1}); got != want {
 		t.Errorf("without an answer: %+v, want %+v", got, want)
 	}
 	if _, answered := f.do(t.Context(), []byte{0x7f, 0xff, 0, 0}); answered {
@@ -71,7 +71,7 @@ func TestAnswersThatFailAreCounted(t *testing.T) {
 	if finish(broken{errors.New("the client is gone")}) || !finish(broken{}) {
 		t.Error("it panicked where it should not, or did not where it should")
 	}
-	if got, want := f.Requests.Of(wire.KeyFetch), (stat.Counts{Total: 2, Ended: 2}); got != want || f.Requests.Unanswered.Load() != 1 {
+	if got, want := f.Requests.Of(wire.KeyFetch), (metrics.Counts{Total: 2, Ended: 2}); got != want || f.Requests.Unanswered.Load() != 1 {
 		t.Errorf("%+v, want %+v; %d unanswered", got, want, f.Requests.Unanswered.Load())
 	}
 }
@@ -88,7 +88,7 @@ func TestHandlersThatPanicAreCounted(t *testing.T) {
 		}()
 		f.do(t.Context(), frameOf(4, &wire.HeartbeatRequest{GroupID: "g"}))
 	}()
-	if got, want := f.Requests.Of(wire.KeyHeartbeat), (stat.Counts{Total: 1, Ended: 1}); got != want {
+	if got, want := f.Requests.Of(wire.KeyHeartbeat), (metrics.Counts{Total: 1, Ended: 1}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }

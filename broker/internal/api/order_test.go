@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/listen"
-	"github.com/streambus/streambus/broker/internal/stat"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/engine/disk"
@@ -398,7 +398,7 @@ func TestClientGoesWhileItsRequestWaits(t *testing.T) {
 	if _, err := serve(listOf(latestTimestamp)); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v, want that the client is gone", err)
 	}
-	if got, want := f.Requests.Of(wire.KeyListOffsets), (stat.Counts{Total: 1, Ended: 1}); got != want || f.Requests.Malformed.Load() != 0 || f.Requests.Unanswered.Load() != 1 {
+	if got, want := f.Requests.Of(wire.KeyListOffsets), (metrics.Counts{Total: 1, Ended: 1}); got != want || f.Requests.Malformed.Load() != 0 || f.Requests.Unanswered.Load() != 1 {
 		t.Errorf("%+v; %d malformed, %d unanswered", got, f.Requests.Malformed.Load(), f.Requests.Unanswered.Load())
 	}
 	release()

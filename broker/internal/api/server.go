@@ -15,8 +15,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/memory"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/quota"
-	"github.com/streambus/streambus/broker/internal/stat"
 	"github.com/streambus/streambus/broker/internal/topics"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
@@ -37,13 +37,13 @@ type Options struct {
 	Quotas     *quota.Manager // of clients; nil: nobody is held up
 	Security   Security
 	Disk       Disk
-	Cluster    *members.Cluster // the other brokers; nil: there are none
-	Nearest    bool             // consumers read from a replica in their rack (KIP-392)
-	Brokers    string           // the listener that is for other brokers; "": none
-	Quorum     func() Quorum    // of the metadata
-	Levels     map[string]int16 // of features that packages have begun with and keep until the next start; others follow the metadata
-	Requests   *stat.Requests   // counts; nil: nobody looks at it
-	Now        func() time.Time // the wall clock, by which records are stamped and refused; nil: time.Now
+	Cluster    *members.Cluster  // the other brokers; nil: there are none
+	Nearest    bool              // consumers read from a replica in their rack (KIP-392)
+	Brokers    string            // the listener that is for other brokers; "": none
+	Quorum     func() Quorum     // of the metadata
+	Levels     map[string]int16  // of features that packages have begun with and keep until the next start; others follow the metadata
+	Requests   *metrics.Requests // counts; nil: nobody looks at it
+	Now        func() time.Time  // the wall clock, by which records are stamped and refused; nil: time.Now
 	Logger     *slog.Logger
 	Draining   <-chan struct{} // closed when the broker goes down: long polls end
 }
@@ -91,7 +91,7 @@ type Server struct {
 // New makes a Server.
 func New(o Options) *Server {
 	if o.Requests == nil {
-		o.Requests = &stat.Requests{}
+		o.Requests = &metrics.Requests{}
 	}
 	if o.Security.Audit == nil {
 		o.Security.Audit = audit.New(o.Logger, false)

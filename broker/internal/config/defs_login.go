@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/login/jwks"
+	"github.com/streambus/streambus/broker/internal/authn/jwks"
 )
 
 // Mechanisms are those by which clients can log in.

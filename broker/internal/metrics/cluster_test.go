@@ -1,0 +1,66 @@
+package metrics
+
+import (
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/topics"
+)
+
+// TestTheControllerCountsForAll: what concerns the whole cluster is there once, and a broker that is alone is the whole of it.
+func TestTheControllerCountsForAll(t *testing.T) {
+	placed := func(leader int32) meta.Placed {
+		return meta.Placed{Replicas: meta.Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: leader}}
+	}
+	led, lost := placed(1), placed(meta.NoBroker)
+	lost.Partition = 1
+	image := new(meta.Image)
+	for i, c := range [][]meta.Change{
+		{meta.RegisterBroker(meta.Broker{ID: 1}), meta.RegisterBroker(meta.Broker{ID: 2}), meta.RegisterBroker(meta.Broker{ID: 3})},
+		{meta.ChangeBroker(1, false, false), meta.ChangeBroker(2, false, false), meta.ChangeBroker(3, true, false)},
+		meta.NewTopic(meta.NewUUID(), "a", nil, led, lost),
+	} {
+		var err error
+		if image, err = image.With(uint64(i+1), c...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		node     int32
+		controls bool
+		want     cluster
+		once     float64
+	}{
+		{1, true, cluster{controls: true, controlled: true, brokers: 2, away: 1, topics: 1, partitions: 2, leaderless: 1}, 1},
+		{3, false, cluster{controlled: true, fenced: true, brokers: 2, away: 1, topics: 1, partitions: 2, leaderless: 1}, 0},
+		{4, false, cluster{controlled: true, fenced: true, brokers: 2, away: 1, topics: 1, partitions: 2, leaderless: 1}, 0}, // not registered
+	} {
+		r := &Sources{NodeID: c.node, Cluster: &Cluster{
+			Image: func() *meta.Image { return image }, Decides: func() bool { return c.controls }, Controlled: func() bool { return true },
+		}}
+		got := r.cluster(copies{})
+		if got != c.want || got.once(got.leaderless) != c.once {
+			t.Errorf("broker %d: %+v, want %+v; shown as %v", c.node, got, c.want, got.once(got.leaderless))
+		}
+	}
+}
+
+// TestUnderReplicated: who has left the ISR is missed, who has yet to get a copy is not.
+func TestUnderReplicated(t *testing.T) {
+	for _, c := range []struct {
+		brokers, isr, adding []int32
+		want                 bool
+	}{
+		{[]int32{1, 2, 3}, []int32{3, 1, 2}, nil, false},
+		{[]int32{1, 2, 3}, []int32{1, 2}, nil, true},
+		{[]int32{1, 2, 3}, []int32{1, 2}, []int32{3}, false},
+		{[]int32{1, 2, 3}, []int32{1, 3}, []int32{3}, true},
+		{[]int32{1}, []int32{1}, nil, false},
+	} {
+		in := &topics.Topic{Topic: &meta.Topic{Replicas: []meta.Replicas{{Adding: c.adding}}}}
+		if got := underReplicated(in, 0, &partition.Role{Brokers: c.brokers, ISR: c.isr}); got != c.want {
+			t.Errorf("%v in sync of %v, %v of them new: %v", c.isr, c.brokers, c.adding, got)
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package metrics
+
+import (
+	"unicode/utf8"
+
+	"github.com/streambus/streambus/broker/internal/group"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/wire"
+)
+
+// kafka fills /metrics/kafka.
+func (g *Gatherer) kafka(e *emitter) {
+	e.num("kafka_server_kafkaserver_brokerstate", map[State]float64{Starting: 1, Recovering: 2, Ready: 3, Draining: 6, Failed: 6}[g.state()])
+	r := g.sources.Load()
+	if r == nil {
+		return
+	}
+	e.kafkaRequests(r.Requests)
+	e.num("kafka_server_socketservermetrics_connection_count", float64(r.Listen.Conns()), "PLAINTEXT")
+	e.millis("kafka_log_logflushstats_logflushrateandtimems", r.Engine.Stats().Logged.Flush)
+	e.kafkaTopics(r)
+	e.kafkaGroups(r)
+}
+
+func (e *emitter) kafkaRequests(r *Requests) {
+	followers := r.Followers.Time.Snapshot()
+	for k, c := range r.all {
+		name := k.String()
+		for v := range c.versions {
+			if n := c.versions[v].Load(); n > 0 {
+				e.num("kafka_network_requestmetrics_requests_total", float64(n), name, itoa(v))
+			}
+		}
+		for i := range c.codes {
+			if n := c.codes[i].Load(); n > 0 {
+				e.num("kafka_network_requestmetrics_errors_total", float64(n), name, wire.ErrorCode(i+minCode).String())
+			}
+		}
+		if s := c.time.Snapshot(); s.Count > 0 {
+			e.millis("kafka_network_requestmetrics_totaltimems", s, name)
+			if rest := s.Minus(&followers); k == wire.KeyFetch && rest.Count > 0 { // counted once
+				e.quantiles("kafka_network_requestmetrics_totaltimems", rest, "FetchConsumer")
+			}
+		}
+	}
+	if followers.Count > 0 {
+		e.quantiles("kafka_network_requestmetrics_totaltimems", followers, "FetchFollower")
+	}
+	for prefix, k := range map[string]wire.Key{"produce": wire.KeyProduce, "fetch": wire.KeyFetch} {
+		c := r.Of(k)
+		e.num("kafka_server_brokertopicmetrics_total"+prefix+"requests_total", float64(c.Total))
+		e.num("kafka_server_brokertopicmetrics_failed"+prefix+"requests_total", float64(c.Errors))
+	}
+}
+
+func (e *emitter) kafkaTopics(r *Sources) {
+	var here copies
+	for _, t := range r.Topics.All() {
+		traffic := t.Traffic()
+		e.num("kafka_server_brokertopicmetrics_messagesin_total", float64(traffic.Records), t.Name)
+		e.num("kafka_server_brokertopicmetrics_bytesin_total", float64(traffic.BytesIn), t.Name)
+		e.num("kafka_server_brokertopicmetrics_bytesout_total", float64(traffic.BytesOut), t.Name)
+		e.num("kafka_topic_partitions", float64(t.Partitions), t.Name)
+		for i := range t.Partitions {
+			if p := here.count(t, i); p != nil {
+				e.kafkaPartition(p, t, i, r.NodeID)
+			}
+		}
+	}
+	e.kafkaReplicas(r, here)
+	e.kafkaCluster(r, r.cluster(here))
+}
+
+// kafkaPartition shows a copy. What kafka_exporter says of a partition, its leader says: else it would be there once for each copy.
+func (e *emitter) kafkaPartition(p *partition.Partition, t *topics.Topic, i int, node int32) {
+	topic, at := t.Name, itoa(i)
+	start, role := float64(p.Start()), p.Role()
+	e.num("kafka_log_log_size", float64(p.Log().SizeBytes()), topic, at)
+	e.num("kafka_log_log_logstartoffset", start, topic, at)
+	e.num("kafka_log_log_logendoffset", float64(p.Log().EndOffset()), topic, at)
+	if !role.Leads() {
+		return
+	}
+	e.num("kafka_topic_partition_current_offset", float64(p.HighWatermark()), topic, at)
+	e.num("kafka_topic_partition_oldest_offset", start, topic, at)
+	e.num("kafka_topic_partition_leader", float64(node), topic, at)
+	e.flag("kafka_topic_partition_leader_is_preferred", role.Brokers[0] == role.Self, topic, at)
+	e.num("kafka_topic_partition_replicas", float64(replicaCount(t, i, role)), topic, at)
+	e.num("kafka_topic_partition_in_sync_replica", float64(len(role.ISR)), topic, at)
+	e.flag("kafka_topic_partition_under_replicated_partition", underReplicated(t, i, role), topic, at)
+}
+
+func (e *emitter) kafkaReplicas(r *Sources, here copies) {
+	e.num("kafka_server_replicamanager_partitioncount", float64(here.here))
+	e.num("kafka_server_replicamanager_leadercount", float64(here.led))
+	e.num("kafka_server_replicamanager_underreplicatedpartitions", float64(here.lacking))
+	e.num("kafka_server_replicamanager_underminisrpartitioncount", float64(here.few))
+	e.num("kafka_server_replicamanager_offlinereplicacount", float64(here.offline))
+	e.num("kafka_server_replicamanager_isrshrinks_total", float64(r.Topics.Changes.Shrinks.Load()))
+	e.num("kafka_server_replicamanager_isrexpands_total", float64(r.Topics.Changes.Expands.Load()))
+	e.num("kafka_server_brokertopicmetrics_replicationbytesin_total", r.received())
+	e.num("kafka_server_brokertopicmetrics_replicationbytesout_total", float64(r.Requests.Followers.Sent.Load()))
+}
+
+func (e *emitter) kafkaCluster(r *Sources, c cluster) {
+	e.flag("kafka_controller_kafkacontroller_activecontrollercount", c.controls)
+	e.num("kafka_controller_kafkacontroller_activebrokercount", c.once(c.brokers))
+	e.num("kafka_controller_kafkacontroller_fencedbrokercount", c.once(c.away))
+	e.num("kafka_controller_kafkacontroller_offlinepartitionscount", c.once(c.leaderless))
+	e.num("kafka_controller_kafkacontroller_globalpartitioncount", c.once(c.partitions))
+	e.num("kafka_controller_kafkacontroller_globaltopiccount", c.once(c.topics))
+	e.num("kafka_controller_controllerstats_leaderelectionrateandtimems_count", float64(r.Topics.Changes.Leaders.Load()))
+	e.num("kafka_brokers", float64(c.brokers))
+	e.num("kafka_broker_info", 1, itoa(r.NodeID), r.Address)
+}
+
+// census is that of the coordinators, with the groups that are known for their offsets only.
+func census(r *Sources) (all []group.Census) {
+	for _, c := range r.Groups.Loaded() {
+		known := c.Admin.Census()
+		all = append(all, known...)
+		seen := make(map[string]bool, len(known))
+		for _, g := range known {
+			seen[g.ID] = true
+		}
+		for _, id := range c.Offsets.Names() {
+			if !seen[id] {
+				all = append(all, group.Census{ID: id, State: group.Empty.String()})
+			}
+		}
+	}
+	return all[:min(len(all), maxSeries)]
+}
+
+func (e *emitter) kafkaGroups(r *Sources) {
+	for _, g := range census(r) {
+		if utf8.ValidString(g.ID) {
+			e.num("kafka_consumergroup_members", float64(g.Members), g.ID)
+		}
+	}
+	e.lag(lags(r))
+}
