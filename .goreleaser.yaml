@@ -56,6 +56,10 @@ archives:
       - {src: LICENSE}
       - {src: "*.md"}
       - {src: docs/*.md}
+      - {src: docs/operations/*}
+      - {src: docs/loadscript/*}
+      - {src: docs/reference/*}
+      - {src: docs/internals/*}
       - {src: scripts/*.star}
       - {src: scripts/lib/*.star}
       - {src: deploy/*.yml}
@@ -86,8 +90,12 @@ nfpms:
       - {src: deploy/streambus.yaml, dst: /etc/streambus/streambus.yaml, type: config|noreplace}
       - {src: LICENSE, dst: /usr/share/doc/streambus/copyright}
       - {src: bin/extras/LICENCES, dst: /usr/share/doc/streambus/LICENCES}
-      - {src: README.md, dst: /usr/share/doc/streambus/}
+      - {src: "*.md", dst: /usr/share/doc/streambus/}
       - {src: docs/*.md, dst: /usr/share/doc/streambus/docs/}
+      - {src: docs/operations/*, dst: /usr/share/doc/streambus/docs/operations/}
+      - {src: docs/loadscript/*, dst: /usr/share/doc/streambus/docs/loadscript/}
+      - {src: docs/reference/*, dst: /usr/share/doc/streambus/docs/reference/}
+      - {src: docs/internals/*, dst: /usr/share/doc/streambus/docs/internals/}
       - {src: deploy/*.yml, dst: /usr/share/streambus/}
       - {src: deploy/grafana/*.json, dst: /usr/share/streambus/grafana/}
       - {src: scripts/*.star, dst: /usr/share/streambus/scripts/}

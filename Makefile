@@ -102,7 +102,7 @@ coverage: ## statement coverage of make test and make test-e2e together, program
 KEPT := $(GO) run ./bench/record $(if $(RECORD),-record)
 
 .PHONY: benchmark
-benchmark: ## all of the below and a report, about 45 minutes; BENCHTIME= COUNT= RECORD=1 (keeps them, and writes docs/BENCHMARKS.md)
+benchmark: ## all of the below and a report, about 45 minutes; BENCHTIME= COUNT= RECORD=1 (keeps them, and writes docs/reference/benchmarks.md)
 	@echo '== benchmarks: storage, protocol, client, load, peers, and a report'
 	$(MAKE) benchmark-storage
 	$(MAKE) benchmark-protocol
@@ -179,7 +179,7 @@ benchmark-rules: ## what access rules cost: a decision, a changed set, the metad
 	$(KEPT) -name rules -- -run '^$$' -bench '^BenchmarkRules_' -benchtime $(BENCHTIME) -count $(COUNT) ./broker/internal/acl ./broker/internal/api
 
 .PHONY: benchmark-report
-benchmark-report: ## bin/benchmarks/benchmarks.html and .md from the last run of each suite; RECORD=1 writes docs/BENCHMARKS.md too
+benchmark-report: ## bin/benchmarks/benchmarks.html and .md from the last run of each suite; RECORD=1 writes docs/reference/benchmarks.md too
 	@echo '== a report of the last run of each suite'
 	$(GO) run ./tools/benchreport report -o bin/benchmarks $(or $(wildcard bin/benchmarks/*.txt),$(wildcard bench/results/*.txt))
 	$(if $(RECORD),$(GO) run ./tools/benchreport docs)
@@ -228,7 +228,7 @@ flamegraph: profile-cpu ## the CPU profile as a picture to click on: bin/profile
 	@echo 'open bin/profiles/cpu.svg in a browser'
 
 .PHONY: test-docs
-test-docs: build ## run every shell block of the guides that is not marked as skipped, slow ones too; GUIDE=PRODUCTION.md runs one guide
+test-docs: build ## run every shell block of the guides that is not marked as skipped, slow ones too; GUIDE=deploy.md runs one guide
 	GUIDES=all GUIDE=$(GUIDE) $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 60m ./docs -run '^TestGuides$$'
 
 # CRASH_STATES: crash points of random histories; LACKS: histories that run out of room, descriptors or memory; KILLS: kill -9 of a process;
@@ -257,13 +257,13 @@ crash: build ## try to lose data, for hours; CRASH_STATES=1000000 LACKS=100000 K
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 72h ./broker/sim -run '^(TestSeeds|TestTransactions|TestDamage|TestChanges|TestSurvival|TestModel|TestPlanted)$$' -sim.seeds=$(SEEDS) -sim.planted=-1 -model.histories=10000
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./scripts -run '^Test(LeaderKills|Chaos)$$' -scripts.kills=$(LEADERS) -scripts.faults=$(CHAOS)
 
-# PEER=cluster runs the same clients against three brokers, PEER=kafka against Apache Kafka, to try the tests; ROWS=regexp runs some clients; RECORD=1 writes docs/CLIENTS.md.
+# PEER=cluster runs the same clients against three brokers, PEER=kafka against Apache Kafka, to try the tests; ROWS=regexp runs some clients; RECORD=1 writes docs/reference/clients.md.
 .PHONY: test-clients
 test-clients: PEER ?= streambus
 test-clients: build ## run real clients (Java, librdkafka, franz-go, Sarama, kafkajs, kafka-python, kcat, Kafka tools and Streams), odd requests against Apache Kafka, and loadscript's faults on three nodes of Kafka; installs them; needs root for apt-get
 	sh broker/clients/install.sh
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 30m -parallel 8 ./broker/clients -args -peer=$(PEER) -rows='$(ROWS)' $(if $(RECORD),-record)
-	GUIDE=NEIGHBOURS.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
+	GUIDE=integrations.md $(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 10m -run '^TestGuides$$' ./docs
 	$(GO) test -count=1 -v -tags $(TAGS),e2e,clients -timeout 20m -run 'Kafka|Java' ./broker ./broker/internal/api ./loadscript/internal/cluster ./loadscript/internal/drive
 
 .PHONY: test-clients-once

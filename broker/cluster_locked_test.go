@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestClusterIsLocked goes from a cluster in the clear to one with TLS, logins and rules, broker by broker, as docs/SECURITY.md says it, while clients
+// TestClusterIsLocked goes from a cluster in the clear to one with TLS, logins and rules, broker by broker, as docs/operations/tls.md says it, while clients
 // write: all that they wrote is there, and nobody gets in any more who has no login.
 func TestClusterIsLocked(t *testing.T) {
 	t.Parallel()

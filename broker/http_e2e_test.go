@@ -102,10 +102,10 @@ func TestMetricsSayWhatHappened(t *testing.T) {
 	everyNameIsDocumented(t, own+kafka)
 }
 
-// everyNameIsDocumented: what is served stands in docs/METRICS.md with its type, and what stands there without depending on luck is served.
+// everyNameIsDocumented: what is served stands in docs/reference/metrics.md with its type, and what stands there without depending on luck is served.
 func everyNameIsDocumented(t *testing.T, metrics string) {
 	t.Helper()
-	docs, err := os.ReadFile("../docs/METRICS.md")
+	docs, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}

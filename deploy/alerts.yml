@@ -1,4 +1,4 @@
-# Alerts for StreamBus brokers. `promtool check rules` passes it, and a test holds every metric against docs/METRICS.md.
+# Alerts for StreamBus brokers. `promtool check rules` passes it, and a test holds every metric against docs/reference/metrics.md.
 # Severity "page": data, or service, is at stake now. "ticket": it will be.
 groups:
   - name: streambus
@@ -30,7 +30,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "records on {{ $labels.instance }} are damaged on the disk and not served"
-          do: "In a cluster the broker copies them anew from another one. If it goes on, or the broker is alone: streambus log verify --online DATA-DIR says which. Bring them back from a backup or from their source; docs/TROUBLESHOOTING.md."
+          do: "In a cluster the broker copies them anew from another one. If it goes on, or the broker is alone: streambus log verify --online DATA-DIR says which. Bring them back from a backup or from their source; docs/operations/backup-and-recovery.md."
 
       - alert: StreamBusNotReady
         expr: streambus_ready == 0
@@ -84,7 +84,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} brokers of the cluster are away"
-          do: "streambus cluster names them. Start them, or take out one that does not come back. See docs/CLUSTER.md."
+          do: "streambus cluster names them. Start them, or take out one that does not come back. See docs/operations/cluster.md."
 
       - alert: StreamBusUnderReplicated
         expr: streambus_partitions_under_replicated > 0
@@ -131,7 +131,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "one group commit in a hundred takes more than 100 ms on {{ $labels.instance }}"
-          do: "docs/TROUBLESHOOTING.md, Latency: bin/preflight --dir DATA-DIR measures a flush; look at what else writes (iostat -x 1)."
+          do: "docs/operations/troubleshooting.md#high-latency: bin/preflight --dir DATA-DIR measures a flush; look at what else writes (iostat -x 1)."
 
       - alert: StreamBusReplayGrows
         expr: streambus_replay_bytes > 4e9

@@ -24,13 +24,13 @@ func text(t *testing.T, name string) string {
 	return string(b)
 }
 
-// served are the names of metrics and the labels each has: the broker's from docs/METRICS.md, which is made from its tables, loadscript's
+// served are the names of metrics and the labels each has: the broker's from docs/reference/metrics.md, which is made from its tables, loadscript's
 // from the comment of its package, and those of the Go runtime and the process that Prometheus' own library adds.
 func served(t *testing.T) map[string]metric {
 	t.Helper()
 	all := map[string]metric{"up": {}}
 	row := regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\| ([a-z]+) \\| ([^|]*) \\|")
-	for _, m := range row.FindAllStringSubmatch(text(t, "../docs/METRICS.md"), -1) {
+	for _, m := range row.FindAllStringSubmatch(text(t, "../docs/reference/metrics.md"), -1) {
 		all[m[1]] = metric{kind: m[2], labels: strings.FieldsFunc(m[3], func(r rune) bool { return r == ',' || r == ' ' })}
 	}
 	for _, name := range []string{"process_cpu_seconds_total", "process_resident_memory_bytes", "process_open_fds", "go_goroutines", "go_memstats_heap_inuse_bytes"} {
@@ -203,7 +203,7 @@ func TestScrapePorts(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(text(t, "prometheus.yml")), &file); err != nil {
 		t.Fatal(err)
 	}
-	metrics := text(t, "../docs/METRICS.md")
+	metrics := text(t, "../docs/reference/metrics.md")
 	for _, s := range file.Scrape {
 		if s.Path != "" && !strings.Contains(metrics, "`"+s.Path+"`") {
 			t.Errorf("%s: nothing is served at %s", s.Job, s.Path)

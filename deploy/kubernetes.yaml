@@ -1,4 +1,4 @@
-# A StreamBus cluster of three brokers on Kubernetes 1.28 or later. docs/INSTALL.md says how to use it.
+# A StreamBus cluster of three brokers on Kubernetes 1.28 or later. docs/install.md says how to use it.
 #
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl rollout status statefulset/streambus

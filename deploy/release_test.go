@@ -128,12 +128,14 @@ func TestMakeTargets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	guides, err := filepath.Glob("../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
+	for _, pattern := range []string{"../*.md", "../docs/*.md", "../docs/*/*.md", "../.ci/run"} {
+		matches, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, matches...)
 	}
-	files = append(append(files, guides...), "../.ci/run")
-	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "CLI.md") }) // --help is prose, and no command line
+	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "cli.md") }) // --help is prose, and no command line
 	names := 0
 	for _, f := range files {
 		inCode := text(t, f)

@@ -3,6 +3,7 @@ package docs
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -16,6 +17,19 @@ import (
 func TestMain(m *testing.M) {
 	testenv.SetParallel(4)
 	goleak.VerifyTestMain(m)
+}
+
+// pages returns every page of the manual, and the Markdown files in the repository's root.
+func pages(t *testing.T) (all []string) {
+	t.Helper()
+	for _, pattern := range []string{"../*.md", "*.md", "*/*.md"} {
+		matches, err := filepath.Glob(pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, matches...)
+	}
+	return all
 }
 
 // block is a shell block of a guide.

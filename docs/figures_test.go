@@ -15,12 +15,8 @@ var source = regexp.MustCompile(`(?m)^<!-- from (\S+)\n((?:.+\n)+?)-->$`)
 
 // TestFigures holds the figures that the guides quote against the runs on record: each must be what the file says, to the digits given.
 func TestFigures(t *testing.T) {
-	guides, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	checked := 0
-	for _, g := range append(guides, "../README.md") {
+	for _, g := range pages(t) {
 		text, err := os.ReadFile(g)
 		if err != nil {
 			t.Fatal(err)
@@ -75,11 +71,7 @@ func recorded(t *testing.T, file, name, unit string) (float64, bool) {
 // so the prose need not follow each of them.
 func TestFiguresAreOfToday(t *testing.T) {
 	const most = 1.5 // times
-	guides, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, g := range append(guides, "../README.md") {
+	for _, g := range pages(t) {
 		text, err := os.ReadFile(g)
 		if err != nil {
 			t.Fatal(err)

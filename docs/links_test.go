@@ -12,12 +12,8 @@ var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 
 // TestLinks: what the guides and the README point at is there.
 func TestLinks(t *testing.T) {
-	files, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	seen := 0
-	for _, f := range append(files, "../README.md", "../ARCHITECTURE.md") {
+	for _, f := range pages(t) {
 		text, err := os.ReadFile(f)
 		if err != nil {
 			t.Fatal(err)

@@ -188,13 +188,8 @@ func TestGuides(t *testing.T) {
 	if slow {
 		limit = 40 * time.Minute
 	}
-	guides, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	guides = append(guides, "../README.md")
 	ran := 0
-	for _, g := range guides {
+	for _, g := range pages(t) {
 		text, err := os.ReadFile(g)
 		if err != nil {
 			t.Fatal(err)

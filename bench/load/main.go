@@ -38,7 +38,7 @@ var short = []struct {
 	{"consumer_group", []string{"--rate", "1k/s"}},
 }
 
-// loadscript's exit codes (docs/CLI.md) after which there are figures.
+// loadscript's exit codes (docs/reference/cli.md) after which there are figures.
 var told = map[int]string{0: "passed", 99: "a threshold failed", 95: "the measurement is invalid: the generator did not keep up"}
 
 func main() {

@@ -75,11 +75,11 @@ func (c *chart) keep(old []byte) {
 
 const chartTitle = "## TLS and logins\n"
 
-// section writes the part of docs/CLIENTS.md. lacks names a cell that no test has filled.
+// section writes the part of docs/reference/clients.md. lacks names a cell that no test has filled.
 func (c *chart) section() (text []byte, lacks string) {
 	var b bytes.Buffer
 	b.WriteString(chartTitle + `
-Each client comes in by what ` + "`streambus client config`" + ` prints for it, or by the settings in [SECURITY.md](SECURITY.md).
+Each client comes in by what ` + "`streambus client config`" + ` prints for it, or by the settings in [TLS](../operations/tls.md).
 
 `)
 	head := func(first string) {
@@ -115,7 +115,7 @@ Each client comes in by what ` + "`streambus client config`" + ` prints for it, 
 	return b.Bytes(), lacks
 }
 
-const page = "../../docs/CLIENTS.md"
+const page = "../../docs/reference/clients.md"
 
 var chartOf = regexp.MustCompile(`(?s)` + regexp.QuoteMeta(chartTitle) + `.*?\n(## |$)`)
 
@@ -137,7 +137,7 @@ func TestMain(m *testing.M) {
 		old, err := os.ReadFile(page)
 		switch {
 		case err != nil || lacks != "":
-			fmt.Println("docs/CLIENTS.md keeps what it says of TLS and logins:", lacks, err)
+			fmt.Println("docs/reference/clients.md keeps what it says of TLS and logins:", lacks, err)
 		default:
 			now := chartOf.ReplaceAllLiteral(old, append(text, "## "...))
 			if err := os.WriteFile(page, now, 0o644); err != nil {

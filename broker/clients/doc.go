@@ -1,5 +1,5 @@
 // Package clients runs the clients that people have against a real broker and says, cell by cell, what works: which client,
-// which version, which feature, and which API versions the client used for it. `make test-clients` runs it; docs/CLIENTS.md is
+// which version, which feature, and which API versions the client used for it. `make test-clients` runs it; docs/reference/clients.md is
 // what it wrote (make test-clients RECORD=1).
 //
 // It has no code outside its tests. Those of the matrix are behind the build tag `clients`, since they need a JDK, Maven, Node.js, Python and

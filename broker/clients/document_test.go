@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// document writes docs/CLIENTS.md. It holds nothing that differs from run to run: no times, no counts.
+// document writes docs/reference/clients.md. It holds nothing that differs from run to run: no times, no counts.
 func document(results []result) []byte {
 	var b bytes.Buffer
 	b.WriteString(`# Clients

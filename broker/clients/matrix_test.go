@@ -23,7 +23,7 @@ import (
 var (
 	peerKind = flag.String("peer", "streambus", "what the clients talk to: `streambus`, cluster for three brokers, or kafka to try the tests themselves")
 	onlyRows = flag.String("rows", "", "run the rows that match this `regexp` only")
-	record   = flag.Bool("record", false, "write docs/CLIENTS.md; needs all rows and StreamBus as the peer")
+	record   = flag.Bool("record", false, "write docs/reference/clients.md; needs all rows and StreamBus as the peer")
 )
 
 // rowLimit bounds what one client may take: clients wait for ever for some answers.
@@ -138,7 +138,7 @@ func recordMatrix(t *testing.T, results []result) {
 	if slices.ContainsFunc(results, func(r result) bool { return r.outcomes == nil }) || *peerKind != "streambus" {
 		t.Fatal("-record needs all rows and StreamBus")
 	}
-	if err := os.WriteFile("../../docs/CLIENTS.md", document(results), 0o644); err != nil {
+	if err := os.WriteFile("../../docs/reference/clients.md", document(results), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }

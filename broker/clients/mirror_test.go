@@ -54,7 +54,7 @@ func TestMirrorMaker(t *testing.T) {
 	if err := source.CommitAllOffsets(ctx, "billing", offsetsOf("ledger", 400)); err != nil {
 		t.Fatal(err)
 	}
-	text := strings.NewReplacer("kafka1:9092", from.addr, "streambus1:9092", to.addr).Replace(guided(t, "../../docs/FROM_KAFKA.md", "properties"))
+	text := strings.NewReplacer("kafka1:9092", from.addr, "streambus1:9092", to.addr).Replace(guided(t, "../../docs/migrate-from-kafka.md", "properties"))
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

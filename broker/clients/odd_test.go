@@ -20,7 +20,7 @@ import (
 // odd is a request that a program would rarely mean to send, or a few steps that end with one. What Apache Kafka answers is right.
 type odd struct {
 	ask string // one step a line (see step); <a|b> makes a case of each. The last step is sent in the oldest and the newest version.
-	why string // why StreamBus answers otherwise on purpose, in some version at least; docs/API.md lists it
+	why string // why StreamBus answers otherwise on purpose, in some version at least; docs/reference/kafka-api.md lists it
 }
 
 // oddRows are all rows, by what they are about.
@@ -91,7 +91,7 @@ func TestOdd(t *testing.T) {
 	t.Logf("%d requests; %d questions are answered unlike Kafka without a reason", asked, wrong)
 }
 
-// onRecord says whether StreamBus's own answers are kept. The keys and versions that it serves stand in docs/API.md, which another test holds to them.
+// onRecord says whether StreamBus's own answers are kept. The keys and versions that it serves stand in docs/reference/kafka-api.md, which another test holds to them.
 func (o odd) onRecord() bool { return o.why != "" && o.why != servedKeys }
 
 func (o odd) cases() []string {

@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Why StreamBus answers otherwise than Apache Kafka on purpose, in the words of docs/API.md.
+// Why StreamBus answers otherwise than Apache Kafka on purpose, in the words of docs/reference/kafka-api.md.
 const (
 	tooManyAdded   = "Kafka refuses to add more than 10,000 partitions at once with POLICY_VIOLATION, StreamBus with INVALID_PARTITIONS."
 	clearError     = "Kafka answers with UNKNOWN_SERVER_ERROR, or closes the connection. StreamBus says what is wrong, or does what was meant."
@@ -36,11 +36,11 @@ const (
 	servedKeys     = "ApiVersions has the keys and versions above."
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the second part of docs/API.md anew")
+var rewrite = flag.Bool("rewrite", false, "write the second part of docs/reference/kafka-api.md anew")
 
-// TestDocs holds docs/API.md to the reasons in the table.
+// TestDocs holds docs/reference/kafka-api.md to the reasons in the table.
 func TestDocs(t *testing.T) {
-	const page, heading = "../../docs/API.md", "\n## Unlike Apache Kafka\n"
+	const page, heading = "../../docs/reference/kafka-api.md", "\n## Unlike Apache Kafka\n"
 	var b strings.Builder
 	b.WriteString(heading + `
 Requests get the answers of Apache Kafka ` + kafkaVersion + `, odd ones too: unknown names, numbers out of range, partitions named twice. A test holds StreamBus

@@ -63,12 +63,12 @@ func (t *target) met(v float64) bool {
 	return v < t.limit
 }
 
-// document gives BENCHMARKS.md and the plots it shows, by file name, from the newest results.
+// document gives benchmarks.md and the plots it shows, by file name, from the newest results.
 func document(s set) map[string][]byte {
 	d := &doc{files: map[string][]byte{}}
 	d.line("# Benchmarks")
 	d.line("")
-	d.line("`make docs` writes this page from the newest runs in `bench/results`. [BENCHMARKING.md](BENCHMARKING.md) says how to measure.")
+	d.line("`make docs` writes this page from the newest runs in `bench/results`. [Benchmarking](../internals/benchmarking.md) says how to measure.")
 	d.verdicts(s)
 	d.targets(s)
 	d.sustained(s)
@@ -76,7 +76,7 @@ func document(s set) map[string][]byte {
 	d.limits(s)
 	d.everything(s)
 	d.runs(s)
-	d.files["BENCHMARKS.md"] = []byte(d.b.String())
+	d.files["benchmarks.md"] = []byte(d.b.String())
 	return d.files
 }
 
@@ -150,7 +150,7 @@ func (d *doc) runs(s set) {
 		}
 		seen[r.file] = true
 		c := r.config
-		d.line("| [%s](../bench/results/%s) | %s | %s, %s cores, %s, %s | %s | %s | %s |", strings.TrimSuffix(r.file, ".txt"), r.file, c["commit"], c["processor"], c["cores"], c["memory"], c["kernel"], c["filesystem"], c["go"], c["load"])
+		d.line("| [%s](../../bench/results/%s) | %s | %s, %s cores, %s, %s | %s | %s | %s |", strings.TrimSuffix(r.file, ".txt"), r.file, c["commit"], c["processor"], c["cores"], c["memory"], c["kernel"], c["filesystem"], c["go"], c["load"])
 	}
 }
 

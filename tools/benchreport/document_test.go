@@ -20,7 +20,7 @@ func TestDocumentIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range files {
-		got, err := os.ReadFile(filepath.Join("../../docs", name))
+		got, err := os.ReadFile(filepath.Join("../../docs/reference", name))
 		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("docs/%s is not what bench/results say (%v): run make docs", name, err)
 		}
@@ -30,11 +30,11 @@ func TestDocumentIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range runs {
-		if !bytes.Contains(files["BENCHMARKS.md"], []byte("results/"+filepath.Base(r))) && !strings.Contains(r, "-baseline-") {
+		if !bytes.Contains(files["benchmarks.md"], []byte("results/"+filepath.Base(r))) && !strings.Contains(r, "-baseline-") {
 			t.Errorf("%s has nothing that a newer run does not have: remove it", r)
 		}
 	}
-	plots, err := filepath.Glob("../../docs/benchmarks-*.svg")
+	plots, err := filepath.Glob("../../docs/reference/benchmarks-*.svg")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestTargetsAreJudgedByTheNewestRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(files["BENCHMARKS.md"])
+	text := string(files["benchmarks.md"])
 	for _, want := range []string{
 		"| end-to-end latency p50 < 5 ms | **6.00, missed** | not measured | not measured |",
 		"| end-to-end latency p95 < 20 ms | 7.00 | not measured | not measured |",
@@ -90,7 +90,7 @@ func TestAnOutcomeThatIsNotGoodStandsBesideItsFigures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(files["BENCHMARKS.md"])
+	text := string(files["benchmarks.md"])
 	if !strings.Contains(text, "| scenario=a/stage=all (a threshold failed) | | 2000 |") || !strings.Contains(text, "| scenario=b/stage=all | 7.00 | |") {
 		t.Errorf("the table is\n%s", text)
 	}
@@ -105,7 +105,7 @@ func TestPeersThatWinAreBold(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(files["BENCHMARKS.md"])
+	text := string(files["benchmarks.md"])
 	if !strings.Contains(text, "| produced, MB/s | x | kafka | fsync | 50.0 | 100 | **0.5 (0.4 to 0.6)** | more |") || !strings.Contains(text, "| p99-us | x | kafka | fsync | 50.0 | 100 | 0.5 (0.4 to 0.6) | less |") {
 		t.Errorf("the table is\n%s", text)
 	}

@@ -1,7 +1,7 @@
 // Benchreport reads benchmark results in the Go format, and says in tables and plots what they hold.
 //
 //	benchreport report  -o DIR FILE…                 one self-contained DIR/benchmarks.html, and DIR/benchmarks.md
-//	benchreport docs    -results bench/results -o docs    docs/BENCHMARKS.md and its plots: the guide's targets beside what is on record
+//	benchreport docs    -results bench/results -o docs/reference    docs/reference/benchmarks.md and its plots: the guide's targets beside what is on record
 //	benchreport compare -margin 0.05 BASE NEW        a verdict: changed beyond noise or not, and what could have been seen
 //
 // It runs no benchmark (bench/record and bench/versus do), and shows nothing that is not in the files. benchstat shows the same files otherwise.
@@ -23,7 +23,7 @@ const help = `benchreport says in tables and plots what benchmark results in the
 Usage:
   benchreport report  [-o DIR] FILE...               DIR/benchmarks.html, one page that needs nothing else, and DIR/benchmarks.md, of the
                                                      newest run of each name; -o bin/benchmarks
-  benchreport docs    [-results DIR] [-o DIR]        BENCHMARKS.md and its plots; -results bench/results -o docs
+  benchreport docs    [-results DIR] [-o DIR]        benchmarks.md and its plots; -results bench/results -o docs/reference
   benchreport compare [-margin 0.05] [-alpha 0.05] BASE NEW
                                                      a verdict on two files with several lines for each name. -margin is the change that is
                                                      tolerated, as a fraction; -alpha the chance of one false alarm over all comparisons
@@ -72,7 +72,7 @@ func run(args []string, out, errs io.Writer) error {
 		return writeReport(s.newest(), *dir, errs)
 	case "docs":
 		results := f.String("results", "bench/results", "folder with results")
-		dir := f.String("o", "docs", "folder for BENCHMARKS.md and its plots")
+		dir := f.String("o", "docs/reference", "folder for benchmarks.md and its plots")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func run(args []string, out, errs io.Writer) error {
 				return err
 			}
 		}
-		fmt.Fprintf(errs, "written: %s and %d plots\n", filepath.Join(*dir, "BENCHMARKS.md"), len(files)-1)
+		fmt.Fprintf(errs, "written: %s and %d plots\n", filepath.Join(*dir, "benchmarks.md"), len(files)-1)
 		return nil
 	case "compare":
 		margin := f.Float64("margin", 0.05, "change that is tolerated, as a fraction")
@@ -101,7 +101,7 @@ func run(args []string, out, errs io.Writer) error {
 	return fmt.Errorf("%q is no command: report, docs or compare (--help says more)", args[0])
 }
 
-// documents makes BENCHMARKS.md and its plots from the results on record.
+// documents makes benchmarks.md and its plots from the results on record.
 func documents(dir string) (map[string][]byte, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil {

@@ -147,7 +147,7 @@ func (d *doc) sustained(s set) {
 	d.line("`make benchmark-peers`: StreamBus flushes before it acknowledges; Apache Kafka has its default flush settings and acknowledges from the "+
 		"page cache. A bulk load produces %s over 16 connections with 5 requests in flight each, to 16 partitions. The bare device takes 4 MiB "+
 		"`O_DIRECT` writes to new blocks, each followed by `fdatasync`. Each ratio is taken within a round: the median, with its extremes. "+
-		"**Bold: Kafka wins, or a target is missed.** [BENCHMARKING.md](BENCHMARKING.md#sustained-load) describes the loads.", rows[0].config["sustained"])
+		"**Bold: Kafka wins, or a target is missed.** [Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
 	if v := rows[0].config["version-baseline"]; v != "" {
 		d.line("")
 		d.line("The baseline is another build of StreamBus: `%s`.", v)

@@ -19,7 +19,7 @@ func TestSustainedTargetsAndKafkasWinsAreShown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := string(files["BENCHMARKS.md"])
+	text := string(files["benchmarks.md"])
 	for _, want := range []string{
 		"* **Sustained load:** 3 of 5 targets are met. Missed: 1 MB batches: throughput with a final sync, MB/s (0.8 times the Kafka figure, target ratio ≥ 1); ",
 		"wins in 2 of 3 measures",

@@ -11,16 +11,16 @@ import (
 	"github.com/streambus/streambus/tools/pages"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/CLI.md anew, and what the scripts compare with")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/cli.md anew, and what the scripts compare with")
 
-// TestDocs: docs/CLI.md and docs/SETTINGS.md are what the program says of itself.
+// TestDocs: docs/reference/cli.md and docs/reference/settings.md are what the program says of itself.
 func TestDocs(t *testing.T) {
-	pages.Same(t, "../../../docs/CLI.md", pages.Commands(rootCommand()), *rewrite)
+	pages.Same(t, "../../../docs/reference/cli.md", pages.Commands(rootCommand()), *rewrite)
 	var settings bytes.Buffer
 	if err := config.Docs(&settings); err != nil {
 		t.Fatal(err)
 	}
-	pages.Same(t, "../../../docs/SETTINGS.md", settings.Bytes(), *rewrite)
+	pages.Same(t, "../../../docs/reference/settings.md", settings.Bytes(), *rewrite)
 }
 
 // TestEveryCommandTeaches: a line that says what it is, and an example where there is something to give.

@@ -10,7 +10,7 @@ import (
 // everything, so that it is noticed.
 type needs []right
 
-// right is an operation on a kind of thing. Handlers ask for it; TestNeeds holds them to what stands here, and docs/API.md says it.
+// right is an operation on a kind of thing. Handlers ask for it; TestNeeds holds them to what stands here, and docs/reference/kafka-api.md says it.
 type right struct {
 	op   acl.Op
 	on   acl.Type

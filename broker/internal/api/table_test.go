@@ -13,9 +13,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/API.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/kafka-api.md anew")
 
-// notServed ends docs/API.md: what people look for there and do not find.
+// notServed ends docs/reference/kafka-api.md: what people look for there and do not find.
 const notServed = `
 ## Not served
 
@@ -24,15 +24,15 @@ const notServed = `
 | share groups (KIP-932) | "The cluster does not support the share group protocol" | records are handed out by partition only; use a consumer group |
 | streams groups (KIP-1071) | "The cluster does not support the STREAMS group protocol" | Kafka Streams works with ` + "`group.protocol=classic`" + `, its default |
 | settings of BROKER_LOGGER | INVALID_REQUEST | there are no loggers by class; start the broker with ` + "`--log-level`" + ` |
-| JMX | no such port | StreamBus is no Java program; [metrics](METRICS.md) are served by HTTP, under /metrics/kafka with the names that the JMX exporter gives |
-| versions from before Kafka 2.1 | the connection is closed | Kafka 4 has dropped them too (KIP-896); [what to do](TROUBLESHOOTING.md#clients-cannot-connect-or-lose-their-connection) |
+| JMX | no such port | StreamBus is no Java program; [metrics](metrics.md) are served by HTTP, under /metrics/kafka with the names that the JMX exporter gives |
+| versions from before Kafka 2.1 | the connection is closed | Kafka 4 has dropped them too (KIP-896); [what to do](../operations/troubleshooting.md#clients-cannot-connect) |
 `
 
-// TestServed: what is advertised is what docs/API.md says, so that a change of it is seen.
+// TestServed: what is advertised is what docs/reference/kafka-api.md says, so that a change of it is seen.
 func TestServed(t *testing.T) {
-	const page = "../../../docs/API.md"
+	const page = "../../../docs/reference/kafka-api.md"
 	var b strings.Builder
-	b.WriteString("# The Kafka APIs that StreamBus serves\n\nMade from the broker's own table by `make docs`; it is what ApiVersions answers. The last column is what a client needs if [access rules](SECURITY.md#access-rules) count.\n\n| key | name | versions | needs |\n|---:|---|---|---|\n")
+	b.WriteString("# The Kafka APIs that StreamBus serves\n\nMade from the broker's own table by `make docs`; it is what ApiVersions answers. The last column is what a client needs if [access rules](../operations/acls.md) count.\n\n| key | name | versions | needs |\n|---:|---|---|---|\n")
 	for _, r := range Served() {
 		note := ""
 		switch r.Key {

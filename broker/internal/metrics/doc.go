@@ -5,7 +5,7 @@
 // knows the names, labels and formats of metrics, and prometheus/client_golang is imported here and in console only.
 //
 //	requests.go  requests by key: the hot path
-//	defs.go      the table of all metrics, from which docs/METRICS.md is made
+//	defs.go      the table of all metrics, from which docs/reference/metrics.md is made
 //	own.go       values for streambus_*
 //	kafka.go     values for kafka_*
 //	cluster.go   what this broker leads and copies, and what the metadata says of all brokers

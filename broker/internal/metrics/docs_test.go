@@ -12,12 +12,12 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/METRICS.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/metrics.md anew")
 
 func typeOf(m wire.Message) reflect.Type { return reflect.TypeOf(m).Elem() }
 
 func TestDocs(t *testing.T) {
-	const name = "../../../docs/METRICS.md"
+	const name = "../../../docs/reference/metrics.md"
 	var b bytes.Buffer
 	if err := Docs(&b); err != nil {
 		t.Fatal(err)

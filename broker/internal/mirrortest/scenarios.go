@@ -315,7 +315,7 @@ func missingPermissions(e *env) {
 	e.target.wantCommitted("g", open, 5)
 }
 
-// restrictedTarget starts a target whose clients have the permissions that docs/FROM_KAFKA.md lists, and no others.
+// restrictedTarget starts a target whose clients have the permissions that docs/migrate-from-kafka.md lists, and no others.
 func (e *env) restrictedTarget() *cluster {
 	c := e.newTarget(withAuthorizer[0], "allow.everyone.if.no.acl.found=true")
 	var acls []admin.ACL

@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/tools/pages"
 )
 
-// docs/LOADSCRIPT_CLI.md matches the commands' help.
+// docs/reference/loadscript-cli.md matches the commands' help.
 func TestDocs(t *testing.T) {
-	pages.Same(t, "../../../docs/LOADSCRIPT_CLI.md", pages.Commands(newRoot(io.Discard, io.Discard)), *update)
+	pages.Same(t, "../../../docs/reference/loadscript-cli.md", pages.Commands(newRoot(io.Discard, io.Discard)), *update)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
-// pageParts are the chapters of docs/LOADSCRIPT.md that document built-ins.
+// pageParts are the chapters of docs/reference/loadscript.md that document built-ins.
 var pageParts = []struct {
 	title, text string
 	tables      []*script.Builtin
@@ -45,7 +45,7 @@ scenario(
 )
 `
 
-// Page writes the language reference, docs/LOADSCRIPT.md.
+// Page writes the language reference, docs/reference/loadscript.md.
 func Page(w io.Writer) {
 	fmt.Fprintf(w, `# loadscript language reference
 

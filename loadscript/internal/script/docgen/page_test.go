@@ -12,11 +12,11 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/LOADSCRIPT.md")
+var update = flag.Bool("update", false, "rewrite docs/reference/loadscript.md")
 
-// docs/LOADSCRIPT.md matches the built-in tables; -update rewrites it, as `make docs` does.
+// docs/reference/loadscript.md matches the built-in tables; -update rewrites it, as `make docs` does.
 func TestPage(t *testing.T) {
-	const name = "../../../../docs/LOADSCRIPT.md"
+	const name = "../../../../docs/reference/loadscript.md"
 	var got bytes.Buffer
 	Page(&got)
 	want, err := os.ReadFile(name)
