@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/authn"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/meta"
-	"github.com/streambus/streambus/tools/textfile"
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 const bootstrapUsersKey = "bootstrap.user.file"

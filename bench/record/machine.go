@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/tools/checks"
+	"github.com/streambus/streambus/internal/checks"
 )
 
 // configuration is the lines above the results, in order.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/streambus/streambus/tools/checks"
+	"github.com/streambus/streambus/internal/checks"
 )
 
 func TestPreflightNamesWhatIsNotAsItShouldBe(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/streambus/streambus/tools/textfile"
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/streambus/streambus/wire/bearer"
 	"github.com/streambus/streambus/wire/scram"
 	"github.com/twmb/franz-go/pkg/kadm"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"golang.org/x/perf/benchmath"
+	"github.com/streambus/streambus/internal/stats"
 )
 
 var errRegression = errors.New("worse, beyond noise and beyond the margin")
@@ -71,9 +71,13 @@ func compare(a, b set, margin, alpha float64) (changes []change, missing []strin
 		}
 	}
 	slices.Sort(missing)
-	holm(changes, alpha)
-	for i := range changes {
+	p := make([]float64, len(changes))
+	for i, c := range changes {
+		p[i] = c.p
+	}
+	for i, corrected := range stats.Holm(p) {
 		c := &changes[i]
+		c.significant = corrected <= alpha
 		c.visible = visible(olds[sampleKey{c.name, c.unit}], news[sampleKey{c.name, c.unit}], alpha/float64(len(changes)))
 		c.beyondMargin = math.Abs(c.worse) > margin
 	}
@@ -106,10 +110,8 @@ func (s set) samples() map[sampleKey][]float64 {
 }
 
 func newChange(key sampleKey, old, new []float64) change {
-	t := benchmath.DefaultThresholds
-	x, y := benchmath.NewSample(slices.Clone(old), &t), benchmath.NewSample(slices.Clone(new), &t)
-	c := change{name: key.name, unit: key.unit, n1: len(old), n2: len(new), old: median(x.Values), new: median(y.Values)}
-	c.p = benchmath.AssumeNothing.Compare(x, y).P
+	c := change{name: key.name, unit: key.unit, n1: len(old), n2: len(new), p: stats.UTest(old, new)}
+	c.old, c.new = median(slices.Sorted(slices.Values(old))), median(slices.Sorted(slices.Values(new)))
 	if c.old != 0 {
 		c.worse = c.new/c.old - 1
 		if key.unit == "MB/s" {
@@ -122,22 +124,6 @@ func newChange(key sampleKey, old, new []float64) change {
 func median(sorted []float64) float64 {
 	n := len(sorted)
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
-}
-
-// holm marks the changes that are significant when all are looked at together: the smallest p against alpha/m, the next against alpha/(m-1),
-// and so on, to the first that fails (Holm 1979).
-func holm(changes []change, alpha float64) {
-	order := make([]*change, len(changes))
-	for i := range changes {
-		order[i] = &changes[i]
-	}
-	slices.SortFunc(order, func(x, y *change) int { return cmp.Compare(x.p, y.p) })
-	for i, c := range order {
-		if c.p > alpha/float64(len(order)-i) {
-			return
-		}
-		c.significant = true
-	}
 }
 
 // visible estimates the smallest change that the test would find in four of five comparisons: that of the t test with as much noise, for

@@ -1,5 +1,5 @@
 // Command governor says whether the clock of the CPUs is fit for benchmarks, sets the governor of all of them, and puts back what was
-// there. How that is done is tools/cpufreq's, and what is judged tools/checks'; this is their command line.
+// there. How that is done is internal/cpufreq's, and what is judged internal/checks'; this is their command line.
 package main
 
 import (
@@ -10,8 +10,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/streambus/streambus/tools/checks"
-	"github.com/streambus/streambus/tools/cpufreq"
+	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/cpufreq"
 )
 
 const help = `governor says whether the clock of the CPUs is fit for benchmarks, and makes it so.

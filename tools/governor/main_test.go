@@ -10,7 +10,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/streambus/streambus/tools/checks"
+	"github.com/streambus/streambus/internal/checks"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -102,7 +102,7 @@ func (p *Policy) forbids(dir string, test bool, imported string) string {
 		if rule == nil {
 			return "no line of tools/layers/policy.txt speaks of " + dir
 		}
-		if under(inside, folder) || test && inside == "tools/testenv" || slices.ContainsFunc(rule, func(r string) bool {
+		if under(inside, folder) || slices.ContainsFunc(slices.Concat(rule, p.may["*"]), func(r string) bool {
 			r, testOnly := strings.CutPrefix(r, "test:")
 			return (test || !testOnly) && under(inside, r)
 		}) {

@@ -1,5 +1,5 @@
 // Command preflight goes through the checklist before a benchmark or a load test: the machine, the disk, the network, and what belongs
-// around the test. The conditions are tools/checks'; this is their command line.
+// around the test. The conditions are internal/checks'; this is their command line.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/streambus/streambus/tools/checks"
+	"github.com/streambus/streambus/internal/checks"
 )
 
 const help = `preflight goes through the checklist before a benchmark or a load test.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"go.uber.org/goleak"
 
-	"github.com/streambus/streambus/tools/checks"
+	"github.com/streambus/streambus/internal/checks"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/streambus/streambus/tools/textfile"
+	"github.com/streambus/streambus/internal/textfile"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/internal/text"
 )
 
 func clusterCommand() *cobra.Command {
@@ -53,7 +54,7 @@ func overview(c *cobra.Command, f format, o admin.Overview) error {
 		return printJSON(c.OutOrStdout(), o)
 	}
 	out := c.OutOrStdout()
-	fmt.Fprintf(out, "Cluster %s: %s, %s with %s.\n\n", o.Cluster, count(len(o.Brokers), "broker"), count(o.Topics, "topic"), count(o.Partitions, "partition"))
+	fmt.Fprintf(out, "Cluster %s: %s, %s with %s.\n\n", o.Cluster, text.Plural(len(o.Brokers), "broker"), text.Plural(o.Topics, "topic"), text.Plural(o.Partitions, "partition"))
 	if err := rows(c, f, o.Brokers); err != nil {
 		return err
 	}
@@ -65,16 +66,9 @@ func overview(c *cobra.Command, f format, o admin.Overview) error {
 		fmt.Fprintln(out, "All copies are in sync.")
 	}
 	if o.Moving > 0 {
-		fmt.Fprintf(out, "%s on the way to other brokers.\n", count(o.Moving, "partition"))
+		fmt.Fprintf(out, "%s on the way to other brokers.\n", text.Plural(o.Moving, "partition"))
 	}
 	return nil
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 func unregisterCommand(r *remote) *cobra.Command {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
 	"github.com/streambus/streambus/broker/internal/config"
-	"github.com/streambus/streambus/tools/columns"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 func configCommand() *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/broker"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/engine"
-	"github.com/streambus/streambus/tools/columns"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // Exit codes; 75 and 78 are those of sysexits.h.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/streambus/streambus/broker/admin"
-	"github.com/streambus/streambus/tools/textfile"
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 func userCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/tools/textfile"
+	"github.com/streambus/streambus/internal/textfile"
 	"software.sslmate.com/src/go-pkcs12"
 )
 

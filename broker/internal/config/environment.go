@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // FailpointsVariable is in the environment of brokers that are to be broken (package failpoint). It is no setting: no file has it.
@@ -37,7 +39,7 @@ func (l *loader) environ(env []string) {
 func misspelled(key string) bool {
 	const minLength, maxEdits = 12, 2
 	return len(key) >= minLength && slices.ContainsFunc(Defs, func(d Def) bool {
-		return max(len(key)-len(d.Name), len(d.Name)-len(key)) <= maxEdits && distance(key, d.Name) <= maxEdits
+		return max(len(key)-len(d.Name), len(d.Name)-len(key)) <= maxEdits && text.Distance(key, d.Name) <= maxEdits
 	})
 }
 

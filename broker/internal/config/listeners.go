@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Protocol is how a listener is spoken to, in Kafka's words.
@@ -335,6 +336,6 @@ func owner(rest string, names []string) (name string) {
 func closest(rest string, names []string) string {
 	given, _, _ := strings.Cut(rest, ".")
 	return slices.MinFunc(names, func(a, b string) int {
-		return distance(strings.ToUpper(given), a) - distance(strings.ToUpper(given), b)
+		return text.Distance(strings.ToUpper(given), a) - text.Distance(strings.ToUpper(given), b)
 	})
 }

@@ -1,6 +1,10 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/streambus/streambus/internal/text"
+)
 
 // didYouMean names the key nearest to a wrong one, where one is near enough to be meant.
 func didYouMean(key string) string {
@@ -30,29 +34,9 @@ func Nearest(names []string, key string) string {
 		if len(name)-len(key) >= at || len(key)-len(name) >= at {
 			continue // it takes at least so many letters; a file may hold anything
 		}
-		if d := distance(key, name); d < at {
+		if d := text.Distance(key, name); d < at {
 			best, at = name, d
 		}
 	}
 	return best
-}
-
-// distance is Levenshtein's: how many letters to put in, take out or change.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		diagonal := row[0]
-		row[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			diagonal, row[j] = row[j], min(diagonal+cost, row[j]+1, row[j-1]+1)
-		}
-	}
-	return row[len(b)]
 }

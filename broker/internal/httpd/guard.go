@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/tools/textfile"
+	"github.com/streambus/streambus/internal/textfile"
 )
 
 // Token is what whoever wants more than a probe has to show: the first line of a file, which is read for each request, so that a new one counts at

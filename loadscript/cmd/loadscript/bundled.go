@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/sandbox"
 	"github.com/streambus/streambus/scripts"
-	"github.com/streambus/streambus/tools/columns"
 )
 
 // The bundled scripts are embedded in the program. They are found by name, with or without the scripts/ prefix, unless

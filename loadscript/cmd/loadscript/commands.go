@@ -15,12 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/docgen"
-	"github.com/streambus/streambus/tools/columns"
 )
 
 // scriptCommand builds run, check or plan, which share their command-line parsing.

@@ -14,8 +14,8 @@ import (
 	"github.com/rogpeppe/go-internal/diff"
 	"github.com/spf13/cobra"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
@@ -136,12 +136,12 @@ func (f *formatFlags) one(name string, text []byte, stdout, stderr io.Writer) ([
 }
 
 // format formats like buildifier, without its Bazel-specific rewrites.
-func format(name string, text []byte) ([]byte, error) {
-	text = saved.Text(text) // decode as run does
-	if err := script.CheckSyntax(name, text); err != nil {
+func format(name string, src []byte) ([]byte, error) {
+	src = text.ToUTF8(src) // decode as run does
+	if err := script.CheckSyntax(name, src); err != nil {
 		return nil, err
 	}
-	file, err := build.ParseDefault(name, text)
+	file, err := build.ParseDefault(name, src)
 	if err != nil {
 		return nil, fmt.Errorf("formatting %s: %w", name, err)
 	}

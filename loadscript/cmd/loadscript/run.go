@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/columns"
 	"github.com/streambus/streambus/loadscript/internal/cluster"
 	"github.com/streambus/streambus/loadscript/internal/drive"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
@@ -19,8 +21,6 @@ import (
 	"github.com/streambus/streambus/loadscript/internal/report"
 	"github.com/streambus/streambus/loadscript/internal/schema"
 	"github.com/streambus/streambus/loadscript/internal/workload"
-	"github.com/streambus/streambus/tools/checks"
-	"github.com/streambus/streambus/tools/columns"
 )
 
 // runOptions holds the command-line options of a run, apart from the plan.

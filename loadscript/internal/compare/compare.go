@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
 
@@ -192,15 +193,15 @@ func testRows(rows []Row, margin float64) {
 		case slices.Min(slices.Concat(x, y)) == slices.Max(slices.Concat(x, y)):
 			r.Outcome = Same
 		default:
-			v := uTest(x, y)
+			v := stats.UTest(x, y)
 			r.P = &v
 			tested, p, spread = append(tested, r), append(p, v), append(spread, ksTest(x, y))
 		}
 	}
-	for i, h := range holm(spread) {
+	for i, h := range stats.Holm(spread) {
 		tested[i].Spread = &h
 	}
-	for i, h := range holm(p) {
+	for i, h := range stats.Holm(p) {
 		r := tested[i]
 		r.Holm = &h
 		// Use the level of Holm's first step, at which a change is detected regardless of the other rows.

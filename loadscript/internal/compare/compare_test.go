@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/streambus/streambus/internal/stats"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
 )
@@ -111,9 +112,9 @@ func TestNoChangeIsRarelySeen(t *testing.T) {
 		}
 		var p []float64
 		for i := range rows {
-			p = append(p, uTest(rows[i].A.Values, rows[i].B.Values))
+			p = append(p, stats.UTest(rows[i].A.Values, rows[i].B.Values))
 		}
-		for _, h := range holm(p) {
+		for _, h := range stats.Holm(p) {
 			if h <= alpha {
 				found++
 				break

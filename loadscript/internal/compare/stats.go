@@ -1,7 +1,6 @@
 package compare
 
 import (
-	"cmp"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -28,13 +27,6 @@ func summarize(values []float64) Summary {
 		out.Lo, out.Hi = &s.Lo, &s.Hi
 	}
 	return out
-}
-
-// uTest is the two-sided p-value of the Mann-Whitney U test: exact for small samples, also with ties.
-func uTest(a, b []float64) float64 {
-	x := benchmath.NewSample(slices.Clone(a), &benchmath.DefaultThresholds)
-	y := benchmath.NewSample(slices.Clone(b), &benchmath.DefaultThresholds)
-	return benchmath.AssumeNothing.Compare(x, y).P
 }
 
 // ksTest returns the two-sided p-value of the Kolmogorov-Smirnov test, computed exactly by counting lattice paths
@@ -86,22 +78,6 @@ func ksTest(a, b []float64) float64 {
 		}
 	}
 	return min(1, 1-inside[m])
-}
-
-// holm corrects p-values for multiple comparisons (Holm 1979).
-func holm(p []float64) []float64 {
-	order := make([]int, len(p))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(p[i], p[j]) })
-	out := make([]float64, len(p))
-	worst := 0.0
-	for rank, i := range order {
-		worst = max(worst, min(float64(len(p)-rank)*p[i], 1))
-		out[i] = worst
-	}
-	return out
 }
 
 // fisher is the two-sided p-value of Fisher's exact test: a of n on one side passed, b of m on the other.

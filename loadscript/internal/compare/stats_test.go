@@ -3,6 +3,8 @@ package compare
 import (
 	"math"
 	"testing"
+
+	"github.com/streambus/streambus/internal/stats"
 )
 
 // The critical values of the two-sided test at 5 %, as printed in tables of the Mann-Whitney U test (Milton 1964, Siegel 1956).
@@ -36,7 +38,7 @@ func TestUTest(t *testing.T) {
 		// Hollander and Wolfe, Nonparametric Statistical Methods, table 4.1: permeability of membranes, U = 15; R's wilcox.test gives 0.2544.
 		{[]float64{.80, .83, 1.89, 1.04, 1.45, 1.38, 1.91, 1.64, .73, 1.46}, []float64{1.15, .88, .90, .74, 1.21}, 0.2544},
 	} {
-		if got := uTest(c.a, c.b); math.Abs(got-c.want) > 5e-5 {
+		if got := stats.UTest(c.a, c.b); math.Abs(got-c.want) > 5e-5 {
 			t.Errorf("%v against %v: p = %v, want %v", c.a, c.b, got, c.want)
 		}
 	}
@@ -69,16 +71,6 @@ func TestMedianHasAnIntervalFromSixRuns(t *testing.T) {
 	s := summarize([]float64{6, 5, 1, 3, 2, 4})
 	if s.Median != 3.5 || s.Lo == nil || *s.Lo != 1 || *s.Hi != 6 { // 1 - 2/2^6 = 97 %
 		t.Errorf("six runs: %+v", s)
-	}
-}
-
-func TestHolm(t *testing.T) {
-	got := holm([]float64{.01, .04, .03, .005})
-	for i, want := range []float64{.03, .06, .06, .02} {
-		if math.Abs(got[i]-want) > 1e-12 {
-			t.Errorf("%v, want .03 .06 .06 .02", got)
-			break
-		}
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // WriteJSON prints the comparison as JSON.
@@ -33,7 +35,7 @@ func WriteText(w io.Writer, c *Comparison) error {
 
 func writePair(b *strings.Builder, c *Comparison, i int) {
 	p := &c.Pairs[i]
-	fmt.Fprintf(b, "A  %s  (%s)\nB  %s  (%s)\n", p.A, count(len(c.Groups[0].Runs), "run"), p.B, count(len(c.Groups[i+1].Runs), "run"))
+	fmt.Fprintf(b, "A  %s  (%s)\nB  %s  (%s)\n", p.A, text.Plural(len(c.Groups[0].Runs), "run"), p.B, text.Plural(len(c.Groups[i+1].Runs), "run"))
 	for _, d := range p.Differences {
 		fmt.Fprintf(b, "   differs: %s\n", d)
 	}
@@ -50,17 +52,10 @@ func writePair(b *strings.Builder, c *Comparison, i int) {
 		_ = tw.Flush() // cannot fail: writes to memory
 	}
 	b.WriteByte('\n')
-	for _, text := range p.Warnings {
-		fmt.Fprintf(b, "note: %s\n", text)
+	for _, line := range p.Warnings {
+		fmt.Fprintf(b, "note: %s\n", line)
 	}
 	b.WriteByte('\n')
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 func (r *Row) median(s *Summary) string {
@@ -136,7 +131,7 @@ func groupRows(g *Group) (rows []Row) {
 func WriteGroup(w io.Writer, g Group) error {
 	inf := info(&g)
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s, %d passed\n", g.Label, count(len(g.Runs), "run"), inf.Passed)
+	fmt.Fprintf(&b, "%s: %s, %d passed\n", g.Label, text.Plural(len(g.Runs), "run"), inf.Passed)
 	if inf.Invalid > 0 {
 		fmt.Fprintf(&b, "note: %d of them are invalid measurements; they are included\n", inf.Invalid)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/evaluate"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
@@ -224,7 +225,7 @@ func (a *verifier) readBack(ctx context.Context, f *topicState, ends []int64) er
 	for left > 0 {
 		fetches := client.PollFetches(ctx)
 		if ctx.Err() != nil {
-			return fmt.Errorf("reading back: timed out before the end of %s (%w)", workload.Plural(left, "partition"), cmp.Or(last, ctx.Err()))
+			return fmt.Errorf("reading back: timed out before the end of %s (%w)", text.Plural(left, "partition"), cmp.Or(last, ctx.Err()))
 		}
 		kclient.BackOff(client, fetches)
 		stuck := false

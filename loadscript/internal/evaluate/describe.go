@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/report"
@@ -21,16 +22,16 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		Thresholds: []report.Threshold{}, Series: []report.Second{}, Curves: []report.Curve{}, Validity: report.Validity{Findings: []report.Finding{}},
 	}
 	for _, f := range c.Plan.Produce {
-		text := fmt.Sprintf("produce %s: %s, %s, keys %s, acks=%s, idempotent=%t, compression %s, linger %s",
+		line := fmt.Sprintf("produce %s: %s, %s, keys %s, acks=%s, idempotent=%t, compression %s, linger %s",
 			f.Topic.Name, producersText(f), valueText(f.Value), keyText(f.Key), f.Acks,
 			f.Idempotent, f.Compression, plan.FormatDuration(f.Linger))
 		if len(f.Headers) > 0 {
-			text += ", " + workload.Plural(len(f.Headers), "header")
+			line += ", " + text.Plural(len(f.Headers), "header")
 		}
 		if t := f.Transaction; t != nil {
-			text += fmt.Sprintf(", transactions of %s, %s of them aborted", workload.Plural(t.Records, "record"), plan.FormatPercent(t.Abort))
+			line += fmt.Sprintf(", transactions of %s, %s of them aborted", text.Plural(t.Records, "record"), plan.FormatPercent(t.Abort))
 		}
-		r.Flows = append(r.Flows, text)
+		r.Flows = append(r.Flows, line)
 	}
 	for _, f := range c.Plan.Consume {
 		if f.Process != nil {
@@ -39,27 +40,27 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		}
 		reader := "direct reader"
 		if f.Group != "" {
-			reader = fmt.Sprintf("group %s, %s", f.Group, workload.Plural(max(f.Members, 1), "member"))
+			reader = fmt.Sprintf("group %s, %s", f.Group, text.Plural(max(f.Members, 1), "member"))
 		}
-		text := fmt.Sprintf("consume %s: %s, from %s, %s", f.Topic.Name, reader, f.Start, f.Isolation)
+		line := fmt.Sprintf("consume %s: %s, from %s, %s", f.Topic.Name, reader, f.Start, f.Isolation)
 		if f.ThinkTime > 0 {
-			text += ", think time " + plan.FormatDuration(f.ThinkTime)
+			line += ", think time " + plan.FormatDuration(f.ThinkTime)
 		}
 		if f.Rate > 0 {
-			text += ", at most " + plan.FormatRate(f.Rate)
+			line += ", at most " + plan.FormatRate(f.Rate)
 		}
 		switch f.Commit.Kind {
 		case "every":
-			text += ", commits every " + plan.FormatDuration(f.Commit.Every)
+			line += ", commits every " + plan.FormatDuration(f.Commit.Every)
 		case "poll":
-			text += ", commits after each poll"
+			line += ", commits after each poll"
 		case "none":
-			text += ", never commits"
+			line += ", never commits"
 		}
 		if f.Protocol == "consumer" {
-			text += ", protocol KIP-848"
+			line += ", protocol KIP-848"
 		}
-		r.Flows = append(r.Flows, text)
+		r.Flows = append(r.Flows, line)
 	}
 	var at time.Duration
 	for _, st := range c.Plan.Stages {
@@ -67,11 +68,11 @@ func Describe(c *workload.Schedule, topics []Topic) report.Scenario {
 		at += st.Duration
 	}
 	for _, w := range c.Plan.Watch {
-		text := "watch group " + w.Group
+		line := "watch group " + w.Group
 		if w.Topic != "" {
-			text += " in topic " + w.Topic
+			line += " in topic " + w.Topic
 		}
-		r.Flows = append(r.Flows, text)
+		r.Flows = append(r.Flows, line)
 	}
 	return r
 }
@@ -95,11 +96,11 @@ func config(script *plan.Scenario, topics []Topic) plan.Scenario {
 
 // producersText describes a flow's producers, with their rate if the flow has its own.
 func producersText(f plan.Produce) string {
-	text := workload.Plural(max(f.Producers, 1), "producer")
+	line := text.Plural(max(f.Producers, 1), "producer")
 	if f.Rate > 0 {
-		text += " at " + plan.FormatRate(f.Rate)
+		line += " at " + plan.FormatRate(f.Rate)
 	}
-	return text
+	return line
 }
 
 func valueText(v plan.Value) string {
@@ -150,11 +151,11 @@ func actualTopic(t plan.Topic, f *Topic) plan.Topic {
 
 // processText describes a processing flow for the report.
 func processText(f *plan.Consume) string {
-	text := fmt.Sprintf("process %s: group %s, %s, writes to %s, commits every %s", f.Topic.Name, f.Group, workload.Plural(max(f.Members, 1), "member"), f.Process.To.Name, plan.FormatDuration(f.Commit.Every))
+	line := fmt.Sprintf("process %s: group %s, %s, writes to %s, commits every %s", f.Topic.Name, f.Group, text.Plural(max(f.Members, 1), "member"), f.Process.To.Name, plan.FormatDuration(f.Commit.Every))
 	if t := f.Process.Transaction; t != nil {
-		text += fmt.Sprintf(" or %s, %s of the transactions aborted", workload.Plural(t.Records, "record"), plan.FormatPercent(t.Abort))
+		line += fmt.Sprintf(" or %s, %s of the transactions aborted", text.Plural(t.Records, "record"), plan.FormatPercent(t.Abort))
 	}
-	return text
+	return line
 }
 
 // ModelNotes explains what the latencies mean where that is not obvious.

@@ -13,8 +13,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script"
 )
 
@@ -133,14 +133,14 @@ func loadDriver(path string) (*driver, error) {
 		return nil, err
 	}
 	defer f.Close() // read-only
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if err == nil && len(text) > maxFile {
+	src, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	if err == nil && len(src) > maxFile {
 		err = &fs.PathError{Op: "read", Path: path, Err: errors.New("is larger than 1MiB")}
 	}
 	if err != nil {
 		return nil, err
 	}
-	return parseDriver(path, saved.Text(text))
+	return parseDriver(path, text.ToUTF8(src))
 }
 
 func parseDriver(path string, text []byte) (*driver, error) {

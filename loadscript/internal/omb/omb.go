@@ -16,8 +16,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
@@ -75,7 +75,7 @@ type key struct {
 }
 
 var keys = []key{
-	{"name", "name of the workload", `name: 1 topic 16 partitions 1kb`, text(func(w *workload) *string { return &w.Name })},
+	{"name", "name of the workload", `name: 1 topic 16 partitions 1kb`, textField(func(w *workload) *string { return &w.Name })},
 	{"topics", "number of topics", "topics: 1", integer(1, maxTopics, func(w *workload) *int { return &w.Topics })},
 	{"partitionsPerTopic", "partitions of each topic", "partitionsPerTopic: 16", integer(1, plan.MaxPartitions, func(w *workload) *int { return &w.PartitionsPerTopic })},
 	{"keyDistributor", "how keys are chosen: NO_KEY, KEY_ROUND_ROBIN, RANDOM_NANO", `keyDistributor: "NO_KEY"`, distributor},
@@ -83,7 +83,7 @@ var keys = []key{
 	{"useRandomizedPayloads", "random values instead of a payload file", "useRandomizedPayloads: true", boolean(func(w *workload) *bool { return &w.UseRandomizedPayloads })},
 	{"randomBytesRatio", "incompressible fraction of a random value", "randomBytesRatio: 0.5", number(0, 1, func(w *workload) *float64 { return &w.RandomBytesRatio })},
 	{"randomizedPayloadPoolSize", "number of random values; ignored, since every value is new", "randomizedPayloadPoolSize: 1000", ignored(1, math.MaxInt32)},
-	{"payloadFile", "file that holds the value", `payloadFile: "payload/payload-1Kb.data"`, text(func(w *workload) *string { return &w.PayloadFile })},
+	{"payloadFile", "file that holds the value", `payloadFile: "payload/payload-1Kb.data"`, textField(func(w *workload) *string { return &w.PayloadFile })},
 	{"subscriptionsPerTopic", "consumer groups of each topic", "subscriptionsPerTopic: 1", integer(0, 10_000, func(w *workload) *int { return &w.SubscriptionsPerTopic })},
 	{"producersPerTopic", "producers of each topic", "producersPerTopic: 1", integer(1, plan.MaxClients, func(w *workload) *int { return &w.ProducersPerTopic })},
 	{"consumerPerSubscription", "members of each consumer group", "consumerPerSubscription: 1", integer(1, plan.MaxClients, func(w *workload) *int { return &w.ConsumerPerSubscription })},
@@ -115,14 +115,14 @@ func Load(path, driverPath string) (s *script.Script, err error) {
 		return &script.Script{}, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	src, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	switch {
 	case err != nil:
 		return &script.Script{}, err
-	case len(text) > maxFile:
+	case len(src) > maxFile:
 		return &script.Script{}, &fs.PathError{Op: "read", Path: path, Err: errors.New("is larger than 1MiB")}
 	}
-	return parse(path, saved.Text(text), d)
+	return parse(path, text.ToUTF8(src), d)
 }
 
 // Parse parses a workload's text. A payload file is resolved relative to path.
@@ -421,7 +421,7 @@ func firstNonEmpty(a, b string) string {
 	return b
 }
 
-func text(field func(*workload) *string) func(*workload, *yaml.Node) error {
+func textField(field func(*workload) *string) func(*workload, *yaml.Node) error {
 	return func(w *workload, v *yaml.Node) error {
 		if v.Kind != yaml.ScalarNode || len(v.Value) > 200 || strings.ContainsFunc(v.Value, func(r rune) bool { return r < ' ' || r == 0x7f || r == 0xFFFD }) {
 			return errors.New("must be one short line of text")

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Chart prints each scenario's offered rate over time, stages and totals, followed by the cluster requirements. The
@@ -350,7 +352,7 @@ func (p *Plan) chartCluster(out *strings.Builder) {
 		}
 		clients = max(clients, n)
 	}
-	fmt.Fprintf(out, "\n  at least %s, %s at a time, values up to %s\n", plural(brokers, "broker"), plural(clients, "client"), FormatSize(float64(largest)))
+	fmt.Fprintf(out, "\n  at least %s, %s at a time, values up to %s\n", text.Plural(brokers, "broker"), text.Plural(clients, "client"), FormatSize(float64(largest)))
 	for _, need := range p.needs() {
 		fmt.Fprintf(out, "  %s\n", need)
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Short human-readable descriptions of the parts of a plan.
@@ -30,10 +32,10 @@ func (f *Fault) describe() string {
 	case "rebalance":
 		words = append(words, "group "+f.Group)
 		if f.Join > 0 {
-			words = append(words, fmt.Sprintf("%s join", plural(f.Join, "member")))
+			words = append(words, fmt.Sprintf("%s join", text.Plural(f.Join, "member")))
 		}
 		if f.Leave > 0 {
-			words = append(words, fmt.Sprintf("%s leave", plural(f.Leave, "member")))
+			words = append(words, fmt.Sprintf("%s leave", text.Plural(f.Leave, "member")))
 		}
 	case "random":
 		for i := range f.Choices {
@@ -84,7 +86,7 @@ func (t Target) describe() string {
 func (e *Executor) describe() string {
 	switch e.Kind {
 	case "clients":
-		s := fmt.Sprintf("%s, each with one record in flight", plural(e.Clients, "client"))
+		s := fmt.Sprintf("%s, each with one record in flight", text.Plural(e.Clients, "client"))
 		if e.Think > 0 {
 			s += ", think time " + FormatDuration(e.Think)
 		}
@@ -149,7 +151,7 @@ func describeVerify(v []Invariant) string {
 }
 
 func (p Produce) describe() string {
-	s := fmt.Sprintf("%s: %s of %s", p.Topic.Name, plural(p.Producers, "producer"), p.Value.describe())
+	s := fmt.Sprintf("%s: %s of %s", p.Topic.Name, text.Plural(p.Producers, "producer"), p.Value.describe())
 	if p.Rate > 0 {
 		s += ", " + FormatRate(p.Rate) + " (own rate)"
 	}
@@ -164,10 +166,10 @@ func (p Produce) describe() string {
 		s += ", linger " + FormatDuration(p.Linger)
 	}
 	if len(p.Headers) > 0 {
-		s += ", " + plural(len(p.Headers), "header")
+		s += ", " + text.Plural(len(p.Headers), "header")
 	}
 	if t := p.Transaction; t != nil {
-		s += fmt.Sprintf(", transactions of %s", plural(t.Records, "record"))
+		s += fmt.Sprintf(", transactions of %s", text.Plural(t.Records, "record"))
 		if t.Abort > 0 {
 			s += fmt.Sprintf(" (%s aborted)", FormatPercent(t.Abort))
 		}
@@ -191,7 +193,7 @@ func (k Key) describe() string {
 	case "field":
 		return fmt.Sprintf("field(%s)", k.Path)
 	case "file":
-		return fmt.Sprintf("file(%s, %s)", k.Path, plural(k.N, "key"))
+		return fmt.Sprintf("file(%s, %s)", k.Path, text.Plural(k.N, "key"))
 	default:
 		return fmt.Sprintf("%s(%s)", k.Kind, FormatCount(int64(k.N)))
 	}
@@ -207,7 +209,7 @@ func (w Watch) describe() string {
 func (c Consume) describe() string {
 	s := fmt.Sprintf("%s: one consumer of all partitions, no group", c.Topic.Name)
 	if c.Group != "" {
-		s = fmt.Sprintf("%s: group %s, %s", c.Topic.Name, c.Group, plural(c.Members, "member"))
+		s = fmt.Sprintf("%s: group %s, %s", c.Topic.Name, c.Group, text.Plural(c.Members, "member"))
 	}
 	if p := c.Process; p != nil {
 		return s + ", " + p.describe(c.Commit)
@@ -233,13 +235,6 @@ func (c Consume) describe() string {
 		s += ", KIP-848 protocol"
 	}
 	return s
-}
-
-func plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return fmt.Sprintf("%d %ss", n, word)
 }
 
 // needs returns the plan's requirements beyond topics and connections.
@@ -284,7 +279,7 @@ func (p *Plan) needs() []string {
 	}
 	var needs []string
 	if started > 0 {
-		needs = append(needs, plural(started, "broker")+" started by the run on this machine")
+		needs = append(needs, text.Plural(started, "broker")+" started by the run on this machine")
 	}
 	if transactions {
 		needs = append(needs, "transactions")

@@ -3,6 +3,8 @@ package plan
 import (
 	"fmt"
 	"slices"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Process is a consume-transform-produce loop. The group writes each record to the same partition number of another
@@ -54,7 +56,7 @@ func (c *flowChecker) processes(s *Scenario) {
 		case sources[to.Name]:
 			c.add(f.Pos, "to", fmt.Sprintf("another flow in scenario %q writes to topic %q, so the output cannot be identified", s.Name, to.Name), example)
 		case from.Partitions > to.Partitions && to.Partitions > 0:
-			c.add(f.Pos, "to", fmt.Sprintf("topic %q has %s, and %q has %d: each record goes to the partition of the same number", to.Name, plural(to.Partitions, "partition"), from.Name, from.Partitions),
+			c.add(f.Pos, "to", fmt.Sprintf("topic %q has %s, and %q has %d: each record goes to the partition of the same number", to.Name, text.Plural(to.Partitions, "partition"), from.Name, from.Partitions),
 				fmt.Sprintf("topic(%q, partitions = %d)", to.Name, from.Partitions))
 		}
 		sources[to.Name], c.produced[to.Name] = true, true
@@ -78,7 +80,7 @@ func (c *flowChecker) processes(s *Scenario) {
 func (p *Process) describe(c Commit) string {
 	s := "writes to " + p.To.Name + " in transactions of " + FormatDuration(c.Every)
 	if t := p.Transaction; t != nil {
-		s += fmt.Sprintf(" or %s, %s of them aborted", plural(t.Records, "record"), FormatPercent(t.Abort))
+		s += fmt.Sprintf(" or %s, %s of them aborted", text.Plural(t.Records, "record"), FormatPercent(t.Abort))
 	}
 	return s
 }

@@ -4,10 +4,10 @@ import (
 	"maps"
 	"time"
 
+	preflight "github.com/streambus/streambus/internal/checks"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/ledger"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	preflight "github.com/streambus/streambus/tools/checks"
 )
 
 // SchemaVersion is the version of results.json. It changes when a field is removed or changes meaning, not when one is

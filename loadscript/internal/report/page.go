@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Embedded assets. uPlot 1.6.32 (MIT, assets/uPlot.LICENSE) draws the plots.
@@ -91,7 +93,7 @@ func SourceHash(s string) string {
 
 // facts returns the header's key facts about the run; environment returns the rest.
 func facts(r *Results) [][2]string {
-	cluster := fmt.Sprintf("%s (%s)", strings.Join(r.Cluster.Brokers, ", "), count(r.Cluster.Nodes, "broker"))
+	cluster := fmt.Sprintf("%s (%s)", strings.Join(r.Cluster.Brokers, ", "), text.Plural(r.Cluster.Nodes, "broker"))
 	if r.Cluster.Embedded {
 		cluster = "embedded streambus on " + strings.Join(r.Cluster.Brokers, ", ")
 	}
@@ -115,31 +117,31 @@ func facts(r *Results) [][2]string {
 // generator describes the hosts that generated the load.
 func generator(r *Results) string {
 	if len(r.Generators) == 0 {
-		return fmt.Sprintf("%s, %s", r.Host.Name, count(r.Host.Cores, "core"))
+		return fmt.Sprintf("%s, %s", r.Host.Name, text.Plural(r.Host.Cores, "core"))
 	}
 	var names []string
 	cores := 0
 	for _, h := range r.Generators {
 		names, cores = append(names, h.Name), cores+h.Cores
 	}
-	return fmt.Sprintf("%s with %s: %s", count(len(names), "segment"), count(cores, "core"), strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", "))
+	return fmt.Sprintf("%s with %s: %s", text.Plural(len(names), "segment"), text.Plural(cores, "core"), strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", "))
 }
 
 func environment(r *Results) [][2]string {
 	list := [][2]string{
 		{"Run", r.RunID}, {"loadscript", r.Version}, {"Started", r.Started.Format("2006-01-02 15:04:05.000 MST")}, {"Machine", r.Host.Name},
-		{"CPU", oneLine(fmt.Sprintf("%s %s, %s", r.Host.CPU, r.Host.Arch, count(r.Host.Cores, "core")))},
+		{"CPU", oneLine(fmt.Sprintf("%s %s, %s", r.Host.CPU, r.Host.Arch, text.Plural(r.Host.Cores, "core")))},
 	}
 	if r.Host.Memory > 0 {
 		list = append(list, [2]string{"Memory", formatBytes(r.Host.Memory)})
 	}
 	list = append(list, [2]string{"System", oneLine(r.Host.OS + " " + r.Host.Kernel + ", " + r.Host.Go)}, [2]string{"Brokers", strings.Join(r.Cluster.Brokers, ", ")})
 	for _, p := range r.Params {
-		text := p.Value
+		line := p.Value
 		if !p.Set {
-			text += " (default)"
+			line += " (default)"
 		}
-		list = append(list, [2]string{"--" + p.Name, text})
+		list = append(list, [2]string{"--" + p.Name, line})
 	}
 	for _, c := range r.Cluster.Config {
 		name := c.Name
@@ -155,11 +157,4 @@ func environment(r *Results) [][2]string {
 		list = append(list, [2]string{s.Path, "SHA-256 " + s.SHA256})
 	}
 	return slices.DeleteFunc(list, func(f [2]string) bool { return f[1] == "" })
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

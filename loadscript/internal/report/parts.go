@@ -64,7 +64,7 @@ func keyPercentiles(l *Latency) []cell {
 }
 
 // parts prints both tables in a terminal.
-func (t *text) parts(s *Scenario) {
+func (t *textWriter) parts(s *Scenario) {
 	for _, table := range []partTable{topicTable(s), groupTable(s)} {
 		if len(table.Rows) == 0 {
 			continue

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	preflight "github.com/streambus/streambus/tools/checks"
+	preflight "github.com/streambus/streambus/internal/checks"
 )
 
 // Failed preflight checks appear in the summary and the page header; passed ones appear only in the details.

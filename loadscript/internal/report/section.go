@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/hist"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 )
@@ -276,7 +277,7 @@ func recoveryCard(s *Scenario) (card, bool) {
 		never = never || took < 0
 		worst = max(worst, took)
 	}
-	c := card{"Slowest recovery", formatRecovery(worst), "of " + count(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
+	c := card{"Slowest recovery", formatRecovery(worst), "of " + text.Plural(len(s.Recoveries), "fault") + ", unavailable for up to " + FormatLatency(silent), ""}
 	if unknown > 0 {
 		c.Note += fmt.Sprintf("; %d not recovered before the next fault", unknown)
 	}
@@ -357,7 +358,7 @@ func events(s *Scenario) (list []eventRow) {
 func planRows(s *Scenario) [][2]string {
 	c := &s.Config
 	list := [][2]string{{"Seed", fmt.Sprint(s.Seed)}, {"Arrivals", string(c.Arrivals)}}
-	add := func(name, text string) { list = append(list, [2]string{name, text}) }
+	add := func(name, line string) { list = append(list, [2]string{name, line}) }
 	if c.Executor != nil {
 		add("Executor", c.Executor.Kind)
 	}
@@ -377,20 +378,20 @@ func planRows(s *Scenario) [][2]string {
 			return
 		}
 		seen[t.Name] = true
-		text := count(t.Partitions, "partition")
+		line := text.Plural(t.Partitions, "partition")
 		if t.Partitions == 0 {
-			text = "the broker's default partition count"
+			line = "the broker's default partition count"
 		}
 		if t.Replication > 0 {
-			text += fmt.Sprintf(", replication %d", t.Replication)
+			line += fmt.Sprintf(", replication %d", t.Replication)
 		}
 		if t.MinInsync > 0 {
-			text += fmt.Sprintf(", min.insync.replicas %d", t.MinInsync)
+			line += fmt.Sprintf(", min.insync.replicas %d", t.MinInsync)
 		}
 		for _, kv := range t.Config {
-			text += ", " + kv.Name + "=" + kv.Value
+			line += ", " + kv.Name + "=" + kv.Value
 		}
-		add("Topic "+t.Name, text)
+		add("Topic "+t.Name, line)
 	}
 	for i := range c.Produce {
 		topic(c.Produce[i].Topic)

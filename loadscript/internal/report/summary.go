@@ -13,7 +13,7 @@ import (
 
 // WriteVerdict prints the end-of-run summary. files lists the written outputs, and color enables ANSI colors.
 func WriteVerdict(w io.Writer, r *Results, files []string, color bool) error {
-	t := &text{paint: paint(color)}
+	t := &textWriter{paint: paint(color)}
 	for i := range r.Scenarios {
 		t.scenario(&r.Scenarios[i])
 	}
@@ -69,17 +69,17 @@ func (p paint) with(code, s string) string {
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
 }
 
-type text struct {
+type textWriter struct {
 	b     strings.Builder
 	paint paint
 }
 
-func (t *text) line(format string, a ...any) {
+func (t *textWriter) line(format string, a ...any) {
 	t.b.WriteString(strings.TrimRight(fmt.Sprintf(format, a...), " ") + "\n")
 }
 
 // table prints rows as columns; the first column is left aligned, the others right.
-func (t *text) table(indent string, rows [][]string) {
+func (t *textWriter) table(indent string, rows [][]string) {
 	var b strings.Builder
 	tw := tabwriter.NewWriter(&b, 0, 8, 2, ' ', tabwriter.AlignRight)
 	width := 0
@@ -97,7 +97,7 @@ func (t *text) table(indent string, rows [][]string) {
 }
 
 // list prints name, text pairs as two left-aligned columns.
-func (t *text) list(rows [][]string) {
+func (t *textWriter) list(rows [][]string) {
 	var b strings.Builder
 	tw := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, row := range rows {
@@ -112,7 +112,7 @@ func (t *text) list(rows [][]string) {
 // shownFlows is how many flows the terminal lists: a scenario may have thousands.
 const shownFlows = 20
 
-func (t *text) scenario(s *Scenario) {
+func (t *textWriter) scenario(s *Scenario) {
 	t.line("%s", t.paint.bold("scenario "+s.Name))
 	for _, f := range s.Flows[:min(len(s.Flows), shownFlows)] {
 		t.line("  %s", t.paint.dim(f))
@@ -170,7 +170,7 @@ func (s *Scenario) consumerOnly() bool {
 	return len(s.Config.Produce) == 0 && len(s.Config.Consume)+len(s.Config.Watch) > 0 && s.Totals.Handed == 0
 }
 
-func (t *text) totals(s *Scenario) {
+func (t *textWriter) totals(s *Scenario) {
 	n := &s.Totals
 	drain := "converged"
 	if !s.Drain.Converged {
@@ -232,7 +232,7 @@ func quantileRow(name string, l *Latency) []string {
 	return row
 }
 
-func (t *text) latencies(s *Scenario) {
+func (t *textWriter) latencies(s *Scenario) {
 	head := []string{"latency"}
 	for _, c := range quantileColumns {
 		head = append(head, c.name)
@@ -244,7 +244,7 @@ func (t *text) latencies(s *Scenario) {
 	t.table("  ", rows)
 }
 
-func (t *text) stages(s *Scenario) {
+func (t *textWriter) stages(s *Scenario) {
 	rows := [][]string{{"stage", "length", "offered", "achieved", "p50", "p99", "max", "e2e p99", "errors"}}
 	produce, e2e := s.metric("produce.latency"), s.metric("e2e.latency")
 	for i, st := range s.Stages {
@@ -273,7 +273,7 @@ func (s *Scenario) metric(name string) *Metric {
 }
 
 // recoveries prints the recovery from each fault.
-func (t *text) recoveries(s *Scenario) {
+func (t *textWriter) recoveries(s *Scenario) {
 	if len(s.Recoveries) == 0 {
 		return
 	}
@@ -286,7 +286,7 @@ func (t *text) recoveries(s *Scenario) {
 }
 
 // probes prints the rates that find_max_rate probed.
-func (t *text) probes(s *Scenario) {
+func (t *textWriter) probes(s *Scenario) {
 	for _, p := range s.Probes {
 		t.line("  %s  %s  %s", t.mark(p.Pass), FormatRate(p.Rate), p.Detail)
 	}
@@ -298,14 +298,14 @@ func (t *text) probes(s *Scenario) {
 	}
 }
 
-func (t *text) mark(pass bool) string {
+func (t *textWriter) mark(pass bool) string {
 	if pass {
 		return t.paint.good("ok  ")
 	}
 	return t.paint.bad("FAIL")
 }
 
-func (t *text) checks(s *Scenario) {
+func (t *textWriter) checks(s *Scenario) {
 	for _, v := range dedupeUnverified(s.Invariants) {
 		switch {
 		case v.Judged:

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"path"
 	"strings"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // IsTable reports whether the name is that of a CSV or TSV file, whose first row is usually a header.
@@ -27,12 +29,12 @@ func Samples(name string, raw []byte, limit int) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := Text(raw)
+	src := text.ToUTF8(raw)
 	if IsTable(name) {
-		return rows(text), nil
+		return rows(src), nil
 	}
-	lines := lines(text)
-	if documents := documents(text, lines, extension(name) == ".json"); documents != nil {
+	lines := lines(src)
+	if documents := documents(src, lines, extension(name) == ".json"); documents != nil {
 		return documents, nil
 	}
 	return lines, nil

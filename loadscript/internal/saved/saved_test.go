@@ -34,25 +34,6 @@ func zipped(t testing.TB, text string) []byte {
 	return out.Bytes()
 }
 
-// Every supported encoding decodes to the same text.
-func TestTextHoweverSaved(t *testing.T) {
-	const text = "größe = \"π 😀\"\r\nzweite\n"
-	for name, raw := range map[string][]byte{
-		"plain": []byte(text), "with a mark": []byte("\xef\xbb\xbf" + text),
-		"UTF-16LE": encodeUTF16(text, binary.LittleEndian, true), "UTF-16BE": encodeUTF16(text, binary.BigEndian, true),
-	} {
-		if got := string(Text(raw)); got != text {
-			t.Errorf("%s: %q, want %q", name, got, text)
-		}
-	}
-	const latin = "id,name\n1,anna\n"
-	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if got := string(Text(encodeUTF16(latin, order, false))); got != latin {
-			t.Errorf("UTF-16 without a mark: %q, want %q", got, latin)
-		}
-	}
-}
-
 func TestCheckUTF8(t *testing.T) {
 	if err := CheckUTF8([]byte("café\n")); err != nil {
 		t.Error(err)

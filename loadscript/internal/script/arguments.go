@@ -8,6 +8,7 @@ import (
 
 	"go.starlark.net/starlark"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
 
@@ -74,7 +75,7 @@ func (a *arguments) positional(i int, v starlark.Value) {
 
 // surplus reports an extra positional argument and suggests the keyword it was probably meant for.
 func (a *arguments) surplus(i int, v starlark.Value) {
-	takes := fmt.Sprintf("%s takes %d positional argument%s", a.table.Name, a.table.Max, plural(a.table.Max))
+	takes := a.table.Name + " takes " + text.Plural(a.table.Max, "positional argument")
 	if a.table.Max == 0 {
 		takes = a.table.Name + " takes no positional arguments"
 	}
@@ -87,13 +88,6 @@ func (a *arguments) surplus(i int, v starlark.Value) {
 		p.suggest = ""
 	}
 	a.problems = append(a.problems, p)
-}
-
-func plural(n int) string {
-	if n == 1 {
-		return ""
-	}
-	return "s"
 }
 
 func (a *arguments) keyword(name string, v starlark.Value) {

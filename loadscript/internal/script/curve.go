@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 	"github.com/streambus/streambus/loadscript/internal/script/units"
 )
@@ -29,10 +30,10 @@ func buildCurve(c *call) (any, error) {
 		c.reject(param, msg, "", c.table.Example)
 		return stageList(c, nil), nil
 	}
-	text, err := c.s.dir.content(name)
+	src, err := c.s.dir.content(name)
 	var points []point
 	if err == nil {
-		points, err = parseCurve(bytes.NewReader(text))
+		points, err = parseCurve(src)
 	}
 	if err != nil {
 		return bad("path", fmt.Sprintf("%q: %v", diag.Clip(name, 60), err))
@@ -73,8 +74,8 @@ func buildCurve(c *call) (any, error) {
 
 // parseCurve reads rows of time and rate. Times are increasing durations, clock times, seconds or timestamps, taken
 // relative to the first. A first row that does not parse is a header.
-func parseCurve(r io.Reader) (points []point, err error) {
-	table := csv.NewReader(r)
+func parseCurve(raw []byte) (points []point, err error) {
+	table := csv.NewReader(bytes.NewReader(text.ToUTF8(raw)))
 	table.FieldsPerRecord, table.TrimLeadingSpace, table.ReuseRecord = -1, true, true
 	table.Comment = '#'
 	var first time.Duration
@@ -89,7 +90,7 @@ func parseCurve(r io.Reader) (points []point, err error) {
 		if len(cells) < 2 {
 			return nil, fmt.Errorf("row %d has no second column: want a time and a rate, such as 00:05,1200", row)
 		}
-		at, okAt := curveTime(strings.TrimPrefix(cells[0], "\ufeff"))
+		at, okAt := curveTime(cells[0])
 		rate, okRate := curveRate(cells[1])
 		if !okAt || !okRate {
 			if row == 1 {

@@ -74,6 +74,7 @@ func TestCurveKeepsRequestedDuration(t *testing.T) {
 
 func TestParseCurveFormats(t *testing.T) {
 	for text, want := range map[string]string{
+		"\ufeff0,5\n10,7":     "0s 5, 10s 7",
 		"0,5\n10,7":           "0s 5, 10s 7",
 		"0s, 5/s\n1m, 2k/s\n": "0s 5, 1m0s 2000",
 		"\ufefftime,rate\r\n2026-11-23T10:00:00Z,5\r\n2026-11-23T10:05:00Z,6\r\n": "0s 5, 5m0s 6",
@@ -86,7 +87,7 @@ func TestParseCurveFormats(t *testing.T) {
 		"time,rate\n0,5":                                                          "has 1 rows with a time and a rate",
 		"":                                                                        "has 0 rows",
 	} {
-		points, err := parseCurve(strings.NewReader(text))
+		points, err := parseCurve([]byte(text))
 		var got []string
 		for _, p := range points {
 			got = append(got, fmt.Sprintf("%s %v", p.at, p.rate))
@@ -101,7 +102,7 @@ func FuzzCurve(f *testing.F) {
 	f.Add("0,5\n10,7", 3)
 	f.Add("time,rate\n00:00,1e3\n\"00:05\",NaN", 1)
 	f.Fuzz(func(t *testing.T, text string, n int) {
-		points, err := parseCurve(strings.NewReader(text))
+		points, err := parseCurve([]byte(text))
 		if err != nil {
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
 )
@@ -86,11 +87,11 @@ func (h scriptDir) modulePath(importer *source, name string) (string, *Diagnosti
 // readModule reads a file under the root. os.Root rejects links that point outside it.
 func (h scriptDir) readModule(rel string) ([]byte, *Diagnostic) {
 	if isStd(rel) {
-		text, err := readStd(rel)
+		src, err := readStd(rel)
 		if err != nil {
 			return nil, &Diagnostic{Message: "load: " + err.Error()}
 		}
-		return text, nil
+		return src, nil
 	}
 	f, err := h.root.Open(filepath.FromSlash(rel))
 	if err == nil {
@@ -98,14 +99,14 @@ func (h scriptDir) readModule(rel string) ([]byte, *Diagnostic) {
 		if st, serr := f.Stat(); serr == nil && !st.Mode().IsRegular() {
 			return nil, &Diagnostic{Message: fmt.Sprintf("load: %s is not a file", h.display(rel))}
 		}
-		var text []byte
-		if text, err = io.ReadAll(io.LimitReader(f, maxSource+1)); err == nil && len(text) > maxSource {
+		var src []byte
+		if src, err = io.ReadAll(io.LimitReader(f, maxSource+1)); err == nil && len(src) > maxSource {
 			return nil, &Diagnostic{Message: fmt.Sprintf("load: %s is larger than 1MiB", h.display(rel))}
 		}
 		if err == nil {
-			text = saved.Text(text)
-			if err = saved.CheckUTF8(text); err == nil {
-				return text, nil
+			src = text.ToUTF8(src)
+			if err = saved.CheckUTF8(src); err == nil {
+				return src, nil
 			}
 		}
 	}

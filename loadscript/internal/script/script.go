@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/saved"
 	"github.com/streambus/streambus/loadscript/internal/script/diag"
@@ -73,12 +74,12 @@ func Load(ctx context.Context, opts Options) (*Script, error) {
 
 // open reads the script and opens its directory.
 func (s *session) open() ([]byte, error) {
-	text := s.opts.Source
-	if s.opts.Bundled && text == nil {
+	src := s.opts.Source
+	if s.opts.Bundled && src == nil {
 		s.dir.root = embeddedFS{}
 		return scripts.Files.ReadFile(filepath.Base(s.opts.Path))
 	}
-	if text == nil {
+	if src == nil {
 		f, err := os.Open(s.opts.Path)
 		if err != nil {
 			return nil, err
@@ -87,11 +88,11 @@ func (s *session) open() ([]byte, error) {
 		if st, err := f.Stat(); err == nil && st.IsDir() {
 			return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: errors.New("is a directory, not a script")}
 		}
-		if text, err = io.ReadAll(io.LimitReader(f, maxSource+1)); err != nil {
+		if src, err = io.ReadAll(io.LimitReader(f, maxSource+1)); err != nil {
 			return nil, err
 		}
 	}
-	if len(text) > maxSource {
+	if len(src) > maxSource {
 		return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: errors.New("is larger than 1MiB")}
 	}
 	root, err := os.OpenRoot(s.dir.dir)
@@ -101,11 +102,11 @@ func (s *session) open() ([]byte, error) {
 	if err == nil {
 		s.dir.root = diskFS{root}
 	}
-	text = saved.Text(text)
-	if err := saved.CheckUTF8(text); err != nil {
+	src = text.ToUTF8(src)
+	if err := saved.CheckUTF8(src); err != nil {
 		return nil, &fs.PathError{Op: "read", Path: s.opts.Path, Err: err}
 	}
-	return text, nil
+	return src, nil
 }
 
 // finish builds the plan and validates it.
@@ -196,8 +197,8 @@ func Title(path string) (string, error) {
 }
 
 // TitleOf is like Title for a script's text.
-func TitleOf(path string, text []byte) (string, error) {
-	file, err := dialect.Parse(path, saved.Text(text), 0)
+func TitleOf(path string, src []byte) (string, error) {
+	file, err := dialect.Parse(path, text.ToUTF8(src), 0)
 	if err != nil {
 		return "", errors.New("has a syntax error")
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/registry"
-	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // On a shared cluster, an application may use the same group name as the script. A member of the run in that group
@@ -142,7 +142,7 @@ func (g *Groups) inUse(ctx context.Context, groups []string) map[string]string {
 		case runs && foreign == 0:
 			reasons[group] = "has members from another run, which may have just been killed"
 		case len(clients[group]) > 0:
-			reasons[group] = "is in use by " + workload.Plural(len(clients[group]), "member")
+			reasons[group] = "is in use by " + text.Plural(len(clients[group]), "member")
 		case foreign > 0:
 			reasons[group] = "has committed offsets from another application"
 		case fetched.Err != nil && !kclient.IsGroupNotFound(fetched.Err):

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/plan"
 	"github.com/streambus/streambus/loadscript/internal/workload"
 )
@@ -47,7 +48,7 @@ func scriptSettings(t plan.Topic) workload.Settings {
 // differences describes how an existing topic differs from the script.
 func differences(t plan.Topic, partitions int32, actual workload.Settings) (list []string) {
 	if t.Partitions > 0 && t.Partitions != int(partitions) {
-		list = append(list, fmt.Sprintf("it has %s, not %d", workload.Plural(int(partitions), "partition"), t.Partitions))
+		list = append(list, fmt.Sprintf("it has %s, not %d", text.Plural(int(partitions), "partition"), t.Partitions))
 	}
 	for _, c := range t.Config {
 		if have, known := actual[c.Name]; known && have != c.Value {

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/streambus/streambus/internal/text"
 	"github.com/streambus/streambus/loadscript/internal/kclient"
 	"github.com/streambus/streambus/loadscript/internal/pace"
 	"github.com/streambus/streambus/loadscript/internal/plan"
-	"github.com/streambus/streambus/loadscript/internal/workload"
 )
 
 // partitionsPerRequest limits how many partitions one request creates. A broker may serve nothing else meanwhile, and
@@ -55,7 +55,7 @@ func (ts *topics) provision(ctx *IdleContext, sc *plan.Scenario) ([]plan.Topic, 
 		}
 		if have := ts.partitions[to.Name]; have < from {
 			return nil, fmt.Errorf("topic %s has %s but %s has %d, and a processed record keeps its partition number: use another output topic, or add partitions to it",
-				to.Name, workload.Plural(have, "partition"), f.Topic.Name, from)
+				to.Name, text.Plural(have, "partition"), f.Topic.Name, from)
 		}
 	}
 	return list, nil

@@ -4,6 +4,8 @@ package diag
 import (
 	"strings"
 	"unicode/utf8"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // Nearest returns the candidate that name is most likely a typo of, or "". It ignores case, treats dashes as
@@ -24,7 +26,7 @@ func Nearest(name string, candidates []string) string {
 		if len(have) > 64 {
 			continue
 		}
-		if d := distance(want, have); d < bestDist && (d < len(have) || d == 0) {
+		if d := text.Distance(string(want), string(have)); d < bestDist && (d < len(have) || d == 0) {
 			best, bestDist = c, d
 		}
 	}
@@ -36,29 +38,6 @@ func Nearest(name string, candidates []string) string {
 		}
 	}
 	return best
-}
-
-// distance is the optimal string alignment distance: insertions, deletions, substitutions and transpositions.
-func distance(a, b []rune) int {
-	before, prev, cur := make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)
-	for j := range prev {
-		prev[j] = j
-	}
-	for i := 1; i <= len(a); i++ {
-		cur[0] = i
-		for j := 1; j <= len(b); j++ {
-			cost := 1
-			if a[i-1] == b[j-1] {
-				cost = 0
-			}
-			cur[j] = min(prev[j]+1, cur[j-1]+1, prev[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				cur[j] = min(cur[j], before[j-2]+1)
-			}
-		}
-		before, prev, cur = prev, cur, before
-	}
-	return prev[len(b)]
 }
 
 // Clip shortens s to at most n characters, ending it with an ellipsis.

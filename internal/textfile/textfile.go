@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/streambus/streambus/internal/text"
 )
 
 // MaxBytes is the size limit of a file. It stops a wrong path, such as a device or a log segment, from filling memory.
@@ -19,20 +21,18 @@ const MaxBytes = 16 << 20
 // ErrEncoding reports content that is UTF-16 or binary.
 var ErrEncoding = errors.New("it is not UTF-8, but probably UTF-16, which some editors call Unicode: save it as UTF-8")
 
-const byteOrderMark = "\ufeff"
-
 // Decode returns b without byte-order marks and with LF line endings. It removes a mark at the start of any line,
 // because concatenating files, as for a CA bundle, leaves marks there. Errors: ErrEncoding.
 func Decode(b []byte) ([]byte, error) {
-	if bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")) || bytes.IndexByte(b, 0) >= 0 {
+	if text.HasUTF16Mark(b) || bytes.IndexByte(b, 0) >= 0 {
 		return nil, ErrEncoding
 	}
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
 	b = bytes.ReplaceAll(b, []byte("\r"), []byte("\n"))
 	out := make([]byte, 0, len(b))
 	for line := range bytes.Lines(b) {
-		for bytes.HasPrefix(line, []byte(byteOrderMark)) {
-			line = line[len(byteOrderMark):]
+		for bytes.HasPrefix(line, []byte(text.ByteOrderMark)) {
+			line = line[len(text.ByteOrderMark):]
 		}
 		out = append(out, line...)
 	}

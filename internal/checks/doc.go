@@ -24,7 +24,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/streambus/streambus/tools/columns"
+	"github.com/streambus/streambus/internal/columns"
 )
 
 // Severity is how bad it is if a condition does not hold.

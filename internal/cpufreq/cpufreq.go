@@ -1,6 +1,6 @@
 // Package cpufreq reads how the kernel chooses the clock of the CPUs, sets the governor of every policy, and puts back what was there.
 //
-// It is not a judge: what fits a benchmark is tools/checks'. It sets the governor and nothing else: turbo, frequency limits and idle
+// It is not a judge: what fits a benchmark is internal/checks'. It sets the governor and nothing else: turbo, frequency limits and idle
 // states are read or left alone. A machine without cpufreq, as most virtual ones are, has no policies, which is no error.
 //
 //	t := cpufreq.Tree{Sys: "/sys", Saved: cpufreq.DefaultSaved}

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"go.uber.org/goleak"
 
-	"github.com/streambus/streambus/tools/cpufreq"
+	"github.com/streambus/streambus/internal/cpufreq"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

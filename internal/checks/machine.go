@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/streambus/streambus/tools/cpufreq"
+	"github.com/streambus/streambus/internal/cpufreq"
 )
 
 // The limits. Each is a bound of noise, not of speed.

@@ -67,7 +67,7 @@ func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		text, _ := Decode(b)
 		if len(text) > len(b) || bytes.ContainsAny(text, "\r\x00") ||
-			bytes.Contains(append([]byte("\n"), text...), []byte("\n"+byteOrderMark)) {
+			bytes.Contains(append([]byte("\n"), text...), []byte("\n\ufeff")) {
 			t.Errorf("Decode(%q) = %q", b, text)
 		}
 	})

@@ -1,0 +1,57 @@
+// Package checks tests whether a machine is suitable for benchmarking.
+//
+// Deprecated: use the preflight command with --json. This package keeps the released API working.
+package checks
+
+import (
+	"context"
+	"io"
+
+	"github.com/streambus/streambus/internal/checks"
+	"github.com/streambus/streambus/internal/cpufreq"
+)
+
+type (
+	// Options selects the checks. The zero value checks only the local machine.
+	Options = checks.Options
+	// Result is the outcome of one check.
+	Result = checks.Result
+	// Severity is the consequence of a failed check.
+	Severity = checks.Severity
+)
+
+// Severities.
+const (
+	Warning = checks.Warning
+	Stop    = checks.Stop
+)
+
+// QuickWindow is how long Quick samples the machine's load.
+const QuickWindow = checks.QuickWindow
+
+// Quick runs the local, read-only checks.
+func Quick(ctx context.Context) []Result { return checks.Quick(ctx) }
+
+// Run runs all checks that o selects.
+func Run(ctx context.Context, o Options) []Result { return checks.Run(ctx, o) }
+
+// Governor evaluates the result of cpufreq.Tree.Read.
+func Governor(s cpufreq.State, err error) []Result { return checks.Governor(s, err) }
+
+// Fatal reports whether a fatal check failed.
+func Fatal(all []Result) bool { return checks.Fatal(all) }
+
+// Print writes the results as a table, or as a list if w is a terminal too narrow for the table.
+func Print(w io.Writer, all []Result) error { return checks.Print(w, all) }
+
+// Table writes the results as a table, followed by advice for each failed check.
+func Table(w io.Writer, all []Result) error { return checks.Table(w, all) }
+
+// JSON writes the results as one JSON array.
+func JSON(w io.Writer, all []Result) error { return checks.JSON(w, all) }
+
+// Bytes formats a size in binary units.
+func Bytes(n int64) string { return checks.Bytes(n) }
+
+// ParseBytes parses a size or rate such as 10GiB, 50MB/s or 4096.
+func ParseBytes(text string) (int64, error) { return checks.ParseBytes(text) }
