@@ -8,20 +8,21 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// ErrPlace reports that a mirrored batch does not continue the log.
+// ErrOffsetMismatch reports that a mirrored batch does not continue the log.
 var ErrPlace = errors.New("the mirrored batch does not continue the log")
 
-// Adopt appends consecutive batches of another cluster at their original offsets, with their timestamps, and with producer
-// IDs that this cluster never assigns. It skips batches that the log already has, so a mirror may retry. It accepts gaps,
-// which compaction and retention leave, except after a batch.Precondition. The caller has checked the CRCs, and keeps run.
-// w waits until all batches are committed. Errors: ErrPlace, ErrNotLeader, ErrTooFew, the engine's; w is not called then.
+// AppendMirrored appends consecutive batches of another cluster at their original offsets, with their timestamps, and
+// with producer IDs that this cluster never assigns. It skips batches that the log already has, so a mirror may retry.
+// It accepts gaps, which compaction and retention leave, except after a batch.Precondition. The caller has checked the
+// CRCs and keeps ownership of batches. w completes when all batches are committed.
+// Errors: ErrOffsetMismatch, ErrNotLeader, ErrNotEnoughReplicas, the engine's; w is not called then.
 func (l Lead) Adopt(run []byte, w Waiter) error {
 	r := l.role.Load()
 	switch {
 	case !r.Leads():
 		return ErrNotLeader
 	case len(r.ISR) < r.least():
-		return fmt.Errorf("%w: %d of %d", ErrTooFew, len(r.ISR), r.least())
+		return fmt.Errorf("%w: ISR size %d, min.insync.replicas %d", ErrTooFew, len(r.ISR), r.least())
 	}
 	log, end := engine.ReplicaOf(l.log).By(r.Epoch), l.log.EndOffset()
 	for len(run) > 0 {
@@ -62,7 +63,7 @@ func (l Lead) Adopt(run []byte, w Waiter) error {
 	return nil
 }
 
-// replaced turns the engine's fencing error into ErrNotLeader.
+// fencedAsNotLeader turns the engine's fencing error into ErrNotLeader.
 func replaced(err error) error {
 	if errors.Is(err, engine.ErrFencedLeader) {
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
@@ -70,7 +71,7 @@ func replaced(err error) error {
 	return err
 }
 
-// await notifies w when everything below end is committed.
+// awaitCommit completes w when the high watermark reaches end.
 func (l Lead) await(r *Role, end batch.Offset, w Waiter) {
 	l.mu.Lock()
 	ready, lost := l.core.Counts(r.Epoch, end, true)

@@ -10,13 +10,13 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestAdoptWhenOthersLead has a broker lead no more while its disk holds up what a mirror brings.
+// TestAppendMirroredLosesLeadership ends the leadership while a mirrored append waits for the disk.
 func TestAdoptWhenOthersLead(t *testing.T) {
 	follows := Role{Leader: 1, Epoch: 4, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
 	for name, ends := range map[string]func(p *Partition){
-		"its disk hangs":     func(p *Partition) { Lead{p}.Depose() },
-		"it follows by then": func(p *Partition) { p.Take(follows) },
-		"it leads once more": func(p *Partition) { p.Take(follows); p.Take(Alone(5)) },
+		"deposed":                      func(p *Partition) { Lead{p}.Depose() },
+		"becomes a follower":           func(p *Partition) { p.Take(follows) },
+		"leads again in a later epoch": func(p *Partition) { p.Take(follows); p.Take(Alone(5)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -28,36 +28,36 @@ func TestAdoptWhenOthersLead(t *testing.T) {
 					}
 					return nil
 				}))
-				synctest.Wait() // the engine makes files ahead, with syncs of their own
+				synctest.Wait() // the engine preallocates files, with their own syncs
 				b := records(2)
-				b.Stamp(7, 1) // the other cluster's log had lost its beginning
+				b.Stamp(7, 1) // the source has deleted its first records
 				held.Store(true)
 				w, done := newTold(), make(chan error, 1)
 				go func() { done <- (Lead{p}).Adopt(b, w) }()
 				synctest.Wait()
 				ends(p)
 				if len(done) > 0 {
-					t.Fatalf("it has not waited for the disk: %v", <-done)
+					t.Fatalf("the append did not wait for the disk: %v", <-done)
 				}
 				close(goOn)
 				err := <-done
 				if end := p.log.EndOffset(); p.Epoch() != 3 && end != 7 {
-					t.Errorf("in epoch %d its log takes records of epoch 3: it ends at %d", p.Epoch(), end)
+					t.Errorf("in epoch %d the log accepted records of epoch 3 and ends at %d", p.Epoch(), end)
 				}
 				if err == nil {
 					p.Take(Role{Leader: 1, Epoch: 6, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
-					Copy{p}.Told(6, 100) // of records that the next leader has there
+					Copy{p}.Told(6, 100) // covers the next leader's records at the same offsets
 					err = w.wait(t)
 				}
 				if !errors.Is(err, ErrNotLeader) {
-					t.Errorf("the mirror is told %v", err)
+					t.Errorf("got %v, want ErrNotLeader", err)
 				}
 			})
 		})
 	}
 }
 
-// TestAdoptEmptiesNothing: of two mirrors that find an empty log, the later one must not begin it anew.
+// TestAppendMirroredKeepsRecords checks that the second of two mirrors that saw an empty log cannot restart it.
 func TestAdoptEmptiesNothing(t *testing.T) {
 	_, p := open(t, disk.NewMem())
 	if err := p.Write(t.Context(), records(2)); err != nil {

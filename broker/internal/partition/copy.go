@@ -7,32 +7,35 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Copy is a partition as a follower works on it. One goroutine at a time may.
+// Follower has the operations of a follower replica. Only one goroutine at a time may use it.
 type Copy struct{ *Partition }
 
-// Position is where this copy is, for its leader.
+// Position returns the fetch position to report to the leader.
 func (c Copy) Position() Position {
 	return c.Role().Position(c.log)
 }
 
-// check makes sure that what comes is of the leader that is followed. Errors: ErrNotLeader.
+// checkEpoch returns ErrNotLeader unless this replica is a follower in the given leader epoch.
 func (c Copy) check(epoch batch.Epoch) error {
 	if r := c.Role(); r.Epoch != epoch || r.Leads() {
-		return fmt.Errorf("%w: it came in epoch %d, by now it is %d", ErrNotLeader, epoch, r.Epoch)
+		return fmt.Errorf("%w: the response is from leader epoch %d, the current epoch is %d", ErrNotLeader, epoch, r.Epoch)
 	}
 	return nil
 }
 
-// Half says that this copy began with nothing, and has not been in sync since; with: it began with the leader that it follows.
+// InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
+// the current leader.
 func (c Copy) Half() (half, with bool) { return engine.ReplicaOf(c.log).Half(c.Epoch()) }
 
-// Blank says that this copy has nothing, and must Begin before it receives anything; Receive does so, too. One that is in sync need not: it lacks nothing.
+// Blank reports whether this replica is empty and must call BeginInitialSync before it appends; otherwise Receive calls
+// it. A replica in the ISR is never blank, because it lacks nothing.
 func (c Copy) Blank() bool {
 	r := c.Role()
 	return !r.inSync(r.Self) && engine.ReplicaOf(c.log).Begins(r.Epoch)
 }
 
-// Begin has the disk say with which leader this copy begins. It waits for a checkpoint. Errors: ErrNotLeader, those of engine.Replica.Begin.
+// BeginInitialSync persists the leader epoch in which this replica starts its initial sync. It waits for a checkpoint.
+// Errors: ErrNotLeader, those of the engine.
 func (c Copy) Begin(epoch batch.Epoch) error {
 	if err := c.check(epoch); err != nil {
 		return err
@@ -40,8 +43,8 @@ func (c Copy) Begin(epoch batch.Epoch) error {
 	return engine.ReplicaOf(c.log).Begin(epoch)
 }
 
-// Within says that the leader's log begins within the first batch that it sent, as this copy does, which is empty: it is to begin with that batch, and
-// Receive waits for a checkpoint.
+// StartsWithin reports whether this log is empty and starts, like the leader's, inside the first of the batches.
+// Receive then restarts the log at that batch's base offset, and waits for a checkpoint.
 func (c Copy) Within(run []byte) bool {
 	b, err := batch.First(run)
 	return err == nil && c.within(b)
@@ -58,8 +61,8 @@ type Buffer interface {
 	Retain()
 }
 
-// Receive verifies and appends the leader's batches, which came in an epoch. The engine borrows them from run, with one
-// reference to buf for each. If buf is nil, the caller must never change run.
+// Receive verifies and appends batches that the leader sent in the given epoch. The engine borrows their memory, with
+// one reference to buf for each batch. If buf is nil, the caller must never modify batches.
 // Errors: ErrNotLeader, engine.ErrCorrupt, those of engine.Replica.Receive.
 func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
 	if err := c.check(epoch); err != nil {
@@ -72,14 +75,16 @@ func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
 			err = b.Check()
 		}
 		if err != nil {
-			return fmt.Errorf("%w: received: %w", engine.ErrCorrupt, err)
+			return fmt.Errorf("%w: replicated batch: %w", engine.ErrCorrupt, err)
 		}
 		run = run[len(b):]
-		if b.LeaderEpoch() > epoch { // a leader that is deposed while it sends has the next one's records where it read, and the logs may part before them
-			return fmt.Errorf("%w: in epoch %d it sent records of epoch %d", ErrNotLeader, epoch, b.LeaderEpoch())
+		// A leader that is replaced during a send may read its successor's records, and the logs may diverge before
+		// those.
+		if b.LeaderEpoch() > epoch {
+			return fmt.Errorf("%w: the leader of epoch %d sent records of epoch %d", ErrNotLeader, epoch, b.LeaderEpoch())
 		}
 		if b.NextOffset() <= c.log.EndOffset() {
-			continue // a read begins with the whole batch that holds its offset
+			continue // a read starts with the whole batch that contains its offset
 		}
 		if c.within(b) {
 			if err := c.Restart(epoch, b.BaseOffset(), engine.ReplicaOf(c.log).ProducerSnapshot(b.BaseOffset())); err != nil {
@@ -98,7 +103,7 @@ func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
 	return nil
 }
 
-// lend appends one batch without copying it.
+// appendBorrowed appends one batch without copying it.
 func (c Copy) lend(b batch.Batch, buf Buffer) error {
 	if buf == nil {
 		return engine.ReplicaOf(c.log).Receive(b, nil)
@@ -111,7 +116,7 @@ func (c Copy) lend(b batch.Batch, buf Buffer) error {
 	return err
 }
 
-// appended reports the log's end to the core.
+// reportEnd reports the log end offset to the core.
 func (c Copy) appended() {
 	end := c.log.EndOffset()
 	c.mu.Lock()
@@ -119,21 +124,21 @@ func (c Copy) appended() {
 	c.core.Step(Appended{end})
 }
 
-// Told takes in how far the leader has committed.
+// UpdateHighWatermark records the leader's high watermark.
 func (c Copy) Told(epoch batch.Epoch, high batch.Offset) {
 	if c.check(epoch) == nil {
 		c.step(Told{high}, nil)
 	}
 }
 
-// Begins takes in where the leader's log begins: what it has let go goes here, too, as far as there is any.
+// UpdateLogStart advances the log start offset to the leader's, provided that this replica has flushed that far.
 func (c Copy) Begins(epoch batch.Epoch, at batch.Offset) {
 	if at > c.log.StartOffset() && at <= c.log.FlushedEnd() && c.check(epoch) == nil {
-		_ = engine.ReplicaOf(c.log).Trim(at) // said again with the next answer
+		_ = engine.ReplicaOf(c.log).Trim(at) // the next fetch response retries
 	}
 }
 
-// Diverged cuts off what the leader has not: it says where the epoch ends there that is the largest up to the last one here.
+// Truncate removes the records after the point where this log diverges from the leader's.
 func (c Copy) Diverged(epoch batch.Epoch, d Diverged) error {
 	if err := c.check(epoch); err != nil {
 		return err
@@ -145,8 +150,9 @@ func (c Copy) Diverged(epoch batch.Epoch, d Diverged) error {
 	return nil
 }
 
-// Restart has the copy begin anew at an offset, where the leader's log begins: what is there is older, or went another way.
-// producers is the leader's producer state below that offset (engine.Replica.ProducerSnapshot); nil: none is known.
+// Restart empties the log and restarts it at the leader's log start offset, because its records are all older or have
+// diverged. producers is the leader's producer state below that offset (engine.Replica.ProducerSnapshot), or nil if
+// unknown.
 func (c Copy) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
 	if err := c.check(epoch); err != nil {
 		return err
@@ -158,7 +164,8 @@ func (c Copy) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) erro
 	return nil
 }
 
-// AwaitFlush has r woken when this disk holds all below an offset; false: it does already.
+// AwaitFlush registers r to be woken when the log is flushed up to end. It returns false if there is nothing to wait
+// for.
 func (c Copy) AwaitFlush(r *Reader, end batch.Offset) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

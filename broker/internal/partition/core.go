@@ -9,47 +9,48 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Core decides what is committed, and who is in sync. The zero value has no role yet: nothing is committed before it Takes one.
+// Core computes the high watermark and proposes ISR changes. The zero value has no role and commits nothing until the
+// first RoleChanged.
 type Core struct {
-	Lag time.Duration // how long a follower may be behind; set before the first step
+	Lag time.Duration // replica.lag.time.max.ms; set before the first Step
 
 	role    Role
-	from    batch.Epoch // in older epochs this broker does not lead, whatever a role says
+	from    batch.Epoch // this broker does not lead in older epochs, whatever the role says
 	taken   bool
 	failed  bool
-	start   batch.Offset // the log's end when this broker began to lead: what lies below may count already
-	end     batch.Offset // after the last record appended
-	flushed batch.Offset // after the last record on this replica's disk
-	high    batch.Offset // the high watermark: after the last committed record
-	told    batch.Offset // a follower's: its leader's high watermark
+	start   batch.Offset // log end offset when this broker became leader; records below it may be acknowledged already
+	end     batch.Offset // log end offset
+	flushed batch.Offset // end of the records on this replica's disk
+	high    batch.Offset // high watermark
+	told    batch.Offset // on a follower, the leader's high watermark
 
 	followers map[int32]*follower
-	asked     []int32   // the ISR that the controller was asked for; nil: none
-	open      []int32   // who it may have taken in since this role, by an ask whose end is not known
-	askedAt   time.Time // then
-	yielded   int32     // in older versions of the role others may be given the lead at any moment
-	now       time.Time // as the last event had it that knew
+	asked     []int32 // the ISR proposal in flight, or nil
+	open      []int32 // replicas that a proposal with unknown outcome may have added to the ISR
+	askedAt   time.Time
+	yielded   int32     // below this partition epoch, the controller may transfer leadership at any moment
+	now       time.Time // from the last event that carried a time
 }
 
-// follower is what a leader knows of one.
+// followerState is what the leader knows about one follower. Most fields are from the follower's last fetch.
 type follower struct {
-	life     int64        // of the broker, when it said so
-	end      batch.Offset // on its disk, as it said in this epoch; NoOffset: it has not
-	start    batch.Offset // of its log, as it said then
-	at       time.Time    // when it said so
-	ourEnd   batch.Offset // was this log's then
-	caughtUp time.Time    // when it last had all that there was
+	life     int64
+	end      batch.Offset // its flushed end; NoOffset until it fetches in this epoch
+	start    batch.Offset // its log start offset
+	at       time.Time
+	ourEnd   batch.Offset // the leader's log end offset at fetchedAt
+	caughtUp time.Time    // when it was last caught up
 	atEnd    bool         // it was at the log end when the leader last checked
-	unfit    bool         // its broker cannot be in sync now: it is going down, or gone
-	keeps    bool         // it has records that were deleted here, and would show them again if it led
-	full     bool         // it has no room for what follows
-	removal  Removal      // why the leader last proposed an ISR without it, in this version of the role
+	unfit    bool         // its broker is fenced or shutting down, so it cannot join the ISR
+	keeps    bool         // it still has records that the leader deleted, and would expose them as leader
+	full     bool         // it is out of disk space
+	removal  Removal      // why the leader last proposed an ISR without it, in this partition epoch
 }
 
-// Removal is why a leader proposes to remove a follower from the ISR.
+// RemovalReason is why a leader proposes to remove a follower from the ISR.
 type Removal uint8
 
-// The reasons.
+// The reasons for a removal.
 const (
 	NotRemoved Removal = iota
 	Lagging            // it has been behind for longer than Core.Lag
@@ -65,75 +66,77 @@ func (f *follower) checkLag(end batch.Offset, now time.Time) {
 	f.atEnd = f.end >= end
 }
 
-// silence is how long a follower that is not in sync may ask for nothing and be waited for.
+// fetchSilenceLimit is how long the high watermark waits for a follower outside the ISR that has stopped fetching.
 const silence = 2 * time.Second
 
-// askAgain is how long the controller may take to answer with a new role.
+// proposalTimeout is how long the leader waits for the role that results from an ISR proposal before it proposes again.
 const askAgain = 3 * time.Second
 
-// Event is one of Take, Deposed, Yielded, Kept, Appended, Flushed, Fetched, Told, Cut, Restarted, Tick, Refused, Failed.
+// Event is an input to Core.Step.
 type Event interface{ event() }
 
-// Take begins a role. One that is older than the last changes nothing.
+// RoleChanged applies a role from the metadata. The core ignores one that is older than the current role.
 type Take struct {
 	Role
-	End, Flushed batch.Offset // of the log, and of what is on the disk, when an epoch begins
-	High         batch.Offset // the checkpointed high watermark; it counts only with the first role
+	End, Flushed batch.Offset // the log end offset and the flushed end; used only when the leader epoch changes
+	High         batch.Offset // the checkpointed high watermark; used only with the first role
 	Now          time.Time
 }
 
-// Deposed says that this broker leads no more in an epoch. Who does is not known here yet.
+// Deposed reports that this broker has lost its leadership of Epoch, and does not know the new leader yet.
 type Deposed struct{ Epoch batch.Epoch }
 
-// Yielded says that another broker may be given the lead as long as the role is older than a version. Until then no records count that only this
-// broker has (P5).
+// TransferStarted reports that the controller may transfer leadership while the partition epoch is below Until. During
+// that time the leader acknowledges only committed records (P5).
 type Yielded struct{ Until int32 }
 
-// Kept says that this broker goes on to lead, as far as it has heard.
+// TransferAborted reports that this broker remains the leader, as far as it knows.
 type Kept struct{}
 
-// Appended says that the log has been extended to End, not yet flushed.
+// Appended reports that the log has grown to End. The new records are not flushed yet.
 type Appended struct{ End batch.Offset }
 
-// Flushed says that all below End is on the disk. It may come before the Appended of the same records.
+// Flushed reports that the log is on disk up to End. It may arrive before the Appended of the same records.
 type Flushed struct{ End batch.Offset }
 
-// Fetched says where the disk of a follower ends, in a life of its broker. It says nothing in another epoch than that in which the logs were compared.
-// End may be above the leader's flushed end, and may arrive before the Appended of the same records.
+// Fetched reports a follower's flushed end. It is valid only in the leader epoch in which the logs were compared. End
+// may be above the leader's flushed end, and may arrive before the Appended of the same records.
 type Fetched struct {
 	Epoch  batch.Epoch
 	Broker int32
 	Life   int64
 	End    batch.Offset
-	Start  batch.Offset // of its log
-	Keeps  bool         // that begins before the leader's
-	Full   bool         // it has no room for more
+	Start  batch.Offset // the follower's log start offset
+	Keeps  bool         // Start is below the leader's log start offset
+	Full   bool         // the follower is out of disk space
 	Fit    Fit
 	Now    time.Time
 }
 
-// Fit says whether a life of a broker may be in sync: it is registered, not fenced, and not going down.
+// EligibleFunc reports whether a broker may join the ISR: it is registered with that broker epoch, unfenced, and not in
+// controlled shutdown.
 type Fit func(broker int32, life int64) bool
 
-// Told says how far a follower's leader has committed.
+// LeaderCommitted gives a follower its leader's high watermark.
 type Told struct{ High batch.Offset }
 
-// Cut says that the log ends at End now, since its leader's went another way.
+// Truncated reports that the log was truncated to End because it diverged from the leader's.
 type Cut struct{ End batch.Offset }
 
-// Restarted says that the log is empty, and begins at At.
+// Restarted reports that the log was emptied and now starts at At.
 type Restarted struct{ At batch.Offset }
 
-// Tick says what time it is.
+// Tick advances the core's clock.
 type Tick struct {
 	Now time.Time
 	Fit Fit
 }
 
-// Refused says that the controller does not want the ISR that it was asked for, or that there was no answer: then it may yet take it.
+// ProposalFailed reports that the controller rejected the ISR proposal or did not respond. In the second case it may
+// still apply the proposal.
 type Refused struct{}
 
-// Failed says that the disk has failed: nothing more is ever flushed.
+// Failed reports a disk failure, after which nothing is flushed.
 type Failed struct{}
 
 func (Take) event()      {}
@@ -150,18 +153,17 @@ func (Tick) event()      {}
 func (Refused) event()   {}
 func (Failed) event()    {}
 
-// Effects are what a step asks of the shell.
+// Effects are the actions that the shell must take after a Step. An offset is NoOffset if it did not advance.
 type Effects struct {
-	Committed batch.Offset // complete who waits for all replicas at or below, and wake the readers below; NoOffset: nothing new
-	Alone     batch.Offset // the same for who waits for this broker alone
-	Flushed   batch.Offset // feed the followers
-	Resign    bool         // complete all waiters with ErrNotLeader, before anything else
-	Fail      bool         // complete all waiters with the error
-	Ask       []int32      // ask the controller for this ISR; nil: nothing
+	Committed batch.Offset // complete acks=all waiters and wake consumers up to here
+	Alone     batch.Offset // complete acks=1 waiters up to here
+	Flushed   batch.Offset // wake followers
+	Resign    bool         // fail all waiters with ErrNotLeader, before any other effect
+	Fail      bool         // fail all waiters with the disk error
+	Ask       []int32      // propose this ISR to the controller, unless nil
 }
 
-// Step takes one event. An event that breaks the order of things (an end that goes back) is a bug of the shell or the engine and panics with
-// the values.
+// Step applies one event. It panics if the flushed end moves backwards, which is a bug in the shell or the engine.
 func (c *Core) Step(e Event) Effects {
 	fx, alone := Effects{Committed: batch.NoOffset, Alone: batch.NoOffset, Flushed: batch.NoOffset}, c.alone()
 	switch e := e.(type) {
@@ -177,25 +179,25 @@ func (c *Core) Step(e Event) Effects {
 		}
 	case Yielded:
 		c.yielded = max(c.yielded, e.Until)
-		c.asked, c.askedAt = c.role.ISR, c.now // a new version would undo what it is asked for
+		c.asked, c.askedAt = c.role.ISR, c.now // block ISR proposals: a new partition epoch would cancel the transfer
 	case Kept:
 		c.asked = nil
 		fx.Ask = c.close()
 	case Appended:
-		c.end = max(c.end, e.End) // appends of several connections report in any order
+		c.end = max(c.end, e.End) // concurrent appends report in any order
 		return fx
 	case Flushed:
 		if e.End < c.flushed {
-			panic(fmt.Sprintf("partition: flushed end goes back from %d to %d", c.flushed, e.End))
+			panic(fmt.Sprintf("partition: flushed end moved backwards from %d to %d", c.flushed, e.End))
 		}
 		if c.failed {
-			return fx // P3: a flush that was under way when the disk failed proves nothing any more
+			return fx // P3: a flush that was in progress when the disk failed proves nothing
 		}
 		c.flushed, c.end = e.End, max(c.end, e.End)
 		fx.Flushed = e.End
 	case Fetched:
 		if e.Epoch != c.role.Epoch {
-			return fx // it may have been cut or emptied since
+			return fx // the follower may have truncated or restarted its log since
 		}
 		c.fetched(e)
 		if fx.Ask = c.grow(e.Broker, e.Fit); e.Full && fx.Ask == nil {
@@ -214,7 +216,8 @@ func (c *Core) Step(e Event) Effects {
 		for b, f := range c.followers {
 			f.unfit = f.end != batch.NoOffset && !e.Fit(b, f.life)
 		}
-		if fx.Ask = c.shrink(e.Now); fx.Ask == nil && len(c.role.ISR) < len(c.role.Brokers) { // one that has everything may be fit only now
+		// A caught-up follower no longer fetches, but may have become eligible since.
+		if fx.Ask = c.shrink(e.Now); fx.Ask == nil && len(c.role.ISR) < len(c.role.Brokers) {
 			for _, b := range c.role.Brokers {
 				if f := c.followers[b]; f != nil && f.end >= c.end && fx.Ask == nil {
 					fx.Ask = c.grow(b, e.Fit)
@@ -239,13 +242,14 @@ func (c *Core) Step(e Event) Effects {
 		c.high = high
 		fx.Committed = high
 	}
-	if now := c.alone(); now > alone && !fx.Resign { // else it may count now what it took before others led
+	// after a resignation, records from before another leader's epoch must not be acknowledged
+	if now := c.alone(); now > alone && !fx.Resign {
 		fx.Alone = now
 	}
 	return fx
 }
 
-// take begins a role, and says whether the broker does not lead any more.
+// setRole applies a role and reports whether it ends a leadership of this broker.
 func (c *Core) take(e Take) (resigned bool) {
 	led := c.taken && c.role.Leads()
 	if e.Leads() && e.Epoch < c.from {
@@ -256,14 +260,17 @@ func (c *Core) take(e Take) (resigned bool) {
 	}
 	same := c.taken && e.Epoch == c.role.Epoch
 	if !same || e.Version != c.role.Version {
-		c.open = nil // what was asked for before is in this role, or never will be
+		c.open = nil // earlier proposals are either in this role or will never be applied
 		for _, f := range c.followers {
 			f.removal = NotRemoved
 		}
 	}
 	c.role, c.taken, c.asked, c.now = e.Role, true, nil, e.Now
-	if same { // also a follower's leader does not say again how far it has committed, and the log may have been cut since it was asked where it ends
-		maps.DeleteFunc(c.followers, func(b int32, _ *follower) bool { return !slices.Contains(e.Brokers, b) }) // if one comes back, it begins anew
+	// Keep the offsets: the leader does not resend its high watermark, and the log may have been truncated since the
+	// shell read e.End.
+	if same {
+		// a replica that is reassigned here again starts with fresh state
+		maps.DeleteFunc(c.followers, func(b int32, _ *follower) bool { return !slices.Contains(e.Brokers, b) })
 		return false
 	}
 	c.end, c.flushed = max(c.end, e.End), max(c.flushed, e.Flushed)
@@ -278,10 +285,10 @@ func (c *Core) take(e Take) (resigned bool) {
 			c.follower(b, e.Now)
 		}
 	}
-	return led // in an older epoch: what waits there was not answered, and others may have led since
+	return led // waiters of an older epoch must fail, because another broker may have led in between
 }
 
-// follower finds what is known of one, which has had all until now as far as a new leader can say.
+// follower returns a follower's state, or nil if the broker is not a follower. New state counts as caught up at now.
 func (c *Core) follower(broker int32, now time.Time) *follower {
 	f := c.followers[broker]
 	if f == nil && broker != c.role.Self && slices.Contains(c.role.Brokers, broker) {
@@ -294,7 +301,7 @@ func (c *Core) follower(broker int32, now time.Time) *follower {
 	return f
 }
 
-// committable is how far this broker may say that records are committed.
+// committable returns the highest offset that the high watermark may advance to.
 func (c *Core) committable() batch.Offset {
 	switch {
 	case !c.taken || c.failed:
@@ -315,7 +322,8 @@ func (c *Core) committable() batch.Offset {
 			if f == nil || f.unfit || f.full || f.end < c.high || c.now.Sub(f.at) > silence || c.now.Sub(f.caughtUp) > c.Lag {
 				continue
 			}
-			least = min(least, f.end) // it is about to be in sync; if it were not waited for, it would never catch up
+			// it is about to join the ISR, and would never catch up with a high watermark that did not wait
+			least = min(least, f.end)
 		case f == nil || f.end == batch.NoOffset:
 			return 0
 		default:
@@ -325,17 +333,20 @@ func (c *Core) committable() batch.Offset {
 	return least
 }
 
-// fetched takes in where a follower is.
+// recordFetch updates a follower's state.
 func (c *Core) fetched(e Fetched) {
 	c.now = e.Now
 	f := c.follower(e.Broker, e.Now)
 	if f == nil || !c.role.Leads() || e.Life < f.life {
-		return // that life is over: it was long on its way
+		return // a delayed fetch from before the follower's restart
 	}
 	if e.Life == f.life {
-		e.End = max(e.End, f.end) // two connections may be overtaken, but nothing that a leader has seen on a disk is cut off in its epoch
+		// Fetches on two connections may be reordered, but a follower never truncates within a leader epoch what it has
+		// acknowledged.
+		e.End = max(e.End, f.end)
 	}
-	if e.End >= f.ourEnd && f.end != batch.NoOffset && f.at.After(f.caughtUp) { // it has what there was when it last asked
+	// it has reached the log end as of its previous fetch
+	if e.End >= f.ourEnd && f.end != batch.NoOffset && f.at.After(f.caughtUp) {
 		f.caughtUp = f.at
 	}
 	f.life, f.end, f.start, f.at, f.ourEnd = e.Life, e.End, e.Start, e.Now, c.end
@@ -343,14 +354,14 @@ func (c *Core) fetched(e Fetched) {
 	f.checkLag(c.end, e.Now)
 }
 
-// grow gives the ISR with a follower that has caught up.
+// maybeExpandISR proposes to add a follower that has caught up.
 func (c *Core) grow(broker int32, fit Fit) []int32 {
 	f := c.followers[broker]
 	if f == nil || !c.role.Leads() || c.failed || c.asked != nil || c.role.inSync(broker) || f.end == batch.NoOffset || f.end < c.high || f.end < c.start || f.keeps || f.full || !fit(broker, f.life) {
 		return nil
 	}
 	if len(c.role.ISR) < c.role.least() && f.end < c.end && c.now.Sub(f.caughtUp) > c.Lag/2 {
-		return nil // the high watermark stands still: to be above it says nothing (KAFKA-19996)
+		return nil // below min ISR the high watermark does not advance, so reaching it proves nothing (KAFKA-19996)
 	}
 	return c.ask(append(slices.Clone(c.role.ISR), broker), c.now)
 }
@@ -365,17 +376,20 @@ func (c *Core) ask(isr []int32, now time.Time) []int32 {
 	return isr
 }
 
-// close asks for the ISR that there is, if it is not known who is in it, or leads, by now: the controller's next version makes all that was asked for
-// before void. Until it comes, who may be in sync is waited for.
+// maybeConfirmISR proposes the current ISR while the outcome of an earlier proposal or of a leadership transfer is
+// unknown. The next partition epoch invalidates all earlier requests. Until it arrives, the high watermark waits for
+// the replicas in maybeInISR.
 func (c *Core) close() []int32 {
-	unsure := c.role.Version+1 == c.yielded // and the next version would tell; who gives the lead up for good is never sure again
+	// only if the next partition epoch settles it; a permanent transfer is never confirmed
+	unsure := c.role.Version+1 == c.yielded
 	if c.asked != nil || len(c.open) == 0 && !unsure || !c.role.Leads() || c.failed {
 		return nil
 	}
 	return c.ask(slices.Clone(c.role.ISR), c.now)
 }
 
-// shrink gives the ISR without the followers that are behind for too long, or have no room and can be spared, or what was asked for and never answered.
+// maybeShrinkISR proposes to remove lagging followers, and full ones as far as min ISR allows. It also expires a
+// proposal that got no response.
 func (c *Core) shrink(now time.Time) []int32 {
 	if !c.taken || !c.role.Leads() || c.failed {
 		return nil
@@ -414,8 +428,9 @@ func (c *Core) shrink(now time.Time) []int32 {
 	return c.ask(keep, now)
 }
 
-// Low is the first offset that any replica has which is there, or which may lead next, where this broker's log begins at start: what lies below is gone
-// for good (Kafka: low watermark). NoOffset: that is not known yet, or who left before may lead again, and have all of it still.
+// LowWatermark returns the lowest log start offset among the replicas that are alive or may become leader, given the
+// leader's own. Records below it are deleted for good. It returns NoOffset if that is not known yet, or if the
+// partition is below min ISR, where a former ISR member that still has the records may be elected.
 func (c *Core) Low(start batch.Offset, fit Fit) batch.Offset {
 	if !c.role.Leads() || !c.role.Enough() {
 		return batch.NoOffset
@@ -424,7 +439,7 @@ func (c *Core) Low(start batch.Offset, fit Fit) batch.Offset {
 	for b, f := range c.followers {
 		leads := c.role.inSync(b) || slices.Contains(c.open, b)
 		switch {
-		case leads && f.end == batch.NoOffset: // it has not said where it begins since this broker leads
+		case leads && f.end == batch.NoOffset: // it has not reported its log start offset to this leader
 			return batch.NoOffset
 		case leads || f.end != batch.NoOffset && fit(b, f.life):
 			low = min(low, f.start)
@@ -433,8 +448,9 @@ func (c *Core) Low(start batch.Offset, fit Fit) batch.Offset {
 	return low
 }
 
-// Counts says whether records that this broker appended in an epoch, up to an end, are committed or, if not all matter, on this disk. lost: that
-// cannot be said any more. Others may have led since, and what counts there by now may be theirs.
+// AckStatus reports whether records that this broker appended in an epoch, up to end, may be acknowledged: committed if
+// all is set (acks=all), otherwise flushed locally. lost means that the outcome can no longer be known, because another
+// broker may have led since and written other records at those offsets.
 func (c *Core) Counts(epoch batch.Epoch, end batch.Offset, all bool) (counts, lost bool) {
 	switch {
 	case epoch != c.role.Epoch || !c.role.Leads():
@@ -446,7 +462,7 @@ func (c *Core) Counts(epoch batch.Epoch, end batch.Offset, all bool) (counts, lo
 	}
 }
 
-// alone is up to where records count for who waits for this broker alone.
+// localAckEnd returns the offset up to which acks=1 appends may be acknowledged.
 func (c *Core) alone() batch.Offset {
 	if c.sure() {
 		return c.flushed
@@ -454,20 +470,22 @@ func (c *Core) alone() batch.Offset {
 	return c.high
 }
 
-// sure says that nobody else is about to be given the lead by plan.
+// noTransferPending reports that no planned leadership transfer can still take effect.
 func (c *Core) sure() bool { return c.role.Version >= c.yielded }
 
-// Role is the broker's part by now.
+// Role returns the current role.
 func (c *Core) Role() Role { return c.role }
 
-// HighWatermark is the end of what is committed.
+// HighWatermark returns the end of the committed records.
 func (c *Core) HighWatermark() batch.Offset { return c.high }
 
-// Settled says that all that was ever acknowledged is below the high watermark. A new leader learns only from its followers how much that is.
+// Settled reports whether the high watermark covers every record that was ever acknowledged. A new leader learns that
+// only from its followers' fetches.
 func (c *Core) Settled() bool { return c.taken && c.role.Leads() && c.high >= c.start }
 
-// Readable says that the leader has flushed all that was ever acknowledged, and that waiting will not tell it how much
-// that is: either it is Settled, or the partition is below min ISR, where the high watermark stands still.
+// Readable reports that the leader has flushed every record that was ever acknowledged, and that waiting will not tell
+// it which those are: either it is Settled, or the partition is below min ISR, where the high watermark does not
+// advance.
 func (c *Core) Readable() bool {
 	return c.Settled() || c.taken && c.role.Leads() && !c.role.Enough() && c.flushed >= c.start
 }

@@ -20,7 +20,7 @@ func fetched(epoch batch.Epoch, broker int32, life int64, end batch.Offset, fit 
 func fit(int32, int64) bool   { return true }
 func unfit(int32, int64) bool { return false }
 
-// lead begins to lead alone.
+// lead makes the core a standalone leader.
 func lead(epoch batch.Epoch, end batch.Offset) Take {
 	return Take{Role: Alone(epoch), End: end, Flushed: end}
 }
@@ -36,16 +36,16 @@ func TestCoreAlone(t *testing.T) {
 		want   Effects // of the last event
 		high   batch.Offset
 	}{
-		{"what is on disk at start is committed", []Event{lead(0, 7)}, at(7, 7, -1), 7},
+		{"records on disk at start are committed", []Event{lead(0, 7)}, at(7, 7, -1), 7},
 		{"an empty log commits nothing", []Event{lead(0, 0)}, none, 0},
 		{"an append alone commits nothing", []Event{lead(0, 7), Appended{9}}, none, 7},
 		{"a flush commits", []Event{lead(0, 7), Appended{9}, Flushed{8}}, at(8, 8, 8), 8},
 		{"a flush may overtake the append", []Event{lead(0, 0), Flushed{3}, Appended{3}}, none, 3},
 		{"the same flush twice commits nothing new", []Event{lead(0, 0), Flushed{3}, Flushed{3}}, at(-1, -1, 3), 3},
 		{"without a role nothing is committed", []Event{Flushed{3}}, at(-1, 3, 3), 0},
-		{"failed fails all", []Event{lead(0, 0), Appended{3}, Failed{}}, Effects{Committed: -1, Alone: -1, Flushed: -1, Fail: true}, 0},
-		{"failed twice fails once", []Event{lead(0, 0), Failed{}, Failed{}}, none, 0},
-		{"a flush after failed commits nothing", []Event{lead(0, 0), Appended{3}, Failed{}, Flushed{3}}, none, 0},
+		{"a disk failure fails all waiters", []Event{lead(0, 0), Appended{3}, Failed{}}, Effects{Committed: -1, Alone: -1, Flushed: -1, Fail: true}, 0},
+		{"a second failure has no effect", []Event{lead(0, 0), Failed{}, Failed{}}, none, 0},
+		{"a flush after a failure commits nothing", []Event{lead(0, 0), Appended{3}, Failed{}, Flushed{3}}, none, 0},
 		{"an old role changes nothing", []Event{lead(1, 5), lead(0, 9)}, none, 5},
 	}
 	for _, c := range cases {
@@ -64,8 +64,8 @@ func TestCoreAlone(t *testing.T) {
 
 func TestCorePanicsOnBugs(t *testing.T) {
 	for name, events := range map[string][]Event{
-		"flushed goes back":   {lead(0, 5), Flushed{4}},
-		"an event of no kind": {nil},
+		"flushed end moves backwards": {lead(0, 5), Flushed{4}},
+		"unknown event":               {nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer func() {
@@ -81,12 +81,12 @@ func TestCorePanicsOnBugs(t *testing.T) {
 	}
 }
 
-// three is broker 1's role as the leader of three.
+// leaderOfThree returns broker 1's role as the leader of three replicas.
 func three(epoch batch.Epoch, version int32, isr ...int32) Role {
 	return Role{Self: 1, Leader: 1, Epoch: epoch, Version: version, Brokers: []int32{1, 2, 3}, ISR: isr, MinISR: 2}
 }
 
-// TestCoreOfThree goes through the rules of replication (H, I and F of Kafka's), each with what it would lose.
+// TestCoreReplication covers the rules for the high watermark and for ISR changes.
 func TestCoreOfThree(t *testing.T) {
 	after := func(s int) time.Time { return noon.Add(time.Duration(s) * time.Second) }
 	begin := Take{Role: three(5, 0, 1, 2, 3), End: 10, Flushed: 10, Now: noon}
@@ -98,42 +98,42 @@ func TestCoreOfThree(t *testing.T) {
 		e.Full = true
 		return e
 	}
-	more := Flushed{20} // than the full one has
+	more := Flushed{20} // beyond the full follower's log
 	cases := []struct {
 		name    string
 		events  []Event
-		ask     []int32 // by the last event
+		ask     []int32 // proposed by the last event
 		high    batch.Offset
 		settled bool
 	}{
-		{"a new leader knows nothing of what is committed", []Event{begin}, nil, 0, false},
-		{"all in sync must have it", []Event{begin, at(2, 10, 0)}, nil, 0, false},
-		{"the least of them counts", []Event{begin, at(2, 10, 0), at(3, 7, 0)}, nil, 7, false},
-		{"what was there when it began is settled", []Event{begin, at(2, 10, 0), at(3, 10, 0)}, nil, 10, true},
-		{"its own disk counts, too", []Event{begin, at(2, 10, 0), at(3, 10, 0), Appended{20}, at(2, 20, 0), at(3, 20, 0)}, nil, 10, true},
+		{"a new leader does not know the high watermark", []Event{begin}, nil, 0, false},
+		{"a commit needs the whole ISR", []Event{begin, at(2, 10, 0)}, nil, 0, false},
+		{"the slowest ISR member sets the high watermark", []Event{begin, at(2, 10, 0), at(3, 7, 0)}, nil, 7, false},
+		{"settled once the inherited log is committed", []Event{begin, at(2, 10, 0), at(3, 10, 0)}, nil, 10, true},
+		{"a commit needs the leader's flush", []Event{begin, at(2, 10, 0), at(3, 10, 0), Appended{20}, at(2, 20, 0), at(3, 20, 0)}, nil, 10, true},
 		{"below min ISR nothing more is committed", []Event{begin, at(2, 10, 0), at(3, 10, 0), Take{Role: three(5, 1, 1), Now: noon}, Flushed{20}}, nil, 10, true},
-		{"who is behind for too long leaves", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), fit}}, []int32{1, 2}, 7, false},
-		{"who has all stays, however long nothing happens", []Event{begin, at(2, 10, 0), at(3, 10, 0), Tick{after(1000), fit}}, nil, 10, true},
-		{"a new leader gives everybody time", []Event{begin, Tick{after(29), fit}}, nil, 0, false},
-		{"who has no room leaves at once", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, at(2, 20, 0), full(3, 10, 0)}, []int32{1, 2}, 10, true},
-		{"and is not waited for", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, at(2, 20, 0), full(3, 10, 0), Take{Role: three(5, 1, 1, 2), Now: noon}, full(3, 10, 1)}, nil, 20, true},
-		{"nor taken in before it has", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), full(3, 10, 1), Tick{after(2), fit}}, nil, 10, true},
-		{"but it stays where too few would be left", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), more, full(2, 10, 0)}, nil, 10, true},
-		{"and one does of two that are full", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, full(2, 10, 0), full(3, 10, 0), Take{Role: three(5, 1, 1, 3), Now: noon}, full(3, 10, 1)}, nil, 10, true},
-		{"until the controller has said so, who leaves still counts", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), fit}, Flushed{20}, at(2, 20, 32)}, nil, 7, false},
-		{"who has caught up comes in", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, []int32{1, 2, 3}, 10, true},
-		{"but not with less than a new leader began with", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 5, 0), at(3, 6, 1)}, nil, 5, false},
-		{"nor if it is fenced", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1))}, nil, 10, true},
-		{"nor with records that were deleted", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), keeps}, nil, 10, true},
-		{"until it is not any more", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1)), Tick{after(2), fit}}, []int32{1, 2, 3}, 10, true},
-		{"what an older life had says nothing", []Event{begin, at(2, 10, 0), fetched(5, 3, 2, 5, fit, after(1)), fetched(5, 3, 1, 10, fit, after(2))}, nil, 5, false},
-		{"nor does a word that was overtaken", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1)), fetched(5, 3, 0, 5, unfit, after(1)), Tick{after(2), fit}}, []int32{1, 2, 3}, 10, true},
-		{"nor what was compared in an older epoch", []Event{begin, at(2, 10, 0), Take{Role: three(6, 1, 1, 2), End: 10, Flushed: 10, Now: noon}, at(3, 10, 1)}, nil, 0, false},
-		{"one change at a time", []Event{Take{Role: three(5, 0, 1), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, nil, 0, false},
-		{"who is to come in counts already", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1)}, nil, 10, true},
-		{"even if there was no answer: the controller may yet take it in", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), Refused{}}, []int32{1, 2}, 10, true},
-		{"until it has said who is in sync", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), Refused{}, Take{Role: three(5, 1, 1, 2), Now: after(4)}, Tick{after(4), fit}}, nil, 20, true},
-		{"an answer that never comes is asked for again", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Tick{after(5), fit}}, []int32{1, 2, 3}, 10, true},
+		{"a lagging follower leaves the ISR", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), fit}}, []int32{1, 2}, 7, false},
+		{"a caught-up follower stays while the partition is idle", []Event{begin, at(2, 10, 0), at(3, 10, 0), Tick{after(1000), fit}}, nil, 10, true},
+		{"a new leader gives followers the full lag time", []Event{begin, Tick{after(29), fit}}, nil, 0, false},
+		{"a full follower leaves at once", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, at(2, 20, 0), full(3, 10, 0)}, []int32{1, 2}, 10, true},
+		{"a full follower outside the ISR does not hold back commits", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, at(2, 20, 0), full(3, 10, 0), Take{Role: three(5, 1, 1, 2), Now: noon}, full(3, 10, 1)}, nil, 20, true},
+		{"a full follower does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), full(3, 10, 1), Tick{after(2), fit}}, nil, 10, true},
+		{"a full follower stays if min ISR needs it", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), more, full(2, 10, 0)}, nil, 10, true},
+		{"one of two full followers stays", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, full(2, 10, 0), full(3, 10, 0), Take{Role: three(5, 1, 1, 3), Now: noon}, full(3, 10, 1)}, nil, 10, true},
+		{"a follower counts until the controller has removed it", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), fit}, Flushed{20}, at(2, 20, 32)}, nil, 7, false},
+		{"a caught-up follower joins", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, []int32{1, 2, 3}, 10, true},
+		{"a follower below the leader's epoch start offset does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 5, 0), at(3, 6, 1)}, nil, 5, false},
+		{"a fenced follower does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1))}, nil, 10, true},
+		{"a follower with deleted records does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), keeps}, nil, 10, true},
+		{"a follower joins once it is unfenced", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1)), Tick{after(2), fit}}, []int32{1, 2, 3}, 10, true},
+		{"a fetch with an older broker epoch is ignored", []Event{begin, at(2, 10, 0), fetched(5, 3, 2, 5, fit, after(1)), fetched(5, 3, 1, 10, fit, after(2))}, nil, 5, false},
+		{"a reordered fetch is ignored", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1)), fetched(5, 3, 0, 5, unfit, after(1)), Tick{after(2), fit}}, []int32{1, 2, 3}, 10, true},
+		{"a fetch from an older leader epoch is ignored", []Event{begin, at(2, 10, 0), Take{Role: three(6, 1, 1, 2), End: 10, Flushed: 10, Now: noon}, at(3, 10, 1)}, nil, 0, false},
+		{"one proposal at a time", []Event{Take{Role: three(5, 0, 1), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, nil, 0, false},
+		{"a follower counts as soon as it is proposed", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1)}, nil, 10, true},
+		{"a follower still counts after a failed proposal", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), Refused{}}, []int32{1, 2}, 10, true},
+		{"a follower stops counting at the next partition epoch", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), Refused{}, Take{Role: three(5, 1, 1, 2), Now: after(4)}, Tick{after(4), fit}}, nil, 20, true},
+		{"a proposal without a response is retried", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Tick{after(5), fit}}, []int32{1, 2, 3}, 10, true},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -143,13 +143,14 @@ func TestCoreOfThree(t *testing.T) {
 				fx = core.Step(e)
 			}
 			if !slices.Equal(fx.Ask, c.ask) || core.HighWatermark() != c.high || core.Settled() != c.settled {
-				t.Errorf("asks for %v, high %d, settled %t; want %v, %d, %t", fx.Ask, core.HighWatermark(), core.Settled(), c.ask, c.high, c.settled)
+				t.Errorf("proposed ISR %v, high watermark %d, settled %t; want %v, %d, %t", fx.Ask, core.HighWatermark(), core.Settled(), c.ask, c.high, c.settled)
 			}
 		})
 	}
 }
 
-// TestCoreFollows: a follower's high watermark is its leader's, as far as its own disk goes, and what waits when it is deposed waits in vain.
+// TestCoreFollower checks that a follower's high watermark is the leader's, limited to its own flushed end, and that
+// appends from its earlier leadership are never acknowledged.
 func TestCoreFollows(t *testing.T) {
 	core := Core{Lag: time.Minute}
 	core.Step(Take{Role: three(5, 0, 1), End: 10, Flushed: 10, Now: noon})
@@ -160,23 +161,23 @@ func TestCoreFollows(t *testing.T) {
 	}
 	core.Step(Told{20})
 	if core.HighWatermark() != 10 {
-		t.Errorf("high watermark %d is above the disk's end", core.HighWatermark())
+		t.Errorf("high watermark %d is above the flushed end", core.HighWatermark())
 	}
-	other.Version++ // somebody else left the ISR: the leader does not say again how far it has committed
+	other.Version++ // the ISR changes, and the leader does not resend its high watermark
 	core.Step(Take{Role: other, End: 10, Flushed: 10, Now: noon})
 	if fx := core.Step(Flushed{15}); fx.Committed != 15 {
 		t.Errorf("%+v", fx)
 	}
 	if counts, lost := core.Counts(5, 12, true); counts || !lost {
-		t.Error("what was appended in an older epoch is said to count, and others have led since")
+		t.Error("an append from an older leader epoch was acknowledged")
 	}
 	core.Step(Cut{12})
 	if core.HighWatermark() != 12 || core.Settled() {
-		t.Errorf("high watermark %d after a cut, settled %t", core.HighWatermark(), core.Settled())
+		t.Errorf("high watermark %d after truncation, settled %t", core.HighWatermark(), core.Settled())
 	}
 }
 
-// TestCoreCutWhileTheISRChanges: a role of the same epoch comes with where the log ended before it was cut.
+// TestCoreTruncationDuringISRChange delivers a role of the same leader epoch with the log end from before a truncation.
 func TestCoreCutWhileTheISRChanges(t *testing.T) {
 	core := Core{Lag: time.Minute}
 	role := three(6, 1, 1, 2)
@@ -187,12 +188,12 @@ func TestCoreCutWhileTheISRChanges(t *testing.T) {
 	core.Step(Take{Role: role, End: 10, Flushed: 10, Now: noon})
 	core.Step(Told{8})
 	if high := core.HighWatermark(); high != 5 {
-		t.Errorf("high watermark %d, and the disk ends at 5", high)
+		t.Errorf("high watermark %d, want the flushed end 5", high)
 	}
 	core.Step(Flushed{6})
 }
 
-// TestCoreDeposed: an append that has passed the log when the broker is deposed waits for nothing.
+// TestCoreDeposed checks that an append that reached the log before the broker was deposed does not wait forever.
 func TestCoreDeposed(t *testing.T) {
 	core := Core{Lag: time.Minute}
 	core.Step(Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon})
@@ -201,19 +202,19 @@ func TestCoreDeposed(t *testing.T) {
 		t.Errorf("%+v, high watermark %d", fx, core.HighWatermark())
 	}
 	if counts, lost := core.Counts(5, 11, true); counts || !lost {
-		t.Error("it is to wait for an end that never comes")
+		t.Error("the append would wait forever")
 	}
 	core.Step(fetched(5, 2, 0, 20, fit, noon))
 	if fx := core.Step(Flushed{20}); fx.Committed != batch.NoOffset {
-		t.Errorf("it says that %d is committed", fx.Committed)
+		t.Errorf("committed %d after being deposed", fx.Committed)
 	}
 	if fx := core.Step(Take{Role: three(6, 0, 1, 2), End: 20, Flushed: 20, Now: noon}); fx.Resign || !core.role.Leads() {
 		t.Errorf("%+v, %+v", fx, core.role)
 	}
 }
 
-// TestCoreYields: from the moment on that a leader is asked to make way, nothing counts that it alone has, also if it has heard no more of that and goes
-// on: the controller may decide late. The next version says that it has not.
+// TestCoreTransfer checks P5: once a transfer starts, the leader acknowledges only committed records, even after it
+// aborts the transfer, because the controller may decide late. The next partition epoch ends that.
 func TestCoreYields(t *testing.T) {
 	core := Core{Lag: time.Minute}
 	core.Step(Take{Role: three(5, 7, 1, 2), End: 10, Flushed: 10, Now: noon})
@@ -223,40 +224,39 @@ func TestCoreYields(t *testing.T) {
 	}
 	core.Step(Yielded{8})
 	if fx := core.Step(Tick{noon, fit}); fx.Ask != nil {
-		t.Errorf("it asks for %v, which undoes what it is asked for", fx.Ask)
+		t.Errorf("proposed ISR %v, which would cancel the transfer", fx.Ask)
 	}
 	if fx := core.Step(Kept{}); !slices.Equal(fx.Ask, []int32{1, 2}) {
-		t.Errorf("it asks for %v, to know whether it leads", fx.Ask)
+		t.Errorf("proposed ISR %v, want the current one to confirm leadership", fx.Ask)
 	}
 	if fx := core.Step(Flushed{20}); fx.Alone != batch.NoOffset {
-		t.Errorf("who waits for it alone is told that %d counts", fx.Alone)
+		t.Errorf("acknowledged uncommitted records up to %d with acks=1", fx.Alone)
 	}
 	if counts, _ := core.Counts(5, 20, false); counts {
-		t.Error("and so is who comes later")
+		t.Error("AckStatus acknowledges uncommitted records with acks=1")
 	}
 	if fx := core.Step(fetched(5, 2, 0, 15, fit, noon)); fx.Alone != 15 || fx.Committed != 15 {
 		t.Errorf("broker 2 has 15: %+v", fx)
 	}
 	if fx := core.Step(Take{Role: three(5, 8, 1, 2), End: 20, Flushed: 20, Now: noon}); fx.Alone != 20 {
-		t.Errorf("it leads on: %+v", fx)
+		t.Errorf("after leadership was confirmed: %+v", fx)
 	}
 	core.Step(Yielded{math.MaxInt32})
 	for _, e := range []Event{Kept{}, Tick{noon, fit}} {
 		if fx := core.Step(e); fx.Ask != nil {
-			t.Errorf("%T: it asks for %v, though it leads no more whatever the answer is", e, fx.Ask)
+			t.Errorf("%T: proposed ISR %v during a permanent transfer", e, fx.Ask)
 		}
 	}
 }
 
-// TestCoreInvariants plays any order of events against a leader of three: the high watermark never goes back, and never passes what somebody in
-// sync has on his disk (P1).
+// TestCoreInvariants checks P1 for random event sequences on a leader of three replicas.
 func TestCoreInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		core := Core{Lag: 10 * time.Second}
 		now, end, flushed, version := noon, batch.Offset(0), batch.Offset(0), int32(0)
 		isr := []int32{1, 2, 3}
 		disk := map[int32]batch.Offset{2: 0, 3: 0}
-		var asked [][]int32 // in this version: any of them may arrive, however late
+		var asked [][]int32 // in this partition epoch; any of them may reach the controller, however late
 		step := func(e Event) {
 			before := core.HighWatermark()
 			fx := core.Step(e)
@@ -270,7 +270,7 @@ func TestCoreInvariants(t *testing.T) {
 				}
 			}
 			if high < before || (fx.Committed != batch.NoOffset) != (high != before) {
-				t.Fatalf("P1: high watermark went from %d to %d, and the shell is told %+v", before, high, fx)
+				t.Fatalf("P1: high watermark went from %d to %d, with effects %+v", before, high, fx)
 			}
 		}
 		step(Take{Role: three(1, 0, isr...), Now: now})
@@ -296,7 +296,7 @@ func TestCoreInvariants(t *testing.T) {
 				now = now.Add(time.Duration(rapid.IntRange(1, 20).Draw(t, "seconds")) * time.Second)
 				step(Tick{now, fit})
 			},
-			"hand over": func(t *rapid.T) {
+			"transfer": func(t *rapid.T) {
 				if rapid.Bool().Draw(t, "begins") {
 					step(Yielded{version + 1})
 				} else {
@@ -309,7 +309,7 @@ func TestCoreInvariants(t *testing.T) {
 				}
 				if rapid.Bool().Draw(t, "agrees") {
 					isr = rapid.SampledFrom(asked).Draw(t, "to")
-					step(Tick{now, fit}) // before its leader knows
+					step(Tick{now, fit}) // before the leader learns of the change
 					asked = nil
 					version++
 					step(Take{Role: three(1, version, isr...), Now: now})
@@ -321,14 +321,15 @@ func TestCoreInvariants(t *testing.T) {
 	})
 }
 
-// TestCoreWaitsForNobodyWhoIsGone has a follower that is not in sync, and has nearly all, go down: nobody waits for it any more.
+// TestCoreIgnoresFencedFollower checks that a nearly caught-up follower outside the ISR stops holding back the high
+// watermark when its broker goes down.
 func TestCoreWaitsForNobodyWhoIsGone(t *testing.T) {
 	var c Core
 	c.Lag = time.Minute
 	c.Step(Take{Role: three(1, 1, 1, 2), End: 5, Flushed: 5, Now: noon})
 	c.Step(Fetched{Epoch: 1, Broker: 2, Life: 1, End: 5, Fit: fit, Now: noon})
 	c.Step(Fetched{Epoch: 1, Broker: 3, Life: 1, End: 5, Fit: fit, Now: noon})
-	c.Step(Refused{}) // it was asked for
+	c.Step(Refused{}) // of the proposal to add broker 3
 	c.Step(Take{Role: three(1, 2, 1, 2), End: 5, Flushed: 5, Now: noon})
 	c.Step(Flushed{9})
 	c.Step(Fetched{Epoch: 1, Broker: 2, Life: 1, End: 9, Fit: fit, Now: noon})
@@ -336,6 +337,6 @@ func TestCoreWaitsForNobodyWhoIsGone(t *testing.T) {
 		t.Fatalf("the high watermark is %d, and broker 3 has 5", high)
 	}
 	if fx := c.Step(Tick{Now: noon, Fit: func(b int32, _ int64) bool { return b != 3 }}); fx.Committed != 9 {
-		t.Errorf("broker 3 is gone: %+v, want 9 committed", fx)
+		t.Errorf("after broker 3 was fenced: %+v, want 9 committed", fx)
 	}
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestDeposeEndsAppends: records for which a disk that hangs leaves no room in the queue are refused when others lead, and are not in the log.
+// TestDeposeFailsBlockedAppends checks that Depose rejects an append that a hung disk has blocked on the engine's full
+// queue, and that its records never reach the log.
 func TestDeposeEndsAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		goOn := make(chan struct{})
@@ -40,17 +41,17 @@ func TestDeposeEndsAppends(t *testing.T) {
 		}()
 		synctest.Wait()
 		if len(refused) > 0 {
-			t.Fatalf("there is room: %v", <-refused)
+			t.Fatalf("the append did not block: %v", <-refused)
 		}
 		Lead{p}.Depose()
 		synctest.Wait()
 		if len(refused) == 0 {
-			t.Error("who waits for room is not told that others lead")
+			t.Error("Depose did not release the blocked append")
 		}
 		close(goOn)
 		for _, err := range []error{<-refused, <-taken.done} {
 			if !errors.Is(err, ErrNotLeader) {
-				t.Errorf("who waits is told %v", err)
+				t.Errorf("waiter got %v, want ErrNotLeader", err)
 			}
 		}
 		if err := e.Close(); err != nil {
@@ -62,8 +63,8 @@ func TestDeposeEndsAppends(t *testing.T) {
 	})
 }
 
-// TestNewEpochAnswersNobodyOfTheOld: a broker that leads again, and alone, commits at once what it has. Whoever waits since an older epoch is refused all the
-// same, as he would be had he begun to wait a moment later: a coordinator must not take that for a sign that its term lasts.
+// TestNewEpochFailsOldWaiters makes a broker leader again as the only ISR member, which commits its whole log at once.
+// Waiters of the older epoch must still fail, or a coordinator would conclude that its leadership had continued.
 func TestNewEpochAnswersNobodyOfTheOld(t *testing.T) {
 	p := openAs(t, three(5, 0, 1, 2))
 	all, flushed := newTold(), newTold()
@@ -80,6 +81,6 @@ func TestNewEpochAnswersNobodyOfTheOld(t *testing.T) {
 	again.MinISR = 1
 	p.step(Take{Role: again, End: 2, Flushed: 2, Now: noon}, nil)
 	if err := all.wait(t); !errors.Is(err, ErrNotLeader) || p.HighWatermark() != 2 {
-		t.Errorf("who waits is told %v; the high watermark is %d", err, p.HighWatermark())
+		t.Errorf("waiter got %v; the high watermark is %d", err, p.HighWatermark())
 	}
 }

@@ -6,16 +6,16 @@ import (
 )
 
 var (
-	// ErrClosed: the topic was deleted, or the broker is going down.
+	// ErrClosed reports that the topic was deleted or the broker is shutting down.
 	ErrClosed = errors.New("partition is closed")
-	// ErrNotLeader: another broker leads, or nobody does. If records wait, it is not known what becomes of them.
-	ErrNotLeader = errors.New("this broker does not lead the partition")
-	// ErrDeposed: this broker's disk hangs, so others lead, and it cannot say who.
-	ErrDeposed = fmt.Errorf("%w any more: its disk does not answer", ErrNotLeader)
-	// ErrTooFew: fewer replicas are in sync than the topic wants. Nothing was taken.
-	ErrTooFew = errors.New("too few replicas are in sync")
-	// ErrFencedEpoch: the client knows an older leader epoch and must refresh its metadata.
+	// ErrNotLeader reports that another broker leads, or none does. For a waiting append, the outcome is unknown.
+	ErrNotLeader = errors.New("this broker is not the partition's leader")
+	// ErrDeposed reports that this broker gave up leadership because its disk hangs, and does not know the new leader.
+	ErrDeposed = fmt.Errorf("%w: it resigned because its disk is unresponsive", ErrNotLeader)
+	// ErrNotEnoughReplicas reports that the ISR is smaller than min.insync.replicas. Nothing was appended.
+	ErrTooFew = errors.New("not enough in-sync replicas")
+	// ErrFencedEpoch reports that the client has an older leader epoch and must refresh its metadata.
 	ErrFencedEpoch = errors.New("leader epoch is fenced")
-	// ErrUnknownEpoch: the client knows a newer leader epoch than this broker.
-	ErrUnknownEpoch = errors.New("leader epoch is not known yet")
+	// ErrUnknownEpoch reports that the client has a newer leader epoch than this broker.
+	ErrUnknownEpoch = errors.New("unknown leader epoch")
 )

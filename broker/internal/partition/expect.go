@@ -8,31 +8,32 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// ErrUnexpected: a transaction has ended here since its coordinator was asked whether the partition is part of it.
-var ErrUnexpected = errors.New("the transaction has ended meanwhile")
+// ErrTxnEnded reports that a transaction ended on this partition after it was verified with its coordinator.
+var ErrUnexpected = errors.New("the transaction ended before the records were appended")
 
-// expected keeps records of a transaction from landing behind the marker that ends it, where they would begin one that nobody ends. The transaction's
-// coordinator may be another broker, so it cannot wait for them: who wants to begin a transaction here takes a Leave, asks the coordinator, and
-// appends; a marker that comes between ends the Leave (KIP-890).
+// verifications keeps a transaction's records from being appended after its end marker, where they would start a
+// hanging transaction (KIP-890). The coordinator may be on another broker and cannot wait for the append. So the
+// produce path takes a VerificationGuard, verifies the transaction with the coordinator, and then appends. A marker
+// that arrives in between invalidates the guard.
 type expected struct {
 	mu     sync.Mutex // held while a transactional batch or a marker is appended
 	leaves map[batch.ProducerID][]*Leave
 }
 
-// Leave is the leave to append a producer's transactional records. Done must be called.
+// VerificationGuard permits appending one producer's transactional records. The caller must Release it.
 type Leave struct {
 	p     *Partition
 	id    batch.ProducerID
 	epoch batch.ProducerEpoch
-	term  batch.Epoch // of the leader; while another one leads, markers come that end no Leave
-	goes  bool        // the transaction goes on here: nobody has to be asked
-	ended bool        // guarded by expected.mu
+	term  batch.Epoch // markers replicated from another leader do not invalidate guards
+	goes  bool        // the transaction is already open on this partition
+	ended bool        // guarded by verifications.mu
 }
 
-// Expect is to be called before the coordinator of a producer's transaction is asked.
+// StartVerification returns a guard. Call it before verifying the producer's transaction with its coordinator.
 func (l Lead) Expect(id batch.ProducerID, epoch batch.ProducerEpoch) *Leave {
 	x := &l.expected
-	leave := &Leave{p: l.Partition, id: id, epoch: epoch, term: l.Epoch()} // before the look at the log
+	leave := &Leave{p: l.Partition, id: id, epoch: epoch, term: l.Epoch()} // read the epoch before the log's state
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.leaves == nil {
@@ -44,11 +45,12 @@ func (l Lead) Expect(id batch.ProducerID, epoch batch.ProducerEpoch) *Leave {
 	return leave
 }
 
-// GoesOn says that the producer has a transaction open here already, in its epoch: its coordinator need not be asked again.
+// Ongoing reports that the producer already has an open transaction here in its epoch, so that it needs no
+// verification.
 func (l *Leave) GoesOn() bool { return l.goes }
 
-// Within calls append, which appends to the partition, while no marker comes. It must write to a Term that was there before the Leave. Errors:
-// append's, and ErrUnexpected, upon which it was not called.
+// Do calls append with markers locked out. append must write to a Leadership obtained before the guard. Errors: those
+// of append, or ErrTxnEnded without calling it.
 func (l *Leave) Within(append func() error) error {
 	x := &l.p.expected
 	x.mu.Lock()
@@ -59,7 +61,7 @@ func (l *Leave) Within(append func() error) error {
 	return append()
 }
 
-// Append is Partition.Append or, for who does not wait for all replicas, AppendHere. Errors: theirs, and ErrUnexpected.
+// Append is Partition.Append if all is set, otherwise AppendLocal. Errors: theirs, and ErrTxnEnded.
 func (l *Leave) Append(b batch.Batch, own engine.Owner, w Waiter, all bool) (at engine.Appended, err error) {
 	err = l.Within(func() (err error) {
 		r := l.p.Role()
@@ -72,7 +74,7 @@ func (l *Leave) Append(b batch.Batch, own engine.Owner, w Waiter, all bool) (at 
 	return at, err
 }
 
-// Done gives the leave back.
+// Release unregisters the guard.
 func (l *Leave) Done() {
 	x := &l.p.expected
 	x.mu.Lock()
@@ -88,9 +90,9 @@ func (l *Leave) Done() {
 	}
 }
 
-// Mark calls append, which appends a marker of a producer to the partition, and ends the leaves of the producer. raised says that the marker has a
-// higher epoch than the records that it judges: if the producer has written in that one already, it is the marker of an earlier transaction that was
-// written before, and append is not called.
+// AppendMarker invalidates the producer's guards and calls append, which appends the producer's end marker. bumped
+// means that the marker has a higher producer epoch than its transaction's records. If the producer has already written
+// in that epoch, the marker is a duplicate from an earlier transaction, and append is not called.
 func (l Lead) Mark(id batch.ProducerID, epoch batch.ProducerEpoch, raised bool, append func() error) (again bool, err error) {
 	x := &l.expected
 	x.mu.Lock()
@@ -99,7 +101,8 @@ func (l Lead) Mark(id batch.ProducerID, epoch batch.ProducerEpoch, raised bool, 
 		return true, nil
 	}
 	for _, leave := range x.leaves[id] {
-		leave.ended = leave.ended || !raised || leave.epoch < epoch // in the marker's epoch the next transaction may begin already
+		// the next transaction may already be starting in a bumped marker's epoch
+		leave.ended = leave.ended || !raised || leave.epoch < epoch
 	}
 	return false, append()
 }

@@ -9,26 +9,26 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestNothingLandsBehindTheMarker plays what may come between the question to a transaction's coordinator and the append.
+// TestNoAppendAfterMarker covers the markers that can arrive between a transaction's verification and its append.
 func TestNothingLandsBehindTheMarker(t *testing.T) {
 	const id = 7
 	for name, c := range map[string]struct {
-		open   batch.ProducerEpoch // of a transaction that is open already; -1: there is none
+		open   batch.ProducerEpoch // of an open transaction; -1 for none
 		epoch  batch.ProducerEpoch // of the records
-		marker batch.ProducerEpoch // -1: none comes
+		marker batch.ProducerEpoch // -1 for none
 		raised bool
-		goes   bool // nobody has to be asked
+		goes   bool // no verification is needed
 		want   error
-		again  bool // the marker is not written
+		again  bool // the marker is not appended
 	}{
-		"the first records":                          {-1, 3, -1, false, false, nil, false},
-		"more records":                               {3, 3, -1, false, true, nil, false},
-		"late, protocol 1: the epoch stays":          {3, 3, 3, false, true, ErrUnexpected, false},
-		"the first ones late, protocol 1":            {-1, 3, 3, false, false, ErrUnexpected, false},
-		"late, protocol 2":                           {3, 3, 4, true, true, ErrUnexpected, false},
-		"the next transaction, while the last ends":  {3, 4, 4, true, false, nil, false},
-		"a marker that comes again in the next one":  {4, 4, 4, true, true, nil, true},
-		"a producer that was replaced, by its epoch": {3, 3, 5, true, true, ErrUnexpected, false},
+		"first records":                                {-1, 3, -1, false, false, nil, false},
+		"more records":                                 {3, 3, -1, false, true, nil, false},
+		"late records, transaction version 1":          {3, 3, 3, false, true, ErrUnexpected, false},
+		"late first records, transaction version 1":    {-1, 3, 3, false, false, ErrUnexpected, false},
+		"late records, transaction version 2":          {3, 3, 4, true, true, ErrUnexpected, false},
+		"next transaction while the previous one ends": {3, 4, 4, true, false, nil, false},
+		"duplicate marker during the next transaction": {4, 4, 4, true, true, nil, true},
+		"fenced producer":                              {3, 3, 5, true, true, ErrUnexpected, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, p := open(t, disk.NewMem())
@@ -38,7 +38,7 @@ func TestNothingLandsBehindTheMarker(t *testing.T) {
 			l := (Lead{p}).Expect(id, c.epoch)
 			defer l.Done()
 			if l.GoesOn() != c.goes {
-				t.Errorf("goes on: %t", l.GoesOn())
+				t.Errorf("Ongoing() = %t", l.GoesOn())
 			}
 			if c.marker >= 0 {
 				again, err := (Lead{p}).Mark(id, c.marker, c.raised, func() error {
@@ -46,7 +46,7 @@ func TestNothingLandsBehindTheMarker(t *testing.T) {
 					return err
 				})
 				if again != c.again || err != nil {
-					t.Errorf("the marker: %t, %v", again, err)
+					t.Errorf("AppendMarker() = %t, %v", again, err)
 				}
 			}
 			sequence := batch.Sequence(0)
@@ -58,16 +58,16 @@ func TestNothingLandsBehindTheMarker(t *testing.T) {
 				t.Errorf("%v, want %v", err, c.want)
 			}
 			if at, open := p.Log().OpenTxn(id); open != (c.want == nil) || open && at != c.epoch {
-				t.Errorf("afterwards a transaction is open: %t, in epoch %d", open, at)
+				t.Errorf("transaction open afterwards: %t, in epoch %d", open, at)
 			}
 		})
 	}
 }
 
-// TestALeaveEndsWithItsTerm: while another broker leads, the marker comes as a copy, of which no Leave hears.
+// TestGuardEndsWithLeaderEpoch covers a marker that is replicated from another leader, and so bypasses the guards.
 func TestALeaveEndsWithItsTerm(t *testing.T) {
 	const id = 7
-	for name, all := range map[string]bool{"for all replicas": true, "for this disk": false} {
+	for name, all := range map[string]bool{"acks=all": true, "acks=1": false} {
 		t.Run(name, func(t *testing.T) {
 			_, p := open(t, disk.NewMem())
 			write(t, p, func(w Waiter) error { _, err := p.Append(txnRecord(id, 3, 0), nil, w); return err })
@@ -88,7 +88,7 @@ func TestALeaveEndsWithItsTerm(t *testing.T) {
 				t.Errorf("this broker leads again: %v", err)
 			}
 			if _, open := p.Log().OpenTxn(id); open {
-				t.Error("a transaction is open that nobody ends")
+				t.Error("the append started a hanging transaction")
 			}
 		})
 	}
@@ -111,12 +111,12 @@ func write(t *testing.T, p *Partition, f func(Waiter) error) {
 	}
 }
 
-// TestTermEnds: who writes to a term writes nothing after it, though this broker leads again.
+// TestLeadershipEnds checks that an ended Leadership rejects appends even though the same broker leads again.
 func TestTermEnds(t *testing.T) {
 	_, p := open(t, disk.NewMem())
 	old, leads := (Lead{p}).Term()
 	if !leads || old.Over() || old.Settle(t.Context()) != nil {
-		t.Fatal("the term has not begun")
+		t.Fatal("the leadership has not started")
 	}
 	write(t, p, func(w Waiter) error { _, err := old.Append(records(1), nil, w); return err })
 	p.Take(Alone(old.Epoch() + 1))
@@ -130,7 +130,7 @@ func TestTermEnds(t *testing.T) {
 	write(t, p, func(w Waiter) error { _, err := next.Append(records(1), nil, w); return err })
 }
 
-// TestTermSettles: a new leader knows what was acknowledged only when its followers have said what they have.
+// TestLeadershipSettles checks that a new leader is settled only once its followers have acknowledged its log.
 func TestTermSettles(t *testing.T) {
 	role := Role{Self: 1, Leader: 1, Epoch: 1, Brokers: []int32{1, 2}, ISR: []int32{1, 2}, MinISR: 1}
 	p := openAs(t, role)
@@ -145,7 +145,7 @@ func TestTermSettles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if (Lead{p}).Settled() {
-		t.Error("settled, and a record is on one disk only")
+		t.Error("settled although a record is not replicated")
 	}
 	if _, err := (Lead{p}).At(Position{Broker: 2, Epoch: 2, Last: 1, End: 3}, fit); err != nil {
 		t.Fatal(err)

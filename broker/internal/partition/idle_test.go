@@ -20,7 +20,7 @@ func TestIdleTimeIsNotLag(t *testing.T) {
 		{"first write after the leader missed its ticks", []Event{Appended{6}, tick(0)}, nil},
 		{"partly acknowledged burst", []Event{Appended{6}, Appended{7}, fetched(1, 2, 1, 6, fit, wake), tick(0), tick(lag)}, nil},
 		{"partly acknowledged burst, after a tick", []Event{Appended{7}, tick(0), fetched(1, 2, 1, 6, fit, wake), tick(lag)}, nil},
-		{"a full follower leaves alone", []Event{
+		{"only the full follower leaves", []Event{
 			Appended{6}, Fetched{Epoch: 1, Broker: 3, Life: 1, End: 5, Full: true, Fit: fit, Now: wake},
 		}, []int32{1, 2}},
 		{"a follower that never acknowledges the write leaves", []Event{

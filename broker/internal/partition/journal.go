@@ -8,15 +8,15 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Future is a Waiter that can be waited for.
+// Future is a Waiter that a goroutine can block on.
 type Future struct {
 	done chan error
 }
 
-// NewFuture makes a Future.
+// NewFuture returns a pending Future.
 func NewFuture() *Future { return &Future{done: make(chan error, 1)} }
 
-// Done completes it. Only the first call counts.
+// Done completes the Future. Only the first call has an effect.
 func (f *Future) Done(err error) {
 	select {
 	case f.done <- err:
@@ -24,21 +24,21 @@ func (f *Future) Done(err error) {
 	}
 }
 
-// Ready says that Wait would not wait.
+// Ready reports whether Wait would return immediately.
 func (f *Future) Ready() bool { return len(f.done) > 0 }
 
-// Wait waits for Done, once, or until ctx ends.
+// Wait blocks until Done is called or ctx ends. It delivers the result only once.
 func (f *Future) Wait(ctx context.Context) error {
 	select {
 	case err := <-f.done:
 		return err
 	case <-ctx.Done():
-		return fmt.Errorf("wait for a flush: %w", context.Cause(ctx))
+		return fmt.Errorf("wait for flush: %w", context.Cause(ctx))
 	}
 }
 
-// Write appends the broker's own records and waits until they are committed. When ctx ends first it is not known whether
-// they will be.
+// Write appends records that the broker itself produced, and waits until they are committed. If ctx ends first, the
+// outcome is unknown.
 func (p *Partition) Write(ctx context.Context, b batch.Batch) error {
 	f := NewFuture()
 	if _, err := p.Append(b, nil, f); err != nil {
@@ -50,8 +50,8 @@ func (p *Partition) Write(ctx context.Context, b batch.Batch) error {
 // replayBytes is how much Replay reads at a time.
 const replayBytes = 1 << 20
 
-// Replay calls f with every committed batch from the start, in order. The batch is valid during the call only.
-// Errors: the engine's, f's, and engine.ErrCorrupt where stored bytes are no batches.
+// Replay calls f with every committed batch, in order. A batch is valid only during the call.
+// Errors: the engine's, f's, and engine.ErrCorrupt for an invalid batch.
 func (p *Partition) Replay(f func(batch.Batch) error) error { return p.replay(p.HighWatermark(), f) }
 
 // replay calls f with every batch below end.
@@ -69,7 +69,7 @@ func (p *Partition) replay(end batch.Offset, f func(batch.Batch) error) error {
 			return fmt.Errorf("replay at offset %d: %w", at, err)
 		}
 		if next <= at {
-			return fmt.Errorf("replay at offset %d of %d: %w: the log gives nothing", at, end, engine.ErrCorrupt)
+			return fmt.Errorf("replay at offset %d of %d: %w: read returned no batches", at, end, engine.ErrCorrupt)
 		}
 		if err := each(buf, f); err != nil {
 			return fmt.Errorf("replay from offset %d: %w", at, err)

@@ -2,8 +2,8 @@ package partition
 
 import "unicode/utf16"
 
-// ForKey is where Kafka keeps a group or a transactional id among the n partitions of the topic that has its state: the absolute value of
-// Java's String.hashCode, modulo n.
+// ForKey maps a group ID or transactional ID to one of the n partitions of its internal topic, as Kafka does: the
+// absolute value of Java's String.hashCode, modulo n.
 func ForKey(key string, n int) int {
 	var h int32
 	for _, unit := range utf16.Encode([]rune(key)) {

@@ -6,18 +6,18 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// lateTime is how long records may wait for their replicas before somebody should know: more than a change of leaders takes, and less than the patience of
-// producers.
+// stallThreshold is how long records may wait for replication before it is reported. It is longer than a leader change
+// and shorter than a producer's request timeout.
 const lateTime = 5 * time.Second
 
-// late notices that a high watermark stands still.
+// stallDetector tracks how long the high watermark has not advanced.
 type late struct {
-	at    batch.Offset // where it was when it was last looked at
+	at    batch.Offset // the high watermark at the last check
 	since time.Time
 }
 
-// Late are the brokers that have kept records of this leader from being acknowledged for a long time, maybe itself; nil: nobody has. It is to be called now
-// and then.
+// StalledBy returns the replicas, possibly including this one, that have held back the high watermark for longer than
+// stallThreshold, or nil. Call it periodically.
 func (l Lead) Late(now time.Time) []int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -32,7 +32,7 @@ func (l Lead) Late(now time.Time) []int32 {
 	return c.lacking()
 }
 
-// lacking are the brokers that have not said that they have everything.
+// replicasBehind returns the replicas that are not known to have flushed the whole log.
 func (c *Core) lacking() (all []int32) {
 	for _, b := range c.role.Brokers {
 		end := c.flushed

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestLate: who keeps producers waiting is named after a while, and as long as it does.
+// TestStalledBy checks that a replica is reported after stallThreshold, and for as long as it holds back commits.
 func TestLate(t *testing.T) {
 	p := openAs(t, three(1, 0, 1, 2, 3))
 	has := func(broker int32, records int) {
@@ -36,8 +36,8 @@ func TestLate(t *testing.T) {
 	look("broker 3 lacks a record", 106, 3)
 	look("broker 3 lacks a record", 200, 3)
 	has(3, 1)
-	look("all have it", 201)
+	look("fully replicated", 201)
 	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(1), nil, w); return err })
-	look("the next one is on its way", 202)
-	look("the next one is on its way", 204)
+	look("the next record is in flight", 202)
+	look("the next record is in flight", 204)
 }

@@ -9,20 +9,20 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Lead is a partition as its leader has it beside appends: for followers, for who leads next, and for transactions.
+// Leader has the operations of a leader other than plain appends: replication, leadership transfer and transactions.
 type Lead struct{ *Partition }
 
-// Tick is to be called now and then where there are other brokers: followers that are behind leave the ISR by it, and the others hear what retention has
-// let go.
+// Tick removes lagging followers from the ISR, and wakes followers after retention has advanced the log start offset.
+// In a cluster, call it periodically.
 func (l Lead) Tick(now time.Time, fit Fit) {
 	l.step(Tick{now, fit}, nil)
 	l.tellStart()
 }
 
-// Refused says that the controller does not want the ISR that it was asked for, or has not answered.
+// ProposalFailed reports that the controller rejected the ISR proposal or did not respond.
 func (l Lead) Refused() { l.step(Refused{}, nil) }
 
-// At takes in where a follower is, which may move the high watermark. Errors: those of Role.Meet.
+// RecordFetch records a follower's position, which may advance the high watermark. Errors: those of Role.ValidateFetch.
 func (l Lead) At(f Position, fit Fit) (*Diverged, error) {
 	r := l.Role()
 	diverged, err := r.Meet(sendableLog{l.log}, f)
@@ -53,8 +53,8 @@ func (l Lead) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int
 	return span, err
 }
 
-// Trim is Partition.Trim, and tells the followers. With fewer in sync than the topic wants, somebody may lead again who left before, with all that was to
-// go: ErrTooFew.
+// Trim calls Partition.Trim and notifies the followers. Below min ISR it returns ErrNotEnoughReplicas, because a former
+// ISR member that still has the records may be elected.
 func (l Lead) Trim(to batch.Offset) error {
 	if r := l.Role(); !r.Enough() {
 		return fmt.Errorf("%w: %d of %d", ErrTooFew, len(r.ISR), r.least())
@@ -66,7 +66,7 @@ func (l Lead) Trim(to batch.Offset) error {
 	return nil
 }
 
-// tellStart has the followers that wait for more be told where the log begins, if that has changed.
+// announceLogStart wakes the waiting followers if the log start offset has changed.
 func (l Lead) tellStart() {
 	start := l.Start()
 	var feed []*Reader
@@ -80,7 +80,7 @@ func (l Lead) tellStart() {
 	}
 }
 
-// Low is Core.Low.
+// LowWatermark calls Core.LowWatermark.
 func (l Lead) Low(fit Fit) batch.Offset {
 	start := l.Start()
 	l.mu.Lock()
@@ -88,7 +88,7 @@ func (l Lead) Low(fit Fit) batch.Offset {
 	return l.core.Low(start, fit)
 }
 
-// Removal says why this leader has proposed to remove a follower from the ISR of its current role.
+// RemovalReason returns why this leader proposed to remove a follower from the current ISR.
 func (l Lead) Removal(broker int32) Removal {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -98,7 +98,7 @@ func (l Lead) Removal(broker int32) Removal {
 	return NotRemoved
 }
 
-// Has says whether the disk of a follower holds all below an offset, as far as it has said.
+// FollowerReached reports whether a follower has acknowledged the log up to end.
 func (l Lead) Has(broker int32, end batch.Offset) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -106,7 +106,7 @@ func (l Lead) Has(broker int32, end batch.Offset) bool {
 	return f != nil && f.end != batch.NoOffset && f.end >= end
 }
 
-// Await has a follower's Reader be given the partition when there is more to send than up to from; at once, where there is.
+// Await queues the partition on a follower's Reader as soon as there are records to send at or after from.
 func (l Lead) Await(r *Reader, from batch.Offset) {
 	l.mu.Lock()
 	waits := l.err == nil && l.core.role.Leads() && max(l.sendable, l.core.flushed) <= from

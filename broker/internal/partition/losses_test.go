@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestFlushEndsAfterTheCut has a leader deposed while its records are on their way to the disk, and its log cut where the next leader's goes another way.
-// The flush that ends then says nothing of what is there by now (redpanda 1762).
+// TestFlushCompletesAfterTruncation replaces a leader during a flush and truncates its log. The flush that then
+// completes must not count for the new records at the same offsets (Redpanda issue 1762).
 func TestFlushEndsAfterTheCut(t *testing.T) {
 	d := &slowDisk{}
 	_, p := open(t, d.fs())
@@ -25,7 +25,7 @@ func TestFlushEndsAfterTheCut(t *testing.T) {
 	role := Role{Self: 0, Leader: 1, Epoch: p.Epoch() + 1, Brokers: []int32{0, 1}, ISR: []int32{1}, MinISR: 1}
 	p.Take(role)
 	if err := w.wait(t); !errors.Is(err, ErrNotLeader) {
-		t.Errorf("who waits is told %v", err)
+		t.Errorf("waiter got %v, want ErrNotLeader", err)
 	}
 	cut := make(chan error, 1)
 	go func() { cut <- Copy{p}.Diverged(role.Epoch, Diverged{Epoch: role.Epoch - 1, End: 2}) }()
@@ -49,8 +49,8 @@ func TestFlushEndsAfterTheCut(t *testing.T) {
 	}
 }
 
-// TestDamagedJournal flips bytes of a journal, as a bad disk does. Whoever replays it must hear of that, and not take what is left for all that there
-// was: brokers drop what their metadata does not know (NATS 7556).
+// TestCorruptJournal flips bits in a journal. Replay must fail rather than return a prefix, because brokers delete the
+// logs that their metadata does not list (NATS issue 7556).
 func TestDamagedJournal(t *testing.T) {
 	mem := disk.NewMem()
 	e, p := open(t, mem)
@@ -87,16 +87,16 @@ func TestDamagedJournal(t *testing.T) {
 		if n, err := replayed(t, mem); err != nil {
 			refused++
 		} else if n != all {
-			t.Errorf("byte %d of %d: %d of %d batches are there, and nobody is told", at, size, n, all)
+			t.Errorf("byte %d of %d: replayed %d of %d batches without an error", at, size, n, all)
 		}
 		flip(old[0])
 	}
 	if refused == 0 {
-		t.Error("nothing was refused")
+		t.Error("no corruption was detected")
 	}
 }
 
-// replayed counts the batches of a journal.
+// countReplayed counts the batches of a journal.
 func replayed(t *testing.T, fs disk.FS) (n int, err error) {
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {

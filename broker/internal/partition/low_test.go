@@ -8,8 +8,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestLowWhenLeadersChange: records are deleted when all in sync have let them go, any of which may lead next. A new leader has not heard yet where their
-// logs begin, and an old one does not hear it any more.
+// TestLowWatermarkAcrossLeaderChanges checks that records count as deleted only once the whole ISR has deleted them. A
+// new leader does not know its followers' log start offsets yet, and a former leader no longer learns them.
 func TestLowWhenLeadersChange(t *testing.T) {
 	p := openAs(t, three(1, 0, 1, 2))
 	l := Lead{p}
@@ -21,35 +21,36 @@ func TestLowWhenLeadersChange(t *testing.T) {
 			}
 		}
 		if low := l.Low(fit); int64(low) != want {
-			t.Errorf("%s: the first offset that is left is said to be %d, want %d", when, low, want)
+			t.Errorf("%s: low watermark %d, want %d", when, low, want)
 		}
 	}
 	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(3), nil, w); return err })
 	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(3), nil, w); return err })
-	has("all is there", true, 0)
+	has("nothing is deleted", true, 0)
 	if err := l.Trim(3); err != nil {
 		t.Fatal(err)
 	}
-	has("the follower has not followed", false, 0)
-	has("it has", true, 3)
+	has("the follower has not trimmed", false, 0)
+	has("the follower has trimmed", true, 3)
 	p.Take(three(2, 1, 1, 2))
 	if err := l.Trim(5); err != nil {
 		t.Fatal(err)
 	}
-	has("nobody has said anything to the new leader", false, -1)
-	has("the follower has followed", true, 5)
+	has("no follower has fetched from the new leader", false, -1)
+	has("the follower has trimmed again", true, 5)
 	next := three(3, 2, 1, 2)
 	next.Leader = 2
 	p.Take(next)
-	has("another one leads, which may have all yet", false, -1)
+	has("another broker leads", false, -1)
 }
 
-// TestWhoLeftKeepsDeletedRecords: with fewer in sync than the topic wants, one that left before may lead again, and has all that is deleted meanwhile.
+// TestLowWatermarkBelowMinISR covers a former ISR member, which may be elected below min ISR and still has the records
+// deleted since.
 func TestWhoLeftKeepsDeletedRecords(t *testing.T) {
 	p := openAs(t, three(1, 0, 1, 2))
 	l := Lead{p}
 	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(3), nil, w); return err })
-	// In this order: while nothing is committed, an empty follower has caught up, and would be waited for.
+	// The order matters: while nothing is committed, an empty follower counts as caught up and holds back commits.
 	for _, follower := range []Position{{Broker: 2, End: 3}, {Broker: 3, End: 0}} {
 		follower.Epoch, follower.Last = 1, batch.NoEpoch
 		if _, err := l.At(follower, fit); err != nil {
@@ -60,18 +61,19 @@ func TestWhoLeftKeepsDeletedRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	if low := l.Low(func(int32, int64) bool { return false }); low != 0 {
-		t.Errorf("one in sync has everything, and is not heard of; the first offset that is left is said to be %d", low)
+		t.Errorf("low watermark %d, although a fenced ISR member has all records", low)
 	}
 	p.Take(three(1, 1, 1))
 	if low := l.Low(fit); low != batch.NoOffset {
-		t.Errorf("one that left may lead again, and the first offset that is left is said to be %d", low)
+		t.Errorf("low watermark %d, although a former ISR member may be elected", low)
 	}
 	if err := l.Trim(3); !errors.Is(err, ErrTooFew) {
-		t.Errorf("records are deleted with too few in sync: %v", err)
+		t.Errorf("Trim below min ISR: %v", err)
 	}
 }
 
-// TestFollowersHearOfRetention: where nobody writes any more, followers wait for ever for something to copy. What retention lets go must go there, too.
+// TestRetentionWakesFollowers checks that followers of an idle partition, whose fetches never complete, learn that
+// retention advanced the log start offset.
 func TestFollowersHearOfRetention(t *testing.T) {
 	p := openAs(t, three(1, 0, 1, 2))
 	l, r := Lead{p}, NewReader()
@@ -82,21 +84,22 @@ func TestFollowersHearOfRetention(t *testing.T) {
 	}
 	l.Await(r, 3)
 	if heard() {
-		t.Error("a follower that has everything is told something")
+		t.Error("a caught-up follower was woken")
 	}
-	if err := p.log.Trim(2); err != nil { // as the engine does by itself
+	if err := p.log.Trim(2); err != nil { // as retention does
 		t.Fatal(err)
 	}
 	if !heard() {
-		t.Error("a follower is not told that the log begins later")
+		t.Error("the follower was not woken for the new log start offset")
 	}
 	l.Await(r, 3)
 	if heard() {
-		t.Error("it is told again")
+		t.Error("the follower was woken twice")
 	}
 }
 
-// TestDeletedRecordsComeBackWithNobody: a replica that was away while records were deleted is in sync when it has let go of them, too: it may lead next.
+// TestFollowerWithDeletedRecordsStaysOutOfISR checks that a replica that missed a deletion joins the ISR only after it
+// has deleted the records too, since it may lead next.
 func TestDeletedRecordsComeBackWithNobody(t *testing.T) {
 	var asked []int32
 	p := openAs(t, three(1, 0, 1, 3))
@@ -114,9 +117,9 @@ func TestDeletedRecordsComeBackWithNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	if at(2, 0); asked != nil {
-		t.Errorf("who has records that were deleted is to be in sync: %v", asked)
+		t.Errorf("proposed ISR %v with a follower that has deleted records", asked)
 	}
 	if at(2, 2); asked == nil {
-		t.Error("it has let go of them, and is not to be in sync")
+		t.Error("the follower has trimmed, but was not proposed for the ISR")
 	}
 }

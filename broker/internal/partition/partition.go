@@ -11,12 +11,12 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Partition is one open partition. Its methods may be called by any goroutine. Lead and Copy are what its leader and a follower do beside them.
+// Partition is an open replica. It is safe for concurrent use. Leader and Follower add the role-specific operations.
 type Partition struct {
 	log  *engine.Log
 	role atomic.Pointer[Role] // mirrors core.role
-	high atomic.Int64         // mirrors core.high for readers
-	peer *Peers               // nil: there are no other brokers
+	high atomic.Int64         // mirrors core.high for lock-free reads
+	peer *Peers               // nil on a standalone broker
 
 	Traffic  Traffic
 	expected expected
@@ -24,27 +24,27 @@ type Partition struct {
 
 	mu        sync.Mutex
 	core      Core
-	err       error // why no waiter can be completed any more; set once
+	err       error // why waiters can no longer succeed; set once
 	waiters   waiters
 	sendable  batch.Offset // followers can read up to here, or up to the flushed end if that is higher
-	toldStart batch.Offset // where this log began when the followers that waited were told last
+	toldStart batch.Offset // the log start offset last announced to waiting followers
 	late      late
 }
 
-// Peers is what the partitions of a cluster need of it.
+// Peers connects a partition to its cluster.
 type Peers struct {
-	Lag time.Duration // how long a follower may be behind before it is not in sync any more
-	// Ask asks the controller for an ISR, in the place of that of a role. It must not block, nor call the Partition. What comes of it is a new
-	// role, or Lead.Refused.
+	Lag time.Duration // how long a follower may lag before it leaves the ISR
+	// ProposeISR asks the controller to replace the ISR of a role (Kafka: AlterPartition). It must not block or call
+	// the Partition. The result is a new role or a call to Leader.ProposalFailed.
 	Ask func(p *Partition, was Role, isr []int32)
 }
 
-// Open opens the log of that name, created when missing, and leads it in the given epoch, without other brokers.
+// Open opens or creates the named log as a standalone partition, which this broker leads in the given epoch.
 func Open(e *engine.Engine, name string, epoch batch.Epoch, o engine.LogOptions) (*Partition, error) {
 	return OpenAs(e, name, Alone(epoch), o, nil)
 }
 
-// OpenAs opens the log of that name, created when missing, for a role in a cluster.
+// OpenAs opens or creates the named log as a replica with the given role.
 func OpenAs(e *engine.Engine, name string, r Role, o engine.LogOptions, peers *Peers) (*Partition, error) {
 	p := &Partition{peer: peers, waiters: waiters{readers: readers{}, followers: readers{}}}
 	if peers != nil {
@@ -61,7 +61,7 @@ func OpenAs(e *engine.Engine, name string, r Role, o engine.LogOptions, peers *P
 	return p, nil
 }
 
-// observer keeps the engine's calls out of Partition's own methods.
+// observer keeps the engine's callbacks out of Partition's method set.
 type observer struct{ p *Partition }
 
 var _ engine.SendableObserver = observer{}
@@ -80,10 +80,10 @@ func (o observer) Sendable(end batch.Offset) {
 
 func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", engine.ErrFailed, err)) }
 
-// Take begins a role. One that is older than the last changes nothing.
+// SetRole applies a role from the metadata. It ignores one that is older than the current role.
 func (p *Partition) Take(r Role) {
-	engine.ReplicaOf(p.log).Fence(r.Epoch) // first: nothing that an older leader appends may come between
-	old, held := p.Role(), p.gate.now()    // not what is shut in the new role
+	engine.ReplicaOf(p.log).Fence(r.Epoch) // first, so that no append of an older epoch can interleave
+	old, held := p.Role(), p.gate.now()    // read now, so that a transfer that starts in the new role stays paused
 	high := engine.ReplicaOf(p.log).HighWatermark()
 	p.step(Take{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 	now := p.Role()
@@ -97,12 +97,12 @@ func (p *Partition) Take(r Role) {
 	}
 }
 
-// step runs the core and tells whom it concerns, outside the lock. err is the reason where the event is Failed.
+// step runs the core and notifies waiters outside the lock. err is the cause of a Failed event.
 func (p *Partition) step(e Event, err error) {
 	p.mu.Lock()
 	fx := p.core.Step(e)
 	n := p.waiters.after(fx)
-	p.high.Store(int64(p.core.high)) // a Cut takes it back
+	p.high.Store(int64(p.core.high)) // a truncation may lower it
 	if fx.Committed != batch.NoOffset && p.peer != nil {
 		engine.ReplicaOf(p.log).Committed(fx.Committed)
 	}
@@ -110,7 +110,7 @@ func (p *Partition) step(e Event, err error) {
 	case Take, Deposed:
 		now := p.core.Role()
 		p.role.Store(&now)
-		n.wake = append(n.wake, p.waiters.readers.take(never)...) // they may have to go elsewhere
+		n.wake = append(n.wake, p.waiters.readers.take(never)...) // consumers may have to switch brokers
 	case Cut, Restarted:
 		p.sendable = 0
 	}
@@ -129,19 +129,20 @@ func (p *Partition) step(e Event, err error) {
 	}
 }
 
-// Append appends a batch that the caller has checked (engine.Log.Append says what about) and, when w is not nil, lets w wait
-// until it is committed. A duplicate waits for the first copy. Ownership of b and the errors are as for engine.Log.Append, and ErrNotLeader,
-// ErrTooFew; on an error w is not called.
+// Append appends a batch with acks=all semantics: w, unless nil, completes when the batch is committed. A duplicate
+// waits for the original. Validation, ownership of b and errors are as for engine.Log.Append, plus ErrNotLeader and
+// ErrNotEnoughReplicas. After an error w is not called.
 func (p *Partition) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
 	return p.append(p.role.Load(), b, own, w, true)
 }
 
-// AppendHere is Append for who waits for this broker's disk alone: the records are lost if it is lost before others have them.
+// AppendLocal is Append with acks=1 semantics: w waits only for this broker's flush. The records are lost if this
+// broker is lost before they are replicated.
 func (p *Partition) AppendHere(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
 	return p.append(p.role.Load(), b, own, w, false)
 }
 
-// append is Append for one role, if all says so, else AppendHere.
+// append implements Append if all is set, otherwise AppendLocal.
 func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, all bool) (engine.Appended, error) {
 	switch {
 	case !r.Leads():
@@ -155,7 +156,7 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, a
 		}
 		defer p.gate.leave()
 	}
-	size := len(b) // once it is appended, b may be somebody else's
+	size := len(b) // the append takes ownership of b
 	a, err := p.log.Append(b, r.Epoch, own)
 	if err != nil {
 		return a, replaced(err)
@@ -166,11 +167,11 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, a
 	p.mu.Lock()
 	ready, lost := p.core.Counts(r.Epoch, a.Last+1, all)
 	failed := p.err
-	if lost && failed == nil { // who waited was told already
+	if lost && failed == nil { // the other waiters have already been failed
 		failed = ErrNotLeader
 	}
 	if !lost && !a.Duplicate {
-		p.core.Step(Appended{a.Last + 1}) // completes nobody: only a flush does
+		p.core.Step(Appended{a.Last + 1}) // has no effects: only a flush completes waiters
 	}
 	if w != nil && !ready && failed == nil {
 		q := &p.waiters.alone
@@ -189,19 +190,19 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, a
 	return a, nil
 }
 
-// Read gives committed batches from an offset on, up to a high watermark or last stable offset that Ends gave, as engine.Log.Read does.
+// Read is engine.Log.Read. upper is a high watermark or last stable offset from Ends.
 func (p *Partition) Read(from, upper batch.Offset, maxBytes int) (engine.Span, error) {
 	return p.log.Read(from, upper, maxBytes)
 }
 
-// Ends are the high watermark, and the last stable offset for it: below that every transaction has ended.
+// Ends returns the high watermark and the matching last stable offset.
 func (p *Partition) Ends() (high, stable batch.Offset) {
 	high = p.HighWatermark()
 	return high, p.log.Stable(high)
 }
 
-// Await lets r be woken once when there is more to read than up to from. It says false, and does nothing, when there is
-// already, or when there never will be.
+// Await registers r to be woken once when the high watermark passes from. It returns false without registering if that
+// has already happened or never will.
 func (p *Partition) Await(r *Reader, from batch.Offset) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -212,14 +213,14 @@ func (p *Partition) Await(r *Reader, from batch.Offset) bool {
 	return true
 }
 
-// Err is nil, or why nothing more will be committed.
+// Err returns why nothing more can be committed, or nil.
 func (p *Partition) Err() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err
 }
 
-// Forget takes r back.
+// CancelAwait unregisters r.
 func (p *Partition) Forget(r *Reader) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -227,28 +228,28 @@ func (p *Partition) Forget(r *Reader) {
 	delete(p.waiters.followers, r)
 }
 
-// HighWatermark is the end of what is committed.
+// HighWatermark returns the end of the committed records.
 func (p *Partition) HighWatermark() batch.Offset { return batch.Offset(p.high.Load()) }
 
-// Start is the first offset kept.
+// Start returns the log start offset.
 func (p *Partition) Start() batch.Offset { return p.log.StartOffset() }
 
-// Role is the broker's part in the partition. Callers must not change it.
+// Role returns the current role. Callers must not modify it.
 func (p *Partition) Role() *Role { return p.role.Load() }
 
-// Epoch is the leader epoch.
+// Epoch returns the leader epoch.
 func (p *Partition) Epoch() batch.Epoch { return p.role.Load().Epoch }
 
-// Log is the log, for the searches by time.
+// Log returns the underlying log, for timestamp lookups.
 func (p *Partition) Log() *engine.Log { return p.log }
 
-// Close completes all waiters with ErrClosed and wakes all readers. The log itself is the engine's to close or drop.
+// Close fails all waiters with ErrClosed and wakes all readers. Closing or deleting the log is left to the engine.
 func (p *Partition) Close() {
 	p.mu.Lock()
 	p.err = cmp.Or(p.err, ErrClosed)
 	n := p.waiters.all()
 	n.err = p.err
 	p.mu.Unlock()
-	p.gate.open(p.gate.now()) // who waits for another leader has one
+	p.gate.open(p.gate.now()) // release appends that wait for a leadership transfer
 	n.tell(p)
 }

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// open gives a partition on a disk in memory, whose syncs wait while held is locked and fail when broken is set.
+// open opens a standalone partition in leader epoch 3.
 func open(t *testing.T, fs disk.FS) (*engine.Engine, *Partition) {
 	t.Helper()
 	overdue.Watch(t)
@@ -34,7 +34,7 @@ func open(t *testing.T, fs disk.FS) (*engine.Engine, *Partition) {
 	return e, p
 }
 
-// openAs is open for a role among three brokers. The controller says nothing.
+// openAs opens a replica whose controller never responds.
 func openAs(t *testing.T, r Role) *Partition {
 	t.Helper()
 	overdue.Watch(t)
@@ -55,7 +55,7 @@ type slowDisk struct {
 	broken atomic.Bool
 }
 
-var errBroken = errors.New("broken by the test")
+var errBroken = errors.New("injected disk failure")
 
 func (d *slowDisk) fs() disk.FS {
 	return disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -79,7 +79,7 @@ func records(n int) batch.Batch {
 	return b.Batch()
 }
 
-// told is a Waiter that counts.
+// countingWaiter is a Waiter that counts its completions.
 type told struct {
 	n    atomic.Int32
 	done chan error
@@ -98,7 +98,7 @@ func (w *told) wait(t *testing.T) error {
 	case err := <-w.done:
 		return err
 	case <-time.After(2 * time.Minute):
-		t.Fatal("never told")
+		t.Fatal("the waiter never completed")
 		return nil
 	}
 }
@@ -113,7 +113,7 @@ func TestNothingIsAcknowledgedOrReadBeforeItIsFlushed(t *testing.T) {
 		t.Fatal(at, err)
 	}
 	if !p.Await(r, 0) {
-		t.Error("there is more to read before the flush")
+		t.Error("records are readable before the flush")
 	}
 	if span, err := p.Read(0, p.HighWatermark(), 1<<20); err != nil || span.Size() != 0 {
 		t.Errorf("P4: %d bytes can be read before the flush, %v", span.Size(), err)
@@ -168,7 +168,7 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 	}
 }
 
-// TestWaitEndsWithTheDisk: a leader that waits for more to be committed, as in Settle, gets the error of a failed disk.
+// TestWaitFailsWithDisk checks that a leader that waits for commits, as in Settle, gets the error of a failed disk.
 func TestWaitEndsWithTheDisk(t *testing.T) {
 	d := new(slowDisk)
 	_, p := open(t, d.fs())
@@ -184,7 +184,7 @@ func TestWaitEndsWithTheDisk(t *testing.T) {
 	}
 }
 
-// TestDepose: who waits for a disk that hangs is told that others lead by now, and nothing is taken until this broker leads again.
+// TestDepose checks that Depose fails the waiters of a hung disk, and rejects appends until the broker leads again.
 func TestDepose(t *testing.T) {
 	d := new(slowDisk)
 	_, p := open(t, d.fs())
@@ -202,13 +202,13 @@ func TestDepose(t *testing.T) {
 	}
 	r := NewReader()
 	if !p.Await(r, p.HighWatermark()) {
-		t.Fatal("there is more to read")
+		t.Fatal("Await did not register the reader")
 	}
 	Lead{p}.Depose()
 	<-r.C
 	for _, err := range []error{<-all.done, <-here.done, log.Wait(t.Context()), term.Settle(t.Context())} {
 		if !errors.Is(err, ErrNotLeader) {
-			t.Errorf("who waits is told %v", err)
+			t.Errorf("waiter got %v, want ErrNotLeader", err)
 		}
 	}
 	refused := func(when string) {
@@ -220,14 +220,14 @@ func TestDepose(t *testing.T) {
 	same := Alone(3)
 	same.Version++
 	p.Take(same) // metadata from before it was deposed
-	refused("after older news")
+	refused("after stale metadata")
 	d.held.Unlock()
 	p.Take(Alone(4))
 	if err := p.Write(t.Context(), records(1)); err != nil || p.Role().Deposed {
 		t.Errorf("when it leads again: %v", err)
 	}
 	if all.n.Load() != 1 || here.n.Load() != 1 {
-		t.Errorf("told %d and %d times", all.n.Load(), here.n.Load())
+		t.Errorf("waiters completed %d and %d times", all.n.Load(), here.n.Load())
 	}
 }
 
@@ -247,7 +247,7 @@ func TestCloseTellsWaiters(t *testing.T) {
 	<-r.C
 	d.held.Unlock()
 	if w.n.Load() != 1 {
-		t.Error("P2: told twice")
+		t.Error("P2: waiter completed twice")
 	}
 }
 
@@ -269,7 +269,7 @@ func TestDuplicateWaitsForTheFirstCopy(t *testing.T) {
 		t.Fatal(at, err)
 	}
 	if second.n.Load() != 0 {
-		t.Error("P2: the duplicate was acknowledged before the first copy was flushed")
+		t.Error("P2: the duplicate was acknowledged before the original was flushed")
 	}
 	d.held.Unlock()
 	if err := errors.Join(first.wait(t), second.wait(t)); err != nil {
@@ -281,7 +281,7 @@ func TestDuplicateWaitsForTheFirstCopy(t *testing.T) {
 	}
 }
 
-// Many appends from many goroutines: each is told once, and when it is told its records are committed.
+// TestConcurrentWaiters checks that each concurrent append completes only after its records are committed.
 func TestWaitersAreToldOnceAndInTime(t *testing.T) {
 	_, p := open(t, disk.NewMem())
 	var wg sync.WaitGroup
@@ -295,7 +295,7 @@ func TestWaitersAreToldOnceAndInTime(t *testing.T) {
 					return
 				}
 				if err := w.wait(t); err != nil || p.HighWatermark() <= at.Last {
-					t.Errorf("P2: told %v at %d, high watermark %d", err, at.Last, p.HighWatermark())
+					t.Errorf("P2: completed with %v at %d, high watermark %d", err, at.Last, p.HighWatermark())
 				}
 			}
 		})

@@ -21,7 +21,7 @@ func TestProgress(t *testing.T) {
 	want("one response without a window", 12, true)
 	p.Ack(12, 100)
 	p.Sent(14, 60)
-	want("a window with room", 14, false)
+	want("an open window", 14, false)
 	p.Sent(16, 60)
 	want("a full window", 16, true)
 	p.Ack(12, 100)

@@ -6,18 +6,18 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Reader waits for more to read, in as many partitions as it likes. C gets a token when one of them has more.
+// Reader waits for new records in any number of partitions. C is signaled when one of them has some.
 type Reader struct {
 	C chan struct{}
 
 	mu   sync.Mutex
-	more []*Partition // of a follower's
+	more []*Partition // only for a follower's Reader
 }
 
-// NewReader makes a Reader.
+// NewReader returns a Reader that is not registered with any partition.
 func NewReader() *Reader { return &Reader{C: make(chan struct{}, 1)} }
 
-// Wake gives C a token.
+// Wake signals C without blocking.
 func (r *Reader) Wake() {
 	select {
 	case r.C <- struct{}{}:
@@ -25,7 +25,7 @@ func (r *Reader) Wake() {
 	}
 }
 
-// feed notes a partition that has more, and wakes the Reader.
+// markReady queues a partition that has records to send, and wakes the Reader.
 func (r *Reader) feed(p *Partition) {
 	r.mu.Lock()
 	r.more = append(r.more, p)
@@ -33,7 +33,7 @@ func (r *Reader) feed(p *Partition) {
 	r.Wake()
 }
 
-// More takes up to n of the partitions that have more for a follower, in the order in which they had.
+// TakeReady dequeues up to n partitions that have records for a follower, oldest first.
 func (r *Reader) More(n int) []*Partition {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -43,10 +43,10 @@ func (r *Reader) More(n int) []*Partition {
 	return out
 }
 
-// readers wait for an end to pass their offsets.
+// readers maps each waiting Reader to the offset that it wants to read.
 type readers map[*Reader]batch.Offset
 
-// take gives those that can go on, once.
+// take removes and returns the readers that wait for an offset below end.
 func (rs readers) take(end batch.Offset) []*Reader {
 	var out []*Reader
 	for r, from := range rs {
@@ -58,8 +58,8 @@ func (rs readers) take(end batch.Offset) []*Reader {
 	return out
 }
 
-// never is an end that all wait for in vain.
+// maxOffset is above every offset that a Reader can wait for.
 const never batch.Offset = 1 << 62
 
-// NoMore is the offset for a Reader that waits for no records, only for a change of the role or the end of the partition.
+// RoleChangeOnly is the offset for a Reader that waits only for a role change, a failure or Close.
 const NoMore = never - 1

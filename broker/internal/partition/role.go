@@ -6,31 +6,31 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Role is a broker's part in a partition, as the metadata has it. It does not change.
+// Role is a partition's state in the metadata, from one broker's point of view. It is immutable.
 type Role struct {
 	Self    int32
-	Leader  int32       // another broker: this one follows it; -1: nobody leads
-	Epoch   batch.Epoch // counts leaders
-	Version int32       // counts all changes
-	Brokers []int32     // that have the partition
-	ISR     []int32     // that have all of it that counts
-	MinISR  int         // with fewer in sync nothing more counts; at most as many as Brokers
+	Leader  int32       // -1 if the partition has no leader
+	Epoch   batch.Epoch // leader epoch
+	Version int32       // incremented by every change
+	Brokers []int32
+	ISR     []int32
+	MinISR  int // min.insync.replicas; capped at len(Replicas)
 
-	Deposed bool // nobody is the Leader as far as this broker knows, but the metadata says that it is itself
+	Deposed bool // the metadata names this broker as leader, but it has resigned and Leader is -1
 }
 
-// depose ends that this broker leads.
+// depose gives up this broker's leadership.
 func (r *Role) depose() { r.Leader, r.Deposed = -1, true }
 
-// Alone is the role of a broker without others.
+// Standalone returns the role of a broker that is not in a cluster.
 func Alone(epoch batch.Epoch) Role {
 	return Role{Epoch: epoch, Brokers: []int32{0}, ISR: []int32{0}, MinISR: 1}
 }
 
-// Leads says whether the role is the leader's.
+// Leads reports whether this broker is the leader.
 func (r *Role) Leads() bool { return r.Leader == r.Self }
 
-// Refusal is why a broker that does not lead refuses what only leaders do.
+// NotLeaderError returns the error with which a non-leader rejects a leader's operations.
 func (r *Role) Refusal() error {
 	if r.Deposed {
 		return ErrDeposed
@@ -38,24 +38,25 @@ func (r *Role) Refusal() error {
 	return ErrNotLeader
 }
 
-// Follows says whether there is a leader to copy from.
+// Follows reports whether another broker is the leader.
 func (r *Role) Follows() bool { return r.Leader >= 0 && r.Leader != r.Self }
 
-// Moved says whether copies for was mean nothing for r any more: nothing that belongs to an older epoch may come after r is taken.
+// LeaderChanged reports whether the leader or its epoch differs from old's. If so, fetch responses for old must not be
+// applied once r is set.
 func (r *Role) Moved(was *Role) bool { return r.Epoch != was.Epoch || r.Leader != was.Leader }
 
-// newer says whether r came after o. What the topic wants in sync may change without a new version.
+// newer reports whether r supersedes o. MinISR may change without a new partition epoch.
 func (r *Role) newer(o *Role) bool {
 	return r.Epoch > o.Epoch || r.Epoch == o.Epoch && (r.Version > o.Version || r.Version == o.Version && r.MinISR != o.MinISR)
 }
 
-// least is how many must be in sync.
+// effectiveMinISR returns MinISR, limited to between 1 and the replication factor.
 func (r *Role) least() int { return min(max(r.MinISR, 1), len(r.Brokers)) }
 
-// Enough says whether so many replicas are in sync as the topic wants.
+// HasMinISR reports whether the ISR is large enough to commit records.
 func (r *Role) Enough() bool { return len(r.ISR) >= r.least() }
 
-// whole says whether all replicas are in sync.
+// fullISR reports whether all replicas are in the ISR.
 func (r *Role) whole() bool {
 	return !slices.ContainsFunc(r.Brokers, func(b int32) bool { return !r.inSync(b) })
 }

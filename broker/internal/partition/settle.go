@@ -5,17 +5,19 @@ import (
 	"fmt"
 )
 
-// Settled says that all that was ever acknowledged is below the high watermark. Just after a change of leaders it may not be.
+// Settled reports whether the high watermark covers every record that was ever acknowledged. Just after a leader change
+// it may not.
 func (l Lead) Settled() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.core.Settled()
 }
 
-// Settle waits until it is Settled. Errors: ErrNotLeader, why nothing more will be committed, the context's.
+// Settle waits until Settled is true. Errors: ErrNotLeader, Err, the context's.
 func (l Lead) Settle(ctx context.Context) error { return l.until(ctx, l.Settled, (*Role).Leads) }
 
-// until waits until more is committed, as long as this broker has the role. Errors: those of Settle.
+// waitUntil evaluates done after each commit until it is true. It fails with ErrNotLeader once valid rejects the role.
+// Errors: those of Settle.
 func (l Lead) until(ctx context.Context, done func() bool, has func(*Role) bool) error {
 	r := NewReader()
 	defer l.Forget(r)
@@ -32,7 +34,7 @@ func (l Lead) until(ctx context.Context, done func() bool, has func(*Role) bool)
 		select {
 		case <-r.C:
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the replicas of a partition: %w", context.Cause(ctx))
+			return fmt.Errorf("wait for replication: %w", context.Cause(ctx))
 		}
 	}
 	return nil

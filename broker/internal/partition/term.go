@@ -8,42 +8,42 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Term is a partition for as long as this broker leads it in one epoch: the log of a coordinator, who must write nothing more when another one
-// may have begun, be it here.
+// Leadership is a partition fenced to one leader epoch of this broker. Coordinators write through it, because they must
+// stop writing once a successor may have started, even on the same broker.
 type Term struct {
 	*Partition
 	epoch batch.Epoch
 }
 
-// Term gives the term that is going on; ok is false if this broker does not lead.
+// Leadership returns the current leadership; ok is false if this broker is not the leader.
 func (l Lead) Term() (t Term, ok bool) {
 	r := l.Role()
 	return Term{l.Partition, r.Epoch}, r.Leads()
 }
 
-// Epoch is the leader epoch.
+// Epoch returns the leader epoch of this leadership.
 func (t Term) Epoch() batch.Epoch { return t.epoch }
 
-// Over says that the term has ended.
+// Ended reports whether this broker no longer leads in this epoch.
 func (t Term) Over() bool {
 	r := t.Role()
 	return r.Epoch != t.epoch || !r.Leads()
 }
 
-// Ended returns when the term is over or nothing more can be written, or when ctx ends.
+// AwaitEnd blocks until the leadership ends, the partition fails or closes, or ctx ends.
 func (t Term) Ended(ctx context.Context) {
 	r := NewReader()
 	defer t.Forget(r)
 	for t.Await(r, NoMore) && !t.Over() {
 		select {
-		case <-r.C: // there is another role
+		case <-r.C: // the role changed
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// Append is Partition.Append, and ErrNotLeader when the term is over.
+// Append is Partition.Append, but returns ErrNotLeader once the leadership has ended.
 func (t Term) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
 	r := t.Role()
 	if r.Epoch != t.epoch {
@@ -52,7 +52,8 @@ func (t Term) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended
 	return t.append(r, b, own, w, true)
 }
 
-// Settle waits until all that was ever acknowledged is below the high watermark. Errors: ErrNotLeader when the term ends first, the context's.
+// Settle waits until the high watermark covers every record that was ever acknowledged. Errors: ErrNotLeader if the
+// leadership ends first, the context's.
 func (t Term) Settle(ctx context.Context) error {
 	f := NewFuture()
 	t.mu.Lock()
@@ -82,7 +83,7 @@ func (t Term) AwaitReadable(ctx context.Context) error {
 		select {
 		case <-r.C:
 		case <-ctx.Done():
-			return fmt.Errorf("wait for the replicas of a partition: %w", context.Cause(ctx))
+			return fmt.Errorf("wait for replication: %w", context.Cause(ctx))
 		}
 	}
 }

@@ -6,32 +6,33 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Traffic counts what clients put into a partition and take out of it. What brokers copy from each other is no part of it. Any goroutine may use it.
+// Traffic counts the records that clients produce to and consume from a partition, excluding replication. It is safe
+// for concurrent use.
 type Traffic struct {
 	records, in, out atomic.Uint64
 }
 
-// appended counts a batch that was taken.
+// appended counts an appended batch.
 func (t *Traffic) appended(records batch.Offset, bytes int) {
 	t.records.Add(uint64(records))
 	t.in.Add(uint64(bytes))
 }
 
-// Sent counts bytes of records that were read and are on their way to a consumer.
+// Sent counts bytes of records sent to a consumer.
 func (t *Traffic) Sent(bytes int) { t.out.Add(uint64(bytes)) }
 
-// Totals are what was counted since a partition was opened.
+// Totals are the counts since a partition was opened.
 type Totals struct {
-	Records, BytesIn uint64 // appended, duplicates aside
-	BytesOut         uint64 // sent to consumers, as far as Sent was called
+	Records, BytesIn uint64 // appended, excluding duplicates
+	BytesOut         uint64 // as reported to Sent
 }
 
-// Totals gives them.
+// Totals returns the current counts.
 func (t *Traffic) Totals() Totals {
 	return Totals{Records: t.records.Load(), BytesIn: t.in.Load(), BytesOut: t.out.Load()}
 }
 
-// Add adds others to them.
+// Add adds o to t.
 func (t *Totals) Add(o Totals) {
 	t.Records += o.Records
 	t.BytesIn += o.BytesIn

@@ -7,11 +7,11 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Trim cuts off the records below an offset, durably; one that is cut off already is no error. Errors: engine.ErrOffsetOutOfRange
-// above the high watermark, engine.ErrFailed, engine.ErrClosed.
+// Trim durably advances the log start offset; an offset at or below it is not an error. Errors:
+// engine.ErrOffsetOutOfRange above the high watermark, engine.ErrFailed, engine.ErrClosed.
 func (p *Partition) Trim(to batch.Offset) error {
 	if high := p.HighWatermark(); to > high {
-		return fmt.Errorf("%w: records up to %d are committed, they cannot begin at %d", engine.ErrOffsetOutOfRange, high, to)
+		return fmt.Errorf("%w: high watermark is %d, cannot delete records up to %d", engine.ErrOffsetOutOfRange, high, to)
 	}
 	return p.log.Trim(to)
 }

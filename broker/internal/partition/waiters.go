@@ -8,7 +8,7 @@ import (
 
 // Waiter waits for records to be committed. Done is called once, must not block, and must not call the Partition.
 type Waiter interface {
-	// Done says that the records are committed (nil), or never will be as far as this broker can say.
+	// Done receives nil if the records are committed, or the reason why this broker cannot acknowledge them.
 	Done(err error)
 }
 
@@ -17,10 +17,10 @@ type waiting struct {
 	waiter Waiter
 }
 
-// queue is who waits for an end to pass their records, by offset.
+// waitQueue holds pending appends, sorted by end offset.
 type queue []waiting
 
-// add files a waiter: nearly always at the end, but two connections may come in the other order.
+// add inserts a waiter. That is nearly always at the end, but concurrent appends may arrive out of order.
 func (q *queue) add(w waiting) {
 	i := len(*q)
 	for i > 0 && (*q)[i-1].until > w.until {
@@ -29,7 +29,7 @@ func (q *queue) add(w waiting) {
 	*q = slices.Insert(*q, i, w)
 }
 
-// take cuts off the waiters at or below end.
+// take removes and returns the waiters at or below end.
 func (q *queue) take(end batch.Offset) []waiting {
 	n, _ := slices.BinarySearchFunc(*q, end+1, func(w waiting, o batch.Offset) int { return int(w.until - o) })
 	if n == 0 {
@@ -40,36 +40,36 @@ func (q *queue) take(end batch.Offset) []waiting {
 	return done
 }
 
-// all takes every waiter.
+// takeAll removes and returns all waiters.
 func (q *queue) all() []waiting {
 	all := *q
 	*q = nil
 	return all
 }
 
-// waiters are all who wait for a partition, which guards them by its lock.
+// waiters holds everything that waits on a partition. Partition.mu guards it.
 type waiters struct {
-	committed queue   // for all replicas
-	alone     queue   // for this broker alone
-	readers   readers // of what is committed
-	followers readers // of what is sendable; on a follower, of what is flushed
+	committed queue   // acks=all
+	alone     queue   // acks=1
+	readers   readers // wait for committed records
+	followers readers // wait for sendable records; on a follower, for flushed ones
 }
 
-// news is what some of them are to be told when the lock is released.
+// notifications are collected under the lock and delivered after it is released.
 type news struct {
-	done   []waiting // their records are there
-	failed []waiting // theirs never will be, as far as can be said, because of err
+	done   []waiting // complete with success
+	failed []waiting // complete with err
 	err    error
 	wake   []*Reader
-	feed   []*Reader // of followers
+	feed   []*Reader // followers' readers
 }
 
-// after takes those whom the effects of a step concern.
+// collect removes the waiters that the effects of a step complete.
 func (w *waiters) after(fx Effects) (n news) {
 	if fx.Fail {
 		return w.all()
 	}
-	if fx.Resign { // first: what is committed in the same step is so in another epoch than theirs (P6)
+	if fx.Resign { // first, because what the same step commits belongs to a later epoch than theirs (P6)
 		n.failed = append(w.committed.all(), w.alone.all()...)
 		n.feed = w.followers.take(never)
 	}
@@ -86,12 +86,12 @@ func (w *waiters) after(fx Effects) (n news) {
 	return n
 }
 
-// all takes everybody: nothing more will come.
+// takeAll removes all waiters, to fail them.
 func (w *waiters) all() news {
 	return news{failed: append(w.committed.all(), w.alone.all()...), wake: w.readers.take(never), feed: w.followers.take(never)}
 }
 
-// tell tells them. The caller holds no lock.
+// deliver notifies the waiters. The caller must not hold a lock.
 func (n *news) tell(p *Partition) {
 	tell(n.done, nil)
 	tell(n.failed, n.err)

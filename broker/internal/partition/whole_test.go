@@ -10,7 +10,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestTombstonesWaitForAllReplicas: compaction lets a tombstone go when all replicas are in sync, and not while one may still have what it deletes.
+// TestTombstonesWaitForAllReplicas checks that compaction removes a tombstone only with a full ISR, and not while a
+// replica may still have the deleted record.
 func TestTombstonesWaitForAllReplicas(t *testing.T) {
 	e, err := engine.Open(t.Context(), engine.Options{
 		Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1, TidyInterval: time.Millisecond, CleanerBytes: 1 << 16,
@@ -38,11 +39,11 @@ func TestTombstonesWaitForAllReplicas(t *testing.T) {
 		t.Helper()
 		n := e.Stats().Compactions
 		for range 8 {
-			put("again and again", make([]byte, 500))
+			put("overwritten", make([]byte, 500))
 		}
 		for until := time.Now().Add(time.Minute); e.Stats().Compactions == n; time.Sleep(time.Millisecond) {
 			if time.Now().After(until) {
-				t.Fatal("nothing is compacted")
+				t.Fatal("no compaction ran")
 			}
 		}
 		if err := p.Replay(func(b batch.Batch) error { there = there || bytes.Contains(b, []byte("deleted")); return nil }); err != nil {
@@ -53,14 +54,14 @@ func TestTombstonesWaitForAllReplicas(t *testing.T) {
 	put("deleted", nil)
 	for range 10 {
 		if !compacted() {
-			t.Fatal("a tombstone went that the other replica may not have")
+			t.Fatal("compaction removed a tombstone that the other replica may not have")
 		}
 	}
 	role.Version, role.ISR = 1, role.Brokers
 	p.Take(role)
 	for until := time.Now().Add(time.Minute); compacted(); {
 		if time.Now().After(until) {
-			t.Fatal("all replicas have the tombstone, and it stays")
+			t.Fatal("compaction keeps the tombstone although the ISR is full")
 		}
 	}
 }

@@ -10,18 +10,19 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// ErrHeld: the partition is on its way to another leader. In a moment that one leads, or this one takes records again.
-var ErrHeld = fmt.Errorf("%w for the moment: it is being handed over", ErrNotLeader)
+// ErrTransferring reports that a leadership transfer is in progress. Shortly, either the new leader or this one accepts
+// appends again.
+var ErrHeld = fmt.Errorf("%w: leadership transfer in progress", ErrNotLeader)
 
-// gate keeps appends out while a partition is handed over: they wait for a moment, and go to whoever leads next.
+// appendGate pauses appends during a leadership transfer. They wait briefly and then go to the next leader.
 type gate struct {
-	mu    sync.Mutex    // held for a moment: an append may wait for the disk
-	held  chan struct{} // closed when appends may go on; nil: they may
-	under int           // appends under way
-	over  chan struct{} // closed when none is any more; nil: nobody waits for that
+	mu    sync.Mutex    // never held across an append, which may wait for the disk
+	held  chan struct{} // closed when the pause ends; nil if not paused
+	under int           // appends in progress
+	over  chan struct{} // closed when active drops to 0; nil if no goroutine waits for that
 }
 
-// enter begins an append, which ends with leave; false: it is shut.
+// enter starts an append, which must end with exit. It returns false while the gate is paused.
 func (g *gate) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -41,10 +42,11 @@ func (g *gate) leave() {
 	}
 }
 
-// heldAtMost is how long appends wait when neither another role comes, nor word that none will.
+// maxPause limits a pause that neither a new role nor AbortTransfer ends.
 const heldAtMost = time.Second
 
-// shut keeps appends out, and returns when none is under way. late is called when that lasts too long. Errors: the context's.
+// drain pauses the gate and waits for the appends in progress. onTimeout is called after maxPause. Errors: the
+// context's.
 func (g *gate) shut(ctx context.Context, late func(held chan struct{})) error {
 	over := g.hold(late)
 	if over == nil {
@@ -54,11 +56,11 @@ func (g *gate) shut(ctx context.Context, late func(held chan struct{})) error {
 	case <-over:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("wait for the appends under way: %w", context.Cause(ctx))
+		return fmt.Errorf("wait for appends in progress: %w", context.Cause(ctx))
 	}
 }
 
-// hold keeps appends out. over is closed when none is under way; nil: none is.
+// pause blocks new appends. It returns a channel that is closed when none is in progress, or nil if none is.
 func (g *gate) hold(late func(held chan struct{})) (over chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -73,14 +75,14 @@ func (g *gate) hold(late func(held chan struct{})) (over chan struct{}) {
 	return g.over
 }
 
-// now is what open takes, to open no other than that; nil: it is not shut.
+// current identifies the current pause for resume. It returns nil if the gate is not paused.
 func (g *gate) now() chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.held
 }
 
-// open lets appends go on, if it is still shut as it was.
+// resume ends the given pause, if it is still the current one.
 func (g *gate) open(as chan struct{}) (opened bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -91,13 +93,14 @@ func (g *gate) open(as chan struct{}) (opened bool) {
 	return opened
 }
 
-// Yield keeps appends out that this broker would take as the leader of an epoch, and returns when all replicas in sync have everything, so that any
-// of them may lead. It ends with another leader, by Resume, or after a second. Others may be given the lead as long as the partition's version is below
-// until. Errors: ErrNotLeader, the context's; then appends go on.
+// PrepareTransfer pauses appends in a leader epoch and returns when the whole ISR has the whole log, so that any member
+// can become leader. The pause ends with a new leader, with AbortTransfer, or after maxPause. The controller may
+// transfer leadership while the partition epoch is below until. Errors: ErrNotLeader, the context's; appends resume
+// then.
 func (l Lead) Yield(ctx context.Context, epoch batch.Epoch, until int32) (err error) {
 	r := l.Role()
 	if !r.Leads() || r.Epoch != epoch || len(r.ISR) < 2 {
-		return fmt.Errorf("%w, or nobody else could", ErrNotLeader)
+		return fmt.Errorf("%w, or no other replica is in sync", ErrNotLeader)
 	}
 	defer func() {
 		if err != nil {
@@ -108,11 +111,11 @@ func (l Lead) Yield(ctx context.Context, epoch batch.Epoch, until int32) (err er
 	if err := l.gate.shut(ctx, l.resume); err != nil {
 		return err
 	}
-	end := l.log.EndOffset() // all that this broker alone has acknowledged is below
+	end := l.log.EndOffset() // covers every record acknowledged with acks=1
 	return l.until(ctx, func() bool { return l.HighWatermark() >= end }, func(r *Role) bool { return r.Leads() && r.Epoch == epoch })
 }
 
-// Resume lets appends go on after Yield.
+// AbortTransfer resumes appends after PrepareTransfer.
 func (l Lead) Resume() { l.resume(l.gate.now()) }
 
 func (l Lead) resume(held chan struct{}) {
@@ -121,7 +124,7 @@ func (l Lead) resume(held chan struct{}) {
 	}
 }
 
-// Resumed waits until appends may go on, here or elsewhere.
+// AwaitTransfer waits until a leadership transfer in progress has completed or been aborted.
 func (l Lead) Resumed(ctx context.Context) {
 	held := l.gate.now()
 	if held == nil {
@@ -133,7 +136,8 @@ func (l Lead) Resumed(ctx context.Context) {
 	}
 }
 
-// Depose says that this broker leads no more, and not who does. Who waits is told so, in an append too, and nothing is taken until a newer epoch comes.
+// Depose makes this broker resign without knowing its successor. It fails all waiters and blocked appends, and rejects
+// appends until a newer leader epoch arrives.
 func (l Lead) Depose() {
 	if r := l.Role(); r.Leads() {
 		l.step(Deposed{r.Epoch}, nil)

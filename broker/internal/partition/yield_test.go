@@ -9,17 +9,17 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestYieldWhileAnAppendWaits: an append that waits for a disk that hangs keeps neither who asks for the partition, nor news of who leads, nor others
-// that want to append.
+// TestTransferWithBlockedAppend checks that an append on a hung disk blocks neither PrepareTransfer beyond its context,
+// nor a role change, nor later appends.
 func TestYieldWhileAnAppendWaits(t *testing.T) {
 	p := openAs(t, three(1, 0, 1, 2))
 	if !p.gate.enter() {
-		t.Fatal("it is shut")
+		t.Fatal("the gate is paused")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	if err := (Lead{p}).Yield(ctx, 1, 0); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("who asks for it is told %v", err)
+		t.Errorf("PrepareTransfer: %v", err)
 	}
 	p.Take(three(2, 1, 1, 2))
 	if _, err := p.AppendHere(records(1), nil, nil); err != nil {
@@ -28,8 +28,8 @@ func TestYieldWhileAnAppendWaits(t *testing.T) {
 	p.gate.leave()
 }
 
-// TestYieldAndGoOn: a leader that was ready to hand over, and goes on, acknowledges nothing that others lack, until the metadata says that it leads still: the
-// controller may yet decide otherwise.
+// TestAbortedTransfer checks that after an aborted transfer the leader acknowledges only replicated records until the
+// metadata confirms its leadership, because the controller may still transfer it.
 func TestYieldAndGoOn(t *testing.T) {
 	p := openAs(t, three(1, 0, 1, 2))
 	l := Lead{p}
@@ -45,7 +45,7 @@ func TestYieldAndGoOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := p.AppendHere(records(1), nil, nil); !errors.Is(err, ErrHeld) {
-		t.Errorf("it is being handed over, and an append ends with %v", err)
+		t.Errorf("append during the transfer: %v", err)
 	}
 	l.Resume()
 	add := func(end batch.Offset) *Future {
@@ -57,7 +57,7 @@ func TestYieldAndGoOn(t *testing.T) {
 		for flushed := false; !flushed; time.Sleep(time.Millisecond) {
 			p.mu.Lock()
 			if flushed = p.core.flushed == end; flushed && len(p.waiters.alone) == 0 {
-				t.Error("it has acknowledged what others lack")
+				t.Error("the leader acknowledged an unreplicated record")
 			}
 			p.mu.Unlock()
 		}
