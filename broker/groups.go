@@ -38,7 +38,7 @@ func (c *coordination) openGroups(ctx context.Context) error {
 func (c *coordination) shareGroups(ctx context.Context) error {
 	limits := c.groupLimits(sharedTopics(c.topics.Store()))
 	limits.Patience = group.ReplicasTake
-	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true, Due: c.leaders().due(topics.OffsetsTopic), Led: c.leaders().led(topics.OffsetsTopic), Open: func(ctx context.Context, log partition.Term) (*group.Coordinator, error) {
+	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true, Due: c.leaders().due(topics.OffsetsTopic), Led: c.leaders().led(topics.OffsetsTopic), Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
 		offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)
 		if err != nil {
 			return nil, err

@@ -98,7 +98,7 @@ func (m *markers) write(x txn.Marker, w told) error {
 	if !m.shared {
 		return m.append(x, p, w)
 	}
-	again, err := partition.Lead{Partition: p}.Mark(x.ID, x.Epoch, x.Raised, func() error { return m.append(x, p, w) })
+	again, err := partition.Leader{Partition: p}.AppendMarker(x.ID, x.Epoch, x.Raised, func() error { return m.append(x, p, w) })
 	if again {
 		w(nil)
 	}

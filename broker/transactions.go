@@ -29,7 +29,7 @@ const markersTake = 3 * time.Second
 func (c *coordination) shareTransactions(ctx context.Context) error {
 	o, leaders := c.others, c.leaders()
 	o.markers = remote.NewMarkers(&o.calls, leaders.of, c.markers)
-	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger, Due: leaders.due(topics.TransactionsTopic), Led: leaders.led(topics.TransactionsTopic), Open: func(ctx context.Context, log partition.Term) (*txn.Coordinator, error) {
+	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger, Due: leaders.due(topics.TransactionsTopic), Led: leaders.led(topics.TransactionsTopic), Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
 		t := c.txnOptions(func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, o.markers)
 		t.AdmitWait = markersTake
 		t.Level = c.txnVersion // clients hear of it from all brokers at once

@@ -23,7 +23,7 @@ func (w *world) burst() {
 			}
 		})
 		w.sleep(w.between(0, 8*time.Millisecond))
-		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(), Fit: p.store.Image().Fit})
+		p.replicas[control.Partition{Topic: w.topic, Index: index}].step(partition.Tick{Now: w.time(), Eligible: p.store.Image().Fit})
 	}
 	w.sleep(100 * time.Millisecond)
 	if now := w.newest.ByID.Get(w.topic).Replicas[index]; now.Version != before.Version {

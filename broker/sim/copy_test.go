@@ -136,7 +136,7 @@ func (s *source) ask() {
 		pos := c.r.role.Position(c.r.log)
 		c.r.says(pos.End)
 		c.start = c.r.log.start
-		pos.Life, pos.Start, pos.Full = s.life, c.start, c.full
+		pos.BrokerEpoch, pos.Start, pos.Full = s.life, c.start, c.full
 		at, parts = append(at, fetchAt{pos, s.window(c)}), append(parts, c.r.at)
 	}
 	gone, f := s.gone, s.feed
@@ -236,13 +236,13 @@ func (s *source) receive(c *copied, in told) {
 		return
 	case in.diverged != nil:
 		s.startOver(c)
-		if !in.diverged.Keeps(r.log, in.start, 0) {
+		if !in.diverged.CanTruncate(r.log, in.start, 0) {
 			r.restart(in.start)
 		} else {
 			r.diverge(*in.diverged)
 		}
 		return
-	case errors.Is(in.err, engine.ErrOffsetOutOfRange) && !partition.Outrun(r.log, in.start):
+	case errors.Is(in.err, engine.ErrOffsetOutOfRange) && !partition.MustRestart(r.log, in.start):
 		return
 	case errors.Is(in.err, engine.ErrOffsetOutOfRange):
 		s.startOver(c)
@@ -284,7 +284,7 @@ func (s *source) receive(c *copied, in told) {
 		r.flush()
 	}
 	if in.high >= 0 {
-		r.step(partition.Told{High: in.high})
+		r.step(partition.LeaderCommitted{High: in.high})
 		if in.start > r.log.start && in.start <= r.log.flushed {
 			r.log.trim(in.start)
 		}
@@ -321,7 +321,7 @@ func (r *replica) restart(at batch.Offset) {
 
 // diverge is Copy.Diverged.
 func (r *replica) diverge(d partition.Diverged) {
-	to := d.Cut(r.log)
+	to := d.TruncationOffset(r.log)
 	if to < r.log.end && r.log.flushed < r.log.end {
 		r.log.cuts++
 		r.wrote(r.log.end) // a cut waits for what is under way
@@ -333,7 +333,7 @@ func (r *replica) diverge(d partition.Diverged) {
 	}
 	r.log.cut(to)
 	r.shown = min(r.shown, r.log.end)
-	r.step(partition.Cut{End: r.log.end})
+	r.step(partition.Truncated{End: r.log.end})
 }
 
 // dry schedules a fetch for the partitions that have flushed at least one whole response.
@@ -393,7 +393,7 @@ func (f *feed) fetch(gone, parts []control.Partition, all []fetchAt) {
 		if old := f.asked[at]; old != nil && old.r == r && old.epoch == a.epoch {
 			a.told, a.progress = old.told, old.progress
 		}
-		diverged, err := r.role.Meet(sendableLog{r.log}, pos.Position)
+		diverged, err := r.role.ValidateFetch(sendableLog{r.log}, pos.Position)
 		if err != nil || diverged != nil {
 			f.forget(at)
 			f.answer = append(f.answer, told{at: at, epoch: pos.Epoch, diverged: diverged, err: err, start: r.log.start, high: -1})
@@ -405,7 +405,7 @@ func (f *feed) fetch(gone, parts []control.Partition, all []fetchAt) {
 			pos.window = 0
 		}
 		a.progress.Ack(pos.End, pos.window)
-		r.step(partition.Fetched{Epoch: pos.Epoch, Broker: pos.Broker, Life: pos.Life, End: pos.End, Start: pos.Start, Keeps: pos.Start < r.log.start, Full: pos.Full, Fit: fit, Now: f.p.w.time()})
+		r.step(partition.Fetched{Epoch: pos.Epoch, Broker: pos.Broker, BrokerEpoch: pos.BrokerEpoch, End: pos.End, Start: pos.Start, HasDeleted: pos.Start < r.log.start, Full: pos.Full, Eligible: fit, Now: f.p.w.time()})
 		f.asked[at], f.behind[at] = a, a
 	}
 	f.count++

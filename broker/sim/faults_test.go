@@ -393,7 +393,7 @@ func (w *world) differ(t *meta.Topic) string {
 		lead := w.nodes[at.Leader-1].p.replicas[key]
 		for _, b := range at.Brokers {
 			r := w.nodes[b-1].p.replicas[key]
-			if lead == nil || r == nil || r.role.Version != at.Version {
+			if lead == nil || r == nil || r.role.PartitionEpoch != at.Version {
 				return fmt.Sprintf("broker %d does not know its part in %d", b, index)
 			}
 			if r.log.damaged {

@@ -20,10 +20,10 @@ func (p *process) yield(term control.Term, answer func(error)) {
 		answer(errYield)
 		return
 	}
-	r.step(partition.Yielded{Until: max(term.Until, r.role.Version+1)})
+	r.step(partition.TransferStarted{Until: max(term.Until, r.role.PartitionEpoch+1)})
 	p.w.after(p.w.between(0, time.Second), p, func() {
 		if !r.gone {
-			r.step(partition.Kept{})
+			r.step(partition.TransferAborted{})
 		}
 	})
 	r.await(term.Epoch, entry{next: r.log.end}, true, func(_ entry, ok bool) {

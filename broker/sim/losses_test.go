@@ -100,7 +100,7 @@ var lostRecords = []loss{
 		s.begin(s.b)
 		s.until("it has all", func() bool { r := s.replica(s.b); return r != nil && r.log.flushed == s.truth[r.at].high })
 		r := s.replica(s.a)
-		at := control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.Version, ISR: append(slices.Clone(r.role.ISR), s.b.id)}
+		at := control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch, ISR: append(slices.Clone(r.role.ISR), s.b.id)}
 		if slices.Contains(r.role.ISR, s.b.id) {
 			s.broken("the story comes too late")
 		}

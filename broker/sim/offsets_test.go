@@ -60,8 +60,8 @@ func (k *keeper) Append(b batch.Batch, _ engine.Owner, waits partition.Waiter) (
 	if k.over() {
 		return engine.Appended{}, partition.ErrNotLeader
 	}
-	if !k.r.role.Enough() {
-		return engine.Appended{}, partition.ErrTooFew
+	if !k.r.role.HasMinISR() {
+		return engine.Appended{}, partition.ErrNotEnoughReplicas
 	}
 	e, err := k.r.append(k.epoch, 1, func() (any, error) {
 		if !b.Transactional() {
@@ -114,7 +114,7 @@ func (p *process) commit(id string, who txn.Producer, offset batch.Offset, proto
 		case why != nil:
 			answer(why)
 		case l.ended:
-			answer(partition.ErrUnexpected)
+			answer(partition.ErrTxnEnded)
 		default:
 			at := []group.Committed{{TopicPartition: consumed, Offset: offset}}
 			r := group.CommitRequest{Group: id, Generation: group.NoGeneration, Producer: &group.Producer{ID: who.ID, Epoch: who.Epoch}, Offsets: at}

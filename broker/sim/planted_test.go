@@ -46,12 +46,12 @@ var planted = []bug{
 	{"who lacks what the leader began with is in sync (KAFKA-7128)", []edit{{core, "|| f.end < c.start ||", "||"}}},
 	{"a broker that is back at once goes on in its epoch", restartKeepsEpoch},
 	{"followers cut to the high watermark (KIP-101)", []edit{{following, "Flushed: r.log.flushed, Now: r.p.w.time()})\n",
-		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.cut(r.core.HighWatermark())\n		r.step(partition.Cut{End: r.log.end})\n	}\n",
+		"Flushed: r.log.flushed, Now: r.p.w.time()})\n	if role.Follows() && r.log.flushed == r.log.end {\n		r.log.cut(r.core.HighWatermark())\n		r.step(partition.Truncated{End: r.log.end})\n	}\n",
 	}}},
-	{"who is being taken in is not waited for", []edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.open, b):", "case !c.role.inSync(b):"}}},
-	{"a request without an answer is taken for refused (KIP-497)", []edit{{core, "		if c.asked = nil; again {", "		if c.asked, c.open = nil, nil; again {"}}},
-	{"where an epoch ends is not looked at (KIP-279)", []edit{{position, "(epoch < f.Last || end < f.End)", "epoch < f.Last"}}},
-	{"few in sync commit alone (KIP-966)", []edit{{core, "case len(c.role.ISR) < c.role.least():", "case false:"}}},
+	{"who is being taken in is not waited for", []edit{{core, "case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case !c.role.inSync(b):"}}},
+	{"a request without an answer is taken for refused (KIP-497)", []edit{{core, "		if c.proposed = nil; changed {", "		if c.proposed, c.maybeInISR = nil, nil; changed {"}}},
+	{"where an epoch ends is not looked at (KIP-279)", []edit{{position, "(epoch < f.LastEpoch || end < f.End)", "epoch < f.LastEpoch"}}},
+	{"few in sync commit alone (KIP-966)", []edit{{core, "case len(c.role.ISR) < c.role.effectiveMinISR():", "case false:"}}},
 	{"fewer in sync are enough while somebody may lead who left before", []edit{{replicas, "return max(minISR, len(at.ISR)+1)", "return minISR"}}},
 	{"the controller takes proposals for older versions", []edit{{"broker/internal/control/alter.go", " || at.Version != p.Version:", ":"}}},
 	{"who lost a replica and got it back is taken to have it", []edit{{replicas, " || len(minus(old.Brokers, r.Brokers)) > 0", ""}}},
@@ -60,11 +60,11 @@ var planted = []bug{
 	{"an append counts for whoever leads by now (KAFKA-20634)", []edit{{core, "	case epoch != c.role.Epoch || !c.role.Leads():\n		return false, true\n", ""}}},
 	{"who follows says where its disk ends while more is on its way there", []edit{{follower, "	s.soak()\n	due", "	due"}}},
 	{"answers of an older epoch count (KAFKA-13266)", []edit{{follower, " || in.epoch != r.role.Epoch", ""}}},
-	{"a leader does not count its own disk", []edit{{core, "	least := c.flushed\n", "	least := c.end\n"}}},
-	{"a leader that was to hand over goes on as if nobody could decide on that any more (KAFKA-20554)", []edit{{core, "return c.role.Version >= c.yielded", "return true"}}},
+	{"a leader does not count its own disk", []edit{{core, "	end := c.flushed\n", "	end := c.end\n"}}},
+	{"a leader that was to hand over goes on as if nobody could decide on that any more (KAFKA-20554)", []edit{{core, "return c.role.PartitionEpoch >= c.transferUntil", "return true"}}},
 	{"others lead by what a leader has said before it went on", []edit{{"broker/internal/control/move.go", "(p.Until == 0 || at.Version < p.Until)", "true"}}},
 	{"an answer counts to what was asked before more came", []edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
-	{"a follower goes on to ask the leader that it had", []edit{{"broker/internal/partition/role.go", "r.Epoch != was.Epoch || r.Leader != was.Leader", "r.Follows() != was.Follows()"}}},
+	{"a follower goes on to ask the leader that it had", []edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
 	{"two disks vote as one member", []edit{{"broker/internal/cluster/wires.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
 	{"a follower passes over a batch", []edit{{follower, "		if e.next <= r.log.end {", "		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
 	{"the high watermark is forgotten at a restart", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
@@ -89,7 +89,7 @@ var plantedDeals = []bug{
 var plantedDamage = []bug{
 	{"a damaged copy goes that nobody can spare", []edit{{"broker/internal/control/surrender.go", "len(others) >= max(min(r.MinISR(t), remaining), 1)", "len(others) >= 0*remaining"}}},
 	{"who has no room is not waited for before the controller has taken him out", []edit{{core,
-		"case !c.role.inSync(b) && !slices.Contains(c.open, b):", "case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.open, b):",
+		"case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):", "case f != nil && f.full || !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):",
 	}}},
 	{"a copy that nobody can open is kept for ever", []edit{{"broker/sim/mend_test.go", "!p.w.rules().Spares(i, p.n.id, all[0])", "true"}}},
 	{"a copy is given up in the same epoch", []edit{{"broker/internal/control/surrender.go", "		at.Epoch++\n", ""}}},
@@ -97,7 +97,7 @@ var plantedDamage = []bug{
 
 // plantedChanges are bugs that show when people change the cluster.
 var plantedChanges = []bug{
-	{"records are deleted that somebody has who may lead again", []edit{{core, "if !c.role.Leads() || !c.role.Enough() {", "if !c.role.Leads() {"}}},
+	{"records are deleted that somebody has who may lead again", []edit{{core, "if !c.role.Leads() || !c.role.HasMinISR() {", "if !c.role.Leads() {"}}},
 	{"a topic is made again, and has the old one's log (KAFKA-14616)", []edit{{following, "		if i.ByID.Get(id) == nil {", "		if false {"}}},
 	{"a broker is forgotten that has what others lack", []edit{{brokers, " || len(minus(others, at.ISR)) > 0 {", " {"}}},
 	{"the next controller decides before it knows what the last one has decided", []edit{{"broker/internal/quorum/core.go",
@@ -113,10 +113,10 @@ var plantedSurvival = []bug{
 
 // plantedPipelining are bugs that show when a leader sends ahead of its flush, and ahead of acknowledgements.
 var plantedPipelining = []bug{
-	{"the high watermark counts only the followers' flushes", []edit{{core, "	least := c.flushed\n", "	least := max(c.flushed, c.end)\n"}}},
+	{"the high watermark counts only the followers' flushes", []edit{{core, "	end := c.flushed\n", "	end := max(c.flushed, c.end)\n"}}},
 	{"a follower ahead of the leader's flush counts as diverged", []edit{
-		{follower, "Meet(sendableLog{r.log},", "Meet(r.log,"},
-		{position, "own := f.Last == r.Epoch &&", "own := false &&"},
+		{follower, "ValidateFetch(sendableLog{r.log},", "ValidateFetch(r.log,"},
+		{position, "own := f.LastEpoch == r.Epoch &&", "own := false &&"},
 	}},
 	{"a follower keeps records that its leader lost", []edit{{position, " || end < f.End)", ")"}}},
 	{"a leader that lost records keeps its epoch", restartKeepsEpoch},
@@ -127,8 +127,8 @@ var plantedPipelining = []bug{
 
 // plantedBursts are bugs that show when partitions are idle between writes.
 var plantedBursts = []bug{
-	{"idle time counts as replica lag", []edit{{core, "if f.atEnd || f.end >= end {", "if f.end >= end && f.at.Equal(now) {"}}},
-	{"a partial acknowledgement sets the lag clock back", []edit{{core, " && f.at.After(f.caughtUp) {", " {"}}},
+	{"idle time counts as replica lag", []edit{{core, "if f.atEnd || f.end >= end {", "if f.end >= end && f.fetchedAt.Equal(now) {"}}},
+	{"a partial acknowledgement sets the lag clock back", []edit{{core, " && f.fetchedAt.After(f.caughtUp) {", " {"}}},
 }
 
 // plantedFull are bugs that show when disks stay full.

@@ -165,7 +165,7 @@ func (r *replica) enter(l *leave, x sent, answer func(any)) {
 	var there entry
 	var again bool
 	r.write(1, true, func() (any, error) {
-		if why = partition.ErrUnexpected; !l.ended {
+		if why = partition.ErrTxnEnded; !l.ended {
 			there, again, why = r.log.producer(r.p.w.means, x.who.ID).takes(x)
 		}
 		if again {

@@ -59,7 +59,7 @@ func (p *process) look() {
 		for _, at := range p.partitions() {
 			r := p.replicas[at]
 			if r.role.Leads() {
-				r.step(partition.Tick{Now: p.w.time(), Fit: p.store.Image().Fit})
+				r.step(partition.Tick{Now: p.w.time(), Eligible: p.store.Image().Fit})
 			}
 			r.log.high = r.core.HighWatermark() // the engine's periodic checkpoint
 		}
@@ -140,9 +140,9 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 		return
 	}
 	role := partition.Role{
-		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, Version: r.Version, Brokers: r.Brokers, ISR: r.ISR, MinISR: control.Least(r, p.w.limits.minISR),
+		Self: p.n.id, Leader: r.Leader, Epoch: r.Epoch, PartitionEpoch: r.Version, Replicas: r.Brokers, ISR: r.ISR, MinISR: control.Least(r, p.w.limits.minISR),
 	}
-	moved := was == nil || role.Moved(&was.role)
+	moved := was == nil || role.LeaderChanged(&was.role)
 	if was == nil {
 		l := p.n.logs[name]
 		if l != nil && l.shut {
@@ -172,7 +172,7 @@ func (p *process) place(t *meta.Topic, at control.Partition, r meta.Replicas) {
 
 // take is Partition.Take.
 func (r *replica) take(role partition.Role) {
-	if role.Epoch < r.role.Epoch || role.Version < r.role.Version {
+	if role.Epoch < r.role.Epoch || role.PartitionEpoch < r.role.PartitionEpoch {
 		r.p.w.broken("V17: broker %d goes back from %+v to %+v", r.p.n.id, r.role, role)
 	}
 	if role.Epoch != r.role.Epoch {
@@ -180,7 +180,7 @@ func (r *replica) take(role partition.Role) {
 		r.p.w.say("broker %d: %d is led by %d in epoch %d, ISR %v; it has [%d, %d, %d)", r.p.n.id, r.at.Index, role.Leader, role.Epoch, role.ISR, r.log.start, r.log.flushed, r.log.end)
 	}
 	r.log.fence = max(r.log.fence, role.Epoch)
-	r.step(partition.Take{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.w.time()})
+	r.step(partition.RoleChanged{Role: role, High: max(r.log.high, r.log.start), End: r.log.end, Flushed: r.log.flushed, Now: r.p.w.time()})
 	if high := r.core.HighWatermark(); high < r.log.high {
 		r.p.w.broken("V38: broker %d shows %d up to %d, and has checkpointed %d", r.p.n.id, r.at.Index, high, r.log.high)
 	}
@@ -206,7 +206,7 @@ func (r *replica) refuse() {
 func (r *replica) step(e partition.Event) {
 	w := r.p.w
 	fx := r.core.Step(e)
-	if r.core.Role().Version != r.role.Version {
+	if r.core.Role().PartitionEpoch != r.role.PartitionEpoch {
 		r.asked = nil
 	}
 	r.role = r.core.Role()
@@ -218,8 +218,8 @@ func (r *replica) step(e partition.Event) {
 	if fx.Committed != batch.NoOffset {
 		r.committed = tell(r.committed, fx.Committed)
 	}
-	if fx.Alone != batch.NoOffset {
-		r.alone = tell(r.alone, fx.Alone)
+	if fx.LocalAck != batch.NoOffset {
+		r.alone = tell(r.alone, fx.LocalAck)
 	}
 	if fx.Flushed != batch.NoOffset {
 		r.feed()
@@ -227,10 +227,10 @@ func (r *replica) step(e partition.Event) {
 			s.dry()
 		}
 	}
-	if fx.Ask != nil {
-		w.say("broker %d asks for ISR %v of %d, in version %d", r.p.n.id, fx.Ask, r.at.Index, r.role.Version)
-		r.asked = append(r.asked, fx.Ask...)
-		r.p.propose(r, fx.Ask)
+	if fx.ProposeISR != nil {
+		w.say("broker %d asks for ISR %v of %d, in version %d", r.p.n.id, fx.ProposeISR, r.at.Index, r.role.PartitionEpoch)
+		r.asked = append(r.asked, fx.ProposeISR...)
+		r.p.propose(r, fx.ProposeISR)
 	}
 }
 
@@ -278,7 +278,7 @@ func (r *replica) produce(records int, all bool, done func(e entry, ok bool)) {
 // write is produce of records that mean something. what says what, when the log takes them, or that it must not.
 func (r *replica) write(records int, all bool, what func() (any, error), done func(e entry, ok bool)) {
 	w, role := r.p.w, r.role
-	if least := min(max(role.MinISR, 1), len(role.Brokers)); !role.Leads() || all && len(role.ISR) < least {
+	if least := min(max(role.MinISR, 1), len(role.Replicas)); !role.Leads() || all && len(role.ISR) < least {
 		done(entry{}, false)
 		return
 	}
@@ -327,7 +327,7 @@ func (r *replica) append(epoch batch.Epoch, records int, what func() (any, error
 
 // await has done told when an entry counts that was appended in an epoch.
 func (r *replica) await(epoch batch.Epoch, e entry, all bool, done func(e entry, ok bool)) {
-	ready, lost := r.core.Counts(epoch, e.next, all)
+	ready, lost := r.core.AckStatus(epoch, e.next, all)
 	if !lost {
 		r.core.Step(partition.Appended{End: e.next})
 	}
@@ -389,7 +389,7 @@ type wanted struct {
 
 // propose has the controller asked for who is in sync, as cluster.isrs does: all at once, one request at a time.
 func (p *process) propose(r *replica, isr []int32) {
-	p.wanted[r.at] = wanted{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.Version, ISR: isr}, func() { r.step(partition.Refused{}) }}
+	p.wanted[r.at] = wanted{control.Proposal{Partition: r.at, Epoch: r.role.Epoch, Version: r.role.PartitionEpoch, ISR: isr}, func() { r.step(partition.ProposalFailed{}) }}
 	p.w.after(0, p, p.proposeAll)
 }
 

@@ -26,7 +26,7 @@ func (r *replica) placed() *meta.Replicas {
 // knows holds a leader that may commit to the controller: nobody may lead next whom it does not wait for.
 func (r *replica) knows() {
 	at := r.placed()
-	if at == nil || !r.role.Enough() {
+	if at == nil || !r.role.HasMinISR() {
 		return
 	}
 	for _, b := range at.Brokers {
@@ -42,7 +42,7 @@ func (r *replica) commits(high batch.Offset) {
 	if high > r.log.flushed {
 		w.broken("V11, V12: broker %d shows %d up to %d, and has flushed up to %d", r.p.n.id, r.at.Index, high, r.log.flushed)
 	}
-	if at == nil || at.Version != r.role.Version {
+	if at == nil || at.Version != r.role.PartitionEpoch {
 		return // somebody may have been told since that his copy can go
 	}
 	name := logName(w.newest.ByID.Get(r.at.Topic).Name, r.at.Index)

@@ -159,7 +159,7 @@ func (p *producing) wait(ctx context.Context) (over bool, err error) {
 
 // late says why a batch is not committed in time.
 func (a *ack) late() error {
-	if a.to.Role().Enough() {
+	if a.to.Role().HasMinISR() {
 		return errTimedOut
 	}
 	return errTooFew
@@ -445,8 +445,8 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		unflushed, w = &a.p.order.unasked, a.p.order
 	}
 	unflushed.Add(1)
-	if a.to = to; req.Acks < 0 && r.s.Cluster != nil && !to.Role().Enough() { // one may be back in a moment
-		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().Enough() }) })
+	if a.to = to; req.Acks < 0 && r.s.Cluster != nil && !to.Role().HasMinISR() { // one may be back in a moment
+		r.wait(func(ctx context.Context) { _ = r.s.Topics.Until(ctx, func() bool { return to.Role().HasMinISR() }) })
 	}
 	appendNow := func() (engine.Appended, error) {
 		switch {
@@ -455,11 +455,11 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 		case req.Acks < 0:
 			return to.Append(b, own, w)
 		}
-		return to.AppendHere(b, own, w)
+		return to.AppendLocal(b, own, w)
 	}
 	at, err := appendNow()
-	if errors.Is(err, partition.ErrHeld) { // in a moment another broker leads, or this one again
-		r.wait(partition.Lead{Partition: to}.Resumed)
+	if errors.Is(err, partition.ErrTransferring) { // in a moment another broker leads, or this one again
+		r.wait(partition.Leader{Partition: to}.AwaitTransfer)
 		at, err = appendNow()
 	}
 	if err != nil || own == nil {

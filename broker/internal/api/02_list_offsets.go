@@ -118,7 +118,7 @@ func fillOffset(r *request, p *partition.Partition, ts int64, isolation int8, ou
 
 // settle waits for a moment until a new leader knows how much was acknowledged. Errors: errUnsettled.
 func settle(r *request, p *partition.Partition) (err error) {
-	lead := partition.Lead{Partition: p}
+	lead := partition.Leader{Partition: p}
 	if lead.Settled() {
 		return nil
 	}

@@ -89,9 +89,9 @@ func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartitio
 	if err != nil {
 		return err
 	}
-	leave := partition.Lead{Partition: p}.Expect(who.ID, who.Epoch)
-	defer leave.Done()
-	if !leave.GoesOn() {
+	leave := partition.Leader{Partition: p}.StartVerification(who.ID, who.Epoch)
+	defer leave.Release()
+	if !leave.Ongoing() {
 		errs, err := r.s.Txns.Afar.Admit(r.ctx, id, who, []txn.TopicPartition{at}, r.version >= 5)
 		if err == nil {
 			err = errs[0]
@@ -100,7 +100,7 @@ func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartitio
 			return txn.Answerable(txn.OpTxnOffsetCommit, r.version, err)
 		}
 	}
-	return leave.Within(commit)
+	return leave.Do(commit)
 }
 
 // refusedTxnCommit has the same code in every partition.

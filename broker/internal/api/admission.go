@@ -19,8 +19,8 @@ type admission struct {
 
 // admitted is what was said of one batch.
 type admitted struct {
-	err   error            // why it may not be part of its transaction
-	leave *partition.Leave // to be used if the coordinator may be another broker; else nil
+	err   error                        // why it may not be part of its transaction
+	leave *partition.VerificationGuard // to be used if the coordinator may be another broker; else nil
 }
 
 // release says that what was to be appended is.
@@ -30,7 +30,7 @@ func (a admission) release() {
 	}
 	for _, one := range a.all {
 		if one.leave != nil {
-			one.leave.Done()
+			one.leave.Release()
 		}
 	}
 }
@@ -74,9 +74,9 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 					who, first = this, false
 				}
 				if this == who && r.s.Txns.Afar != nil {
-					a.all[n].leave = partition.Lead{Partition: to}.Expect(who.ID, who.Epoch)
+					a.all[n].leave = partition.Leader{Partition: to}.StartVerification(who.ID, who.Epoch)
 				}
-				if l := a.all[n].leave; l != nil && l.GoesOn() {
+				if l := a.all[n].leave; l != nil && l.Ongoing() {
 					a.all[n].err = nil
 				} else if this == who {
 					parts, at = append(parts, txn.TopicPartition{Topic: topic.Name, Partition: part.PartitionIndex}), append(at, n)

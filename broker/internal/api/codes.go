@@ -49,7 +49,7 @@ var codes = []struct {
 	{engine.ErrClosed, wire.CodeNotLeaderOrFollower},            // deleted or going down: the client's next look at the metadata shows which
 	{partition.ErrClosed, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotLeader, wire.CodeNotLeaderOrFollower},
-	{partition.ErrTooFew, wire.CodeNotEnoughReplicas},
+	{partition.ErrNotEnoughReplicas, wire.CodeNotEnoughReplicas},
 	{coordinators.ErrNotHere, wire.CodeNotCoordinator},
 	{coordinators.ErrLoading, wire.CodeCoordinatorLoadInProgress},
 	{errUnsettled, wire.CodeOffsetNotAvailable},
@@ -91,7 +91,7 @@ var codes = []struct {
 	{txn.ErrPattern, wire.CodeInvalidRegularExpression},
 	{txn.ErrNotAvailable, wire.CodeCoordinatorNotAvailable},
 	{txn.ErrTryAgain, wire.CodeNotEnoughReplicas},
-	{partition.ErrUnexpected, wire.CodeNotEnoughReplicas}, // asked again, its coordinator says what has become of it
+	{partition.ErrTxnEnded, wire.CodeNotEnoughReplicas}, // asked again, its coordinator says what has become of it
 	{txn.ErrTooManyInOne, wire.CodeUnknownServerError},
 	{txn.ErrUnsupported, wire.CodeUnsupportedVersion},
 	{txn.ErrMarkerFenced, wire.CodeInvalidProducerEpoch},
@@ -141,7 +141,7 @@ var codes = []struct {
 	{errIsolation, wire.CodeInvalidRequest},
 	{errMirrored, wire.CodePolicyViolation},
 	{errNoMirror, wire.CodePolicyViolation},
-	{partition.ErrPlace, wire.CodeOffsetOutOfRange},
+	{partition.ErrOffsetMismatch, wire.CodeOffsetOutOfRange},
 	{errPartitionTwice, wire.CodeInvalidRequest},
 	{errCursor, wire.CodeInvalidRequest},
 	{errElection, wire.CodeInvalidRequest},

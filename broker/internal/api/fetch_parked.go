@@ -56,7 +56,7 @@ func (x *parked) wait(ctx context.Context, left time.Duration, draining <-chan s
 // leave has no partition tell the reader any more.
 func (x *parked) leave() {
 	for _, p := range x.at {
-		p.Forget(x.reader)
+		p.CancelAwait(x.reader)
 	}
 	clear(x.at)
 	if x.at = x.at[:0]; cap(x.at) > mostRoom {

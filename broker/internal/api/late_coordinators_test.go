@@ -40,7 +40,7 @@ func TestLateCoordinators(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p.Take(partition.Role{Epoch: p.Epoch() + 1, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
+			p.SetRole(partition.Role{Epoch: p.Epoch() + 1, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()

@@ -22,7 +22,7 @@ func (f *fixture) copied(t *testing.T, s topics.Spec) (*topics.Topic, *partition
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Take(partition.Role{Epoch: p.Epoch() + 1, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
+	p.SetRole(partition.Role{Epoch: p.Epoch() + 1, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
 	return topic, p
 }
 
@@ -61,7 +61,7 @@ func TestEpochEndsWhereTheLogDoes(t *testing.T) {
 	_, p := f.copied(t, topics.Spec{Name: "late", Partitions: 1})
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte("x"))
-	if _, err := p.AppendHere(b.Batch(), nil, nil); err != nil {
+	if _, err := p.AppendLocal(b.Batch(), nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	var resp wire.OffsetForLeaderEpochResponse

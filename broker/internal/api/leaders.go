@@ -39,7 +39,7 @@ func (l *layout) leads(name []byte, id wire.UUID, byID bool, index int32, epoch 
 		return t, nil, err
 	}
 	if r := p.Role(); !r.Leads() {
-		return t, nil, r.Refusal()
+		return t, nil, r.NotLeaderError()
 	}
 	return t, p, nil
 }

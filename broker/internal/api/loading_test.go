@@ -20,7 +20,10 @@ import (
 func loading[C coordinators.Coordinator](t *testing.T, p *partition.Partition) *coordinators.Directory[C] {
 	d := coordinators.New(coordinators.Options[C]{
 		Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true },
-		Open: func(ctx context.Context, _ partition.Term) (none C, err error) { <-ctx.Done(); return none, ctx.Err() },
+		Open: func(ctx context.Context, _ partition.Leadership) (none C, err error) {
+			<-ctx.Done()
+			return none, ctx.Err()
+		},
 	})
 	t.Cleanup(d.Close)
 	d.Size(1)

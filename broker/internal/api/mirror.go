@@ -67,7 +67,7 @@ func adopt(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPar
 	}
 	a.p.left.Add(1)
 	a.to = to
-	if err := (partition.Lead{Partition: to}).Adopt(part.Records, a); err != nil {
+	if err := (partition.Leader{Partition: to}).AppendMirrored(part.Records, a); err != nil {
 		a.to = nil
 		a.p.left.Add(-1)
 		return err

@@ -50,7 +50,7 @@ func (l *layout) nearer(rack string, p *partition.Partition, from batch.Offset) 
 	}
 	for _, id := range p.Role().ISR {
 		b := brokers[id]
-		if b != nil && b.Rack == rack && !b.Fenced && !b.Leaving && !l.cluster.Doubted(id) && (partition.Lead{Partition: p}).Has(id, from) {
+		if b != nil && b.Rack == rack && !b.Fenced && !b.Leaving && !l.cluster.Doubted(id) && (partition.Leader{Partition: p}).FollowerReached(id, from) {
 			return id
 		}
 	}

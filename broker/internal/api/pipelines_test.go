@@ -46,10 +46,10 @@ func TestPipelineBehindARefusedBatch(t *testing.T) {
 		}
 	}
 	alone := func(version int32) {
-		p.Take(partition.Role{Epoch: p.Epoch(), Version: version, Brokers: []int32{0}, ISR: []int32{0}, MinISR: 1})
+		p.SetRole(partition.Role{Epoch: p.Epoch(), PartitionEpoch: version, Replicas: []int32{0}, ISR: []int32{0}, MinISR: 1})
 	}
 	few := func(version int32) {
-		p.Take(partition.Role{Epoch: p.Epoch(), Version: version, Brokers: []int32{0, 1}, ISR: []int32{0}, MinISR: 2})
+		p.SetRole(partition.Role{Epoch: p.Epoch(), PartitionEpoch: version, Replicas: []int32{0, 1}, ISR: []int32{0}, MinISR: 2})
 	}
 	few(1)
 	expect(0, wire.CodeNotEnoughReplicas)
@@ -77,10 +77,10 @@ func TestPipelineRefusedForLong(t *testing.T) {
 			return refused.judge(new(Server), &wire.ProduceRequestTopic{Name: []byte("t")}, &wire.ProduceRequestPartition{Records: b.Batch()}, err)
 		}
 		for range 2 {
-			_ = judge(1, partition.ErrTooFew)
+			_ = judge(1, partition.ErrNotEnoughReplicas)
 			time.Sleep(pipeline * 3 / 4)
 		}
-		if err := judge(2, engine.ErrOutOfOrderSequence); err != partition.ErrTooFew {
+		if err := judge(2, engine.ErrOutOfOrderSequence); err != partition.ErrNotEnoughReplicas {
 			t.Errorf("the batch behind it is told %v", err)
 		}
 	})

@@ -98,7 +98,7 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 				continue
 			}
 			f.ask(p, c, partition.Position{
-				Broker: req.ReplicaID, Life: req.ReplicaEpoch, Epoch: c.epoch, Last: batch.Epoch(in.LastFetchedEpoch),
+				Broker: req.ReplicaID, BrokerEpoch: req.ReplicaEpoch, Epoch: c.epoch, LastEpoch: batch.Epoch(in.LastFetchedEpoch),
 				End: batch.Offset(in.FetchOffset), Start: c.start, Full: c.most < 0,
 			}, int(in.WindowBytes), fit)
 		}
@@ -113,8 +113,8 @@ func replicate(r *request, req *wire.FetchRequest) (listen.Pending, error) {
 }
 
 // ask takes in one position, and the follower's window in bytes. Callers hold mu.
-func (f *feed) ask(p *partition.Partition, c copied, at partition.Position, window int, fit partition.Fit) {
-	diverged, err := partition.Lead{Partition: p}.At(at, fit)
+func (f *feed) ask(p *partition.Partition, c copied, at partition.Position, window int, fit partition.EligibleFunc) {
+	diverged, err := partition.Leader{Partition: p}.RecordFetch(at, fit)
 	if err != nil || diverged != nil {
 		f.forget(p)
 		f.answer = append(f.answer, refusedCopy{copied: c, p: p, start: p.Start(), diverged: diverged, err: err})
@@ -137,7 +137,7 @@ func (f *feed) await(p *partition.Partition, c *copied, from batch.Offset) {
 	if f.gone {
 		return
 	}
-	lead := partition.Lead{Partition: p}
+	lead := partition.Leader{Partition: p}
 	lead.Await(f.reader, from)
 	if p.Start() > c.start { // looked at last: who trims a log wakes only those that wait by then
 		lead.Await(f.reader, batch.NoOffset)
@@ -151,13 +151,13 @@ func (f *feed) pause(p *partition.Partition, c *copied) {
 		f.forget(p)
 		return
 	}
-	partition.Lead{Partition: p}.Await(f.reader, partition.NoMore)
+	partition.Leader{Partition: p}.Await(f.reader, partition.RoleChangeOnly)
 }
 
 func (f *feed) forget(p *partition.Partition) {
 	delete(f.asked, p)
 	delete(f.behind, p)
-	p.Forget(f.reader)
+	p.CancelAwait(f.reader)
 }
 
 // leave has no partition know the follower's reader any more. One to which nobody writes would keep it for ever.
@@ -166,7 +166,7 @@ func (f *feed) leave() {
 	defer f.mu.Unlock()
 	f.gone = true
 	for p := range f.asked {
-		p.Forget(f.reader)
+		p.CancelAwait(f.reader)
 	}
 }
 
@@ -266,7 +266,7 @@ func (x *replicating) fill() {
 		bytes += x.refuse(r)
 	}
 	f.answer = nil
-	for _, p := range f.reader.More(copiedAtOnce) {
+	for _, p := range f.reader.TakeReady(copiedAtOnce) {
 		c := f.asked[p]
 		if c == nil {
 			continue // it was forgotten
@@ -280,7 +280,7 @@ func (x *replicating) fill() {
 			f.await(p, c, from) // next time
 			continue
 		}
-		span, err := partition.Lead{Partition: p}.ReadForFollower(c.epoch, from, min(c.most, x.most-bytes))
+		span, err := partition.Leader{Partition: p}.ReadForFollower(c.epoch, from, min(c.most, x.most-bytes))
 		if err != nil {
 			f.forget(p)
 			bytes += x.refuse(refusedCopy{copied: *c, p: p, start: p.Start(), err: err})

@@ -21,7 +21,7 @@ func TestProducerStateCountsAgainstTheResponseLimit(t *testing.T) {
 	b := batch.Builder{ProducerID: 7, Sequenced: true}
 	b.Add(time.UnixMilli(1), nil, []byte("x"))
 	flushed := partition.NewFuture()
-	if _, err := p.AppendHere(b.Batch(), nil, flushed); err != nil {
+	if _, err := p.AppendLocal(b.Batch(), nil, flushed); err != nil {
 		t.Fatal(err)
 	}
 	if err := errors.Join(flushed.Wait(t.Context()), p.Log().Trim(1)); err != nil {

@@ -51,7 +51,7 @@ func TestAFollowerGetsABatchHoweverLittleItAsksFor(t *testing.T) {
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte("x"))
 	flushed := partition.NewFuture()
-	if _, err := p.AppendHere(b.Batch(), nil, flushed); err != nil {
+	if _, err := p.AppendLocal(b.Batch(), nil, flushed); err != nil {
 		t.Fatal(err)
 	}
 	if err := flushed.Wait(t.Context()); err != nil {
@@ -88,12 +88,12 @@ func TestFollowersThatAreGone(t *testing.T) {
 	defer hangUp()
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte("x"))
-	if _, err := p.AppendHere(b.Batch(), nil, nil); err != nil {
+	if _, err := p.AppendLocal(b.Batch(), nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	<-last.reader.C
 	for i, one := range append(all, last) {
-		if told := len(one.reader.More(10)); told > 0 != (one == last) {
+		if told := len(one.reader.TakeReady(10)); told > 0 != (one == last) {
 			t.Errorf("connection %d of %d is told of %d partitions", i+1, len(all)+1, told)
 		}
 	}

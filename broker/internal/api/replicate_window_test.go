@@ -25,7 +25,7 @@ func TestFollowerWindow(t *testing.T) {
 		one := b.Batch()
 		size = int32(len(one))
 		flushed := partition.NewFuture()
-		if _, err := p.AppendHere(one, nil, flushed); err != nil {
+		if _, err := p.AppendLocal(one, nil, flushed); err != nil {
 			t.Fatal(err)
 		}
 		if err := flushed.Wait(t.Context()); err != nil {

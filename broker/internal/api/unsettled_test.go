@@ -45,11 +45,11 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	role := partition.Role{Epoch: p.Epoch() + 1, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
-	p.Take(role)
+	role := partition.Role{Epoch: p.Epoch() + 1, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
+	p.SetRole(role)
 	add(2000)
 	role.Epoch++
-	p.Take(role)
+	p.SetRole(role)
 	for _, ts := range []int64{latestTimestamp, maxTimestamp, 2000} {
 		expect("a new leader", 7, ts, wire.CodeOffsetNotAvailable, -1)
 	}
@@ -57,8 +57,8 @@ func TestOffsetsOfANewLeader(t *testing.T) {
 	expect("a new leader", 7, earliestTimestamp, wire.CodeNone, 0)
 	expect("a new leader", 7, 1001, wire.CodeNone, 1) // was committed before
 
-	follower := partition.Position{Broker: 1, Epoch: role.Epoch, Last: role.Epoch - 1, End: 4}
-	if _, err := (partition.Lead{Partition: p}).At(follower, func(int32, int64) bool { return true }); err != nil {
+	follower := partition.Position{Broker: 1, Epoch: role.Epoch, LastEpoch: role.Epoch - 1, End: 4}
+	if _, err := (partition.Leader{Partition: p}).RecordFetch(follower, func(int32, int64) bool { return true }); err != nil {
 		t.Fatal(err)
 	}
 	for _, ts := range []int64{maxTimestamp, 2000} {

@@ -43,9 +43,9 @@ func Sole[C Coordinator](c C) *Directory[C] { return &Directory[C]{sole: &c} }
 
 // Options are what a Directory works with.
 type Options[C Coordinator] struct {
-	Open   func(ctx context.Context, log partition.Term) (C, error) // opens a coordinator over a partition
-	Due    func(id string) bool                                     // the metadata says that this broker leads the partition of an id, though Take may not yet
-	Led    func() []int32                                           // the partitions that it leads by the metadata
+	Open   func(ctx context.Context, log partition.Leadership) (C, error) // opens a coordinator over a partition
+	Due    func(id string) bool                                           // the metadata says that this broker leads the partition of an id, though Take may not yet
+	Led    func() []int32                                                 // the partitions that it leads by the metadata
 	Logger *slog.Logger
 
 	// BelowMinISR lets a coordinator load while its partition is below min ISR. It then also reads writes that were never
@@ -70,10 +70,10 @@ func (d *Directory[C]) Take(index int32, p *partition.Partition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.terms[index]
-	var log partition.Term
+	var log partition.Leadership
 	leads := false
 	if p != nil {
-		log, leads = partition.Lead{Partition: p}.Term()
+		log, leads = partition.Leader{Partition: p}.Leadership()
 	}
 	if d.closed || leads && old != nil && old.log == log {
 		return
@@ -150,7 +150,7 @@ func (d *Directory[C]) whole() bool {
 	led := d.Led()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !slices.ContainsFunc(led, func(i int32) bool { return d.terms[i] == nil || d.terms[i].log.Over() })
+	return !slices.ContainsFunc(led, func(i int32) bool { return d.terms[i] == nil || d.terms[i].log.Ended() })
 }
 
 // Loaded gives the coordinators that there are, by partition.
@@ -232,7 +232,7 @@ func (d *Directory[C]) find(id string) *term[C] {
 
 // wait gives the coordinator of a term, once it has loaded.
 func (d *Directory[C]) wait(ctx context.Context, t *term[C], most time.Duration) (none C, err error) {
-	if t == nil || t.log.Over() {
+	if t == nil || t.log.Ended() {
 		return none, ErrNotHere
 	}
 	if !t.loaded() && most > 0 {
@@ -245,7 +245,7 @@ func (d *Directory[C]) wait(ctx context.Context, t *term[C], most time.Duration)
 		}
 	}
 	switch {
-	case t.log.Over():
+	case t.log.Ended():
 		return none, ErrNotHere
 	case !t.loaded():
 		return none, ErrLoading

@@ -49,7 +49,7 @@ func TestDirectory(t *testing.T) {
 	may := make(chan error)
 	var due atomic.Bool
 	var led []int32
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return due.Load() }, Led: func() []int32 { return led }, Open: func(ctx context.Context, log partition.Term) (*fake, error) {
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return due.Load() }, Led: func() []int32 { return led }, Open: func(ctx context.Context, log partition.Leadership) (*fake, error) {
 		select {
 		case err := <-may:
 			if err != nil {
@@ -91,7 +91,7 @@ func TestDirectory(t *testing.T) {
 	}
 	d.Take(0, p) // said twice
 	is("as before", nil, 1)
-	p.Take(partition.Alone(2))
+	p.SetRole(partition.Standalone(2))
 	is("a newer term has begun", ErrNotHere, 0) // O3, before the directory is told
 	d.Take(0, p)
 	may <- nil
@@ -118,7 +118,7 @@ func TestWhatConcernsAll(t *testing.T) {
 	p := opened(t)
 	var open sync.Mutex
 	may := make(chan struct{})
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(context.Context, partition.Term) (*fake, error) {
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(context.Context, partition.Leadership) (*fake, error) {
 		open.Lock()
 		<-may
 		return &fake{1, &open}, nil
@@ -151,7 +151,7 @@ func TestWhatConcernsAll(t *testing.T) {
 func TestWhoWaitsWhereTheDiskHangs(t *testing.T) {
 	p := opened(t)
 	var open sync.Mutex
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(_ context.Context, log partition.Term) (*fake, error) {
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
 		open.Lock()
 		return &fake{int32(log.Epoch()), &open}, nil
 	}})
@@ -161,13 +161,13 @@ func TestWhoWaitsWhereTheDiskHangs(t *testing.T) {
 	if _, err := d.Of(t.Context(), "id"); err != nil {
 		t.Fatal(err)
 	}
-	partition.Lead{Partition: p}.Depose()
+	partition.Leader{Partition: p}.Depose()
 	open.Lock() // it has answered all who waited
 	if _, err := d.At(0); !errors.Is(err, ErrNotHere) {
 		t.Error(err)
 	}
 	open.Unlock()
-	p.Take(partition.Alone(3))
+	p.SetRole(partition.Standalone(3))
 	d.Take(0, p)
 	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 3 {
 		t.Errorf("it leads again: %+v, %v", c, err)
@@ -177,19 +177,19 @@ func TestWhoWaitsWhereTheDiskHangs(t *testing.T) {
 // TestLoadBelowMinISR gives two coordinators a partition that is below min ISR and ends with an uncommitted batch.
 func TestLoadBelowMinISR(t *testing.T) {
 	p := opened(t)
-	role := partition.Role{Epoch: 2, Brokers: []int32{0, 1}, ISR: []int32{0}, MinISR: 2}
-	p.Take(role)
+	role := partition.Role{Epoch: 2, Replicas: []int32{0, 1}, ISR: []int32{0}, MinISR: 2}
+	p.SetRole(role)
 	var b batch.Builder
 	b.Add(time.UnixMilli(1), nil, []byte("x"))
-	if _, err := p.AppendHere(b.Batch(), nil, nil); err != nil {
+	if _, err := p.AppendLocal(b.Batch(), nil, nil); err != nil {
 		t.Fatal(err)
 	}
 	role.Epoch++
-	p.Take(role)
+	p.SetRole(role)
 	loaded := map[bool]chan int{false: make(chan int, 1), true: make(chan int, 1)}
 	var all []*Directory[*fake]
 	for _, below := range []bool{false, true} {
-		d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), BelowMinISR: below, Open: func(_ context.Context, log partition.Term) (*fake, error) {
+		d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), BelowMinISR: below, Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
 			batches, c := 0, &fake{open: new(sync.Mutex)}
 			c.open.Lock()
 			err := log.Replay(func(batch.Batch) error { batches++; return nil })

@@ -10,7 +10,7 @@ import (
 
 // term is one coordinator, from when this broker began to lead its partition.
 type term[C Coordinator] struct {
-	log    partition.Term
+	log    partition.Leadership
 	ctx    context.Context // ends with the term
 	cancel context.CancelFunc
 	c      C             // from ready on
@@ -19,7 +19,7 @@ type term[C Coordinator] struct {
 	first  []func(C)     // to be done before anybody is given c; Directory.mu guards it
 }
 
-func newTerm[C Coordinator](log partition.Term) *term[C] {
+func newTerm[C Coordinator](log partition.Leadership) *term[C] {
 	t := &term[C]{log: log, ready: make(chan struct{}), over: make(chan struct{})}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
@@ -48,7 +48,7 @@ func (t *term[C]) run(d *Directory[C], before <-chan struct{}) {
 		if err == nil {
 			t.c = c
 			d.give(t)
-			t.log.Ended(t.ctx) // which the Directory may hear of much later: on a disk that hangs, it waits for the metadata
+			t.log.AwaitEnd(t.ctx) // which the Directory may hear of much later: on a disk that hangs, it waits for the metadata
 			c.Close()
 			return
 		}

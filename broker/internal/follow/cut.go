@@ -30,20 +30,20 @@ func (s *source) parted(c *copied, epoch batch.Epoch, in *wire.FetchResponsePart
 	switch {
 	case in.Tags.DivergingEpoch != nil:
 		d := partition.Diverged{Epoch: batch.Epoch(in.Tags.DivergingEpoch.Epoch), End: batch.Offset(in.Tags.DivergingEpoch.EndOffset)}
-		if d.Keeps(c.Log(), start, engine.ReplicaOf(c.Log()).Cleaned()) {
+		if d.CanTruncate(c.Log(), start, engine.ReplicaOf(c.Log()).Cleaned()) {
 			return func() error { return s.truncate(c, epoch, d) }
 		}
 		reason = "the log diverged from the leader's in a range that was deleted or compacted"
 	case in.ErrorCode == wire.CodeNone && len(in.Records) > 0 && c.Blank():
-		return func() error { return c.Begin(epoch) } // then they are sent again: of thousands of copies that would be too much to keep
-	case in.ErrorCode == wire.CodeNone && c.Within(in.Records):
+		return func() error { return c.BeginInitialSync(epoch) } // then they are sent again: of thousands of copies that would be too much to keep
+	case in.ErrorCode == wire.CodeNone && c.StartsWithin(in.Records):
 		run, high := slices.Clone(in.Records), batch.Offset(in.HighWatermark) // the next answer takes their place
 		return func() error {
 			if err := c.Receive(epoch, run, nil); err != nil {
 				return err
 			}
 			s.f.received.Add(uint64(len(run)))
-			c.Told(epoch, high)
+			c.UpdateHighWatermark(epoch, high)
 			return nil
 		}
 	case in.ErrorCode != wire.CodeOffsetOutOfRange:
@@ -56,7 +56,7 @@ func (s *source) parted(c *copied, epoch batch.Epoch, in *wire.FetchResponsePart
 // truncate removes the records that the leader does not have, and logs that.
 func (s *source) truncate(c *copied, epoch batch.Epoch, d partition.Diverged) error {
 	end, high := c.Log().EndOffset(), c.HighWatermark()
-	if err := c.Diverged(epoch, d); err != nil || c.Log().EndOffset() == end {
+	if err := c.Truncate(epoch, d); err != nil || c.Log().EndOffset() == end {
 		return err
 	}
 	reason := "the log diverged from the leader's"

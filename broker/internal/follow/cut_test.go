@@ -113,8 +113,8 @@ func TestACopyBeginsWhenTheDiskSaysSo(t *testing.T) {
 		var full atomic.Bool
 		f := newFollower(t, fullForCheckpoints(&full))
 		f.all.o.Partition = 1000
-		f.role.Version, f.role.ISR = 1, []int32{2}
-		f.of[0].Take(f.role)
+		f.role.PartitionEpoch, f.role.ISR = 1, []int32{2}
+		f.of[0].SetRole(f.role)
 		if err := f.of[0].Log().SetOptions(engine.LogOptions{Compact: true}); err != nil {
 			t.Fatal(err)
 		}

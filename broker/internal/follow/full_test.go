@@ -53,8 +53,8 @@ func TestALeaderIsToldOfAFullDisk(t *testing.T) {
 	f.take(told(0, 5, 2, batchAt(2, 5))) // it was tried again
 	f.s.rested()
 	says(2, -1)
-	f.role.Version, f.role.ISR = 1, []int32{2}
-	f.of[0].Take(f.role)
+	f.role.PartitionEpoch, f.role.ISR = 1, []int32{2}
+	f.of[0].SetRole(f.role)
 	f.take(told(0, 5, 2, batchAt(2, 5)))
 	f.s.rested()
 	if r := f.s.request(); len(r.Topics) > 0 {

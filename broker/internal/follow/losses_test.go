@@ -33,12 +33,12 @@ func newFollower(t *testing.T, fs disk.FS) *follower {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = e.Close() })
-	f := &follower{t: t, role: partition.Role{Self: 1, Leader: 2, Epoch: 5, Brokers: []int32{1, 2}, ISR: []int32{1, 2}, MinISR: 1}}
+	f := &follower{t: t, role: partition.Role{Self: 1, Leader: 2, Epoch: 5, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, MinISR: 1}}
 	o := Options{Backoff: time.Hour, Logger: slog.New(slog.DiscardHandler), Rate: func(control.Partition) int64 { return -1 }}
 	f.all = New(o)
 	f.s = newSource(f.all, 2)
 	for n, name := range []string{"t-0", "t-1"} {
-		p, err := partition.OpenAs(e, name, f.role, engine.LogOptions{}, &partition.Peers{Lag: time.Hour, Ask: func(*partition.Partition, partition.Role, []int32) {}})
+		p, err := partition.OpenAs(e, name, f.role, engine.LogOptions{}, &partition.Peers{Lag: time.Hour, ProposeISR: func(*partition.Partition, partition.Role, []int32) {}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestLosses(t *testing.T) {
 			f.take(told(0, 5, 1, batchAt(0, 5)))
 			f.has(0, 1, 1)
 			f.role.Epoch = 7
-			f.of[0].Take(f.role)
+			f.of[0].SetRole(f.role)
 			f.take(told(0, 5, 2, batchAt(1, 5)))
 			f.has(0, 1, 1)
 			f.take(told(0, 7, 2, batchAt(1, 7)))

@@ -46,7 +46,7 @@ type source struct {
 // copied is a partition that this broker replicates. A fetch names it once at the start, and again after the flush of each
 // response.
 type copied struct {
-	partition.Copy
+	partition.Follower
 	at     control.Partition
 	until  time.Time     // it rests until then
 	rate   int64         // for which it does; below 0: for another reason
@@ -79,7 +79,7 @@ func (s *source) wake() {
 func (s *source) add(p *partition.Partition, at control.Partition, anew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c := &copied{Copy: partition.Copy{Partition: p}, at: at, anew: anew, rate: -1}
+	c := &copied{Follower: partition.Follower{Partition: p}, at: at, anew: anew, rate: -1}
 	s.copies[at], s.places[p] = c, at
 	if anew {
 		epoch := p.Epoch()
@@ -103,7 +103,7 @@ func (s *source) remove(p *partition.Partition, free func()) bool {
 		c.left = true
 		s.gone = append(s.gone, at)
 	}
-	p.Forget(s.reader)
+	p.CancelAwait(s.reader)
 	s.wake()
 	c := s.cuts.under[p]
 	if c != nil {
@@ -143,7 +143,7 @@ func (s *source) run() {
 			s.line.done()
 			s.flushed()
 		case <-s.reader.C:
-			s.reader.More(1 << 20)
+			s.reader.TakeReady(1 << 20)
 			s.flushed()
 		case <-timer.C:
 		case <-s.woken:
@@ -269,7 +269,7 @@ func (s *source) request() *wire.FetchRequest {
 		}
 		last := &r.Topics[len(r.Topics)-1]
 		last.Partitions = append(last.Partitions, wire.FetchRequestPartition{
-			PartitionIndex: c.at.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End), LastFetchedEpoch: int32(pos.Last),
+			PartitionIndex: c.at.Index, CurrentLeaderEpoch: int32(pos.Epoch), FetchOffset: int64(pos.End), LastFetchedEpoch: int32(pos.LastEpoch),
 			PartitionMaxBytes: int32(s.most(c)), LogStartOffset: int64(c.start), WindowBytes: int32(s.window(c)),
 		})
 	}
@@ -329,7 +329,7 @@ func (s *source) takeAll(answer *wire.FetchResponse, buf *buffer) error {
 			if in.Tags == nil || in.Tags.CurrentLeader == nil || batch.Epoch(in.Tags.CurrentLeader.LeaderEpoch) != epoch {
 				continue // others have led since that was asked: it is asked again
 			}
-			if in.ErrorCode == wire.CodeOffsetOutOfRange && !partition.Outrun(c.Log(), batch.Offset(in.LogStartOffset)) {
+			if in.ErrorCode == wire.CodeOffsetOutOfRange && !partition.MustRestart(c.Log(), batch.Offset(in.LogStartOffset)) {
 				continue // more has come since that was asked, of which the leader hears next
 			}
 			if !c.continuity.Continues(batch.Offset(in.Tags.Covers.From), c.Log().EndOffset()) {
@@ -358,16 +358,16 @@ func (s *source) rewind(c *copied) {
 func (s *source) take(c *copied, epoch batch.Epoch, in *wire.FetchResponsePartition, buf *buffer) {
 	err := s.receive(c, epoch, in, buf)
 	if errors.Is(err, engine.ErrFull) { // deleting what the leader has deleted may be the only way to free space
-		c.Begins(epoch, batch.Offset(in.LogStartOffset))
+		c.UpdateLogStart(epoch, batch.Offset(in.LogStartOffset))
 	}
 	if err != nil {
 		s.rest(c, err)
 		return
 	}
 	if in.HighWatermark >= 0 {
-		c.Told(epoch, batch.Offset(in.HighWatermark))
+		c.UpdateHighWatermark(epoch, batch.Offset(in.HighWatermark))
 		start := batch.Offset(in.LogStartOffset)
-		c.Begins(epoch, start)
+		c.UpdateLogStart(epoch, start)
 		if start > c.start && len(in.Records) == 0 { // the leader wants to know when that is done: who deletes records waits for it
 			c.until, c.rate = time.Now().Add(trimTime), -1
 			s.rests = append(s.rests, c)

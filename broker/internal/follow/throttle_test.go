@@ -40,8 +40,8 @@ func TestANewRateHoldsAtOnce(t *testing.T) {
 				rate := int64(1)
 				f.all.o.Node, f.all.o.Rate = 1, func(control.Partition) int64 { return rate }
 				role := f.role
-				role.Version, role.ISR = 1, []int32{2}
-				f.of[1].Take(role)
+				role.PartitionEpoch, role.ISR = 1, []int32{2}
+				f.of[1].SetRole(role)
 				asked := func() (all []int32) {
 					synctest.Wait() // who waits for a flush is told after it
 					f.s.flushed()
@@ -78,8 +78,8 @@ func TestThrottledCopiesAskForLittle(t *testing.T) {
 	f.all.o.Partition, f.all.o.Node = 1<<20, 1
 	f.all.o.Rate = func(control.Partition) int64 { return 1000 }
 	next := f.role
-	next.Version, next.ISR = 1, []int32{2}
-	f.of[1].Take(next)
+	next.PartitionEpoch, next.ISR = 1, []int32{2}
+	f.of[1].SetRole(next)
 	for _, p := range f.s.request().Topics[0].Partitions {
 		if want := []int32{1 << 20, slowBytes}[p.PartitionIndex]; p.PartitionMaxBytes != want {
 			t.Errorf("of partition %d %d bytes are asked for, want %d", p.PartitionIndex, p.PartitionMaxBytes, want)

@@ -18,7 +18,7 @@ func TestALeaderIsToldOfATrim(t *testing.T) {
 	if r := f.s.request(); r.Topics[0].Partitions[0].LogStartOffset != 0 {
 		t.Fatalf("%+v", r)
 	}
-	partition.Copy{Partition: f.of[0]}.Begins(5, 2)
+	partition.Follower{Partition: f.of[0]}.UpdateLogStart(5, 2)
 	for until := time.Now().Add(time.Minute); f.of[0].Start() != 2; time.Sleep(time.Millisecond) {
 		if time.Now().After(until) {
 			t.Fatal("it is not trimmed")

@@ -49,7 +49,7 @@ func (c *copies) count(t *topics.Topic, i int) *partition.Partition {
 		if underReplicated(t, i, r) {
 			c.lacking++
 		}
-		if !r.Enough() {
+		if !r.HasMinISR() {
 			c.few++
 		}
 	case r.Follows() && !slices.Contains(r.ISR, r.Self):
@@ -69,7 +69,7 @@ func replicaCount(t *topics.Topic, i int, r *partition.Role) (n int) {
 	if i < len(t.Replicas) {
 		adding = t.Replicas[i].Adding
 	}
-	for _, b := range r.Brokers {
+	for _, b := range r.Replicas {
 		if slices.Contains(r.ISR, b) || !slices.Contains(adding, b) {
 			n++
 		}

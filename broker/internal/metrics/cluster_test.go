@@ -59,7 +59,7 @@ func TestUnderReplicated(t *testing.T) {
 		{[]int32{1}, []int32{1}, nil, false},
 	} {
 		in := &topics.Topic{Topic: &meta.Topic{Replicas: []meta.Replicas{{Adding: c.adding}}}}
-		if got := underReplicated(in, 0, &partition.Role{Brokers: c.brokers, ISR: c.isr}); got != c.want {
+		if got := underReplicated(in, 0, &partition.Role{Replicas: c.brokers, ISR: c.isr}); got != c.want {
 			t.Errorf("%v in sync of %v, %v of them new: %v", c.isr, c.brokers, c.adding, got)
 		}
 	}

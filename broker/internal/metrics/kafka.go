@@ -85,7 +85,7 @@ func (e *emitter) kafkaPartition(p *partition.Partition, t *topics.Topic, i int,
 	e.num("kafka_topic_partition_current_offset", float64(p.HighWatermark()), topic, at)
 	e.num("kafka_topic_partition_oldest_offset", start, topic, at)
 	e.num("kafka_topic_partition_leader", float64(node), topic, at)
-	e.flag("kafka_topic_partition_leader_is_preferred", role.Brokers[0] == role.Self, topic, at)
+	e.flag("kafka_topic_partition_leader_is_preferred", role.Replicas[0] == role.Self, topic, at)
 	e.num("kafka_topic_partition_replicas", float64(replicaCount(t, i, role)), topic, at)
 	e.num("kafka_topic_partition_in_sync_replica", float64(len(role.ISR)), topic, at)
 	e.flag("kafka_topic_partition_under_replicated_partition", underReplicated(t, i, role), topic, at)

@@ -75,7 +75,7 @@ func endHere(r *Sources, at group.TopicPartition) (end batch.Offset, leader int3
 		return batch.NoOffset, meta.NoBroker
 	}
 	if p, _ := t.Here(int(at.Partition)); p != nil && p.Role().Leads() {
-		if r.Cluster != nil && !(partition.Lead{Partition: p}).Settled() { // it has just begun to lead
+		if r.Cluster != nil && !(partition.Leader{Partition: p}).Settled() { // it has just begun to lead
 			return batch.NoOffset, meta.NoBroker
 		}
 		return p.HighWatermark(), meta.NoBroker

@@ -14,52 +14,52 @@ import (
 type Core struct {
 	Lag time.Duration // replica.lag.time.max.ms; set before the first Step
 
-	role    Role
-	from    batch.Epoch // this broker does not lead in older epochs, whatever the role says
-	taken   bool
-	failed  bool
-	start   batch.Offset // log end offset when this broker became leader; records below it may be acknowledged already
-	end     batch.Offset // log end offset
-	flushed batch.Offset // end of the records on this replica's disk
-	high    batch.Offset // high watermark
-	told    batch.Offset // on a follower, the leader's high watermark
+	role           Role
+	minLeaderEpoch batch.Epoch // this broker does not lead in older epochs, whatever the role says
+	hasRole        bool
+	failed         bool
+	start          batch.Offset // log end offset when this broker became leader; records below it may be acknowledged already
+	end            batch.Offset // log end offset
+	flushed        batch.Offset // end of the records on this replica's disk
+	high           batch.Offset // high watermark
+	leaderHigh     batch.Offset // on a follower, the leader's high watermark
 
-	followers map[int32]*follower
-	asked     []int32 // the ISR proposal in flight, or nil
-	open      []int32 // replicas that a proposal with unknown outcome may have added to the ISR
-	askedAt   time.Time
-	yielded   int32     // below this partition epoch, the controller may transfer leadership at any moment
-	now       time.Time // from the last event that carried a time
+	followers     map[int32]*followerState
+	proposed      []int32 // the ISR proposal in flight, or nil
+	maybeInISR    []int32 // replicas that a proposal with unknown outcome may have added to the ISR
+	proposedAt    time.Time
+	transferUntil int32     // below this partition epoch, the controller may transfer leadership at any moment
+	now           time.Time // from the last event that carried a time
 }
 
 // followerState is what the leader knows about one follower. Most fields are from the follower's last fetch.
-type follower struct {
-	life     int64
-	end      batch.Offset // its flushed end; NoOffset until it fetches in this epoch
-	start    batch.Offset // its log start offset
-	at       time.Time
-	ourEnd   batch.Offset // the leader's log end offset at fetchedAt
-	caughtUp time.Time    // when it was last caught up
-	atEnd    bool         // it was at the log end when the leader last checked
-	unfit    bool         // its broker is fenced or shutting down, so it cannot join the ISR
-	keeps    bool         // it still has records that the leader deleted, and would expose them as leader
-	full     bool         // it is out of disk space
-	removal  Removal      // why the leader last proposed an ISR without it, in this partition epoch
+type followerState struct {
+	brokerEpoch int64
+	end         batch.Offset // its flushed end; NoOffset until it fetches in this epoch
+	start       batch.Offset // its log start offset
+	fetchedAt   time.Time
+	leaderEnd   batch.Offset  // the leader's log end offset at fetchedAt
+	caughtUp    time.Time     // when it was last caught up
+	atEnd       bool          // it was at the log end when the leader last checked
+	ineligible  bool          // its broker is fenced or shutting down, so it cannot join the ISR
+	hasDeleted  bool          // it still has records that the leader deleted, and would expose them as leader
+	full        bool          // it is out of disk space
+	removal     RemovalReason // why the leader last proposed an ISR without it, in this partition epoch
 }
 
 // RemovalReason is why a leader proposes to remove a follower from the ISR.
-type Removal uint8
+type RemovalReason uint8
 
 // The reasons for a removal.
 const (
-	NotRemoved Removal = iota
-	Lagging            // it has been behind for longer than Core.Lag
-	Exhausted          // its disk is full, or it is out of file descriptors
+	NotRemoved RemovalReason = iota
+	Lagging                  // it has been behind for longer than Core.Lag
+	Exhausted                // its disk is full, or it is out of file descriptors
 )
 
 // checkLag starts the follower's lag clock when the leader first sees it behind the log end. The time of its last fetch
 // cannot do that: fetches omit idle partitions, and appends carry no time.
-func (f *follower) checkLag(end batch.Offset, now time.Time) {
+func (f *followerState) checkLag(end batch.Offset, now time.Time) {
 	if f.atEnd || f.end >= end {
 		f.caughtUp = now
 	}
@@ -67,16 +67,16 @@ func (f *follower) checkLag(end batch.Offset, now time.Time) {
 }
 
 // fetchSilenceLimit is how long the high watermark waits for a follower outside the ISR that has stopped fetching.
-const silence = 2 * time.Second
+const fetchSilenceLimit = 2 * time.Second
 
 // proposalTimeout is how long the leader waits for the role that results from an ISR proposal before it proposes again.
-const askAgain = 3 * time.Second
+const proposalTimeout = 3 * time.Second
 
 // Event is an input to Core.Step.
 type Event interface{ event() }
 
 // RoleChanged applies a role from the metadata. The core ignores one that is older than the current role.
-type Take struct {
+type RoleChanged struct {
 	Role
 	End, Flushed batch.Offset // the log end offset and the flushed end; used only when the leader epoch changes
 	High         batch.Offset // the checkpointed high watermark; used only with the first role
@@ -88,10 +88,10 @@ type Deposed struct{ Epoch batch.Epoch }
 
 // TransferStarted reports that the controller may transfer leadership while the partition epoch is below Until. During
 // that time the leader acknowledges only committed records (P5).
-type Yielded struct{ Until int32 }
+type TransferStarted struct{ Until int32 }
 
 // TransferAborted reports that this broker remains the leader, as far as it knows.
-type Kept struct{}
+type TransferAborted struct{}
 
 // Appended reports that the log has grown to End. The new records are not flushed yet.
 type Appended struct{ End batch.Offset }
@@ -102,87 +102,87 @@ type Flushed struct{ End batch.Offset }
 // Fetched reports a follower's flushed end. It is valid only in the leader epoch in which the logs were compared. End
 // may be above the leader's flushed end, and may arrive before the Appended of the same records.
 type Fetched struct {
-	Epoch  batch.Epoch
-	Broker int32
-	Life   int64
-	End    batch.Offset
-	Start  batch.Offset // the follower's log start offset
-	Keeps  bool         // Start is below the leader's log start offset
-	Full   bool         // the follower is out of disk space
-	Fit    Fit
-	Now    time.Time
+	Epoch       batch.Epoch
+	Broker      int32
+	BrokerEpoch int64
+	End         batch.Offset
+	Start       batch.Offset // the follower's log start offset
+	HasDeleted  bool         // Start is below the leader's log start offset
+	Full        bool         // the follower is out of disk space
+	Eligible    EligibleFunc
+	Now         time.Time
 }
 
 // EligibleFunc reports whether a broker may join the ISR: it is registered with that broker epoch, unfenced, and not in
 // controlled shutdown.
-type Fit func(broker int32, life int64) bool
+type EligibleFunc func(broker int32, brokerEpoch int64) bool
 
 // LeaderCommitted gives a follower its leader's high watermark.
-type Told struct{ High batch.Offset }
+type LeaderCommitted struct{ High batch.Offset }
 
 // Truncated reports that the log was truncated to End because it diverged from the leader's.
-type Cut struct{ End batch.Offset }
+type Truncated struct{ End batch.Offset }
 
 // Restarted reports that the log was emptied and now starts at At.
 type Restarted struct{ At batch.Offset }
 
 // Tick advances the core's clock.
 type Tick struct {
-	Now time.Time
-	Fit Fit
+	Now      time.Time
+	Eligible EligibleFunc
 }
 
 // ProposalFailed reports that the controller rejected the ISR proposal or did not respond. In the second case it may
 // still apply the proposal.
-type Refused struct{}
+type ProposalFailed struct{}
 
 // Failed reports a disk failure, after which nothing is flushed.
 type Failed struct{}
 
-func (Take) event()      {}
-func (Deposed) event()   {}
-func (Yielded) event()   {}
-func (Kept) event()      {}
-func (Appended) event()  {}
-func (Flushed) event()   {}
-func (Fetched) event()   {}
-func (Told) event()      {}
-func (Cut) event()       {}
-func (Restarted) event() {}
-func (Tick) event()      {}
-func (Refused) event()   {}
-func (Failed) event()    {}
+func (RoleChanged) event()     {}
+func (Deposed) event()         {}
+func (TransferStarted) event() {}
+func (TransferAborted) event() {}
+func (Appended) event()        {}
+func (Flushed) event()         {}
+func (Fetched) event()         {}
+func (LeaderCommitted) event() {}
+func (Truncated) event()       {}
+func (Restarted) event()       {}
+func (Tick) event()            {}
+func (ProposalFailed) event()  {}
+func (Failed) event()          {}
 
 // Effects are the actions that the shell must take after a Step. An offset is NoOffset if it did not advance.
 type Effects struct {
-	Committed batch.Offset // complete acks=all waiters and wake consumers up to here
-	Alone     batch.Offset // complete acks=1 waiters up to here
-	Flushed   batch.Offset // wake followers
-	Resign    bool         // fail all waiters with ErrNotLeader, before any other effect
-	Fail      bool         // fail all waiters with the disk error
-	Ask       []int32      // propose this ISR to the controller, unless nil
+	Committed  batch.Offset // complete acks=all waiters and wake consumers up to here
+	LocalAck   batch.Offset // complete acks=1 waiters up to here
+	Flushed    batch.Offset // wake followers
+	Resign     bool         // fail all waiters with ErrNotLeader, before any other effect
+	Fail       bool         // fail all waiters with the disk error
+	ProposeISR []int32      // propose this ISR to the controller, unless nil
 }
 
 // Step applies one event. It panics if the flushed end moves backwards, which is a bug in the shell or the engine.
 func (c *Core) Step(e Event) Effects {
-	fx, alone := Effects{Committed: batch.NoOffset, Alone: batch.NoOffset, Flushed: batch.NoOffset}, c.alone()
+	fx, localAck := Effects{Committed: batch.NoOffset, LocalAck: batch.NoOffset, Flushed: batch.NoOffset}, c.localAckEnd()
 	switch e := e.(type) {
-	case Take:
-		if c.taken && !e.newer(&c.role) {
+	case RoleChanged:
+		if c.hasRole && !e.newer(&c.role) {
 			return fx
 		}
-		fx.Resign = c.take(e)
+		fx.Resign = c.setRole(e)
 	case Deposed:
-		if c.from = max(c.from, e.Epoch+1); c.role.Leads() && c.role.Epoch < c.from {
+		if c.minLeaderEpoch = max(c.minLeaderEpoch, e.Epoch+1); c.role.Leads() && c.role.Epoch < c.minLeaderEpoch {
 			c.role.depose()
-			c.followers, c.told, fx.Resign = nil, 0, true
+			c.followers, c.leaderHigh, fx.Resign = nil, 0, true
 		}
-	case Yielded:
-		c.yielded = max(c.yielded, e.Until)
-		c.asked, c.askedAt = c.role.ISR, c.now // block ISR proposals: a new partition epoch would cancel the transfer
-	case Kept:
-		c.asked = nil
-		fx.Ask = c.close()
+	case TransferStarted:
+		c.transferUntil = max(c.transferUntil, e.Until)
+		c.proposed, c.proposedAt = c.role.ISR, c.now // block ISR proposals: a new partition epoch would cancel the transfer
+	case TransferAborted:
+		c.proposed = nil
+		fx.ProposeISR = c.maybeConfirmISR()
 	case Appended:
 		c.end = max(c.end, e.End) // concurrent appends report in any order
 		return fx
@@ -199,38 +199,38 @@ func (c *Core) Step(e Event) Effects {
 		if e.Epoch != c.role.Epoch {
 			return fx // the follower may have truncated or restarted its log since
 		}
-		c.fetched(e)
-		if fx.Ask = c.grow(e.Broker, e.Fit); e.Full && fx.Ask == nil {
-			fx.Ask = c.shrink(e.Now)
+		c.recordFetch(e)
+		if fx.ProposeISR = c.maybeExpandISR(e.Broker, e.Eligible); e.Full && fx.ProposeISR == nil {
+			fx.ProposeISR = c.maybeShrinkISR(e.Now)
 		}
-	case Told:
-		c.told = max(c.told, e.High)
-	case Cut:
+	case LeaderCommitted:
+		c.leaderHigh = max(c.leaderHigh, e.High)
+	case Truncated:
 		c.end, c.flushed, c.high = e.End, e.End, min(c.high, e.End)
 		return fx
 	case Restarted:
-		c.end, c.flushed, c.high, c.told = e.At, e.At, e.At, max(c.told, e.At)
+		c.end, c.flushed, c.high, c.leaderHigh = e.At, e.At, e.At, max(c.leaderHigh, e.At)
 		return fx
 	case Tick:
 		c.now = e.Now
 		for b, f := range c.followers {
-			f.unfit = f.end != batch.NoOffset && !e.Fit(b, f.life)
+			f.ineligible = f.end != batch.NoOffset && !e.Eligible(b, f.brokerEpoch)
 		}
 		// A caught-up follower no longer fetches, but may have become eligible since.
-		if fx.Ask = c.shrink(e.Now); fx.Ask == nil && len(c.role.ISR) < len(c.role.Brokers) {
-			for _, b := range c.role.Brokers {
-				if f := c.followers[b]; f != nil && f.end >= c.end && fx.Ask == nil {
-					fx.Ask = c.grow(b, e.Fit)
+		if fx.ProposeISR = c.maybeShrinkISR(e.Now); fx.ProposeISR == nil && len(c.role.ISR) < len(c.role.Replicas) {
+			for _, b := range c.role.Replicas {
+				if f := c.followers[b]; f != nil && f.end >= c.end && fx.ProposeISR == nil {
+					fx.ProposeISR = c.maybeExpandISR(b, e.Eligible)
 				}
 			}
 		}
-		if fx.Ask == nil {
-			fx.Ask = c.close()
+		if fx.ProposeISR == nil {
+			fx.ProposeISR = c.maybeConfirmISR()
 		}
-	case Refused:
-		again := c.asked != nil && !slices.Equal(c.asked, c.role.ISR)
-		if c.asked = nil; again {
-			fx.Ask = c.close()
+	case ProposalFailed:
+		changed := c.proposed != nil && !slices.Equal(c.proposed, c.role.ISR)
+		if c.proposed = nil; changed {
+			fx.ProposeISR = c.maybeConfirmISR()
 		}
 	case Failed:
 		fx.Fail = !c.failed
@@ -243,45 +243,45 @@ func (c *Core) Step(e Event) Effects {
 		fx.Committed = high
 	}
 	// after a resignation, records from before another leader's epoch must not be acknowledged
-	if now := c.alone(); now > alone && !fx.Resign {
-		fx.Alone = now
+	if now := c.localAckEnd(); now > localAck && !fx.Resign {
+		fx.LocalAck = now
 	}
 	return fx
 }
 
 // setRole applies a role and reports whether it ends a leadership of this broker.
-func (c *Core) take(e Take) (resigned bool) {
-	led := c.taken && c.role.Leads()
-	if e.Leads() && e.Epoch < c.from {
+func (c *Core) setRole(e RoleChanged) (resigned bool) {
+	led := c.hasRole && c.role.Leads()
+	if e.Leads() && e.Epoch < c.minLeaderEpoch {
 		e.depose()
 	}
-	if !c.taken {
+	if !c.hasRole {
 		c.high = min(e.High, e.Flushed)
 	}
-	same := c.taken && e.Epoch == c.role.Epoch
-	if !same || e.Version != c.role.Version {
-		c.open = nil // earlier proposals are either in this role or will never be applied
+	same := c.hasRole && e.Epoch == c.role.Epoch
+	if !same || e.PartitionEpoch != c.role.PartitionEpoch {
+		c.maybeInISR = nil // earlier proposals are either in this role or will never be applied
 		for _, f := range c.followers {
 			f.removal = NotRemoved
 		}
 	}
-	c.role, c.taken, c.asked, c.now = e.Role, true, nil, e.Now
+	c.role, c.hasRole, c.proposed, c.now = e.Role, true, nil, e.Now
 	// Keep the offsets: the leader does not resend its high watermark, and the log may have been truncated since the
 	// shell read e.End.
 	if same {
 		// a replica that is reassigned here again starts with fresh state
-		maps.DeleteFunc(c.followers, func(b int32, _ *follower) bool { return !slices.Contains(e.Brokers, b) })
+		maps.DeleteFunc(c.followers, func(b int32, _ *followerState) bool { return !slices.Contains(e.Replicas, b) })
 		return false
 	}
 	c.end, c.flushed = max(c.end, e.End), max(c.flushed, e.Flushed)
-	c.followers, c.told = nil, 0
+	c.followers, c.leaderHigh = nil, 0
 	if !e.Leads() {
 		return led
 	}
 	c.start = c.end
-	if len(e.Brokers) > 1 {
-		c.followers = make(map[int32]*follower, len(e.Brokers)-1)
-		for _, b := range e.Brokers {
+	if len(e.Replicas) > 1 {
+		c.followers = make(map[int32]*followerState, len(e.Replicas)-1)
+		for _, b := range e.Replicas {
 			c.follower(b, e.Now)
 		}
 	}
@@ -289,12 +289,12 @@ func (c *Core) take(e Take) (resigned bool) {
 }
 
 // follower returns a follower's state, or nil if the broker is not a follower. New state counts as caught up at now.
-func (c *Core) follower(broker int32, now time.Time) *follower {
+func (c *Core) follower(broker int32, now time.Time) *followerState {
 	f := c.followers[broker]
-	if f == nil && broker != c.role.Self && slices.Contains(c.role.Brokers, broker) {
-		f = &follower{end: batch.NoOffset, at: now, caughtUp: now, ourEnd: c.end}
+	if f == nil && broker != c.role.Self && slices.Contains(c.role.Replicas, broker) {
+		f = &followerState{end: batch.NoOffset, fetchedAt: now, caughtUp: now, leaderEnd: c.end}
 		if c.followers == nil {
-			c.followers = map[int32]*follower{}
+			c.followers = map[int32]*followerState{}
 		}
 		c.followers[broker] = f
 	}
@@ -304,73 +304,73 @@ func (c *Core) follower(broker int32, now time.Time) *follower {
 // committable returns the highest offset that the high watermark may advance to.
 func (c *Core) committable() batch.Offset {
 	switch {
-	case !c.taken || c.failed:
+	case !c.hasRole || c.failed:
 		return 0
 	case !c.role.Leads():
-		return min(c.told, c.flushed)
-	case len(c.role.ISR) < c.role.least():
+		return min(c.leaderHigh, c.flushed)
+	case len(c.role.ISR) < c.role.effectiveMinISR():
 		return 0
 	}
-	least := c.flushed
-	for _, b := range c.role.Brokers {
+	end := c.flushed
+	for _, b := range c.role.Replicas {
 		if b == c.role.Self {
 			continue
 		}
 		f := c.followers[b]
 		switch {
-		case !c.role.inSync(b) && !slices.Contains(c.open, b):
-			if f == nil || f.unfit || f.full || f.end < c.high || c.now.Sub(f.at) > silence || c.now.Sub(f.caughtUp) > c.Lag {
+		case !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b):
+			if f == nil || f.ineligible || f.full || f.end < c.high || c.now.Sub(f.fetchedAt) > fetchSilenceLimit || c.now.Sub(f.caughtUp) > c.Lag {
 				continue
 			}
 			// it is about to join the ISR, and would never catch up with a high watermark that did not wait
-			least = min(least, f.end)
+			end = min(end, f.end)
 		case f == nil || f.end == batch.NoOffset:
 			return 0
 		default:
-			least = min(least, f.end)
+			end = min(end, f.end)
 		}
 	}
-	return least
+	return end
 }
 
 // recordFetch updates a follower's state.
-func (c *Core) fetched(e Fetched) {
+func (c *Core) recordFetch(e Fetched) {
 	c.now = e.Now
 	f := c.follower(e.Broker, e.Now)
-	if f == nil || !c.role.Leads() || e.Life < f.life {
+	if f == nil || !c.role.Leads() || e.BrokerEpoch < f.brokerEpoch {
 		return // a delayed fetch from before the follower's restart
 	}
-	if e.Life == f.life {
+	if e.BrokerEpoch == f.brokerEpoch {
 		// Fetches on two connections may be reordered, but a follower never truncates within a leader epoch what it has
 		// acknowledged.
 		e.End = max(e.End, f.end)
 	}
 	// it has reached the log end as of its previous fetch
-	if e.End >= f.ourEnd && f.end != batch.NoOffset && f.at.After(f.caughtUp) {
-		f.caughtUp = f.at
+	if e.End >= f.leaderEnd && f.end != batch.NoOffset && f.fetchedAt.After(f.caughtUp) {
+		f.caughtUp = f.fetchedAt
 	}
-	f.life, f.end, f.start, f.at, f.ourEnd = e.Life, e.End, e.Start, e.Now, c.end
-	f.unfit, f.keeps, f.full = !e.Fit(e.Broker, e.Life), e.Keeps, e.Full
+	f.brokerEpoch, f.end, f.start, f.fetchedAt, f.leaderEnd = e.BrokerEpoch, e.End, e.Start, e.Now, c.end
+	f.ineligible, f.hasDeleted, f.full = !e.Eligible(e.Broker, e.BrokerEpoch), e.HasDeleted, e.Full
 	f.checkLag(c.end, e.Now)
 }
 
 // maybeExpandISR proposes to add a follower that has caught up.
-func (c *Core) grow(broker int32, fit Fit) []int32 {
+func (c *Core) maybeExpandISR(broker int32, eligible EligibleFunc) []int32 {
 	f := c.followers[broker]
-	if f == nil || !c.role.Leads() || c.failed || c.asked != nil || c.role.inSync(broker) || f.end == batch.NoOffset || f.end < c.high || f.end < c.start || f.keeps || f.full || !fit(broker, f.life) {
+	if f == nil || !c.role.Leads() || c.failed || c.proposed != nil || c.role.inSync(broker) || f.end == batch.NoOffset || f.end < c.high || f.end < c.start || f.hasDeleted || f.full || !eligible(broker, f.brokerEpoch) {
 		return nil
 	}
-	if len(c.role.ISR) < c.role.least() && f.end < c.end && c.now.Sub(f.caughtUp) > c.Lag/2 {
+	if len(c.role.ISR) < c.role.effectiveMinISR() && f.end < c.end && c.now.Sub(f.caughtUp) > c.Lag/2 {
 		return nil // below min ISR the high watermark does not advance, so reaching it proves nothing (KAFKA-19996)
 	}
-	return c.ask(append(slices.Clone(c.role.ISR), broker), c.now)
+	return c.propose(append(slices.Clone(c.role.ISR), broker), c.now)
 }
 
-func (c *Core) ask(isr []int32, now time.Time) []int32 {
-	c.asked, c.askedAt = isr, now
+func (c *Core) propose(isr []int32, now time.Time) []int32 {
+	c.proposed, c.proposedAt = isr, now
 	for _, b := range isr {
-		if !c.role.inSync(b) && !slices.Contains(c.open, b) {
-			c.open = append(c.open, b)
+		if !c.role.inSync(b) && !slices.Contains(c.maybeInISR, b) {
+			c.maybeInISR = append(c.maybeInISR, b)
 		}
 	}
 	return isr
@@ -379,31 +379,31 @@ func (c *Core) ask(isr []int32, now time.Time) []int32 {
 // maybeConfirmISR proposes the current ISR while the outcome of an earlier proposal or of a leadership transfer is
 // unknown. The next partition epoch invalidates all earlier requests. Until it arrives, the high watermark waits for
 // the replicas in maybeInISR.
-func (c *Core) close() []int32 {
+func (c *Core) maybeConfirmISR() []int32 {
 	// only if the next partition epoch settles it; a permanent transfer is never confirmed
-	unsure := c.role.Version+1 == c.yielded
-	if c.asked != nil || len(c.open) == 0 && !unsure || !c.role.Leads() || c.failed {
+	transferPending := c.role.PartitionEpoch+1 == c.transferUntil
+	if c.proposed != nil || len(c.maybeInISR) == 0 && !transferPending || !c.role.Leads() || c.failed {
 		return nil
 	}
-	return c.ask(slices.Clone(c.role.ISR), c.now)
+	return c.propose(slices.Clone(c.role.ISR), c.now)
 }
 
 // maybeShrinkISR proposes to remove lagging followers, and full ones as far as min ISR allows. It also expires a
 // proposal that got no response.
-func (c *Core) shrink(now time.Time) []int32 {
-	if !c.taken || !c.role.Leads() || c.failed {
+func (c *Core) maybeShrinkISR(now time.Time) []int32 {
+	if !c.hasRole || !c.role.Leads() || c.failed {
 		return nil
 	}
 	for _, f := range c.followers {
 		f.checkLag(c.end, now)
 	}
-	if c.asked != nil {
-		if now.Sub(c.askedAt) < askAgain {
+	if c.proposed != nil {
+		if now.Sub(c.proposedAt) < proposalTimeout {
 			return nil
 		}
-		c.asked = nil
+		c.proposed = nil
 	}
-	late := func(b int32) bool {
+	lagging := func(b int32) bool {
 		f := c.followers[b]
 		if f == nil || f.end >= c.end || now.Sub(f.caughtUp) <= c.Lag {
 			return false
@@ -411,8 +411,8 @@ func (c *Core) shrink(now time.Time) []int32 {
 		f.removal = Lagging
 		return true
 	}
-	keep := slices.DeleteFunc(slices.Clone(c.role.ISR), late)
-	spare := len(keep) - c.role.least()
+	keep := slices.DeleteFunc(slices.Clone(c.role.ISR), lagging)
+	spare := len(keep) - c.role.effectiveMinISR()
 	keep = slices.DeleteFunc(keep, func(b int32) bool {
 		f := c.followers[b]
 		if f == nil || !f.full || spare <= 0 {
@@ -425,23 +425,23 @@ func (c *Core) shrink(now time.Time) []int32 {
 	if len(keep) == len(c.role.ISR) {
 		return nil
 	}
-	return c.ask(keep, now)
+	return c.propose(keep, now)
 }
 
 // LowWatermark returns the lowest log start offset among the replicas that are alive or may become leader, given the
 // leader's own. Records below it are deleted for good. It returns NoOffset if that is not known yet, or if the
 // partition is below min ISR, where a former ISR member that still has the records may be elected.
-func (c *Core) Low(start batch.Offset, fit Fit) batch.Offset {
-	if !c.role.Leads() || !c.role.Enough() {
+func (c *Core) LowWatermark(start batch.Offset, eligible EligibleFunc) batch.Offset {
+	if !c.role.Leads() || !c.role.HasMinISR() {
 		return batch.NoOffset
 	}
 	low := start
 	for b, f := range c.followers {
-		leads := c.role.inSync(b) || slices.Contains(c.open, b)
+		leads := c.role.inSync(b) || slices.Contains(c.maybeInISR, b)
 		switch {
 		case leads && f.end == batch.NoOffset: // it has not reported its log start offset to this leader
 			return batch.NoOffset
-		case leads || f.end != batch.NoOffset && fit(b, f.life):
+		case leads || f.end != batch.NoOffset && eligible(b, f.brokerEpoch):
 			low = min(low, f.start)
 		}
 	}
@@ -451,27 +451,27 @@ func (c *Core) Low(start batch.Offset, fit Fit) batch.Offset {
 // AckStatus reports whether records that this broker appended in an epoch, up to end, may be acknowledged: committed if
 // all is set (acks=all), otherwise flushed locally. lost means that the outcome can no longer be known, because another
 // broker may have led since and written other records at those offsets.
-func (c *Core) Counts(epoch batch.Epoch, end batch.Offset, all bool) (counts, lost bool) {
+func (c *Core) AckStatus(epoch batch.Epoch, end batch.Offset, all bool) (ready, lost bool) {
 	switch {
 	case epoch != c.role.Epoch || !c.role.Leads():
 		return false, true
 	case all:
 		return end <= c.high, false
 	default:
-		return end <= c.alone(), false
+		return end <= c.localAckEnd(), false
 	}
 }
 
 // localAckEnd returns the offset up to which acks=1 appends may be acknowledged.
-func (c *Core) alone() batch.Offset {
-	if c.sure() {
+func (c *Core) localAckEnd() batch.Offset {
+	if c.noTransferPending() {
 		return c.flushed
 	}
 	return c.high
 }
 
 // noTransferPending reports that no planned leadership transfer can still take effect.
-func (c *Core) sure() bool { return c.role.Version >= c.yielded }
+func (c *Core) noTransferPending() bool { return c.role.PartitionEpoch >= c.transferUntil }
 
 // Role returns the current role.
 func (c *Core) Role() Role { return c.role }
@@ -481,13 +481,13 @@ func (c *Core) HighWatermark() batch.Offset { return c.high }
 
 // Settled reports whether the high watermark covers every record that was ever acknowledged. A new leader learns that
 // only from its followers' fetches.
-func (c *Core) Settled() bool { return c.taken && c.role.Leads() && c.high >= c.start }
+func (c *Core) Settled() bool { return c.hasRole && c.role.Leads() && c.high >= c.start }
 
 // Readable reports that the leader has flushed every record that was ever acknowledged, and that waiting will not tell
 // it which those are: either it is Settled, or the partition is below min ISR, where the high watermark does not
 // advance.
 func (c *Core) Readable() bool {
-	return c.Settled() || c.taken && c.role.Leads() && !c.role.Enough() && c.flushed >= c.start
+	return c.Settled() || c.hasRole && c.role.Leads() && !c.role.HasMinISR() && c.flushed >= c.start
 }
 
 // ReplayEnd is how far a coordinator reads its log: at least all that this leader inherited.

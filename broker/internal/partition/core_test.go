@@ -13,22 +13,22 @@ import (
 
 var noon = time.Date(2000, 1, 1, 12, 0, 0, 0, time.UTC)
 
-func fetched(epoch batch.Epoch, broker int32, life int64, end batch.Offset, fit Fit, now time.Time) Fetched {
-	return Fetched{Epoch: epoch, Broker: broker, Life: life, End: end, Fit: fit, Now: now}
+func fetched(epoch batch.Epoch, broker int32, brokerEpoch int64, end batch.Offset, eligible EligibleFunc, now time.Time) Fetched {
+	return Fetched{Epoch: epoch, Broker: broker, BrokerEpoch: brokerEpoch, End: end, Eligible: eligible, Now: now}
 }
 
-func fit(int32, int64) bool   { return true }
-func unfit(int32, int64) bool { return false }
+func eligible(int32, int64) bool   { return true }
+func ineligible(int32, int64) bool { return false }
 
 // lead makes the core a standalone leader.
-func lead(epoch batch.Epoch, end batch.Offset) Take {
-	return Take{Role: Alone(epoch), End: end, Flushed: end}
+func lead(epoch batch.Epoch, end batch.Offset) RoleChanged {
+	return RoleChanged{Role: Standalone(epoch), End: end, Flushed: end}
 }
 
-func TestCoreAlone(t *testing.T) {
-	none := Effects{Committed: batch.NoOffset, Alone: batch.NoOffset, Flushed: batch.NoOffset}
+func TestCoreStandalone(t *testing.T) {
+	none := Effects{Committed: batch.NoOffset, LocalAck: batch.NoOffset, Flushed: batch.NoOffset}
 	at := func(committed, alone, flushed batch.Offset) Effects {
-		return Effects{Committed: committed, Alone: alone, Flushed: flushed}
+		return Effects{Committed: committed, LocalAck: alone, Flushed: flushed}
 	}
 	cases := []struct {
 		name   string
@@ -43,7 +43,7 @@ func TestCoreAlone(t *testing.T) {
 		{"a flush may overtake the append", []Event{lead(0, 0), Flushed{3}, Appended{3}}, none, 3},
 		{"the same flush twice commits nothing new", []Event{lead(0, 0), Flushed{3}, Flushed{3}}, at(-1, -1, 3), 3},
 		{"without a role nothing is committed", []Event{Flushed{3}}, at(-1, 3, 3), 0},
-		{"a disk failure fails all waiters", []Event{lead(0, 0), Appended{3}, Failed{}}, Effects{Committed: -1, Alone: -1, Flushed: -1, Fail: true}, 0},
+		{"a disk failure fails all waiters", []Event{lead(0, 0), Appended{3}, Failed{}}, Effects{Committed: -1, LocalAck: -1, Flushed: -1, Fail: true}, 0},
 		{"a second failure has no effect", []Event{lead(0, 0), Failed{}, Failed{}}, none, 0},
 		{"a flush after a failure commits nothing", []Event{lead(0, 0), Appended{3}, Failed{}, Flushed{3}}, none, 0},
 		{"an old role changes nothing", []Event{lead(1, 5), lead(0, 9)}, none, 5},
@@ -82,17 +82,19 @@ func TestCorePanicsOnBugs(t *testing.T) {
 }
 
 // leaderOfThree returns broker 1's role as the leader of three replicas.
-func three(epoch batch.Epoch, version int32, isr ...int32) Role {
-	return Role{Self: 1, Leader: 1, Epoch: epoch, Version: version, Brokers: []int32{1, 2, 3}, ISR: isr, MinISR: 2}
+func leaderOfThree(epoch batch.Epoch, version int32, isr ...int32) Role {
+	return Role{Self: 1, Leader: 1, Epoch: epoch, PartitionEpoch: version, Replicas: []int32{1, 2, 3}, ISR: isr, MinISR: 2}
 }
 
 // TestCoreReplication covers the rules for the high watermark and for ISR changes.
-func TestCoreOfThree(t *testing.T) {
+func TestCoreReplication(t *testing.T) {
 	after := func(s int) time.Time { return noon.Add(time.Duration(s) * time.Second) }
-	begin := Take{Role: three(5, 0, 1, 2, 3), End: 10, Flushed: 10, Now: noon}
-	at := func(broker int32, end batch.Offset, s int) Fetched { return fetched(5, broker, 0, end, fit, after(s)) }
+	begin := RoleChanged{Role: leaderOfThree(5, 0, 1, 2, 3), End: 10, Flushed: 10, Now: noon}
+	at := func(broker int32, end batch.Offset, s int) Fetched {
+		return fetched(5, broker, 0, end, eligible, after(s))
+	}
 	keeps := at(3, 10, 1)
-	keeps.Keeps = true
+	keeps.HasDeleted = true
 	full := func(broker int32, end batch.Offset, s int) Fetched {
 		e := at(broker, end, s)
 		e.Full = true
@@ -111,29 +113,29 @@ func TestCoreOfThree(t *testing.T) {
 		{"the slowest ISR member sets the high watermark", []Event{begin, at(2, 10, 0), at(3, 7, 0)}, nil, 7, false},
 		{"settled once the inherited log is committed", []Event{begin, at(2, 10, 0), at(3, 10, 0)}, nil, 10, true},
 		{"a commit needs the leader's flush", []Event{begin, at(2, 10, 0), at(3, 10, 0), Appended{20}, at(2, 20, 0), at(3, 20, 0)}, nil, 10, true},
-		{"below min ISR nothing more is committed", []Event{begin, at(2, 10, 0), at(3, 10, 0), Take{Role: three(5, 1, 1), Now: noon}, Flushed{20}}, nil, 10, true},
-		{"a lagging follower leaves the ISR", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), fit}}, []int32{1, 2}, 7, false},
-		{"a caught-up follower stays while the partition is idle", []Event{begin, at(2, 10, 0), at(3, 10, 0), Tick{after(1000), fit}}, nil, 10, true},
-		{"a new leader gives followers the full lag time", []Event{begin, Tick{after(29), fit}}, nil, 0, false},
+		{"below min ISR nothing more is committed", []Event{begin, at(2, 10, 0), at(3, 10, 0), RoleChanged{Role: leaderOfThree(5, 1, 1), Now: noon}, Flushed{20}}, nil, 10, true},
+		{"a lagging follower leaves the ISR", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), eligible}}, []int32{1, 2}, 7, false},
+		{"a caught-up follower stays while the partition is idle", []Event{begin, at(2, 10, 0), at(3, 10, 0), Tick{after(1000), eligible}}, nil, 10, true},
+		{"a new leader gives followers the full lag time", []Event{begin, Tick{after(29), eligible}}, nil, 0, false},
 		{"a full follower leaves at once", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, at(2, 20, 0), full(3, 10, 0)}, []int32{1, 2}, 10, true},
-		{"a full follower outside the ISR does not hold back commits", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, at(2, 20, 0), full(3, 10, 0), Take{Role: three(5, 1, 1, 2), Now: noon}, full(3, 10, 1)}, nil, 20, true},
-		{"a full follower does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), full(3, 10, 1), Tick{after(2), fit}}, nil, 10, true},
-		{"a full follower stays if min ISR needs it", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), more, full(2, 10, 0)}, nil, 10, true},
-		{"one of two full followers stays", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, full(2, 10, 0), full(3, 10, 0), Take{Role: three(5, 1, 1, 3), Now: noon}, full(3, 10, 1)}, nil, 10, true},
-		{"a follower counts until the controller has removed it", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), fit}, Flushed{20}, at(2, 20, 32)}, nil, 7, false},
-		{"a caught-up follower joins", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, []int32{1, 2, 3}, 10, true},
-		{"a follower below the leader's epoch start offset does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 5, 0), at(3, 6, 1)}, nil, 5, false},
-		{"a fenced follower does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1))}, nil, 10, true},
-		{"a follower with deleted records does not join", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), keeps}, nil, 10, true},
-		{"a follower joins once it is unfenced", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1)), Tick{after(2), fit}}, []int32{1, 2, 3}, 10, true},
-		{"a fetch with an older broker epoch is ignored", []Event{begin, at(2, 10, 0), fetched(5, 3, 2, 5, fit, after(1)), fetched(5, 3, 1, 10, fit, after(2))}, nil, 5, false},
-		{"a reordered fetch is ignored", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, unfit, after(1)), fetched(5, 3, 0, 5, unfit, after(1)), Tick{after(2), fit}}, []int32{1, 2, 3}, 10, true},
-		{"a fetch from an older leader epoch is ignored", []Event{begin, at(2, 10, 0), Take{Role: three(6, 1, 1, 2), End: 10, Flushed: 10, Now: noon}, at(3, 10, 1)}, nil, 0, false},
-		{"one proposal at a time", []Event{Take{Role: three(5, 0, 1), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, nil, 0, false},
-		{"a follower counts as soon as it is proposed", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1)}, nil, 10, true},
-		{"a follower still counts after a failed proposal", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), Refused{}}, []int32{1, 2}, 10, true},
-		{"a follower stops counting at the next partition epoch", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), Refused{}, Take{Role: three(5, 1, 1, 2), Now: after(4)}, Tick{after(4), fit}}, nil, 20, true},
-		{"a proposal without a response is retried", []Event{Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Tick{after(5), fit}}, []int32{1, 2, 3}, 10, true},
+		{"a full follower outside the ISR does not hold back commits", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, at(2, 20, 0), full(3, 10, 0), RoleChanged{Role: leaderOfThree(5, 1, 1, 2), Now: noon}, full(3, 10, 1)}, nil, 20, true},
+		{"a full follower does not join", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), full(3, 10, 1), Tick{after(2), eligible}}, nil, 10, true},
+		{"a full follower stays if min ISR needs it", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), more, full(2, 10, 0)}, nil, 10, true},
+		{"one of two full followers stays", []Event{begin, at(2, 10, 0), at(3, 10, 0), more, full(2, 10, 0), full(3, 10, 0), RoleChanged{Role: leaderOfThree(5, 1, 1, 3), Now: noon}, full(3, 10, 1)}, nil, 10, true},
+		{"a follower counts until the controller has removed it", []Event{begin, at(2, 10, 0), at(3, 7, 0), at(2, 10, 20), Tick{after(31), eligible}, Flushed{20}, at(2, 20, 32)}, nil, 7, false},
+		{"a caught-up follower joins", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, []int32{1, 2, 3}, 10, true},
+		{"a follower below the leader's epoch start offset does not join", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 5, 0), at(3, 6, 1)}, nil, 5, false},
+		{"a fenced follower does not join", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, ineligible, after(1))}, nil, 10, true},
+		{"a follower with deleted records does not join", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), keeps}, nil, 10, true},
+		{"a follower joins once it is unfenced", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, ineligible, after(1)), Tick{after(2), eligible}}, []int32{1, 2, 3}, 10, true},
+		{"a fetch with an older broker epoch is ignored", []Event{begin, at(2, 10, 0), fetched(5, 3, 2, 5, eligible, after(1)), fetched(5, 3, 1, 10, eligible, after(2))}, nil, 5, false},
+		{"a reordered fetch is ignored", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), fetched(5, 3, 0, 10, ineligible, after(1)), fetched(5, 3, 0, 5, ineligible, after(1)), Tick{after(2), eligible}}, []int32{1, 2, 3}, 10, true},
+		{"a fetch from an older leader epoch is ignored", []Event{begin, at(2, 10, 0), RoleChanged{Role: leaderOfThree(6, 1, 1, 2), End: 10, Flushed: 10, Now: noon}, at(3, 10, 1)}, nil, 0, false},
+		{"one proposal at a time", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1)}, nil, 0, false},
+		{"a follower counts as soon as it is proposed", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1)}, nil, 10, true},
+		{"a follower still counts after a failed proposal", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), ProposalFailed{}}, []int32{1, 2}, 10, true},
+		{"a follower stops counting at the next partition epoch", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Flushed{20}, at(2, 20, 1), ProposalFailed{}, RoleChanged{Role: leaderOfThree(5, 1, 1, 2), Now: after(4)}, Tick{after(4), eligible}}, nil, 20, true},
+		{"a proposal without a response is retried", []Event{RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon}, at(2, 10, 0), at(3, 10, 1), Tick{after(5), eligible}}, []int32{1, 2, 3}, 10, true},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -142,8 +144,8 @@ func TestCoreOfThree(t *testing.T) {
 			for _, e := range c.events {
 				fx = core.Step(e)
 			}
-			if !slices.Equal(fx.Ask, c.ask) || core.HighWatermark() != c.high || core.Settled() != c.settled {
-				t.Errorf("proposed ISR %v, high watermark %d, settled %t; want %v, %d, %t", fx.Ask, core.HighWatermark(), core.Settled(), c.ask, c.high, c.settled)
+			if !slices.Equal(fx.ProposeISR, c.ask) || core.HighWatermark() != c.high || core.Settled() != c.settled {
+				t.Errorf("proposed ISR %v, high watermark %d, settled %t; want %v, %d, %t", fx.ProposeISR, core.HighWatermark(), core.Settled(), c.ask, c.high, c.settled)
 			}
 		})
 	}
@@ -151,42 +153,42 @@ func TestCoreOfThree(t *testing.T) {
 
 // TestCoreFollower checks that a follower's high watermark is the leader's, limited to its own flushed end, and that
 // appends from its earlier leadership are never acknowledged.
-func TestCoreFollows(t *testing.T) {
+func TestCoreFollower(t *testing.T) {
 	core := Core{Lag: time.Minute}
-	core.Step(Take{Role: three(5, 0, 1), End: 10, Flushed: 10, Now: noon})
-	other := three(6, 1, 1, 2)
+	core.Step(RoleChanged{Role: leaderOfThree(5, 0, 1), End: 10, Flushed: 10, Now: noon})
+	other := leaderOfThree(6, 1, 1, 2)
 	other.Leader = 2
-	if fx := core.Step(Take{Role: other, End: 10, Flushed: 10, Now: noon}); !fx.Resign {
+	if fx := core.Step(RoleChanged{Role: other, End: 10, Flushed: 10, Now: noon}); !fx.Resign {
 		t.Errorf("%+v", fx)
 	}
-	core.Step(Told{20})
+	core.Step(LeaderCommitted{20})
 	if core.HighWatermark() != 10 {
 		t.Errorf("high watermark %d is above the flushed end", core.HighWatermark())
 	}
-	other.Version++ // the ISR changes, and the leader does not resend its high watermark
-	core.Step(Take{Role: other, End: 10, Flushed: 10, Now: noon})
+	other.PartitionEpoch++ // the ISR changes, and the leader does not resend its high watermark
+	core.Step(RoleChanged{Role: other, End: 10, Flushed: 10, Now: noon})
 	if fx := core.Step(Flushed{15}); fx.Committed != 15 {
 		t.Errorf("%+v", fx)
 	}
-	if counts, lost := core.Counts(5, 12, true); counts || !lost {
+	if ready, lost := core.AckStatus(5, 12, true); ready || !lost {
 		t.Error("an append from an older leader epoch was acknowledged")
 	}
-	core.Step(Cut{12})
+	core.Step(Truncated{12})
 	if core.HighWatermark() != 12 || core.Settled() {
 		t.Errorf("high watermark %d after truncation, settled %t", core.HighWatermark(), core.Settled())
 	}
 }
 
 // TestCoreTruncationDuringISRChange delivers a role of the same leader epoch with the log end from before a truncation.
-func TestCoreCutWhileTheISRChanges(t *testing.T) {
+func TestCoreTruncationDuringISRChange(t *testing.T) {
 	core := Core{Lag: time.Minute}
-	role := three(6, 1, 1, 2)
+	role := leaderOfThree(6, 1, 1, 2)
 	role.Leader = 2
-	core.Step(Take{Role: role, End: 10, Flushed: 10, Now: noon})
-	core.Step(Cut{5})
-	role.Version++
-	core.Step(Take{Role: role, End: 10, Flushed: 10, Now: noon})
-	core.Step(Told{8})
+	core.Step(RoleChanged{Role: role, End: 10, Flushed: 10, Now: noon})
+	core.Step(Truncated{5})
+	role.PartitionEpoch++
+	core.Step(RoleChanged{Role: role, End: 10, Flushed: 10, Now: noon})
+	core.Step(LeaderCommitted{8})
 	if high := core.HighWatermark(); high != 5 {
 		t.Errorf("high watermark %d, want the flushed end 5", high)
 	}
@@ -196,55 +198,55 @@ func TestCoreCutWhileTheISRChanges(t *testing.T) {
 // TestCoreDeposed checks that an append that reached the log before the broker was deposed does not wait forever.
 func TestCoreDeposed(t *testing.T) {
 	core := Core{Lag: time.Minute}
-	core.Step(Take{Role: three(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon})
-	core.Step(fetched(5, 2, 0, 10, fit, noon))
+	core.Step(RoleChanged{Role: leaderOfThree(5, 0, 1, 2), End: 10, Flushed: 10, Now: noon})
+	core.Step(fetched(5, 2, 0, 10, eligible, noon))
 	if fx := core.Step(Deposed{5}); !fx.Resign || core.HighWatermark() != 10 {
 		t.Errorf("%+v, high watermark %d", fx, core.HighWatermark())
 	}
-	if counts, lost := core.Counts(5, 11, true); counts || !lost {
+	if ready, lost := core.AckStatus(5, 11, true); ready || !lost {
 		t.Error("the append would wait forever")
 	}
-	core.Step(fetched(5, 2, 0, 20, fit, noon))
+	core.Step(fetched(5, 2, 0, 20, eligible, noon))
 	if fx := core.Step(Flushed{20}); fx.Committed != batch.NoOffset {
 		t.Errorf("committed %d after being deposed", fx.Committed)
 	}
-	if fx := core.Step(Take{Role: three(6, 0, 1, 2), End: 20, Flushed: 20, Now: noon}); fx.Resign || !core.role.Leads() {
+	if fx := core.Step(RoleChanged{Role: leaderOfThree(6, 0, 1, 2), End: 20, Flushed: 20, Now: noon}); fx.Resign || !core.role.Leads() {
 		t.Errorf("%+v, %+v", fx, core.role)
 	}
 }
 
 // TestCoreTransfer checks P5: once a transfer starts, the leader acknowledges only committed records, even after it
 // aborts the transfer, because the controller may decide late. The next partition epoch ends that.
-func TestCoreYields(t *testing.T) {
+func TestCoreTransfer(t *testing.T) {
 	core := Core{Lag: time.Minute}
-	core.Step(Take{Role: three(5, 7, 1, 2), End: 10, Flushed: 10, Now: noon})
-	core.Step(fetched(5, 2, 0, 10, fit, noon))
-	if fx := core.Step(Flushed{11}); fx.Alone != 11 {
+	core.Step(RoleChanged{Role: leaderOfThree(5, 7, 1, 2), End: 10, Flushed: 10, Now: noon})
+	core.Step(fetched(5, 2, 0, 10, eligible, noon))
+	if fx := core.Step(Flushed{11}); fx.LocalAck != 11 {
 		t.Errorf("%+v", fx)
 	}
-	core.Step(Yielded{8})
-	if fx := core.Step(Tick{noon, fit}); fx.Ask != nil {
-		t.Errorf("proposed ISR %v, which would cancel the transfer", fx.Ask)
+	core.Step(TransferStarted{8})
+	if fx := core.Step(Tick{noon, eligible}); fx.ProposeISR != nil {
+		t.Errorf("proposed ISR %v, which would cancel the transfer", fx.ProposeISR)
 	}
-	if fx := core.Step(Kept{}); !slices.Equal(fx.Ask, []int32{1, 2}) {
-		t.Errorf("proposed ISR %v, want the current one to confirm leadership", fx.Ask)
+	if fx := core.Step(TransferAborted{}); !slices.Equal(fx.ProposeISR, []int32{1, 2}) {
+		t.Errorf("proposed ISR %v, want the current one to confirm leadership", fx.ProposeISR)
 	}
-	if fx := core.Step(Flushed{20}); fx.Alone != batch.NoOffset {
-		t.Errorf("acknowledged uncommitted records up to %d with acks=1", fx.Alone)
+	if fx := core.Step(Flushed{20}); fx.LocalAck != batch.NoOffset {
+		t.Errorf("acknowledged uncommitted records up to %d with acks=1", fx.LocalAck)
 	}
-	if counts, _ := core.Counts(5, 20, false); counts {
+	if ready, _ := core.AckStatus(5, 20, false); ready {
 		t.Error("AckStatus acknowledges uncommitted records with acks=1")
 	}
-	if fx := core.Step(fetched(5, 2, 0, 15, fit, noon)); fx.Alone != 15 || fx.Committed != 15 {
+	if fx := core.Step(fetched(5, 2, 0, 15, eligible, noon)); fx.LocalAck != 15 || fx.Committed != 15 {
 		t.Errorf("broker 2 has 15: %+v", fx)
 	}
-	if fx := core.Step(Take{Role: three(5, 8, 1, 2), End: 20, Flushed: 20, Now: noon}); fx.Alone != 20 {
+	if fx := core.Step(RoleChanged{Role: leaderOfThree(5, 8, 1, 2), End: 20, Flushed: 20, Now: noon}); fx.LocalAck != 20 {
 		t.Errorf("after leadership was confirmed: %+v", fx)
 	}
-	core.Step(Yielded{math.MaxInt32})
-	for _, e := range []Event{Kept{}, Tick{noon, fit}} {
-		if fx := core.Step(e); fx.Ask != nil {
-			t.Errorf("%T: proposed ISR %v during a permanent transfer", e, fx.Ask)
+	core.Step(TransferStarted{math.MaxInt32})
+	for _, e := range []Event{TransferAborted{}, Tick{noon, eligible}} {
+		if fx := core.Step(e); fx.ProposeISR != nil {
+			t.Errorf("%T: proposed ISR %v during a permanent transfer", e, fx.ProposeISR)
 		}
 	}
 }
@@ -260,8 +262,8 @@ func TestCoreInvariants(t *testing.T) {
 		step := func(e Event) {
 			before := core.HighWatermark()
 			fx := core.Step(e)
-			if fx.Ask != nil {
-				asked = append(asked, fx.Ask)
+			if fx.ProposeISR != nil {
+				asked = append(asked, fx.ProposeISR)
 			}
 			high := core.HighWatermark()
 			for _, b := range isr {
@@ -273,7 +275,7 @@ func TestCoreInvariants(t *testing.T) {
 				t.Fatalf("P1: high watermark went from %d to %d, with effects %+v", before, high, fx)
 			}
 		}
-		step(Take{Role: three(1, 0, isr...), Now: now})
+		step(RoleChanged{Role: leaderOfThree(1, 0, isr...), Now: now})
 		t.Repeat(map[string]func(*rapid.T){
 			"append": func(t *rapid.T) {
 				end += batch.Offset(rapid.IntRange(1, 9).Draw(t, "records"))
@@ -286,21 +288,21 @@ func TestCoreInvariants(t *testing.T) {
 			"fetch": func(t *rapid.T) {
 				b := rapid.Int32Range(2, 3).Draw(t, "by")
 				disk[b] += batch.Offset(rapid.Int64Range(0, int64(end-disk[b])).Draw(t, "more"))
-				may := fit
+				may := eligible
 				if rapid.Bool().Draw(t, "unfit") {
-					may = unfit
+					may = ineligible
 				}
 				step(fetched(1, b, 0, disk[b], may, now))
 			},
 			"time": func(t *rapid.T) {
 				now = now.Add(time.Duration(rapid.IntRange(1, 20).Draw(t, "seconds")) * time.Second)
-				step(Tick{now, fit})
+				step(Tick{now, eligible})
 			},
 			"transfer": func(t *rapid.T) {
 				if rapid.Bool().Draw(t, "begins") {
-					step(Yielded{version + 1})
+					step(TransferStarted{version + 1})
 				} else {
-					step(Kept{})
+					step(TransferAborted{})
 				}
 			},
 			"controller": func(t *rapid.T) {
@@ -309,12 +311,12 @@ func TestCoreInvariants(t *testing.T) {
 				}
 				if rapid.Bool().Draw(t, "agrees") {
 					isr = rapid.SampledFrom(asked).Draw(t, "to")
-					step(Tick{now, fit}) // before the leader learns of the change
+					step(Tick{now, eligible}) // before the leader learns of the change
 					asked = nil
 					version++
-					step(Take{Role: three(1, version, isr...), Now: now})
+					step(RoleChanged{Role: leaderOfThree(1, version, isr...), Now: now})
 				} else {
-					step(Refused{})
+					step(ProposalFailed{})
 				}
 			},
 		})
@@ -323,20 +325,20 @@ func TestCoreInvariants(t *testing.T) {
 
 // TestCoreIgnoresFencedFollower checks that a nearly caught-up follower outside the ISR stops holding back the high
 // watermark when its broker goes down.
-func TestCoreWaitsForNobodyWhoIsGone(t *testing.T) {
+func TestCoreIgnoresFencedFollower(t *testing.T) {
 	var c Core
 	c.Lag = time.Minute
-	c.Step(Take{Role: three(1, 1, 1, 2), End: 5, Flushed: 5, Now: noon})
-	c.Step(Fetched{Epoch: 1, Broker: 2, Life: 1, End: 5, Fit: fit, Now: noon})
-	c.Step(Fetched{Epoch: 1, Broker: 3, Life: 1, End: 5, Fit: fit, Now: noon})
-	c.Step(Refused{}) // of the proposal to add broker 3
-	c.Step(Take{Role: three(1, 2, 1, 2), End: 5, Flushed: 5, Now: noon})
+	c.Step(RoleChanged{Role: leaderOfThree(1, 1, 1, 2), End: 5, Flushed: 5, Now: noon})
+	c.Step(Fetched{Epoch: 1, Broker: 2, BrokerEpoch: 1, End: 5, Eligible: eligible, Now: noon})
+	c.Step(Fetched{Epoch: 1, Broker: 3, BrokerEpoch: 1, End: 5, Eligible: eligible, Now: noon})
+	c.Step(ProposalFailed{}) // of the proposal to add broker 3
+	c.Step(RoleChanged{Role: leaderOfThree(1, 2, 1, 2), End: 5, Flushed: 5, Now: noon})
 	c.Step(Flushed{9})
-	c.Step(Fetched{Epoch: 1, Broker: 2, Life: 1, End: 9, Fit: fit, Now: noon})
+	c.Step(Fetched{Epoch: 1, Broker: 2, BrokerEpoch: 1, End: 9, Eligible: eligible, Now: noon})
 	if high := c.HighWatermark(); high != 5 {
 		t.Fatalf("the high watermark is %d, and broker 3 has 5", high)
 	}
-	if fx := c.Step(Tick{Now: noon, Fit: func(b int32, _ int64) bool { return b != 3 }}); fx.Committed != 9 {
+	if fx := c.Step(Tick{Now: noon, Eligible: func(b int32, _ int64) bool { return b != 3 }}); fx.Committed != 9 {
 		t.Errorf("after broker 3 was fenced: %+v, want 9 committed", fx)
 	}
 }

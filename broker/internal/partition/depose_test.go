@@ -12,13 +12,13 @@ import (
 
 // TestDeposeFailsBlockedAppends checks that Depose rejects an append that a hung disk has blocked on the engine's full
 // queue, and that its records never reach the log.
-func TestDeposeEndsAppends(t *testing.T) {
+func TestDeposeFailsBlockedAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		goOn := make(chan struct{})
+		release := make(chan struct{})
 		hangs := false
 		e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1, QueueBytes: 1, FS: disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 			if hangs && op == "sync" && strings.Contains(name, "/commit/") {
-				<-goOn
+				<-release
 			}
 			return nil
 		})})
@@ -31,7 +31,7 @@ func TestDeposeEndsAppends(t *testing.T) {
 		}
 		synctest.Wait()
 		hangs = true
-		taken, refused := newTold(), make(chan error, 1)
+		taken, refused := newWaiter(), make(chan error, 1)
 		if _, err := p.Append(records(1), nil, taken); err != nil {
 			t.Fatal(err)
 		}
@@ -43,12 +43,12 @@ func TestDeposeEndsAppends(t *testing.T) {
 		if len(refused) > 0 {
 			t.Fatalf("the append did not block: %v", <-refused)
 		}
-		Lead{p}.Depose()
+		Leader{p}.Depose()
 		synctest.Wait()
 		if len(refused) == 0 {
 			t.Error("Depose did not release the blocked append")
 		}
-		close(goOn)
+		close(release)
 		for _, err := range []error{<-refused, <-taken.done} {
 			if !errors.Is(err, ErrNotLeader) {
 				t.Errorf("waiter got %v, want ErrNotLeader", err)
@@ -65,21 +65,21 @@ func TestDeposeEndsAppends(t *testing.T) {
 
 // TestNewEpochFailsOldWaiters makes a broker leader again as the only ISR member, which commits its whole log at once.
 // Waiters of the older epoch must still fail, or a coordinator would conclude that its leadership had continued.
-func TestNewEpochAnswersNobodyOfTheOld(t *testing.T) {
-	p := openAs(t, three(5, 0, 1, 2))
-	all, flushed := newTold(), newTold()
+func TestNewEpochFailsOldWaiters(t *testing.T) {
+	p := openAs(t, leaderOfThree(5, 0, 1, 2))
+	all, flushed := newWaiter(), newWaiter()
 	if _, err := p.Append(records(1), nil, all); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.AppendHere(records(1), nil, flushed); err != nil {
+	if _, err := p.AppendLocal(records(1), nil, flushed); err != nil {
 		t.Fatal(err)
 	}
 	if err := flushed.wait(t); err != nil {
 		t.Fatal(err)
 	}
-	again := three(7, 3, 1)
+	again := leaderOfThree(7, 3, 1)
 	again.MinISR = 1
-	p.step(Take{Role: again, End: 2, Flushed: 2, Now: noon}, nil)
+	p.step(RoleChanged{Role: again, End: 2, Flushed: 2, Now: noon}, nil)
 	if err := all.wait(t); !errors.Is(err, ErrNotLeader) || p.HighWatermark() != 2 {
 		t.Errorf("waiter got %v; the high watermark is %d", err, p.HighWatermark())
 	}

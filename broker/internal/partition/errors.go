@@ -13,7 +13,7 @@ var (
 	// ErrDeposed reports that this broker gave up leadership because its disk hangs, and does not know the new leader.
 	ErrDeposed = fmt.Errorf("%w: it resigned because its disk is unresponsive", ErrNotLeader)
 	// ErrNotEnoughReplicas reports that the ISR is smaller than min.insync.replicas. Nothing was appended.
-	ErrTooFew = errors.New("not enough in-sync replicas")
+	ErrNotEnoughReplicas = errors.New("not enough in-sync replicas")
 	// ErrFencedEpoch reports that the client has an older leader epoch and must refresh its metadata.
 	ErrFencedEpoch = errors.New("leader epoch is fenced")
 	// ErrUnknownEpoch reports that the client has a newer leader epoch than this broker.

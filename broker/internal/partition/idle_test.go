@@ -10,7 +10,7 @@ import (
 func TestIdleTimeIsNotLag(t *testing.T) {
 	const lag = 10 * time.Second
 	wake := noon.Add(time.Hour)
-	tick := func(d time.Duration) Event { return Tick{wake.Add(d), fit} }
+	tick := func(d time.Duration) Event { return Tick{wake.Add(d), eligible} }
 	cases := []struct {
 		name   string
 		events []Event
@@ -18,27 +18,27 @@ func TestIdleTimeIsNotLag(t *testing.T) {
 	}{
 		{"first write", []Event{tick(-time.Second), Appended{6}, tick(0)}, nil},
 		{"first write after the leader missed its ticks", []Event{Appended{6}, tick(0)}, nil},
-		{"partly acknowledged burst", []Event{Appended{6}, Appended{7}, fetched(1, 2, 1, 6, fit, wake), tick(0), tick(lag)}, nil},
-		{"partly acknowledged burst, after a tick", []Event{Appended{7}, tick(0), fetched(1, 2, 1, 6, fit, wake), tick(lag)}, nil},
+		{"partly acknowledged burst", []Event{Appended{6}, Appended{7}, fetched(1, 2, 1, 6, eligible, wake), tick(0), tick(lag)}, nil},
+		{"partly acknowledged burst, after a tick", []Event{Appended{7}, tick(0), fetched(1, 2, 1, 6, eligible, wake), tick(lag)}, nil},
 		{"only the full follower leaves", []Event{
-			Appended{6}, Fetched{Epoch: 1, Broker: 3, Life: 1, End: 5, Full: true, Fit: fit, Now: wake},
+			Appended{6}, Fetched{Epoch: 1, Broker: 3, BrokerEpoch: 1, End: 5, Full: true, Eligible: eligible, Now: wake},
 		}, []int32{1, 2}},
 		{"a follower that never acknowledges the write leaves", []Event{
-			Appended{6}, tick(0), fetched(1, 2, 1, 6, fit, wake), tick(lag), tick(lag + time.Second),
+			Appended{6}, tick(0), fetched(1, 2, 1, 6, eligible, wake), tick(lag), tick(lag + time.Second),
 		}, []int32{1, 2}},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			core := Core{Lag: lag}
-			core.Step(Take{Role: three(1, 1, 1, 2, 3), End: 5, Flushed: 5, Now: noon})
-			core.Step(fetched(1, 2, 1, 5, fit, noon))
-			core.Step(fetched(1, 3, 1, 5, fit, noon))
+			core.Step(RoleChanged{Role: leaderOfThree(1, 1, 1, 2, 3), End: 5, Flushed: 5, Now: noon})
+			core.Step(fetched(1, 2, 1, 5, eligible, noon))
+			core.Step(fetched(1, 3, 1, 5, eligible, noon))
 			var got []int32
 			for i, e := range c.events {
 				if got != nil {
 					t.Fatalf("event %d proposed ISR %v", i-1, got)
 				}
-				got = core.Step(e).Ask
+				got = core.Step(e).ProposeISR
 			}
 			if !slices.Equal(got, c.want) {
 				t.Errorf("proposed ISR %v, want %v", got, c.want)

@@ -71,7 +71,7 @@ func (p *Partition) replay(end batch.Offset, f func(batch.Batch) error) error {
 		if next <= at {
 			return fmt.Errorf("replay at offset %d of %d: %w: read returned no batches", at, end, engine.ErrCorrupt)
 		}
-		if err := each(buf, f); err != nil {
+		if err := forEachBatch(buf, f); err != nil {
 			return fmt.Errorf("replay from offset %d: %w", at, err)
 		}
 		at = next
@@ -79,7 +79,7 @@ func (p *Partition) replay(end batch.Offset, f func(batch.Batch) error) error {
 	return nil
 }
 
-func each(buf []byte, f func(batch.Batch) error) error {
+func forEachBatch(buf []byte, f func(batch.Batch) error) error {
 	for len(buf) > 0 {
 		b, err := batch.First(buf)
 		if err == nil {

@@ -13,22 +13,22 @@ import (
 
 // Partition is an open replica. It is safe for concurrent use. Leader and Follower add the role-specific operations.
 type Partition struct {
-	log  *engine.Log
-	role atomic.Pointer[Role] // mirrors core.role
-	high atomic.Int64         // mirrors core.high for lock-free reads
-	peer *Peers               // nil on a standalone broker
+	log   *engine.Log
+	role  atomic.Pointer[Role] // mirrors core.role
+	high  atomic.Int64         // mirrors core.high for lock-free reads
+	peers *Peers               // nil on a standalone broker
 
-	Traffic  Traffic
-	expected expected
-	gate     gate
+	Traffic       Traffic
+	verifications verifications
+	gate          appendGate
 
-	mu        sync.Mutex
-	core      Core
-	err       error // why waiters can no longer succeed; set once
-	waiters   waiters
-	sendable  batch.Offset // followers can read up to here, or up to the flushed end if that is higher
-	toldStart batch.Offset // the log start offset last announced to waiting followers
-	late      late
+	mu             sync.Mutex
+	core           Core
+	err            error // why waiters can no longer succeed; set once
+	waiters        waiters
+	sendable       batch.Offset // followers can read up to here, or up to the flushed end if that is higher
+	announcedStart batch.Offset // the log start offset last announced to waiting followers
+	stall          stallDetector
 }
 
 // Peers connects a partition to its cluster.
@@ -36,17 +36,17 @@ type Peers struct {
 	Lag time.Duration // how long a follower may lag before it leaves the ISR
 	// ProposeISR asks the controller to replace the ISR of a role (Kafka: AlterPartition). It must not block or call
 	// the Partition. The result is a new role or a call to Leader.ProposalFailed.
-	Ask func(p *Partition, was Role, isr []int32)
+	ProposeISR func(p *Partition, old Role, isr []int32)
 }
 
 // Open opens or creates the named log as a standalone partition, which this broker leads in the given epoch.
 func Open(e *engine.Engine, name string, epoch batch.Epoch, o engine.LogOptions) (*Partition, error) {
-	return OpenAs(e, name, Alone(epoch), o, nil)
+	return OpenAs(e, name, Standalone(epoch), o, nil)
 }
 
 // OpenAs opens or creates the named log as a replica with the given role.
 func OpenAs(e *engine.Engine, name string, r Role, o engine.LogOptions, peers *Peers) (*Partition, error) {
-	p := &Partition{peer: peers, waiters: waiters{readers: readers{}, followers: readers{}}}
+	p := &Partition{peers: peers, waiters: waiters{readers: readers{}, followers: readers{}}}
 	if peers != nil {
 		p.core.Lag = peers.Lag
 	}
@@ -57,7 +57,7 @@ func OpenAs(e *engine.Engine, name string, r Role, o engine.LogOptions, peers *P
 		return nil, fmt.Errorf("open partition %s: %w", name, err)
 	}
 	p.log = log
-	p.Take(r)
+	p.SetRole(r)
 	return p, nil
 }
 
@@ -73,27 +73,27 @@ func (o observer) Sendable(end batch.Offset) {
 	p := o.p
 	p.mu.Lock()
 	p.sendable = end
-	n := news{feed: p.waiters.followers.take(end)}
+	n := notifications{followers: p.waiters.followers.take(end)}
 	p.mu.Unlock()
-	n.tell(p)
+	n.deliver(p)
 }
 
 func (o observer) Failed(err error) { o.p.step(Failed{}, fmt.Errorf("%w: %w", engine.ErrFailed, err)) }
 
 // SetRole applies a role from the metadata. It ignores one that is older than the current role.
-func (p *Partition) Take(r Role) {
-	engine.ReplicaOf(p.log).Fence(r.Epoch) // first, so that no append of an older epoch can interleave
-	old, held := p.Role(), p.gate.now()    // read now, so that a transfer that starts in the new role stays paused
+func (p *Partition) SetRole(r Role) {
+	engine.ReplicaOf(p.log).Fence(r.Epoch)   // first, so that no append of an older epoch can interleave
+	old, pause := p.Role(), p.gate.current() // read now, so that a transfer that starts in the new role stays paused
 	high := engine.ReplicaOf(p.log).HighWatermark()
-	p.step(Take{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
+	p.step(RoleChanged{Role: r, End: p.log.EndOffset(), Flushed: p.log.FlushedEnd(), High: high, Now: time.Now()}, nil)
 	now := p.Role()
 	engine.ReplicaOf(p.log).Leads(now.Leads())
-	engine.ReplicaOf(p.log).Whole(now.whole())
+	engine.ReplicaOf(p.log).Whole(now.fullISR())
 	if now.inSync(now.Self) {
 		engine.ReplicaOf(p.log).Complete()
 	}
-	if now.Moved(old) {
-		p.gate.open(held)
+	if now.LeaderChanged(old) {
+		p.gate.resume(pause)
 	}
 }
 
@@ -101,31 +101,31 @@ func (p *Partition) Take(r Role) {
 func (p *Partition) step(e Event, err error) {
 	p.mu.Lock()
 	fx := p.core.Step(e)
-	n := p.waiters.after(fx)
+	n := p.waiters.collect(fx)
 	p.high.Store(int64(p.core.high)) // a truncation may lower it
-	if fx.Committed != batch.NoOffset && p.peer != nil {
+	if fx.Committed != batch.NoOffset && p.peers != nil {
 		engine.ReplicaOf(p.log).Committed(fx.Committed)
 	}
 	switch e.(type) {
-	case Take, Deposed:
+	case RoleChanged, Deposed:
 		now := p.core.Role()
 		p.role.Store(&now)
-		n.wake = append(n.wake, p.waiters.readers.take(never)...) // consumers may have to switch brokers
-	case Cut, Restarted:
+		n.wake = append(n.wake, p.waiters.readers.take(maxOffset)...) // consumers may have to switch brokers
+	case Truncated, Restarted:
 		p.sendable = 0
 	}
 	switch {
 	case fx.Resign:
-		n.err = p.core.role.Refusal()
+		n.err = p.core.role.NotLeaderError()
 	case fx.Fail:
 		n.err = err
 		p.err = cmp.Or(p.err, err)
 	}
 	role := p.core.role
 	p.mu.Unlock()
-	n.tell(p)
-	if fx.Ask != nil {
-		p.peer.Ask(p, role, fx.Ask)
+	n.deliver(p)
+	if fx.ProposeISR != nil {
+		p.peers.ProposeISR(p, role, fx.ProposeISR)
 	}
 }
 
@@ -138,7 +138,7 @@ func (p *Partition) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Ap
 
 // AppendLocal is Append with acks=1 semantics: w waits only for this broker's flush. The records are lost if this
 // broker is lost before they are replicated.
-func (p *Partition) AppendHere(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
+func (p *Partition) AppendLocal(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
 	return p.append(p.role.Load(), b, own, w, false)
 }
 
@@ -147,25 +147,25 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, a
 	switch {
 	case !r.Leads():
 		return engine.Appended{}, ErrNotLeader
-	case all && !r.Enough():
-		return engine.Appended{}, fmt.Errorf("%w: %d of %d", ErrTooFew, len(r.ISR), r.least())
+	case all && !r.HasMinISR():
+		return engine.Appended{}, fmt.Errorf("%w: %d of %d", ErrNotEnoughReplicas, len(r.ISR), r.effectiveMinISR())
 	}
-	if p.peer != nil {
+	if p.peers != nil {
 		if !p.gate.enter() {
-			return engine.Appended{}, ErrHeld
+			return engine.Appended{}, ErrTransferring
 		}
-		defer p.gate.leave()
+		defer p.gate.exit()
 	}
 	size := len(b) // the append takes ownership of b
 	a, err := p.log.Append(b, r.Epoch, own)
 	if err != nil {
-		return a, replaced(err)
+		return a, fencedAsNotLeader(err)
 	}
 	if !a.Duplicate {
 		p.Traffic.appended(a.Last+1-a.Base, size)
 	}
 	p.mu.Lock()
-	ready, lost := p.core.Counts(r.Epoch, a.Last+1, all)
+	ready, lost := p.core.AckStatus(r.Epoch, a.Last+1, all)
 	failed := p.err
 	if lost && failed == nil { // the other waiters have already been failed
 		failed = ErrNotLeader
@@ -174,11 +174,11 @@ func (p *Partition) append(r *Role, b batch.Batch, own engine.Owner, w Waiter, a
 		p.core.Step(Appended{a.Last + 1}) // has no effects: only a flush completes waiters
 	}
 	if w != nil && !ready && failed == nil {
-		q := &p.waiters.alone
+		q := &p.waiters.local
 		if all {
 			q = &p.waiters.committed
 		}
-		q.add(waiting{a.Last + 1, w})
+		q.add(pendingAppend{a.Last + 1, w})
 	}
 	p.mu.Unlock()
 	switch {
@@ -221,7 +221,7 @@ func (p *Partition) Err() error {
 }
 
 // CancelAwait unregisters r.
-func (p *Partition) Forget(r *Reader) {
+func (p *Partition) CancelAwait(r *Reader) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.waiters.readers, r)
@@ -247,9 +247,9 @@ func (p *Partition) Log() *engine.Log { return p.log }
 func (p *Partition) Close() {
 	p.mu.Lock()
 	p.err = cmp.Or(p.err, ErrClosed)
-	n := p.waiters.all()
+	n := p.waiters.takeAll()
 	n.err = p.err
 	p.mu.Unlock()
-	p.gate.open(p.gate.now()) // release appends that wait for a leadership transfer
-	n.tell(p)
+	p.gate.resume(p.gate.current()) // release appends that wait for a leadership transfer
+	n.deliver(p)
 }

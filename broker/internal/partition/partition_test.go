@@ -43,7 +43,7 @@ func openAs(t *testing.T, r Role) *Partition {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = e.Close() })
-	p, err := OpenAs(e, "p-0", r, engine.LogOptions{}, &Peers{Lag: time.Hour, Ask: func(*Partition, Role, []int32) {}})
+	p, err := OpenAs(e, "p-0", r, engine.LogOptions{}, &Peers{Lag: time.Hour, ProposeISR: func(*Partition, Role, []int32) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,19 +80,19 @@ func records(n int) batch.Batch {
 }
 
 // countingWaiter is a Waiter that counts its completions.
-type told struct {
+type countingWaiter struct {
 	n    atomic.Int32
 	done chan error
 }
 
-func newTold() *told { return &told{done: make(chan error, 10)} }
+func newWaiter() *countingWaiter { return &countingWaiter{done: make(chan error, 10)} }
 
-func (w *told) Done(err error) {
+func (w *countingWaiter) Done(err error) {
 	w.n.Add(1)
 	w.done <- err
 }
 
-func (w *told) wait(t *testing.T) error {
+func (w *countingWaiter) wait(t *testing.T) error {
 	t.Helper()
 	select {
 	case err := <-w.done:
@@ -107,7 +107,7 @@ func TestNothingIsAcknowledgedOrReadBeforeItIsFlushed(t *testing.T) {
 	d := &slowDisk{}
 	_, p := open(t, d.fs())
 	d.held.Lock()
-	w, r := newTold(), NewReader()
+	w, r := newWaiter(), NewReader()
 	at, err := p.Append(records(3), nil, w)
 	if err != nil || at.Base != 0 || at.Last != 2 {
 		t.Fatal(at, err)
@@ -129,7 +129,7 @@ func TestNothingIsAcknowledgedOrReadBeforeItIsFlushed(t *testing.T) {
 	if p.HighWatermark() != 3 || p.Await(r, 2) || !p.Await(r, 3) {
 		t.Errorf("high watermark %d", p.HighWatermark())
 	}
-	p.Forget(r)
+	p.CancelAwait(r)
 	span, err := p.Read(0, p.HighWatermark(), 1<<20)
 	if err != nil || span.Size() == 0 || span.Next() != 3 {
 		t.Errorf("%d bytes to %d, %v", span.Size(), span.Next(), err)
@@ -141,9 +141,9 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 	d := &slowDisk{}
 	_, p := open(t, d.fs())
 	d.held.Lock()
-	var all []*told
+	var all []*countingWaiter
 	for range 5 {
-		w := newTold()
+		w := newWaiter()
 		if _, err := p.Append(records(1), nil, w); err != nil {
 			t.Fatal(err)
 		}
@@ -163,23 +163,23 @@ func TestFailedDiskFailsAllWaiters(t *testing.T) {
 		t.Errorf("P3: err %v, high watermark %d", p.Err(), p.HighWatermark())
 	}
 	d.broken.Store(false)
-	if _, err := p.Append(records(1), nil, newTold()); !errors.Is(err, engine.ErrFailed) {
+	if _, err := p.Append(records(1), nil, newWaiter()); !errors.Is(err, engine.ErrFailed) {
 		t.Errorf("append after the failure: %v", err)
 	}
 }
 
 // TestWaitFailsWithDisk checks that a leader that waits for commits, as in Settle, gets the error of a failed disk.
-func TestWaitEndsWithTheDisk(t *testing.T) {
+func TestWaitFailsWithDisk(t *testing.T) {
 	d := new(slowDisk)
 	_, p := open(t, d.fs())
 	d.held.Lock() // the disk must not fail before the append: the engine syncs a new file in the background
-	_, err := p.Append(records(1), nil, newTold())
+	_, err := p.Append(records(1), nil, newWaiter())
 	d.broken.Store(true)
 	d.held.Unlock()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := (Lead{p}).until(t.Context(), func() bool { return false }, (*Role).Leads); !errors.Is(err, errBroken) {
+	if err := (Leader{p}).waitUntil(t.Context(), func() bool { return false }, (*Role).Leads); !errors.Is(err, errBroken) {
 		t.Error(err)
 	}
 }
@@ -189,14 +189,14 @@ func TestDepose(t *testing.T) {
 	d := new(slowDisk)
 	_, p := open(t, d.fs())
 	d.held.Lock()
-	all, here, log := newTold(), newTold(), NewFuture()
+	all, here, log := newWaiter(), newWaiter(), NewFuture()
 	if _, err := p.Append(records(1), nil, all); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.AppendHere(records(1), nil, here); err != nil {
+	if _, err := p.AppendLocal(records(1), nil, here); err != nil {
 		t.Fatal(err)
 	}
-	term, _ := (Lead{p}).Term()
+	term, _ := (Leader{p}).Leadership()
 	if _, err := term.Append(records(1), nil, log); err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestDepose(t *testing.T) {
 	if !p.Await(r, p.HighWatermark()) {
 		t.Fatal("Await did not register the reader")
 	}
-	Lead{p}.Depose()
+	Leader{p}.Depose()
 	<-r.C
 	for _, err := range []error{<-all.done, <-here.done, log.Wait(t.Context()), term.Settle(t.Context())} {
 		if !errors.Is(err, ErrNotLeader) {
@@ -212,17 +212,17 @@ func TestDepose(t *testing.T) {
 		}
 	}
 	refused := func(when string) {
-		if _, err := p.Append(records(1), nil, nil); !errors.Is(err, ErrNotLeader) || !p.Role().Deposed || !term.Over() {
+		if _, err := p.Append(records(1), nil, nil); !errors.Is(err, ErrNotLeader) || !p.Role().Deposed || !term.Ended() {
 			t.Errorf("%s: %v, %+v", when, err, p.Role())
 		}
 	}
 	refused("deposed")
-	same := Alone(3)
-	same.Version++
-	p.Take(same) // metadata from before it was deposed
+	same := Standalone(3)
+	same.PartitionEpoch++
+	p.SetRole(same) // metadata from before it was deposed
 	refused("after stale metadata")
 	d.held.Unlock()
-	p.Take(Alone(4))
+	p.SetRole(Standalone(4))
 	if err := p.Write(t.Context(), records(1)); err != nil || p.Role().Deposed {
 		t.Errorf("when it leads again: %v", err)
 	}
@@ -231,11 +231,11 @@ func TestDepose(t *testing.T) {
 	}
 }
 
-func TestCloseTellsWaiters(t *testing.T) {
+func TestCloseFailsWaiters(t *testing.T) {
 	d := &slowDisk{}
 	_, p := open(t, d.fs())
 	d.held.Lock()
-	w, r := newTold(), NewReader()
+	w, r := newWaiter(), NewReader()
 	if _, err := p.Append(records(1), nil, w); err != nil {
 		t.Fatal(err)
 	}
@@ -251,7 +251,7 @@ func TestCloseTellsWaiters(t *testing.T) {
 	}
 }
 
-func TestDuplicateWaitsForTheFirstCopy(t *testing.T) {
+func TestDuplicateWaitsForOriginal(t *testing.T) {
 	d := &slowDisk{}
 	_, p := open(t, d.fs())
 	b := func() batch.Batch {
@@ -260,7 +260,7 @@ func TestDuplicateWaitsForTheFirstCopy(t *testing.T) {
 		return b.Batch()
 	}
 	d.held.Lock()
-	first, second := newTold(), newTold()
+	first, second := newWaiter(), newWaiter()
 	if _, err := p.Append(b(), nil, first); err != nil {
 		t.Fatal(err)
 	}
@@ -275,20 +275,20 @@ func TestDuplicateWaitsForTheFirstCopy(t *testing.T) {
 	if err := errors.Join(first.wait(t), second.wait(t)); err != nil {
 		t.Error(err)
 	}
-	third := newTold()
+	third := newWaiter()
 	if at, err := p.Append(b(), nil, third); err != nil || !at.Duplicate || third.wait(t) != nil {
 		t.Errorf("a late duplicate: %+v, %v", at, err)
 	}
 }
 
 // TestConcurrentWaiters checks that each concurrent append completes only after its records are committed.
-func TestWaitersAreToldOnceAndInTime(t *testing.T) {
+func TestConcurrentWaiters(t *testing.T) {
 	_, p := open(t, disk.NewMem())
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
 			for range 100 {
-				w := newTold()
+				w := newWaiter()
 				at, err := p.Append(records(2), nil, w)
 				if err != nil {
 					t.Error(err)

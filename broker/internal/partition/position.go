@@ -19,13 +19,13 @@ type History interface {
 
 // Position is a follower's fetch position.
 type Position struct {
-	Broker int32
-	Life   int64
-	Epoch  batch.Epoch  // leader epoch in which it follows
-	Last   batch.Epoch  // leader epoch of its last record, or NoEpoch if the log is empty
-	End    batch.Offset // its flushed end
-	Start  batch.Offset // its log start offset
-	Full   bool         // it is out of disk space
+	Broker      int32
+	BrokerEpoch int64
+	Epoch       batch.Epoch  // leader epoch in which it follows
+	LastEpoch   batch.Epoch  // leader epoch of its last record, or NoEpoch if the log is empty
+	End         batch.Offset // its flushed end
+	Start       batch.Offset // its log start offset
+	Full        bool         // it is out of disk space
 }
 
 // Diverged tells a follower where to truncate (Kafka: diverging epoch). Epoch is the leader's largest epoch up to the
@@ -42,36 +42,36 @@ func (r *Role) Position(log History) Position {
 	if epoch, _, ok := log.EpochEnd(1<<31 - 1); ok && end > log.StartOffset() {
 		last = epoch
 	}
-	return Position{Broker: r.Self, Epoch: r.Epoch, Last: last, End: end}
+	return Position{Broker: r.Self, Epoch: r.Epoch, LastEpoch: last, End: end}
 }
 
 // ValidateFetch checks that a follower can continue from its position. If its log diverges from the leader's, it
 // returns where. The errors are in Kafka's order: ErrFencedEpoch, ErrUnknownEpoch (the follower has newer metadata, or
 // this leader does not know yet where the previous epoch ends), ErrNotLeader, engine.ErrOffsetOutOfRange.
-func (r *Role) Meet(log History, f Position) (*Diverged, error) {
+func (r *Role) ValidateFetch(log History, f Position) (*Diverged, error) {
 	if err := r.CheckEpoch(f.Epoch); err != nil {
 		return nil, err
 	}
 	if !r.Leads() {
 		return nil, ErrNotLeader
 	}
-	if !slices.Contains(r.Brokers, f.Broker) {
+	if !slices.Contains(r.Replicas, f.Broker) {
 		return nil, fmt.Errorf("%w: broker %d is not a replica in this broker's metadata", ErrUnknownEpoch, f.Broker)
 	}
 	// Records of the current epoch come from this leader, flushed or not. It may count an acknowledgement of them at any
 	// moment, so it must never have them truncated.
-	if own := f.Last == r.Epoch && f.End <= log.EndOffset(); !own && f.Last != batch.NoEpoch {
-		wet := log.FlushedEnd() < log.EndOffset() // read first: the flush may finish at any moment
-		epoch, end, ok := log.EpochEnd(f.Last)
-		if ok && (epoch < f.Last || end < f.End) {
-			if newest, _, _ := log.EpochEnd(math.MaxInt32); wet && epoch == newest && epoch < r.Epoch {
+	if own := f.LastEpoch == r.Epoch && f.End <= log.EndOffset(); !own && f.LastEpoch != batch.NoEpoch {
+		flushing := log.FlushedEnd() < log.EndOffset() // read first: the flush may finish at any moment
+		epoch, end, ok := log.EpochEnd(f.LastEpoch)
+		if ok && (epoch < f.LastEpoch || end < f.End) {
+			if newest, _, _ := log.EpochEnd(math.MaxInt32); flushing && epoch == newest && epoch < r.Epoch {
 				return nil, fmt.Errorf("%w: the leader is still flushing records of the previous epoch", ErrUnknownEpoch)
 			}
 			return &Diverged{epoch, end}, nil
 		}
 	}
 	// A follower whose records all lie below the leader's log start cannot be compared, and may have diverged.
-	if start, end := log.StartOffset(), log.EndOffset(); f.End < start || f.End == start && f.Last != batch.NoEpoch || f.End > end {
+	if start, end := log.StartOffset(), log.EndOffset(); f.End < start || f.End == start && f.LastEpoch != batch.NoEpoch || f.End > end {
 		return nil, fmt.Errorf("%w: fetch offset %d, leader's log [%d, %d)", engine.ErrOffsetOutOfRange, f.End, start, end)
 	}
 	return nil, nil
@@ -80,7 +80,7 @@ func (r *Role) Meet(log History, f Position) (*Diverged, error) {
 // MustRestart reports whether a follower that got an out-of-range error must restart its log at the leader's log start
 // offset. If its log has grown past that offset since the fetch, it must not: the leader may have counted those records
 // and acknowledged them to producers.
-func Outrun(log History, start batch.Offset) bool {
+func MustRestart(log History, start batch.Offset) bool {
 	end := log.EndOffset()
 	return end <= start || end == log.StartOffset()
 }
@@ -90,13 +90,13 @@ func Outrun(log History, start batch.Offset) bool {
 // the leader cannot tell where. After an unclean election they may also diverge below the follower's log start or below
 // cleaned. The leader then has older records that the follower has deleted, some in favor of records that it must now
 // truncate.
-func (d Diverged) Keeps(log History, start, cleaned batch.Offset) bool {
-	return d.End > start && d.End >= log.StartOffset() && d.Cut(log) >= cleaned
+func (d Diverged) CanTruncate(log History, start, cleaned batch.Offset) bool {
+	return d.End > start && d.End >= log.StartOffset() && d.TruncationOffset(log) >= cleaned
 }
 
 // TruncationOffset returns the follower's new log end offset. If the leader knows only an older epoch, the next fetch
 // checks the remaining log again (KIP-279).
-func (d Diverged) Cut(log History) batch.Offset {
+func (d Diverged) TruncationOffset(log History) batch.Offset {
 	to := min(d.End, log.EndOffset())
 	if _, end, ok := log.EpochEnd(d.Epoch); ok {
 		to = min(to, end)
@@ -106,13 +106,13 @@ func (d Diverged) Cut(log History) batch.Offset {
 
 // CheckEpoch compares a client's leader epoch with the role's (KIP-320). NoEpoch skips the check. Errors:
 // ErrFencedEpoch, ErrUnknownEpoch.
-func (r *Role) CheckEpoch(theirs batch.Epoch) error {
+func (r *Role) CheckEpoch(epoch batch.Epoch) error {
 	switch {
-	case theirs == batch.NoEpoch || theirs == r.Epoch:
+	case epoch == batch.NoEpoch || epoch == r.Epoch:
 		return nil
-	case theirs < r.Epoch:
-		return fmt.Errorf("%w: request has epoch %d, current epoch is %d", ErrFencedEpoch, theirs, r.Epoch)
+	case epoch < r.Epoch:
+		return fmt.Errorf("%w: request has epoch %d, current epoch is %d", ErrFencedEpoch, epoch, r.Epoch)
 	default:
-		return fmt.Errorf("%w: request has epoch %d, current epoch is %d", ErrUnknownEpoch, theirs, r.Epoch)
+		return fmt.Errorf("%w: request has epoch %d, current epoch is %d", ErrUnknownEpoch, epoch, r.Epoch)
 	}
 }

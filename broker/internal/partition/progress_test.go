@@ -50,9 +50,9 @@ func (failedLog) EpochEnd(batch.Epoch) (batch.Epoch, batch.Offset, bool) { retur
 // TestFollowerAheadOfTheFlush: a leader never has a follower truncate records that it sent in its current epoch.
 func TestFollowerAheadOfTheFlush(t *testing.T) {
 	t.Parallel()
-	r := Role{Self: 1, Leader: 1, Epoch: 3, Brokers: []int32{1, 2}}
+	r := Role{Self: 1, Leader: 1, Epoch: 3, Replicas: []int32{1, 2}}
 	for end, diverges := range map[batch.Offset]bool{5: false, 8: false, 9: true} {
-		got, err := r.Meet(failedLog{}, Position{Broker: 2, Epoch: 3, Last: 3, End: end})
+		got, err := r.ValidateFetch(failedLog{}, Position{Broker: 2, Epoch: 3, LastEpoch: 3, End: end})
 		if err != nil || (got != nil) != diverges {
 			t.Errorf("a follower at %d: %+v, %v", end, got, err)
 		}

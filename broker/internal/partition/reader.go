@@ -10,8 +10,8 @@ import (
 type Reader struct {
 	C chan struct{}
 
-	mu   sync.Mutex
-	more []*Partition // only for a follower's Reader
+	mu    sync.Mutex
+	ready []*Partition // only for a follower's Reader
 }
 
 // NewReader returns a Reader that is not registered with any partition.
@@ -26,20 +26,20 @@ func (r *Reader) Wake() {
 }
 
 // markReady queues a partition that has records to send, and wakes the Reader.
-func (r *Reader) feed(p *Partition) {
+func (r *Reader) markReady(p *Partition) {
 	r.mu.Lock()
-	r.more = append(r.more, p)
+	r.ready = append(r.ready, p)
 	r.mu.Unlock()
 	r.Wake()
 }
 
 // TakeReady dequeues up to n partitions that have records for a follower, oldest first.
-func (r *Reader) More(n int) []*Partition {
+func (r *Reader) TakeReady(n int) []*Partition {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	n = min(n, len(r.more))
-	out := r.more[:n:n]
-	r.more = r.more[n:]
+	n = min(n, len(r.ready))
+	out := r.ready[:n:n]
+	r.ready = r.ready[n:]
 	return out
 }
 
@@ -59,7 +59,7 @@ func (rs readers) take(end batch.Offset) []*Reader {
 }
 
 // maxOffset is above every offset that a Reader can wait for.
-const never batch.Offset = 1 << 62
+const maxOffset batch.Offset = 1 << 62
 
 // RoleChangeOnly is the offset for a Reader that waits only for a role change, a failure or Close.
-const NoMore = never - 1
+const RoleChangeOnly = maxOffset - 1

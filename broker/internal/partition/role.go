@@ -8,13 +8,13 @@ import (
 
 // Role is a partition's state in the metadata, from one broker's point of view. It is immutable.
 type Role struct {
-	Self    int32
-	Leader  int32       // -1 if the partition has no leader
-	Epoch   batch.Epoch // leader epoch
-	Version int32       // incremented by every change
-	Brokers []int32
-	ISR     []int32
-	MinISR  int // min.insync.replicas; capped at len(Replicas)
+	Self           int32
+	Leader         int32       // -1 if the partition has no leader
+	Epoch          batch.Epoch // leader epoch
+	PartitionEpoch int32       // incremented by every change
+	Replicas       []int32
+	ISR            []int32
+	MinISR         int // min.insync.replicas; capped at len(Replicas)
 
 	Deposed bool // the metadata names this broker as leader, but it has resigned and Leader is -1
 }
@@ -23,15 +23,15 @@ type Role struct {
 func (r *Role) depose() { r.Leader, r.Deposed = -1, true }
 
 // Standalone returns the role of a broker that is not in a cluster.
-func Alone(epoch batch.Epoch) Role {
-	return Role{Epoch: epoch, Brokers: []int32{0}, ISR: []int32{0}, MinISR: 1}
+func Standalone(epoch batch.Epoch) Role {
+	return Role{Epoch: epoch, Replicas: []int32{0}, ISR: []int32{0}, MinISR: 1}
 }
 
 // Leads reports whether this broker is the leader.
 func (r *Role) Leads() bool { return r.Leader == r.Self }
 
 // NotLeaderError returns the error with which a non-leader rejects a leader's operations.
-func (r *Role) Refusal() error {
+func (r *Role) NotLeaderError() error {
 	if r.Deposed {
 		return ErrDeposed
 	}
@@ -43,22 +43,22 @@ func (r *Role) Follows() bool { return r.Leader >= 0 && r.Leader != r.Self }
 
 // LeaderChanged reports whether the leader or its epoch differs from old's. If so, fetch responses for old must not be
 // applied once r is set.
-func (r *Role) Moved(was *Role) bool { return r.Epoch != was.Epoch || r.Leader != was.Leader }
+func (r *Role) LeaderChanged(old *Role) bool { return r.Epoch != old.Epoch || r.Leader != old.Leader }
 
 // newer reports whether r supersedes o. MinISR may change without a new partition epoch.
 func (r *Role) newer(o *Role) bool {
-	return r.Epoch > o.Epoch || r.Epoch == o.Epoch && (r.Version > o.Version || r.Version == o.Version && r.MinISR != o.MinISR)
+	return r.Epoch > o.Epoch || r.Epoch == o.Epoch && (r.PartitionEpoch > o.PartitionEpoch || r.PartitionEpoch == o.PartitionEpoch && r.MinISR != o.MinISR)
 }
 
 // effectiveMinISR returns MinISR, limited to between 1 and the replication factor.
-func (r *Role) least() int { return min(max(r.MinISR, 1), len(r.Brokers)) }
+func (r *Role) effectiveMinISR() int { return min(max(r.MinISR, 1), len(r.Replicas)) }
 
 // HasMinISR reports whether the ISR is large enough to commit records.
-func (r *Role) Enough() bool { return len(r.ISR) >= r.least() }
+func (r *Role) HasMinISR() bool { return len(r.ISR) >= r.effectiveMinISR() }
 
 // fullISR reports whether all replicas are in the ISR.
-func (r *Role) whole() bool {
-	return !slices.ContainsFunc(r.Brokers, func(b int32) bool { return !r.inSync(b) })
+func (r *Role) fullISR() bool {
+	return !slices.ContainsFunc(r.Replicas, func(b int32) bool { return !r.inSync(b) })
 }
 
 func (r *Role) inSync(broker int32) bool { return slices.Contains(r.ISR, broker) }

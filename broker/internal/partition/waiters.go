@@ -12,16 +12,16 @@ type Waiter interface {
 	Done(err error)
 }
 
-type waiting struct {
+type pendingAppend struct {
 	until  batch.Offset
 	waiter Waiter
 }
 
 // waitQueue holds pending appends, sorted by end offset.
-type queue []waiting
+type waitQueue []pendingAppend
 
 // add inserts a waiter. That is nearly always at the end, but concurrent appends may arrive out of order.
-func (q *queue) add(w waiting) {
+func (q *waitQueue) add(w pendingAppend) {
 	i := len(*q)
 	for i > 0 && (*q)[i-1].until > w.until {
 		i--
@@ -30,8 +30,8 @@ func (q *queue) add(w waiting) {
 }
 
 // take removes and returns the waiters at or below end.
-func (q *queue) take(end batch.Offset) []waiting {
-	n, _ := slices.BinarySearchFunc(*q, end+1, func(w waiting, o batch.Offset) int { return int(w.until - o) })
+func (q *waitQueue) take(end batch.Offset) []pendingAppend {
+	n, _ := slices.BinarySearchFunc(*q, end+1, func(w pendingAppend, o batch.Offset) int { return int(w.until - o) })
 	if n == 0 {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (q *queue) take(end batch.Offset) []waiting {
 }
 
 // takeAll removes and returns all waiters.
-func (q *queue) all() []waiting {
+func (q *waitQueue) takeAll() []pendingAppend {
 	all := *q
 	*q = nil
 	return all
@@ -49,61 +49,61 @@ func (q *queue) all() []waiting {
 
 // waiters holds everything that waits on a partition. Partition.mu guards it.
 type waiters struct {
-	committed queue   // acks=all
-	alone     queue   // acks=1
-	readers   readers // wait for committed records
-	followers readers // wait for sendable records; on a follower, for flushed ones
+	committed waitQueue // acks=all
+	local     waitQueue // acks=1
+	readers   readers   // wait for committed records
+	followers readers   // wait for sendable records; on a follower, for flushed ones
 }
 
 // notifications are collected under the lock and delivered after it is released.
-type news struct {
-	done   []waiting // complete with success
-	failed []waiting // complete with err
-	err    error
-	wake   []*Reader
-	feed   []*Reader // followers' readers
+type notifications struct {
+	done      []pendingAppend // complete with success
+	failed    []pendingAppend // complete with err
+	err       error
+	wake      []*Reader
+	followers []*Reader // followers' readers
 }
 
 // collect removes the waiters that the effects of a step complete.
-func (w *waiters) after(fx Effects) (n news) {
+func (w *waiters) collect(fx Effects) (n notifications) {
 	if fx.Fail {
-		return w.all()
+		return w.takeAll()
 	}
 	if fx.Resign { // first, because what the same step commits belongs to a later epoch than theirs (P6)
-		n.failed = append(w.committed.all(), w.alone.all()...)
-		n.feed = w.followers.take(never)
+		n.failed = append(w.committed.takeAll(), w.local.takeAll()...)
+		n.followers = w.followers.take(maxOffset)
 	}
 	if fx.Committed != batch.NoOffset {
 		n.done = w.committed.take(fx.Committed)
 		n.wake = w.readers.take(fx.Committed)
 	}
-	if fx.Alone != batch.NoOffset {
-		n.done = append(n.done, w.alone.take(fx.Alone)...)
+	if fx.LocalAck != batch.NoOffset {
+		n.done = append(n.done, w.local.take(fx.LocalAck)...)
 	}
 	if fx.Flushed != batch.NoOffset {
-		n.feed = w.followers.take(fx.Flushed)
+		n.followers = w.followers.take(fx.Flushed)
 	}
 	return n
 }
 
 // takeAll removes all waiters, to fail them.
-func (w *waiters) all() news {
-	return news{failed: append(w.committed.all(), w.alone.all()...), wake: w.readers.take(never), feed: w.followers.take(never)}
+func (w *waiters) takeAll() notifications {
+	return notifications{failed: append(w.committed.takeAll(), w.local.takeAll()...), wake: w.readers.take(maxOffset), followers: w.followers.take(maxOffset)}
 }
 
 // deliver notifies the waiters. The caller must not hold a lock.
-func (n *news) tell(p *Partition) {
-	tell(n.done, nil)
-	tell(n.failed, n.err)
+func (n *notifications) deliver(p *Partition) {
+	complete(n.done, nil)
+	complete(n.failed, n.err)
 	for _, r := range n.wake {
 		r.Wake()
 	}
-	for _, r := range n.feed {
-		r.feed(p)
+	for _, r := range n.followers {
+		r.markReady(p)
 	}
 }
 
-func tell(ws []waiting, err error) {
+func complete(ws []pendingAppend, err error) {
 	for _, w := range ws {
 		w.waiter.Done(err)
 	}

@@ -46,7 +46,7 @@ func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int3
 	if before < ToHighWatermark || to > high {
 		return -1, fmt.Errorf("%w: %d; the partition ends at %d", ErrOffset, before, high)
 	}
-	if err := (partitions.Lead{Partition: p}).Trim(to); err != nil {
+	if err := (partitions.Leader{Partition: p}).Trim(to); err != nil {
 		return -1, err
 	}
 	return k.trimmed(ctx, p, to)
@@ -60,7 +60,7 @@ func (k *Keeper) trimmed(ctx context.Context, p *partitions.Partition, to batch.
 	clock := time.NewTicker(5 * time.Millisecond)
 	defer clock.Stop()
 	for {
-		if low := (partitions.Lead{Partition: p}).Low(k.store.Image().Fit); low >= to {
+		if low := (partitions.Leader{Partition: p}).LowWatermark(k.store.Image().Fit); low >= to {
 			return int64(low), nil
 		}
 		if !p.Role().Leads() {

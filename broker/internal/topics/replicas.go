@@ -49,7 +49,7 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 	}
 	at := control.Partition{Topic: t.ID, Index: int32(n)}
 	role := partition.Role{
-		Self: r.Node, Leader: to.Leader, Epoch: to.Epoch, Version: to.Version, Brokers: to.Brokers, ISR: to.ISR,
+		Self: r.Node, Leader: to.Leader, Epoch: to.Epoch, PartitionEpoch: to.Version, Replicas: to.Brokers, ISR: to.ISR,
 		MinISR: control.Least(to, MinISR(r.live.View(), t.Topic)),
 	}
 	if to.Leader == meta.NoBroker && errors.Is(was.err, engine.ErrCorrupt) {
@@ -64,14 +64,14 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 		moved = true
 		r.logRole(was.p, &unopened, &role)
 	} else {
-		if moved = role.Moved(was.p.Role()); moved && !r.Leave(was.p, r.free) { // whoever it was copied from: nothing of an older epoch may come now
+		if moved = role.LeaderChanged(was.p.Role()); moved && !r.Leave(was.p, r.free) { // whoever it was copied from: nothing of an older epoch may come now
 			was.err = errBeingCut
 			return was, false, nil
 		}
 		was.err = nil
 		r.catalog.Changes.note(was.p.Role(), &role)
 		r.logRole(was.p, was.p.Role(), &role)
-		was.p.Take(role)
+		was.p.SetRole(role)
 	}
 	if moved && role.Follows() {
 		r.Follow(was.p, Copied{at, to.Leader, r.anew(t, was.p, to)})
@@ -92,7 +92,7 @@ func (r *replicas) anew(t *Topic, p *partition.Partition, to meta.Replicas) bool
 	case !t.options.Compact || log.StartOffset() == log.EndOffset():
 		return false
 	default:
-		half, with := partition.Copy{Partition: p}.Half()
+		half, with := partition.Follower{Partition: p}.InitialSync()
 		return !with && (half || slices.Contains(to.Adding, r.Node))
 	}
 }
@@ -115,8 +115,8 @@ func (r *replicas) open(t *Topic, n int, at control.Partition, role partition.Ro
 	o := t.options
 	o.Earlier = r.catalog.view.Load().byName.Len() == 0
 	name := logName(t.Name, n)
-	peers := &partition.Peers{Lag: r.Lag, Ask: func(p *partition.Partition, was partition.Role, isr []int32) {
-		r.Propose(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.Version, ISR: isr}, partition.Lead{Partition: p}.Refused)
+	peers := &partition.Peers{Lag: r.Lag, ProposeISR: func(p *partition.Partition, was partition.Role, isr []int32) {
+		r.Propose(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.PartitionEpoch, ISR: isr}, partition.Leader{Partition: p}.ProposalFailed)
 	}}
 	p, err := partition.OpenAs(r.engine, name, role, o, peers)
 	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && !r.counts(t.Replicas[n]) {

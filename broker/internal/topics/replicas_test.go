@@ -102,7 +102,7 @@ func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 		return p
 	}
 	p := next("there is nothing yet", false, meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placed{Replicas: at})...)
-	if err := (partition.Copy{Partition: p}).Receive(0, keyed(), nil); err != nil {
+	if err := (partition.Follower{Partition: p}).Receive(0, keyed(), nil); err != nil {
 		t.Fatal(err)
 	}
 	next("another one leads", true) // and nothing does so here
@@ -110,7 +110,7 @@ func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 	next("it is in sync", false)
 	at.ISR = other
 	next("it was", false)
-	if err := (partition.Copy{Partition: p}).Restart(at.Epoch, 5, nil); err != nil {
+	if err := (partition.Follower{Partition: p}).Restart(at.Epoch, 5, nil); err != nil {
 		t.Fatal(err)
 	}
 	next("it is empty", false)
@@ -146,7 +146,7 @@ func TestHalfACopyOverARestart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := (partition.Copy{Partition: p}).Receive(0, keyed(), nil); err != nil {
+			if err := (partition.Follower{Partition: p}).Receive(0, keyed(), nil); err != nil {
 				t.Fatal(err)
 			}
 			if x.synced {

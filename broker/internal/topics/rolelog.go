@@ -13,7 +13,7 @@ import (
 // leader changes. Only the leader logs ISR changes, so a cluster's logs have each of them once.
 func (r *replicas) logRole(p *partition.Partition, was, now *partition.Role) {
 	name := p.Log().Name()
-	if now.Moved(was) && (now.Epoch > was.Epoch || !was.Deposed) {
+	if now.LeaderChanged(was) && (now.Epoch > was.Epoch || !was.Deposed) {
 		message := "became follower"
 		if now.Leads() {
 			message = "became leader"
@@ -29,7 +29,7 @@ func (r *replicas) logRole(p *partition.Partition, was, now *partition.Role) {
 	var left, joined []string
 	for _, b := range was.ISR {
 		if !slices.Contains(now.ISR, b) {
-			why := removalReason(r.store.Image().Registered[b], partition.Lead{Partition: p}.Removal(b), slices.Contains(now.Brokers, b))
+			why := removalReason(r.store.Image().Registered[b], partition.Leader{Partition: p}.RemovalReason(b), slices.Contains(now.Replicas, b))
 			left = append(left, fmt.Sprintf("broker %d %s", b, why))
 		}
 	}
@@ -55,7 +55,7 @@ func (r *replicas) logRole(p *partition.Partition, was, now *partition.Role) {
 var unopened = partition.Role{Leader: meta.NoBroker, Epoch: -1}
 
 // removalReason says why a broker left an ISR. b is nil if the broker is not registered.
-func removalReason(b *meta.Broker, proposed partition.Removal, assigned bool) string {
+func removalReason(b *meta.Broker, proposed partition.RemovalReason, assigned bool) string {
 	switch {
 	case !assigned:
 		return "was removed by a reassignment"

@@ -109,11 +109,11 @@ func (u *upkeep) tick(now time.Time) {
 			if s.p == nil {
 				continue
 			}
-			lead := partition.Lead{Partition: s.p}
+			lead := partition.Leader{Partition: s.p}
 			if s.p.Role().Leads() {
 				lead.Tick(now, fit)
 			}
-			if by := lead.Late(now); by != nil {
+			if by := lead.StalledBy(now); by != nil {
 				late.add(logName(t.Name, n), by)
 			}
 		}

@@ -19,7 +19,7 @@ func (c *Catalog) Yield(ctx context.Context, all []control.Term) []bool {
 	ready := make([]bool, len(all))
 	_ = each(len(all), len(all), func(i int) error {
 		t, p := c.find(all[i].Partition)
-		ready[i] = p != nil && (t.Internal || partition.Lead{Partition: p}.Yield(ctx, all[i].Epoch, all[i].Until) == nil) // the brokers wait for all replicas of their own topics anyway
+		ready[i] = p != nil && (t.Internal || partition.Leader{Partition: p}.PrepareTransfer(ctx, all[i].Epoch, all[i].Until) == nil) // the brokers wait for all replicas of their own topics anyway
 		return nil
 	})
 	return ready
@@ -35,7 +35,7 @@ func (c *Catalog) Takes(at control.Partition) bool {
 func (c *Catalog) Resume(all []control.Term) {
 	for _, at := range all {
 		if _, p := c.find(at.Partition); p != nil && p.Epoch() == at.Epoch {
-			partition.Lead{Partition: p}.Resume()
+			partition.Leader{Partition: p}.AbortTransfer()
 		}
 	}
 }
@@ -45,7 +45,7 @@ func (c *Catalog) Depose() {
 	for _, t := range c.All() {
 		for _, s := range t.slots {
 			if s.p != nil {
-				partition.Lead{Partition: s.p}.Depose()
+				partition.Leader{Partition: s.p}.Depose()
 			}
 		}
 	}

@@ -7,21 +7,21 @@ import (
 )
 
 // TestStalledBy checks that a replica is reported after stallThreshold, and for as long as it holds back commits.
-func TestLate(t *testing.T) {
-	p := openAs(t, three(1, 0, 1, 2, 3))
+func TestStalledBy(t *testing.T) {
+	p := openAs(t, leaderOfThree(1, 0, 1, 2, 3))
 	has := func(broker int32, records int) {
 		t.Helper()
-		at := Position{Broker: broker, Epoch: 1, Last: -1}
+		at := Position{Broker: broker, Epoch: 1, LastEpoch: -1}
 		if at.End = 0; records > 0 {
-			at.Last, at.End = 1, p.log.EndOffset()
+			at.LastEpoch, at.End = 1, p.log.EndOffset()
 		}
-		if _, err := (Lead{p}).At(at, fit); err != nil {
+		if _, err := (Leader{p}).RecordFetch(at, eligible); err != nil {
 			t.Fatal(err)
 		}
 	}
 	look := func(when string, seconds int, want ...int32) {
 		t.Helper()
-		if by := (Lead{p}).Late(noon.Add(time.Duration(seconds) * time.Second)); !slices.Equal(by, want) {
+		if by := (Leader{p}).StalledBy(noon.Add(time.Duration(seconds) * time.Second)); !slices.Equal(by, want) {
 			t.Errorf("%s, after %d s: brokers %v, want %v", when, seconds, by, want)
 		}
 	}
@@ -29,7 +29,7 @@ func TestLate(t *testing.T) {
 	has(3, 0)
 	look("nothing is written", 0)
 	look("nothing is written", 100)
-	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(1), nil, w); return err })
+	write(t, p, func(w Waiter) error { _, err := p.AppendLocal(records(1), nil, w); return err })
 	has(2, 1)
 	look("broker 3 lacks a record", 101)
 	look("broker 3 lacks a record", 103)
@@ -37,7 +37,7 @@ func TestLate(t *testing.T) {
 	look("broker 3 lacks a record", 200, 3)
 	has(3, 1)
 	look("fully replicated", 201)
-	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(1), nil, w); return err })
+	write(t, p, func(w Waiter) error { _, err := p.AppendLocal(records(1), nil, w); return err })
 	look("the next record is in flight", 202)
 	look("the next record is in flight", 204)
 }

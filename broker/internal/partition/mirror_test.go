@@ -11,20 +11,20 @@ import (
 )
 
 // TestAppendMirroredLosesLeadership ends the leadership while a mirrored append waits for the disk.
-func TestAdoptWhenOthersLead(t *testing.T) {
-	follows := Role{Leader: 1, Epoch: 4, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
+func TestAppendMirroredLosesLeadership(t *testing.T) {
+	follows := Role{Leader: 1, Epoch: 4, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
 	for name, ends := range map[string]func(p *Partition){
-		"deposed":                      func(p *Partition) { Lead{p}.Depose() },
-		"becomes a follower":           func(p *Partition) { p.Take(follows) },
-		"leads again in a later epoch": func(p *Partition) { p.Take(follows); p.Take(Alone(5)) },
+		"deposed":                      func(p *Partition) { Leader{p}.Depose() },
+		"becomes a follower":           func(p *Partition) { p.SetRole(follows) },
+		"leads again in a later epoch": func(p *Partition) { p.SetRole(follows); p.SetRole(Standalone(5)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var held atomic.Bool
-				goOn := make(chan struct{})
+				release := make(chan struct{})
 				_, p := open(t, disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
 					if op == "sync" && held.Load() {
-						<-goOn
+						<-release
 					}
 					return nil
 				}))
@@ -32,21 +32,21 @@ func TestAdoptWhenOthersLead(t *testing.T) {
 				b := records(2)
 				b.Stamp(7, 1) // the source has deleted its first records
 				held.Store(true)
-				w, done := newTold(), make(chan error, 1)
-				go func() { done <- (Lead{p}).Adopt(b, w) }()
+				w, done := newWaiter(), make(chan error, 1)
+				go func() { done <- (Leader{p}).AppendMirrored(b, w) }()
 				synctest.Wait()
 				ends(p)
 				if len(done) > 0 {
 					t.Fatalf("the append did not wait for the disk: %v", <-done)
 				}
-				close(goOn)
+				close(release)
 				err := <-done
 				if end := p.log.EndOffset(); p.Epoch() != 3 && end != 7 {
 					t.Errorf("in epoch %d the log accepted records of epoch 3 and ends at %d", p.Epoch(), end)
 				}
 				if err == nil {
-					p.Take(Role{Leader: 1, Epoch: 6, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
-					Copy{p}.Told(6, 100) // covers the next leader's records at the same offsets
+					p.SetRole(Role{Leader: 1, Epoch: 6, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1})
+					Follower{p}.UpdateHighWatermark(6, 100) // covers the next leader's records at the same offsets
 					err = w.wait(t)
 				}
 				if !errors.Is(err, ErrNotLeader) {
@@ -58,7 +58,7 @@ func TestAdoptWhenOthersLead(t *testing.T) {
 }
 
 // TestAppendMirroredKeepsRecords checks that the second of two mirrors that saw an empty log cannot restart it.
-func TestAdoptEmptiesNothing(t *testing.T) {
+func TestAppendMirroredKeepsRecords(t *testing.T) {
 	_, p := open(t, disk.NewMem())
 	if err := p.Write(t.Context(), records(2)); err != nil {
 		t.Fatal(err)

@@ -10,31 +10,31 @@ import (
 
 // Leadership is a partition fenced to one leader epoch of this broker. Coordinators write through it, because they must
 // stop writing once a successor may have started, even on the same broker.
-type Term struct {
+type Leadership struct {
 	*Partition
 	epoch batch.Epoch
 }
 
 // Leadership returns the current leadership; ok is false if this broker is not the leader.
-func (l Lead) Term() (t Term, ok bool) {
+func (l Leader) Leadership() (t Leadership, ok bool) {
 	r := l.Role()
-	return Term{l.Partition, r.Epoch}, r.Leads()
+	return Leadership{l.Partition, r.Epoch}, r.Leads()
 }
 
 // Epoch returns the leader epoch of this leadership.
-func (t Term) Epoch() batch.Epoch { return t.epoch }
+func (t Leadership) Epoch() batch.Epoch { return t.epoch }
 
 // Ended reports whether this broker no longer leads in this epoch.
-func (t Term) Over() bool {
+func (t Leadership) Ended() bool {
 	r := t.Role()
 	return r.Epoch != t.epoch || !r.Leads()
 }
 
 // AwaitEnd blocks until the leadership ends, the partition fails or closes, or ctx ends.
-func (t Term) Ended(ctx context.Context) {
+func (t Leadership) AwaitEnd(ctx context.Context) {
 	r := NewReader()
-	defer t.Forget(r)
-	for t.Await(r, NoMore) && !t.Over() {
+	defer t.CancelAwait(r)
+	for t.Await(r, RoleChangeOnly) && !t.Ended() {
 		select {
 		case <-r.C: // the role changed
 		case <-ctx.Done():
@@ -44,7 +44,7 @@ func (t Term) Ended(ctx context.Context) {
 }
 
 // Append is Partition.Append, but returns ErrNotLeader once the leadership has ended.
-func (t Term) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
+func (t Leadership) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended, error) {
 	r := t.Role()
 	if r.Epoch != t.epoch {
 		return engine.Appended{}, ErrNotLeader
@@ -54,7 +54,7 @@ func (t Term) Append(b batch.Batch, own engine.Owner, w Waiter) (engine.Appended
 
 // Settle waits until the high watermark covers every record that was ever acknowledged. Errors: ErrNotLeader if the
 // leadership ends first, the context's.
-func (t Term) Settle(ctx context.Context) error {
+func (t Leadership) Settle(ctx context.Context) error {
 	f := NewFuture()
 	t.mu.Lock()
 	switch {
@@ -65,7 +65,7 @@ func (t Term) Settle(ctx context.Context) error {
 	case t.core.Settled():
 		f.Done(nil)
 	default:
-		t.waiters.committed.add(waiting{t.core.start, f})
+		t.waiters.committed.add(pendingAppend{t.core.start, f})
 	}
 	t.mu.Unlock()
 	return f.Wait(ctx)
@@ -73,9 +73,9 @@ func (t Term) Settle(ctx context.Context) error {
 
 // AwaitReadable is Settle that also returns if the partition is below min ISR (Core.Readable). Replay may then give
 // records that were never acknowledged, and that a later leader may lack.
-func (t Term) AwaitReadable(ctx context.Context) error {
+func (t Leadership) AwaitReadable(ctx context.Context) error {
 	r := NewReader()
-	defer t.Forget(r)
+	defer t.CancelAwait(r)
 	for {
 		if readable, err := t.readable(r); readable || err != nil {
 			return err
@@ -89,7 +89,7 @@ func (t Term) AwaitReadable(ctx context.Context) error {
 }
 
 // readable is Core.Readable. If that is false, the next commit, flush or role wakes r.
-func (t Term) readable(r *Reader) (bool, error) {
+func (t Leadership) readable(r *Reader) (bool, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
@@ -105,7 +105,7 @@ func (t Term) readable(r *Reader) (bool, error) {
 }
 
 // Replay is Partition.Replay up to Core.ReplayEnd. Call it after Settle or AwaitReadable.
-func (t Term) Replay(f func(batch.Batch) error) error {
+func (t Leadership) Replay(f func(batch.Batch) error) error {
 	t.mu.Lock()
 	end := t.core.ReplayEnd()
 	t.mu.Unlock()

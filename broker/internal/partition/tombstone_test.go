@@ -20,9 +20,9 @@ func TestTombstonesWaitForAllReplicas(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = e.Close() })
-	role := Role{Self: 1, Leader: 1, Epoch: 1, Brokers: []int32{1, 2}, ISR: []int32{1}, MinISR: 1}
+	role := Role{Self: 1, Leader: 1, Epoch: 1, Replicas: []int32{1, 2}, ISR: []int32{1}, MinISR: 1}
 	p, err := OpenAs(e, "p-0", role, engine.LogOptions{SegmentBytes: 2000, Compact: true, MinDirtyRatio: 1e-9, DeleteRetention: time.Millisecond},
-		&Peers{Lag: time.Hour, Ask: func(*Partition, Role, []int32) {}})
+		&Peers{Lag: time.Hour, ProposeISR: func(*Partition, Role, []int32) {}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +30,8 @@ func TestTombstonesWaitForAllReplicas(t *testing.T) {
 		t.Helper()
 		var b batch.Builder
 		b.Add(time.Now(), []byte(key), value)
-		write(t, p, func(w Waiter) error { _, err := p.AppendHere(b.Batch(), nil, w); return err })
-		if _, err := (Lead{p}).At(Position{Broker: 2, Epoch: 1, Last: 1, End: p.log.EndOffset()}, fit); err != nil {
+		write(t, p, func(w Waiter) error { _, err := p.AppendLocal(b.Batch(), nil, w); return err })
+		if _, err := (Leader{p}).RecordFetch(Position{Broker: 2, Epoch: 1, LastEpoch: 1, End: p.log.EndOffset()}, eligible); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -57,8 +57,8 @@ func TestTombstonesWaitForAllReplicas(t *testing.T) {
 			t.Fatal("compaction removed a tombstone that the other replica may not have")
 		}
 	}
-	role.Version, role.ISR = 1, role.Brokers
-	p.Take(role)
+	role.PartitionEpoch, role.ISR = 1, role.Replicas
+	p.SetRole(role)
 	for until := time.Now().Add(time.Minute); compacted(); {
 		if time.Now().After(until) {
 			t.Fatal("compaction keeps the tombstone although the ISR is full")

@@ -10,43 +10,43 @@ import (
 )
 
 // TestNoAppendAfterMarker covers the markers that can arrive between a transaction's verification and its append.
-func TestNothingLandsBehindTheMarker(t *testing.T) {
+func TestNoAppendAfterMarker(t *testing.T) {
 	const id = 7
 	for name, c := range map[string]struct {
-		open   batch.ProducerEpoch // of an open transaction; -1 for none
-		epoch  batch.ProducerEpoch // of the records
-		marker batch.ProducerEpoch // -1 for none
-		raised bool
-		goes   bool // no verification is needed
-		want   error
-		again  bool // the marker is not appended
+		open      batch.ProducerEpoch // of an open transaction; -1 for none
+		epoch     batch.ProducerEpoch // of the records
+		marker    batch.ProducerEpoch // -1 for none
+		bumped    bool
+		ongoing   bool // no verification is needed
+		want      error
+		duplicate bool // the marker is not appended
 	}{
 		"first records":                                {-1, 3, -1, false, false, nil, false},
 		"more records":                                 {3, 3, -1, false, true, nil, false},
-		"late records, transaction version 1":          {3, 3, 3, false, true, ErrUnexpected, false},
-		"late first records, transaction version 1":    {-1, 3, 3, false, false, ErrUnexpected, false},
-		"late records, transaction version 2":          {3, 3, 4, true, true, ErrUnexpected, false},
+		"late records, transaction version 1":          {3, 3, 3, false, true, ErrTxnEnded, false},
+		"late first records, transaction version 1":    {-1, 3, 3, false, false, ErrTxnEnded, false},
+		"late records, transaction version 2":          {3, 3, 4, true, true, ErrTxnEnded, false},
 		"next transaction while the previous one ends": {3, 4, 4, true, false, nil, false},
 		"duplicate marker during the next transaction": {4, 4, 4, true, true, nil, true},
-		"fenced producer":                              {3, 3, 5, true, true, ErrUnexpected, false},
+		"fenced producer":                              {3, 3, 5, true, true, ErrTxnEnded, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, p := open(t, disk.NewMem())
 			if c.open >= 0 {
 				write(t, p, func(w Waiter) error { _, err := p.Append(txnRecord(id, c.open, 0), nil, w); return err })
 			}
-			l := (Lead{p}).Expect(id, c.epoch)
-			defer l.Done()
-			if l.GoesOn() != c.goes {
-				t.Errorf("Ongoing() = %t", l.GoesOn())
+			l := (Leader{p}).StartVerification(id, c.epoch)
+			defer l.Release()
+			if l.Ongoing() != c.ongoing {
+				t.Errorf("Ongoing() = %t", l.Ongoing())
 			}
 			if c.marker >= 0 {
-				again, err := (Lead{p}).Mark(id, c.marker, c.raised, func() error {
+				duplicate, err := (Leader{p}).AppendMarker(id, c.marker, c.bumped, func() error {
 					_, err := p.Append(batch.EndTxnMarker(batch.Commit, id, c.marker, 1, time.UnixMilli(1)), nil, nil)
 					return err
 				})
-				if again != c.again || err != nil {
-					t.Errorf("AppendMarker() = %t, %v", again, err)
+				if duplicate != c.duplicate || err != nil {
+					t.Errorf("AppendMarker() = %t, %v", duplicate, err)
 				}
 			}
 			sequence := batch.Sequence(0)
@@ -65,26 +65,26 @@ func TestNothingLandsBehindTheMarker(t *testing.T) {
 }
 
 // TestGuardEndsWithLeaderEpoch covers a marker that is replicated from another leader, and so bypasses the guards.
-func TestALeaveEndsWithItsTerm(t *testing.T) {
+func TestGuardEndsWithLeaderEpoch(t *testing.T) {
 	const id = 7
 	for name, all := range map[string]bool{"acks=all": true, "acks=1": false} {
 		t.Run(name, func(t *testing.T) {
 			_, p := open(t, disk.NewMem())
 			write(t, p, func(w Waiter) error { _, err := p.Append(txnRecord(id, 3, 0), nil, w); return err })
-			l := (Lead{p}).Expect(id, 3)
-			defer l.Done()
-			follows := Role{Leader: 1, Epoch: p.Epoch() + 1, Brokers: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
-			p.Take(follows)
+			l := (Leader{p}).StartVerification(id, 3)
+			defer l.Release()
+			follows := Role{Leader: 1, Epoch: p.Epoch() + 1, Replicas: []int32{0, 1}, ISR: []int32{0, 1}, MinISR: 1}
+			p.SetRole(follows)
 			if _, err := l.Append(txnRecord(id, 3, 1), nil, nil, all); !errors.Is(err, ErrNotLeader) {
 				t.Errorf("another broker leads: %v", err)
 			}
 			marker := batch.EndTxnMarker(batch.Abort, id, 3, 1, time.UnixMilli(1))
 			marker.Stamp(1, follows.Epoch)
-			if err := (Copy{p}).Receive(follows.Epoch, marker, nil); err != nil {
+			if err := (Follower{p}).Receive(follows.Epoch, marker, nil); err != nil {
 				t.Fatal(err)
 			}
-			p.Take(Alone(follows.Epoch + 1))
-			if _, err := l.Append(txnRecord(id, 3, 1), nil, nil, all); !errors.Is(err, ErrUnexpected) {
+			p.SetRole(Standalone(follows.Epoch + 1))
+			if _, err := l.Append(txnRecord(id, 3, 1), nil, nil, all); !errors.Is(err, ErrTxnEnded) {
 				t.Errorf("this broker leads again: %v", err)
 			}
 			if _, open := p.Log().OpenTxn(id); open {
@@ -112,42 +112,42 @@ func write(t *testing.T, p *Partition, f func(Waiter) error) {
 }
 
 // TestLeadershipEnds checks that an ended Leadership rejects appends even though the same broker leads again.
-func TestTermEnds(t *testing.T) {
+func TestLeadershipEnds(t *testing.T) {
 	_, p := open(t, disk.NewMem())
-	old, leads := (Lead{p}).Term()
-	if !leads || old.Over() || old.Settle(t.Context()) != nil {
+	old, leads := (Leader{p}).Leadership()
+	if !leads || old.Ended() || old.Settle(t.Context()) != nil {
 		t.Fatal("the leadership has not started")
 	}
 	write(t, p, func(w Waiter) error { _, err := old.Append(records(1), nil, w); return err })
-	p.Take(Alone(old.Epoch() + 1))
+	p.SetRole(Standalone(old.Epoch() + 1))
 	if _, err := old.Append(records(1), nil, nil); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("append: %v", err)
 	}
-	if err := old.Settle(t.Context()); !old.Over() || !errors.Is(err, ErrNotLeader) {
+	if err := old.Settle(t.Context()); !old.Ended() || !errors.Is(err, ErrNotLeader) {
 		t.Errorf("settle: %v", err)
 	}
-	next, _ := (Lead{p}).Term()
+	next, _ := (Leader{p}).Leadership()
 	write(t, p, func(w Waiter) error { _, err := next.Append(records(1), nil, w); return err })
 }
 
 // TestLeadershipSettles checks that a new leader is settled only once its followers have acknowledged its log.
-func TestTermSettles(t *testing.T) {
-	role := Role{Self: 1, Leader: 1, Epoch: 1, Brokers: []int32{1, 2}, ISR: []int32{1, 2}, MinISR: 1}
+func TestLeadershipSettles(t *testing.T) {
+	role := Role{Self: 1, Leader: 1, Epoch: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, MinISR: 1}
 	p := openAs(t, role)
-	fit := func(int32, int64) bool { return true }
-	write(t, p, func(w Waiter) error { _, err := p.AppendHere(records(3), nil, w); return err })
+	eligible := func(int32, int64) bool { return true }
+	write(t, p, func(w Waiter) error { _, err := p.AppendLocal(records(3), nil, w); return err })
 	role.Epoch = 2
-	p.Take(role)
-	term, _ := (Lead{p}).Term()
+	p.SetRole(role)
+	term, _ := (Leader{p}).Leadership()
 	settled := make(chan error, 1)
 	go func() { settled <- term.Settle(t.Context()) }()
-	if _, err := (Lead{p}).At(Position{Broker: 2, Epoch: 2, Last: 1, End: 2}, fit); err != nil {
+	if _, err := (Leader{p}).RecordFetch(Position{Broker: 2, Epoch: 2, LastEpoch: 1, End: 2}, eligible); err != nil {
 		t.Fatal(err)
 	}
-	if (Lead{p}).Settled() {
+	if (Leader{p}).Settled() {
 		t.Error("settled although a record is not replicated")
 	}
-	if _, err := (Lead{p}).At(Position{Broker: 2, Epoch: 2, Last: 1, End: 3}, fit); err != nil {
+	if _, err := (Leader{p}).RecordFetch(Position{Broker: 2, Epoch: 2, LastEpoch: 1, End: 3}, eligible); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-settled; err != nil {

@@ -10,24 +10,24 @@ import (
 )
 
 // Leader has the operations of a leader other than plain appends: replication, leadership transfer and transactions.
-type Lead struct{ *Partition }
+type Leader struct{ *Partition }
 
 // Tick removes lagging followers from the ISR, and wakes followers after retention has advanced the log start offset.
 // In a cluster, call it periodically.
-func (l Lead) Tick(now time.Time, fit Fit) {
-	l.step(Tick{now, fit}, nil)
-	l.tellStart()
+func (l Leader) Tick(now time.Time, eligible EligibleFunc) {
+	l.step(Tick{now, eligible}, nil)
+	l.announceLogStart()
 }
 
 // ProposalFailed reports that the controller rejected the ISR proposal or did not respond.
-func (l Lead) Refused() { l.step(Refused{}, nil) }
+func (l Leader) ProposalFailed() { l.step(ProposalFailed{}, nil) }
 
 // RecordFetch records a follower's position, which may advance the high watermark. Errors: those of Role.ValidateFetch.
-func (l Lead) At(f Position, fit Fit) (*Diverged, error) {
+func (l Leader) RecordFetch(f Position, eligible EligibleFunc) (*Diverged, error) {
 	r := l.Role()
-	diverged, err := r.Meet(sendableLog{l.log}, f)
+	diverged, err := r.ValidateFetch(sendableLog{l.log}, f)
 	if diverged == nil && err == nil {
-		l.step(Fetched{Epoch: r.Epoch, Broker: f.Broker, Life: f.Life, End: f.End, Start: f.Start, Keeps: f.Start < l.Start(), Full: f.Full, Fit: fit, Now: time.Now()}, nil)
+		l.step(Fetched{Epoch: r.Epoch, Broker: f.Broker, BrokerEpoch: f.BrokerEpoch, End: f.End, Start: f.Start, HasDeleted: f.Start < l.Start(), Full: f.Full, Eligible: eligible, Now: time.Now()}, nil)
 	}
 	return diverged, err
 }
@@ -42,7 +42,7 @@ func (l sendableLog) EpochEnd(e batch.Epoch) (batch.Epoch, batch.Offset, bool) {
 
 // ReadForFollower reads batches for a follower in a leader epoch, including those that the leader is still flushing.
 // Errors: ErrNotLeader, those of engine.Replica.Read, and Err once there is nothing left to send.
-func (l Lead) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int) (engine.Span, error) {
+func (l Leader) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int) (engine.Span, error) {
 	if r := l.Role(); !r.Leads() || r.Epoch != epoch {
 		return engine.Span{}, ErrNotLeader
 	}
@@ -55,41 +55,41 @@ func (l Lead) ReadForFollower(epoch batch.Epoch, from batch.Offset, maxBytes int
 
 // Trim calls Partition.Trim and notifies the followers. Below min ISR it returns ErrNotEnoughReplicas, because a former
 // ISR member that still has the records may be elected.
-func (l Lead) Trim(to batch.Offset) error {
-	if r := l.Role(); !r.Enough() {
-		return fmt.Errorf("%w: %d of %d", ErrTooFew, len(r.ISR), r.least())
+func (l Leader) Trim(to batch.Offset) error {
+	if r := l.Role(); !r.HasMinISR() {
+		return fmt.Errorf("%w: %d of %d", ErrNotEnoughReplicas, len(r.ISR), r.effectiveMinISR())
 	}
 	if err := l.Partition.Trim(to); err != nil {
 		return err
 	}
-	l.tellStart()
+	l.announceLogStart()
 	return nil
 }
 
 // announceLogStart wakes the waiting followers if the log start offset has changed.
-func (l Lead) tellStart() {
+func (l Leader) announceLogStart() {
 	start := l.Start()
 	var feed []*Reader
 	l.mu.Lock()
-	if start != l.toldStart {
-		l.toldStart, feed = start, l.waiters.followers.take(never)
+	if start != l.announcedStart {
+		l.announcedStart, feed = start, l.waiters.followers.take(maxOffset)
 	}
 	l.mu.Unlock()
 	for _, r := range feed {
-		r.feed(l.Partition)
+		r.markReady(l.Partition)
 	}
 }
 
 // LowWatermark calls Core.LowWatermark.
-func (l Lead) Low(fit Fit) batch.Offset {
+func (l Leader) LowWatermark(eligible EligibleFunc) batch.Offset {
 	start := l.Start()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.core.Low(start, fit)
+	return l.core.LowWatermark(start, eligible)
 }
 
 // RemovalReason returns why this leader proposed to remove a follower from the current ISR.
-func (l Lead) Removal(broker int32) Removal {
+func (l Leader) RemovalReason(broker int32) RemovalReason {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if f := l.core.followers[broker]; f != nil {
@@ -99,7 +99,7 @@ func (l Lead) Removal(broker int32) Removal {
 }
 
 // FollowerReached reports whether a follower has acknowledged the log up to end.
-func (l Lead) Has(broker int32, end batch.Offset) bool {
+func (l Leader) FollowerReached(broker int32, end batch.Offset) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f := l.core.followers[broker]
@@ -107,7 +107,7 @@ func (l Lead) Has(broker int32, end batch.Offset) bool {
 }
 
 // Await queues the partition on a follower's Reader as soon as there are records to send at or after from.
-func (l Lead) Await(r *Reader, from batch.Offset) {
+func (l Leader) Await(r *Reader, from batch.Offset) {
 	l.mu.Lock()
 	waits := l.err == nil && l.core.role.Leads() && max(l.sendable, l.core.flushed) <= from
 	if waits {
@@ -115,6 +115,6 @@ func (l Lead) Await(r *Reader, from batch.Offset) {
 	}
 	l.mu.Unlock()
 	if !waits {
-		r.feed(l.Partition)
+		r.markReady(l.Partition)
 	}
 }

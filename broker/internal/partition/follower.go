@@ -8,15 +8,15 @@ import (
 )
 
 // Follower has the operations of a follower replica. Only one goroutine at a time may use it.
-type Copy struct{ *Partition }
+type Follower struct{ *Partition }
 
 // Position returns the fetch position to report to the leader.
-func (c Copy) Position() Position {
+func (c Follower) Position() Position {
 	return c.Role().Position(c.log)
 }
 
 // checkEpoch returns ErrNotLeader unless this replica is a follower in the given leader epoch.
-func (c Copy) check(epoch batch.Epoch) error {
+func (c Follower) checkEpoch(epoch batch.Epoch) error {
 	if r := c.Role(); r.Epoch != epoch || r.Leads() {
 		return fmt.Errorf("%w: the response is from leader epoch %d, the current epoch is %d", ErrNotLeader, epoch, r.Epoch)
 	}
@@ -25,19 +25,21 @@ func (c Copy) check(epoch batch.Epoch) error {
 
 // InitialSync reports whether this replica started empty and has not joined the ISR since, and whether it started under
 // the current leader.
-func (c Copy) Half() (half, with bool) { return engine.ReplicaOf(c.log).Half(c.Epoch()) }
+func (c Follower) InitialSync() (syncing, sameLeader bool) {
+	return engine.ReplicaOf(c.log).Half(c.Epoch())
+}
 
 // Blank reports whether this replica is empty and must call BeginInitialSync before it appends; otherwise Receive calls
 // it. A replica in the ISR is never blank, because it lacks nothing.
-func (c Copy) Blank() bool {
+func (c Follower) Blank() bool {
 	r := c.Role()
 	return !r.inSync(r.Self) && engine.ReplicaOf(c.log).Begins(r.Epoch)
 }
 
 // BeginInitialSync persists the leader epoch in which this replica starts its initial sync. It waits for a checkpoint.
 // Errors: ErrNotLeader, those of the engine.
-func (c Copy) Begin(epoch batch.Epoch) error {
-	if err := c.check(epoch); err != nil {
+func (c Follower) BeginInitialSync(epoch batch.Epoch) error {
+	if err := c.checkEpoch(epoch); err != nil {
 		return err
 	}
 	return engine.ReplicaOf(c.log).Begin(epoch)
@@ -45,12 +47,12 @@ func (c Copy) Begin(epoch batch.Epoch) error {
 
 // StartsWithin reports whether this log is empty and starts, like the leader's, inside the first of the batches.
 // Receive then restarts the log at that batch's base offset, and waits for a checkpoint.
-func (c Copy) Within(run []byte) bool {
-	b, err := batch.First(run)
-	return err == nil && c.within(b)
+func (c Follower) StartsWithin(batches []byte) bool {
+	b, err := batch.First(batches)
+	return err == nil && c.startsWithin(b)
 }
 
-func (c Copy) within(b batch.Batch) bool {
+func (c Follower) startsWithin(b batch.Batch) bool {
 	here := c.log.EndOffset()
 	return b.BaseOffset() < here && b.NextOffset() > here && c.log.StartOffset() == here
 }
@@ -64,20 +66,20 @@ type Buffer interface {
 // Receive verifies and appends batches that the leader sent in the given epoch. The engine borrows their memory, with
 // one reference to buf for each batch. If buf is nil, the caller must never modify batches.
 // Errors: ErrNotLeader, engine.ErrCorrupt, those of engine.Replica.Receive.
-func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
-	if err := c.check(epoch); err != nil {
+func (c Follower) Receive(epoch batch.Epoch, batches []byte, buf Buffer) error {
+	if err := c.checkEpoch(epoch); err != nil {
 		return err
 	}
-	defer c.appended()
-	for len(run) > 0 {
-		b, err := batch.First(run)
+	defer c.reportEnd()
+	for len(batches) > 0 {
+		b, err := batch.First(batches)
 		if err == nil {
 			err = b.Check()
 		}
 		if err != nil {
 			return fmt.Errorf("%w: replicated batch: %w", engine.ErrCorrupt, err)
 		}
-		run = run[len(b):]
+		batches = batches[len(b):]
 		// A leader that is replaced during a send may read its successor's records, and the logs may diverge before
 		// those.
 		if b.LeaderEpoch() > epoch {
@@ -86,17 +88,17 @@ func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
 		if b.NextOffset() <= c.log.EndOffset() {
 			continue // a read starts with the whole batch that contains its offset
 		}
-		if c.within(b) {
+		if c.startsWithin(b) {
 			if err := c.Restart(epoch, b.BaseOffset(), engine.ReplicaOf(c.log).ProducerSnapshot(b.BaseOffset())); err != nil {
 				return err
 			}
 		}
 		if c.Blank() {
-			if err := c.Begin(epoch); err != nil {
+			if err := c.BeginInitialSync(epoch); err != nil {
 				return err
 			}
 		}
-		if err := c.lend(b, buf); err != nil {
+		if err := c.appendBorrowed(b, buf); err != nil {
 			return err
 		}
 	}
@@ -104,7 +106,7 @@ func (c Copy) Receive(epoch batch.Epoch, run []byte, buf Buffer) error {
 }
 
 // appendBorrowed appends one batch without copying it.
-func (c Copy) lend(b batch.Batch, buf Buffer) error {
+func (c Follower) appendBorrowed(b batch.Batch, buf Buffer) error {
 	if buf == nil {
 		return engine.ReplicaOf(c.log).Receive(b, nil)
 	}
@@ -117,7 +119,7 @@ func (c Copy) lend(b batch.Batch, buf Buffer) error {
 }
 
 // reportEnd reports the log end offset to the core.
-func (c Copy) appended() {
+func (c Follower) reportEnd() {
 	end := c.log.EndOffset()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,36 +127,36 @@ func (c Copy) appended() {
 }
 
 // UpdateHighWatermark records the leader's high watermark.
-func (c Copy) Told(epoch batch.Epoch, high batch.Offset) {
-	if c.check(epoch) == nil {
-		c.step(Told{high}, nil)
+func (c Follower) UpdateHighWatermark(epoch batch.Epoch, high batch.Offset) {
+	if c.checkEpoch(epoch) == nil {
+		c.step(LeaderCommitted{high}, nil)
 	}
 }
 
 // UpdateLogStart advances the log start offset to the leader's, provided that this replica has flushed that far.
-func (c Copy) Begins(epoch batch.Epoch, at batch.Offset) {
-	if at > c.log.StartOffset() && at <= c.log.FlushedEnd() && c.check(epoch) == nil {
+func (c Follower) UpdateLogStart(epoch batch.Epoch, at batch.Offset) {
+	if at > c.log.StartOffset() && at <= c.log.FlushedEnd() && c.checkEpoch(epoch) == nil {
 		_ = engine.ReplicaOf(c.log).Trim(at) // the next fetch response retries
 	}
 }
 
 // Truncate removes the records after the point where this log diverges from the leader's.
-func (c Copy) Diverged(epoch batch.Epoch, d Diverged) error {
-	if err := c.check(epoch); err != nil {
+func (c Follower) Truncate(epoch batch.Epoch, d Diverged) error {
+	if err := c.checkEpoch(epoch); err != nil {
 		return err
 	}
-	if err := c.log.Cut(d.Cut(c.log)); err != nil {
+	if err := c.log.Cut(d.TruncationOffset(c.log)); err != nil {
 		return err
 	}
-	c.step(Cut{c.log.EndOffset()}, nil)
+	c.step(Truncated{c.log.EndOffset()}, nil)
 	return nil
 }
 
 // Restart empties the log and restarts it at the leader's log start offset, because its records are all older or have
 // diverged. producers is the leader's producer state below that offset (engine.Replica.ProducerSnapshot), or nil if
 // unknown.
-func (c Copy) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
-	if err := c.check(epoch); err != nil {
+func (c Follower) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) error {
+	if err := c.checkEpoch(epoch); err != nil {
 		return err
 	}
 	if err := engine.ReplicaOf(c.log).RestartWith(at, producers); err != nil {
@@ -166,7 +168,7 @@ func (c Copy) Restart(epoch batch.Epoch, at batch.Offset, producers []byte) erro
 
 // AwaitFlush registers r to be woken when the log is flushed up to end. It returns false if there is nothing to wait
 // for.
-func (c Copy) AwaitFlush(r *Reader, end batch.Offset) bool {
+func (c Follower) AwaitFlush(r *Reader, end batch.Offset) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil || c.core.flushed >= end {

@@ -12,48 +12,48 @@ import (
 
 // ErrTransferring reports that a leadership transfer is in progress. Shortly, either the new leader or this one accepts
 // appends again.
-var ErrHeld = fmt.Errorf("%w: leadership transfer in progress", ErrNotLeader)
+var ErrTransferring = fmt.Errorf("%w: leadership transfer in progress", ErrNotLeader)
 
 // appendGate pauses appends during a leadership transfer. They wait briefly and then go to the next leader.
-type gate struct {
-	mu    sync.Mutex    // never held across an append, which may wait for the disk
-	held  chan struct{} // closed when the pause ends; nil if not paused
-	under int           // appends in progress
-	over  chan struct{} // closed when active drops to 0; nil if no goroutine waits for that
+type appendGate struct {
+	mu      sync.Mutex    // never held across an append, which may wait for the disk
+	paused  chan struct{} // closed when the pause ends; nil if not paused
+	active  int           // appends in progress
+	drained chan struct{} // closed when active drops to 0; nil if no goroutine waits for that
 }
 
 // enter starts an append, which must end with exit. It returns false while the gate is paused.
-func (g *gate) enter() bool {
+func (g *appendGate) enter() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.held != nil {
+	if g.paused != nil {
 		return false
 	}
-	g.under++
+	g.active++
 	return true
 }
 
-func (g *gate) leave() {
+func (g *appendGate) exit() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.under--; g.under == 0 && g.over != nil {
-		close(g.over)
-		g.over = nil
+	if g.active--; g.active == 0 && g.drained != nil {
+		close(g.drained)
+		g.drained = nil
 	}
 }
 
 // maxPause limits a pause that neither a new role nor AbortTransfer ends.
-const heldAtMost = time.Second
+const maxPause = time.Second
 
 // drain pauses the gate and waits for the appends in progress. onTimeout is called after maxPause. Errors: the
 // context's.
-func (g *gate) shut(ctx context.Context, late func(held chan struct{})) error {
-	over := g.hold(late)
-	if over == nil {
+func (g *appendGate) drain(ctx context.Context, onTimeout func(pause chan struct{})) error {
+	drained := g.pause(onTimeout)
+	if drained == nil {
 		return nil
 	}
 	select {
-	case <-over:
+	case <-drained:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("wait for appends in progress: %w", context.Cause(ctx))
@@ -61,84 +61,84 @@ func (g *gate) shut(ctx context.Context, late func(held chan struct{})) error {
 }
 
 // pause blocks new appends. It returns a channel that is closed when none is in progress, or nil if none is.
-func (g *gate) hold(late func(held chan struct{})) (over chan struct{}) {
+func (g *appendGate) pause(onTimeout func(pause chan struct{})) (drained chan struct{}) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.held == nil {
-		held := make(chan struct{})
-		g.held = held
-		time.AfterFunc(heldAtMost, func() { late(held) })
+	if g.paused == nil {
+		pause := make(chan struct{})
+		g.paused = pause
+		time.AfterFunc(maxPause, func() { onTimeout(pause) })
 	}
-	if g.under > 0 && g.over == nil {
-		g.over = make(chan struct{})
+	if g.active > 0 && g.drained == nil {
+		g.drained = make(chan struct{})
 	}
-	return g.over
+	return g.drained
 }
 
 // current identifies the current pause for resume. It returns nil if the gate is not paused.
-func (g *gate) now() chan struct{} {
+func (g *appendGate) current() chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.held
+	return g.paused
 }
 
 // resume ends the given pause, if it is still the current one.
-func (g *gate) open(as chan struct{}) (opened bool) {
+func (g *appendGate) resume(pause chan struct{}) (resumed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if opened = as != nil && as == g.held; opened {
-		close(g.held)
-		g.held = nil
+	if resumed = pause != nil && pause == g.paused; resumed {
+		close(g.paused)
+		g.paused = nil
 	}
-	return opened
+	return resumed
 }
 
 // PrepareTransfer pauses appends in a leader epoch and returns when the whole ISR has the whole log, so that any member
 // can become leader. The pause ends with a new leader, with AbortTransfer, or after maxPause. The controller may
 // transfer leadership while the partition epoch is below until. Errors: ErrNotLeader, the context's; appends resume
 // then.
-func (l Lead) Yield(ctx context.Context, epoch batch.Epoch, until int32) (err error) {
+func (l Leader) PrepareTransfer(ctx context.Context, epoch batch.Epoch, until int32) (err error) {
 	r := l.Role()
 	if !r.Leads() || r.Epoch != epoch || len(r.ISR) < 2 {
 		return fmt.Errorf("%w, or no other replica is in sync", ErrNotLeader)
 	}
 	defer func() {
 		if err != nil {
-			l.Resume()
+			l.AbortTransfer()
 		}
 	}()
-	l.step(Yielded{max(until, r.Version+1)}, nil)
-	if err := l.gate.shut(ctx, l.resume); err != nil {
+	l.step(TransferStarted{max(until, r.PartitionEpoch+1)}, nil)
+	if err := l.gate.drain(ctx, l.abortTransfer); err != nil {
 		return err
 	}
 	end := l.log.EndOffset() // covers every record acknowledged with acks=1
-	return l.until(ctx, func() bool { return l.HighWatermark() >= end }, func(r *Role) bool { return r.Leads() && r.Epoch == epoch })
+	return l.waitUntil(ctx, func() bool { return l.HighWatermark() >= end }, func(r *Role) bool { return r.Leads() && r.Epoch == epoch })
 }
 
 // AbortTransfer resumes appends after PrepareTransfer.
-func (l Lead) Resume() { l.resume(l.gate.now()) }
+func (l Leader) AbortTransfer() { l.abortTransfer(l.gate.current()) }
 
-func (l Lead) resume(held chan struct{}) {
-	if l.gate.open(held) {
-		l.step(Kept{}, nil)
+func (l Leader) abortTransfer(pause chan struct{}) {
+	if l.gate.resume(pause) {
+		l.step(TransferAborted{}, nil)
 	}
 }
 
 // AwaitTransfer waits until a leadership transfer in progress has completed or been aborted.
-func (l Lead) Resumed(ctx context.Context) {
-	held := l.gate.now()
-	if held == nil {
+func (l Leader) AwaitTransfer(ctx context.Context) {
+	pause := l.gate.current()
+	if pause == nil {
 		return
 	}
 	select {
-	case <-held:
+	case <-pause:
 	case <-ctx.Done():
 	}
 }
 
 // Depose makes this broker resign without knowing its successor. It fails all waiters and blocked appends, and rejects
 // appends until a newer leader epoch arrives.
-func (l Lead) Depose() {
+func (l Leader) Depose() {
 	if r := l.Role(); r.Leads() {
 		l.step(Deposed{r.Epoch}, nil)
 		engine.ReplicaOf(l.log).Fence(r.Epoch + 1)

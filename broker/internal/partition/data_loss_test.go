@@ -11,35 +11,35 @@ import (
 
 // TestFlushCompletesAfterTruncation replaces a leader during a flush and truncates its log. The flush that then
 // completes must not count for the new records at the same offsets (Redpanda issue 1762).
-func TestFlushEndsAfterTheCut(t *testing.T) {
+func TestFlushCompletesAfterTruncation(t *testing.T) {
 	d := &slowDisk{}
 	_, p := open(t, d.fs())
 	if err := p.Write(t.Context(), records(2)); err != nil {
 		t.Fatal(err)
 	}
 	d.held.Lock()
-	w := newTold()
+	w := newWaiter()
 	if _, err := p.Append(records(5), nil, w); err != nil {
 		t.Fatal(err)
 	}
-	role := Role{Self: 0, Leader: 1, Epoch: p.Epoch() + 1, Brokers: []int32{0, 1}, ISR: []int32{1}, MinISR: 1}
-	p.Take(role)
+	role := Role{Self: 0, Leader: 1, Epoch: p.Epoch() + 1, Replicas: []int32{0, 1}, ISR: []int32{1}, MinISR: 1}
+	p.SetRole(role)
 	if err := w.wait(t); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("waiter got %v, want ErrNotLeader", err)
 	}
 	cut := make(chan error, 1)
-	go func() { cut <- Copy{p}.Diverged(role.Epoch, Diverged{Epoch: role.Epoch - 1, End: 2}) }()
+	go func() { cut <- Follower{p}.Truncate(role.Epoch, Diverged{Epoch: role.Epoch - 1, End: 2}) }()
 	d.held.Unlock()
 	if err := <-cut; err != nil {
 		t.Fatal(err)
 	}
 	next := records(1)
 	next.Stamp(2, role.Epoch)
-	if err := (Copy{p}).Receive(role.Epoch, next, nil); err != nil {
+	if err := (Follower{p}).Receive(role.Epoch, next, nil); err != nil {
 		t.Fatal(err)
 	}
 	r := NewReader()
-	if (Copy{p}).AwaitFlush(r, 3) {
+	if (Follower{p}).AwaitFlush(r, 3) {
 		<-r.C
 	}
 	p.mu.Lock()
@@ -51,7 +51,7 @@ func TestFlushEndsAfterTheCut(t *testing.T) {
 
 // TestCorruptJournal flips bits in a journal. Replay must fail rather than return a prefix, because brokers delete the
 // logs that their metadata does not list (NATS issue 7556).
-func TestDamagedJournal(t *testing.T) {
+func TestCorruptJournal(t *testing.T) {
 	mem := disk.NewMem()
 	e, p := open(t, mem)
 	const all = 40
@@ -84,7 +84,7 @@ func TestDamagedJournal(t *testing.T) {
 			}
 		}
 		flip(old[0] ^ 0x10)
-		if n, err := replayed(t, mem); err != nil {
+		if n, err := countReplayed(t, mem); err != nil {
 			refused++
 		} else if n != all {
 			t.Errorf("byte %d of %d: replayed %d of %d batches without an error", at, size, n, all)
@@ -97,7 +97,7 @@ func TestDamagedJournal(t *testing.T) {
 }
 
 // countReplayed counts the batches of a journal.
-func replayed(t *testing.T, fs disk.FS) (n int, err error) {
+func countReplayed(t *testing.T, fs disk.FS) (n int, err error) {
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
 		return 0, err

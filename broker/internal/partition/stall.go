@@ -8,33 +8,33 @@ import (
 
 // stallThreshold is how long records may wait for replication before it is reported. It is longer than a leader change
 // and shorter than a producer's request timeout.
-const lateTime = 5 * time.Second
+const stallThreshold = 5 * time.Second
 
 // stallDetector tracks how long the high watermark has not advanced.
-type late struct {
+type stallDetector struct {
 	at    batch.Offset // the high watermark at the last check
 	since time.Time
 }
 
 // StalledBy returns the replicas, possibly including this one, that have held back the high watermark for longer than
 // stallThreshold, or nil. Call it periodically.
-func (l Lead) Late(now time.Time) []int32 {
+func (l Leader) StalledBy(now time.Time) []int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &l.core
-	if !c.role.Leads() || c.failed || c.high >= c.end || c.high != l.late.at || l.late.since.IsZero() {
-		l.late = late{c.high, now}
+	if !c.role.Leads() || c.failed || c.high >= c.end || c.high != l.stall.at || l.stall.since.IsZero() {
+		l.stall = stallDetector{c.high, now}
 		return nil
 	}
-	if now.Sub(l.late.since) < lateTime {
+	if now.Sub(l.stall.since) < stallThreshold {
 		return nil
 	}
-	return c.lacking()
+	return c.replicasBehind()
 }
 
 // replicasBehind returns the replicas that are not known to have flushed the whole log.
-func (c *Core) lacking() (all []int32) {
-	for _, b := range c.role.Brokers {
+func (c *Core) replicasBehind() (all []int32) {
+	for _, b := range c.role.Replicas {
 		end := c.flushed
 		if b != c.role.Self {
 			if f := c.followers[b]; f != nil {
