@@ -35,7 +35,7 @@ func openRules(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules
 
 // followRules gives the rules that the metadata has, now and later.
 func followRules(c *config.Config, store *meta.Store) *api.Rules {
-	rules := api.NewRules(acl.Options{Super: c.SuperUsers(), AllowUnruled: c.Bool("allow.everyone.if.no.acl.found")})
+	rules := api.NewRules(acl.Options{Super: c.SuperUsers(), AllowIfNoACL: c.Bool("allow.everyone.if.no.acl.found")})
 	store.Watch(rules.Follow)
 	return rules
 }
@@ -64,13 +64,13 @@ func (w *watchers) may(r *http.Request) bool {
 	}
 	host, _ := netip.ParseAddrPort(r.RemoteAddr) // a client of TCP has one
 	principal, address := "User:"+user, host.Addr().Unmap()
-	if rules.Set().View(principal, address).May(acl.Describe, acl.Cluster, acl.ClusterName) {
+	if rules.Set().View(principal, address).Allows(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return true
 	}
-	w.audit.Denied(audit.Who{Principal: principal, Mechanism: "SSL", Address: address.String(), Listener: httpName, Client: r.UserAgent()}, r.Method+" "+r.URL.Path,
-		audit.Act{Op: acl.Describe, On: acl.Cluster, Name: acl.ClusterName},
-		func() acl.Verdict {
-			return rules.Set().Why(principal, address, acl.Describe, acl.Cluster, acl.ClusterName)
+	w.audit.Denied(audit.Actor{Principal: principal, Mechanism: "SSL", Address: address.String(), Listener: httpName, Client: r.UserAgent()}, r.Method+" "+r.URL.Path,
+		audit.Action{Op: acl.Describe, Type: acl.Cluster, Name: acl.ClusterName},
+		func() acl.Decision {
+			return rules.Set().Explain(principal, address, acl.Describe, acl.Cluster, acl.ClusterName)
 		})
 	return false
 }

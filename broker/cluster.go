@@ -52,7 +52,7 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 	membership.Exhausted = func() bool { return len(b.engine.Lacks()) > 0 }
 	o.cluster = cluster.New(membership)
 	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, Brokers: l.Name, Logger: b.o.Logger, Draining: b.rounds.draining})
-	o.server = listen.Serve([]listen.Door{b.doors.forBrokers(o.calls.Dialer.Plain, peers, func(p listen.Peer) listen.Session {
+	o.server = listen.Serve([]listen.Listener{b.doors.forBrokers(o.calls.Dialer.Plain, peers, func(p listen.Peer) listen.Session {
 		if s := o.handlers.Load(); s != nil {
 			return s.Session(p)
 		}

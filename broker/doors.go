@@ -152,24 +152,24 @@ func hostTold(l config.Listener) string {
 }
 
 // forListen gives them to the server, which owns their sockets from then on.
-func (d *doors) forListen(session func(listen.Peer) listen.Session) []listen.Door {
-	out := make([]listen.Door, 0, len(d.listeners)+1)
+func (d *doors) forListen(session func(listen.Peer) listen.Session) []listen.Listener {
+	out := make([]listen.Listener, 0, len(d.listeners)+1)
 	for i, l := range d.listeners {
 		if !l.Brokers {
 			out = append(out, d.door(i, session))
 		}
 	}
 	if d.socket != nil {
-		out = append(out, listen.Door{Listener: d.socket, Name: socketDoor, Protocol: string(config.Plaintext), NewSession: session, Reserve: socketPlaces})
+		out = append(out, listen.Listener{Socket: d.socket, Name: socketDoor, Protocol: string(config.Plaintext), NewSession: session, Reserve: socketPlaces})
 	}
 	return out
 }
 
 // forBrokers returns the inter-broker listener. Its connections bypass ACLs, so with TLS it admits only the certificates
 // that peers accepts. If plain is set, it also admits connections without TLS.
-func (d *doors) forBrokers(plain bool, peers *certs.Peers, session func(listen.Peer) listen.Session) listen.Door {
+func (d *doors) forBrokers(plain bool, peers *certs.Peers, session func(listen.Peer) listen.Session) listen.Listener {
 	out := d.door(len(d.listeners)-1, session)
-	out.Plain, out.Alerts = plain, true
+	out.AllowPlaintext, out.SendsAlerts = plain, true
 	if config := out.TLS; config != nil {
 		out.User = brokerName // rules of names are for clients, and may fit none of the brokers
 		out.TLS = func() *tls.Config {
@@ -192,11 +192,11 @@ func brokerName(s *tls.ConnectionState) (string, error) {
 	return name, nil
 }
 
-func (d *doors) door(i int, session func(listen.Peer) listen.Session) listen.Door {
+func (d *doors) door(i int, session func(listen.Peer) listen.Session) listen.Listener {
 	l := d.listeners[i]
-	out := listen.Door{Listener: d.bound[i], Name: l.Name, Protocol: string(l.Protocol), NewSession: session, Strangers: l.Protocol.SASL()}
+	out := listen.Listener{Socket: d.bound[i], Name: l.Name, Protocol: string(l.Protocol), NewSession: session, RequiresAuth: l.Protocol.SASL()}
 	if c := d.certificate(l.Name); c != nil {
-		out.TLS, out.Trusts = c.keeper.Config, c.trusts
+		out.TLS, out.TrustedIssuers = c.keeper.Config, c.trusts
 		if c.rules != nil {
 			out.User = c.rules.User
 		}

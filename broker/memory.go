@@ -44,15 +44,15 @@ var goLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
 func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	bound := memory.Limit(os.DirFS("/"))
 	if n := goLimit(); n < bound.Bytes {
-		bound = memory.Bound{Bytes: n, By: "GOMEMLIMIT"}
+		bound = memory.Bound{Bytes: n, Source: "GOMEMLIMIT"}
 	}
 	asked := requestBytes(c)
-	wish := memory.Wish{
-		Requests: asked, Responses: responseBytes, Opening: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
+	wish := memory.Sizes{
+		Requests: asked, Responses: responseBytes, Decompression: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
 		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"),
 	}
 	plan := memory.Divide(bound.Bytes, wish)
-	admit.SetMemory(plan.Opening)
+	admit.SetMemory(plan.Decompression)
 	if plan.Heap != math.MaxInt64 {
 		debug.SetMemoryLimit(plan.Heap)
 	}

@@ -10,7 +10,7 @@ import (
 // have little.
 func TestClientsElsewhereLeaveRoom(t *testing.T) {
 	for _, container := range []int64{128 << 20, 512 << 20, 8 << 30} {
-		plan := memory.Divide(container, memory.Wish{Requests: 512 << 20})
+		plan := memory.Divide(container, memory.Sizes{Requests: 512 << 20})
 		if theirs, all := 2*forwardBytes(plan), peerBytes(plan); theirs > all/2 {
 			t.Errorf("in %d MiB, clients may have %d bytes of %d", container>>20, theirs, all)
 		}

@@ -160,13 +160,13 @@ func TestWrongWays(t *testing.T) {
 		if got, err := io.ReadAll(c); len(got) > 0 || err != nil { // old Java clients take a TLS alert for a size, and run out of memory
 			t.Errorf("answered with %x, %v; want an end without a byte", got, err)
 		}
-		b.wantLog("the client needs security.protocol=SSL")
+		b.wantLog("set security.protocol=SSL")
 	})
 	t.Run("TLS at a port in the clear", func(t *testing.T) {
 		if _, err := tls.Dial("tcp", clear, trusting); err == nil {
 			t.Error("there is TLS")
 		}
-		b.wantLog("the client needs security.protocol=PLAINTEXT")
+		b.wantLog("set security.protocol=PLAINTEXT")
 	})
 	t.Run("the authority is unknown", func(t *testing.T) {
 		var unknown x509.UnknownAuthorityError
@@ -182,7 +182,7 @@ func TestWrongWays(t *testing.T) {
 		if _, err := tls.Dial("tcp", b.addr, other); !errors.As(err, &name) {
 			t.Errorf("%v", err)
 		}
-		b.wantLog("by a name that the certificate has")
+		b.wantLog("a host name that the certificate lists")
 	})
 	t.Run("a browser", func(t *testing.T) {
 		web := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: trusting.Clone(), DisableKeepAlives: true}}
@@ -191,7 +191,7 @@ func TestWrongWays(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer resp.Body.Close()
-		if text, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(text), "speaks Kafka's protocol") {
+		if text, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(text), "serves the Kafka protocol") {
 			t.Errorf("%s: %q, %v", resp.Status, text, err)
 		}
 	})
@@ -326,7 +326,7 @@ func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
 		}
 		c.Close()
 	}
-	b.wantLog("the client shows no certificate, and this listener wants one (ssl.client.auth=required) that CN=StreamBus-CA-")
+	b.wantLog("the client sent no certificate, but ssl.client.auth=required (trusted issuers: CN=StreamBus-CA-")
 	other, _ := newCerts(t)
 	made, err := certs.Client(other, "admin", time.Now())
 	if err != nil {
@@ -341,7 +341,7 @@ func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
 		}
 		c.Close()
 	}
-	b.wantLog("is not trusted; those are that CN=StreamBus-CA-")
+	b.wantLog("is not trusted (trusted issuers: CN=StreamBus-CA-")
 }
 
 // TestMappedNames: rules make users of certificates, and whose name fits none is not let in.

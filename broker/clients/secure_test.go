@@ -80,11 +80,11 @@ func TestClientsOverTLS(t *testing.T) {
 			}{
 				{"a certificate of its own", "as it should be", door{addr: b.at["SSL"], ca: b.ca, cert: b.admin}, ""},
 				{"unknown authority", "an authority that it does not know", door{addr: b.at["SSL"], ca: b.other, cert: b.admin}, "give it the CA's certificate"},
-				{"wrong host name", "a host that the certificate does not name", door{addr: b.at["ELSEWHERE"], ca: b.ca, cert: b.admin}, "by a name that the certificate has"},
-				{"no certificate", "without a certificate of its own", door{addr: b.at["SSL"], ca: b.ca}, "the client shows no certificate, and this listener wants one"},
+				{"wrong host name", "a host that the certificate does not name", door{addr: b.at["ELSEWHERE"], ca: b.ca, cert: b.admin}, "a host name that the certificate lists"},
+				{"no certificate", "without a certificate of its own", door{addr: b.at["SSL"], ca: b.ca}, "the client sent no certificate"},
 				{"no right", "somebody who may do nothing", door{addr: b.at["SSL"], ca: b.ca, cert: b.bob}, "streambus acl create --allow User:CN=bob"},
-				{"no TLS", "in the clear at the TLS port", door{addr: b.at["SSL"]}, "the client needs security.protocol=SSL"},
-				{"TLS for nothing", "TLS at a port in the clear", door{addr: b.at["PLAINTEXT"], ca: b.ca}, "the client needs security.protocol=PLAINTEXT"},
+				{"no TLS", "in the clear at the TLS port", door{addr: b.at["SSL"]}, "set security.protocol=SSL"},
+				{"TLS for nothing", "TLS at a port in the clear", door{addr: b.at["PLAINTEXT"], ca: b.ca}, "set security.protocol=PLAINTEXT"},
 			} {
 				if c.d.patience = time.Minute; c.logged != "" {
 					c.d.patience = 15 * time.Second

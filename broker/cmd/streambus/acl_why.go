@@ -85,15 +85,15 @@ func (u *rules) decide(ctx context.Context, a *admin.Client, who, operation stri
 	if err != nil {
 		return nil, "", err
 	}
-	if who != acl.Everybody {
+	if who != acl.AllUsers {
 		known = []string{who}
 	}
 	all = make([]decision, len(known))
 	for i, p := range known {
-		v := set.Why(p, host, op, on[0], name)
+		v := set.Explain(p, host, op, on[0], name)
 		all[i] = decision{p, v.Allowed, v.String()}
 		if !v.Allowed && v.Rule == nil {
-			cure = audit.Cure(p, audit.Act{Op: op, On: on[0], Name: name}, v)
+			cure = audit.GrantHint(p, audit.Action{Op: op, Type: on[0], Name: name}, v)
 		}
 	}
 	return all, cure, nil
@@ -123,10 +123,10 @@ func ruleSet(ctx context.Context, a *admin.Client) (*acl.Set, []string, error) {
 				}
 			}
 		case "allow.everyone.if.no.acl.found":
-			o.AllowUnruled = s.Value == "true"
+			o.AllowIfNoACL = s.Value == "true"
 		}
 	}
-	known := append([]string{acl.Everybody}, o.Super...)
+	known := append([]string{acl.AllUsers}, o.Super...)
 	rules := make([]acl.Rule, 0, len(listed))
 	for _, l := range listed {
 		rule, err := acl.Parse(l.Resource, l.Pattern, l.Name, l.Principal, l.Host, l.Operation, l.Permission)

@@ -12,14 +12,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model decides the slow way, sentence by sentence as Kafka describes its rules.
+// model is a slow, literal implementation of Kafka's documented ACL semantics.
 type model struct {
 	rules        []Rule
 	super        []string
-	allowUnruled bool
+	allowIfNoACL bool
 }
 
-func (m model) about(t Type, name string) (found []Rule) {
+func (m model) matching(t Type, name string) (found []Rule) {
 	for _, r := range m.rules {
 		if r.Type == t && (r.Pattern == Literal && (r.Name == "*" || r.Name == name) || r.Pattern == Prefixed && strings.HasPrefix(name, r.Name)) {
 			found = append(found, r)
@@ -40,9 +40,9 @@ func (m model) may(principal string, host netip.Addr, o Op, t Type, name string)
 	if slices.Contains(m.super, principal) {
 		return true
 	}
-	about := m.about(t, name)
+	about := m.matching(t, name)
 	if len(about) == 0 {
-		return m.allowUnruled
+		return m.allowIfNoACL
 	}
 	allowed := false
 	for _, r := range about {
@@ -102,26 +102,26 @@ func randomRule(t *rapid.T) Rule {
 	}
 }
 
-// TestDecisions compares every decision about a random set of rules with the model's (R1, R2, R3), and the reasons with both.
+// TestDecisions compares every decision and its explanation with the model, for random rules (R1, R2, R3).
 func TestDecisions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := model{rules: rapid.SliceOfN(rapid.Custom(randomRule), 0, 12).Draw(t, "rules"), super: []string{"User:root"}, allowUnruled: rapid.Bool().Draw(t, "allow unruled")}
-		s := New(slices.Values(m.rules), Options{Super: m.super, AllowUnruled: m.allowUnruled})
+		m := model{rules: rapid.SliceOfN(rapid.Custom(randomRule), 0, 12).Draw(t, "rules"), super: []string{"User:root"}, allowIfNoACL: rapid.Bool().Draw(t, "allow if no ACL")}
+		s := New(slices.Values(m.rules), Options{Super: m.super, AllowIfNoACL: m.allowIfNoACL})
 		for _, p := range []string{"User:a", "User:b", "User:c", "User:root"} {
 			for _, host := range from {
 				v := s.View(p, host)
 				for _, kind := range kinds {
 					for _, o := range some {
-						if got, want := v.Any(kind, o), m.any(p, host, o, kind); got != want && o != Describe && o != DescribeConfigs {
+						if got, want := v.AllowsAny(kind, o), m.any(p, host, o, kind); got != want && o != Describe && o != DescribeConfigs {
 							t.Fatalf("%s from %s: %v on any %v: %t, want %t", p, host, o, kind, got, want)
 						}
 						for _, name := range []string{"x", "xy", "xyzz", "y", "*", "none", "hardcode"} {
 							want := m.may(p, host, o, kind, name)
-							if got := v.May(o, kind, name); got != want {
+							if got := v.Allows(o, kind, name); got != want {
 								t.Fatalf("%s from %s: %v on %v %s: %t, want %t", p, host, o, kind, name, got, want)
 							}
-							why := s.Why(p, host, o, kind, name)
-							if why.Allowed != want || why.Rule != nil && !slices.Contains(m.rules, *why.Rule) || want && !why.Super && !why.Unruled && why.Rule == nil {
+							why := s.Explain(p, host, o, kind, name)
+							if why.Allowed != want || why.Rule != nil && !slices.Contains(m.rules, *why.Rule) || want && !why.Super && !why.NoACL && why.Rule == nil {
 								t.Fatalf("%s from %s: %v on %v %s: %v, want %t", p, host, o, kind, name, why, want)
 							}
 						}
@@ -152,7 +152,7 @@ func TestFilter(t *testing.T) {
 		{func(f *Filter) { f.Pattern = Literal }, []Rule{rule, all}},
 		{func(f *Filter) { f.Principal = text("User:*") }, nil},
 		{func(f *Filter) { f.Host = text("10.0.0.1") }, nil},
-		{func(f *Filter) { f.Op = Describe }, nil}, // what follows is no rule
+		{func(f *Filter) { f.Op = Describe }, nil}, // implied operations do not match
 		{func(f *Filter) { f.Permission = Deny }, nil},
 		{func(f *Filter) { f.Type = Group }, nil},
 	} {
@@ -162,18 +162,18 @@ func TestFilter(t *testing.T) {
 			t.Error(err)
 		}
 		for _, r := range []Rule{rule, all, prefix} {
-			if got, want := f.Fits(r), slices.Contains(c.fits, r); got != want {
-				t.Errorf("%+v fits %v: %t", f, r, got)
+			if got, want := f.Matches(r), slices.Contains(c.fits, r); got != want {
+				t.Errorf("%+v matches %v: %t", f, r, got)
 			}
 		}
 	}
 	one := Filter{rule.Type, rule.Pattern, &rule.Name, &rule.Principal, &rule.Host, rule.Op, rule.Permission}
-	if r, ok := one.One(); !ok || r != rule || !one.Fits(rule) {
+	if r, ok := one.Exact(); !ok || r != rule || !one.Matches(rule) {
 		t.Errorf("%v, %t", r, ok)
 	}
 	one.Pattern = Match
-	if _, ok := one.One(); ok {
-		t.Error("a filter for all that would apply has one rule")
+	if _, ok := one.Exact(); ok {
+		t.Error("a Match filter is treated as exact")
 	}
 	for _, f := range []Filter{{}, {Type: Any}, {Type: Any, Pattern: Any, Op: Any}, {Type: -1, Pattern: Any, Op: Any, Permission: Any}} {
 		if err := f.Check(); !errors.Is(err, ErrRule) {
@@ -200,7 +200,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// One View serves all who are about the same rules, however many principals and addresses come by.
+// Principals and addresses to which the same rules apply share one View.
 func TestViewsAreShared(t *testing.T) {
 	s := New(slices.Values([]Rule{{Topic, Literal, "t", "User:a", "10.0.0.1", Read, Allow}}), Options{})
 	if s.View("User:b", from[0]) != s.View("User:c", from[1]) || s.View("User:a", from[2]) != s.View("User:a", from[3]) || s.View("User:a", from[0]) == s.View("User:a", from[3]) {
@@ -208,7 +208,7 @@ func TestViewsAreShared(t *testing.T) {
 	}
 }
 
-// many are n rules, a fifth of them prefixes, of principals in turn.
+// many returns n rules, a fifth of them prefixed, spread over the principals.
 func many(n, principals int) []Rule {
 	rules := make([]Rule, n)
 	for i := range rules {
@@ -225,12 +225,12 @@ func many(n, principals int) []Rule {
 
 func TestDecisionsAllocateNothing(t *testing.T) {
 	v := New(slices.Values(many(10_000, 1)), Options{}).View("User:0", from[0])
-	if n := testing.AllocsPerRun(100, func() { v.May(Read, Topic, "team-3-topic-1070") }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { v.Allows(Read, Topic, "team-3-topic-1070") }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }
 
-// BenchmarkRules_Decision decides about names of which half are known, with 10,000 rules of one principal, and with 10.
+// BenchmarkRules_Decision authorizes names, half of which have a rule, with 10 and 10,000 rules of one principal.
 func BenchmarkRules_Decision(b *testing.B) {
 	for _, n := range []int{10, 10_000} {
 		b.Run(fmt.Sprint("rules=", n), func(b *testing.B) {
@@ -243,13 +243,13 @@ func BenchmarkRules_Decision(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				v.May(Read, Topic, names[i%len(names)])
+				v.Allows(Read, Topic, names[i%len(names)])
 			}
 		})
 	}
 }
 
-// BenchmarkRules_Set is what a changed rule costs: a new Set, and the View of one principal in a hundred.
+// BenchmarkRules_Set measures a new Set and the View of one principal in a hundred.
 func BenchmarkRules_Set(b *testing.B) {
 	rules := many(10_000, 100)
 	b.ReportAllocs()

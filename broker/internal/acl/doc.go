@@ -1,24 +1,25 @@
-// Package acl decides who may do what, by Kafka's rules (KIP-11, KIP-290), as its StandardAuthorizer does.
+// Package acl authorizes operations by Kafka's ACL semantics (KIP-11, KIP-290), like its StandardAuthorizer. A Rule is
+// one ACL binding.
 //
-// It is not where rules are kept (meta), nor who a client is (api), and it knows no requests: what a request needs is its handler's to ask.
+// Package meta stores the ACLs. Package api authenticates clients and knows which permissions each request needs.
 //
-//	rule.go    Rule, its words and numbers, and what can be a rule
-//	filter.go  Filter: which rules are meant, when they are listed or deleted
-//	host.go    IP addresses and CIDR ranges in rules
-//	index.go   Index: all rules, by principal, host and resource; immutable
-//	set.go     Set: an Index with options, and the Views made of it
-//	view.go    View: what one principal may do from one address
-//	why.go     the rule that decides, for people
+//	rule.go     Rule, its enumerations, parsing and validation
+//	filter.go   Filter: selects rules to describe or delete
+//	host.go     IP addresses and CIDR ranges in rules
+//	index.go    Index: all rules, by principal, host and resource; immutable
+//	set.go      Set: an Index with options, and its cached Views
+//	view.go     View: the permissions of one principal from one address
+//	explain.go  Decision: the rule behind an outcome, for people
 //
 //	set := acl.New(rules, acl.Options{})
-//	alice := set.View("User:alice", address)    // once for a connection and a Set
-//	alice.Ops(acl.Topic, "orders").Has(acl.Write) // for each request
+//	alice := set.View("User:alice", address)      // once per connection and Set
+//	alice.Ops(acl.Topic, "orders").Has(acl.Write) // per request
 //
 // # Invariants
 //
-//	R1  Nothing is allowed that no rule allows, but for super users, and where Options.AllowUnruled is set and no rule is about the thing.
-//	R2  One rule that denies wins over all that allow.
-//	R3  To be allowed to read, write, delete or alter is to be allowed to describe, and to alter settings is to be allowed to see them. To be
-//	    denied one is not to be denied the other.
-//	R4  A Set and a View never change, so that there is no decision to forget when rules do: a new Set takes the place of the old.
+//	R1  Access needs an allow rule, except for super users and, with Options.AllowIfNoACL, resources without any rule.
+//	R2  A deny rule overrides all allow rules.
+//	R3  Allowing Read, Write, Delete or Alter implies Describe, and allowing AlterConfigs implies DescribeConfigs. Denying
+//	    an operation implies nothing.
+//	R4  Sets and Views are immutable, so there is no cache to invalidate: a change replaces the Set.
 package acl

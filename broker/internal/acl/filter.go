@@ -5,41 +5,41 @@ import (
 	"strings"
 )
 
-// Filter says which rules are meant.
+// Filter selects rules.
 type Filter struct {
 	Type            Type    // or Any
 	Pattern         Pattern // or Any, or Match
 	Name            *string // nil: any
 	Principal, Host *string // nil: any
-	Op              Op      // or Any: the operation that the rule names, not those that follow from it
+	Op              Op      // or Any; implied operations do not match
 	Permission      Permission
 }
 
-// Check says what is wrong with a filter. Numbers that no rule has are no fault, and fit none. Errors: ErrRule.
+// Check validates a filter. Unknown positive values are valid and match nothing. Errors: ErrRule.
 func (f Filter) Check() error {
 	if f.Type < Any || f.Pattern < Any || f.Op < Any || f.Permission < Any {
-		return fmt.Errorf("%w: the filter asks for type %d, pattern type %d, operation %d, permission %d; 1 is any", ErrRule, f.Type, f.Pattern, f.Op, f.Permission)
+		return fmt.Errorf("%w: filter with resource type %d, pattern type %d, operation %d, permission %d; use 1 for any", ErrRule, f.Type, f.Pattern, f.Op, f.Permission)
 	}
 	return nil
 }
 
-// One is the only rule that can fit; ok says whether there is no more than one.
-func (f Filter) One() (r Rule, ok bool) {
+// Exact returns the only rule that the filter can match, if the filter is that specific.
+func (f Filter) Exact() (r Rule, ok bool) {
 	if f.Name == nil || f.Principal == nil || f.Host == nil || f.Type == Any || f.Pattern < Literal || f.Op == Any || f.Permission == Any {
 		return r, false
 	}
 	return Rule{f.Type, f.Pattern, *f.Name, *f.Principal, *f.Host, f.Op, f.Permission}, true
 }
 
-// Fits says whether r is meant.
-func (f Filter) Fits(r Rule) bool {
-	return (f.Type == Any || f.Type == r.Type) && f.named(r) && is(f.Principal, r.Principal) && is(f.Host, r.Host) &&
+// Matches reports whether the filter selects r.
+func (f Filter) Matches(r Rule) bool {
+	return (f.Type == Any || f.Type == r.Type) && f.matchesName(r) && matchesText(f.Principal, r.Principal) && matchesText(f.Host, r.Host) &&
 		(f.Op == Any || f.Op == r.Op) && (f.Permission == Any || f.Permission == r.Permission)
 }
 
-func is(want *string, got string) bool { return want == nil || *want == got }
+func matchesText(want *string, got string) bool { return want == nil || *want == got }
 
-func (f Filter) named(r Rule) bool {
+func (f Filter) matchesName(r Rule) bool {
 	if f.Pattern != Any && f.Pattern != Match && f.Pattern != r.Pattern {
 		return false
 	}
@@ -49,7 +49,7 @@ func (f Filter) named(r Rule) bool {
 	return f.Pattern == Match && r.covers(*f.Name)
 }
 
-// covers says whether r is about a thing of this name.
+// covers reports whether r applies to the resource with this name.
 func (r Rule) covers(name string) bool {
 	if r.Pattern == Prefixed {
 		return strings.HasPrefix(name, r.Name)

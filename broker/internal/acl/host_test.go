@@ -28,13 +28,13 @@ func TestCIDRHosts(t *testing.T) {
 		"fe80::/10":           "fe80::1%eth0",
 		"fe80::%2/10":         "fe80::1%eth0",
 	} {
-		deny := Rule{Topic, Literal, "t", Everybody, host, Write, Deny}
+		deny := Rule{Topic, Literal, "t", AllUsers, host, Write, Deny}
 		if err := deny.Check(); err != nil || deny.Unmatchable() != "" {
 			t.Errorf("%s: %v, %q", host, err, deny.Unmatchable())
 		}
-		s := New(slices.Values([]Rule{deny, {Topic, Literal, "t", Everybody, Wildcard, All, Allow}}), Options{})
+		s := New(slices.Values([]Rule{deny, {Topic, Literal, "t", AllUsers, Wildcard, All, Allow}}), Options{})
 		denied := slices.DeleteFunc(slices.Clone(clients), func(client string) bool {
-			return s.View("User:a", netip.MustParseAddr(client)).May(Write, Topic, "t")
+			return s.View("User:a", netip.MustParseAddr(client)).Allows(Write, Topic, "t")
 		})
 		if got := strings.Join(denied, " "); got != want {
 			t.Errorf("%s denies %q, want %q", host, got, want)
@@ -43,7 +43,7 @@ func TestCIDRHosts(t *testing.T) {
 	for _, host := range []string{
 		"", "10.0.0.0/33", "10.0.0/24", "::ffff:10.0.0.0/24", " 10.0.0.0/24", "10.0.0.0/255.255.255.0", "::/129", "::/-1", "db/8",
 	} {
-		if err := (Rule{Topic, Literal, "t", Everybody, host, Write, Deny}).Check(); !errors.Is(err, ErrRule) {
+		if err := (Rule{Topic, Literal, "t", AllUsers, host, Write, Deny}).Check(); !errors.Is(err, ErrRule) {
 			t.Errorf("%q: %v", host, err)
 		}
 	}
@@ -57,7 +57,7 @@ func TestUnmatchable(t *testing.T) {
 		{Group, Literal, "a*", "User:a", "*", Write, Allow}:                   "", // implies Describe
 		{Group, Literal, "g", "User:a", "*", Write, Deny}:                     "operation write on a group",
 		{Topic, Literal, "t", "User:a", "db.example", Read, Deny}:             "host names are not resolved",
-		{Topic, Literal, "t", "User:a", "10.0.0.0/33", Read, Deny}:            "no CIDR range", // stored by an older release
+		{Topic, Literal, "t", "User:a", "10.0.0.0/33", Read, Deny}:            "or a CIDR range", // stored by an older release
 		{Topic, Literal, "t", "Group:admins", "*", Read, Deny}:                "User:NAME",
 		{Topic, Literal, "t", "user:a", "*", Read, Deny}:                      "User:NAME",
 		{Topic, Literal, "pay*", "User:a", "*", Read, Deny}:                   "not globs",

@@ -42,7 +42,7 @@ func (x Index) All() iter.Seq[Rule] {
 // Find returns the rules that match a filter, in the order of Compare.
 func (x Index) Find(f Filter) (found []Rule) {
 	candidates := x.All()
-	if r, one := f.One(); one {
+	if r, one := f.Exact(); one {
 		if x.Has(r) {
 			return []Rule{r}
 		}
@@ -51,7 +51,7 @@ func (x Index) Find(f Filter) (found []Rule) {
 		candidates = x.byPrincipal.Get(*f.Principal).Keys()
 	}
 	for r := range candidates {
-		if f.Fits(r) {
+		if f.Matches(r) {
 			found = append(found, r)
 		}
 	}

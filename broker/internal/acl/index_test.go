@@ -9,13 +9,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestIndexForgetsRemovedRules: after any additions and removals, an index equals one built from the remaining rules.
+// After any additions and removals, an index equals one built from the remaining rules.
 func TestIndexForgetsRemovedRules(t *testing.T) {
 	rule := rapid.Custom(func(t *rapid.T) Rule {
 		pick := func(of ...string) string { return rapid.SampledFrom(of).Draw(t, "") }
 		return Rule{
 			Topic, rapid.SampledFrom([]Pattern{Literal, Prefixed}).Draw(t, ""), pick("a", "ab", "*"),
-			pick("User:a", Everybody), pick("*", "10.0.0.1", "10.0.0.0/8"), Read, Allow,
+			pick("User:a", AllUsers), pick("*", "10.0.0.1", "10.0.0.0/8"), Read, Allow,
 		}
 	})
 	rapid.Check(t, func(t *rapid.T) {

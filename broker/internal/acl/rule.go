@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// ErrRule is the class of rules that cannot be.
-var ErrRule = errors.New("invalid access rule")
+// ErrRule marks an invalid rule or filter.
+var ErrRule = errors.New("invalid ACL")
 
-// Any stands in filters for every Type, Pattern, Op and Permission.
+// Any matches every Type, Pattern, Op or Permission in a filter.
 const Any = 1
 
-// Type is a kind of thing that rules are about, with Kafka's number.
+// Type is a resource type, with Kafka's numbering.
 type Type int8
 
-// The types.
+// The resource types.
 const (
 	Topic           Type = 2
 	Group           Type = 3
-	Cluster         Type = 4 // its one name is ClusterName
+	Cluster         Type = 4 // always named ClusterName
 	TransactionalID Type = 5
 	DelegationToken Type = 6
 	User            Type = 7
@@ -29,14 +29,14 @@ const (
 	types = 8
 )
 
-// ClusterName is what the cluster is called in rules.
+// ClusterName is the name of the cluster resource.
 const ClusterName = "kafka-cluster"
 
-var typeWords = [types]string{Any: "any", Topic: "topic", Group: "group", Cluster: "cluster", TransactionalID: "transactional-id", DelegationToken: "delegation-token", User: "user"}
+var typeNames = [types]string{Any: "any", Topic: "topic", Group: "group", Cluster: "cluster", TransactionalID: "transactional-id", DelegationToken: "delegation-token", User: "user"}
 
-func (t Type) String() string { return word(typeWords[:], int8(t)) }
+func (t Type) String() string { return enumName(typeNames[:], int8(t)) }
 
-// Op is an operation, with Kafka's number.
+// Op is an operation, with Kafka's numbering.
 type Op int8
 
 // The operations.
@@ -59,27 +59,27 @@ const (
 	ops = 16
 )
 
-var opWords = [ops]string{
+var opNames = [ops]string{
 	Any: "any", All: "all", Read: "read", Write: "write", Create: "create", Delete: "delete", Alter: "alter", Describe: "describe",
 	ClusterAction: "cluster-action", DescribeConfigs: "describe-configs", AlterConfigs: "alter-configs", IdempotentWrite: "idempotent-write",
 	CreateTokens: "create-tokens", DescribeTokens: "describe-tokens", TwoPhaseCommit: "two-phase-commit",
 }
 
-func (o Op) String() string { return word(opWords[:], int8(o)) }
+func (o Op) String() string { return enumName(opNames[:], int8(o)) }
 
-// word is the i-th word, which command lines take as it is.
-func word(words []string, i int8) string {
+// enumName returns the name of value i, as the command line spells it.
+func enumName(words []string, i int8) string {
 	if i < 0 || int(i) >= len(words) || words[i] == "" {
 		return fmt.Sprintf("unknown(%d)", i)
 	}
 	return words[i]
 }
 
-// Ops is a set of operations: bit n is the one with the number n, as in the protocol's authorizedOperations.
+// Ops is a set of operations. Bit n is operation n, as in the protocol's authorizedOperations.
 type Ops uint32
 
-// every is what All stands for.
-const every Ops = 1<<ops - 1<<Read
+// allOps is the expansion of All.
+const allOps Ops = 1<<ops - 1<<Read
 
 func bits(all ...Op) (s Ops) {
 	for _, o := range all {
@@ -88,10 +88,10 @@ func bits(all ...Op) (s Ops) {
 	return s
 }
 
-// Has says whether o is one of s.
+// Has reports whether s contains o.
 func (s Ops) Has(o Op) bool { return s>>o&1 != 0 }
 
-// operations are those that there are on a type (K:AclEntry.supportedOperations).
+// operations lists the operations of each resource type, as Kafka's AclEntry.supportedOperations does.
 var operations = [types]Ops{
 	Topic:           bits(Read, Write, Create, Describe, Delete, Alter, DescribeConfigs, AlterConfigs),
 	Group:           bits(Read, Describe, Delete, DescribeConfigs, AlterConfigs),
@@ -101,7 +101,7 @@ var operations = [types]Ops{
 	User:            bits(CreateTokens, DescribeTokens),
 }
 
-// Operations are those that there are on things of this type.
+// Operations returns the operations that apply to this resource type.
 func (t Type) Operations() Ops {
 	if t < 0 || t >= types {
 		return 0
@@ -109,21 +109,21 @@ func (t Type) Operations() Ops {
 	return operations[t]
 }
 
-// Pattern says how a rule's name is meant, with Kafka's number.
+// Pattern is a resource pattern type, with Kafka's numbering.
 type Pattern int8
 
-// The patterns.
+// The pattern types.
 const (
 	Match    Pattern = 2 // in filters only: every rule that would apply to the name
-	Literal  Pattern = 3 // the name itself, and * for all
-	Prefixed Pattern = 4 // all that begin so
+	Literal  Pattern = 3 // the exact name, or * for all
+	Prefixed Pattern = 4 // all names with this prefix
 )
 
-var patternWords = [...]string{Any: "any", Match: "match", Literal: "literal", Prefixed: "prefixed"}
+var patternNames = [...]string{Any: "any", Match: "match", Literal: "literal", Prefixed: "prefixed"}
 
-func (p Pattern) String() string { return word(patternWords[:], int8(p)) }
+func (p Pattern) String() string { return enumName(patternNames[:], int8(p)) }
 
-// Permission is which way a rule goes, with Kafka's number.
+// Permission is a permission type, with Kafka's numbering.
 type Permission int8
 
 // The permissions.
@@ -132,31 +132,31 @@ const (
 	Allow Permission = 3
 )
 
-var permissionWords = [...]string{Any: "any", Deny: "deny", Allow: "allow"}
+var permissionNames = [...]string{Any: "any", Deny: "deny", Allow: "allow"}
 
-func (p Permission) String() string { return word(permissionWords[:], int8(p)) }
+func (p Permission) String() string { return enumName(permissionNames[:], int8(p)) }
 
-// Wildcard is every name of a literal rule, and every host.
+// Wildcard matches every host, and every name in a literal rule.
 const Wildcard = "*"
 
-// maxText bounds each text of a rule, as the oldest answers that list rules do.
+// maxText bounds each string of a rule to what the oldest DescribeAcls response can encode.
 const maxText = 1<<15 - 1
 
-// Everybody is the principal of rules that are about all.
-const Everybody = "User:*"
+// AllUsers is the wildcard principal.
+const AllUsers = "User:*"
 
-// Rule allows or denies one principal one operation.
+// Rule is an ACL binding: it allows or denies one principal one operation on a resource pattern.
 type Rule struct {
 	Type       Type
 	Pattern    Pattern
 	Name       string
-	Principal  string // TYPE:NAME, as in User:alice; Everybody for all
+	Principal  string // TYPE:NAME, as in User:alice, or AllUsers
 	Host       string // an IP address, a CIDR range, or Wildcard
 	Op         Op
 	Permission Permission
 }
 
-// String is how people read it: allow User:alice to write topic orders.
+// String formats the rule for people: "allow User:alice write on topic orders from any host".
 func (r Rule) String() string {
 	name := r.Name
 	switch {
@@ -172,20 +172,20 @@ func (r Rule) String() string {
 	return fmt.Sprintf("%v %s %v on %v %s from %s", r.Permission, r.Principal, r.Op, r.Type, name, from)
 }
 
-// Check says what is wrong with a rule that somebody wants to make, as Kafka does. Errors: ErrRule.
+// Check validates a new rule, as Kafka does. Errors: ErrRule.
 func (r Rule) Check() error {
-	if err := r.CheckNumbers(); err != nil {
+	if err := r.CheckEnums(); err != nil {
 		return err
 	}
 	switch {
 	case r.Name == "":
-		return fmt.Errorf("%w: the name of what it is about is empty", ErrRule)
+		return fmt.Errorf("%w: the resource name is empty", ErrRule)
 	case r.Type == Cluster && r.Name != ClusterName:
-		return fmt.Errorf("%w: the cluster is called %s, not %q", ErrRule, ClusterName, r.Name)
+		return fmt.Errorf("%w: the cluster resource must be named %s, not %q", ErrRule, ClusterName, r.Name)
 	case !strings.Contains(r.Principal, ":"):
 		return fmt.Errorf("%w: principal %q must be TYPE:NAME, as in User:alice", ErrRule, r.Principal)
 	case max(len(r.Name), len(r.Principal), len(r.Host)) > maxText:
-		return fmt.Errorf("%w: a name of more than %d bytes", ErrRule, maxText)
+		return fmt.Errorf("%w: the resource name, principal or host is longer than %d bytes", ErrRule, maxText)
 	case r.Host == "":
 		return fmt.Errorf("%w: the host is empty; * means all hosts", ErrRule)
 	}
@@ -195,23 +195,24 @@ func (r Rule) Check() error {
 	return nil
 }
 
-// CheckNumbers is the part of Check that a rule must pass to be decided by. Stored rules are held to it alone: what else may not be made one
-// day was made before. Errors: ErrRule.
-func (r Rule) CheckNumbers() error {
+// CheckEnums is the part of Check that authorization depends on. Stored rules need to pass only this, since they may
+// predate a stricter Check. Errors: ErrRule.
+func (r Rule) CheckEnums() error {
 	switch {
 	case r.Type <= Any || r.Type >= types:
-		return fmt.Errorf("%w: type %d of what it is about", ErrRule, r.Type)
+		return fmt.Errorf("%w: unknown resource type %d", ErrRule, r.Type)
 	case r.Pattern != Literal && r.Pattern != Prefixed:
 		return fmt.Errorf("%w: pattern type %d; it must be literal (%d) or prefixed (%d)", ErrRule, r.Pattern, Literal, Prefixed)
 	case r.Op <= Any || r.Op >= ops:
-		return fmt.Errorf("%w: operation %d", ErrRule, r.Op)
+		return fmt.Errorf("%w: unknown operation %d", ErrRule, r.Op)
 	case r.Permission != Allow && r.Permission != Deny:
 		return fmt.Errorf("%w: permission %d; it must be allow (%d) or deny (%d)", ErrRule, r.Permission, Allow, Deny)
 	}
 	return nil
 }
 
-// Parse reads a rule's words as String and Kafka's tools write them: describe-configs, DESCRIBE_CONFIGS. Errors: ErrRule.
+// Parse builds a rule from names as String or Kafka's tools spell them: describe-configs or DESCRIBE_CONFIGS. Errors:
+// ErrRule.
 func Parse(on, pattern, name, principal, host, op, permission string) (r Rule, err error) {
 	r = Rule{Name: name, Principal: principal, Host: host}
 	for _, w := range []struct {
@@ -219,10 +220,10 @@ func Parse(on, pattern, name, principal, host, op, permission string) (r Rule, e
 		word  string
 		to    func(int8)
 	}{
-		{typeWords[:], on, func(i int8) { r.Type = Type(i) }}, {patternWords[:], pattern, func(i int8) { r.Pattern = Pattern(i) }},
-		{opWords[:], op, func(i int8) { r.Op = Op(i) }}, {permissionWords[:], permission, func(i int8) { r.Permission = Permission(i) }},
+		{typeNames[:], on, func(i int8) { r.Type = Type(i) }}, {patternNames[:], pattern, func(i int8) { r.Pattern = Pattern(i) }},
+		{opNames[:], op, func(i int8) { r.Op = Op(i) }}, {permissionNames[:], permission, func(i int8) { r.Permission = Permission(i) }},
 	} {
-		i, ok := number(w.words, w.word)
+		i, ok := parseEnum(w.words, w.word)
 		if !ok {
 			return r, fmt.Errorf("%w: %q", ErrRule, w.word)
 		}
@@ -231,18 +232,18 @@ func Parse(on, pattern, name, principal, host, op, permission string) (r Rule, e
 	return r, nil
 }
 
-// ParseOp reads an operation.
+// ParseOp parses an operation's name.
 func ParseOp(s string) (Op, bool) {
-	i, ok := number(opWords[:], s)
+	i, ok := parseEnum(opNames[:], s)
 	return Op(i), ok && i > Any
 }
 
-func number(words []string, s string) (int8, bool) {
+func parseEnum(words []string, s string) (int8, bool) {
 	i := slices.Index(words, strings.ToLower(strings.ReplaceAll(s, "_", "-")))
 	return int8(i), i > 0 && s != ""
 }
 
-// Compare orders rules by what they are about, then by whom.
+// Compare orders rules by resource, then by principal.
 func Compare(a, b Rule) int {
 	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal),
 		cmp.Compare(a.Host, b.Host), cmp.Compare(a.Op, b.Op), cmp.Compare(a.Permission, b.Permission))

@@ -7,17 +7,17 @@ import (
 	"sync"
 )
 
-// Options are what counts beside rules.
+// Options are the authorizer's settings.
 type Options struct {
-	Super        []string // principals that may do everything, whatever rules say
-	AllowUnruled bool     // Kafka's allow.everyone.if.no.acl.found: what no rule of anybody is about is everybody's
+	Super        []string // super users, who bypass all rules
+	AllowIfNoACL bool     // allow.everyone.if.no.acl.found
 }
 
-// Set is all rules. Any goroutine may use it.
+// Set is a snapshot of all rules. It is safe for concurrent use.
 type Set struct {
-	index Index
-	super map[string]bool
-	ruled *resources // what rules are about; nil unless AllowUnruled
+	index   Index
+	super   map[string]bool
+	withACL *resources // resources that have a rule; nil unless AllowIfNoACL
 
 	views sync.Map // viewKey to *View: at most one for each principal and host that rules name, and one for all others
 }
@@ -27,7 +27,7 @@ type viewKey struct {
 	host      netip.Prefix
 }
 
-// New makes a Set.
+// New builds a Set.
 func New(rules iter.Seq[Rule], o Options) *Set {
 	var x Index
 	for r := range rules {
@@ -42,26 +42,26 @@ func (x Index) Set(o Options) *Set {
 	for _, p := range o.Super {
 		s.super[p] = true
 	}
-	if o.AllowUnruled {
-		s.ruled = new(x.resources) // a copy, so that a View does not keep the whole index alive
+	if o.AllowIfNoACL {
+		s.withACL = new(x.resources) // a copy, so that a View does not keep the whole index alive
 	}
 	return s
 }
 
-// View is what a principal may do who comes from host.
+// View returns the permissions of a principal that connects from host.
 func (s *Set) View(principal string, host netip.Addr) *View {
 	if s.super[principal] {
-		return Everything
+		return AllowAll
 	}
 	key := viewKey{principal, s.index.networks.narrowest(host)}
 	if s.index.byPrincipal.Get(principal).Len() == 0 {
-		key.principal = Everybody // of whom there are no rules of his own: there are more of them than of rules
+		key.principal = AllUsers // principals without rules share a View, which bounds the cache
 	}
 	if v, ok := s.views.Load(key); ok {
 		return v.(*View)
 	}
-	v := &View{ruled: s.ruled}
-	for r := range s.about(key.principal) {
+	v := &View{withACL: s.withACL}
+	for r := range s.rulesFor(key.principal) {
 		if r.applies(key.host) {
 			v.names.add(r)
 		}
@@ -70,18 +70,18 @@ func (s *Set) View(principal string, host netip.Addr) *View {
 	return kept.(*View)
 }
 
-// about gives the rules of a principal, and those of all.
-func (s *Set) about(principal string) iter.Seq[Rule] {
+// rulesFor iterates over the rules of a principal and of AllUsers.
+func (s *Set) rulesFor(principal string) iter.Seq[Rule] {
 	return func(yield func(Rule) bool) {
 		for r := range s.index.byPrincipal.Get(principal).Keys() {
 			if !yield(r) {
 				return
 			}
 		}
-		if principal == Everybody {
+		if principal == AllUsers {
 			return
 		}
-		for r := range s.index.byPrincipal.Get(Everybody).Keys() {
+		for r := range s.index.byPrincipal.Get(AllUsers).Keys() {
 			if !yield(r) {
 				return
 			}
@@ -89,7 +89,7 @@ func (s *Set) about(principal string) iter.Seq[Rule] {
 	}
 }
 
-// Names says whether any rule is about a principal of this name, for those who ask whether he is known.
-func (s *Set) Names(principal string) bool {
+// HasPrincipal reports whether any rule names this principal explicitly.
+func (s *Set) HasPrincipal(principal string) bool {
 	return s.index.byPrincipal.Get(principal).Len() > 0 && !strings.HasSuffix(principal, ":*")
 }

@@ -9,7 +9,7 @@ import (
 // migrations create them and Check accepts them. Callers warn instead.
 func (r Rule) Unmatchable() string {
 	if _, ok := parseHost(r.Host); !ok && r.Host != Wildcard {
-		return fmt.Sprintf("%.100q is no address and no CIDR range, and host names are not resolved", r.Host)
+		return fmt.Sprintf("%.100q is not an IP address or a CIDR range, and host names are not resolved", r.Host)
 	}
 	if name, ok := strings.CutPrefix(r.Principal, "User:"); !ok || name == "" {
 		return fmt.Sprintf("every client's principal has the form User:NAME, and %.100q does not", r.Principal)

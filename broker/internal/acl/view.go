@@ -2,34 +2,34 @@ package acl
 
 import "slices"
 
-// View is what one principal may do from one address. Any goroutine may use it.
+// View holds the permissions of one principal from one address. It is safe for concurrent use.
 type View struct {
-	names names
-	ruled *resources // what rules of anybody are about; nil where that makes no difference
-	super bool
+	names   masksByName
+	withACL *resources // resources that have a rule for any principal; nil unless AllowIfNoACL
+	super   bool
 }
 
-// Everything is the View of who may do everything.
-var Everything = &View{super: true}
+// AllowAll is the View of a super user.
+var AllowAll = &View{super: true}
 
-// masks are the operations that rules allow, with those that follow (R3), and deny.
+// masks are the allowed operations, including implied ones (R3), and the denied ones.
 type masks struct{ allow, deny Ops }
 
 func (m *masks) add(o masks) { m.allow |= o.allow; m.deny |= o.deny }
 
-// names are rules by what they are about.
-type names [types]struct {
+// masksByName indexes masks by resource type and name.
+type masksByName [types]struct {
 	all      masks // of the literal *
 	literal  map[string]masks
 	prefixes map[string]masks
-	lengths  []int // of prefixes, each once, the shortest first
+	lengths  []int // the distinct prefix lengths, ascending
 }
 
-// maskOf is what a rule allows or denies.
+// maskOf returns what a rule allows or denies.
 func maskOf(r Rule) masks {
 	of := bits(r.Op)
 	if r.Op == All {
-		of = every
+		of = allOps
 	}
 	if r.Permission != Allow {
 		return masks{deny: of}
@@ -43,8 +43,8 @@ func maskOf(r Rule) masks {
 	return masks{allow: of}
 }
 
-// add takes a rule in.
-func (n *names) add(r Rule) {
+// add merges a rule into the index.
+func (n *masksByName) add(r Rule) {
 	if r.Type < 0 || r.Type >= types {
 		return
 	}
@@ -57,7 +57,7 @@ func (n *names) add(r Rule) {
 	to := &of.literal
 	if r.Pattern == Prefixed {
 		to = &of.prefixes
-		if at, there := slices.BinarySearch(of.lengths, len(r.Name)); !there {
+		if at, found := slices.BinarySearch(of.lengths, len(r.Name)); !found {
 			of.lengths = slices.Insert(of.lengths, at, len(r.Name))
 		}
 	}
@@ -69,8 +69,8 @@ func (n *names) add(r Rule) {
 	(*to)[r.Name] = old
 }
 
-// of is all that rules say of a thing: one look-up for its name, and one for each length that a prefix has.
-func (n *names) of(t Type, name string) masks {
+// of returns the masks of a resource, with one lookup for its name and one per prefix length.
+func (n *masksByName) of(t Type, name string) masks {
 	if t < 0 || t >= types {
 		return masks{}
 	}
@@ -86,25 +86,25 @@ func (n *names) of(t Type, name string) masks {
 	return m
 }
 
-// Ops are the operations that are allowed on a thing.
+// Ops returns the operations allowed on a resource.
 func (v *View) Ops(t Type, name string) Ops {
 	if v.super {
-		return every
+		return allOps
 	}
-	if v.ruled != nil && !v.ruled.covers(t, name) {
-		return every
+	if v.withACL != nil && !v.withACL.covers(t, name) {
+		return allOps
 	}
 	m := v.names.of(t, name)
 	return m.allow &^ m.deny
 }
 
-// May says whether one operation is allowed on a thing.
-func (v *View) May(o Op, t Type, name string) bool { return v.Ops(t, name).Has(o) }
+// Allows reports whether an operation is allowed on a resource.
+func (v *View) Allows(o Op, t Type, name string) bool { return v.Ops(t, name).Has(o) }
 
-// Any says whether there is a name of this type on which o is allowed, as Kafka's authorizeByResourceType does: a rule that allows a name
-// or a prefix counts unless all of that is denied. (Kafka asks it of Write alone, which follows from nothing.)
-func (v *View) Any(t Type, o Op) bool {
-	if v.May(o, t, "hardcode") { // Kafka's word: super users, and where there are no rules
+// AllowsAny reports whether o is allowed on some resource of this type, like Kafka's authorizeByResourceType: an
+// allowed name or prefix counts unless all of it is denied. Kafka asks this only for Write, which no operation implies.
+func (v *View) AllowsAny(t Type, o Op) bool {
+	if v.Allows(o, t, "hardcode") { // Kafka's probe name; covers super users and AllowIfNoACL
 		return true
 	}
 	of := &v.names[t]
@@ -115,20 +115,20 @@ func (v *View) Any(t Type, o Op) bool {
 		return true
 	}
 	for name, m := range of.literal {
-		if m.allow.Has(o) && !m.deny.Has(o) && !v.deniedFrom(t, o, name) {
+		if m.allow.Has(o) && !m.deny.Has(o) && !v.deniedByPrefix(t, o, name) {
 			return true
 		}
 	}
 	for name, m := range of.prefixes {
-		if m.allow.Has(o) && !v.deniedFrom(t, o, name) {
+		if m.allow.Has(o) && !v.deniedByPrefix(t, o, name) {
 			return true
 		}
 	}
 	return false
 }
 
-// deniedFrom says whether a prefix of name denies o.
-func (v *View) deniedFrom(t Type, o Op, name string) bool {
+// deniedByPrefix reports whether a prefixed rule denies o on name.
+func (v *View) deniedByPrefix(t Type, o Op, name string) bool {
 	of := &v.names[t]
 	for _, l := range of.lengths {
 		if l > len(name) {

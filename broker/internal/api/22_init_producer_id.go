@@ -88,7 +88,7 @@ func mayProduce(r *request, transactionalID *string) error {
 	if transactionalID != nil {
 		return r.may(acl.Write, acl.TransactionalID, *transactionalID)
 	}
-	if r.sees(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) || r.view.Any(acl.Topic, acl.Write) {
+	if r.sees(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) || r.view.AllowsAny(acl.Topic, acl.Write) {
 		return nil
 	}
 	return r.command(acl.IdempotentWrite)

@@ -64,7 +64,7 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 type sight struct{ of *acl.View }
 
 // Sees implements consumer.Sight.
-func (s sight) Sees(topic string) bool { return s.of.May(acl.Describe, acl.Topic, topic) }
+func (s sight) Sees(topic string) bool { return s.of.Allows(acl.Describe, acl.Topic, topic) }
 
 func consumerHeartbeatResponse(s *Server, a group.HeartbeatAnswer) *wire.ConsumerGroupHeartbeatResponse {
 	if a.Err != nil {

@@ -101,7 +101,7 @@ func (c *caller) rules() *Rules {
 func (c *caller) renew() bool {
 	rules := c.rules()
 	if rules == nil || c.id.Super {
-		c.view = acl.Everything
+		c.view = acl.AllowAll
 		return false
 	}
 	now := rules.now.Load()
@@ -113,19 +113,19 @@ func (c *caller) renew() bool {
 }
 
 // free says that the client may do everything, so that nothing needs to be asked.
-func (c *caller) free() bool { return c.view == acl.Everything }
+func (c *caller) free() bool { return c.view == acl.AllowAll }
 
 // sees says whether the client may do o with a thing.
-func (c *caller) sees(o acl.Op, t acl.Type, name string) bool { return c.view.May(o, t, name) }
+func (c *caller) sees(o acl.Op, t acl.Type, name string) bool { return c.view.Allows(o, t, name) }
 
 // may is sees as an error, nil where it may.
 func (c *caller) may(o acl.Op, t acl.Type, name string) error {
-	allowed := c.view.May(o, t, name)
+	allowed := c.view.Allows(o, t, name)
 	if c.ruling == 0 || allowed && !c.session.s.Security.Audit.WantsAllowed() {
 		return nil
 	}
-	why := func() acl.Verdict { return c.rules().Set().Why(c.id.Principal, c.id.Host, o, t, name) }
-	if act := (audit.Act{Op: o, On: t, Name: name}); allowed {
+	why := func() acl.Decision { return c.rules().Set().Explain(c.id.Principal, c.id.Host, o, t, name) }
+	if act := (audit.Action{Op: o, Type: t, Name: name}); allowed {
 		c.session.s.Security.Audit.Allowed(c.who(), c.key.String(), act, why)
 		return nil
 	} else {
@@ -135,8 +135,8 @@ func (c *caller) may(o acl.Op, t acl.Type, name string) error {
 }
 
 // who is the client for the audit log.
-func (c *caller) who() audit.Who {
-	return audit.Who{Principal: c.id.Principal, Mechanism: c.id.Mechanism, Address: c.id.address(), Listener: c.id.Listener, Client: c.client, Via: c.id.Via}
+func (c *caller) who() audit.Actor {
+	return audit.Actor{Principal: c.id.Principal, Mechanism: c.id.Mechanism, Address: c.id.address(), Listener: c.id.Listener, Client: c.client, Via: c.id.Via}
 }
 
 // changed writes down that the client has changed something that others go by.

@@ -222,7 +222,7 @@ func TestCodesKnowEverySentinel(t *testing.T) {
 			t.Errorf("%v: %v, want %v", c.err, got, c.code)
 		}
 	}
-	for _, ended := range []error{listen.ErrGone, listen.ErrShutdown} {
+	for _, ended := range []error{listen.ErrClientGone, listen.ErrShutdown} {
 		if f.codeOf(ended) == wire.CodeUnknownServerError {
 			t.Errorf("%v: that is no bug", ended)
 		}

@@ -157,7 +157,7 @@ var codes = []struct {
 	{errNoAuthorizer, wire.CodeSecurityDisabled},
 	{errQuota, wire.CodeThrottlingQuotaExceeded},
 	{errNoSASL, wire.CodeIllegalSaslState},
-	{listen.ErrGone, wire.CodeRequestTimedOut}, // nobody hears it
+	{listen.ErrClientGone, wire.CodeRequestTimedOut}, // nobody hears it
 	{listen.ErrShutdown, wire.CodeRequestTimedOut},
 	{context.DeadlineExceeded, wire.CodeRequestTimedOut},
 }

@@ -53,15 +53,15 @@ type entry struct {
 }
 
 // Bounds implements listen.Doorkeeper.
-func (c *session) Bounds() listen.Bounds {
+func (c *session) Restrictions() listen.Restrictions {
 	e := c.entry
 	switch {
 	case e == nil || e.user != "" && !e.over:
-		return listen.Bounds{}
+		return listen.Restrictions{}
 	case e.over:
-		return listen.Bounds{End: true}
+		return listen.Restrictions{Close: true}
 	}
-	return listen.Bounds{Stranger: true, FrameBytes: e.MessageBytes + headerBytes, Until: e.began.Add(patience)}
+	return listen.Restrictions{Unauthenticated: true, FrameBytes: e.MessageBytes + headerBytes, Deadline: e.began.Add(patience)}
 }
 
 // bars says why a request is not served at this point; "": it is.
@@ -165,7 +165,7 @@ func (c *session) enter(ctx context.Context, r *authn.Result) (life time.Duratio
 	e.user = r.User
 	c.become(&id)
 	c.who.client = c.header.ClientID
-	c.s.Security.Audit.Entered(c.who.who())
+	c.s.Security.Audit.Authenticated(c.who.who())
 	return life, nil
 }
 
@@ -179,7 +179,7 @@ func loginFailed(r *request, err error) time.Duration {
 	if refusal := (*authn.Refusal)(nil); errors.As(err, &refusal) {
 		user = refusal.User
 	}
-	r.s.Security.Audit.Refused(r.id.Listener, e.mechanism)
+	r.s.Security.Audit.AuthFailed(r.id.Listener, e.mechanism)
 	e.told, e.delay = true, r.s.failures.add(r, user, why)
 	return e.delay
 }

@@ -137,7 +137,7 @@ func (s *Server) Session(peer listen.Peer) listen.Session {
 	}
 	c.become(s.stranger(peer))
 	if c.who.id.Super && c.who.id.Mechanism != "" { // brokers that speak in the clear have not shown who they are
-		s.Security.Audit.Entered(c.who.who())
+		s.Security.Audit.Authenticated(c.who.who())
 	}
 	return c
 }

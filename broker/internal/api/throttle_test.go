@@ -40,7 +40,7 @@ func TestThrottledResponsesSaySo(t *testing.T) {
 
 // limit gives every client a quota.
 func (f *fixture) limit(key string, rate float64) {
-	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.TheDefault}: {key: rate}})
+	f.Quotas.Set(map[quota.Entity]map[string]float64{{ClientID: quota.DefaultPart}: {key: rate}})
 }
 
 // TestRequestTimeIsCharged: with next to no time allowed, every request is answered, says so, and mutes its connection alone.
@@ -75,7 +75,7 @@ func TestRequestTimeIsCharged(t *testing.T) {
 func TestQuotasAreForClients(t *testing.T) {
 	f := newFixture(t)
 	f.Brokers = "BROKERS"
-	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.TheDefault}: {quota.RequestPercentage: 1e-9}})
+	f.Quotas.Set(map[quota.Entity]map[string]float64{{User: quota.DefaultPart}: {quota.RequestPercentage: 1e-9}})
 	for listener, held := range map[string]bool{"BROKERS": false, "CLIENTS": true} {
 		s := f.Session(listen.Peer{Listener: listener})
 		f.session = s

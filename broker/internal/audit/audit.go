@@ -1,14 +1,14 @@
-// Package audit writes down who was refused what, and who changed what: users, access rules, quotas, settings,
-// topics, records, groups and offsets.
+// Package audit logs authorization denials, authentications, and changes to users, ACLs, quotas, settings, topics,
+// records, groups and offsets.
 //
-// It decides nothing (acl does), and it is told who somebody is by package api. Its lines are fields in the group audit of the broker's log, so that a
-// client can put no words into them.
+// Package acl makes the decisions, and package api supplies the identities. Values are structured fields in the broker
+// log's "audit" group, so a client cannot forge a line.
 //
-//	denied    one line at once, and then one a minute with how many more there were, for each user, operation and thing
-//	changed   always, except that repeated offset commits are counted
-//	logged in once an hour, for each user and address
+//	denial          one line at once, then one count per minute, per principal, operation and resource
+//	change          always, except that repeated offset commits are counted
+//	authentication  once an hour per principal and address
 //
-// A denial ends with the command that would allow it, if every word of it can be pasted into a shell.
+// A denial includes the command that would grant the access, if that is safe to paste into a shell.
 package audit
 
 import (
@@ -23,123 +23,125 @@ import (
 	"github.com/streambus/streambus/broker/internal/acl"
 )
 
-// Who is somebody, as the broker knows him, and Client what he calls himself. Via is the broker that he has asked, if that was another one.
-type Who struct{ Principal, Mechanism, Address, Listener, Client, Via string }
+// Actor identifies a client. Client is its self-reported client ID, and Via the broker that forwarded its request, if
+// any.
+type Actor struct{ Principal, Mechanism, Address, Listener, Client, Via string }
 
-func (w Who) fields() []any {
-	out := []any{"principal", cut(w.Principal), "mechanism", w.Mechanism, "address", w.Address, "listener", w.Listener, "client", cut(w.Client)}
+func (w Actor) fields() []any {
+	out := []any{"principal", truncate(w.Principal), "mechanism", w.Mechanism, "address", w.Address, "listener", w.Listener, "client", truncate(w.Client)}
 	if w.Via != "" {
 		out = append(out, "via_broker", w.Via)
 	}
 	return out
 }
 
-// Act is an operation on a thing.
-type Act struct {
+// Action is an operation on a resource.
+type Action struct {
 	Op   acl.Op
-	On   acl.Type
+	Type acl.Type
 	Name string
 }
 
-// maxText is how much of a name is written down.
+// maxText is the length to which logged names are truncated.
 const maxText = 256
 
-func cut(s string) string { return s[:min(len(s), maxText)] }
+func truncate(s string) string { return s[:min(len(s), maxText)] }
 
 const (
-	every   = time.Minute // for as long the same is counted, not written again
-	maxTold = 1000        // different things at a time; the rest is counted together
+	repeatInterval = time.Minute // repeats within this interval are only counted
+	maxTracked     = 1000        // distinct events tracked at once; the rest share one count
 )
 
-// Log is the audit log. Its methods may be called by any goroutine.
+// Log is the audit log. It is safe for concurrent use.
 type Log struct {
 	log     *slog.Logger
 	allowed bool
 	denied  [8][16]atomic.Uint64 // by type and operation
-	entered entered
+	logins  logins
 	commits commits
 
-	mu    sync.Mutex
-	told  map[told]*more
-	rest  int         // that had no place in told
-	sweep *time.Timer // runs while told has anything
+	mu       sync.Mutex
+	recent   map[eventKey]*repeats
+	overflow int         // events that did not fit in recent
+	sweep    *time.Timer // runs while recent is not empty
 }
 
-// told is what was written, and needs not be written again so soon.
-type told struct {
+// eventKey identifies an event for deduplication.
+type eventKey struct {
 	principal string
-	act       Act
+	act       Action
 	allowed   bool
 }
 
-// more is how often it came since then.
-type more struct {
+// repeats counts an event's occurrences since it was last logged.
+type repeats struct {
 	since time.Time
 	count int
-	args  []any // of the line
+	args  []any // of the log line
 }
 
-// New makes a Log, which writes nothing where log is nil. With allowed it also writes down what is allowed, like denials.
+// New returns a Log, which discards its lines if log is nil. If allowed is set, it logs allowed operations as well as
+// denied ones.
 func New(log *slog.Logger, allowed bool) *Log {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
 	return &Log{
-		log: log.WithGroup("audit"), allowed: allowed, told: map[told]*more{},
+		log: log.WithGroup("audit"), allowed: allowed, recent: map[eventKey]*repeats{},
 		commits: commits{sources: map[commitSource]*commitCounts{}},
 	}
 }
 
-// Close writes down what is counted yet. The Log goes on, as if it were new.
+// Close flushes the pending counts. The Log remains usable.
 func (l *Log) Close() {
 	l.flush(true)
 	l.flushCommits(true)
 }
 
-// Changed writes down that somebody has changed something.
-func (l *Log) Changed(who Who, what string, args ...any) {
+// Changed logs a change.
+func (l *Log) Changed(who Actor, what string, args ...any) {
 	l.log.Info(what, append(who.fields(), args...)...)
 }
 
-// Denied notes a refusal. why is asked only when a line is written.
-func (l *Log) Denied(who Who, request string, a Act, why func() acl.Verdict) {
-	if a.On >= 0 && int(a.On) < len(l.denied) && a.Op >= 0 && int(a.Op) < len(l.denied[0]) {
-		l.denied[a.On][a.Op].Add(1)
+// Denied records a denial. It calls explain only if it logs a line.
+func (l *Log) Denied(who Actor, request string, a Action, explain func() acl.Decision) {
+	if a.Type >= 0 && int(a.Type) < len(l.denied) && a.Op >= 0 && int(a.Op) < len(l.denied[0]) {
+		l.denied[a.Type][a.Op].Add(1)
 	}
-	l.note(who, request, a, why, false)
+	l.record(who, request, a, explain, false)
 }
 
-// Allowed notes that something was allowed, where that is wanted.
-func (l *Log) Allowed(who Who, request string, a Act, why func() acl.Verdict) {
-	l.note(who, request, a, why, true)
+// Allowed records an allowed operation.
+func (l *Log) Allowed(who Actor, request string, a Action, explain func() acl.Decision) {
+	l.record(who, request, a, explain, true)
 }
 
-// WantsAllowed says whether Allowed is to be called.
+// WantsAllowed reports whether the caller should call Allowed.
 func (l *Log) WantsAllowed() bool { return l.allowed }
 
-func (l *Log) note(who Who, request string, a Act, why func() acl.Verdict, allowed bool) {
+func (l *Log) record(who Actor, request string, a Action, explain func() acl.Decision, allowed bool) {
 	long := len(a.Name) > maxText
-	a.Name = strings.Clone(cut(a.Name)) // it may be the beginning of something large
-	key := told{cut(who.Principal), a, allowed}
+	a.Name = strings.Clone(truncate(a.Name)) // it may be a prefix of a large string
+	key := eventKey{truncate(who.Principal), a, allowed}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if m := l.told[key]; m != nil {
+	if m := l.recent[key]; m != nil {
 		m.count++
 		return
 	}
-	if len(l.told) >= maxTold {
-		l.rest++
+	if len(l.recent) >= maxTracked {
+		l.overflow++
 		return
 	}
-	v := why()
-	args := append(who.fields(), "request", request, "operation", a.Op.String(), "resource", a.On.String(), "name", a.Name, "decision", v.String())
+	v := explain()
+	args := append(who.fields(), "request", request, "operation", a.Op.String(), "resource", a.Type.String(), "name", a.Name, "decision", v.String())
 	if !allowed && !long {
-		args = append(args, "allow_it", Cure(who.Principal, a, v))
+		args = append(args, "allow_it", GrantHint(who.Principal, a, v))
 	}
-	l.told[key] = &more{since: time.Now(), args: args}
+	l.recent[key] = &repeats{since: time.Now(), args: args}
 	l.write(allowed, args, 1)
 	if l.sweep == nil {
-		l.sweep = time.AfterFunc(every, func() { l.flush(false) })
+		l.sweep = time.AfterFunc(repeatInterval, func() { l.flush(false) })
 	}
 }
 
@@ -152,58 +154,59 @@ func (l *Log) write(allowed bool, args []any, count int) {
 	l.log.Warn("access denied", args...)
 }
 
-// flush writes down what came again, and forgets what did not; at the end both.
+// flush logs the counts of repeated events and drops the other events, or all of them if end is set.
 func (l *Log) flush(end bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for k, m := range l.told {
-		if !end && time.Since(m.since) < every {
+	for k, m := range l.recent {
+		if !end && time.Since(m.since) < repeatInterval {
 			continue
 		}
 		if m.count > 0 {
 			l.write(k.allowed, m.args, m.count)
 		}
 		if end || m.count == 0 {
-			delete(l.told, k)
+			delete(l.recent, k)
 		}
 		m.since, m.count = time.Now(), 0
 	}
-	if l.rest > 0 {
-		l.log.Warn("access was decided about more than can be listed", "count", l.rest)
-		l.rest = 0
+	if l.overflow > 0 {
+		l.log.Warn("too many distinct access decisions to log individually", "count", l.overflow)
+		l.overflow = 0
 	}
 	if l.sweep != nil {
 		l.sweep.Stop()
 		l.sweep = nil
 	}
-	if len(l.told) > 0 {
-		l.sweep = time.AfterFunc(every, func() { l.flush(false) })
+	if len(l.recent) > 0 {
+		l.sweep = time.AfterFunc(repeatInterval, func() { l.flush(false) })
 	}
 }
 
-// Denials gives how often each operation was denied on each kind of thing, where it was. The Acts have no names.
-func (l *Log) Denials(yield func(a Act, n uint64) bool) {
+// Denials iterates over the nonzero denial counts by operation and resource type. The Actions have no names.
+func (l *Log) Denials(yield func(a Action, n uint64) bool) {
 	for on := range l.denied {
 		for o := range l.denied[on] {
-			if n := l.denied[on][o].Load(); n > 0 && !yield(Act{Op: acl.Op(o), On: acl.Type(on)}, n) {
+			if n := l.denied[on][o].Load(); n > 0 && !yield(Action{Op: acl.Op(o), Type: acl.Type(on)}, n) {
 				return
 			}
 		}
 	}
 }
 
-// plain is a word that a shell takes as it is.
-var plain = regexp.MustCompile(`^[A-Za-z0-9._:=,][A-Za-z0-9._:=,-]*$`)
+// shellSafe matches a word that needs no quoting in a shell.
+var shellSafe = regexp.MustCompile(`^[A-Za-z0-9._:=,][A-Za-z0-9._:=,-]*$`)
 
-// Cure is the command that would allow something that v denies. Administrators paste it into a shell, and names may be anybody's free text.
-func Cure(principal string, a Act, v acl.Verdict) string {
-	on := map[acl.Type]string{acl.Topic: "--topic " + a.Name, acl.Group: "--group " + a.Name, acl.TransactionalID: "--transactional-id " + a.Name, acl.Cluster: "--cluster"}[a.On]
+// GrantHint returns the command that would allow a denied action. Administrators paste it into a shell and clients
+// choose the names, so it gives no command for unsafe names.
+func GrantHint(principal string, a Action, v acl.Decision) string {
+	on := map[acl.Type]string{acl.Topic: "--topic " + a.Name, acl.Group: "--group " + a.Name, acl.TransactionalID: "--transactional-id " + a.Name, acl.Cluster: "--cluster"}[a.Type]
 	switch {
 	case v.Rule != nil:
-		return "a rule denies it, which wins over all that allow"
-	case on == "" || !plain.MatchString(principal) || !plain.MatchString(a.Name):
-		return "by a rule for this operation; its names have unusual characters, so no command is given"
-	case a.Op == acl.IdempotentWrite: // a producer begins so, and needs the topic next: who may write to any has this right, too
+		return "a deny ACL applies, which overrides all allow ACLs"
+	case on == "" || !shellSafe.MatchString(principal) || !shellSafe.MatchString(a.Name):
+		return "create an ACL for this operation; the names have unusual characters, so no command is shown"
+	case a.Op == acl.IdempotentWrite: // a producer needs the topic next, and Write on any topic implies this
 		return fmt.Sprintf("streambus acl create --allow %s --topic TOPIC --produce", principal)
 	}
 	return fmt.Sprintf("streambus acl create --allow %s --operation %v %s", principal, a.Op, on)

@@ -11,19 +11,19 @@ import (
 	"github.com/streambus/streambus/broker/internal/acl"
 )
 
-func noRule() acl.Verdict { return acl.Verdict{} }
+func noRule() acl.Decision { return acl.Decision{} }
 
-// One line at once, then one a minute with the count, and no more when it ends.
+// A denial is logged at once, then as one count per minute until it stops.
 func TestDenialsAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		l := New(slog.New(slog.NewTextHandler(&out, nil)), false)
-		alice, orders := Who{Principal: "User:alice", Address: "10.0.0.1"}, Act{acl.Write, acl.Topic, "orders"}
+		alice, orders := Actor{Principal: "User:alice", Address: "10.0.0.1"}, Action{acl.Write, acl.Topic, "orders"}
 		deny := func(n int) (lines string) {
 			for range n {
 				l.Denied(alice, "Produce", orders, noRule)
 			}
-			l.mu.Lock() // the clock writes, too
+			l.mu.Lock() // the timer also writes
 			defer l.mu.Unlock()
 			lines = out.String()
 			out.Reset()
@@ -39,7 +39,7 @@ func TestDenialsAreCounted(t *testing.T) {
 		if n := strings.Count(lines, "\n"); n != 1 {
 			t.Errorf("%d lines", n)
 		}
-		time.Sleep(every + time.Second)
+		time.Sleep(repeatInterval + time.Second)
 		synctest.Wait()
 		if lines = deny(1); strings.Count(lines, "\n") != 1 || !strings.Contains(lines, "audit.count=4") {
 			t.Errorf("after a minute: %s", lines)
@@ -48,55 +48,55 @@ func TestDenialsAreCounted(t *testing.T) {
 		if lines = deny(0); !strings.Contains(lines, "audit.count=1") {
 			t.Errorf("at the end: %q", lines)
 		}
-		time.Sleep(3 * every)
+		time.Sleep(3 * repeatInterval)
 		synctest.Wait()
-		if len(l.told) > 0 || l.sweep != nil {
-			t.Error("something is kept that nobody asks for any more")
+		if len(l.recent) > 0 || l.sweep != nil {
+			t.Error("idle events were not dropped")
 		}
 		for a, n := range l.Denials {
-			if a != (Act{Op: acl.Write, On: acl.Topic}) || n != 6 {
+			if a != (Action{Op: acl.Write, Type: acl.Topic}) || n != 6 {
 				t.Errorf("%d denials of %v", n, a)
 			}
 		}
 	})
 }
 
-// Many different denials cost a bounded memory, and are counted all the same.
+// Many distinct denials use bounded memory and are still counted.
 func TestDenialsAreBounded(t *testing.T) {
 	var out strings.Builder
 	l := New(slog.New(slog.NewTextHandler(&out, nil)), false)
-	for i := range 3 * maxTold {
-		l.Denied(Who{Principal: "User:scanner"}, "Metadata", Act{acl.Describe, acl.Topic, fmt.Sprint(i, strings.Repeat("x", 1000))}, noRule)
+	for i := range 3 * maxTracked {
+		l.Denied(Actor{Principal: "User:scanner"}, "Metadata", Action{acl.Describe, acl.Topic, fmt.Sprint(i, strings.Repeat("x", 1000))}, noRule)
 	}
-	if len(l.told) > maxTold {
-		t.Errorf("%d are remembered", len(l.told))
+	if len(l.recent) > maxTracked {
+		t.Errorf("%d entries are tracked", len(l.recent))
 	}
 	l.Close()
-	if lines := out.String(); !strings.Contains(lines, "audit.count=2000") || len(lines) > maxTold*(2*maxText+500) {
+	if lines := out.String(); !strings.Contains(lines, "audit.count=2000") || len(lines) > maxTracked*(2*maxText+500) {
 		t.Errorf("%d bytes of lines", len(lines))
 	}
 }
 
-// A client chooses the names of groups and transactional IDs; an administrator pastes the line that has them.
-func TestCureIsPlain(t *testing.T) {
+// Clients choose group and transactional IDs, and an administrator pastes the hint into a shell.
+func TestGrantHintIsShellSafe(t *testing.T) {
 	deny := acl.Rule{Type: acl.Topic, Pattern: acl.Literal, Name: "*", Principal: "User:*", Host: "*", Op: acl.All, Permission: acl.Deny}
 	for _, c := range []struct {
 		principal string
-		act       Act
-		verdict   acl.Verdict
+		act       Action
+		verdict   acl.Decision
 		want      string
 	}{
-		{"User:alice", Act{acl.Read, acl.Group, "billing"}, acl.Verdict{}, "streambus acl create --allow User:alice --operation read --group billing"},
-		{"User:CN=a,OU=b", Act{acl.IdempotentWrite, acl.Cluster, acl.ClusterName}, acl.Verdict{}, "streambus acl create --allow User:CN=a,OU=b --topic TOPIC --produce"},
-		{"User:alice", Act{acl.Write, acl.TransactionalID, "x; rm -rf ~"}, acl.Verdict{}, "unusual characters"},
-		{"User:alice", Act{acl.Read, acl.Group, "$(id)"}, acl.Verdict{}, "unusual characters"},
-		{"User:alice", Act{acl.Read, acl.Group, "--brokers=elsewhere"}, acl.Verdict{}, "unusual characters"},
-		{"User:alice", Act{acl.Read, acl.Group, "a\nb"}, acl.Verdict{}, "unusual characters"},
-		{"User:alice", Act{acl.Read, acl.Group, ""}, acl.Verdict{}, "unusual characters"},
-		{"User:a b", Act{acl.Read, acl.Topic, "t"}, acl.Verdict{}, "unusual characters"},
-		{"User:alice", Act{acl.Read, acl.Topic, "t"}, acl.Verdict{Rule: &deny}, "a rule denies it"},
+		{"User:alice", Action{acl.Read, acl.Group, "billing"}, acl.Decision{}, "streambus acl create --allow User:alice --operation read --group billing"},
+		{"User:CN=a,OU=b", Action{acl.IdempotentWrite, acl.Cluster, acl.ClusterName}, acl.Decision{}, "streambus acl create --allow User:CN=a,OU=b --topic TOPIC --produce"},
+		{"User:alice", Action{acl.Write, acl.TransactionalID, "x; rm -rf ~"}, acl.Decision{}, "unusual characters"},
+		{"User:alice", Action{acl.Read, acl.Group, "$(id)"}, acl.Decision{}, "unusual characters"},
+		{"User:alice", Action{acl.Read, acl.Group, "--brokers=elsewhere"}, acl.Decision{}, "unusual characters"},
+		{"User:alice", Action{acl.Read, acl.Group, "a\nb"}, acl.Decision{}, "unusual characters"},
+		{"User:alice", Action{acl.Read, acl.Group, ""}, acl.Decision{}, "unusual characters"},
+		{"User:a b", Action{acl.Read, acl.Topic, "t"}, acl.Decision{}, "unusual characters"},
+		{"User:alice", Action{acl.Read, acl.Topic, "t"}, acl.Decision{Rule: &deny}, "a deny ACL applies"},
 	} {
-		if got := Cure(c.principal, c.act, c.verdict); !strings.Contains(got, c.want) || strings.Contains(got, "streambus") != strings.HasPrefix(c.want, "streambus") {
+		if got := GrantHint(c.principal, c.act, c.verdict); !strings.Contains(got, c.want) || strings.Contains(got, "streambus") != strings.HasPrefix(c.want, "streambus") {
 			t.Errorf("%v: %q, want %q", c.act, got, c.want)
 		}
 	}

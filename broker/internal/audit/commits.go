@@ -15,7 +15,7 @@ const (
 )
 
 type commitSource struct {
-	who   Who
+	who   Actor
 	group string
 }
 
@@ -30,10 +30,10 @@ type commits struct {
 }
 
 // OffsetsAltered records an offset commit from outside the group's membership. It calls offsets only if it logs a line.
-func (l *Log) OffsetsAltered(who Who, group string, offsets func() string) {
-	who.Principal, who.Client = cut(who.Principal), cut(who.Client)
-	if l.admitCommit(commitSource{who, cut(group)}) {
-		l.Changed(who, "offsets altered", "group", cut(group), "offsets", offsets())
+func (l *Log) OffsetsAltered(who Actor, group string, offsets func() string) {
+	who.Principal, who.Client = truncate(who.Principal), truncate(who.Client)
+	if l.admitCommit(commitSource{who, truncate(group)}) {
+		l.Changed(who, "offsets altered", "group", truncate(group), "offsets", offsets())
 	}
 }
 

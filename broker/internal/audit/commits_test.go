@@ -17,7 +17,7 @@ func TestRepeatedCommitsAreCounted(t *testing.T) {
 		// window commits n times, lets the window end, and returns what was logged.
 		window := func(client string, n int) string {
 			for range n {
-				l.OffsetsAltered(Who{Principal: "User:alice", Client: client}, "g", func() string { return "t-0=1" })
+				l.OffsetsAltered(Actor{Principal: "User:alice", Client: client}, "g", func() string { return "t-0=1" })
 			}
 			time.Sleep(commitWindow)
 			synctest.Wait()

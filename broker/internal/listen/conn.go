@@ -17,33 +17,33 @@ import (
 
 // conn is one connection: a reader goroutine (run) and a writer goroutine, which run waits for.
 type conn struct {
-	s       *Server
-	door    *door
-	nc      net.Conn        // the socket: deadlines, and its end
-	stream  net.Conn        // what is read and written: the socket, or TLS on it. Set by greet
-	gather  *gather         // nil: no TLS
-	ip      string          // "": not from the network
-	session Session         // from greet on
-	send    *sender         // from greet on
-	ctx     context.Context // from register on
-	cancel  context.CancelCauseFunc
-	queue   chan Pending // begun and not answered, in order; closed by the reader
-	waiting atomic.Int32 // requests begun and not answered
-	queued  atomic.Int32 // responses given to the writer and not sent
-	stopped atomic.Bool  // read no more, answer what is begun
-	timeout readDeadline
-	parting bool // a last word was said: close gently. The reader's
+	s         *Server
+	listener  *acceptor
+	nc        net.Conn        // the socket, for deadlines and closing
+	stream    net.Conn        // the socket, or the TLS connection over it; set by setUp
+	tlsSocket *tlsSocket      // nil: no TLS
+	ip        string          // empty unless TCP
+	session   Session         // set by setUp
+	send      *sender         // set by setUp
+	ctx       context.Context // set by register
+	cancel    context.CancelCauseFunc
+	queue     chan Pending // pending responses in request order; closed by the reader
+	waiting   atomic.Int32 // requests in flight
+	queued    atomic.Int32 // responses handed to the writer and not yet sent
+	stopped   atomic.Bool  // draining: read no more, send the pending responses
+	timeout   readDeadline
+	closing   bool // a final response was sent, so close gracefully; owned by the reader
 
 	mu        sync.Mutex // guards the next two, and the sender while an inline response is written
-	inline    Inliner    // the only request that is not answered, if the writer does not have it
+	inline    Inliner    // the only pending response, unless the writer has it
 	inlineOut Out
 
-	stranger bool      // counts as one (bounds.go). The reader's
-	until    time.Time // when its time is up; zero: never. The reader's
+	unauthenticated bool      // counted in Server.unauthenticated; owned by the reader
+	authDeadline    time.Time // zero: none; owned by the reader
 }
 
-func newConn(s *Server, d *door, nc net.Conn) *conn {
-	c := &conn{s: s, door: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight), timeout: readDeadline{conn: nc}}
+func newConn(s *Server, d *acceptor, nc net.Conn) *conn {
+	c := &conn{s: s, listener: d, nc: nc, stream: nc, queue: make(chan Pending, s.o.InFlight), timeout: readDeadline{conn: nc}}
 	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		c.ip = tcp.IP.String()
 		if tcp.Zone != "" {
@@ -53,11 +53,11 @@ func newConn(s *Server, d *door, nc net.Conn) *conn {
 	return c
 }
 
-// ErrGone is why waits end when the client has closed the connection.
-var ErrGone = errors.New("the client has closed the connection")
+// ErrClientGone is the cause of a connection's context once the client has disconnected.
+var ErrClientGone = errors.New("the client closed the connection")
 
 func (c *conn) run() {
-	if err := c.guard(c.greet); err != nil {
+	if err := c.guard(c.setUp); err != nil {
 		c.report("connection closed before its first request", err)
 		c.close()
 		return
@@ -68,16 +68,16 @@ func (c *conn) run() {
 		c.write()
 	}()
 	err := c.guard(c.read)
-	if errors.Is(err, errParted) {
-		err = nil // what is begun is answered first
+	if errors.Is(err, errSessionEnded) {
+		err = nil // send the pending responses first
 	} else if !c.stopped.Load() || err != nil {
 		c.report("connection closed", err)
-		c.cancel(ErrGone)
+		c.cancel(ErrClientGone)
 	}
 	c.queueInline()
 	close(c.queue)
 	<-written
-	if c.stopped.Load() || c.parting {
+	if c.stopped.Load() || c.closing {
 		c.linger()
 	} else {
 		c.closeNotify()
@@ -85,11 +85,11 @@ func (c *conn) run() {
 	c.close()
 }
 
-// lingerTime is how long a drained connection waits for the client to hang up.
+// lingerTime is how long a drained connection waits for the client to close.
 const lingerTime = 500 * time.Millisecond
 
-// linger says that no more is coming, and reads away what the client has sent meanwhile. To close with unread bytes would
-// reset the connection, and the client could lose the last responses.
+// linger half-closes the socket and discards further input. Closing with unread bytes would reset the connection, and
+// the client could lose the last responses.
 func (c *conn) linger() {
 	c.closeNotify()
 	tcp, ok := c.nc.(*net.TCPConn)
@@ -100,60 +100,61 @@ func (c *conn) linger() {
 	_, _ = io.Copy(io.Discard, c.nc) // ends by EOF, the deadline, or close
 }
 
-// closeNotify tells a client with TLS that the end is meant, and no one on the way has cut the connection.
+// closeNotify sends TLS close_notify, so that the client can tell a deliberate close from truncation.
 func (c *conn) closeNotify() {
 	if t, ok := c.stream.(*tls.Conn); ok {
-		_ = t.CloseWrite() // who is gone hears nothing
+		_ = t.CloseWrite() // fails only if the client is gone
 	}
 }
 
-// close ends the connection now. Any goroutine may call it, often.
+// close closes the connection immediately. It is idempotent and safe for concurrent use.
 func (c *conn) close() {
-	c.cancel(ErrGone)
-	_ = c.nc.Close() // a second close, or one after an error, has nothing to say
+	c.cancel(ErrClientGone)
+	_ = c.nc.Close() // it may be closed already
 }
 
-// drain makes the reader stop after the request that it is at.
+// drain stops the reader after its current request.
 func (c *conn) drain() {
 	c.stopped.Store(true)
 	c.timeout.interrupt() // wakes a blocked read; read sees stopped
 }
 
-// guard contains a panic (L4).
+// guard recovers from a panic in f (L4).
 func (c *conn) guard(f func() error) error { return c.s.guard(c.nc.RemoteAddr(), f) }
 
 func (s *Server) guard(remote net.Addr, f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.Panics.Add(1)
-			s.o.Logger.Error("BUG: panic in a connection; it is closed, the broker goes on", "remote", remote, "panic", p, "stack", string(debug.Stack()))
+			s.o.Logger.Error("BUG: panic while serving a connection; closing it", "remote", remote, "panic", p, "stack", string(debug.Stack()))
 			err = fmt.Errorf("panic: %v", p)
 		}
 	}()
 	return f()
 }
 
-// report logs why a connection ended, but not the ways in which clients go every day.
+// report logs why a connection ended, except for ordinary disconnects.
 func (c *conn) report(what string, err error) {
-	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, ErrGone) || errors.Is(err, ErrShutdown) ||
+	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, ErrClientGone) || errors.Is(err, ErrShutdown) ||
 		isReset(err) || c.ctx.Err() != nil {
 		return
 	}
-	kind := what + c.door.Name + c.ip + strings.ReplaceAll(err.Error(), c.nc.RemoteAddr().String(), "") // at whatever port it is this time
-	c.s.lines.warn(kind, what, "listener", c.door.Name, "remote", c.nc.RemoteAddr(), "err", err)
+	// ignore the client's port
+	kind := what + c.listener.Name + c.ip + strings.ReplaceAll(err.Error(), c.nc.RemoteAddr().String(), "")
+	c.s.warnings.warn(kind, what, "listener", c.listener.Name, "remote", c.nc.RemoteAddr(), "err", err)
 }
 
-// read begins requests until the client goes, breaks a rule, or the connection drains.
+// read serves requests until the client disconnects, violates the protocol, or the connection drains.
 func (c *conn) read() error {
 	in := newInput(c.stream, c.send.raw, &c.timeout)
-	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, room: c.s.room, arm: c.armBody, protocol: c.door.Protocol}
+	fr := frameReader{r: in, limit: c.s.o.MaxRequestBytes, budget: c.s.budget, arm: c.armBody, protocol: c.listener.Protocol}
 	for begun := false; ; begun = true {
-		if err := c.bound(&fr); err != nil {
+		if err := c.applyRestrictions(&fr); err != nil {
 			return err
 		}
-		if err := c.first(in); err != nil {
-			if (errors.Is(err, io.EOF) || isReset(err)) && !begun && c.gather != nil {
-				return c.door.leftSilently()
+		if err := c.awaitRequest(in); err != nil {
+			if (errors.Is(err, io.EOF) || isReset(err)) && !begun && c.tlsSocket != nil {
+				return c.listener.silentClose()
 			}
 			return err
 		}
@@ -167,41 +168,41 @@ func (c *conn) read() error {
 		f, err := fr.next(c.ctx)
 		if err != nil {
 			if c.stopped.Load() {
-				return nil // half a request is no request
+				return nil // drop the partial request
 			}
 			if errors.Is(err, io.ErrUnexpectedEOF) {
-				return io.EOF // the client was killed, as a rule
+				return io.EOF // usually a killed client
 			}
 			if errors.Is(err, errHTTP) && !begun {
 				c.refuseHTTP()
 			}
-			return fmt.Errorf("read a request: %w", err)
+			return fmt.Errorf("read request: %w", err)
 		}
-		if err := c.begin(f); err != nil {
+		if err := c.dispatch(f); err != nil {
 			return err
 		}
 	}
 }
 
-// first waits for the first byte of a request. Idle time does not count while an answer is being waited for.
-func (c *conn) first(in *input) error {
+// awaitRequest waits for the first byte of a request. The idle timeout does not apply while a response is pending.
+func (c *conn) awaitRequest(in *input) error {
 	for {
 		c.deadline(c.s.o.IdleTimeout)
 		err := in.wait()
 		switch {
 		case err == nil || c.stopped.Load():
 			return nil
-		case errors.Is(err, os.ErrDeadlineExceeded) && c.waiting.Load() > 0 && (c.until.IsZero() || time.Now().Before(c.until)):
+		case errors.Is(err, os.ErrDeadlineExceeded) && c.waiting.Load() > 0 && (c.authDeadline.IsZero() || time.Now().Before(c.authDeadline)):
 			continue
 		case errors.Is(err, os.ErrDeadlineExceeded):
-			return io.EOF // an idle client is let go without a word, as in Kafka
+			return io.EOF // close an idle connection silently, as Kafka does
 		}
 		return err
 	}
 }
 
-// mute waits for as long as the session has the client held up. Its next request has begun to come meanwhile, and stays in the socket. A
-// client that hangs up is not noticed before, so the wait has an end, whatever the session says (L3).
+// mute waits while the session throttles the client; the next request stays in the socket. A disconnect goes unnoticed
+// meanwhile, so the wait is capped at the idle timeout (L3).
 func (c *conn) mute() error {
 	m, ok := c.session.(Muter)
 	if !ok {
@@ -216,7 +217,7 @@ func (c *conn) mute() error {
 	select {
 	case <-t.C:
 	case <-c.s.accepting.Done():
-		c.drain() // which may have come by here already
+		c.drain() // Drain may not have reached this connection yet
 	case <-c.ctx.Done():
 		return context.Cause(c.ctx)
 	}
@@ -226,8 +227,8 @@ func (c *conn) mute() error {
 // deadline sets the read deadline, unless drain has set its own.
 func (c *conn) deadline(d time.Duration) {
 	at := time.Now().Add(d)
-	if !c.until.IsZero() && c.until.Before(at) {
-		at = c.until
+	if !c.authDeadline.IsZero() && c.authDeadline.Before(at) {
+		at = c.authDeadline
 	}
 	c.timeout.set(at)
 }
@@ -236,8 +237,8 @@ func (c *conn) armBody(left int) {
 	c.deadline(c.s.o.BodyTimeout + time.Duration(left>>17)*time.Second)
 }
 
-// begin hands one request to the session and queues what comes of it. The queue's size is the in-flight limit.
-func (c *conn) begin(f *Frame) error {
+// dispatch passes one request to the session and queues its response. The queue's capacity is the in-flight limit.
+func (c *conn) dispatch(f *Frame) error {
 	defer f.Release()
 	c.s.Received.Add(int64(len(f.Body) + 4))
 	p, err := c.session.Serve(c.ctx, f)
@@ -248,19 +249,19 @@ func (c *conn) begin(f *Frame) error {
 	return nil
 }
 
-// write answers in order until the queue is closed and empty, or the socket fails.
+// write sends responses in order until the queue is closed and empty, or the socket fails.
 func (c *conn) write() {
 	if err := c.guard(c.writeAll); err != nil {
-		c.report("connection closed: cannot answer", err)
+		c.report("connection closed: cannot send response", err)
 		c.close()
 	}
-	for p := range c.queue { // the reader may be about to queue; nobody gets these any more
+	for p := range c.queue { // the reader may still be queueing
 		_ = c.guard(func() error { return c.discard(p) })
 		c.waiting.Add(-1)
 	}
 }
 
-// discard finishes a response that nobody gets, so that it lets go of what it holds. The connection's context has ended.
+// discard finishes a response that will not be sent, to release its resources. The connection's context has ended.
 func (c *conn) discard(p Pending) error {
 	var o Out
 	defer o.reset()

@@ -24,7 +24,8 @@ func (d *readDeadline) set(at time.Time) {
 	}
 }
 
-// extend says whether a read has failed only because the socket's deadline was earlier than the real one. The read is then to be retried.
+// extend reports whether a read failed only because the socket's deadline was earlier than the real one. The caller
+// then retries.
 func (d *readDeadline) extend(err error) bool {
 	if !errors.Is(err, os.ErrDeadlineExceeded) || d.interrupted.Load() {
 		return false

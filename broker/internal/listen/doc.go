@@ -1,36 +1,37 @@
-// Package listen accepts connections and moves frames: requests in, responses out, in order. It knows sizes, deadlines and
-// limits; it does not know what a request says (the Handler does) and it stores nothing.
+// Package listen accepts connections, reads request frames and writes responses in order. It enforces sizes, deadlines
+// and limits. It does not decode requests (the Session does) and stores nothing.
 //
-//	accept ──▶ Conn ──▶ reader goroutine: prefix, limits, pooled Frame ──▶ Session.Serve ──▶ queue of Pending
-//	                    writer goroutine: Pending.Finish, in the order of arrival ──▶ Out ──▶ socket (bytes, sendfile)
+//	accept ──▶ conn ──▶ reader goroutine: prefix, limits, pooled Frame ──▶ Session.Serve ──▶ queue of Pending
+//	                    writer goroutine: Pending.Finish, in request order ──▶ Out ──▶ socket (bytes, sendfile)
 //
-// A Server has one Door or several, which share limits, memory and counters. What comes before the first request (TLS's handshake, and the
-// Session of whoever is there) happens in the connection's own goroutine: a client that is slow, or costs much, holds up no other.
+// A Server has one or more Listeners, which share limits, memory and counters. The TLS handshake and session creation
+// run in the connection's own goroutine, so a slow client delays no other.
 //
-// A request that must wait (a flush, a long poll, a rebalance) waits in its Pending, not in the reader, so the next
-// request of the connection is begun meanwhile, unless the Session holds it back. Responses leave in order, so the
-// writer has only the first Pending to wait for: a waiting request costs no goroutine of its own. The only request of a
-// connection may bypass the writer (Inliner).
+// A request that must wait (for a flush, a long poll or a rebalance) waits in its Pending, not in the reader, so the
+// connection's next request starts meanwhile unless the Session blocks it. Responses are ordered, so the writer waits
+// only for the first Pending, and a waiting request needs no goroutine. A connection's only pending response may bypass
+// the writer (Inliner).
 //
-// While the client keeps up, a request allocates no buffer and moves no runtime timer (deadline.go, sender.arm), and without TLS its reads
-// and writes bypass the scheduler (socket.go).
+// While the client keeps up, a request allocates no buffer and moves no runtime timer (deadline.go, sender.arm), and
+// without TLS its reads and writes bypass the scheduler (socket.go).
 //
 // # Invariants
 //
-//	L1  Responses leave in the order in which the requests came, each whole.
-//	L2  Memory for a frame is taken as its bytes arrive, never on the word of its prefix, and never beyond the connections'
-//	    common budget, but for one frame of 4 KiB for each connection.
-//	L3  A connection that sends nothing, sends slowly, or does not read is closed in bounded time, unless it waits for an answer.
-//	    A client that is held up (Muter) is not read from for as long, and no longer than an idle one is kept.
-//	L4  A panic in a connection closes that connection only; it is counted and logged with its stack, as a bug.
-//	L5  A Frame goes back to the pool when the last of its owners has released it, and not before.
-//	L6  Shutdown returns when every goroutine of the package has.
-//	L7  Frames that wait for memory never wait for each other in a circle: as long as bytes come and requests are answered, each gets its turn.
-//	L8  The buffers that make sending faster have a common bound (scratch.go). What a response holds is released when it is sent or discarded.
+//	L1  Responses are sent whole and in request order.
+//	L2  Frame memory is reserved as bytes arrive, not on the size prefix alone, and never exceeds the shared budget,
+//	    except for one frame of 4 KiB per connection.
+//	L3  A connection that is idle, sends slowly or does not read is closed in bounded time, unless it awaits a response.
+//	    A throttled connection (Muter) is not read from, for at most the idle timeout.
+//	L4  A panic closes only its own connection. It is counted, and logged as a bug with its stack.
+//	L5  A Frame returns to the pool only when its last reference is released.
+//	L6  Shutdown returns only after every goroutine of the package has exited.
+//	L7  Frames that wait for memory never deadlock: while bytes arrive and responses are sent, each makes progress.
+//	L8  Send buffers share one bound (scratch.go). A response releases its resources when it is sent or discarded.
 //
 // # Locks
 //
-// gather.mu, which a connection's reader and writer share under TLS, is held while the socket is written to, below the lock that crypto/tls holds
-// then. conn.mu is held while an Inliner is finished and written, neither of which blocks; it comes before the budgets' locks. Server.mu (connections)
-// and the budgets' locks are taken one at a time, and never held across I/O, a channel operation that can block, or a call into a Session.
+// tlsSocket.mu, shared by a TLS connection's reader and writer, is held during socket writes, inside crypto/tls's own
+// lock. conn.mu is held while an Inliner is finished and written, neither of which blocks; it is taken before the
+// budgets' locks. Server.mu and the budgets' locks are taken one at a time, and are never held across I/O, a blocking
+// channel operation or a call into a Session.
 package listen

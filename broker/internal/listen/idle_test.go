@@ -7,8 +7,7 @@ import (
 	"time"
 )
 
-// pipes is a listener whose connections are pipes, so that a server can run in a bubble of testing/synctest, where an hour passes at once, and only
-// when everybody waits.
+// pipes is a listener of in-memory connections, so that a server can run on testing/synctest's fake clock.
 type pipes struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -30,12 +29,12 @@ func (p pipes) Close() error {
 
 func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipes"} }
 
-// piped serves one client in a bubble. The server goes down when talk is over.
+// piped serves one client in a synctest bubble, and shuts down when talk returns.
 func piped(t *testing.T, o Options, talk func(f *fake, c *client)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		f, p := newFake(t), pipes{make(chan net.Conn), make(chan struct{})}
-		s := Serve([]Door{{Listener: p, NewSession: func(Peer) Session { return f }}}, o)
+		s := Serve([]Listener{{Socket: p, NewSession: func(Peer) Session { return f }}}, o)
 		here, there := net.Pipe()
 		p.conns <- there
 		talk(f, &client{here, t})
@@ -57,12 +56,12 @@ func TestIdleTimeDoesNotCountWhileWaiting(t *testing.T) {
 		}
 		began := time.Now()
 		if c.wantClosed(); time.Since(began) > time.Minute {
-			t.Errorf("an idle client was let go after %v", time.Since(began))
+			t.Errorf("an idle connection was closed after %v", time.Since(began))
 		}
 	})
 }
 
-// TestMuteEnds: a session that would have its client held up for longer than an idle one is kept does not get its will.
+// Muting is capped at the idle timeout.
 func TestMuteEnds(t *testing.T) {
 	piped(t, Options{IdleTimeout: time.Minute}, func(_ *fake, c *client) {
 		began := time.Now()

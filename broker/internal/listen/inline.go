@@ -12,8 +12,9 @@ import (
 //	                                   └──▶ the next request comes, or the reader ends ──▶ the queue
 type Inliner interface {
 	Pending
-	// Inline says that Peer.Ready is called after the Pending has become Ready, that it needs no timeout until then, and that Finish then
-	// adds no spans and takes no lock that the caller of Peer.Ready may hold. It is asked when the request is begun and again when it is Ready.
+	// Inline reports that Peer.Ready will be called once the Pending is Ready, that it needs no timeout until then, and
+	// that Finish then adds no spans and takes no lock that the caller of Peer.Ready may hold. It is called when the
+	// request is dispatched and again when it is Ready.
 	Inline() bool
 }
 
@@ -34,10 +35,10 @@ func (c *conn) enqueue(p Pending) {
 	c.inline = in
 	c.s.inline.Add(1)
 	c.mu.Unlock()
-	c.ready() // it may have been so before
+	c.ready() // it may be ready already
 }
 
-// push gives a response to the writer, which takes all that comes, also when the connection has ended.
+// push hands a response to the writer, which consumes the queue even after the connection has closed.
 func (c *conn) push(p Pending) {
 	c.queued.Add(1)
 	c.queue <- p

@@ -87,7 +87,7 @@ func serveInline(t *testing.T) *inlineServer {
 		t.Fatal(err)
 	}
 	s := &inlineServer{t: t, begun: make(chan *inlined, 1000)}
-	s.Server = Serve([]Door{{Listener: ln, NewSession: func(p Peer) Session { return &inlining{p, s.begun} }}}, Options{})
+	s.Server = Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { return &inlining{p, s.begun} }}}, Options{})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -98,12 +98,12 @@ func serveInline(t *testing.T) *inlineServer {
 	return s
 }
 
-// begin sends a request, and returns when so many connections wait for an inline response.
+// begin sends a request, and returns once the given number of connections wait for an inline response.
 func (s *inlineServer) begin(c *client, body string, inline int32) *inlined {
 	s.t.Helper()
 	c.send(body)
 	p := <-s.begun
-	testenv.Eventually(s.t, "the request is begun", func() bool { return s.inline.Load() == inline })
+	testenv.Eventually(s.t, "the request is dispatched", func() bool { return s.inline.Load() == inline })
 	return p
 }
 
@@ -125,7 +125,7 @@ func TestInlineResponseIsWrittenByItsCompleter(t *testing.T) {
 	}
 }
 
-// TestInlineResponsesKeepTheirOrder: whenever requests arrive and in whatever order they complete (L1).
+// Responses stay in request order, whatever the order of completion (L1).
 func TestInlineResponsesKeepTheirOrder(t *testing.T) {
 	s := serveInline(t)
 	c := connect(t, s.Server)
@@ -178,7 +178,7 @@ func TestInlineFailuresCloseTheConnection(t *testing.T) {
 	}
 }
 
-// TestWritersTakeWhatIsNotInline: the responses beyond maxInline, and one that is no longer fit for it.
+// The writer sends responses beyond maxInline, and those that no longer qualify as inline.
 func TestWritersTakeWhatIsNotInline(t *testing.T) {
 	s := serveInline(t)
 	var clients []*client

@@ -11,19 +11,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// input is what a connection sends, read ahead, so that prefix and body of a small request come in one system call; large bodies pass the
-// buffer by. It has a buffer only while there is something in it: thousands of connections that say nothing need none.
+// input is a buffered reader, so that the prefix and body of a small request take one system call. Large bodies bypass
+// the buffer. It holds a buffer only while there are unread bytes, so idle connections need none.
 type input struct {
 	conn     net.Conn
-	raw      syscall.RawConn // nil: the connection is no bare socket
+	raw      syscall.RawConn // nil unless the connection is a bare socket
 	deadline *readDeadline
-	buf      *[readAhead]byte // of buffers; nil: nothing is read ahead
-	left     []byte           // the part of buf that was not read yet
+	buf      *[readAhead]byte // pooled; nil if nothing is buffered
+	left     []byte           // the unread part of buf
 	first    [1]byte
 
 	// The callback of raw.Read with its argument and results, kept here so that a read allocates nothing.
 	callback func(uintptr) bool
-	into     []byte // nil: a buffer of buffers
+	into     []byte // nil: read into a pooled buffer
 	n        int
 	err      error
 }
@@ -38,7 +38,7 @@ func newInput(conn net.Conn, raw syscall.RawConn, deadline *readDeadline) *input
 	return in
 }
 
-// wait returns when there is something to read. Errors: io.EOF, or the connection's.
+// wait blocks until there is something to read. Errors: io.EOF, or the connection's.
 func (in *input) wait() error {
 	if len(in.left) > 0 {
 		return nil
@@ -88,19 +88,19 @@ func (in *input) readSocket(b []byte) (int, error) {
 	in.into = b
 	err := in.raw.Read(in.callback)
 	if in.into = nil; err != nil {
-		return 0, err // the deadline has passed, as a rule
+		return 0, err // usually the deadline
 	}
 	return in.n, in.err
 }
 
-// receive reads once, and says whether to wait no longer. It keeps a read-ahead buffer only if there was something to read.
+// receive reads once and reports whether it is done waiting. It keeps the read-ahead buffer only if it read something.
 func (in *input) receive(fd uintptr) bool {
 	b := in.into
 	if b == nil {
 		in.buf = buffers.Get().(*[readAhead]byte)
 		b = in.buf[:]
 	}
-	n, err := recvSocket(int(fd), b[:min(len(b), mostAwaited)])
+	n, err := recvSocket(int(fd), b[:min(len(b), maxReadStep)])
 	if in.n, in.err = n, nil; n > 0 {
 		if in.into == nil {
 			in.left = b[:n]
@@ -121,7 +121,7 @@ func (in *input) receive(fd uintptr) bool {
 	return true
 }
 
-// release gives the buffer back. Nothing may be left in it.
+// release returns the buffer, which must be empty, to the pool.
 func (in *input) release() {
 	if in.buf != nil {
 		buffers.Put(in.buf)

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// pair is a connection with its input, and the client's end.
+// pair returns the server's input and the client's end of a connection.
 func pair(t *testing.T) (*input, net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -38,8 +38,8 @@ func pair(t *testing.T) (*input, net.Conn) {
 	return newInput(here, raw, &readDeadline{conn: here}), there
 }
 
-// TestInputGivesWhatCame: in pieces of any size, waited for or not, from a socket and from what is none.
-func TestInputGivesWhatCame(t *testing.T) {
+// Reads of any size return the bytes sent, with or without wait, from a socket or a pipe.
+func TestInputReturnsSentBytes(t *testing.T) {
 	seed := testenv.Seed(0)
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0))
@@ -83,12 +83,12 @@ func TestInputGivesWhatCame(t *testing.T) {
 			}
 		}
 		if !bytes.Equal(got, sent) {
-			t.Errorf("%s: %d bytes came, %d were sent, or they differ", what, len(got), len(sent))
+			t.Errorf("%s: the %d bytes received differ from the %d sent", what, len(got), len(sent))
 		}
 	}
 }
 
-// TestInputWaitsWithoutABuffer: also after it had one, and a wait that a deadline ended can be taken up again.
+// A waiting input holds no buffer, and a wait can be retried after a timeout.
 func TestInputWaitsWithoutABuffer(t *testing.T) {
 	in, there := pair(t)
 	b := make([]byte, 10)
@@ -98,7 +98,7 @@ func TestInputWaitsWithoutABuffer(t *testing.T) {
 		}
 		_ = in.conn.SetReadDeadline(time.Time{})
 		if err := in.wait(); err != nil || in.buf == nil {
-			t.Fatal("something came, and is not in a buffer:", err)
+			t.Fatal("received bytes were not buffered:", err)
 		}
 		if n, err := in.Read(b); n != 2 || err != nil {
 			t.Fatal(n, err)

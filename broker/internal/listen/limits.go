@@ -5,36 +5,36 @@ import (
 	"time"
 )
 
-// Limits bound the connections. They may change while the server runs; connections that are open stay.
+// Limits are the connection limits. They may change at run time; open connections are unaffected.
 type Limits struct {
-	Conns      int                               // over all addresses
-	ConnsPerIP int                               // from one address
-	PerIP      map[string]int                    // the same for single addresses, as net.IP.String gives them
-	Delay      func(ip string) (d time.Duration) // how long a new connection waits before it is read; nil: none does. Called for each one
+	Conns      int                               // in total
+	ConnsPerIP int                               // per address
+	PerIP      map[string]int                    // overrides of ConnsPerIP, keyed by net.IP.String
+	Delay      func(ip string) (d time.Duration) // how long to throttle a new connection; may be nil
 }
 
-// SetLimits replaces Options.MaxConns and MaxConnsPerIP. l.PerIP must not be changed any more.
+// SetLimits replaces Options.MaxConns and MaxConnsPerIP. The caller must not modify l.PerIP afterwards.
 func (s *Server) SetLimits(l Limits) { s.limits.Store(&l) }
 
-// within says whether there is room for one more connection. Callers hold mu.
-func (s *Server) within(c *conn) error {
+// checkLimits returns an error if c would exceed a limit. Callers hold mu.
+func (s *Server) checkLimits(c *conn) error {
 	l := s.limits.Load()
 	per, own := l.PerIP[c.ip]
 	if !own {
 		per = l.ConnsPerIP
 	}
 	switch {
-	case len(s.conns) >= l.Conns-s.reserved(c.door):
-		return fmt.Errorf("max.connections = %d are open", len(s.conns))
-	case c.door.Strangers && s.strangers >= strangersOf(l.Conns):
-		return fmt.Errorf("%d clients are open that have not logged in, a quarter of max.connections", s.strangers)
+	case len(s.conns) >= l.Conns-s.reserved(c.listener):
+		return fmt.Errorf("max.connections reached: %d connections are open", len(s.conns))
+	case c.listener.RequiresAuth && s.unauthenticated >= maxUnauthenticated(l.Conns):
+		return fmt.Errorf("too many unauthenticated connections: %d, a quarter of max.connections", s.unauthenticated)
 	case c.ip != "" && s.perIP[c.ip] >= per:
-		return fmt.Errorf("max.connections.per.ip = %d are open", per)
+		return fmt.Errorf("max.connections.per.ip reached: the limit is %d", per)
 	}
 	return nil
 }
 
-// delay holds a new connection up. The end of the server ends the wait.
+// delay throttles a new connection. Draining ends the wait.
 func (s *Server) delay(c *conn) {
 	if f := s.limits.Load().Delay; f != nil && c.ip != "" {
 		if d := f(c.ip); d > 0 {

@@ -22,16 +22,16 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake is a session whose requests say what is to become of them.
+// fake is a session whose behaviour is selected by the request body.
 type fake struct {
 	t       *testing.T
 	gate    chan struct{} // requests that begin with 'w' wait for it
 	begun   chan string
 	ended   atomic.Int32 // Pendings finished
 	kept    chan *Frame  // frames of requests that begin with 'k'
-	file    string       // of spans
+	file    string       // source of spans
 	waiting atomic.Int32
-	until   atomic.Int64 // muted till then, in Unix nanoseconds
+	until   atomic.Int64 // end of muting, in Unix nanoseconds
 }
 
 // Muted implements Muter.
@@ -142,7 +142,7 @@ func serveFake(t *testing.T, f *fake, o Options) (*Server, *safeLog) {
 	}
 	log := &safeLog{}
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
-	s := Serve([]Door{{Listener: ln, Name: "PLAINTEXT", NewSession: func(Peer) Session { return f }}}, o)
+	s := Serve([]Listener{{Socket: ln, Name: "PLAINTEXT", NewSession: func(Peer) Session { return f }}}, o)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel() // at once
@@ -150,7 +150,7 @@ func serveFake(t *testing.T, f *fake, o Options) (*Server, *safeLog) {
 		if n := openSpans.Load(); n != 0 {
 			t.Errorf("%d spans were never released", n)
 		}
-		if u := s.room.usage(); u.Used != 0 {
+		if u := s.budget.usage(); u.Used != 0 {
 			t.Errorf("%d of %d bytes of the budget never came back", u.Used, u.Size)
 		}
 	})
@@ -174,8 +174,8 @@ func (l *safeLog) String() string {
 	return l.b.String()
 }
 
-// patience is how long a test waits for what must come. It ends a hang and judges no speed.
-const patience = time.Minute
+// hangTimeout ends a hung test. It does not assert speed.
+const hangTimeout = time.Minute
 
 type client struct {
 	net.Conn
@@ -189,7 +189,7 @@ func connect(t *testing.T, s *Server) *client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(hangTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return &client{c, t}
@@ -234,7 +234,7 @@ func TestResponsesLeaveInOrder(t *testing.T) {
 	if got := c.recv(); got != "a" {
 		t.Fatalf("%q", got)
 	}
-	for range 6 { // all are begun though w1 waits
+	for range 6 { // all are dispatched while w1 waits
 		<-f.begun
 	}
 	close(f.gate)
@@ -255,7 +255,7 @@ func TestInFlightLimitStopsReading(t *testing.T) {
 	}
 	select {
 	case body := <-f.begun:
-		t.Errorf("request %q was begun beyond the limit", body)
+		t.Errorf("request %q was dispatched beyond the limit", body)
 	case <-time.After(50 * time.Millisecond):
 	}
 	close(f.gate)
@@ -275,7 +275,7 @@ func TestClosingEndsWaits(t *testing.T) {
 		<-f.begun
 	}
 	c.Close()
-	for deadline := time.Now().Add(patience); f.ended.Load() != 3 || s.Conns() != 0; {
+	for deadline := time.Now().Add(hangTimeout); f.ended.Load() != 3 || s.Conns() != 0; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d of 3 requests were finished, %d connections are open", f.ended.Load(), s.Conns())
 		}
@@ -316,8 +316,8 @@ func TestErrorsCloseWithOneLine(t *testing.T) {
 	}
 }
 
-// A client that is killed while it sends a request goes without a line in the log, wherever in the request that is.
-func TestKilledClientsAreNoWarning(t *testing.T) {
+// A client killed at any point of a request causes no log line.
+func TestKilledClientsAreNotLogged(t *testing.T) {
 	for _, sent := range []string{"\x00\x00", "\x00\x00\x00\x09", "\x00\x00\x00\x09half"} {
 		s, log := serveFake(t, newFake(t), Options{})
 		c := connect(t, s)
@@ -329,12 +329,12 @@ func TestKilledClientsAreNoWarning(t *testing.T) {
 		}
 		c.wantClosed()
 		if log.String() != "" {
-			t.Errorf("%q, and no more: log:\n%s", sent, log)
+			t.Errorf("truncated request %q was logged:\n%s", sent, log)
 		}
 	}
 }
 
-func TestOtherProtocolsAreCalledByTheirNames(t *testing.T) {
+func TestWrongProtocolsAreNamed(t *testing.T) {
 	for sent, want := range map[string]string{
 		"GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n": "http.listeners",
 		"DELETE / HTTP/1.1\r\n\r\n":                "http.listeners",
@@ -343,17 +343,17 @@ func TestOtherProtocolsAreCalledByTheirNames(t *testing.T) {
 		"PROXY TCP4 1.1.1.1 2.2.2.2 3 4\r\n":       "load balancer",
 		"\r\n\r\n\x00\r\nQUIT\n":                   "load balancer",
 		"SSH-2.0-OpenSSH_9.2\r\n":                  "SSH",
-		"\xff\xff\xff\xff":                         "-1 bytes announced",
-		"hello broker":                             "bytes announced",
+		"\xff\xff\xff\xff":                         "size -1 is outside",
+		"hello broker":                             "outside the limit",
 	} {
 		s, log := serveFake(t, newFake(t), Options{})
 		c := connect(t, s)
 		if _, err := c.Write([]byte(sent)); err != nil {
 			t.Fatal(err)
 		}
-		answer, _ := io.ReadAll(c) // a reset, where there is nothing to say, is as good as an end
+		answer, _ := io.ReadAll(c) // a reset is as good as EOF if there is no response
 		if http := want == "http.listeners"; http != strings.HasPrefix(string(answer), "HTTP/1.1 400 ") || http != strings.Contains(string(answer), want) {
-			t.Errorf("%q is answered %q", sent, answer)
+			t.Errorf("%q got the response %q", sent, answer)
 		}
 		if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), want) {
 			t.Errorf("%q: log:\n%s", sent, log)
@@ -361,7 +361,7 @@ func TestOtherProtocolsAreCalledByTheirNames(t *testing.T) {
 	}
 }
 
-// A request that looks like HTTP after others is no HTTP: a response may be under way, and nothing is written into it.
+// Only the first request gets an HTTP error: later it could corrupt a response in progress.
 func TestNoHTTPAfterTheFirstRequest(t *testing.T) {
 	f := newFake(t)
 	s, _ := serveFake(t, f, Options{})
@@ -375,7 +375,7 @@ func TestNoHTTPAfterTheFirstRequest(t *testing.T) {
 }
 
 func TestConnectionLimits(t *testing.T) {
-	for name, o := range map[string]Options{"in all": {MaxConns: 2}, "per address": {MaxConnsPerIP: 2}} {
+	for name, o := range map[string]Options{"total": {MaxConns: 2}, "per address": {MaxConnsPerIP: 2}} {
 		t.Run(name, func(t *testing.T) {
 			s, _ := serveFake(t, newFake(t), o)
 			a, b := connect(t, s), connect(t, s)
@@ -389,11 +389,11 @@ func TestConnectionLimits(t *testing.T) {
 				t.Errorf("%d refused", s.Refused.Load())
 			}
 			a.Close()
-			for deadline := time.Now().Add(patience); s.Conns() > 1 && time.Now().Before(deadline); {
+			for deadline := time.Now().Add(hangTimeout); s.Conns() > 1 && time.Now().Before(deadline); {
 			}
 			c := connect(t, s)
 			if c.send("x"); c.recv() != "x" {
-				t.Error("a place that became free is not given again")
+				t.Error("a freed slot was not reused")
 			}
 		})
 	}
@@ -411,7 +411,7 @@ func TestLimitsChangeWhileTheServerRuns(t *testing.T) {
 	}
 	ip := s.Addr().(*net.TCPAddr).IP.String()
 	for name, l := range map[string]Limits{
-		"in all":           {Conns: 1, ConnsPerIP: 9},
+		"total":            {Conns: 1, ConnsPerIP: 9},
 		"per address":      {Conns: 9, ConnsPerIP: 1},
 		"for this address": {Conns: 9, ConnsPerIP: 9, PerIP: map[string]int{ip: 1}},
 	} {
@@ -422,7 +422,7 @@ func TestLimitsChangeWhileTheServerRuns(t *testing.T) {
 			t.Errorf("%s: not refused", name)
 		}
 		if got := s.Stats().MaxConns; got != l.Conns {
-			t.Errorf("%s: %d connections are said to be taken", name, got)
+			t.Errorf("%s: MaxConns = %d", name, got)
 		}
 	}
 	var asked atomic.Int64
@@ -438,24 +438,24 @@ func TestLimitsChangeWhileTheServerRuns(t *testing.T) {
 	if !served() || asked.Load() != 1 {
 		t.Errorf("asked %d times", asked.Load())
 	}
-	connect(t, s) // waits for an hour, or until the server goes down, which the end of the test waits for
+	connect(t, s) // throttled for an hour; shutdown must end the wait
 }
 
-func TestSlowAndIdleClientsAreLetGo(t *testing.T) {
+func TestSlowAndIdleClientsAreDisconnected(t *testing.T) {
 	const short = 50 * time.Millisecond
 	cases := map[string]struct {
 		o    Options
 		send []byte
 	}{
-		"idle":             {Options{IdleTimeout: short}, nil},
-		"half a prefix":    {Options{HeaderTimeout: short}, []byte{0, 0}},
-		"half a body":      {Options{BodyTimeout: short}, []byte{0, 0, 0, 9, 'x'}},
-		"a hundred claims": {Options{BodyTimeout: short}, []byte{6, 0, 0, 0, 'x'}},
+		"idle":           {Options{IdleTimeout: short}, nil},
+		"half a prefix":  {Options{HeaderTimeout: short}, []byte{0, 0}},
+		"half a body":    {Options{BodyTimeout: short}, []byte{0, 0, 0, 9, 'x'}},
+		"over the limit": {Options{BodyTimeout: short}, []byte{6, 0, 0, 0, 'x'}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			c.o.MaxRequestBytes = 1 << 17 // the body's deadline grows with its size
-			if name == "a hundred claims" {
+			if name == "over the limit" {
 				c.o.MaxRequestBytes = 100
 			}
 			s, _ := serveFake(t, newFake(t), c.o)
@@ -468,24 +468,25 @@ func TestSlowAndIdleClientsAreLetGo(t *testing.T) {
 	}
 }
 
-func TestWhoDoesNotReadIsLetGo(t *testing.T) {
+func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	f := newFake(t)
 	s, _ := serveFake(t, f, Options{WriteTimeout: 100 * time.Millisecond, MaxRequestBytes: 1 << 20})
 	c := connect(t, s)
 	const size = 1 << 20
 	request := append(binary.BigEndian.AppendUint32(nil, size), make([]byte, size)...)
-	// The in-flight limit and the buffers of the sockets hold some; were nobody let go, the rest would wait for the deadline.
+	// The in-flight limit and the socket buffers absorb some requests. Without a write timeout the rest would block
+	// until the deadline.
 	for range 2*s.o.InFlight + 64 {
 		if _, err := c.Write(request); errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		} else if err != nil {
-			return // it has hung up
+			return // the server closed the connection
 		}
 	}
-	t.Error("a client that reads no responses was not let go")
+	t.Error("a client that reads no responses was not disconnected")
 }
 
-func TestDrainAnswersWhatIsBegun(t *testing.T) {
+func TestDrainSendsPendingResponses(t *testing.T) {
 	f := newFake(t)
 	s, _ := serveFake(t, f, Options{})
 	c := connect(t, s)
@@ -494,7 +495,7 @@ func TestDrainAnswersWhatIsBegun(t *testing.T) {
 	<-f.begun
 	done := make(chan error, 1)
 	go func() { done <- s.Shutdown(context.Background()) }()
-	for deadline := time.Now().Add(patience); ; { // until nobody is let in any more
+	for deadline := time.Now().Add(hangTimeout); ; { // until the listener is closed
 		probe, err := net.Dial("tcp", s.Addr().String())
 		if err != nil {
 			break
@@ -504,7 +505,7 @@ func TestDrainAnswersWhatIsBegun(t *testing.T) {
 			t.Fatal("still accepting")
 		}
 	}
-	c.send("3") // too late; unread bytes must not cost the answers
+	c.send("3") // too late; unread bytes must not cause a reset that loses the responses
 	close(f.gate)
 	if a, b := c.recv(), c.recv(); a != "w1" || b != "2" {
 		t.Errorf("%q, %q", a, b)
@@ -516,9 +517,8 @@ func TestDrainAnswersWhatIsBegun(t *testing.T) {
 	}
 }
 
-// TestMutedClientsAreAnsweredAndNotListenedTo is KIP-219: the answer comes at once, the next request is not begun before its time, and
-// going down does not wait for it.
-func TestMutedClientsAreAnsweredAndNotListenedTo(t *testing.T) {
+// KIP-219: the response is sent at once, the next request waits for the throttle time, and shutdown does not.
+func TestMutedConnectionIsNotRead(t *testing.T) {
 	f := newFake(t)
 	s, _ := serveFake(t, f, Options{})
 	c := connect(t, s)
@@ -535,7 +535,7 @@ func TestMutedClientsAreAnsweredAndNotListenedTo(t *testing.T) {
 	}
 	c.wantClosed()
 	if n := len(f.begun); n != 3 {
-		t.Errorf("%d requests were begun, want 3", n)
+		t.Errorf("%d requests were dispatched, want 3", n)
 	}
 }
 
@@ -566,7 +566,7 @@ func TestSpansGoBySendfile(t *testing.T) {
 			want += string(content[:n]) + "|"
 		}
 		if got != want+">" {
-			t.Errorf("%v: %d bytes came back, other than the %d sent", tc.spans, len(got), len(want)+1)
+			t.Errorf("%v: the %d bytes received differ from the %d expected", tc.spans, len(got), len(want)+1)
 		}
 		calls = s.Sent.SendfileCalls.Load() - calls
 		if n := s.Sent.SendfileBytes.Load() - before; n != tc.sendfile || calls < tc.calls || tc.calls == 0 && calls != 0 {
@@ -618,9 +618,9 @@ func TestFramesOfAllSizes(t *testing.T) {
 
 func TestAcceptSurvivesErrors(t *testing.T) {
 	ln := &flaky{errs: 3, conns: make(chan net.Conn), closed: make(chan struct{})}
-	s := Serve([]Door{{Listener: ln, NewSession: func(Peer) Session { return newFake(t) }}}, Options{})
-	ours, theirs := net.Pipe()
-	ln.conns <- theirs
+	s := Serve([]Listener{{Socket: ln, NewSession: func(Peer) Session { return newFake(t) }}}, Options{})
+	ours, clientEnd := net.Pipe()
+	ln.conns <- clientEnd
 	c := &client{ours, t}
 	if c.send("x"); c.recv() != "x" {
 		t.Error("not served")
@@ -654,36 +654,36 @@ func (f *flaky) Accept() (net.Conn, error) {
 func (f *flaky) Close() error   { close(f.closed); return nil }
 func (f *flaky) Addr() net.Addr { return &net.TCPAddr{} }
 
-// counted is a context that counts what hangs on it.
+// counted is a context that counts its children.
 type counted struct {
 	context.Context
-	done chan struct{}
-	hang atomic.Int64
+	done     chan struct{}
+	children atomic.Int64
 }
 
 func (c *counted) Done() <-chan struct{} { return c.done }
 
-// AfterFunc is what package context asks of a parent that is not its own.
+// AfterFunc is how package context registers a child with a custom parent.
 func (c *counted) AfterFunc(f func()) func() bool {
-	c.hang.Add(1)
-	return func() bool { c.hang.Add(-1); return true }
+	c.children.Add(1)
+	return func() bool { c.children.Add(-1); return true }
 }
 
-// TestARefusedConnectionLeavesNothing: whoever is refused, a thousand times a second for days, must not cost memory each time.
-func TestARefusedConnectionLeavesNothing(t *testing.T) {
+// A client may be refused a thousand times a second for days, so a refusal must not leak memory.
+func TestRefusedConnectionsDoNotLeak(t *testing.T) {
 	c := &counted{Context: context.Background(), done: make(chan struct{})}
 	s := &Server{ctx: c, conns: map[*conn]struct{}{}, perIP: map[string]int{}}
 	s.o.defaults()
-	s.lines.log = s.o.Logger
-	s.SetLimits(Limits{}) // none is taken
+	s.warnings.log = s.o.Logger
+	s.SetLimits(Limits{}) // refuse all
 	for range 3 {
-		ours, theirs := net.Pipe()
-		s.admit(&door{}, ours)
-		if _, err := theirs.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		ours, clientEnd := net.Pipe()
+		s.admit(&acceptor{}, ours)
+		if _, err := clientEnd.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 			t.Errorf("%v, want the connection closed", err)
 		}
 	}
-	if n := c.hang.Load(); n != 0 || s.Refused.Load() != 3 {
-		t.Errorf("%d contexts are kept of %d refused connections", n, s.Refused.Load())
+	if n := c.children.Load(); n != 0 || s.Refused.Load() != 3 {
+		t.Errorf("%d contexts leaked by %d refused connections", n, s.Refused.Load())
 	}
 }

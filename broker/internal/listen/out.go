@@ -17,11 +17,11 @@ type Span interface {
 	Release()
 }
 
-// Out collects responses, whole frames with their size prefixes: bytes, with spans of files spliced in. One goroutine
-// at a time touches it.
+// Out collects response frames, with their size prefixes, as bytes with file spans spliced in. It is not safe for
+// concurrent use.
 type Out struct {
 	buf    []byte
-	home   *[]byte // of outs, where buf goes when it is empty; nil: nothing was asked for yet
+	pooled *[]byte // the pooled holder of buf; nil until Bytes is called
 	spans  []splice
 	inSpan int // bytes of all spans
 	held   []Releaser
@@ -35,36 +35,35 @@ type splice struct {
 	span Span
 }
 
-// copyBelow is the size under which a span is read and copied rather than sent from its file: a system call of its own
-// costs more than the copy.
+// copyBelow is the size below which a span is copied rather than sent from its file, because an extra system call costs
+// more than the copy.
 const copyBelow = 32 << 10
 
-// outs are buffers that no connection answers with now. One that waits for a request has none.
+// outs pools response buffers. An idle connection holds none.
 var outs = sync.Pool{New: func() any { return new([]byte) }}
 
-// Bytes is the buffer to append a frame to; give the result to SetBytes. What is in it already must stay.
+// Bytes returns the buffer to append a frame to. The caller must keep its contents and pass the result to SetBytes.
 func (o *Out) Bytes() []byte {
-	if o.home == nil {
-		o.home = outs.Get().(*[]byte)
-		o.buf, *o.home = *o.home, nil
+	if o.pooled == nil {
+		o.pooled = outs.Get().(*[]byte)
+		o.buf, *o.pooled = *o.pooled, nil
 	}
 	return o.buf
 }
 
-// SetBytes takes the buffer back.
+// SetBytes replaces the buffer.
 func (o *Out) SetBytes(buf []byte) { o.buf = buf }
 
-// Splice puts a span before the byte at position at of the buffer. Positions must not go down. The Out owns the span from
-// now on.
+// Splice inserts a span before position at of the buffer, and takes ownership of it. Positions must not decrease.
 func (o *Out) Splice(at int, s Span) {
 	o.spans = append(o.spans, splice{at, s})
 	o.inSpan += s.Size()
 }
 
-// Hold releases r when what has been collected is sent or discarded.
+// Hold releases r once the collected responses are sent or discarded.
 func (o *Out) Hold(r Releaser) { o.held = append(o.held, r) }
 
-// Discard forgets all that was collected.
+// Discard drops the collected responses.
 func (o *Out) Discard() { o.reset() }
 
 // flatBytes is the size of the buffer that flattenBelow makes.
@@ -78,10 +77,10 @@ func (o *Out) flatBytes(size int) int {
 	return n
 }
 
-// pending says how many bytes wait to be sent.
+// pending returns the number of unsent bytes.
 func (o *Out) pending() int { return len(o.buf) + o.inSpan }
 
-// Flatten gives all that was collected as bytes of the caller's own, and forgets it.
+// Flatten returns a copy of the collected responses and resets o.
 func (o *Out) Flatten() ([]byte, error) {
 	defer o.reset()
 	if err := o.flattenBelow(math.MaxInt); err != nil {
@@ -90,7 +89,7 @@ func (o *Out) Flatten() ([]byte, error) {
 	return slices.Clone(o.buf), nil
 }
 
-// flattenBelow reads spans that are smaller, or can only be copied, into the buffer.
+// flattenBelow copies into the buffer the spans that are smaller than size or can only be copied.
 func (o *Out) flattenBelow(size int) error {
 	if len(o.spans) == 0 {
 		return nil
@@ -111,7 +110,7 @@ func (o *Out) flattenBelow(size int) error {
 		var err error
 		flat, err = s.span.AppendTo(flat)
 		if err == nil && len(flat)-before != s.span.Size() {
-			err = fmt.Errorf("span of %d bytes gave %d: %w", s.span.Size(), len(flat)-before, io.ErrUnexpectedEOF)
+			err = fmt.Errorf("span of %d bytes returned %d: %w", s.span.Size(), len(flat)-before, io.ErrUnexpectedEOF)
 		}
 		if err != nil {
 			o.spans = slices.Concat(kept, o.spans[i:])
@@ -127,14 +126,14 @@ func (o *Out) flattenBelow(size int) error {
 // maxKeptSpans bounds what an idle connection keeps of a fetch of many partitions.
 const maxKeptSpans = 256
 
-// reset forgets all, releasing the spans not sent, and leaves a buffer of modest size to others.
+// reset empties o, releases its spans, and returns the buffer to the pool unless it is large.
 func (o *Out) reset() {
 	for _, s := range o.spans {
 		s.span.Release()
 	}
-	if o.home != nil {
-		*o.home = reusable(o.buf)
-		outs.Put(o.home)
+	if o.pooled != nil {
+		*o.pooled = reusable(o.buf)
+		outs.Put(o.pooled)
 	}
 	for _, r := range o.held {
 		r.Release()

@@ -25,7 +25,7 @@ func (s *sender) borrow(n int) bool {
 	return true
 }
 
-// repay gives back all that was borrowed.
+// repay returns all borrowed bytes.
 func (s *sender) repay() {
 	if s.borrowed > 0 {
 		s.scratch.used.Add(-s.borrowed)

@@ -13,32 +13,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxSendfile is the most that one sendfile call is asked for. A cold page blocks the thread inside the call, so a step
-// must be short; measured best between 128 and 512 KiB.
+// maxSendfile limits one sendfile call. A page cache miss blocks the thread inside the call, so steps must be short;
+// 128 to 512 KiB measured best.
 const maxSendfile = 256 << 10
 
-// mostWritten is the most bytes of memory that one system call is asked to send.
-const mostWritten = 256 << 10
+// maxWrite limits one write from memory.
+const maxWrite = 256 << 10
 
-// Counters count what leaves, over all connections.
+// Counters count the bytes sent on all connections.
 type Counters struct {
 	CopiedBytes   atomic.Int64 // written from memory
 	SendfileBytes atomic.Int64 // sent from files by the kernel
 	SendfileCalls atomic.Int64
 }
 
-// sender writes to one connection. To a TCP connection in the clear it works on the raw descriptor because sendfile with an explicit offset has no face
-// in package net (io.Copy needs a file position, which a shared descriptor does not have).
+// sender writes to one connection. For plaintext TCP it uses the raw descriptor, because package net has no sendfile
+// with an explicit offset (io.Copy uses the file position, which a shared descriptor cannot provide).
 type sender struct {
-	conn    net.Conn
-	raw     syscall.RawConn // nil: none, everything goes by way of memory (pack.go)
-	gather  *gather         // nil: no TLS
-	count   *Counters
-	timeout time.Duration // for each step; a peer that takes nothing for so long is gone (L3)
-	armed   bool          // the connection has a write deadline
+	conn      net.Conn
+	raw       syscall.RawConn // nil: everything is sent through memory (chunk.go)
+	tlsSocket *tlsSocket      // nil: no TLS
+	count     *Counters
+	timeout   time.Duration // per step; a peer that reads nothing for this long is disconnected (L3)
+	armed     bool          // the connection has a write deadline
 
 	scratch  *scratch // nil: unbounded
-	borrowed int64    // of it
+	borrowed int64    // from scratch
 
 	// The callback of raw.Write for bytes, with its arguments and result, kept here so that a response allocates nothing.
 	callback func(uintptr) bool
@@ -76,7 +76,7 @@ func (s *sender) send(o *Out) error {
 	}
 	if s.raw == nil {
 		s.arm()
-		return s.sendPieces(o)
+		return s.sendChunks(o)
 	}
 	defer s.disarm()
 	from := 0
@@ -120,7 +120,8 @@ func (s *sender) bytes(b []byte, flags int) error {
 	return err
 }
 
-// try writes as much of b to a bare socket as it takes without waiting, and gives the rest. An error shows when the rest is sent.
+// try writes as much of b to a bare socket as it can without waiting, and returns the rest. An error surfaces when the
+// rest is sent.
 func (s *sender) try(b []byte) (rest []byte) {
 	s.unsent, s.flags, s.noWait = b, 0, true
 	_ = s.raw.Write(s.callback)
@@ -129,10 +130,10 @@ func (s *sender) try(b []byte) (rest []byte) {
 	return rest
 }
 
-// write sends what the socket takes, and says whether to wait no longer.
+// write sends what the socket accepts, and reports whether it is done waiting.
 func (s *sender) write(fd uintptr) bool {
 	for progress := false; len(s.unsent) > 0; {
-		n, err := sendSocket(int(fd), s.unsent[:min(len(s.unsent), mostWritten)], s.flags)
+		n, err := sendSocket(int(fd), s.unsent[:min(len(s.unsent), maxWrite)], s.flags)
 		switch {
 		case errors.Is(err, unix.EAGAIN) && !s.noWait:
 			if progress || !s.armed {
@@ -151,7 +152,7 @@ func (s *sender) write(fd uintptr) bool {
 	return true
 }
 
-// span sends a file's bytes without bringing them here.
+// span sends a span, with sendfile if it is in a file.
 func (s *sender) span(sp Span) error {
 	in, pos, ok := sp.File()
 	if !ok && sp.Buffers() != nil {
@@ -196,7 +197,7 @@ func (s *sender) buffers(sp Span) error {
 // maxBuffers is the kernel's limit for one sendmsg (IOV_MAX).
 const maxBuffers = 1024
 
-// retry calls f until it says done. EAGAIN parks the goroutine until the socket takes more, or the write deadline passes.
+// retry calls f until it is done. EAGAIN parks the goroutine until the socket is writable or the write deadline passes.
 func (s *sender) retry(f func(fd int) (done bool, err error)) error {
 	for {
 		var done bool

@@ -58,7 +58,7 @@ func TestSmallResponsesNeedNoAllocationAndNoDeadline(t *testing.T) {
 	}
 }
 
-// TestWriteTimeoutIsPerStep: a slow reader gets a new deadline whenever it has taken something, and none is left for the next response.
+// A slow reader gets a new deadline whenever it makes progress, and the deadline is cleared afterwards.
 func TestWriteTimeoutIsPerStep(t *testing.T) {
 	s, here, there := senderPair(t, time.Hour)
 	want := make([]byte, 4<<20)
@@ -107,10 +107,10 @@ func TestSendWithAndWithoutScratch(t *testing.T) {
 	if err := os.WriteFile(file, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, pieces := range []bool{false, true} {
+	for _, chunked := range []bool{false, true} {
 		for _, free := range []int64{0, 16 << 20} {
 			s, _, there := senderPair(t, time.Hour)
-			if s.scratch = (&scratch{size: free}); pieces {
+			if s.scratch = (&scratch{size: free}); chunked {
 				s.raw = nil
 			}
 			var o Out
@@ -126,11 +126,11 @@ func TestSendWithAndWithoutScratch(t *testing.T) {
 			go func() { sent <- s.send(&o) }()
 			got := make([]byte, len(want))
 			if _, err := io.ReadFull(there, got); errors.Join(err, <-sent) != nil || !bytes.Equal(got, want) {
-				t.Fatalf("pieces %v, %d bytes of scratch: the response differs: %v", pieces, free, err)
+				t.Fatalf("chunked %v, %d bytes of scratch: the response differs: %v", chunked, free, err)
 			}
-			if uncopied := s.count.SendfileBytes.Load() > 0; uncopied != (free == 0 && !pieces) || s.scratch.used.Load() != 0 || held.n != 1 {
-				t.Errorf("pieces %v, %d bytes of scratch: sendfile %v, %d bytes still borrowed, released %d times",
-					pieces, free, uncopied, s.scratch.used.Load(), held.n)
+			if uncopied := s.count.SendfileBytes.Load() > 0; uncopied != (free == 0 && !chunked) || s.scratch.used.Load() != 0 || held.n != 1 {
+				t.Errorf("chunked %v, %d bytes of scratch: sendfile %v, %d bytes still borrowed, released %d times",
+					chunked, free, uncopied, s.scratch.used.Load(), held.n)
 			}
 		}
 	}

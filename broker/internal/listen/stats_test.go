@@ -10,15 +10,15 @@ import (
 	"testing"
 )
 
-// TestPanicOfANewSession: a bug before the first request costs one connection, not the listener.
-func TestPanicOfANewSession(t *testing.T) {
+// A panic before the first request closes one connection, not the listener.
+func TestPanicInNewSession(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	f, log := newFake(t), &safeLog{}
 	var came atomic.Int32
-	s := Serve([]Door{{Listener: ln, NewSession: func(Peer) Session {
+	s := Serve([]Listener{{Socket: ln, NewSession: func(Peer) Session {
 		if came.Add(1) == 1 {
 			panic("a bug")
 		}
@@ -53,11 +53,11 @@ func TestStats(t *testing.T) {
 		t.Errorf("a frame of 4 bytes is 8 on the wire: %+v", st)
 	}
 	if st.BudgetBytes != 1<<20 || st.BudgetUsed == 0 || st.BudgetWaiting != 0 {
-		t.Errorf("a frame is kept, and its memory not counted: %+v", st)
+		t.Errorf("a retained frame is not charged: %+v", st)
 	}
 	(<-f.kept).Release()
 	connect(t, s).wantClosed()
-	for s.Stats().BudgetUsed != 0 { // the connection is an owner, too, until its writer has let go
+	for s.Stats().BudgetUsed != 0 { // the connection also holds a reference for a moment
 		runtime.Gosched()
 	}
 	if st := s.Stats(); st.Accepted != 2 || st.Refused != 1 {

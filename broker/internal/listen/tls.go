@@ -14,31 +14,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handshakeTimeout is how long a client may take for its part of TLS.
+// handshakeTimeout limits the TLS handshake.
 const handshakeTimeout = 10 * time.Second
 
-// shakeHands speaks TLS on the connection from here on.
-func (c *conn) shakeHands() (*tls.ConnectionState, error) {
-	c.gather = &gather{Conn: c.nc}
-	t := tls.Server(c.gather, c.door.TLS())
+// handshake switches the connection to TLS.
+func (c *conn) handshake() (*tls.ConnectionState, error) {
+	c.tlsSocket = &tlsSocket{Conn: c.nc}
+	t := tls.Server(c.tlsSocket, c.listener.TLS())
 	c.deadline(handshakeTimeout)
 	_ = c.nc.SetWriteDeadline(time.Now().Add(handshakeTimeout)) // an error shows at the next write
 	if err := t.Handshake(); err != nil {
-		c.door.failed.Add(1)
-		c.linger() // or the alert that says why would be lost
-		return nil, c.explain(err)
+		c.listener.failedHandshakes.Add(1)
+		c.linger() // so that the client receives the alert
+		return nil, c.explainHandshake(err)
 	}
-	c.door.shaken.Add(1)
+	c.listener.handshakes.Add(1)
 	c.stream = t
 	state := t.ConnectionState()
 	return &state, nil
 }
 
-// handshake is the first byte of TLS. The first of a request is that of its size: 0, but for requests beyond all limits.
-const handshake = 22
+// tlsHandshakeByte is the first byte of a TLS connection. A Kafka request starts with the high byte of its size, which
+// is far lower within the usual limits.
+const tlsHandshakeByte = 22
 
-// speaksTLS looks at the first byte that the client sends, and leaves it where it is.
-func (c *conn) speaksTLS() (bool, error) {
+// peekTLS reports whether the client starts a TLS handshake, without consuming input.
+func (c *conn) peekTLS() (bool, error) {
 	socket, ok := c.nc.(syscall.Conn)
 	if !ok {
 		return false, nil
@@ -62,110 +63,111 @@ func (c *conn) speaksTLS() (bool, error) {
 	if err = errors.Join(err, peeked); err == nil && n == 0 {
 		err = io.EOF
 	}
-	return first[0] == handshake, err
+	return first[0] == tlsHandshakeByte, err
 }
 
-// explain says of a handshake that failed what the client needs: all that the client itself sees is its library's words.
-func (c *conn) explain(err error) error {
+// explainHandshake adds advice to a handshake error, since the client sees only its TLS library's message.
+func (c *conn) explainHandshake(err error) error {
 	var header tls.RecordHeaderError
 	var untrusted *tls.CertificateVerificationError
 	switch {
 	case errors.As(err, &header):
-		if other := stranger([4]byte(header.RecordHeader[:4]), c.door.Protocol); other != nil {
+		if other := wrongProtocol([4]byte(header.RecordHeader[:4]), c.listener.Protocol); other != nil {
 			return other
 		}
-		return fmt.Errorf("the client speaks without TLS, and this listener with: the client needs security.protocol=%s", c.door.Protocol)
+		return fmt.Errorf("the client uses plaintext on a TLS listener; set security.protocol=%s on the client", c.listener.Protocol)
 	case errors.As(err, &untrusted):
 		of, by := "", ""
 		if len(untrusted.UnverifiedCertificates) > 0 {
 			leaf := untrusted.UnverifiedCertificates[0]
 			of, by = leaf.Subject.String(), leaf.Issuer.String()
 		}
-		return fmt.Errorf("the client's certificate (%q, signed by %q) is not trusted; those are that %s signed: %w", of, by, c.door.trusted(), untrusted.Err)
+		return fmt.Errorf("the client certificate (%q, issued by %q) is not trusted (trusted issuers: %s): %w", of, by, c.listener.trusted(), untrusted.Err)
 	case strings.HasSuffix(err.Error(), "client didn't provide a certificate"):
-		return fmt.Errorf("the client shows no certificate, and this listener wants one (ssl.client.auth=required) that %s signed", c.door.trusted())
-	case (errors.Is(err, io.EOF) || isReset(err)) && c.gather.heard:
-		return c.door.leftSilently()
+		return fmt.Errorf("the client sent no certificate, but ssl.client.auth=required (trusted issuers: %s)", c.listener.trusted())
+	case (errors.Is(err, io.EOF) || isReset(err)) && c.tlsSocket.received:
+		return c.listener.silentClose()
 	case errors.Is(err, io.EOF), isReset(err):
 		return err
 	}
-	if alert, ok := c.gather.lastAlert(); ok {
+	if alert, ok := c.tlsSocket.lastAlert(); ok {
 		err = fmt.Errorf("remote error: %w", alert)
 	}
-	for alert, words := range alerts {
+	for alert, advice := range alerts {
 		if text := err.Error(); strings.HasPrefix(text, "remote error:") && strings.HasSuffix(text, alert) {
-			return fmt.Errorf("TLS handshake: %w: %s", err, words)
+			return fmt.Errorf("TLS handshake: %w: %s", err, advice)
 		}
 	}
 	return fmt.Errorf("TLS handshake: %w", err)
 }
 
-func (d *door) trusted() string {
-	if d.Trusts == nil {
-		return "nobody"
+func (d *acceptor) trusted() string {
+	if d.TrustedIssuers == nil {
+		return "none"
 	}
-	return strings.Join(d.Trusts(), " or ")
+	return strings.Join(d.TrustedIssuers(), " or ")
 }
 
-// alerts are what clients say when they refuse the broker's certificate, and what helps. Most do not say which of the two it is.
+// alerts maps the TLS alerts with which clients reject the broker's certificate to advice. Most alerts do not
+// distinguish an untrusted issuer from a wrong host name.
 var alerts = map[string]string{
-	"unknown certificate authority": "the client does not trust who signed this broker's certificate: give it the CA's certificate",
-	"bad certificate":               distrust,
-	"certificate unknown":           distrust,
-	"unknown certificate":           distrust,
-	"expired certificate":           "the client finds this broker's certificate expired: look at both clocks, and at `streambus tls show`",
+	"unknown certificate authority": "the client does not trust the issuer of this broker's certificate; give it the CA's certificate",
+	"bad certificate":               certRejected,
+	"certificate unknown":           certRejected,
+	"unknown certificate":           certRejected,
+	"expired certificate":           "the client considers this broker's certificate expired; check both clocks and `streambus tls show`",
 }
 
-const distrust = "the client does not take this broker's certificate: give it the CA's certificate, and connect it by a name that the certificate has"
+const certRejected = "the client rejected this broker's certificate; give it the CA's certificate, and connect with a host name that the certificate lists"
 
-// silence is how often clients are spoken of that hang up after the handshake without a request. Health checks do so, too.
-const silence = 10 * time.Minute
+// silentCloseInterval limits how often errSilentClose is logged, since health checks cause it too.
+const silentCloseInterval = 10 * time.Minute
 
-// errSilent is what Node.js does, which looks at the certificate when the handshake is over for itself, and tells nobody.
-var errSilent = errors.New("the client hung up when it had seen the certificate; if it is no health check, then " + distrust)
+// errSilentClose describes clients such as Node.js, which verify the certificate after the handshake and send no alert.
+var errSilentClose = errors.New("the client disconnected after receiving the certificate; unless it is a health check, " + certRejected + certRejected)
 
-// leftSilently gives errSilent where it is time to say so again.
-func (d *door) leftSilently() error {
-	if d.Alerts {
+// silentClose returns errSilentClose if it is due to be logged, and io.EOF otherwise.
+func (d *acceptor) silentClose() error {
+	if d.SendsAlerts {
 		return io.EOF
 	}
-	now, last := time.Now().UnixNano(), d.silent.Load()
-	if last != 0 && now-last < int64(silence) || !d.silent.CompareAndSwap(last, now) {
+	now, last := time.Now().UnixNano(), d.lastSilentClose.Load()
+	if last != 0 && now-last < int64(silentCloseInterval) || !d.lastSilentClose.CompareAndSwap(last, now) {
 		return io.EOF
 	}
-	return errSilent
+	return errSilentClose
 }
 
-// gather stands between crypto/tls and the socket. The former writes each record of 16 KiB by itself; while it is held, records are gathered,
-// and leave together.
-type gather struct {
+// tlsSocket sits between crypto/tls and the socket. crypto/tls writes each 16 KiB record separately; between hold and
+// release, tlsSocket batches them into larger writes.
+type tlsSocket struct {
 	net.Conn
 
-	heard bool    // the client has said something
-	last  [7]byte // the end of what was read last: an alert in the clear has as many bytes
+	received bool    // the client has sent bytes
+	last     [7]byte // the last bytes read, enough for an unencrypted alert
 
-	mu   sync.Mutex // the reader writes too: alerts, and new keys
-	held []byte     // nil: nothing is held back
+	mu   sync.Mutex // the reader also writes: alerts and key updates
+	held []byte     // nil: not batching
 }
 
 // Read implements net.Conn.
-func (g *gather) Read(b []byte) (int, error) {
+func (g *tlsSocket) Read(b []byte) (int, error) {
 	n, err := g.Conn.Read(b)
-	g.heard = g.heard || n > 0
+	g.received = g.received || n > 0
 	if n >= len(g.last) {
 		copy(g.last[:], b[n-len(g.last):n])
 	}
 	return n, err
 }
 
-// lastAlert is the alert that ended a handshake, where the client sent it in the clear. OpenSSL does so when it refuses a certificate under TLS 1.3,
-// and crypto/tls, which expects it encrypted, says "bad record MAC".
-func (g *gather) lastAlert() (tls.AlertError, bool) {
+// lastAlert returns the alert that ended a handshake, if it was unencrypted. OpenSSL sends one when it rejects a
+// certificate under TLS 1.3, and crypto/tls, which expects encryption, reports "bad record MAC".
+func (g *tlsSocket) lastAlert() (tls.AlertError, bool) {
 	return tls.AlertError(g.last[6]), [6]byte(g.last[:6]) == [6]byte{21, 3, 3, 0, 2, 2}
 }
 
 // Write implements net.Conn.
-func (g *gather) Write(b []byte) (int, error) {
+func (g *tlsSocket) Write(b []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.held == nil {
@@ -180,15 +182,15 @@ func (g *gather) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// hold gathers in buf, which the caller lends until release.
-func (g *gather) hold(buf []byte) {
+// hold starts batching writes in buf, which the caller lends until release.
+func (g *tlsSocket) hold(buf []byte) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.held = buf[:0]
 }
 
-// release sends what is held, and holds no more.
-func (g *gather) release() error {
+// release flushes and stops batching.
+func (g *tlsSocket) release() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	err := g.flush()
@@ -196,8 +198,8 @@ func (g *gather) release() error {
 	return err
 }
 
-// flush sends what is held. Callers hold mu.
-func (g *gather) flush() error {
+// flush sends the batched records. Callers hold mu.
+func (g *tlsSocket) flush() error {
 	if len(g.held) == 0 {
 		return nil
 	}

@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// selfSigned is a certificate for 127.0.0.1, and a client's settings that trust it.
+// selfSigned returns a certificate for 127.0.0.1 and a client configuration that trusts it.
 func selfSigned(t *testing.T) (tls.Certificate, *tls.Config) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -44,7 +44,7 @@ func selfSigned(t *testing.T) (tls.Certificate, *tls.Config) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, &tls.Config{RootCAs: trusted}
 }
 
-// serveTLS runs a server with one door that speaks TLS.
+// serveTLS runs a server with one TLS listener.
 func serveTLS(t *testing.T, f *fake, change func(*tls.Config)) (*Server, *tls.Config, *safeLog, chan Peer) {
 	t.Helper()
 	cert, trusting := selfSigned(t)
@@ -57,7 +57,7 @@ func serveTLS(t *testing.T, f *fake, change func(*tls.Config)) (*Server, *tls.Co
 		t.Fatal(err)
 	}
 	log, peers := &safeLog{}, make(chan Peer, 10)
-	s := Serve([]Door{{Listener: ln, Name: "SSL", Protocol: "SSL", TLS: func() *tls.Config { return of }, NewSession: func(p Peer) Session {
+	s := Serve([]Listener{{Socket: ln, Name: "SSL", Protocol: "SSL", TLS: func() *tls.Config { return of }, NewSession: func(p Peer) Session {
 		peers <- p
 		return f
 	}}}, Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
@@ -77,8 +77,8 @@ func dialTLS(t *testing.T, s *Server, o *tls.Config) (*client, error) {
 	return &client{secured, t}, secured.Handshake()
 }
 
-// TestTLSSendsInPieces: responses larger than any piece arrive as they are, with files spliced in, by both versions of TLS.
-func TestTLSSendsInPieces(t *testing.T) {
+// Responses larger than a chunk, with file spans, arrive intact under TLS 1.2 and 1.3.
+func TestTLSSendsInChunks(t *testing.T) {
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		f := newFake(t)
 		f.file = filepath.Join(t.TempDir(), "f")
@@ -93,23 +93,23 @@ func TestTLSSendsInPieces(t *testing.T) {
 			t.Fatalf("%v\n%s", err, log)
 		}
 		if p := <-peers; p.TLS == nil || p.TLS.Version != version || p.Listener != "SSL" {
-			t.Errorf("the session is told %+v", p)
+			t.Errorf("peer: %+v", p)
 		}
-		for _, size := range []int{10, pieceBytes - 6, pieceBytes - 5, pieceBytes, 7*pieceBytes + 1} {
+		for _, size := range []int{10, chunkBytes - 6, chunkBytes - 5, chunkBytes, 7*chunkBytes + 1} {
 			c.send(fmt.Sprintf("span %d 5 %d", size, size))
 			if got, want := c.recv(), "<"+text[:size]+"|"+text[:5]+"|"+text[:size]+"|>"; got != want {
-				t.Fatalf("TLS %x: %d bytes came as others of %d", version, len(want), len(got))
+				t.Fatalf("TLS %x: the %d bytes expected differ from the %d received", version, len(want), len(got))
 			}
 		}
 		if n := s.Sent.SendfileBytes.Load(); n != 0 {
-			t.Errorf("%d bytes left by sendfile, past TLS", n)
+			t.Errorf("%d bytes bypassed TLS through sendfile", n)
 		}
 		_ = s.Drain()
-		c.wantClosed() // with a word that the end is meant, or the read would fail
+		c.wantClosed() // with close_notify, or the read would fail
 	}
 }
 
-// likeOpenSSL says in the clear that it refuses a certificate.
+// likeOpenSSL rejects a certificate with an unencrypted alert.
 type likeOpenSSL struct{ net.Conn }
 
 func (c likeOpenSSL) Write(b []byte) (int, error) {
@@ -122,29 +122,29 @@ func (c likeOpenSSL) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// TestWhyTheyLeft: libraries refuse a certificate each in its way, and the log says what helps whichever it is.
-func TestWhyTheyLeft(t *testing.T) {
+// TLS libraries reject a certificate in different ways, and the log gives advice for each.
+func TestCertificateRejectionsAreExplained(t *testing.T) {
 	for name, c := range map[string]struct {
 		leave func(nc net.Conn, trusting *tls.Config) error
 		want  string
 	}{
-		"an alert as it should be": {func(nc net.Conn, _ *tls.Config) error {
+		"encrypted alert": {func(nc net.Conn, _ *tls.Config) error {
 			return tls.Client(nc, &tls.Config{ServerName: "a"}).Handshake()
 		}, "give it the CA's certificate"},
-		"an alert in the clear": {func(nc net.Conn, _ *tls.Config) error {
+		"unencrypted alert": {func(nc net.Conn, _ *tls.Config) error {
 			return tls.Client(likeOpenSSL{nc}, &tls.Config{ServerName: "a"}).Handshake()
-		}, "does not trust who signed this broker's certificate"},
-		"after the handshake, without a word": {func(nc net.Conn, trusting *tls.Config) error {
+		}, "does not trust the issuer of this broker's certificate"},
+		"silent close after the handshake": {func(nc net.Conn, trusting *tls.Config) error {
 			trusting.ServerName = "127.0.0.1"
 			return tls.Client(nc, trusting).Handshake()
-		}, "hung up when it had seen the certificate"},
+		}, "disconnected after receiving the certificate"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, trusting, log, _ := serveTLS(t, newFake(t), nil)
 			nc := connect(t, s)
 			err := c.leave(nc.Conn, trusting)
 			nc.Close()
-			for s.Conns() > 0 { // what there is to say has been said then
+			for s.Conns() > 0 { // the error is logged by then
 				time.Sleep(time.Millisecond)
 			}
 			if !strings.Contains(log.String(), c.want) {
@@ -154,8 +154,8 @@ func TestWhyTheyLeft(t *testing.T) {
 	}
 }
 
-// TestTheSameComplaintIsRare: a client that cannot connect tries again for as long as it runs, from another port each time.
-func TestTheSameComplaintIsRare(t *testing.T) {
+// A client that cannot connect retries forever, from a new port each time.
+func TestRepeatedHandshakeErrorsAreRateLimited(t *testing.T) {
 	s, _, log, _ := serveTLS(t, newFake(t), nil)
 	const tries = 30
 	for range tries {
@@ -166,18 +166,19 @@ func TestTheSameComplaintIsRare(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	if lines := strings.Count(log.String(), "give it the CA's certificate"); lines == 0 || lines > tries/2 { // as a rule two, but minutes may pass here
+	// usually two, but the test may span minutes
+	if lines := strings.Count(log.String(), "give it the CA's certificate"); lines == 0 || lines > tries/2 {
 		t.Errorf("%d lines about %d tries:\n%s", lines, tries, log)
 	}
 }
 
-// TestBrokersAlert: a broker that hangs up after the handshake has not minded the certificate.
-func TestBrokersAlert(t *testing.T) {
-	d := &door{Door: Door{Alerts: true}}
-	if err := d.leftSilently(); err != io.EOF {
+// A broker that disconnects after the handshake has not rejected the certificate.
+func TestSilentCloseOfBrokerIsNotReported(t *testing.T) {
+	d := &acceptor{Listener: Listener{SendsAlerts: true}}
+	if err := d.silentClose(); err != io.EOF {
 		t.Error(err)
 	}
-	if d.Alerts = false; d.leftSilently() != errSilent {
-		t.Error("of clients nothing is said")
+	if d.SendsAlerts = false; d.silentClose() != errSilentClose {
+		t.Error("a client's silent close is not reported")
 	}
 }

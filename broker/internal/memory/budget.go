@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// Budget is how many bytes may be taken at once over all who take some. Who asks first is served first. It may be used by any goroutine.
+// Budget is a FIFO semaphore of bytes. It is safe for concurrent use.
 type Budget struct {
 	mu      sync.Mutex
 	free    int64
 	size    int64
 	waiting []*claim
-	left    atomic.Int64 // free, for who has not mu
+	left    atomic.Int64 // a copy of free for reading without mu
 }
 
 type claim struct {
@@ -22,14 +22,15 @@ type claim struct {
 	granted chan struct{}
 }
 
-// NewBudget makes a budget of so many bytes.
+// NewBudget returns a budget of the given size.
 func NewBudget(bytes int64) *Budget {
 	b := &Budget{free: bytes, size: bytes}
 	b.left.Store(bytes)
 	return b
 }
 
-// Acquire takes n bytes, waiting until they are free or ctx ends. More than there are in all are taken as all.
+// Acquire takes n bytes, waiting until they are free or ctx ends. A claim larger than the budget waits until all of it
+// is free.
 func (b *Budget) Acquire(ctx context.Context, n int64) error { return b.acquire(ctx, n, nil, nil) }
 
 // acquire is Acquire that calls onTick at every tick while it waits, without losing its place in the queue.
@@ -64,14 +65,14 @@ func (b *Budget) shortfall() int64 {
 	return n
 }
 
-// TryAcquire takes n bytes where they are free and nobody waits.
+// TryAcquire takes n bytes if they are free and no claim is waiting.
 func (b *Budget) TryAcquire(n int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.waiting) > 0 || n > b.free {
 		return false
 	}
-	b.move(-n)
+	b.addFree(-n)
 	return true
 }
 
@@ -79,7 +80,7 @@ func (b *Budget) claim(n int64) (c *claim, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.waiting) == 0 && b.fits(n) {
-		b.move(-n)
+		b.addFree(-n)
 		return nil, true
 	}
 	c = &claim{bytes: n, granted: make(chan struct{})}
@@ -87,13 +88,14 @@ func (b *Budget) claim(n int64) (c *claim, ok bool) {
 	return c, false
 }
 
-// move changes what is free. Callers hold mu.
-func (b *Budget) move(n int64) {
+// addFree changes the free bytes. Callers hold mu.
+func (b *Budget) addFree(n int64) {
 	b.free += n
 	b.left.Store(b.free)
 }
 
-// fits: a claim larger than the whole budget goes when nothing else is out, or it would wait for ever. Callers hold mu.
+// fits reports whether a claim can be granted. One larger than the budget fits when nothing is in use, or it would wait
+// forever. Callers hold mu.
 func (b *Budget) fits(n int64) bool { return n <= b.free || b.free == b.size }
 
 func (b *Budget) withdraw(c *claim) bool {
@@ -109,36 +111,36 @@ func (b *Budget) withdraw(c *claim) bool {
 	return false
 }
 
-// Release gives n bytes back.
+// Release returns n bytes.
 func (b *Budget) Release(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.move(n)
+	b.addFree(n)
 	b.grant()
 }
 
-// grant serves the claims in front. Callers hold mu. Closing a channel never blocks.
+// grant serves the head of the queue. It never blocks. Callers hold mu.
 func (b *Budget) grant() {
 	for len(b.waiting) > 0 && b.fits(b.waiting[0].bytes) {
-		b.move(-b.waiting[0].bytes)
+		b.addFree(-b.waiting[0].bytes)
 		close(b.waiting[0].granted)
 		b.waiting = b.waiting[1:]
 	}
 }
 
-// Free is how many bytes are left: below 0 while a claim larger than the budget is out.
+// Free returns the unused bytes. It is negative while a claim larger than the budget is held.
 func (b *Budget) Free() int64 { return b.left.Load() }
 
-// Size is how many bytes there are in all.
+// Size returns the budget's capacity.
 func (b *Budget) Size() int64 { return b.size }
 
-// Usage is what a budget has out, of what, and for whom there was none yet.
+// Usage is a snapshot of a budget.
 type Usage struct {
 	Used, Size int64 // bytes
 	Waiting    int   // claims
 }
 
-// Usage is the state at this moment.
+// Usage returns the current usage.
 func (b *Budget) Usage() Usage {
 	b.mu.Lock()
 	defer b.mu.Unlock()

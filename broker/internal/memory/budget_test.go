@@ -27,7 +27,7 @@ func TestBudgetServesInOrder(t *testing.T) {
 			synctest.Wait()
 		}
 		if len(order) != 0 {
-			t.Error("granted what was not there")
+			t.Error("granted more than was free")
 		}
 		b.Release(8)
 		synctest.Wait()
@@ -41,7 +41,7 @@ func TestBudgetServesInOrder(t *testing.T) {
 	})
 }
 
-func TestBudgetGivesUp(t *testing.T) {
+func TestBudgetAcquireIsCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBudget(10)
 		if err := b.Acquire(context.Background(), 10); err != nil {
@@ -71,13 +71,13 @@ func TestBudgetGivesUp(t *testing.T) {
 	})
 }
 
-func TestBudgetTakesMoreThanThereIsAlone(t *testing.T) {
+func TestBudgetGrantsOversizedClaimAlone(t *testing.T) {
 	b := NewBudget(10)
 	if err := b.Acquire(context.Background(), 25); err != nil || b.free != -15 {
 		t.Errorf("%v, %d free", err, b.free)
 	}
 	if _, ok := b.claim(1); ok {
-		t.Error("granted beside it")
+		t.Error("granted a claim beside an oversized one")
 	}
 	b.Release(25)
 	if b.free != 9 {

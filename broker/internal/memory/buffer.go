@@ -8,44 +8,44 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Buffers lend memory for large requests. It lies outside of Go's heap, which the collector lets grow to twice what is in use before it gives
-// anything back. Sizes are powers of two from SmallestBuffer on. The zero value is ready; it may be used by any goroutine.
+// Buffers pools buffers for large requests outside the Go heap, which the collector lets grow to twice its live size.
+// Sizes are powers of two from SmallestBuffer. The zero value is ready, and safe for concurrent use.
 //
-// A buffer is address space first. It takes memory as it is written to, and gives it back when it comes back, unless it is kept for the next
-// request of its size.
+// A new buffer is only address space, and becomes resident as it is written. Put returns its pages to the kernel,
+// unless the buffer is kept for the next request of its size.
 type Buffers struct {
-	mu   sync.Mutex
-	kept [classes][]*Buffer // with memory
-	bare [classes][]*Buffer // without
-	idle atomic.Int64       // bytes of kept; changed with mu held
+	mu       sync.Mutex
+	resident [classes][]*Buffer // idle, with their pages
+	empty    [classes][]*Buffer // idle, address space only
+	idle     atomic.Int64       // bytes in resident; written with mu held
 }
 
 const (
-	SmallestBuffer = 1 << minBits // bytes
-	LargestKept    = 16 << 20     // the size up to which a buffer may keep its memory
+	SmallestBuffer  = 1 << minBits // bytes
+	LargestResident = 16 << 20     // the largest buffer that may stay resident
 )
 
 const (
 	minBits  = 16
 	maxBits  = 31 // a request's size is an int32
 	classes  = maxBits - minBits + 1
-	mostBare = 64 // of a size; others are given back to the kernel, address and all
+	maxEmpty = 64 // per size; the rest are unmapped
 )
 
-// Buffer is memory from Buffers.
+// Buffer is one buffer from Buffers.
 type Buffer struct {
 	B     []byte
 	class int
-	heap  bool // the kernel gave none
+	heap  bool // mmap failed
 }
 
 func classOf(n int) int { return max(bits.Len(uint(max(n, 1)-1)), minBits) - minBits }
 
-// SizeFor is how large the buffer for n bytes is.
+// SizeFor returns the size of the buffer for n bytes.
 func SizeFor(n int) int { return 1 << (classOf(n) + minBits) }
 
-// Get lends a buffer of at least n bytes, which hold anything. Where whole is true, the caller has taken all of it from his budget, and may get
-// one with memory.
+// Get returns a buffer of at least n bytes with arbitrary contents. whole means that the caller has charged all of it
+// to its budget, so it may get a resident one.
 func (s *Buffers) Get(n int, whole bool) *Buffer {
 	class := classOf(n)
 	if b := s.take(class, whole); b != nil {
@@ -53,7 +53,7 @@ func (s *Buffers) Get(n int, whole bool) *Buffer {
 	}
 	size := 1 << (class + minBits)
 	m, err := unix.Mmap(-1, 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE|unix.MAP_NORESERVE)
-	if err != nil { // a limit of address space or of mappings
+	if err != nil { // out of address space or mappings
 		return &Buffer{B: make([]byte, size), class: class, heap: true}
 	}
 	return &Buffer{B: m, class: class}
@@ -63,12 +63,12 @@ func (s *Buffers) take(class int, whole bool) *Buffer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if whole {
-		if b := pop(&s.kept[class]); b != nil {
+		if b := pop(&s.resident[class]); b != nil {
 			s.idle.Add(-int64(len(b.B)))
 			return b
 		}
 	}
-	return pop(&s.bare[class])
+	return pop(&s.empty[class])
 }
 
 func pop(list *[]*Buffer) *Buffer {
@@ -81,46 +81,47 @@ func pop(list *[]*Buffer) *Buffer {
 	return b
 }
 
-// Put takes a buffer back, which nobody may touch from then on. It keeps its memory while all that do have at most room bytes (M2).
-func (s *Buffers) Put(b *Buffer, room int64) {
+// Put returns a buffer, which the caller must not use again. It stays resident if the idle resident buffers then total
+// at most limit bytes (M2).
+func (s *Buffers) Put(b *Buffer, limit int64) {
 	if b.heap {
 		return
 	}
-	if size := int64(len(b.B)); size <= LargestKept {
+	if size := int64(len(b.B)); size <= LargestResident {
 		s.mu.Lock()
-		if s.idle.Load()+size <= room {
-			s.kept[b.class] = append(s.kept[b.class], b)
+		if s.idle.Load()+size <= limit {
+			s.resident[b.class] = append(s.resident[b.class], b)
 			s.idle.Add(size)
 			s.mu.Unlock()
 			return
 		}
 		s.mu.Unlock()
 	}
-	s.strip(b)
+	s.dropPages(b)
 }
 
-// strip gives the memory of a buffer back to the kernel at once. The address stays, as far as there are few.
-func (s *Buffers) strip(b *Buffer) {
+// dropPages returns a buffer's pages to the kernel. It keeps the mapping, up to maxEmpty per size.
+func (s *Buffers) dropPages(b *Buffer) {
 	err := unix.Madvise(b.B, unix.MADV_DONTNEED)
 	s.mu.Lock()
-	keep := err == nil && len(s.bare[b.class]) < mostBare
+	keep := err == nil && len(s.empty[b.class]) < maxEmpty
 	if keep {
-		s.bare[b.class] = append(s.bare[b.class], b)
+		s.empty[b.class] = append(s.empty[b.class], b)
 	}
 	s.mu.Unlock()
 	if !keep {
-		_ = unix.Munmap(b.B) // it is a mapping, so it can be unmapped
+		_ = unix.Munmap(b.B) // cannot fail for a valid mapping
 	}
 }
 
-// Shrink has the buffers that nobody has keep at most room bytes (M2). The largest go first.
-func (s *Buffers) Shrink(room int64) {
-	for s.idle.Load() > room {
+// Shrink reduces the idle resident buffers to at most limit bytes, largest first (M2).
+func (s *Buffers) Shrink(limit int64) {
+	for s.idle.Load() > limit {
 		b := s.largest()
 		if b == nil {
 			return
 		}
-		s.strip(b)
+		s.dropPages(b)
 	}
 }
 
@@ -128,7 +129,7 @@ func (s *Buffers) largest() *Buffer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for class := classes - 1; class >= 0; class-- {
-		if b := pop(&s.kept[class]); b != nil {
+		if b := pop(&s.resident[class]); b != nil {
 			s.idle.Add(-int64(len(b.B)))
 			return b
 		}

@@ -12,30 +12,30 @@ func fill(b *Buffer) {
 	}
 }
 
-// hasMemory says whether a buffer that was filled still has what was in it: the kernel gives zeros for memory that was given back.
-func hasMemory(b *Buffer) bool { return b.B[0] == 1 || b.B[len(b.B)-1] == 1 }
+// isResident reports whether a filled buffer still has its contents. Dropped pages read as zeros.
+func isResident(b *Buffer) bool { return b.B[0] == 1 || b.B[len(b.B)-1] == 1 }
 
 func TestBuffersGiveMemoryBack(t *testing.T) {
 	var s Buffers
 	for _, c := range []struct {
-		size int
-		room int64
-		kept bool
-	}{{100_000, 1 << 20, true}, {100_000, 100_000, false}, {1 << 20, 1 << 20, true}, {LargestKept + 1, 1 << 30, false}} {
+		size  int
+		limit int64
+		kept  bool
+	}{{100_000, 1 << 20, true}, {100_000, 100_000, false}, {1 << 20, 1 << 20, true}, {LargestResident + 1, 1 << 30, false}} {
 		b := s.Get(c.size, true)
 		if len(b.B) != SizeFor(c.size) || len(b.B) < c.size {
 			t.Fatalf("%d bytes for %d", len(b.B), c.size)
 		}
 		fill(b)
-		s.Put(b, c.room)
-		if idle := s.idle.Load(); (idle > 0) != c.kept || idle > c.room {
-			t.Errorf("%d bytes come back, with room for %d: %d are kept", c.size, c.room, idle)
+		s.Put(b, c.limit)
+		if idle := s.idle.Load(); (idle > 0) != c.kept || idle > c.limit {
+			t.Errorf("put %d bytes with a limit of %d: %d stay resident", c.size, c.limit, idle)
 		}
-		if other := s.Get(c.size, false); hasMemory(other) {
-			t.Errorf("%d bytes: who has not taken all from his budget gets a buffer with memory", c.size)
+		if other := s.Get(c.size, false); isResident(other) {
+			t.Errorf("%d bytes: a partial reservation got a resident buffer", c.size)
 		}
-		if again := s.Get(c.size, true); hasMemory(again) != c.kept {
-			t.Errorf("%d bytes, with room for %d: has memory is %v", c.size, c.room, !c.kept)
+		if again := s.Get(c.size, true); isResident(again) != c.kept {
+			t.Errorf("%d bytes with a limit of %d: resident = %v", c.size, c.limit, !c.kept)
 		}
 	}
 }
@@ -49,11 +49,11 @@ func TestShrinkTakesTheLargestFirst(t *testing.T) {
 		t.Errorf("%d bytes are kept", s.idle.Load())
 	}
 	if s.Shrink(-1); s.idle.Load() != 0 {
-		t.Errorf("%d bytes are kept where less than nothing is free", s.idle.Load())
+		t.Errorf("%d bytes stay resident with a negative limit", s.idle.Load())
 	}
 }
 
-// TestBuffersAddUp: what is lent is nobody else's, and what is kept is within the room (M2).
+// A buffer has one user at a time, and idle resident buffers stay within the limit (M2).
 func TestBuffersAddUp(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var s Buffers
@@ -72,21 +72,21 @@ func TestBuffersAddUp(t *testing.T) {
 				if len(out) == 0 {
 					return
 				}
-				room := rapid.Int64Range(-1, 1<<20).Draw(t, "room")
-				s.Put(out[0].b, room)
-				s.Shrink(room)
-				if out = out[1:]; s.idle.Load() > max(room, 0) {
-					t.Fatalf("%d bytes are kept, with room for %d", s.idle.Load(), room)
+				limit := rapid.Int64Range(-1, 1<<20).Draw(t, "room")
+				s.Put(out[0].b, limit)
+				s.Shrink(limit)
+				if out = out[1:]; s.idle.Load() > max(limit, 0) {
+					t.Fatalf("%d bytes stay resident with a limit of %d", s.idle.Load(), limit)
 				}
 			},
 			"": func(t *rapid.T) {
 				for _, l := range out {
 					if l.b.B[0] != l.mark || l.b.B[len(l.b.B)-1] != l.mark {
-						t.Fatal("a buffer that is lent was written to by another")
+						t.Fatal("a buffer in use was overwritten")
 					}
 				}
 				sum := int64(0)
-				for _, list := range s.kept {
+				for _, list := range s.resident {
 					for _, b := range list {
 						sum += int64(len(b.B))
 					}

@@ -87,7 +87,7 @@ type PoolStats struct {
 	Refusals  int64 // with ErrTooLarge or ErrExhausted
 }
 
-// Stats may be called by any goroutine.
+// Stats is safe for concurrent use.
 func (p *Pool) Stats() PoolStats {
 	s := PoolStats{Evictions: p.evictions.Load(), Refusals: p.refusals.Load()}
 	for i := priority; i < tiers; i++ {
@@ -138,7 +138,7 @@ func (l *Lease) Resize(ctx context.Context, n int64) error {
 	p := l.account.pool
 	if n > p.largest {
 		p.Refused()
-		return fmt.Errorf("%w: at least %d bytes, and the memory limit allows %d for one request; ask for less at once, or raise the limit",
+		return fmt.Errorf("%w: at least %d bytes, but the memory limit allows %d per request; request less at once, or raise the limit",
 			ErrTooLarge, n, p.largest)
 	}
 	if l.resizeInPlace(n) {

@@ -117,11 +117,11 @@ func TestLeasesAreRefused(t *testing.T) {
 }
 
 func TestPlanBoundsResponsesAndConnections(t *testing.T) {
-	wish := Wish{Responses: 4 << 30}
-	if p := Divide(1<<30, wish); p.Responses != 256<<20 || p.Connections < 10_000 {
+	wanted := Sizes{Responses: 4 << 30}
+	if p := Divide(1<<30, wanted); p.Responses != 256<<20 || p.Connections < 10_000 {
 		t.Errorf("1 GiB must allow the default max.connections: %+v", p)
 	}
-	if p := Divide(256<<20, wish); p.Responses != 64<<20 || p.Connections != 2730 {
+	if p := Divide(256<<20, wanted); p.Responses != 64<<20 || p.Connections != 2730 {
 		t.Errorf("256 MiB: %+v", p)
 	}
 }

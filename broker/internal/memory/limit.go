@@ -9,14 +9,14 @@ import (
 	"strings"
 )
 
-// Bound is how much memory the process may have, and who says so.
+// Bound is the process's memory limit and its source.
 type Bound struct {
-	Bytes int64 // math.MaxInt64: nobody says
-	By    string
+	Bytes  int64 // math.MaxInt64: unlimited
+	Source string
 }
 
-// Limit is the least of the machine's memory and the limits of all control groups that the process is in, of either version: a container's,
-// and those around it. root is the file system from / on. What cannot be read sets no limit.
+// Limit returns the smallest of the machine's memory and the limits of the process's cgroups (v1 or v2) and their
+// ancestors. root is the root file system. Unreadable files set no limit.
 func Limit(root fs.FS) Bound {
 	least := Bound{math.MaxInt64, "nothing"}
 	take := func(bytes int64, by string) {
@@ -24,11 +24,11 @@ func Limit(root fs.FS) Bound {
 			least = Bound{bytes, by}
 		}
 	}
-	take(machine(root), "the machine's memory")
-	for _, g := range groups(root) {
+	take(machineMemory(root), "the machine's memory")
+	for _, g := range cgroups(root) {
 		for dir := g.dir; ; dir = path.Dir(dir) {
 			for _, name := range g.files {
-				take(number(root, path.Join(dir, name)), "/"+path.Join(dir, name))
+				take(readLimit(root, path.Join(dir, name)), "/"+path.Join(dir, name))
 			}
 			if dir == g.top || dir == "." {
 				break
@@ -38,9 +38,9 @@ func Limit(root fs.FS) Bound {
 	return least
 }
 
-// machine is the memory of the machine.
-func machine(root fs.FS) int64 {
-	text, _ := fs.ReadFile(root, "proc/meminfo") // empty where there is none
+// machineMemory returns MemTotal in bytes.
+func machineMemory(root fs.FS) int64 {
+	text, _ := fs.ReadFile(root, "proc/meminfo") // empty if unreadable
 	for line := range strings.Lines(string(text)) {
 		if rest, ok := strings.CutPrefix(line, "MemTotal:"); ok {
 			kib, _ := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
@@ -50,17 +50,17 @@ func machine(root fs.FS) int64 {
 	return 0
 }
 
-// group is where a control group of the process says what its memory may be: in files of dir, and of the folders above it up to top.
-type group struct {
+// cgroup locates memory limits: they are in files of dir and of its ancestors up to top.
+type cgroup struct {
 	dir, top string
 	files    []string
 }
 
-// groups are those of version 2 (one hierarchy) and of version 1 (one for memory), whichever are mounted.
-func groups(root fs.FS) []group {
+// cgroups returns the process's v2 cgroup and its v1 memory cgroup, whichever are mounted.
+func cgroups(root fs.FS) []cgroup {
 	member, _ := fs.ReadFile(root, "proc/self/cgroup")
 	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo")
-	var out []group
+	var out []cgroup
 	for line := range strings.Lines(string(member)) { // 4:memory:/docker/1f2e   0::/system.slice/x.service
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(f) < 3 {
@@ -73,17 +73,17 @@ func groups(root fs.FS) []group {
 			}
 			kind, option, files = "cgroup", "memory", []string{"memory.limit_in_bytes"}
 		}
-		if from, top, ok := mounted(string(mounts), kind, option); ok {
-			out = append(out, group{below(from, top, f[2]), top, files})
+		if from, top, ok := findMount(string(mounts), kind, option); ok {
+			out = append(out, cgroup{cgroupDir(from, top, f[2]), top, files})
 		}
 	}
 	return out
 }
 
-// mounted finds a file system in /proc/self/mountinfo: which of its folders is mounted, and where. (proc_pid_mountinfo(5))
+// findMount returns the root and the mount point of a file system in /proc/self/mountinfo; see proc_pid_mountinfo(5).
 //
 //	36 32 0:33 / /sys/fs/cgroup/memory rw,relatime shared:1 - cgroup cgroup rw,memory
-func mounted(mounts, kind, option string) (from, top string, ok bool) {
+func findMount(mounts, kind, option string) (from, top string, ok bool) {
 	for line := range strings.Lines(mounts) {
 		left, right, _ := strings.Cut(line, " - ")
 		l, r := strings.Fields(left), strings.Fields(right)
@@ -103,9 +103,9 @@ func contains(list, word string) bool {
 	return false
 }
 
-// below is the folder of a group, whose name is counted from the hierarchy's root, of which only from is mounted, at top. In a container the
-// name may be that on the host, which is not to be seen here: its own folder is top then.
-func below(from, top, name string) string {
+// cgroupDir returns the directory of the cgroup name, given that the hierarchy's subtree from is mounted at top. In a
+// container, name may be a host path that is not visible; the cgroup's directory is then top.
+func cgroupDir(from, top, name string) string {
 	rest := name
 	if from != "/" {
 		var ok bool
@@ -116,11 +116,12 @@ func below(from, top, name string) string {
 	if dir := path.Join(top, rest); dir == top || strings.HasPrefix(dir, top+"/") {
 		return dir
 	}
-	return top // "/.." and the like: outside of a namespace
+	return top // a path such as "/..", outside the cgroup namespace
 }
 
-// number reads a file of one number; 0 for "max", and where there is none. Version 1 says "no limit" by a number near 2^63.
-func number(root fs.FS, name string) int64 {
+// readLimit reads a limit file. It returns 0 if the file is missing or means unlimited: "max" in v2, a number near 2^63
+// in v1.
+func readLimit(root fs.FS, name string) int64 {
 	text, err := fs.ReadFile(root, name)
 	if err != nil {
 		return 0
@@ -132,10 +133,10 @@ func number(root fs.FS, name string) int64 {
 	return n
 }
 
-// String is the bound in words.
+// String formats the limit with its source.
 func (b Bound) String() string {
 	if b.Bytes == math.MaxInt64 {
 		return "none"
 	}
-	return fmt.Sprintf("%d MiB (%s)", b.Bytes>>20, b.By)
+	return fmt.Sprintf("%d MiB (%s)", b.Bytes>>20, b.Source)
 }

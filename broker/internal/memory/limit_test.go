@@ -20,11 +20,11 @@ func TestLimit(t *testing.T) {
 			"proc/meminfo": meminfo, "proc/self/cgroup": "0::/\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw\n",
 			"sys/fs/cgroup/memory.max": "536870912\n",
 		}, 512 << 20, "/sys/fs/cgroup/memory.max"},
-		"version 2, the limit is that of a group around it": {map[string]string{
+		"version 2, limit on an ancestor": {map[string]string{
 			"proc/self/cgroup": "0::/kubepods/pod1/c\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
 			"sys/fs/cgroup/kubepods/pod1/c/memory.max": "max\n", "sys/fs/cgroup/kubepods/pod1/memory.max": "1073741824\n", "sys/fs/cgroup/kubepods/memory.max": "8589934592\n",
 		}, 1 << 30, "/sys/fs/cgroup/kubepods/pod1/memory.max"},
-		"version 2, held up before the limit": {map[string]string{
+		"version 2, memory.high below memory.max": {map[string]string{
 			"proc/self/cgroup": "0::/a\n", "proc/self/mountinfo": "30 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n",
 			"sys/fs/cgroup/a/memory.max": "2000000000", "sys/fs/cgroup/a/memory.high": "1000000000",
 		}, 1e9, "/sys/fs/cgroup/a/memory.high"},
@@ -34,7 +34,7 @@ func TestLimit(t *testing.T) {
 			"sys/fs/cgroup/memory/a/b/memory.limit_in_bytes": "9223372036854771712\n", "sys/fs/cgroup/memory/a/memory.limit_in_bytes": "268435456\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "9223372036854771712\n",
 		}, 256 << 20, "/sys/fs/cgroup/memory/a/memory.limit_in_bytes"},
-		"version 1, a container sees its own folder, and its name on the host": {map[string]string{
+		"version 1, a container with a host path": {map[string]string{
 			"proc/self/cgroup":                           "4:memory:/docker/1f2e\n",
 			"proc/self/mountinfo":                        v1 + "36 32 0:33 /docker/1f2e /sys/fs/cgroup/memory ro - cgroup cgroup rw,memory\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "134217728\n",
@@ -49,28 +49,28 @@ func TestLimit(t *testing.T) {
 		for path, text := range c.files {
 			root[path] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := Limit(root); got.Bytes != c.want || got.By != c.by {
+		if got := Limit(root); got.Bytes != c.want || got.Source != c.by {
 			t.Errorf("%s: %+v, want %d by %s", name, got, c.want, c.by)
 		}
 	}
 }
 
-// TestDivide: whatever there is, the parts are not more than the whole, and nobody gets more than he can use.
+// The budgets never exceed the limit in total, and none exceeds its wanted size.
 func TestDivide(t *testing.T) {
-	w := Wish{Requests: 512 << 20, Opening: 32 << 20, Cache: 64 << 20, LargeCache: 64 << 20, Cleaner: 128 << 20}
+	w := Sizes{Requests: 512 << 20, Decompression: 32 << 20, Cache: 64 << 20, LargeCache: 64 << 20, Cleaner: 128 << 20}
 	for _, limit := range []int64{1 << 20, 64 << 20, 256 << 20, 1 << 30, 16 << 30} {
 		p := Divide(limit, w)
-		if p.Requests+p.Cache+p.LargeCache+p.Heap > limit || p.Opening+p.Cleaner > p.Heap {
+		if p.Requests+p.Cache+p.LargeCache+p.Heap > limit || p.Decompression+p.Cleaner > p.Heap {
 			t.Errorf("%d MiB are divided into %+v", limit>>20, p)
 		}
-		if p.Requests > w.Requests || p.Opening > w.Opening || p.Cache > w.Cache || p.Cleaner > w.Cleaner || p.Requests <= 0 {
+		if p.Requests > w.Requests || p.Decompression > w.Decompression || p.Cache > w.Cache || p.Cleaner > w.Cleaner || p.Requests <= 0 {
 			t.Errorf("%d MiB: %+v is more than was asked for", limit>>20, p)
 		}
 	}
-	if p := Divide(1<<30, w); p.Wish != w {
+	if p := Divide(1<<30, w); p.Sizes != w {
 		t.Errorf("1 GiB is enough for the defaults, and gives %+v", p)
 	}
-	if p := Divide(math.MaxInt64, w); p.Wish != w || p.Heap != math.MaxInt64 {
+	if p := Divide(math.MaxInt64, w); p.Sizes != w || p.Heap != math.MaxInt64 {
 		t.Errorf("without a limit: %+v", p)
 	}
 }

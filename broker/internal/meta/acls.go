@@ -86,7 +86,7 @@ func aclRecords(k kind, rules []acl.Rule) (out []record) {
 func (d *draft) setACLs(r record) error {
 	rules := d.ACLs.Index()
 	for _, rule := range r.acls {
-		if err := rule.CheckNumbers(); err != nil {
+		if err := rule.CheckEnums(); err != nil {
 			return fmt.Errorf("%w: %w", errRecord, err)
 		}
 		if r.kind == aclsDeleted {

@@ -181,7 +181,7 @@ func anyRecord(t *rapid.T) record {
 		r.node = rapid.Int32().Draw(t, "node")
 	case clientQuotas:
 		for _, p := range []*quota.Part{&r.entity.User, &r.entity.ClientID, &r.entity.IP} {
-			*p = []quota.Part{{}, quota.TheDefault, quota.Named(text("entity"))}[rapid.IntRange(0, 2).Draw(t, "part")]
+			*p = []quota.Part{{}, quota.DefaultPart, quota.Named(text("entity"))}[rapid.IntRange(0, 2).Draw(t, "part")]
 		}
 	case featureLevel:
 		r.level = rapid.Uint16().Draw(t, "level")
@@ -313,8 +313,8 @@ func TestStartStopsAtRecordsThatDoNotFit(t *testing.T) {
 		"grown, unknown":    {record{kind: partitionsSet, id: id, partitions: 2}.append(nil)},
 		"grown to nothing":  {created, record{kind: partitionsSet, id: id}.append(nil)},
 		"quotas of nobody":  {record{kind: clientQuotas}.append(nil)},
-		"a quota of words":  {record{kind: clientQuotas, entity: quota.Entity{User: quota.TheDefault}, settings: map[string]string{"a": "b"}}.append(nil)},
-		"a quota of NaN":    {record{kind: clientQuotas, entity: quota.Entity{User: quota.TheDefault}, settings: map[string]string{"a": "NaN"}}.append(nil)},
+		"a quota of words":  {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "b"}}.append(nil)},
+		"a quota of NaN":    {record{kind: clientQuotas, entity: quota.Entity{User: quota.DefaultPart}, settings: map[string]string{"a": "NaN"}}.append(nil)},
 		"a level below 0":   {record{kind: featureLevel, name: "x", level: 1 << 15}.append(nil)},
 		"part in a batch":   {created, record{kind: snapshotPart}.append(nil)},
 		"part 1 first":      {record{kind: snapshotPart, index: 1}.append(nil)},

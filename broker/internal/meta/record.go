@@ -375,7 +375,7 @@ func (d *decoder) part() quota.Part {
 	case 0:
 		return quota.Part{}
 	case 1:
-		return quota.TheDefault
+		return quota.DefaultPart
 	case 2:
 		return quota.Named(d.string())
 	}

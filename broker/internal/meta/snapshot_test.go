@@ -361,7 +361,7 @@ func TestQuotas(t *testing.T) {
 	s := open(t, j)
 	ann := "ann"
 	of := []quota.NamedPart{{Type: quota.TypeUser, Name: &ann}, {Type: quota.TypeClientID}}
-	e := quota.Entity{User: quota.Named("ann"), ClientID: quota.TheDefault}
+	e := quota.Entity{User: quota.Named("ann"), ClientID: quota.DefaultPart}
 	alter := func(only bool, ops ...quota.Change) error {
 		return s.AlterQuotas(t.Context(), []QuotaChange{{of, ops}}, only)[0]
 	}

@@ -21,11 +21,11 @@ func (g *Gatherer) own(e *emitter) {
 	}
 	e.requests(r.Requests)
 	for a, n := range r.Audit.Denials {
-		e.num("streambus_denied_total", float64(n), a.On.String(), a.Op.String())
+		e.num("streambus_denied_total", float64(n), a.Type.String(), a.Op.String())
 	}
 	for l, n := range r.Audit.Logins() {
 		result := "done"
-		if l.Refused {
+		if l.Failed {
 			result = "failed"
 		}
 		e.num("streambus_logins_total", float64(n), l.Listener, l.Mechanism, result)

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// maxBuckets bounds the memory of one kind of quota: client ids are the clients' to choose.
+// maxBuckets bounds the memory of one kind of quota, since clients choose their own client IDs.
 const maxBuckets = 10_000
 
-// key is who shares a bucket. Shared ones have the rate in place of names.
+// key identifies a bucket. Overflow buckets (Q2) have a rate instead of names.
 type key struct {
 	user, client string
 	hasUser      bool
@@ -18,14 +18,14 @@ type key struct {
 	sharedRate   float64
 }
 
-// bucket is what one of them has left.
+// bucket is a token bucket.
 type bucket struct {
-	rate   float64 // tokens a second
-	tokens float64 // below 0: a debt
+	rate   float64 // tokens per second
+	tokens float64 // negative: in debt
 	at     time.Time
 }
 
-// refill brings a bucket to a time and a rate. A clock that goes back adds nothing.
+// refill advances the bucket to now and sets its rate. A clock that goes back adds nothing.
 func (b *bucket) refill(now time.Time, rate, windowSeconds float64) {
 	if d := now.Sub(b.at); d > 0 {
 		b.tokens += b.rate * d.Seconds()
@@ -39,7 +39,7 @@ func (b *bucket) full(now time.Time, windowSeconds float64) bool {
 	return b.tokens+b.rate*max(now.Sub(b.at), 0).Seconds() >= b.rate*windowSeconds
 }
 
-// debt is how long it takes to be paid.
+// debt returns the time until the balance is zero again.
 func (b *bucket) debt() time.Duration {
 	switch {
 	case b.tokens >= 0:
@@ -51,20 +51,21 @@ func (b *bucket) debt() time.Duration {
 	return time.Duration(math.Ceil(min(d, float64(maxThrottle))))
 }
 
-// maxThrottle is what the protocol can say: an int32 of milliseconds.
+// maxThrottle is the largest throttle_time_ms.
 const maxThrottle = math.MaxInt32 * time.Millisecond
 
-// limiter is all buckets of one kind of quota.
+// limiter holds all buckets of one kind of quota.
 type limiter struct {
-	rules atomic.Pointer[rules] // nil: there is no quota of the kind
+	rules atomic.Pointer[rules] // nil: no quota of this kind is set
 
 	mu      sync.Mutex
 	buckets map[key]*bucket
-	sweepAt int // number of buckets at which to look for those that are full
+	sweepAt int // the bucket count at which full buckets are dropped
 	swept   time.Time
 }
 
-// use takes n tokens, unless strict says that who has a debt may not, and gives how long to wait, and whether they were taken.
+// use takes n tokens and returns the throttle time. If strict is set and the bucket is in debt, it takes none and
+// returns false.
 func (l *limiter) use(now time.Time, user, client string, n, windowSeconds float64, strict bool) (wait time.Duration, ok bool) {
 	r := l.rules.Load()
 	if r == nil {
@@ -76,7 +77,7 @@ func (l *limiter) use(now time.Time, user, client string, n, windowSeconds float
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.rules.Load() == nil { // taken away meanwhile
+	if l.rules.Load() == nil { // removed concurrently
 		return 0, true
 	}
 	b := l.bucket(now, k, rate, windowSeconds)
@@ -88,12 +89,13 @@ func (l *limiter) use(now time.Time, user, client string, n, windowSeconds float
 	return b.debt(), true
 }
 
-// bucket finds or makes a bucket (Q2). Callers hold mu.
+// bucket finds or creates a bucket (Q2). Callers hold mu.
 func (l *limiter) bucket(now time.Time, k key, rate, windowSeconds float64) *bucket {
 	if b := l.buckets[k]; b != nil {
 		return b
 	}
-	if len(l.buckets) >= l.sweepAt && (len(l.buckets) < maxBuckets || now.Sub(l.swept) >= time.Second) { // so that a crowd costs little
+	// at the cap, sweep once a second
+	if len(l.buckets) >= l.sweepAt && (len(l.buckets) < maxBuckets || now.Sub(l.swept) >= time.Second) {
 		l.swept = now
 		for k, b := range l.buckets {
 			if b.full(now, windowSeconds) {
@@ -113,7 +115,7 @@ func (l *limiter) bucket(now time.Time, k key, rate, windowSeconds float64) *buc
 	return b
 }
 
-// set replaces the quotas of the kind.
+// set replaces the quotas.
 func (l *limiter) set(r *rules) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -123,7 +125,7 @@ func (l *limiter) set(r *rules) {
 	l.rules.Store(r)
 }
 
-// level is one of the combinations of parts that a quota may be for, the strongest first.
+// level is the shape of an entity, in order of precedence.
 type level uint8
 
 const (
@@ -138,34 +140,34 @@ const (
 	levels
 )
 
-// rules are the quotas of one kind. They do not change.
+// rules are the quotas of one kind. They are immutable.
 type rules struct {
 	rates map[Entity]float64
 	has   [levels]bool
 }
 
-// entity is whose quota is asked for at a level.
+// entity returns the entity to look up at this level.
 func (v level) entity(user, client string) Entity {
 	switch v {
 	case userClient:
 		return Entity{User: Named(user), ClientID: Named(client)}
 	case userAnyClient:
-		return Entity{User: Named(user), ClientID: TheDefault}
+		return Entity{User: Named(user), ClientID: DefaultPart}
 	case userOnly:
 		return Entity{User: Named(user)}
 	case anyUserClient:
-		return Entity{User: TheDefault, ClientID: Named(client)}
+		return Entity{User: DefaultPart, ClientID: Named(client)}
 	case anyUserAnyClient:
-		return Entity{User: TheDefault, ClientID: TheDefault}
+		return Entity{User: DefaultPart, ClientID: DefaultPart}
 	case anyUserOnly:
-		return Entity{User: TheDefault}
+		return Entity{User: DefaultPart}
 	case clientOnly:
 		return Entity{ClientID: Named(client)}
 	}
-	return Entity{ClientID: TheDefault}
+	return Entity{ClientID: DefaultPart}
 }
 
-// levelOf is the level that an entity is of.
+// levelOf returns the level of an entity.
 func levelOf(e Entity) level {
 	for v := range levels {
 		like := v.entity(e.User.Name, e.ClientID.Name)
@@ -173,10 +175,10 @@ func levelOf(e Entity) level {
 			return v
 		}
 	}
-	return levels // of an address
+	return levels // an IP entity
 }
 
-// find gives the quota that counts, and who shares it.
+// find returns the quota that applies, and the key of its bucket.
 func (r *rules) find(user, client string) (rate float64, k key, ok bool) {
 	for v := range levels {
 		if !r.has[v] {

@@ -1,29 +1,31 @@
-// Package quota says how long a client is to be held up that uses more than it was granted: bytes produced and fetched, processor time,
-// changes of partitions, connections.
+// Package quota computes throttle times for client quotas: produce and fetch bytes, request time, controller mutations
+// and connection rate.
 //
-// It holds nobody up itself, and knows no connection, request or record: the api asks it, tells the client (throttle_time_ms) and has
-// the connection not read for so long. The metadata keeps the quotas (meta); entity.go says what a quota may be, and whom of. Time is
-// a parameter.
+// It does not throttle by itself. Package api asks it, tells the client (throttle_time_ms), and mutes the connection
+// for that long. Package meta stores the quotas, and entity.go validates them. The caller supplies the time.
 //
-// # Whose quota counts
+// # Precedence
 //
-// The first of these for which there is one (KIP-55, KIP-546), for each kind of quota by itself. Who shares a bucket is said by the
-// parts that the quota names: all clients of a user with a user's quota, all users of a client id with a client id's.
+// For each kind of quota, the first entity in this list that has one applies (KIP-55, KIP-546). The entity's parts
+// determine who shares a bucket: all clients of a user share a user quota, and all users of a client ID share a client
+// ID quota.
 //
-//	user and client id │ user, any client id │ user │ any user, client id │ any user, any client id │ any user │ client id │ any client id
+//	user and client ID │ user, default client ID │ user │ default user, client ID │ default user, default client ID │
+//	default user │ client ID │ default client ID
 //
-// Connections count for their address: its own quota, else the default one.
+// A connection counts against its address's quota, or else the default one.
 //
 // # Buckets
 //
-// A quota of r a second is a bucket that r tokens a second flow into, until it holds those of quota.window.num windows: so much may be
-// used at once. What is used is taken out, also below zero; the client waits until the debt is paid. So over any time t no client that
-// waits uses more than the bucket holds, t times r, and one request.
+// A quota of r per second is a token bucket with rate r and a burst of quota.window.num windows. Usage may take the
+// balance below zero, and the client is throttled until it is zero again. So in any period t, a throttled client uses
+// at most the burst, plus t times r, plus one request.
 //
 // # Invariants
 //
-//	Q1  Where no quota of a kind is set, asking takes no lock and allocates nothing; nor does it allocate for a client that has a bucket.
-//	Q2  At most maxBuckets are kept for a kind, and those that are shared. A bucket that is full is forgotten: a new one would be the
-//	    same. While there are as many that are not, clients without one share a bucket for each rate.
-//	Q3  A debt is forgotten only when the quota is taken away.
+//	Q1  If no quota of a kind is set, recording takes no lock and does not allocate. It also does not allocate for a
+//	    client that has a bucket.
+//	Q2  Each kind keeps at most maxBuckets buckets, plus overflow buckets. A full bucket is dropped, since a new one is
+//	    equivalent. At the cap, clients without a bucket share one overflow bucket per rate.
+//	Q3  A debt is dropped only when the quota is removed.
 package quota

@@ -10,16 +10,16 @@ import (
 	"strings"
 )
 
-// The quotas of Kafka.
+// Kafka's quota keys.
 const (
-	ProducerByteRate       = "producer_byte_rate"       // bytes a second
-	ConsumerByteRate       = "consumer_byte_rate"       // bytes a second
+	ProducerByteRate       = "producer_byte_rate"       // bytes per second
+	ConsumerByteRate       = "consumer_byte_rate"       // bytes per second
 	RequestPercentage      = "request_percentage"       // percent of one processor
-	ControllerMutationRate = "controller_mutation_rate" // partitions made or deleted a second
-	ConnectionRate         = "connection_creation_rate" // connections a second; of an address only
+	ControllerMutationRate = "controller_mutation_rate" // partitions created or deleted per second
+	ConnectionRate         = "connection_creation_rate" // connections per second; IP entities only
 )
 
-// Types of an entity's parts.
+// Entity types.
 const (
 	TypeUser     = "user"
 	TypeClientID = "client-id"
@@ -27,9 +27,9 @@ const (
 )
 
 var (
-	// ErrRequest: entities, keys or filters that make no sense (Kafka: INVALID_REQUEST).
+	// ErrRequest marks an invalid entity, key or filter (INVALID_REQUEST).
 	ErrRequest = errors.New("invalid quota request")
-	// ErrUnsupported: a filter asks for a type of entity that there is not (Kafka: UNSUPPORTED_VERSION).
+	// ErrUnsupported marks an unknown entity type in a filter (UNSUPPORTED_VERSION).
 	ErrUnsupported = errors.New("entity type is not supported")
 )
 
@@ -40,16 +40,16 @@ type Part struct {
 	Name    string
 }
 
-// Named is a part that is a name.
+// Named returns the part with the given name.
 func Named(name string) Part { return Part{Given: true, Name: name} }
 
-// TheDefault is the part that stands for all names that have no quota of their own.
-var TheDefault = Part{Given: true, Default: true}
+// DefaultPart stands for all names that have no quota of their own.
+var DefaultPart = Part{Given: true, Default: true}
 
-// Entity is whom a quota is for: a user, a client id, both, or an address.
+// Entity is the subject of a quota: a user, a client ID, both, or an IP address.
 type Entity struct{ User, ClientID, IP Part }
 
-// Of gives the part of a type; nil for a type that there is not.
+// Of returns the part of the given type, or nil for an unknown type.
 func (e *Entity) Of(kind string) *Part {
 	switch kind {
 	case TypeUser:
@@ -62,23 +62,23 @@ func (e *Entity) Of(kind string) *Part {
 	return nil
 }
 
-// NamedPart is a part as the protocol gives it. A nil name is the default.
+// NamedPart is a part in protocol form. A nil name is the default.
 type NamedPart struct {
 	Type string
 	Name *string
 }
 
-// ParseEntity puts an entity together. Errors: ErrRequest.
+// ParseEntity builds an entity from its parts. Errors: ErrRequest.
 func ParseEntity(parts []NamedPart) (e Entity, err error) {
 	for _, in := range parts {
 		p := e.Of(in.Type)
 		switch {
 		case p == nil:
-			return e, fmt.Errorf("%w: entity type %q; there are user, client-id and ip", ErrRequest, in.Type)
+			return e, fmt.Errorf("%w: unknown entity type %q; valid types are user, client-id and ip", ErrRequest, in.Type)
 		case p.Given:
 			return e, fmt.Errorf("%w: entity type %s is given twice", ErrRequest, in.Type)
 		case in.Name == nil:
-			*p = TheDefault
+			*p = DefaultPart
 		case *in.Name == "" || len(*in.Name) > maxName:
 			return e, fmt.Errorf("%w: the name of a %s must have 1 to %d bytes", ErrRequest, in.Type, maxName)
 		default:
@@ -93,7 +93,7 @@ func ParseEntity(parts []NamedPart) (e Entity, err error) {
 	case e.IP.Given && !e.IP.Default:
 		ip := net.ParseIP(e.IP.Name)
 		if ip == nil {
-			return e, fmt.Errorf("%w: %q is not an address", ErrRequest, e.IP.Name)
+			return e, fmt.Errorf("%w: %q is not an IP address", ErrRequest, e.IP.Name)
 		}
 		e.IP.Name = ip.String()
 	}
@@ -102,7 +102,7 @@ func ParseEntity(parts []NamedPart) (e Entity, err error) {
 
 const maxName = 1024
 
-// Parts is the entity as the protocol gives it, in the order user, client-id, ip.
+// Parts returns the entity in protocol form, in the order user, client-id, ip.
 func (e Entity) Parts() []NamedPart {
 	var out []NamedPart
 	for _, kind := range []string{TypeUser, TypeClientID, TypeIP} {
@@ -117,23 +117,23 @@ func (e Entity) Parts() []NamedPart {
 	return out
 }
 
-// CheckValue says whether an entity may have a quota of that value. Errors: ErrRequest.
+// CheckValue validates a quota key and value for an entity. Errors: ErrRequest.
 func CheckValue(e Entity, key string, v float64) error {
 	if err := CheckKey(e, key); err != nil {
 		return err
 	}
 	switch {
 	case math.IsNaN(v) || math.IsInf(v, 0) || v <= 0 && key != ConnectionRate || v < 0:
-		return fmt.Errorf("%w: %s = %v: it must be greater than 0", ErrRequest, key, v)
+		return fmt.Errorf("%w: %s = %v must be greater than 0", ErrRequest, key, v)
 	case key == ConnectionRate && v > math.MaxInt32, v > math.MaxInt64/2:
-		return fmt.Errorf("%w: %s = %v: it is too large", ErrRequest, key, v)
+		return fmt.Errorf("%w: %s = %v is too large", ErrRequest, key, v)
 	case key != RequestPercentage && key != ControllerMutationRate && v != math.Trunc(v):
-		return fmt.Errorf("%w: %s = %v: it must be a whole number", ErrRequest, key, v)
+		return fmt.Errorf("%w: %s = %v must be an integer", ErrRequest, key, v)
 	}
 	return nil
 }
 
-// CheckKey says whether an entity may have that quota. Errors: ErrRequest.
+// CheckKey validates a quota key for an entity. Errors: ErrRequest.
 func CheckKey(e Entity, key string) error {
 	switch key {
 	case ProducerByteRate, ConsumerByteRate, RequestPercentage, ControllerMutationRate:
@@ -145,19 +145,19 @@ func CheckKey(e Entity, key string) error {
 			return nil
 		}
 	default:
-		return fmt.Errorf("%w: quota %q is not known", ErrRequest, key)
+		return fmt.Errorf("%w: unknown quota %q", ErrRequest, key)
 	}
-	return fmt.Errorf("%w: quota %s is not for such an entity", ErrRequest, key)
+	return fmt.Errorf("%w: quota %s does not apply to this entity type", ErrRequest, key)
 }
 
-// Change is one change of one quota of an entity.
+// Change sets or removes one quota of an entity.
 type Change struct {
 	Key    string
 	Value  float64
 	Remove bool
 }
 
-// Alter gives the quotas of an entity with changes made; old stays as it is. Errors: ErrRequest.
+// Alter returns a copy of an entity's quotas with the changes applied. Errors: ErrRequest.
 func Alter(e Entity, old map[string]float64, changes []Change) (map[string]float64, error) {
 	out := map[string]float64{}
 	for k, v := range old {
@@ -184,10 +184,10 @@ func Alter(e Entity, old map[string]float64, changes []Change) (map[string]float
 	return out, nil
 }
 
-// Match says how a filter's component matches, with the numbers of DescribeClientQuotas (KIP-546).
+// Match is the match type of DescribeClientQuotas (KIP-546).
 type Match int8
 
-// The matches.
+// The match types.
 const (
 	Exact       Match = 0 // the name
 	DefaultOnly Match = 1
@@ -198,16 +198,16 @@ const (
 type Component struct {
 	Type  string
 	Match Match
-	Name  *string // of Exact only
+	Name  *string // only for Exact
 }
 
-// Filter chooses entities: those that match all components, and, where it is strict, have no other parts.
+// Filter selects the entities that match all components and, if it is strict, have no other parts.
 type Filter struct {
 	Components []Component
 	Strict     bool
 }
 
-// Check says whether a filter makes sense. Errors: ErrRequest, ErrUnsupported.
+// Check validates a filter. Errors: ErrRequest, ErrUnsupported.
 func (f Filter) Check() error {
 	seen := map[string]bool{}
 	for _, c := range f.Components {
@@ -223,7 +223,7 @@ func (f Filter) Check() error {
 		case (c.Match == DefaultOnly || c.Match == AnyGiven) && c.Name != nil:
 			return fmt.Errorf("%w: match type %d of a %s takes no name", ErrRequest, c.Match, c.Type)
 		case c.Match < Exact || c.Match > AnyGiven:
-			return fmt.Errorf("%w: match type %d is not known", ErrRequest, c.Match)
+			return fmt.Errorf("%w: unknown match type %d", ErrRequest, c.Match)
 		}
 		seen[c.Type] = true
 	}
@@ -260,7 +260,7 @@ type Entry struct {
 	Quotas map[string]float64
 }
 
-// Describe lists the entities of all that a filter chooses, in an order that does not change. Errors: those of Check.
+// Describe lists the entities that match a filter, in a stable order. Errors: those of Check.
 func Describe(all map[Entity]map[string]float64, f Filter) ([]Entry, error) {
 	if err := f.Check(); err != nil {
 		return nil, err

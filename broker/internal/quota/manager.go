@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Kind is what is counted.
+// Kind is a kind of quota.
 type Kind uint8
 
 // The kinds.
@@ -13,29 +13,29 @@ const (
 	Produce  Kind = iota // bytes of produce requests
 	Fetch                // bytes of fetch responses
 	Request              // processor time, in percent of one processor
-	Mutation             // partitions made and deleted
+	Mutation             // partitions created and deleted
 	connection
 	kinds
 )
 
 var quotaKeys = [kinds]string{ProducerByteRate, ConsumerByteRate, RequestPercentage, ControllerMutationRate, ConnectionRate}
 
-// Windows says over how long quotas are measured: quota.window.num times quota.window.size.seconds, and the same of controller.quota.
-// Zero values are Kafka's: 11 windows of a second.
+// Windows holds quota.window.num, quota.window.size.seconds and their controller.quota equivalents. Zero values select
+// Kafka's defaults: 11 windows of one second.
 type Windows struct {
 	Num, ControllerNum   int
 	Size, ControllerSize time.Duration
 }
 
-// Manager counts for all clients. Its methods may be called by any goroutine.
+// Manager tracks the usage of all clients. It is safe for concurrent use.
 type Manager struct {
-	seconds   [kinds]float64 // that a full bucket lasts
-	window    time.Duration
-	limiters  [kinds]limiter
-	listening limiter // all connections together
+	seconds     [kinds]float64 // burst, in seconds of the rate
+	window      time.Duration
+	limiters    [kinds]limiter
+	brokerConns limiter // the broker-wide connection rate
 }
 
-// New makes a Manager without quotas.
+// New returns a Manager without quotas.
 func New(w Windows) *Manager {
 	span := func(num int, size time.Duration) float64 {
 		if num == 0 {
@@ -57,7 +57,7 @@ func New(w Windows) *Manager {
 	return m
 }
 
-// Set replaces all quotas by those of the metadata. Buckets of clients that go on having a quota keep what is in them (Q3).
+// Set replaces all quotas. Clients that still have a quota keep their balance (Q3).
 func (m *Manager) Set(all map[Entity]map[string]float64) {
 	for k := range kinds {
 		var r *rules
@@ -69,7 +69,7 @@ func (m *Manager) Set(all map[Entity]map[string]float64) {
 			if r == nil {
 				r = &rules{rates: map[Entity]float64{}}
 			}
-			if k == connection { // an address is a client id without a user
+			if k == connection { // treat an address as a client ID without a user
 				e = Entity{ClientID: e.IP}
 			}
 			r.rates[e] = rate
@@ -81,30 +81,28 @@ func (m *Manager) Set(all map[Entity]map[string]float64) {
 	}
 }
 
-// SetConnections bounds all connections together (max.connection.creation.rate): so many a second; 2^31-1 or more is no limit.
+// SetConnections sets max.connection.creation.rate, per second. 2^31-1 or more is unlimited.
 func (m *Manager) SetConnections(rate float64) {
 	if rate >= 1<<31-1 {
-		m.listening.set(nil)
+		m.brokerConns.set(nil)
 		return
 	}
-	e := Entity{ClientID: TheDefault}
-	m.listening.set(&rules{rates: map[Entity]float64{e: rate}, has: [levels]bool{anyClientOnly: true}})
+	e := Entity{ClientID: DefaultPart}
+	m.brokerConns.set(&rules{rates: map[Entity]float64{e: rate}, has: [levels]bool{anyClientOnly: true}})
 }
 
-// Record counts n for a client, and gives how long it is to be held up; 0: not at all. For Request, n is percent of a second: use
-// RecordTime.
+// Record charges n to a client and returns its throttle time. For the Request kind, use RecordTime.
 func (m *Manager) Record(now time.Time, k Kind, user, clientID string, n float64) time.Duration {
 	wait, _ := m.limiters[k].use(now, user, clientID, n, m.seconds[k], false)
 	return wait
 }
 
-// RecordTime counts processor time for a client. It is never held up longer than a window: what it did is done, and its other requests
-// count as well (KIP-124).
+// RecordTime charges request time to a client. The throttle time is capped at one window (KIP-124).
 func (m *Manager) RecordTime(now time.Time, user, clientID string, d time.Duration) time.Duration {
 	return min(m.Record(now, Request, user, clientID, 100*d.Seconds()), m.window)
 }
 
-// Debt is how long a client is to be held up for what it has used already: a fetch is answered empty for so long.
+// Debt returns a client's remaining throttle time. Its fetches get empty responses meanwhile.
 func (m *Manager) Debt(now time.Time, k Kind, user, clientID string) time.Duration {
 	return m.Record(now, k, user, clientID, 0)
 }
@@ -121,15 +119,16 @@ func (m *Manager) MaxFetchBytes(user, clientID string) int {
 	return math.MaxInt32
 }
 
-// Mutate asks for n partitions to be made or deleted (KIP-599). A client that has no debt may, whatever n is; one that has a debt may
-// not (THROTTLING_QUOTA_EXCEEDED) until wait is over, if strict says so: requests that are too old to know that error are only held up.
+// Mutate charges the creation or deletion of n partitions (KIP-599). A client without debt is admitted for any n. If
+// strict is set, a client in debt is refused (THROTTLING_QUOTA_EXCEEDED) until wait has passed; request versions that
+// predate this error are only throttled.
 func (m *Manager) Mutate(now time.Time, user, clientID string, n int, strict bool) (wait time.Duration, ok bool) {
 	return m.limiters[Mutation].use(now, user, clientID, float64(n), m.seconds[Mutation], strict)
 }
 
-// Connect counts a connection from an address (in the form that net.IP.String gives), and gives how long to wait before it is served.
+// Connect charges a connection from ip (as net.IP.String formats it), and returns how long to delay it.
 func (m *Manager) Connect(now time.Time, ip string) time.Duration {
 	own, _ := m.limiters[connection].use(now, "", ip, 1, m.seconds[connection], false)
-	all, _ := m.listening.use(now, "", "", 1, m.seconds[connection], false)
+	all, _ := m.brokerConns.use(now, "", "", 1, m.seconds[connection], false)
 	return max(own, all)
 }

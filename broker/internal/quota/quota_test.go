@@ -18,7 +18,7 @@ var t0 = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func at(seconds float64) time.Time { return t0.Add(time.Duration(seconds * float64(time.Second))) }
 
-// quotas is KEY=RATE for entities in words: "u:ann c:* …"; * is the default.
+// quotas builds quotas for one key from entities written as "u:ann c:*", where * is the default.
 func quotas(t *testing.T, key string, rates map[string]float64) map[Entity]map[string]float64 {
 	t.Helper()
 	out := map[Entity]map[string]float64{}
@@ -27,7 +27,7 @@ func quotas(t *testing.T, key string, rates map[string]float64) map[Entity]map[s
 		for w := range strings.FieldsSeq(words) {
 			p := Named(w[2:])
 			if p.Name == "*" {
-				p = TheDefault
+				p = DefaultPart
 			}
 			*e.Of(map[byte]string{'u': TypeUser, 'c': TypeClientID, 'i': TypeIP}[w[0]]) = p
 		}
@@ -50,7 +50,7 @@ func TestPrecedence(t *testing.T) {
 		m.Set(quotas(t, ProducerByteRate, rates))
 		rate := float64(1000 * (n + 1))
 		if wait := m.Record(t0, Produce, "ann", "app", 2*rate); wait != time.Second {
-			t.Errorf("%s should count: waits %v", order[n], wait)
+			t.Errorf("%s should apply: throttled for %v", order[n], wait)
 		}
 		if wait := m.Record(t0, Fetch, "ann", "app", 1e9); wait != 0 {
 			t.Errorf("another kind waits %v", wait)
@@ -58,7 +58,7 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
-func TestWhoSharesABucket(t *testing.T) {
+func TestBucketSharing(t *testing.T) {
 	for words, shares := range map[string]struct{ otherClient, otherUser bool }{
 		"u:ann c:app": {false, false}, "u:*": {true, false}, "u:* c:*": {false, false}, "c:*": {false, true}, "c:app": {false, true}, "u:ann": {true, false},
 	} {
@@ -87,10 +87,10 @@ func TestBucket(t *testing.T) {
 		{0, 1000, 0},                  // the burst
 		{0, 1, 10 * time.Millisecond}, // a debt of 1
 		{0.01, 0, 0},                  // is paid
-		{1, 99, 0},                    // what flowed in
+		{1, 99, 0},                    // the refill
 		{1, 100, time.Second},         // nothing is left
-		{0.5, 100, 2 * time.Second},   // the clock goes back: nothing flows in
-		{1000, 1000, 0},               // no more than the burst has gathered
+		{0.5, 100, 2 * time.Second},   // the clock goes back: no refill
+		{1000, 1000, 0},               // the refill is capped at the burst
 		{1000, 1e12, maxThrottle},
 	} {
 		if got := m.Record(at(c.at), Produce, "ann", "x", c.n); got.Round(time.Millisecond) != c.want {
@@ -106,7 +106,7 @@ func TestChangedQuotas(t *testing.T) {
 	m.Record(t0, Produce, "ann", "", 1100)
 	set(1000)
 	if got := m.Debt(t0, Produce, "ann", ""); got != time.Second {
-		t.Errorf("Q3: a debt of 1000 at 1000 a second is of %v", got)
+		t.Errorf("Q3: a debt of 1000 at 1000 per second lasts %v", got)
 	}
 	m.Set(nil)
 	if got := m.Record(t0, Produce, "ann", "", 1e9); got != 0 {
@@ -165,7 +165,7 @@ func TestTimeMutationsAndConnections(t *testing.T) {
 	m.Connect(t0, "10.0.0.3")
 	m.Connect(t0, "10.0.0.4")
 	if wait := m.Connect(t0, "10.0.0.5"); wait != time.Second {
-		t.Errorf("beyond the rate of all it waits %v", wait)
+		t.Errorf("above the broker-wide rate it waits %v", wait)
 	}
 	m.SetConnections(math.MaxInt32)
 	if wait := m.Connect(t0, "10.0.0.6"); wait != 0 {
@@ -173,8 +173,8 @@ func TestTimeMutationsAndConnections(t *testing.T) {
 	}
 }
 
-// A rate of 0 lets no connection in once the burst, which is nothing, is used.
-func TestConnectionRateOfNothing(t *testing.T) {
+// A rate of 0 admits no connection.
+func TestZeroConnectionRate(t *testing.T) {
 	m := New(Windows{})
 	m.Set(quotas(t, ConnectionRate, map[string]float64{"i:*": 0}))
 	if wait := m.Connect(t0, "10.0.0.1"); wait != maxThrottle {
@@ -182,9 +182,9 @@ func TestConnectionRateOfNothing(t *testing.T) {
 	}
 }
 
-// TestNoClientThatWaitsUsesMore: as long as the protocol can say how long to wait, whatever requests a client makes, waiting as it is told,
-// over any time it uses no more than the burst, the rate times that time, and one request.
-func TestNoClientThatWaitsUsesMore(t *testing.T) {
+// A client that obeys its throttle times uses at most the burst, plus the rate times the elapsed time, plus one
+// request.
+func TestThrottledClientStaysWithinQuota(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		rate := float64(rapid.IntRange(100, 1e6).Draw(rt, "rate"))
 		num := rapid.IntRange(1, 20).Draw(rt, "windows")
@@ -215,7 +215,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		t.Errorf("Q2: %d buckets", n)
 	}
 	if m.Debt(t0, Produce, "", "never seen") == 0 {
-		t.Error("Q2: a client beyond the limit is free")
+		t.Error("Q2: a client beyond the cap is not throttled")
 	}
 	if m.Debt(t0, Produce, "", "c0") == 0 {
 		t.Error("Q3: a debt was forgotten")
@@ -245,7 +245,7 @@ func TestAllocations(t *testing.T) {
 	}
 }
 
-func TestManyAtOnce(t *testing.T) {
+func TestConcurrentRecording(t *testing.T) {
 	m := New(Windows{Num: 1})
 	on := quotas(t, ProducerByteRate, map[string]float64{"u:*": 1})
 	m.Set(on)
@@ -291,7 +291,7 @@ func TestEntitiesAndValues(t *testing.T) {
 		"user":                 {[]NamedPart{named("user", "ann")}, ProducerByteRate, 1, true},
 		"user and client":      {[]NamedPart{named("user", "ann"), {"client-id", nil}}, RequestPercentage, 0.5, true},
 		"address":              {[]NamedPart{named("ip", "::1")}, ConnectionRate, 0, true},
-		"nobody":               {nil, ProducerByteRate, 1, false},
+		"empty":                {nil, ProducerByteRate, 1, false},
 		"unknown type":         {[]NamedPart{named("group", "g")}, ProducerByteRate, 1, false},
 		"twice":                {[]NamedPart{named("user", "a"), named("user", "b")}, ProducerByteRate, 1, false},
 		"no name":              {[]NamedPart{named("user", "")}, ProducerByteRate, 1, false},
@@ -303,7 +303,7 @@ func TestEntitiesAndValues(t *testing.T) {
 		"nothing":              {[]NamedPart{{"user", nil}}, ConsumerByteRate, 0, false},
 		"half a byte":          {[]NamedPart{{"user", nil}}, ConsumerByteRate, 0.5, false},
 		"not a number":         {[]NamedPart{{"user", nil}}, ControllerMutationRate, math.NaN(), false},
-		"without end":          {[]NamedPart{{"user", nil}}, ControllerMutationRate, math.Inf(1), false},
+		"infinite":             {[]NamedPart{{"user", nil}}, ControllerMutationRate, math.Inf(1), false},
 	} {
 		e, err := ParseEntity(c.parts)
 		if err == nil {
@@ -322,7 +322,7 @@ func TestEntitiesAndValues(t *testing.T) {
 	if e.IP.Name != "::1" {
 		t.Errorf("%q", e.IP.Name)
 	}
-	user := Entity{User: TheDefault}
+	user := Entity{User: DefaultPart}
 	if _, err := Alter(user, nil, []Change{{Key: ProducerByteRate, Value: 1}, {Key: ProducerByteRate, Remove: true}}); !errors.Is(err, ErrRequest) {
 		t.Errorf("changed twice: %v", err)
 	}
@@ -342,22 +342,22 @@ func TestDescribe(t *testing.T) {
 		want int
 		err  error
 	}{
-		"all":                    {Filter{}, 8, nil},
-		"strict, of nothing":     {Filter{Strict: true}, 0, nil},
-		"ann":                    {Filter{Components: []Component{{TypeUser, Exact, &ann}}}, 3, nil},
-		"ann alone":              {Filter{Components: []Component{{TypeUser, Exact, &ann}}, Strict: true}, 1, nil},
-		"the default user":       {Filter{Components: []Component{{TypeUser, DefaultOnly, nil}}}, 1, nil},
-		"any user":               {Filter{Components: []Component{{TypeUser, AnyGiven, nil}}}, 5, nil},
-		"any user alone":         {Filter{Components: []Component{{TypeUser, AnyGiven, nil}}, Strict: true}, 3, nil},
-		"any user, app":          {Filter{Components: []Component{{TypeUser, AnyGiven, nil}, {TypeClientID, Exact, &app}}}, 1, nil},
-		"any address":            {Filter{Components: []Component{{TypeIP, AnyGiven, nil}}}, 1, nil},
-		"type without name":      {Filter{Components: []Component{{"", AnyGiven, nil}}}, 0, ErrRequest},
-		"type that there is not": {Filter{Components: []Component{{"group", AnyGiven, nil}}}, 0, ErrUnsupported},
-		"twice":                  {Filter{Components: []Component{{TypeUser, AnyGiven, nil}, {TypeUser, AnyGiven, nil}}}, 0, ErrRequest},
-		"exact without name":     {Filter{Components: []Component{{TypeUser, Exact, nil}}}, 0, ErrRequest},
-		"default with name":      {Filter{Components: []Component{{TypeUser, DefaultOnly, &ann}}}, 0, ErrRequest},
-		"unknown match":          {Filter{Components: []Component{{TypeUser, 3, nil}}}, 0, ErrRequest},
-		"address and user":       {Filter{Components: []Component{{TypeUser, AnyGiven, nil}, {TypeIP, AnyGiven, nil}}}, 0, ErrRequest},
+		"all":                {Filter{}, 8, nil},
+		"strict, of nothing": {Filter{Strict: true}, 0, nil},
+		"ann":                {Filter{Components: []Component{{TypeUser, Exact, &ann}}}, 3, nil},
+		"ann alone":          {Filter{Components: []Component{{TypeUser, Exact, &ann}}, Strict: true}, 1, nil},
+		"the default user":   {Filter{Components: []Component{{TypeUser, DefaultOnly, nil}}}, 1, nil},
+		"any user":           {Filter{Components: []Component{{TypeUser, AnyGiven, nil}}}, 5, nil},
+		"any user alone":     {Filter{Components: []Component{{TypeUser, AnyGiven, nil}}, Strict: true}, 3, nil},
+		"any user, app":      {Filter{Components: []Component{{TypeUser, AnyGiven, nil}, {TypeClientID, Exact, &app}}}, 1, nil},
+		"any address":        {Filter{Components: []Component{{TypeIP, AnyGiven, nil}}}, 1, nil},
+		"type without name":  {Filter{Components: []Component{{"", AnyGiven, nil}}}, 0, ErrRequest},
+		"unknown type":       {Filter{Components: []Component{{"group", AnyGiven, nil}}}, 0, ErrUnsupported},
+		"twice":              {Filter{Components: []Component{{TypeUser, AnyGiven, nil}, {TypeUser, AnyGiven, nil}}}, 0, ErrRequest},
+		"exact without name": {Filter{Components: []Component{{TypeUser, Exact, nil}}}, 0, ErrRequest},
+		"default with name":  {Filter{Components: []Component{{TypeUser, DefaultOnly, &ann}}}, 0, ErrRequest},
+		"unknown match":      {Filter{Components: []Component{{TypeUser, 3, nil}}}, 0, ErrRequest},
+		"address and user":   {Filter{Components: []Component{{TypeUser, AnyGiven, nil}, {TypeIP, AnyGiven, nil}}}, 0, ErrRequest},
 	} {
 		got, err := Describe(all, c.f)
 		if len(got) != c.want || !errors.Is(err, c.err) || c.err == nil && err != nil {
@@ -380,7 +380,7 @@ func BenchmarkRecord(b *testing.B) {
 			m.Record(t0, Produce, "ann", "app", 100)
 		}
 	})
-	m.Set(map[Entity]map[string]float64{{User: TheDefault}: {ProducerByteRate: 1e9}})
+	m.Set(map[Entity]map[string]float64{{User: DefaultPart}: {ProducerByteRate: 1e9}})
 	now := t0.Add(time.Duration(rand.IntN(100)))
 	b.Run("default user", func(b *testing.B) {
 		for b.Loop() {

@@ -6,25 +6,26 @@ import (
 	"testing"
 )
 
-// leaving is a session whose connection ends while a request is begun, as when the answer before it cannot be written.
-type leaving struct {
+// closingSession closes its connection while it serves a request, as happens when the previous response cannot be
+// written.
+type closingSession struct {
 	*fake
 	peer Peer
 }
 
-func (l *leaving) Serve(ctx context.Context, f *Frame) (Pending, error) {
+func (l *closingSession) Serve(ctx context.Context, f *Frame) (Pending, error) {
 	l.peer.Close()
 	return l.fake.Serve(ctx, f)
 }
 
-// TestWhatWasBegunIsFinished: a response lets go of what it holds, also if nobody gets it.
-func TestWhatWasBegunIsFinished(t *testing.T) {
+// A response that is never sent is still finished, so that it releases its resources.
+func TestUnsentResponsesAreFinished(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := newFake(t)
-	s := Serve([]Door{{Listener: ln, NewSession: func(p Peer) Session { return &leaving{f, p} }}}, Options{})
+	s := Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { return &closingSession{f, p} }}}, Options{})
 	const all = 50 // a select picks at random
 	for range all {
 		c := connect(t, s)

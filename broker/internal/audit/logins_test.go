@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-func TestEnteredOnceAnHour(t *testing.T) {
-	var e entered
+func TestAuthenticationIsLoggedOnceAnHour(t *testing.T) {
+	var e logins
 	now := time.Now()
 	for i, x := range []struct {
 		principal, address string
@@ -21,9 +21,9 @@ func TestEnteredOnceAnHour(t *testing.T) {
 			t.Errorf("%d: %+v: %t", i, x, got)
 		}
 	}
-	for i := range 3 * maxTold {
-		if e.first(fmt.Sprint(i), "", now.Add(time.Hour)); len(e.seen) > maxTold {
-			t.Fatalf("%d are remembered", len(e.seen))
+	for i := range 3 * maxTracked {
+		if e.first(fmt.Sprint(i), "", now.Add(time.Hour)); len(e.seen) > maxTracked {
+			t.Fatalf("%d entries are tracked", len(e.seen))
 		}
 	}
 }
@@ -31,9 +31,9 @@ func TestEnteredOnceAnHour(t *testing.T) {
 func TestLoginsAreCounted(t *testing.T) {
 	l := New(nil, false)
 	for range 2 {
-		l.Entered(Who{Principal: "User:a", Mechanism: "PLAIN", Address: "1.1.1.1", Listener: "CLIENTS"})
+		l.Authenticated(Actor{Principal: "User:a", Mechanism: "PLAIN", Address: "1.1.1.1", Listener: "CLIENTS"})
 	}
-	l.Refused("CLIENTS", "PLAIN")
+	l.AuthFailed("CLIENTS", "PLAIN")
 	got := l.Logins()
 	if in, out := got[Login{Listener: "CLIENTS", Mechanism: "PLAIN"}], got[Login{"CLIENTS", "PLAIN", true}]; in != 2 || out != 1 || len(got) != 2 {
 		t.Errorf("%v", got)

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// linesPerSecond is how many lines about bad clients are logged: enough to see what goes on, too few to fill a disk with.
+// linesPerSecond limits log lines about misbehaving clients, so that they cannot fill a disk.
 const linesPerSecond = 10
 
-// mostKinds is how many kinds of lines are told apart in a minute.
-const mostKinds = 1000
+// maxKinds is how many kinds of line are tracked per minute.
+const maxKinds = 1000
 
-// limiter logs a line of each kind once a minute, and then at the tenth, the hundredth … time: clients try again for as long as they run. It logs at most
-// linesPerSecond lines, and says how many it left out.
-type limiter struct {
+// logLimiter logs the 1st, 10th, 100th … occurrence of each kind of line per minute, because clients retry forever. It
+// logs at most linesPerSecond lines, and reports how many it suppressed.
+type logLimiter struct {
 	log *slog.Logger
 
 	mu      sync.Mutex
@@ -25,13 +25,13 @@ type limiter struct {
 	skipped int
 
 	minute int64
-	kinds  map[string]int // how often in this minute
+	kinds  map[string]int // occurrences in this minute
 }
 
-func (l *limiter) warn(kind, msg string, args ...any) {
+func (l *logLimiter) warn(kind, msg string, args ...any) {
 	now := time.Now().Unix()
-	times, say := l.count(now/60, kind)
-	if !say {
+	times, ok := l.count(now/60, kind)
+	if !ok {
 		return
 	}
 	if skipped, ok := l.take(now); ok {
@@ -39,20 +39,20 @@ func (l *limiter) warn(kind, msg string, args ...any) {
 			args = append(args, "times_this_minute", times)
 		}
 		if skipped > 0 {
-			args = append(args, "lines_left_out_before", skipped)
+			args = append(args, "suppressed_lines", skipped)
 		}
 		l.log.Warn(msg, args...)
 	}
 }
 
-// count says how often a kind of line came this minute, and whether to say so.
-func (l *limiter) count(minute int64, kind string) (times int, say bool) {
+// count counts one occurrence, and reports whether to log it.
+func (l *logLimiter) count(minute int64, kind string) (times int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.kinds == nil || minute != l.minute {
 		l.minute, l.kinds = minute, map[string]int{}
 	}
-	if _, known := l.kinds[kind]; !known && len(l.kinds) >= mostKinds {
+	if _, known := l.kinds[kind]; !known && len(l.kinds) >= maxKinds {
 		kind = ""
 	}
 	l.kinds[kind]++
@@ -64,7 +64,7 @@ func (l *limiter) count(minute int64, kind string) (times int, say bool) {
 	}
 }
 
-func (l *limiter) take(second int64) (skipped int, ok bool) {
+func (l *logLimiter) take(second int64) (skipped int, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if second != l.second {
@@ -79,7 +79,7 @@ func (l *limiter) take(second int64) (skipped int, ok bool) {
 	return skipped, true
 }
 
-// isReset: the client went away in its own way.
+// isReset reports whether the client disconnected abruptly.
 func isReset(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

@@ -10,34 +10,34 @@ import (
 	"time"
 )
 
-// guarded is a session whose clients are strangers until they say hello, and which ends with "bye".
+// guarded is a session that authenticates its client on "hello" and closes on "bye".
 type guarded struct {
 	*fake
-	bounds Bounds
+	restrictions Restrictions
 }
 
-func (g *guarded) Bounds() Bounds { return g.bounds }
+func (g *guarded) Restrictions() Restrictions { return g.restrictions }
 
 func (g *guarded) Serve(ctx context.Context, f *Frame) (Pending, error) {
-	g.bounds.Stranger = g.bounds.Stranger && string(f.Body) != "hello"
-	g.bounds.End = strings.HasSuffix(string(f.Body), "bye")
+	g.restrictions.Unauthenticated = g.restrictions.Unauthenticated && string(f.Body) != "hello"
+	g.restrictions.Close = strings.HasSuffix(string(f.Body), "bye")
 	return g.fake.Serve(ctx, f)
 }
 
-func serveGuarded(t *testing.T, f *fake, patience time.Duration, o Options) *Server {
+func serveGuarded(t *testing.T, f *fake, authTimeout time.Duration, o Options) *Server {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Serve([]Door{{Listener: ln, Strangers: true, NewSession: func(Peer) Session {
-		return &guarded{f, Bounds{Stranger: true, FrameBytes: 10, Until: time.Now().Add(patience)}}
+	s := Serve([]Listener{{Socket: ln, RequiresAuth: true, NewSession: func(Peer) Session {
+		return &guarded{f, Restrictions{Unauthenticated: true, FrameBytes: 10, Deadline: time.Now().Add(authTimeout)}}
 	}}}, o)
 	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
 	return s
 }
 
-func TestStrangersAreHeldBack(t *testing.T) {
+func TestUnauthenticatedConnectionsAreRestricted(t *testing.T) {
 	s := serveGuarded(t, newFake(t), time.Hour, Options{MaxConns: 8})
 	large := strings.Repeat("x", 11)
 	a, b := connect(t, s), connect(t, s)
@@ -46,12 +46,12 @@ func TestStrangersAreHeldBack(t *testing.T) {
 			t.Error("not served")
 		}
 	}
-	connect(t, s).wantClosed() // a quarter of the places are taken
+	connect(t, s).wantClosed() // the cap is a quarter of MaxConns
 	if a.send("hello"); a.recv() != "hello" {
 		t.Error("not served")
 	}
 	if a.send(large); a.recv() != large {
-		t.Error("the bounds of strangers hold for who is known")
+		t.Error("an authenticated connection is still restricted")
 	}
 	if c := connect(t, s); true {
 		c.send(large)
@@ -62,13 +62,13 @@ func TestStrangersAreHeldBack(t *testing.T) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.strangers != 0 {
-		t.Errorf("%d strangers are counted, all are gone", s.strangers)
+	if s.unauthenticated != 0 {
+		t.Errorf("%d unauthenticated connections counted, want 0", s.unauthenticated)
 	}
 }
 
-// TestStrangersHaveNoTime: neither silence nor half a request keeps a connection, nor an answer that is waited for.
-func TestStrangersHaveNoTime(t *testing.T) {
+// The deadline closes a connection that is silent, has sent part of a request, or waits for a response.
+func TestAuthenticationDeadline(t *testing.T) {
 	f := newFake(t)
 	s := serveGuarded(t, f, 50*time.Millisecond, Options{})
 	for _, sent := range []string{"", "\x00\x00", "\x00\x00\x00\x09half", string(binary.BigEndian.AppendUint32(nil, 1)) + "w"} {
@@ -80,8 +80,8 @@ func TestStrangersHaveNoTime(t *testing.T) {
 	}
 }
 
-// TestLastAnswer: what was begun is answered, what comes later is not, and the connection ends in order.
-func TestLastAnswer(t *testing.T) {
+// Pending requests get their responses, later ones do not, and the connection closes gracefully.
+func TestSessionClosesGracefully(t *testing.T) {
 	f := newFake(t)
 	s := serveGuarded(t, f, time.Hour, Options{})
 	c := connect(t, s)
@@ -93,11 +93,11 @@ func TestLastAnswer(t *testing.T) {
 	}
 	c.wantClosed()
 	if len(f.begun) > 0 {
-		t.Errorf("%q was begun", <-f.begun)
+		t.Errorf("request %q was served", <-f.begun)
 	}
 }
 
-// TestPeerClose: whoever has the Peer can end the connection, whatever it waits for.
+// Peer.Close closes a connection that is waiting for a response.
 func TestPeerClose(t *testing.T) {
 	var peer atomic.Pointer[Peer]
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -105,7 +105,7 @@ func TestPeerClose(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := newFake(t)
-	s := Serve([]Door{{Listener: ln, NewSession: func(p Peer) Session { peer.Store(&p); return f }}}, Options{})
+	s := Serve([]Listener{{Socket: ln, NewSession: func(p Peer) Session { peer.Store(&p); return f }}}, Options{})
 	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
 	c := connect(t, s)
 	c.send("w")

@@ -1,0 +1,192 @@
+package listen
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Listener is one configured listener. All listeners of a Server share its limits, memory budget and counters.
+type Listener struct {
+	Socket   net.Listener // owned by the Server after Serve
+	Name     string       // as configured
+	Protocol string       // the security.protocol that clients need, for log messages
+	// nil: plaintext. Called per connection, so a reloaded certificate applies at once
+	TLS            func() *tls.Config
+	AllowPlaintext bool // with TLS, also accept plaintext connections
+	// issuers of trusted client certificates, for log messages; may be nil
+	TrustedIssuers func() []string
+	User           func(*tls.ConnectionState) (string, error) // maps a client certificate to a user; may be nil
+	NewSession     func(Peer) Session                         // required; called in the connection's own goroutine, after the handshake
+	Reserve        int                                        // connection slots that other listeners leave free for this one
+	// its clients (brokers) send a TLS alert when they reject the certificate
+	SendsAlerts bool
+	// connections start unauthenticated, until their Session (a Restricter) says otherwise
+	RequiresAuth bool
+}
+
+// Peer describes the client of a connection. It is immutable.
+type Peer struct {
+	Remote   net.Addr
+	Listener string               // the listener's name
+	TLS      *tls.ConnectionState // nil: plaintext
+	User     string               // from the client certificate; empty if there is none or it is not used
+	UID      int                  // of the client process on a Unix socket; otherwise -1
+	Close    func()               // closes the connection immediately; idempotent and safe for concurrent use
+	Ready    func()               // signals that an Inliner may be ready; safe for concurrent use, never waits for the client
+}
+
+// setUp performs the TLS handshake, if any, and creates the session.
+func (c *conn) setUp() (err error) {
+	peer := Peer{Remote: c.nc.RemoteAddr(), Listener: c.listener.Name, UID: -1, Close: c.close, Ready: c.ready}
+	if u, ok := c.nc.(*net.UnixConn); ok {
+		if peer.UID, err = peerUID(u); err != nil {
+			return err
+		}
+	}
+	secured := c.listener.TLS != nil
+	if secured && c.listener.AllowPlaintext {
+		if secured, err = c.peekTLS(); err != nil {
+			return err
+		}
+	}
+	if secured {
+		if peer.TLS, err = c.handshake(); err != nil {
+			return err
+		}
+		if c.listener.User != nil {
+			if peer.User, err = c.listener.User(peer.TLS); err != nil {
+				return err
+			}
+		}
+	}
+	c.session = c.listener.NewSession(peer)
+	if c.send, err = newSender(c.stream, &c.s.Sent, c.s.o.WriteTimeout); err == nil {
+		c.send.scratch = &c.s.scratch
+		c.send.tlsSocket = c.tlsSocket
+	}
+	return err
+}
+
+// peerUID returns the user ID of the process at the other end of a Unix socket.
+func peerUID(u *net.UnixConn) (uid int, err error) {
+	raw, err := u.SyscallConn()
+	if err != nil {
+		return -1, fmt.Errorf("unix socket: %w", err)
+	}
+	var cred *unix.Ucred
+	if err := errors.Join(raw.Control(func(fd uintptr) {
+		cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
+	}), err); err != nil {
+		return -1, fmt.Errorf("get Unix socket peer credentials: %w", err)
+	}
+	return int(cred.Uid), nil
+}
+
+// acceptor is a Listener with its runtime state.
+type acceptor struct {
+	Listener
+	conns                        int // guarded by Server.mu
+	handshakes, failedHandshakes atomic.Int64
+	lastSilentClose              atomic.Int64 // when errSilentClose was last reported, in Unix nanoseconds
+}
+
+// reserved returns how many slots are kept free for listeners other than d. Callers hold mu.
+func (s *Server) reserved(d *acceptor) (n int) {
+	for _, other := range s.listeners {
+		if other != d {
+			n += max(other.Reserve-other.conns, 0)
+		}
+	}
+	return n
+}
+
+// accept accepts connections until the listener is closed. It backs off after transient errors, such as running out of
+// file descriptors.
+func (s *Server) accept(d *acceptor) {
+	const minWait, maxWait = 5 * time.Millisecond, time.Second
+	wait := minWait
+	for {
+		c, err := d.Socket.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			s.warnings.warn("accept "+d.Name, "cannot accept a connection; retrying", "listener", d.Name, "err", err, "wait", wait)
+			if !sleep(s.ctx, wait) {
+				return
+			}
+			wait = min(2*wait, maxWait)
+			continue
+		}
+		wait = minWait
+		s.Accepted.Add(1)
+		s.admit(d, c)
+	}
+}
+
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// admit starts serving a connection, or closes it if a limit is reached.
+func (s *Server) admit(d *acceptor, nc net.Conn) {
+	c := newConn(s, d, nc)
+	if err := s.register(c); err != nil {
+		s.Refused.Add(1)
+		s.warnings.warn("refuse "+c.ip+err.Error(), "connection refused", "remote", nc.RemoteAddr(), "err", err)
+		_ = nc.Close() // nothing was sent or read
+		return
+	}
+	s.wg.Go(func() {
+		defer s.unregister(c)
+		s.delay(c)
+		c.run()
+	})
+}
+
+func (s *Server) register(c *conn) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.draining {
+		return ErrShutdown
+	}
+	if err := s.checkLimits(c); err != nil {
+		return err
+	}
+	c.ctx, c.cancel = context.WithCancelCause(s.ctx) // not earlier: s.ctx would retain the context of a refused connection
+	s.conns[c] = struct{}{}
+	s.perIP[c.ip]++
+	c.listener.conns++
+	if c.unauthenticated = c.listener.RequiresAuth; c.unauthenticated {
+		s.unauthenticated++
+	}
+	return nil
+}
+
+func (s *Server) unregister(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.conns, c)
+	c.listener.conns--
+	if c.unauthenticated {
+		s.unauthenticated--
+	}
+	if s.perIP[c.ip]--; s.perIP[c.ip] == 0 {
+		delete(s.perIP, c.ip)
+	}
+}

@@ -1,0 +1,58 @@
+package listen
+
+import (
+	"errors"
+	"time"
+)
+
+// Restricter is a Session that can restrict its connection, usually until the client has authenticated.
+type Restricter interface {
+	// Restrictions returns the current restrictions. The reader calls it before each request.
+	Restrictions() Restrictions
+}
+
+// Restrictions limit an unauthenticated connection. The zero value imposes none.
+type Restrictions struct {
+	Unauthenticated bool      // the next two fields apply, and the connection counts against maxUnauthenticated
+	FrameBytes      int       // maximum request size
+	Deadline        time.Time // deadline for authentication
+	Close           bool      // stop reading, and close once the pending responses are sent
+}
+
+// errSessionEnded stops the reader when the session sets Restrictions.Close.
+var errSessionEnded = errors.New("the session closed the connection")
+
+// maxUnauthenticated caps unauthenticated connections, so that a flood of them leaves slots for authenticated clients.
+func maxUnauthenticated(conns int) int { return max(conns/4, 1) }
+
+// applyRestrictions applies the session's restrictions to the reader. Errors: errSessionEnded.
+func (c *conn) applyRestrictions(fr *frameReader) error {
+	restricter, ok := c.session.(Restricter)
+	if !ok {
+		c.markAuthenticated()
+		return nil
+	}
+	b := restricter.Restrictions()
+	switch {
+	case b.Close:
+		c.closing = true
+		return errSessionEnded
+	case b.Unauthenticated:
+		fr.limit, c.authDeadline = min(c.s.o.MaxRequestBytes, b.FrameBytes), b.Deadline
+		return nil
+	}
+	fr.limit, c.authDeadline = c.s.o.MaxRequestBytes, time.Time{}
+	c.markAuthenticated()
+	return nil
+}
+
+// markAuthenticated stops counting the connection as unauthenticated, permanently.
+func (c *conn) markAuthenticated() {
+	if !c.unauthenticated {
+		return
+	}
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	c.unauthenticated = false
+	c.s.unauthenticated--
+}
