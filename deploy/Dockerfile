@@ -1,21 +1,22 @@
-# A small image: the program, certificates, and nothing else. From the folder of the repository:
+# A minimal image with the programs and CA certificates. From the repository's root:
 #
-#   docker build -f deploy/Dockerfile -t streambus .        # a release is ghcr.io/streambus/streambus
+#   docker build -f deploy/Dockerfile -t streambus .        # releases are at ghcr.io/streambus/streambus
 #   docker run -d --name streambus -p 127.0.0.1:9092:9092 -p 127.0.0.1:9644:9644 -v streambus:/var/lib/streambus --read-only --cap-drop ALL \
 #     --security-opt no-new-privileges --security-opt seccomp=deploy/seccomp.json --ulimit nofile=1048576 --ulimit core=0 --stop-timeout 30 streambus broker \
 #     --insecure --set listeners=PLAINTEXT://0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092 \
 #     --set http.listeners=http://0.0.0.0:9644
 #
-# Health and metrics are at port 9644: /healthz, /readyz, /metrics. The image has no HEALTHCHECK: a recovery may take long, and is not sick.
+# Health and metrics are on port 9644: /healthz, /readyz, /metrics. The image has no HEALTHCHECK, because a long recovery
+# is not a failure.
 #
-# --insecure, because inside a container every address is one that others can reach: publish ports to loopback or a closed network only. For others
-# mount certificates (`streambus tls init ./certs --host NAME`; readable for user 10001) and say --config instead:
+# --insecure is needed because a container's listener is not on loopback: publish its ports only to loopback or a private
+# network. Otherwise, mount certificates (`streambus tls init ./certs --host NAME`; readable by user 10001) and use TLS:
 #
 #   docker run … -p 9093:9093 -v ./certs:/certs:ro streambus broker --set listeners=SSL://:9093 --set advertised.listeners=SSL://NAME:9093 \
 #     --set tls.cert.file=/certs/server.pem --set tls.key.file=/certs/server.key --set ssl.client.auth=required --set tls.ca.file=/certs/ca.pem \
 #     --set super.users=User:CN=admin
 #
-# Without the seccomp profile io_uring is refused by Docker's own, and the broker uses buffered system calls.
+# Docker's default seccomp profile blocks io_uring; the broker then falls back to buffered system calls.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
 ARG TARGETARCH
 WORKDIR /src

@@ -21,27 +21,27 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// deployed is a broker as a file of this folder describes it.
+// deployed is a broker as a manifest in this directory describes it.
 type deployed struct {
 	args  []string
 	env   []string          // NAME=VALUE
-	names map[string]string // host:port as others call it, and the port that it listens on
+	names map[string]string // advertised host:port to listening port
 }
 
-// brokers are such brokers as processes of this machine. They have the arguments and the environment of the file, but for addresses.
+// brokers runs deployed brokers as local processes, with the manifest's arguments and environment but local addresses.
 type brokers struct {
 	t       *testing.T
 	program string
 	all     []deployed
 	dirs    []string
-	here    []map[string]string // ports of the file, and the addresses in their place
+	here    []map[string]string // the manifest's ports to local addresses
 	running []*exec.Cmd
 	logs    []*bytes.Buffer
 }
 
 var ownPort = regexp.MustCompile(`//:(\d+)`)
 
-// startAll starts brokers side by side, and returns when their probes say that they are ready.
+// startAll starts the brokers concurrently and waits for their readiness probes.
 func startAll(ctx context.Context, t *testing.T, program string, all []deployed) *brokers {
 	t.Helper()
 	b := &brokers{t: t, program: program, all: all, running: make([]*exec.Cmd, len(all))}
@@ -81,7 +81,7 @@ func startAll(ctx context.Context, t *testing.T, program string, all []deployed)
 	return b
 }
 
-// freeAddress is one that nobody listens on, nor will before a broker does: its host is one of the millions that a machine has to itself.
+// freeAddress returns an unused address. Its host is a random loopback address, so no other process takes it first.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 100+rand.IntN(100), rand.IntN(256), 1+rand.IntN(254)))
@@ -102,25 +102,25 @@ func (b *brokers) start(i int) {
 	b.running[i] = cmd
 }
 
-// stop has a broker go as containers are told to.
+// stop signals a broker as a container runtime does.
 func (b *brokers) stop(i int) {
 	if b.running[i] == nil {
 		return
 	}
-	_ = b.running[i].Process.Signal(syscall.SIGTERM) // one that is gone says so below
+	_ = b.running[i].Process.Signal(syscall.SIGTERM) // an early exit is reported below
 	if err := b.running[i].Wait(); err != nil {
 		b.t.Errorf("broker %d: %v\n%s", i, err, b.logs[i])
 	}
 	b.running[i] = nil
 }
 
-// ready waits for what readiness probes wait for.
+// ready waits until the readiness probe passes.
 func (b *brokers) ready(ctx context.Context, i int) {
 	b.t.Helper()
 	for {
 		resp, err := http.Get("http://" + b.here[i]["9644"] + "/readyz")
 		if err == nil {
-			_ = resp.Body.Close() // the code is all that counts
+			_ = resp.Body.Close() // only the status code matters
 			if resp.StatusCode == http.StatusOK {
 				return
 			}
@@ -134,7 +134,7 @@ func (b *brokers) ready(ctx context.Context, i int) {
 	}
 }
 
-// addresses are those of all brokers for one port of the file.
+// addresses returns every broker's local address for one port of the manifest.
 func (b *brokers) addresses(port string) (all []string) {
 	for _, here := range b.here {
 		all = append(all, here[port])

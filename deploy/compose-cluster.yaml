@@ -1,5 +1,5 @@
-# A cluster of three brokers on one machine, to try what happens when one is gone: 127.0.0.1:9092, :9192 and :9292 for this machine,
-# streambus-1:19092 and so on for other containers of the project.
+# A three-broker cluster on one machine, for trying out failover. Connect to 127.0.0.1:9092, :9192 or :9292 from the
+# host, and to streambus-1:19092 and so on from other containers of the project.
 #
 #   docker compose -f deploy/compose-cluster.yaml up --detach --wait
 #   docker compose -f deploy/compose-cluster.yaml kill streambus-2
@@ -24,7 +24,7 @@ x-environment: &environment
   STREAMBUS_DEFAULT_REPLICATION_FACTOR: 3
   STREAMBUS_MIN_INSYNC_REPLICAS: 2
   STREAMBUS_HTTP_LISTENERS: http://:9644
-  STREAMBUS_COMMIT_LOG_FILE_BYTES: 16777216 # 64 MiB of commit log in place of 1 GiB
+  STREAMBUS_COMMIT_LOG_FILE_BYTES: 16777216 # 64 MiB of commit log instead of 1 GiB
 services:
   streambus-1:
     <<: *broker

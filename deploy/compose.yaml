@@ -1,18 +1,18 @@
-# One broker for development: 127.0.0.1:9092 for this machine, streambus:19092 for other containers of the project.
+# One broker for development. Connect to 127.0.0.1:9092 from the host, or streambus:19092 from other containers.
 #
 #   docker compose -f deploy/compose.yaml up --detach --wait
 name: streambus
 services:
   streambus:
     image: ghcr.io/streambus/streambus:latest
-    build: {context: .., dockerfile: deploy/Dockerfile} # `docker compose build` makes it from this checkout
+    build: {context: .., dockerfile: deploy/Dockerfile} # `docker compose build` builds it from this checkout
     command: [broker, --insecure]
     environment:
       STREAMBUS_LISTENERS: HOST://:9092,CONTAINERS://:19092
       STREAMBUS_ADVERTISED_LISTENERS: HOST://127.0.0.1:9092,CONTAINERS://streambus:19092
       STREAMBUS_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,CONTAINERS:PLAINTEXT
       STREAMBUS_HTTP_LISTENERS: http://:9644
-      STREAMBUS_COMMIT_LOG_FILE_BYTES: 16777216 # 64 MiB of commit log in place of 1 GiB
+      STREAMBUS_COMMIT_LOG_FILE_BYTES: 16777216 # 64 MiB of commit log instead of 1 GiB
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
     volumes: ["data:/var/lib/streambus"]
     healthcheck:

@@ -15,8 +15,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestCompose starts the brokers of both files with their settings, asks their health checks, and writes and reads a record by way of the
-// addresses that this machine and other containers have.
+// TestCompose starts the brokers of both Compose files, runs their health checks, and produces and consumes a record
+// through the host and container addresses.
 func TestCompose(t *testing.T) {
 	t.Parallel()
 	program := testenv.Program(t, "streambus")
@@ -25,7 +25,7 @@ func TestCompose(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 			defer cancel()
 			var file struct {
-				Name     string // without one it is "deploy", as that of any project with such a folder, and so are the volumes
+				Name     string // the default, "deploy", would share volumes with unrelated projects
 				Services map[string]struct {
 					Command     []string
 					Environment map[string]string

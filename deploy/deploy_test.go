@@ -24,8 +24,8 @@ func text(t *testing.T, name string) string {
 	return string(b)
 }
 
-// served are the names of metrics and the labels each has: the broker's from docs/reference/metrics.md, which is made from its tables, loadscript's
-// from the comment of its package, and those of the Go runtime and the process that Prometheus' own library adds.
+// served returns the known metrics and their labels: the broker's from docs/reference/metrics.md, loadscript's from its
+// package comment, and the Go runtime and process metrics.
 func served(t *testing.T) map[string]metric {
 	t.Helper()
 	all := map[string]metric{"up": {}}
@@ -56,13 +56,13 @@ type metric struct {
 	labels []string
 }
 
-// asked are the names in an expression with the labels that are compared in it.
+// asked returns the metrics in an expression, with the labels that it matches on.
 var (
 	selector = regexp.MustCompile(`\b((?:streambus|kafka|process|go)_[a-z_]+|up)\b(?:\{([^}]*)\})?`)
 	label    = regexp.MustCompile(`([a-z_]+)\s*(?:=~|!~|!=|=)\s*"`)
 )
 
-// check says what is wrong with an expression.
+// check returns the problems of an expression.
 func check(expr string, all map[string]metric) (wrong []string, names int) {
 	for _, m := range selector.FindAllStringSubmatch(expr, -1) {
 		names++
@@ -87,7 +87,6 @@ func check(expr string, all map[string]metric) (wrong []string, names int) {
 	return wrong, names
 }
 
-// TestCheck: the check finds what it is there for.
 func TestCheck(t *testing.T) {
 	all := map[string]metric{"streambus_x_total": {"counter", []string{"topic"}}, "streambus_y_seconds": {"histogram", nil}}
 	for expr, want := range map[string]string{
@@ -124,18 +123,18 @@ func TestAlerts(t *testing.T) {
 				t.Errorf("%s: %v (%d metrics)", r.Alert, wrong, n)
 			}
 			if s := r.Labels["severity"]; s != "page" && s != "ticket" || r.Annotations["summary"] == "" || r.Annotations["do"] == "" {
-				t.Errorf("%s: an alert has a severity, a summary and says what to do: %v %v", r.Alert, r.Labels, r.Annotations)
+				t.Errorf("%s: an alert needs a severity, a summary and advice: %v %v", r.Alert, r.Labels, r.Annotations)
 			}
 		}
 	}
 	if names < 12 {
-		t.Errorf("only %d metrics are asked for", names)
+		t.Errorf("only %d metrics are queried", names)
 	}
 }
 
 var dashboards = []string{"grafana/brokers.json", "grafana/load.json"}
 
-// dashboard is what is looked at of one.
+// dashboard holds the fields of a Grafana dashboard that the tests check.
 type dashboard struct {
 	Templating struct{ List []struct{ Query string } }
 	Panels     []struct {
@@ -186,12 +185,12 @@ func TestDashboards(t *testing.T) {
 			}
 		}
 		if names < 10 {
-			t.Errorf("%s: only %d metrics are asked for", name, names)
+			t.Errorf("%s: only %d metrics are queried", name, names)
 		}
 	}
 }
 
-// TestScrapePorts: the paths are those that are served, on the port that is the default.
+// The scrape configuration uses existing paths and the default port.
 func TestScrapePorts(t *testing.T) {
 	var file struct {
 		Scrape []struct {
@@ -217,7 +216,7 @@ func TestScrapePorts(t *testing.T) {
 	}
 }
 
-// section gives the lines KEY=VALUE of the unit.
+// section returns the unit's KEY=VALUE lines.
 func unit(t *testing.T) map[string][]string {
 	t.Helper()
 	all := map[string][]string{}
@@ -248,13 +247,13 @@ func TestUnit(t *testing.T) {
 	if dir != "/var/lib/"+u["StateDirectory"][0] {
 		t.Errorf("the data directory %s is not the state directory", dir)
 	}
-	file, err := os.ReadFile("streambus.yaml") // by itself it starts a broker, too
+	file, err := os.ReadFile("streambus.yaml") // the file must also work without the unit
 	if err != nil || !strings.Contains(string(file), "  dirs: "+dir) {
 		t.Errorf("%v: streambus.yaml has another data directory than %s:\n%s", err, dir, file)
 	}
 }
 
-// TestSeccomp: the profile is an allow list, has io_uring, and has nothing that a broker must never do.
+// The profile is an allow list that includes io_uring and excludes dangerous system calls.
 func TestSeccomp(t *testing.T) {
 	var p struct {
 		DefaultAction string
@@ -283,8 +282,8 @@ func TestSeccomp(t *testing.T) {
 			t.Errorf("%s is not allowed", n)
 		}
 	}
-	// A runtime that was not told no-new-privileges (Docker's default) sets the filter first, and becomes the user after it: runc 1.1 and crun
-	// 1.8 start no container without these.
+	// Without no-new-privileges (Docker's default), the runtime installs the filter before it switches user. runc 1.1
+	// and crun 1.8 then need these calls.
 	for _, n := range []string{"capget", "capset", "setgid", "setgroups", "setuid", "setresgid", "setresuid"} {
 		if !allowed[n] {
 			t.Errorf("%s is not allowed, so no container starts by this profile", n)

@@ -1,4 +1,4 @@
-// Package deploy is the files with which a StreamBus broker goes into production: an image, a systemd unit, a seccomp profile, a scrape
-// configuration, alerts and dashboards. There is no code in it but the tests that hold the files against the program: every metric that
-// an alert or a dashboard asks for is one that is served, every setting exists, and every limit is where the documents say.
+// Package deploy holds the deployment files: a container image, Compose and Kubernetes manifests, a systemd unit, a
+// seccomp profile, a scrape configuration, alerts and dashboards. Its only code is the tests that check these files
+// against the broker: every queried metric and every setting exists, and the limits match the docs.
 package deploy

@@ -1,15 +1,15 @@
-# A StreamBus cluster of three brokers on Kubernetes 1.28 or later. docs/install.md says how to use it.
+# A StreamBus cluster of three brokers on Kubernetes 1.28 or later. docs/install.md explains how to use it.
 #
 #   kubectl apply -f deploy/kubernetes.yaml
 #   kubectl rollout status statefulset/streambus
 #
-# Applications in the cluster connect to streambus:9092. There is no TLS in it: the NetworkPolicy says who may connect.
+# Applications in the cluster connect to streambus:9092. TLS is off; the NetworkPolicy restricts access.
 apiVersion: v1
 kind: Service
 metadata:
   name: streambus
   labels: {app.kubernetes.io/name: streambus}
-spec: # where clients begin; each broker then tells them its own address
+spec: # the bootstrap address; each broker advertises its own
   selector: {app.kubernetes.io/name: streambus}
   ports:
     - {name: kafka, port: 9092}
@@ -19,7 +19,7 @@ kind: Service
 metadata:
   name: streambus-brokers
   labels: {app.kubernetes.io/name: streambus}
-spec: # a name for each broker, which it has before it is ready: brokers need each other to become ready
+spec: # a DNS name per broker, published before it is ready, because brokers need a quorum to become ready
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: streambus}
@@ -43,7 +43,7 @@ spec:
       ports:
         - {port: kafka}
         - {port: http}
-    - from: # brokers alone
+    - from: # brokers only
         - podSelector:
             matchLabels: {app.kubernetes.io/name: streambus}
       ports:
@@ -67,7 +67,7 @@ metadata:
 spec:
   replicas: 3
   serviceName: streambus-brokers
-  podManagementPolicy: Parallel # three brokers found the cluster together
+  podManagementPolicy: Parallel # the three brokers bootstrap the quorum together
   selector:
     matchLabels: {app.kubernetes.io/name: streambus}
   template:
@@ -77,7 +77,7 @@ spec:
     spec:
       enableServiceLinks: false # the broker does not use them
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 90 # others take over, requests are answered, and all is flushed
+      terminationGracePeriodSeconds: 90 # time to transfer leadership, drain requests and flush
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -85,7 +85,7 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints: # a machine that is lost takes one broker with it
+      topologySpreadConstraints: # so that a node failure affects one broker only
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
@@ -93,7 +93,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: streambus}
       containers:
         - name: broker
-          image: ghcr.io/streambus/streambus:latest # name a version, so that you say when it changes
+          image: ghcr.io/streambus/streambus:latest # pin a version to control upgrades
           args: [broker, --insecure]
           env:
             - name: POD_NAME
@@ -122,10 +122,10 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: brokers, containerPort: 9093}
             - {name: http, containerPort: 9644}
-          readinessProbe: # the next broker is replaced when this one is ready
+          readinessProbe: # gates each step of a rolling update
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
-          livenessProbe: # a recovery may take long, and counts as alive
+          livenessProbe: # passes during recovery, which may take long
             httpGet: {path: /healthz, port: http}
             periodSeconds: 10
             failureThreshold: 6

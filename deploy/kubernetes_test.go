@@ -20,7 +20,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// statefulSet is what a test needs of one.
+// statefulSet holds the fields of a StatefulSet that the tests use.
 type statefulSet struct {
 	Kind string
 	Spec struct {
@@ -43,7 +43,7 @@ type statefulSet struct {
 	}
 }
 
-// readStatefulSet reads the one in kubernetes.yaml.
+// readStatefulSet parses the StatefulSet in kubernetes.yaml.
 func readStatefulSet(t *testing.T) statefulSet {
 	t.Helper()
 	files := yaml.NewDecoder(strings.NewReader(text(t, "kubernetes.yaml")))
@@ -60,7 +60,7 @@ func readStatefulSet(t *testing.T) statefulSet {
 	}
 }
 
-// pods are the brokers of the StatefulSet in a namespace "apps".
+// pods returns the StatefulSet's brokers in the namespace "apps".
 func pods(t *testing.T) (all []deployed) {
 	t.Helper()
 	s := readStatefulSet(t)
@@ -71,7 +71,7 @@ func pods(t *testing.T) (all []deployed) {
 			d.names[fmt.Sprintf("streambus-%d.streambus-brokers.apps.svc:%s", i, port)] = port
 		}
 		fields := map[string]string{"metadata.name": fmt.Sprint("streambus-", i), "metadata.namespace": "apps", "metadata.labels['apps.kubernetes.io/pod-index']": fmt.Sprint(i)}
-		var before []string // a value may name the variables that stand before it
+		var before []string // a value may refer to earlier variables
 		for _, e := range container.Env {
 			value := e.Value
 			if field := e.ValueFrom.FieldRef.FieldPath; field != "" {
@@ -89,8 +89,8 @@ func pods(t *testing.T) (all []deployed) {
 	return all
 }
 
-// TestRolls: the three brokers of kubernetes.yaml found a cluster, and are replaced one after another while a producer sees no error.
-func TestRolls(t *testing.T) {
+// The three brokers of kubernetes.yaml bootstrap a cluster and go through a rolling restart without a producer error.
+func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	program := testenv.Program(t, "streambus")
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the licences of everything that is linked into the programs, which ask to go wherever the programs go.
+# Prints the licences of all code linked into the programs; they must ship with the binaries.
 set -eu
 cd "$(dirname "$0")/.."
 tags=$(sed -n 's/^TAGS *:= *//p' Makefile)

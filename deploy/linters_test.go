@@ -13,13 +13,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// TestPromtool asks Prometheus itself, where it is installed: also for the queries of the dashboards, as rules with the variables filled in.
+// TestPromtool runs promtool, if installed, on the configuration and on the dashboards' queries as rules.
 func TestPromtool(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed (apt-get install prometheus); the files are only read as YAML")
 	}
-	if out, err := exec.Command(promtool, "check", "config", "prometheus.yml").CombinedOutput(); err != nil { // it reads the rules, too
+	// it reads the rules, too
+	if out, err := exec.Command(promtool, "check", "config", "prometheus.yml").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 	type rule struct{ Record, Expr string }
@@ -51,7 +52,7 @@ func TestPromtool(t *testing.T) {
 	}
 }
 
-// TestSystemd asks systemd itself, where it is installed.
+// TestSystemd has systemd, if installed, verify the unit.
 func TestSystemd(t *testing.T) {
 	analyze, err := exec.LookPath("systemd-analyze")
 	if err != nil {
@@ -62,7 +63,8 @@ func TestSystemd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	there := strings.Replace(text(t, "streambus.service"), "ExecStart=/usr/bin/streambus", "ExecStart="+program, 1) // a program that is there
+	// any existing program
+	there := strings.Replace(text(t, "streambus.service"), "ExecStart=/usr/bin/streambus", "ExecStart="+program, 1)
 	file := filepath.Join(dir, "streambus.service")
 	if err := os.WriteFile(file, []byte(there), 0o644); err != nil {
 		t.Fatal(err)

@@ -1,5 +1,5 @@
 #!/bin/sh
-# After a package is installed or upgraded systemd reads the unit anew. Nothing is started or restarted: when, is for its owner to say.
+# Reloads the systemd unit after an install or upgrade. Starting or restarting the broker is left to the operator.
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload || true
 fi

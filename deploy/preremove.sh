@@ -1,6 +1,6 @@
 #!/bin/sh
-# Before a package is removed the broker is stopped and its unit disabled; the data stays. An upgrade leaves both alone.
-# dpkg says "remove", and rpm how many versions stay.
+# Stops and disables the broker before the package is removed; the data is kept. Does nothing on an upgrade.
+# dpkg passes "remove"; rpm passes the number of versions that remain.
 case "$1" in
 remove | 0)
 	if [ -d /run/systemd/system ]; then

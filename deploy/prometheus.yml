@@ -1,4 +1,4 @@
-# Scrape configuration for StreamBus brokers and, while they run, for load tests. `promtool check config` passes it.
+# Scrape configuration for StreamBus brokers and running load tests. Tests check it with `promtool check config`.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -7,12 +7,12 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
-  # StreamBus's own names.
+  # StreamBus's native metrics.
   - job_name: streambus
     static_configs:
       - targets: ["127.0.0.1:9644"]
 
-  # The names that Kafka's exporters use: dashboards and alerts of lag that you have already work on these.
+  # The metric names of Kafka's exporters, for existing dashboards and lag alerts.
   - job_name: kafka
     metrics_path: /metrics/kafka
     static_configs:

@@ -12,10 +12,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// extras is the folder of what is made for a release alone.
+// extras is the directory of files that are generated only for a release.
 const extras = "bin/extras/"
 
-// TestRelease: what is released is there, is all that `make build` makes, and is built by the same flags.
+// A release contains everything that `make build` builds, with the same flags.
 func TestRelease(t *testing.T) {
 	var r struct {
 		Builds []struct {
@@ -95,7 +95,7 @@ func TestRelease(t *testing.T) {
 	}
 }
 
-// matches says whether one of the patterns is of this file.
+// matches reports whether a pattern matches the file.
 func matches(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
 		ok, err := filepath.Match(p, name)
@@ -103,7 +103,7 @@ func matches(patterns []string, name string) bool {
 	})
 }
 
-// variable gives the value of a variable of the Makefile.
+// variable returns the value of a Makefile variable.
 func variable(t *testing.T, makefile, name string) string {
 	t.Helper()
 	m := regexp.MustCompile(`(?m)^` + name + `\s*:?=\s*(.*)$`).FindStringSubmatch(makefile)
@@ -118,7 +118,7 @@ var (
 	asked  = regexp.MustCompile("(?m)(?:^|[`\\s])make((?: -C \\S+)?(?: [a-z][a-z0-9-]*)+)")
 )
 
-// TestMakeTargets: what the workflows, .ci/run and the guides ask of make is there.
+// Every make target that the workflows, .ci/run and the guides use exists.
 func TestMakeTargets(t *testing.T) {
 	there := map[string]bool{}
 	for _, m := range target.FindAllStringSubmatch(text(t, "../Makefile"), -1) {
@@ -135,7 +135,8 @@ func TestMakeTargets(t *testing.T) {
 		}
 		files = append(files, matches...)
 	}
-	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "cli.md") }) // --help is prose, and no command line
+	// --help is prose, not a command line
+	files = slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "cli.md") })
 	names := 0
 	for _, f := range files {
 		inCode := text(t, f)
@@ -149,17 +150,17 @@ func TestMakeTargets(t *testing.T) {
 				}
 				names++
 				if !there[name] {
-					t.Errorf("%s asks for `make %s`, which is not there", f, name)
+					t.Errorf("%s uses `make %s`, which does not exist", f, name)
 				}
 			}
 		}
 	}
 	if names < 15 {
-		t.Errorf("only %d targets are asked for", names)
+		t.Errorf("only %d targets are used", names)
 	}
 }
 
-// codeOf gives what is set as code in Markdown.
+// codeOf returns the code spans and blocks of a Markdown text.
 func codeOf(markdown string) string {
 	var code []string
 	for i, part := range strings.Split(markdown, "```") {
@@ -172,8 +173,8 @@ func codeOf(markdown string) string {
 	return strings.Join(code, "\n")
 }
 
-// TestWorkflowsGo: every workflow uses the newest patch release of the Go version in go.mod. With go-version-file, setup-go would install
-// exactly the patch release named there, without later security fixes.
+// TestWorkflowsGo: every workflow uses the newest patch release of the Go version in go.mod. With go-version-file,
+// setup-go would install exactly the patch release named there, without later security fixes.
 func TestWorkflowsGo(t *testing.T) {
 	minor := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(text(t, "../go.mod"))[1]
 	seen := 0
