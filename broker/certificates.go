@@ -20,7 +20,7 @@ const certificatesInterval = 10 * time.Second
 // certificate is that of one listener.
 type certificate struct {
 	listener string
-	keeper   *certs.Keeper
+	keeper   *certs.Reloader
 	rules    *certs.Rules // by which clients' certificates make users; nil: they do not
 
 	mu      sync.Mutex // held by look
@@ -52,7 +52,7 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 		}
 		f.TrustFormat, f.TrustSecret = c.For(l.Name, "ssl.truststore.type").Raw, c.For(l.Name, "ssl.truststore.password").Raw
 	}
-	k, err := certs.NewKeeper(f, s, now)
+	k, err := certs.NewReloader(f, s, now)
 	if err != nil {
 		return nil, fmt.Errorf("%w: the certificate of listener %s: %w", config.ErrInvalid, l.Name, err)
 	}
@@ -115,7 +115,7 @@ func sources(given map[string]config.Value, keys []string) (out []certs.Source) 
 func (c *certificate) look(log *slog.Logger, now time.Time, insist bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	renewed, err := c.keeper.Look(insist)
+	renewed, err := c.keeper.Reload(insist)
 	switch {
 	case err != nil:
 		log.Error("the certificate's files have changed and cannot be used; the one from before stays in use", "listener", c.listener, "err", err)

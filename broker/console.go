@@ -47,13 +47,13 @@ func openConsole(o Options, h *health, s *metrics.Gatherer, x *certificate, a *a
 			ErrListen, e.Addr(), err, "127.0.0.1:PORT")
 	}
 	c := httpd.Options{
-		Source: h, Own: s.Own(), Kafka: s.Kafka(), Pprof: o.Config.Bool("http.pprof.enable"), Loopback: e.Loopback(), Logger: o.Logger,
+		Source: h, Native: s.Native(), Kafka: s.Kafka(), Pprof: o.Config.Bool("http.pprof.enable"), Loopback: e.Loopback(), Logger: o.Logger,
 		Token: httpd.Token{File: token},
 	}
 	if x != nil {
 		c.TLS = x.keeper.Config
 		if certified {
-			c.Knows = (&watchers{o.Config, x.rules, h, a}).may
+			c.CertAuthorized = (&watchers{o.Config, x.rules, h, a}).may
 		}
 		c.Hosts = func(name string) bool {
 			return slices.Contains(o.Config.Value("http.hosts").Items, name) || x.keeper.Identity().Certificate.Leaf.VerifyHostname(name) == nil

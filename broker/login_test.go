@@ -91,8 +91,8 @@ func TestLogins(t *testing.T) {
 		words := map[string]bool{}
 		for _, x := range []struct{ zid, user, password, log string }{
 			{"", "alice", "wonder-bob", "wrong password"},
-			{"", "carol", "wonder-carol", "there is no such user"},
-			{"bob", "alice", "wonder-alice", "wants to act as"}, // CVE-2017-12610
+			{"", "carol", "wonder-carol", "unknown user"},
+			{"bob", "alice", "wonder-alice", "differs from the authenticated user"}, // CVE-2017-12610
 		} {
 			for _, m := range mechanisms(x.zid, x.user, x.password) {
 				err := b.logIn(m)
@@ -111,7 +111,7 @@ func TestLogins(t *testing.T) {
 		if err := b.logIn(mechanisms("", "half", "wonder-half")[0]); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 			t.Error(err)
 		}
-		b.wantLog("the user has a password for SCRAM-SHA-256 only", "user=half")
+		b.wantLog("the user has credentials for SCRAM-SHA-256 only", "user=half")
 		if strings.Contains(b.logs.String(), "wonder") {
 			t.Errorf("a password is in the log:\n%s", b.logs)
 		}

@@ -25,7 +25,7 @@ type logins struct {
 	now    func() time.Time // the wall clock
 	store  *meta.Store
 	users  users
-	keys   []*jwks.Keeper // one for each listener that accepts OAUTHBEARER
+	keys   []*jwks.Cache // one for each listener that accepts OAUTHBEARER
 }
 
 // users are where credentials are made: in this broker's metadata or, among other brokers, by the controller.
@@ -37,7 +37,7 @@ type users interface {
 // byListener gives how the clients of each listener log in; those of a listener that is not among them do not.
 func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) {
 	c, out := l.config, map[string]*api.Login{}
-	var desk *authn.Desk
+	var desk *authn.Authenticator
 	for _, door := range c.Listeners() {
 		if !door.Protocol.SASL() {
 			continue
@@ -47,7 +47,7 @@ func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) 
 			if err != nil {
 				return nil, err
 			}
-			desk = authn.New(authn.Options{Verifiers: l.store, Secret: secret[:], Hashings: max(runtime.GOMAXPROCS(0)/2, 1)})
+			desk = authn.New(authn.Options{Verifiers: l.store, Secret: secret[:], MaxHashing: max(runtime.GOMAXPROCS(0)/2, 1)})
 		}
 		x := &api.Login{
 			Desk: desk, Protocol: string(door.Protocol), Mechanisms: c.For(door.Name, "sasl.enabled.mechanisms").Items,

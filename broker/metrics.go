@@ -17,8 +17,8 @@ func (o *others) counted() *metrics.Cluster {
 	}
 	s := o.topics.Store()
 	return &metrics.Cluster{
-		Image: s.Image, Decides: s.Decides, Received: o.copies.Received, Ends: o.ends,
-		Controlled: func() bool { return o.cluster.Controller() != meta.NoBroker },
+		Image: s.Image, IsController: s.Decides, Received: o.copies.Received, HighWatermarks: o.ends,
+		HasController: func() bool { return o.cluster.Controller() != meta.NoBroker },
 	}
 }
 

@@ -358,7 +358,7 @@ func TestMappedNames(t *testing.T) {
 		}
 		c.Close()
 	}
-	b.wantLog("no rule of ssl.principal.mapping.rules makes a user of the client's certificate")
+	b.wantLog("no rule in ssl.principal.mapping.rules maps the client certificate")
 }
 
 // TestTrustIsNotResumed: who is no longer trusted is refused at the next connection, whatever the client remembers of the last one.

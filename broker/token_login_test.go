@@ -72,7 +72,7 @@ func TestTokenLogins(t *testing.T) {
 	if err := in(token("streambus", time.Hour)); err != nil {
 		t.Error(err)
 	}
-	for audience, why := range map[string]string{"another": `the token is for [\"another\"]`, "streambus": "the token expired"} { // on arrival: KAFKA-13848
+	for audience, why := range map[string]string{"another": `the token's audience is [\"another\"]`, "streambus": "the token expired"} { // on arrival: KAFKA-13848
 		if in(token(audience, -30*time.Second)) == nil {
 			t.Errorf("a token for %s lets in that should not", audience)
 		}

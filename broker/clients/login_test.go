@@ -301,7 +301,7 @@ func TestLogins(t *testing.T) {
 				log                  string
 			}{
 				{"wrong password", own, "wrong", nil, `why="wrong password" user=` + own},
-				{"unknown user", "no-" + own, "right", nil, `why="there is no such user" user=no-` + own},
+				{"unknown user", "no-" + own, "right", nil, `why="unknown user" user=no-` + own},
 				{"other mechanism", own, "right", g.elsewhere, "served are PLAIN"},
 				{"no login", own, "right", withoutLogin, "it needs security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512"},
 			} {

@@ -105,7 +105,7 @@ func TestOurOwnLogIn(t *testing.T) {
 			}
 		}
 	}
-	if !strings.Contains(g.logs.String(), `the token is for [\"another\"]`) {
+	if !strings.Contains(g.logs.String(), `the token's audience is [\"another\"]`) {
 		t.Errorf("the log does not say what is wrong:\n%s", g.logs)
 	}
 }

@@ -24,7 +24,7 @@ import (
 
 // Login is how the clients of a listener log in.
 type Login struct {
-	Desk         *authn.Desk
+	Desk         *authn.Authenticator
 	Protocol     string                   // that the clients need, for the log
 	Mechanisms   []string                 // that are taken, the best first
 	MaxLife      map[string]time.Duration // until re-authentication, by mechanism; 0: never
@@ -43,13 +43,13 @@ type entry struct {
 	*Login
 	hangUp    func()
 	began     time.Time
-	talk      authn.Conversation // under way; nil: none
-	mechanism string             // of talk, or of the login that succeeded
-	bare      bool               // talk's messages come without headers
-	user      string             // who has logged in; "": nobody yet
-	over      bool               // the last answer is on its way
-	told      bool               // the log knows that this login has failed
-	delay     time.Duration      // of the answer to that
+	talk      authn.Exchange // under way; nil: none
+	mechanism string         // of talk, or of the login that succeeded
+	bare      bool           // talk's messages come without headers
+	user      string         // who has logged in; "": nobody yet
+	over      bool           // the last answer is on its way
+	told      bool           // the log knows that this login has failed
+	delay     time.Duration  // of the answer to that
 }
 
 // Bounds implements listen.Doorkeeper.
@@ -119,7 +119,7 @@ func (c *session) step(ctx context.Context, in []byte) (out []byte, life time.Du
 	e := c.entry
 	if len(in) > e.MessageBytes {
 		e.over = true
-		return nil, 0, &authn.Refusal{Why: fmt.Sprintf("a message of %d bytes; at most %d are taken (sasl.server.max.receive.size)", len(in), e.MessageBytes)}
+		return nil, 0, &authn.Failure{Why: fmt.Sprintf("a message of %d bytes; at most %d are taken (sasl.server.max.receive.size)", len(in), e.MessageBytes)}
 	}
 	within, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -142,20 +142,20 @@ func (c *session) step(ctx context.Context, in []byte) (out []byte, life time.Du
 func (c *session) enter(ctx context.Context, r *authn.Result) (life time.Duration, err error) {
 	e := c.entry
 	if e.user != "" && e.user != r.User {
-		return 0, &authn.Refusal{User: r.User, Why: fmt.Sprintf("the connection was that of %.100q", e.user)}
+		return 0, &authn.Failure{User: r.User, Why: fmt.Sprintf("the connection was that of %.100q", e.user)}
 	}
 	life = e.MaxLife[e.mechanism]
 	if !r.Expires.IsZero() {
 		left := r.Expires.Sub(c.s.Now())
 		if left <= 0 {
-			return 0, &authn.Refusal{User: r.User, Why: fmt.Sprintf("the token expired %v ago", -left.Round(time.Second))}
+			return 0, &authn.Failure{User: r.User, Why: fmt.Sprintf("the token expired %v ago", -left.Round(time.Second))}
 		}
 		if life == 0 || left < life {
 			life = left
 		}
 	}
 	if r.Stored && !c.s.present.add(ctx, c, r.User) {
-		return 0, &authn.Refusal{User: r.User, Why: "the user was deleted meanwhile"}
+		return 0, &authn.Failure{User: r.User, Why: "the user was deleted meanwhile"}
 	}
 	id := *c.who.id
 	id.Principal, id.Mechanism, id.Expires = "User:"+r.User, e.mechanism, time.Time{}
@@ -176,7 +176,7 @@ func loginFailed(r *request, err error) time.Duration {
 		return e.delay
 	}
 	user, why := "", err.Error()
-	if refusal := (*authn.Refusal)(nil); errors.As(err, &refusal) {
+	if refusal := (*authn.Failure)(nil); errors.As(err, &refusal) {
 		user = refusal.User
 	}
 	r.s.Security.Audit.AuthFailed(r.id.Listener, e.mechanism)

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// saltBits is how long Kafka's tools make a salt, which they write to base 36, as `streambus user` does.
+// saltBits is the length of the salts that Kafka's tools and `streambus user` generate and encode in base 36.
 const saltBits = 130
 
 func salt(random [sha512.Size]byte) []byte {
@@ -25,24 +25,25 @@ func salt(random [sha512.Size]byte) []byte {
 	return n.Rsh(n, uint(8*len(random)-saltBits)).Append(nil, 36)
 }
 
-// look is what a client is shown of a verifier before it has proved anything, but for the salt's bytes.
-type look struct {
-	rounds int32
-	salt   int // how many bytes it has; 0: it is as Kafka's tools make it
+// shape is what an unauthenticated client can see of a verifier, apart from the salt's bytes. It is hashed in printed
+// form, so changing its fields changes the decoy salts.
+type shape struct {
+	iterations int32
+	salt       int // length in bytes; 0 for the format of Kafka's tools
 }
 
-func lookOf(v meta.Scram) look {
+func shapeOf(v meta.Scram) shape {
 	if n := len(v.Salt); n > 26 || n < 20 || strings.Trim(v.Salt, "0123456789abcdefghijklmnopqrstuvwxyz") != "" {
-		return look{v.Iterations, n}
+		return shape{v.Iterations, n}
 	}
-	return look{v.Iterations, 0}
+	return shape{v.Iterations, 0}
 }
 
-// looks are those of a user's verifiers, by SCRAM-SHA-256 and -512. Who lacks one has the other's for it, so that names that are asked for both
-// tell nothing either.
-type looks [2]look
+// shapes are the shapes of a user's SCRAM-SHA-256 and SCRAM-SHA-512 verifiers. A missing verifier takes the other's
+// shape, so that probing both mechanisms reveals nothing.
+type shapes [2]shape
 
-func looksOf(i *meta.Image, user string) (l looks, there bool) {
+func shapesOf(i *meta.Image, user string) (l shapes, exists bool) {
 	a, hasA := i.Scram[meta.ScramKey{User: user, Mechanism: meta.ScramSHA256}]
 	b, hasB := i.Scram[meta.ScramKey{User: user, Mechanism: meta.ScramSHA512}]
 	if !hasA {
@@ -51,74 +52,76 @@ func looksOf(i *meta.Image, user string) (l looks, there bool) {
 	if !hasB {
 		b = a
 	}
-	return looks{lookOf(a), lookOf(b)}, hasA || hasB
+	return shapes{shapeOf(a), shapeOf(b)}, hasA || hasB
 }
 
-// crowd is how the users of an Image look: somebody who does not exist hides among them.
-type crowd struct {
-	of     map[meta.ScramKey]meta.Scram // never changed: later Images have it, or another one
-	looks  []looks
+// population is the distribution of shapes among an Image's users. Decoys for unknown users are drawn from it.
+type population struct {
+	of     map[meta.ScramKey]meta.Scram // immutable: a later Image shares or replaces it
+	shapes []shapes
 	weight []float64
 }
 
-// mostLooks bounds the work of a login.
-const mostLooks = 16
+// maxShapes bounds the work of an authentication.
+const maxShapes = 16
 
-// newCrowd counts how many users look alike. The counts are rounded down to powers of two: a made-up user changes his looks when the crowd's change, and
-// who asks for a name again and again must rarely see that.
-func newCrowd(i *meta.Image) *crowd {
-	c, count := &crowd{of: i.Scram}, map[looks]uint{}
+// newPopulation counts the users of each shape. It rounds the counts down to powers of two, because a decoy may change
+// when the weights do, and a client that polls one name should rarely see that.
+func newPopulation(i *meta.Image) *population {
+	c, count := &population{of: i.Scram}, map[shapes]uint{}
 	for k := range i.Scram {
 		if k.Mechanism == meta.ScramSHA512 && i.Scram[meta.ScramKey{User: k.User, Mechanism: meta.ScramSHA256}].Mechanism != 0 {
-			continue // that one counts
+			continue // counted under SCRAM-SHA-256
 		}
-		l, _ := looksOf(i, k.User)
+		l, _ := shapesOf(i, k.User)
 		count[l]++
 	}
 	if len(count) == 0 {
-		count[looks{{rounds: meta.MinIterations}, {rounds: meta.MinIterations}}] = 1
+		count[shapes{{iterations: meta.MinIterations}, {iterations: meta.MinIterations}}] = 1
 	}
 	for l := range count {
-		c.looks = append(c.looks, l)
+		c.shapes = append(c.shapes, l)
 	}
-	slices.SortFunc(c.looks, func(a, b looks) int {
+	slices.SortFunc(c.shapes, func(a, b shapes) int {
 		return cmp.Or(cmp.Compare(count[b], count[a]), cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)))
 	})
-	c.looks = c.looks[:min(len(c.looks), mostLooks)]
-	for _, l := range c.looks {
+	c.shapes = c.shapes[:min(len(c.shapes), maxShapes)]
+	for _, l := range c.shapes {
 		c.weight = append(c.weight, float64(uint(1)<<(bits.Len(count[l])-1)))
 	}
 	return c
 }
 
-// isOf says whether c is still that of an Image. Most changes of the metadata are about other things than users.
-func (c *crowd) isOf(i *meta.Image) bool {
+// isOf reports whether c is still valid for an Image. Most metadata changes do not affect users.
+func (c *population) isOf(i *meta.Image) bool {
 	return c != nil && reflect.ValueOf(c.of).Pointer() == reflect.ValueOf(i.Scram).Pointer()
 }
 
-// pick gives an unknown user his looks: always the same in the same crowd, and each as often as among those who exist. When the crowd changes, only
-// as many names change theirs as must (rendezvous hashing).
-func (c *crowd) pick(secret []byte, user string) (best looks) {
+// pick chooses the shapes of an unknown user: deterministically, and with the frequencies of real users. Rendezvous
+// hashing minimizes the names that are affected when the population changes.
+func (c *population) pick(secret []byte, user string) (best shapes) {
 	least := math.Inf(1)
-	for n, l := range c.looks {
+	for n, l := range c.shapes {
 		draw := float64(binary.BigEndian.Uint64(derive(secret, fmt.Sprint("looks", l), user))>>11+1) / (1 << 53) // in (0, 1]
-		if far := -math.Log(draw) / c.weight[n]; far < least {
-			least, best = far, l
+		if score := -math.Log(draw) / c.weight[n]; score < least {
+			least, best = score, l
 		}
 	}
 	return best
 }
 
-// madeUp is what a login as an unknown user is checked against (P2). With other looks it has another salt, as if somebody had set a new password.
-func madeUp(secret []byte, user string, m meta.Mechanism, l look) meta.Scram {
+// decoy returns the verifier that an unknown user is checked against (P2). A different shape yields a different salt,
+// as a password change would.
+func decoy(secret []byte, user string, m meta.Mechanism, l shape) meta.Scram {
 	what := fmt.Sprint(m, l)
 	size := m.Hash()().Size()
 	v := meta.Scram{
-		Mechanism: m, Iterations: l.rounds, Salt: string(salt([sha512.Size]byte(derive(secret, "salt"+what, user)))),
+		Mechanism: m, Iterations: l.iterations, Salt: string(salt([sha512.Size]byte(derive(secret, "salt"+what, user)))),
 		StoredKey: string(derive(secret, "stored key"+what, user)[:size]), ServerKey: string(derive(secret, "server key"+what, user)[:size]),
 	}
 	if l.salt > 0 {
-		raw, _ := hkdf.Expand(sha512.New, derive(secret, "raw salt"+what, user), "", min(l.salt, 255*sha512.Size)) // it fails for more
+		// Expand fails above this length
+		raw, _ := hkdf.Expand(sha512.New, derive(secret, "raw salt"+what, user), "", min(l.salt, 255*sha512.Size))
 		v.Salt = string(raw)
 	}
 	return v

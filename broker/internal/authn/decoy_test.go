@@ -9,10 +9,10 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// challenge is what a client hears of a user before it has proved anything. The desk is a new one, as after a restart.
+// challenge returns the salt and iteration count sent for a user. It uses a new Authenticator, as after a restart.
 func challenge(t *testing.T, u users, user string, m meta.Mechanism) (salt, rounds string) {
 	t.Helper()
-	c, err := newDesk(u).Begin(m.String())
+	c, err := newAuthenticator(u).Begin(m.String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func challenge(t *testing.T, u users, user string, m meta.Mechanism) (salt, roun
 
 const base36 = "0123456789abcdefghijklmnopqrstuvwxyz"
 
-// TestUnknownUsersLookKnown (P2): what the server says to an unknown user is of the same form as to another, and the same every time, also after a restart.
+// An unknown user's challenge has the same form as a real one and is stable across restarts (P2).
 func TestUnknownUsersLookKnown(t *testing.T) {
 	u := users{}
 	u.add(t, "alice", "wonder", "2k9x8h7c6v5b4n3m2l1k0j9h8", meta.ScramSHA512)
@@ -45,13 +45,13 @@ func TestUnknownUsersLookKnown(t *testing.T) {
 		t.Errorf("alice: %q, %s", salt, rounds)
 	}
 	if salt, rounds := challenge(t, u, "alice", meta.ScramSHA256); rounds != "4096" || strings.Trim(salt, base36) != "" {
-		t.Errorf("alice, who lacks it: %q, %s", salt, rounds)
+		t.Errorf("alice, without a verifier for this mechanism: %q, %s", salt, rounds)
 	}
 }
 
-// TestUnknownUsersHideInTheCrowd (P2): where users have other rounds and salts than ours, those who do not exist have them as often; and who asks for a
-// name again and again sees them change for few names, and never without what a new password changes as well.
-func TestUnknownUsersHideInTheCrowd(t *testing.T) {
+// Decoys follow the distribution of real users' iteration counts and salt formats. When it changes, few decoys change,
+// and each changes its salt too, as a password change would (P2).
+func TestDecoysFollowPopulation(t *testing.T) {
 	u := users{}
 	add := func(name string, rounds int32, salt string, ms ...meta.Mechanism) {
 		for _, m := range ms {
@@ -74,7 +74,7 @@ func TestUnknownUsersHideInTheCrowd(t *testing.T) {
 			s512, r512 := challenge(t, u, name, meta.ScramSHA512)
 			raw := strings.Trim(s512, base36) != ""
 			if r256 != r512 || s256 == s512 || raw != (len(s512) == 24 && r512 == "8192") || raw != (strings.Trim(s256, base36) != "") {
-				t.Fatalf("%s looks like nobody there is: %q, %s; %q, %s", name, s256, r256, s512, r512)
+				t.Fatalf("%s resembles no real user: %q, %s; %q, %s", name, s256, r256, s512, r512)
 			}
 			all[name] = shown{s512, r512}
 		}
@@ -90,17 +90,17 @@ func TestUnknownUsersHideInTheCrowd(t *testing.T) {
 	}
 	before := ask()
 	if n := count(before); n < 280 || n > 390 {
-		t.Errorf("%d of 1,000 have 8,192 rounds; a third of the users there are has", n)
+		t.Errorf("%d of 1,000 decoys have 8,192 iterations, want about a third", n)
 	}
 	add("half", 8192, others, meta.ScramSHA256)
 	if salt, rounds := challenge(t, u, "half", meta.ScramSHA512); rounds != "8192" || len(salt) != 24 {
-		t.Errorf("who lacks a mechanism: %q, %s", salt, rounds)
+		t.Errorf("user with one mechanism: %q, %s", salt, rounds)
 	}
 	for i := range 20 {
 		add(fmt.Sprint("more", i), 8192, others, both...)
 	}
 	if now := ask(); !maps.Equal(now, before) {
-		t.Error("a few more users, and those who do not exist look different")
+		t.Error("adding a few users changed the decoys")
 	}
 	for i := range 10 {
 		add(fmt.Sprint("many", i), 8192, others, both...)
@@ -120,18 +120,18 @@ func TestUnknownUsersHideInTheCrowd(t *testing.T) {
 	}
 }
 
-// TestCrowdIsCountedOnce: logins do not count all users again for each change of something else, and do for each of theirs.
-func TestCrowdIsCountedOnce(t *testing.T) {
+// The population is recomputed only when the users change.
+func TestPopulationIsCached(t *testing.T) {
 	u := users{}
 	u.add(t, "alice", "wonder", "salt", meta.ScramSHA512)
-	d := newDesk(u)
-	ask := func() *crowd {
+	d := newAuthenticator(u)
+	ask := func() *population {
 		t.Helper()
 		c, _ := d.Begin("SCRAM-SHA-512")
 		if _, _, err := c.Step(t.Context(), []byte("n,,n=nobody,r=x")); err != nil {
 			t.Fatal(err)
 		}
-		return d.crowd.Load()
+		return d.population.Load()
 	}
 	first := ask()
 	if ask() != first {
@@ -139,6 +139,6 @@ func TestCrowdIsCountedOnce(t *testing.T) {
 	}
 	d.o.Verifiers = maps.Clone(u)
 	if ask() == first {
-		t.Error("others were not counted")
+		t.Error("the population was not recomputed for new users")
 	}
 }

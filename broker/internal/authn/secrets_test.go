@@ -10,17 +10,17 @@ import (
 	"testing"
 )
 
-// secret is how things are named that whoever asks for a login must not find out bit by bit.
+// secret matches the names of values that must not leak through timing.
 var secret = regexp.MustCompile(`(?i)key$|password|proof|proved|stored|signature|salted|digest|mac$|^sum$`)
 
-// compares finds where a file compares secrets by what ends at the first difference.
+// compares finds comparisons of secrets that are not constant-time.
 func compares(fset *token.FileSet, f *ast.File) (at []string) {
 	named := func(e ast.Expr) (found bool) {
 		ast.Inspect(e, func(n ast.Node) bool {
 			id, ok := n.(*ast.Ident)
 			found = found || ok && secret.MatchString(id.Name)
 			_, call := n.(*ast.CallExpr)
-			return !call // what a function makes of a secret, a length say, is none
+			return !call // a function's result, such as a length, is not a secret
 		})
 		return found
 	}
@@ -45,7 +45,7 @@ func compares(fset *token.FileSet, f *ast.File) (at []string) {
 	return at
 }
 
-// TestSecretsAreComparedInConstantTime (P3, CVE-2021-38153): a clock would show a difference only now and then, so the code is read instead.
+// Timing measurements would be unreliable, so this test inspects the source (P3, CVE-2021-38153).
 func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	parse := func(name string, text any) []string {
 		t.Helper()
@@ -68,12 +68,12 @@ func TestSecretsAreComparedInConstantTime(t *testing.T) {
 	if err != nil || len(files) < 10 {
 		t.Fatal(files, err)
 	}
-	for _, name := range append(files, "../console/guard.go", "../../../wire/scram/scram.go") {
+	for _, name := range append(files, "../httpd/guard.go", "../../../wire/scram/scram.go") {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
 		for _, at := range parse(name, nil) {
-			t.Errorf("%s: secrets are compared by hmac.Equal", at)
+			t.Errorf("%s: compare secrets with hmac.Equal", at)
 		}
 	}
 }

@@ -44,7 +44,8 @@ func sign(t testing.TB, alg jose.SignatureAlgorithm, key any, kid string, claims
 	return token
 }
 
-// TestTokens: a token counts only with signature, issuer, audience and expiry (CVE-2026-33557, CVE-2026-110985); the reason is in the refusal, the token is not.
+// A token needs a valid signature, issuer, audience and expiry (CVE-2026-33557, CVE-2026-110985). A Failure has the
+// reason but not the token.
 func TestTokens(t *testing.T) {
 	ec, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -82,37 +83,37 @@ func TestTokens(t *testing.T) {
 		"RSA":                    {sign(t, jose.PS256, rs, "rsa", good), ""},
 		"no key id":              {sign(t, jose.RS256, rs, "", good), ""},
 		"several audiences":      {sign(t, jose.ES256, ec, "ec", with("aud", []string{"x", "other"})), ""},
-		"none":                   {part([]byte(`{"alg":"none"}`)) + "." + part([]byte(`{"iss":"https://id","aud":"kafka","sub":"alice","iat":1,"exp":99999999999}`)) + ".", "another algorithm"},
-		"the public key as HMAC": {sign(t, jose.HS256, public, "rsa", good), "another algorithm"},
-		"another key":            {sign(t, jose.ES256, other, "ec", good), "signature fits none"},
-		"an unknown key":         {sign(t, jose.ES256, ec, "new", good), `no key is known by which the token would be signed (kid "new")`},
+		"none":                   {part([]byte(`{"alg":"none"}`)) + "." + part([]byte(`{"iss":"https://id","aud":"kafka","sub":"alice","iat":1,"exp":99999999999}`)) + ".", "unsupported algorithm"},
+		"the public key as HMAC": {sign(t, jose.HS256, public, "rsa", good), "unsupported algorithm"},
+		"another key":            {sign(t, jose.ES256, other, "ec", good), "signature matches none"},
+		"an unknown key":         {sign(t, jose.ES256, ec, "new", good), `the token's signing key is unknown (kid "new")`},
 		"another issuer":         {sign(t, jose.ES256, ec, "ec", with("iss", "https://evil")), `the token's issuer is "https://evil"`},
 		"no issuer":              {sign(t, jose.ES256, ec, "ec", with("iss", nil)), `the token's issuer is ""`},
-		"another audience":       {sign(t, jose.ES256, ec, "ec", with("aud", "x")), `the token is for ["x"]`},
-		"no audience":            {sign(t, jose.ES256, ec, "ec", with("aud", nil)), "the token is for []"},
-		"no expiry":              {sign(t, jose.ES256, ec, "ec", with("exp", nil)), "does not say from when and until when"},
+		"another audience":       {sign(t, jose.ES256, ec, "ec", with("aud", "x")), `the token's audience is ["x"]`},
+		"no audience":            {sign(t, jose.ES256, ec, "ec", with("aud", nil)), "the token's audience is []"},
+		"no expiry":              {sign(t, jose.ES256, ec, "ec", with("exp", nil)), "lacks the iat or exp claim"},
 		"expired":                {sign(t, jose.ES256, ec, "ec", with("exp", now.Unix()-180)), "the token expired 3m0s ago"},
-		"not yet":                {sign(t, jose.ES256, ec, "ec", with("nbf", now.Unix()+100)), "not good yet"},
-		"from the future":        {sign(t, jose.ES256, ec, "ec", with("iat", now.Unix()+100)), "not good yet"},
-		"no subject":             {sign(t, jose.ES256, ec, "ec", with("sub", nil)), `no text in its claim "sub"`},
-		"another case":           {sign(t, jose.ES256, ec, "ec", func() map[string]any { c := with("sub", nil); c["SUB"] = "alice"; return c }()), `no text in its claim "sub"`},
-		"no token at all":        {"secret", "no JWT"},
+		"not yet":                {sign(t, jose.ES256, ec, "ec", with("nbf", now.Unix()+100)), "not valid yet"},
+		"from the future":        {sign(t, jose.ES256, ec, "ec", with("iat", now.Unix()+100)), "not valid yet"},
+		"no subject":             {sign(t, jose.ES256, ec, "ec", with("sub", nil)), `no string claim "sub"`},
+		"another case":           {sign(t, jose.ES256, ec, "ec", func() map[string]any { c := with("sub", nil); c["SUB"] = "alice"; return c }()), `no string claim "sub"`},
+		"no token at all":        {"secret", "not a JWT"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			done, said, err := converse(t.Context(), d, franzoauth.Auth{Token: x.token}.AsMechanism())
+			done, challenges, err := authenticate(t.Context(), d, franzoauth.Auth{Token: x.token}.AsMechanism())
 			if x.why == "" {
 				if err != nil || done == nil || done.User != "oauth-alice" || !done.Expires.Equal(time.Unix(now.Unix()+130, 0)) || done.Stored {
 					t.Errorf("%+v, %v", done, err)
 				}
 				return
 			}
-			if done != nil || len(said) == 0 || said[0] != `{"status":"invalid_token"}` {
-				t.Fatalf("%+v, %q, %v", done, said, err)
+			if done != nil || len(challenges) == 0 || challenges[0] != `{"status":"invalid_token"}` {
+				t.Fatalf("%+v, %q, %v", done, challenges, err)
 			}
 			c, _ := d.Begin(OAuthBearer)
 			_, _, _ = c.Step(t.Context(), []byte("n,,\x01auth=Bearer "+x.token+"\x01\x01"))
 			_, _, err = c.Step(t.Context(), []byte("\x01"))
-			var refused *Refusal
+			var refused *Failure
 			if !errors.As(err, &refused) || !strings.Contains(refused.Why, x.why) || strings.Contains(refused.Why, x.token) {
 				t.Errorf("%v, want %q", err, x.why)
 			}
@@ -123,7 +124,7 @@ func TestTokens(t *testing.T) {
 	}
 }
 
-// FuzzBearer: no message makes somebody out of nothing.
+// Without keys, no message authenticates.
 func FuzzBearer(f *testing.F) {
 	d := New(Options{Tokens: &Tokens{Keys: ring{}, Issuer: "i", Audiences: []string{"a"}, Subject: "sub", Now: time.Now}})
 	f.Add([]byte("n,,\x01auth=Bearer a.b.c\x01host=x\x01\x01"))

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// from names files of testdata, which OpenSSL and keytool have written (make.sh).
+// from returns sources in testdata, which OpenSSL and keytool wrote (make.sh).
 func from(names ...string) (out []Source) {
 	for _, n := range names {
 		out = append(out, Source{Path: filepath.Join("testdata", n)})
@@ -41,13 +41,13 @@ func written(t *testing.T, text string) []Source {
 
 var secret = Secrets{Store: "secret", Key: "secret"}
 
-// TestWhatPeopleBring: each form in which certificates come is taken, or refused with the way out.
-func TestWhatPeopleBring(t *testing.T) {
+// Each common certificate format is accepted, or rejected with a fix.
+func TestFileFormats(t *testing.T) {
 	key, chain := read(t, "rsa.key"), read(t, "rsa.pem")+read(t, "chain.pem")
-	joined := strings.ReplaceAll(strings.TrimSpace(key+chain), "\n", " ") // as Java's files join lines
+	joined := strings.ReplaceAll(strings.TrimSpace(key+chain), "\n", " ") // as Java properties files join lines
 	for name, tc := range map[string]struct {
 		files   Files
-		refused string // part of the error; "": taken
+		refused string // part of the error; "" if accepted
 		warned  string
 	}{
 		"key and chain apart":        {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key")}},
@@ -64,39 +64,39 @@ func TestWhatPeopleBring(t *testing.T) {
 		"encrypted":                  {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted.key"), Secrets: secret}},
 		"encrypted, SHA-512":         {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted-sha512.key"), Secrets: secret}},
 		"PKCS#12":                    {files: Files{Identity: from("openssl.p12"), Secrets: secret}},
-		"PKCS#12 of old":             {files: Files{Identity: from("legacy.p12"), Secrets: secret}},
+		"legacy PKCS#12":             {files: Files{Identity: from("legacy.p12"), Secrets: secret}},
 		"PKCS#12 called .jks":        {files: Files{Identity: from("keytool.jks"), Secrets: secret, Format: "JKS"}},
 		"password in a file":         {files: Files{Identity: from("rsa.pem", "chain.pem", "encrypted.key"), KeyFile: written(t, "secret\r\n")[0].Path}},
-		"a stranger's too":           {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key", "other.pem")}, warned: "CN=Stranger did not sign"},
-		"no password":                {files: Files{Identity: from("rsa.pem", "encrypted.key")}, refused: "encrypted.key has an encrypted private key: give the password: ssl.key.password.file"},
-		"wrong password":             {files: Files{Identity: from("rsa.pem", "encrypted.key"), Secrets: Secrets{Key: "hunter2"}}, refused: "does not open with the password"},
+		"a stranger's too":           {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key", "other.pem")}, warned: "CN=Stranger is not part of the chain"},
+		"no password":                {files: Files{Identity: from("rsa.pem", "encrypted.key")}, refused: "encrypted.key has an encrypted private key: a password is required: set ssl.key.password.file"},
+		"wrong password":             {files: Files{Identity: from("rsa.pem", "encrypted.key"), Secrets: Secrets{Key: "hunter2"}}, refused: "cannot be decrypted with the given password"},
 		"scrypt":                     {files: Files{Identity: from("rsa.pem", "scrypt.key"), Secrets: secret}, refused: "openssl pkcs8 -topk8 -v2 aes-256-cbc -in testdata/scrypt.key"},
 		"3DES":                       {files: Files{Identity: from("rsa.pem", "des3.key"), Secrets: secret}, refused: "openssl pkcs8 -topk8 -v2 aes-256-cbc -in testdata/des3.key"},
 		"OpenSSL's old encryption":   {files: Files{Identity: from("rsa.pem", "old.key"), Secrets: secret}, refused: "openssl pkcs8 -topk8 -in testdata/old.key"},
 		"real JKS":                   {files: Files{Identity: from("real.jks"), Secrets: secret}, refused: "keytool -importkeystore -srckeystore testdata/real.jks"},
 		"JCEKS":                      {files: Files{Identity: from("real.jceks"), Secrets: secret}, refused: "keytool -importkeystore -srckeystore testdata/real.jceks"},
-		"PKCS#12, no password":       {files: Files{Identity: from("openssl.p12")}, refused: "is encrypted: give the password: ssl.key.password.file"},
-		"PKCS#12, wrong password":    {files: Files{Identity: from("openssl.p12"), Secrets: Secrets{Store: "hunter2"}}, refused: "does not open"},
+		"PKCS#12, no password":       {files: Files{Identity: from("openssl.p12")}, refused: "is encrypted: a password is required: set ssl.key.password.file"},
+		"PKCS#12, wrong password":    {files: Files{Identity: from("openssl.p12"), Secrets: Secrets{Store: "hunter2"}}, refused: "cannot be decrypted"},
 		"no key":                     {files: Files{Identity: from("rsa.pem", "middle.pem")}, refused: "holds 2 certificates, but no private key"},
 		"a public key":               {files: Files{Identity: from("public.key", "rsa.pem")}, refused: "holds a certificate and a public key, but no private key"},
 		"a request":                  {files: Files{Identity: from("rsa.csr.pem", "rsa.key")}, refused: "holds a private key and a certificate request, but no certificate"},
-		"another's key":              {files: Files{Identity: from("rsa.pem", "ca.key")}, refused: "does not belong to CN=broker.example,O=Example,C=XX"},
-		"two keys":                   {files: Files{Identity: from("rsa.pem", "rsa.key", "ca.pem", "ca.key")}, refused: "2 private keys; leave one"},
+		"another's key":              {files: Files{Identity: from("rsa.pem", "ca.key")}, refused: "does not match the certificate of CN=broker.example,O=Example,C=XX"},
+		"two keys":                   {files: Files{Identity: from("rsa.pem", "rsa.key", "ca.pem", "ca.key")}, refused: "2 private keys; keep only one"},
 		"two keys in PKCS#12":        {files: Files{Identity: from("two-keys.p12"), Secrets: secret}, refused: "-srcalias ALIAS"},
 		"CR line endings":            {files: Files{Identity: written(t, strings.ReplaceAll(key+chain, "\n", "\r"))}},
 		"concatenated marks":         {files: Files{Identity: written(t, "\ufeff"+key+"\ufeff"+chain)}},
-		"the type is another":        {files: Files{Identity: from("openssl.p12"), Secrets: secret, Format: "PEM"}, refused: "openssl.p12 is PKCS12, and its type is said to be PEM"},
+		"wrong declared type":        {files: Files{Identity: from("openssl.p12"), Secrets: secret, Format: "PEM"}, refused: "openssl.p12 is PKCS12, but its type is configured as PEM"},
 		"no such file":               {files: Files{Identity: from("nowhere.pem")}, refused: "testdata/nowhere.pem cannot be read: no such file"},
-		"a folder":                   {files: Files{Identity: from("../testdata")}, refused: "is a folder"},
+		"a directory":                {files: Files{Identity: from("../testdata")}, refused: "is a directory"},
 		"an empty file":              {files: Files{Identity: written(t, "\n")}, refused: "is empty"},
 		"something else":             {files: Files{Identity: written(t, "hunter2")}, refused: "neither PEM"},
 		"UTF-16":                     {files: Files{Identity: written(t, "\xff\xfeh\x00")}, refused: "save it as UTF-8"},
-		"not for this host":          {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key"), Hosts: []string{"broker.example", "10.0.0.1"}}, warned: "connect to 10.0.0.1, which"},
+		"not for this host":          {files: Files{Identity: from("rsa.pem", "chain.pem", "rsa.key"), Hosts: []string{"broker.example", "10.0.0.1"}}, warned: "advertised host 10.0.0.1 is not"},
 		"trust: PEM":                 {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("ca.pem")}},
 		"trust: keytool's store":     {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("truststore.jks"), TrustSecret: "secret"}},
 		"trust: a key store":         {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("openssl.p12"), TrustSecret: "secret"}},
 		"trust: not marked for Java": {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("certs-only.p12"), TrustSecret: "secret"}, refused: "openssl pkcs12 -in testdata/certs-only.p12 -nokeys"},
-		"trust: no password":         {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("truststore.jks")}, refused: "is encrypted: give the password: ssl.truststore.password"},
+		"trust: no password":         {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("truststore.jks")}, refused: "is encrypted: a password is required: ssl.truststore.password"},
 		"trust: a key":               {files: Files{Identity: from("rsa.pem", "rsa.key"), Trust: from("rsa.key")}, refused: "holds a private key, but no certificate to trust"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,16 +109,16 @@ func TestWhatPeopleBring(t *testing.T) {
 			case err != nil:
 				return
 			case tc.refused != "":
-				t.Fatalf("taken; want %q", tc.refused)
+				t.Fatalf("accepted; want %q", tc.refused)
 			}
 			if leaf := id.Certificate.Leaf; nameOf(leaf) != "CN=broker.example,O=Example,C=XX" {
 				t.Errorf("the leaf is %s", nameOf(leaf))
 			}
-			if warned := strings.Join(id.Warnings, "\n"); !strings.Contains(warned, tc.warned) || tc.warned == "" && strings.Contains(warned, "did not sign") {
+			if warned := strings.Join(id.Warnings, "\n"); !strings.Contains(warned, tc.warned) || tc.warned == "" && strings.Contains(warned, "not part of the chain") {
 				t.Errorf("warned of %q, want %q", warned, tc.warned)
 			}
 			if len(tc.files.Trust) > 0 && len(id.Trusted) == 0 {
-				t.Error("nobody is trusted")
+				t.Error("no trusted CAs")
 			}
 			if len(tc.files.Trust) == 0 && len(id.Chain) != 3 {
 				t.Errorf("a chain of %d, want leaf, middle and root", len(id.Chain))
@@ -127,15 +127,15 @@ func TestWhatPeopleBring(t *testing.T) {
 	}
 }
 
-// TestRoundsAreBounded: a file cannot keep a start busy for hours.
-func TestRoundsAreBounded(t *testing.T) {
+// A file cannot stall startup with a huge iteration count.
+func TestIterationsAreBounded(t *testing.T) {
 	b := []byte(read(t, "openssl.p12"))
 	rounds := []byte{2, 2, 8, 0} // 2,048, the last thing in the file
 	if !bytes.HasSuffix(b, rounds) {
 		t.Fatalf("the file ends with %x", b[len(b)-4:])
 	}
 	copy(b[len(b)-4:], []byte{2, 2, 8, 1})
-	if tooManyRounds(b) {
+	if tooManyIterations(b) {
 		t.Error("2,049 rounds are too many")
 	}
 	var p struct {
@@ -155,19 +155,19 @@ func TestRoundsAreBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Load(Files{Identity: written(t, string(b)), Secrets: secret}, time.Now()); err == nil || !strings.Contains(err.Error(), "rounds") {
+	if _, err := Load(Files{Identity: written(t, string(b)), Secrets: secret}, time.Now()); err == nil || !strings.Contains(err.Error(), "iterations") {
 		t.Errorf("a billion rounds: %v", err)
 	}
 }
 
-// TestTimes: a certificate that nobody would take is refused.
-func TestTimes(t *testing.T) {
+// Expired and not yet valid certificates are rejected.
+func TestValidityPeriod(t *testing.T) {
 	files := Files{Identity: from("rsa.pem", "rsa.key")}
 	if _, err := Load(files, time.Now().AddDate(200, 0, 0)); err == nil || !strings.Contains(err.Error(), "expired on") {
-		t.Errorf("after its end: %v", err)
+		t.Errorf("after expiry: %v", err)
 	}
 	if _, err := Load(files, time.Now().AddDate(-200, 0, 0)); err == nil || !strings.Contains(err.Error(), "clock") {
-		t.Errorf("before its beginning: %v", err)
+		t.Errorf("before the validity period: %v", err)
 	}
 	now := time.Now()
 	var levels []int
@@ -179,7 +179,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// TestReadableByOthers: a key that other users can read is worth a warning, and is taken.
+// A key that other users can read is accepted with a warning.
 func TestReadableByOthers(t *testing.T) {
 	file := written(t, read(t, "rsa.key")+read(t, "rsa.pem"))
 	if err := os.Chmod(file[0].Path, 0o644); err != nil {
@@ -191,8 +191,8 @@ func TestReadableByOthers(t *testing.T) {
 	}
 }
 
-// TestNamesAreJavas holds names of certificates against those that Java prints (testdata/Names.java).
-func TestNamesAreJavas(t *testing.T) {
+// Subjects are formatted as Java prints them (testdata/Names.java).
+func TestNamesMatchJava(t *testing.T) {
 	lines := strings.Split(strings.TrimSuffix(read(t, "names.txt"), "\n"), "\n")
 	for _, line := range lines {
 		der, want, _ := strings.Cut(line, "\t")
@@ -221,20 +221,20 @@ func FuzzName(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, raw []byte) { _, _ = Name(raw) })
 }
 
-// FuzzFiles: whatever a file has, it is taken or refused.
+// No file content causes a panic.
 func FuzzFiles(f *testing.F) {
 	all, err := filepath.Glob("testdata/*")
 	if err != nil {
 		f.Fatal(err)
 	}
 	for _, path := range all {
-		if b, err := os.ReadFile(path); err == nil && !strings.HasPrefix(filepath.Base(path), "encrypted") { // which cost rounds
+		if b, err := os.ReadFile(path); err == nil && !strings.HasPrefix(filepath.Base(path), "encrypted") { // slow to decrypt
 			f.Add(b)
 		}
 	}
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		for _, trust := range []bool{false, true} {
-			_ = new(pile).bytes(b, Source{}, Secrets{}, trust)
+			_ = new(bundle).bytes(b, Source{}, Secrets{}, trust)
 		}
 	})
 }
@@ -284,7 +284,7 @@ func TestRules(t *testing.T) {
 func TestSuitesAndVersions(t *testing.T) {
 	for list, want := range map[string]string{
 		"": "", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256": "", "TLS_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256": "",
-		"TLS_AES_128_GCM_SHA256": "", "TLS_RSA_WITH_RC4_128_SHA": "not served",
+		"TLS_AES_128_GCM_SHA256": "", "TLS_RSA_WITH_RC4_128_SHA": "not supported",
 	} {
 		names := strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 		if got := CheckSuites(names); (got == "") != (want == "") || !strings.Contains(got, want) {

@@ -13,48 +13,48 @@ import (
 	"time"
 )
 
-// Files say where a server's certificates lie.
+// Files locates a server's key and certificates.
 type Files struct {
-	Identity []Source // key and chain: in one file, or in several
-	Format   string   // what the user says of Identity: PEM, PKCS12, JKS; "": look
+	Identity []Source // key and chain, in one or several files
+	Format   string   // declared type of Identity: PEM, PKCS12 or JKS; "" to detect it
 	Secrets  Secrets
-	KeyFile  string // whose first line is Secrets.Key; "": none
+	KeyFile  string // optional; its first line is Secrets.Key
 
-	Trust       []Source // who signs clients' certificates; none: no client can show one
+	Trust       []Source // CAs for client certificates; if empty, none is accepted
 	TrustFormat string
 	TrustSecret string
 
-	Hosts []string // that clients are told to connect to
-	Peers bool     // brokers show it to each other, too
+	Hosts []string // advertised to clients
+	Peers bool     // the certificate is also used between brokers
 }
 
-// Identity is what a server shows, and whom it trusts.
+// Identity is a server's certificate chain and trusted CAs.
 type Identity struct {
 	Certificate tls.Certificate // with its Leaf
 	Chain       []*x509.Certificate
 	Trusted     []*x509.Certificate
 	Warnings    []string
-	refused     []string // those of the Warnings that say who will not take it
+	rejections  []string // the Warnings that predict rejection by clients or brokers
 }
 
-// Load reads and checks all files. The errors say which file it is, what it holds, and what to do.
+// Load reads and validates all files. Errors name the file, what it holds, and the fix.
 func Load(f Files, now time.Time) (*Identity, error) {
 	secret, err := f.Secrets.with(f.KeyFile)
 	if err != nil {
 		return nil, err
 	}
-	var p pile
+	var p bundle
 	out := &Identity{}
 	for _, s := range f.Identity {
 		before := len(p.keys)
 		if err := p.read(s, secret, false); err != nil {
-			return nil, locked(err, "ssl.key.password.file names a file with it")
+			return nil, withPasswordHint(err, "set ssl.key.password.file")
 		}
 		if err := sameFormat(f.Format, p.format, s); err != nil {
 			return nil, err
 		}
 		if len(p.keys) > before {
-			out.Warnings = append(out.Warnings, readable(s)...)
+			out.Warnings = append(out.Warnings, warnIfReadable(s)...)
 		}
 	}
 	names := make([]string, len(f.Identity))
@@ -71,17 +71,17 @@ func Load(f Files, now time.Time) (*Identity, error) {
 		return nil, err
 	}
 	if f.Peers {
-		out.refused = append(out.refused, out.amongBrokers(now)...)
+		out.rejections = append(out.rejections, out.peerWarnings(now)...)
 	}
-	out.Warnings = append(out.Warnings, out.refused...)
+	out.Warnings = append(out.Warnings, out.rejections...)
 	return out, nil
 }
 
 func (id *Identity) trust(f Files) error {
-	var p pile
+	var p bundle
 	for _, s := range f.Trust {
 		if err := p.read(s, Secrets{Store: f.TrustSecret}, true); err != nil {
-			return locked(err, "ssl.truststore.password")
+			return withPasswordHint(err, "ssl.truststore.password")
 		}
 		if err := sameFormat(f.TrustFormat, p.format, s); err != nil {
 			return err
@@ -94,17 +94,18 @@ func (id *Identity) trust(f Files) error {
 	return nil
 }
 
-// sameFormat holds what the user said of a file against what it is. Many files called .jks are PKCS#12, for keytool has written that since Java 9,
-// and Java reads it by either name.
-func sameFormat(said, is string, s Source) error {
-	if said == "" || strings.EqualFold(said, is) || strings.EqualFold(said, "JKS") && is == "PKCS12" {
+// sameFormat checks a file's declared type against the detected one. Many .jks files are PKCS#12: keytool has written
+// that format since Java 9, and Java accepts it under either type.
+func sameFormat(declared, detected string, s Source) error {
+	if declared == "" || strings.EqualFold(declared, detected) || strings.EqualFold(declared, "JKS") && detected == "PKCS12" {
 		return nil
 	}
-	return fmt.Errorf("%s is %s, and its type is said to be %s: leave the type out", s, is, strings.ToUpper(said))
+	return fmt.Errorf("%s is %s, but its type is configured as %s: remove the type setting", s, detected, strings.ToUpper(declared))
 }
 
-// readable warns of a private key that others on this machine can read. It is no fault: Kubernetes mounts secrets that way.
-func readable(s Source) []string {
+// warnIfReadable warns of a private key that other users can read. It is not an error, because Kubernetes mounts
+// secrets that way.
+func warnIfReadable(s Source) []string {
 	if s.Path == "" {
 		return nil
 	}
@@ -112,11 +113,11 @@ func readable(s Source) []string {
 	if err != nil || info.Mode().Perm()&0o077 == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the private key in %s can be read by other users of this machine: chmod 600 %s", s.Path, word(s.Path))}
+	return []string{fmt.Sprintf("the private key in %s is readable by other users: chmod 600 %s", s.Path, shellQuote(s.Path))}
 }
 
-// assemble finds the certificate that fits the key, and puts what signed it behind.
-func (id *Identity) assemble(p *pile, files string) error {
+// assemble finds the certificate that matches the key and builds its chain.
+func (id *Identity) assemble(p *bundle, files string) error {
 	switch {
 	case len(p.keys) == 0:
 		return fmt.Errorf("%s: it holds %s, but no private key", files, p.holds())
@@ -130,14 +131,14 @@ func (id *Identity) assemble(p *pile, files string) error {
 			switch {
 			case !samePublic(c.PublicKey, k.Public()):
 			case key != nil && key != k:
-				return fmt.Errorf("%s: it holds %s; leave one key there, and its certificates", files, p.holds())
-			case leaf == nil || c.NotAfter.After(leaf.NotAfter): // a renewed certificate may have the key of the old one
+				return fmt.Errorf("%s: it holds %s; keep only one key and its certificates", files, p.holds())
+			case leaf == nil || c.NotAfter.After(leaf.NotAfter): // a renewed certificate may reuse the key
 				key, leaf = k, c
 			}
 		}
 	}
 	if leaf == nil {
-		return fmt.Errorf("%s: the private key does not belong to %s: %w", files, nameOf(p.certs[0]), errMismatch)
+		return fmt.Errorf("%s: the private key does not match the certificate of %s: %w", files, nameOf(p.certs[0]), errMismatch)
 	}
 	id.Chain = chainOf(leaf, p.certs)
 	id.Certificate = tls.Certificate{PrivateKey: key, Leaf: leaf}
@@ -146,18 +147,18 @@ func (id *Identity) assemble(p *pile, files string) error {
 	}
 	for _, c := range p.certs {
 		if !slices.ContainsFunc(id.Chain, c.Equal) {
-			id.Warnings = append(id.Warnings, fmt.Sprintf("%s: the certificate of %s did not sign any of the others, and is not sent", files, nameOf(c)))
+			id.Warnings = append(id.Warnings, fmt.Sprintf("%s: the certificate of %s is not part of the chain and is not sent", files, nameOf(c)))
 		}
 	}
 	if len(id.Chain) == 1 && len(leaf.IssuingCertificateURL) > 0 && !selfSigned(leaf) {
-		id.Warnings = append(id.Warnings, fmt.Sprintf("%s: the certificate is there without %s, which signed it, so clients may not trust it; "+
-			"use the file with the whole chain (fullchain.pem)", files, leaf.Issuer.CommonName))
+		id.Warnings = append(id.Warnings, fmt.Sprintf("%s: the issuer certificate %s is missing, so clients may not trust the chain; "+
+			"use the file with the full chain (fullchain.pem)", files, leaf.Issuer.CommonName))
 	}
 	return nil
 }
 
-// errMismatch is a key that fits no certificate, as while one of two files is written.
-var errMismatch = errors.New("use the key with which it was requested")
+// errMismatch reports a key that matches no certificate, as happens while two files are being replaced.
+var errMismatch = errors.New("use the key with which the certificate was requested")
 
 func nameOf(c *x509.Certificate) string {
 	name, err := Name(c.RawSubject)
@@ -169,7 +170,7 @@ func nameOf(c *x509.Certificate) string {
 
 func selfSigned(c *x509.Certificate) bool { return bytes.Equal(c.RawIssuer, c.RawSubject) }
 
-// chainOf begins with the leaf; each is signed by the next.
+// chainOf returns the chain from the leaf up; each certificate is signed by the next.
 func chainOf(leaf *x509.Certificate, all []*x509.Certificate) []*x509.Certificate {
 	chain := []*x509.Certificate{leaf}
 	for at := leaf; !selfSigned(at); {
@@ -185,19 +186,19 @@ func chainOf(leaf *x509.Certificate, all []*x509.Certificate) []*x509.Certificat
 	return chain
 }
 
-// inTime says whether all of the chain is good now.
-func (id *Identity) inTime(now time.Time) error {
+// checkValidity checks that every certificate of the chain is valid at now.
+func (id *Identity) checkValidity(now time.Time) error {
 	for _, c := range id.Chain {
-		if err := inTime(c, now); err != nil {
+		if err := checkValidity(c, now); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// check refuses a certificate that no client could take, and warns of what most of them mind.
+// check rejects a certificate that no client would accept, and warns of one that most would reject.
 func (id *Identity) check(hosts []string, now time.Time) error {
-	if err := id.inTime(now); err != nil {
+	if err := id.checkValidity(now); err != nil {
 		return err
 	}
 	leaf := id.Certificate.Leaf
@@ -208,25 +209,26 @@ func (id *Identity) check(hosts []string, now time.Time) error {
 		}
 	}
 	if len(missing) > 0 {
-		id.refused = append(id.refused, fmt.Sprintf("clients are told to connect to %s, which the certificate of %s does not name (it names %s): most of them will refuse it",
+		id.rejections = append(id.rejections, fmt.Sprintf("the advertised host %s is not in the certificate of %s (valid for %s): most clients will reject it",
 			strings.Join(missing, " and "), nameOf(leaf), strings.Join(Hosts(leaf), ", ")))
 	}
 	if len(leaf.ExtKeyUsage) > 0 && !IsFor(leaf, x509.ExtKeyUsageServerAuth) {
-		id.refused = append(id.refused, fmt.Sprintf("the certificate of %s is not for servers (extended key usage): clients will refuse it", nameOf(leaf)))
+		id.rejections = append(id.rejections, fmt.Sprintf("the certificate of %s lacks the extended key usage serverAuth: clients will reject it", nameOf(leaf)))
 	}
 	return nil
 }
 
-// IsFor says whether a certificate names a use. One that names none would do for any, but does not tell a broker from a client.
+// IsFor reports whether a certificate lists an extended key usage. A certificate that lists none is valid for any, but
+// does not distinguish a broker from a client, so IsFor returns false.
 func IsFor(c *x509.Certificate, use x509.ExtKeyUsage) bool {
 	return slices.Contains(c.ExtKeyUsage, use) || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
-// amongBrokers warns of what keeps a broker from the others, who see its certificate as that of a client.
-func (id *Identity) amongBrokers(now time.Time) (warnings []string) {
+// peerWarnings lists the reasons why other brokers would reject the certificate as a client certificate.
+func (id *Identity) peerWarnings(now time.Time) (warnings []string) {
 	leaf := id.Certificate.Leaf
 	if !IsFor(leaf, x509.ExtKeyUsageServerAuth) || !IsFor(leaf, x509.ExtKeyUsageClientAuth) {
-		warnings = append(warnings, fmt.Sprintf("the certificate of %s must be for servers and for clients (extended key usage: serverAuth, clientAuth), since brokers show it to each other: other brokers will refuse it", nameOf(leaf)))
+		warnings = append(warnings, fmt.Sprintf("the certificate of %s needs the extended key usages serverAuth and clientAuth for inter-broker mTLS: other brokers will reject it", nameOf(leaf)))
 	}
 	all := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	for _, c := range id.Trusted {
@@ -236,24 +238,24 @@ func (id *Identity) amongBrokers(now time.Time) (warnings []string) {
 		all.Intermediates.AddCert(c)
 	}
 	if _, err := leaf.Verify(all); err != nil {
-		warnings = append(warnings, fmt.Sprintf("the certificate of %s is signed by none of those whom this broker trusts (tls.ca.file, ssl.truststore.location): other brokers that trust the same will refuse it", nameOf(leaf)))
+		warnings = append(warnings, fmt.Sprintf("the certificate of %s is not signed by a trusted CA (tls.ca.file, ssl.truststore.location): brokers with the same CAs will reject it", nameOf(leaf)))
 	}
 	return warnings
 }
 
-func inTime(c *x509.Certificate, now time.Time) error {
+func checkValidity(c *x509.Certificate, now time.Time) error {
 	switch {
 	case now.After(c.NotAfter):
-		return fmt.Errorf("the certificate of %s has expired on %s: renew it", nameOf(c), day(c.NotAfter))
+		return fmt.Errorf("the certificate of %s expired on %s: renew it", nameOf(c), day(c.NotAfter))
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("the certificate of %s begins on %s: is this machine's clock right?", nameOf(c), c.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the certificate of %s is not valid before %s: check this machine's clock", nameOf(c), c.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return nil
 }
 
 func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
 
-// Hosts are the names and addresses that a certificate is for.
+// Hosts returns the DNS names and IP addresses for which a certificate is valid.
 func Hosts(c *x509.Certificate) []string {
 	out := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {

@@ -19,13 +19,13 @@ import (
 	"time"
 )
 
-// How long certificates are good. 825 days is the most that Apple's systems take of a server.
+// Validity periods. Apple's systems accept at most 825 days for a server certificate.
 const (
 	caYears    = 10
 	serverDays = 825
 )
 
-// The files that Init makes.
+// The files that Init creates.
 const (
 	CAFile        = "ca.pem"
 	CAKeyFile     = "ca.key"
@@ -33,8 +33,8 @@ const (
 	ServerKeyFile = "server.key"
 )
 
-// Init makes a certificate authority of one's own, and a server's certificate for hosts, this machine among them. It overwrites nothing. It
-// returns the names of the files.
+// Init creates a private CA and a server certificate for hosts and loopback, and returns the file names. It overwrites
+// nothing.
 func Init(dir string, hosts []string, now time.Time) ([]string, error) {
 	files := []string{CAFile, CAKeyFile, ServerFile, ServerKeyFile}
 	if err := absent(dir, files); err != nil {
@@ -47,15 +47,16 @@ func Init(dir string, hosts []string, now time.Time) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := &x509.Certificate{
+	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: append(slices.Clone(hosts), "localhost")[0]}, NotAfter: now.AddDate(0, 0, serverDays),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, // brokers are each other's clients
+		// brokers are each other's clients
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
-	if len(of.Subject.CommonName) > 64 { // more is against the rules, and some clients mind
-		of.Subject.CommonName = "streambus"
+	if len(template.Subject.CommonName) > 64 { // X.509's limit, which some clients enforce
+		template.Subject.CommonName = "streambus"
 	}
-	cover(of, append(slices.Clone(hosts), "localhost", "127.0.0.1", "::1"))
-	server, err := newPair(of, ca, now)
+	addHosts(template, append(slices.Clone(hosts), "localhost", "127.0.0.1", "::1"))
+	server, err := newPair(template, ca, now)
 	if err != nil {
 		return nil, err
 	}
@@ -67,25 +68,25 @@ func Init(dir string, hosts []string, now time.Time) ([]string, error) {
 		write(dir, ServerFile, 0o644, server.certificate(), ca.certificate()), write(dir, ServerKeyFile, 0o600, server.private))
 }
 
-// cover has a certificate be for hosts, too.
-func cover(of *x509.Certificate, hosts []string) {
+// addHosts adds hosts to a template's subject alternative names.
+func addHosts(template *x509.Certificate, hosts []string) {
 	for _, h := range hosts {
 		if ip := net.ParseIP(h); ip != nil {
-			if !slices.ContainsFunc(of.IPAddresses, ip.Equal) {
-				of.IPAddresses = append(of.IPAddresses, ip)
+			if !slices.ContainsFunc(template.IPAddresses, ip.Equal) {
+				template.IPAddresses = append(template.IPAddresses, ip)
 			}
-		} else if !slices.Contains(of.DNSNames, h) {
-			of.DNSNames = append(of.DNSNames, h)
+		} else if !slices.Contains(template.DNSNames, h) {
+			template.DNSNames = append(template.DNSNames, h)
 		}
 	}
 }
 
-// Client makes a certificate by which a client can show who it is, signed by the authority in dir. It overwrites nothing. One file has all that a
-// Java client wants; the others have certificate and key apart.
+// Client issues a client certificate signed by the CA in dir. It overwrites nothing. NAME.pem holds the key and the
+// chain, as Java clients need; NAME.key holds the key alone for other clients.
 func Client(dir, name string, now time.Time) ([]string, error) {
 	files := []string{name + ".pem", name + ".key"}
 	if name == "" || filepath.Base(name) != name || len(name) > 64 {
-		return nil, fmt.Errorf("%q cannot be a client's name: it becomes the name of a file, and has 64 characters at most", name)
+		return nil, fmt.Errorf("invalid client name %q: it must be a file name of at most 64 characters", name)
 	}
 	if err := absent(dir, files); err != nil {
 		return nil, err
@@ -107,11 +108,11 @@ func Client(dir, name string, now time.Time) ([]string, error) {
 func loadCA(dir string, now time.Time) (*pair, error) {
 	id, err := Load(Files{Identity: []Source{{Path: filepath.Join(dir, CAFile)}, {Path: filepath.Join(dir, CAKeyFile)}}}, now)
 	if err != nil {
-		return nil, fmt.Errorf("%w; it takes the folder of `streambus tls init`, with %s and %s back in it", err, CAFile, CAKeyFile)
+		return nil, fmt.Errorf("%w; use the directory that `streambus tls init` created, with %s and %s in it", err, CAFile, CAKeyFile)
 	}
 	key, ok := id.Certificate.PrivateKey.(*ecdsa.PrivateKey)
 	if !ok {
-		return nil, fmt.Errorf("the key in %s was not made by `streambus tls init`", filepath.Join(dir, CAKeyFile))
+		return nil, fmt.Errorf("the key in %s was not created by `streambus tls init`", filepath.Join(dir, CAKeyFile))
 	}
 	return &pair{cert: id.Certificate.Leaf, key: key}, nil
 }
@@ -120,7 +121,7 @@ func absent(dir string, files []string) error {
 	for _, name := range files {
 		switch _, err := os.Lstat(filepath.Join(dir, name)); {
 		case err == nil:
-			return fmt.Errorf("%s is there already, and nothing is overwritten: choose another folder, or move it away", filepath.Join(dir, name))
+			return fmt.Errorf("%s already exists and is not overwritten: choose another directory, or move the file away", filepath.Join(dir, name))
 		case !errors.Is(err, fs.ErrNotExist):
 			return err
 		}
@@ -137,17 +138,18 @@ type pair struct {
 
 func (p *pair) certificate() *pem.Block { return &pem.Block{Type: "CERTIFICATE", Bytes: p.cert.Raw} }
 
-// newPair has by sign what it makes of the template; nil: itself. Java clients take neither Ed25519 nor any form of key but PKCS#8.
-func newPair(of *x509.Certificate, by *pair, now time.Time) (*pair, error) {
+// newPair generates a key and a certificate signed by issuer, or self-signed if that is nil. Java clients accept
+// neither Ed25519 nor a key encoding other than PKCS#8.
+func newPair(template *x509.Certificate, issuer *pair, now time.Time) (*pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	if by == nil {
-		by = &pair{cert: of, key: key}
+	if issuer == nil {
+		issuer = &pair{cert: template, key: key}
 	}
 	p := &pair{key: key}
-	if p.cert, err = by.sign(of, key.Public(), now); err != nil {
+	if p.cert, err = issuer.sign(template, key.Public(), now); err != nil {
 		return nil, err
 	}
 	private, err := x509.MarshalPKCS8PrivateKey(key)
@@ -155,23 +157,23 @@ func newPair(of *x509.Certificate, by *pair, now time.Time) (*pair, error) {
 	return p, err
 }
 
-// sign makes a certificate of a template, for whoever has the key.
-func (p *pair) sign(of *x509.Certificate, key crypto.PublicKey, now time.Time) (*x509.Certificate, error) {
+// sign issues a certificate for a public key from a template.
+func (p *pair) sign(template *x509.Certificate, key crypto.PublicKey, now time.Time) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
 		return nil, err
 	}
-	of.SerialNumber = serial
-	of.NotBefore = now.Add(-time.Hour) // clocks differ
-	der, err := x509.CreateCertificate(rand.Reader, of, p.cert, key, p.key)
+	template.SerialNumber = serial
+	template.NotBefore = now.Add(-time.Hour) // allow for clock skew
+	der, err := x509.CreateCertificate(rand.Reader, template, p.cert, key, p.key)
 	if err != nil {
 		return nil, err
 	}
 	return x509.ParseCertificate(der)
 }
 
-// Renew puts a new certificate in the place of the server's that Init has made, for the same key and the same hosts, and more if there are any. One file changes, at once, so
-// that a running server never finds half of it.
+// Renew replaces the server certificate that Init created, keeping its key and hosts and adding the hosts in more. It
+// changes one file atomically, so a running server never reads a partial update.
 func Renew(dir string, more []string, now time.Time) (until time.Time, err error) {
 	ca, err := loadCA(dir, now)
 	if err != nil {
@@ -183,25 +185,26 @@ func Renew(dir string, more []string, now time.Time) (until time.Time, err error
 		return until, err
 	}
 	old := all[0]
-	of := &x509.Certificate{
+	template := &x509.Certificate{
 		Subject: old.Subject, DNSNames: old.DNSNames, IPAddresses: old.IPAddresses, KeyUsage: old.KeyUsage, ExtKeyUsage: old.ExtKeyUsage, NotAfter: now.AddDate(0, 0, serverDays),
 	}
-	cover(of, more)
-	next, err := ca.sign(of, old.PublicKey, now)
+	addHosts(template, more)
+	next, err := ca.sign(template, old.PublicKey, now)
 	if err != nil {
 		return until, err
 	}
-	const beside = ServerFile + ".new"
-	if err := os.Remove(filepath.Join(dir, beside)); err != nil && !errors.Is(err, fs.ErrNotExist) { // of a renewal that was cut short
+	const tmp = ServerFile + ".new"
+	// left by an interrupted renewal
+	if err := os.Remove(filepath.Join(dir, tmp)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return until, err
 	}
-	if err := write(dir, beside, 0o644, (&pair{cert: next}).certificate(), ca.certificate()); err != nil {
+	if err := write(dir, tmp, 0o644, (&pair{cert: next}).certificate(), ca.certificate()); err != nil {
 		return until, err
 	}
-	return next.NotAfter, os.Rename(filepath.Join(dir, beside), path)
+	return next.NotAfter, os.Rename(filepath.Join(dir, tmp), path)
 }
 
-// write makes a file of blocks, which must not be there.
+// write creates a PEM file, which must not exist yet.
 func write(dir, name string, mode os.FileMode, blocks ...*pem.Block) error {
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {

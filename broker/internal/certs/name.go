@@ -10,30 +10,31 @@ import (
 	"strings"
 )
 
-// keywords are the parts of a name that Java writes by a word (RFC 2253); it writes others by their number, and their value as hex.
+// keywords are the attribute types that Java prints by name (RFC 2253). It prints others as an OID with a hex value.
 var keywords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.10": "O", "2.5.4.11": "OU", "2.5.4.6": "C", "2.5.4.9": "STREET",
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// part is one attribute of a name.
-type part struct {
+// attribute is one attribute of a distinguished name.
+type attribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
-// Name writes a certificate's raw subject as Java does (X500Principal.getName), which is what Kafka's rules and ACLs are written for: the most
-// specific part first, no blanks between parts. pkix.Name.String regroups the parts and leaves some out.
+// Name formats a certificate's raw subject like Java's X500Principal.getName, which Kafka's mapping rules and ACLs
+// assume: most specific attribute first, no spaces between attributes. pkix.Name.String would reorder attributes and
+// omit some.
 func Name(subject []byte) (string, error) {
 	var parts []asn1.RawValue
 	if rest, err := asn1.Unmarshal(subject, &parts); err != nil || len(rest) > 0 {
-		return "", fmt.Errorf("a certificate's subject cannot be read: %w", errors.Join(err, errNoName))
+		return "", fmt.Errorf("invalid certificate subject: %w", errors.Join(err, errNoName))
 	}
 	out := make([]string, len(parts))
 	for i, p := range parts {
-		var set []part
+		var set []attribute
 		if _, err := asn1.UnmarshalWithParams(p.FullBytes, &set, "set"); err != nil {
-			return "", fmt.Errorf("a certificate's subject cannot be read: %w", err)
+			return "", fmt.Errorf("invalid certificate subject: %w", err)
 		}
 		words := make([]string, len(set))
 		for j, a := range set {
@@ -44,9 +45,9 @@ func Name(subject []byte) (string, error) {
 	return strings.Join(out, ","), nil
 }
 
-var errNoName = errors.New("it is no sequence of names")
+var errNoName = errors.New("not an RDN sequence")
 
-func (p part) String() string {
+func (p attribute) String() string {
 	word := keywords[p.Type.String()]
 	text, ok := textOf(p.Value)
 	if word == "" || !ok {
@@ -58,7 +59,8 @@ func (p part) String() string {
 	return word + "=" + escaped(text)
 }
 
-// textOf gives the bytes of what is text for Java. It takes all kinds for UTF-8, those that are something else too; so do rules and ACLs, then.
+// textOf returns the bytes of a value that Java treats as text. Java decodes all string types as UTF-8, even those that
+// are not, so rules and ACLs expect that.
 func textOf(v asn1.RawValue) (string, bool) {
 	const universal = 28
 	switch v.Tag {
@@ -68,7 +70,7 @@ func textOf(v asn1.RawValue) (string, bool) {
 	return "", false
 }
 
-// escaped writes a value so that it can be told from what separates parts.
+// escaped escapes the separators in an attribute value.
 func escaped(s string) string {
 	const blank = " \r"
 	inner := strings.Trim(s, blank)
@@ -87,17 +89,17 @@ func escaped(s string) string {
 	return out.String()
 }
 
-// Rules turn the name of a certificate into that of a user (ssl.principal.mapping.rules). The zero value leaves it as it is.
+// Rules map a certificate's subject to a user name (ssl.principal.mapping.rules). The zero value keeps the subject.
 type Rules struct{ all []rule }
 
 type rule struct {
 	text    string
 	pattern *regexp.Regexp // nil: DEFAULT
 	to      string
-	change  func(string) string // of case; nil: none
+	change  func(string) string // case conversion; may be nil
 }
 
-// ParseRules reads RULE:pattern/replacement/[LU] and DEFAULT, separated by commas. Errors say what is right.
+// ParseRules parses a comma-separated list of RULE:pattern/replacement/[LU] and DEFAULT.
 func ParseRules(s string) (Rules, error) {
 	var out Rules
 	for rest := strings.TrimSpace(s); rest != ""; {
@@ -125,7 +127,7 @@ func parseRule(s string) (r rule, rest string, err error) {
 	pattern, body, ok1 := cutSlash(body)
 	to, body, ok2 := cutSlash(body)
 	if !ok || !ok1 || !ok2 {
-		return r, "", fmt.Errorf("%q must be DEFAULT or RULE:pattern/replacement/, with L or U behind it for lower or upper case", s)
+		return r, "", fmt.Errorf("%q must be DEFAULT or RULE:pattern/replacement/, optionally followed by L or U for lower or upper case", s)
 	}
 	r.to = to
 	switch {
@@ -136,7 +138,7 @@ func parseRule(s string) (r rule, rest string, err error) {
 	}
 	r.text = strings.TrimSuffix(s, body)
 	if r.pattern, err = regexp.Compile(`^(?:` + pattern + `)$`); err != nil {
-		return r, "", fmt.Errorf("%q: %w (look-ahead and references back, which Java has, are not taken)", pattern, err)
+		return r, "", fmt.Errorf("%q: %w (Java's look-ahead and backreferences are not supported)", pattern, err)
 	}
 	if _, err := expand(r.to, r.pattern, make([]string, r.pattern.NumSubexp()+1)); err != nil {
 		return r, "", fmt.Errorf("%q: %w", r.text, err)
@@ -144,7 +146,7 @@ func parseRule(s string) (r rule, rest string, err error) {
 	return r, body, nil
 }
 
-// cutSlash cuts at the first / that is not escaped. What is escaped stays so, but for the slash.
+// cutSlash splits at the first unescaped slash. It unescapes slashes and keeps other escapes.
 func cutSlash(s string) (before, after string, ok bool) {
 	var out strings.Builder
 	for i := 0; i < len(s); i++ {
@@ -161,7 +163,8 @@ func cutSlash(s string) (before, after string, ok bool) {
 	return "", "", false
 }
 
-// Apply gives the user's name, and the rule by which he has it. The first rule counts whose pattern is the whole name; false: none is.
+// Apply returns the user name and the rule that produced it: the first whose pattern matches the whole subject. ok is
+// false if none matches.
 func (r Rules) Apply(name string) (user, by string, ok bool) {
 	if len(r.all) == 0 {
 		return name, "DEFAULT", true
@@ -183,7 +186,7 @@ func (r Rules) Apply(name string) (user, by string, ok bool) {
 	return "", "", false
 }
 
-// User is who a client is by its certificate; "" where it has shown none. It is an error if no rule fits.
+// User returns the user name for a client's certificate, or "" if it presented none. It fails if no rule matches.
 func (r Rules) User(c *tls.ConnectionState) (string, error) {
 	if c == nil || len(c.PeerCertificates) == 0 {
 		return "", nil
@@ -194,7 +197,7 @@ func (r Rules) User(c *tls.ConnectionState) (string, error) {
 	}
 	user, _, ok := r.Apply(name)
 	if !ok || user == "" {
-		return "", fmt.Errorf("no rule of ssl.principal.mapping.rules makes a user of the client's certificate, %q", name)
+		return "", fmt.Errorf("no rule in ssl.principal.mapping.rules maps the client certificate %q to a user", name)
 	}
 	return user, nil
 }

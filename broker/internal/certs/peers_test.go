@@ -11,7 +11,7 @@ import (
 func TestPeersAdmitBrokersOnly(t *testing.T) {
 	issue := func(subject pkix.Name, use x509.ExtKeyUsage, hosts ...string) *x509.Certificate {
 		template := &x509.Certificate{Subject: subject, ExtKeyUsage: []x509.ExtKeyUsage{use}, NotAfter: time.Now()}
-		cover(template, hosts)
+		addHosts(template, hosts)
 		p, err := newPair(template, nil, time.Now())
 		if err != nil {
 			t.Fatal(err)

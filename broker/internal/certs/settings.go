@@ -11,30 +11,30 @@ import (
 	"strings"
 )
 
-// Settings are what a server may choose of TLS.
+// Settings are a listener's TLS options.
 type Settings struct {
-	Versions []string // Kafka's words; none: both that there are
-	Suites   []string // IANA's names, of TLS 1.2: nobody may choose those of 1.3; none: Go's
+	Versions []string // Kafka's protocol names; empty enables both versions
+	Suites   []string // IANA names, for TLS 1.2 only; empty selects Go's defaults
 	Auth     tls.ClientAuthType
-	Rules    *Rules // by which a client's certificate must make a user; nil: it says nothing of who the client is
+	Rules    *Rules // must map a client certificate to a user; nil if certificates do not authenticate
 }
 
 var versions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
 
-// CheckVersions says what would be right of a list of versions; "": nothing is wrong.
+// CheckVersions describes the problem with a list of TLS versions, or returns "".
 func CheckVersions(names []string) string {
 	for _, n := range names {
 		if versions[n] == 0 {
-			return fmt.Sprintf("%s is not served: it must list TLSv1.2, TLSv1.3 or both", n)
+			return fmt.Sprintf("%s is not supported: list TLSv1.2, TLSv1.3 or both", n)
 		}
 	}
 	return ""
 }
 
-// CheckSuites does so for a list of cipher suites.
+// CheckSuites describes the problem with a list of cipher suites, or returns "".
 func CheckSuites(names []string) string {
 	if _, unknown := suites(names); unknown != "" {
-		return fmt.Sprintf("%s is not served; these are, beside those of TLS 1.3, which are always on: %s", unknown, strings.Join(served(), ", "))
+		return fmt.Sprintf("%s is not supported; the TLS 1.3 suites are always enabled, and the supported TLS 1.2 suites are: %s", unknown, strings.Join(supportedSuites(), ", "))
 	}
 	return ""
 }
@@ -47,7 +47,7 @@ func CheckSuitesFor(names, enabled []string) (fault, warning string) {
 	if len(names) == 0 {
 		return "", ""
 	} else if on("TLSv1.2") && len(tls12) == 0 {
-		return "it names suites of TLS 1.3 only, which are always on; name some of TLS 1.2 as well, or say ssl.enabled.protocols=TLSv1.3", ""
+		return "it lists only TLS 1.3 suites, which are always enabled; add TLS 1.2 suites, or set ssl.enabled.protocols=TLSv1.3", ""
 	}
 	var unlisted []string
 	for _, s := range tls.CipherSuites() {
@@ -61,7 +61,7 @@ func CheckSuitesFor(names, enabled []string) (fault, warning string) {
 	return "", ""
 }
 
-func served() (names []string) {
+func supportedSuites() (names []string) {
 	for _, s := range tls.CipherSuites() {
 		if slices.Contains(s.SupportedVersions, tls.VersionTLS12) {
 			names = append(names, s.Name)
@@ -84,7 +84,7 @@ func suites(names []string) (ids []uint16, unknown string) {
 	return ids, ""
 }
 
-// Config is for connections with this identity.
+// Config returns a server configuration with this identity.
 func (id *Identity) Config(s Settings) *tls.Config {
 	shown := id.Certificate
 	if key, ok := shown.PrivateKey.(crypto.Signer); ok {
@@ -95,7 +95,7 @@ func (id *Identity) Config(s Settings) *tls.Config {
 		MinVersion:             tls.VersionTLS12,
 		ClientAuth:             s.Auth,
 		SessionTicketsDisabled: true, // T2
-		// Answers are large: there is nothing to gain from a first record that arrives a packet earlier.
+		// Responses are large, so small initial TLS records gain nothing.
 		DynamicRecordSizingDisabled: true,
 	}
 	if len(s.Versions) == 1 {
@@ -117,8 +117,8 @@ func (id *Identity) Config(s Settings) *tls.Config {
 	return c
 }
 
-// signer is a private key that signs for few connections at a time. Thousands of clients that come back at once would otherwise all be computing,
-// and those that are served already would wait behind them.
+// signer limits concurrent signing, so that thousands of reconnecting clients cannot starve established connections of
+// CPU.
 type signer struct{ crypto.Signer }
 
 var signing = make(chan struct{}, 2*runtime.GOMAXPROCS(0))

@@ -57,7 +57,7 @@ func TestListenersThatCannotBe(t *testing.T) {
 		"certificates by HTTP":   {[]string{"http.client.certificates.enable=true"}, "have http.listeners speak https://"},
 		"whose by HTTP":          {[]string{"http.client.certificates.enable=true", "http.listeners=https://:1", "tls.cert.file=c", "tls.key.file=k"}, "it is not said who signs clients' certificates"},
 		"a TLS engine":           {[]string{"ssl.engine.factory.class=org.example.Engine"}, "Java classes cannot be loaded"},
-		"an old version":         {[]string{"ssl.enabled.protocols=TLSv1.1"}, "TLSv1.1 is not served"},
+		"an old version":         {[]string{"ssl.enabled.protocols=TLSv1.1"}, "TLSv1.1 is not supported"},
 		"a rule for Java only":   {[]string{"ssl.principal.mapping.rules=RULE:(?=x)/y/"}, "look-ahead"},
 		"a login":                {[]string{"sasl.enabled.mechanisms=SCRAM-SHA-512"}, "nobody logs in, for no listener has SASL_SSL"},
 		"super users":            {[]string{"super.users=User:admin"}, "nobody logs in, so everybody may do everything"},

@@ -1,23 +1,23 @@
-// Package httpd is the broker's HTTP listener: is it alive, may it be sent traffic, what are its numbers. It has nothing to change
-// anything with, shows no record, and does not know what a broker is: it asks a Source.
+// Package httpd is the broker's HTTP server for liveness, readiness and metrics. It is read-only, exposes no records,
+// and knows the broker only through a Source.
 //
-//	/healthz         200 while the process is alive and its disk has not failed, full or not; asks no other broker, and never waits for one
-//	/readyz          200 when the broker serves; else 503; JSON with the state, and what is wrong, either way
-//	/metrics         StreamBus's own metrics, the Go runtime's and the process's
-//	/metrics/kafka   the names of Kafka's usual exporters
-//	/debug/pprof/    Go's profiles, only where Options.Pprof says so
+//	/healthz         200 unless the disk has failed (a full disk is healthy); never waits for another broker
+//	/readyz          200 when the broker serves requests, else 503; the JSON body has the state and any problems
+//	/metrics         metrics of StreamBus, the Go runtime and the process
+//	/metrics/kafka   metrics under the names of Kafka's usual exporters
+//	/debug/pprof/    Go profiles, if Options.Pprof is set
 //
-// Where there is a Token, or somebody is known by a certificate, all but the probes ask for one of them, and those say nothing but yes or no without.
+// If a Token or client certificates are configured, every route but the probes requires one of them, and the probes
+// give unauthenticated clients no details.
 //
-// It is open before recovery begins and until everything else is closed, so that probes see both.
+// The server starts before recovery and stops last, so that probes can observe startup and shutdown.
 //
 // # Invariants
 //
-//	H1  Probes queue behind nothing of the Kafka listener's: no lock, goroutine or budget is shared with requests.
-//	H2  Whoever connects can take maxConns connections and no more, each for bounded time.
-//	H3  On loopback, a request for another host's name is refused: a web page whose name was pointed at 127.0.0.1 (DNS rebinding)
-//	    reads nothing. Nothing is sent that allows other origins.
-//	    Elsewhere names are those of the certificate.
-//	H4  http.DefaultServeMux is not used: net/http/pprof registers itself there.
-//	H5  Close returns when every goroutine of the package has.
+//	H1  Probes share no lock, goroutine or memory budget with Kafka requests, so they never queue behind them.
+//	H2  Clients can hold at most maxConns connections, each for a bounded time.
+//	H3  On loopback, a request for another host name is rejected, which defeats DNS rebinding. Off loopback, the
+//	    name must pass Options.Hosts. No response allows cross-origin access.
+//	H4  http.DefaultServeMux is not used, because net/http/pprof registers itself there.
+//	H5  Close returns after all of the package's goroutines have exited.
 package httpd

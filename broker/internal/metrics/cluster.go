@@ -11,59 +11,60 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Cluster is where the numbers of a cluster come from.
+// Cluster is the source of cluster-wide metrics.
 type Cluster struct {
-	Image      func() *meta.Image
-	Decides    func() bool   // this broker is the controller
-	Controlled func() bool   // it knows of a controller
-	Received   func() uint64 // bytes of record batches copied from leaders
+	Image         func() *meta.Image
+	IsController  func() bool   // this broker is the active controller
+	HasController func() bool   // this broker knows of an active controller
+	Received      func() uint64 // bytes of record batches replicated from leaders
 
-	// Ends asks a leader for the high watermarks of partitions, and gives them in that order; batch.NoOffset: it does not say; nil: it says nothing. It
-	// returns when ctx ends.
-	Ends func(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset
+	// HighWatermarks asks a leader for the high watermarks of partitions and returns them in the same order. An unknown
+	// one is batch.NoOffset; the result is nil if the request fails. It returns when ctx ends.
+	HighWatermarks func(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset
 }
 
-// copies counts this broker's copies of partitions.
-type copies struct {
-	here, offline int // all; those that are damaged
-	led, behind   int // it leads them; it follows and is not in sync
-	lacking, few  int // of those that it leads: a replica is not in sync; fewer are than the topic wants
+// replicaStats counts this broker's replicas.
+type replicaStats struct {
+	total, offline               int // all replicas; the corrupt ones
+	led, outOfSync               int // leaders; followers outside the ISR
+	underReplicated, underMinISR int // of the leaders
 }
 
-// count takes in the i-th partition of a topic, and gives the copy; nil: there is none that is served.
-func (c *copies) count(t *topics.Topic, i int) *partition.Partition {
+// count adds the i-th partition of a topic and returns its local replica, or nil if none is served.
+func (c *replicaStats) count(t *topics.Topic, i int) *partition.Partition {
 	p, offline := t.Here(i)
 	switch {
 	case offline:
-		c.here++
+		c.total++
 		c.offline++
 		return nil
 	case p == nil:
 		return nil
 	}
-	c.here++
+	c.total++
 	r := p.Role()
 	switch {
 	case r.Leads():
 		c.led++
 		if underReplicated(t, i, r) {
-			c.lacking++
+			c.underReplicated++
 		}
 		if !r.HasMinISR() {
-			c.few++
+			c.underMinISR++
 		}
 	case r.Follows() && !slices.Contains(r.ISR, r.Self):
-		c.behind++
+		c.outOfSync++
 	}
 	return p
 }
 
-// underReplicated says whether a replica is not in sync.
+// underReplicated reports whether a replica is missing from the ISR.
 func underReplicated(t *topics.Topic, i int, r *partition.Role) bool {
 	return len(r.ISR) < replicaCount(t, i, r)
 }
 
-// replicaCount is the number of replicas, without those that a reassignment is adding and that have not joined the ISR yet.
+// replicaCount is the number of replicas, without those that a reassignment is adding and that have not joined the ISR
+// yet.
 func replicaCount(t *topics.Topic, i int, r *partition.Role) (n int) {
 	var adding []int32
 	if i < len(t.Replicas) {
@@ -77,26 +78,26 @@ func replicaCount(t *topics.Topic, i int, r *partition.Role) (n int) {
 	return n
 }
 
-// cluster is what this broker knows of the cluster as a whole.
-type cluster struct {
-	controls, controlled, fenced bool // this broker does, or knows who does; it is fenced
+// clusterStats is this broker's view of the whole cluster.
+type clusterStats struct {
+	isController, hasController, fenced bool // of this broker
 
-	brokers, away                  int // in service; fenced
+	brokers, fencedBrokers         int
 	topics, partitions, leaderless int
 }
 
-// cluster looks at the metadata. A broker that is alone is a cluster of one, whose damaged partitions nobody leads.
-func (r *Sources) cluster(here copies) (c cluster) {
+// cluster reads the metadata. A standalone broker is a cluster of one, in which corrupt partitions have no leader.
+func (r *Sources) cluster(local replicaStats) (c clusterStats) {
 	if r.Cluster == nil {
-		return cluster{controls: true, controlled: true, brokers: 1, topics: len(r.Topics.All()), partitions: here.here, leaderless: here.offline}
+		return clusterStats{isController: true, hasController: true, brokers: 1, topics: len(r.Topics.All()), partitions: local.total, leaderless: local.offline}
 	}
 	i := r.Cluster.Image()
-	c.controls, c.controlled = r.Cluster.Decides(), r.Cluster.Controlled()
+	c.isController, c.hasController = r.Cluster.IsController(), r.Cluster.HasController()
 	self := i.Registered[r.NodeID]
 	c.fenced = self == nil || self.Fenced
 	for _, b := range i.Registered {
 		if b.Fenced {
-			c.away++
+			c.fencedBrokers++
 		} else {
 			c.brokers++
 		}
@@ -113,15 +114,15 @@ func (r *Sources) cluster(here copies) (c cluster) {
 	return c
 }
 
-// once is a number of the whole cluster as one broker shows it: the controller alone has it, so that the brokers' can be added up.
-func (c *cluster) once(n int) float64 {
-	if !c.controls {
+// ifController returns n on the active controller and 0 elsewhere, so that a sum over all brokers is correct.
+func (c *clusterStats) ifController(n int) float64 {
+	if !c.isController {
 		return 0
 	}
 	return float64(n)
 }
 
-// received is how many bytes of record batches came from other brokers.
+// received returns the bytes of record batches replicated from other brokers.
 func (r *Sources) received() float64 {
 	if r.Cluster == nil {
 		return 0

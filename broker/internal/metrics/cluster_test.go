@@ -8,8 +8,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/topics"
 )
 
-// TestTheControllerCountsForAll: what concerns the whole cluster is there once, and a broker that is alone is the whole of it.
-func TestTheControllerCountsForAll(t *testing.T) {
+// Only the controller reports cluster-wide counts.
+func TestOnlyControllerReportsClusterCounts(t *testing.T) {
 	placed := func(leader int32) meta.Placed {
 		return meta.Placed{Replicas: meta.Replicas{Brokers: []int32{1}, ISR: []int32{1}, Leader: leader}}
 	}
@@ -29,24 +29,25 @@ func TestTheControllerCountsForAll(t *testing.T) {
 	for _, c := range []struct {
 		node     int32
 		controls bool
-		want     cluster
+		want     clusterStats
 		once     float64
 	}{
-		{1, true, cluster{controls: true, controlled: true, brokers: 2, away: 1, topics: 1, partitions: 2, leaderless: 1}, 1},
-		{3, false, cluster{controlled: true, fenced: true, brokers: 2, away: 1, topics: 1, partitions: 2, leaderless: 1}, 0},
-		{4, false, cluster{controlled: true, fenced: true, brokers: 2, away: 1, topics: 1, partitions: 2, leaderless: 1}, 0}, // not registered
+		{1, true, clusterStats{isController: true, hasController: true, brokers: 2, fencedBrokers: 1, topics: 1, partitions: 2, leaderless: 1}, 1},
+		{3, false, clusterStats{hasController: true, fenced: true, brokers: 2, fencedBrokers: 1, topics: 1, partitions: 2, leaderless: 1}, 0},
+		// not registered
+		{4, false, clusterStats{hasController: true, fenced: true, brokers: 2, fencedBrokers: 1, topics: 1, partitions: 2, leaderless: 1}, 0},
 	} {
 		r := &Sources{NodeID: c.node, Cluster: &Cluster{
-			Image: func() *meta.Image { return image }, Decides: func() bool { return c.controls }, Controlled: func() bool { return true },
+			Image: func() *meta.Image { return image }, IsController: func() bool { return c.controls }, HasController: func() bool { return true },
 		}}
-		got := r.cluster(copies{})
-		if got != c.want || got.once(got.leaderless) != c.once {
-			t.Errorf("broker %d: %+v, want %+v; shown as %v", c.node, got, c.want, got.once(got.leaderless))
+		got := r.cluster(replicaStats{})
+		if got != c.want || got.ifController(got.leaderless) != c.once {
+			t.Errorf("broker %d: %+v, want %+v; reported as %v", c.node, got, c.want, got.ifController(got.leaderless))
 		}
 	}
 }
 
-// TestUnderReplicated: who has left the ISR is missed, who has yet to get a copy is not.
+// A replica that has left the ISR counts as missing; one that a reassignment is adding does not.
 func TestUnderReplicated(t *testing.T) {
 	for _, c := range []struct {
 		brokers, isr, adding []int32
@@ -60,7 +61,7 @@ func TestUnderReplicated(t *testing.T) {
 	} {
 		in := &topics.Topic{Topic: &meta.Topic{Replicas: []meta.Replicas{{Adding: c.adding}}}}
 		if got := underReplicated(in, 0, &partition.Role{Replicas: c.brokers, ISR: c.isr}); got != c.want {
-			t.Errorf("%v in sync of %v, %v of them new: %v", c.isr, c.brokers, c.adding, got)
+			t.Errorf("ISR %v, replicas %v, adding %v: got %v", c.isr, c.brokers, c.adding, got)
 		}
 	}
 }

@@ -20,10 +20,10 @@ import (
 	"github.com/streambus/streambus/engine/timing"
 )
 
-// State is what a broker is at.
+// State is a phase of the broker's lifecycle.
 type State string
 
-// The states, in the order in which a broker goes through them.
+// The states, in lifecycle order.
 const (
 	Starting   State = "starting"
 	Recovering State = "recovering"
@@ -34,11 +34,11 @@ const (
 
 var states = []State{Starting, Recovering, Ready, Draining, Failed}
 
-// Sources are where the numbers come from. They are attached when they are there, which is after recovery; until then there is little
-// to show.
+// Sources are the components that supply metric values. The broker attaches them after recovery; until then only its
+// state and build are reported.
 type Sources struct {
 	NodeID    int32
-	Address   string // that clients are told
+	Address   string // advertised to clients
 	Engine    *engine.Engine
 	Topics    *topics.Catalog
 	Groups    *coordinators.Directory[*group.Coordinator]
@@ -46,39 +46,39 @@ type Sources struct {
 	Requests  *Requests
 	Responses *memory.Pool
 	Audit     *audit.Log
-	Cluster   *Cluster // nil: this broker is alone
+	Cluster   *Cluster // nil on a standalone broker
 
-	Certificates func() []Certificate // of listeners with TLS; nil: none
+	Certificates func() []Certificate // of TLS listeners; may be nil
 }
 
-// Certificate is what there is to know of a listener's certificates.
+// Certificate describes a listener's certificates.
 type Certificate struct {
 	Listener     string
-	Server, CA   time.Time // when it ends, and the first of those above it and of those that clients' are signed by; CA zero: none
-	ReloadFailed bool      // newer files cannot be used
+	Server, CA   time.Time // expiry of the leaf, and earliest expiry of its issuers and the trusted CAs (zero if none)
+	ReloadFailed bool      // the files have changed and cannot be loaded
 }
 
-// Gatherer shows everything.
+// Gatherer collects all of the broker's metrics.
 type Gatherer struct {
 	version, goVersion string
 	state              func() State
 	sources            atomic.Pointer[Sources]
 }
 
-// New makes a Gatherer of a program of that version. state may be asked by any goroutine.
+// New returns a Gatherer that reports the given versions. state must be safe for concurrent use.
 func New(version, goVersion string, state func() State) *Gatherer {
 	return &Gatherer{version: version, goVersion: goVersion, state: state}
 }
 
-// Attach shows the numbers of these packages from now on.
+// Attach starts reporting the metrics of s.
 func (g *Gatherer) Attach(s *Sources) { g.sources.Store(s) }
 
-// Own gathers what /metrics shows.
-func (g *Gatherer) Own() prometheus.Gatherer {
-	return registry(collector{g, Own, (*Gatherer).own}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+// Native returns the gatherer for /metrics.
+func (g *Gatherer) Native() prometheus.Gatherer {
+	return registry(collector{g, Native, (*Gatherer).native}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
-// Kafka gathers what /metrics/kafka shows.
+// Kafka returns the gatherer for /metrics/kafka.
 func (g *Gatherer) Kafka() prometheus.Gatherer {
 	return registry(collector{g, Kafka, (*Gatherer).kafka})
 }
@@ -89,7 +89,7 @@ func registry(all ...prometheus.Collector) prometheus.Gatherer {
 	return r
 }
 
-// collector is prometheus.Collector over one part of the table.
+// collector implements prometheus.Collector for one list of definitions.
 type collector struct {
 	g    *Gatherer
 	defs []*Def
@@ -103,19 +103,19 @@ func (c collector) Describe(out chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. It runs in a goroutine of prometheus', where a panic would end the process: a bug here makes
-// the scrape fail, and nothing else.
+// Collect implements prometheus.Collector. It runs in a goroutine of the Prometheus library, where a panic would kill
+// the process, so it turns a panic into a failed scrape.
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	defer func() {
 		if p := recover(); p != nil {
-			err := fmt.Errorf("BUG: panic while metrics were gathered: %v\n%s", p, debug.Stack())
+			err := fmt.Errorf("BUG: panic while gathering metrics: %v\n%s", p, debug.Stack())
 			out <- prometheus.NewInvalidMetric(c.defs[0].desc, err)
 		}
 	}()
 	c.fill(c.g, &emitter{out})
 }
 
-// emitter turns numbers into metrics of the table (ST1).
+// emitter turns values into defined metrics (ST1).
 type emitter struct {
 	out chan<- prometheus.Metric
 }
@@ -123,7 +123,7 @@ type emitter struct {
 func (e *emitter) find(name string) *Def {
 	d := table[name]
 	if d == nil {
-		panic("stat: not in the table: " + name)
+		panic("metrics: undefined metric: " + name)
 	}
 	return d
 }
@@ -145,7 +145,7 @@ func (e *emitter) flag(name string, on bool, labels ...string) {
 	e.num(name, v, labels...)
 }
 
-// seconds shows a histogram with a bucket for each power of two from a microsecond, nearly, to a minute.
+// seconds emits a histogram with power-of-two buckets from about a microsecond to a minute.
 func (e *emitter) seconds(name string, s timing.Snapshot, labels ...string) {
 	const widest = 36
 	le := make(map[float64]uint64, widest-timing.MinExp+1)
@@ -155,11 +155,11 @@ func (e *emitter) seconds(name string, s timing.Snapshot, labels ...string) {
 	e.out <- prometheus.MustNewConstHistogram(e.find(name).desc, s.Count, s.Sum.Seconds(), le, labels...)
 }
 
-// quantiles are those of Kafka's histograms, by the labels that jmx_exporter makes of their names. Its median is no number's usual spelling, so the
-// usual one is there, too.
+// quantiles maps jmx_exporter's labels to the quantiles of Kafka's histograms. It spells the median "0.50", so the
+// usual "0.5" is emitted too.
 var quantiles = map[string]float64{"0.5": 0.5, "0.50": 0.5, "0.75": 0.75, "0.95": 0.95, "0.98": 0.98, "0.99": 0.99, "0.999": 0.999}
 
-// millis shows a histogram of Kafka's: its quantiles, and how many there were.
+// millis emits a Kafka-style histogram: quantiles, count and sum.
 func (e *emitter) millis(name string, s timing.Snapshot, labels ...string) {
 	e.quantiles(name, s, labels...)
 	e.num(name+"_count", float64(s.Count), labels...)

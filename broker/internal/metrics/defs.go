@@ -32,194 +32,198 @@ func def(name string, kind Kind, help string, labels ...string) *Def {
 	return &Def{name, kind, labels, help, prometheus.NewDesc(name, help, labels, nil)}
 }
 
-// Own are StreamBus's metrics, served at /metrics beside those of the Go runtime and the process. Callers must not change it.
-var Own = []*Def{
-	def("streambus_build_info", Gauge, "Always 1; the labels say what is running.", "version", "go"),
-	def("streambus_up_state", Gauge, "1 for the state the broker is in, 0 for the others: starting, recovering, ready, draining, failed.", "state"),
-	def("streambus_ready", Gauge, "1 when the broker serves: it has recovered and is not going down."),
+// Native lists StreamBus's metrics, served at /metrics with those of the Go runtime and the process. Callers must not
+// modify it.
+var Native = []*Def{
+	def("streambus_build_info", Gauge, "Always 1; the labels give the StreamBus and Go versions.", "version", "go"),
+	def("streambus_up_state", Gauge, "1 for the broker's current state, 0 for the others: starting, recovering, ready, draining, failed.", "state"),
+	def("streambus_ready", Gauge, "1 when the broker serves requests: recovery is complete and shutdown has not begun."),
 
-	def("streambus_requests_total", Counter, "Requests taken in.", "api"),
-	def("streambus_request_errors_total", Counter, "Error codes sent: one for each topic, partition or group that failed in a request.", "api", "code"),
-	def("streambus_requests_in_flight", Gauge, "Requests taken in and not answered.", "api"),
-	def("streambus_request_seconds", Histogram, "Time from a request's last byte to the moment its answer was built, with all waiting: for the flush (Produce), for data (Fetch), for members (JoinGroup).", "api"),
-	def("streambus_requests_malformed_total", Counter, "Requests that closed their connection: they could not be read, or failed without a response to say so in (acks=0)."),
-	def("streambus_requests_unanswered_total", Counter, "Requests whose connection ended before the answer."),
+	def("streambus_requests_total", Counter, "Requests received.", "api"),
+	def("streambus_request_errors_total", Counter, "Error codes returned: one for each topic, partition or group that failed in a request.", "api", "code"),
+	def("streambus_requests_in_flight", Gauge, "Requests received and awaiting a response.", "api"),
+	def("streambus_request_seconds", Histogram, "Request latency, from the request's last byte until the response is built. Includes waiting for the flush (Produce), for data (Fetch) and for members (JoinGroup).", "api"),
+	def("streambus_requests_malformed_total", Counter, "Requests that caused their connection to be closed: they could not be decoded, or failed with acks=0, which has no response."),
+	def("streambus_requests_unanswered_total", Counter, "Requests whose connection closed before the response."),
 
-	def("streambus_denied_total", Counter, "Operations that access rules denied. The audit lines of the broker's log say to whom.", "resource", "operation"),
-	def("streambus_logins_total", Counter, "Logins, by how they ended: done or failed. The broker's log says why. UNIX is the socket in the data directory; certificates are in streambus_tls_handshakes_total.", "listener", "mechanism", "result"),
+	def("streambus_denied_total", Counter, "Operations denied by ACLs. The audit lines in the broker's log name the principal.", "resource", "operation"),
+	def("streambus_logins_total", Counter, "Authentication attempts, by result: done or failed. The broker's log gives the reason. UNIX is the socket in the data directory; mTLS is counted in streambus_tls_handshakes_total.", "listener", "mechanism", "result"),
 
-	def("streambus_connections", Gauge, "Connections that are open."),
-	def("streambus_connections_limit", Gauge, "The setting max.connections, or what the limit of open files leaves room for."),
+	def("streambus_connections", Gauge, "Open connections."),
+	def("streambus_connections_limit", Gauge, "Connection limit: max.connections, or what the open-file limit allows."),
 	def("streambus_connections_accepted_total", Counter, "Connections accepted."),
-	def("streambus_connections_refused_total", Counter, "Connections closed at once, for a limit or while draining."),
-	def("streambus_connection_panics_total", Counter, "Panics contained in a connection, or in what another broker has asked for. Each is a bug, logged with its stack."),
+	def("streambus_connections_refused_total", Counter, "Connections rejected because of a connection limit or during shutdown."),
+	def("streambus_connection_panics_total", Counter, "Panics recovered in a client connection or an inter-broker request. Each is a bug and is logged with its stack."),
 	def("streambus_received_bytes_total", Counter, "Bytes of requests received."),
 	def("streambus_sent_bytes_total", Counter, "Bytes of responses sent: from memory, or by sendfile from files.", "from"),
-	def("streambus_request_memory_bytes", Gauge, "Memory of requests in work."),
-	def("streambus_request_memory_limit_bytes", Gauge, "What requests in work may have: queued.max.request.bytes, or half of the memory that there is. Beyond it connections are not read."),
-	def("streambus_request_memory_waiting", Gauge, "Connections that wait for memory for a request."),
+	def("streambus_request_memory_bytes", Gauge, "Memory held by requests in flight."),
+	def("streambus_request_memory_limit_bytes", Gauge, "Request memory limit: queued.max.request.bytes, or half of the available memory. At the limit the broker stops reading from connections."),
+	def("streambus_request_memory_waiting", Gauge, "Connections waiting for request memory."),
 	def("streambus_response_memory_bytes", Gauge, "Memory reserved for decoded requests and unsent responses."),
-	def("streambus_response_memory_limit_bytes", Gauge, "The limit of that memory: a quarter of the broker's memory limit, at most 4 GiB."),
-	def("streambus_response_memory_waiting", Gauge, "Requests that wait for response memory."),
+	def("streambus_response_memory_limit_bytes", Gauge, "Response memory limit: a quarter of the broker's memory limit, at most 4 GiB."),
+	def("streambus_response_memory_waiting", Gauge, "Requests waiting for response memory."),
 	def("streambus_response_memory_refusals_total", Counter, "Requests refused because they need too much response memory, waited 30 s for it, or found too many others waiting."),
 	def("streambus_response_memory_evictions_total", Counter, "Unsent responses whose connections were closed because other requests needed their memory."),
-	def("streambus_tls_handshakes_total", Counter, "TLS handshakes, by how they ended: done or failed.", "listener", "result"),
-	def("streambus_tls_certificate_expiry_timestamp_seconds", Gauge, "When a listener's certificate ends, since 1970: the broker's own (server), and the first of those above it and of those that sign clients' (ca).", "listener", "role"),
-	def("streambus_tls_reload_failed", Gauge, "1 when the files of a listener's certificate have changed and cannot be used: the one from before is.", "listener"),
+	def("streambus_tls_handshakes_total", Counter, "TLS handshakes, by result: done or failed.", "listener", "result"),
+	def("streambus_tls_certificate_expiry_timestamp_seconds", Gauge, "Certificate expiry as Unix time: of the listener's certificate (server), and the earliest among its issuers and the trusted CAs (ca).", "listener", "role"),
+	def("streambus_tls_reload_failed", Gauge, "1 when a listener's certificate files have changed and cannot be loaded; the previous certificate stays in use.", "listener"),
 
 	def("streambus_produced_records_total", Counter, "Records appended by clients or the broker itself.", "topic"),
 	def("streambus_produced_bytes_total", Counter, "Bytes of record batches appended.", "topic"),
 	def("streambus_fetched_bytes_total", Counter, "Bytes of record batches sent to clients.", "topic"),
-	def("streambus_partition_start_offset", Gauge, "First offset kept.", "topic", "partition"),
-	def("streambus_partition_end_offset", Gauge, "High watermark: the offset after the last committed record, as far as this copy knows.", "topic", "partition"),
-	def("streambus_partition_size_bytes", Gauge, "Bytes of the partition's segments.", "topic", "partition"),
-	def("streambus_topics", Gauge, "Topics, the broker's own among them."),
-	def("streambus_partitions", Gauge, "Partitions of which this broker has a copy, damaged ones aside."),
-	def("streambus_partitions_offline", Gauge, "Partitions of which this broker's copy is damaged and not served."),
+	def("streambus_partition_start_offset", Gauge, "Log start offset.", "topic", "partition"),
+	def("streambus_partition_end_offset", Gauge, "High watermark: the offset after the last committed record, as known to this replica.", "topic", "partition"),
+	def("streambus_partition_size_bytes", Gauge, "Size of the partition's segments.", "topic", "partition"),
+	def("streambus_topics", Gauge, "Topics, including internal topics."),
+	def("streambus_partitions", Gauge, "Replicas on this broker, excluding offline ones."),
+	def("streambus_partitions_offline", Gauge, "Replicas on this broker that are offline because they are corrupt."),
 	def("streambus_partitions_led", Gauge, "Partitions that this broker leads."),
-	def("streambus_partitions_catching_up", Gauge, "Partitions that this broker copies and is not in sync with."),
-	def("streambus_partitions_under_replicated", Gauge, "Partitions that this broker leads, and with which a replica is not in sync. One that a move has just added is not missed."),
-	def("streambus_partitions_under_min_isr", Gauge, "Partitions that this broker leads with fewer replicas in sync than min.insync.replicas: producers with acks=all are refused."),
-	def("streambus_partitions_leaderless", Gauge, "Partitions that no broker leads, so that nobody can write or read them. The controller counts them, other brokers show 0."),
+	def("streambus_partitions_catching_up", Gauge, "Follower replicas on this broker that are not in the ISR."),
+	def("streambus_partitions_under_replicated", Gauge, "Partitions that this broker leads and that have a replica outside the ISR. A replica that a reassignment is adding does not count."),
+	def("streambus_partitions_under_min_isr", Gauge, "Partitions that this broker leads whose ISR is smaller than min.insync.replicas. They reject produce requests with acks=all."),
+	def("streambus_partitions_leaderless", Gauge, "Partitions without a leader, which can be neither written nor read. Reported by the active controller; other brokers report 0."),
 
-	def("streambus_brokers", Gauge, "Brokers of the cluster, by state: active, or fenced (away, or not ready). The controller counts them, other brokers show 0.", "state"),
-	def("streambus_controller", Gauge, "1 when this broker is the controller."),
-	def("streambus_controller_known", Gauge, "1 when this broker knows who the controller is. Else what it says of the cluster may be out of date."),
-	def("streambus_fenced", Gauge, "1 when the controller has fenced this broker, as far as it knows: it leads nothing and is in sync with nothing."),
-	def("streambus_leader_changes_total", Counter, "Times that this broker began to lead a partition that there was already, in a cluster."),
-	def("streambus_isr_shrinks_total", Counter, "Times that a partition that this broker leads lost replicas in sync."),
-	def("streambus_isr_expands_total", Counter, "Times that a partition that this broker leads gained replicas in sync."),
-	def("streambus_replication_received_bytes_total", Counter, "Bytes of record batches copied from other brokers."),
-	def("streambus_replication_sent_bytes_total", Counter, "Bytes of record batches that other brokers copied."),
+	def("streambus_brokers", Gauge, "Registered brokers, by state: active, or fenced (down or not ready). Reported by the active controller; other brokers report 0.", "state"),
+	def("streambus_controller", Gauge, "1 when this broker is the active controller."),
+	def("streambus_controller_known", Gauge, "1 when this broker knows the active controller. At 0, its cluster metadata may be stale."),
+	def("streambus_fenced", Gauge, "1 when this broker's metadata shows it as fenced: it leads no partition and is in no ISR."),
+	def("streambus_leader_changes_total", Counter, "Times that this broker took over the leadership of an existing partition, in a cluster."),
+	def("streambus_isr_shrinks_total", Counter, "ISR shrinks of partitions that this broker leads."),
+	def("streambus_isr_expands_total", Counter, "ISR expansions of partitions that this broker leads."),
+	def("streambus_replication_received_bytes_total", Counter, "Bytes of record batches replicated from leaders."),
+	def("streambus_replication_sent_bytes_total", Counter, "Bytes of record batches sent to followers."),
 
-	def("streambus_commit_groups_total", Counter, "Group commits: one write and, if it is logged, one flush.", "durability"),
-	def("streambus_commit_batches_total", Counter, "Entries of group commits: record batches, trims and drops.", "durability"),
+	def("streambus_commit_groups_total", Counter, "Group commits. Each is one write and, with durability fsync, one flush.", "durability"),
+	def("streambus_commit_batches_total", Counter, "Entries in group commits: record batches, trims and log deletions.", "durability"),
 	def("streambus_commit_bytes_total", Counter, "Bytes of record batches in group commits.", "durability"),
-	def("streambus_commit_seconds", Histogram, "Time of a group commit: write and flush (fsync), or the write to the page cache (page_cache).", "durability"),
-	def("streambus_commit_queue_bytes", Gauge, "Bytes that wait for a group commit.", "durability"),
-	def("streambus_commit_queue_limit_bytes", Gauge, "Beyond it produce requests wait."),
-	def("streambus_written_once_bytes_total", Counter, "Bytes of batches that were written straight to their segments and not to the commit log, by direct I/O (direct) or through the page cache (buffered).", "io"),
-	def("streambus_write_behind_bytes", Gauge, "Acknowledged bytes that the commit log holds and the segments do not yet."),
-	def("streambus_write_behind_limit_bytes", Gauge, "Beyond it group commits wait."),
-	def("streambus_replay_bytes", Gauge, "Commit log since the last checkpoint: what a start after a crash would read."),
+	def("streambus_commit_seconds", Histogram, "Group commit latency: write and flush (fsync), or the write to the page cache (page_cache).", "durability"),
+	def("streambus_commit_queue_bytes", Gauge, "Bytes waiting for a group commit.", "durability"),
+	def("streambus_commit_queue_limit_bytes", Gauge, "Limit of the commit queue. At the limit, produce requests wait."),
+	def("streambus_written_once_bytes_total", Counter, "Bytes of batches written directly to their segments, bypassing the commit log: by direct I/O (direct) or through the page cache (buffered).", "io"),
+	def("streambus_write_behind_bytes", Gauge, "Acknowledged bytes that are in the commit log (the write-ahead log) and not yet written to segments."),
+	def("streambus_write_behind_limit_bytes", Gauge, "Limit of the write-behind bytes. At the limit, group commits wait."),
+	def("streambus_replay_bytes", Gauge, "Bytes in the commit log since the last checkpoint, which crash recovery would replay."),
 	def("streambus_checkpoints_total", Counter, "Checkpoints written."),
-	def("streambus_last_checkpoint_timestamp_seconds", Gauge, "When the last checkpoint was written, since 1970; 0: none since the start."),
-	def("streambus_logs", Gauge, "Logs that are open."),
+	def("streambus_last_checkpoint_timestamp_seconds", Gauge, "Unix time of the last checkpoint; 0 if there has been none since startup."),
+	def("streambus_logs", Gauge, "Open logs."),
 	def("streambus_segments", Gauge, "Segments of all logs.", "state"),
 	def("streambus_segment_bytes", Gauge, "Bytes in segments of all logs."),
-	def("streambus_compactions_total", Counter, "Rounds of compaction."),
+	def("streambus_compactions_total", Counter, "Compaction runs."),
 	def("streambus_compaction_read_bytes_total", Counter, "Bytes that compaction read."),
 	def("streambus_compaction_kept_bytes_total", Counter, "Bytes that compaction kept."),
 	def("streambus_compaction_removed_records_total", Counter, "Records that compaction removed."),
-	def("streambus_scrubs_total", Counter, "Whole rounds of verifying all segments."),
-	def("streambus_scrubbed_bytes_total", Counter, "Bytes verified in the background."),
-	def("streambus_damaged_stretches", Gauge, "Stretches of logs known to be damaged, which are not served. In a cluster they are copied anew from another broker; one that is alone needs a backup."),
-	def("streambus_disk_full_refusals_total", Counter, "Appends refused for lack of disk space, of clients and of what is copied from other brokers. Nothing was taken; all of it is tried again."),
-	def("streambus_scarce_refusals_total", Counter, "Appends refused for lack of file descriptors or memory, of clients and of what is copied from other brokers. Nothing was taken; all of it is tried again."),
-	def("streambus_disk_free_bytes", Gauge, "Free space of the file system that holds the data directory; -1: unknown."),
-	def("streambus_disk_reserve_bytes", Gauge, "log.reserve.bytes: free space that producing leaves alone."),
-	def("streambus_disk_unanswered_seconds", Gauge, "For how long the disk has not answered a write or flush that clients wait for; 0: none is under way."),
-	def("streambus_disk_failed", Gauge, "1 when a write or flush has failed: nothing is acknowledged until a restart."),
+	def("streambus_scrubs_total", Counter, "Completed scrubs. A scrub verifies all segments."),
+	def("streambus_scrubbed_bytes_total", Counter, "Bytes verified by background scrubs."),
+	def("streambus_damaged_stretches", Gauge, "Offset ranges known to be corrupt, which are not served. A cluster re-replicates them from another broker; a standalone broker needs a backup."),
+	def("streambus_disk_full_refusals_total", Counter, "Appends, by clients or replication, rejected because the disk is full. Nothing is written, and the sender retries."),
+	def("streambus_scarce_refusals_total", Counter, "Appends, by clients or replication, rejected because the broker is out of file descriptors or memory. Nothing is written, and the sender retries."),
+	def("streambus_disk_free_bytes", Gauge, "Free space on the data directory's file system; -1 if unknown."),
+	def("streambus_disk_reserve_bytes", Gauge, "Free space that produce requests may not use (log.reserve.bytes)."),
+	def("streambus_disk_unanswered_seconds", Gauge, "Age of the pending disk write or flush that clients are waiting for; 0 if none is pending."),
+	def("streambus_disk_failed", Gauge, "1 after a write or flush has failed. The broker acknowledges nothing until it is restarted."),
 
 	def("streambus_groups", Gauge, "Consumer groups that this broker coordinates and that have members or committed offsets, by state.", "state"),
 	def("streambus_group_members", Gauge, "Members of all consumer groups that this broker coordinates."),
-	def("streambus_group_series_left_out", Gauge, "Offsets of groups that /metrics/kafka did not show: too many, or a name that is not UTF-8."),
+	def("streambus_group_series_left_out", Gauge, "Committed offsets omitted from /metrics/kafka because there are too many or the group ID is not UTF-8."),
 }
 
-// Kafka are the metrics under the names of jmx_exporter's Kafka rules and of kafka_exporter, served at /metrics/kafka.
+// Kafka lists the metrics that use the names of jmx_exporter's Kafka rules and of kafka_exporter, served at
+// /metrics/kafka.
 var Kafka = []*Def{
 	def("kafka_server_brokertopicmetrics_messagesin_total", Counter, "Records appended by clients or the broker itself.", "topic"),
 	def("kafka_server_brokertopicmetrics_bytesin_total", Counter, "Bytes of record batches appended.", "topic"),
 	def("kafka_server_brokertopicmetrics_bytesout_total", Counter, "Bytes of record batches sent to clients.", "topic"),
-	def("kafka_server_brokertopicmetrics_replicationbytesin_total", Counter, "Bytes of record batches copied from other brokers."),
-	def("kafka_server_brokertopicmetrics_replicationbytesout_total", Counter, "Bytes of record batches that other brokers copied."),
+	def("kafka_server_brokertopicmetrics_replicationbytesin_total", Counter, "Bytes of record batches replicated from leaders."),
+	def("kafka_server_brokertopicmetrics_replicationbytesout_total", Counter, "Bytes of record batches sent to followers."),
 	def("kafka_server_brokertopicmetrics_totalproducerequests_total", Counter, "Produce requests."),
-	def("kafka_server_brokertopicmetrics_totalfetchrequests_total", Counter, "Fetch requests, those of other brokers among them."),
-	def("kafka_server_brokertopicmetrics_failedproducerequests_total", Counter, "Partitions that a produce request failed for."),
-	def("kafka_server_brokertopicmetrics_failedfetchrequests_total", Counter, "Partitions that a fetch request failed for."),
+	def("kafka_server_brokertopicmetrics_totalfetchrequests_total", Counter, "Fetch requests, including those of followers."),
+	def("kafka_server_brokertopicmetrics_failedproducerequests_total", Counter, "Partition-level errors in produce responses."),
+	def("kafka_server_brokertopicmetrics_failedfetchrequests_total", Counter, "Partition-level errors in fetch responses."),
 	def("kafka_network_requestmetrics_requests_total", Counter, "Requests.", "request", "version"),
-	def("kafka_network_requestmetrics_errors_total", Counter, "Error codes sent, NONE among them.", "request", "error"),
-	def("kafka_network_requestmetrics_totaltimems", Gauge, "Time of a request in milliseconds, since the start of the broker. The median is there as 0.50, as jmx_exporter has it, and as 0.5; the times of Fetch also as FetchConsumer and, for other brokers, FetchFollower.", "request", "quantile"),
-	def("kafka_network_requestmetrics_totaltimems_count", Counter, "Requests that were answered.", "request"),
-	def("kafka_network_requestmetrics_totaltimems_sum", Counter, "Milliseconds that they took.", "request"),
-	def("kafka_server_socketservermetrics_connection_count", Gauge, "Connections that are open.", "listener"),
+	def("kafka_network_requestmetrics_errors_total", Counter, "Error codes returned, including NONE.", "request", "error"),
+	def("kafka_network_requestmetrics_totaltimems", Gauge, "Request latency in milliseconds since startup. The median is labelled both 0.50, as in jmx_exporter, and 0.5. Fetch is also split into FetchConsumer and FetchFollower.", "request", "quantile"),
+	def("kafka_network_requestmetrics_totaltimems_count", Counter, "Completed requests.", "request"),
+	def("kafka_network_requestmetrics_totaltimems_sum", Counter, "Their total duration in milliseconds.", "request"),
+	def("kafka_server_socketservermetrics_connection_count", Gauge, "Open connections.", "listener"),
 	def("kafka_server_kafkaserver_brokerstate", Gauge, "1 starting, 2 recovering, 3 running, 6 draining."),
-	def("kafka_server_replicamanager_partitioncount", Gauge, "Partitions of which this broker has a copy."),
+	def("kafka_server_replicamanager_partitioncount", Gauge, "Replicas on this broker."),
 	def("kafka_server_replicamanager_leadercount", Gauge, "Partitions that this broker leads."),
-	def("kafka_server_replicamanager_underreplicatedpartitions", Gauge, "Partitions that this broker leads, and with which a replica is not in sync. One that a move has just added is not missed."),
-	def("kafka_server_replicamanager_underminisrpartitioncount", Gauge, "Partitions that this broker leads with fewer replicas in sync than min.insync.replicas."),
-	def("kafka_server_replicamanager_offlinereplicacount", Gauge, "Partitions of which this broker's copy is damaged and not served."),
-	def("kafka_server_replicamanager_isrshrinks_total", Counter, "Times that a partition that this broker leads lost replicas in sync."),
-	def("kafka_server_replicamanager_isrexpands_total", Counter, "Times that a partition that this broker leads gained replicas in sync."),
-	def("kafka_controller_kafkacontroller_activecontrollercount", Gauge, "1 when this broker is the controller. The other kafka_controller_kafkacontroller_* are 0 unless it is."),
-	def("kafka_controller_kafkacontroller_activebrokercount", Gauge, "Brokers in service."),
-	def("kafka_controller_kafkacontroller_fencedbrokercount", Gauge, "Brokers that are fenced: away, or not ready."),
+	def("kafka_server_replicamanager_underreplicatedpartitions", Gauge, "Partitions that this broker leads and that have a replica outside the ISR. A replica that a reassignment is adding does not count."),
+	def("kafka_server_replicamanager_underminisrpartitioncount", Gauge, "Partitions that this broker leads whose ISR is smaller than min.insync.replicas."),
+	def("kafka_server_replicamanager_offlinereplicacount", Gauge, "Replicas on this broker that are offline because they are corrupt."),
+	def("kafka_server_replicamanager_isrshrinks_total", Counter, "ISR shrinks of partitions that this broker leads."),
+	def("kafka_server_replicamanager_isrexpands_total", Counter, "ISR expansions of partitions that this broker leads."),
+	def("kafka_controller_kafkacontroller_activecontrollercount", Gauge, "1 when this broker is the active controller. On other brokers, all kafka_controller_kafkacontroller_* metrics are 0."),
+	def("kafka_controller_kafkacontroller_activebrokercount", Gauge, "Active (unfenced) brokers."),
+	def("kafka_controller_kafkacontroller_fencedbrokercount", Gauge, "Fenced brokers: down or not ready."),
 	def("kafka_controller_kafkacontroller_offlinepartitionscount", Gauge, "Partitions without a leader."),
-	def("kafka_controller_kafkacontroller_globalpartitioncount", Gauge, "Partitions of the cluster."),
-	def("kafka_controller_kafkacontroller_globaltopiccount", Gauge, "Topics of the cluster."),
-	def("kafka_controller_controllerstats_leaderelectionrateandtimems_count", Counter, "Times that this broker began to lead a partition that there was already, in a cluster. Kafka's controller counts them for all."),
-	def("kafka_log_log_size", Gauge, "Bytes of a partition's log.", "topic", "partition"),
-	def("kafka_log_log_logstartoffset", Gauge, "First offset kept.", "topic", "partition"),
-	def("kafka_log_log_logendoffset", Gauge, "Next offset to be given.", "topic", "partition"),
-	def("kafka_log_logflushstats_logflushrateandtimems", Gauge, "Time of a flush of the commit log in milliseconds, since the start of the broker.", "quantile"),
+	def("kafka_controller_kafkacontroller_globalpartitioncount", Gauge, "Partitions in the cluster."),
+	def("kafka_controller_kafkacontroller_globaltopiccount", Gauge, "Topics in the cluster."),
+	def("kafka_controller_controllerstats_leaderelectionrateandtimems_count", Counter, "Times that this broker took over the leadership of an existing partition, in a cluster. In Kafka, the controller counts them for all brokers."),
+	def("kafka_log_log_size", Gauge, "Size of a partition's log in bytes.", "topic", "partition"),
+	def("kafka_log_log_logstartoffset", Gauge, "Log start offset.", "topic", "partition"),
+	def("kafka_log_log_logendoffset", Gauge, "Log end offset: the offset of the next record.", "topic", "partition"),
+	def("kafka_log_logflushstats_logflushrateandtimems", Gauge, "Commit log flush latency in milliseconds since startup.", "quantile"),
 	def("kafka_log_logflushstats_logflushrateandtimems_count", Counter, "Flushes of the commit log."),
-	def("kafka_log_logflushstats_logflushrateandtimems_sum", Counter, "Milliseconds that they took."),
+	def("kafka_log_logflushstats_logflushrateandtimems_sum", Counter, "Their total duration in milliseconds."),
 
-	def("kafka_brokers", Gauge, "Brokers of the cluster that are in service, as far as this broker knows."),
-	def("kafka_broker_info", Gauge, "Always 1; the labels name this broker.", "id", "address"),
+	def("kafka_brokers", Gauge, "Active brokers, according to this broker's metadata."),
+	def("kafka_broker_info", Gauge, "Always 1; the labels identify this broker.", "id", "address"),
 	def("kafka_topic_partitions", Gauge, "Partitions of a topic.", "topic"),
 	def("kafka_topic_partition_current_offset", Gauge, "High watermark.", "topic", "partition"),
-	def("kafka_topic_partition_oldest_offset", Gauge, "First offset kept.", "topic", "partition"),
-	def("kafka_topic_partition_leader", Gauge, "Id of the leader.", "topic", "partition"),
+	def("kafka_topic_partition_oldest_offset", Gauge, "Log start offset.", "topic", "partition"),
+	def("kafka_topic_partition_leader", Gauge, "Node ID of the leader.", "topic", "partition"),
 	def("kafka_topic_partition_leader_is_preferred", Gauge, "1 when the leader is the preferred replica.", "topic", "partition"),
 	def("kafka_topic_partition_replicas", Gauge, "Replicas. One that a reassignment is adding counts once it is in sync.", "topic", "partition"),
-	def("kafka_topic_partition_in_sync_replica", Gauge, "Replicas in sync.", "topic", "partition"),
-	def("kafka_topic_partition_under_replicated_partition", Gauge, "1 when a replica is not in sync.", "topic", "partition"),
+	def("kafka_topic_partition_in_sync_replica", Gauge, "Size of the ISR.", "topic", "partition"),
+	def("kafka_topic_partition_under_replicated_partition", Gauge, "1 when a replica is outside the ISR.", "topic", "partition"),
 	def("kafka_consumergroup_current_offset", Gauge, "Committed offset.", "consumergroup", "topic", "partition"),
-	def("kafka_consumergroup_current_offset_sum", Gauge, "Committed offsets of all partitions of a topic.", "consumergroup", "topic"),
+	def("kafka_consumergroup_current_offset_sum", Gauge, "Sum of the committed offsets over a topic's partitions.", "consumergroup", "topic"),
 	def("kafka_consumergroup_lag", Gauge, "Records between the committed offset and the high watermark.", "consumergroup", "topic", "partition"),
-	def("kafka_consumergroup_lag_sum", Gauge, "Lag over all partitions of a topic for which the group has committed.", "consumergroup", "topic"),
+	def("kafka_consumergroup_lag_sum", Gauge, "Sum of the lag over a topic's partitions for which the group has committed offsets.", "consumergroup", "topic"),
 	def("kafka_consumergroup_members", Gauge, "Members of a group.", "consumergroup"),
 }
 
 var table = func() map[string]*Def {
 	m := map[string]*Def{}
-	for _, d := range append(append([]*Def{}, Own...), Kafka...) {
+	for _, d := range append(append([]*Def{}, Native...), Kafka...) {
 		if m[d.Name] != nil {
-			panic("stat: twice in the table: " + d.Name)
+			panic("metrics: duplicate metric: " + d.Name)
 		}
 		m[d.Name] = d
 	}
 	return m
 }()
 
-const docsHead = `# Metrics of the StreamBus broker
+// docsHead introduces the reference page. Braces stand for backquotes.
+const docsHead = `# Broker metrics
 
-Made from the table in the code by ` + "`make docs`" + `; do not edit.
+Generated by {make docs}; do not edit.
 
-The HTTP listener (` + "`http.listeners`" + `, by default 127.0.0.1:9644) serves them in Prometheus' text format: StreamBus's own names at
-` + "`/metrics`" + `, with those of the Go runtime (` + "`go_*`" + `) and the process (` + "`process_*`" + `), and the names of Kafka's usual exporters
-at ` + "`/metrics/kafka`" + `. Counters begin at 0 with each start of the broker. Metrics of topics, partitions and groups are there
-once recovery is done.
+The HTTP listener ({http.listeners}, by default 127.0.0.1:9644) serves metrics in the Prometheus text format.
+{/metrics} has StreamBus's metrics and those of the Go runtime ({go_*}) and the process ({process_*}).
+{/metrics/kafka} uses the names of Kafka's usual exporters. Counters reset when the broker restarts. Topic, partition
+and group metrics appear once recovery is complete.
 
-**In a cluster** the brokers' numbers complete each other, so scrape all of them:
+**In a cluster**, scrape every broker:
 
-* What only one broker can say is there once: ` + "`kafka_topic_partition_*`" + ` from a partition's leader, offsets and lag of a group from its
-  coordinator, what concerns the whole cluster from the controller, where others show 0. Sums over all brokers are right.
-* Logs, their offsets and sizes are there for each copy. ` + "`streambus_topics`, `kafka_topic_partitions` and `kafka_brokers`" + ` are the same on each
-  broker: take the maximum.
-* Records and bytes produced and fetched are those of clients. What brokers copy from each other is in ` + "`*_replication*`" + `. Requests
-  and their times include other brokers' fetches.
-* For lag the coordinator asks the leaders of the partitions at each scrape of ` + "`/metrics/kafka`" + `, for a second at most. The lag that it does not
-  learn is left out, and so is the sum for that topic.
+* Some metrics come from one broker only, so sums over all brokers are correct: {kafka_topic_partition_*} from the
+  partition's leader, a group's offsets and lag from its coordinator, and cluster-wide counts from the active
+  controller (other brokers report 0).
+* Log offsets and sizes are reported for each replica. {streambus_topics}, {kafka_topic_partitions} and
+  {kafka_brokers} are the same on every broker: take the maximum.
+* Produced and fetched records and bytes count client traffic. Replication traffic is in {*_replication*}. Request
+  counts and latencies include follower fetches.
+* To compute lag, the coordinator asks the partition leaders for their high watermarks on each scrape of
+  {/metrics/kafka} and waits at most a second. If one is missing, it omits that partition's lag and the topic's sum.
 
 `
 
-// Docs writes the table for people, in Markdown.
+// Docs writes the metrics reference in Markdown.
 func Docs(w io.Writer) error {
 	var b strings.Builder
-	b.WriteString(docsHead)
-	section(&b, "/metrics", Own)
+	b.WriteString(strings.NewReplacer("{", "`", "}", "`").Replace(docsHead))
+	section(&b, "/metrics", Native)
 	section(&b, "/metrics/kafka", Kafka)
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -1,21 +1,22 @@
-// Package metrics gathers what the other packages count, and shows it as Prometheus metrics: under StreamBus's own names, in base units, and
-// under the names that Kafka's usual exporters give, so that dashboards and alerts made for those go on working.
+// Package metrics exports the other packages' counters as Prometheus metrics: under StreamBus's names, in base units,
+// and under the names of Kafka's usual exporters, so that existing dashboards and alerts keep working.
 //
-// It decides nothing and stores nothing but the counters of requests (Requests). They expose plain numbers; no other package
-// knows the names, labels and formats of metrics, and prometheus/client_golang is imported here and in console only.
+// Its only state is the request counters (Requests). The other packages expose plain numbers and know no metric names,
+// labels or formats; only this package and httpd import prometheus/client_golang.
 //
-//	requests.go  requests by key: the hot path
-//	defs.go      the table of all metrics, from which docs/reference/metrics.md is made
-//	own.go       values for streambus_*
-//	kafka.go     values for kafka_*
-//	cluster.go   what this broker leads and copies, and what the metadata says of all brokers
-//	lag.go       how far groups are behind, for which leaders are asked
+//	requests.go  request counters by API key: the hot path
+//	defs.go      the definitions of all metrics, from which docs/reference/metrics.md is generated
+//	collect.go   the Prometheus collectors
+//	native.go    values of streambus_*
+//	kafka.go     values of kafka_*
+//	cluster.go   replica counts of this broker, and cluster-wide counts from the metadata
+//	lag.go       consumer lag, which needs the leaders' high watermarks
 //
 // # Invariants
 //
-//	ST1  What is shown stands in the table with its help, and nothing else can be: an unknown name panics, which tests would meet.
-//	ST2  No record content, client id or address becomes a label. Topics and groups do; at most maxSeries series of groups are shown,
-//	     and what is left out is counted.
-//	ST3  A scrape takes short locks only, one log or group at a time, and waits for no request and no write: all it asks the system is how
-//	     much of the disk is free. Only the lag of groups waits for other brokers, a second at most.
+//	ST1  Every emitted metric has a definition with help text. An unknown name panics, which tests catch.
+//	ST2  No record content, client ID or client address becomes a label. Topics and groups do; at most maxSeries
+//	     group series are emitted, and the omitted ones are counted.
+//	ST3  A scrape takes only short locks, one log or group at a time, and waits for no request or write. Its only
+//	     system call asks for free disk space. Only consumer lag waits for other brokers, for at most a second.
 package metrics

@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/metrics.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/metrics.md")
 
 func typeOf(m wire.Message) reflect.Type { return reflect.TypeOf(m).Elem() }
 
@@ -32,14 +32,14 @@ func TestDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(have, b.Bytes()) {
-		t.Errorf("%s is not what the table says: go test ./broker/internal/metrics -run TestDocs -rewrite", name)
+		t.Errorf("%s is out of date: go test ./broker/internal/metrics -run TestDocs -rewrite", name)
 	}
 }
 
-// TestNamesFollowTheRules: base units, counters end in _total, and every metric is explained.
-func TestNamesFollowTheRules(t *testing.T) {
+// Names use base units, counters end in _total, and every metric has help text.
+func TestNamingConventions(t *testing.T) {
 	good := regexp.MustCompile(`^streambus_[a-z0-9_]+$`)
-	for _, d := range Own {
+	for _, d := range Native {
 		if !good.MatchString(d.Name) || (d.Kind == Counter) != strings.HasSuffix(d.Name, "_total") {
 			t.Errorf("%s is a %s", d.Name, d.Kind)
 		}
@@ -49,7 +49,7 @@ func TestNamesFollowTheRules(t *testing.T) {
 	}
 	for name, d := range table {
 		if len(d.Help) < 8 || !strings.HasSuffix(d.Help, ".") {
-			t.Errorf("%s: %q explains little", name, d.Help)
+			t.Errorf("%s: help %q is too short or lacks a period", name, d.Help)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (e *emitter) kafkaRequests(r *Requests) {
 		}
 		if s := c.time.Snapshot(); s.Count > 0 {
 			e.millis("kafka_network_requestmetrics_totaltimems", s, name)
-			if rest := s.Minus(&followers); k == wire.KeyFetch && rest.Count > 0 { // counted once
+			if rest := s.Minus(&followers); k == wire.KeyFetch && rest.Count > 0 { // quantiles only: Fetch has the count
 				e.quantiles("kafka_network_requestmetrics_totaltimems", rest, "FetchConsumer")
 			}
 		}
@@ -55,7 +55,7 @@ func (e *emitter) kafkaRequests(r *Requests) {
 }
 
 func (e *emitter) kafkaTopics(r *Sources) {
-	var here copies
+	var local replicaStats
 	for _, t := range r.Topics.All() {
 		traffic := t.Traffic()
 		e.num("kafka_server_brokertopicmetrics_messagesin_total", float64(traffic.Records), t.Name)
@@ -63,16 +63,17 @@ func (e *emitter) kafkaTopics(r *Sources) {
 		e.num("kafka_server_brokertopicmetrics_bytesout_total", float64(traffic.BytesOut), t.Name)
 		e.num("kafka_topic_partitions", float64(t.Partitions), t.Name)
 		for i := range t.Partitions {
-			if p := here.count(t, i); p != nil {
+			if p := local.count(t, i); p != nil {
 				e.kafkaPartition(p, t, i, r.NodeID)
 			}
 		}
 	}
-	e.kafkaReplicas(r, here)
-	e.kafkaCluster(r, r.cluster(here))
+	e.kafkaReplicas(r, local)
+	e.kafkaCluster(r, r.cluster(local))
 }
 
-// kafkaPartition shows a copy. What kafka_exporter says of a partition, its leader says: else it would be there once for each copy.
+// kafkaPartition emits the metrics of a replica. Only the leader emits kafka_exporter's, so each appears once per
+// partition.
 func (e *emitter) kafkaPartition(p *partition.Partition, t *topics.Topic, i int, node int32) {
 	topic, at := t.Name, itoa(i)
 	start, role := float64(p.Start()), p.Role()
@@ -91,32 +92,33 @@ func (e *emitter) kafkaPartition(p *partition.Partition, t *topics.Topic, i int,
 	e.flag("kafka_topic_partition_under_replicated_partition", underReplicated(t, i, role), topic, at)
 }
 
-func (e *emitter) kafkaReplicas(r *Sources, here copies) {
-	e.num("kafka_server_replicamanager_partitioncount", float64(here.here))
-	e.num("kafka_server_replicamanager_leadercount", float64(here.led))
-	e.num("kafka_server_replicamanager_underreplicatedpartitions", float64(here.lacking))
-	e.num("kafka_server_replicamanager_underminisrpartitioncount", float64(here.few))
-	e.num("kafka_server_replicamanager_offlinereplicacount", float64(here.offline))
+func (e *emitter) kafkaReplicas(r *Sources, local replicaStats) {
+	e.num("kafka_server_replicamanager_partitioncount", float64(local.total))
+	e.num("kafka_server_replicamanager_leadercount", float64(local.led))
+	e.num("kafka_server_replicamanager_underreplicatedpartitions", float64(local.underReplicated))
+	e.num("kafka_server_replicamanager_underminisrpartitioncount", float64(local.underMinISR))
+	e.num("kafka_server_replicamanager_offlinereplicacount", float64(local.offline))
 	e.num("kafka_server_replicamanager_isrshrinks_total", float64(r.Topics.Changes.Shrinks.Load()))
 	e.num("kafka_server_replicamanager_isrexpands_total", float64(r.Topics.Changes.Expands.Load()))
 	e.num("kafka_server_brokertopicmetrics_replicationbytesin_total", r.received())
 	e.num("kafka_server_brokertopicmetrics_replicationbytesout_total", float64(r.Requests.Followers.Sent.Load()))
 }
 
-func (e *emitter) kafkaCluster(r *Sources, c cluster) {
-	e.flag("kafka_controller_kafkacontroller_activecontrollercount", c.controls)
-	e.num("kafka_controller_kafkacontroller_activebrokercount", c.once(c.brokers))
-	e.num("kafka_controller_kafkacontroller_fencedbrokercount", c.once(c.away))
-	e.num("kafka_controller_kafkacontroller_offlinepartitionscount", c.once(c.leaderless))
-	e.num("kafka_controller_kafkacontroller_globalpartitioncount", c.once(c.partitions))
-	e.num("kafka_controller_kafkacontroller_globaltopiccount", c.once(c.topics))
+func (e *emitter) kafkaCluster(r *Sources, c clusterStats) {
+	e.flag("kafka_controller_kafkacontroller_activecontrollercount", c.isController)
+	e.num("kafka_controller_kafkacontroller_activebrokercount", c.ifController(c.brokers))
+	e.num("kafka_controller_kafkacontroller_fencedbrokercount", c.ifController(c.fencedBrokers))
+	e.num("kafka_controller_kafkacontroller_offlinepartitionscount", c.ifController(c.leaderless))
+	e.num("kafka_controller_kafkacontroller_globalpartitioncount", c.ifController(c.partitions))
+	e.num("kafka_controller_kafkacontroller_globaltopiccount", c.ifController(c.topics))
 	e.num("kafka_controller_controllerstats_leaderelectionrateandtimems_count", float64(r.Topics.Changes.Leaders.Load()))
 	e.num("kafka_brokers", float64(c.brokers))
 	e.num("kafka_broker_info", 1, itoa(r.NodeID), r.Address)
 }
 
-// census is that of the coordinators, with the groups that are known for their offsets only.
-func census(r *Sources) (all []group.Census) {
+// groupStats returns the statistics of the local coordinators' groups, including groups that only have committed
+// offsets.
+func groupStats(r *Sources) (all []group.Census) {
 	for _, c := range r.Groups.Loaded() {
 		known := c.Admin.Census()
 		all = append(all, known...)
@@ -134,7 +136,7 @@ func census(r *Sources) (all []group.Census) {
 }
 
 func (e *emitter) kafkaGroups(r *Sources) {
-	for _, g := range census(r) {
+	for _, g := range groupStats(r) {
 		if utf8.ValidString(g.ID) {
 			e.num("kafka_consumergroup_members", float64(g.Members), g.ID)
 		}

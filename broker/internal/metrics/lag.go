@@ -14,30 +14,30 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// maxSeries bounds the offsets of groups that are shown (ST2): whoever may commit makes as many as they like.
+// maxSeries bounds the committed offsets that are emitted (ST2), because any client that may commit can create more.
 const maxSeries = 50_000
 
-// askTime is how long a scrape waits for the leaders of partitions. Prometheus gives it 10 s by default.
-const askTime = time.Second
+// leaderTimeout is how long a scrape waits for partition leaders. Prometheus's default scrape timeout is 10 s.
+const leaderTimeout = time.Second
 
-// lag is what a group has committed for a partition, and where that ends.
+// lag is a group's committed offset for a partition, with the partition's high watermark.
 type lag struct {
 	group string
 	group.TopicPartition
 	committed batch.Offset
-	end       batch.Offset // batch.NoOffset: it is not known
+	end       batch.Offset // batch.NoOffset if unknown
 }
 
-// behind is what the group has still to read. The end may be older than the commit.
+// behind returns the lag in records. The high watermark may be older than the commit.
 func (l *lag) behind() float64 { return float64(max(l.end-l.committed, 0)) }
 
-// commits lists what is committed, in the order of groups and topics, and counts what is left out. A topic deleted since is nothing to catch up with.
-func commits(r *Sources) (all []lag, left int) {
-	for _, here := range r.Groups.Loaded() {
-		for _, g := range here.Offsets.Names() {
-			committed := here.Offsets.All(g)
+// commits lists the committed offsets by group and topic, and counts those omitted. It skips deleted topics.
+func commits(r *Sources) (all []lag, omitted int) {
+	for _, local := range r.Groups.Loaded() {
+		for _, g := range local.Offsets.Names() {
+			committed := local.Offsets.All(g)
 			if !utf8.ValidString(g) || len(all)+len(committed) > maxSeries {
-				left += len(committed)
+				omitted += len(committed)
 				continue
 			}
 			for _, c := range committed {
@@ -50,32 +50,33 @@ func commits(r *Sources) (all []lag, left int) {
 			}
 		}
 	}
-	return all, left
+	return all, omitted
 }
 
-// lags is commits with the ends of the partitions, as far as they can be known: a partition's leader alone knows how far it is committed, and is asked.
-// That comes after the commits were read, since an end may only be too new.
+// lags returns the committed offsets with the high watermarks, which it requests from the leaders. It reads the commits
+// first, so that a high watermark can only be too new.
 func lags(r *Sources) []lag {
 	all, _ := commits(r)
-	afar := map[int32][]*lag{} // by leader
+	remote := map[int32][]*lag{} // by leader
 	for i := range all {
-		end, leader := endHere(r, all[i].TopicPartition)
+		end, leader := localHighWatermark(r, all[i].TopicPartition)
 		if all[i].end = end; leader != meta.NoBroker {
-			afar[leader] = append(afar[leader], &all[i])
+			remote[leader] = append(remote[leader], &all[i])
 		}
 	}
-	askLeaders(r.Cluster, afar)
+	askLeaders(r.Cluster, remote)
 	return all
 }
 
-// endHere gives the end of a partition that this broker leads, or else says who does; meta.NoBroker: nobody is to be asked.
-func endHere(r *Sources, at group.TopicPartition) (end batch.Offset, leader int32) {
+// localHighWatermark returns the high watermark of a partition that this broker leads. Otherwise it returns the leader
+// to ask, or meta.NoBroker if there is none.
+func localHighWatermark(r *Sources, at group.TopicPartition) (end batch.Offset, leader int32) {
 	t := r.Topics.Topic(at.Topic)
 	if t == nil {
 		return batch.NoOffset, meta.NoBroker
 	}
 	if p, _ := t.Here(int(at.Partition)); p != nil && p.Role().Leads() {
-		if r.Cluster != nil && !(partition.Leader{Partition: p}).Settled() { // it has just begun to lead
+		if r.Cluster != nil && !(partition.Leader{Partition: p}).Settled() { // a new leader's high watermark may be stale
 			return batch.NoOffset, meta.NoBroker
 		}
 		return p.HighWatermark(), meta.NoBroker
@@ -86,21 +87,21 @@ func endHere(r *Sources, at group.TopicPartition) (end batch.Offset, leader int3
 	return batch.NoOffset, t.Replicas[at.Partition].Leader
 }
 
-// askLeaders asks all at once, one question each, and waits no longer than askTime.
-func askLeaders(c *Cluster, afar map[int32][]*lag) {
-	if len(afar) == 0 {
+// askLeaders sends one request to each leader concurrently and waits at most leaderTimeout.
+func askLeaders(c *Cluster, remote map[int32][]*lag) {
+	if len(remote) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askTime)
+	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	for leader, all := range afar {
+	for leader, all := range remote {
 		wg.Go(func() { askLeader(ctx, c, leader, all) })
 	}
 	wg.Wait()
 }
 
-// askLeader asks once for a partition, however many groups read it.
+// askLeader requests each partition once, however many groups consume it.
 func askLeader(ctx context.Context, c *Cluster, leader int32, all []*lag) {
 	slices.SortFunc(all, func(a, b *lag) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
@@ -111,7 +112,7 @@ func askLeader(ctx context.Context, c *Cluster, leader int32, all []*lag) {
 			of = append(of, l.TopicPartition)
 		}
 	}
-	ends := c.Ends(ctx, leader, of)
+	ends := c.HighWatermarks(ctx, leader, of)
 	if len(ends) != len(of) {
 		return
 	}
@@ -124,7 +125,8 @@ func askLeader(ctx context.Context, c *Cluster, leader int32, all []*lag) {
 	}
 }
 
-// lag shows the offsets of groups. Where an end is not known there is no lag, and no sum of it: part of one would be a wrong number.
+// lag emits the groups' offsets and lag. If a high watermark is unknown, it omits that lag and the topic's sum, which
+// would be wrong.
 func (e *emitter) lag(all []lag) {
 	for i := 0; i < len(all); {
 		first, known := all[i], true

@@ -16,10 +16,9 @@ func lagIn(g, topic string, p int32, committed, end batch.Offset) lag {
 	return lag{g, group.TopicPartition{Topic: topic, Partition: p}, committed, end}
 }
 
-// TestUnknownLagIsLeftOut: neither a lag nor a sum is shown that would lack something.
-func TestUnknownLagIsLeftOut(t *testing.T) {
+func TestUnknownLagIsOmitted(t *testing.T) {
 	all := []lag{
-		lagIn("g", "a", 0, 3, 10), lagIn("g", "a", 1, 3, 2), // the end is older than the commit
+		lagIn("g", "a", 0, 3, 10), lagIn("g", "a", 1, 3, 2), // the high watermark is older than the commit
 		lagIn("g", "b", 0, 3, 10), lagIn("g", "b", 1, 3, batch.NoOffset),
 	}
 	out := make(chan prometheus.Metric, 100)
@@ -33,7 +32,7 @@ func TestUnknownLagIsLeftOut(t *testing.T) {
 		"kafka_consumergroup_current_offset": 4, "kafka_consumergroup_current_offset_sum": 2, "kafka_consumergroup_lag": 3, "kafka_consumergroup_lag_sum": 1,
 	} {
 		if got := shown[table[name].desc]; got != want {
-			t.Errorf("%s is there %d times, want %d", name, got, want)
+			t.Errorf("%s has %d series, want %d", name, got, want)
 		}
 	}
 	if a, b := all[0].behind(), all[1].behind(); a != 7 || b != 0 {
@@ -41,14 +40,14 @@ func TestUnknownLagIsLeftOut(t *testing.T) {
 	}
 }
 
-// TestLeadersAreAskedOnce has two groups read the same partitions, and a leader that does not answer.
+// Two groups consume the same partitions, and one leader does not respond.
 func TestLeadersAreAskedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := []lag{
 			lagIn("g", "a", 0, 1, batch.NoOffset), lagIn("g", "a", 1, 1, batch.NoOffset), lagIn("g", "b", 0, 1, batch.NoOffset),
 			lagIn("h", "a", 0, 1, batch.NoOffset), lagIn("h", "a", 1, 1, batch.NoOffset),
 		}
-		c := &Cluster{Ends: func(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
+		c := &Cluster{HighWatermarks: func(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
 			if leader == 3 {
 				<-ctx.Done()
 				return nil

@@ -10,22 +10,22 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Requests counts the requests of the Kafka protocol, by key. The zero value is ready; it must not be copied. Its methods may be called by
-// any goroutine and allocate nothing once a key and its type of response were seen.
+// Requests counts Kafka requests by API key. The zero value is ready to use and must not be copied. Its methods are
+// safe for concurrent use and do not allocate once a key and its response type have been seen.
 type Requests struct {
-	keys  [maxKey]atomic.Pointer[request] // made when a key is first asked for
-	plans sync.Map                        // reflect.Type to *plan: where a response has its error codes
+	keys  [maxKey]atomic.Pointer[request] // allocated on a key's first request
+	plans sync.Map                        // reflect.Type to *plan
 
-	// Malformed counts requests that closed their connection; Unanswered those whose client was gone
-	// before the answer was there; Panics those of other brokers that met a bug, which no connection contained.
+	// Malformed counts requests that caused their connection to be closed, Unanswered those whose client disconnected
+	// before the response, and Panics the panics in inter-broker requests, which the listener does not see.
 	Malformed, Unanswered, Panics atomic.Uint64
 
 	Followers Followers
 }
 
-// Followers counts what other brokers copy from this one. Their fetches are among those of all, too.
+// Followers counts follower fetches. They are also included in the counters of Fetch.
 type Followers struct {
-	Time timing.Histogram // of each fetch, observed after its End
+	Time timing.Histogram // of each fetch; observed after End
 	Sent atomic.Uint64    // bytes of record batches
 }
 
@@ -33,10 +33,10 @@ const (
 	maxKey      = 128 // Kafka's are below 100
 	maxVersions = 32
 	minCode     = -1
-	maxCode     = 160 // Kafka's are below 140; what lies outside is counted as -1
+	maxCode     = 160 // Kafka's are below 140; others count as -1
 )
 
-// request counts one key.
+// request holds the counters of one API key.
 type request struct {
 	versions [maxVersions]atomic.Uint64
 	codes    [maxCode - minCode + 1]atomic.Uint64
@@ -44,7 +44,7 @@ type request struct {
 	time     timing.Histogram
 }
 
-// of gives the counters of a key that was asked for; nil when it was not.
+// of returns the counters of a key, or nil if it has had no request.
 func (r *Requests) of(k wire.Key) *request {
 	if k < 0 || k >= maxKey {
 		return nil
@@ -52,7 +52,7 @@ func (r *Requests) of(k wire.Key) *request {
 	return r.keys[k].Load()
 }
 
-// all lists the keys that were asked for.
+// all iterates over the keys that have had a request.
 func (r *Requests) all(yield func(wire.Key, *request) bool) {
 	for k := range wire.Key(maxKey) {
 		if c := r.of(k); c != nil && !yield(k, c) {
@@ -61,7 +61,8 @@ func (r *Requests) all(yield func(wire.Key, *request) bool) {
 	}
 }
 
-// Begin counts a request that was taken in: of a key that is served, so that nobody can fill memory with made-up ones. End must follow.
+// Begin counts a received request. The key must be a supported one, so that clients cannot allocate counters for
+// invented keys. The caller must call End.
 func (r *Requests) Begin(k wire.Key, version int16) {
 	c := r.of(k)
 	if c == nil && k >= 0 && k < maxKey {
@@ -74,7 +75,7 @@ func (r *Requests) Begin(k wire.Key, version int16) {
 	}
 }
 
-// End counts that it is over: answered, or for good without an answer.
+// End records that a request has completed, with or without a response.
 func (r *Requests) End(k wire.Key, took time.Duration) {
 	if c := r.of(k); c != nil {
 		c.inFlight.Add(-1)
@@ -82,8 +83,8 @@ func (r *Requests) End(k wire.Key, took time.Duration) {
 	}
 }
 
-// Response counts the error codes in a response: every field of the type wire.ErrorCode, one for each topic, partition or group that it
-// stands for, as Kafka does. m must be a pointer to a struct.
+// Response counts the error codes in a response: every field of type wire.ErrorCode, so one per topic, partition or
+// group, as Kafka does. m must be a pointer to a struct.
 func (r *Requests) Response(k wire.Key, m wire.Message) {
 	c := r.of(k)
 	if c == nil {
@@ -104,7 +105,7 @@ func (c *request) code(code wire.ErrorCode) {
 	c.codes[code-minCode].Add(1)
 }
 
-// plan says which fields of a struct are error codes, and which hold structs that have some.
+// plan lists the fields of a struct that are error codes or contain some.
 type plan struct {
 	codes []int
 	sub   []subPlan
@@ -154,15 +155,15 @@ func (p *plan) walk(v reflect.Value, c *request) {
 	}
 }
 
-// Counts are those of one key.
+// Counts are the totals of one API key.
 type Counts struct {
-	Total    uint64 // taken in
+	Total    uint64 // received
 	InFlight int64
 	Ended    uint64
 	Errors   uint64 // error codes sent
 }
 
-// Of gives the counts of a key.
+// Of returns the totals of a key.
 func (r *Requests) Of(k wire.Key) (n Counts) {
 	c := r.of(k)
 	if c == nil {

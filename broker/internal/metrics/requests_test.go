@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-func TestErrorCodesAreFoundWhereverTheyAre(t *testing.T) {
+func TestNestedErrorCodesAreCounted(t *testing.T) {
 	r := &Requests{}
 	const n, u, big = wire.CodeNone, wire.CodeUnknownTopicOrPartition, wire.ErrorCode(30000)
 	for _, c := range []struct {
@@ -35,11 +35,11 @@ func TestErrorCodesAreFoundWhereverTheyAre(t *testing.T) {
 	}
 }
 
-// TestEveryResponseHasItsCodesFound: no served response says how it went in a way that the counters do not see.
+// Every supported response has an error code that the counters can find.
 func TestEveryResponseHasItsCodesFound(t *testing.T) {
 	r := &Requests{}
 	for k := range wire.Key(maxKey) {
-		if !spoken(k) {
+		if !supported(k) {
 			continue
 		}
 		m := wire.NewResponse(k)
@@ -55,7 +55,7 @@ func TestEveryResponseHasItsCodesFound(t *testing.T) {
 	}
 }
 
-func spoken(k wire.Key) bool {
+func supported(k wire.Key) bool {
 	for v := range int16(maxVersions) {
 		if wire.Supported(k, v) == nil {
 			return true

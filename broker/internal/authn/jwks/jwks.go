@@ -1,9 +1,9 @@
-// Package jwks keeps the public keys of an identity provider (RFC 7517), by which package login checks tokens. They come from a file or an
-// https address that the settings name; nothing that a client sends can name another.
+// Package jwks caches an identity provider's public keys (RFC 7517), with which package authn verifies tokens. The keys
+// come from the configured file or https URL; a client cannot name another source.
 //
-//	J1  Keys that were good stay until others are: a provider that is down, or answers nonsense, locks nobody out.
-//	J2  A key that is not known has the keys fetched anew, but at most once in ten seconds, whoever asks.
-//	J3  What is fetched has at most 1 MiB, comes within five seconds, and from the address itself: no redirect is followed.
+//	J1  Keys are replaced only by valid keys, so a provider outage or a bad response locks no client out.
+//	J2  An unknown key ID triggers a refresh, at most once in ten seconds across all clients.
+//	J3  A fetch is limited to 1 MiB and five seconds, and follows no redirect.
 package jwks
 
 import (
@@ -24,37 +24,37 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-// Options configure a Keeper.
+// Options configure a Cache.
 type Options struct {
 	URL       string        // https://… or file:///…; required
-	Refresh   time.Duration // between two fetches that nobody asks for; default an hour. Files are read every ten seconds
+	Refresh   time.Duration // interval of background refreshes; default an hour; always ten seconds for files
 	Transport http.RoundTripper
 	Logger    *slog.Logger // required
 }
 
 const (
-	pause   = 10 * time.Second // J2
-	limit   = 5 * time.Second  // J3
-	maxBody = 1 << 20
+	minRefreshInterval = 10 * time.Second // J2
+	fetchTimeout       = 5 * time.Second  // J3
+	maxBody            = 1 << 20
 )
 
-// Keeper has the keys. Any goroutine may use it.
-type Keeper struct {
-	o       Options
-	at      *url.URL
-	http    http.Client
-	keys    atomic.Pointer[[]jose.JSONWebKey]
-	turn    chan struct{} // who has put the token in may fetch
-	asked   time.Time     // when it was fetched last; owned by who has the turn
-	ill     bool          // the last fetch failed, and it was said so; likewise
-	skipped []Skipped     // by the last fetch; likewise
+// Cache holds the keys. It is safe for concurrent use.
+type Cache struct {
+	o         Options
+	url       *url.URL
+	http      http.Client
+	keys      atomic.Pointer[[]jose.JSONWebKey]
+	fetching  chan struct{} // held during a fetch; guards the next three fields
+	lastFetch time.Time
+	failing   bool      // the last fetch failed, and the failure was logged
+	skipped   []Skipped // by the last fetch
 
-	ctx  context.Context // of all fetches: others may wait for one than who began it
+	ctx  context.Context // of all fetches, which other callers may be waiting for
 	stop context.CancelFunc
 	done sync.WaitGroup
 }
 
-// Check says whether keys could be had from an address.
+// Check validates a JWKS URL.
 func Check(address string) error {
 	u, err := url.Parse(address)
 	switch {
@@ -65,8 +65,9 @@ func Check(address string) error {
 	return errors.New("it must be https://host/path or file:///path")
 }
 
-// Open fetches the keys, and goes on doing so until Close. A provider that does not answer is no error: the log says so, and it is asked again.
-func Open(ctx context.Context, o Options) (*Keeper, error) {
+// Open fetches the keys and refreshes them until Close. An unreachable provider is not an error: Open logs it and
+// retries later.
+func Open(ctx context.Context, o Options) (*Cache, error) {
 	if err := Check(o.URL); err != nil {
 		return nil, err
 	}
@@ -74,47 +75,47 @@ func Open(ctx context.Context, o Options) (*Keeper, error) {
 		o.Refresh = time.Hour
 	}
 	at, _ := url.Parse(o.URL) // checked above
-	k := &Keeper{o: o, at: at, turn: make(chan struct{}, 1)}
-	k.http = http.Client{Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	k.keys.Store(&[]jose.JSONWebKey{})
-	k.ctx, k.stop = context.WithCancel(context.Background())
-	k.renew(ctx, 0)
+	c := &Cache{o: o, url: at, fetching: make(chan struct{}, 1)}
+	c.http = http.Client{Transport: o.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	c.keys.Store(&[]jose.JSONWebKey{})
+	c.ctx, c.stop = context.WithCancel(context.Background())
+	c.refresh(ctx, 0)
 	if at.Scheme == "file" {
-		o.Refresh = pause
+		o.Refresh = minRefreshInterval
 	}
-	k.done.Go(func() {
+	c.done.Go(func() {
 		tick := time.NewTicker(o.Refresh)
 		defer tick.Stop()
 		for {
 			select {
 			case <-tick.C:
-				k.renew(k.ctx, 0)
-			case <-k.ctx.Done():
+				c.refresh(c.ctx, 0)
+			case <-c.ctx.Done():
 				return
 			}
 		}
 	})
-	return k, nil
+	return c, nil
 }
 
-// Close ends the fetching.
-func (k *Keeper) Close() {
-	k.stop()
-	k.done.Wait()
-	k.http.CloseIdleConnections()
+// Close stops refreshing.
+func (c *Cache) Close() {
+	c.stop()
+	c.done.Wait()
+	c.http.CloseIdleConnections()
 }
 
-// Key gives the keys of an id, or all where it is empty. An id that is not known may be new, so the provider is asked.
-func (k *Keeper) Key(ctx context.Context, id string) []jose.JSONWebKey {
-	if found := k.find(id); len(found) > 0 {
+// Key returns the keys with an ID, or all keys if it is empty. An unknown ID may be new, so it triggers a refresh.
+func (c *Cache) Key(ctx context.Context, id string) []jose.JSONWebKey {
+	if found := c.find(id); len(found) > 0 {
 		return found
 	}
-	k.renew(ctx, pause)
-	return k.find(id)
+	c.refresh(ctx, minRefreshInterval)
+	return c.find(id)
 }
 
-func (k *Keeper) find(id string) (out []jose.JSONWebKey) {
-	for _, key := range *k.keys.Load() {
+func (c *Cache) find(id string) (out []jose.JSONWebKey) {
+	for _, key := range *c.keys.Load() {
 		if id == "" || key.KeyID == id {
 			out = append(out, key)
 		}
@@ -122,50 +123,50 @@ func (k *Keeper) find(id string) (out []jose.JSONWebKey) {
 	return out
 }
 
-// renew fetches the keys, unless that was done less than a time ago.
-func (k *Keeper) renew(ctx context.Context, ago time.Duration) {
+// refresh fetches the keys, unless the last fetch is more recent than minAge.
+func (c *Cache) refresh(ctx context.Context, minAge time.Duration) {
 	select {
-	case k.turn <- struct{}{}:
-		defer func() { <-k.turn }()
+	case c.fetching <- struct{}{}:
+		defer func() { <-c.fetching }()
 	case <-ctx.Done():
 		return
 	}
-	if !k.asked.IsZero() && time.Since(k.asked) < ago {
+	if !c.lastFetch.IsZero() && time.Since(c.lastFetch) < minAge {
 		return
 	}
-	ctx, cancel := context.WithTimeout(k.ctx, limit)
+	ctx, cancel := context.WithTimeout(c.ctx, fetchTimeout)
 	defer cancel()
-	keys, skipped, err := k.fetch(ctx)
-	k.asked = time.Now()
+	keys, skipped, err := c.fetch(ctx)
+	c.lastFetch = time.Now()
 	if err == nil || len(skipped) > 0 {
-		k.logSkipped(skipped)
+		c.logSkipped(skipped)
 	}
 	switch {
 	case err == nil:
-		k.keys.Store(&keys)
-		if k.ill {
-			k.o.Logger.Info("the keys for tokens can be had again", "url", k.o.URL, "keys", len(keys))
+		c.keys.Store(&keys)
+		if c.failing {
+			c.o.Logger.Info("JWKS refresh succeeded again", "url", c.o.URL, "keys", len(keys))
 		}
-	case !k.ill:
-		k.o.Logger.Warn("the keys for tokens cannot be had: who logs in by a key that is not known is refused", "url", k.o.URL, "keys", len(*k.keys.Load()), "err", err)
+	case !c.failing:
+		c.o.Logger.Warn("JWKS refresh failed; tokens signed with unknown keys are rejected", "url", c.o.URL, "keys", len(*c.keys.Load()), "err", err)
 	}
-	k.ill = err != nil
+	c.failing = err != nil
 }
 
 // logSkipped logs each key that the previous fetch did not skip for the same reason.
-func (k *Keeper) logSkipped(skipped []Skipped) {
+func (c *Cache) logSkipped(skipped []Skipped) {
 	const maxLogged = 100 // a response of 1 MiB can hold far more
 	skipped = skipped[:min(len(skipped), maxLogged)]
 	for _, s := range skipped {
-		if !slices.Contains(k.skipped, s) {
-			k.o.Logger.Warn("JWKS key skipped; tokens signed with it are rejected", "url", k.o.URL, "kid", s.ID, "why", s.Why)
+		if !slices.Contains(c.skipped, s) {
+			c.o.Logger.Warn("JWKS key skipped; tokens signed with it are rejected", "url", c.o.URL, "kid", s.ID, "why", s.Why)
 		}
 	}
-	k.skipped = slices.Clone(skipped)
+	c.skipped = slices.Clone(skipped)
 }
 
-func (k *Keeper) fetch(ctx context.Context) ([]jose.JSONWebKey, []Skipped, error) {
-	body, err := k.open(ctx)
+func (c *Cache) fetch(ctx context.Context) ([]jose.JSONWebKey, []Skipped, error) {
+	body, err := c.open(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -175,39 +176,39 @@ func (k *Keeper) fetch(ctx context.Context) ([]jose.JSONWebKey, []Skipped, error
 	case err != nil:
 		return nil, nil, err
 	case len(b) > maxBody:
-		return nil, nil, fmt.Errorf("more than %d bytes", maxBody)
+		return nil, nil, fmt.Errorf("key set exceeds %d bytes", maxBody)
 	}
 	return Parse(b)
 }
 
-func (k *Keeper) open(ctx context.Context) (io.ReadCloser, error) {
-	if k.at.Scheme == "file" {
-		return os.Open(k.at.Path)
+func (c *Cache) open(ctx context.Context) (io.ReadCloser, error) {
+	if c.url.Scheme == "file" {
+		return os.Open(c.url.Path)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, k.o.URL, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.o.URL, nil)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := k.http.Do(req)
+	resp, err := c.http.Do(req)
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
 		return nil, fmt.Errorf("%w; if the provider uses a private CA, set sasl.oauthbearer.jwks.ca.file", err)
 	} else if err != nil {
 		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		_ = resp.Body.Close() // it says nothing that counts
-		return nil, fmt.Errorf("the answer is %s", resp.Status)
+		_ = resp.Body.Close() // the body is irrelevant
+		return nil, fmt.Errorf("unexpected HTTP status %s", resp.Status)
 	}
 	return resp.Body, nil
 }
 
-// CheckFile returns the warnings that a Keeper would log for a file:// address. It does not contact other addresses.
+// CheckFile returns the warnings that a Cache would log for a file:// address. It does not contact other addresses.
 func CheckFile(address string) (warnings []string) {
 	at, err := url.Parse(address)
 	if err != nil || at.Scheme != "file" {
 		return nil
 	}
-	_, skipped, err := (&Keeper{at: at}).fetch(context.Background())
+	_, skipped, err := (&Cache{url: at}).fetch(context.Background())
 	for _, s := range skipped {
 		warnings = append(warnings, fmt.Sprintf("%s: key %q is skipped: %s", address, s.ID, s.Why))
 	}

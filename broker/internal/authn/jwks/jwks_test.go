@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// setOf is a provider's answer with keys of these ids; "secret" is one that is shared.
+// setOf returns a key set with these IDs; "secret" is a symmetric key.
 func setOf(t *testing.T, ids ...string) []byte {
 	t.Helper()
 	var set jose.JSONWebKeySet
@@ -43,7 +43,7 @@ func setOf(t *testing.T, ids ...string) []byte {
 	return b
 }
 
-func open(t *testing.T, o Options) (*Keeper, *strings.Builder) {
+func open(t *testing.T, o Options) (*Cache, *strings.Builder) {
 	t.Helper()
 	var log strings.Builder
 	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
@@ -55,15 +55,15 @@ func open(t *testing.T, o Options) (*Keeper, *strings.Builder) {
 	return k, &log
 }
 
-// TestUnknownKeysAreFetched (J1, J2): a new key is found at once, many unknown ones cost one fetch, and a provider that fails takes nothing away.
+// A new key is found on demand, many lookups share one fetch, and a failing provider removes no keys (J1, J2).
 func TestUnknownKeysAreFetched(t *testing.T) {
-	var answer atomic.Pointer[[]byte]
-	var asked atomic.Int32
-	set := func(b []byte) { answer.Store(&b) }
+	var response atomic.Pointer[[]byte]
+	var fetches atomic.Int32
+	set := func(b []byte) { response.Store(&b) }
 	set(setOf(t, "a", "secret"))
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		asked.Add(1)
-		if b := *answer.Load(); b != nil {
+		fetches.Add(1)
+		if b := *response.Load(); b != nil {
 			_, _ = w.Write(b)
 			return
 		}
@@ -71,20 +71,20 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 	}))
 	defer s.Close()
 	k, log := open(t, Options{URL: s.URL, Transport: s.Client().Transport})
-	if n := len(k.Key(t.Context(), "")); n != 1 || len(k.Key(t.Context(), "a")) != 1 || asked.Load() != 1 {
-		t.Fatalf("%d keys, asked %d times; a secret is no key", n, asked.Load())
+	if n := len(k.Key(t.Context(), "")); n != 1 || len(k.Key(t.Context(), "a")) != 1 || fetches.Load() != 1 {
+		t.Fatalf("%d keys after %d fetches; a symmetric key must be skipped", n, fetches.Load())
 	}
 	set(setOf(t, "a", "b"))
 	var wg sync.WaitGroup
 	for range 50 {
 		wg.Go(func() {
 			if len(k.Key(t.Context(), "b")) > 0 {
-				t.Error("the provider was asked again at once")
+				t.Error("refetched within the minimum interval")
 			}
 		})
 	}
 	wg.Wait()
-	later := func() { k.asked = k.asked.Add(-2 * pause) }
+	later := func() { k.lastFetch = k.lastFetch.Add(-2 * minRefreshInterval) }
 	later()
 	for range 50 {
 		wg.Go(func() {
@@ -94,22 +94,22 @@ func TestUnknownKeysAreFetched(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if asked.Load() != 2 {
-		t.Errorf("asked %d times, want 2", asked.Load())
+	if fetches.Load() != 2 {
+		t.Errorf("%d fetches, want 2", fetches.Load())
 	}
 	for _, bad := range [][]byte{nil, []byte("{"), []byte(`{"keys":[]}`), []byte(strings.Repeat(" ", maxBody+1)), setOf(t, "secret")} {
 		set(bad)
 		later()
 		if len(k.Key(t.Context(), "c")) != 0 || len(k.Key(t.Context(), "b")) != 1 {
-			t.Errorf("J1: %.40q took the old keys away", bad)
+			t.Errorf("J1: %.40q removed the old keys", bad)
 		}
 	}
-	if strings.Count(log.String(), "cannot be had") != 1 || !strings.Contains(log.String(), "502") {
+	if strings.Count(log.String(), "JWKS refresh failed") != 1 || !strings.Contains(log.String(), "502") {
 		t.Errorf("log:\n%s", log)
 	}
 }
 
-// TestNoRedirects (J3): the address that the settings name is asked, and no other.
+// Only the configured URL is fetched (J3).
 func TestNoRedirects(t *testing.T) {
 	elsewhere := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a redirect is followed") }))
 	defer elsewhere.Close()
@@ -130,13 +130,13 @@ func TestFile(t *testing.T) {
 	if err := os.WriteFile(name, setOf(t, "a"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k.asked = k.asked.Add(-2 * pause)
-	if len(k.Key(t.Context(), "a")) != 1 || !strings.Contains(log.String(), "can be had again") {
+	k.lastFetch = k.lastFetch.Add(-2 * minRefreshInterval)
+	if len(k.Key(t.Context(), "a")) != 1 || !strings.Contains(log.String(), "JWKS refresh succeeded again") {
 		t.Errorf("log:\n%s", log)
 	}
 	for _, address := range []string{"", "keys.json", "http://h/keys", "https:///keys", "file:keys.json", "file://host/keys", "ftp://h/k"} {
 		if Check(address) == nil {
-			t.Errorf("%q is taken", address)
+			t.Errorf("%q is accepted", address)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func TestMalformedOptionalMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	k, log := open(t, Options{URL: "file://" + name})
-	k.renew(t.Context(), 0)
+	k.refresh(t.Context(), 0)
 	for kid, usable := range map[string]int{"thumbprint": 1, "padded": 1, "curve": 0, "shared": 0} {
 		if keys, lines := len(k.find(kid)), strings.Count(log.String(), "kid="+kid); keys != usable || lines != 1-usable {
 			t.Errorf("%s: %d keys, %d log lines:\n%s", kid, keys, lines, log)
@@ -164,7 +164,7 @@ func TestMalformedOptionalMembers(t *testing.T) {
 	}
 }
 
-// FuzzParse: whatever a provider answers, there are keys that can check a signature, or an error.
+// Any input yields usable public keys or an error.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(`{"keys":[{"kty":"EC","crv":"P-256","x":"MKBCTNIcKUSDii11ySs3526iDZ8AiTo7Tu6KPAqv7D4","y":"4Etl6SRW2YiLUrN5vfvVHuhp7x8PxltmWWlbbM4IFyM","kid":"1"}]}`))
 	f.Add([]byte(`{"keys":[{"kty":"oct","k":"AyM1SysPpbyDfgZld3umj1qzKObwVMkoqQ"},7,null]}`))

@@ -22,7 +22,7 @@ func Parse(b []byte) (keys []jose.JSONWebKey, skipped []Skipped, err error) {
 		Keys []json.RawMessage `json:"keys"`
 	}
 	if err := json.Unmarshal(b, &set); err != nil {
-		return nil, nil, errors.New("it is no set of keys (JWKS)") // the parser's words could quote a key
+		return nil, nil, errors.New("not a JSON Web Key Set (JWKS)") // the parser's error could quote a key
 	}
 	for _, raw := range set.Keys {
 		var members publicMembers
@@ -35,7 +35,7 @@ func Parse(b []byte) (keys []jose.JSONWebKey, skipped []Skipped, err error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, skipped, errors.New("there is no public key of RSA, ECDSA or EdDSA in it")
+		return nil, skipped, errors.New("the key set has no RSA, ECDSA or EdDSA public key")
 	}
 	return keys, skipped, nil
 }

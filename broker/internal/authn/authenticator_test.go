@@ -2,7 +2,6 @@ package authn
 
 import (
 	"context"
-	"crypto/hmac"
 	"crypto/pbkdf2"
 	"encoding/base64"
 	"errors"
@@ -39,7 +38,9 @@ func (u users) add(t testing.TB, user, password, salt string, ms ...meta.Mechani
 	}
 }
 
-func newDesk(u users) *Desk { return New(Options{Verifiers: u, Secret: []byte("secret")}) }
+func newAuthenticator(u users) *Authenticator {
+	return New(Options{Verifiers: u, Secret: []byte("secret")})
+}
 
 func unbase64(t *testing.T, s string) string {
 	t.Helper()
@@ -50,7 +51,7 @@ func unbase64(t *testing.T, s string) string {
 	return string(b)
 }
 
-// TestVectors holds the conversations of RFC 7677, section 3, and of draft-melnikov-scram-sha-512, byte for byte.
+// TestVectors replays the exchanges of RFC 7677, section 3, and of draft-melnikov-scram-sha-512, byte for byte.
 func TestVectors(t *testing.T) {
 	for _, x := range []struct {
 		m                          meta.Mechanism
@@ -64,7 +65,7 @@ func TestVectors(t *testing.T) {
 	} {
 		u := users{}
 		u.add(t, "user", "pencil", unbase64(t, x.salt), x.m)
-		d := newDesk(u)
+		d := newAuthenticator(u)
 		d.o.Nonce = func() string { return x.nonce }
 		c, err := d.Begin(x.m.String())
 		if err != nil {
@@ -82,8 +83,8 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// converse has a client of franz-go log in.
-func converse(ctx context.Context, d *Desk, m sasl.Mechanism) (done *Result, said []string, err error) {
+// authenticate runs an exchange with a franz-go client.
+func authenticate(ctx context.Context, d *Authenticator, m sasl.Mechanism) (done *Result, challenges []string, err error) {
 	c, err := d.Begin(m.Name())
 	if err != nil {
 		return nil, nil, err
@@ -95,14 +96,14 @@ func converse(ctx context.Context, d *Desk, m sasl.Mechanism) (done *Result, sai
 	for ended := false; !ended; {
 		var in []byte
 		if in, done, err = c.Step(ctx, out); err != nil && in == nil {
-			return nil, said, err
+			return nil, challenges, err
 		}
-		said = append(said, string(in))
+		challenges = append(challenges, string(in))
 		if ended, out, err = client.Challenge(in); err != nil {
-			return nil, said, fmt.Errorf("the client refuses: %w", err)
+			return nil, challenges, fmt.Errorf("the client rejects the challenge: %w", err)
 		}
 	}
-	return done, said, nil
+	return done, challenges, nil
 }
 
 func mechanisms(zid, user, password string) []sasl.Mechanism {
@@ -110,27 +111,27 @@ func mechanisms(zid, user, password string) []sasl.Mechanism {
 	return []sasl.Mechanism{a.AsSha512Mechanism(), a.AsSha256Mechanism(), franzplain.Auth{Zid: zid, User: user, Pass: password}.AsMechanism()}
 }
 
-func TestWhoLogsIn(t *testing.T) {
+func TestPasswordAuthentication(t *testing.T) {
 	u := users{}
 	both := []meta.Mechanism{meta.ScramSHA256, meta.ScramSHA512}
 	u.add(t, "alice", "wonder", "salt1", both...)
 	u.add(t, "bob", "builder", "salt2", both...)
 	u.add(t, "a,b=c, ü", "pässword, =2C", "salt3", both...)
 	u.add(t, "half", "x", "salt4", meta.ScramSHA256)
-	d := newDesk(u)
+	d := newAuthenticator(u)
 	for _, x := range []struct{ zid, user, password, why string }{
 		{"", "alice", "wonder", ""},
 		{"alice", "alice", "wonder", ""},
 		{"", "a,b=c, ü", "pässword, =2C", ""},
 		{"", "alice", "builder", "wrong password"},
-		{"", "Alice", "wonder", "there is no such user"},
-		{"", "carol", "x", "there is no such user"},
-		{"bob", "alice", "wonder", `the client wants to act as "bob"`},
+		{"", "Alice", "wonder", "unknown user"},
+		{"", "carol", "x", "unknown user"},
+		{"bob", "alice", "wonder", `authorization identity "bob" differs from the authenticated user`},
 		{"bob", "alice", "builder", "wrong password"},
 	} {
 		for _, m := range mechanisms(x.zid, x.user, x.password) {
-			done, _, err := converse(t.Context(), d, m)
-			var refused *Refusal
+			done, _, err := authenticate(t.Context(), d, m)
+			var refused *Failure
 			switch {
 			case x.why == "" && (err != nil || done == nil || done.User != x.user):
 				t.Errorf("%s, %+v: %+v, %v", m.Name(), x, done, err)
@@ -139,9 +140,9 @@ func TestWhoLogsIn(t *testing.T) {
 			}
 		}
 	}
-	for i, want := range []string{"the user has a password for SCRAM-SHA-256 only: set it again for both", "", ""} {
+	for i, want := range []string{"the user has credentials for SCRAM-SHA-256 only: set the password again for both mechanisms", "", ""} {
 		m := mechanisms("", "half", "x")[i]
-		if _, _, err := converse(t.Context(), d, m); want == "" && err != nil || want != "" && (err == nil || err.Error() != want) {
+		if _, _, err := authenticate(t.Context(), d, m); want == "" && err != nil || want != "" && (err == nil || err.Error() != want) {
 			t.Errorf("%s: %v, want %q", m.Name(), err, want)
 		}
 	}
@@ -158,7 +159,7 @@ func TestWhoLogsIn(t *testing.T) {
 func TestBadMessages(t *testing.T) {
 	u := users{}
 	u.add(t, "alice", "wonder", "salt", meta.ScramSHA256)
-	d := newDesk(u)
+	d := newAuthenticator(u)
 	d.o.Nonce = func() string { return "S" }
 	for _, first := range []string{
 		"", "n", "n,", "n,,", "n,,n=alice", "n,,r=x,n=alice", "n,,n=,r=x", "n,,n=a=b,r=x", "n,,n=a=2,r=x", "n,,n=alice,r=", "n,,n=alice,r=a b", "n,,n=alice,r=\x7f",
@@ -169,7 +170,7 @@ func TestBadMessages(t *testing.T) {
 			t.Errorf("first %q: %q, %v, %v", first, out, done, err)
 		}
 	}
-	proof := func(signed string) string { // a right one, for whatever is signed
+	proof := func(signed string) string { // a valid proof of any message
 		v := u[meta.ScramKey{User: "alice", Mechanism: meta.ScramSHA256}]
 		salted, _ := pbkdf2.Key(v.Mechanism.Hash(), "wonder", []byte(v.Salt), int(v.Iterations), 32)
 		key := sum(v.Mechanism, salted, []byte("Client Key"))
@@ -186,11 +187,11 @@ func TestBadMessages(t *testing.T) {
 		{proof("c=biws,r=CS"), true},
 		{proof("c=biws,r=CS,ext=1"), true},
 		{proof("c=biws,r=CCS"), true},  // librdkafka before 2.6.1
-		{proof("c=biws,r=XCS"), false}, // anything else before it
+		{proof("c=biws,r=XCS"), false}, // any other prefix
 		{proof("c=biws,r=S"), false},
-		{proof("c=biws,r=C"), false},   // not the server's part
-		{proof("c=biws,r=CSS"), false}, // more than it
-		{proof("c=eSws,r=CS"), false},  // y,, was not said
+		{proof("c=biws,r=C"), false},   // without the server's part
+		{proof("c=biws,r=CSS"), false}, // with a suffix
+		{proof("c=eSws,r=CS"), false},  // the first message had n,, and not y,,
 		{proof("c=,r=CS"), false},
 		{proof("r=CS,c=biws"), false},
 		{proof("c=!,r=CS"), false},
@@ -212,19 +213,19 @@ func TestBadMessages(t *testing.T) {
 	}
 }
 
-// TestHashedOnce (P4): clients of one user that come with the right password cost one hashing, and need no turn afterwards; a new password counts at once.
+// A correct password is hashed once and then needs no hashing slot. A new password applies immediately (P4).
 func TestHashedOnce(t *testing.T) {
 	u := users{}
 	u.add(t, "alice", "wonder", "salt", meta.ScramSHA512)
-	d := newDesk(u)
+	d := newAuthenticator(u)
 	logIn := func(ctx context.Context, password string) error {
-		_, _, err := converse(ctx, d, franzplain.Auth{User: "alice", Pass: password}.AsMechanism())
+		_, _, err := authenticate(ctx, d, franzplain.Auth{User: "alice", Pass: password}.AsMechanism())
 		return err
 	}
 	if err := logIn(t.Context(), "wonder"); err != nil {
 		t.Fatal(err)
 	}
-	d.passwords.turns <- struct{}{} // somebody is at it, and takes long
+	d.passwords.slots <- struct{}{} // occupy the only slot
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	var wg sync.WaitGroup
@@ -237,23 +238,23 @@ func TestHashedOnce(t *testing.T) {
 	}
 	wg.Wait()
 	if err := logIn(ended, "wrong"); !errors.Is(err, context.Canceled) {
-		t.Errorf("a wrong password did not wait for its turn: %v", err)
+		t.Errorf("a wrong password did not wait for a hashing slot: %v", err)
 	}
-	<-d.passwords.turns
+	<-d.passwords.slots
 	u.add(t, "alice", "other", "salt", meta.ScramSHA512)
 	if err := logIn(t.Context(), "wonder"); err == nil {
-		t.Error("the old password is still taken")
+		t.Error("the old password is still accepted")
 	}
 	if err := logIn(t.Context(), "other"); err != nil {
 		t.Error(err)
 	}
 }
 
-// FuzzSteps: no message makes a login panic or lets somebody in who does not know the password.
+// No message causes a panic or authenticates without the password.
 func FuzzSteps(f *testing.F) {
 	u := users{}
 	u.add(f, "alice", "wonder", "salt", meta.ScramSHA256, meta.ScramSHA512)
-	d := newDesk(u)
+	d := newAuthenticator(u)
 	d.o.Nonce = func() string { return "S" }
 	f.Add(uint8(0), []byte("n,,n=alice,r=C"), []byte("c=biws,r=CS,p=AAAA"))
 	f.Add(uint8(1), []byte("y,a=al=2Cice,n=alice,r=C,x=y"), []byte("c=biws,r=CS,e=f,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="))
@@ -266,7 +267,7 @@ func FuzzSteps(f *testing.F) {
 		out, done, err := c.Step(t.Context(), first)
 		if err == nil && done == nil {
 			if len(out) > len(first)+200 {
-				t.Errorf("%d bytes are answered with %d", len(first), len(out))
+				t.Errorf("a message of %d bytes got a response of %d", len(first), len(out))
 			}
 			_, done, err = c.Step(t.Context(), second)
 		}
@@ -274,19 +275,18 @@ func FuzzSteps(f *testing.F) {
 			t.Fatalf("%v, %v", done, err)
 		}
 		if done != nil && !strings.HasSuffix(string(first), "alice\x00wonder") {
-			t.Errorf("%q and %q let %q in", first, second, done.User)
+			t.Errorf("%q and %q authenticated %q", first, second, done.User)
 		}
 	})
 }
 
-// BenchmarkScramStep is what the broker pays for a login but for the network.
+// BenchmarkScram measures the broker's first SCRAM step, without the network.
 func BenchmarkScram(b *testing.B) {
 	u := users{}
 	u.add(b, "alice", "wonder", "salt", meta.ScramSHA512)
-	d := newDesk(u)
+	d := newAuthenticator(u)
 	for b.Loop() {
 		c, _ := d.Begin("SCRAM-SHA-512")
 		_, _, _ = c.Step(b.Context(), []byte("n,,n=alice,r=C"))
 	}
-	_ = hmac.Equal
 }

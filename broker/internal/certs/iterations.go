@@ -2,21 +2,21 @@ package certs
 
 import "encoding/asn1"
 
-// tooManyRounds says that a PKCS#12 file asks for more work than any real one before it can be checked: its password is tried by what stands at its
-// end (the MAC), by as many rounds as that says. All other rounds come behind that check.
-func tooManyRounds(der []byte) bool {
+// tooManyIterations reports whether a PKCS#12 file's MAC demands an unreasonable amount of work. The MAC is checked
+// first, and all other key derivations come after that check.
+func tooManyIterations(der []byte) bool {
 	var pfx struct {
 		Version int
 		Safe    asn1.RawValue
 		Mac     asn1.RawValue `asn1:"optional"`
 	}
 	if _, err := asn1.Unmarshal(der, &pfx); err != nil {
-		return false // which the decoder says better
+		return false // the decoder gives a better error
 	}
 	return hasLarge(pfx.Mac.Bytes, 0)
 }
 
-// hasLarge looks for a whole number above mostRounds, in what lies within others, too.
+// hasLarge searches DER data recursively for an integer above maxIterations.
 func hasLarge(der []byte, depth int) bool {
 	for len(der) > 0 && depth < 10 {
 		var v asn1.RawValue
@@ -27,7 +27,7 @@ func hasLarge(der []byte, depth int) bool {
 		der = rest
 		var n int64
 		if v.Tag == asn1.TagInteger && v.Class == asn1.ClassUniversal {
-			if _, err := asn1.Unmarshal(v.FullBytes, &n); err != nil || n > mostRounds {
+			if _, err := asn1.Unmarshal(v.FullBytes, &n); err != nil || n > maxIterations {
 				return true
 			}
 		}

@@ -10,8 +10,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// ParseUsers parses lines of NAME:PASSWORD, and makes what is kept of each password, for both of SCRAM's mechanisms. A password may have colons and
-// blanks. Empty lines and those that begin with # count for nothing. Errors name a line by its number, for it may hold a password.
+// ParseUsers parses NAME:PASSWORD lines and derives credentials for both SCRAM mechanisms. A password may contain
+// colons and spaces. Blank lines and lines starting with # are ignored. Errors give the line number, never the line,
+// which may hold a password.
 func ParseUsers(text string) (all []meta.ScramUpsert, names []string, err error) {
 	seen := map[string]bool{}
 	for i, line := range strings.Split(text, "\n") {
@@ -22,9 +23,9 @@ func ParseUsers(text string) (all []meta.ScramUpsert, names []string, err error)
 		name, password, ok := strings.Cut(line, ":")
 		switch name = strings.TrimSpace(name); {
 		case !ok || name == "" || password == "" || strings.ContainsRune(line, 0):
-			return nil, nil, fmt.Errorf("line %d must be NAME:PASSWORD, neither of them empty", n)
+			return nil, nil, fmt.Errorf("line %d must be NAME:PASSWORD, with both non-empty", n)
 		case seen[name]:
-			return nil, nil, fmt.Errorf("line %d names %q again", n, name)
+			return nil, nil, fmt.Errorf("line %d: duplicate user %q", n, name)
 		}
 		for _, m := range []meta.Mechanism{meta.ScramSHA256, meta.ScramSHA512} {
 			u, err := upsert(name, password, m)
@@ -36,7 +37,7 @@ func ParseUsers(text string) (all []meta.ScramUpsert, names []string, err error)
 		seen[name], names = true, append(names, name)
 	}
 	if len(all) == 0 {
-		return nil, nil, errors.New("it names nobody: each line must be NAME:PASSWORD")
+		return nil, nil, errors.New("no users found: each line must be NAME:PASSWORD")
 	}
 	return all, names, nil
 }
@@ -47,7 +48,7 @@ func upsert(user, password string, m meta.Mechanism) (meta.ScramUpsert, error) {
 	u := meta.ScramUpsert{User: user, Mechanism: m, Iterations: meta.MinIterations, Salt: salt(random)}
 	var err error
 	if u.SaltedPassword, err = pbkdf2.Key(m.Hash(), password, u.Salt, int(u.Iterations), m.Hash()().Size()); err != nil {
-		return u, fmt.Errorf("hash a password: %w", err)
+		return u, fmt.Errorf("hash password: %w", err)
 	}
 	return u, nil
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// TestFirstUsers: what a file says is who can log in, by each mechanism; what is wrong with it is said without a password.
-func TestFirstUsers(t *testing.T) {
+// Parsed users can authenticate with every mechanism, and parse errors contain no password.
+func TestParseUsers(t *testing.T) {
 	all, names, err := ParseUsers("# first\nalice:wonder:land \n\n bob:builder")
 	if err != nil || strings.Join(names, ",") != "alice,bob" {
 		t.Fatal(names, err)
@@ -23,19 +23,19 @@ func TestFirstUsers(t *testing.T) {
 	}
 	for user, password := range map[string]string{"alice": "wonder:land ", "bob": "builder"} {
 		for _, m := range mechanisms("", user, password) {
-			if done, _, err := converse(t.Context(), newDesk(u), m); err != nil || done.User != user {
+			if done, _, err := authenticate(t.Context(), newAuthenticator(u), m); err != nil || done.User != user {
 				t.Errorf("%s by %s: %+v, %v", user, m.Name(), done, err)
 			}
 		}
 	}
 	for text, want := range map[string]string{
-		"":                       "it names nobody",
-		"\n#alice:secret\n":      "it names nobody",
+		"":                       "no users found",
+		"\n#alice:secret\n":      "no users found",
 		"alice:x\nsecret\n":      "line 2 must be NAME:PASSWORD",
 		"alice:\n":               "line 1 must be NAME:PASSWORD",
 		":secret":                "line 1 must be NAME:PASSWORD",
 		"alice:secret\x00secret": "line 1 must be NAME:PASSWORD",
-		"alice:a\nalice:secret":  `line 2 names "alice" again`,
+		"alice:a\nalice:secret":  `line 2: duplicate user "alice"`,
 	} {
 		if _, _, err := ParseUsers(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%.20q: %v, want %q", text, err, want)

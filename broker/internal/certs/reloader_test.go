@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// issued makes a folder of Init's, and the files of its server.
+// issued runs Init in a new directory and returns the server's files.
 func issued(t *testing.T) (string, Files) {
 	t.Helper()
 	dir := t.TempDir()
@@ -25,33 +25,34 @@ func move(t *testing.T, from, to string) {
 	}
 }
 
-// TestReload: a new pair counts from the next connection on, one half of it does not, and a faulty one is told once and leaves the old one in use.
+// A new key pair applies to the next connection, and half of one does not. An invalid one is reported once and leaves
+// the old one in use.
 func TestReload(t *testing.T) {
 	dir, files := issued(t)
 	next, _ := issued(t)
-	k, err := NewKeeper(files, Settings{}, time.Now)
+	k, err := NewReloader(files, Settings{}, time.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	first := k.Config()
-	look := func(what string, insist, renewed bool, fault string) {
+	reload := func(what string, force, renewed bool, fault string) {
 		t.Helper()
-		got, err := k.Look(insist)
+		got, err := k.Reload(force)
 		if got != renewed || (err == nil) != (fault == "") || err != nil && !strings.Contains(err.Error(), fault) {
 			t.Errorf("%s: renewed %v, %v; want %v, %q", what, got, err, renewed, fault)
 		}
-		if k.Failed() != (fault != "") && !insist && fault != "" {
+		if k.Failed() != (fault != "") && !force && fault != "" {
 			t.Errorf("%s: failed is %v", what, k.Failed())
 		}
 	}
-	look("nothing has changed", false, false, "")
+	reload("nothing has changed", false, false, "")
 	move(t, filepath.Join(next, ServerFile), filepath.Join(dir, ServerFile))
-	look("the key is not there yet", false, false, "")
+	reload("the key is not there yet", false, false, "")
 	if k.Config() != first || k.Failed() {
-		t.Error("half a pair was taken, or is called a failure")
+		t.Error("half a key pair was loaded or reported as a failure")
 	}
 	move(t, filepath.Join(next, ServerKeyFile), filepath.Join(dir, ServerKeyFile))
-	look("both are there", false, true, "")
+	reload("both are there", false, true, "")
 	second := k.Config()
 	if second == first {
 		t.Error("the new pair is not in use")
@@ -59,27 +60,27 @@ func TestReload(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, ServerFile), []byte("oops"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	look("broken, seen once", false, false, "")
-	look("broken, seen twice", false, false, "neither PEM")
-	look("broken, and told", false, false, "")
+	reload("broken, seen once", false, false, "")
+	reload("broken, seen twice", false, false, "neither PEM")
+	reload("broken, already reported", false, false, "")
 	if k.Config() != second || !k.Failed() {
-		t.Error("a broken file took the old pair away, or is no failure")
+		t.Error("a broken file replaced the old pair or was not reported")
 	}
-	look("asked for", true, false, "neither PEM")
+	reload("forced", true, false, "neither PEM")
 	if err := os.Remove(filepath.Join(dir, ServerFile)); err != nil {
 		t.Fatal(err)
 	}
-	look("gone", true, false, "cannot be read")
+	reload("gone", true, false, "cannot be read")
 	third, _ := issued(t)
 	move(t, filepath.Join(third, ServerKeyFile), filepath.Join(dir, ServerKeyFile))
 	move(t, filepath.Join(third, ServerFile), filepath.Join(dir, ServerFile))
-	look("mended", false, true, "")
+	reload("fixed", false, true, "")
 	if k.Failed() {
 		t.Error("still a failure")
 	}
 }
 
-// TestIssued: what Init and Client make fits together, is for those hosts, is kept from others, and overwrites nothing.
+// The files of Init and Client match, cover the hosts, have private permissions, and are never overwritten.
 func TestIssued(t *testing.T) {
 	dir, files := issued(t)
 	files.Hosts = []string{"kafka.example", "localhost", "127.0.0.1", "::1"}
@@ -87,14 +88,14 @@ func TestIssued(t *testing.T) {
 	if err != nil || len(id.Warnings) > 0 || len(id.Chain) != 2 {
 		t.Fatalf("%+v, %v", id, err)
 	}
-	if _, err := Init(dir, nil, time.Now()); err == nil || !strings.Contains(err.Error(), "nothing is overwritten") {
+	if _, err := Init(dir, nil, time.Now()); err == nil || !strings.Contains(err.Error(), "is not overwritten") {
 		t.Errorf("a second time: %v", err)
 	}
 	made, err := Client(dir, "alice", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Client(dir, "alice", time.Now()); err == nil || !strings.Contains(err.Error(), "nothing is overwritten") {
+	if _, err := Client(dir, "alice", time.Now()); err == nil || !strings.Contains(err.Error(), "is not overwritten") {
 		t.Errorf("alice a second time: %v", err)
 	}
 	for _, name := range []string{"", "../bob", "a/b", strings.Repeat("x", 65)} {
@@ -115,11 +116,11 @@ func TestIssued(t *testing.T) {
 	}
 }
 
-// TestRenewed: a running server takes the new certificate, which is for the same hosts and the same key.
+// A running server picks up a renewed certificate with the same hosts and key.
 func TestRenewed(t *testing.T) {
 	dir, files := issued(t)
 	files.Hosts = []string{"kafka.example", "127.0.0.1"}
-	k, err := NewKeeper(files, Settings{}, time.Now)
+	k, err := NewReloader(files, Settings{}, time.Now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,10 +129,11 @@ func TestRenewed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Renew(dir, []string{"more.example", "10.0.0.5"}, time.Now()); err != nil { // the one for 800 days from now is not good yet
+	// the one dated 800 days ahead is not valid yet
+	if _, err := Renew(dir, []string{"more.example", "10.0.0.5"}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if renewed, err := k.Look(false); !renewed || err != nil {
+	if renewed, err := k.Reload(false); !renewed || err != nil {
 		t.Fatalf("renewed: %v, %v", renewed, err)
 	}
 	after := k.Identity()
@@ -143,8 +145,8 @@ func TestRenewed(t *testing.T) {
 	}
 }
 
-// TestAmongBrokers: what keeps a broker from the others is said by that broker, too, and not only by those that refuse it.
-func TestAmongBrokers(t *testing.T) {
+// A broker warns if its peers would reject its certificate.
+func TestPeerWarnings(t *testing.T) {
 	dir, files := issued(t)
 	other, _ := issued(t)
 	client, err := Client(dir, "alice", time.Now())
@@ -156,8 +158,8 @@ func TestAmongBrokers(t *testing.T) {
 		identity            []Source
 	}{
 		{"a broker's", dir, "", files.Identity},
-		{"a client's", dir, "must be for servers and for clients", []Source{{Path: filepath.Join(dir, client[0])}}},
-		{"another authority's", other, "signed by none of those", files.Identity},
+		{"a client's", dir, "serverAuth and clientAuth", []Source{{Path: filepath.Join(dir, client[0])}}},
+		{"another authority's", other, "not signed by a trusted CA", files.Identity},
 	} {
 		id, err := Load(Files{Identity: tc.identity, Trust: []Source{{Path: filepath.Join(tc.trust, CAFile)}}, Peers: true}, time.Now())
 		if err != nil {
@@ -169,8 +171,8 @@ func TestAmongBrokers(t *testing.T) {
 	}
 }
 
-// TestWorse: a broker that took a certificate that lacks its name would lose its clients and the other brokers at their next connections, one by one.
-func TestWorse(t *testing.T) {
+// A broker that loaded a certificate without its host name would lose its clients and peers as they reconnect.
+func TestReloadWithholdsRejectedCertificate(t *testing.T) {
 	dir, files := issued(t)
 	next := t.TempDir()
 	if _, err := Init(next, []string{"other.example"}, time.Now().Add(100*24*time.Hour)); err != nil {
@@ -178,21 +180,21 @@ func TestWorse(t *testing.T) {
 	}
 	files.Hosts = []string{"kafka.example"}
 	now := time.Now().Add(101 * 24 * time.Hour)
-	k, err := NewKeeper(files, Settings{}, func() time.Time { return now })
+	k, err := NewReloader(files, Settings{}, func() time.Time { return now })
 	if err != nil {
 		t.Fatal(err)
 	}
 	first := k.Config()
 	move(t, filepath.Join(next, ServerFile), filepath.Join(dir, ServerFile))
 	move(t, filepath.Join(next, ServerKeyFile), filepath.Join(dir, ServerKeyFile))
-	if renewed, err := k.Look(true); renewed || err == nil || !strings.Contains(err.Error(), "told to connect to kafka.example") {
+	if renewed, err := k.Reload(true); renewed || err == nil || !strings.Contains(err.Error(), "advertised host kafka.example") {
 		t.Errorf("renewed %t, %v", renewed, err)
 	}
-	if renewed, err := k.Look(false); renewed || err != nil || k.Config() != first || !k.Failed() {
+	if renewed, err := k.Reload(false); renewed || err != nil || k.Config() != first || !k.Failed() {
 		t.Errorf("nothing has changed since: renewed %t, %v; failed %t", renewed, err, k.Failed())
 	}
 	now = k.Identity().Certificate.Leaf.NotAfter.Add(time.Hour)
-	if renewed, err := k.Look(false); !renewed || err != nil || k.Failed() {
-		t.Errorf("the old one has ended: renewed %t, %v; failed %t", renewed, err, k.Failed())
+	if renewed, err := k.Reload(false); !renewed || err != nil || k.Failed() {
+		t.Errorf("after the old one expired: renewed %t, %v; failed %t", renewed, err, k.Failed())
 	}
 }

@@ -39,10 +39,10 @@ func (s *source) Ready() Readiness {
 }
 
 func handler(s *source, loopback bool, log io.Writer) http.Handler {
-	return Handler(Options{Source: s, Own: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Loopback: loopback, Logger: slog.New(slog.NewTextHandler(log, nil))})
+	return Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Loopback: loopback, Logger: slog.New(slog.NewTextHandler(log, nil))})
 }
 
-func ask(h http.Handler, method, path, host string) *httptest.ResponseRecorder {
+func request(h http.Handler, method, path, host string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, nil)
 	r.Host = host
 	w := httptest.NewRecorder()
@@ -50,7 +50,7 @@ func ask(h http.Handler, method, path, host string) *httptest.ResponseRecorder {
 	return w
 }
 
-func TestAnswers(t *testing.T) {
+func TestRoutes(t *testing.T) {
 	s := &source{ready: Readiness{Ready: true, State: "ready"}}
 	h := handler(s, false, io.Discard)
 	for _, c := range []struct {
@@ -60,7 +60,7 @@ func TestAnswers(t *testing.T) {
 		{"GET", "/healthz", 200}, {"HEAD", "/healthz", 200}, {"GET", "/readyz", 200}, {"GET", "/metrics", 200}, {"GET", "/metrics/kafka", 200}, {"GET", "/", 200},
 		{"POST", "/healthz", 405}, {"DELETE", "/readyz", 405}, {"GET", "/nothing", 404}, {"GET", "/debug/pprof/", 404}, {"GET", "/metrics/../etc", 307},
 	} {
-		w := ask(h, c.method, c.path, "x")
+		w := request(h, c.method, c.path, "x")
 		if w.Code != c.code {
 			t.Errorf("%s %s: %d, want %d", c.method, c.path, w.Code, c.code)
 		}
@@ -68,29 +68,29 @@ func TestAnswers(t *testing.T) {
 			t.Errorf("%s %s: headers %v", c.method, c.path, w.Header())
 		}
 		if w.Header().Get("Access-Control-Allow-Origin") != "" {
-			t.Errorf("%s %s: other origins are let in", c.method, c.path)
+			t.Errorf("%s %s: cross-origin access is allowed", c.method, c.path)
 		}
 	}
 	s.alive = errors.New("the disk is gone")
 	s.ready = Readiness{State: "recovering", Reasons: []Reason{{"recovering", "wait"}}, Progress: map[string]any{"logs": 3}}
-	if w := ask(h, "GET", "/healthz", "x"); w.Code != 503 || !strings.Contains(w.Body.String(), "the disk is gone") {
+	if w := request(h, "GET", "/healthz", "x"); w.Code != 503 || !strings.Contains(w.Body.String(), "the disk is gone") {
 		t.Errorf("healthz: %d %s", w.Code, w.Body)
 	}
-	w := ask(h, "GET", "/readyz", "x")
+	w := request(h, "GET", "/readyz", "x")
 	var got Readiness
 	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || w.Code != 503 || got.Reasons[0].Code != "recovering" || got.Progress["logs"] != 3.0 {
 		t.Errorf("readyz: %d %s, %v", w.Code, w.Body, err)
 	}
 }
 
-// TestRebinding: on loopback only loopback's names are answered (H3).
+// A loopback listener serves only loopback host names (H3).
 func TestRebinding(t *testing.T) {
 	h := handler(&source{}, true, io.Discard)
 	for host, code := range map[string]int{
 		"localhost": 200, "localhost:9644": 200, "127.0.0.1:9644": 200, "[::1]:9644": 200, "[::1]": 200, "127.1.2.3": 200,
 		"evil.example": 421, "evil.example:9644": 421, "10.0.0.1": 421, "localhost.evil.example": 421, "": 421, "[": 421, "[]": 421,
 	} {
-		if w := ask(h, "GET", "/healthz", host); w.Code != code {
+		if w := request(h, "GET", "/healthz", host); w.Code != code {
 			t.Errorf("Host %q: %d, want %d", host, w.Code, code)
 		}
 	}
@@ -98,7 +98,7 @@ func TestRebinding(t *testing.T) {
 
 func TestPanicIsContained(t *testing.T) {
 	var log strings.Builder
-	if w := ask(handler(&source{panic: true}, false, &log), "GET", "/readyz", "x"); w.Code != 500 || !strings.Contains(log.String(), "BUG") {
+	if w := request(handler(&source{panic: true}, false, &log), "GET", "/readyz", "x"); w.Code != 500 || !strings.Contains(log.String(), "BUG") {
 		t.Errorf("%d, %s", w.Code, log.String())
 	}
 }
@@ -109,7 +109,7 @@ func serve(t *testing.T) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := Serve(ln, Options{Source: &source{}, Own: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler)})
+	s := Serve(ln, Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 		defer cancel()
@@ -120,7 +120,7 @@ func serve(t *testing.T) *Server {
 	return s
 }
 
-// TestConnectionsAreBounded: whoever takes all connections is refused more, and those who let go make room (H2).
+// Connections over the limit are rejected, and closing connections frees their slots (H2).
 func TestConnectionsAreBounded(t *testing.T) {
 	s := serve(t)
 	healthy := func() bool {
@@ -147,26 +147,26 @@ func TestConnectionsAreBounded(t *testing.T) {
 	for _, c := range held {
 		_ = c.Close()
 	}
-	for !healthy() { // the server sees them go one after the other; if it never does, the tests' timeout says so
+	for !healthy() { // the server notices the closes asynchronously
 		runtime.Gosched()
 	}
 }
 
-// TestHeadersAreBounded: endless headers are cut off.
 func TestHeadersAreBounded(t *testing.T) {
 	c, err := net.Dial("tcp", serve(t).Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_, _ = io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: x\r\nX: "+strings.Repeat("a", 64<<10)) // it may be cut off on the way
+	// the server may close first
+	_, _ = io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: x\r\nX: "+strings.Repeat("a", 64<<10))
 	line, _ := bufio.NewReader(c).ReadString('\n')
 	if !strings.Contains(line, "431") {
-		t.Errorf("it says %q", line)
+		t.Errorf("status line %q, want 431", line)
 	}
 }
 
-// FuzzHandler: whatever is asked, nothing panics and nothing but the routes is found.
+// No request makes the handler panic.
 func FuzzHandler(f *testing.F) {
 	f.Add("GET", "/readyz", "localhost")
 	f.Add("PUT", "/metrics?x=1", "[::1]:1")
@@ -186,11 +186,12 @@ func FuzzHandler(f *testing.F) {
 	})
 }
 
-// TestToken: without it only probes are answered, and they tell no reasons; a new one counts at once, and none lets nobody in.
+// Without the token only probes respond, and they give no reasons. A new token applies immediately; an empty or missing
+// one matches nothing.
 func TestToken(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	s := &source{alive: errors.New("/secret/path"), ready: Readiness{State: "ready", Reasons: []Reason{{"disk_full", "/secret/path"}}}}
-	h := Handler(Options{Source: s, Own: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler), Token: Token{file}})
+	h := Handler(Options{Source: s, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler), Token: Token{file}})
 	show := func(path, authorization string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest("GET", path, nil)
 		if authorization != "" {
@@ -201,9 +202,9 @@ func TestToken(t *testing.T) {
 		return w
 	}
 	for _, c := range []struct {
-		token, path, shown string
-		code               int
-		secret             bool
+		token, path, presented string
+		code                   int
+		secret                 bool
 	}{
 		{"one\n", "/metrics", "Bearer one", 200, false},
 		{"one\n", "/metrics", "", 401, false},
@@ -221,9 +222,9 @@ func TestToken(t *testing.T) {
 		if err := os.WriteFile(file, []byte(c.token), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		w := show(c.path, c.shown)
+		w := show(c.path, c.presented)
 		if w.Code != c.code || strings.Contains(w.Body.String(), "/secret/path") != c.secret {
-			t.Errorf("the token is %q; %s with %q: %d %s; want %d", c.token, c.path, c.shown, w.Code, w.Body, c.code)
+			t.Errorf("the token is %q; %s with %q: %d %s; want %d", c.token, c.path, c.presented, w.Code, w.Body, c.code)
 		}
 	}
 	if err := os.Remove(file); err != nil {
@@ -234,34 +235,34 @@ func TestToken(t *testing.T) {
 	}
 }
 
-// TestKnownOrToken: where both count, one is enough.
-func TestKnownOrToken(t *testing.T) {
+// Either a client certificate or the token is enough.
+func TestCertificateOrToken(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("one"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	h := Handler(Options{Source: &source{}, Own: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler), Token: Token{file},
-		Knows: func(r *http.Request) bool { return r.Host == "friend" }})
+	h := Handler(Options{Source: &source{}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler), Token: Token{file},
+		CertAuthorized: func(r *http.Request) bool { return r.Host == "friend" }})
 	for _, c := range []struct {
-		host, shown string
-		code        int
+		host, presented string
+		code            int
 	}{{"friend", "", 200}, {"stranger", "Bearer one", 200}, {"stranger", "Bearer two", 401}, {"stranger", "", 401}} {
 		r := httptest.NewRequest("GET", "/metrics", nil)
 		r.Host = c.host
-		r.Header.Set("Authorization", c.shown)
+		r.Header.Set("Authorization", c.presented)
 		w := httptest.NewRecorder()
-		if h.ServeHTTP(w, r); w.Code != c.code || c.code == 401 && !strings.Contains(w.Body.String(), "or a client's certificate") {
+		if h.ServeHTTP(w, r); w.Code != c.code || c.code == 401 && !strings.Contains(w.Body.String(), "or a client certificate") {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
 		}
 	}
 }
 
-// TestNames: beyond loopback, who asks by a name must ask by one that is ours (H3).
-func TestNames(t *testing.T) {
-	h := Handler(Options{Source: &source{ready: Readiness{Ready: true}}, Own: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
+// Off loopback, a host name must be on the allowed list (H3).
+func TestAllowedHosts(t *testing.T) {
+	h := Handler(Options{Source: &source{ready: Readiness{Ready: true}}, Native: prometheus.NewRegistry(), Kafka: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
 		Hosts: func(name string) bool { return name == "kafka.example" }})
 	for host, code := range map[string]int{"kafka.example:9644": 200, "10.0.0.5:9644": 200, "[::1]": 200, "evil.example": 421, "kafka.example.evil.example:1": 421} {
-		if w := ask(h, "GET", "/readyz", host); w.Code != code {
+		if w := request(h, "GET", "/readyz", host); w.Code != code {
 			t.Errorf("%s: %d, want %d", host, w.Code, code)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// own fills /metrics.
-func (g *Gatherer) own(e *emitter) {
+// native fills /metrics.
+func (g *Gatherer) native(e *emitter) {
 	e.num("streambus_build_info", 1, g.version, g.goVersion)
 	at := g.state()
 	for _, s := range states {
@@ -31,9 +31,9 @@ func (g *Gatherer) own(e *emitter) {
 		e.num("streambus_logins_total", float64(n), l.Listener, l.Mechanism, result)
 	}
 	e.listener(r)
-	here := e.topics(r.Topics)
-	e.replicas(r, here)
-	e.cluster(r.cluster(here))
+	local := e.topics(r.Topics)
+	e.replicas(r, local)
+	e.cluster(r.cluster(local))
 	e.engine(r.Engine.Stats())
 	e.num("streambus_disk_unanswered_seconds", r.Engine.Flushing().Seconds())
 	e.groups(r)
@@ -92,7 +92,7 @@ func (e *emitter) listener(r *Sources) {
 	}
 }
 
-func (e *emitter) topics(c *topics.Catalog) (here copies) {
+func (e *emitter) topics(c *topics.Catalog) (local replicaStats) {
 	all := c.All()
 	for _, t := range all {
 		traffic := t.Traffic()
@@ -100,7 +100,7 @@ func (e *emitter) topics(c *topics.Catalog) (here copies) {
 		e.num("streambus_produced_bytes_total", float64(traffic.BytesIn), t.Name)
 		e.num("streambus_fetched_bytes_total", float64(traffic.BytesOut), t.Name)
 		for i := range t.Partitions {
-			p := here.count(t, i)
+			p := local.count(t, i)
 			if p == nil {
 				continue
 			}
@@ -111,16 +111,16 @@ func (e *emitter) topics(c *topics.Catalog) (here copies) {
 		}
 	}
 	e.num("streambus_topics", float64(len(all)))
-	return here
+	return local
 }
 
-func (e *emitter) replicas(r *Sources, here copies) {
-	e.num("streambus_partitions", float64(here.here-here.offline))
-	e.num("streambus_partitions_offline", float64(here.offline))
-	e.num("streambus_partitions_led", float64(here.led))
-	e.num("streambus_partitions_catching_up", float64(here.behind))
-	e.num("streambus_partitions_under_replicated", float64(here.lacking))
-	e.num("streambus_partitions_under_min_isr", float64(here.few))
+func (e *emitter) replicas(r *Sources, local replicaStats) {
+	e.num("streambus_partitions", float64(local.total-local.offline))
+	e.num("streambus_partitions_offline", float64(local.offline))
+	e.num("streambus_partitions_led", float64(local.led))
+	e.num("streambus_partitions_catching_up", float64(local.outOfSync))
+	e.num("streambus_partitions_under_replicated", float64(local.underReplicated))
+	e.num("streambus_partitions_under_min_isr", float64(local.underMinISR))
 	e.num("streambus_leader_changes_total", float64(r.Topics.Changes.Leaders.Load()))
 	e.num("streambus_isr_shrinks_total", float64(r.Topics.Changes.Shrinks.Load()))
 	e.num("streambus_isr_expands_total", float64(r.Topics.Changes.Expands.Load()))
@@ -128,13 +128,13 @@ func (e *emitter) replicas(r *Sources, here copies) {
 	e.num("streambus_replication_sent_bytes_total", float64(r.Requests.Followers.Sent.Load()))
 }
 
-func (e *emitter) cluster(c cluster) {
-	e.flag("streambus_controller", c.controls)
-	e.flag("streambus_controller_known", c.controlled)
+func (e *emitter) cluster(c clusterStats) {
+	e.flag("streambus_controller", c.isController)
+	e.flag("streambus_controller_known", c.hasController)
 	e.flag("streambus_fenced", c.fenced)
-	e.num("streambus_brokers", c.once(c.brokers), "active")
-	e.num("streambus_brokers", c.once(c.away), "fenced")
-	e.num("streambus_partitions_leaderless", c.once(c.leaderless))
+	e.num("streambus_brokers", c.ifController(c.brokers), "active")
+	e.num("streambus_brokers", c.ifController(c.fencedBrokers), "fenced")
+	e.num("streambus_partitions_leaderless", c.ifController(c.leaderless))
 }
 
 func (e *emitter) engine(s engine.Stats) {
@@ -180,7 +180,7 @@ func (e *emitter) committed(how string, c engine.Committed) {
 
 func (e *emitter) groups(r *Sources) {
 	members, by := 0, map[string]int{}
-	for _, g := range census(r) {
+	for _, g := range groupStats(r) {
 		members += g.Members
 		by[g.State]++
 	}
@@ -188,6 +188,6 @@ func (e *emitter) groups(r *Sources) {
 		e.num("streambus_groups", float64(by[s]), s)
 	}
 	e.num("streambus_group_members", float64(members))
-	_, left := commits(r)
-	e.num("streambus_group_series_left_out", float64(left))
+	_, omitted := commits(r)
+	e.num("streambus_group_series_left_out", float64(omitted))
 }
