@@ -257,7 +257,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	})
 	if b.others != nil {
 		b.others.handlers.Store(handlers)
-		if err := b.others.cluster.Ready(ctx); err != nil {
+		if err := b.others.cluster.Lifecycle.Ready(ctx); err != nil {
 			return err
 		}
 		missing := func() int { return behind(b.topics.Store().Image(), int32(c.Int("node.id"))) }
@@ -285,7 +285,7 @@ func (b *Broker) quorum() api.Quorum {
 // users are those whom clients log in as.
 func (b *Broker) users() users {
 	if b.others != nil {
-		return b.others.cluster
+		return b.others.cluster.Peers
 	}
 	return b.topics.Store().Users()
 }

@@ -46,37 +46,38 @@ func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *confi
 		}
 	}
 	o.calls.Dialer = dialer(b.o, l, x, peers)
-	cluster.GiveUpFenced(store, &o.calls)
 	membership := o.membership(store, settings)
 	membership.Endpoints, membership.Flushing, membership.Now = b.doors.registered(), b.engine.Flushing, b.now
 	membership.Exhausted = func() bool { return len(b.engine.Lacks()) > 0 }
+	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
 	o.cluster = cluster.New(membership)
 	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, Brokers: l.Name, Logger: b.o.Logger, Draining: b.rounds.draining})
-	o.server = listen.Serve([]listen.Listener{b.doors.forBrokers(o.calls.Dialer.Plain, peers, func(p listen.Peer) listen.Session {
+	o.server = listen.Serve([]listen.Listener{b.doors.forBrokers(o.calls.Dialer.AllowPlaintext, peers, func(p listen.Peer) listen.Session {
 		if s := o.handlers.Load(); s != nil {
 			return s.Session(p)
 		}
 		return early.Session(p)
 	})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
 	o.copies = follow.New(o.copying(store, live, b.memory.Replication))
-	waits := o.cluster.Waiting
+	waits := o.cluster.Lifecycle.Waiting
 	b.health.waits.Store(&waits)
+	b.health.cluster.Store(o.cluster)
 	if err := o.cluster.Open(ctx); err != nil {
 		return nil, err
 	}
-	store.IDsFrom(o.cluster.ProducerIDs)
+	store.IDsFrom(o.cluster.Peers.ProducerIDs)
 	return store, nil
 }
 
 // dialer is how other brokers are called, which listen on l. x is its certificate; nil: it has none.
 func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *peer.Dialer {
 	c := o.Config
-	d := &peer.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Instead: c.Overrides()}
+	d := &peer.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Overrides: c.Overrides()}
 	if x != nil {
 		d.TLS = func() *tls.Config { return x.forPeers(peers) }
-		d.Plain = c.Value("inter.broker.tls.optional").On
+		d.AllowPlaintext = c.Value("inter.broker.tls.optional").On
 	}
-	if d.Plain {
+	if d.AllowPlaintext {
 		o.Logger.Warn("whoever reaches the brokers' listener gets in without TLS, too; when all brokers speak it, start them without inter.broker.tls.optional", "listener", l.Name)
 	}
 	return d
@@ -94,15 +95,15 @@ func decreed(c *config.Config, store *meta.Store) *config.Live {
 func (o *others) membership(store *meta.Store, live *config.Live) cluster.Options {
 	c := o.config
 	return cluster.Options{
-		Node: o.node(), Rack: c.Value("broker.rack").Raw, Peers: o.listener.Name, Store: store, Servers: c.Servers(), Dialer: o.calls.Dialer,
+		Node: o.node(), Rack: c.Value("broker.rack").Raw, Listener: o.listener.Name, Store: store, Servers: c.Servers(), Dialer: o.calls.Dialer,
 		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
-		Balance: balance(c), Logger: o.logger,
+		Rebalance: balance(c), Logger: o.logger,
 		Rules: control.Rules{
 			MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
 			Unclean: func(t *meta.Topic) bool { return live.View().Topic(t.Settings, "unclean.leader.election.enable").On },
 		},
-		Factor:  func(t *meta.Topic) int { return topics.Factor(live.View(), t) },
-		Yielder: o, Serve: o.answerFor, Create: o.createFor, Await: o.await,
+		Factor:     func(t *meta.Topic) int { return topics.Factor(live.View(), t) },
+		Partitions: o, Serve: o.answerFor, CreateTopic: o.createFor, Await: o.await,
 	}
 }
 
@@ -111,14 +112,14 @@ func (o *others) copying(store *meta.Store, live *config.Live, bufferBytes int64
 	c, node := o.config, o.node()
 	return follow.Options{
 		Node: node, Dialer: o.calls.Dialer, Logger: o.logger,
-		Address: func(id int32) string { return addressOf(store.Image(), id) },
+		Target: func(id int32) peer.Target { return peer.TargetOf(store.Image().Registered[id]) },
 		Epoch: func() int64 {
 			if x := store.Image().Registered[node]; x != nil {
 				return x.Epoch
 			}
 			return -1
 		},
-		Lost: o.cluster.Lost, Met: o.cluster.Met,
+		Lost: o.cluster.Detector.Failed, Met: o.cluster.Detector.Reached,
 		MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
 		Rate: func(at control.Partition) int64 {
 			return throttled(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/httpd"
 	"github.com/streambus/streambus/broker/internal/metrics"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -22,10 +23,11 @@ type health struct {
 	stage    atomic.Pointer[metrics.State]
 	engine   atomic.Pointer[engine.Engine]
 	topics   atomic.Pointer[topics.Catalog]
-	replayed atomic.Int64                  // group commits
-	waits    atomic.Pointer[func() string] // for which other brokers this one waits; nil: it is alone
-	rules    atomic.Pointer[api.Rules]     // by which the owners of certificates may read metrics; nil: they are not known yet, or do not count
-	behind   atomic.Pointer[func() int]    // partitions that this broker has yet to catch up with since it started; nil: none, or it is alone
+	cluster  atomic.Pointer[cluster.Cluster] // nil for a standalone broker
+	replayed atomic.Int64                    // group commits
+	waits    atomic.Pointer[func() string]   // for which other brokers this one waits; nil: it is alone
+	rules    atomic.Pointer[api.Rules]       // by which the owners of certificates may read metrics; nil: they are not known yet, or do not count
+	behind   atomic.Pointer[func() int]      // partitions that this broker has yet to catch up with since it started; nil: none, or it is alone
 }
 
 func newHealth(dir string) *health {
@@ -93,6 +95,9 @@ func (h *health) Ready() httpd.Readiness {
 	}
 	if n := h.catchingUp(); s == metrics.Ready && n > 0 {
 		r.Reasons = append(r.Reasons, httpd.Reason{Code: "catching_up", Message: fmt.Sprintf("%d partitions lack records that were written while this broker was away; do not stop another broker yet", n)})
+	}
+	if i := h.cluster.Load().Isolation(); i != nil {
+		r.Reasons = append(r.Reasons, httpd.Reason{Code: "isolated", Message: i.Reason + "; other brokers may lead its partitions, so it rejects writes and sends clients away"})
 	}
 	r.Ready = len(r.Reasons) == 0
 	if why := h.waiting(); s == metrics.Ready && why != "" {

@@ -1,11 +1,9 @@
 package broker
 
 import (
-	"net"
-	"strconv"
-
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/txn"
 	"github.com/streambus/streambus/broker/internal/txn/remote"
 )
@@ -24,7 +22,7 @@ func (l leaders) of(p txn.TopicPartition) remote.Place {
 		return remote.Place{}
 	}
 	leader := t.Replicas[p.Partition].Leader
-	return remote.Place{Exists: true, Here: leader == l.node, Address: addressOf(i, leader)}
+	return remote.Place{Exists: true, Here: leader == l.node, Leader: peer.TargetOf(i.Registered[leader])}
 }
 
 // coordinator is where the state of an id is led, in one of the brokers' own topics.
@@ -53,14 +51,4 @@ func (l leaders) led(topic string) func() []int32 {
 		}
 		return all
 	}
-}
-
-// addressOf is where a broker is for other brokers; "": that is not known.
-func addressOf(i *meta.Image, id int32) string {
-	if x := i.Registered[id]; x != nil {
-		if e := x.Endpoint(x.Peers); e != nil {
-			return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
-		}
-	}
-	return ""
 }

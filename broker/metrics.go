@@ -6,6 +6,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/metrics"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/engine/batch"
 	"github.com/streambus/streambus/wire"
 )
@@ -18,7 +19,7 @@ func (o *others) counted() *metrics.Cluster {
 	s := o.topics.Store()
 	return &metrics.Cluster{
 		Image: s.Image, IsController: s.Decides, Received: o.copies.Received, HighWatermarks: o.ends,
-		HasController: func() bool { return o.cluster.Controller() != meta.NoBroker },
+		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
 	}
 }
 
@@ -27,9 +28,9 @@ const endsVersion = 7
 
 // ends is metrics.Cluster.Ends. What the leader does not say for whatever reason is not known.
 func (o *others) ends(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
-	address := addressOf(o.topics.Store().Image(), leader)
+	target := peer.TargetOf(o.topics.Store().Image().Registered[leader])
 	var answer wire.ListOffsetsResponse
-	if address == "" || o.calls.Ask(ctx, address, askEnds(of), endsVersion, &answer) != nil {
+	if target.Address == "" || o.calls.RoundTrip(ctx, target, askEnds(of), endsVersion, &answer) != nil {
 		return nil
 	}
 	found := make(map[group.TopicPartition]batch.Offset, len(of))

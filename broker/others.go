@@ -39,7 +39,7 @@ type others struct {
 	server   *listen.Server             // of the listener that is for them
 	handlers atomic.Pointer[api.Server] // of all requests; before the topics are open only the cluster's own calls are answered
 	listener config.Listener
-	calls    peer.Calls // of transactions
+	calls    peer.Pool // of transactions
 	markers  *remote.Markers
 }
 
@@ -59,7 +59,7 @@ func (o *others) replaced() <-chan error {
 	if o == nil {
 		return nil
 	}
-	return o.cluster.Replaced()
+	return o.cluster.Lifecycle.Evicted()
 }
 
 // door is the listener that is for them; "": there is none.
@@ -82,12 +82,12 @@ func (o *others) rules(store *meta.Store) *api.Rules {
 func (o *others) member() topics.Member {
 	return topics.Member{
 		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
-		Propose:   o.cluster.Propose,
+		Propose:   o.cluster.Lifecycle.ProposeISR,
 		Follow:    func(p *partition.Partition, of topics.Copied) { o.copies.Follow(p, of.Partition, of.Leader, of.Anew) },
 		Leave:     o.copies.Leave,
-		Surrender: o.cluster.Surrender, Shut: o.cluster.Shut, Resign: o.cluster.Resign,
+		Surrender: o.cluster.Lifecycle.LeaveISR, Shut: o.cluster.Lifecycle.ReportOffline, Resign: o.cluster.Lifecycle.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
-			return errors.Join(o.cluster.Create(ctx, rpc.TopicSpec(s)), o.topics.Await(ctx, o.topics.Store().Image().Index()))
+			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)), o.topics.Await(ctx, o.topics.Store().Image().Index()))
 		},
 	}
 }
@@ -119,7 +119,7 @@ func (o *others) await(ctx context.Context, index uint64) error {
 	return o.topics.Await(ctx, index)
 }
 
-// Yield implements cluster.Yielder: the topics make ready what others are to lead, once there are any.
+// Yield implements lifecycle.Partitions: the topics make ready what others are to lead, once there are any.
 func (o *others) Yield(ctx context.Context, all []control.Term) []bool {
 	if o.handlers.Load() == nil {
 		return make([]bool, len(all))
@@ -127,19 +127,19 @@ func (o *others) Yield(ctx context.Context, all []control.Term) []bool {
 	return o.topics.Yield(ctx, all)
 }
 
-// Takes implements cluster.Yielder.
+// Takes implements lifecycle.Partitions.
 func (o *others) Takes(p control.Partition) bool {
 	return o.handlers.Load() != nil && o.topics.Takes(p)
 }
 
-// Resume implements cluster.Yielder.
+// Resume implements lifecycle.Partitions.
 func (o *others) Resume(all []control.Term) {
 	if o.handlers.Load() != nil {
 		o.topics.Resume(all)
 	}
 }
 
-// Depose implements cluster.Yielder.
+// Depose implements lifecycle.Partitions.
 func (o *others) Depose() {
 	if o.handlers.Load() != nil {
 		o.topics.Depose()
@@ -153,7 +153,7 @@ func (o *others) leave(e *engine.Engine) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
-	if err := o.cluster.Leave(ctx); err != nil {
+	if err := o.cluster.Lifecycle.Shutdown(ctx); err != nil {
 		o.logger.Warn("others could not be asked to lead this broker's partitions: their clients wait until they notice", "err", err)
 		return
 	}

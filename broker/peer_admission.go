@@ -9,6 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/certs"
 	"github.com/streambus/streambus/broker/internal/config"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
 )
 
 const allowedHostsKey = "inter.broker.allowed.hosts"
@@ -26,7 +27,7 @@ func brokerHosts(c *config.Config, allowed config.Value, image *meta.Image) []st
 	hosts, addresses := slices.Clone(allowed.Items), slices.Clone(c.Servers())
 	if image != nil {
 		for id := range image.Registered {
-			addresses = append(addresses, addressOf(image, id))
+			addresses = append(addresses, peer.TargetOf(image.Registered[id]).Address)
 		}
 	}
 	for _, address := range addresses {

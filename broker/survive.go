@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
@@ -43,13 +43,13 @@ func DecideAlone(ctx context.Context, dir string) (stale []StalePartition, err e
 	if err != nil {
 		return nil, err
 	}
-	self, m := cluster.MemberOf(store.Member().Directory()), store.Member().Machine()
+	self, m := peer.MemberOf(store.Member().Directory()), store.Member().Machine()
 	index, parts, err := quorum.Alone(self, store.Member().Kept(), m.Apply)
 	if err = errors.Join(err, unread); err != nil {
 		return nil, err
 	}
 	i, node := store.Image(), meta.NoBroker
-	if b := cluster.BrokerOf(i, self); b != nil {
+	if b := peer.BrokerOf(i, self); b != nil {
 		node = b.ID
 	}
 	rules := control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}

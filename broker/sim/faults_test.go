@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/engine/batch"
 )
 
@@ -366,7 +366,7 @@ func (w *world) unsettled() string {
 			return fmt.Sprintf("broker %d is at entry %d of %d", n.id, i.Index(), w.newest.Index())
 		}
 		if !slices.ContainsFunc(w.nodes, func(o *node) bool {
-			return slices.Contains(o.p.core.State().Voters, cluster.MemberOf(n.p.store.Member().Directory()))
+			return slices.Contains(o.p.core.State().Voters, peer.MemberOf(n.p.store.Member().Directory()))
 		}) && len(w.nodes) == 3 {
 			return fmt.Sprintf("broker %d does not vote", n.id)
 		}

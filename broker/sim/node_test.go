@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/quorum"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -140,7 +140,7 @@ func (n *node) start() {
 	if err != nil {
 		w.broken("V19: broker %d cannot open its metadata: %v", n.id, err)
 	}
-	p.store, p.self, n.disk = store, cluster.MemberOf(store.Member().Directory()), store.Member().Directory()
+	p.store, p.self, n.disk = store, peer.MemberOf(store.Member().Directory()), store.Member().Directory()
 	p.votes()
 	if w.newest == nil && n.id == 1 && len(store.Member().Kept()) == 0 {
 		if err := store.Member().Found(context.Background(), n.id, quorum.Found(p.self)); err != nil {
@@ -315,12 +315,16 @@ func (p *process) reign() {
 		brokers = append(brokers, b)
 	}
 	slices.SortFunc(brokers, func(a, b *meta.Broker) int { return cmp.Compare(a.ID, b.ID) })
-	members := make([]quorum.Member, len(brokers))
-	for n, b := range brokers {
-		members[n] = cluster.MemberOf(b.Directory)
+	e := control.Electorate{Progress: p.core.Members(), Leader: p.self}
+	for _, b := range brokers {
+		e.Brokers = append(e.Brokers, control.Candidate{
+			ID: b.ID, Member: peer.MemberOf(b.Directory), Rack: b.Rack, Down: b.Fenced || b.Leaving,
+			Dead: b.Fenced && !p.alive.Is(b.ID, w.time()), // at once, so that faults often meet a change of voters
+		})
 	}
-	if all := p.core.Members(); len(all) > 0 && len(members) > 0 {
-		p.core.Change(control.Voters(members, all))
+	if len(e.Progress) > 0 && len(brokers) > 0 {
+		voters := e.Voters()
+		p.core.Change(voters, e.Learners(voters))
 		p.work()
 	}
 	if len(w.rules().Tidy(i)) > 0 {

@@ -65,7 +65,7 @@ var planted = []bug{
 	{"others lead by what a leader has said before it went on", []edit{{"broker/internal/control/move.go", "(p.Until == 0 || at.Version < p.Until)", "true"}}},
 	{"an answer counts to what was asked before more came", []edit{{position, "return end <= start || end == log.StartOffset()", "return end >= 0"}}},
 	{"a follower goes on to ask the leader that it had", []edit{{"broker/internal/partition/role.go", "r.Epoch != old.Epoch || r.Leader != old.Leader", "r.Follows() != old.Follows()"}}},
-	{"two disks vote as one member", []edit{{"broker/internal/cluster/wires.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
+	{"two disks vote as one member", []edit{{"broker/internal/peer/target.go", "binary.BigEndian.Uint64(directory[:])>>1 | 1", "binary.BigEndian.Uint64(directory[:])>>60 | 1"}}},
 	{"a follower passes over a batch", []edit{{follower, "		if e.next <= r.log.end {", "		if e.next <= r.log.end || e.base == r.log.end && len(in.entries) == 5 && e == in.entries[0] {"}}},
 	{"the high watermark is forgotten at a restart", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = 0"}}},
 	{"a restarted replica takes its whole log for committed", []edit{{core, "c.high = min(e.High, e.Flushed)", "c.high = e.Flushed"}}},

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
@@ -83,7 +83,7 @@ func (n *node) decideAlone() *meta.Image {
 		fail(err)
 	}
 	m := store.Member().Machine()
-	index, parts, err := quorum.Alone(cluster.MemberOf(n.disk), store.Member().Kept(), m.Apply)
+	index, parts, err := quorum.Alone(peer.MemberOf(n.disk), store.Member().Kept(), m.Apply)
 	if err != nil {
 		fail(err)
 	}

@@ -480,6 +480,9 @@ func targetOf(r *request, t *wire.ProduceRequestTopic, index int32) (*topics.Top
 	if topic != nil && topic.Internal {
 		return nil, nil, errInternal
 	}
+	if err == nil {
+		err = r.s.checkWritable(to)
+	}
 	return topic, to, err
 }
 

@@ -327,6 +327,11 @@ func (f *fetching) one(t *wire.FetchRequestTopic, in *wire.FetchRequestPartition
 		upper = stable
 	}
 	from := batch.Offset(in.FetchOffset)
+	if from >= upper {
+		if err := f.s.checkTailable(p); err != nil {
+			return engine.Span{}, nil, err
+		}
+	}
 	if id := f.elsewhere(p, from, high); id != meta.NoBroker {
 		f.now, out.PreferredReadReplica = true, id
 		return engine.Span{}, nil, nil

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/streambus/streambus/broker/internal/acl"
-	members "github.com/streambus/streambus/broker/internal/cluster"
+	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/wire"
@@ -76,14 +76,14 @@ func electLeaders(r *request) (listen.Pending, error) {
 
 // holdElections holds elections in the order in which they are asked for, and says what became of each.
 func holdElections(r *request, asked []wire.ElectLeadersRequestTopic, unclean bool) (errs []error, err error) {
-	var all []members.Elected
+	var all []controller.Election
 	for _, in := range asked {
 		for _, p := range in.Partitions {
-			all = append(all, members.Elected{Topic: in.Name, Partition: p})
+			all = append(all, controller.Election{Topic: in.Name, Partition: p})
 		}
 	}
 	if r.s.Cluster != nil {
-		return r.s.Cluster.Elect(r.ctx, all, unclean)
+		return r.s.Cluster.Controller.Elect(r.ctx, all, unclean)
 	}
 	for _, e := range all {
 		errs = append(errs, noElection(r.s, e.Topic, e.Partition, unclean))

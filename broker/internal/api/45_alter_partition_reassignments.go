@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/streambus/streambus/broker/internal/acl"
-	members "github.com/streambus/streambus/broker/internal/cluster"
+	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/wire"
 )
@@ -48,14 +48,14 @@ func alterPartitionReassignments(r *request) (listen.Pending, error) {
 
 // beginMoves moves partitions in the order in which they are asked for, and says what is wrong with each.
 func beginMoves(r *request, req *wire.AlterPartitionReassignmentsRequest) (errs []error, err error) {
-	var all []members.Move
+	var all []controller.Reassignment
 	for _, in := range req.Topics {
 		for _, p := range in.Partitions {
-			all = append(all, members.Move{Topic: in.Name, Partition: p.PartitionIndex, Brokers: p.Replicas})
+			all = append(all, controller.Reassignment{Topic: in.Name, Partition: p.PartitionIndex, Brokers: p.Replicas})
 		}
 	}
 	if r.s.Cluster != nil {
-		errs, err = r.s.Cluster.Move(r.ctx, all, !req.AllowReplicationFactorChange)
+		errs, err = r.s.Cluster.Controller.Reassign(r.ctx, all, !req.AllowReplicationFactorChange)
 		moved := 0
 		for _, refused := range errs {
 			if refused == nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/acl"
-	members "github.com/streambus/streambus/broker/internal/cluster"
+	"github.com/streambus/streambus/broker/internal/cluster/controller"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/topics"
@@ -65,24 +65,24 @@ func fillQuorum(r *request, q *wire.DescribeQuorumResponsePartition) error {
 		q.CurrentVoters = []wire.DescribeQuorumResponseReplica{{ReplicaID: r.s.NodeID, LogEndOffset: own.End, LastFetchTimestamp: now, LastCaughtUpTimestamp: now}}
 		return nil
 	}
-	state, seats, err := r.s.Cluster.Seats(r.ctx)
+	state, seats, err := r.s.Cluster.Controller.Members(r.ctx)
 	if err != nil {
 		return err
 	}
-	end := slices.MaxFunc(seats, func(a, b members.Seat) int { return int(int64(a.End) - int64(b.End)) }).End
+	end := slices.MaxFunc(seats, func(a, b controller.Member) int { return int(int64(a.End) - int64(b.End)) }).End
 	q.LeaderID, q.LeaderEpoch, q.HighWatermark = r.s.layout.controller(), state.Epoch(), int64(state.Applied)
 	for _, s := range seats {
 		if s.Broker == meta.NoBroker {
 			continue // its registration is on its way, or gone
 		}
 		m := wire.DescribeQuorumResponseReplica{ReplicaID: s.Broker, ReplicaDirectoryID: wire.UUID(s.Directory), LogEndOffset: int64(s.End), LastFetchTimestamp: -1, LastCaughtUpTimestamp: -1}
-		if !s.Heard.IsZero() {
-			m.LastFetchTimestamp = now - time.Since(s.Heard).Milliseconds()
+		if !s.LastContact.IsZero() {
+			m.LastFetchTimestamp = now - time.Since(s.LastContact).Milliseconds()
 			if s.End == end {
 				m.LastCaughtUpTimestamp = m.LastFetchTimestamp
 			}
 		}
-		if s.Votes {
+		if s.Voter {
 			q.CurrentVoters = append(q.CurrentVoters, m)
 		} else {
 			q.Observers = append(q.Observers, m)

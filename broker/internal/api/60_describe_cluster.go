@@ -26,7 +26,7 @@ func describeCluster(r *request) (listen.Pending, error) {
 	resp.ClusterID = r.s.Store.Image().ClusterID.String()
 	resp.EndpointType, resp.ControllerID = req.EndpointType, r.s.layout.controller()
 	for _, n := range r.s.layout.brokers(r.id.Listener, req.IncludeFencedBrokers) {
-		if r.s.Cluster != nil && r.s.Cluster.Silent(n.id) {
+		if r.s.Cluster != nil && r.s.Cluster.Lifecycle.Unreachable(n.id) {
 			if n.fenced = true; !req.IncludeFencedBrokers {
 				continue
 			}

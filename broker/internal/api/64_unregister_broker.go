@@ -19,7 +19,7 @@ func unregisterBroker(r *request) (listen.Pending, error) {
 	switch {
 	case err != nil:
 	case r.s.Cluster != nil:
-		if err = r.s.Cluster.Forget(r.ctx, req.BrokerID); err == nil {
+		if err = r.s.Cluster.Controller.Unregister(r.ctx, req.BrokerID); err == nil {
 			r.changed("broker forgotten", "broker", req.BrokerID)
 		}
 	case req.BrokerID == r.s.NodeID:

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/streambus/streambus/broker/internal/acl"
-	members "github.com/streambus/streambus/broker/internal/cluster"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/wire"
@@ -20,9 +20,9 @@ func addRaftVoter(r *request) (listen.Pending, error) {
 	}
 	err := mayVote(r, req.ClusterID)
 	if err == nil && r.s.Cluster == nil {
-		err = fmt.Errorf("%w: this broker is alone", members.ErrVoters)
+		err = fmt.Errorf("%w: this broker is alone", control.ErrVoterChange)
 	} else if err == nil {
-		err = r.s.Cluster.AddVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))
+		err = r.s.Cluster.Controller.AddVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID))
 	}
 	return r.answer(&wire.AddRaftVoterResponse{ErrorCode: r.s.codeOf(err), ErrorMessage: message(err)}), nil
 }

@@ -3,7 +3,7 @@ package api
 import (
 	"fmt"
 
-	members "github.com/streambus/streambus/broker/internal/cluster"
+	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/listen"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/wire"
@@ -16,9 +16,9 @@ func removeRaftVoter(r *request) (listen.Pending, error) {
 	}
 	err := mayVote(r, req.ClusterID)
 	if err == nil && r.s.Cluster == nil {
-		err = fmt.Errorf("%w: this broker is alone", members.ErrVoters)
+		err = fmt.Errorf("%w: this broker is alone", control.ErrVoterChange)
 	} else if err == nil {
-		if err = r.s.Cluster.RemoveVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID)); err == nil {
+		if err = r.s.Cluster.Controller.RemoveVoter(r.ctx, req.VoterID, meta.UUID(req.VoterDirectoryID)); err == nil {
 			r.changed("broker votes no more", "broker", req.VoterID)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 const nextController = 50 * time.Millisecond
 
 // carry asks one controller after the other until nothing is left of a request that none has done, or ctx ends. so is what was answered already; nil:
-// nothing. ask has a controller answer, as cluster.Cluster.Forward does.
+// nothing. ask has a controller answer, as cluster.Cluster.Peers.Forward does.
 func carry(ctx context.Context, r *request, so wire.Message, ask func(request []byte) (frame []byte, again bool, err error)) (_ wire.Message, err error) {
 	defer r.s.contain(&err)
 	doubtful := false

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/streambus/streambus/broker/internal/acl"
-	members "github.com/streambus/streambus/broker/internal/cluster"
 	"github.com/streambus/streambus/broker/internal/control"
 	"github.com/streambus/streambus/broker/internal/coordinators"
 	"github.com/streambus/streambus/broker/internal/group"
@@ -62,9 +61,9 @@ var codes = []struct {
 	{control.ErrNotRegistered, wire.CodeBrokerIDNotRegistered},
 	{control.ErrHasReplicas, wire.CodePolicyViolation},
 	{control.ErrAlive, wire.CodePolicyViolation},
-	{members.ErrVotes, wire.CodeDuplicateVoter},
-	{members.ErrNoVote, wire.CodeVoterNotFound},
-	{members.ErrVoters, wire.CodeInvalidRequest},
+	{control.ErrDuplicateVoter, wire.CodeDuplicateVoter},
+	{control.ErrVoterNotFound, wire.CodeVoterNotFound},
+	{control.ErrVoterChange, wire.CodeInvalidRequest},
 	{errOtherCluster, wire.CodeInconsistentClusterID},
 	{quorum.ErrUnknown, wire.CodeRequestTimedOut}, // before the next one: clients repeat by themselves what a broker says not to have done
 	{meta.ErrNotController, wire.CodeNotController},
@@ -175,7 +174,7 @@ func (s *Server) codeOf(err error) wire.ErrorCode {
 			return codes[i].code
 		}
 	}
-	if other := (*peer.Refusal)(nil); errors.As(err, &other) {
+	if other := (*peer.RemoteError)(nil); errors.As(err, &other) {
 		return other.Code
 	}
 	s.Logger.Error("a request failed in an unforeseen way", "err", err)

@@ -28,7 +28,7 @@ func elsewhere(r *request) bool {
 		return false
 	}
 	asks := r.key == wire.KeyDescribeQuorum || r.key == wire.KeyListPartitionReassignments
-	return !asks || r.s.Cluster.Waiting() == ""
+	return !asks || r.s.Cluster.Lifecycle.Waiting() == ""
 }
 
 // answerHere has this broker answer a request. What it leaves undone since another one is the controller by now, it passes on, unless another broker has
@@ -57,7 +57,7 @@ func everywhere(r *request, handle func(*request) (listen.Pending, error)) (list
 	p, err := handle(r)
 	if a, ok := p.(*answered); ok && settles(a.m) && r.s.Store.Decides() {
 		begin := time.Now()
-		r.s.Cluster.Spread(r.ctx)
+		r.s.Cluster.Controller.Propagate(r.ctx)
 		r.waited += time.Since(begin)
 	}
 	return p, err
@@ -124,7 +124,7 @@ func forward(r *request, so wire.Message) (listen.Pending, error) {
 				return nil, false, err
 			}
 			defer r.s.forwards.Release(size)
-			frame, again, err = r.s.Cluster.Forward(ctx, who, request)
+			frame, again, err = r.s.Cluster.Peers.Forward(ctx, who, request)
 			if frame != nil { // it is done, also if this broker does not hear of it in time
 				_ = r.s.Topics.Await(ctx, r.s.Store.Image().Index())
 				err = nil

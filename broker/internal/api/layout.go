@@ -135,7 +135,7 @@ func (l *layout) controller() int32 {
 	if l.cluster == nil {
 		return l.node
 	}
-	return l.cluster.Controller()
+	return l.cluster.Peers.ControllerID()
 }
 
 // standIn is who clients are sent to with what is for the controller. That may be fenced, as after its start, and is not among the brokers that they are

@@ -46,7 +46,7 @@ func (l *layout) leads(name []byte, id wire.UUID, byID bool, index int32, epoch 
 
 // catchUp has this broker know what any client may know by now.
 func (l *layout) catchUp(ctx context.Context) {
-	l.cluster.CatchUp(ctx)
+	l.cluster.Detector.CatchUp(ctx)
 	_ = l.topics.Await(ctx, l.store.Image().Index())
 }
 
@@ -56,7 +56,7 @@ func (l *layout) soon(t *topics.Topic, index int32) bool {
 		return false
 	}
 	at, ok := l.replicas(t, index)
-	return ok && slices.Contains(at.Brokers, l.node) && (at.Leader == l.node || at.Leader == meta.NoBroker || l.cluster.Doubted(at.Leader))
+	return ok && slices.Contains(at.Brokers, l.node) && (at.Leader == l.node || at.Leader == meta.NoBroker || l.cluster.Detector.Suspected(at.Leader))
 }
 
 // leadersOf are the other brokers that lead partitions of some topics. known is false if there is one that this broker does not know.
@@ -92,12 +92,12 @@ func (l *layout) awaitLeaders(ctx context.Context, asked []wire.MetadataRequestT
 	}
 	var all sync.WaitGroup
 	for _, id := range leaders {
-		all.Go(func() { l.cluster.Probe(ctx, id) })
+		all.Go(func() { l.cluster.Detector.Probe(ctx, id) })
 	}
 	all.Wait()
 	_ = l.store.Until(ctx, func(*meta.Image) bool {
 		leaders, _ := l.leadersOf(asked)
-		return !slices.ContainsFunc(leaders, l.cluster.Doubted)
+		return !slices.ContainsFunc(leaders, l.cluster.Detector.Suspected)
 	})
 }
 
@@ -160,15 +160,15 @@ func (l *layout) coordinates(ctx context.Context, groups []string) (sure bool) {
 	slices.Sort(inSync)
 	var names sync.WaitGroup
 	defer names.Wait()
-	names.Go(func() { l.cluster.CatchUp(ctx) })
-	return l.cluster.AsNew(ctx, slices.Compact(inSync)) &&
+	names.Go(func() { l.cluster.Detector.CatchUp(ctx) })
+	return l.cluster.Detector.CaughtUpWith(ctx, slices.Compact(inSync)) &&
 		l.topics.Until(ctx, func() bool { return !slices.ContainsFunc(mine, func(i int32) bool { return l.moving(t, i) }) }) == nil
 }
 
 // strayed says that another broker may coordinate a group by now, and this one is cut off and has not heard of it. A member that stayed here would be
 // missing there, and what it reads be given to others.
 func (r *request) strayed(ctx context.Context, group string) bool {
-	if r.s.Cluster == nil || !r.s.Cluster.CutOff() {
+	if r.s.Cluster == nil || !r.s.Cluster.Peers.CutOff() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, moveTime)
@@ -235,7 +235,7 @@ func (h *hints) of(name []byte, id wire.UUID, byID bool, index int32) *wire.Lead
 	}
 	at, ok := h.in.replicas(t, index)
 	b := h.in.store.Image().Registered[at.Leader]
-	if !ok || b == nil || b.Fenced || h.in.cluster.Doubted(b.ID) {
+	if !ok || b == nil || b.Fenced || h.in.cluster.Detector.Suspected(b.ID) {
 		return nil
 	}
 	n, ok := nodeOf(b, h.at)

@@ -50,7 +50,7 @@ func (l *layout) nearer(rack string, p *partition.Partition, from batch.Offset) 
 	}
 	for _, id := range p.Role().ISR {
 		b := brokers[id]
-		if b != nil && b.Rack == rack && !b.Fenced && !b.Leaving && !l.cluster.Doubted(id) && (partition.Leader{Partition: p}).FollowerReached(id, from) {
+		if b != nil && b.Rack == rack && !b.Fenced && !b.Leaving && !l.cluster.Detector.Suspected(id) && (partition.Leader{Partition: p}).FollowerReached(id, from) {
 			return id
 		}
 	}
@@ -60,5 +60,5 @@ func (l *layout) nearer(rack string, p *partition.Partition, from batch.Offset) 
 // mayFollow says whether this broker, a follower, has an answer for the consumer: it knows who leads, and has heard of it.
 func (f *fetching) mayFollow(p *partition.Partition) bool {
 	leader := p.Role().Leader
-	return f.rack() != "" && leader != meta.NoBroker && !f.s.Cluster.Doubted(leader)
+	return f.rack() != "" && leader != meta.NoBroker && !f.s.Cluster.Detector.Suspected(leader)
 }

@@ -29,8 +29,8 @@ func peerCall(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	if !members.Answered(req.Call) {
-		_, err := r.s.Cluster.Answer(r.ctx, &req)
+	if !members.HasResponse(req.Call) {
+		_, err := r.s.Cluster.Handle(r.ctx, &req)
 		return nil, err
 	}
 	r.frame.Retain()
@@ -53,9 +53,9 @@ func peerCall(r *request) (listen.Pending, error) {
 func answerPeer(ctx context.Context, s *Server, req *wire.PeerRequest) *wire.PeerResponse {
 	body, err := func() (_ []byte, err error) {
 		defer s.contain(&err)
-		return s.Cluster.Answer(ctx, req)
+		return s.Cluster.Handle(ctx, req)
 	}()
-	refusal := (*peer.Refusal)(nil)
+	refusal := (*peer.RemoteError)(nil)
 	switch {
 	case errors.As(err, &refusal):
 		return &wire.PeerResponse{ErrorCode: refusal.Code, ErrorMessage: &refusal.Text}
@@ -139,7 +139,7 @@ func askBroker(ctx context.Context, r *request, id int32, version int16, ask, an
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: r.client, HasClientID: true}, ask)
-	got, err := r.s.Cluster.Ask(ctx, id, r.forwardedBy(), frame[wire.SizePrefixBytes:])
+	got, err := r.s.Cluster.Peers.Proxy(ctx, id, r.forwardedBy(), frame[wire.SizePrefixBytes:])
 	if err != nil {
 		return fmt.Errorf("broker %d, which would know, does not answer: %w", id, err)
 	}

@@ -75,7 +75,7 @@ func (c *session) Serve(ctx context.Context, f *listen.Frame) (listen.Pending, e
 	}()
 	p, err := c.serve(ctx, f, begin)
 	panicked = false
-	if errors.Is(err, errStarting) {
+	if errors.Is(err, errStarting) || errors.Is(err, errRedirected) {
 		return nil, err
 	}
 	if err != nil && ctx.Err() != nil { // the client went away before it was his request's turn
@@ -124,6 +124,9 @@ func (c *session) serve(ctx context.Context, f *listen.Frame, begin time.Time) (
 	}
 	if c.s.Topics == nil && r.key != wire.KeyPeer {
 		return nil, errStarting
+	}
+	if c.s.redirects(r.key) {
+		return nil, errRedirected
 	}
 	c.s.Requests.Begin(r.key, r.version)
 	if why := c.bars(r.key); why != "" {

@@ -56,7 +56,7 @@ func (*passed) Ready() bool { return false }
 // Finish implements listen.Pending. Without an answer the connection ends, as if it had been the other broker's.
 func (p *passed) Finish(ctx context.Context, o *listen.Out) error {
 	defer p.frame.Release()
-	answer, err := p.caller.session.s.Cluster.Ask(ctx, p.to, p.caller.forwardedBy(), p.frame.Body)
+	answer, err := p.caller.session.s.Cluster.Peers.Proxy(ctx, p.to, p.caller.forwardedBy(), p.frame.Body)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/broker/internal/peer"
 	"github.com/streambus/streambus/broker/internal/peer/rpc"
@@ -33,31 +34,31 @@ func TestThreeFoundACluster(t *testing.T) {
 		}
 	}
 	allVote(nodes)
-	old := controller(nodes)
+	old := activeController(nodes)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
 	for _, lost := range []bool{false, true, false} { // the connection, before the answer
 		old.loses.Store(lost)
-		if got, again, err := others[0].c.Forward(t.Context(), rpc.Caller{Principal: "User:a"}, []byte("ask")); err != nil || string(got) != "User:a: ask" || again != lost {
+		if got, again, err := others[0].c.Peers.Forward(t.Context(), rpc.Caller{Principal: "User:a"}, []byte("ask")); err != nil || string(got) != "User:a: ask" || again != lost {
 			t.Errorf("%q, asked again: %v, %v", got, again, err)
 		}
 	}
 	old.loses.Store(true)
-	if got, err := others[0].c.Ask(t.Context(), old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrUnanswered) {
+	if got, err := others[0].c.Peers.Proxy(t.Context(), old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrNoResponse) {
 		t.Errorf("%q, %v: what a client may not want twice was asked twice", got, err)
 	}
-	lo, hi, err := others[0].c.ProducerIDs(t.Context())
-	if again, _, err2 := others[1].c.ProducerIDs(t.Context()); err != nil || err2 != nil || again != hi || hi <= lo {
+	lo, hi, err := others[0].c.Peers.ProducerIDs(t.Context())
+	if again, _, err2 := others[1].c.Peers.ProducerIDs(t.Context()); err != nil || err2 != nil || again != hi || hi <= lo {
 		t.Errorf("producer ids [%d, %d), then from %d; %v, %v", lo, hi, again, err, err2)
 	}
-	secret, err := others[0].c.LoginSecret(t.Context())
-	if again, err2 := others[1].c.LoginSecret(t.Context()); err != nil || err2 != nil || again != secret || secret == (meta.UUID{}) {
+	secret, err := others[0].c.Peers.LoginSecret(t.Context())
+	if again, err2 := others[1].c.Peers.LoginSecret(t.Context()); err != nil || err2 != nil || again != secret || secret == (meta.UUID{}) {
 		t.Errorf("login secrets %v and %v; %v, %v", secret, again, err, err2)
 	}
 	user := func(name string) []meta.ScramUpsert {
 		return []meta.ScramUpsert{{User: name, Mechanism: meta.ScramSHA256, Iterations: meta.MinIterations, Salt: []byte("\xff"), SaltedPassword: []byte("p")}}
 	}
-	made, err := others[0].c.FirstUsers(t.Context(), user("ann"))
-	if again, err2 := others[1].c.FirstUsers(t.Context(), user("bob")); !made || again || err != nil || err2 != nil {
+	made, err := others[0].c.Peers.FirstUsers(t.Context(), user("ann"))
+	if again, err2 := others[1].c.Peers.FirstUsers(t.Context(), user("bob")); !made || again || err != nil || err2 != nil {
 		t.Errorf("first users: %v, then %v; %v, %v", made, again, err, err2)
 	}
 	if i := others[1].store.Image(); !i.HasUser("ann") || i.HasUser("bob") || i.Scram[meta.ScramKey{User: "ann", Mechanism: meta.ScramSHA256}].Salt != "\xff" {
@@ -71,7 +72,7 @@ func TestThreeFoundACluster(t *testing.T) {
 	others[0].until("it is back", fenced(old.id, false))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := others[1].c.Leave(ctx); err != nil {
+	if err := others[1].c.Lifecycle.Shutdown(ctx); err != nil {
 		t.Error(err)
 	}
 	old.until("one leaves", func(i *meta.Image) bool { return i.Registered[others[1].id].Leaving })
@@ -83,15 +84,15 @@ func TestRestoredDirectory(t *testing.T) {
 	t.Parallel()
 	nodes := newNodes(t, 3)
 	startAll(nodes...)
-	leads := controller(nodes) // it must stay: the next one does not know what was forgotten
+	leads := activeController(nodes) // it must stay: the next one does not know what was forgotten
 	n := nodes[leads.id%3]
 	n.stop()
 	backup := n.disk.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 	n.start()
 	at := leads.store.Image().Index()
 	testenv.Eventually(t, "the controller knows that it has more than the backup", func() bool {
-		_, all, _ := leads.c.Quorum(t.Context())
-		return slices.ContainsFunc(all, func(p quorum.Progress) bool { return p.Member == n.c.wires.self && p.Match >= at })
+		_, all, _ := leads.quorum(t.Context())
+		return slices.ContainsFunc(all, func(p quorum.Progress) bool { return p.Member == n.c.Peers.Member && p.Match >= at })
 	})
 	n.stop()
 	n.disk = backup
@@ -113,7 +114,7 @@ func TestCopiedDirectory(t *testing.T) {
 	moved.id, moved.all, moved.disk = nodes[1].id, nodes[0].all, nodes[1].disk.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 	nodes = append(nodes, moved)
 	moved.begin()
-	if err := moved.c.Open(t.Context()); !errors.Is(err, ErrCopied) {
+	if err := moved.c.Open(t.Context()); !errors.Is(err, peers.ErrCopied) {
 		t.Errorf("both run: %v", err)
 	}
 	moved.stop()
@@ -145,7 +146,7 @@ func TestTwoLostDisks(t *testing.T) {
 		go func() { ends <- n.c.Open(ctx) }()
 	}
 	for i, n := range nodes[:2] { // they have met, and wait for the third only
-		for w := n.c.waits.Load(); w == nil || !strings.Contains(w.why, away.at) || strings.Contains(w.why, nodes[1-i].at); w = n.c.waits.Load() {
+		for w := ""; !strings.Contains(w, away.at) || strings.Contains(w, nodes[1-i].at); w = n.c.Lifecycle.Waiting() {
 			select {
 			case err := <-ends:
 				t.Fatalf("one does not wait: %v", err)
@@ -191,8 +192,13 @@ func TestListOfClientsPorts(t *testing.T) {
 	n.all = []string{ln.Addr().String()}
 	n.begin()
 	defer n.stop()
-	if found, join, why := n.c.meet(t.Context()); found || join || !strings.Contains(why, "inter.broker.listener.name") {
-		t.Error(found, join, why)
+	ctx, cancel := context.WithCancel(t.Context())
+	opened := make(chan error)
+	go func() { opened <- n.c.Open(ctx) }()
+	testenv.Eventually(t, "the broker names the setting", func() bool { return strings.Contains(n.c.Lifecycle.Waiting(), "inter.broker.listener.name") })
+	cancel()
+	if err := <-opened; !errors.Is(err, context.Canceled) {
+		t.Errorf("Open: %v", err)
 	}
 }
 
@@ -204,8 +210,10 @@ func TestStrangersAreToldApart(t *testing.T) {
 	startAll(nodes...)
 	defer nodes[0].stop()
 	defer nodes[1].stop()
-	_, err := nodes[0].c.calls.Call(t.Context(), nodes[1].at, &wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: rpc.CallProducerIDs})
-	if r := (*peer.Refusal)(nil); !errors.As(err, &r) || r.Code != wire.CodeInconsistentClusterID {
+	pool := peer.Pool{Dialer: &peer.Dialer{Timeout: patient}}
+	defer pool.Close()
+	_, err := pool.Call(t.Context(), peer.Target{Address: nodes[1].at}, &wire.PeerRequest{ClusterID: wire.UUID(nodes[0].store.Image().ClusterID), Call: rpc.CallProducerIDs})
+	if r := (*peer.RemoteError)(nil); !errors.As(err, &r) || r.Code != wire.CodeInconsistentClusterID {
 		t.Error(err)
 	}
 }

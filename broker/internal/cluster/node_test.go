@@ -86,7 +86,7 @@ func (n *node) start() {
 	n.begin()
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
-	if err := errors.Join(n.c.Open(ctx), n.c.Ready(ctx)); err != nil {
+	if err := errors.Join(n.c.Open(ctx), n.c.Lifecycle.Ready(ctx)); err != nil {
 		n.t.Errorf("node %d: %v", n.id, err)
 	}
 }
@@ -110,15 +110,15 @@ func (n *node) begin() {
 	}
 	host, _, _ := net.SplitHostPort(n.at)
 	o := Options{
-		Node: n.id, Peers: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: host, Port: uint16(n.ln.Addr().(*net.TCPAddr).Port)}},
+		Node: n.id, Listener: "P", Endpoints: []meta.Endpoint{{Listener: "P", Host: host, Port: uint16(n.ln.Addr().(*net.TCPAddr).Port)}},
 		Store: n.store, Servers: n.all, Dialer: &peer.Dialer{Timeout: patient}, Election: patient, Session: patient,
 		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 2 }, Unclean: func(*meta.Topic) bool { return false }},
 		Serve: func(_ context.Context, who rpc.Caller, request []byte) ([]byte, error) {
 			return append([]byte(who.Principal+": "), request...), nil
 		},
-		Now:     func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
-		Yielder: leadsNothing{},
-		Logger:  slog.New(slog.DiscardHandler),
+		Now:        func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
+		Partitions: leadsNothing{},
+		Logger:     slog.New(slog.DiscardHandler),
 	}
 	if n.tune != nil {
 		n.tune(&o)
@@ -206,15 +206,15 @@ func (n *node) serve(c net.Conn) {
 			n.ignored.Add(1)
 			continue
 		}
-		got, err := n.c.Answer(n.t.Context(), &r)
-		if !Answered(r.Call) {
+		got, err := n.c.Handle(n.t.Context(), &r)
+		if !HasResponse(r.Call) {
 			continue
 		}
 		if (r.Call == rpc.CallForward || r.Call == rpc.CallServe) && n.loses.CompareAndSwap(true, false) {
 			return
 		}
 		answer := &wire.PeerResponse{Body: got}
-		if refusal := (*peer.Refusal)(nil); errors.As(err, &refusal) {
+		if refusal := (*peer.RemoteError)(nil); errors.As(err, &refusal) {
 			answer.ErrorCode, answer.ErrorMessage = refusal.Code, &refusal.Text
 		}
 		_, _ = c.Write(wire.AppendResponseFrame(nil, h.CorrelationID, answer, 0))
@@ -222,7 +222,7 @@ func (n *node) serve(c net.Conn) {
 }
 
 // controller waits until one of them decides, and gives it. It may change while the machine is busy.
-func controller(nodes []*node) *node {
+func activeController(nodes []*node) *node {
 	nodes[0].t.Helper()
 	var at int
 	testenv.Eventually(nodes[0].t, "one controls the cluster", func() bool {
@@ -233,13 +233,13 @@ func controller(nodes []*node) *node {
 }
 
 // voters are those who vote, as far as it knows.
-func (n *node) voters() []quorum.Member { return n.c.quorum.Load().State().Voters }
+func (n *node) voters() []quorum.Member { return n.c.Peers.Quorum().State().Voters }
 
 // allVote waits until three nodes know that they vote. Before that, the cluster ends with its founder.
 func allVote(nodes []*node) {
 	nodes[0].t.Helper()
 	for _, n := range nodes {
-		testenv.Eventually(n.t, "all vote", func() bool { return len(n.voters()) == 3 && n.c.Controller() != meta.NoBroker })
+		testenv.Eventually(n.t, "all vote", func() bool { return len(n.voters()) == 3 && !n.c.Peers.Quorum().State().Joint && n.c.Peers.ControllerID() != meta.NoBroker })
 	}
 }
 
@@ -268,4 +268,11 @@ func (n *node) until(what string, f func(*meta.Image) bool) {
 
 func fenced(id int32, yes bool) func(*meta.Image) bool {
 	return func(i *meta.Image) bool { b := i.Registered[id]; return b != nil && b.Fenced == yes }
+}
+
+// quorum returns the node's view of the quorum, and the members' progress if it leads.
+func (n *node) quorum(ctx context.Context) (quorum.State, []quorum.Progress, error) {
+	q := n.c.Peers.Quorum()
+	members, err := q.Members(ctx)
+	return q.State(), members, err
 }

@@ -21,7 +21,7 @@ func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
 	startAll(nodes...)
 	defer stopAll(nodes...)
 	allVote(nodes)
-	old := controller(nodes)
+	old := activeController(nodes)
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return n == old })
 	asker := others[0]
 	asker.until("the controller is there", fenced(old.id, false))
@@ -31,28 +31,28 @@ func TestNobodyWaitsForWhoIsFenced(t *testing.T) {
 	old.ignores.Store(true)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if _, _, err := asker.c.ProducerIDs(ctx); err != nil {
+		if _, _, err := asker.c.Peers.ProducerIDs(ctx); err != nil {
 			t.Errorf("producer ids: %v", err)
 		}
 	})
 	wg.Go(func() {
-		if _, again, err := asker.c.Forward(ctx, rpc.Caller{}, []byte("create")); err != nil || !again {
+		if _, again, err := asker.c.Peers.Forward(ctx, rpc.Caller{}, []byte("create")); err != nil || !again {
 			t.Errorf("a request for the controller: asked again: %v, %v", again, err)
 		}
 	})
 	wg.Go(func() {
-		if _, err := asker.c.Ask(ctx, old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrUnanswered) || ctx.Err() != nil {
+		if _, err := asker.c.Peers.Proxy(ctx, old.id, rpc.Caller{}, []byte("write")); !errors.Is(err, peer.ErrNoResponse) || ctx.Err() != nil {
 			t.Errorf("a request for that broker: %v, and the caller says %v", err, ctx.Err())
 		}
 	})
 	testenv.Eventually(t, "it has all three", func() bool { return old.ignored.Load() >= 3 })
-	if err := old.c.quorum.Load().Hand(ctx, others[1].c.wires.self); err != nil {
+	if err := old.c.Peers.Quorum().Hand(ctx, others[1].c.Peers.Member); err != nil {
 		t.Error(err)
 	}
 	old.hangs.Store(true)
-	next := controller(others)
+	next := activeController(others)
 	testenv.Eventually(t, "it is fenced", func() bool {
-		next.c.reign.gone(old.id) // in place of a session's silence
+		next.c.Controller.Exited(old.id) // in place of a session's silence
 		return fenced(old.id, true)(asker.store.Image())
 	})
 	wg.Wait()

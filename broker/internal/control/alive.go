@@ -1,6 +1,7 @@
 package control
 
 import (
+	"math"
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/meta"
@@ -14,6 +15,13 @@ type Alive struct {
 	last    time.Time // something was heard, or asked here
 	before  word      // the last one of the controller that this broker follows
 }
+
+// ReconnectGrace is added to the session timeout. After an outage, a heartbeat and its response each need a new
+// connection; without the grace, an outage a little shorter than the session timeout would fence the broker.
+const ReconnectGrace = 400 * time.Millisecond
+
+// Exited is the Silence of a broker whose process has exited.
+const Exited time.Duration = math.MaxInt64
 
 // word is a sign of life.
 type word struct {
@@ -69,8 +77,15 @@ func (a *Alive) Gone(id int32) {
 
 // Is says whether a broker was heard of lately.
 func (a *Alive) Is(id int32, now time.Time) bool {
-	at, known := a.heard[id]
-	return known && now.Sub(at) < a.Session
+	return a.Silence(id, now) < a.Session+ReconnectGrace
+}
+
+// Silence returns how long a broker has not responded. It is Exited for one that never has.
+func (a *Alive) Silence(id int32, now time.Time) time.Duration {
+	if at := a.heard[id]; !at.IsZero() {
+		return now.Sub(at)
+	}
+	return Exited
 }
 
 // Silent are the brokers to be fenced.

@@ -12,7 +12,9 @@
 //	survive.go     a broker goes on without all others
 //	place.go       where the replicas of new partitions go
 //	alive.go       Alive: when each broker was last heard of
-//	voters.go      who votes in the quorum
+//	damper.go      Damper: a flapping broker stays fenced
+//	links.go       routing around a cut link between two brokers
+//	voters.go      Electorate: the quorum's voters
 //
 // # Invariants
 //

@@ -22,6 +22,9 @@ var (
 	ErrNoLeader = errors.New("no replica can lead")
 )
 
+// MaxTransfers bounds the partitions whose leadership moves in one step, since their producers pause meanwhile.
+const MaxTransfers = 250
+
 // CheckReplicas says whether a partition could be on these brokers. Errors: ErrAssignment.
 func CheckReplicas(i *meta.Image, brokers []int32) error {
 	if len(brokers) == 0 || len(brokers) > meta.MaxReplicas {

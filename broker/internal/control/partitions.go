@@ -14,6 +14,15 @@ type Rules struct {
 	// Exhausted says that a broker is out of disk space or file descriptors. It then leads only what no healthy in-sync
 	// replica can. nil: no broker is.
 	Exhausted func(broker int32) bool
+
+	Trace func(Transition) // optional; called for each partition that a decision changes
+}
+
+// Transition is the change of one partition.
+type Transition struct {
+	Topic     string
+	Partition int32
+	Old, New  meta.Replicas
 }
 
 // change is what a decision does to partitions, on top of an Image.
@@ -147,6 +156,11 @@ func (c *change) changes() (out []meta.Change) {
 	slices.SortFunc(c.order, func(a, b *meta.Topic) int { return slices.Compare(a.ID[:], b.ID[:]) })
 	for _, t := range c.order {
 		out = append(out, meta.Place(t.ID, c.moved[t]...)...)
+		for _, p := range c.moved[t] {
+			if c.rules.Trace != nil {
+				c.rules.Trace(Transition{t.Name, p.Partition, t.Replicas[p.Partition], p.Replicas})
+			}
+		}
 	}
 	return out
 }

@@ -18,14 +18,14 @@ import (
 type Options struct {
 	Node      int32
 	Dialer    *peer.Dialer
-	Address   func(broker int32) string     // where a broker is; "": that is not known
-	Epoch     func() int64                  // of this broker's registration
-	Lost      func(broker int32, err error) // a connection to it has broken, or cannot be made
-	Met       func(broker int32)            // there is one
-	MaxWait   time.Duration                 // for something to copy
-	Backoff   time.Duration                 // of a partition after an error
-	MaxBytes  int                           // of one answer
-	Partition int                           // of one partition in it
+	Target    func(broker int32) peer.Target // zero if the address is unknown
+	Epoch     func() int64                   // of this broker's registration
+	Lost      func(broker int32, err error)  // a connection to it has broken, or cannot be made
+	Met       func(broker int32)             // there is one
+	MaxWait   time.Duration                  // for something to copy
+	Backoff   time.Duration                  // of a partition after an error
+	MaxBytes  int                            // of one answer
+	Partition int                            // of one partition in it
 	Logger    *slog.Logger
 
 	// BufferBytes bounds the pooled buffers for responses. Responses that do not fit go to the heap.

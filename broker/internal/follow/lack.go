@@ -24,7 +24,7 @@ func (l *lack) of(s *source, err error) {
 	if !l.told && time.Since(l.since) >= unreached {
 		l.told = true
 		log.Warn("this broker cannot copy from a leader, which others reach: look at that broker's name, at its certificate, and at the network between them",
-			"leader", s.leader, "address", s.f.o.Address(s.leader), "err", err)
+			"leader", s.leader, "address", s.f.o.Target(s.leader).Address, "err", err)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/streambus/streambus/broker/internal/peer"
 )
 
 // TestALeaderThatIsNotReached: a leader may be there for all but one broker, whose copies are behind for as long as that lasts. That one says why, once.
@@ -14,7 +16,7 @@ func TestALeaderThatIsNotReached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		f := New(Options{
-			Lost: func(int32, error) {}, Address: func(int32) string { return "kafka-3:9093" }, Epoch: func() int64 { return 0 },
+			Lost: func(int32, error) {}, Target: func(int32) peer.Target { return peer.Target{Address: "kafka-3:9093"} }, Epoch: func() int64 { return 0 },
 			Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		defer f.Close()

@@ -40,7 +40,7 @@ func (l *line) listen(timeout time.Duration, budget *memory.Budget) {
 		return l.buffer.memory.B
 	}
 	for range l.next {
-		err := l.conn.HearInto(timeout, &l.answer, fetchVersion, alloc)
+		err := l.conn.ReceiveInto(timeout, &l.answer, fetchVersion, alloc)
 		l.heard <- err
 		if err != nil {
 			return

@@ -222,7 +222,7 @@ func (s *source) ask() (rest time.Duration, err error) {
 			return rest, err
 		}
 	}
-	if err := s.line.conn.Tell(ctx, s.request(), fetchVersion); err != nil {
+	if err := s.line.conn.Send(ctx, s.request(), fetchVersion); err != nil {
 		return rest, err
 	}
 	s.line.open++
@@ -233,11 +233,11 @@ func (s *source) ask() (rest time.Duration, err error) {
 const patience = 10 * time.Second
 
 func (s *source) connect(ctx context.Context) error {
-	address := s.f.o.Address(s.leader)
-	if address == "" {
+	leader := s.f.o.Target(s.leader)
+	if leader.Address == "" {
 		return fmt.Errorf("it is not known where broker %d is", s.leader)
 	}
-	conn, err := s.f.o.Dialer.Dial(ctx, address)
+	conn, err := s.f.o.Dialer.Dial(ctx, leader)
 	if err != nil {
 		return err
 	}

@@ -132,6 +132,15 @@ func (s *Server) Conns() int {
 	return len(s.conns)
 }
 
+// Disconnect closes all open connections. The server goes on accepting new ones.
+func (s *Server) Disconnect() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		c.close()
+	}
+}
+
 // Drain stops accepting connections and reading requests. Pending responses are still sent. It does not wait, and
 // returns the errors from closing the listeners.
 func (s *Server) Drain() (err error) {

@@ -34,10 +34,10 @@ func TestLargeAnswersTakeTheirTime(t *testing.T) {
 			_, _ = there.Read(make([]byte, 1)) // until we hang up
 		}()
 		var answer wire.PeerResponse
-		if err := c.Hear(2*time.Second, &answer, 0); err != nil || len(answer.Body) != 9000 {
+		if err := c.Receive(2*time.Second, &answer, 0); err != nil || len(answer.Body) != 9000 {
 			t.Errorf("%d bytes, %v", len(answer.Body), err)
 		}
-		if began := time.Now(); c.Hear(2*time.Second, &answer, 0) == nil || time.Since(began) != 2*time.Second {
+		if began := time.Now(); c.Receive(2*time.Second, &answer, 0) == nil || time.Since(began) != 2*time.Second {
 			t.Errorf("nothing has come for %v", time.Since(began))
 		}
 	})
@@ -59,7 +59,7 @@ func TestLargeMessagesTakeTheirTime(t *testing.T) {
 		}()
 		ctx, cancel := context.WithTimeout(t.Context(), writeTimeout)
 		defer cancel()
-		if err := c.Tell(ctx, &wire.PeerRequest{Body: make([]byte, 4<<20-1000)}, 0); err != nil {
+		if err := c.Send(ctx, &wire.PeerRequest{Body: make([]byte, 4<<20-1000)}, 0); err != nil {
 			t.Error(err)
 		}
 	})
@@ -72,7 +72,7 @@ func TestNobodyWaitsForAMachineThatIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	c, err := (&Dialer{Timeout: time.Minute}).Dial(t.Context(), ln.Addr().String())
+	c, err := (&Dialer{Timeout: time.Minute}).Dial(t.Context(), Target{Address: ln.Addr().String()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestNobodyWaitsForAMachineThatIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := raw.Control(func(fd uintptr) {
-		if ms, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err != nil || ms != int(unheard.Milliseconds()) {
+		if ms, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); err != nil || ms != int(userTimeout.Milliseconds()) {
 			t.Errorf("the kernel tries for %d ms, %v", ms, err)
 		}
 	}); err != nil {

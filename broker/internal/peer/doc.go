@@ -1,8 +1,12 @@
-// Package peer is a broker's connections to the other brokers of its cluster.
+// Package peer connects a broker to the other brokers of its cluster. Package rpc defines what they send.
 //
-// It does not know what is said on them, nor where brokers are: callers give addresses.
+//	target.go  Target: which broker to reach, and at which address
+//	dialer.go  Dialer: connects, verifies the peer's identity, and drops connections that the metadata makes stale
+//	tcp.go     TCP connections and their timeouts
+//	conn.go    Conn: one connection, with requests and responses in order
+//	pool.go    Pool: idle connections for request-response calls from any goroutine
+//	stream.go  Stream: one-way messages to one broker, and detection of its exit
 //
-//	conn.go   Conn: one connection; a request, then its answer
-//	calls.go  Calls: connections that are kept, for calls of any goroutine
-//	line.go   Line: messages to one broker without answers, in order, and whether its process is there
+// Addresses get reused, as pod IPs do, so an address alone does not identify a broker. Every connection to a known
+// broker begins with a greeting, and fails if another broker responds.
 package peer

@@ -56,6 +56,7 @@ type State struct {
 	Leads            bool   // this member does, and may decide (Q3)
 	Applied          uint64
 	Voters, Learners []Member // learners are told everything, and are not asked
+	Joint            bool     // a change of voters is in progress: the outgoing voters still need a majority too
 }
 
 // Epoch counts the terms of the era, for clients, whose epochs have 31 bits.
@@ -161,7 +162,7 @@ func (c *Core) members(s *raftpb.ConfState) {
 		slices.Sort(out)
 		return out
 	}
-	c.store.members = s
+	c.store.members, c.state.Joint = s, len(s.GetVotersOutgoing()) > 0
 	c.state.Voters, c.state.Learners = list(s.GetVoters()), list(append(slices.Clone(s.GetLearners()), s.GetLearnersNext()...))
 }
 
@@ -400,8 +401,8 @@ func (c *Core) keep(r *raft.Ready) error {
 	if s := r.Snapshot; !raft.IsEmptySnap(s) {
 		at := s.GetMetadata()
 		begin := [][]byte{part(partBegin, snapshotAt(at.GetIndex(), at.GetTerm(), at.GetConfState(), nil))}
-		if r.HardState != nil {
-			begin = append(begin, part(partVote, r.HardState))
+		if r.HardState != nil { // its commit index may cover entries that only the next write stores
+			begin = append(begin, part(partVote, upTo(r.HardState, at.GetIndex())))
 		} else if v, _, _ := c.store.InitialState(); v != nil {
 			begin = append(begin, part(partVote, v))
 		}

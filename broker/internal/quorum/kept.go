@@ -49,6 +49,12 @@ func (s *storage) load(kept [][]byte) error {
 			return fmt.Errorf("%w: part %d of %d: %w", errPart, i, len(kept), err)
 		}
 	}
+	// Older releases could store a commit index beyond the log when they crashed during a snapshot install, and raft
+	// panics on that. A lower commit index is always safe.
+	if v, _, _ := s.InitialState(); v != nil {
+		last, _ := s.LastIndex()
+		return s.SetHardState(upTo(v, last))
+	}
 	return nil
 }
 

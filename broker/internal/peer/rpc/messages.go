@@ -43,6 +43,8 @@ type Greeting struct {
 	Era       uint64      `json:"Era"`     // its quorum generation; older brokers omit it
 	Led       bool        `json:"Led"`     // that generation has a leader, or had one recently
 
+	Incarnation meta.UUID `json:"Incarnation,omitzero"` // Broker.Life of the running process; older brokers omit it
+
 	ClockSkew time.Duration `json:"-"` // how far Now is ahead of the receiver's clock; the receiver computes it
 }
 
@@ -87,6 +89,8 @@ type BrokerState struct {
 	Leave bool  `json:"Leave"` // it requests a controlled shutdown
 
 	Exhausted bool `json:"Exhausted,omitzero"` // it is out of disk space or file descriptors; older brokers omit it
+	// Unreachable lists the unfenced brokers that the sender has failed to reach for a session timeout.
+	Unreachable []int32 `json:"Unreachable,omitzero"`
 }
 
 // BrokerStatus is the controller's view of the broker after a BrokerState.

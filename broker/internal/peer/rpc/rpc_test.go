@@ -34,6 +34,7 @@ var (
 	greeting = Greeting{
 		Node: 2, Directory: meta.UUID{1}, Address: "b2:9093", Cluster: meta.UUID{3}, Leader: "b1:9093", Index: 42,
 		Met: []meta.UUID{{1}, {4}}, Now: time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC), Era: 5, Led: true,
+		Incarnation: meta.UUID{2},
 	}
 	caller = Caller{
 		Principal: "User:alice", Client: "app", Host: "127.0.0.1", Listener: "CLIENTS", Mechanism: "SCRAM-SHA-256",
@@ -52,7 +53,7 @@ var samples = map[int8][2]any{
 	CallRaft:        {EncodeRaft(1, 2, "b1:9093", []byte("raft")), []byte(nil)},
 	CallGreet:       {greeting, greeting},
 	CallRegister:    {FromBroker(broker), index},
-	CallState:       {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true}, BrokerStatus{Fenced: true}},
+	CallState:       {BrokerState{Node: 2, Epoch: 17, Ready: true, Leave: true, Exhausted: true, Unreachable: []int32{3}}, BrokerStatus{Fenced: true}},
 	CallAlterISR:    {AlterISR{Node: 2, Epoch: 17, All: []Proposal{FromProposal(proposal)}}, AlterISRResult{[]bool{true}}},
 	CallForward:     {EncodeForward(caller, []byte("request")), EncodeForwardResult(42, []byte("response"))},
 	CallProducerIDs: {Empty{}, ProducerIDBlock{First: 1000, End: 2000}},

@@ -15,7 +15,7 @@ import (
 
 // Coordinators asks the coordinators of transactional ids.
 type Coordinators struct {
-	Calls *peer.Calls
+	Calls *peer.Pool
 	Where func(id string) Place // of the partition that has an id's state
 	Here  *coordinators.Directory[*txn.Coordinator]
 }
@@ -61,11 +61,11 @@ func (c *Coordinators) admit(ctx context.Context, id string, who txn.Producer, p
 		leave := here.Admit(id, who, parts, implicit)
 		defer leave.Release()
 		return leave.Wait(ctx)
-	case at.Address == "":
+	case at.Leader.Address == "":
 		return nil, errNoLeader
 	}
 	var answer wire.AddPartitionsToTxnResponse
-	if err := c.Calls.Ask(ctx, at.Address, question(id, who, parts, implicit), 5, &answer); err != nil {
+	if err := c.Calls.RoundTrip(ctx, at.Leader, question(id, who, parts, implicit), 5, &answer); err != nil {
 		return nil, err
 	}
 	return answers(&answer, parts)

@@ -16,9 +16,9 @@ import (
 
 // Place is where a partition is led.
 type Place struct {
-	Exists  bool   // there is such a partition
-	Here    bool   // by this broker
-	Address string // of another broker, for brokers; "": nobody leads it
+	Exists bool        // there is such a partition
+	Here   bool        // by this broker
+	Leader peer.Target // zero if there is no leader
 }
 
 // errNoLeader: the marker waits.
@@ -34,7 +34,7 @@ const (
 
 // Markers is the txn.Sink of a broker that has others.
 type Markers struct {
-	calls *peer.Calls
+	calls *peer.Pool
 	where func(txn.TopicPartition) Place
 	here  txn.Sink
 
@@ -45,7 +45,7 @@ type Markers struct {
 	number atomic.Int64 // of the newest marker, or request, that was sent
 
 	mu    sync.Mutex
-	lines map[string]*line // by address
+	lines map[peer.Target]*line
 }
 
 // line is the markers for one broker.
@@ -60,8 +60,8 @@ type sent struct {
 }
 
 // NewMarkers makes a Markers. here writes markers where this broker leads. The caller must call Close.
-func NewMarkers(calls *peer.Calls, where func(txn.TopicPartition) Place, here txn.Sink) *Markers {
-	m := &Markers{calls: calls, where: where, here: here, lines: map[string]*line{}}
+func NewMarkers(calls *peer.Pool, where func(txn.TopicPartition) Place, here txn.Sink) *Markers {
+	m := &Markers{calls: calls, where: where, here: here, lines: map[peer.Target]*line{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.number.Store(time.Now().UnixNano()) // above those of this broker's last start, should an epoch ever come again
 	return m
@@ -82,29 +82,29 @@ func (m *Markers) WriteMarker(x txn.Marker, done func(error)) {
 	case at.Here:
 		x.Number = m.number.Add(1)
 		m.here.WriteMarker(x, done)
-	case at.Address == "":
+	case at.Leader.Address == "":
 		done(errNoLeader)
 	default:
-		m.send(at.Address, sent{x, done})
+		m.send(at.Leader, sent{x, done})
 	}
 }
 
-func (m *Markers) send(address string, s sent) {
+func (m *Markers) send(leader peer.Target, s sent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l := m.lines[address]
+	l := m.lines[leader]
 	if l == nil {
 		l = new(line)
-		m.lines[address] = l
+		m.lines[leader] = l
 	}
 	if l.waiting = append(l.waiting, s); l.calls < atOnce {
 		l.calls++
-		m.wg.Go(func() { m.run(address, l) })
+		m.wg.Go(func() { m.run(leader, l) })
 	}
 }
 
 // run sends what waits, until nothing does.
-func (m *Markers) run(address string, l *line) {
+func (m *Markers) run(leader peer.Target, l *line) {
 	for {
 		m.mu.Lock()
 		n := min(len(l.waiting), perCall)
@@ -117,26 +117,26 @@ func (m *Markers) run(address string, l *line) {
 		}
 		m.mu.Unlock()
 		some = slices.DeleteFunc(some, func(s sent) bool {
-			moved := m.where(s.TopicPartition).Address != address // while it waited
+			moved := m.where(s.TopicPartition).Leader != leader // while it waited
 			if moved {
 				m.WriteMarker(s.Marker, s.done)
 			}
 			return moved
 		})
 		if len(some) > 0 {
-			m.call(address, some)
+			m.call(leader, some)
 		}
 	}
 }
 
 // call has another broker write markers, and tells what became of each.
-func (m *Markers) call(address string, all []sent) {
+func (m *Markers) call(leader peer.Target, all []sent) {
 	ctx, cancel := context.WithTimeout(m.ctx, callLasts)
 	defer cancel()
 	var answer wire.WriteTxnMarkersResponse
 	req := request(all)
 	req.Number = m.number.Add(1)
-	err := m.calls.Ask(ctx, address, req, 2, &answer)
+	err := m.calls.RoundTrip(ctx, leader, req, 2, &answer)
 	codes := map[place]wire.ErrorCode{}
 	for _, x := range answer.Markers {
 		for _, t := range x.Topics {
@@ -149,9 +149,9 @@ func (m *Markers) call(address string, all []sent) {
 		code, told := codes[place{int64(s.ID), s.Topic, s.Partition}]
 		switch {
 		case err != nil:
-			s.done(fmt.Errorf("the broker at %s has not answered: %w", address, err))
+			s.done(fmt.Errorf("the broker at %s has not answered: %w", leader.Address, err))
 		case !told:
-			s.done(fmt.Errorf("the broker at %s says nothing of it", address))
+			s.done(fmt.Errorf("the broker at %s says nothing of it", leader.Address))
 		default:
 			s.done(outcome(code))
 		}

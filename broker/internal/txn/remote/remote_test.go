@@ -63,9 +63,9 @@ func leader(t *testing.T, answer func(wire.RequestHeader, []byte) wire.Message) 
 	return ln.Addr().String()
 }
 
-func calls(t *testing.T) *peer.Calls {
+func calls(t *testing.T) *peer.Pool {
 	overdue.Watch(t)
-	c := &peer.Calls{Dialer: &peer.Dialer{Timeout: time.Minute}}
+	c := &peer.Pool{Dialer: &peer.Dialer{Timeout: time.Minute}}
 	t.Cleanup(c.Close)
 	return c
 }
@@ -110,7 +110,7 @@ func TestMarkersLeaveTogether(t *testing.T) {
 		return resp
 	})
 	m := NewMarkers(calls(t), func(p txn.TopicPartition) Place {
-		return Place{Exists: p.Topic != "gone", Address: map[string]string{"t": address}[p.Topic]}
+		return Place{Exists: p.Topic != "gone", Leader: peer.Target{Address: map[string]string{"t": address}[p.Topic]}}
 	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
@@ -164,7 +164,9 @@ func TestMarkersFollowTheirPartitions(t *testing.T) {
 	})
 	var address atomic.Value
 	address.Store(hangs)
-	m := NewMarkers(calls(t), func(txn.TopicPartition) Place { return Place{Exists: true, Address: address.Load().(string)} }, nil)
+	m := NewMarkers(calls(t), func(txn.TopicPartition) Place {
+		return Place{Exists: true, Leader: peer.Target{Address: address.Load().(string)}}
+	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
 	write := func(i int) {
@@ -213,7 +215,7 @@ func TestAskingLooksForTheCoordinator(t *testing.T) {
 			nowhere = false
 			return Place{}
 		}
-		return Place{Exists: true, Address: address}
+		return Place{Exists: true, Leader: peer.Target{Address: address}}
 	}}
 	asked = 1
 	errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0), at("t", 3)}, true)
@@ -254,7 +256,7 @@ func TestMarkersAreNumbered(t *testing.T) {
 	m := NewMarkers(calls(t), func(txn.TopicPartition) Place { return place.Load().(Place) }, numbers)
 	defer m.Close()
 	last := int64(0)
-	for _, at := range []Place{{Exists: true, Address: address}, {Exists: true, Address: address}, {Exists: true, Here: true}} {
+	for _, at := range []Place{{Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Here: true}} {
 		place.Store(at)
 		done := make(chan error, 1)
 		m.WriteMarker(txn.Marker{}, func(err error) { done <- err })

@@ -1,0 +1,39 @@
+package api
+
+import (
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/wire"
+)
+
+// An isolated broker (lifecycle.Isolation) may have been replaced as the leader without knowing it. Its own metadata would
+// send clients back to it, so it makes them ask another broker.
+
+// errRedirected closes a connection without a log line. Clients react to that by asking another broker; to an error
+// response they would ask this one again.
+var errRedirected = fmt.Errorf("this broker is isolated, and its metadata may be stale: %w", net.ErrClosed)
+
+// redirects reports whether a request must go to another broker.
+func (s *Server) redirects(key wire.Key) bool {
+	return (key == wire.KeyMetadata || key == wire.KeyFindCoordinator) && s.Cluster.Isolation().Redirects(time.Now())
+}
+
+// checkWritable fails if another broker may lead the partition by now. Errors: partition.ErrDeposed.
+func (s *Server) checkWritable(p *partition.Partition) error {
+	if i := s.Cluster.Isolation(); i != nil && i.Covers(p.Role().ISR) {
+		return partition.ErrDeposed
+	}
+	return nil
+}
+
+// checkTailable is for a consumer that has read all committed records. It fails while newer ones may be on another
+// broker, and clients are being redirected. Errors: partition.ErrDeposed.
+func (s *Server) checkTailable(p *partition.Partition) error {
+	if i := s.Cluster.Isolation(); i != nil && i.Redirects(time.Now()) && i.Covers(p.Role().ISR) {
+		return partition.ErrDeposed
+	}
+	return nil
+}

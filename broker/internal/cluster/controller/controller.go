@@ -1,0 +1,172 @@
+// Package controller is what a broker does while it leads the metadata quorum: it fences and unfences brokers, elects
+// leaders, chooses voters, and serves the requests of brokers and administrators. It is the shell around package control,
+// which makes the decisions. On any other broker, its methods fail with meta.ErrNotController.
+//
+//	controller.go  the loop, and committing a decision
+//	sessions.go    broker sessions: heartbeats, fencing, flap damping
+//	requests.go    calls of other brokers
+//	links.go       routing around a cut link between two brokers
+//	exhaustion.go  brokers that are out of disk space or file descriptors
+//	admin.go       reassignments, elections and unregistering
+//	voters.go      the quorum's voters
+//	transfer.go    planned leadership transfers
+//	propagate.go   waiting until all brokers have applied a change
+//	events.go      the log of leader changes and reassignments
+package controller
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/statelog"
+)
+
+// Options configure a Controller. All are required.
+type Options struct {
+	Peers      *peers.Peers
+	Detector   *peers.Detector
+	Store      *meta.Store
+	Rules      control.Rules
+	Partitions Partitions
+	Session    time.Duration         // broker.session.timeout.ms
+	Rebalance  time.Duration         // between checks for preferred leader elections; 0: never
+	Factor     func(*meta.Topic) int // the replication factor that a topic grows to as brokers join; 0: it does not grow
+	Logger     *slog.Logger
+
+	// Serve handles a client's request that another broker has forwarded.
+	Serve func(ctx context.Context, caller rpc.Caller, request []byte) ([]byte, error)
+	// CreateTopic creates a topic that another broker needs.
+	CreateTopic func(ctx context.Context, spec rpc.TopicSpec) error
+}
+
+// Controller is safe for concurrent use.
+type Controller struct {
+	o           Options
+	peers       *peers.Peers
+	wake        chan struct{}
+	sessions    sessions
+	links       cutLinks
+	exhaustion  exhaustion
+	events      *statelog.Logger
+	propagation propagation
+
+	transferring atomic.Bool   // a background leadership transfer runs
+	demoted      atomic.Uint64 // the quorum.Member that the last AddVoter demoted
+}
+
+// New returns a Controller, which is idle until Run.
+func New(o Options) *Controller {
+	c := &Controller{
+		o: o, peers: o.Peers, events: statelog.New(o.Logger), wake: make(chan struct{}, 1),
+		sessions: sessions{alive: control.Alive{Session: o.Session}, damper: control.Damper{Session: o.Session}},
+	}
+	c.o.Rules.Exhausted = c.exhaustion.has
+	return c
+}
+
+// Wake makes the loop run now.
+func (c *Controller) Wake() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run does the controller's periodic work whenever this broker leads the quorum, until ctx ends.
+func (c *Controller) Run(ctx context.Context) {
+	ticker := time.NewTicker(min(max(c.o.Session/10, 10*time.Millisecond), 100*time.Millisecond))
+	defer ticker.Stop()
+	defer c.events.Flush()
+	var transfers sync.WaitGroup
+	defer transfers.Wait()
+	var seen, scanned *meta.Image // scanned is nil when a scan of the partitions is due
+	rebalanced := time.Now()
+	for {
+		select {
+		case <-ticker.C:
+			scanned = nil
+		case <-c.wake:
+		case <-ctx.Done():
+			return
+		}
+		state := c.peers.Quorum().State()
+		if !state.Leads {
+			rebalanced, scanned = time.Now(), nil
+			continue
+		}
+		c.ExpireSessions(ctx, state.Term)
+		c.updateVoters(ctx)
+		before := scanned
+		if scanned = c.o.Store.Image(); scanned.RolesUnchanged(before) { // or creating topics in bulk takes quadratic time
+			continue
+		}
+		if len(c.o.Rules.Tidy(c.o.Store.Image())) > 0 {
+			c.maintain(ctx, "topic settings or live brokers changed", control.Rules.Tidy)
+		}
+		if i := c.o.Store.Image(); i != seen {
+			seen = i
+			c.maintain(ctx, "internal topic grows to its replication factor", func(r control.Rules, i *meta.Image) []meta.Change {
+				return r.Widen(i, c.o.Factor)
+			})
+		}
+		if c.transferring.Load() {
+			continue
+		}
+		due, reason := c.o.Rules.Due(c.o.Store.Image(), control.MaxTransfers), "reassignment removes the leader"
+		if len(due) == 0 {
+			due, reason = c.o.Rules.Unwritable(c.o.Store.Image(), control.MaxTransfers), "the leader is out of disk space or file descriptors"
+		}
+		if len(due) == 0 && c.o.Rebalance > 0 && time.Since(rebalanced) > c.o.Rebalance && !c.links.any(time.Now()) {
+			due, reason = c.o.Rules.Astray(c.o.Store.Image(), control.MaxTransfers), "automatic leader rebalance"
+			if len(due) < control.MaxTransfers { // else the next batch follows at once
+				rebalanced = time.Now()
+			}
+		}
+		if len(due) > 0 {
+			c.transferring.Store(true)
+			transfers.Go(func() {
+				defer c.transferring.Store(false)
+				c.transfer(ctx, due, reason)
+			})
+		}
+	}
+}
+
+// decide commits a decision, and logs the leader changes and reassignments in it with the reason. changed reports whether
+// the decision changed anything.
+func (c *Controller) decide(ctx context.Context, reason string, f func(control.Rules, *meta.Image) ([]meta.Change, error)) (changed bool, err error) {
+	var transitions []control.Transition
+	rules := c.o.Rules
+	rules.Trace = func(t control.Transition) { transitions = append(transitions, t) }
+	err = c.o.Store.Decide(ctx, func(i *meta.Image) ([]meta.Change, error) {
+		transitions = transitions[:0]
+		changes, err := f(rules, i)
+		changed = len(changes) > 0
+		return changes, err
+	})
+	if err != nil {
+		return false, err
+	}
+	for _, t := range transitions {
+		c.logTransition(t, reason)
+	}
+	return changed, nil
+}
+
+// maintain is decide for the loop, which retries by itself.
+func (c *Controller) maintain(ctx context.Context, reason string, f func(control.Rules, *meta.Image) []meta.Change) {
+	timeout, cancel := context.WithTimeout(ctx, c.o.Session)
+	defer cancel()
+	_, err := c.decide(timeout, reason, func(r control.Rules, i *meta.Image) ([]meta.Change, error) { return f(r, i), nil })
+	if err != nil && !errors.Is(err, meta.ErrNotController) && ctx.Err() == nil { // else it is the next controller's job
+		c.o.Logger.Warn("the controller could not commit a metadata change", "reason", reason, "err", err)
+	}
+}

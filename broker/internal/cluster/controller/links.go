@@ -1,0 +1,61 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+)
+
+// reportLifetime is how long a broker's report of unreachable peers or exhaustion counts. It outlasts a few lost ones.
+const reportLifetime = 5 * time.Second
+
+// cutLinks holds each broker's latest report of the peers that it cannot reach.
+type cutLinks struct {
+	mu      sync.Mutex
+	reports map[int32]linkReport
+}
+
+type linkReport struct {
+	unreachable []int32
+	at          time.Time
+}
+
+// update records a report, and returns all links that are currently reported.
+func (l *cutLinks) update(from int32, unreachable []int32, now time.Time) (links []control.Link) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reports == nil {
+		l.reports = map[int32]linkReport{}
+	}
+	l.reports[from] = linkReport{unreachable, now}
+	for id, r := range l.reports {
+		if len(r.unreachable) == 0 || now.Sub(r.at) > reportLifetime {
+			delete(l.reports, id)
+			continue
+		}
+		for _, to := range r.unreachable {
+			links = append(links, control.Link{From: id, To: to})
+		}
+	}
+	return links
+}
+
+// any reports whether a link is cut. Leadership must not return to the preferred replicas meanwhile.
+func (l *cutLinks) any(now time.Time) bool { return len(l.update(meta.NoBroker, nil, now)) > 0 }
+
+// bypassCutLinks takes a broker's report, and moves leadership away from the links whose ends both respond to the
+// controller. A broker that has failed altogether is fenced instead.
+func (c *Controller) bypassCutLinks(ctx context.Context, from int32, unreachable []int32) {
+	links := slices.DeleteFunc(c.links.update(from, unreachable, time.Now()), func(l control.Link) bool {
+		return max(c.sessions.silence(l.From), c.sessions.silence(l.To)) > c.o.Session/2
+	})
+	if len(links) > 0 && len(unreachable) > 0 {
+		reason := fmt.Sprintf("broker %d cannot reach brokers %v", from, unreachable)
+		c.maintain(ctx, reason, func(r control.Rules, i *meta.Image) []meta.Change { return r.Bypass(i, links) })
+	}
+}

@@ -1,0 +1,141 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+)
+
+// sessions tracks which brokers are alive.
+type sessions struct {
+	mu          sync.Mutex
+	term        uint64 // of the quorum, in which this state began
+	alive       control.Alive
+	damper      control.Damper
+	fencedSince map[int32]time.Time // as this controller has seen it
+}
+
+// Contact records a Raft message. Only a response to the controller renews a session: a broker that sends but does not
+// receive learns no metadata, and its followers cannot reach it.
+func (c *Controller) Contact(from peers.Contact) {
+	s := &c.sessions
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.alive.Overheard(from.Broker, from.IsLeader, time.Now())
+	if from.IsAck {
+		s.alive.Heard(from.Broker, time.Now())
+	}
+}
+
+// Exited ends a broker's session at once.
+func (c *Controller) Exited(id int32) {
+	s := &c.sessions
+	s.mu.Lock()
+	s.alive.Gone(id)
+	s.mu.Unlock()
+	c.Wake()
+}
+
+func (s *sessions) isAlive(id int32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.alive.Is(id, time.Now())
+}
+
+// silence returns how long a broker has not responded.
+func (s *sessions) silence(id int32) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.alive.Silence(id, time.Now())
+}
+
+// hold returns how much longer a flapping broker must stay responsive before it is unfenced.
+func (s *sessions) hold(b *meta.Broker) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.damper.Hold(b, time.Now())
+}
+
+// fencedFor returns how long a broker has been fenced, or 0.
+func (s *sessions) fencedFor(id int32) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if since, ok := s.fencedSince[id]; ok {
+		return time.Since(since)
+	}
+	return 0
+}
+
+// expired returns the brokers to fence. A new controller does not wait for brokers that are known to have exited: one
+// may have, together with the previous controller.
+func (c *Controller) expired(i *meta.Image, term uint64) []int32 {
+	s, now := &c.sessions, time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if term != s.term {
+		s.term, s.fencedSince = term, map[int32]time.Time{}
+		s.alive.Begin()
+		s.alive.Silent(i, now) // starts the sessions
+		for id := range i.Registered {
+			if c.o.Detector.Exited(id) {
+				s.alive.Gone(id)
+			}
+		}
+	}
+	s.alive.Heard(c.peers.Node, now)
+	expired := s.alive.Silent(i, now)
+	for id, b := range i.Registered {
+		if !b.Fenced {
+			delete(s.fencedSince, id)
+			continue
+		}
+		s.fencedSince[id] = cmp.Or(s.fencedSince[id], now)
+		if !s.alive.Is(id, now) {
+			s.damper.Silent(b, now)
+		}
+	}
+	return expired
+}
+
+// ExpireSessions fences the brokers whose sessions have expired. Run calls it with the quorum's term.
+func (c *Controller) ExpireSessions(ctx context.Context, term uint64) {
+	i := c.o.Store.Image()
+	for _, id := range c.expired(i, term) { // one at a time, so that a slow disk here does not fence them all
+		b, silence := i.Registered[id], c.sessions.silence(id)
+		reason := fmt.Sprintf("broker %d exited", id)
+		switch {
+		case b.Leaving:
+			c.o.Logger.Info("fencing broker: it has shut down", "broker", id, "broker_epoch", b.Epoch)
+		case silence == control.Exited:
+			c.o.Logger.Warn("fencing broker: its process has exited", "broker", id, "broker_epoch", b.Epoch)
+		case c.sessions.isAlive(id): // it responded while another broker was being fenced
+			continue
+		default:
+			reason = fmt.Sprintf("session of broker %d expired", id)
+			c.o.Logger.Warn("fencing broker: its session has expired", "broker", id, "broker_epoch", b.Epoch,
+				"silent_for", silence.Round(time.Millisecond), "session_timeout", c.o.Session)
+		}
+		c.maintain(ctx, reason, func(r control.Rules, i *meta.Image) []meta.Change { return r.Fence(i, id) })
+		if now := c.o.Store.Image().Registered[id]; now != nil && now.Fenced && silence != control.Exited {
+			c.damp(b)
+		}
+	}
+}
+
+// damp counts an expired session against a broker.
+func (c *Controller) damp(b *meta.Broker) {
+	s := &c.sessions
+	s.mu.Lock()
+	count, hold := s.damper.Expired(b, time.Now())
+	s.mu.Unlock()
+	if hold > 0 {
+		c.o.Logger.Warn("broker is flapping; it stays fenced until it has been responsive for a while, or a partition needs it",
+			"broker", b.ID, "expired_sessions", count, "hold", hold)
+	}
+}

@@ -1,0 +1,66 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/wire"
+)
+
+// HasResponse reports whether a call has a response.
+func HasResponse(call int8) bool { return call != rpc.CallRaft }
+
+// Handle handles another broker's call. Errors: peer.RemoteError, for that broker.
+func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, error) {
+	own, other := c.o.Store.Image().ClusterID, meta.UUID(r.ClusterID)
+	if other != (meta.UUID{}) && own != (meta.UUID{}) && other != own {
+		return nil, peer.Reject(wire.CodeInconsistentClusterID, fmt.Errorf("this broker belongs to cluster %v and the caller to %v: "+
+			"each may have bootstrapped its own. Restart the one without data with an empty data directory, and with the "+
+			"other in controller.quorum.bootstrap.servers", own, other))
+	}
+	switch r.Call {
+	case rpc.CallRaft:
+		if contact, ok := c.Peers.ReceiveRaft(r.Body); ok {
+			c.Controller.Contact(contact)
+		}
+		return nil, nil
+	case rpc.CallGreet:
+		return controller.Decoded(r.Body, func(g rpc.Greeting) (rpc.Message, error) {
+			c.Peers.Learn(g)
+			return c.Peers.Greeting(), nil
+		})
+	case rpc.CallServe:
+		return c.Controller.Serve(ctx, r.Body)
+	case rpc.CallYield:
+		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
+			return rpc.YieldResult{Ready: c.o.Partitions.Yield(ctx, terms.Control())}, nil
+		})
+	case rpc.CallResume:
+		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
+			c.o.Partitions.Resume(terms.Control())
+			return rpc.Empty{}, nil
+		})
+	case rpc.CallAwaitIndex:
+		return controller.Decoded(r.Body, func(to rpc.MetadataIndex) (rpc.Message, error) {
+			return rpc.Empty{}, c.awaitIndex(ctx, to.Index)
+		})
+	}
+	if c.Peers.Quorum() == nil || !c.o.Store.Decides() { // a Store without a quorum would decide alone
+		return nil, peer.Reject(wire.CodeNotController, meta.ErrNotController)
+	}
+	return c.Controller.Handle(ctx, r.Call, r.Body)
+}
+
+// awaitIndex returns when this broker acts on a metadata entry. Errors: the context's.
+func (c *Cluster) awaitIndex(ctx context.Context, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*controller.PropagateTimeout) // the controller has given up by then
+	defer cancel()
+	if err := c.o.Store.Await(ctx, index); err != nil || c.o.Await == nil {
+		return err
+	}
+	return c.o.Await(ctx, index)
+}

@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/wire"
+)
+
+// idle is a Partitions that leads nothing.
+type idle struct{}
+
+func (idle) Yield(_ context.Context, all []control.Term) []bool { return make([]bool, len(all)) }
+func (idle) Takes(control.Partition) bool                       { return false }
+func (idle) Resume([]control.Term)                              {}
+func (idle) Depose()                                            {}
+
+// FuzzAnswer has a controller answer whatever another broker may say, a newer release or a broken one: it is refused in words, or what it wants done does
+// no harm.
+func FuzzAnswer(f *testing.F) {
+	at := rpc.Terms{{Topic: meta.UUID{1}, Epoch: 1}}
+	for call, body := range map[int8][]byte{
+		rpc.CallRaft:        rpc.EncodeRaft(1, 2, "h:1", []byte("x")),
+		rpc.CallGreet:       rpc.Encode(rpc.Greeting{Node: 2, Address: "h:1"}),
+		rpc.CallRegister:    rpc.Encode(rpc.Broker{ID: 3, Directory: meta.UUID{1}, Life: meta.UUID{2}, Peers: "P", Endpoints: []rpc.Endpoint{{Listener: "P", Host: "h", Port: 1}}}),
+		rpc.CallState:       rpc.Encode(rpc.BrokerState{Node: 2, Ready: true, Unreachable: []int32{1, 7}}),
+		rpc.CallAlterISR:    rpc.Encode(rpc.AlterISR{Node: 1, All: []rpc.Proposal{{Topic: at[0].Topic, ISR: []int32{1}}}}),
+		rpc.CallForward:     rpc.EncodeForward(rpc.Caller{Principal: "User:a"}, []byte("x")),
+		rpc.CallProducerIDs: nil,
+		rpc.CallCreateTopic: []byte("{}"),
+		rpc.CallServe:       rpc.EncodeForward(rpc.Caller{}, nil),
+		rpc.CallLoginSecret: nil,
+		rpc.CallYield:       rpc.Encode(at),
+		rpc.CallResign:      rpc.Encode(rpc.Resignation{Node: 1, All: at}),
+		rpc.CallLeaveISR:    rpc.Encode(rpc.Resignation{Node: 1, All: at, Shut: true}),
+		rpc.CallFirstUsers:  rpc.Encode(rpc.Credentials{{}}),
+		rpc.CallResume:      rpc.Encode(at),
+		rpc.CallAwaitIndex:  rpc.Encode(rpc.MetadataIndex{}),
+		99:                  nil,
+	} {
+		f.Add(call, body)
+	}
+	f.Fuzz(func(t *testing.T, call int8, body []byte) {
+		serve := func(_ context.Context, _ rpc.Caller, request []byte) ([]byte, error) {
+			if !bytes.HasSuffix(body, request) {
+				t.Errorf("%x is passed on as %x", body, request)
+			}
+			return request, nil
+		}
+		c, _ := controls(t, idle{}, func(o *Options) {
+			o.Serve, o.CreateTopic = serve, func(context.Context, rpc.TopicSpec) error { return meta.ErrNotController }
+		})
+		answer := c.Controller.Handle
+		switch call {
+		case rpc.CallRaft, rpc.CallGreet, rpc.CallServe, rpc.CallYield, rpc.CallResume, rpc.CallAwaitIndex: // anybody's to answer
+			answer = func(ctx context.Context, call int8, body []byte) ([]byte, error) {
+				return c.Handle(ctx, &wire.PeerRequest{Call: call, Body: body})
+			}
+		}
+		var refusal *peer.RemoteError
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		if call == rpc.CallAwaitIndex {
+			cancel() // it waits for any entry that it is told of
+		}
+		if _, err := answer(ctx, call, body); err != nil && !errors.As(err, &refusal) {
+			t.Errorf("no refusal: %v", err)
+		}
+		for range 2 { // the controller goes on with what it was told
+			c.Controller.ExpireSessions(t.Context(), 1)
+			_ = c.o.Rules.Tidy(c.o.Store.Image())
+		}
+	})
+}

@@ -1,0 +1,94 @@
+// Package lifecycle is what every broker does as a member of a cluster: it bootstraps or joins the cluster, registers,
+// reports its state and ISR changes to the controller, and shuts down in a controlled way.
+//
+//	bootstrap.go     whether to bootstrap a new cluster or join one, and which quorum generation
+//	registration.go  registering, unfencing, and noticing a replacement with the same ID
+//	isr.go           ISR changes of the partitions that this broker leads
+//	shutdown.go      controlled shutdown, and giving up single partitions
+//	disk.go          stepping down while the disk is stalled or full
+//	monitor.go       the links to the other brokers: what this broker waits for, and cut links
+//	isolation.go     Isolation: other brokers may have taken over while this one is cut off
+//	clocks.go        clock skew and split-brain warnings
+//
+// # Startup
+//
+//	quorum opens ─▶ Register: fenced, new epoch ─▶ local metadata has that ─▶ partitions take roles ─▶ Ready: unfenced
+//
+// Roles come only from metadata that holds this incarnation's registration, in which other brokers lead whatever the
+// previous incarnation led.
+package lifecycle
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+)
+
+// Options configure a Lifecycle. All are required unless noted.
+type Options struct {
+	Peers      *peers.Peers
+	Store      *meta.Store
+	Rules      control.Rules
+	Partitions Partitions
+	Rack       string
+	Endpoints  []meta.Endpoint
+	Listener   string   // the inter-broker listener, one of Endpoints
+	Servers    []string // controller.quorum.bootstrap.servers
+	Election   time.Duration
+	Session    time.Duration
+	Flushing   func() time.Duration // age of the oldest outstanding disk write; nil: unknown
+	Exhausted  func() bool          // reports that this broker is out of disk space or file descriptors
+	OnIsolated func()               // called when an Isolation begins; may be nil
+	Logger     *slog.Logger
+}
+
+// Partitions are the local replicas; topics.Catalog implements it.
+type Partitions interface {
+	// Yield pauses appends, and reports for each partition whether all of its ISR has caught up.
+	Yield(ctx context.Context, all []control.Term) []bool
+	// Resume undoes Yield.
+	Resume(all []control.Term)
+	// Takes reports whether a partition that this broker leads accepts appends. An offline one does not.
+	Takes(p control.Partition) bool
+	// Depose ends all leadership of this broker before its metadata does.
+	Depose()
+}
+
+// Lifecycle is this broker's membership. It is safe for concurrent use.
+type Lifecycle struct {
+	o     Options
+	peers *peers.Peers
+	isr   isrQueue
+
+	registered  atomic.Bool
+	ready       atomic.Bool // it asks to be unfenced
+	leaving     atomic.Bool // it is in controlled shutdown
+	diskStalled atomic.Bool
+	unreachable atomic.Pointer[[]int32] // rpc.BrokerState.Unreachable
+	waiting     atomic.Pointer[waitState]
+	isolation   atomic.Pointer[Isolation]
+	evicted     chan error
+}
+
+// New returns a Lifecycle, which does nothing until Run.
+func New(o Options) *Lifecycle {
+	return &Lifecycle{
+		o: o, peers: o.Peers, evicted: make(chan error, 1),
+		isr: isrQueue{wake: make(chan struct{}, 1), pending: map[control.Partition]isrChange{}},
+	}
+}
+
+// Run runs the background work until ctx ends. The quorum must be open.
+func (l *Lifecycle) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	for _, loop := range []func(context.Context){l.sendISRChanges, l.monitorLinks, l.auditPeers, l.stayUnfenced, l.watchDisk, l.reportExhaustion} {
+		wg.Go(func() { loop(ctx) })
+	}
+	wg.Wait()
+}

@@ -1,0 +1,35 @@
+package lifecycle
+
+import (
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/wire"
+)
+
+// TestRival: a broker whose disk was replaced while nobody controlled the cluster waits until the new controller misses its older life.
+func TestRival(t *testing.T) {
+	t.Parallel()
+	twice := &peer.RemoteError{Code: wire.CodeDuplicateBrokerRegistration}
+	var r duplicateID
+	now := time.Now()
+	for _, at := range []struct {
+		after time.Duration
+		err   error
+		stays bool
+	}{
+		{0, peers.ErrNoController, false},
+		{time.Hour, twice, false}, // the first word of a controller
+		{time.Second, twice, false},
+		{time.Second, peers.ErrNoController, false},
+		{time.Hour, twice, false}, // of another one
+		{3 * time.Second, twice, true},
+		{0, nil, false},
+	} {
+		if now = now.Add(at.after); r.persists(at.err, now, time.Second) != at.stays {
+			t.Errorf("%v after %v: not %v", at.err, at.after, at.stays)
+		}
+	}
+}

@@ -1,0 +1,208 @@
+package lifecycle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/peers"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/quorum"
+)
+
+// resignTimeout is how long a broker waits for lagging replicas when it gives up leadership. Records that they still lack
+// then are lost if they were acknowledged with acks=1 before the shutdown began.
+const resignTimeout = 5 * time.Second
+
+// errLastBroker cancels a controlled shutdown when no broker is left to take over.
+var errLastBroker = errors.New("no other broker is running")
+
+// Shutdown moves this broker's leadership to other brokers. It returns when that is done, no other broker runs, or ctx
+// ends.
+func (l *Lifecycle) Shutdown(ctx context.Context) error {
+	if l.peers.Quorum() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for !l.othersExited(ctx) {
+			if !peers.Sleep(ctx, peers.RetryBackoff) {
+				return
+			}
+		}
+		cancel(errLastBroker)
+	})
+	err := l.shutdown(ctx)
+	cancel(nil)
+	wg.Wait()
+	if context.Cause(ctx) == errLastBroker {
+		return nil
+	}
+	return err
+}
+
+func (l *Lifecycle) shutdown(ctx context.Context) error {
+	if err := l.TransferLeadership(ctx); err != nil {
+		l.o.Logger.Info("controlled shutdown: leadership transfer incomplete; the remaining partitions move without draining", "err", err)
+	}
+	l.leaving.Store(true)
+	// If no controller emerges by then, the other brokers are stopping too.
+	report, cancel := context.WithTimeout(ctx, 2*l.o.Election)
+	defer cancel()
+	if _, err := l.Report(report); err != nil {
+		return err
+	}
+	err := l.o.Store.Until(ctx, func(i *meta.Image) bool { b := l.self(i); return b == nil || b.Leaving })
+	return errors.Join(err, l.transferQuorum(ctx))
+}
+
+func (l *Lifecycle) othersExited(ctx context.Context) bool {
+	for _, b := range l.peers.Others() {
+		if _, err := l.peers.Greet(ctx, l.peers.Target(peer.MemberOf(b.Directory))); !errors.Is(err, peer.ErrRefused) {
+			return false
+		}
+	}
+	return true
+}
+
+// transferQuorum hands the leadership of the quorum to another voter, if this broker has it.
+func (l *Lifecycle) transferQuorum(ctx context.Context) error {
+	q := l.peers.Quorum()
+	if !q.State().Leads {
+		return nil
+	}
+	members, err := q.Members(ctx)
+	if err != nil {
+		return err
+	}
+	var best quorum.Progress // the first among equals, as Quorum.Drop chooses: two candidates could split the vote
+	for _, p := range members {
+		if p.Member != l.peers.Member && !p.Learner && p.Active && (best.Member == 0 || p.Match > best.Match) {
+			best = p
+		}
+	}
+	if best.Member == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, l.o.Election)
+	defer cancel()
+	return q.Hand(ctx, best.Member)
+}
+
+// TransferLeadership drains the partitions that this broker leads, including those that it gains meanwhile, and moves
+// them to in-sync replicas. It is the first step of a shutdown, and cannot be undone.
+func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		i := l.o.Store.Image()
+		led, moved := l.transferable(i), false
+		if l.self(i) == nil || len(led) == 0 {
+			return nil
+		}
+		for chunk := range slices.Chunk(led, control.MaxTransfers) {
+			drained := l.drain(ctx, chunk)
+			if len(drained) == 0 {
+				continue
+			}
+			if err := l.resign(ctx, rpc.CallResign, rpc.Resignation{All: rpc.FromTerms(drained)}); err != nil {
+				l.o.Partitions.Resume(drained)
+				return err
+			}
+			moved = true
+		}
+		if !moved { // the partitions may not have taken their roles yet
+			peers.Sleep(ctx, peers.RetryBackoff)
+		}
+	}
+	return fmt.Errorf("transfer leadership: %w", context.Cause(ctx))
+}
+
+// drain pauses appends to the partitions, and returns those whose ISR has caught up.
+func (l *Lifecycle) drain(ctx context.Context, partitions []control.Term) (drained []control.Term) {
+	for n, ok := range l.o.Partitions.Yield(ctx, partitions) {
+		if ok {
+			drained = append(drained, partitions[n])
+		}
+	}
+	return drained
+}
+
+// transferable returns the writable partitions that this broker leads and another could. Their terms never expire, so
+// the broker acknowledges nothing unreplicated from now on: at the end of the shutdown they move, drained or not.
+func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Term) {
+	canLead := func(id int32) bool {
+		return id != l.peers.Node && !i.Registered[id].Fenced && !i.Registered[id].Leaving
+	}
+	for _, id := range slices.SortedFunc(i.ByID.Keys(), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
+		for index, r := range i.ByID.Get(id).Replicas {
+			p := control.Partition{Topic: id, Index: int32(index)}
+			if r.Leader == l.peers.Node && slices.ContainsFunc(r.ISR, canLead) && l.o.Partitions.Takes(p) {
+				terms = append(terms, control.Term{Partition: p, Epoch: r.Epoch, Until: math.MaxInt32})
+			}
+		}
+	}
+	return terms
+}
+
+// LeaveISR takes this broker's corrupt replicas out of leadership and the ISR, where the partitions can spare them. It
+// returns when the local metadata has the change.
+func (l *Lifecycle) LeaveISR(ctx context.Context, partitions []control.Term) error {
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
+	defer cancel()
+	i := l.o.Store.Image()
+	var led, leaving []control.Term
+	for _, p := range partitions {
+		if !l.o.Rules.Spares(i, l.peers.Node, p) {
+			continue
+		}
+		if r := i.ByID.Get(p.Topic).Replicas[p.Index]; r.Leader == l.peers.Node {
+			led = append(led, control.TermOf(p.Partition, r))
+		} else {
+			leaving = append(leaving, p)
+		}
+	}
+	defer l.o.Partitions.Resume(led) // affects those that it still leads
+	if leaving = append(leaving, l.drain(ctx, led)...); len(leaving) == 0 {
+		return nil
+	}
+	return l.resign(ctx, rpc.CallLeaveISR, rpc.Resignation{All: rpc.FromTerms(leaving)})
+}
+
+// ReportOffline ends this broker's leadership of partitions whose replicas it cannot open, even if no other broker can
+// lead them. Otherwise the other brokers would keep sending clients here.
+func (l *Lifecycle) ReportOffline(ctx context.Context, partitions []control.Term) error {
+	return l.resign(ctx, rpc.CallLeaveISR, rpc.Resignation{All: rpc.FromTerms(partitions), Shut: true})
+}
+
+// Resign leaves the ISR of partitions that can spare this broker, and gives up the leadership of the rest if another
+// replica can lead. The broker has not begun to lead them, so there is nothing to drain.
+func (l *Lifecycle) Resign(ctx context.Context, partitions []control.Term) error {
+	request := rpc.Resignation{All: rpc.FromTerms(partitions)}
+	if err := l.resign(ctx, rpc.CallLeaveISR, request); err != nil {
+		return err
+	}
+	return l.resign(ctx, rpc.CallResign, request) // the first call ended the terms that it applied to
+}
+
+func (l *Lifecycle) resign(ctx context.Context, call int8, request rpc.Resignation) error {
+	ctx, cancel := context.WithTimeout(ctx, resignTimeout)
+	defer cancel()
+	b := l.self(l.o.Store.Image())
+	if b == nil {
+		return nil
+	}
+	request.Node, request.Epoch = b.ID, b.Epoch
+	if err := l.peers.Change(ctx, call, request); err != nil {
+		return fmt.Errorf("give up partitions: %w", err)
+	}
+	return nil
+}

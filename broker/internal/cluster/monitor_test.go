@@ -1,0 +1,67 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// TestWhoDoesNotVoteMissesTheController has the one of two brokers that votes hang. Nobody tells the other one, whose quorum keeps the last leader.
+func TestWhoDoesNotVoteMissesTheController(t *testing.T) {
+	t.Parallel()
+	nodes := newNodes(t, 2)
+	for _, n := range nodes {
+		n.tune = hurried
+	}
+	startAll(nodes...)
+	votes := activeController(nodes)
+	other := nodes[2-votes.id]
+	testenv.Eventually(t, "it knows the controller", func() bool { return other.c.Peers.ControllerID() == votes.id })
+	votes.hangs.Store(true)
+	votes.c.Close()
+	limit := time.After(time.Minute)
+	for !strings.Contains(other.c.Lifecycle.Waiting(), "there is no controller") || !other.c.Lifecycle.Unreachable(votes.id) {
+		select {
+		case <-time.After(time.Millisecond):
+		case <-limit:
+			t.Fatalf("it takes broker %d for the controller, and waits for: %q", other.c.Peers.ControllerID(), other.c.Lifecycle.Waiting())
+		}
+	}
+	votes.deafen()
+	for why := ""; !strings.Contains(why, "connection refused") || strings.Contains(why, "->"); why = other.c.Lifecycle.Waiting() { // nor are ports named, which are others each time
+		select {
+		case <-time.After(time.Millisecond):
+		case <-limit:
+			t.Fatalf("it does not say why broker %d is silent: %q", votes.id, why)
+		}
+	}
+	if id := other.c.Peers.ControllerID(); id != meta.NoBroker {
+		t.Errorf("broker %d controls", id)
+	}
+	votes.stop()
+	other.stop()
+}
+
+func TestGreetingMeasuresClockSkew(t *testing.T) {
+	t.Parallel()
+	nodes := newNodes(t, 2)
+	startAll(nodes...)
+	defer stopAll(nodes...)
+	for _, skew := range []time.Duration{0, time.Minute, -time.Minute} {
+		nodes[1].skew.Store(int64(skew))
+		var g rpc.Greeting
+		testenv.Eventually(t, "broker 2 responds", func() bool {
+			var err error
+			g, err = nodes[0].c.Peers.Greet(t.Context(), peer.Target{Address: nodes[1].at})
+			return err == nil
+		})
+		if (g.ClockSkew - skew).Abs() > 5*time.Second {
+			t.Errorf("measured %v, want %v", g.ClockSkew, skew)
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/cluster/controller"
+	"github.com/streambus/streambus/broker/internal/cluster/lifecycle"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/engine/disk"
+)
+
+// agreed is a quorum of one.
+type agreed struct {
+	machine *meta.Machine
+	index   uint64
+}
+
+func (*agreed) Leads() (uint64, bool) { return 1, true }
+
+func (a *agreed) Propose(_ context.Context, _ uint64, data []byte) (uint64, error) {
+	a.index++
+	a.machine.Apply(a.index, data)
+	return a.index, nil
+}
+
+// leader is a Partitions whose replicas have everything.
+type leader struct {
+	offline bool
+	asked   int
+	then    func() // happens when it has said so
+	until   int32  // others may be given the lead
+	resumed []control.Term
+}
+
+func (l *leader) Yield(_ context.Context, all []control.Term) []bool {
+	l.asked, l.until = l.asked+1, all[0].Until
+	l.then()
+	ready := make([]bool, len(all))
+	for n := range ready {
+		ready[n] = !l.offline
+	}
+	return ready
+}
+
+func (l *leader) Takes(control.Partition) bool { return !l.offline }
+func (l *leader) Resume(all []control.Term)    { l.resumed = all }
+func (l *leader) Depose()                      {}
+
+// controls gives a broker that controls itself and one more, and leads the one partition there is, which the other one should lead.
+func controls(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *Cluster, at func() meta.Replicas) {
+	t.Helper()
+	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = e.Close() })
+	journal, err := partition.Open(e, "__cluster_metadata-0", 0, meta.LogOptions())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := meta.OpenMember(t.Context(), journal, func(err error) { t.Error(err) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Member().Found(t.Context(), 1, [][]byte{{0}}); err != nil {
+		t.Fatal(err)
+	}
+	s.Agree(&agreed{s.Member().Machine(), 1})
+	o := Options{
+		Node: 1, Store: s, Partitions: l, Dialer: &peer.Dialer{}, Session: time.Minute, Logger: slog.New(slog.DiscardHandler),
+		Rules: control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }},
+	}
+	for _, f := range tune {
+		f(&o)
+	}
+	c = New(o)
+	t.Cleanup(c.Close)
+	topic := meta.NewUUID()
+	if err := s.Decide(t.Context(), func(*meta.Image) ([]meta.Change, error) {
+		return append(meta.NewTopic(topic, "t", nil, meta.Placed{Replicas: meta.Replicas{Brokers: []int32{2, 1}, ISR: []int32{2, 1}, Leader: 1}}),
+			meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Life: c.Peers.Incarnation}),
+			meta.RegisterBroker(meta.Broker{ID: 2, Directory: meta.NewUUID(), Life: meta.NewUUID()})), nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	return c, func() meta.Replicas { return s.Image().ByID.Get(topic).Replicas[0] }
+}
+
+// TestElectLate: a controller that decides only when the leader has gone on, since it has heard no more, decides nothing.
+func TestElectLate(t *testing.T) {
+	t.Parallel()
+	l := &leader{}
+	c, at := controls(t, l)
+	l.then = func() {
+		i := c.o.Store.Image()
+		p := control.Proposal{Partition: control.Partition{Topic: i.Topics.Get("t").ID}, Epoch: at().Epoch, Version: at().Version, ISR: at().ISR}
+		var got rpc.AlterISRResult
+		request := rpc.AlterISR{Node: 1, Epoch: i.Registered[1].Epoch, All: []rpc.Proposal{rpc.FromProposal(p)}}
+		if err := c.Peers.CallController(t.Context(), rpc.CallAlterISR, request, &got); err != nil || got.Refused[0] {
+			t.Errorf("%+v, %v", got, err)
+		}
+	}
+	errs, err := c.Controller.Elect(t.Context(), []controller.Election{{Topic: "t"}}, false)
+	if err != nil || !errors.Is(errs[0], control.ErrNoPreferred) || at().Leader != 1 || len(l.resumed) != 1 {
+		t.Errorf("%v, %v; %+v; %v may go on", errs, err, at(), l.resumed)
+	}
+	l.then = func() {}
+	if errs, err := c.Controller.Elect(t.Context(), []controller.Election{{Topic: "t"}}, false); err != nil || errs[0] != nil || at().Leader != 2 {
+		t.Errorf("%v, %v; %+v", errs, err, at())
+	}
+}
+
+// TestElectIsCanceled: an election that is canceled before it is decided returns the error, and changes no leader.
+func TestElectIsCanceled(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	l := &leader{then: cancel}
+	c, at := controls(t, l)
+	if errs, err := c.Controller.Elect(ctx, []controller.Election{{Topic: "t"}}, false); !errors.Is(err, context.Canceled) || at().Leader != 1 {
+		t.Errorf("%v, %v; %+v", errs, err, at())
+	}
+}
+
+// TestResign: a broker that goes down hands over what it leads, and acknowledges nothing more alone, whatever becomes of that. It does not wait for a
+// partition that is offline, to which nobody writes.
+func TestResign(t *testing.T) {
+	t.Parallel()
+	for _, offline := range []bool{false, true} {
+		l := &leader{offline: offline, then: func() {}}
+		c, at := controls(t, l)
+		if err := c.Lifecycle.TransferLeadership(t.Context()); err != nil || (at().Leader == 1) != offline || (l.asked == 0) != offline || (l.until < math.MaxInt32) != offline {
+			t.Errorf("offline %t: %v, asked %d times, until version %d; %+v", offline, err, l.asked, l.until, at())
+		}
+	}
+}
