@@ -98,7 +98,7 @@ func TestSlowBrokerHasFollowed(t *testing.T) {
 		t.Fatal(made.Topics[0].ErrorCode)
 	}
 	shows("it was made", from)
-	if _, err := a.Reassign(ctx, admin.Moving{}, "t", nil, []int32{to}); err != nil {
+	if _, err := a.Reassign(ctx, admin.ReassignOptions{}, "t", nil, []int32{to}); err != nil {
 		t.Fatal(err)
 	}
 	shows("it was moved", to)

@@ -53,9 +53,9 @@ func TestOverviewOfBrokersThatHang(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := strings.Join(o.Remarks, "\n")
-		if o.Brokers[1].State == "here" && !strings.Contains(text, "Broker 2 does not answer at "+clients[1]) {
+		if o.Brokers[1].State == "here" && !strings.Contains(text, "Broker 2 did not respond at "+clients[1]) {
 			t.Errorf("broker 2 counts as here, and nobody says that it does not answer: %s", text)
 		}
-		return strings.Contains(text, "Nobody controls the cluster") && strings.Contains(text, "Start broker 2 and broker 3 again")
+		return strings.Contains(text, "The cluster has no active controller") && strings.Contains(text, "Restart broker 2 and broker 3")
 	})
 }

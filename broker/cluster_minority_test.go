@@ -22,7 +22,7 @@ func TestMinority(t *testing.T) {
 	testenv.Eventually(t, "told that nobody controls the cluster", func() bool {
 		var err error
 		o, err = a.Overview(within(t, patience))
-		return err == nil && len(o.Remarks) > 0 && strings.Contains(o.Remarks[0], "Nobody controls") && o.Brokers[1].Votes &&
+		return err == nil && len(o.Remarks) > 0 && strings.Contains(o.Remarks[0], "no active controller") && o.Brokers[1].Votes &&
 			o.Brokers[0].State != "here" && o.Brokers[1].State != "here" // it counts as here for a moment longer
 	})
 	for i, b := range o.Brokers {
@@ -30,7 +30,7 @@ func TestMinority(t *testing.T) {
 			t.Errorf("broker %d: %+v", i+1, b)
 		}
 	}
-	if text := strings.Join(o.Remarks, "\n"); !strings.Contains(text, "Start broker 1 and broker 2 again, or look") {
+	if text := strings.Join(o.Remarks, "\n"); !strings.Contains(text, "Restart broker 1 and broker 2, or check") {
 		t.Error(text)
 	}
 	testenv.Eventually(t, "the same in /readyz", func() bool {
@@ -47,14 +47,14 @@ func TestMinority(t *testing.T) {
 		if err == nil {
 			t.Fatal("there is a new topic")
 		}
-		return strings.Contains(err.Error(), "nobody controls the cluster")
+		return strings.Contains(err.Error(), "no active controller")
 	})
 
 	c.start(1)
 	testenv.Eventually(t, "well again", func() bool {
 		o, err := a.Overview(within(t, patience))
 		code, body := get(t, last.HTTPAddr(), "/readyz")
-		return err == nil && len(o.Remarks) == 2 && strings.Contains(o.Remarks[0], "Broker 1 is away") &&
+		return err == nil && len(o.Remarks) == 2 && strings.Contains(o.Remarks[0], "Broker 1 is down") &&
 			strings.Contains(o.Remarks[1], "Quorum voter 1 is down") && code == 200 && !strings.Contains(body, "no_controller")
 	})
 }

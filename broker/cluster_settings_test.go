@@ -75,7 +75,7 @@ func TestSettingsOfAnotherBroker(t *testing.T) {
 	testenv.Eventually(t, "appended to its own list", has("127.0.0.2:20,127.0.0.5:50,127.0.0.3:30"))
 	c.brokers[i].stop()
 	other := connect(t, c.brokers[(i+1)%3].addr)
-	if _, err := other.Change(within(t, patience), admin.Resource{Broker: id}, map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
+	if _, err := other.AlterSettings(within(t, patience), admin.Resource{Broker: id}, map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
 		t.Errorf("change what is set for a broker that is away: %v", err)
 	}
 	r, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).AlterBrokerConfigs(within(t, patience), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}})

@@ -37,7 +37,7 @@ func TestConsumeInGroup(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		t.Cleanup(stop)
 		all.Go(func() {
-			if _, err := c.Consume(ctx, admin.Consuming{Topic: "t", Group: "g", From: admin.Target{Kind: admin.AtStart}}, func(r *admin.Record) error {
+			if _, err := c.Consume(ctx, admin.ConsumeOptions{Topic: "t", Group: "g", From: admin.Position{Kind: admin.AtStart}}, func(r *admin.Record) error {
 				mu.Lock()
 				defer mu.Unlock()
 				shown[string(r.Key)+string(r.Value)]++
@@ -53,7 +53,7 @@ func TestConsumeInGroup(t *testing.T) {
 	more := func() {
 		t.Helper()
 		for range 4 {
-			p := admin.Producing{Topic: "t", Partition: int32(sent % 4), Layout: "%v\n"}
+			p := admin.ProduceOptions{Topic: "t", Partition: int32(sent % 4), Layout: "%v\n"}
 			if _, err := c.Produce(t.Context(), p, strings.NewReader(strconv.Itoa(sent))); err != nil {
 				t.Fatal(err)
 			}

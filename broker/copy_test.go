@@ -67,7 +67,7 @@ func TestCopy(t *testing.T) {
 	}
 	write := func(topic, codec string, in io.Reader) {
 		t.Helper()
-		rows, err := c.Produce(t.Context(), admin.Producing{Topic: topic, Partition: -1, Layout: admin.ExactLayout, Compression: codec}, in)
+		rows, err := c.Produce(t.Context(), admin.ProduceOptions{Topic: topic, Partition: -1, Layout: admin.ExactLayout, Compression: codec}, in)
 		n := int64(0)
 		for _, row := range rows {
 			n += row.Records
@@ -79,7 +79,7 @@ func TestCopy(t *testing.T) {
 	same := func(topic string) {
 		t.Helper()
 		var got []kept
-		all := admin.Consuming{Topic: topic, From: admin.Target{Kind: admin.AtStart}, ToEnd: true}
+		all := admin.ConsumeOptions{Topic: topic, From: admin.Position{Kind: admin.AtStart}, ToEnd: true}
 		if _, err := c.Consume(t.Context(), all, func(r *admin.Record) error {
 			got = append(got, kept{r.Partition, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers})
 			return nil
@@ -112,7 +112,7 @@ func TestCopy(t *testing.T) {
 		done := make(chan error, 1)
 		go func() {
 			var buf []byte
-			_, err := c.Consume(t.Context(), admin.Consuming{Topic: from, From: admin.Target{Kind: admin.AtStart}, ToEnd: true}, func(rec *admin.Record) error {
+			_, err := c.Consume(t.Context(), admin.ConsumeOptions{Topic: from, From: admin.Position{Kind: admin.AtStart}, ToEnd: true}, func(rec *admin.Record) error {
 				buf = show(buf[:0], rec)
 				_, err := w.Write(buf)
 				return err

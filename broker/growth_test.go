@@ -160,10 +160,10 @@ func TestGrowth(t *testing.T) {
 	start(t, memDir(t), append(set(2), found)...)
 	a := connect(t, addr)
 	left := 0
-	if _, err := a.Replicate(within(t, patience), 3, admin.Moving{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
+	if _, err := a.SetReplicationFactor(within(t, patience), 3, admin.ReassignOptions{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
 		t.Fatalf("%v, and the last word is that %d partitions are not in sync", err, left)
 	}
-	if _, err := a.Change(within(t, patience), admin.Resource{}, map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
+	if _, err := a.AlterSettings(within(t, patience), admin.Resource{}, map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "in sync everywhere, the cluster's own topics too", func() bool {

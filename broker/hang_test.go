@@ -78,7 +78,7 @@ func TestDiskHangs(t *testing.T) {
 			}
 			testenv.Eventually(t, "told how the cluster does by others, though this broker is asked", func() bool {
 				o, err := connect(t, c.brokers[i].addr).Overview(ctx)
-				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is away", i+1))
+				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is down", i+1))
 			})
 			// Its own metadata waits for the disk, too. It hears from the controller that others lead, a moment after they do.
 			testenv.Eventually(t, "the broker whose disk hangs sends nobody to itself", func() bool {

@@ -64,7 +64,7 @@ func TestMirrorCompactedTail(t *testing.T) {
 		time.Sleep(20 * time.Millisecond) // a broker would wait for records
 		return resp, nil, true
 	})
-	if _, err := to.Cutover(ctx, from, admin.Mirroring{}); err != nil {
+	if _, err := to.Cutover(ctx, from, admin.MirrorOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if end, _ := dial(t, b.addr).latest("t"); end != 5 {
@@ -98,7 +98,7 @@ func TestMirrorBatchesRequests(t *testing.T) {
 		return nil, nil, false
 	})
 	from, to := connect(t, source.ListenAddrs()[0]), connect(t, start(t, memDir(t)).addr)
-	if done, err := to.Cutover(t.Context(), from, admin.Mirroring{}); err != nil || len(done) != len(names) {
+	if done, err := to.Cutover(t.Context(), from, admin.MirrorOptions{}); err != nil || len(done) != len(names) {
 		t.Errorf("%d topics are cut over: %v", len(done), err)
 	}
 }

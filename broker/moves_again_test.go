@@ -34,24 +34,24 @@ func TestMovesAgain(t *testing.T) {
 	}
 	from := replicas()[0]
 	to := []int32{from%3 + 1}
-	if _, err := a.Reassign(ctx, admin.Moving{Throttle: 1, NoWait: true}, "slow", nil, to); err != nil {
+	if _, err := a.Reassign(ctx, admin.ReassignOptions{Throttle: 1, NoWait: true}, "slow", nil, to); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "it is on its way", func() bool { return len(replicas()) == 2 })
 
 	// The copy that goes when the move is over is none to count on.
-	plan, err := a.Replicate(ctx, 2, admin.Moving{DryRun: true}, "slow")
+	plan, err := a.SetReplicationFactor(ctx, 2, admin.ReassignOptions{DryRun: true}, "slow")
 	if err != nil || len(plan) != 1 || !slices.Equal(plan[0].Before, to) || len(plan[0].Replicas) != 2 || !slices.Contains(plan[0].Replicas, to[0]) {
 		t.Errorf("two copies of what moves to %v: %+v, %v", to, plan, err)
 	}
 	// Who says the same again waits, too.
 	again := make(chan error)
 	go func() {
-		_, err := a.Reassign(ctx, admin.Moving{}, "slow", nil, to)
+		_, err := a.Reassign(ctx, admin.ReassignOptions{}, "slow", nil, to)
 		again <- err
 	}()
 	unset := []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate"}
-	if _, err := a.Change(ctx, admin.Resource{Broker: fmt.Sprint(to[0])}, nil, unset, false); err != nil {
+	if _, err := a.AlterSettings(ctx, admin.Resource{Broker: fmt.Sprint(to[0])}, nil, unset, false); err != nil {
 		t.Error(err)
 	}
 	if err := <-again; err != nil || !slices.Equal(replicas(), to) {

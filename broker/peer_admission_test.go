@@ -111,7 +111,7 @@ func TestBrokersWithOwnCertificates(t *testing.T) {
 	}
 	first.wantLog("admits brokers only", "CN=broker-2", advice)
 	change := func(set map[string]string, unset ...string) {
-		if _, err := connect(t, first.addr).Change(t.Context(), admin.Resource{}, set, unset, false); err != nil {
+		if _, err := connect(t, first.addr).AlterSettings(t.Context(), admin.Resource{}, set, unset, false); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -99,7 +99,7 @@ func TestHelpTeaches(t *testing.T) {
 			t.Errorf("%v says little:\n%s", args, out)
 		}
 	}
-	if out, _, _ := output(t, nil, "--help"); !strings.Contains(out, "kcat") || !strings.Contains(out, "78 bad configuration") {
+	if out, _, _ := output(t, nil, "--help"); !strings.Contains(out, "kcat") || !strings.Contains(out, "78 invalid configuration") {
 		t.Errorf("--help lacks an example or the exit codes:\n%s", out)
 	}
 	if out, _, _ := output(t, nil, "config", "docs"); !strings.Contains(out, "## `group.initial.rebalance.delay.ms`") {

@@ -32,7 +32,7 @@ func newThrottleFixture(t *testing.T) throttleFixture {
 	if _, err := f.a.CreateTopics(ctx, admin.NewTopic{Partitions: 2, Replication: 1}, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.a.Reassign(ctx, admin.Moving{}, "t", nil, []int32{1}); err != nil {
+	if _, err := f.a.Reassign(ctx, admin.ReassignOptions{}, "t", nil, []int32{1}); err != nil {
 		t.Fatal(err)
 	}
 	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -46,7 +46,7 @@ func newThrottleFixture(t *testing.T) throttleFixture {
 
 func (f throttleFixture) set(of admin.Resource, key, value string) {
 	f.Helper()
-	if _, err := f.a.Change(f.Context(), of, map[string]string{key: value}, nil, false); err != nil {
+	if _, err := f.a.AlterSettings(f.Context(), of, map[string]string{key: value}, nil, false); err != nil {
 		f.Fatal(err)
 	}
 }
@@ -82,7 +82,7 @@ func (f throttleFixture) start(partition int32, rate int64) (end func(interrupt 
 	ctx, cancel := context.WithCancel(within(f.T, patience))
 	started, result := make(chan struct{}, 1), make(chan error, 1)
 	go func() {
-		_, err := f.a.Reassign(ctx, admin.Moving{Throttle: rate, Progress: func(int, int) {
+		_, err := f.a.Reassign(ctx, admin.ReassignOptions{Throttle: rate, Progress: func(int, int) {
 			select {
 			case started <- struct{}{}:
 			default:
@@ -123,7 +123,7 @@ func TestThrottleIsRestored(t *testing.T) {
 			first(true)
 		},
 		"both finish together": func(f throttleFixture, first, second func(bool)) {
-			if _, err := f.a.Reassign(f.Context(), admin.Moving{NoWait: true}, "t", nil, []int32{1}); err != nil {
+			if _, err := f.a.Reassign(f.Context(), admin.ReassignOptions{NoWait: true}, "t", nil, []int32{1}); err != nil {
 				f.Fatal(err)
 			}
 			first(false)
@@ -157,11 +157,11 @@ func TestThrottleIsRestored(t *testing.T) {
 func TestThrottleOfKilledCommand(t *testing.T) {
 	t.Parallel()
 	f := newThrottleFixture(t)
-	if _, err := f.a.Reassign(f.Context(), admin.Moving{Throttle: 10, NoWait: true}, "t", []int32{0}, []int32{2}); err != nil {
+	if _, err := f.a.Reassign(f.Context(), admin.ReassignOptions{Throttle: 10, NoWait: true}, "t", []int32{0}, []int32{2}); err != nil {
 		t.Fatal(err)
 	}
 	again := f.start(0, 10)
-	if _, err := f.a.Reassign(f.Context(), admin.Moving{NoWait: true}, "t", nil, []int32{1}); err != nil {
+	if _, err := f.a.Reassign(f.Context(), admin.ReassignOptions{NoWait: true}, "t", nil, []int32{1}); err != nil {
 		t.Fatal(err)
 	}
 	again(false)

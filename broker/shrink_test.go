@@ -34,7 +34,7 @@ func TestShrinkToOne(t *testing.T) {
 	testenv.Eventually(t, "a group has an offset", func() bool {
 		return group.CommitAllOffsets(ctx, "readers", kadm.OffsetsFromRecords(kgo.Record{Topic: "before"})) == nil
 	})
-	if _, err := c.Drain(ctx, 1, admin.Moving{}); err != nil {
+	if _, err := c.Drain(ctx, 1, admin.ReassignOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the cluster's own topic is on both brokers", func() bool {

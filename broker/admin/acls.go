@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ACL is one rule; in a filter an empty field stands for any.
+// ACL is one access control entry. In a filter, an empty field matches everything.
 type ACL struct {
 	Principal  string `json:"principal"`  // User:alice
-	Host       string `json:"host"`       // an address, or *
+	Host       string `json:"host"`       // an IP address, a CIDR range, or *
 	Permission string `json:"permission"` // ALLOW or DENY
 	Operation  string `json:"operation"`  // READ, WRITE, ALL, …
 	Resource   string `json:"resource"`   // TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID, …
@@ -21,15 +21,15 @@ type ACL struct {
 	Pattern    string `json:"pattern"` // LITERAL or PREFIXED
 }
 
-// rule is an ACL in Kafka's numbers.
-type rule struct {
+// aclCodes are an ACL's enumerated fields in their wire encoding.
+type aclCodes struct {
 	resource   kmsg.ACLResourceType
 	pattern    kmsg.ACLResourcePatternType
 	operation  kmsg.ACLOperation
 	permission kmsg.ACLPermissionType
 }
 
-func (a ACL) numbers(filter bool) (r rule, err error) {
+func (a ACL) codes(filter bool) (r aclCodes, err error) {
 	any := func(s string) string {
 		if s == "" && filter {
 			return "ANY"
@@ -63,13 +63,13 @@ func optional(s string) *string {
 	return &s
 }
 
-// ACLs lists the rules that fit a filter.
+// ACLs lists the ACLs that match a filter.
 func (c *Client) ACLs(ctx context.Context, filter ACL) ([]ACL, error) {
-	r, err := filter.numbers(true)
+	r, err := filter.codes(true)
 	if err != nil {
 		return nil, err
 	}
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = r.resource, r.pattern, r.operation, r.permission
@@ -78,7 +78,7 @@ func (c *Client) ACLs(ctx context.Context, filter ACL) ([]ACL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.refusal("list ACLs", resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := c.responseError("list ACLs", resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, err
 	}
 	rows := []ACL{}
@@ -98,13 +98,13 @@ func sortACLs(rows []ACL) {
 	slices.SortFunc(rows, func(a, b ACL) int { return strings.Compare(key(a), key(b)) })
 }
 
-// CreateACLs makes rules. One that is there already is made again without harm.
+// CreateACLs creates ACLs and returns those that succeeded. Creating an existing ACL is not an error.
 func (c *Client) CreateACLs(ctx context.Context, rules []ACL) ([]ACL, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range rules {
-		r, err := a.numbers(false)
+		r, err := a.codes(false)
 		if err != nil {
 			return nil, err
 		}
@@ -122,7 +122,7 @@ func (c *Client) CreateACLs(ctx context.Context, rules []ACL) ([]ACL, error) {
 		if i >= len(rules) {
 			break
 		}
-		if err := c.refusal(fmt.Sprintf("create ACL for %s on %s %s", rules[i].Principal, rules[i].Resource, rules[i].Name), r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := c.responseError(fmt.Sprintf("create ACL for %s on %s %s", rules[i].Principal, rules[i].Resource, rules[i].Name), r.ErrorCode, r.ErrorMessage); err != nil {
 			errs = append(errs, err)
 			continue
 		}
@@ -132,13 +132,13 @@ func (c *Client) CreateACLs(ctx context.Context, rules []ACL) ([]ACL, error) {
 	return made, errors.Join(errs...)
 }
 
-// DeleteACLs ends the rules that fit a filter, and gives them.
+// DeleteACLs deletes the ACLs that match a filter, and returns them.
 func (c *Client) DeleteACLs(ctx context.Context, filter ACL) ([]ACL, error) {
-	r, err := filter.numbers(true)
+	r, err := filter.codes(true)
 	if err != nil {
 		return nil, err
 	}
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	req := kmsg.NewPtrDeleteACLsRequest()
 	one := kmsg.NewDeleteACLsRequestFilter()
@@ -151,11 +151,11 @@ func (c *Client) DeleteACLs(ctx context.Context, filter ACL) ([]ACL, error) {
 	}
 	rows, errs := []ACL{}, []error{}
 	for _, f := range resp.Results {
-		if err := c.refusal("delete ACLs", f.ErrorCode, f.ErrorMessage); err != nil {
+		if err := c.responseError("delete ACLs", f.ErrorCode, f.ErrorMessage); err != nil {
 			errs = append(errs, err)
 		}
 		for _, a := range f.MatchingACLs {
-			if err := c.refusal(fmt.Sprintf("delete ACL for %s on %s", a.Principal, a.ResourceName), a.ErrorCode, a.ErrorMessage); err != nil {
+			if err := c.responseError(fmt.Sprintf("delete ACL for %s on %s", a.Principal, a.ResourceName), a.ErrorCode, a.ErrorMessage); err != nil {
 				errs = append(errs, err)
 				continue
 			}

@@ -27,22 +27,22 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func TestParseTarget(t *testing.T) {
+func TestParsePosition(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
-	for s, want := range map[string]Target{
+	for s, want := range map[string]Position{
 		"start": {Kind: AtStart}, "earliest": {Kind: AtStart}, "beginning": {Kind: AtStart}, "end": {Kind: AtEnd}, "latest": {Kind: AtEnd},
 		"0": {}, "4711": {Offset: 4711}, "+5": {Offset: 5, Shift: true}, "-5": {Offset: -5, Shift: true},
 		"@1700000000000":        {Kind: AtTime, Time: time.UnixMilli(1700000000000)},
 		"@2026-11-24T10:00:00Z": {Kind: AtTime, Time: time.Date(2026, 11, 24, 10, 0, 0, 0, time.UTC)},
 		"@-2h":                  {Kind: AtTime, Time: now.Add(-2 * time.Hour)},
 	} {
-		if got, err := ParseTarget(s, now); err != nil || !got.Time.Equal(want.Time) || got.Kind != want.Kind || got.Offset != want.Offset || got.Shift != want.Shift {
+		if got, err := ParsePosition(s, now); err != nil || !got.Time.Equal(want.Time) || got.Kind != want.Kind || got.Offset != want.Offset || got.Shift != want.Shift {
 			t.Errorf("%q: %+v, %v; want %+v", s, got, err, want)
 		}
 	}
 	for _, s := range []string{"", "x", "@", "@x", "@-", "@-x", "@--2h", "1.5", "99999999999999999999", " 1", "+-1"} {
-		if got, err := ParseTarget(s, now); err == nil || !strings.Contains(err.Error(), "give start, end, an offset") {
+		if got, err := ParsePosition(s, now); err == nil || !strings.Contains(err.Error(), "use start, end, an offset") {
 			t.Errorf("%q: %+v, %v", s, got, err)
 		}
 	}
@@ -63,14 +63,14 @@ func TestParseQuota(t *testing.T) {
 			t.Errorf("%s=%s: %v, %v; want %v", c.key, c.text, got, err, c.want)
 		}
 	}
-	for _, c := range []struct{ key, text, says string }{
+	for _, c := range []struct{ key, text, wantText string }{
 		{"producer_byte_rate", "", "10MB"}, {"producer_byte_rate", "10mb", "10MB"}, {"producer_byte_rate", "10M", "MiB"}, {"producer_byte_rate", "10 MB", "10MB"},
-		{"producer_byte_rate", "-1", "bytes a second"}, {"producer_byte_rate", "1e6", "bytes a second"}, {"producer_byte_rate", "NaN", "bytes a second"},
-		{"producer_byte_rate", "MB", "bytes a second"}, {"producer_byte_rate", "5%", "bytes a second"}, {"producer_byte_rate", strings.Repeat("9", 400), "too large"},
-		{"request_percentage", "5MB", "percent"}, {"controller_mutation_rate", "5%", "a number a second"}, {"connection_creation_rate", "1kB", "a number a second"},
+		{"producer_byte_rate", "-1", "bytes per second"}, {"producer_byte_rate", "1e6", "bytes per second"}, {"producer_byte_rate", "NaN", "bytes per second"},
+		{"producer_byte_rate", "MB", "bytes per second"}, {"producer_byte_rate", "5%", "bytes per second"}, {"producer_byte_rate", strings.Repeat("9", 400), "too large"},
+		{"request_percentage", "5MB", "percent"}, {"controller_mutation_rate", "5%", "a rate per second"}, {"connection_creation_rate", "1kB", "a rate per second"},
 	} {
-		if got, err := ParseQuota(c.key, c.text); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s=%s: %v, %v; it should say %q", c.key, c.text, got, err, c.says)
+		if got, err := ParseQuota(c.key, c.text); err == nil || !strings.Contains(err.Error(), c.wantText) {
+			t.Errorf("%s=%s: %v, %v; want an error with %q", c.key, c.text, got, err, c.wantText)
 		}
 	}
 }
@@ -85,64 +85,64 @@ func TestParseTopicPartitions(t *testing.T) {
 	}
 	for _, s := range []string{"", ":", "a:", ":1", "a:x", "a:-1", "a:1,", "a:2147483648"} {
 		if _, _, err := ParseTopicPartitions(s); err == nil {
-			t.Errorf("%q was taken", s)
+			t.Errorf("%q was accepted", s)
 		}
 	}
 }
 
-// TestErrorsSayWhatToDo: the codes that people meet come with advice, and stay what they are.
+// TestErrorsSayWhatToDo checks that common errors get advice and still match their error codes.
 func TestErrorsSayWhatToDo(t *testing.T) {
 	t.Parallel()
 	c := connect(t, Options{Brokers: []string{"h:1"}, Timeout: time.Second})
-	for err, says := range map[error]string{
+	for err, wantText := range map[error]string{
 		kerr.UnknownTopicOrPartition:                          "topic list",
 		fmt.Errorf("x: %w", kerr.NonEmptyGroup):               "stop the group's members",
 		context.DeadlineExceeded:                              "--timeout",
-		&net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}: "waits for other brokers",
+		&net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}: "waiting for other brokers",
 		&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}:   "is the broker running",
 		errors.New("request key is unknown"):                  "cluster api-versions",
 		errors.New("something else"):                          "something else",
 		kerr.TopicAuthorizationFailed:                         "--sasl-user",
-		errors.New("broker is too old; the broker has alre…"): "does not serve this",
+		errors.New("broker is too old; the broker has alre…"): "does not support this request",
 	} {
 		got := c.explain("do it", err)
-		if !strings.HasPrefix(got.Error(), "do it: ") || !strings.Contains(got.Error(), says) {
-			t.Errorf("%v: %v, without %q", err, got, says)
+		if !strings.HasPrefix(got.Error(), "do it: ") || !strings.Contains(got.Error(), wantText) {
+			t.Errorf("%v: got %v, want %q in it", err, got, wantText)
 		}
 		var code *kerr.Error
 		if errors.As(err, &code) && !errors.Is(got, code) {
-			t.Errorf("%v is no %v any more", got, code)
+			t.Errorf("%v no longer wraps %v", got, code)
 		}
 	}
-	if c.explain("x", nil) != nil || c.refusal("x", 0, nil) != nil {
-		t.Error("no error has become one")
+	if c.explain("x", nil) != nil || c.responseError("x", 0, nil) != nil {
+		t.Error("a nil error became an error")
 	}
-	words := "because"
-	if err := c.refusal("x", kerr.PolicyViolation.Code, &words); !strings.Contains(err.Error(), words) || !errors.Is(err, kerr.PolicyViolation) {
+	message := "because"
+	if err := c.responseError("x", kerr.PolicyViolation.Code, &message); !strings.Contains(err.Error(), message) || !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("%v", err)
 	}
-	if err := c.refusal("x", kerr.InvalidRequest.Code, &words); err.Error() != "x: INVALID_REQUEST: because" || !errors.Is(err, kerr.InvalidRequest) {
-		t.Errorf("an invalid request blames more than the broker does: %v", err)
+	if err := c.responseError("x", kerr.InvalidRequest.Code, &message); err.Error() != "x: INVALID_REQUEST: because" || !errors.Is(err, kerr.InvalidRequest) {
+		t.Errorf("want only the broker's message: %v", err)
 	}
 }
 
-// TestHTTPIsNoBroker: whoever names the port of the metrics hears so.
+// TestHTTPIsNoBroker checks the error for connecting to the metrics port.
 func TestHTTPIsNoBroker(t *testing.T) {
 	t.Parallel()
 	c := connect(t, Options{Brokers: []string{standins.HTTP(t)}, Timeout: time.Minute})
-	if _, err := c.Users(t.Context()); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "HTTP is spoken there") {
+	if _, err := c.Users(t.Context()); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "speaks HTTP") {
 		t.Errorf("%v", err)
 	}
 }
 
-// TestBeyondLeaders: partitions without a leader are told by their names, and not once more as a failure to list offsets.
-func TestBeyondLeaders(t *testing.T) {
+// TestIgnoreLeaderless checks that leaderless partitions are not reported again as a ListOffsets failure.
+func TestIgnoreLeaderless(t *testing.T) {
 	t.Parallel()
 	none, other := kadm.ShardError{Err: kerr.LeaderNotAvailable}, kadm.ShardError{Err: kerr.TopicAuthorizationFailed}
-	if err := beyondLeaders(&kadm.ShardErrors{Errs: []kadm.ShardError{none, none}}); err != nil {
+	if err := ignoreLeaderless(&kadm.ShardErrors{Errs: []kadm.ShardError{none, none}}); err != nil {
 		t.Error(err)
 	}
-	if err := beyondLeaders(&kadm.ShardErrors{Errs: []kadm.ShardError{none, other}}); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if err := ignoreLeaderless(&kadm.ShardErrors{Errs: []kadm.ShardError{none, other}}); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Error(err)
 	}
 }
@@ -157,12 +157,12 @@ func connect(t *testing.T, o Options) *Client {
 	return c
 }
 
-// TestTimeoutCounts: a broker that takes connections and says nothing, as one does that waits for others, holds nobody up for longer than he likes.
+// TestTimeoutCounts checks that Timeout also bounds the wait for a broker that accepts connections but never responds.
 func TestTimeoutCounts(t *testing.T) {
 	t.Parallel()
 	c := connect(t, Options{Brokers: []string{"h:1"}, Timeout: 3 * time.Second})
 	if d := c.kgo.OptValue(kgo.RequestTimeoutOverhead); d != 3*time.Second {
-		t.Errorf("a connection waits %v for its first answer", d)
+		t.Errorf("a connection waits %v for its first response", d)
 	}
 }
 
@@ -176,10 +176,10 @@ func TestBadOptions(t *testing.T) {
 	for name, o := range map[string]Options{
 		"certificate without key": {CertFile: junk},
 		"key without certificate": {KeyFile: junk},
-		"junk for a certificate":  {CertFile: junk, KeyFile: junk},
-		"junk for CAs":            {CAFile: junk},
+		"invalid certificate":     {CertFile: junk, KeyFile: junk},
+		"invalid CA file":         {CAFile: junk},
 		"no such file":            {CAFile: filepath.Join(dir, "none")},
-		"a user without more":     {User: "u"},
+		"user without password":   {User: "u"},
 		"no password file":        {SASL: "PLAIN", User: "u"},
 		"password file missing":   {SASL: "PLAIN", User: "u", PasswordFile: filepath.Join(dir, "none")},
 		"mechanism":               {SASL: "GSSAPI", User: "u", PasswordFile: junk},
@@ -192,20 +192,21 @@ func TestBadOptions(t *testing.T) {
 			}
 		}
 	}
-	if _, err := (ACL{Principal: "alice"}).numbers(true); !errors.Is(err, ErrOptions) {
+	if _, err := (ACL{Principal: "alice"}).codes(true); !errors.Is(err, ErrOptions) {
 		t.Errorf("a principal without a type: %v", err)
 	}
 	if err := (Resource{Broker: "one"}).check(); !errors.Is(err, ErrOptions) {
-		t.Errorf("a broker that is no number: %v", err)
+		t.Errorf("a non-numeric broker ID: %v", err)
 	}
 	long := map[string]string{"leader.replication.throttled.replicas": strings.Repeat("1:1,", 10_000)}
-	if _, err := new(Client).Change(t.Context(), Resource{Topic: "t"}, long, nil, false); !errors.Is(err, ErrOptions) { // no broker is asked
+	// fails before any request
+	if _, err := new(Client).AlterSettings(t.Context(), Resource{Topic: "t"}, long, nil, false); !errors.Is(err, ErrOptions) {
 		t.Errorf("a value that is too long to be sent: %v", err)
 	}
 }
 
-// TestSomeOfMany: what can be done is done and told, and each that cannot has its error.
-func TestSomeOfMany(t *testing.T) {
+// TestPartialSuccess checks that a batch call returns rows for its successes and an error for each failure.
+func TestPartialSuccess(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "there"))
 	if err != nil {
@@ -225,19 +226,19 @@ func TestSomeOfMany(t *testing.T) {
 	if len(described) != 1 || described[0].End != 0 || !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		t.Errorf("%+v, %v", described, err)
 	}
-	if n, err := c.Consume(t.Context(), Consuming{Topic: "there", ToEnd: true}, nil); n != 0 || err != nil {
+	if n, err := c.Consume(t.Context(), ConsumeOptions{Topic: "there", ToEnd: true}, nil); n != 0 || err != nil {
 		t.Errorf("an empty topic to its end: %d, %v", n, err)
 	}
 	in := strings.NewReader("one\ntwo\nthree")
-	sent, err := c.Produce(t.Context(), Producing{Topic: "there", Partition: -1, Layout: "%v\n"}, in)
+	sent, err := c.Produce(t.Context(), ProduceOptions{Topic: "there", Partition: -1, Layout: "%v\n"}, in)
 	if err != nil || len(sent) != 1 || sent[0].Records != 3 {
-		t.Errorf("a last line without its end is a line: %+v, %v", sent, err)
+		t.Errorf("a last line without a newline: %+v, %v", sent, err)
 	}
 	enough := errors.New("enough")
-	if n, err := c.Consume(t.Context(), Consuming{Topic: "there", From: Target{Kind: AtStart}}, func(*Record) error { return enough }); n != 0 || !errors.Is(err, enough) {
+	if n, err := c.Consume(t.Context(), ConsumeOptions{Topic: "there", From: Position{Kind: AtStart}}, func(*Record) error { return enough }); n != 0 || !errors.Is(err, enough) {
 		t.Errorf("%d, %v", n, err)
 	}
-	if _, err := c.Trim(t.Context(), "there", nil, Target{Kind: AtStart}); err == nil {
-		t.Error("to trim to the start is no work")
+	if _, err := c.Trim(t.Context(), "there", nil, Position{Kind: AtStart}); err == nil {
+		t.Error("trimming to the start offset was accepted")
 	}
 }

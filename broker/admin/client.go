@@ -21,43 +21,43 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
-// Options say which cluster, and how to get in. Zero values mean the defaults given.
+// Options select the cluster and the credentials. Zero values mean the defaults.
 type Options struct {
 	Brokers []string      // host:port; default 127.0.0.1:9092
-	Timeout time.Duration // of a call; default 10 s
+	Timeout time.Duration // per call; default 10 s
 
-	// Dial reaches the cluster in another way than by the addresses of its brokers: through a unix socket. Via says so in errors.
+	// Dial, if set, replaces TCP connections to the brokers, for example with a Unix socket. Via names it in errors.
 	Dial func(ctx context.Context) (net.Conn, error)
 	Via  string
 
 	TLS               bool
-	CAFile            string // PEM; default: the system's
-	CertFile, KeyFile string // PEM of a client certificate; both or none
-	ServerName        string // that the certificate must have; default: the broker's host
+	CAFile            string // PEM; default: the system's trust store
+	CertFile, KeyFile string // PEM client certificate and key; set both or neither
+	ServerName        string // host name to verify; default: the broker's host
 	AllowCommonName   bool   // accept a certificate without subjectAltName whose CN is that name, as Java clients do
 
-	SASL         string // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; default: the last where there is a token, the one before where there is a user
+	SASL         string // PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (default with User) or OAUTHBEARER (default with TokenFile)
 	User         string
 	Password     string
-	PasswordFile string // its first line, where there is no Password; a flag would show in the list of processes
-	TokenFile    string // for OAUTHBEARER; it is read at each login, so that a new token counts
+	PasswordFile string // its first line is used if Password is empty
+	TokenFile    string // for OAUTHBEARER; reread at each authentication
 }
 
-// DefaultBroker is where a broker is looked for when nobody says where.
+// DefaultBroker is the default bootstrap address.
 const DefaultBroker = "127.0.0.1:9092"
 
-// ErrOptions is the class of options that cannot be meant.
-var ErrOptions = errors.New("bad connection options")
+// ErrOptions is wrapped by all errors about invalid options.
+var ErrOptions = errors.New("invalid options")
 
 // Client is a connection to a cluster. The caller must call Close.
 type Client struct {
 	o    Options
 	kgo  *kgo.Client
 	kadm *kadm.Client
-	opts []kgo.Opt // for clients that consume
+	opts []kgo.Opt // for additional clients
 }
 
-// Connect makes a Client; no broker is asked yet. Errors: ErrOptions, or a file that cannot be read.
+// Connect returns a Client without contacting a broker. Its errors wrap ErrOptions.
 func Connect(o Options) (*Client, error) {
 	if len(o.Brokers) == 0 {
 		o.Brokers = []string{DefaultBroker}
@@ -72,12 +72,14 @@ func Connect(o Options) (*Client, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(o.Brokers...), kgo.ClientID("streambus-cli"), kgo.ProducerLinger(0), kgo.MetadataMinAge(50 * time.Millisecond),
-		kgo.DialTimeout(min(o.Timeout, 5*time.Second)), kgo.RetryTimeout(o.Timeout * 9 / 10), // before the context ends, so that its last error is told
-		kgo.RequestTimeoutOverhead(max(min(o.Timeout, 10*time.Second), 100*time.Millisecond)), // a connection's first answer waits for that, and for no context
+		// ends before the context, so that the last error is reported
+		kgo.DialTimeout(min(o.Timeout, 5*time.Second)), kgo.RetryTimeout(o.Timeout * 9 / 10),
+		// bounds a connection's first response, which ignores contexts
+		kgo.RequestTimeoutOverhead(max(min(o.Timeout, 10*time.Second), 100*time.Millisecond)),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
 	}
 	if o.Dial != nil {
-		opts = append(opts, kgo.SeedBrokers(atHand), kgo.Dialer(o.through))
+		opts = append(opts, kgo.SeedBrokers(localBroker), kgo.Dialer(o.dialProxied))
 	}
 	secure, err := o.security()
 	if err != nil {
@@ -93,7 +95,7 @@ func Connect(o Options) (*Client, error) {
 	return &Client{o: o, kgo: c, kadm: adm, opts: opts}, nil
 }
 
-// checkBroker says whether an address can be meant: HOST, or HOST:PORT.
+// checkBroker requires addr to be HOST or HOST:PORT.
 func checkBroker(addr string) error {
 	host, port := addr, "9092"
 	if strings.Contains(addr, ":") {
@@ -108,12 +110,12 @@ func checkBroker(addr string) error {
 	return nil
 }
 
-// Close lets the connections go.
+// Close closes the connections.
 func (c *Client) Close() { c.kgo.Close() }
 
 func (o *Options) security() (opts []kgo.Opt, err error) {
 	if (o.CertFile == "") != (o.KeyFile == "") {
-		return nil, fmt.Errorf("%w: a client certificate needs its key, and the other way round", ErrOptions)
+		return nil, fmt.Errorf("%w: a client certificate needs its key, and a key its certificate", ErrOptions)
 	}
 	if o.TLS || o.CAFile != "" || o.CertFile != "" || o.ServerName != "" || o.AllowCommonName {
 		conf := &tls.Config{ServerName: o.ServerName}
@@ -124,7 +126,7 @@ func (o *Options) security() (opts []kgo.Opt, err error) {
 			}
 			conf.RootCAs = x509.NewCertPool()
 			if !conf.RootCAs.AppendCertsFromPEM(pem) {
-				return nil, fmt.Errorf("%w: %s holds no certificate in PEM", ErrOptions, o.CAFile)
+				return nil, fmt.Errorf("%w: %s contains no PEM certificate", ErrOptions, o.CAFile)
 			}
 		}
 		if o.CertFile != "" {
@@ -143,8 +145,8 @@ func (o *Options) security() (opts []kgo.Opt, err error) {
 	if o.SASL == "" && o.User == "" && o.PasswordFile == "" && o.TokenFile == "" {
 		return opts, nil
 	}
-	if mechanism := strings.ToUpper(o.SASL); mechanism == tokens || mechanism == "" && o.TokenFile != "" {
-		return o.byToken(opts)
+	if mechanism := strings.ToUpper(o.SASL); mechanism == oauthBearer || mechanism == "" && o.TokenFile != "" {
+		return o.oauthOptions(opts)
 	}
 	pass, err := o.password()
 	if err != nil {
@@ -161,11 +163,11 @@ func (o *Options) security() (opts []kgo.Opt, err error) {
 	return nil, fmt.Errorf("%w: the SASL mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, not %q", ErrOptions, o.SASL)
 }
 
-const tokens = "OAUTHBEARER"
+const oauthBearer = "OAUTHBEARER"
 
-func (o *Options) byToken(opts []kgo.Opt) ([]kgo.Opt, error) {
+func (o *Options) oauthOptions(opts []kgo.Opt) ([]kgo.Opt, error) {
 	if o.TokenFile == "" || o.User != "" || o.PasswordFile != "" {
-		return nil, fmt.Errorf("%w: %s needs a file with the token, and nothing else: that says who the user is", ErrOptions, tokens)
+		return nil, fmt.Errorf("%w: %s needs a token file, and no user or password: the token identifies the user", ErrOptions, oauthBearer)
 	}
 	if _, err := bearer.Read(o.TokenFile); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
@@ -178,7 +180,7 @@ func (o *Options) password() (string, error) {
 		return o.Password, nil
 	}
 	if o.User == "" || o.PasswordFile == "" {
-		return "", fmt.Errorf("%w: SASL needs a user and a file with the password", ErrOptions)
+		return "", fmt.Errorf("%w: SASL needs a user and a password file", ErrOptions)
 	}
 	password, err := textfile.FirstLine(o.PasswordFile)
 	if err != nil {
@@ -202,12 +204,12 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// within bounds one call.
-func (c *Client) within(ctx context.Context) (context.Context, context.CancelFunc) {
+// withTimeout applies Options.Timeout to one call.
+func (c *Client) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, c.o.Timeout)
 }
 
-// call asks one broker of the cluster, or the one that is responsible, and gives the answer. what is for errors.
+// call sends a request to the broker responsible for it, or to any broker. what describes the operation in errors.
 func call[R kmsg.Response](ctx context.Context, c *Client, what string, req kmsg.Request) (r R, err error) {
 	resp, err := c.kgo.Request(ctx, req)
 	if err != nil {

@@ -24,9 +24,9 @@ type Broker struct {
 
 // Brokers lists the brokers.
 func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
-	m, _, err := first[*kmsg.MetadataResponse](ctx, c, "describe the cluster", whoIsThere)
+	m, _, err := firstSeedResponse[*kmsg.MetadataResponse](ctx, c, "describe the cluster", brokersRequest)
 	if err != nil {
 		return nil, err
 	}
@@ -38,7 +38,8 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 	return rows, nil
 }
 
-// Feature is a feature of a cluster (KIP-584): what it is at, and what all brokers that are here can do. -1: not at all.
+// Feature is a cluster feature (KIP-584) with its finalized level and the range that all live brokers support. -1 means
+// none.
 type Feature struct {
 	Feature   string `json:"feature"`
 	Finalized int16  `json:"finalized"`
@@ -83,20 +84,20 @@ func (c *Client) Features(ctx context.Context) ([]Feature, error) {
 	return rows, nil
 }
 
-// SetFeatures has the cluster work at other levels: all of them or none. down allows lower ones.
-func (c *Client) SetFeatures(ctx context.Context, levels map[string]int16, down, dry bool) ([]Done, error) {
-	ctx, done := c.within(ctx)
+// SetFeatures changes feature levels atomically. down allows downgrades, and dry only validates.
+func (c *Client) SetFeatures(ctx context.Context, levels map[string]int16, down, dry bool) ([]Result, error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.TimeoutMillis, req.ValidateOnly = int32(c.o.Timeout.Milliseconds()), dry
-	var now []Feature // what goes up needs none
+	var now []Feature // needed only to detect downgrades
 	if down {
 		var err error
 		if now, err = c.Features(ctx); err != nil {
 			return nil, err
 		}
 	}
-	rows := []Done{}
+	rows := []Result{}
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		one := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		one.Feature, one.MaxVersionLevel, one.UpgradeType = name, levels[name], upgradeOnly
@@ -108,31 +109,31 @@ func (c *Client) SetFeatures(ctx context.Context, levels map[string]int16, down,
 		if dry {
 			word = "could_be_set"
 		}
-		rows = append(rows, Done{"feature", name, word})
+		rows = append(rows, Result{"feature", name, word})
 	}
 	const what = "set features"
 	resp, err := call[*kmsg.UpdateFeaturesResponse](ctx, c, what, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.refusal(what, resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := c.responseError(what, resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, err
 	}
-	for _, r := range resp.Results { // of old versions only
-		if err := c.refusal(what+": "+r.Feature, r.ErrorCode, r.ErrorMessage); err != nil {
+	for _, r := range resp.Results { // only in old response versions
+		if err := c.responseError(what+": "+r.Feature, r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
 	}
 	return rows, nil
 }
 
-// How a feature's level may change (KIP-778).
+// Upgrade types of UpdateFeatures (KIP-778).
 const (
 	upgradeOnly   = 1
 	safeDowngrade = 2
 )
 
-// API is what a broker says of one API key.
+// API is the range of versions that a broker supports for one API key.
 type API struct {
 	Broker int32  `json:"broker"`
 	Key    int16  `json:"key"`
@@ -141,7 +142,7 @@ type API struct {
 	Max    int16  `json:"max"`
 }
 
-// APIs lists what the brokers serve.
+// APIs lists the API versions that each broker supports.
 func (c *Client) APIs(ctx context.Context) ([]API, error) {
 	all, err := c.versions(ctx)
 	if err != nil {
@@ -162,7 +163,7 @@ func (c *Client) APIs(ctx context.Context) ([]API, error) {
 }
 
 func (c *Client) versions(ctx context.Context) ([]kadm.BrokerApiVersions, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.ApiVersions(ctx)
 	if err != nil {
@@ -176,14 +177,14 @@ type LogDir struct {
 	Broker     int32  `json:"broker"`
 	Dir        string `json:"dir"`
 	Partitions int    `json:"partitions"`
-	Bytes      int64  `json:"bytes"`  // of the partitions
-	Total      int64  `json:"total"`  // of the file system
-	Usable     int64  `json:"usable"` // of the file system
+	Bytes      int64  `json:"bytes"`  // total size of the partitions
+	Total      int64  `json:"total"`  // bytes of the file system
+	Usable     int64  `json:"usable"` // bytes of the file system
 }
 
 // LogDirs lists the data directories.
 func (c *Client) LogDirs(ctx context.Context) ([]LogDir, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.DescribeAllLogDirs(ctx, nil)
 	if err != nil {

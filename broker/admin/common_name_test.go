@@ -59,7 +59,7 @@ func TestCommonName(t *testing.T) {
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if hint := hintOfTLS(leaf.VerifyHostname("kafka1")); strings.Contains(hint, "--tls-allow-cn") != (c.sans == nil) {
+		if hint := tlsHint(leaf.VerifyHostname("kafka1")); strings.Contains(hint, "--tls-allow-cn") != (c.sans == nil) {
 			t.Errorf("%s: the advice without the option is %q", name, hint)
 		}
 	}

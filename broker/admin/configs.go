@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Resource is what has settings: a topic, a broker by id, or all brokers (the empty id).
+// Resource selects whose settings are meant: a topic, a broker, or the cluster-wide broker defaults (the zero value).
 type Resource struct {
 	Topic  string
-	Broker string // used when Topic is ""
+	Broker string // broker ID; used if Topic is empty
 }
 
 func (r Resource) String() string {
@@ -39,32 +39,33 @@ func (r Resource) kind() (t kmsg.ConfigResourceType, name string) {
 
 func (r Resource) check() error {
 	if _, err := strconv.ParseInt(r.Broker, 10, 32); r.Topic == "" && r.Broker != "" && err != nil {
-		return fmt.Errorf("%w: a broker is named by its id, a number, or \"default\" for all; not %q", ErrOptions, r.Broker)
+		return fmt.Errorf("%w: broker %q must be a numeric ID, or \"default\" for all brokers", ErrOptions, r.Broker)
 	}
 	return nil
 }
 
-// Setting is one setting and where its value comes from.
+// Setting is a setting with its value and source.
 type Setting struct {
 	Resource string `json:"resource"`
 	Key      string `json:"key"`
 	Value    string `json:"value"`
 	Source   string `json:"source"` // as Kafka names it: DYNAMIC_TOPIC_CONFIG, DEFAULT_CONFIG, …
 	ReadOnly bool   `json:"read_only"`
-	Hidden   bool   `json:"hidden"` // the value is a secret and not told
+	Hidden   bool   `json:"hidden"` // the value is sensitive, and the broker withholds it
 }
 
-// Settings gives settings of a resource: the keys asked for, or else those that somebody has set, or with all every one.
+// Settings returns the named settings of a resource. Without keys it returns those that are set explicitly, or every
+// one if all is true.
 func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...string) ([]Setting, error) {
 	if err := of.check(); err != nil {
 		return nil, err
 	}
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	one := kmsg.NewDescribeConfigsRequestResource()
 	one.ResourceType, one.ResourceName = of.kind()
-	if len(keys) > 0 { // an empty list is not the same as none
+	if len(keys) > 0 { // null selects all keys, but an empty list selects none
 		one.ConfigNames = keys
 	}
 	req.Resources = append(req.Resources, one)
@@ -75,7 +76,7 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 	}
 	rows := []Setting{}
 	for _, r := range resp.Resources {
-		if err := c.refusal(what, r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := c.responseError(what, r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, s := range r.Configs {
@@ -86,37 +87,27 @@ func (c *Client) Settings(ctx context.Context, of Resource, all bool, keys ...st
 			rows = append(rows, Setting{of.String(), s.Name, deref(s.Value, ""), s.Source.String(), s.ReadOnly, s.IsSensitive})
 		}
 	}
-	slices.SortFunc(rows, func(a, b Setting) int { return cmpStrings(a.Key, b.Key) })
+	slices.SortFunc(rows, func(a, b Setting) int { return cmp.Compare(a.Key, b.Key) })
 	for _, k := range keys {
 		if !slices.ContainsFunc(rows, func(s Setting) bool { return s.Key == k }) {
-			err = errors.Join(err, fmt.Errorf("%s: there is no setting %q; `streambus config get --all` shows those that there are", what, k))
+			err = errors.Join(err, fmt.Errorf("%s: unknown setting %q; `streambus config get --all` lists the settings", what, k))
 		}
 	}
 	return rows, err
 }
 
-func cmpStrings(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
-}
-
-// Change sets and unsets settings of a resource, all or none. DryRun only asks whether it could be.
-func (c *Client) Change(ctx context.Context, of Resource, set map[string]string, unset []string, dryRun bool) ([]Done, error) {
+// AlterSettings atomically sets and unsets settings of a resource. dryRun only validates.
+func (c *Client) AlterSettings(ctx context.Context, of Resource, set map[string]string, unset []string, dryRun bool) ([]Result, error) {
 	if err := errors.Join(of.check(), checkValues(set)); err != nil {
 		return nil, err
 	}
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = dryRun
 	one := kmsg.NewIncrementalAlterConfigsRequestResource()
 	one.ResourceType, one.ResourceName = of.kind()
-	rows := []Done{}
+	rows := []Result{}
 	add := func(key string, op kmsg.IncrementalAlterConfigOp, value *string, what string) {
 		s := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 		s.Name, s.Op, s.Value = key, op, value
@@ -124,7 +115,7 @@ func (c *Client) Change(ctx context.Context, of Resource, set map[string]string,
 		if dryRun {
 			what = "could_be_" + what
 		}
-		rows = append(rows, Done{"setting", key, what})
+		rows = append(rows, Result{"setting", key, what})
 	}
 	for _, k := range slices.Sorted(maps.Keys(set)) {
 		v := set[k]
@@ -140,18 +131,19 @@ func (c *Client) Change(ctx context.Context, of Resource, set map[string]string,
 		return nil, err
 	}
 	for _, r := range resp.Resources {
-		if err := c.refusal(what, r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := c.responseError(what, r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
 	}
 	return rows, nil
 }
 
-// checkValues refuses what the protocol cannot say. Brokers would close the connection, and nobody knew why.
+// checkValues rejects values that the protocol cannot encode. A broker would close the connection without an
+// explanation.
 func checkValues(set map[string]string) error {
 	for _, k := range slices.Sorted(maps.Keys(set)) {
 		if n := len(set[k]); n > math.MaxInt16 {
-			return fmt.Errorf("%w: the value of %s has %d bytes; no more than %d can be sent", ErrOptions, k, n, math.MaxInt16)
+			return fmt.Errorf("%w: the value of %s has %d bytes; the protocol allows at most %d", ErrOptions, k, n, math.MaxInt16)
 		}
 	}
 	return nil
@@ -163,15 +155,15 @@ func sendChange(ctx context.Context, c *Client, of Resource, what string, req *k
 	if of.Topic != "" || of.Broker == "" {
 		return call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, what, req)
 	}
-	m, to, err := first[*kmsg.MetadataResponse](ctx, c, what, whoIsThere)
+	m, to, err := firstSeedResponse[*kmsg.MetadataResponse](ctx, c, what, brokersRequest)
 	if err != nil {
 		return nil, err
 	}
 	id, _ := strconv.Atoi(of.Broker) // checked by the caller
 	if slices.ContainsFunc(m.Brokers, func(b kmsg.MetadataResponseBroker) bool { return int(b.NodeID) == id }) {
-		probe, cancel := context.WithTimeout(ctx, min(answerTime, c.o.Timeout/2))
+		probe, cancel := context.WithTimeout(ctx, min(probeTimeout, c.o.Timeout/2))
 		defer cancel()
-		if own := (asked{c.kgo.Broker(id)}); responds(probe, own) {
+		if own := (retrying{c.kgo.Broker(id)}); responds(probe, own) {
 			to = own
 		}
 	}
@@ -183,7 +175,7 @@ func sendChange(ctx context.Context, c *Client, of Resource, what string, req *k
 }
 
 func responds(ctx context.Context, broker kmsg.Requestor) bool {
-	_, err := broker.Request(ctx, whoIsThere())
+	_, err := broker.Request(ctx, brokersRequest())
 	return err == nil
 }
 
@@ -191,11 +183,11 @@ func brokerResource(id int32) Resource { return Resource{Broker: strconv.Itoa(in
 
 // topicValues returns the effective values of some settings, by topic and key. Topics that do not exist are left out.
 func (c *Client) topicValues(ctx context.Context, from kmsg.Requestor, topics []string, keys ...string) (map[string]map[string]string, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	values := map[string]map[string]string{}
 	var refused error
-	for some := range slices.Chunk(topics, movesAtOnce) {
+	for some := range slices.Chunk(topics, itemsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, topic := range some {
 			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: keys})
@@ -208,7 +200,7 @@ func (c *Client) topicValues(ctx context.Context, from kmsg.Requestor, topics []
 			if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 				continue
 			}
-			if err := c.refusal("settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage); err != nil {
+			if err := c.responseError("settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage); err != nil {
 				refused = cmp.Or(refused, err)
 				continue
 			}
@@ -240,7 +232,7 @@ func (c *Client) alterTopics(ctx context.Context, changes []topicChange) error {
 				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: ch.key, Op: ch.op, Value: &ch.value}},
 			})
 		}
-		ctx, done := c.within(ctx)
+		ctx, done := c.withTimeout(ctx)
 		resp, err := call[*kmsg.IncrementalAlterConfigsResponse](ctx, c, "change settings of topics", req)
 		done()
 		if err != nil {
@@ -248,7 +240,7 @@ func (c *Client) alterTopics(ctx context.Context, changes []topicChange) error {
 		}
 		for _, r := range resp.Resources {
 			if r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-				errs = append(errs, c.refusal("change settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage))
+				errs = append(errs, c.responseError("change settings of topic "+r.ResourceName, r.ErrorCode, r.ErrorMessage))
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func TestChangeGoesToItsBroker(t *testing.T) {
 	})
 	c := connect(t, Options{Brokers: cluster.ListenAddrs()[:1], Timeout: time.Minute})
 	for id := range int32(3) {
-		_, err := c.Change(t.Context(), Resource{Broker: fmt.Sprint(id)}, map[string]string{followerRate: "1"}, nil, false)
+		_, err := c.AlterSettings(t.Context(), Resource{Broker: fmt.Sprint(id)}, map[string]string{followerRate: "1"}, nil, false)
 		if err != nil || receiver.Load() != id {
 			t.Errorf("the change for broker %d went to broker %d: %v", id, receiver.Load(), err)
 		}

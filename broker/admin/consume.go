@@ -14,35 +14,36 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Consuming says what is read and how it is shown.
-type Consuming struct {
+// ConsumeOptions configure [Client.Consume].
+type ConsumeOptions struct {
 	Topic      string
-	Partitions []int32      // empty: all
-	From       Target       // in a group: where it has committed nothing
-	Group      string       // join it, go on where it is, and commit what was shown; empty: none
-	Max        int64        // records; 0: no end
-	ToEnd      bool         // stop where each partition ended when it was begun
-	Committed  bool         // leave out what belongs to transactions that are open or were aborted
-	Idle       func() error // called when all that has come is shown, before more is waited for; its error ends the reading; nil: nothing is
+	Partitions []int32      // empty means all
+	From       Position     // with Group, applies only to partitions without a committed offset
+	Group      string       // consumer group to join; delivered records are committed
+	Max        int64        // maximum number of records; 0 means no limit
+	ToEnd      bool         // stop at the end offsets that the partitions had at the start
+	Committed  bool         // use read_committed isolation
+	Idle       func() error // optional; called before waiting for more records; its error ends Consume
 }
 
-// Record is a record that was read. Its bytes are the caller's.
+// Record is a consumed record. The caller owns its bytes.
 type Record = kgo.Record
 
-// errEnough ends the reading; it is no error.
-var errEnough = errors.New("enough")
+// errDone ends the fetch loop successfully.
+var errDone = errors.New("done")
 
-// Consume gives records to show, in order for each partition, until Max, the end, show's error, or ctx ends, which is no error. Without a
-// Group nothing is committed. Without ToEnd it waits for a broker that has gone, however long it takes.
-func (c *Client) Consume(ctx context.Context, o Consuming, show func(*Record) error) (n int64, err error) {
+// Consume calls show for each record, in order within each partition. It returns at Max records, at the end offsets
+// with ToEnd, when show fails, or when ctx is done, which is not an error. It commits offsets only with a Group.
+// Without ToEnd it waits indefinitely for an unavailable broker.
+func (c *Client) Consume(ctx context.Context, o ConsumeOptions, show func(*Record) error) (n int64, err error) {
 	if o.Group != "" && len(o.Partitions) > 0 {
-		return 0, fmt.Errorf("%w: a group shares the partitions out; name the topic without them", ErrOptions)
+		return 0, fmt.Errorf("%w: a group assigns the partitions itself; name the topic without partitions", ErrOptions)
 	}
-	begin, end, err := c.span(ctx, o)
+	begin, end, err := c.offsetRange(ctx, o)
 	if err != nil {
 		return 0, err
 	}
-	r := &reading{c: c, o: o, show: show, end: end, at: map[int32]int64{}, heard: time.Now(), f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
+	r := &consumer{c: c, o: o, show: show, end: end, positions: map[int32]int64{}, lastData: time.Now(), f: &fetcher{c: c, topic: o.Topic, committed: o.Committed, next: map[int32]int64{}}}
 	if o.ToEnd {
 		r.f.end = end
 	}
@@ -50,28 +51,28 @@ func (c *Client) Consume(ctx context.Context, o Consuming, show func(*Record) er
 		err := r.asMember(ctx, begin)
 		return r.n, err
 	}
-	r.goOnFrom(begin)
+	r.assign(begin)
 	for done := o.ToEnd && len(r.f.next) == 0; !done; {
-		done, err = r.over(ctx, r.f.run(ctx, r.take, r.idle))
+		done, err = r.handleError(ctx, r.f.run(ctx, r.take, r.idle))
 	}
 	return r.n, err
 }
 
-// reading is a Consume under way.
-type reading struct {
-	c     *Client
-	o     Consuming
-	show  func(*Record) error
-	f     *fetcher
-	end   map[int32]int64 // of each partition when it was begun
-	at    map[int32]int64 // the offset after what was shown, or was nothing to show
-	n     int64           // records shown
-	heard time.Time       // when a broker last gave something
-	own   error           // of show or Idle
+// consumer is the state of one Consume call.
+type consumer struct {
+	c           *Client
+	o           ConsumeOptions
+	show        func(*Record) error
+	f           *fetcher
+	end         map[int32]int64 // end offsets at the start
+	positions   map[int32]int64 // uncommitted positions: the offset after the last delivered or skipped record
+	n           int64           // records delivered
+	lastData    time.Time       // time of the last fetched data
+	callbackErr error           // error from show or Idle
 }
 
-// goOnFrom adds partitions, but for those that are at their end already when that is where to stop.
-func (r *reading) goOnFrom(begin map[int32]int64) {
+// assign adds partitions at the given offsets. With ToEnd it skips those that are already at their end.
+func (r *consumer) assign(begin map[int32]int64) {
 	for p, from := range begin {
 		if !r.o.ToEnd || from < r.end[p] {
 			r.f.next[p] = from
@@ -79,73 +80,74 @@ func (r *reading) goOnFrom(begin map[int32]int64) {
 	}
 }
 
-func (r *reading) take(got chunk) error {
-	r.heard = time.Now()
+func (r *consumer) take(got chunk) error {
+	r.lastData = time.Now()
 	for _, rec := range got.records {
 		if r.o.ToEnd && rec.Offset >= r.end[rec.Partition] {
 			break
 		}
-		r.at[rec.Partition] = rec.Offset
-		if r.own = r.show(rec); r.own != nil {
-			return r.own
+		r.positions[rec.Partition] = rec.Offset
+		if r.callbackErr = r.show(rec); r.callbackErr != nil {
+			return r.callbackErr
 		}
-		r.at[rec.Partition] = rec.Offset + 1
+		r.positions[rec.Partition] = rec.Offset + 1
 		if r.n++; r.o.Max > 0 && r.n >= r.o.Max {
-			return errEnough
+			return errDone
 		}
 	}
-	r.at[got.partition] = got.next
+	r.positions[got.partition] = got.next
 	if r.o.ToEnd && got.next >= r.end[got.partition] {
-		r.at[got.partition] = r.end[got.partition]
+		r.positions[got.partition] = r.end[got.partition]
 		delete(r.f.next, got.partition)
 		if len(r.f.next) == 0 {
-			return errEnough
+			return errDone
 		}
 	}
 	return nil
 }
 
-func (r *reading) idle() error {
-	if r.own == nil && r.o.Idle != nil {
-		r.own = r.o.Idle()
+func (r *consumer) idle() error {
+	if r.callbackErr == nil && r.o.Idle != nil {
+		r.callbackErr = r.o.Idle()
 	}
-	return r.own
+	return r.callbackErr
 }
 
-// over says whether err, with which a fetcher has ended, ends the reading. If not, it has waited for a better moment.
-func (r *reading) over(ctx context.Context, err error) (bool, error) {
+// handleError reports whether the fetcher's error ends Consume. If not, it backs off before returning.
+func (r *consumer) handleError(ctx context.Context, err error) (bool, error) {
 	switch {
-	case r.own != nil:
-		return true, r.own
-	case errors.Is(err, errEnough), ctx.Err() != nil:
+	case r.callbackErr != nil:
+		return true, r.callbackErr
+	case errors.Is(err, errDone), ctx.Err() != nil:
 		return true, nil
-	case errors.Is(err, kerr.OffsetOutOfRange): // retention was faster
-		if err = r.c.replace(ctx, r.f, r.o); err == nil && r.o.ToEnd {
+	case errors.Is(err, kerr.OffsetOutOfRange): // retention deleted the position
+		if err = r.c.clampOffsets(ctx, r.f, r.o); err == nil && r.o.ToEnd {
 			maps.DeleteFunc(r.f.next, func(p int32, next int64) bool { return next >= r.end[p] })
 			if len(r.f.next) == 0 {
 				return true, nil
 			}
 		}
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.UnknownTopicID):
-		clear(r.at) // no place in a topic that is made again
-		if why := gone(ctx, r.c, r.o.Topic); why != nil && ctx.Err() == nil {
+		clear(r.positions) // the offsets would be wrong for a recreated topic
+		if why := confirmDeleted(ctx, r.c, r.o.Topic); why != nil && ctx.Err() == nil {
 			return true, why
 		}
 	}
 	var code *kerr.Error
-	if errors.As(err, &code) && !code.Retriable || errors.Is(err, errRemade) || errors.Is(err, batch.ErrCorrupt) || errors.Is(err, codec.ErrCorrupt) || r.o.ToEnd && time.Since(r.heard) > r.c.o.Timeout {
+	if errors.As(err, &code) && !code.Retriable || errors.Is(err, errRecreated) || errors.Is(err, batch.ErrCorrupt) || errors.Is(err, codec.ErrCorrupt) || r.o.ToEnd && time.Since(r.lastData) > r.c.o.Timeout {
 		return true, r.c.explain("read "+r.o.Topic, err)
 	}
-	wait(ctx, pause)
+	wait(ctx, retryBackoff)
 	return false, nil
 }
 
-// gone is why a topic cannot be read any more; nil: it is there. It asks for a while, since a broker that has just come back may not know all topics.
-func gone(ctx context.Context, c *Client, topic string) (why error) {
-	ctx, done := c.within(ctx)
+// confirmDeleted returns an error if the topic stays unknown until the timeout, and nil otherwise. It retries because a
+// restarted broker may not know all topics yet.
+func confirmDeleted(ctx context.Context, c *Client, topic string) (why error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	for {
-		_, err := c.known(ctx, []string{topic})
+		_, err := c.lookupTopics(ctx, []string{topic})
 		switch {
 		case ctx.Err() != nil:
 			return why
@@ -153,19 +155,19 @@ func gone(ctx context.Context, c *Client, topic string) (why error) {
 			return nil
 		}
 		why = err
-		wait(ctx, pause)
+		wait(ctx, retryBackoff)
 	}
 }
 
-// replace moves to the first record that there is where the next one is not there any more.
-func (c *Client) replace(ctx context.Context, f *fetcher, o Consuming) error {
-	ctx, done := c.within(ctx)
+// clampOffsets moves each fetch position into its partition's current offset range.
+func (c *Client) clampOffsets(ctx context.Context, f *fetcher, o ConsumeOptions) error {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
-	starts, err := c.resolve(ctx, o.Topic, o.Partitions, Target{Kind: AtStart})
+	starts, err := c.resolve(ctx, o.Topic, o.Partitions, Position{Kind: AtStart})
 	if err != nil {
 		return err
 	}
-	ends, err := c.resolve(ctx, o.Topic, o.Partitions, Target{Kind: AtEnd})
+	ends, err := c.resolve(ctx, o.Topic, o.Partitions, Position{Kind: AtEnd})
 	if err != nil {
 		return err
 	}
@@ -175,15 +177,15 @@ func (c *Client) replace(ctx context.Context, f *fetcher, o Consuming) error {
 	return nil
 }
 
-// span says where each partition is begun, and where it ends now.
-func (c *Client) span(ctx context.Context, o Consuming) (begin, end map[int32]int64, err error) {
-	ctx, done := c.within(ctx)
+// offsetRange returns each partition's starting position and current end offset.
+func (c *Client) offsetRange(ctx context.Context, o ConsumeOptions) (begin, end map[int32]int64, err error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
-	starts, err := c.resolve(ctx, o.Topic, o.Partitions, Target{Kind: AtStart})
+	starts, err := c.resolve(ctx, o.Topic, o.Partitions, Position{Kind: AtStart})
 	if err != nil {
 		return nil, nil, err
 	}
-	last := Target{Kind: AtEnd}
+	last := Position{Kind: AtEnd}
 	if o.Committed {
 		last.Kind = atStable
 	}
@@ -204,12 +206,13 @@ func (c *Client) span(ctx context.Context, o Consuming) (begin, end map[int32]in
 	return begin, end, nil
 }
 
-// Layout makes a way to show records; ExactLayout is one. A key or value that is null shows as nothing.
+// Layout returns a function that formats records by a layout such as ExactLayout. A null key or value prints as
+// nothing.
 func Layout(layout string) (show func(dst []byte, r *Record) []byte, err error) {
 	return LayoutNull(layout, "")
 }
 
-// LayoutNull is Layout with a text for what is null.
+// LayoutNull is like Layout, but prints null for a null key or value.
 func LayoutNull(layoutText, null string) (show func(dst []byte, r *Record) []byte, err error) {
 	w, err := layout.NewWriter(layoutText, null)
 	if err != nil {

@@ -13,17 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestConsumeEndsWhereAllIsGone: whoever reads to the end is there when what was left is deleted.
-func TestConsumeEndsWhereAllIsGone(t *testing.T) {
+// TestConsumeEndsAfterTrim checks that ToEnd finishes when the remaining records are deleted.
+func TestConsumeEndsAfterTrim(t *testing.T) {
 	t.Parallel()
 	cluster, c := fake(t, "t")
 	if err := c.kgo.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	other := connect(t, Options{Brokers: cluster.ListenAddrs()})
-	cluster.ControlKey(1, func(kmsg.Request) (kmsg.Response, error, bool) { // the first fetch comes too late
+	cluster.ControlKey(1, func(kmsg.Request) (kmsg.Response, error, bool) { // delete the records before the first fetch
 		cluster.SleepControl(func() {
-			if _, err := other.Trim(t.Context(), "t", nil, Target{Kind: AtEnd}); err != nil {
+			if _, err := other.Trim(t.Context(), "t", nil, Position{Kind: AtEnd}); err != nil {
 				t.Error(err)
 			}
 		})
@@ -31,32 +31,32 @@ func TestConsumeEndsWhereAllIsGone(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	n, err := c.Consume(ctx, Consuming{Topic: "t", From: Target{Kind: AtStart}, ToEnd: true}, func(*Record) error { return nil })
+	n, err := c.Consume(ctx, ConsumeOptions{Topic: "t", From: Position{Kind: AtStart}, ToEnd: true}, func(*Record) error { return nil })
 	if n != 0 || err != nil || ctx.Err() != nil {
 		t.Errorf("%d records, %v, %v", n, err, ctx.Err())
 	}
 }
 
-// write writes a record to t-0.
+// write produces a record to t-0.
 func write(t *testing.T, c *Client, value string) {
 	t.Helper()
-	if _, err := c.Produce(t.Context(), Producing{Topic: "t", Partition: 0, Layout: "%v\n"}, strings.NewReader(value)); err != nil {
+	if _, err := c.Produce(t.Context(), ProduceOptions{Topic: "t", Partition: 0, Layout: "%v\n"}, strings.NewReader(value)); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestConsumeDeletedTopic: whoever reads a topic is told when it is gone.
+// TestConsumeDeletedTopic checks that Consume fails when its topic is deleted.
 func TestConsumeDeletedTopic(t *testing.T) {
 	t.Parallel()
 	for _, group := range []string{"", "g"} {
 		t.Run("group "+group, func(t *testing.T) {
-			t.Parallel() // it asks for as long as an answer may take whether the topic is really gone
+			t.Parallel() // confirmDeleted retries for the whole timeout
 			cluster, _ := fake(t, "t")
 			c := connect(t, Options{Brokers: cluster.ListenAddrs(), Timeout: 10 * time.Second})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			write(t, c, "x")
-			n, err := c.Consume(ctx, Consuming{Topic: "t", From: Target{Kind: AtStart}, Group: group}, func(r *Record) error {
+			n, err := c.Consume(ctx, ConsumeOptions{Topic: "t", From: Position{Kind: AtStart}, Group: group}, func(r *Record) error {
 				go func() {
 					if _, err := c.DeleteTopics(t.Context(), false, "t"); err != nil {
 						t.Error(err)
@@ -71,15 +71,15 @@ func TestConsumeDeletedTopic(t *testing.T) {
 	}
 }
 
-// TestConsumeTopicMadeAgain: all that it has came since the last one was read.
-func TestConsumeTopicMadeAgain(t *testing.T) {
+// TestConsumeRecreatedTopic checks that Consume reads a recreated topic from its start.
+func TestConsumeRecreatedTopic(t *testing.T) {
 	t.Parallel()
 	_, c := fake(t, "t")
 	write(t, c, "old")
 	write(t, c, "old")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	n, err := c.Consume(ctx, Consuming{Topic: "t", From: Target{Kind: AtStart}, Max: 3}, func(r *Record) error {
+	n, err := c.Consume(ctx, ConsumeOptions{Topic: "t", From: Position{Kind: AtStart}, Max: 3}, func(r *Record) error {
 		if string(r.Value) == "old" && r.Offset == 1 {
 			_, err := c.DeleteTopics(t.Context(), false, "t")
 			_, err2 := c.CreateTopics(t.Context(), NewTopic{Partitions: 2, Replication: 1}, "t")
@@ -93,7 +93,7 @@ func TestConsumeTopicMadeAgain(t *testing.T) {
 	}
 }
 
-// TestConsumeDropped: a member that its group has dropped joins again.
+// TestConsumeDropped checks that a member rejoins after its group has removed it.
 func TestConsumeDropped(t *testing.T) {
 	t.Parallel()
 	_, c := fake(t, "t")
@@ -114,7 +114,7 @@ func TestConsumeDropped(t *testing.T) {
 		return ""
 	}
 	old, last := "", false
-	_, err := c.Consume(ctx, Consuming{Topic: "t", From: Target{Kind: AtStart}, Group: "g"}, func(r *Record) error {
+	_, err := c.Consume(ctx, ConsumeOptions{Topic: "t", From: Position{Kind: AtStart}, Group: "g"}, func(r *Record) error {
 		switch {
 		case string(r.Value) == "last":
 			last = true
@@ -138,6 +138,6 @@ func TestConsumeDropped(t *testing.T) {
 		return nil
 	})
 	if err != nil || !last {
-		t.Errorf("it has joined again: %v; %v", last, err)
+		t.Errorf("rejoined: %v; %v", last, err)
 	}
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Groups of KIP-848 are described by a request of their own. Which protocol a group has is known by which request finds it, so they are asked
-// for by it when the classic one does not: brokers that do not serve it have no such groups.
+// KIP-848 groups need ConsumerGroupDescribe. The client does not know a group's protocol in advance, so it sends that
+// request when DescribeGroups does not find the group. A broker that does not support it has no such groups.
 
-// consumerGroup finds a group of KIP-848.
+// consumerGroup describes a KIP-848 group, and reports whether it exists.
 func (c *Client) consumerGroup(ctx context.Context, group string) (kadm.DescribedConsumerGroup, bool) {
 	all, err := c.kadm.DescribeConsumerGroups(ctx, group)
 	d, found := all[group]
 	return d, err == nil && found && d.Err == nil
 }
 
-// consumerMembers are the members of such a group, as Members has them.
+// consumerMembers returns the Members rows of a KIP-848 group.
 func consumerMembers(g kadm.DescribedConsumerGroup) (rows []Member) {
 	for _, m := range g.Members {
 		row := Member{Group: g.Group, State: g.State, Member: m.MemberID, Instance: deref(m.InstanceID, ""), Client: m.ClientID, Host: m.ClientHost,
@@ -35,7 +35,7 @@ func consumerMembers(g kadm.DescribedConsumerGroup) (rows []Member) {
 	return rows
 }
 
-// consumerLags is how far such a group is, as Lags has it.
+// consumerLags returns the Lags rows of a KIP-848 group.
 func (c *Client) consumerLags(ctx context.Context, g kadm.DescribedConsumerGroup) ([]Lag, error) {
 	committed, err := c.kadm.FetchOffsets(ctx, g.Group)
 	if err != nil {
@@ -73,17 +73,17 @@ func (c *Client) consumerLags(ctx context.Context, g kadm.DescribedConsumerGroup
 		}
 		return int(a.Partition - b.Partition)
 	})
-	return out, c.measure(ctx, out)
+	return out, c.fillLag(ctx, out)
 }
 
-// measure fills in where partitions end, and what is left to read: all of it where nothing was committed.
-func (c *Client) measure(ctx context.Context, rows []Lag) error {
+// fillLag sets the end offset and lag of each row. Without a committed offset, the lag is the whole partition.
+func (c *Client) fillLag(ctx context.Context, rows []Lag) error {
 	var topics []string
 	for _, r := range rows {
 		topics = append(topics, r.Topic)
 	}
 	if topics = slices.Compact(topics); len(topics) == 0 {
-		return nil // no topics would mean all
+		return nil // an empty list would select all topics
 	}
 	starts, err := c.kadm.ListStartOffsets(ctx, topics...)
 	if err != nil {
@@ -98,7 +98,7 @@ func (c *Client) measure(ctx context.Context, rows []Lag) error {
 		start, ok := starts.Lookup(r.Topic, r.Partition)
 		end, ok2 := ends.Lookup(r.Topic, r.Partition)
 		if !ok || !ok2 || start.Err != nil || end.Err != nil {
-			continue // deleted since
+			continue // deleted meanwhile
 		}
 		from := r.Committed
 		if from < 0 {
@@ -109,7 +109,7 @@ func (c *Client) measure(ctx context.Context, rows []Lag) error {
 	return nil
 }
 
-// notFound says that a group is not there for those who ask by DescribeGroups.
+// notFound reports whether DescribeGroups did not find the group.
 func notFound(state string, err error) bool {
 	return state == "Dead" || errors.Is(err, kerr.GroupIDNotFound)
 }

@@ -1,16 +1,18 @@
-// Package admin is the operator's hand on a cluster: topics, records, groups, settings, ACLs, quotas, and what a cluster says of itself,
-// all over the Kafka protocol, so that it works on any Kafka-compatible cluster and not only on this broker. It is what the commands of
-// cmd/streambus call; franz-go is imported here and not there.
+// Package admin is the admin client behind the streambus command. It manages topics, records, groups, settings, users,
+// ACLs, quotas, reassignments and the quorum voters. It uses only the Kafka protocol, so it also works with other
+// Kafka-compatible clusters; only the target of a mirror must be StreamBus.
 //
-// It reads no flags, prints nothing and asks nobody: each call gives rows, plain structs that can be shown as a table or as JSON, and
-// an error. It knows nothing of the broker's inside.
+// The package reads no flags, prints nothing and never prompts. Each call returns rows, plain structs that suit a table
+// or JSON, and an error.
 //
 // # Results
 //
-// A call about several things (topics, partitions) does what can be done: the rows are of those that went well, and the error joins
-// one for each that did not, naming it and saying what to do. Rows are sorted. In a row -1 stands for a number that is not known.
+// A call on several topics or partitions can succeed partially. The rows describe the successes, and the error joins
+// one error per failure, with advice. Rows are sorted. In a row, -1 stands for an unknown number.
 //
-// # Limits
+// # Timeouts
 //
-// Every call but Consume ends after Options.Timeout, with an error that says what was waited for.
+// Options.Timeout bounds each call, except those whose duration depends on the data: Produce, Consume, the mirror
+// calls, and the calls that wait for a reassignment. In these it bounds each request, and the context bounds the whole
+// call.
 package admin

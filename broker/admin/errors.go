@@ -15,54 +15,54 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// ErrUnreachable: no broker answers.
-var ErrUnreachable = errors.New("no broker answers")
+// ErrUnreachable reports that no broker responds.
+var ErrUnreachable = errors.New("no broker is reachable")
 
-// ErrUnserved: the cluster does not know the request, or not in a version that says what is meant.
-var ErrUnserved = errors.New("the cluster does not serve this")
+// ErrUnsupported reports that the cluster does not support a request, or not in the version that the call needs.
+var ErrUnsupported = errors.New("the cluster does not support this request")
 
-// advice is what to do about what a broker says.
+// advice says what to do about each Kafka error code.
 var advice = map[error]string{
-	kerr.UnknownTopicOrPartition:            "`streambus topic list` shows the topics that there are",
-	kerr.UnknownTopicID:                     "the topic was deleted meanwhile; `streambus topic list` shows those that there are",
-	kerr.TopicAlreadyExists:                 "choose another name, or leave it as it is with --if-not-exists",
-	kerr.InvalidTopicException:              "a name has 1 to 249 letters, digits, '.', '_' or '-'; the cluster's own topics cannot be changed",
+	kerr.UnknownTopicOrPartition:            "`streambus topic list` lists the topics",
+	kerr.UnknownTopicID:                     "the topic was deleted meanwhile; `streambus topic list` lists the topics",
+	kerr.TopicAlreadyExists:                 "choose another name, or pass --if-not-exists",
+	kerr.InvalidTopicException:              "a name has 1 to 249 letters, digits, '.', '_' or '-'; internal topics cannot be changed",
 	kerr.InvalidPartitions:                  "partitions can be added, never removed",
-	kerr.InvalidReplicationFactor:           "give a replication factor of at most the number of brokers; `streambus cluster info` lists them",
-	kerr.InvalidConfig:                      "look at the names and values; `streambus config get --all` shows those that are known",
-	kerr.PolicyViolation:                    "the cluster's administrator forbids it",
+	kerr.InvalidReplicationFactor:           "the replication factor cannot exceed the number of brokers; `streambus cluster info` lists them",
+	kerr.InvalidConfig:                      "check the names and values; `streambus config get --all` lists the known settings",
+	kerr.PolicyViolation:                    "a cluster policy forbids it",
 	kerr.NonEmptyGroup:                      "stop the group's members first; `streambus group describe GROUP` lists them",
 	kerr.UnknownMemberID:                    "the group has members; stop them first (`streambus group describe GROUP` lists them)",
 	kerr.IllegalGeneration:                  "the group has members; stop them first (`streambus group describe GROUP` lists them)",
 	kerr.RebalanceInProgress:                "the group has members; stop them first (`streambus group describe GROUP` lists them)",
-	kerr.GroupSubscribedToTopic:             "the group reads the topic; stop its members first",
-	kerr.GroupIDNotFound:                    "`streambus group list` shows the groups that there are",
-	kerr.OffsetOutOfRange:                   "`streambus topic describe TOPIC` shows where each partition begins and ends",
-	kerr.SecurityDisabled:                   "access rules do not count there: everybody may do everything",
-	kerr.ClusterAuthorizationFailed:         "log in as a user that may (--sasl-user), or ask an administrator for an access rule: the broker's log has the command that makes it",
-	kerr.TopicAuthorizationFailed:           "log in as a user that may (--sasl-user), or ask an administrator for an access rule: the broker's log has the command that makes it",
-	kerr.GroupAuthorizationFailed:           "log in as a user that may (--sasl-user), or ask an administrator for an access rule: the broker's log has the command that makes it",
-	kerr.SaslAuthenticationFailed:           "look at --sasl-mechanism, --sasl-user and the password",
+	kerr.GroupSubscribedToTopic:             "the group is subscribed to the topic; stop its members first",
+	kerr.GroupIDNotFound:                    "`streambus group list` lists the groups",
+	kerr.OffsetOutOfRange:                   "`streambus topic describe TOPIC` shows each partition's start and end offsets",
+	kerr.SecurityDisabled:                   "the cluster has no authorizer, so it allows every request",
+	kerr.ClusterAuthorizationFailed:         "authenticate as an authorized user (--sasl-user), or ask an administrator for an ACL: the broker's log has the command that creates it",
+	kerr.TopicAuthorizationFailed:           "authenticate as an authorized user (--sasl-user), or ask an administrator for an ACL: the broker's log has the command that creates it",
+	kerr.GroupAuthorizationFailed:           "authenticate as an authorized user (--sasl-user), or ask an administrator for an ACL: the broker's log has the command that creates it",
+	kerr.SaslAuthenticationFailed:           "check --sasl-mechanism, --sasl-user and the password",
 	kerr.UnsupportedSaslMechanism:           "choose another --sasl-mechanism",
-	kerr.CoordinatorNotAvailable:            "try again in a moment",
-	kerr.NotCoordinator:                     "try again in a moment",
-	kerr.CoordinatorLoadInProgress:          "try again in a moment",
-	kerr.LeaderNotAvailable:                 "try again in a moment; if it stays so, `streambus cluster` says who is missing",
-	kerr.NotController:                      "try again in a moment; if it stays so, `streambus cluster` says who is missing",
-	kerr.KafkaStorageError:                  "the broker's disk is full or has failed, it has no file descriptor left, or the partition is damaged: its log and /readyz say which",
-	kerr.MessageTooLarge:                    "send smaller records, or raise max.message.bytes of the topic",
-	kerr.ThrottlingQuotaExceeded:            "the cluster's quota is used up; try again later",
-	kerr.TopicDeletionDisabled:              "the cluster is set to delete no topics",
-	kerr.TransactionalIDAuthorizationFailed: "log in as a user that may, or ask an administrator for an access rule; or the cluster serves no transactions",
+	kerr.CoordinatorNotAvailable:            "retry in a moment",
+	kerr.NotCoordinator:                     "retry in a moment",
+	kerr.CoordinatorLoadInProgress:          "retry in a moment",
+	kerr.LeaderNotAvailable:                 "retry in a moment; if the error persists, `streambus cluster` shows which brokers are down",
+	kerr.NotController:                      "retry in a moment; if the error persists, `streambus cluster` shows which brokers are down",
+	kerr.KafkaStorageError:                  "the broker's disk is full or has failed, it is out of file descriptors, or the partition is corrupt; check its log and /readyz",
+	kerr.MessageTooLarge:                    "send smaller records, or raise the topic's max.message.bytes",
+	kerr.ThrottlingQuotaExceeded:            "the quota is exceeded; retry later",
+	kerr.TopicDeletionDisabled:              "topic deletion is disabled on the cluster",
+	kerr.TransactionalIDAuthorizationFailed: "authenticate as an authorized user, or ask an administrator for an ACL; the cluster may also have transactions disabled",
 }
 
-// selfEvident are the codes whose names say all that a description of them, or the broker's words, would say again.
+// selfEvident are the codes whose names need no further description.
 var selfEvident = []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.TopicAlreadyExists, kerr.GroupIDNotFound, kerr.NonEmptyGroup}
 
-// general are the codes whose advice is for brokers that say nothing themselves.
-var general = []*kerr.Error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.KafkaStorageError, kerr.PolicyViolation, kerr.SecurityDisabled}
+// genericAdvice are the codes whose advice is shown only if the broker sent no message.
+var genericAdvice = []*kerr.Error{kerr.InvalidTopicException, kerr.InvalidConfig, kerr.KafkaStorageError, kerr.PolicyViolation, kerr.SecurityDisabled}
 
-// explain says of an error what was being done, and what to do.
+// explain wraps err with the failed operation and with advice.
 func (c *Client) explain(what string, err error) error {
 	if err == nil {
 		return nil
@@ -75,82 +75,84 @@ func (c *Client) explain(what string, err error) error {
 	var network *net.OpError
 	switch text := err.Error(); {
 	case errors.As(err, &code):
-		return fmt.Errorf("%s: %w", what, coded(code, err))
-	case unserved(err):
-		return fmt.Errorf("%s: %w (%s); `streambus cluster api-versions` lists what it does", what, ErrUnserved, text)
-	case strings.Contains(text, "controller broker is not available"): // franz-go has no error of its own for it
-		return fmt.Errorf("%s: %w", what, advised{err, "nobody controls the cluster at the moment; `streambus cluster` says who is missing"})
+		return fmt.Errorf("%s: %w", what, withAdvice(code, err))
+	case unsupported(err):
+		return fmt.Errorf("%s: %w (%s); `streambus cluster api-versions` lists the supported requests", what, ErrUnsupported, text)
+	case strings.Contains(text, "controller broker is not available"): // franz-go has no sentinel error for this
+		return fmt.Errorf("%s: %w", what, advised{err, "the cluster has no active controller; `streambus cluster` shows which brokers are down"})
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("%s: %w", what, advised{err, "interrupted"})
 	case c.o.Dial != nil && errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("%s: %w at %s (%w): only the user that runs the broker may come by its data directory; be that user, or name the broker's address and log in (--bootstrap-server, --sasl-user)",
+		return fmt.Errorf("%s: %w at %s (%w): only the broker's OS user may use the admin socket; run as that user, or connect with --bootstrap-server and --sasl-user",
 			what, ErrUnreachable, c.o.Via, err)
 	case c.o.Dial != nil && errors.As(err, &network):
 		return fmt.Errorf("%s: %w at %s (%w): is a broker running on this data directory?", what, ErrUnreachable, c.o.Via, err)
-	case strings.Contains(text, "the beginning of an HTTP response"): // franz-go has words for it, and no error
-		return fmt.Errorf("%s: %w at %s: HTTP is spoken there, as at a broker's http.listeners; name the port of one of its listeners, 9092 as a rule", what, ErrUnreachable, brokers)
+	case strings.Contains(text, "the beginning of an HTTP response"): // franz-go has no sentinel error for this
+		return fmt.Errorf("%s: %w at %s: that port speaks HTTP, like a broker's http.listeners; use the port of a Kafka listener, usually 9092", what, ErrUnreachable, brokers)
 	case strings.Contains(text, "tls: "), strings.Contains(text, "x509: "):
-		return fmt.Errorf("%s: %w", what, advised{err, text + hintOfTLS(err)})
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout(): // franz-go dials once more when the time is up
-		return fmt.Errorf("%s: %w within %v, from %s: it cannot be reached, is busy, or waits for other brokers, as its log and /readyz say, or is no Kafka broker; wait longer with --timeout", what, ErrUnreachable, c.o.Timeout, brokers)
-	case errors.As(err, &network) && len(c.kgo.DiscoveredBrokers()) > 0: // one has answered, and named this one
-		return fmt.Errorf("%s: %w", what, advised{errors.Join(ErrUnreachable, err), fmt.Sprintf("a broker that is needed for it does not answer (%v); `streambus cluster` says who is away; one that is here must be reachable by its advertised.listeners", err)})
+		return fmt.Errorf("%s: %w", what, advised{err, text + tlsHint(err)})
+	// franz-go redials at the deadline
+	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout():
+		return fmt.Errorf("%s: %w within %v at %s: the broker is down, overloaded or waiting for other brokers (check its log and /readyz), or this is not a Kafka listener; raise --timeout to wait longer", what, ErrUnreachable, c.o.Timeout, brokers)
+	// the bootstrap broker responded, but another one did not
+	case errors.As(err, &network) && len(c.kgo.DiscoveredBrokers()) > 0:
+		return fmt.Errorf("%s: %w", what, advised{errors.Join(ErrUnreachable, err), fmt.Sprintf("a required broker is unreachable (%v); `streambus cluster` shows which brokers are down; if it is up, check its advertised.listeners", err)})
 	case errors.Is(err, syscall.ECONNREFUSED), errors.As(err, &network):
-		return fmt.Errorf("%s: %w at %s (%w): is the broker running, and is this its address? Name another with --bootstrap-server HOST:PORT", what, ErrUnreachable, brokers, err)
+		return fmt.Errorf("%s: %w at %s (%w): is the broker running, and is this its address? Set the address with --bootstrap-server HOST:PORT", what, ErrUnreachable, brokers, err)
 	case c.o.Dial != nil && errors.Is(err, io.EOF):
-		return fmt.Errorf("%s: %w at %s: it closed the connection, and its log says why", what, ErrUnreachable, brokers)
+		return fmt.Errorf("%s: %w at %s: the broker closed the connection; its log gives the reason", what, ErrUnreachable, brokers)
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%s: %w at %s: the connection was closed, as is done to who comes without TLS or a login where they are wanted, with TLS where there is none, with a wrong password (--tls, --sasl-mechanism), or when max.connections are open", what, ErrUnreachable, brokers)
+		return fmt.Errorf("%s: %w at %s: the broker closed the connection; possible causes are missing TLS or SASL authentication, TLS on a plaintext listener, a wrong password (see --tls, --sasl-mechanism), or the max.connections limit", what, ErrUnreachable, brokers)
 	}
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// hintOfTLS is what helps where TLS does not come about.
-func hintOfTLS(err error) string {
+// tlsHint returns advice for a failed TLS handshake.
+func tlsHint(err error) string {
 	var record tls.RecordHeaderError
 	var authority x509.UnknownAuthorityError
 	var host x509.HostnameError
 	switch text := err.Error(); {
 	case errors.As(err, &authority):
-		return "; name the file with the certificates of who signed the broker's: --tls-ca"
+		return "; pass the certificate of the broker's CA with --tls-ca"
 	case errors.As(err, &host) && host.Certificate != nil && !hasSAN(host.Certificate):
 		return fmt.Sprintf("; the certificate has no subjectAltName: --tls-allow-cn accepts its common name, %q", host.Certificate.Subject.CommonName)
 	case errors.As(err, &host):
-		return "; connect by a name that the certificate has, or say which it must have: --tls-server-name"
+		return "; connect by a name in the certificate, or set the expected name with --tls-server-name"
 	case errors.As(err, &record):
-		return "; there is no TLS at this address: leave --tls away, or name the port of a listener with TLS"
+		return "; this listener does not use TLS: omit --tls, or use the port of a TLS listener"
 	case strings.Contains(text, "remote error"):
-		return "; the broker wants a client's certificate that it trusts: --tls-cert, --tls-key"
+		return "; the broker requires a trusted client certificate: pass --tls-cert and --tls-key"
 	}
 	return ""
 }
 
-// unserved says that it is the cluster that does not know a request; franz-go has only words for it.
-func unserved(err error) bool {
+// unsupported reports whether the cluster does not support a request. franz-go has no sentinel error for this.
+func unsupported(err error) bool {
 	text := err.Error()
 	return strings.Contains(text, "request key is unknown") || strings.Contains(text, "broker is too old") || strings.Contains(text, "is not supported")
 }
 
-// passes says that another try may help: the cluster serves the request, and has not refused it for good.
-func passes(err error) bool {
+// retriable reports whether a retry may succeed.
+func retriable(err error) bool {
 	var code *kerr.Error
-	return !unserved(err) && (!errors.As(err, &code) || code.Retriable)
+	return !unsupported(err) && (!errors.As(err, &code) || code.Retriable)
 }
 
-// coded adds the advice to a code. Nothing is said twice.
-func coded(code *kerr.Error, err error) error {
+// withAdvice adds the advice for a code to err, without repeating information.
+func withAdvice(code *kerr.Error, err error) error {
 	text := strings.TrimSuffix(err.Error(), ".")
 	if slices.Contains(selfEvident, code) {
 		text = code.Message
 	}
 	what := advice[code]
-	if what == "" || slices.Contains(general, code) && errors.As(err, new(advised)) {
+	if what == "" || slices.Contains(genericAdvice, code) && errors.As(err, new(advised)) {
 		return advised{err, text}
 	}
 	return advised{err, text + "; " + what}
 }
 
-// advised is an error with what to do about it.
+// advised replaces the text of an error, usually to add advice.
 type advised struct {
 	err  error
 	text string
@@ -159,28 +161,27 @@ type advised struct {
 func (a advised) Error() string { return a.text }
 func (a advised) Unwrap() error { return a.err }
 
-// refusal is the error for a code and the broker's words in an answer; nil where there is none.
-func (c *Client) refusal(what string, code int16, words *string) error {
+// responseError converts the error code and message of a response to an error. It returns nil for code 0.
+func (c *Client) responseError(what string, code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
 	if err == nil {
 		return nil
 	}
-	return c.refused(what, err, deref(words, ""))
+	return c.kadmError(what, err, deref(message, ""))
 }
 
-// refused is the same for kadm's way to say it.
-func (c *Client) refused(what string, err error, words string) error {
-	return c.explain(what, said(err, words))
+// kadmError is like responseError for an error and message from kadm.
+func (c *Client) kadmError(what string, err error, message string) error {
+	return c.explain(what, withBrokerMessage(err, message))
 }
 
-// said is err with the broker's own words in place of the description that every client has of its code. They are about this case, and
-// both together say most things twice.
-func said(err error, words string) error {
+// withBrokerMessage replaces the generic description of an error code with the broker's more specific message.
+func withBrokerMessage(err error, message string) error {
 	var code *kerr.Error
-	if !errors.As(err, &code) || words == "" {
+	if !errors.As(err, &code) || message == "" {
 		return err
 	}
-	return advised{err, code.Message + ": " + words}
+	return advised{err, code.Message + ": " + message}
 }
 
 func deref[T any](p *T, none T) T {

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// TestWhoDoesNotAnswer: where the broker that was named has answered, another one is away, and the advice is about that one.
-func TestWhoDoesNotAnswer(t *testing.T) {
+// TestUnreachableAdvice checks that once the bootstrap broker has responded, the advice concerns the other brokers.
+func TestUnreachableAdvice(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
@@ -26,20 +26,20 @@ func TestWhoDoesNotAnswer(t *testing.T) {
 	}
 	defer c.Close()
 	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
-	says := func(want string) {
+	wantText := func(want string) {
 		t.Helper()
 		if err := c.explain("write", refused); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	says("is this its address?")
+	wantText("is this its address?")
 	if _, err := c.Topics(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
-	says("`streambus cluster` says who is away")
+	wantText("`streambus cluster` shows which brokers are down")
 }
 
-// TestClosedSocket: who comes by a data directory has been at no address, and needs no TLS or password.
+// TestClosedSocket checks that an error on the admin socket mentions neither a TCP address nor TLS.
 func TestClosedSocket(t *testing.T) {
 	t.Parallel()
 	c := &Client{o: Options{Brokers: []string{DefaultBroker}, Via: "data/broker.sock", Dial: func(context.Context) (net.Conn, error) { return nil, io.EOF }}}

@@ -17,36 +17,37 @@ import (
 )
 
 const (
-	fetchWait      = 500 * time.Millisecond // that a broker may wait for records
-	fetchBytes     = 32 << 20               // of an answer
-	partitionBytes = 4 << 20                // of one partition in it; a batch that is larger comes whole
+	fetchWait      = 500 * time.Millisecond // maximum long-poll time
+	fetchBytes     = 32 << 20               // per response
+	partitionBytes = 4 << 20                // per partition; a larger batch is still returned whole
 )
 
-// fetcher reads partitions of a topic from where it is told to, one goroutine for each broker that leads some.
+// fetcher fetches partitions of one topic from given offsets, with one goroutine per leader.
 //
-// It is not franz-go's consumer because that one knows no time after the year 2262, and clients do send microseconds.
+// It replaces franz-go's consumer, which cannot represent timestamps after the year 2262. Clients that mistakenly send
+// microseconds produce such timestamps.
 type fetcher struct {
 	c         *Client
 	topic     string
 	topicID   [16]byte
 	committed bool
-	next      map[int32]int64 // the offset that each partition goes on from
-	end       map[int32]int64 // where each is not read further; nil: nowhere
+	next      map[int32]int64 // next offset to fetch, by partition
+	end       map[int32]int64 // offset to stop at, by partition; nil means no limit
 }
 
-// errRemade: what was to be read is none of the topic that there is now.
-var errRemade = errors.New("the topic was deleted meanwhile, and made again")
+// errRecreated reports that the records to be read belonged to a deleted topic of the same name.
+var errRecreated = errors.New("the topic was deleted and recreated meanwhile")
 
-// chunk is what came from one partition, or an error.
+// chunk is the result of a fetch for one partition.
 type chunk struct {
 	partition int32
 	records   []*Record
-	next      int64 // the offset after all that was looked at, which may be more than the records
+	next      int64 // offset after the last batch, including skipped ones
 	err       error
 }
 
-// run gives chunks to take, in order for each partition, until ctx ends, take fails, or a broker does; each is its error. It may be called
-// again and goes on where it was. idle is called before it waits.
+// run passes chunks to take, in order within each partition, until ctx is done or take or a fetch fails. It calls idle
+// before it blocks. Calling run again resumes at the current positions.
 func (f *fetcher) run(ctx context.Context, take func(chunk) error, idle func() error) error {
 	leaders, err := f.locate(ctx)
 	if err != nil {
@@ -58,7 +59,7 @@ func (f *fetcher) run(ctx context.Context, take func(chunk) error, idle func() e
 	defer stop()
 	chunks := make(chan chunk)
 	for leader, partitions := range leaders {
-		all.Go(func() { f.follow(ctx, leader, partitions, chunks) })
+		all.Go(func() { f.fetchLoop(ctx, leader, partitions, chunks) })
 	}
 	for {
 		var got chunk
@@ -86,9 +87,9 @@ func (f *fetcher) run(ctx context.Context, take func(chunk) error, idle func() e
 	}
 }
 
-// locate says which broker leads which of the partitions, and where each is to go on.
+// locate returns the fetch positions by leader and partition.
 func (f *fetcher) locate(ctx context.Context) (map[int32]map[int32]int64, error) {
-	ctx, done := f.c.within(ctx)
+	ctx, done := f.c.withTimeout(ctx)
 	defer done()
 	known, err := f.c.kadm.ListTopicsWithInternal(ctx, f.topic)
 	if err != nil {
@@ -98,12 +99,12 @@ func (f *fetcher) locate(ctx context.Context) (map[int32]map[int32]int64, error)
 	if t.Err != nil {
 		return nil, t.Err
 	}
-	if f.topicID != t.ID && f.topicID != [16]byte{} { // deleted, and made again
+	if f.topicID != t.ID && f.topicID != [16]byte{} { // the topic was recreated
 		for p := range f.next {
 			if _, ok := t.Partitions[p]; !ok || f.end != nil {
-				return nil, errRemade
+				return nil, errRecreated
 			}
-			f.next[p] = 0 // all that it has came since
+			f.next[p] = 0 // all of its records are new
 		}
 	}
 	f.topicID = t.ID
@@ -121,8 +122,8 @@ func (f *fetcher) locate(ctx context.Context) (map[int32]map[int32]int64, error)
 	return leaders, nil
 }
 
-// follow asks one broker until ctx ends or there is an error.
-func (f *fetcher) follow(ctx context.Context, leader int32, next map[int32]int64, out chan<- chunk) {
+// fetchLoop fetches from one leader until ctx is done or a fetch fails.
+func (f *fetcher) fetchLoop(ctx context.Context, leader int32, next map[int32]int64, out chan<- chunk) {
 	give := func(c chunk) bool {
 		select {
 		case out <- c:
@@ -132,7 +133,7 @@ func (f *fetcher) follow(ctx context.Context, leader int32, next map[int32]int64
 		}
 	}
 	for len(next) > 0 {
-		resp, err := f.ask(ctx, leader, next)
+		resp, err := f.fetch(ctx, leader, next)
 		if err != nil {
 			give(chunk{err: err})
 			return
@@ -167,7 +168,7 @@ type partitionError struct {
 
 func (p partitionError) Unwrap() error { return p.error }
 
-func (f *fetcher) ask(ctx context.Context, leader int32, next map[int32]int64) (*kmsg.FetchResponse, error) {
+func (f *fetcher) fetch(ctx context.Context, leader int32, next map[int32]int64) (*kmsg.FetchResponse, error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
 	if f.committed {
@@ -191,7 +192,8 @@ func (f *fetcher) ask(ctx context.Context, leader int32, next map[int32]int64) (
 	return got, kerr.ErrorForCode(got.ErrorCode)
 }
 
-// decode makes records of a partition's batches, from the offset next on. Markers and aborted transactions are left out.
+// decode returns the records of a partition's batches from offset next on. It skips control batches and aborted
+// transactions.
 func (f *fetcher) decode(p *kmsg.FetchResponseTopicPartition, next int64) chunk {
 	got := chunk{partition: p.Partition, next: next}
 	aborted := map[batch.ProducerID]bool{}
@@ -201,7 +203,7 @@ func (f *fetcher) decode(p *kmsg.FetchResponseTopicPartition, next int64) chunk 
 	for rest := p.RecordBatches; len(rest) > 0; {
 		b, err := batch.First(rest)
 		switch {
-		case errors.Is(err, batch.ErrShort): // the last one may be cut off
+		case errors.Is(err, batch.ErrShort): // the last batch may be truncated
 			return got
 		case errors.Is(err, batch.ErrMagic):
 			return f.legacy(got, p, rest)
@@ -225,7 +227,7 @@ func (f *fetcher) decode(p *kmsg.FetchResponseTopicPartition, next int64) chunk 
 		case f.committed && b.Transactional() && aborted[b.ProducerID()]:
 		default:
 			if got.records, err = f.unpack(got.records, b, p.Partition, next); err != nil {
-				got.err = partitionError{p.Partition, fmt.Errorf("the batch at offset %d: %w", b.BaseOffset(), err)}
+				got.err = partitionError{p.Partition, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)}
 				return got
 			}
 		}
@@ -234,7 +236,7 @@ func (f *fetcher) decode(p *kmsg.FetchResponseTopicPartition, next int64) chunk 
 	return got
 }
 
-// unpack appends the records of a batch from the offset next on.
+// unpack appends the records of a batch from offset next on.
 func (f *fetcher) unpack(all []*Record, b batch.Batch, partition int32, next int64) ([]*Record, error) {
 	attrs := kgo.RecordAttrsOpts{Codec: kgo.CompressionCodecType(b.Codec()), Transactional: b.Transactional()}
 	if b.LogAppendTime() {
@@ -265,7 +267,7 @@ func (f *fetcher) unpack(all []*Record, b batch.Batch, partition int32, next int
 	return all, err
 }
 
-// legacy reads what old clusters keep in the formats before Kafka 0.11, which have neither headers nor transactions.
+// legacy decodes the message formats before Kafka 0.11, which have neither headers nor transactions.
 func (f *fetcher) legacy(got chunk, p *kmsg.FetchResponseTopicPartition, rest []byte) chunk {
 	old := *p
 	old.RecordBatches = rest

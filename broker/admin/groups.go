@@ -15,13 +15,13 @@ import (
 type Group struct {
 	Group       string `json:"group"`
 	State       string `json:"state"`
-	Type        string `json:"type"` // of protocol; consumer as a rule
+	Type        string `json:"type"` // protocol type, usually "consumer"
 	Coordinator int32  `json:"coordinator"`
 }
 
 // Groups lists the groups.
 func (c *Client) Groups(ctx context.Context) ([]Group, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.ListGroups(ctx)
 	if err != nil {
@@ -34,23 +34,23 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	return rows, nil
 }
 
-// Lag is how far a group is in one partition, and who reads it.
+// Lag is a group's committed offset and lag in one partition, and the member assigned to it.
 type Lag struct {
 	Group     string `json:"group"`
 	State     string `json:"state"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed"` // -1: nothing
+	Committed int64  `json:"committed"` // -1 if there is none
 	End       int64  `json:"end"`
-	Lag       int64  `json:"lag"` // -1: not known
+	Lag       int64  `json:"lag"` // -1 if unknown
 	Member    string `json:"member"`
 	Client    string `json:"client"`
 	Host      string `json:"host"`
 }
 
-// Lags describes groups: a row for each partition that they have committed for or are assigned.
+// Lags returns a row for each partition that a group has a committed offset for or is assigned.
 func (c *Client) Lags(ctx context.Context, groups ...string) ([]Lag, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.Lag(ctx, groups...)
 	if err != nil {
@@ -97,12 +97,12 @@ type Member struct {
 	Host       string   `json:"host"`
 	Assigned   []string `json:"assigned"` // TOPIC:PARTITION,…
 	Strategy   string   `json:"strategy"`
-	Partitions int      `json:"partitions"` // assigned
+	Partitions int      `json:"partitions"` // number of assigned partitions
 }
 
-// Members describes who is in groups.
+// Members lists the members of groups.
 func (c *Client) Members(ctx context.Context, groups ...string) ([]Member, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.DescribeGroups(ctx, groups...)
 	if err != nil {
@@ -117,7 +117,7 @@ func (c *Client) Members(ctx context.Context, groups ...string) ([]Member, error
 			}
 		}
 		if g.Err != nil {
-			errs = append(errs, c.refused("group "+g.Group, g.Err, g.ErrMessage))
+			errs = append(errs, c.kadmError("group "+g.Group, g.Err, g.ErrMessage))
 			continue
 		}
 		for _, m := range g.Members {
@@ -147,45 +147,45 @@ func topicPartitions(topic string, partitions []int32) string {
 	return s
 }
 
-// DeleteGroups ends groups, with all that they have committed. They must have no members.
-func (c *Client) DeleteGroups(ctx context.Context, groups ...string) ([]Done, error) {
-	ctx, done := c.within(ctx)
+// DeleteGroups deletes empty groups and their committed offsets.
+func (c *Client) DeleteGroups(ctx context.Context, groups ...string) ([]Result, error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.DeleteGroups(ctx, groups...)
 	if err != nil {
 		return nil, c.explain("delete groups", err)
 	}
-	rows, errs := []Done{}, []error{}
+	rows, errs := []Result{}, []error{}
 	for _, g := range all.Sorted() {
 		if g.Err != nil {
-			errs = append(errs, c.refused("delete group "+g.Group, g.Err, g.ErrMessage))
+			errs = append(errs, c.kadmError("delete group "+g.Group, g.Err, g.ErrMessage))
 			continue
 		}
-		rows = append(rows, Done{"group", g.Group, "deleted"})
+		rows = append(rows, Result{"group", g.Group, "deleted"})
 	}
 	return rows, errors.Join(errs...)
 }
 
-// Scope says which partitions of which topics; a topic without partitions stands for all of it.
+// Scope selects partitions by topic. An empty list selects all of a topic's partitions.
 type Scope map[string][]int32
 
-// Moved is what a group has committed for a partition, and would have.
-type Moved struct {
+// OffsetReset is the planned change of a group's committed offset in one partition.
+type OffsetReset struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	From      int64  `json:"from"` // -1: nothing was committed
+	From      int64  `json:"from"` // -1 if there is no committed offset
 	To        int64  `json:"to"`
-	Lag       int64  `json:"lag"` // that it would have then
+	Lag       int64  `json:"lag"` // after the reset
 }
 
-// PlanReset says what a reset would commit. An empty scope is all that the group has committed for. Offsets are brought within what the
-// partition holds.
-func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Target) ([]Moved, error) {
-	ctx, done := c.within(ctx)
+// PlanReset computes an offset reset without committing it. An empty scope selects all partitions with a committed
+// offset. Each offset is clamped to its partition's range.
+func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Position) ([]OffsetReset, error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	fetched, err := c.kadm.FetchOffsets(ctx, group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a group that there is not yet has committed nothing
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // a new group has no offsets
 		return nil, c.explain("offsets of group "+group, err)
 	}
 	if len(scope) == 0 {
@@ -194,10 +194,10 @@ func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Ta
 			scope[o.Topic] = append(scope[o.Topic], o.Partition)
 		}
 		if len(scope) == 0 {
-			return nil, fmt.Errorf("group %s has committed nothing; say which topics to reset it for with --topic", group)
+			return nil, fmt.Errorf("group %s has no committed offsets; specify the topics with --topic", group)
 		}
 	}
-	rows := []Moved{}
+	rows := []OffsetReset{}
 	for _, topic := range slices.Sorted(maps.Keys(scope)) {
 		one, err := c.planTopic(ctx, group, topic, scope[topic], fetched, to)
 		if err != nil {
@@ -208,22 +208,22 @@ func (c *Client) PlanReset(ctx context.Context, group string, scope Scope, to Ta
 	return rows, nil
 }
 
-func (c *Client) planTopic(ctx context.Context, group, topic string, partitions []int32, fetched kadm.OffsetResponses, to Target) ([]Moved, error) {
-	starts, err := c.resolve(ctx, topic, partitions, Target{Kind: AtStart})
+func (c *Client) planTopic(ctx context.Context, group, topic string, partitions []int32, fetched kadm.OffsetResponses, to Position) ([]OffsetReset, error) {
+	starts, err := c.resolve(ctx, topic, partitions, Position{Kind: AtStart})
 	if err != nil {
 		return nil, err
 	}
-	ends, err := c.resolve(ctx, topic, partitions, Target{Kind: AtEnd})
+	ends, err := c.resolve(ctx, topic, partitions, Position{Kind: AtEnd})
 	if err != nil {
 		return nil, err
 	}
-	aims, err := c.resolve(ctx, topic, partitions, to)
+	targets, err := c.resolve(ctx, topic, partitions, to)
 	if err != nil {
 		return nil, err
 	}
-	var rows []Moved
+	var rows []OffsetReset
 	for _, p := range slices.Sorted(maps.Keys(starts)) {
-		m := Moved{Group: group, Topic: topic, Partition: p, From: -1, To: aims[p]}
+		m := OffsetReset{Group: group, Topic: topic, Partition: p, From: -1, To: targets[p]}
 		if o, ok := fetched.Lookup(topic, p); ok {
 			if o.Err != nil {
 				return nil, c.explain(fmt.Sprintf("offset of group %s for %s-%d", group, topic, p), o.Err)
@@ -231,7 +231,7 @@ func (c *Client) planTopic(ctx context.Context, group, topic string, partitions 
 			m.From = o.At
 		}
 		if to.Shift {
-			m.To = to.Offset + cmpOffset(m.From, ends[p])
+			m.To = to.Offset + committedOrEnd(m.From, ends[p])
 		}
 		m.To = min(max(m.To, starts[p]), ends[p])
 		m.Lag = ends[p] - m.To
@@ -240,16 +240,16 @@ func (c *Client) planTopic(ctx context.Context, group, topic string, partitions 
 	return rows, nil
 }
 
-func cmpOffset(committed, end int64) int64 {
+func committedOrEnd(committed, end int64) int64 {
 	if committed < 0 {
 		return end
 	}
 	return committed
 }
 
-// Reset commits what was planned. A group with members refuses.
-func (c *Client) Reset(ctx context.Context, group string, plan []Moved) error {
-	ctx, done := c.within(ctx)
+// ResetOffsets commits a plan from PlanReset. It fails if the group has members.
+func (c *Client) ResetOffsets(ctx context.Context, group string, plan []OffsetReset) error {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	var offsets kadm.Offsets
 	for _, m := range plan {
@@ -268,21 +268,21 @@ func (c *Client) Reset(ctx context.Context, group string, plan []Moved) error {
 	return errors.Join(errs...)
 }
 
-// Forgotten is a partition for which a group has nothing committed any more.
-type Forgotten struct {
+// DeletedOffset is a partition whose committed offset was deleted.
+type DeletedOffset struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 }
 
-// DeleteOffsets takes back what a group has committed, for topics that no member of it reads.
-func (c *Client) DeleteOffsets(ctx context.Context, group string, scope Scope) ([]Forgotten, error) {
-	ctx, done := c.within(ctx)
+// DeleteOffsets deletes a group's committed offsets. No member may be subscribed to the topics.
+func (c *Client) DeleteOffsets(ctx context.Context, group string, scope Scope) ([]DeletedOffset, error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	set := kadm.TopicsSet{}
 	for topic, partitions := range scope {
 		if len(partitions) == 0 {
-			at, err := c.resolve(ctx, topic, nil, Target{})
+			at, err := c.resolve(ctx, topic, nil, Position{})
 			if err != nil {
 				return nil, err
 			}
@@ -294,14 +294,14 @@ func (c *Client) DeleteOffsets(ctx context.Context, group string, scope Scope) (
 	if err != nil {
 		return nil, c.explain("delete offsets of group "+group, err)
 	}
-	rows, errs := []Forgotten{}, []error{}
+	rows, errs := []DeletedOffset{}, []error{}
 	for _, topic := range slices.Sorted(maps.Keys(all)) {
 		for _, p := range slices.Sorted(maps.Keys(all[topic])) {
 			if err := all[topic][p]; err != nil {
 				errs = append(errs, c.explain(fmt.Sprintf("delete the offset of group %s for %s-%d", group, topic, p), err))
 				continue
 			}
-			rows = append(rows, Forgotten{group, topic, p})
+			rows = append(rows, DeletedOffset{group, topic, p})
 		}
 	}
 	return rows, errors.Join(errs...)

@@ -17,7 +17,7 @@ const progressWindow = time.Second
 // laggard is a replica that is out of sync although its partition has a live leader. A replica that a reassignment is
 // still adding is not one.
 type laggard struct {
-	place
+	partitionKey
 	broker, leader int32
 	offline        bool // its broker cannot open it
 	throttled      bool
@@ -40,7 +40,7 @@ func (c *Client) measureProgress(ctx context.Context, all []laggard, responsive 
 			byBroker[l.broker] = append(byBroker[l.broker], &all[i])
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, progressWindow+answerTime)
+	ctx, cancel := context.WithTimeout(ctx, progressWindow+probeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for broker, some := range byBroker {
@@ -52,7 +52,7 @@ func (c *Client) measureProgress(ctx context.Context, all []laggard, responsive 
 			wait(ctx, progressWindow)
 			after := c.logSizes(ctx, broker, some)
 			for _, l := range some {
-				if size, known := after[l.place]; known && size != before[l.place] {
+				if size, known := after[l.partitionKey]; known && size != before[l.partitionKey] {
 					l.progress = advancing
 				} else if known {
 					l.progress = stalled
@@ -64,7 +64,7 @@ func (c *Client) measureProgress(ctx context.Context, all []laggard, responsive 
 }
 
 // logSizes returns the sizes of a broker's replicas, as far as it reports them.
-func (c *Client) logSizes(ctx context.Context, broker int32, of []*laggard) map[place]int64 {
+func (c *Client) logSizes(ctx context.Context, broker int32, of []*laggard) map[partitionKey]int64 {
 	partitions := map[string][]int32{}
 	for _, l := range of {
 		partitions[l.topic] = append(partitions[l.topic], l.partition)
@@ -73,24 +73,24 @@ func (c *Client) logSizes(ctx context.Context, broker int32, of []*laggard) map[
 	for topic, some := range partitions {
 		req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: topic, Partitions: some})
 	}
-	resp, err := req.RequestWith(ctx, asked{c.kgo.Broker(int(broker))})
+	resp, err := req.RequestWith(ctx, retrying{c.kgo.Broker(int(broker))})
 	if err != nil {
 		return nil
 	}
-	sizes := map[place]int64{}
+	sizes := map[partitionKey]int64{}
 	for _, d := range resp.Dirs {
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
-				sizes[place{t.Topic, p.Partition}] = p.Size
+				sizes[partitionKey{t.Topic, p.Partition}] = p.Size
 			}
 		}
 	}
 	return sizes
 }
 
-// lagRemarks says for each broker what is known about why its replicas are out of sync. Brokers that are down are
+// lagWarnings says for each broker what is known about why its replicas are out of sync. Brokers that are down are
 // reported elsewhere.
-func (f findings) lagRemarks() (out []string) {
+func (f findings) lagWarnings() (out []string) {
 	type link struct{ follower, leader int32 }
 	active := map[link]bool{} // one fetcher serves all partitions of a link, so some of them may just be waiting their turn
 	for _, l := range f.laggards {
@@ -98,11 +98,11 @@ func (f findings) lagRemarks() (out []string) {
 			active[link{l.broker, l.leader}] = true
 		}
 	}
-	byBroker := map[int32]map[string]named{} // partitions by explanation
+	byBroker := map[int32]map[string]nameList{} // partitions by explanation
 	for _, l := range f.laggards {
 		var why string
 		switch id := fmt.Sprint(l.broker); {
-		case slices.Contains(f.away, id):
+		case slices.Contains(f.fenced, id):
 			continue
 		case slices.Contains(f.full, id):
 			why = "it cannot replicate until its disk has free space."
@@ -121,7 +121,7 @@ func (f findings) lagRemarks() (out []string) {
 			why = "it did not report its progress. If that lasts, check its log."
 		}
 		if byBroker[l.broker] == nil {
-			byBroker[l.broker] = map[string]named{}
+			byBroker[l.broker] = map[string]nameList{}
 		}
 		byBroker[l.broker][why] = append(byBroker[l.broker][why], fmt.Sprintf("%s-%d", l.topic, l.partition))
 	}
@@ -134,6 +134,6 @@ func (f findings) lagRemarks() (out []string) {
 	return out
 }
 
-func (h heard) isSilent(broker int32) bool {
+func (h probeResult) isSilent(broker int32) bool {
 	return slices.ContainsFunc(h.silent, func(b Node) bool { return b.ID == broker })
 }

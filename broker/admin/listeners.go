@@ -9,15 +9,16 @@ import (
 	"strings"
 )
 
-// Listener is an address of a broker, and what clients need there.
+// Listener is a broker's advertised address, with the security settings that a client needs for it.
 type Listener struct {
 	Name       string   `json:"name"`
 	Address    string   `json:"address"`
 	Protocol   string   `json:"protocol"`   // security.protocol
-	Mechanisms []string `json:"mechanisms"` // of logins, the best first; none: there is no login
+	Mechanisms []string `json:"mechanisms"` // SASL mechanisms; empty without SASL
 }
 
-// Listeners lists those of a broker, as its settings have them: what clients are told is what counts. Those that nobody can be told are left out.
+// Listeners lists the client listeners of the first broker, from its settings. It omits those without an address that
+// clients can use.
 func (c *Client) Listeners(ctx context.Context) ([]Listener, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {

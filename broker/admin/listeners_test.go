@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestListenersOf: what clients are told, of a broker's settings as Kafka's are written, too.
+// TestListenersOf uses settings in the style of Apache Kafka.
 func TestListenersOf(t *testing.T) {
 	t.Parallel()
 	got := listenersOf(map[string]string{

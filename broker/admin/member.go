@@ -12,66 +12,66 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// commitEvery is how often a busy member commits. One that has nothing to show commits at once.
-const commitEvery = 5 * time.Second
+// commitInterval is how often a busy member commits. An idle member commits immediately.
+const commitInterval = 5 * time.Second
 
-// move is partitions that a group gives to a member, or takes away.
-type move struct {
+// assignmentChange is a set of partitions that the group assigns to the member or revokes.
+type assignmentChange struct {
 	partitions []int32
-	away       bool
-	seen       chan struct{} // closed when nothing is read of them any more, and what was shown is committed
+	revoked    bool
+	applied    chan struct{} // closed once the consumer has applied the change, and committed revoked partitions
 }
 
-// member is a place in a consumer group. franz-go keeps it and commits; the records come from a fetcher.
+// member is a consumer group membership. franz-go maintains it and commits offsets; a fetcher reads the records.
 type member struct {
 	*kgo.Client
-	moves chan move
-	left  chan struct{} // closed: nobody looks at moves any more
+	changes chan assignmentChange
+	left    chan struct{} // closed when the consumer stops receiving changes
 }
 
-// join begins to be a member. The caller must call leave.
-func (c *Client) join(o Consuming) (*member, error) {
-	m := &member{moves: make(chan move), left: make(chan struct{})}
+// join joins the group. The caller must call leave.
+func (c *Client) join(o ConsumeOptions) (*member, error) {
+	m := &member{changes: make(chan assignmentChange), left: make(chan struct{})}
 	tell := func(away bool) func(context.Context, *kgo.Client, map[string][]int32) {
 		return func(ctx context.Context, _ *kgo.Client, all map[string][]int32) {
-			mv := move{partitions: all[o.Topic], away: away, seen: make(chan struct{})}
+			mv := assignmentChange{partitions: all[o.Topic], revoked: away, applied: make(chan struct{})}
 			if len(mv.partitions) == 0 {
 				return
 			}
 			select {
-			case m.moves <- mv:
-				<-mv.seen
+			case m.changes <- mv:
+				<-mv.applied
 			case <-m.left:
 			case <-ctx.Done():
 			}
 		}
 	}
 	client, err := kgo.NewClient(append(slices.Clone(c.opts), kgo.ConsumerGroup(o.Group), kgo.ConsumeTopics(o.Topic), kgo.DisableAutoCommit(),
-		kgo.Balancers(kgo.RangeBalancer(), kgo.RoundRobinBalancer()), // what clients of every kind have, so that one can join theirs
+		kgo.Balancers(kgo.RangeBalancer(), kgo.RoundRobinBalancer()), // all clients support these, so mixed groups work
 		kgo.OnPartitionsAssigned(tell(false)), kgo.OnPartitionsRevoked(tell(true)), kgo.OnPartitionsLost(tell(true)))...)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	client.PauseFetchTopics(o.Topic) // the fetcher reads
+	client.PauseFetchTopics(o.Topic) // the fetcher reads the records instead
 	m.Client = client
 	return m, nil
 }
 
-// leave gives the place up at once, so that others need not wait for a timeout.
+// leave leaves the group immediately, so that the other members need not wait for a session timeout.
 func (m *member) leave() {
 	close(m.left)
 	m.Close()
 }
 
-// asMember reads as a member of a group. begin is where partitions begin for which it has committed nothing.
-func (r *reading) asMember(ctx context.Context, begin map[int32]int64) (err error) {
+// asMember consumes as a group member. begin has the positions for partitions without a committed offset.
+func (r *consumer) asMember(ctx context.Context, begin map[int32]int64) (err error) {
 	m, err := r.c.join(r.o)
 	if err != nil {
 		return err
 	}
 	defer m.leave()
 	defer func() {
-		if flushed := r.idle(); flushed == nil { // what was not shown is not committed
+		if flushed := r.idle(); flushed == nil { // commit only records that were flushed
 			if late := r.commit(ctx, m); err == nil {
 				err = late
 			}
@@ -83,23 +83,23 @@ func (r *reading) asMember(ctx context.Context, begin map[int32]int64) (err erro
 			return err
 		}
 		last = time.Now()
-		r.own = r.commitMeanwhile(ctx, m)
-		return r.own
+		r.callbackErr = r.commitLenient(ctx, m)
+		return r.callbackErr
 	}
 	take := func(got chunk) error {
-		if err := r.take(got); err != nil || time.Since(last) < commitEvery {
+		if err := r.take(got); err != nil || time.Since(last) < commitInterval {
 			return err
 		}
 		return idle()
 	}
 	for {
 		running, stop := context.WithCancel(ctx)
-		var moved *move
+		var moved *assignmentChange
 		watched := make(chan struct{})
 		go func() {
 			defer close(watched)
 			select {
-			case mv := <-m.moves:
+			case mv := <-m.changes:
 				moved = &mv
 				stop()
 			case <-running.Done():
@@ -112,36 +112,36 @@ func (r *reading) asMember(ctx context.Context, begin map[int32]int64) (err erro
 		}
 		<-watched
 		stop()
-		over := moved == nil || r.own != nil || errors.Is(ended, errEnough)
+		over := moved == nil || r.callbackErr != nil || errors.Is(ended, errDone)
 		if moved != nil {
-			err := r.follow(ctx, m, *moved, begin)
-			close(moved.seen)
-			if err != nil || r.o.ToEnd && !moved.away && len(r.f.next) == 0 {
+			err := r.applyChange(ctx, m, *moved, begin)
+			close(moved.applied)
+			if err != nil || r.o.ToEnd && !moved.revoked && len(r.f.next) == 0 {
 				return err
 			}
 		}
 		if over {
-			if done, err := r.over(ctx, ended); done {
+			if done, err := r.handleError(ctx, ended); done {
 				return err
 			}
 		}
 	}
 }
 
-// follow does what a group says of partitions.
-func (r *reading) follow(ctx context.Context, m *member, mv move, begin map[int32]int64) error {
-	if mv.away {
+// applyChange starts or stops consuming the partitions of an assignment change.
+func (r *consumer) applyChange(ctx context.Context, m *member, mv assignmentChange, begin map[int32]int64) error {
+	if mv.revoked {
 		if err := r.idle(); err != nil {
 			return err
 		}
-		err := r.commitMeanwhile(ctx, m)
+		err := r.commitLenient(ctx, m)
 		for _, p := range mv.partitions {
 			delete(r.f.next, p)
-			delete(r.at, p)
+			delete(r.positions, p)
 		}
 		return err
 	}
-	bounded, done := r.c.within(ctx)
+	bounded, done := r.c.withTimeout(ctx)
 	defer done()
 	committed, err := r.c.kadm.FetchOffsets(bounded, r.o.Group)
 	if err != nil {
@@ -155,14 +155,15 @@ func (r *reading) follow(ctx context.Context, m *member, mv move, begin map[int3
 			}
 		}
 	}
-	r.goOnFrom(from)
-	r.heard = time.Now()
+	r.assign(from)
+	r.lastData = time.Now()
 	return nil
 }
 
-// commitMeanwhile is commit for a member that goes on. A group may have dropped it, as after a sleep of the machine: franz-go joins again, and whoever
-// gets its partitions begins with what was not committed. Of a topic that is gone the reader is told.
-func (r *reading) commitMeanwhile(ctx context.Context, m *member) error {
+// commitLenient commits, but ignores errors that a running member recovers from. If the group has removed the member,
+// as after a machine's suspend, franz-go rejoins, and the next owner of the partitions resumes at the committed
+// offsets. The fetcher reports a deleted topic.
+func (r *consumer) commitLenient(ctx context.Context, m *member) error {
 	err := r.commit(ctx, m)
 	for _, why := range []error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID} {
 		if errors.Is(err, why) {
@@ -172,16 +173,16 @@ func (r *reading) commitMeanwhile(ctx context.Context, m *member) error {
 	return err
 }
 
-// commit commits what was shown since the last time. It does so after ctx has ended, too.
-func (r *reading) commit(ctx context.Context, m *member) (err error) {
-	if len(r.at) == 0 {
+// commit commits the positions that advanced since the last commit, even if ctx is canceled.
+func (r *consumer) commit(ctx context.Context, m *member) (err error) {
+	if len(r.positions) == 0 {
 		return nil
 	}
 	offsets := map[int32]kgo.EpochOffset{}
-	for p, at := range r.at {
+	for p, at := range r.positions {
 		offsets[p] = kgo.EpochOffset{Epoch: -1, Offset: at}
 	}
-	ctx, done := r.c.within(context.WithoutCancel(ctx))
+	ctx, done := r.c.withTimeout(context.WithoutCancel(ctx))
 	defer done()
 	m.CommitOffsetsSync(ctx, map[string]map[int32]kgo.EpochOffset{r.o.Topic: offsets}, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, failed error) {
 		err = failed
@@ -197,7 +198,7 @@ func (r *reading) commit(ctx context.Context, m *member) (err error) {
 		}
 	})
 	if err == nil {
-		clear(r.at)
+		clear(r.positions)
 	}
 	return r.c.explain("commit offsets of group "+r.o.Group, err)
 }

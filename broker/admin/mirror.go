@@ -9,9 +9,9 @@ import (
 	"github.com/streambus/streambus/broker/admin/internal/mirror"
 )
 
-// Mirroring says what is mirrored from another cluster. Records keep their offsets, timestamps, headers and batches, so
-// committed offsets are valid on both clusters.
-type Mirroring struct {
+// MirrorOptions select what is mirrored from another cluster. Records keep their offsets, timestamps, headers and
+// batches, so committed offsets are valid on both clusters.
+type MirrorOptions struct {
 	Topics   []string // names, or patterns like orders-*; none: all whose names do not begin with _
 	Replicas int      // replication factor of new topics; 0: the cluster's default
 	ACLs     bool     // mirror ACLs too
@@ -55,7 +55,7 @@ var ErrMirrorDiffers = mirror.ErrDifferent
 // Mirror replicates topics, with their settings and committed offsets, from another cluster into this one until ctx ends.
 // With o.Until it returns once this cluster has caught up, and an earlier end of ctx is an error. It resumes where any
 // earlier call has stopped, and waits out transient errors. A topic that fails does not stop the others.
-func (c *Client) Mirror(ctx context.Context, from *Client, o Mirroring) error {
+func (c *Client) Mirror(ctx context.Context, from *Client, o MirrorOptions) error {
 	options, err := o.options()
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (c *Client) Mirror(ctx context.Context, from *Client, o Mirroring) error {
 
 // VerifyMirror compares the mirrored topics, committed offsets and ACLs of both clusters, and changes nothing. The error
 // beside the rows is ErrMirrorDiffers if any of them differs.
-func (c *Client) VerifyMirror(ctx context.Context, from *Client, o Mirroring) ([]MirrorCheck, error) {
+func (c *Client) VerifyMirror(ctx context.Context, from *Client, o MirrorOptions) ([]MirrorCheck, error) {
 	options, err := o.options()
 	if err != nil {
 		return nil, err
@@ -76,29 +76,22 @@ func (c *Client) VerifyMirror(ctx context.Context, from *Client, o Mirroring) ([
 
 // Cutover mirrors until the source's producers have stopped, verifies the result, and then lets producers write to the
 // topics of this cluster. If verification finds a difference, no topic is cut over.
-func (c *Client) Cutover(ctx context.Context, from *Client, o Mirroring) ([]Done, error) {
+func (c *Client) Cutover(ctx context.Context, from *Client, o MirrorOptions) ([]Result, error) {
 	options, err := o.options()
 	if err != nil {
 		return nil, err
 	}
 	topics, err := mirror.Cutover(ctx, from.asSource(), c.asTarget(), options)
-	var done []Done
+	var done []Result
 	for _, name := range topics {
-		done = append(done, Done{"topic", name, "turned_over"})
+		done = append(done, Result{"topic", name, "turned_over"})
 	}
 	return done, err
 }
 
-// TurnOver is the former name of Cutover.
-//
-// Deprecated: Use Cutover.
-func (c *Client) TurnOver(ctx context.Context, from *Client, o Mirroring) ([]Done, error) {
-	return c.Cutover(ctx, from, o)
-}
-
 // MirrorBack writes the records that were produced here since the cutover to the original cluster, at the same offsets,
 // with the committed offsets. No other producer may write to these topics there.
-func (c *Client) MirrorBack(ctx context.Context, to *Client, o Mirroring) error {
+func (c *Client) MirrorBack(ctx context.Context, to *Client, o MirrorOptions) error {
 	options, err := o.options()
 	if err != nil {
 		return err
@@ -122,7 +115,7 @@ func (c *Client) asSource() *mirror.Cluster {
 	}}
 }
 
-func (o Mirroring) options() (mirror.Options, error) {
+func (o MirrorOptions) options() (mirror.Options, error) {
 	out := mirror.Options{Topics: o.Topics, Replicas: o.Replicas, ACLs: o.ACLs || o.Rules, Once: o.Until, Force: o.Force}
 	for _, pattern := range o.Topics {
 		if _, err := path.Match(pattern, ""); err != nil {

@@ -55,7 +55,7 @@ func TestMirrorBackEnds(t *testing.T) {
 	_, to := fake(t, "t")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := from.MirrorBack(ctx, to, Mirroring{Until: true}); err != nil || ctx.Err() != nil {
+	if err := from.MirrorBack(ctx, to, MirrorOptions{Until: true}); err != nil || ctx.Err() != nil {
 		t.Error(err, ctx.Err())
 	}
 }
@@ -91,7 +91,7 @@ func TestMirrorBackOnce(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := from.MirrorBack(ctx, to, Mirroring{Until: true}); err != nil || ctx.Err() != nil {
+	if err := from.MirrorBack(ctx, to, MirrorOptions{Until: true}); err != nil || ctx.Err() != nil {
 		t.Error(err, ctx.Err())
 	}
 	want, err := from.kadm.ListEndOffsets(t.Context(), "t")
@@ -128,7 +128,7 @@ func TestMirrorBackAfterAKill(t *testing.T) {
 	answerLists(old, func(*kmsg.ListOffsetsResponseTopicPartition) bool { return asked.Add(1) <= 2*3 }) // of two partitions
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := from.MirrorBack(ctx, to, Mirroring{Until: true}); err != nil || ctx.Err() != nil {
+	if err := from.MirrorBack(ctx, to, MirrorOptions{Until: true}); err != nil || ctx.Err() != nil {
 		t.Error(err, ctx.Err())
 	}
 	ends, err := to.kadm.ListEndOffsets(t.Context(), "t")
@@ -166,7 +166,7 @@ func TestMirrorWaitsForOffsets(t *testing.T) {
 		shown++
 		ready.Store(shown > 6) // by then all records would count as copied
 	}
-	if err := from.MirrorBack(t.Context(), to, Mirroring{Until: true, Show: show}); err != nil {
+	if err := from.MirrorBack(t.Context(), to, MirrorOptions{Until: true, Show: show}); err != nil {
 		t.Error(err)
 	}
 	got, err := to.kadm.FetchOffsets(t.Context(), "billing")
@@ -182,7 +182,7 @@ func TestMirrorInterrupted(t *testing.T) {
 	_, to := fake(t, "t")
 	for _, until := range []bool{false, true} {
 		ctx, interrupt := context.WithCancel(t.Context())
-		err := from.MirrorBack(ctx, to, Mirroring{Until: until, Show: func([]MirrorRow, []string) { interrupt() }})
+		err := from.MirrorBack(ctx, to, MirrorOptions{Until: until, Show: func([]MirrorRow, []string) { interrupt() }})
 		if (err != nil) != until {
 			t.Errorf("until all is copied: %v; %v", until, err)
 		}
@@ -207,7 +207,7 @@ func TestMirrorLagIsUnknown(t *testing.T) {
 			t.Errorf("progress: %+v", last)
 		}
 	}
-	if err := from.MirrorBack(t.Context(), to, Mirroring{Until: true, Show: show}); err != nil || last.LagUnknown || last.Lag != 0 {
+	if err := from.MirrorBack(t.Context(), to, MirrorOptions{Until: true, Show: show}); err != nil || last.LagUnknown || last.Lag != 0 {
 		t.Errorf("%v; progress: %+v", err, last)
 	}
 }

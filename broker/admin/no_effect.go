@@ -16,7 +16,7 @@ func (c *Client) WithoutEffect(ctx context.Context, of Resource, keys []string) 
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	one := kmsg.NewDescribeConfigsRequestResource()
 	one.ResourceType, one.ResourceName = of.kind()
@@ -30,7 +30,7 @@ func (c *Client) WithoutEffect(ctx context.Context, of Resource, keys []string) 
 	}
 	reasons := map[string]string{}
 	for _, r := range resp.Resources {
-		if err := c.refusal(what, r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := c.responseError(what, r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, s := range r.Configs {

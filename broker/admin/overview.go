@@ -12,64 +12,64 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Node is a broker of a cluster, and how it does.
+// Node is a broker with its state and replica counts.
 type Node struct {
 	ID         int32  `json:"id"`
 	Host       string `json:"host"`
 	Port       int32  `json:"port"`
 	Rack       string `json:"rack"`
-	State      string `json:"state"` // here or away
+	State      string `json:"state"` // "here" (live) or "away" (fenced)
 	Votes      bool   `json:"votes"`
 	Controller bool   `json:"controller"`
-	Leads      int    `json:"leads"`  // partitions
-	Copies     int    `json:"copies"` // partitions that it has, or is to have
-	Behind     int    `json:"behind"` // of these, those that are out of sync, apart from those that a reassignment is adding
+	Leads      int    `json:"leads"`  // partitions that it leads
+	Copies     int    `json:"copies"` // replicas assigned to it
+	Behind     int    `json:"behind"` // replicas outside the ISR, except those that a reassignment is adding
 }
 
-// Overview is how a cluster does.
+// Overview summarizes a cluster's health.
 type Overview struct {
 	Cluster    string   `json:"cluster"`
-	Topics     int      `json:"topics"` // with the cluster's own
+	Topics     int      `json:"topics"` // including internal topics
 	Partitions int      `json:"partitions"`
-	Moving     int      `json:"moving"` // partitions on their way to other brokers
+	Moving     int      `json:"moving"` // partitions being reassigned
 	Brokers    []Node   `json:"brokers"`
-	Remarks    []string `json:"remarks"` // what should not stay so, the worst first, and what to do
+	Remarks    []string `json:"remarks"` // warnings with advice, most severe first
 }
 
 func (o *Overview) controlled() bool {
 	return slices.ContainsFunc(o.Brokers, func(b Node) bool { return b.Controller })
 }
 
-// Overview looks at all of a cluster.
+// Overview checks the health of the whole cluster.
 func (c *Client) Overview(ctx context.Context) (o Overview, err error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
-	nodes, id, knows, err := nodesBy(ctx, c)
+	nodes, id, informant, err := describeNodes(ctx, c)
 	if err != nil {
 		return o, err
 	}
 	o.Cluster = id
-	all, err := topicsBy(ctx, c, knows)
+	all, err := allTopicsFrom(ctx, c, informant)
 	if err != nil {
 		return o, err
 	}
-	said, err := hear(ctx, c, nodes, all)
+	said, err := probeBrokers(ctx, c, nodes, all)
 	if err != nil {
 		return o, err
 	}
-	settings, err := c.topicValues(ctx, knows, underReplicated(all), minISR, throttledReplicas)
+	settings, err := c.topicValues(ctx, informant, underReplicated(all), minISR, throttledReplicas)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) { // the rest is worth showing without that permission
 		return o, err
 	}
 	o.Brokers = nodes
-	running := o.passOn(ctx, c, knows)
+	running := o.queryController(ctx, c, informant)
 	o.count(all, running)
-	found := look(&o, all, running, settings)
-	found.heard = said
+	found := diagnose(&o, all, running, settings)
+	found.probeResult = said
 	c.measureProgress(ctx, found.laggards, func(id int32) bool {
-		return !slices.Contains(found.away, fmt.Sprint(id)) && !slices.Contains(said.full, fmt.Sprint(id)) && !said.isSilent(id)
+		return !slices.Contains(found.fenced, fmt.Sprint(id)) && !slices.Contains(said.full, fmt.Sprint(id)) && !said.isSilent(id)
 	})
-	o.Remarks = found.remarks(&o)
+	o.Remarks = found.warnings(&o)
 	return o, nil
 }
 
@@ -84,7 +84,7 @@ func underReplicated(all []kmsg.MetadataResponseTopic) (topics []string) {
 }
 
 // count fills in the numbers of topics, partitions and replicas.
-func (o *Overview) count(all []kmsg.MetadataResponseTopic, running map[place]reassignment) {
+func (o *Overview) count(all []kmsg.MetadataResponseTopic, running map[partitionKey]reassignment) {
 	by := map[int32]*Node{}
 	for i := range o.Brokers {
 		by[o.Brokers[i].ID] = &o.Brokers[i]
@@ -93,7 +93,7 @@ func (o *Overview) count(all []kmsg.MetadataResponseTopic, running map[place]rea
 	for _, t := range all {
 		for _, p := range t.Partitions {
 			o.Partitions++
-			adding := running[place{deref(t.Topic, ""), p.Partition}].adding
+			adding := running[partitionKey{deref(t.Topic, ""), p.Partition}].adding
 			for _, b := range p.Replicas {
 				if m := by[b]; m != nil {
 					m.Copies++
@@ -109,45 +109,45 @@ func (o *Overview) count(all []kmsg.MetadataResponseTopic, running map[place]rea
 	}
 }
 
-// passOn fills in the voters and returns the reassignments in progress, as far as the cluster reports them. A broker
-// forwards these requests to the controller and responds in order, so they must be the last ones sent to it: if it
-// cannot reach the controller, nothing after them gets a response.
-func (o *Overview) passOn(ctx context.Context, c *Client, knows kmsg.Requestor) (running map[place]reassignment) {
-	soon, cancel := context.WithTimeout(ctx, answerTime)
+// queryController fills in the voters and returns the reassignments in progress, as far as the cluster reports them. A
+// broker forwards these requests to the controller and responds in order, so they must be the last ones sent to it: if
+// it cannot reach the controller, nothing after them gets a response.
+func (o *Overview) queryController(ctx context.Context, c *Client, informant kmsg.Requestor) (running map[partitionKey]reassignment) {
+	soon, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	q, _ := c.describeQuorum(soon, knows)
+	q, _ := c.describeQuorum(soon, informant)
 	for i := range o.Brokers {
 		o.Brokers[i].Votes = q.votes(o.Brokers[i].ID)
 	}
 	if o.controlled() {
-		running, _ = c.moving(soon, knows)
+		running, _ = c.reassignments(soon, informant)
 	}
 	return running
 }
 
-// nodes lists the brokers, those that are away included, and the cluster's id.
+// nodes returns all brokers, including fenced ones, and the cluster ID.
 func (c *Client) nodes(ctx context.Context) (all []Node, cluster string, err error) {
-	all, cluster, _, err = nodesBy(ctx, c)
+	all, cluster, _, err = describeNodes(ctx, c)
 	return all, cluster, err
 }
 
-// nodesBy is nodes that says which broker has answered.
-func nodesBy(ctx context.Context, c *Client) (all []Node, cluster string, knows kmsg.Requestor, err error) {
+// describeNodes is like nodes, and also returns the broker that responded.
+func describeNodes(ctx context.Context, c *Client) (all []Node, cluster string, informant kmsg.Requestor, err error) {
 	ask := func() kmsg.Request {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		req.IncludeFencedBrokers = true
 		return req
 	}
-	resp, knows, err := first[*kmsg.DescribeClusterResponse](ctx, c, "describe the cluster", ask)
+	resp, informant, err := firstSeedResponse[*kmsg.DescribeClusterResponse](ctx, c, "describe the cluster", ask)
 	if err != nil {
 		return nil, "", nil, err
 	}
 	if resp.ErrorCode == 0 && resp.ControllerID < 0 {
-		if said, by := informed(ctx, c, ask); by != nil {
-			resp, knows = said, by
+		if said, by := describeViaOthers(ctx, c, ask); by != nil {
+			resp, informant = said, by
 		}
 	}
-	if err := c.refusal("describe the cluster", resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := c.responseError("describe the cluster", resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, "", nil, err
 	}
 	for _, b := range resp.Brokers {
@@ -158,17 +158,17 @@ func nodesBy(ctx context.Context, c *Client) (all []Node, cluster string, knows 
 		all = append(all, m)
 	}
 	slices.SortFunc(all, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
-	return all, resp.ClusterID, knows, nil
+	return all, resp.ClusterID, informant, nil
 }
 
-// topicsNow describes all topics, the cluster's own too, as they are at this moment.
-func (c *Client) topicsNow(ctx context.Context) ([]kmsg.MetadataResponseTopic, error) {
-	return topicsBy(ctx, c, c.kgo)
+// allTopics returns fresh metadata of all topics, including internal ones.
+func (c *Client) allTopics(ctx context.Context) ([]kmsg.MetadataResponseTopic, error) {
+	return allTopicsFrom(ctx, c, c.kgo)
 }
 
-// topicsBy is topicsNow as one broker knows them.
-func topicsBy(ctx context.Context, c *Client, knows kmsg.Requestor) ([]kmsg.MetadataResponseTopic, error) {
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, knows)
+// allTopicsFrom is like allTopics, but asks a specific broker.
+func allTopicsFrom(ctx context.Context, c *Client, informant kmsg.Requestor) ([]kmsg.MetadataResponseTopic, error) {
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, informant)
 	if err != nil {
 		return nil, c.explain("describe the topics", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestPlan takes partitions of one broker to three, to two racks, and away from a broker.
+// TestPlan spreads one broker's partitions over three brokers and over two racks, and drains a broker.
 func TestPlan(t *testing.T) {
 	t.Parallel()
 	var one [][]int32
@@ -39,13 +39,13 @@ func TestPlan(t *testing.T) {
 		t.Errorf("%v: led by %v", three, leads)
 	}
 	if same, _ := grow(map[int32]string{1: "", 2: "", 3: ""}, three, 3); !slices.EqualFunc(same, three, slices.Equal) {
-		t.Errorf("%v moves to %v for nothing", three, same)
+		t.Errorf("%v moves needlessly to %v", three, same)
 	}
 	racks := map[int32]string{1: "a", 2: "a", 3: "b", 4: "b"}
 	two, _ := grow(racks, one, 2)
 	for _, at := range two {
 		if !slices.Contains(at, 1) || racks[at[0]] == racks[at[1]] {
-			t.Errorf("%v: broker 1 has it, and the other copy belongs into the other rack", at)
+			t.Errorf("%v: want broker 1 and a broker in the other rack", at)
 		}
 	}
 	less, _ := grow(map[int32]string{2: "a", 3: "b", 4: "b"}, two, 2)
@@ -59,20 +59,20 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-func placed(topic string, all ...[]int32) (out []Placed) {
+func placed(topic string, all ...[]int32) (out []Assignment) {
 	for i, at := range all {
-		out = append(out, Placed{topic, int32(i), at, at})
+		out = append(out, Assignment{topic, int32(i), at, at})
 	}
 	return out
 }
 
-// TestPlanSpreadsEachTopic: a topic that gets more copies is led by all brokers, whatever else they lead.
+// TestPlanSpreadsEachTopic checks that a topic's leaders are spread evenly, whatever else the brokers lead.
 func TestPlanSpreadsEachTopic(t *testing.T) {
 	t.Parallel()
 	one, racks := []int32{1}, map[int32]string{1: "", 2: "", 3: ""}
 	all := append(placed("busy", one, one, one), placed("other", []int32{2}, []int32{2}, []int32{2}, []int32{3}, []int32{3}, []int32{3})...)
 	led := map[int32]int{}
-	for _, m := range replan(racks, all, func(m Placed) int { return map[string]int{"busy": 3}[m.Topic] }) {
+	for _, m := range replan(racks, all, func(m Assignment) int { return map[string]int{"busy": 3}[m.Topic] }) {
 		led[m.Replicas[0]]++
 	}
 	if led[1] != 1 || led[2] != 1 || led[3] != 1 {
@@ -80,8 +80,8 @@ func TestPlanSpreadsEachTopic(t *testing.T) {
 	}
 }
 
-// TestBalance has random clusters be balanced to which brokers have come. Each broker has as many copies of each topic as any other, and of all; with
-// racks, no partition has two copies in one while another has none.
+// TestBalance balances random clusters after adding brokers. Replica counts must differ by at most one, per topic and
+// in total. With racks, no partition may have two replicas in one rack while another rack has none.
 func TestBalance(t *testing.T) {
 	t.Parallel()
 	seed := testenv.Seed(0)
@@ -100,7 +100,7 @@ func TestBalance(t *testing.T) {
 				racks[int32(b)] = fmt.Sprint(rng.IntN(3))
 			}
 		}
-		var all []Placed
+		var all []Assignment
 		for topic := range 1 + rng.IntN(5) {
 			var parts [][]int32
 			factor := 1 + rng.IntN(old)
@@ -122,36 +122,36 @@ func TestBalance(t *testing.T) {
 			for i, b := range m.Replicas {
 				rest := slices.Delete(slices.Clone(m.Replicas), i, i+1)
 				if next, found := p.next(m.Topic, rest, m.Replicas); found && p.inRack(rest, racks[next]) < p.inRack(rest, racks[b]) {
-					fail("%+v has several copies in a rack, and fewer in another: %v", m, racks)
+					fail("%+v has several replicas in one rack, and fewer in another: %v", m, racks)
 				}
 			}
 		}
 		for topic, s := range p.of {
 			if few, many := extent(s, racks); !inRacks && many-few > 1 {
-				fail("one broker has %d copies of %s, another %d", few, topic, many)
+				fail("one broker has %d replicas of %s, another %d", few, topic, many)
 			}
 		}
 		if few, many := extent(p.all, racks); !inRacks && many-few > 1 {
-			fail("one broker has %d copies, another %d", few, many)
+			fail("one broker has %d replicas, another %d", few, many)
 		}
 		if again := slices.Clone(all); !inRacks {
-			if p.balance(again); !slices.EqualFunc(again, all, func(a, b Placed) bool { return slices.Equal(a.Replicas, b.Replicas) }) {
-				fail("what is balanced is balanced again")
+			if p.balance(again); !slices.EqualFunc(again, all, func(a, b Assignment) bool { return slices.Equal(a.Replicas, b.Replicas) }) {
+				fail("balancing is not idempotent")
 			}
 		}
 	}
 }
 
-func extent(s shares, racks map[int32]string) (few, many int) {
+func extent(s loads, racks map[int32]string) (few, many int) {
 	few = math.MaxInt
 	for b := range racks {
-		few, many = min(few, s.on(b).copies), max(many, s.on(b).copies)
+		few, many = min(few, s.on(b).replicas), max(many, s.on(b).replicas)
 	}
 	return few, many
 }
 
-// TestBalanceLeavesWhatIsAway: a copy on a broker that is away stays there, and so do partitions that could go nowhere.
-func TestBalanceLeavesWhatIsAway(t *testing.T) {
+// TestBalanceSkipsDownBrokers checks that replicas on a broker that is down stay there.
+func TestBalanceSkipsDownBrokers(t *testing.T) {
 	t.Parallel()
 	all := placed("t", []int32{9, 1}, []int32{1, 9}, []int32{1, 2}, []int32{1, 2})
 	p := newPlan(map[int32]string{1: "", 2: ""}, all)

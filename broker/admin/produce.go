@@ -13,39 +13,39 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ExactLayout loses nothing of a record but its offset: what Consume shows by it, Produce makes the same records of.
+// ExactLayout preserves all of a record but its offset: Produce recreates the records that Consume printed with it.
 const ExactLayout = layout.Exact
 
-// Producing says what records are made of.
-type Producing struct {
+// ProduceOptions configure [Client.Produce].
+type ProduceOptions struct {
 	Topic       string
-	Partition   int32             // -1: the one that the layout reads, else by key, and without one any
-	Layout      string            // how records lie in the input, as in "%k:%v\n"; see ExactLayout
-	Null        *string           // a key or value that is this text is null; nil: none is, and empty is empty
-	Headers     map[string]string // that every record gets, after its own
-	HeaderList  []Header          // the same, in an order and perhaps with a key twice; after Headers
+	Partition   int32             // -1 uses the layout's partition, else the key, else any partition
+	Layout      string            // input format, as in "%k:%v\n"; see ExactLayout
+	Null        *string           // if set, a key or value equal to this text is null
+	Headers     map[string]string // appended to every record's own headers
+	HeaderList  []Header          // appended after Headers; ordered, and may repeat keys
 	Compression string            // none, gzip, snappy, lz4 or zstd
 	Acks        string            // all, leader or none
-	Flush       int               // records that wait to be sent at most; default 1000
-	Made        func()            // called when the topic was not there and the cluster has made it
+	Flush       int               // maximum number of queued records; at least 1000
+	Made        func()            // optional; called if the cluster auto-created the topic
 }
 
-// Header is a header of a record; a nil value is null.
+// Header is a record header. A nil value is null.
 type Header = kgo.RecordHeader
 
-// Produced is what became of the records of one partition.
+// Produced summarizes the acknowledged records of one partition.
 type Produced struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Records   int64  `json:"records"`
-	First     int64  `json:"first"` // offset; -1: the cluster was not asked
-	Last      int64  `json:"last"`  // offset; -1: the cluster was not asked
+	First     int64  `json:"first"` // offset; -1 with acks=none
+	Last      int64  `json:"last"`  // offset; -1 with acks=none
 }
 
-// Produce writes what in holds, to its end. The rows are of what was acknowledged, also when there is an error. The timeout is for
-// each record, not for all; when it is over, the error is the last reason that the cluster gave. A Read of in that waits when
-// Produce returns early, for ctx or an error, goes on until it has something.
-func (c *Client) Produce(ctx context.Context, p Producing, in io.Reader) ([]Produced, error) {
+// Produce produces the records in the input until EOF. The rows describe the acknowledged records, even with an error.
+// The timeout applies to each record; when it expires, the error is the cluster's last one. If Produce returns early, a
+// blocked Read on the input stays blocked until it has data.
+func (c *Client) Produce(ctx context.Context, p ProduceOptions, in io.Reader) ([]Produced, error) {
 	reader, err := layout.NewReader(in, p.Layout, p.Null)
 	if err != nil {
 		return nil, fmt.Errorf("%w: layout %q: %w", ErrOptions, p.Layout, err)
@@ -59,8 +59,8 @@ func (c *Client) Produce(ctx context.Context, p Producing, in io.Reader) ([]Prod
 	if err := s.begin(ctx); err != nil {
 		return nil, c.explain(what, err)
 	}
-	if p.Partition >= int32(len(s.lanes)) {
-		return nil, fmt.Errorf("%s: it has %d partitions, from 0 on, and no partition %d", what, len(s.lanes), p.Partition)
+	if p.Partition >= int32(len(s.queues)) {
+		return nil, fmt.Errorf("%s: partition %[3]d does not exist; the topic has %[2]d partitions", what, len(s.queues), p.Partition)
 	}
 	headers := p.HeaderList
 	for _, k := range slices.Backward(slices.Sorted(maps.Keys(p.Headers))) {
@@ -69,7 +69,7 @@ func (c *Client) Produce(ctx context.Context, p Producing, in io.Reader) ([]Prod
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	records := make(chan *Record, max(p.Flush, 1000))
-	var readErr error // may be looked at when records is closed
+	var readErr error // valid once records is closed
 	go func() {
 		defer close(records)
 		placed := reader.Has('p')
@@ -77,7 +77,7 @@ func (c *Client) Produce(ctx context.Context, p Producing, in io.Reader) ([]Prod
 			rec, err := reader.Read()
 			if err != nil {
 				if !errors.Is(err, io.EOF) {
-					readErr = fmt.Errorf("the input does not fit the layout %q: %w", p.Layout, err)
+					readErr = fmt.Errorf("the input does not match the layout %q: %w", p.Layout, err)
 				}
 				return
 			}
@@ -98,14 +98,14 @@ func (c *Client) Produce(ctx context.Context, p Producing, in io.Reader) ([]Prod
 	return s.rows(), readErr
 }
 
-// sender makes what p asks for ready; it has asked nobody yet.
-func (c *Client) sender(p Producing) (*sender, error) {
+// sender returns a sender for p without contacting a broker.
+func (c *Client) sender(p ProduceOptions) (*sender, error) {
 	codec, ok := map[string]batch.Codec{"": batch.None, "none": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd}[p.Compression]
 	if !ok {
 		return nil, fmt.Errorf("%w: compression must be none, gzip, snappy, lz4 or zstd, not %q", ErrOptions, p.Compression)
 	}
 	acks, ok := map[string]kgo.Acks{"": kgo.AllISRAcks(), "all": kgo.AllISRAcks(), "leader": kgo.LeaderAck(), "none": kgo.NoAck(),
-		"-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck()}[p.Acks] // as Kafka writes them
+		"-1": kgo.AllISRAcks(), "1": kgo.LeaderAck(), "0": kgo.NoAck()}[p.Acks] // Kafka's notation
 	if !ok {
 		return nil, fmt.Errorf("%w: acks must be all, leader or none, not %q", ErrOptions, p.Acks)
 	}
@@ -114,8 +114,8 @@ func (c *Client) sender(p Producing) (*sender, error) {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	return &sender{
-		c: c, client: client, topic: p.Topic, made: p.Made, codec: codec, most: batchBytes, sure: p.Acks == "" || p.Acks == "all", silent: p.Acks == "none",
-		choose: kgo.UniformBytesPartitioner(batchBytes/16, false, true, nil).ForTopic(p.Topic).(kgo.TopicBackupPartitioner),
-		id:     batch.NoProducerID, by: map[int32]*Produced{},
+		c: c, client: client, topic: p.Topic, onCreate: p.Made, codec: codec, maxBatchBytes: batchBytes, idempotent: p.Acks == "" || p.Acks == "all", noAcks: p.Acks == "none",
+		partitioner: kgo.UniformBytesPartitioner(batchBytes/16, false, true, nil).ForTopic(p.Topic).(kgo.TopicBackupPartitioner),
+		id:          batch.NoProducerID, by: map[int32]*Produced{},
 	}, nil
 }

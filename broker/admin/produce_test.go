@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// answering is a cluster with topic t, whose answers to produce requests are judge's: a code and words for a batch, 0 to take it.
-func answering(t *testing.T, timeout time.Duration, judge func(try int, records []byte) (code int16, words string)) *Client {
+// produceResponder starts a cluster with topic t. respond returns the error code and message for each batch, or 0 to
+// accept it.
+func produceResponder(t *testing.T, timeout time.Duration, respond func(try int, records []byte) (code int16, message string)) *Client {
 	t.Helper()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	if err != nil {
@@ -25,33 +26,33 @@ func answering(t *testing.T, timeout time.Duration, judge func(try int, records 
 		r := req.(*kmsg.ProduceRequest)
 		part := r.Topics[0].Partitions[0]
 		try++
-		code, words := judge(try, part.Records)
+		code, message := respond(try, part.Records)
 		if code == 0 {
 			return nil, nil, false
 		}
 		resp := r.ResponseKind().(*kmsg.ProduceResponse)
 		p := kmsg.NewProduceResponseTopicPartition()
-		p.Partition, p.ErrorCode, p.ErrorMessage = part.Partition, code, &words
+		p.Partition, p.ErrorCode, p.ErrorMessage = part.Partition, code, &message
 		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: r.Topics[0].Topic, TopicID: r.Topics[0].TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{p}}}
 		return resp, nil, true
 	})
 	return connect(t, Options{Brokers: cluster.ListenAddrs(), Timeout: timeout})
 }
 
-// TestProduceSaysWhy: a refusal that might have passed and does not is told with the broker's reason, not as a timeout.
+// TestProduceSaysWhy checks that a persistent retriable error is reported with the broker's message, not as a timeout.
 func TestProduceSaysWhy(t *testing.T) {
 	t.Parallel()
-	c := answering(t, 3*time.Second, func(int, []byte) (int16, string) { return kerr.KafkaStorageError.Code, "disk is full" })
-	rows, err := c.Produce(t.Context(), Producing{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader("a\n"))
+	c := produceResponder(t, 3*time.Second, func(int, []byte) (int16, string) { return kerr.KafkaStorageError.Code, "disk is full" })
+	rows, err := c.Produce(t.Context(), ProduceOptions{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader("a\n"))
 	if len(rows) != 0 || !errors.Is(err, kerr.KafkaStorageError) || err.Error() != "produce to t: KAFKA_STORAGE_ERROR: disk is full" {
 		t.Errorf("%+v, %v", rows, err)
 	}
 }
 
-// TestProduceGoesOn: a refusal that passes loses nothing, and batches that are too large for the topic go in parts.
-func TestProduceGoesOn(t *testing.T) {
+// TestProduceRetries checks that a transient error loses nothing, and that oversized batches are split.
+func TestProduceRetries(t *testing.T) {
 	t.Parallel()
-	c := answering(t, time.Minute, func(try int, records []byte) (int16, string) {
+	c := produceResponder(t, time.Minute, func(try int, records []byte) (int16, string) {
 		switch {
 		case try == 1:
 			return kerr.NotLeaderForPartition.Code, ""
@@ -61,29 +62,29 @@ func TestProduceGoesOn(t *testing.T) {
 		return 0, ""
 	})
 	in := strings.Repeat(strings.Repeat("x", 99)+"\n", 1000)
-	rows, err := c.Produce(t.Context(), Producing{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader(in))
+	rows, err := c.Produce(t.Context(), ProduceOptions{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader(in))
 	if err != nil || len(rows) != 1 || rows[0] != (Produced{Topic: "t", Records: 1000, Last: 999}) {
 		t.Errorf("%+v, %v", rows, err)
 	}
-	rows, err = c.Produce(t.Context(), Producing{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader("a\n"+strings.Repeat("x", 3000)))
+	rows, err = c.Produce(t.Context(), ProduceOptions{Topic: "t", Partition: -1, Layout: "%v\n"}, strings.NewReader("a\n"+strings.Repeat("x", 3000)))
 	if !errors.Is(err, kerr.MessageTooLarge) || len(rows) != 1 || rows[0].Records != 1 {
 		t.Errorf("one record that is too large: %+v, %v", rows, err)
 	}
 }
 
-// TestProduceCountsTheOthers: what other partitions have acknowledged is told where one refuses its records for good.
+// TestProduceCountsTheOthers checks that acknowledged records are reported although another partition fails.
 func TestProduceCountsTheOthers(t *testing.T) {
 	t.Parallel()
 	s := &sender{c: connect(t, Options{}), topic: "t", by: map[int32]*Produced{}}
 	req := &kmsg.ProduceRequest{Topics: make([]kmsg.ProduceRequestTopic, 1)}
 	resp := &kmsg.ProduceResponse{Topics: make([]kmsg.ProduceResponseTopic, 1)}
 	for p := range int32(3) {
-		s.lanes = append(s.lanes, lane{records: []*Record{{}}, count: 1, sealed: []byte{}, since: time.Now()})
+		s.queues = append(s.queues, partitionQueue{records: []*Record{{}}, count: 1, sealed: []byte{}, since: time.Now()})
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: p})
 		resp.Topics[0].Partitions = append(resp.Topics[0].Partitions, kmsg.ProduceResponseTopicPartition{Partition: p, BaseOffset: 7})
 	}
 	resp.Topics[0].Partitions[1].ErrorCode = kerr.InvalidRecord.Code
-	err := s.settle(req, resp, nil)
+	err := s.handleResponse(req, resp, nil)
 	if rows := s.rows(); !errors.Is(err, kerr.InvalidRecord) || len(rows) != 2 || rows[1] != (Produced{"t", 2, 1, 7, 7}) {
 		t.Errorf("%+v, %v", rows, err)
 	}

@@ -52,14 +52,14 @@ func (c *Client) describeQuorum(ctx context.Context, from kmsg.Requestor) (quoru
 	if err != nil {
 		return quorum{}, c.explain(what, err)
 	}
-	if err := c.refusal(what, resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := c.responseError(what, resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return quorum{}, err
 	}
 	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return quorum{}, errors.New(what + ": the response is empty")
 	}
 	p := resp.Topics[0].Partitions[0]
-	return quorum{p, resp.Nodes}, c.refusal(what, p.ErrorCode, p.ErrorMessage)
+	return quorum{p, resp.Nodes}, c.responseError(what, p.ErrorCode, p.ErrorMessage)
 }
 
 // quorumView is the quorum together with the brokers, and the broker that reported both.
@@ -71,9 +71,9 @@ type quorumView struct {
 }
 
 func (c *Client) viewQuorum(ctx context.Context) (v quorumView, err error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
-	if v.brokers, v.cluster, v.from, err = nodesBy(ctx, c); err != nil {
+	if v.brokers, v.cluster, v.from, err = describeNodes(ctx, c); err != nil {
 		return v, err
 	}
 	v.quorum, err = c.describeQuorum(ctx, v.from)
@@ -190,7 +190,7 @@ func (c *Client) setVote(ctx context.Context, id int32, votes bool) error {
 	if err != nil || v.votes(id) == votes {
 		return err
 	}
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	what, request := fmt.Sprintf("remove broker %d from the quorum voters", id), c.removeRaftVoter
 	if votes {
@@ -200,7 +200,7 @@ func (c *Client) setVote(ctx context.Context, id int32, votes bool) error {
 		return err
 	}
 	for ctx.Err() == nil {
-		// Errors pass: removing the leader's vote causes an election.
+		// Errors are transient: removing the leader's vote causes an election.
 		if q, err := c.describeQuorum(ctx, v.from); err == nil && q.LeaderID >= 0 && q.votes(id) == votes && (votes || q.LeaderID != id) {
 			return nil
 		}
@@ -224,7 +224,7 @@ func (c *Client) addRaftVoter(ctx context.Context, what string, v quorumView, id
 	if err != nil {
 		return c.explain(what, err)
 	}
-	return c.refusal(what, resp.ErrorCode, resp.ErrorMessage)
+	return c.responseError(what, resp.ErrorCode, resp.ErrorMessage)
 }
 
 func (c *Client) removeRaftVoter(ctx context.Context, what string, v quorumView, id int32, directory [16]byte) error {
@@ -234,7 +234,7 @@ func (c *Client) removeRaftVoter(ctx context.Context, what string, v quorumView,
 	if err != nil {
 		return c.explain(what, err)
 	}
-	return c.refusal(what, resp.ErrorCode, resp.ErrorMessage)
+	return c.responseError(what, resp.ErrorCode, resp.ErrorMessage)
 }
 
 // racksOf returns the distinct racks of brokers.
@@ -259,8 +259,8 @@ func majorityRack(brokers []Node) (rack string, voters []Node) {
 	return "", nil
 }
 
-// quorumRemarks reports voters that are down, and a rack whose loss would stop the quorum.
-func quorumRemarks(brokers []Node) (out []string) {
+// quorumWarnings reports voters that are down, and a rack whose loss would stop the quorum.
+func quorumWarnings(brokers []Node) (out []string) {
 	var voters, down []Node
 	for _, b := range brokers {
 		if b.Votes {
@@ -303,7 +303,7 @@ func quorumRemarks(brokers []Node) (out []string) {
 	return out
 }
 
-func idsOf(brokers []Node) (ids named) {
+func idsOf(brokers []Node) (ids nameList) {
 	for _, b := range brokers {
 		ids = append(ids, fmt.Sprint(b.ID))
 	}

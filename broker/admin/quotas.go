@@ -14,15 +14,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Entity is whom a quota is for: the name for each of the types user, client-id and ip that it has. The empty name is the default: all
-// that have no quota of their own. Kafka knows a user, a client id, both, or an address. As a filter it chooses the entities that have
-// all its parts; the empty Entity chooses all.
+// Entity is a quota entity: a name for each of its types (user, client-id, ip). The empty name selects the default
+// quota. Kafka accepts a user, a client ID, both, or an IP address. As a filter, it matches the entities that contain
+// all its components, so the empty Entity matches all.
 type Entity map[string]string
 
-// EntityTypes are the types of an entity's parts.
+// EntityTypes are the types of an entity's components.
 var EntityTypes = []string{"user", "client-id", "ip"}
 
-// String is the entity as rows show it: client-id=<default>,user=alice.
+// String formats the entity as in client-id=<default>,user=alice.
 func (e Entity) String() string {
 	parts := make([]string, 0, len(e))
 	for _, kind := range slices.Sorted(maps.Keys(e)) {
@@ -31,7 +31,7 @@ func (e Entity) String() string {
 	return strings.Join(parts, ",")
 }
 
-// The quotas that there are (KIP-13, KIP-124, KIP-599, KIP-612).
+// Quota keys (KIP-13, KIP-124, KIP-599, KIP-612).
 const (
 	producerByteRate       = "producer_byte_rate"
 	consumerByteRate       = "consumer_byte_rate"
@@ -40,7 +40,7 @@ const (
 	connectionCreationRate = "connection_creation_rate"
 )
 
-// QuotaKeys lists the quotas that an entity may have. The slice is the caller's.
+// QuotaKeys returns the quota keys that are valid for an entity. The caller owns the slice.
 func QuotaKeys(of Entity) []string {
 	if _, address := of["ip"]; address {
 		return []string{connectionCreationRate}
@@ -48,38 +48,38 @@ func QuotaKeys(of Entity) []string {
 	return []string{producerByteRate, consumerByteRate, requestPercentage, controllerMutationRate}
 }
 
-// CheckQuotaKey says whether an entity may have a quota, and if not, which it may have.
+// CheckQuotaKey returns an error that lists the valid keys if key is not valid for the entity.
 func CheckQuotaKey(of Entity, key string) error {
 	if keys := QuotaKeys(of); !slices.Contains(keys, key) {
-		return fmt.Errorf("%q is no quota of %s; it may have %s", key, of, strings.Join(keys, ", "))
+		return fmt.Errorf("%q is not a quota of %s; valid keys: %s", key, of, strings.Join(keys, ", "))
 	}
 	return nil
 }
 
 var quantity = regexp.MustCompile(`^([0-9]+(?:\.[0-9]+)?)([A-Za-z%]*)$`)
 
-// byteUnits are what bytes may be counted in.
+// byteUnits are the units of byte rates.
 var byteUnits = map[string]float64{
 	"": 1, "B": 1, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
 }
 
-// ParseQuota reads the value of a quota: bytes a second with a unit or none (10MB is 10,000,000, 10MiB is 10,485,760), percent of one
-// processor with or without %, or a number a second.
+// ParseQuota parses a quota value: bytes per second with an optional unit (10MB is 10,000,000, 10MiB is 10,485,760),
+// percent of one core with an optional %, or a plain rate per second.
 func ParseQuota(key, text string) (float64, error) {
-	units, like := map[string]float64{"": 1}, "a number a second, as in 20"
+	units, like := map[string]float64{"": 1}, "a rate per second, as in 20"
 	switch key {
 	case producerByteRate, consumerByteRate:
-		units, like = byteUnits, "bytes a second, as in 10000000, 10MB (which is the same) or 10MiB (10485760); there are kB, MB, GB, KiB, MiB and GiB"
+		units, like = byteUnits, "bytes per second, as in 10000000, 10MB (the same) or 10MiB (10485760); units are kB, MB, GB, KiB, MiB and GiB"
 	case requestPercentage:
-		units, like = map[string]float64{"": 1, "%": 1}, "percent of one processor, as in 50 or 50%"
+		units, like = map[string]float64{"": 1, "%": 1}, "percent of one core, as in 50 or 50%"
 	}
 	m := quantity.FindStringSubmatch(text)
 	if m == nil || units[m[2]] == 0 {
-		return 0, fmt.Errorf("%s=%s: it must be %s", key, text, like)
+		return 0, fmt.Errorf("%s=%s: must be %s", key, text, like)
 	}
 	v, err := strconv.ParseFloat(m[1], 64)
 	if err != nil {
-		return 0, fmt.Errorf("%s=%s: it is too large", key, text)
+		return 0, fmt.Errorf("%s=%s: too large", key, text)
 	}
 	if unit := units[m[2]]; unit > 1 {
 		v = math.Round(v * unit)
@@ -94,14 +94,14 @@ type Quota struct {
 	Value  float64 `json:"value"`
 }
 
-// Quotas lists the limits that were set, of the entities that a filter chooses.
+// Quotas lists the quotas of the entities that match a filter.
 func (c *Client) Quotas(ctx context.Context, filter Entity) ([]Quota, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	return c.quotas(ctx, filter, false)
 }
 
-// quotas lists limits: of all that have the parts of an entity, or strict, of it alone.
+// quotas lists the quotas of all entities that contain of or, with strict, of exactly that entity.
 func (c *Client) quotas(ctx context.Context, of Entity, strict bool) ([]Quota, error) {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Strict = strict
@@ -117,7 +117,7 @@ func (c *Client) quotas(ctx context.Context, of Entity, strict bool) ([]Quota, e
 	if err != nil {
 		return nil, err
 	}
-	if err := c.refusal("list quotas", resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := c.responseError("list quotas", resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, err
 	}
 	rows := []Quota{}
@@ -136,18 +136,18 @@ func (c *Client) quotas(ctx context.Context, of Entity, strict bool) ([]Quota, e
 	return rows, nil
 }
 
-// AlteredQuota is what was done to one quota.
+// AlteredQuota is the result of changing one quota.
 type AlteredQuota struct {
 	Entity string  `json:"entity"`
 	Key    string  `json:"key"`
-	Value  float64 `json:"value"` // that was set; of one removed, what it was, -1 where there was none
-	Done   string  `json:"done"`  // set, removed, not_set (there was none to remove); could_be_… where it was only asked
+	Value  float64 `json:"value"` // the new value, or the removed one; -1 if there was none
+	Done   string  `json:"done"`  // set, removed or not_set; could_be_set or could_be_removed in a dry run
 }
 
-// AlterQuotas sets and removes quotas of an entity, all or none. DryRun only asks whether it could be. To remove what there is not is no
-// error, but told: whoever mistypes a name shall not believe that something was removed.
+// AlterQuotas atomically sets and removes quotas of an entity. dryRun only validates. Removing a quota that is not set
+// succeeds, but is reported as not_set, so that a mistyped name does not look like a removal.
 func (c *Client) AlterQuotas(ctx context.Context, of Entity, set map[string]float64, remove []string, dryRun bool) ([]AlteredQuota, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	was := map[string]float64{}
 	if len(remove) > 0 {
@@ -183,7 +183,7 @@ func (c *Client) AlterQuotas(ctx context.Context, of Entity, set map[string]floa
 	for _, key := range slices.Sorted(maps.Keys(set)) {
 		add(key, set[key], false, "set")
 	}
-	for _, key := range slices.Compact(slices.Sorted(slices.Values(remove))) { // Kafka refuses one that is named twice
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(remove))) { // Kafka rejects duplicate keys
 		if v, ok := was[key]; ok {
 			add(key, v, true, "removed")
 		} else {
@@ -197,7 +197,7 @@ func (c *Client) AlterQuotas(ctx context.Context, of Entity, set map[string]floa
 		return nil, err
 	}
 	for _, e := range resp.Entries {
-		if err := c.refusal(what, e.ErrorCode, e.ErrorMessage); err != nil {
+		if err := c.responseError(what, e.ErrorCode, e.ErrorMessage); err != nil {
 			return nil, err
 		}
 	}

@@ -18,62 +18,62 @@ import (
 )
 
 const (
-	batchBytes  = 1_000_000  // of a batch with more than one record; below the 1 MiB that topics take unless told otherwise
-	roundBytes  = 16_000_000 // that are collected before a round
-	recordBytes = 1 << 30    // of one record: a batch has 31 bits for its length
-	pause       = 100 * time.Millisecond
+	batchBytes   = 1_000_000  // limit of a batch with several records; below the default max.message.bytes
+	roundBytes   = 16_000_000 // bytes collected before a round
+	recordBytes  = 1 << 30    // limit of one record; a batch's length has 31 bits
+	retryBackoff = 100 * time.Millisecond
 )
 
-// sender writes records to the partitions of a topic in rounds: it takes what has come, sends each partition one batch, waits for all
-// answers, and goes on with what has come meanwhile. A batch that may or may not have arrived is sent again as it was, so that
-// the broker knows it by its sequence.
+// sender produces records to one topic in rounds: it collects the queued records, sends one batch per partition, and
+// waits for all responses. It resends a batch with an unknown outcome unchanged, so that the broker deduplicates it by
+// its sequence number.
 //
-// It is not franz-go's producer because that one cuts records at its own limit and not at the topic's, keeps the reason of a refusal to
-// itself, counts a record's age from the time that it bears, and knows no time after the year 2262.
+// It replaces franz-go's producer, which applies its own size limit instead of the topic's, hides the broker's error
+// message, measures a record's age from its timestamp, and cannot represent timestamps after the year 2262.
 type sender struct {
-	c      *Client
-	client *kgo.Client // with the acks asked for
-	topic  string
-	made   func()
-	codec  batch.Codec
-	most   int  // bytes of a batch with more than one record; less after a refusal
-	sure   bool // each record once, by sequences
-	silent bool // nobody answers
+	c             *Client
+	client        *kgo.Client // configured with the requested acks
+	topic         string
+	onCreate      func()
+	codec         batch.Codec
+	maxBatchBytes int  // limit of a batch with several records; lowered after a size error
+	idempotent    bool // use a producer ID and sequence numbers
+	noAcks        bool // acks=0
 
-	topicID [16]byte
-	lanes   []lane // by partition
-	choose  kgo.TopicBackupPartitioner
-	id      batch.ProducerID // NoProducerID: none
-	epoch   batch.ProducerEpoch
-	waiting int // records in lanes
-	bytes   int // of them, about
-	by      map[int32]*Produced
+	topicID     [16]byte
+	queues      []partitionQueue // by partition
+	partitioner kgo.TopicBackupPartitioner
+	id          batch.ProducerID // NoProducerID if there is none
+	epoch       batch.ProducerEpoch
+	waiting     int // number of queued records
+	bytes       int // their approximate size
+	by          map[int32]*Produced
 }
 
-// lane is what waits for one partition.
-type lane struct {
+// partitionQueue holds the unacknowledged records of one partition.
+type partitionQueue struct {
 	leader  int32
 	records []*Record
-	next    batch.Sequence // of records[0]
+	next    batch.Sequence // sequence number of records[0]
 
-	sealed batch.Batch // the first count records, sent or about to be; nil: none are
-	count  int
-	since  time.Time // the first try
-	unsure bool      // it may have arrived
-	err    error     // why it has not gone yet
+	sealed    batch.Batch // batch of the first count records, in flight or about to be; may be nil
+	count     int
+	since     time.Time // time of the first attempt
+	ambiguous bool      // the broker may have appended the batch
+	err       error     // error of the last attempt
 }
 
-// begin finds the partitions and gets a producer id.
+// begin looks up the partitions and gets a producer ID.
 func (s *sender) begin(ctx context.Context) error {
-	ctx, done := s.c.within(ctx)
+	ctx, done := s.c.withTimeout(ctx)
 	defer done()
 	if err := s.locate(ctx); err != nil {
 		return err
 	}
-	return s.identify(ctx)
+	return s.initProducerID(ctx)
 }
 
-// locate asks who leads the partitions. A topic that is not there is made, if the cluster makes topics on demand.
+// locate looks up the partition leaders. It auto-creates a missing topic if the cluster allows that.
 func (s *sender) locate(ctx context.Context) error {
 	ask := func(make bool) (t kmsg.MetadataResponseTopic, err error) {
 		req := kmsg.NewPtrMetadataRequest()
@@ -90,15 +90,16 @@ func (s *sender) locate(ctx context.Context) error {
 		return all[0], kerr.ErrorForCode(all[0].ErrorCode)
 	}
 	t, err := ask(false)
-	if errors.Is(err, kerr.UnknownTopicOrPartition) && len(s.lanes) == 0 {
-		for tries := 0; tries < 10 && err != nil && kerr.IsRetriable(err); tries++ { // some clusters make it after they have answered
+	if errors.Is(err, kerr.UnknownTopicOrPartition) && len(s.queues) == 0 {
+		// some clusters create the topic after responding
+		for tries := 0; tries < 10 && err != nil && kerr.IsRetriable(err); tries++ {
 			if tries > 0 {
-				wait(ctx, pause)
+				wait(ctx, retryBackoff)
 			}
 			t, err = ask(true)
 		}
-		if err == nil && s.made != nil {
-			s.made()
+		if err == nil && s.onCreate != nil {
+			s.onCreate()
 		}
 	}
 	if err != nil {
@@ -106,32 +107,33 @@ func (s *sender) locate(ctx context.Context) error {
 	}
 	s.topicID = t.TopicID
 	for _, p := range t.Partitions {
-		for int(p.Partition) >= len(s.lanes) && int(p.Partition) < len(t.Partitions) {
-			s.lanes = append(s.lanes, lane{leader: -1})
+		for int(p.Partition) >= len(s.queues) && int(p.Partition) < len(t.Partitions) {
+			s.queues = append(s.queues, partitionQueue{leader: -1})
 		}
-		if int(p.Partition) < len(s.lanes) {
-			s.lanes[p.Partition].leader = p.Leader
+		if int(p.Partition) < len(s.queues) {
+			s.queues[p.Partition].leader = p.Leader
 		}
 	}
 	return nil
 }
 
-// identify gets a producer id, under which all sequences begin anew. Clusters that give none are written to without.
-func (s *sender) identify(ctx context.Context) error {
-	if !s.sure {
+// initProducerID gets a new producer ID and resets all sequence numbers. If the cluster refuses, the sender continues
+// without idempotence.
+func (s *sender) initProducerID(ctx context.Context) error {
+	if !s.idempotent {
 		return nil
 	}
-	var why error // the last reason that a broker gave
+	var why error // last error from a broker
 	for {
 		id, epoch, err := newProducer(ctx, s.client)
 		switch {
 		case err == nil && id == batch.NoProducerID:
-			s.sure, s.id = false, id
+			s.idempotent, s.id = false, id
 			return nil
 		case err == nil:
 			s.id, s.epoch = id, epoch
-			for i := range s.lanes {
-				s.lanes[i].next, s.lanes[i].sealed = 0, nil
+			for i := range s.queues {
+				s.queues[i].next, s.queues[i].sealed = 0, nil
 			}
 			return nil
 		case ctx.Err() != nil:
@@ -139,11 +141,12 @@ func (s *sender) identify(ctx context.Context) error {
 		case errors.As(err, new(*kerr.Error)):
 			why = err
 		}
-		wait(ctx, pause)
+		wait(ctx, retryBackoff)
 	}
 }
 
-// newProducer asks a cluster for a producer id; NoProducerID: it gives none. The error is one that passes.
+// newProducer requests a producer ID. It returns NoProducerID if the cluster refuses permanently; any error is
+// retriable.
 func newProducer(ctx context.Context, cluster *kgo.Client) (batch.ProducerID, batch.ProducerEpoch, error) {
 	resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, cluster)
 	if err == nil {
@@ -152,13 +155,13 @@ func newProducer(ctx context.Context, cluster *kgo.Client) (batch.ProducerID, ba
 	switch {
 	case err == nil:
 		return batch.ProducerID(resp.ProducerID), batch.ProducerEpoch(resp.ProducerEpoch), nil
-	case passes(err):
+	case retriable(err):
 		return batch.NoProducerID, -1, err
 	}
 	return batch.NoProducerID, -1, nil
 }
 
-// wait waits for d, or for ctx to end.
+// wait sleeps for d, or until ctx is done.
 func wait(ctx context.Context, d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -195,7 +198,8 @@ func (s *sender) run(ctx context.Context, records <-chan *Record) error {
 	return nil
 }
 
-// take gives the next record; nil when none is there and others wait already, or when there will be none (!ok).
+// take returns the next record. It returns nil instead of blocking if records are queued, and !ok at the end of the
+// input.
 func (s *sender) take(ctx context.Context, records <-chan *Record) (rec *Record, ok bool, err error) {
 	if s.waiting > 0 {
 		select {
@@ -213,13 +217,13 @@ func (s *sender) take(ctx context.Context, records <-chan *Record) (rec *Record,
 	}
 }
 
-// add puts a record into its lane.
+// add queues a record for its partition.
 func (s *sender) add(rec *Record) error {
 	if rec.Partition < 0 {
-		rec.Partition = int32(s.choose.PartitionByBackup(rec, len(s.lanes), nil))
+		rec.Partition = int32(s.partitioner.PartitionByBackup(rec, len(s.queues), nil))
 	}
-	if int(rec.Partition) >= len(s.lanes) {
-		return fmt.Errorf("a record is for partition %d, and the topic has %d, from 0 on", rec.Partition, len(s.lanes))
+	if int(rec.Partition) >= len(s.queues) {
+		return fmt.Errorf("a record is for partition %d, but the topic has only %d partitions", rec.Partition, len(s.queues))
 	}
 	if rec.Timestamp.IsZero() {
 		rec.Timestamp = time.Now()
@@ -228,14 +232,14 @@ func (s *sender) add(rec *Record) error {
 	if size > recordBytes {
 		return fmt.Errorf("a record has %d bytes; no batch can hold more than %d", size, recordBytes)
 	}
-	l := &s.lanes[rec.Partition]
+	l := &s.queues[rec.Partition]
 	l.records = append(l.records, rec)
 	s.waiting++
 	s.bytes += size
 	return nil
 }
 
-// sizeOf is what a record takes in a batch at most.
+// sizeOf returns an upper bound of a record's encoded size.
 func sizeOf(rec *Record) int {
 	n := 40 + len(rec.Key) + len(rec.Value)
 	for _, h := range rec.Headers {
@@ -244,11 +248,11 @@ func sizeOf(rec *Record) int {
 	return n
 }
 
-// round sends each partition one batch and looks at the answers.
+// round sends one batch per partition and handles the responses.
 func (s *sender) round(ctx context.Context) error {
 	requests := map[int32]*kmsg.ProduceRequest{} // by leader
-	for i := range s.lanes {
-		l := &s.lanes[i]
+	for i := range s.queues {
+		l := &s.queues[i]
 		if len(l.records) == 0 {
 			continue
 		}
@@ -273,7 +277,7 @@ func (s *sender) round(ctx context.Context) error {
 	var all sync.WaitGroup
 	for leader, req := range requests {
 		all.Go(func() {
-			bounded, done := s.c.within(ctx)
+			bounded, done := s.c.withTimeout(ctx)
 			defer done()
 			a := answer{leader: leader, err: kerr.LeaderNotAvailable}
 			if leader >= 0 {
@@ -287,17 +291,17 @@ func (s *sender) round(ctx context.Context) error {
 	all.Wait()
 	close(answers)
 	var failed error
-	for a := range answers { // all of them: what was acknowledged counts, whatever ends this
-		failed = cmp.Or(failed, s.settle(requests[a.leader], a.resp, a.err))
+	for a := range answers { // handle all responses, so that acknowledged records count despite an error
+		failed = cmp.Or(failed, s.handleResponse(requests[a.leader], a.resp, a.err))
 	}
 	if err := cmp.Or(ctx.Err(), failed); err != nil {
 		return err
 	}
-	return s.recover(ctx)
+	return s.prepareRetry(ctx)
 }
 
-// seal makes a batch of the first records of a lane, unless there is one.
-func (s *sender) seal(l *lane) error {
+// seal builds a batch from the queue's first records, unless it has one.
+func (s *sender) seal(l *partitionQueue) error {
 	if l.sealed != nil {
 		return nil
 	}
@@ -305,7 +309,7 @@ func (s *sender) seal(l *lane) error {
 	size := 0
 	l.count = 0
 	for _, rec := range l.records {
-		if size += sizeOf(rec); size > s.most && l.count > 0 {
+		if size += sizeOf(rec); size > s.maxBatchBytes && l.count > 0 {
 			break
 		}
 		headers := make([]batch.Header, len(rec.Headers))
@@ -315,7 +319,7 @@ func (s *sender) seal(l *lane) error {
 		b.Add(rec.Timestamp, rec.Key, rec.Value, headers...)
 		l.count++
 	}
-	l.sealed, l.unsure, l.err, l.since = b.Batch(), false, nil, time.Now()
+	l.sealed, l.ambiguous, l.err, l.since = b.Batch(), false, nil, time.Now()
 	if s.codec == batch.None {
 		return nil
 	}
@@ -326,8 +330,8 @@ func (s *sender) seal(l *lane) error {
 	return err
 }
 
-// settle looks at what one leader has answered. The error is one that ends all; the other partitions have their due all the same.
-func (s *sender) settle(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse, err error) (failed error) {
+// handleResponse processes one leader's response. It returns a fatal error only after processing all partitions.
+func (s *sender) handleResponse(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse, err error) (failed error) {
 	answered := map[int32]*kmsg.ProduceResponseTopicPartition{}
 	if err == nil && resp != nil {
 		for _, t := range resp.Topics {
@@ -337,17 +341,17 @@ func (s *sender) settle(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse, er
 		}
 	}
 	for _, p := range req.Topics[0].Partitions {
-		l := &s.lanes[p.Partition]
+		l := &s.queues[p.Partition]
 		a := answered[p.Partition]
 		switch {
 		case err != nil:
-			l.unsure, l.err = true, err
-		case s.silent:
+			l.ambiguous, l.err = true, err
+		case s.noAcks:
 			s.acknowledge(p.Partition, -1)
 		case a == nil:
-			failed = cmp.Or(failed, fmt.Errorf("the broker's answer says nothing of partition %d", p.Partition))
+			failed = cmp.Or(failed, fmt.Errorf("the broker's response omits partition %d", p.Partition))
 		default:
-			failed = cmp.Or(failed, s.judge(p.Partition, a))
+			failed = cmp.Or(failed, s.handlePartition(p.Partition, a))
 		}
 		if l.err != nil && time.Since(l.since) >= s.c.o.Timeout {
 			failed = cmp.Or(failed, l.err)
@@ -356,32 +360,33 @@ func (s *sender) settle(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse, er
 	return failed
 }
 
-// judge does what a code asks for: the batch is there, goes again, or goes in smaller ones. All else is the end.
-func (s *sender) judge(partition int32, a *kmsg.ProduceResponseTopicPartition) error {
-	l := &s.lanes[partition]
+// handlePartition acknowledges the batch, or prepares to retry or split it. It returns any other error, which is fatal.
+func (s *sender) handlePartition(partition int32, a *kmsg.ProduceResponseTopicPartition) error {
+	l := &s.queues[partition]
 	code := kerr.ErrorForCode(a.ErrorCode)
 	switch {
 	case code == nil, code == kerr.DuplicateSequenceNumber:
 		s.acknowledge(partition, a.BaseOffset)
 		return nil
 	case (code == kerr.MessageTooLarge || code == kerr.RecordListTooLarge) && l.count > 1:
-		s.most, l.sealed, l.err = min(s.most, len(l.sealed))/2, nil, nil
+		s.maxBatchBytes, l.sealed, l.err = min(s.maxBatchBytes, len(l.sealed))/2, nil, nil
 		return nil
 	}
-	l.err = said(code, deref(a.ErrorMessage, ""))
+	l.err = withBrokerMessage(code, deref(a.ErrorMessage, ""))
 	switch {
-	case (code == kerr.OutOfOrderSequenceNumber || code == kerr.UnknownProducerID) && !l.unsure: // the broker has forgotten this producer
+	// the broker has expired this producer's state
+	case (code == kerr.OutOfOrderSequenceNumber || code == kerr.UnknownProducerID) && !l.ambiguous:
 	case code == kerr.RequestTimedOut, code == kerr.NotEnoughReplicasAfterAppend:
-		l.unsure = true
+		l.ambiguous = true
 	case !kerr.IsRetriable(code) || code == kerr.CorruptMessage:
 		return l.err
 	}
 	return nil
 }
 
-// acknowledge takes the sealed records out of a lane; base is the offset of the first, or -1.
+// acknowledge removes the sealed records from a queue. base is the offset of the first, or -1.
 func (s *sender) acknowledge(partition int32, base int64) {
-	l := &s.lanes[partition]
+	l := &s.queues[partition]
 	p := s.by[partition]
 	if p == nil {
 		p = &Produced{Topic: s.topic, Partition: partition, First: base, Last: -1}
@@ -397,32 +402,32 @@ func (s *sender) acknowledge(partition int32, base int64) {
 	s.waiting -= l.count
 	clear(l.records[:l.count])
 	l.records = l.records[l.count:]
-	l.next = batch.Sequence((int64(l.next) + int64(l.count)) & (1<<31 - 1)) // it goes round
+	l.next = batch.Sequence((int64(l.next) + int64(l.count)) & (1<<31 - 1)) // sequence numbers wrap around
 	l.sealed, l.err = nil, nil
 }
 
-// recover makes a next try worth while when something has not gone: new leaders, perhaps, or a new producer id.
-func (s *sender) recover(ctx context.Context) error {
+// prepareRetry backs off after a failure, and refreshes the leaders or the producer ID.
+func (s *sender) prepareRetry(ctx context.Context) error {
 	failed, forgotten, unsure := false, false, false
-	for i := range s.lanes {
-		l := &s.lanes[i]
+	for i := range s.queues {
+		l := &s.queues[i]
 		failed = failed || l.err != nil
 		forgotten = forgotten || errors.Is(l.err, kerr.OutOfOrderSequenceNumber) || errors.Is(l.err, kerr.UnknownProducerID)
-		unsure = unsure || l.sealed != nil && l.unsure
+		unsure = unsure || l.sealed != nil && l.ambiguous
 	}
 	if !failed {
 		return nil
 	}
-	wait(ctx, pause)
-	bounded, done := s.c.within(ctx)
+	wait(ctx, retryBackoff)
+	bounded, done := s.c.withTimeout(ctx)
 	defer done()
 	if forgotten && !unsure {
-		return s.identify(bounded)
+		return s.initProducerID(bounded)
 	}
 	if err := s.locate(bounded); err != nil && !kerr.IsRetriable(err) && errors.As(err, new(*kerr.Error)) {
 		return err
 	}
-	return ctx.Err() // a broker that is gone may come back: the lanes know how long they have waited
+	return ctx.Err() // an unreachable broker may return; each queue tracks its own timeout
 }
 
 func (s *sender) rows() []Produced {

@@ -63,12 +63,12 @@ type throttle struct {
 
 // newThrottle prepares to throttle the replicas that a plan adds. An empty plan resumes an earlier command, and throttles
 // the reassignments in progress.
-func (c *Client) newThrottle(ctx context.Context, how Moving, plan []Placed) (*throttle, error) {
+func (c *Client) newThrottle(ctx context.Context, how ReassignOptions, plan []Assignment) (*throttle, error) {
 	t := &throttle{
 		c: c, rate: how.Throttle, notify: how.Held, entries: map[string][]string{},
 		added: map[string][]string{}, replaced: map[string][]string{}, saved: map[int32]rates{}, noticed: map[string]bool{},
 	}
-	running, err := c.moving(ctx, c.kgo)
+	running, err := c.reassignments(ctx, c.kgo)
 	if err != nil {
 		return nil, err
 	}
@@ -76,14 +76,14 @@ func (c *Client) newThrottle(ctx context.Context, how Moving, plan []Placed) (*t
 	if err != nil {
 		return nil, err
 	}
-	add := func(p place, broker int32) {
+	add := func(p partitionKey, broker int32) {
 		t.entries[p.topic] = append(t.entries[p.topic], fmt.Sprintf("%d:%d", p.partition, broker))
 		if !slices.Contains(t.brokers, broker) && slices.ContainsFunc(live, func(b Broker) bool { return b.ID == broker }) {
 			t.brokers = append(t.brokers, broker)
 		}
 	}
 	for _, m := range plan {
-		p := place{m.Topic, m.Partition}
+		p := partitionKey{m.Topic, m.Partition}
 		for _, b := range m.Replicas {
 			if !slices.Contains(m.Before, b) || slices.Contains(running[p].adding, b) {
 				add(p, b)
@@ -162,7 +162,7 @@ func (t *throttle) applyRate(ctx context.Context, broker int32) error {
 		t.notice("The throttle of broker %d was changed to %s, and stays so.", broker, now)
 		return nil
 	}
-	_, err = t.c.Change(ctx, brokerResource(broker), temporaryRates(t.rate), nil, false)
+	_, err = t.c.AlterSettings(ctx, brokerResource(broker), temporaryRates(t.rate), nil, false)
 	return err
 }
 
@@ -205,7 +205,7 @@ func (t *throttle) restoreRate(ctx context.Context, broker int32, saved rates) e
 	if len(set)+len(unset) == 0 {
 		return nil
 	}
-	_, err := t.c.Change(ctx, brokerResource(broker), set, unset, false)
+	_, err := t.c.AlterSettings(ctx, brokerResource(broker), set, unset, false)
 	return err
 }
 
@@ -217,7 +217,7 @@ func (t *throttle) removeOrphan(ctx context.Context, broker int32, deadline time
 			return err
 		}
 		if time.Now().After(deadline) {
-			_, err := t.c.Change(ctx, brokerResource(broker), nil, []string{followerRate, leaderRate}, false)
+			_, err := t.c.AlterSettings(ctx, brokerResource(broker), nil, []string{followerRate, leaderRate}, false)
 			return err
 		}
 		wait(ctx, pollInterval)

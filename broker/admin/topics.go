@@ -19,12 +19,12 @@ type Topic struct {
 	Partitions  int    `json:"partitions"`
 	Replication int    `json:"replication"`
 	Internal    bool   `json:"internal"`
-	ID          string `json:"id"` // as Kafka prints it; "" when the cluster has none
+	ID          string `json:"id"` // in Kafka's format; empty if the cluster has no topic IDs
 }
 
-// Topics lists the topics, the cluster's own only if internal says so.
+// Topics lists the topics, including internal ones if internal is true.
 func (c *Client) Topics(ctx context.Context, internal bool) ([]Topic, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.ListTopicsWithInternal(ctx)
 	if err != nil {
@@ -49,32 +49,32 @@ func topicRow(t kadm.TopicDetail) Topic {
 	return row
 }
 
-// idString is base64 as Kafka has it: for URLs, without padding.
+// idString formats a topic ID as Kafka does: URL-safe base64 without padding.
 func idString(id kadm.TopicID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // Partition is one partition of a topic.
 type Partition struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	Leader    int32   `json:"leader"` // -1: none
+	Leader    int32   `json:"leader"` // -1 if there is none
 	Epoch     int32   `json:"epoch"`
 	Replicas  []int32 `json:"replicas"`
 	ISR       []int32 `json:"isr"`
-	Start     int64   `json:"start"` // first offset kept
+	Start     int64   `json:"start"` // log start offset
 	End       int64   `json:"end"`   // high watermark
 }
 
 // Partitions describes topics.
 func (c *Client) Partitions(ctx context.Context, topics ...string) ([]Partition, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
-	known, err := c.known(ctx, topics)
+	known, err := c.lookupTopics(ctx, topics)
 	if len(known) == 0 {
 		return []Partition{}, err
 	}
 	starts, serr := c.kadm.ListStartOffsets(ctx, names(known)...)
 	ends, eerr := c.kadm.ListEndOffsets(ctx, names(known)...)
-	if lerr := cmp.Or(beyondLeaders(serr), beyondLeaders(eerr)); lerr != nil {
+	if lerr := cmp.Or(ignoreLeaderless(serr), ignoreLeaderless(eerr)); lerr != nil {
 		err = errors.Join(err, c.explain("list offsets", lerr))
 	}
 	rows := []Partition{}
@@ -96,8 +96,8 @@ func (c *Client) Partitions(ctx context.Context, topics ...string) ([]Partition,
 	return rows, err
 }
 
-// beyondLeaders is what is wrong beside partitions that have no leader: those are told one by one.
-func beyondLeaders(err error) error {
+// ignoreLeaderless returns nil if err is only about leaderless partitions, which the caller reports individually.
+func ignoreLeaderless(err error) error {
 	var all *kadm.ShardErrors
 	if errors.As(err, &all) && !slices.ContainsFunc(all.Errs, func(e kadm.ShardError) bool { return !errors.Is(e.Err, kerr.LeaderNotAvailable) }) {
 		return nil
@@ -105,8 +105,8 @@ func beyondLeaders(err error) error {
 	return err
 }
 
-// known looks topics up; the error names those that there are not.
-func (c *Client) known(ctx context.Context, topics []string) ([]kadm.TopicDetail, error) {
+// lookupTopics returns the metadata of the topics that exist, and an error for each of the others.
+func (c *Client) lookupTopics(ctx context.Context, topics []string) ([]kadm.TopicDetail, error) {
 	all, err := c.kadm.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
 		return nil, c.explain("describe topics", err)
@@ -131,18 +131,18 @@ func names(topics []kadm.TopicDetail) []string {
 	return out
 }
 
-// NewTopic says what a topic is to be.
+// NewTopic configures [Client.CreateTopics].
 type NewTopic struct {
-	Partitions  int32 // -1: the cluster's default
-	Replication int16 // -1: the cluster's default
+	Partitions  int32 // -1 uses the cluster's default
+	Replication int16 // -1 uses the cluster's default
 	Settings    map[string]string
-	IfNotExists bool // one that is there already is no error, and no row
-	DryRun      bool // only ask whether it could be
+	IfNotExists bool // an existing topic yields neither an error nor a row
+	DryRun      bool // only validate
 }
 
-// CreateTopics makes topics, all alike.
+// CreateTopics creates topics with the same configuration.
 func (c *Client) CreateTopics(ctx context.Context, n NewTopic, topics ...string) ([]Topic, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	settings := map[string]*string{}
 	for k, v := range n.Settings {
@@ -167,43 +167,43 @@ func (c *Client) CreateTopics(ctx context.Context, n NewTopic, topics ...string)
 			rows = append(rows, row)
 		case n.IfNotExists && errors.Is(t.Err, kerr.TopicAlreadyExists):
 		default:
-			errs = append(errs, c.refused("create topic "+t.Topic, t.Err, t.ErrMessage))
+			errs = append(errs, c.kadmError("create topic "+t.Topic, t.Err, t.ErrMessage))
 		}
 	}
 	return rows, errors.Join(errs...)
 }
 
-// Done names something that was done.
-type Done struct {
+// Result describes one completed change.
+type Result struct {
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	Done string `json:"done"`
 }
 
-// DeleteTopics ends topics, with all their records.
-func (c *Client) DeleteTopics(ctx context.Context, ifExists bool, topics ...string) ([]Done, error) {
-	ctx, done := c.within(ctx)
+// DeleteTopics deletes topics and all their records.
+func (c *Client) DeleteTopics(ctx context.Context, ifExists bool, topics ...string) ([]Result, error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.DeleteTopics(ctx, topics...)
 	if err != nil {
 		return nil, c.explain("delete topics", err)
 	}
-	rows, errs := []Done{}, []error{}
+	rows, errs := []Result{}, []error{}
 	for _, t := range all.Sorted() {
 		switch {
 		case t.Err == nil:
-			rows = append(rows, Done{"topic", t.Topic, "deleted"})
+			rows = append(rows, Result{"topic", t.Topic, "deleted"})
 		case ifExists && errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 		default:
-			errs = append(errs, c.refused("delete topic "+t.Topic, t.Err, t.ErrMessage))
+			errs = append(errs, c.kadmError("delete topic "+t.Topic, t.Err, t.ErrMessage))
 		}
 	}
 	return rows, errors.Join(errs...)
 }
 
-// AddPartitions gives topics so many partitions in all.
-func (c *Client) AddPartitions(ctx context.Context, total int, dryRun bool, topics ...string) ([]Done, error) {
-	ctx, done := c.within(ctx)
+// AddPartitions raises the partition count of topics to total.
+func (c *Client) AddPartitions(ctx context.Context, total int, dryRun bool, topics ...string) ([]Result, error) {
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	update := c.kadm.UpdatePartitions
 	if dryRun {
@@ -213,34 +213,34 @@ func (c *Client) AddPartitions(ctx context.Context, total int, dryRun bool, topi
 	if err != nil {
 		return nil, c.explain("add partitions", err)
 	}
-	rows, errs := []Done{}, []error{}
+	rows, errs := []Result{}, []error{}
 	for _, t := range all.Sorted() {
 		if t.Err != nil {
-			errs = append(errs, c.refused("add partitions to topic "+t.Topic, t.Err, t.ErrMessage))
+			errs = append(errs, c.kadmError("add partitions to topic "+t.Topic, t.Err, t.ErrMessage))
 			continue
 		}
 		what := fmt.Sprintf("has_%d_partitions", total)
 		if dryRun {
 			what = fmt.Sprintf("could_have_%d_partitions", total)
 		}
-		rows = append(rows, Done{"topic", t.Topic, what})
+		rows = append(rows, Result{"topic", t.Topic, what})
 	}
 	return rows, errors.Join(errs...)
 }
 
-// Trimmed is where a partition begins after a trim.
+// Trimmed is a partition's log start offset after a trim.
 type Trimmed struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Start     int64  `json:"start"`
 }
 
-// Trim deletes the records below an offset of a topic's partitions, for good. partitions empty: all of them.
-func (c *Client) Trim(ctx context.Context, topic string, partitions []int32, to Target) ([]Trimmed, error) {
+// Trim permanently deletes the records before a position. No partitions means all.
+func (c *Client) Trim(ctx context.Context, topic string, partitions []int32, to Position) ([]Trimmed, error) {
 	if to.Shift || to.Kind == AtStart {
-		return nil, fmt.Errorf("trim %s: give an offset, a time or the end; below the start there is nothing", topic)
+		return nil, fmt.Errorf("trim %s: specify an offset, a time or end; start and relative positions are not allowed", topic)
 	}
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	at, err := c.resolve(ctx, topic, partitions, to)
 	if err != nil {
@@ -265,9 +265,9 @@ func (c *Client) Trim(ctx context.Context, topic string, partitions []int32, to 
 	return rows, errors.Join(errs...)
 }
 
-// resolve says which offset a target is in each partition. partitions empty: all of the topic's.
-func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, to Target) (map[int32]int64, error) {
-	known, err := c.known(ctx, []string{topic})
+// resolve returns the offset of a position in each partition. No partitions means all.
+func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, to Position) (map[int32]int64, error) {
+	known, err := c.lookupTopics(ctx, []string{topic})
 	if err != nil {
 		return nil, err
 	}
@@ -277,7 +277,7 @@ func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, 
 	}
 	for _, p := range partitions {
 		if !slices.Contains(have, p) {
-			return nil, fmt.Errorf("topic %s has %d partitions, and no partition %d", topic, len(have), p)
+			return nil, fmt.Errorf("topic %s has no partition %[3]d; it has %[2]d partitions", topic, len(have), p)
 		}
 	}
 	if len(partitions) == 0 {
@@ -305,16 +305,9 @@ func (c *Client) resolve(ctx context.Context, topic string, partitions []int32, 
 		}
 		o, ok := listed.Lookup(topic, p)
 		if !ok || o.Err != nil {
-			return nil, c.explain(fmt.Sprintf("list offsets of %s-%d", topic, p), cmpOr(o.Err, kerr.UnknownTopicOrPartition))
+			return nil, c.explain(fmt.Sprintf("list offsets of %s-%d", topic, p), cmp.Or[error](o.Err, kerr.UnknownTopicOrPartition))
 		}
 		out[p] = o.Offset
 	}
 	return out, nil
-}
-
-func cmpOr(err, other error) error {
-	if err != nil {
-		return err
-	}
-	return other
 }

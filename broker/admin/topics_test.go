@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// TestNewTopicsInOrder: whoever makes several topics sees them by name.
+// TestNewTopicsInOrder checks that CreateTopics sorts its rows by name.
 func TestNewTopicsInOrder(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))

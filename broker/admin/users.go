@@ -17,27 +17,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// User is somebody who can log in with a password.
+// User is a user with SCRAM credentials.
 type User struct {
 	User       string   `json:"user"`
 	Mechanisms []string `json:"mechanisms"`
 }
 
 var (
-	// ErrUserExists: a user that is to be made is there.
-	ErrUserExists = errors.New("the user exists")
-	// ErrNoUser: there is no such user.
-	ErrNoUser = errors.New("there is no such user")
+	// ErrUserExists reports an attempt to create an existing user.
+	ErrUserExists = errors.New("user already exists")
+	// ErrNoUser reports that a user does not exist.
+	ErrNoUser = errors.New("no such user")
 )
 
-// scramRounds is Kafka's default.
-const scramRounds = 4096
+// scramIterations is Kafka's default.
+const scramIterations = 4096
 
 var scramHashes = map[kadm.ScramMechanism]func() hash.Hash{kadm.ScramSha256: sha256.New, kadm.ScramSha512: sha512.New}
 
-// Users lists users: those named, or all.
+// Users lists the named users, or all.
 func (c *Client) Users(ctx context.Context, names ...string) ([]User, error) {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	const what = "list users"
 	all, err := c.kadm.DescribeUserSCRAMs(ctx, names...)
@@ -48,10 +48,10 @@ func (c *Client) Users(ctx context.Context, names ...string) ([]User, error) {
 	for _, u := range all {
 		switch {
 		case errors.Is(u.Err, kerr.ResourceNotFound):
-			err = errors.Join(err, fmt.Errorf("%w: %q; `streambus user list` shows those that there are", ErrNoUser, u.User))
+			err = errors.Join(err, fmt.Errorf("%w: %q; `streambus user list` lists the users", ErrNoUser, u.User))
 			continue
 		case u.Err != nil:
-			err = errors.Join(err, c.refused(what, u.Err, u.ErrMessage))
+			err = errors.Join(err, c.kadmError(what, u.Err, u.ErrMessage))
 			continue
 		}
 		row := User{User: u.User}
@@ -65,16 +65,16 @@ func (c *Client) Users(ctx context.Context, names ...string) ([]User, error) {
 	return rows, err
 }
 
-// SetPassword makes a user, or gives one that exists another password, for both of SCRAM's mechanisms: clients differ in which they take.
-// Errors: ErrUserExists where a new one is wanted, ErrNoUser where an old one is.
+// SetPassword creates a user if isNew is true, and otherwise changes a password. It sets both SCRAM mechanisms, because
+// clients differ in which they support. Errors: ErrUserExists, ErrNoUser.
 func (c *Client) SetPassword(ctx context.Context, user, password string, isNew bool) (User, error) {
 	if user == "" || password == "" || strings.ContainsAny(user+password, "\x00\r\n") {
-		return User{}, fmt.Errorf("%w: neither a user's name nor a password may be empty or have a line's end in it", ErrOptions)
+		return User{}, fmt.Errorf("%w: a user name or password must not be empty, or contain a line break or NUL", ErrOptions)
 	}
 	_, err := c.Users(ctx, user)
 	switch {
 	case err == nil && isNew:
-		return User{}, fmt.Errorf("%w: %q; `streambus user password` gives another password", ErrUserExists, user)
+		return User{}, fmt.Errorf("%w: %q; `streambus user password` changes the password", ErrUserExists, user)
 	case errors.Is(err, ErrNoUser) && isNew:
 	case err != nil:
 		return User{}, err
@@ -82,8 +82,8 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, isNew b
 	var set []kadm.UpsertSCRAM
 	row := User{User: user}
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
-		one := kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: scramRounds, Salt: newSalt()}
-		if one.SaltedPassword, err = pbkdf2.Key(scramHashes[m], password, one.Salt, scramRounds, scramHashes[m]().Size()); err != nil {
+		one := kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: scramIterations, Salt: newSalt()}
+		if one.SaltedPassword, err = pbkdf2.Key(scramHashes[m], password, one.Salt, scramIterations, scramHashes[m]().Size()); err != nil {
 			return User{}, fmt.Errorf("hash the password: %w", err)
 		}
 		set, row.Mechanisms = append(set, one), append(row.Mechanisms, m.String())
@@ -91,13 +91,13 @@ func (c *Client) SetPassword(ctx context.Context, user, password string, isNew b
 	return row, c.alterUsers(ctx, "set the password of "+user, nil, set)
 }
 
-// newSalt makes one that looks like those of Kafka's tools: nobody learns from it who made the user.
+// newSalt returns a salt in the format of Kafka's tools, so that it does not reveal which tool created the user.
 func newSalt() []byte {
 	n, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 130)) // never fails
 	return n.Append(nil, 36)
 }
 
-// DeleteUser takes a user's passwords away, whichever there are. Errors: ErrNoUser.
+// DeleteUser deletes all of a user's SCRAM credentials. Errors: ErrNoUser.
 func (c *Client) DeleteUser(ctx context.Context, user string) error {
 	found, err := c.Users(ctx, user)
 	if err != nil {
@@ -133,7 +133,7 @@ func (c *Client) alterUsers(ctx context.Context, what string, del []kadm.DeleteS
 }
 
 func (c *Client) alterCredentials(ctx context.Context, what string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
-	ctx, done := c.within(ctx)
+	ctx, done := c.withTimeout(ctx)
 	defer done()
 	all, err := c.kadm.AlterUserSCRAMs(ctx, del, set)
 	if err != nil {
@@ -141,7 +141,7 @@ func (c *Client) alterCredentials(ctx context.Context, what string, del []kadm.D
 	}
 	for _, r := range all {
 		if r.Err != nil {
-			err = errors.Join(err, c.refused(what, r.Err, r.ErrMessage))
+			err = errors.Join(err, c.kadmError(what, r.Err, r.ErrMessage))
 		}
 	}
 	return err

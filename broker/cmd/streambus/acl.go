@@ -13,8 +13,9 @@ import (
 
 func aclCommand() *cobra.Command {
 	r := &remote{}
-	c := parent("acl", "List, create and delete access rules", `List, create and delete access rules: who may, or may not, do what with which topic, group, transactional id, or the cluster.
-`+connection, aclList(r), aclCreate(r), aclDelete(r), aclWhy(r))
+	c := parent("acl", "List, create, delete and explain ACLs", `List, create, delete and explain ACLs. An ACL allows or denies a principal an operation on a resource: a topic, a group, a
+transactional ID or the cluster.
+`+connectionHelp, aclList(r), aclCreate(r), aclDelete(r), aclWhy(r))
 	c.Example = `  streambus acl create --allow alice --topic orders --produce
   streambus acl create --allow bob --topic orders --group billing --consume
   streambus acl why alice write orders
@@ -23,50 +24,50 @@ func aclCommand() *cobra.Command {
 	return c
 }
 
-// rules are the flags that describe access rules.
-type rules struct {
+// aclFlags are the flags that describe ACLs.
+type aclFlags struct {
 	allow, deny, operations             []string
 	host, topic, group, transactionalID string
 	cluster, prefixed                   bool
 	produce, consume                    bool
 }
 
-// sets are the operations that producers and consumers need, as in kafka-acls --producer and --consumer.
-var sets = struct{ produce, consume map[string][]string }{
+// roleOperations are the operations that producers and consumers need, as in kafka-acls --producer and --consumer.
+var roleOperations = struct{ produce, consume map[string][]string }{
 	map[string][]string{"TOPIC": {"WRITE", "DESCRIBE", "CREATE"}, "TRANSACTIONAL_ID": {"WRITE", "DESCRIBE"}},
 	map[string][]string{"TOPIC": {"READ", "DESCRIBE"}, "GROUP": {"READ"}},
 }
 
-// on gives the operations that the flags ask for on a kind of thing, each once.
-func (u *rules) on(resource string) (all []string) {
+// operationsOn returns the distinct operations that the flags request for a resource type.
+func (u *aclFlags) operationsOn(resource string) (all []string) {
 	for _, op := range u.operations {
 		all = append(all, strings.ToUpper(strings.ReplaceAll(op, "-", "_")))
 	}
 	if u.produce {
-		all = append(all, sets.produce[resource]...)
+		all = append(all, roleOperations.produce[resource]...)
 	}
 	if u.consume {
-		all = append(all, sets.consume[resource]...)
+		all = append(all, roleOperations.consume[resource]...)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-func (u *rules) flags(c *cobra.Command) {
+func (u *aclFlags) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringArrayVar(&u.allow, "allow", nil, "`USER` that may: alice, which is User:alice, or User:* for all; may be given many times")
-	f.StringArrayVar(&u.deny, "deny", nil, "`USER` that may not; may be given many times, and wins over --allow")
-	f.StringArrayVar(&u.operations, "operation", nil, "`OPERATION`: read, write, create, delete, alter, describe, all, ...; may be given many times")
-	f.StringVar(&u.host, "host", "", "client IP `ADDRESS` or CIDR range, such as 10.0.0.0/8; created for all hosts (*) unless given")
-	f.StringVar(&u.topic, "topic", "", "`NAME` of the topic, * for all")
-	f.StringVar(&u.group, "group", "", "`NAME` of the group, * for all")
-	f.StringVar(&u.transactionalID, "transactional-id", "", "`ID`, * for all")
-	f.BoolVar(&u.cluster, "cluster", false, "the cluster itself")
-	f.BoolVar(&u.prefixed, "prefixed", false, "names are the beginnings of names")
+	f.StringArrayVar(&u.allow, "allow", nil, "`USER` to allow: alice (short for User:alice), or User:* for all; repeatable")
+	f.StringArrayVar(&u.deny, "deny", nil, "`USER` to deny; repeatable, and takes precedence over --allow")
+	f.StringArrayVar(&u.operations, "operation", nil, "`OPERATION`: read, write, create, delete, alter, describe, all, ...; repeatable")
+	f.StringVar(&u.host, "host", "", "client IP `ADDRESS` or CIDR range, such as 10.0.0.0/8; create defaults to all hosts (*)")
+	f.StringVar(&u.topic, "topic", "", "topic `NAME`, or * for all")
+	f.StringVar(&u.group, "group", "", "group `NAME`, or * for all")
+	f.StringVar(&u.transactionalID, "transactional-id", "", "transactional `ID`, or * for all")
+	f.BoolVar(&u.cluster, "cluster", false, "the cluster resource")
+	f.BoolVar(&u.prefixed, "prefixed", false, "match resource names by prefix")
 }
 
-// list is every rule that the flags describe. In a filter, what is not said is any.
-func (u *rules) list(filter bool) (all []admin.ACL, err error) {
+// list returns every ACL that the flags describe. In a filter, an omitted flag matches everything.
+func (u *aclFlags) list(filter bool) (all []admin.ACL, err error) {
 	base := admin.ACL{Host: u.host, Pattern: "LITERAL"}
 	if filter {
 		base.Pattern = ""
@@ -95,17 +96,17 @@ func (u *rules) list(filter bool) (all []admin.ACL, err error) {
 	}
 	switch {
 	case len(on) == 0 || !filter && len(u.operations) == 0 && !u.produce && !u.consume:
-		return nil, fmt.Errorf("%w: say on what (--topic, --group, --transactional-id or --cluster) and which --operation, or --produce or --consume", errUsage)
+		return nil, fmt.Errorf("%w: specify a resource (--topic, --group, --transactional-id or --cluster) and --operation, --produce or --consume", errUsage)
 	case (u.produce || u.consume) && u.topic == "":
 		return nil, fmt.Errorf("%w: --produce and --consume need a --topic", errUsage)
 	}
 	for _, a := range on {
-		operations := u.on(a.Resource)
+		operations := u.operationsOn(a.Resource)
 		if filter && len(operations) == 0 {
 			operations = []string{""}
 		}
 		if len(operations) == 0 {
-			return nil, fmt.Errorf("%w: --produce is about a topic and a transactional id, --consume about a topic and a group; for %s %s say which --operation", errUsage, strings.ToLower(a.Resource), a.Name)
+			return nil, fmt.Errorf("%w: --produce applies to a topic and a transactional ID, --consume to a topic and a group; specify --operation for %s %s", errUsage, strings.ToLower(a.Resource), a.Name)
 		}
 		for _, op := range operations {
 			a.Operation = op
@@ -113,12 +114,12 @@ func (u *rules) list(filter bool) (all []admin.ACL, err error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%w: say for whom, with --allow or --deny", errUsage)
+		return nil, fmt.Errorf("%w: specify a principal with --allow or --deny", errUsage)
 	}
 	return all, nil
 }
 
-func (u *rules) principals(a admin.ACL, filter bool) (all []admin.ACL) {
+func (u *aclFlags) principals(a admin.ACL, filter bool) (all []admin.ACL) {
 	for _, p := range u.allow {
 		a.Principal, a.Permission = principal(p), "ALLOW"
 		all = append(all, a)
@@ -133,7 +134,7 @@ func (u *rules) principals(a admin.ACL, filter bool) (all []admin.ACL) {
 	return all
 }
 
-// principal takes a name for a user's.
+// principal adds the prefix "User:" to a bare name.
 func principal(name string) string {
 	if name == "" || strings.Contains(name, ":") {
 		return name
@@ -141,11 +142,11 @@ func principal(name string) string {
 	return "User:" + name
 }
 
-// doubts says of rules what may have been meant otherwise: they would be made, and fit nothing.
-func (u *rules) doubts() (all []string) {
+// wildcardWarnings warns of names that end in "*", which Kafka matches literally.
+func (u *aclFlags) wildcardWarnings() (all []string) {
 	for _, name := range []string{u.topic, u.group, u.transactionalID} {
 		if len(name) > 1 && strings.HasSuffix(name, "*") {
-			all = append(all, fmt.Sprintf("%q is taken letter by letter; for all names that begin so say: %s --prefixed", name, strings.TrimRight(name, "*")))
+			all = append(all, fmt.Sprintf("%q is matched literally; to match by prefix, use: %s --prefixed", name, strings.TrimRight(name, "*")))
 		}
 	}
 	return all
@@ -161,8 +162,9 @@ func warnUnmatchable(c *cobra.Command, all []admin.ACL) {
 	}
 }
 
-// strangers are users that nobody can log in as, as far as the cluster tells. Names of certificates are not among those that it knows.
-func (u *rules) strangers(ctx context.Context, a *admin.Client) (all []string) {
+// unknownUserWarnings warns of allowed users that have no SCRAM credential. It skips certificate principals, which the
+// cluster cannot list.
+func (u *aclFlags) unknownUserWarnings(ctx context.Context, a *admin.Client) (all []string) {
 	known, err := a.Users(ctx)
 	if err != nil || len(known) == 0 {
 		return nil
@@ -170,23 +172,23 @@ func (u *rules) strangers(ctx context.Context, a *admin.Client) (all []string) {
 	for _, p := range u.allow {
 		name := strings.TrimPrefix(principal(p), "User:")
 		if name != "*" && name != "ANONYMOUS" && !strings.Contains(name, "=") && !slices.ContainsFunc(known, func(k admin.User) bool { return k.User == name }) {
-			all = append(all, fmt.Sprintf("no user %s has a password; `streambus user create %s` makes one", name, name))
+			all = append(all, fmt.Sprintf("user %s has no SCRAM credential; create one with `streambus user create %s`", name, name))
 		}
 	}
 	return all
 }
 
 func aclList(r *remote) *cobra.Command {
-	u := &rules{}
+	u := &aclFlags{}
 	c := &cobra.Command{
-		Use: "list", Short: "List rules: all, or those that fit the flags", Args: cobra.NoArgs, Example: "  streambus acl list\n  streambus acl list --allow alice",
+		Use: "list", Short: "List all ACLs, or those that match the flags", Args: cobra.NoArgs, Example: "  streambus acl list\n  streambus acl list --allow alice",
 	}
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.ACL, error) {
 		filters, err := u.list(true)
 		if err != nil {
 			return nil, err
 		}
-		all, err := each(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
+		all, err := unionACLs(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
 		warnUnmatchable(c, all)
 		return all, err
 	})
@@ -194,8 +196,8 @@ func aclList(r *remote) *cobra.Command {
 	return c
 }
 
-// each joins what f gives for every filter, each rule once.
-func each(filters []admin.ACL, f func(admin.ACL) ([]admin.ACL, error)) (all []admin.ACL, err error) {
+// unionACLs returns the distinct ACLs that f returns for the filters.
+func unionACLs(filters []admin.ACL, f func(admin.ACL) ([]admin.ACL, error)) (all []admin.ACL, err error) {
 	seen := map[admin.ACL]bool{}
 	for _, filter := range filters {
 		some, err := f(filter)
@@ -213,9 +215,9 @@ func each(filters []admin.ACL, f func(admin.ACL) ([]admin.ACL, error)) (all []ad
 }
 
 func aclCreate(r *remote) *cobra.Command {
-	u := &rules{}
+	u := &aclFlags{}
 	c := &cobra.Command{
-		Use: "create", Short: "Create rules: one for each user, operation and resource given", Args: cobra.NoArgs,
+		Use: "create", Short: "Create an ACL for each given principal, operation and resource", Args: cobra.NoArgs,
 		Example: `  streambus acl create --allow alice --topic orders --produce
   streambus acl create --allow bob --topic orders --group billing --consume
   streambus acl create --deny mallory --operation all --topic '*'
@@ -226,24 +228,24 @@ func aclCreate(r *remote) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		for _, doubt := range append(u.doubts(), u.strangers(ctx, a)...) {
-			fmt.Fprintln(c.ErrOrStderr(), "warning:", doubt)
+		for _, warning := range append(u.wildcardWarnings(), u.unknownUserWarnings(ctx, a)...) {
+			fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
 		}
 		created, err := a.CreateACLs(ctx, all)
 		warnUnmatchable(c, created)
 		return created, err
 	})
 	u.flags(c)
-	c.Flags().BoolVar(&u.produce, "produce", false, "what a producer needs: write, describe and create on the topic; write and describe on --transactional-id, if one is given")
-	c.Flags().BoolVar(&u.consume, "consume", false, "what a consumer needs: read and describe on the topic, read on --group")
+	c.Flags().BoolVar(&u.produce, "produce", false, "producer permissions: write, describe and create on the topic; write and describe on --transactional-id, if given")
+	c.Flags().BoolVar(&u.consume, "consume", false, "consumer permissions: read and describe on the topic, read on --group")
 	return c
 }
 
 func aclDelete(r *remote) *cobra.Command {
-	u := &rules{}
+	u := &aclFlags{}
 	c := &cobra.Command{
-		Use: "delete", Short: "Delete the rules that fit the flags", Args: cobra.NoArgs,
-		Long:    "Delete the rules that match the flags. A flag that you leave out matches everything. `streambus acl list` with the same flags shows what would go.",
+		Use: "delete", Short: "Delete the ACLs that match the flags", Args: cobra.NoArgs,
+		Long:    "Delete the ACLs that match the flags. An omitted flag matches everything. To preview, run `streambus acl list` with the same flags.",
 		Example: "  streambus acl delete --allow alice --topic orders --yes",
 	}
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.ACL, error) {
@@ -251,16 +253,16 @@ func aclDelete(r *remote) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		fit, err := each(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
+		fit, err := unionACLs(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.ACLs(ctx, f) })
 		if err != nil || len(fit) == 0 {
 			return nil, err
 		}
-		if err := r.confirm(c, "delete %d access rules", len(fit)); err != nil {
+		if err := r.confirm(c, "delete %d ACLs", len(fit)); err != nil {
 			return nil, err
 		}
-		return each(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.DeleteACLs(ctx, f) })
+		return unionACLs(filters, func(f admin.ACL) ([]admin.ACL, error) { return a.DeleteACLs(ctx, f) })
 	})
 	u.flags(c)
-	r.askYes(c)
+	r.yesFlag(c)
 	return c
 }

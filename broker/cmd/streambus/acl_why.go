@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/audit"
 )
 
-// decision is what access rules say of a user.
+// decision is the authorization result for one principal.
 type decision struct {
 	Principal string `json:"principal"`
 	Allowed   bool   `json:"allowed"`
@@ -22,44 +22,44 @@ type decision struct {
 }
 
 func aclWhy(r *remote) *cobra.Command {
-	u := &rules{}
+	u := &aclFlags{}
 	c := &cobra.Command{
-		Use: "why USER OPERATION [TOPIC]", Short: "Say whether a user may do something, and by which rule", Args: cobra.RangeArgs(2, 3),
-		Long: `Say whether a user may do something with a topic, a group, a transactional id or the cluster, and which rule decides. For the user * it says
-so of everybody that a rule or super.users names, and of all others as User:*.`,
+		Use: "why USER OPERATION [TOPIC]", Short: "Show whether a user is authorized for an operation, and which ACL decides", Args: cobra.RangeArgs(2, 3),
+		Long: `Show whether a user is authorized for an operation on a topic, a group, a transactional ID or the cluster, and which ACL
+decides. The user * lists every principal named in an ACL or in super.users, and all others as User:*.`,
 		Example: `  streambus acl why alice write orders
   streambus acl why '*' read --group billing`,
 	}
-	c.RunE = r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		if len(args) == 3 {
 			u.topic = args[2]
 		}
-		all, cure, err := u.decide(ctx, a, principal(args[0]), args[1])
+		all, remedy, err := u.decide(ctx, a, principal(args[0]), args[1])
 		if err == nil && len(all) == 1 && !r.format.json {
 			fmt.Fprintln(c.OutOrStdout(), all[0].Why)
-			if cure != "" {
-				fmt.Fprintln(c.ErrOrStderr(), "to allow it:", cure)
+			if remedy != "" {
+				fmt.Fprintln(c.ErrOrStderr(), "to allow it:", remedy)
 			}
 			return nil
 		} else if err != nil {
 			return err
 		}
-		return rows(c, r.format, all)
+		return printRows(c, r.format, all)
 	})
 	f := c.Flags()
-	f.StringVar(&u.host, "host", "", "`ADDRESS` that the user comes from; without it rules for addresses and CIDR ranges do not count")
-	f.StringVar(&u.group, "group", "", "`NAME` of a group, in place of the topic")
-	f.StringVar(&u.transactionalID, "transactional-id", "", "`ID`, in place of the topic")
-	f.BoolVar(&u.cluster, "cluster", false, "the cluster, in place of the topic")
+	f.StringVar(&u.host, "host", "", "client IP `ADDRESS`; without it, ACLs for specific addresses and CIDR ranges are ignored")
+	f.StringVar(&u.group, "group", "", "check the group `NAME` instead of a topic")
+	f.StringVar(&u.transactionalID, "transactional-id", "", "check the transactional `ID` instead of a topic")
+	f.BoolVar(&u.cluster, "cluster", false, "check the cluster instead of a topic")
 	return c
 }
 
-// decide asks the cluster for its rules, and decides by them as it does. cure is the command that would allow the last of what is denied; "": all is
-// allowed, or no command would.
-func (u *rules) decide(ctx context.Context, a *admin.Client, who, operation string) (all []decision, cure string, err error) {
+// decide fetches the cluster's ACLs and evaluates them as the broker does. remedy is the command that would allow the
+// last denied principal; it is empty if none is denied or no new ACL would help.
+func (u *aclFlags) decide(ctx context.Context, a *admin.Client, user, operation string) (all []decision, remedy string, err error) {
 	op, ok := acl.ParseOp(operation)
 	if !ok {
-		return nil, "", fmt.Errorf("%w: %q is no operation: read, write, create, delete, alter, describe, …", errUsage, operation)
+		return nil, "", fmt.Errorf("%w: unknown operation %q; use read, write, create, delete, alter, describe, …", errUsage, operation)
 	}
 	var on []acl.Type
 	var name string
@@ -72,35 +72,36 @@ func (u *rules) decide(ctx context.Context, a *admin.Client, who, operation stri
 		}
 	}
 	if len(on) != 1 {
-		return nil, "", fmt.Errorf("%w: say with what: a TOPIC, --group, --transactional-id or --cluster, one of them", errUsage)
+		return nil, "", fmt.Errorf("%w: specify exactly one of TOPIC, --group, --transactional-id and --cluster", errUsage)
 	}
 	var host netip.Addr
 	if u.host != "" {
 		var err error
 		if host, err = netip.ParseAddr(u.host); err != nil {
-			return nil, "", fmt.Errorf("%w: --host %q is no address", errUsage, u.host)
+			return nil, "", fmt.Errorf("%w: --host %q is not an IP address", errUsage, u.host)
 		}
 	}
-	set, known, err := ruleSet(ctx, a)
+	set, known, err := loadAuthorizer(ctx, a)
 	if err != nil {
 		return nil, "", err
 	}
-	if who != acl.AllUsers {
-		known = []string{who}
+	if user != acl.AllUsers {
+		known = []string{user}
 	}
 	all = make([]decision, len(known))
 	for i, p := range known {
 		v := set.Explain(p, host, op, on[0], name)
 		all[i] = decision{p, v.Allowed, v.String()}
 		if !v.Allowed && v.Rule == nil {
-			cure = audit.GrantHint(p, audit.Action{Op: op, Type: on[0], Name: name}, v)
+			remedy = audit.GrantHint(p, audit.Action{Op: op, Type: on[0], Name: name}, v)
 		}
 	}
-	return all, cure, nil
+	return all, remedy, nil
 }
 
-// ruleSet is what decides on a cluster, and whom it knows. Settings that the cluster does not tell are taken for unset.
-func ruleSet(ctx context.Context, a *admin.Client) (*acl.Set, []string, error) {
+// loadAuthorizer returns the cluster's ACL set and the principals that it names. Settings that the cluster does not
+// report count as unset.
+func loadAuthorizer(ctx context.Context, a *admin.Client) (*acl.Set, []string, error) {
 	listed, err := a.ACLs(ctx, admin.ACL{})
 	if err != nil {
 		return nil, nil, err

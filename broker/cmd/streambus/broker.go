@@ -21,8 +21,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// errNoDataDir is wrong usage.
-var errNoDataDir = errors.New("no data directory is given: say where records are to be kept, as in --data-dir ./data (or set log.dirs)")
+// errNoDataDir is a usage error.
+var errNoDataDir = errors.New("no data directory specified: pass --data-dir ./data, or set log.dirs")
 
 func brokerCommand() *cobra.Command {
 	var s settings
@@ -33,18 +33,17 @@ func brokerCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "broker --data-dir DIR",
 		Short: "Run a broker",
-		Long: `Run a broker on a data directory until SIGTERM or SIGINT. It then stops taking requests, answers those under way,
-flushes, and exits with 0; a second SIGINT stops it at once.
+		Long: `Run a broker on a data directory. On SIGTERM or SIGINT it stops accepting requests, completes those in flight, flushes,
+and exits with 0. A second SIGINT stops it immediately.
 
-Settings have Kafka's names ("streambus config docs" lists them). A value comes from, the strongest first: --set, the
-environment (STREAMBUS_NUM_PARTITIONS), the file given by --config, the default. What "streambus config set" has changed in
-the running cluster is stronger than all of these. An unknown STREAMBUS_ variable is ignored with a warning, unless it is
-a misspelled setting, which stops the start.`,
+Settings have Kafka's names; "streambus config docs" lists them. In order of precedence, a value comes from: a dynamic
+setting ("streambus config set"), --set, the environment (STREAMBUS_NUM_PARTITIONS), the --config file, the default. An
+unknown STREAMBUS_ variable is ignored with a warning, unless it is a misspelled setting, which fails the startup.`,
 		Example: `  streambus broker --data-dir ./data
   streambus broker --data-dir ./data --set listeners=PLAINTEXT://127.0.0.1:19092 --set num.partitions=3
-  streambus broker --data-dir ./data --nodes 3              # a cluster of three on this machine: 9092, 9192 and 9292
+  streambus broker --data-dir ./data --nodes 3              # a local three-broker cluster: 9092, 9192 and 9292
   streambus broker --config /etc/streambus/streambus.yaml
-  streambus broker --config server.properties --insecure    # listen for other machines, in the clear`,
+  streambus broker --config server.properties --insecure    # accept plaintext connections from other hosts`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if io != "" {
@@ -62,10 +61,10 @@ a misspelled setting, which stops the start.`,
 		},
 	}
 	s.flags(c)
-	c.Flags().BoolVar(&insecure, "insecure", false, "listen without TLS or authentication on addresses that other machines can reach")
-	c.Flags().StringVar(&io, "io", "", "disk I/O by `auto`, uring or sync (the setting disk.io; auto is io_uring where the kernel allows it)")
-	c.Flags().IntVar(&nodes, "nodes", 1, "run a cluster of `N` brokers on this machine, each with a directory in the data directory and ports 100 above the last one's")
-	c.Flags().TextVar(&level, "log-level", level, "what is logged: debug, info, warn or error")
+	c.Flags().BoolVar(&insecure, "insecure", false, "allow listeners without TLS or authentication on non-loopback addresses")
+	c.Flags().StringVar(&io, "io", "", "disk I/O backend: `auto`, uring or sync (the setting disk.io; auto uses io_uring if the kernel allows it)")
+	c.Flags().IntVar(&nodes, "nodes", 1, "run a local cluster of `N` brokers, each in a subdirectory of the data directory, with ports 100 apart")
+	c.Flags().TextVar(&level, "log-level", level, "log level: debug, info, warn or error")
 	return c
 }
 
@@ -78,14 +77,14 @@ func runBroker(s *settings, insecure bool, level slog.Level) error {
 		return errNoDataDir
 	}
 	if n := nodesIn(cfg.DataDir()); n > 0 && !holdsBroker(cfg.DataDir()) {
-		return fmt.Errorf("%w: %s holds the data of %d brokers: say --nodes %d, or choose another directory", config.ErrInvalid, cfg.DataDir(), n, n)
+		return fmt.Errorf("%w: %s holds the data of %d brokers: pass --nodes %d, or choose another directory", config.ErrInvalid, cfg.DataDir(), n, n)
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	for _, w := range cfg.Warnings {
 		log.Warn(w)
 	}
-	if keys := idle(cfg); len(keys) > 0 {
-		log.Info("some settings are kept and shown, but have no effect here; `streambus config check FILE` says why", "settings", strings.Join(keys, ", "))
+	if keys := noEffectKeys(cfg); len(keys) > 0 {
+		log.Info("some settings are accepted but have no effect; `streambus config check FILE` explains why", "settings", strings.Join(keys, ", "))
 	}
 	points, err := failpoint.Inherited(os.Getenv(config.FailpointsVariable))
 	if err != nil {
@@ -93,37 +92,38 @@ func runBroker(s *settings, insecure bool, level slog.Level) error {
 	}
 	ctx, stop := untilSignal(log)
 	defer stop()
-	hangups := make(chan os.Signal, 1) // one that comes during recovery waits here
+	hangups := make(chan os.Signal, 1) // buffers a SIGHUP that arrives during recovery
 	signal.Notify(hangups, syscall.SIGHUP)
 	b, err := broker.New(ctx, broker.Options{Config: cfg, Insecure: insecure, Logger: log, Failpoints: points})
 	if err != nil && ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		log.Info("broker has stopped before it was ready")
+		log.Info("broker stopped during startup")
 		return nil
 	}
 	if err != nil {
-		return hint(err, cfg.DataDir())
+		return withDataDirHint(err, cfg.DataDir())
 	}
-	if said := outOfReach(os.Getpid(), cfg); said != "" {
-		log.Warn(said)
+	if warning := containerLoopbackWarning(os.Getpid(), cfg); warning != "" {
+		log.Warn(warning)
 	}
-	tellSystemd(log, daemon.SdNotifyReady)
-	defer reloading(b, log, hangups)()
+	notifySystemd(log, daemon.SdNotifyReady)
+	defer reloadOnHangup(b, log, hangups)()
 	err = b.Run(ctx)
-	tellSystemd(log, daemon.SdNotifyStopping)
-	err = eachOnce(err, b.Close())
+	notifySystemd(log, daemon.SdNotifyStopping)
+	err = joinDistinct(err, b.Close())
 	if err == nil {
 		log.Info("broker has stopped")
 	}
 	return err
 }
 
-// eachOnce is errors.Join that leaves out what was said before: a disk that fails ends each part of a broker with the same error.
-func eachOnce(errs ...error) error {
+// joinDistinct is errors.Join without duplicates: a disk failure stops every component with the same error.
+func joinDistinct(errs ...error) error {
 	var all []error
 	for len(errs) > 0 {
 		err := errs[0]
 		errs = errs[1:]
-		if joined, ok := err.(interface{ Unwrap() []error }); ok && err.Error() == errors.Join(joined.Unwrap()...).Error() { // and not fmt's, which has words of its own
+		// excludes fmt.Errorf, which adds text
+		if joined, ok := err.(interface{ Unwrap() []error }); ok && err.Error() == errors.Join(joined.Unwrap()...).Error() {
 			errs = slices.Concat(joined.Unwrap(), errs)
 		} else if err != nil && !slices.ContainsFunc(all, func(e error) bool { return e.Error() == err.Error() }) {
 			all = append(all, err)
@@ -132,44 +132,44 @@ func eachOnce(errs ...error) error {
 	return errors.Join(all...)
 }
 
-// tellSystemd says what the broker is at to whoever started it as a unit of Type=notify (sd_notify(3)); to nobody where there is no such unit.
-func tellSystemd(log *slog.Logger, state string) {
+// notifySystemd reports the broker's state through sd_notify(3). It does nothing outside a unit of Type=notify.
+func notifySystemd(log *slog.Logger, state string) {
 	if _, err := daemon.SdNotify(false, state); err != nil {
-		log.Warn("systemd could not be told", "state", state, "err", err)
+		log.Warn("systemd notification failed", "state", state, "err", err)
 	}
 }
 
-// hint adds what to do about a data directory that cannot be used.
-func hint(err error, dir string) error {
+// withDataDirHint adds advice to an error about an unusable data directory.
+func withDataDirHint(err error, dir string) error {
 	switch {
-	case errors.Is(err, config.ErrInvalid): // a file that a setting names, not the data directory
+	case errors.Is(err, config.ErrInvalid): // concerns a file named by a setting, not the data directory
 	case errors.Is(err, engine.ErrLocked):
 		return fmt.Errorf("%w; stop that process, or choose another directory with --data-dir: two brokers cannot share one", err)
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("%w; %s cannot be made there: choose another directory with --data-dir", err, dir)
+		return fmt.Errorf("%w; cannot create %s: choose another directory with --data-dir", err, dir)
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w; the data directory %s must be writable for this user: choose another with --data-dir, or change its owner", err, dir)
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("%w; a start writes a checkpoint before it serves: free some space on the disk of %s, and start again", err, dir)
+		return fmt.Errorf("%w; startup must write a checkpoint: free some space on the disk of %s and restart", err, dir)
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.EEXIST):
 		return fmt.Errorf("%w; the data directory %s must be a directory: choose another with --data-dir", err, dir)
 	}
 	return err
 }
 
-// reloading has the broker read its certificates again at each SIGHUP, until the end that it returns is called. A terminal that is closed sends
-// SIGHUP too, and ends nothing.
-func reloading(b *broker.Broker, log *slog.Logger, hangups chan os.Signal) (end func()) {
+// reloadOnHangup reloads the broker's certificates on each SIGHUP until the caller calls end. Closing a terminal also
+// sends SIGHUP, and so does not stop the broker.
+func reloadOnHangup(b *broker.Broker, log *slog.Logger, hangups chan os.Signal) (end func()) {
 	exited := make(chan struct{})
-	go func() { // ends when hangups is closed, which end waits for
+	go func() { // exits when end closes hangups
 		defer close(exited)
 		for range hangups {
-			var now unix.Timespec // by which systemd tells this reload from an earlier one
+			var now unix.Timespec // lets systemd distinguish this reload from an earlier one
 			if unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) == nil {
-				tellSystemd(log, fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, now.Nano()/1000))
+				notifySystemd(log, fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, now.Nano()/1000))
 			}
 			b.Reload()
-			tellSystemd(log, daemon.SdNotifyReady)
+			notifySystemd(log, daemon.SdNotifyReady)
 		}
 	}()
 	return func() {
@@ -179,14 +179,14 @@ func reloading(b *broker.Broker, log *slog.Logger, hangups chan os.Signal) (end 
 	}
 }
 
-// untilSignal gives a context that ends at the first SIGTERM or SIGINT. A second SIGINT ends the process.
+// untilSignal returns a context that the first SIGTERM or SIGINT cancels. A second SIGINT exits the process.
 func untilSignal(log *slog.Logger) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	done := make(chan struct{})
 	exited := make(chan struct{})
-	go func() { // ends when stop is called, which waits for it
+	go func() { // exits when stop closes done
 		defer close(exited)
 		first := true
 		for {
@@ -196,7 +196,7 @@ func untilSignal(log *slog.Logger) (ctx context.Context, stop func()) {
 					os.Exit(exitInterrupted)
 				}
 				if first {
-					log.Info("stopping: requests under way are answered, then all is flushed; a second interrupt stops at once", "signal", sig)
+					log.Info("shutting down: completing in-flight requests and flushing; interrupt again to stop immediately", "signal", sig)
 				}
 				first = false
 				cancel()

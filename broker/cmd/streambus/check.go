@@ -16,20 +16,21 @@ func checkCommand() *cobra.Command {
 	var s settings
 	c := &cobra.Command{
 		Use:   "check [FILE]",
-		Short: "Say whether a broker could be started with a configuration; exit 78 if not",
-		Long: `Say whether a broker could be started with a configuration: what is wrong, what is missing, and what has no effect. The environment
-(STREAMBUS_NUM_PARTITIONS) counts as it does for a broker. Certificates and other files are read; no port is opened and nothing is written.`,
+		Short: "Validate a broker configuration; exit 78 if it is invalid",
+		Long: `Validate a broker configuration, and report what is invalid, missing or without effect. The environment
+(STREAMBUS_NUM_PARTITIONS) applies as it does to a broker. The command reads certificates and other files that the settings
+name, but opens no port and writes nothing.`,
 		Example: "  streambus config check streambus.yaml\n  streambus config check server.properties --set num.partitions=3",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				if s.file != "" {
-					return fmt.Errorf("%w: name one file, not %s and %s", errUsage, args[0], s.file)
+					return fmt.Errorf("%w: specify one file, not both %s and %s", errUsage, args[0], s.file)
 				}
 				s.file = args[0]
 			}
 			if s.file == "" && s.dataDir == "" && len(s.set) == 0 && !slices.ContainsFunc(os.Environ(), isSetting) {
-				_, err := fmt.Fprintln(c.OutOrStdout(), "nothing was given to check: name a file, as in `streambus config check streambus.yaml`")
+				_, err := fmt.Fprintln(c.OutOrStdout(), "nothing to check: specify a file, as in `streambus config check streambus.yaml`")
 				return err
 			}
 			if err := check(&s, c.OutOrStdout(), c.ErrOrStderr()); err != nil {
@@ -44,8 +45,8 @@ func checkCommand() *cobra.Command {
 
 func isSetting(variable string) bool { return strings.HasPrefix(variable, "STREAMBUS_") }
 
-// idle names the keys that were given and do nothing.
-func idle(cfg *config.Config) []string {
+// noEffectKeys returns the configured keys that have no effect.
+func noEffectKeys(cfg *config.Config) []string {
 	keys := make([]string, len(cfg.Idle))
 	for i, x := range cfg.Idle {
 		keys[i] = x.Key
@@ -53,7 +54,7 @@ func idle(cfg *config.Config) []string {
 	return keys
 }
 
-// check says what a start would say.
+// check prints the errors and warnings that a broker would print at startup.
 func check(s *settings, out, notes io.Writer) error {
 	cfg, err := s.load()
 	if err != nil {
@@ -67,11 +68,11 @@ func check(s *settings, out, notes io.Writer) error {
 	}
 	what := s.file
 	if what == "" {
-		what = "what --set and the environment say"
+		what = "the configuration from --set and the environment"
 	}
 	for _, l := range cfg.Listeners() {
 		if lacks := cfg.Reachable(l); lacks != "" {
-			fmt.Fprintf(notes, "note: listener %s on %s can be reached by other machines, and has %s. Such a broker is started with --insecure\n", l.Name, l.Bind.Addr(), lacks)
+			fmt.Fprintf(notes, "note: listener %s on %s is reachable from other hosts and has %s; the broker needs --insecure to start\n", l.Name, l.Bind.Addr(), lacks)
 		}
 	}
 	lines, warnings, err := broker.Describe(cfg)
@@ -85,9 +86,9 @@ func check(s *settings, out, notes io.Writer) error {
 		fmt.Fprintln(out, l)
 	}
 	if cfg.DataDir() == "" {
-		_, err = fmt.Fprintf(out, "%s is good, but a start needs a data directory, too: set log.dirs, or give --data-dir\n", what)
+		_, err = fmt.Fprintf(out, "%s is valid, but the broker also needs a data directory: set log.dirs, or pass --data-dir\n", what)
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%s is good: a broker can be started with it\n", what)
+	_, err = fmt.Fprintf(out, "%s is valid\n", what)
 	return err
 }

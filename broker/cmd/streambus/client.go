@@ -15,28 +15,28 @@ import (
 
 func clientCommand() *cobra.Command {
 	r := &remote{}
-	c := parent("client", "Print what clients need to connect", `Print what clients need to connect.
-`+connection, clientConfig(r))
+	c := parent("client", "Generate client configurations", `Generate client configurations.
+`+connectionHelp, clientConfig(r))
 	r.flags(c)
 	c.Example = "  streambus client config --for java --user alice"
 	return c
 }
 
-// access is what a client has to be told.
-type access struct {
+// clientParams are the inputs of a client configuration template.
+type clientParams struct {
 	admin.Listener
 	User string
-	CA   string // the file with the certificates to trust; "": the system's will do
+	CA   string // CA certificate file; empty means the system's trust store
 }
 
-// SASL says that the client logs in.
-func (a access) SASL() bool { return strings.HasPrefix(a.Protocol, "SASL_") }
+// SASL reports whether the listener requires SASL authentication.
+func (a clientParams) SASL() bool { return strings.HasPrefix(a.Protocol, "SASL_") }
 
-// TLS says that connections are encrypted.
-func (a access) TLS() bool { return strings.HasSuffix(a.Protocol, "SSL") }
+// TLS reports whether the listener uses TLS.
+func (a clientParams) TLS() bool { return strings.HasSuffix(a.Protocol, "SSL") }
 
-// Mechanism is the best one that every client has.
-func (a access) Mechanism() string {
+// Mechanism returns the strongest of the listener's SASL mechanisms that all clients support.
+func (a clientParams) Mechanism() string {
 	for _, m := range []string{"SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"} {
 		if slices.Contains(a.Mechanisms, m) {
 			return m
@@ -46,22 +46,22 @@ func (a access) Mechanism() string {
 }
 
 func clientConfig(r *remote) *cobra.Command {
-	var a access
+	var a clientParams
 	var kind string
 	c := &cobra.Command{
-		Use: "config --for KIND", Short: "Print the configuration of a client", Args: cobra.NoArgs,
-		Long: `Print the configuration of a client: ` + strings.Join(kindsOfClient(), ", ") + `.
+		Use: "config --for KIND", Short: "Print a client configuration for this cluster", Args: cobra.NoArgs,
+		Long: `Print a configuration for one of these clients: ` + strings.Join(kindsOfClient(), ", ") + `.
 
-The broker says at which address, by which protocol and by which mechanism. If it has several listeners, the first one with a login counts, or
---listener names one. Put the user's password in place of PASSWORD: it is not known here. If clients show tokens (OAUTHBEARER), TOKEN_URL is where the identity
-provider gives them out, and PASSWORD the client's secret there; TOKEN_FILE is a file with a token that is kept fresh.
+The address, security protocol and SASL mechanism come from the broker's first SASL listener, or from --listener. Replace
+PASSWORD with the user's password. For OAUTHBEARER, replace TOKEN_URL with the identity provider's token endpoint, PASSWORD
+with the client secret, and TOKEN_FILE with a file that holds a current token.
 
-The configuration also has shorter timeouts than the client's defaults, with which it waits 15 s to minutes for a broker that
-the network has cut off silently. Raise them for a slow link or very large batches.`,
+The configuration also shortens the client's timeouts. With the defaults, a client waits from 15 s to several minutes for a
+broker behind a silent network partition. Raise the timeouts for a slow link or very large batches.`,
 		Example: `  streambus client config --for java --user alice > client.properties
-  streambus client config --for librdkafka --user alice --trust ca.pem      also for kcat -F, and what is built on librdkafka
+  streambus client config --for librdkafka --user alice --trust ca.pem   # also for kcat -F and librdkafka's bindings
   streambus client config --for kafkajs --listener OUTSIDE --user alice`,
-		RunE: r.on(func(ctx context.Context, c *cobra.Command, client *admin.Client, _ []string) error {
+		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, client *admin.Client, _ []string) error {
 			t := configs.Lookup(kind)
 			if t == nil {
 				return fmt.Errorf("%w: --for must be one of %s", errUsage, strings.Join(kindsOfClient(), ", "))
@@ -70,28 +70,28 @@ the network has cut off silently. Raise them for a slow link or very large batch
 			if err != nil {
 				return err
 			}
-			if a.Listener, err = choose(all, a.Name); err != nil {
+			if a.Listener, err = chooseListener(all, a.Name); err != nil {
 				return err
 			}
 			if a.SASL() && a.User == "" {
-				return fmt.Errorf("%w: clients log in at %s (%s): say as whom, with --user", errUsage, a.Name, a.Address)
+				return fmt.Errorf("%w: listener %s (%s) requires authentication: specify --user", errUsage, a.Name, a.Address)
 			}
 			if a.TLS() && a.CA == "" {
-				fmt.Fprintln(c.ErrOrStderr(), "note: the client trusts whom its system trusts; if that does not vouch for the broker (`streambus tls init` made the certificate), say --trust ca.pem")
+				fmt.Fprintln(c.ErrOrStderr(), "note: the client will use the system's trust store; for a private CA, as from `streambus tls init`, pass --trust ca.pem")
 			}
 			return t.Execute(c.OutOrStdout(), a)
 		}),
 	}
 	f := c.Flags()
 	f.StringVar(&kind, "for", "", "`KIND` of client: "+strings.Join(kindsOfClient(), ", "))
-	f.StringVar(&a.User, "user", "", "`NAME` that the client logs in as")
-	f.StringVar(&a.Name, "listener", "", "`NAME` of the listener that the client comes by")
-	f.StringVar(&a.CA, "trust", "", "`FILE` with the certificates that the client is to trust, if the system's do not vouch for the broker")
+	f.StringVar(&a.User, "user", "", "user `NAME` that the client authenticates as")
+	f.StringVar(&a.Name, "listener", "", "`NAME` of the listener that the client connects to")
+	f.StringVar(&a.CA, "trust", "", "`FILE` with the CA certificates for the client to trust (default: the system's)")
 	return c
 }
 
-// choose gives the listener of a name, else the first that has a login, else the first.
-func choose(all []admin.Listener, name string) (admin.Listener, error) {
+// chooseListener returns the named listener. Without a name it returns the first SASL listener, or else the first.
+func chooseListener(all []admin.Listener, name string) (admin.Listener, error) {
 	var names []string
 	for _, l := range all {
 		if strings.EqualFold(l.Name, name) || name == "" && l.Mechanisms != nil {
@@ -101,16 +101,16 @@ func choose(all []admin.Listener, name string) (admin.Listener, error) {
 	}
 	switch {
 	case len(all) == 0:
-		return admin.Listener{}, errors.New("the broker has no listener whose address clients can be told: set advertised.listeners")
+		return admin.Listener{}, errors.New("the broker has no listener with an advertised address: set advertised.listeners")
 	case name != "":
-		return admin.Listener{}, fmt.Errorf("%w: there is no listener %s; there are %s", errUsage, name, strings.Join(names, ", "))
+		return admin.Listener{}, fmt.Errorf("%w: unknown listener %s; the broker has %s", errUsage, name, strings.Join(names, ", "))
 	}
 	return all[0], nil
 }
 
 func kindsOfClient() []string { return slices.Sorted(maps.Keys(configTexts)) }
 
-// configs are the templates of configTexts. Their values are quoted as the client's language wants it.
+// configs are the parsed configTexts. The template functions quote values for each client's language.
 var configs = func() *template.Template {
 	root := template.New("").Funcs(template.FuncMap{"jaas": quoteJAAS, "property": escapeProperty, "line": oneLine, "js": quoteJS, "py": quoteJS, "lower": strings.ToLower})
 	for name, text := range configTexts {

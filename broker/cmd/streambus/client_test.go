@@ -7,9 +7,9 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 )
 
-// TestClientConfigs: what has to be quoted is, in each client's own way; package clients has the clients themselves take it.
+// TestClientConfigs checks the quoting of each format. Package clients runs the real clients on the output.
 func TestClientConfigs(t *testing.T) {
-	a := access{Listener: admin.Listener{Name: "OUTSIDE", Address: "kafka.example.com:9093", Protocol: "SASL_SSL", Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}}, User: `a"b\c ü`, CA: "/ca dir/ca.pem"}
+	a := clientParams{Listener: admin.Listener{Name: "OUTSIDE", Address: "kafka.example.com:9093", Protocol: "SASL_SSL", Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}}, User: `a"b\c ü`, CA: "/ca dir/ca.pem"}
 	for kind, want := range map[string][]string{
 		"java": {"security.protocol=SASL_SSL\n", "ssl.truststore.location=/ca dir/ca.pem\n", "sasl.mechanism=SCRAM-SHA-256\n",
 			`ScramLoginModule required username="a\\"b\\\\c \u00fc" password="PASSWORD";`},
@@ -30,11 +30,11 @@ func TestClientConfigs(t *testing.T) {
 		}
 	}
 	if len(configTexts) != 6 {
-		t.Errorf("%d kinds, 6 are tried here", len(configTexts))
+		t.Errorf("%d kinds of client, but this test covers 6", len(configTexts))
 	}
 	a.User = "a\nsecurity.protocol=PLAINTEXT"
 	if err := configs.ExecuteTemplate(&strings.Builder{}, "librdkafka", a); err == nil {
-		t.Error("a user's name adds a line of its own")
+		t.Error("a newline in the user name injected a setting")
 	}
 }
 
@@ -49,7 +49,7 @@ func TestClientConfigsShortenRecovery(t *testing.T) {
 		"sarama":     {"\nconfig.Net.DialTimeout = 2 *", "\nconfig.Net.ReadTimeout = 5 *"},
 	} {
 		var b strings.Builder
-		if err := configs.ExecuteTemplate(&b, kind, access{Listener: admin.Listener{Address: "h:9092", Protocol: "PLAINTEXT"}}); err != nil {
+		if err := configs.ExecuteTemplate(&b, kind, clientParams{Listener: admin.Listener{Address: "h:9092", Protocol: "PLAINTEXT"}}); err != nil {
 			t.Fatal(err)
 		}
 		for _, w := range want {

@@ -16,9 +16,9 @@ import (
 func configCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "config",
-		Short: "Check, show and explain the configuration; read and change settings of a running cluster",
-		Long: `check, dump and docs are about the configuration that a broker of this program is started with; they ask no broker. get, set and unset
-are about the settings that the topics and brokers of a running cluster have.`,
+		Short: "Validate and explain broker configuration; get and set dynamic settings",
+		Long: `check, dump and docs work offline, on the static configuration that a broker starts with. get, set and unset work on the
+topic and broker settings of a running cluster.`,
 		Example: `  streambus config check streambus.yaml
   streambus config get --topic orders --all
   streambus config set --topic orders retention.ms=3600000`,
@@ -29,26 +29,26 @@ are about the settings that the topics and brokers of a running cluster have.`,
 	return c
 }
 
-// resource are the flags that say what has the settings.
-type resource struct {
+// resourceFlags select the topic or broker whose settings a command reads or changes.
+type resourceFlags struct {
 	remote
 	topic, broker string
 	all           bool
 }
 
-func (r *resource) flags(c *cobra.Command) {
+func (r *resourceFlags) flags(c *cobra.Command) {
 	r.remote.flags(c)
 	c.Flags().StringVar(&r.topic, "topic", "", "settings of the topic `NAME`")
-	c.Flags().StringVar(&r.broker, "broker", "", "settings of the broker `ID`, or of all brokers: default")
-	c.Flags().BoolVar(&r.all, "all-brokers", false, "settings of all brokers: the same as --broker default")
+	c.Flags().StringVar(&r.broker, "broker", "", "settings of the broker `ID`; default selects the cluster-wide defaults")
+	c.Flags().BoolVar(&r.all, "all-brokers", false, "cluster-wide broker defaults; the same as --broker default")
 }
 
-func (r *resource) of() (of admin.Resource, err error) {
+func (r *resourceFlags) of() (of admin.Resource, err error) {
 	if r.all && r.broker == "" {
 		r.broker = "default"
 	}
 	if (r.topic == "") == (r.broker == "") {
-		return of, fmt.Errorf("%w: say whose settings, with --topic NAME, --broker ID or --broker default", errUsage)
+		return of, fmt.Errorf("%w: specify one of --topic NAME, --broker ID or --broker default", errUsage)
 	}
 	if r.broker == "default" {
 		return admin.Resource{}, nil
@@ -57,11 +57,11 @@ func (r *resource) of() (of admin.Resource, err error) {
 }
 
 func getCommand() *cobra.Command {
-	r := &resource{}
+	r := &resourceFlags{}
 	var all bool
 	c := &cobra.Command{
 		Use: "get [KEY...]", Short: "Show settings of a topic or broker", Example: "  streambus config get --topic orders\n  streambus config get --topic orders --all\n  streambus config get --broker 1 log.retention.ms",
-		Long: "Show settings of a topic or broker: the keys named, or those that somebody has set, or with --all every one.\n" + connection,
+		Long: "Show settings of a topic or broker: the named keys, or else those that are set explicitly, or with --all every one.\n" + connectionHelp,
 	}
 	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, keys []string) ([]admin.Setting, error) {
 		of, err := r.of()
@@ -69,7 +69,7 @@ func getCommand() *cobra.Command {
 			return nil, err
 		}
 		settings, err := a.Settings(ctx, of, all, keys...)
-		if !r.format.json { // the name as --topic and --broker take it: a table has one word for each cell
+		if !r.format.json { // show the bare name, so that the cell is one word
 			for i := range settings {
 				settings[i].Resource = cmp.Or(r.topic, r.broker)
 			}
@@ -77,48 +77,48 @@ func getCommand() *cobra.Command {
 		return settings, err
 	})
 	r.flags(c)
-	c.Flags().BoolVar(&all, "all", false, "those at their defaults too")
+	c.Flags().BoolVar(&all, "all", false, "include settings at their default values")
 	return c
 }
 
 func setCommand() *cobra.Command {
-	r := &resource{}
+	r := &resourceFlags{}
 	var dry bool
 	c := &cobra.Command{
 		Use: "set KEY=VALUE...", Short: "Change settings of a topic or broker", Args: cobra.MinimumNArgs(1),
-		Long: "Change settings of a topic or broker. Either all the given ones are changed or none.\n" + connection,
+		Long: "Change settings of a topic or broker. The change is atomic.\n" + connectionHelp,
 		Example: `  streambus config set --topic orders retention.ms=3600000 cleanup.policy=compact,delete
   streambus config set --all-brokers default.replication.factor=3 min.insync.replicas=2`,
 	}
-	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Done, error) {
+	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
 		of, err := r.of()
 		if err != nil {
 			return nil, err
 		}
-		return change(ctx, c, a, of, args, nil, dry)
+		return alterSettings(ctx, c, a, of, args, nil, dry)
 	})
 	r.flags(c)
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask whether it could be done")
+	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
 	return c
 }
 
 func unsetCommand() *cobra.Command {
-	r := &resource{}
+	r := &resourceFlags{}
 	var dry bool
 	c := &cobra.Command{
-		Use: "unset KEY...", Short: "Let settings of a topic or broker go back to their defaults", Args: cobra.MinimumNArgs(1),
-		Long:    "Let settings of a topic or broker go back to their defaults. Either all the named ones do or none.\n" + connection,
+		Use: "unset KEY...", Short: "Reset settings of a topic or broker to their defaults", Args: cobra.MinimumNArgs(1),
+		Long:    "Reset settings of a topic or broker to their defaults. The change is atomic.\n" + connectionHelp,
 		Example: "  streambus config unset --topic orders retention.ms",
 	}
-	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Done, error) {
+	c.RunE = listing(&r.remote, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
 		of, err := r.of()
 		if err != nil {
 			return nil, err
 		}
-		return change(ctx, c, a, of, nil, args, dry)
+		return alterSettings(ctx, c, a, of, nil, args, dry)
 	})
 	r.flags(c)
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask whether it could be done")
+	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
 	return c
 }
 
@@ -126,10 +126,10 @@ func dumpCommand() *cobra.Command {
 	var s settings
 	c := &cobra.Command{
 		Use:     "dump",
-		Short:   "Print every setting, its value and where it comes from, as a file for --config",
+		Short:   "Print every setting with its value and source, in the format of --config",
 		Example: "  streambus config dump --set num.partitions=3",
 		Args:    cobra.NoArgs,
-		RunE: doing(func(c *cobra.Command) error {
+		RunE: asFailure(func(c *cobra.Command) error {
 			cfg, err := s.load()
 			if err != nil {
 				return err
@@ -144,11 +144,11 @@ func dumpCommand() *cobra.Command {
 func docsCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "docs [SETTING...]",
-		Short:   "Explain every setting, or some, in Markdown",
+		Short:   "Print the documentation of all or the named settings, in Markdown",
 		Example: "  streambus config docs log.retention.ms\n  streambus config docs > settings.md",
 		RunE: func(c *cobra.Command, names []string) error {
 			if len(names) == 0 {
-				return doing(func(c *cobra.Command) error { return config.Docs(c.OutOrStdout()) })(c, nil)
+				return asFailure(func(c *cobra.Command) error { return config.Docs(c.OutOrStdout()) })(c, nil)
 			}
 			var text strings.Builder
 			for i, n := range names {
@@ -159,7 +159,7 @@ func docsCommand() *cobra.Command {
 					return fmt.Errorf("%w: %w", errUsage, err)
 				}
 			}
-			return doing(func(c *cobra.Command) error {
+			return asFailure(func(c *cobra.Command) error {
 				_, err := io.WriteString(c.OutOrStdout(), columns.Help(text.String(), columns.Of(c.OutOrStdout())))
 				return err
 			})(c, nil)

@@ -15,8 +15,8 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 )
 
-// consumed is a record in JSON. Contents that are not UTF-8 are {"base64": "..."}; null is what is not there.
-type consumed struct {
+// jsonRecord is a record as --format json prints it. Bytes that are not UTF-8 become {"base64": "..."}.
+type jsonRecord struct {
 	Topic     string   `json:"topic"`
 	Partition int32    `json:"partition"`
 	Offset    int64    `json:"offset"`
@@ -32,28 +32,29 @@ type header struct {
 }
 
 func topicConsume(r *remote) *cobra.Command {
-	o := admin.Consuming{}
+	o := admin.ConsumeOptions{}
 	var from, layout, null string
 	c := &cobra.Command{
-		Use: "consume TOPIC[:PARTITION,...]", Short: "Print records as they come", Args: cobra.ExactArgs(1),
-		Long: `Print records as they come, until an interrupt, --max records, or with --exit-at-end the end as it is now. If the topic is deleted, the
-command fails. Nothing is committed, unless --group names a consumer group: its members share the partitions, each record is for one of
-them, and --from counts only if the group has committed nothing.
+		Use: "consume TOPIC[:PARTITION,...]", Short: "Consume records and print them to stdout", Args: cobra.ExactArgs(1),
+		Long: `Consume records and print them until interrupted, until --max records, or with --exit-at-end up to the current end offsets.
+The command fails if the topic is deleted. It commits no offsets unless --group names a consumer group. The group's members
+then share the partitions, and --from applies only if the group has no committed offsets.
 
-A layout is made of %t (topic), %p (partition), %o (offset), %d (time in milliseconds), %k (key), %v (value), %H (number of headers) and
-%h{...} (each header). Keys and values can be written as %v{quoted}, %v{hex} or %v{base64}, times as %d{go#2006-01-02 15:04:05#}. On a
-terminal, control characters in records are shown as \x1b and the like. With --format json each record is one line.
-` + places + "\n" + copying,
-		Example: `  streambus topic consume orders                                       what comes from now on
-  streambus topic consume orders --from start --exit-at-end            all there is
+A layout consists of %t (topic), %p (partition), %o (offset), %d (timestamp in milliseconds), %k (key), %v (value),
+%H (number of headers) and %h{...} (each header). Keys and values can be encoded as %v{quoted}, %v{hex} or %v{base64}, and
+timestamps formatted as %d{go#2006-01-02 15:04:05#}. On a terminal, control characters are escaped, as in \x1b. With
+--format json, each record is one line.
+` + positionsHelp + "\n" + copyHelp,
+		Example: `  streambus topic consume orders                                 # new records
+  streambus topic consume orders --from start --exit-at-end      # all existing records
   streambus topic consume orders:0 --from -10 --max 10 --layout '%o %k=%v\n'
   streambus topic consume orders --from @-1h --format json | jq .value
-  streambus topic consume orders --group billing --from start          what nobody in the group has read`,
-		RunE: r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
+  streambus topic consume orders --group billing --from start    # from the group's committed offsets`,
+		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) (err error) {
 			if o.Topic, o.Partitions, err = admin.ParseTopicPartitions(args[0]); err != nil {
 				return fmt.Errorf("%w: %w", errUsage, err)
 			}
-			if o.From, err = admin.ParseTarget(from, time.Now()); err != nil {
+			if o.From, err = admin.ParsePosition(from, time.Now()); err != nil {
 				return fmt.Errorf("%w: --from: %w", errUsage, err)
 			}
 			print, err := admin.LayoutNull(unescape(layout), null)
@@ -63,11 +64,11 @@ terminal, control characters in records are shown as \x1b and the like. With --f
 			if r.format.json {
 				print = asJSON
 			}
-			out := bufio.NewWriterSize(safe(c.OutOrStdout()), 1<<16)
+			out := bufio.NewWriterSize(terminalSafe(c.OutOrStdout()), 1<<16)
 			silent := o.From.Kind != admin.AtEnd || o.ToEnd || o.Group != "" || !isTerminal(c.ErrOrStderr())
 			o.Idle = func() error {
 				if !silent {
-					fmt.Fprintln(c.ErrOrStderr(), "waiting for new records; --from start shows those that are there already, Ctrl-C ends it")
+					fmt.Fprintln(c.ErrOrStderr(), "waiting for new records; use --from start for existing records, or Ctrl-C to exit")
 				}
 				silent = true
 				return out.Flush()
@@ -90,24 +91,24 @@ terminal, control characters in records are shown as \x1b and the like. With --f
 			return err
 		}),
 	}
-	c.Flags().StringVar(&from, "from", "end", "the `PLACE` to begin at")
-	c.Flags().StringVar(&o.Group, "group", "", "read as a member of this consumer `GROUP`: go on where it is, and commit what was printed")
-	c.Flags().Int64VarP(&o.Max, "max", "n", 0, "stop after so many records; 0: never")
-	c.Flags().BoolVarP(&o.ToEnd, "exit-at-end", "e", false, "stop at the end as it is now")
-	c.Flags().BoolVar(&o.Committed, "read-committed", false, "leave out what belongs to open or aborted transactions")
-	c.Flags().StringVar(&layout, "layout", `%v\n`, "how each record is printed")
-	c.Flags().StringVar(&null, "null", "", "print this `TEXT` for a key or value that is null; without the flag nothing is printed")
+	c.Flags().StringVar(&from, "from", "end", "`POSITION` to start from")
+	c.Flags().StringVar(&o.Group, "group", "", "join this consumer `GROUP`: resume at its committed offsets, and commit the printed records")
+	c.Flags().Int64VarP(&o.Max, "max", "n", 0, "exit after this many records; 0 means no limit")
+	c.Flags().BoolVarP(&o.ToEnd, "exit-at-end", "e", false, "exit at the current end offsets")
+	c.Flags().BoolVar(&o.Committed, "read-committed", false, "skip records of open and aborted transactions")
+	c.Flags().StringVar(&layout, "layout", `%v\n`, "output format of each record")
+	c.Flags().StringVar(&null, "null", "", "print this `TEXT` for a null key or value (default: nothing)")
 	return c
 }
 
 func asJSON(dst []byte, r *admin.Record) []byte {
-	c := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC().Format(time.RFC3339Nano), Key: content(r.Key), Value: content(r.Value), Headers: []header{}}
+	c := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC().Format(time.RFC3339Nano), Key: content(r.Key), Value: content(r.Value), Headers: []header{}}
 	for _, h := range r.Headers {
 		c.Headers = append(c.Headers, header{h.Key, content(h.Value)})
 	}
 	b, err := json.Marshal(c)
 	if err != nil {
-		panic("consumed cannot be JSON: " + err.Error()) // strings and numbers can
+		panic("marshal record: " + err.Error()) // strings and numbers always marshal
 	}
 	return append(append(dst, b...), '\n')
 }
@@ -122,19 +123,19 @@ func content(b []byte) any {
 	return map[string]string{"base64": base64.StdEncoding.EncodeToString(b)}
 }
 
-// safe keeps what records hold from steering the terminal. Files and pipes get the bytes as they are.
-func safe(w io.Writer) io.Writer {
+// terminalSafe escapes control characters if w is a terminal. Files and pipes get the raw bytes.
+func terminalSafe(w io.Writer) io.Writer {
 	if isTerminal(w) {
-		return printable{w}
+		return escapingWriter{w}
 	}
 	return w
 }
 
-// printable shows control characters, but for line ends and tabs, as \x1b.
-type printable struct{ io.Writer }
+// escapingWriter escapes control characters other than newline and tab, as in \x1b.
+type escapingWriter struct{ io.Writer }
 
 // Write implements io.Writer.
-func (p printable) Write(b []byte) (int, error) {
+func (p escapingWriter) Write(b []byte) (int, error) {
 	out := make([]byte, 0, len(b))
 	for rest := b; len(rest) > 0; {
 		r, n := utf8.DecodeRune(rest)

@@ -2,9 +2,9 @@ package main
 
 import "github.com/streambus/streambus/broker/internal/config"
 
-// outOfReach says that ports which a container publishes do not lead to this broker, and what to do; "" if that is not so. The first process
-// there is has the id 1 in a container, and elsewhere it is no broker.
-func outOfReach(pid int, cfg *config.Config) string {
+// containerLoopbackWarning returns a warning if the broker runs in a container and listens only on loopback, where
+// published ports cannot reach it. A broker has PID 1 only in a container.
+func containerLoopbackWarning(pid int, cfg *config.Config) string {
 	if pid != 1 {
 		return ""
 	}
@@ -13,6 +13,5 @@ func outOfReach(pid int, cfg *config.Config) string {
 			return ""
 		}
 	}
-	return "this broker listens on loopback, so only programs in its own container reach it, and published ports do not lead here. " +
-		"To let others in: --insecure --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092"
+	return "the broker listens only on loopback, so it is unreachable from outside its container, even through published ports. " + "To accept outside clients: --insecure --set listeners=PLAINTEXT://:9092 --set advertised.listeners=PLAINTEXT://127.0.0.1:9092"
 }

@@ -2,8 +2,8 @@ package main
 
 import "testing"
 
-// TestOutOfReach: only the first process of a container is told, and only if nobody else can reach it.
-func TestOutOfReach(t *testing.T) {
+// TestContainerLoopbackWarning checks that only PID 1 warns, and only if all listeners are on loopback.
+func TestContainerLoopbackWarning(t *testing.T) {
 	for _, c := range []struct {
 		pid       int
 		listeners string
@@ -23,8 +23,8 @@ func TestOutOfReach(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if said := outOfReach(c.pid, cfg); (said != "") != c.told {
-			t.Errorf("process %d on %q is told %q", c.pid, c.listeners, said)
+		if warning := containerLoopbackWarning(c.pid, cfg); (warning != "") != c.told {
+			t.Errorf("PID %d with listeners %q: warning %q", c.pid, c.listeners, warning)
 		}
 	}
 }

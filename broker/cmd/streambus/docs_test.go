@@ -11,11 +11,13 @@ import (
 	"github.com/streambus/streambus/tools/pages"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/cli.md anew, and what the scripts compare with")
+var rewrite = flag.Bool("rewrite", false, "regenerate the reference pages and the scripts' golden files")
 
-// TestDocs: docs/reference/cli.md and docs/reference/settings.md are what the program says of itself.
+// TestDocs checks that the CLI and settings reference pages match the program.
 func TestDocs(t *testing.T) {
-	pages.Same(t, "../../../docs/reference/cli.md", pages.Commands(rootCommand()), *rewrite)
+	connection := &cobra.Command{Short: "Connection flags", Long: connectionHelp}
+	new(remote).flags(connection)
+	pages.Same(t, "../../../docs/reference/cli.md", pages.Commands(rootCommand(), connection), *rewrite)
 	var settings bytes.Buffer
 	if err := config.Docs(&settings); err != nil {
 		t.Fatal(err)
@@ -23,12 +25,12 @@ func TestDocs(t *testing.T) {
 	pages.Same(t, "../../../docs/reference/settings.md", settings.Bytes(), *rewrite)
 }
 
-// TestEveryCommandTeaches: a line that says what it is, and an example where there is something to give.
-func TestEveryCommandTeaches(t *testing.T) {
+// TestEveryCommandHasHelp requires a summary of every command, and an example of those with flags.
+func TestEveryCommandHasHelp(t *testing.T) {
 	var look func(c *cobra.Command)
 	look = func(c *cobra.Command) {
 		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
-			t.Errorf("%s: its short text is %q", c.CommandPath(), c.Short)
+			t.Errorf("%s: bad summary %q", c.CommandPath(), c.Short)
 		}
 		if c.Parent() != nil && !c.HasSubCommands() && c.HasAvailableLocalFlags() && c.Example == "" {
 			t.Errorf("%s has flags and no example", c.CommandPath())

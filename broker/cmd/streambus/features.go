@@ -11,13 +11,13 @@ import (
 )
 
 func featuresCommand(r *remote, show func(use, short string, run func(*cobra.Command, []string) error) *cobra.Command) *cobra.Command {
-	c := show("features", "List the features and their levels; set them", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Feature, error) {
+	c := show("features", "List or set feature levels", listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Feature, error) {
 		return a.Features(ctx)
 	}))
-	c.Long = `List the features, the level at which the cluster works, and the levels that all brokers that are here can do.
+	c.Long = `List each feature's finalized level, and the range of levels that all live brokers support.
 
-After an upgrade, brokers go on at the old levels, so that old and new ones can work together, and an upgraded one can go back. When all
-are upgraded, ` + "`streambus cluster features set`" + ` has them do what is new.`
+An upgrade keeps the old levels, so that old and new brokers interoperate and an upgraded broker can be rolled back. When
+all brokers are upgraded, ` + "`streambus cluster features set`" + ` enables the new behavior.`
 	c.AddCommand(setFeaturesCommand(r))
 	return c
 }
@@ -25,11 +25,11 @@ are upgraded, ` + "`streambus cluster features set`" + ` has them do what is new
 func setFeaturesCommand(r *remote) *cobra.Command {
 	var down, dry bool
 	c := &cobra.Command{
-		Use: "set NAME=LEVEL...", Short: "Have the cluster work at other levels", Args: cobra.MinimumNArgs(1),
-		Long:    `Have the cluster work at other levels: at all that are named, or, if a broker cannot do one of them, at none.`,
+		Use: "set NAME=LEVEL...", Short: "Change the cluster's feature levels", Args: cobra.MinimumNArgs(1),
+		Long:    `Change the cluster's feature levels. If any broker does not support one of the levels, none is changed.`,
 		Example: "  streambus cluster features set transaction.version=2\n  streambus cluster features set group.version=0 --downgrade",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Done, error) {
+	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
 		levels := map[string]int16{}
 		for _, arg := range args {
 			name, level, _ := strings.Cut(arg, "=")
@@ -41,7 +41,7 @@ func setFeaturesCommand(r *remote) *cobra.Command {
 		}
 		return a.SetFeatures(ctx, levels, down, dry)
 	})
-	c.Flags().BoolVar(&down, "downgrade", false, "allow lower levels than now")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask whether it could be done")
+	c.Flags().BoolVar(&down, "downgrade", false, "allow lowering a level")
+	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
 	return c
 }

@@ -13,8 +13,8 @@ import (
 
 func groupCommand() *cobra.Command {
 	r := &remote{}
-	c := parent("group", "Look at consumer groups, move and delete their offsets", `Look at consumer groups, move and delete their offsets.
-`+connection, groupList(r), groupDescribe(r), groupDelete(r), groupReset(r), groupDeleteOffsets(r))
+	c := parent("group", "Inspect and delete consumer groups; reset and delete their offsets", `Inspect and delete consumer groups; reset and delete their committed offsets.
+`+connectionHelp, groupList(r), groupDescribe(r), groupDelete(r), groupReset(r), groupDeleteOffsets(r))
 	c.Example = `  streambus group describe billing
   streambus group reset-offsets billing --topic orders --to @-1h --execute`
 	r.flags(c)
@@ -23,7 +23,7 @@ func groupCommand() *cobra.Command {
 
 func groupList(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the groups", Args: cobra.NoArgs, Example: "  streambus group list",
+		Use: "list", Short: "List consumer groups", Args: cobra.NoArgs, Example: "  streambus group list",
 		RunE: listing(r, func(ctx context.Context, a *admin.Client, _ []string) ([]admin.Group, error) { return a.Groups(ctx) }),
 	}
 }
@@ -31,13 +31,13 @@ func groupList(r *remote) *cobra.Command {
 func groupDescribe(r *remote) *cobra.Command {
 	var members bool
 	c := &cobra.Command{
-		Use: "describe GROUP...", Short: "Show how far groups are, and who is in them", Args: cobra.MinimumNArgs(1),
+		Use: "describe GROUP...", Short: "Show the committed offsets, lag and members of groups", Args: cobra.MinimumNArgs(1),
 		Example: `  streambus group describe billing
   streambus group describe billing --members
   streambus group describe billing | awk 'NR>1 && $7>0 {n+=$7} END {print n+0, "behind"}'`,
 	}
-	// none says why the table has nothing about a group that there is.
-	none := func(groups []string, err error, shown func(group string) bool, what string) {
+	// explainEmpty says why an existing group has no row in the table.
+	explainEmpty := func(groups []string, err error, shown func(group string) bool, what string) {
 		for _, g := range groups {
 			if err == nil && !shown(g) {
 				fmt.Fprintf(c.ErrOrStderr(), "group %s %s\n", g, what)
@@ -46,39 +46,39 @@ func groupDescribe(r *remote) *cobra.Command {
 	}
 	lags := listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Lag, error) {
 		all, err := a.Lags(ctx, args...)
-		none(args, err, func(group string) bool {
+		explainEmpty(args, err, func(group string) bool {
 			return slices.ContainsFunc(all, func(l admin.Lag) bool { return l.Group == group })
-		}, "has committed no offsets, and no member of it has partitions")
+		}, "has no committed offsets and no assigned partitions")
 		return all, err
 	})
-	who := listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Member, error) {
+	listMembers := listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Member, error) {
 		all, err := a.Members(ctx, args...)
-		none(args, err, func(group string) bool {
+		explainEmpty(args, err, func(group string) bool {
 			return slices.ContainsFunc(all, func(m admin.Member) bool { return m.Group == group })
 		}, "has no members")
 		return all, err
 	})
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if members {
-			return who(c, args)
+			return listMembers(c, args)
 		}
 		return lags(c, args)
 	}
-	c.Flags().BoolVar(&members, "members", false, "a row for each member in place of each partition")
+	c.Flags().BoolVar(&members, "members", false, "print one row per member instead of per partition")
 	return c
 }
 
 func groupDelete(r *remote) *cobra.Command {
 	c := &cobra.Command{
-		Use: "delete GROUP...", Short: "Delete groups with all that they have committed", Args: cobra.MinimumNArgs(1), Example: "  streambus group delete billing --yes",
+		Use: "delete GROUP...", Short: "Delete groups and their committed offsets", Args: cobra.MinimumNArgs(1), Example: "  streambus group delete billing --yes",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Done, error) {
-		if err := r.confirm(c, "delete the groups %s with all that they have committed", strings.Join(args, ", ")); err != nil {
+	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Result, error) {
+		if err := r.confirm(c, "delete the groups %s and their committed offsets", strings.Join(args, ", ")); err != nil {
 			return nil, err
 		}
 		return a.DeleteGroups(ctx, args...)
 	})
-	r.askYes(c)
+	r.yesFlag(c)
 	return c
 }
 
@@ -87,23 +87,23 @@ func groupReset(r *remote) *cobra.Command {
 	var to string
 	var execute bool
 	c := &cobra.Command{
-		Use: "reset-offsets GROUP --to PLACE", Short: "Move a group's offsets; only shows what it would do, unless --execute is said", Args: cobra.ExactArgs(1),
-		Long: `Move a group's offsets: to one place in every partition that it has committed for, or in those that --topic names. Only shows what it
-would do, unless --execute is said. The group must have no members. Offsets are kept within what the partition holds.
-` + places,
-		Example: `  streambus group reset-offsets billing --to start                                 what would that be?
+		Use: "reset-offsets GROUP --to POSITION", Short: "Reset a group's committed offsets; a dry run without --execute", Args: cobra.ExactArgs(1),
+		Long: `Reset a group's committed offsets, in every partition that has one or in those that --topic names. Without --execute this
+is a dry run. The group must have no members. Each offset is clamped to the partition's start and end offsets.
+` + positionsHelp,
+		Example: `  streambus group reset-offsets billing --to start                               # preview
   streambus group reset-offsets billing --to start --execute
-  streambus group reset-offsets billing --topic orders:0,1 --to -1000 --execute    read the last 1000 again`,
+  streambus group reset-offsets billing --topic orders:0,1 --to -1000 --execute  # reprocess 1000 records`,
 	}
-	c.RunE = r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+	c.RunE = r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		scope, err := scopeOf(topics)
 		if err != nil {
 			return err
 		}
 		if to == "" {
-			return fmt.Errorf("%w: say where to, as in --to start or --to @-1h", errUsage)
+			return fmt.Errorf("%w: specify a position, as in --to start or --to @-1h", errUsage)
 		}
-		target, err := admin.ParseTarget(to, time.Now())
+		target, err := admin.ParsePosition(to, time.Now())
 		if err != nil {
 			return fmt.Errorf("%w: --to: %w", errUsage, err)
 		}
@@ -112,17 +112,17 @@ would do, unless --execute is said. The group must have no members. Offsets are 
 			return err
 		}
 		if execute {
-			if err := a.Reset(ctx, args[0], plan); err != nil {
+			if err := a.ResetOffsets(ctx, args[0], plan); err != nil {
 				return err
 			}
 		} else {
-			fmt.Fprintln(c.ErrOrStderr(), "nothing was changed; say --execute to commit these offsets")
+			fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing was changed; pass --execute to commit these offsets")
 		}
-		return rows(c, r.format, plan)
+		return printRows(c, r.format, plan)
 	})
-	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` to move in; may be given many times; default: all that the group has committed for")
-	c.Flags().StringVar(&to, "to", "", "the `PLACE` to go to")
-	c.Flags().BoolVar(&execute, "execute", false, "do it")
+	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` to reset; repeatable (default: all with a committed offset)")
+	c.Flags().StringVar(&to, "to", "", "`POSITION` to reset to")
+	c.Flags().BoolVar(&execute, "execute", false, "commit the new offsets")
 	return c
 }
 
@@ -134,7 +134,7 @@ func scopeOf(topics []string) (admin.Scope, error) {
 			return nil, fmt.Errorf("%w: --topic: %w", errUsage, err)
 		}
 		if before, named := scope[name]; len(partitions) == 0 || named && len(before) == 0 {
-			scope[name] = nil // all of it
+			scope[name] = nil // all partitions
 			continue
 		}
 		scope[name] = append(scope[name], partitions...)
@@ -145,23 +145,23 @@ func scopeOf(topics []string) (admin.Scope, error) {
 func groupDeleteOffsets(r *remote) *cobra.Command {
 	var topics []string
 	c := &cobra.Command{
-		Use: "delete-offsets GROUP --topic TOPIC[:PARTITION,...]", Short: "Forget what a group has committed for topics", Args: cobra.ExactArgs(1),
+		Use: "delete-offsets GROUP --topic TOPIC[:PARTITION,...]", Short: "Delete a group's committed offsets for topics", Args: cobra.ExactArgs(1),
 		Example: "  streambus group delete-offsets billing --topic orders --yes",
 	}
-	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.Forgotten, error) {
+	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.DeletedOffset, error) {
 		scope, err := scopeOf(topics)
 		if err != nil {
 			return nil, err
 		}
 		if len(scope) == 0 {
-			return nil, fmt.Errorf("%w: say for which topics, with --topic", errUsage)
+			return nil, fmt.Errorf("%w: specify the topics with --topic", errUsage)
 		}
-		if err := r.confirm(c, "forget what group %s has committed for %s", args[0], strings.Join(topics, ", ")); err != nil {
+		if err := r.confirm(c, "delete the committed offsets of group %s for %s", args[0], strings.Join(topics, ", ")); err != nil {
 			return nil, err
 		}
 		return a.DeleteOffsets(ctx, args[0], scope)
 	})
-	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` to forget; may be given many times")
-	r.askYes(c)
+	c.Flags().StringArrayVar(&topics, "topic", nil, "`TOPIC[:PARTITION,...]` whose offsets to delete; repeatable")
+	r.yesFlag(c)
 	return c
 }

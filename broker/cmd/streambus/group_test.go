@@ -2,7 +2,7 @@ package main
 
 import "testing"
 
-// TestScopeOf: a topic that is named whole is meant whole, whatever else is said of it.
+// TestScopeOf checks that a topic named without partitions selects all of them, in any flag order.
 func TestScopeOf(t *testing.T) {
 	for _, topics := range [][]string{{"a", "a:1"}, {"a:1", "a"}} {
 		if scope, err := scopeOf(topics); err != nil || len(scope) != 1 || len(scope["a"]) != 0 {

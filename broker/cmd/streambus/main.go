@@ -1,5 +1,5 @@
-// Command streambus is the StreamBus broker and the tools around it. It reads flags, hands over to package broker, and turns
-// outcomes into exit codes; nothing else is decided here.
+// Command streambus runs the StreamBus broker and its admin tools. It parses flags, calls packages broker and admin,
+// and maps errors to exit codes.
 package main
 
 import (
@@ -39,14 +39,14 @@ func run(args []string) int {
 	return exitCode(err)
 }
 
-// failure is an error of the work itself; all others are of its usage.
+// failure marks a runtime error. Any other error is a usage error.
 type failure struct{ error }
 
 func (f failure) Unwrap() error { return f.error }
 
 func exitCode(err error) int {
 	var f failure
-	var e ended
+	var e startupError
 	switch {
 	case errors.As(err, &e):
 		return e.code
@@ -60,8 +60,8 @@ func exitCode(err error) int {
 	return exitUsage
 }
 
-// doing makes the errors of a command's work failures.
-func doing(f func(*cobra.Command) error) func(*cobra.Command, []string) error {
+// asFailure marks the errors of f as failures.
+func asFailure(f func(*cobra.Command) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, _ []string) error {
 		if err := f(c); err != nil {
 			return failure{err}
@@ -74,39 +74,38 @@ func rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "streambus",
 		Short: "A storage-first event-streaming broker that speaks the Kafka protocol",
-		Long: `StreamBus is an event-streaming broker that every Kafka client can talk to. A record that it has
-acknowledged is on the disk: flushed first, then acknowledged.
+		Long: `StreamBus is a Kafka-compatible event-streaming broker. It flushes every record to disk before acknowledging it.
 
-  streambus broker --data-dir ./data                 serve on 127.0.0.1:9092, health and metrics on 127.0.0.1:9644
-  streambus topic create greetings                   on that broker, or any Kafka at --bootstrap-server
+  streambus broker --data-dir ./data                 listen on 127.0.0.1:9092; health and metrics on 127.0.0.1:9644
+  streambus topic create greetings                   on that broker, or any Kafka cluster at --bootstrap-server
   echo hello | streambus topic produce greetings
   streambus topic consume greetings --from start -e
-  kcat -b 127.0.0.1:9092 -C -t greetings -e          every Kafka client will do
+  kcat -b 127.0.0.1:9092 -C -t greetings -e          any Kafka client works
 
-Exit codes: 0 done, 1 failure, 2 wrong usage, 75 the data directory is in use, 78 bad configuration.`,
+Exit codes: 0 success, 1 failure, 2 usage error, 75 the data directory is in use, 78 invalid configuration.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
 	version := root.Flags().Bool("version", false, "print the version and the commit")
 	root.RunE = func(c *cobra.Command, _ []string) error {
 		if *version {
-			_, err := fmt.Fprintln(c.OutOrStdout(), aboutThis())
+			_, err := fmt.Fprintln(c.OutOrStdout(), buildVersion())
 			return err
 		}
 		return c.Help()
 	}
 	root.AddCommand(brokerCommand(), topicCommand(), groupCommand(), configCommand(), userCommand(), clientCommand(), aclCommand(), mirrorCommand(), tlsCommand(), clusterCommand(), logCommand(), versionCommand())
-	root.SetGlobalNormalizationFunc(brokersIsBootstrapServer)
+	root.SetGlobalNormalizationFunc(normalizeFlagName)
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		if c.HasAvailableSubCommands() && c != root { // as a rule the flag is that of a command whose name was not right
+		if c.HasAvailableSubCommands() && c != root { // the flag usually belongs to a misspelled subcommand
 			return fmt.Errorf("%w: %w; the commands of %s are %s", errUsage, err, c.CommandPath(), strings.Join(commandsOf(c), ", "))
 		}
-		if meant := flagMeant(c, err); meant != "" {
+		if meant := suggestFlag(c, err); meant != "" {
 			return fmt.Errorf("%w: %w; did you mean %s? See %s --help", errUsage, err, meant, c.CommandPath())
 		}
 		return fmt.Errorf("%w: %w; see %s --help", errUsage, err, c.CommandPath())
 	})
-	sayWhatIsRight(root)
+	addUsageHints(root)
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		var text strings.Builder
@@ -119,14 +118,14 @@ Exit codes: 0 done, 1 failure, 2 wrong usage, 75 the data directory is in use, 7
 	return root
 }
 
-// kafkas are flags of Kafka's tools, and what does the same here.
-var kafkas = map[string]string{
+// kafkaFlags maps flags of Kafka's command-line tools to their equivalents.
+var kafkaFlags = map[string]string{
 	"from-beginning": "--from start", "max-messages": "--max", "partitions": "streambus topic add-partitions TOPIC --total N",
 	"producer-property": "--acks or --compression", "command-config": "--sasl-user and --tls-ca",
 }
 
-// flagMeant is the flag of a command that a wrong one was meant to be: one that begins like it, or that is nearly the same; "" where there is none.
-func flagMeant(c *cobra.Command, err error) string {
+// suggestFlag returns the flag that the user probably meant by an unknown one, or "".
+func suggestFlag(c *cobra.Command, err error) string {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
 	if !ok || len(unknown.GetSpecifiedName()) < 2 {
 		return ""
@@ -138,7 +137,7 @@ func flagMeant(c *cobra.Command, err error) string {
 			return "--" + n
 		}
 	}
-	if same := kafkas[unknown.GetSpecifiedName()]; same != "" {
+	if same := kafkaFlags[unknown.GetSpecifiedName()]; same != "" {
 		return same
 	}
 	if n := config.Nearest(names, unknown.GetSpecifiedName()); n != "" {
@@ -147,10 +146,10 @@ func flagMeant(c *cobra.Command, err error) string {
 	return ""
 }
 
-// sayWhatIsRight has a command and those below it answer wrong arguments with right ones.
-func sayWhatIsRight(c *cobra.Command) {
+// addUsageHints makes the argument errors of c and its subcommands show the correct usage.
+func addUsageHints(c *cobra.Command) {
 	for _, sub := range c.Commands() {
-		sayWhatIsRight(sub)
+		addUsageHints(sub)
 	}
 	check := c.Args
 	if check == nil {
@@ -164,7 +163,7 @@ func sayWhatIsRight(c *cobra.Command) {
 		case c.HasAvailableSubCommands() && len(args) > 0:
 			return fmt.Errorf("%w: %s has no command %q; it has %s", errUsage, c.CommandPath(), args[0], strings.Join(commandsOf(c), ", "))
 		}
-		return fmt.Errorf("%w: %w; it is %s", errUsage, err, c.UseLine())
+		return fmt.Errorf("%w: %w; expected: %s", errUsage, err, c.UseLine())
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 type mirrorFlags struct {
 	remote
 	from admin.Options
-	o    admin.Mirroring
+	o    admin.MirrorOptions
 }
 
 func mirrorCommand() *cobra.Command {
@@ -28,7 +28,7 @@ ACLs follow the source. A mirror topic refuses producers until its cutover.
 
 The command may stop at any time: it resumes without losing or repeating a record. Its state is in the target's topic
 __streambus_mirror_state. A topic that cannot be mirrored is reported, and does not stop the others.
-` + connection,
+` + connectionHelp,
 		Example: `  streambus mirror --from kafka-1:9092                             # all topics, until interrupted
   streambus mirror --from kafka-1:9092 --topic 'orders-*' --once   # catch up, verify and exit
   streambus mirror verify --from kafka-1:9092                      # compare both clusters
@@ -58,7 +58,7 @@ The exit code is 0 only if no consumer or producer would see a difference. Lag i
 		Example: "  streambus mirror verify --from kafka-1:9092 --topic 'orders-*'",
 		RunE: m.run(func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error {
 			checks, err := target.VerifyMirror(ctx, source, m.o)
-			return printed(c, &m.remote, checks, err)
+			return printResult(c, &m.remote, checks, err)
 		}),
 	}
 }
@@ -76,11 +76,11 @@ from then on, and transactions that the source's producers have left open are ab
 				stderr := &cobra.Command{}
 				stderr.SetOut(c.ErrOrStderr())
 				clearLine(c.ErrOrStderr())
-				_ = rows(stderr, format{}, checks) // like progress, it must not fail the cutover
+				_ = printRows(stderr, format{}, checks) // like progress, it must not fail the cutover
 			}
 			done, err := target.Cutover(ctx, source, m.o)
 			clearLine(c.ErrOrStderr())
-			return printed(c, &m.remote, done, err)
+			return printResult(c, &m.remote, done, err)
 		}),
 	}
 	c.Flags().BoolVar(&m.o.Force, "force", false, "cut over despite the differences that verification finds")
@@ -125,12 +125,12 @@ func (m *mirrorFlags) register(c *cobra.Command) {
 
 // run connects to both clusters for f.
 func (m *mirrorFlags) run(f func(ctx context.Context, c *cobra.Command, target, source *admin.Client) error) func(*cobra.Command, []string) error {
-	return m.on(func(ctx context.Context, c *cobra.Command, target *admin.Client, _ []string) (err error) {
+	return m.withClient(func(ctx context.Context, c *cobra.Command, target *admin.Client, _ []string) (err error) {
 		if len(m.from.Brokers) == 0 {
 			return fmt.Errorf("%w: name the source cluster with --from HOST:PORT", errUsage)
 		}
 		if m.from.User != "" && m.from.PasswordFile == "" && isTerminal(os.Stdin) {
-			if m.from.Password, err = askPassword(c, "password of "+m.from.User+" on the source: "); err != nil {
+			if m.from.Password, err = askPassword(c, "password for "+m.from.User+" on the source: "); err != nil {
 				return err
 			}
 		}

@@ -19,40 +19,40 @@ import (
 	"time"
 )
 
-// backAfter is how long a broker that has ended stays away.
-const backAfter = 5 * time.Second
+// restartDelay is the delay before a node that exited is restarted.
+const restartDelay = 5 * time.Second
 
-// local is a cluster of brokers on this machine, each a process of this program that ends with it. One goroutine runs it.
-type local struct {
-	log   *slog.Logger
-	nodes []*node
-	ended chan *node // the process of a node has; it has room for all
-	ready chan *node
+// supervisor runs a local cluster. Each broker is a child process that dies with this one. A single goroutine owns it.
+type supervisor struct {
+	log    *slog.Logger
+	nodes  []*node
+	exited chan *node // nodes whose process has exited; buffered for all nodes
+	ready  chan *node
 }
 
-// node is one of them.
+// node is one broker of the local cluster.
 type node struct {
 	id    int
 	args  []string
 	env   []string
-	place place
+	addrs nodeAddrs
 
-	cmd    *exec.Cmd // its process; nil: there is none
-	err    error     // how the last one ended
-	served bool      // it was ready once
+	cmd      *exec.Cmd // nil while the node is not running
+	err      error     // exit status of the last process
+	wasReady bool      // the node has been ready at least once
 }
 
-// ended is a node that ended before it was ready: this process ends as that did.
-type ended struct {
+// startupError reports a node that exited before it was ready. This process exits with the same code.
+type startupError struct {
 	node *node
 	code int
 }
 
-func (e ended) Error() string {
-	return fmt.Sprintf("node %d did not start (%v): its lines above say why", e.node.id, e.node.err)
+func (e startupError) Error() string {
+	return fmt.Sprintf("node %d failed to start (%v); see its log lines above", e.node.id, e.node.err)
 }
 
-// runNodes runs so many brokers as one cluster, until a signal.
+// runNodes runs a local cluster of count brokers until a signal arrives.
 func runNodes(s *settings, count int, insecure bool, level slog.Level) error {
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
 	flags := []string{"--log-level", level.String()}
@@ -64,19 +64,19 @@ func runNodes(s *settings, count int, insecure bool, level slog.Level) error {
 		return err
 	}
 	for _, n := range nodes {
-		if err := n.place.free(); err != nil {
+		if err := n.addrs.checkFree(); err != nil {
 			return fmt.Errorf("broker %d cannot listen: %w", n.id, err)
 		}
 	}
-	l := &local{log: log, nodes: nodes, ended: make(chan *node, count), ready: make(chan *node, count)}
+	l := &supervisor{log: log, nodes: nodes, exited: make(chan *node, count), ready: make(chan *node, count)}
 	ctx, stop := untilSignal(log)
 	defer stop()
 	return l.run(ctx)
 }
 
-// run starts them all, and starts again who ends by himself, until ctx ends. It keeps its thread, for they are killed when the thread that started
-// them ends (golang/go#27505).
-func (l *local) run(ctx context.Context) (err error) {
+// run starts the nodes and restarts any that exits, until ctx is done. It locks its OS thread, because Pdeathsig fires
+// when the thread that started a child exits (golang/go#27505).
+func (l *supervisor) run(ctx context.Context) (err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	defer func() { err = errors.Join(err, l.stop()) }()
@@ -97,21 +97,21 @@ func (l *local) run(ctx context.Context) (err error) {
 		case <-hangups:
 			l.signal(syscall.SIGHUP)
 		case n := <-l.ready:
-			if !n.served {
-				n.served = true
+			if !n.wasReady {
+				n.wasReady = true
 				missing--
 			}
 			if missing == 0 {
 				missing = -1
-				l.welcome()
+				l.logReady()
 			}
-		case n := <-l.ended:
+		case n := <-l.exited:
 			n.cmd = nil
-			if !n.served {
-				return ended{n, exitOf(n.err)}
+			if !n.wasReady {
+				return startupError{n, exitOf(n.err)}
 			}
-			l.log.Warn("a broker has ended; the others go on, and it is started again", "node", n.id, "err", n.err, "in", backAfter)
-			time.AfterFunc(backAfter, func() { back <- n })
+			l.log.Warn("broker exited; restarting it while the others keep running", "node", n.id, "err", n.err, "in", restartDelay)
+			time.AfterFunc(restartDelay, func() { back <- n })
 		case n := <-back:
 			if err := l.start(n); err != nil {
 				return err
@@ -120,37 +120,37 @@ func (l *local) run(ctx context.Context) (err error) {
 	}
 }
 
-// welcome says how to get in.
-func (l *local) welcome() {
+// logReady logs the bootstrap servers.
+func (l *supervisor) logReady() {
 	var all []string
 	for _, n := range l.nodes {
-		all = append(all, n.place.clients)
+		all = append(all, n.addrs.clients)
 	}
-	l.log.Info(fmt.Sprintf("%d brokers are ready: any of them will do as --bootstrap-server; an interrupt stops all", len(all)), "bootstrap.servers", strings.Join(all, ","))
+	l.log.Info(fmt.Sprintf("%d brokers are ready: use any of them as --bootstrap-server; Ctrl-C stops all", len(all)), "bootstrap.servers", strings.Join(all, ","))
 }
 
-// start runs a node's process, in a group of its own: an interrupt of the terminal comes to this process alone, which passes it on.
-func (l *local) start(n *node) error {
+// start runs a node in its own process group, so that Ctrl-C reaches only the supervisor, which forwards it.
+func (l *supervisor) start(n *node) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
+		return fmt.Errorf("locate the streambus executable: %w", err)
 	}
-	told, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: fmt.Sprintf("@streambus-%d-%d-%d", os.Getpid(), n.id, time.Now().UnixNano())})
+	notify, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: fmt.Sprintf("@streambus-%d-%d-%d", os.Getpid(), n.id, time.Now().UnixNano())})
 	if err != nil {
-		return fmt.Errorf("hear when node %d is ready: %w", n.id, err)
+		return fmt.Errorf("listen for the readiness of node %d: %w", n.id, err)
 	}
 	cmd := exec.Command(self, n.args...)
-	lines := &prefixed{to: os.Stderr, prefix: fmt.Sprintf("node=%d ", n.id)}
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(slices.Clip(n.env), "NOTIFY_SOCKET="+told.LocalAddr().String()), lines, lines
+	lines := &prefixWriter{to: os.Stderr, prefix: fmt.Sprintf("node=%d ", n.id)}
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(slices.Clip(n.env), "NOTIFY_SOCKET="+notify.LocalAddr().String()), lines, lines
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
-		return errors.Join(fmt.Errorf("start node %d: %w", n.id, err), told.Close())
+		return errors.Join(fmt.Errorf("start node %d: %w", n.id, err), notify.Close())
 	}
 	n.cmd = cmd
-	go func() { // ends with told, which the next one closes
+	go func() { // exits when the goroutine below closes the socket
 		b := make([]byte, 4096)
 		for {
-			size, err := told.Read(b)
+			size, err := notify.Read(b)
 			if err != nil {
 				return
 			}
@@ -159,34 +159,34 @@ func (l *local) start(n *node) error {
 			}
 		}
 	}()
-	go func() { // ends with the process, which stop waits for
+	go func() { // exits with the process; stop waits for it
 		n.err = cmd.Wait()
-		_ = told.Close()
-		lines.end()
-		l.ended <- n
+		_ = notify.Close()
+		lines.flush()
+		l.exited <- n
 	}()
 	return nil
 }
 
-func (l *local) signal(sig syscall.Signal) {
+func (l *supervisor) signal(sig syscall.Signal) {
 	for _, n := range l.nodes {
 		if n.cmd != nil {
-			_ = n.cmd.Process.Signal(sig) // it may have ended
+			_ = n.cmd.Process.Signal(sig) // the process may have exited
 		}
 	}
 }
 
-// stop ends them side by side, and says what went wrong.
-func (l *local) stop() (err error) {
+// stop shuts the nodes down concurrently and returns their errors.
+func (l *supervisor) stop() (err error) {
 	l.signal(syscall.SIGTERM)
 	for slices.ContainsFunc(l.nodes, func(n *node) bool { return n.cmd != nil }) {
 		select {
-		case n := <-l.ended:
+		case n := <-l.exited:
 			n.cmd = nil
-			if n.err != nil && n.served {
+			if n.err != nil && n.wasReady {
 				err = errors.Join(err, fmt.Errorf("node %d: %w", n.id, n.err))
 			}
-		case <-l.ready: // just now
+		case <-l.ready: // became ready during the shutdown
 		}
 	}
 	return err
@@ -200,38 +200,38 @@ func exitOf(err error) int {
 	return exitFailure
 }
 
-// prefixed writes whole lines with something before each.
-type prefixed struct {
+// prefixWriter writes complete lines, each with a prefix.
+type prefixWriter struct {
 	to     io.Writer
 	prefix string
 	mu     sync.Mutex
-	rest   []byte // guarded by mu: of a line whose end has not come
+	rest   []byte // incomplete last line; guarded by mu
 }
 
-// longestLine is where a line is broken that does not end.
-const longestLine = 64 << 10
+// maxLineBytes is the length at which an unterminated line is split.
+const maxLineBytes = 64 << 10
 
-func (p *prefixed) Write(b []byte) (int, error) {
+func (p *prefixWriter) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rest = append(p.rest, b...)
 	for {
 		end := bytes.IndexByte(p.rest, '\n')
-		if end < 0 && len(p.rest) < longestLine {
+		if end < 0 && len(p.rest) < maxLineBytes {
 			return len(b), nil
 		} else if end < 0 {
 			end = len(p.rest) - 1
 		}
 		line := append([]byte(p.prefix), p.rest[:end+1]...)
 		p.rest = p.rest[end+1:]
-		if _, err := p.to.Write(line); err != nil { // whole, so that lines of several nodes do not mix
+		if _, err := p.to.Write(line); err != nil { // one write, so that the nodes' lines do not interleave
 			return 0, err
 		}
 	}
 }
 
-// end writes what has no end.
-func (p *prefixed) end() {
+// flush writes an unterminated last line.
+func (p *prefixWriter) flush() {
 	if len(p.rest) > 0 {
 		_, _ = p.Write([]byte("\n"))
 	}

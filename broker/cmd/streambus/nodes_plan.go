@@ -18,17 +18,17 @@ import (
 )
 
 const (
-	mostNodes = 9         // on one machine
-	portsStep = 100       // between the ports of two nodes: 9092, 9192, 9292
-	peersName = "BROKERS" // the listener by which they reach each other
+	maxNodes  = 9         // on one host
+	portsStep = 100       // distance between the nodes' ports: 9092, 9192, 9292
+	peersName = "BROKERS" // name of the inter-broker listener
 )
 
-// planNodes works out what each node is told. Whatever the user has set counts for all of them. flags are given to them as they are.
+// planNodes computes each node's command line. The user's settings apply to all nodes, and flags are passed through.
 func planNodes(s *settings, count int, flags []string) ([]*node, error) {
-	if count < 1 || count > mostNodes {
-		return nil, fmt.Errorf("%w: --nodes %d: want 1 to %d; a larger cluster has its brokers on several machines", errUsage, count, mostNodes)
+	if count < 1 || count > maxNodes {
+		return nil, fmt.Errorf("%w: --nodes %d: want 1 to %d; run a larger cluster on several hosts", errUsage, count, maxNodes)
 	}
-	// One broker refuses a replication factor that several can have, and this is about the other settings.
+	// A standalone configuration rejects a replication factor above 1, so override it while validating the rest.
 	base, err := (&settings{file: s.file, dataDir: s.dataDir, set: append(slices.Clip(s.set), "default.replication.factor=1")}).load()
 	if err != nil {
 		return nil, err
@@ -38,44 +38,44 @@ func planNodes(s *settings, count int, flags []string) ([]*node, error) {
 		return nil, errNoDataDir
 	}
 	if v := base.Value("advertised.listeners"); v.Source != config.Default {
-		return nil, fmt.Errorf("%w: %s: advertised.listeners = %q: the brokers of --nodes cannot all have one address; leave it out", config.ErrInvalid, v.Source, v.Raw)
+		return nil, fmt.Errorf("%w: %s: advertised.listeners = %q: the brokers of --nodes cannot share one address; remove the setting", config.ErrInvalid, v.Source, v.Raw)
 	}
-	if err := fits(dir, count); err != nil {
+	if err := checkNodesDir(dir, count); err != nil {
 		return nil, err
 	}
-	places := make([]place, count)
+	addrs := make([]nodeAddrs, count)
 	servers := make([]string, count)
-	for i := range places {
-		if places[i], err = placeOf(base, i); err != nil {
+	for i := range addrs {
+		if addrs[i], err = addrsOf(base, i); err != nil {
 			return nil, err
 		}
-		servers[i] = places[i].peers
+		servers[i] = addrs[i].peers
 	}
-	spoken := base.Value("listener.security.protocol.map").Raw + "," + peersName + ":PLAINTEXT"
+	protocols := base.Value("listener.security.protocol.map").Raw + "," + peersName + ":PLAINTEXT"
 	nodes := make([]*node, count)
-	for i, p := range places {
+	for i, p := range addrs {
 		own := settings{file: s.file, dataDir: filepath.Join(dir, strconv.Itoa(i+1)), set: append(slices.Clip(s.set),
-			fmt.Sprint("node.id=", i+1), "listeners="+p.listeners, "http.listeners="+p.http, "listener.security.protocol.map="+spoken,
+			fmt.Sprint("node.id=", i+1), "listeners="+p.listeners, "http.listeners="+p.http, "listener.security.protocol.map="+protocols,
 			"inter.broker.listener.name="+peersName, "controller.quorum.bootstrap.servers="+strings.Join(servers, ","))}
 		c, err := own.load()
 		if err != nil {
 			return nil, err
 		}
-		copies := min(3, count)
+		replicas := min(3, count)
 		for _, d := range []struct {
 			key   string
 			value int
-		}{{"default.replication.factor", copies}, {"min.insync.replicas", max(1, copies-1)}} {
+		}{{"default.replication.factor", replicas}, {"min.insync.replicas", max(1, replicas-1)}} {
 			if c.Value(d.key).Source == config.Default {
 				own.set = append(own.set, fmt.Sprint(d.key, "=", d.value))
 			}
 		}
-		nodes[i] = &node{id: i + 1, args: append(own.args(), flags...), env: environment(count), place: p}
+		nodes[i] = &node{id: i + 1, args: append(own.args(), flags...), env: environment(count), addrs: p}
 	}
 	return nodes, nil
 }
 
-// args are a broker's with these settings.
+// args returns the command line of a broker with these settings.
 func (s *settings) args() []string {
 	out := []string{"broker", "--data-dir", s.dataDir}
 	if s.file != "" {
@@ -87,13 +87,13 @@ func (s *settings) args() []string {
 	return out
 }
 
-// fits refuses a data directory that holds something else than so many brokers, or fewer.
-func fits(dir string, count int) error {
+// checkNodesDir rejects a data directory that holds a standalone broker, or more than count nodes.
+func checkNodesDir(dir string, count int) error {
 	if holdsBroker(dir) {
-		return fmt.Errorf("%w: %s holds the data of one broker: go on with it without --nodes, or choose another directory for the cluster", config.ErrInvalid, dir)
+		return fmt.Errorf("%w: %s holds the data of one broker: omit --nodes, or choose another directory for the cluster", config.ErrInvalid, dir)
 	}
 	if n := nodesIn(dir); n > count {
-		return fmt.Errorf("%w: %s holds the data of %d brokers: say --nodes %d, or choose another directory", config.ErrInvalid, dir, n, n)
+		return fmt.Errorf("%w: %s holds the data of %d brokers: pass --nodes %d, or choose another directory", config.ErrInvalid, dir, n, n)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func holdsBroker(dir string) bool {
 	return err == nil && info.IsDir()
 }
 
-// nodesIn is how many brokers of --nodes have their data in a directory.
+// nodesIn returns the number of nodes that have their data in dir.
 func nodesIn(dir string) (n int) {
 	for holdsBroker(filepath.Join(dir, strconv.Itoa(n+1))) {
 		n++
@@ -111,25 +111,25 @@ func nodesIn(dir string) (n int) {
 	return n
 }
 
-// place is where one node listens.
-type place struct {
-	listeners string // the setting
-	clients   string // host:port of the first
-	peers     string // host:port
-	http      string // the setting
+// nodeAddrs are the addresses that one node listens on.
+type nodeAddrs struct {
+	listeners string // value of the setting
+	clients   string // host:port of the first client listener
+	peers     string // host:port of the inter-broker listener
+	http      string // value of the setting
 }
 
-// placeOf gives a node, counted from 0, ports of its own: those of the settings, and for the other brokers the one behind them, each higher by 100
-// than the last node's.
-func placeOf(c *config.Config, i int) (p place, err error) {
-	behind := 0
+// addrsOf returns the addresses of node i, counted from 0. Its ports are the configured ones plus i*portsStep. The
+// inter-broker listener takes the port after the highest client port.
+func addrsOf(c *config.Config, i int) (p nodeAddrs, err error) {
+	peerPort := 0
 	var all []string
 	for _, l := range c.Listeners() {
 		if l.Brokers {
 			continue
 		}
 		if l.Bind.Port != 0 {
-			behind = max(behind, l.Bind.Port+1)
+			peerPort = max(peerPort, l.Bind.Port+1)
 		}
 		at, err := portOf(l.Bind, i)
 		if err != nil {
@@ -139,7 +139,7 @@ func placeOf(c *config.Config, i int) (p place, err error) {
 			p.clients = at
 		}
 	}
-	if p.peers, err = portOf(config.Endpoint{Host: "127.0.0.1", Port: behind}, i); err != nil {
+	if p.peers, err = portOf(config.Endpoint{Host: "127.0.0.1", Port: peerPort}, i); err != nil {
 		return p, err
 	}
 	p.listeners = strings.Join(append(all, peersName+"://"+p.peers), ",")
@@ -153,8 +153,9 @@ func placeOf(c *config.Config, i int) (p place, err error) {
 	return p, nil
 }
 
-// free refuses a place where another program listens, before any broker is started: that broker could only speak of its own settings.
-func (p place) free() error {
+// checkFree reports a port that is in use. It runs before any node starts, because a node's own error would name
+// derived settings that the user never wrote.
+func (p nodeAddrs) checkFree() error {
 	for _, l := range append(strings.Split(p.listeners, ","), p.http) {
 		_, at, serves := strings.Cut(l, "://")
 		if !serves {
@@ -164,7 +165,7 @@ func (p place) free() error {
 		if err == nil {
 			err = ln.Close()
 		}
-		if !errors.Is(err, syscall.EADDRINUSE) { // what else is wrong the broker says
+		if !errors.Is(err, syscall.EADDRINUSE) { // the broker reports any other error
 			continue
 		}
 		key, value := "listeners", p.listeners
@@ -172,12 +173,13 @@ func (p place) free() error {
 			key, value = "http.listeners", p.http
 		}
 		name, _, _ := strings.Cut(value, "://")
-		return fmt.Errorf("%s is in use by another program (another broker?); stop that, or have the ports of all brokers begin elsewhere: --set %s=%s://127.0.0.1:PORT", at, key, name)
+		return fmt.Errorf("%s is in use by another program (another broker?); stop it, or choose another base port: --set %s=%s://127.0.0.1:PORT", at, key, name)
 	}
 	return nil
 }
 
-// portOf is an address with the port that a node has of it. Port 0 is any that is free: the others have to know it before it is listened on.
+// portOf returns node i's address for e. It resolves port 0 to a free port now, because the other nodes must know it in
+// advance.
 func portOf(e config.Endpoint, i int) (string, error) {
 	if e.Port == 0 {
 		l, err := net.Listen("tcp", net.JoinHostPort(e.Host, "0"))
@@ -188,12 +190,12 @@ func portOf(e config.Endpoint, i int) (string, error) {
 		return e.Addr(), l.Close()
 	}
 	if e.Port += i * portsStep; e.Port > math.MaxUint16 {
-		return "", fmt.Errorf("%w: the ports of --nodes go up by %d, and there is no %d: begin lower", config.ErrInvalid, portsStep, e.Port)
+		return "", fmt.Errorf("%w: the ports of --nodes are %d apart, and port %d is out of range: choose a lower base port", config.ErrInvalid, portsStep, e.Port)
 	}
 	return e.Addr(), nil
 }
 
-// environment is this process's, with a part of its memory.
+// environment returns a node's environment: this process's, with an equal share of its memory limit.
 func environment(count int) []string {
 	env := os.Environ()
 	if bytes := min(memory.Limit(os.DirFS("/")).Bytes, debug.SetMemoryLimit(-1)); bytes != math.MaxInt64 {

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// format is how results are printed.
+// format is the value of --format.
 type format struct{ json bool }
 
 // String implements pflag.Value.
@@ -27,7 +27,7 @@ func (f *format) String() string {
 // Set implements pflag.Value.
 func (f *format) Set(s string) error {
 	if s != "text" && s != "json" {
-		return fmt.Errorf("it must be text or json")
+		return fmt.Errorf("must be text or json")
 	}
 	f.json = s == "json"
 	return nil
@@ -36,10 +36,10 @@ func (f *format) Set(s string) error {
 // Type implements pflag.Value.
 func (f *format) Type() string { return "text|json" }
 
-// rows prints a slice of structs: as JSON, one array; or as a table for people and awk, whose columns are named like the JSON's. No
-// cell is empty ("-" is nothing) or holds a control character. People read text as it was typed. For awk each cell but the last is one
-// word: a group called "a b" must not move the lag into another column.
-func rows[T any](c *cobra.Command, f format, all []T) error {
+// printRows prints a slice of structs as one JSON array, or as a table whose columns are the JSON field names. No cell
+// is empty ("-" stands for no value) or holds a control character. On a terminal, text appears verbatim. Otherwise each
+// cell but the last is one word, so that a group named "a b" does not shift the columns for awk.
+func printRows[T any](c *cobra.Command, f format, all []T) error {
 	if f.json {
 		if all == nil {
 			all = []T{}
@@ -48,13 +48,13 @@ func rows[T any](c *cobra.Command, f format, all []T) error {
 	}
 	t := tabwriter.NewWriter(c.OutOrStdout(), 0, 0, 2, ' ', 0)
 	kind := reflect.TypeFor[T]()
-	text := word
+	text := quoteWord
 	if isTerminal(c.OutOrStdout()) {
-		text = phrase
+		text = quotePhrase
 	}
 	for i := range kind.NumField() {
 		name, _, _ := strings.Cut(kind.Field(i).Tag.Get("json"), ",")
-		fmt.Fprint(t, strings.ToUpper(name), end(i, kind))
+		fmt.Fprint(t, strings.ToUpper(name), cellSeparator(i, kind))
 	}
 	for _, row := range all {
 		v := reflect.ValueOf(row)
@@ -62,21 +62,21 @@ func rows[T any](c *cobra.Command, f format, all []T) error {
 		for i := range last {
 			fmt.Fprint(t, cellOf(v.Field(i), text), "\t")
 		}
-		fmt.Fprint(t, cellOf(v.Field(last), phrase), "\n")
+		fmt.Fprint(t, cellOf(v.Field(last), quotePhrase), "\n")
 	}
 	return t.Flush()
 }
 
-func end(i int, t reflect.Type) string {
+func cellSeparator(i int, t reflect.Type) string {
 	if i == t.NumField()-1 {
 		return "\n"
 	}
 	return "\t"
 }
 
-// cellOf is a field as a cell; text is word or phrase.
+// cellOf formats a field as a table cell. text is quoteWord or quotePhrase.
 func cellOf(v reflect.Value, text func(string) string) string {
-	if v.Kind() == reflect.Float64 { // digits, as in the JSON: 10000000, not 1e+07
+	if v.Kind() == reflect.Float64 { // as in JSON: 10000000, not 1e+07
 		return strconv.FormatFloat(v.Float(), 'f', -1, 64)
 	}
 	if v.Kind() != reflect.Slice {
@@ -96,8 +96,8 @@ func cellOf(v reflect.Value, text func(string) string) string {
 	return strings.Join(items, sep)
 }
 
-// word is s as one word of printable characters, quoted as in Go if need be, with \x20 for a space.
-func word(s string) string {
+// quoteWord returns s as one word of printable characters. If necessary it quotes s as in Go, with \x20 for a space.
+func quoteWord(s string) string {
 	if s == "" {
 		return "-"
 	}
@@ -109,9 +109,9 @@ func word(s string) string {
 	return s
 }
 
-// phrase is s as it is, unless something in it cannot be seen, could steer a terminal, or looks like the end of a column: then it is quoted
-// as in Go.
-func phrase(s string) string {
+// quotePhrase returns s unchanged, unless it has invisible or control characters or could be mistaken for a column
+// break. Then it quotes s as in Go.
+func quotePhrase(s string) string {
 	hidden := func(r rune) bool { return !strconv.IsPrint(r) }
 	switch {
 	case s == "":

@@ -22,7 +22,7 @@ type sample struct {
 	Count int      `json:"count"`
 }
 
-// TestTablesAreForAwk: as many words in each line as there are columns, whatever the values are; and nothing steers a terminal.
+// TestTablesAreForAwk checks that every line has one word per column and no control characters, whatever the values.
 func TestTablesAreForAwk(t *testing.T) {
 	all := []sample{
 		{"plain", []int32{1, 2}, []string{"a:0,1", "b:2"}, 1},
@@ -33,7 +33,7 @@ func TestTablesAreForAwk(t *testing.T) {
 	c := &cobra.Command{}
 	var out bytes.Buffer
 	c.SetOut(&out)
-	if err := rows(c, format{}, all); err != nil {
+	if err := printRows(c, format{}, all); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
@@ -45,7 +45,7 @@ func TestTablesAreForAwk(t *testing.T) {
 			t.Errorf("%d columns: %q", n, line)
 		}
 		if strings.ContainsAny(line, "\x1b\t\u202e") || strings.Contains(line, "\xff") {
-			t.Errorf("it could steer a terminal: %q", line)
+			t.Errorf("unescaped control character: %q", line)
 		}
 	}
 	for i, want := range map[int]string{0: "NAME IDS WORDS COUNT", 1: "plain 1,2 a:0,1;b:2 1", 2: "- - - 0", 3: `"two\x20words" - "x\x20y" -1`} {
@@ -54,19 +54,19 @@ func TestTablesAreForAwk(t *testing.T) {
 		}
 	}
 	out.Reset()
-	if err := rows[sample](c, format{json: true}, nil); err != nil || strings.TrimSpace(out.String()) != "[]" {
+	if err := printRows[sample](c, format{json: true}, nil); err != nil || strings.TrimSpace(out.String()) != "[]" {
 		t.Errorf("no rows in JSON: %q, %v", out.String(), err)
 	}
 }
 
-// TestTextStaysText: what people typed is shown as it is where no column follows, and on a terminal; but for what cannot be seen, and what
-// looks like another column.
+// TestTextStaysText checks that the last column is verbatim, except for invisible characters and apparent column
+// breaks.
 func TestTextStaysText(t *testing.T) {
 	c := &cobra.Command{}
 	var out bytes.Buffer
 	c.SetOut(&out)
-	why := `the "seal" is damaged; it is made anew`
-	if err := rows(c, format{}, []struct {
+	why := `the "seal" is corrupt; it is rebuilt`
+	if err := printRows(c, format{}, []struct {
 		File string `json:"file"`
 		Why  string `json:"why"`
 	}{{"a b", why}}); err != nil || out.String() != "FILE      WHY\n\"a\\x20b\"  "+why+"\n" {
@@ -76,25 +76,25 @@ func TestTextStaysText(t *testing.T) {
 		"": "-", "käse 東京": "käse 東京", `a\b "c"`: `a\b "c"`, "\ufffd": "\ufffd", "a  b": `"a  b"`, " a": `" a"`, "a ": `"a "`, `"a"`: `"\"a\""`,
 		"a\tb": `"a\tb"`, "a\x1b[31m": `"a\x1b[31m"`, "a\xff": `"a\xff"`, "a\u202eb": `"a\u202eb"`, "a\u00a0b": `"a\u00a0b"`,
 	} {
-		if got := phrase(in); got != want {
+		if got := quotePhrase(in); got != want {
 			t.Errorf("%q: %s, want %s", in, got, want)
 		}
 	}
 }
 
-// TestNumbersAreDigits: a table has of a number what the JSON has of it.
+// TestNumbersAreDigits checks that tables format numbers as JSON does.
 func TestNumbersAreDigits(t *testing.T) {
 	for v, want := range map[float64]string{10_000_000: "10000000", 0.01: "0.01", -1: "-1", 1 << 40: "1099511627776"} {
-		if got := cellOf(reflect.ValueOf(v), word); got != want {
+		if got := cellOf(reflect.ValueOf(v), quoteWord); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
 }
 
-func TestRecordsDoNotSteerTheTerminal(t *testing.T) {
+func TestRecordsAreEscapedOnATerminal(t *testing.T) {
 	var out bytes.Buffer
 	in := []byte("käse\n\ta\x1b[31m\x00\xff\u009b")
-	if n, err := (printable{&out}).Write(in); err != nil || n != len(in) {
+	if n, err := (escapingWriter{&out}).Write(in); err != nil || n != len(in) {
 		t.Fatal(n, err)
 	}
 	if got, want := out.String(), "käse\n\ta\\x1b[31m\\x00\\xff\\xc2\\x9b"; got != want {
@@ -113,14 +113,14 @@ func TestRecordsInJSON(t *testing.T) {
 	}
 }
 
-// TestCommitOfGoInstall: a build without a checkout has its commit in its version.
+// TestCommitOfGoInstall checks that the commit is parsed from a pseudo-version.
 func TestCommitOfGoInstall(t *testing.T) {
 	for version, want := range map[string]string{
 		"v0.0.0-20261218174301-0054844abcde": "0054844abcde", "v1.2.4-0.20261218174301-0054844abcde": "0054844abcde", "v1.2.3-pre.0.20261218174301-0054844abcde+dirty": "0054844abcde",
 		"v1.2.3": "", "(devel)": "",
 	} {
 		got := ""
-		if m := pseudo.FindStringSubmatch(version); m != nil {
+		if m := pseudoVersion.FindStringSubmatch(version); m != nil {
 			got = m[1]
 		}
 		if got != want {
@@ -129,12 +129,12 @@ func TestCommitOfGoInstall(t *testing.T) {
 	}
 }
 
-// onTerminal is what a command writes to a terminal of 80 columns.
+// onTerminal returns the lines that write sends to an 80-column terminal.
 func onTerminal(t *testing.T, write func(tty *os.File)) []string {
 	t.Helper()
 	master, tty, err := pty.Open()
 	if err != nil {
-		t.Skipf("no terminal can be had: %v", err)
+		t.Skipf("no pseudo-terminal available: %v", err)
 	}
 	defer master.Close()
 	if err := pty.Setsize(tty, &pty.Winsize{Rows: 24, Cols: 80}); err != nil {
@@ -144,11 +144,11 @@ func onTerminal(t *testing.T, write func(tty *os.File)) []string {
 		defer tty.Close()
 		write(tty)
 	}()
-	text, _ := io.ReadAll(master) // it ends with an error, as the terminal is closed
+	text, _ := io.ReadAll(master) // closing the terminal ends the read with an error
 	return strings.Split(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
 }
 
-// TestHelpFitsATerminal: what is said of flags and commands, and whatever is no example.
+// TestHelpFitsATerminal checks that all help text except examples wraps at the terminal's width.
 func TestHelpFitsATerminal(t *testing.T) {
 	lines := onTerminal(t, func(tty *os.File) {
 		root := rootCommand()

@@ -10,29 +10,31 @@ import (
 	"github.com/streambus/streambus/broker/admin"
 )
 
-const quotaKeys = `
-The quotas that there are:
+const quotaKeysHelp = `
+Quota keys:
 
-  producer_byte_rate        bytes a second that are produced; as a number or like 10MB (10,000,000) or 10MiB (10,485,760)
-  consumer_byte_rate        bytes a second that are fetched, as above
-  request_percentage        processor time, in percent of one processor: 200 is two of them
-  controller_mutation_rate  partitions created and deleted a second
-  connection_creation_rate  connections a second; of an address, which can have no other
+  producer_byte_rate        produced bytes per second: a number, 10MB (10,000,000) or 10MiB (10,485,760)
+  consumer_byte_rate        fetched bytes per second, in the same format
+  request_percentage        CPU time, in percent of one core: 200 is two cores
+  controller_mutation_rate  partitions created and deleted per second
+  connection_creation_rate  connections per second; the only quota of an IP address
 
-Each broker grants each quota by itself. A client that exceeds it is told how long to wait, and nothing is read from it meanwhile.`
+Quotas apply per broker. The broker throttles a client that exceeds one: it returns a throttle time and reads no requests
+from that client meanwhile.`
 
-const quotaEntities = `
-A quota is for a user, a client id, a user with a client id, or an address. --user-default, --client-id-default and --ip-default stand for
-all that have no quota of their own.
+const quotaEntitiesHelp = `
+A quota applies to a user, a client ID, a user and client ID, or an IP address. --user-default, --client-id-default and
+--ip-default select the default for entities without a quota of their own.
 
-Only one quota applies to a client. The order is: user with client id, user, --user-default, client id, --client-id-default. Without
-authentication every client is the user ANONYMOUS: use --client-id then, and set no --user-default, which would come first.`
+Only the most specific quota applies: user and client ID, user, --user-default, client ID, --client-id-default. Without
+authentication every client is the user ANONYMOUS. In that case use --client-id, and do not set --user-default, which would
+take precedence.`
 
 func quotasCommand(r *remote) *cobra.Command {
 	c := &cobra.Command{
-		Use: "quotas", Short: "List the client quotas that were set; set and remove them", Args: cobra.NoArgs,
-		Long: `List the client quotas that were set. Flags choose some; a flag that you leave out matches everything.
-` + quotaEntities + "\n" + quotaKeys,
+		Use: "quotas", Short: "List, set and remove client quotas", Args: cobra.NoArgs,
+		Long: `List client quotas. The flags filter the list; an omitted flag matches everything.
+` + quotaEntitiesHelp + "\n" + quotaKeysHelp,
 		Example: `  streambus cluster quotas
   streambus cluster quotas --user alice
   streambus cluster quotas set --client-id backfill producer_byte_rate=10MB`,
@@ -52,23 +54,23 @@ func quotasCommand(r *remote) *cobra.Command {
 func quotasSet(r *remote) *cobra.Command {
 	var dry bool
 	c := &cobra.Command{
-		Use: "set KEY=VALUE...", Short: "Set quotas of a user, a client id, both, or an address",
-		Long: `Set quotas of a user, a client id, both, or an address. Either all the given ones are set or none. Its other quotas stay as they are.
-` + quotaEntities + "\n" + quotaKeys,
+		Use: "set KEY=VALUE...", Short: "Set quotas of a user, a client ID, both, or an IP address",
+		Long: `Set quotas of a user, a client ID, both, or an IP address. The change is atomic, and leaves the entity's other quotas alone.
+` + quotaEntitiesHelp + "\n" + quotaKeysHelp,
 		Example: `  streambus cluster quotas set --client-id backfill producer_byte_rate=10MB consumer_byte_rate=20MB
   streambus cluster quotas set --user alice --client-id app producer_byte_rate=10MB request_percentage=50
-  streambus cluster quotas set --user alice --client-id-default consumer_byte_rate=5MiB    each other client id of hers
-  streambus cluster quotas set --user-default producer_byte_rate=1MB                       each user without one of its own
+  streambus cluster quotas set --user alice --client-id-default consumer_byte_rate=5MiB  # alice's other client IDs
+  streambus cluster quotas set --user-default producer_byte_rate=1MB                     # each user without a quota
   streambus cluster quotas set --ip 10.0.0.7 connection_creation_rate=20`,
 		ValidArgsFunction: completeQuotas("="),
 	}
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.AlteredQuota, error) {
-		of, err := oneEntity(c)
+		of, err := requiredEntity(c)
 		if err != nil {
 			return nil, err
 		}
 		if len(args) == 0 {
-			return nil, fmt.Errorf("%w: say what to set, as KEY=VALUE; %s may have %s", errUsage, of, strings.Join(admin.QuotaKeys(of), ", "))
+			return nil, fmt.Errorf("%w: specify quotas as KEY=VALUE; valid keys for %s: %s", errUsage, of, strings.Join(admin.QuotaKeys(of), ", "))
 		}
 		values := map[string]float64{}
 		for _, arg := range args {
@@ -77,7 +79,7 @@ func quotasSet(r *remote) *cobra.Command {
 				return nil, fmt.Errorf("%w: %w", errUsage, err)
 			}
 			if !ok {
-				return nil, fmt.Errorf("%w: %s: it must be KEY=VALUE; `streambus cluster quotas remove` takes a quota away", errUsage, arg)
+				return nil, fmt.Errorf("%w: %s: must be KEY=VALUE; to remove a quota, use `streambus cluster quotas remove`", errUsage, arg)
 			}
 			if values[key], err = admin.ParseQuota(key, text); err != nil {
 				return nil, fmt.Errorf("%w: %w", errUsage, err)
@@ -86,28 +88,29 @@ func quotasSet(r *remote) *cobra.Command {
 		return a.AlterQuotas(ctx, of, values, nil, dry)
 	})
 	entityFlags(c)
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask whether it could be done")
+	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
 	return c
 }
 
 func quotasRemove(r *remote) *cobra.Command {
 	var dry bool
 	c := &cobra.Command{
-		Use: "remove KEY...", Short: "Remove quotas of a user, a client id, both, or an address",
-		Long: `Remove quotas of a user, a client id, both, or an address. Either all the named ones are removed or none. The column VALUE shows the
-old value. A more general quota may apply from then on. A quota that was not set is no error: it is shown as not_set. ` + "`streambus cluster quotas` with the same flags lists what there is.\n" + quotaEntities,
+		Use: "remove KEY...", Short: "Remove quotas of a user, a client ID, both, or an IP address",
+		Long: `Remove quotas of a user, a client ID, both, or an IP address. The change is atomic, and the column VALUE shows the old value.
+A less specific quota may apply afterwards. A quota that was not set is shown as not_set, and is not an error.
+` + "`streambus cluster quotas` with the same flags lists the current quotas.\n" + quotaEntitiesHelp,
 		Example: `  streambus cluster quotas remove --user alice producer_byte_rate
   streambus cluster quotas remove --user alice --client-id app producer_byte_rate request_percentage
   streambus cluster quotas remove --ip 10.0.0.7 connection_creation_rate`,
 		ValidArgsFunction: completeQuotas(""),
 	}
 	c.RunE = listing(r, func(ctx context.Context, a *admin.Client, args []string) ([]admin.AlteredQuota, error) {
-		of, err := oneEntity(c)
+		of, err := requiredEntity(c)
 		if err != nil {
 			return nil, err
 		}
 		if len(args) == 0 {
-			return nil, fmt.Errorf("%w: say which quotas to remove; %s may have %s", errUsage, of, strings.Join(admin.QuotaKeys(of), ", "))
+			return nil, fmt.Errorf("%w: specify the quotas to remove; valid keys for %s: %s", errUsage, of, strings.Join(admin.QuotaKeys(of), ", "))
 		}
 		for _, key := range args {
 			if err := admin.CheckQuotaKey(of, key); err != nil {
@@ -117,23 +120,23 @@ old value. A more general quota may apply from then on. A quota that was not set
 		return a.AlterQuotas(ctx, of, nil, args, dry)
 	})
 	entityFlags(c)
-	c.Flags().BoolVar(&dry, "dry-run", false, "only ask whether it could be done")
+	c.Flags().BoolVar(&dry, "dry-run", false, "validate the request without applying it")
 	return c
 }
 
-// entityFlags gives a command the flags that say whose quotas: TYPE NAME and TYPE-default for each of admin.EntityTypes.
+// entityFlags adds the flags --TYPE NAME and --TYPE-default for each of admin.EntityTypes.
 func entityFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.String("user", "", "the user `NAME`")
 	f.Bool("user-default", false, "all users without a quota of their own")
-	f.String("client-id", "", "the client id `ID`")
-	f.Bool("client-id-default", false, "all client ids without a quota of their own")
-	f.String("ip", "", "the `ADDRESS`")
-	f.Bool("ip-default", false, "all addresses without a quota of their own")
+	f.String("client-id", "", "the client `ID`")
+	f.Bool("client-id-default", false, "all client IDs without a quota of their own")
+	f.String("ip", "", "the IP `ADDRESS`")
+	f.Bool("ip-default", false, "all IP addresses without a quota of their own")
 }
 
-// entityOf reads them; without any the entity is empty. A name that is empty, as of a variable that was never set, is an error: less said
-// would be more chosen.
+// entityOf returns the entity that the flags select, which is empty without flags. An empty name, as from an unset
+// shell variable, is an error, because it would silently select the default entity.
 func entityOf(c *cobra.Command) (admin.Entity, error) {
 	of := admin.Entity{}
 	for _, kind := range admin.EntityTypes {
@@ -143,29 +146,29 @@ func entityOf(c *cobra.Command) (admin.Entity, error) {
 		case err != nil:
 			return nil, err
 		case name.Changed && byDefault:
-			return nil, fmt.Errorf("%w: give --%s or --%s-default, not both", errUsage, kind, kind)
+			return nil, fmt.Errorf("%w: specify --%s or --%s-default, not both", errUsage, kind, kind)
 		case name.Changed && name.Value.String() == "":
-			return nil, fmt.Errorf("%w: --%s is empty; say --%s-default for all that have no quota of their own", errUsage, kind, kind)
+			return nil, fmt.Errorf("%w: --%s is empty; use --%s-default for the default quota", errUsage, kind, kind)
 		case name.Changed || byDefault:
 			of[kind] = name.Value.String()
 		}
 	}
 	if _, address := of["ip"]; address && len(of) > 1 {
-		return nil, fmt.Errorf("%w: an address has quotas of its own; it cannot be combined with a user or a client id", errUsage)
+		return nil, fmt.Errorf("%w: an IP address cannot be combined with a user or a client ID", errUsage)
 	}
 	return of, nil
 }
 
-// oneEntity reads them where somebody must be named.
-func oneEntity(c *cobra.Command) (admin.Entity, error) {
+// requiredEntity is entityOf for commands that need an entity.
+func requiredEntity(c *cobra.Command) (admin.Entity, error) {
 	of, err := entityOf(c)
 	if err == nil && len(of) == 0 {
-		err = fmt.Errorf("%w: say whose quotas, with --user NAME, --client-id ID, both, or --ip ADDRESS (--user-default, --client-id-default, --ip-default: all others)", errUsage)
+		err = fmt.Errorf("%w: specify an entity: --user NAME, --client-id ID, both, or --ip ADDRESS (for defaults: --user-default, --client-id-default, --ip-default)", errUsage)
 	}
 	return of, err
 }
 
-// completeQuotas completes the keys of the entity that was named so far, each once, and puts end behind them.
+// completeQuotas completes the entity's quota keys that are not yet given, and appends end to each.
 func completeQuotas(end string) cobra.CompletionFunc {
 	return func(c *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		of, err := entityOf(c)

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/term"
 )
 
-// remote are the flags of every command that talks to a cluster.
+// remote holds the flags of every command that connects to a cluster.
 type remote struct {
 	o       admin.Options
 	dataDir string
@@ -26,55 +26,56 @@ type remote struct {
 	yes     bool
 }
 
-const connection = `
-The cluster is the one at --bootstrap-server (or --brokers, which is the same), else the one that ` + serversVariable + ` names in the
-environment, else 127.0.0.1:9092. Any Kafka-compatible cluster will do. Results go to stdout, all else to stderr. Scripts read
---format json best. Tables are for awk, too: if no terminal shows them, a space in any column but the last is printed as \x20.
+const connectionHelp = `
+The command connects to --bootstrap-server (or its alias --brokers), else to $` + serversVariable + `, else to
+127.0.0.1:9092. It uses only the Kafka protocol, so it also works with other Kafka-compatible clusters; only the target of
+mirror must be StreamBus. Results go to stdout, and everything else to stderr. For scripts, use --format json. Tables also
+suit awk: unless stdout is a terminal, a space in any column but the last is printed as \x20.
 
-On the broker's own machine, --data-dir goes through its data directory: without a login, and with every right.
-The environment has the defaults of all flags that begin with --tls or --sasl: STREAMBUS_SASL_USER is --sasl-user.`
+On a broker's host, --data-dir connects through the admin socket in the data directory, as a superuser and without
+authentication. Each --tls and --sasl flag takes its default from the environment: STREAMBUS_SASL_USER for --sasl-user.`
 
-// serversVariable names the cluster for those who do not want to name it each time.
+// serversVariable is the environment variable with the default of --bootstrap-server.
 const serversVariable = "STREAMBUS_BOOTSTRAP_SERVERS"
 
-// patience is how long commands wait for the cluster if nobody says how long. Tests wait longer.
-var patience = 10 * time.Second
+// defaultTimeout is the default of --timeout. Tests raise it.
+var defaultTimeout = 10 * time.Second
 
 func (r *remote) flags(c *cobra.Command) {
 	f := c.PersistentFlags()
-	f.StringSliceVar(&r.o.Brokers, "bootstrap-server", []string{admin.DefaultBroker}, "`HOST:PORT` of brokers to begin with; --brokers is the same flag, "+serversVariable+" its default")
-	f.Var(&r.format, "format", "how results are printed: text or json")
-	f.StringVar(&r.dataDir, "data-dir", "", "data directory `DIR` of a broker on this machine, to go through it")
-	f.DurationVar(&r.o.Timeout, "timeout", patience, "how long to wait for the cluster")
+	f.StringSliceVar(&r.o.Brokers, "bootstrap-server", []string{admin.DefaultBroker}, "`HOST:PORT` of bootstrap brokers; alias --brokers, environment "+serversVariable)
+	f.Var(&r.format, "format", "output format: text or json")
+	f.StringVar(&r.dataDir, "data-dir", "", "connect through the admin socket in a local broker's data directory `DIR`")
+	f.DurationVar(&r.o.Timeout, "timeout", defaultTimeout, "how long to wait for the cluster")
 	f.BoolVar(&r.o.TLS, "tls", false, "connect with TLS")
-	f.StringVar(&r.o.CAFile, "tls-ca", "", "`FILE` with the certificates to trust, in PEM (implies --tls; default: the system's)")
-	f.StringVar(&r.o.CertFile, "tls-cert", "", "`FILE` with a client certificate, in PEM (implies --tls)")
-	f.StringVar(&r.o.KeyFile, "tls-key", "", "`FILE` with its key, in PEM")
-	f.StringVar(&r.o.ServerName, "tls-server-name", "", "`NAME` that the broker's certificate must have, if it is not its address")
+	f.StringVar(&r.o.CAFile, "tls-ca", "", "PEM `FILE` with the CA certificates to trust (implies --tls; default: the system's)")
+	f.StringVar(&r.o.CertFile, "tls-cert", "", "PEM `FILE` with the client certificate for mTLS (implies --tls)")
+	f.StringVar(&r.o.KeyFile, "tls-key", "", "PEM `FILE` with the client certificate's private key")
+	f.StringVar(&r.o.ServerName, "tls-server-name", "", "host `NAME` to verify in the broker's certificate, if it differs from the address")
 	f.BoolVar(&r.o.AllowCommonName, "tls-allow-cn", false, "accept a certificate that names the broker only in its common name, as Java clients do")
-	f.StringVar(&r.o.SASL, "sasl-mechanism", "", "log in by `PLAIN`, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
-	f.StringVar(&r.o.User, "sasl-user", "", "`NAME` to log in as")
-	f.StringVar(&r.o.PasswordFile, "sasl-password-file", "", "`FILE` whose first line is the password; without it a terminal is asked")
-	f.StringVar(&r.o.TokenFile, "sasl-token-file", "", "`FILE` with a token of an identity provider, to log in by OAUTHBEARER; it is read at each login")
+	f.StringVar(&r.o.SASL, "sasl-mechanism", "", "SASL `MECHANISM`: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 (the default) or OAUTHBEARER")
+	f.StringVar(&r.o.User, "sasl-user", "", "user `NAME` to authenticate as")
+	f.StringVar(&r.o.PasswordFile, "sasl-password-file", "", "`FILE` whose first line is the password (default: prompt on the terminal)")
+	f.StringVar(&r.o.TokenFile, "sasl-token-file", "", "`FILE` with an OAUTHBEARER token; reread at each authentication")
 }
 
-// brokersIsBootstrapServer makes the two names one flag.
-func brokersIsBootstrapServer(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+// normalizeFlagName makes --brokers an alias of --bootstrap-server.
+func normalizeFlagName(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 	if name == "brokers" {
 		name = "bootstrap-server"
 	}
 	return pflag.NormalizedName(name)
 }
 
-// askYes gives a command the flag --yes.
-func (r *remote) askYes(c *cobra.Command) {
-	c.Flags().BoolVarP(&r.yes, "yes", "y", false, "do not ask")
+// yesFlag adds the flag --yes.
+func (r *remote) yesFlag(c *cobra.Command) {
+	c.Flags().BoolVarP(&r.yes, "yes", "y", false, "skip the confirmation prompt")
 }
 
-// errNotConfirmed ends a command that would have destroyed something.
-var errNotConfirmed = errors.New("nothing was done")
+// errNotConfirmed aborts a destructive command that the user did not confirm.
+var errNotConfirmed = errors.New("aborted")
 
-// confirm asks before something is destroyed. Where nobody can be asked, --yes must have been said.
+// confirm prompts before a destructive action. Without a terminal it requires --yes.
 func (r *remote) confirm(c *cobra.Command, format string, args ...any) error {
 	return confirm(c, r.yes, fmt.Sprintf(format, args...))
 }
@@ -85,22 +86,22 @@ func confirm(c *cobra.Command, yes bool, what string) error {
 	}
 	in, ok := c.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return fmt.Errorf("%w: this would %s, and cannot be undone; say --yes to do it (stdin is no terminal, so nobody can be asked)", errNotConfirmed, what)
+		return fmt.Errorf("%w: this would %s, and cannot be undone; pass --yes to confirm (stdin is not a terminal)", errNotConfirmed, what)
 	}
-	fmt.Fprintf(c.ErrOrStderr(), "This would %s, and cannot be undone. Go on? [y/N] ", what)
-	answer, _ := bufio.NewReader(in).ReadString('\n') // an end of input is a no
+	fmt.Fprintf(c.ErrOrStderr(), "This will %s, and cannot be undone. Continue? [y/N] ", what)
+	answer, _ := bufio.NewReader(in).ReadString('\n') // EOF counts as no
 	if a := strings.ToLower(strings.TrimSpace(answer)); a != "y" && a != "yes" {
 		return errNotConfirmed
 	}
 	return nil
 }
 
-// on makes a command's work of something done with a cluster. SIGINT and SIGTERM end its context.
-func (r *remote) on(f func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error) func(*cobra.Command, []string) error {
+// withClient returns a command body that connects to the cluster and calls f. SIGINT and SIGTERM cancel f's context.
+func (r *remote) withClient(f func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
-		if err := r.way(c); err != nil {
+		if err := r.resolveConnection(c); err != nil {
 			return err
 		}
 		a, err := admin.Connect(r.o)
@@ -113,30 +114,29 @@ func (r *remote) on(f func(ctx context.Context, c *cobra.Command, a *admin.Clien
 			return err
 		}
 		if errors.Is(err, syscall.EPIPE) {
-			return nil // who reads has read enough
+			return nil // the reader closed the pipe
 		}
 		return failure{err}
 	}
 }
 
-// errUsage is the class of flags that do not fit together.
-var errUsage = errors.New("wrong usage")
+// errUsage is wrapped by all errors about invalid flags and arguments.
+var errUsage = errors.New("invalid usage")
 
-// listing is a command that prints rows, which may be some where there is an error too.
+// listing returns a command body that prints the rows from f, including partial results that come with an error.
 func listing[T any](r *remote, f func(ctx context.Context, a *admin.Client, args []string) ([]T, error)) func(*cobra.Command, []string) error {
-	return r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+	return r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 		all, err := f(ctx, a, args)
-		return printed(c, r, all, err)
+		return printResult(c, r, all, err)
 	})
 }
 
-// isTerminal says whether somebody reads along.
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// parent is a command that has commands.
+// parent returns a command that groups subcommands.
 func parent(use, short, long string, all ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use: use, Short: short, Long: long, Args: cobra.NoArgs,
@@ -146,13 +146,13 @@ func parent(use, short, long string, all ...*cobra.Command) *cobra.Command {
 	return c
 }
 
-// pairs reads KEY=VALUE flags.
-func pairs(flag string, items []string) (map[string]string, error) {
+// parsePairs parses the KEY=VALUE items of a flag.
+func parsePairs(flag string, items []string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, item := range items {
 		k, v, ok := strings.Cut(item, "=")
 		if !ok || k == "" {
-			return nil, fmt.Errorf("%w: --%s %s: it must be KEY=VALUE", errUsage, flag, item)
+			return nil, fmt.Errorf("%w: --%s %s: must be KEY=VALUE", errUsage, flag, item)
 		}
 		out[k] = v
 	}

@@ -23,24 +23,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// TestMain lets the test binary be the program: scripts run it as a process of its own.
+// TestMain lets the scripts run the test binary as the streambus command.
 func TestMain(m *testing.M) {
 	testenv.SetParallel(6)
 	testscript.Main(m, map[string]func(){"streambus": func() {
-		patience = time.Minute // a busy machine takes its time to answer
+		defaultTimeout = time.Minute // tolerate a loaded machine
 		main()
 	}})
 }
 
-// TestScripts runs testdata/*.txtar. Each has a directory of its own, and these commands besides testscript's:
+// TestScripts runs testdata/*.txtar, each in its own directory, with these commands in addition to testscript's:
 //
-//	broker [ARG…]    starts a broker on $WORK/data, with these arguments, and sets $BROKERS; it is killed with the script
-//	halt             ends it by SIGTERM; it must exit with 0 (stop is testscript's own word: it ends the script)
-//	crash            kills it, and waits until nobody listens where it, or its nodes, did
-//	crash N          kills its node N, and waits until that is started again
-//	kfake [secure]   starts franz-go's fake cluster, which serves more than this broker, and sets $BROKERS; secure: with an authorizer, the
-//	                 superuser is root, the password secret
-//	flip FILE AT     flips a bit of a file
+//	broker [ARG…]    starts a broker on $WORK/data and sets $BROKERS; the broker is killed when the script ends
+//	halt             sends it SIGTERM and requires exit code 0 (testscript reserves the name stop)
+//	crash            kills it and waits until its ports, or those of its nodes, are closed
+//	crash N          kills node N and waits for its restart
+//	kfake [secure]   starts franz-go's fake cluster and sets $BROKERS; secure enables SASL and ACLs, with the
+//	                 superuser root and the password secret
+//	flip FILE AT     flips a bit in a file
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata", UpdateScripts: *rewrite, RequireExplicitExec: true, RequireUniqueNames: true,
@@ -50,14 +50,14 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// running is the broker of a script.
-type running struct {
+// brokerProcess is a script's broker.
+type brokerProcess struct {
 	cmd  *exec.Cmd
 	errs *bytes.Buffer
 	done chan error
 }
 
-// ready is said by one broker, or by who runs several when all of them are.
+// ready matches the readiness line of a broker or of the --nodes supervisor.
 var ready = regexp.MustCompile(`^time=.*(?:broker is ready.* listen|brokers are ready.* bootstrap.servers)=(\S+)`)
 
 func startBroker(ts *testscript.TestScript, neg bool, args []string) {
@@ -65,7 +65,7 @@ func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: broker [ARG…]")
 	}
 	bin := filepath.Join(filepath.SplitList(ts.Getenv("PATH"))[0], "streambus")
-	r := &running{errs: &bytes.Buffer{}, done: make(chan error, 1)}
+	r := &brokerProcess{errs: &bytes.Buffer{}, done: make(chan error, 1)}
 	r.cmd = exec.Command(bin, append([]string{"broker", "--data-dir", ts.MkAbs("data"), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
 		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2", "--set", "group.initial.rebalance.delay.ms=0", "--set", "log.segment.bytes=65536", "--set", "log.reserve.bytes=0"}, args...)...)
 	r.cmd.Dir = ts.MkAbs(".")
@@ -74,7 +74,7 @@ func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(err)
 	ts.Check(r.cmd.Start())
 	addr := make(chan string, 1)
-	go func() { // ends with the process; kill and halt wait for it
+	go func() { // exits with the process; crash and halt wait for it
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			fmt.Fprintln(r.errs, lines.Text())
 			if m := ready.FindStringSubmatch(lines.Text()); m != nil {
@@ -84,7 +84,7 @@ func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 		r.done <- r.cmd.Wait()
 	}()
 	ts.Defer(func() {
-		_ = r.cmd.Process.Kill() // it may be gone
+		_ = r.cmd.Process.Kill() // the process may have exited
 		r.done <- <-r.done
 	})
 	select {
@@ -94,7 +94,7 @@ func startBroker(ts *testscript.TestScript, neg bool, args []string) {
 		r.done <- err
 		ts.Fatalf("the broker did not start: %v\n%s", err, r.errs)
 	case <-time.After(2 * time.Minute):
-		ts.Fatalf("the broker is not ready")
+		ts.Fatalf("timed out waiting for the broker to be ready")
 	}
 	brokers.Store(ts, r)
 }
@@ -104,7 +104,7 @@ func stopBroker(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 0 || !ok {
 		ts.Fatalf("usage: halt, after broker")
 	}
-	r := found.(*running)
+	r := found.(*brokerProcess)
 	ts.Check(r.cmd.Process.Signal(syscall.SIGTERM))
 	err := <-r.done
 	r.done <- err
@@ -118,12 +118,12 @@ func crash(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) > 1 || !ok {
 		ts.Fatalf("usage: crash [NODE], after broker")
 	}
-	r := found.(*running)
+	r := found.(*brokerProcess)
 	if len(args) == 0 {
 		ts.Check(r.cmd.Process.Kill())
 		r.done <- <-r.done
 		for _, addr := range strings.Split(ts.Getenv("BROKERS"), ",") {
-			until(ts, "nobody listens on "+addr, func() bool {
+			until(ts, "the port is closed: "+addr, func() bool {
 				conn, err := net.Dial("tcp", addr)
 				if err == nil {
 					_ = conn.Close()
@@ -135,15 +135,15 @@ func crash(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	old := nodeOf(ts, args[0])
 	ts.Check(syscall.Kill(old, syscall.SIGKILL))
-	until(ts, "node "+args[0]+" is back", func() bool { now := nodeOf(ts, args[0]); return now != 0 && now != old })
+	until(ts, "node "+args[0]+" has restarted", func() bool { now := nodeOf(ts, args[0]); return now != 0 && now != old })
 }
 
-// nodeOf is the process of a node of the script's broker; 0: there is none.
+// nodeOf returns the PID of a node of the script's cluster, or 0.
 func nodeOf(ts *testscript.TestScript, node string) int {
 	all, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	ts.Check(err)
 	for _, name := range all {
-		args, _ := os.ReadFile(name) // it may have ended
+		args, _ := os.ReadFile(name) // the process may have exited
 		if !bytes.Contains(args, []byte("\x00"+ts.MkAbs(filepath.Join("data", node))+"\x00")) {
 			continue
 		}
@@ -157,12 +157,12 @@ func nodeOf(ts *testscript.TestScript, node string) int {
 func until(ts *testscript.TestScript, what string, done func() bool) {
 	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
-			ts.Fatalf("it is not so that %s", what)
+			ts.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-// brokers are those of the scripts, which run side by side: *testscript.TestScript to *running.
+// brokers maps each *testscript.TestScript to its *brokerProcess. Scripts run concurrently.
 var brokers sync.Map
 
 func startKfake(ts *testscript.TestScript, neg bool, args []string) {

@@ -21,8 +21,8 @@ import (
 )
 
 func tlsCommand() *cobra.Command {
-	c := parent("tls", "Make certificates, and show those that there are", `Make certificates for a broker and its clients, and show those of a file or a running server. Certificates from elsewhere are as good: the
-broker takes PEM and PKCS#12.`, tlsInitCommand(), tlsClientCommand(), tlsRenewCommand(), tlsShowCommand())
+	c := parent("tls", "Create, renew and inspect TLS certificates", `Create certificates for a broker and its clients, and inspect those of a file or a running server. The broker also accepts
+certificates from any other CA, in PEM or PKCS#12.`, tlsInitCommand(), tlsClientCommand(), tlsRenewCommand(), tlsShowCommand())
 	c.Example = `  streambus tls init ./certs --host kafka.example.com --host 10.0.0.5
   streambus tls client alice --dir ./certs
   streambus tls show kafka.example.com:9093`
@@ -33,12 +33,13 @@ func tlsInitCommand() *cobra.Command {
 	var hosts []string
 	var certificates bool
 	c := &cobra.Command{
-		Use: "init DIR", Short: "Make certificates for a broker, and a configuration that lets in nobody but its users", Args: cobra.ExactArgs(1),
-		Long: `Make a certificate authority of your own, a certificate for a broker, and a configuration by which clients come over TLS and log in. With
---client-certs they show certificates of that authority in place of passwords, and there is one for an administrator. Nothing is overwritten.
+		Use: "init DIR", Short: "Create a CA, a broker certificate and a secure configuration", Args: cobra.ExactArgs(1),
+		Long: `Create a private certificate authority (CA), a broker certificate, and a configuration that requires TLS and SASL
+authentication. With --client-certs, clients authenticate with certificates from that CA instead (mTLS), and an admin
+certificate is created too. No file is overwritten.
 
-Clients check that the certificate has the name by which they reach the broker, so name all of them: --host may be given many times. This
-machine (localhost) is always among them. Clients need ca.pem to trust the broker; who has ca.key can be anybody.`,
+Clients verify the host name that they connect to, so list every name with --host; localhost is always included. Clients
+need ca.pem to trust the broker. Keep ca.key secret: its holder can impersonate any broker or client.`,
 		Example: "  streambus tls init ./certs --host kafka.example.com --host 10.0.0.5",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkHosts(hosts); err != nil {
@@ -50,8 +51,8 @@ machine (localhost) is always among them. Clients need ca.pem to trust the broke
 			return nil
 		},
 	}
-	c.Flags().StringArrayVar(&hosts, "host", nil, "`NAME` or address by which clients reach the broker; the first is what they are told; may be given many times")
-	c.Flags().BoolVar(&certificates, "client-certs", false, "clients show certificates, and have no passwords")
+	c.Flags().StringArrayVar(&hosts, "host", nil, "host `NAME` or IP address of the broker; repeatable, and the first is advertised")
+	c.Flags().BoolVar(&certificates, "client-certs", false, "authenticate clients with certificates (mTLS) instead of passwords")
 	return c
 }
 
@@ -63,29 +64,29 @@ func tlsInit(c *cobra.Command, dir string, hosts []string, certificates bool) er
 	}
 	config := filepath.Join(dir, name)
 	if _, err := os.Lstat(config); err == nil {
-		return fmt.Errorf("%s is there already, and nothing is overwritten: choose another folder, or move it away", config)
+		return fmt.Errorf("%s already exists and will not be overwritten: choose another directory, or move the file", config)
 	}
 	files, err := certs.Init(dir, hosts, time.Now())
 	if err != nil {
 		return err
 	}
 	about := map[string]string{
-		certs.CAFile: "clients need it, to trust the broker", certs.CAKeyFile: "who has it can be anybody: it belongs in a safe, not on this machine",
-		certs.ServerFile: "the broker's certificate, good for 825 days", certs.ServerKeyFile: "its private key", name: "a configuration with all that",
+		certs.CAFile: "CA certificate; clients need it to trust the broker", certs.CAKeyFile: "CA private key; it can impersonate any client, so store it offline",
+		certs.ServerFile: "broker certificate, valid for 825 days", certs.ServerKeyFile: "its private key", name: "broker configuration that uses these files",
 	}
 	at := "localhost"
 	if len(hosts) > 0 {
 		at = hosts[0]
 	}
-	next := "make a user:       streambus user create alice --data-dir ./data"
+	next := "create a user:     streambus user create alice --data-dir ./data"
 	if certificates {
 		admin, err := certs.Client(dir, broker.AdminCertificate, time.Now())
 		if err != nil {
 			return err
 		}
 		files = append(files, admin...)
-		about[admin[0]], about[admin[1]] = "a client's certificate, by which one may do everything", "its private key"
-		next = fmt.Sprintf("and ask it:        streambus cluster info --brokers %s --tls-ca %s --tls-cert %s --tls-key %s",
+		about[admin[0]], about[admin[1]] = "client certificate of a superuser", "its private key"
+		next = fmt.Sprintf("connect to it:     streambus cluster info --brokers %s --tls-ca %s --tls-cert %s --tls-key %s",
 			net.JoinHostPort(at, "9093"), filepath.Join(dir, certs.CAFile), filepath.Join(dir, admin[0]), filepath.Join(dir, admin[1]))
 	}
 	if err := os.WriteFile(config, []byte(broker.SecureConfig(dir, hosts, certificates)), 0o644); err != nil {
@@ -101,14 +102,14 @@ func tlsInit(c *cobra.Command, dir string, hosts []string, certificates bool) er
 func tlsClientCommand() *cobra.Command {
 	var dir string
 	c := &cobra.Command{
-		Use: "client NAME", Short: "Make a certificate by which a client shows who it is", Args: cobra.ExactArgs(1),
-		Long: `Make a certificate by which a client shows who it is, signed by the authority that "streambus tls init" has made. NAME.pem has key and
-certificates in one file, as Java wants them; NAME.key has the key alone. Nothing is overwritten.`,
+		Use: "client NAME", Short: "Create a client certificate for mTLS", Args: cobra.ExactArgs(1),
+		Long: `Create a client certificate for mTLS, signed by the CA from "streambus tls init". NAME.pem holds the key and the
+certificate chain in one file, as Java clients expect; NAME.key holds only the key. No file is overwritten.`,
 		Example: "  streambus tls client alice --dir ./certs",
 		RunE: func(c *cobra.Command, args []string) error {
 			files, err := certs.Client(dir, args[0], time.Now())
 			if errors.Is(err, fs.ErrNotExist) && !c.Flags().Changed("dir") {
-				err = fmt.Errorf("%w: name it with --dir", err)
+				err = fmt.Errorf("%w: specify the directory with --dir", err)
 			}
 			if err != nil {
 				return failure{err}
@@ -119,11 +120,11 @@ certificates in one file, as Java wants them; NAME.key has the key alone. Nothin
 			return nil
 		},
 	}
-	c.Flags().StringVar(&dir, "dir", ".", "`DIR` with ca.pem and ca.key, where the new files go")
+	c.Flags().StringVar(&dir, "dir", ".", "`DIR` that holds ca.pem and ca.key, and receives the new files")
 	return c
 }
 
-// checkHosts wants hosts as clients name them, without a port.
+// checkHosts requires each host to be a name or an IP address without a port.
 func checkHosts(hosts []string) error {
 	for _, h := range hosts {
 		if h == "" || strings.ContainsAny(h, "/: \t") && net.ParseIP(h) == nil {
@@ -136,9 +137,9 @@ func checkHosts(hosts []string) error {
 func tlsRenewCommand() *cobra.Command {
 	var hosts []string
 	c := &cobra.Command{
-		Use: "renew DIR", Short: "Renew the broker's certificate that \"tls init\" has made", Args: cobra.ExactArgs(1),
-		Long: `Put a new certificate in the place of the broker's that "streambus tls init" has made: for the same key and hosts, and those of --host, signed by the
-same authority, whose ca.key must be back in DIR. A running broker takes it within seconds.`,
+		Use: "renew DIR", Short: "Renew the broker certificate from \"tls init\"", Args: cobra.ExactArgs(1),
+		Long: `Replace the broker certificate from "streambus tls init" with a new one for the same key and hosts, plus those of --host.
+The same CA signs it, so ca.key must be in DIR. A running broker reloads the certificate within seconds.`,
 		Example: "  streambus tls renew ./certs\n  streambus tls renew ./certs --host kafka.example.com",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := checkHosts(hosts); err != nil {
@@ -148,16 +149,16 @@ same authority, whose ca.key must be back in DIR. A running broker takes it with
 			if err != nil {
 				return failure{err}
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is good until %s\n", filepath.Join(args[0], certs.ServerFile), until.UTC().Format(time.DateOnly))
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s is valid until %s\n", filepath.Join(args[0], certs.ServerFile), until.UTC().Format(time.DateOnly))
 			return err
 		},
 	}
-	c.Flags().StringArrayVar(&hosts, "host", nil, "one more `NAME` or address for which it is to be good; may be given many times")
+	c.Flags().StringArrayVar(&hosts, "host", nil, "additional host `NAME` or IP address; repeatable")
 	return c
 }
 
-// shownCertificate is one line of `tls show`.
-type shownCertificate struct {
+// certificateRow is one row of `tls show`.
+type certificateRow struct {
 	Subject   string   `json:"subject"`
 	Until     string   `json:"until"`
 	Hosts     []string `json:"hosts"`
@@ -170,9 +171,9 @@ func tlsShowCommand() *cobra.Command {
 	var f format
 	var mapping, passwordFile string
 	c := &cobra.Command{
-		Use: "show FILE|HOST:PORT", Short: "Show whose a certificate is, until when, for which hosts, by whom, and which user it makes", Args: cobra.ExactArgs(1),
-		Long: `Show the certificates of a file, or those that a server shows: whose they are, until when they are good, for which hosts, who signed them, and
-which principal a client with such a certificate is (by ssl.principal.mapping.rules, which --mapping-rules tries).`,
+		Use: "show FILE|HOST:PORT", Short: "Show the subject, expiry, hosts, issuer and principal of certificates", Args: cobra.ExactArgs(1),
+		Long: `Show the certificates in a file, or those that a server presents: subject, expiry, hosts, issuer, and the principal of a
+client with that certificate. Use --mapping-rules to try a value of ssl.principal.mapping.rules.`,
 		Example: "  streambus tls show ./certs/server.pem\n  streambus tls show kafka.example.com:9093\n  streambus tls show alice.pem --mapping-rules 'RULE:CN=([^,]*).*/$1/L,DEFAULT'",
 		RunE: func(c *cobra.Command, args []string) error {
 			rules, err := certs.ParseRules(mapping)
@@ -183,19 +184,19 @@ which principal a client with such a certificate is (by ssl.principal.mapping.ru
 			if err != nil {
 				return failure{err}
 			}
-			return rows(c, f, shown(all, rules))
+			return printRows(c, f, certificateRows(all, rules))
 		},
 	}
-	c.Flags().Var(&f, "format", "how results are printed: text or json")
-	c.Flags().StringVar(&mapping, "mapping-rules", "DEFAULT", "`RULES` by which a name becomes a user's, as in ssl.principal.mapping.rules")
+	c.Flags().Var(&f, "format", "output format: text or json")
+	c.Flags().StringVar(&mapping, "mapping-rules", "DEFAULT", "`RULES` that map a subject to a principal, as in ssl.principal.mapping.rules")
 	c.Flags().StringVar(&passwordFile, "password-file", "", "`FILE` whose first line is the password of a PKCS#12 file or key")
 	return c
 }
 
-func shown(all []*x509.Certificate, rules certs.Rules) []shownCertificate {
-	out := make([]shownCertificate, len(all))
+func certificateRows(all []*x509.Certificate, rules certs.Rules) []certificateRow {
+	out := make([]certificateRow, len(all))
 	for i, x := range all {
-		s := shownCertificate{Hosts: []string{}, Until: x.NotAfter.UTC().Format(time.RFC3339)}
+		s := certificateRow{Hosts: []string{}, Until: x.NotAfter.UTC().Format(time.RFC3339)}
 		var err, other error
 		s.Subject, err = certs.Name(x.RawSubject)
 		s.SignedBy, other = certs.Name(x.RawIssuer)
@@ -215,7 +216,7 @@ func shown(all []*x509.Certificate, rules certs.Rules) []shownCertificate {
 	return out
 }
 
-// certificatesOf reads a file, or asks a server where there is no such file.
+// certificatesOf reads the certificates from a file or, if there is no such file, from the server at that address.
 func certificatesOf(ctx context.Context, what, passwordFile string) ([]*x509.Certificate, error) {
 	_, missing := os.Stat(what)
 	if _, _, err := net.SplitHostPort(what); missing == nil || err != nil {
@@ -223,14 +224,14 @@ func certificatesOf(ctx context.Context, what, passwordFile string) ([]*x509.Cer
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	// Nothing is verified and nothing is sent: this looks at what there is, whoever signed it.
+	// Skip verification: the command displays the chain whatever its issuer, and sends no data.
 	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true}}
 	c, err := d.DialContext(ctx, "tcp", what)
 	if header := (tls.RecordHeaderError{}); errors.As(err, &header) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, context.DeadlineExceeded) {
 		return nil, fmt.Errorf("%s does not speak TLS: %w", what, err)
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return nil, fmt.Errorf("nobody listens at %s: is the broker running, and is the port right?", what)
+		return nil, fmt.Errorf("connection to %s refused: is the broker running, and is the port right?", what)
 	}
 	if err != nil {
 		return nil, err

@@ -13,10 +13,11 @@ import (
 
 func userCommand() *cobra.Command {
 	r := &remote{}
-	c := parent("user", "List, create and delete users, and set their passwords", `List, create and delete users, and set their passwords. A user logs in by SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN, whichever the listener takes.
+	c := parent("user", "List, create and delete users, and set their passwords", `List, create and delete users, and set their passwords. A user authenticates with SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN,
+whichever the listener enables.
 
-The first user needs nobody's password: on the broker's own machine, --data-dir goes through the broker's data directory.
-`+connection, userList(r), userCreate(r), userPassword(r), userDelete(r))
+To create the first user, run the command on the broker's host with --data-dir, which needs no credentials.
+`+connectionHelp, userList(r), userCreate(r), userPassword(r), userDelete(r))
 	c.Example = `  streambus user create alice --data-dir ./data
   streambus user list`
 	r.flags(c)
@@ -25,26 +26,27 @@ The first user needs nobody's password: on the broker's own machine, --data-dir 
 
 func userList(r *remote) *cobra.Command {
 	return &cobra.Command{
-		Use: "list [NAME...]", Short: "List users, and by which mechanisms they can log in",
+		Use: "list [NAME...]", Short: "List users and their SCRAM mechanisms",
 		RunE: listing(r, func(ctx context.Context, a *admin.Client, names []string) ([]admin.User, error) {
 			return a.Users(ctx, names...)
 		}),
 	}
 }
 
-// passwords are the flags that say where a new password comes from.
-type passwords struct{ file string }
+// passwordFlags select the source of a new password.
+type passwordFlags struct{ file string }
 
-func (p *passwords) flags(c *cobra.Command) {
+func (p *passwordFlags) flags(c *cobra.Command) {
 	c.Flags().StringVar(&p.file, "password-file", "", "`FILE` whose first line is the user's password; - is stdin")
 }
 
-const whichPassword = `
+const passwordHelp = `
 
-A terminal is asked for the password, and --password-file reads it from a file. Otherwise, and if the answer is empty, one is made and printed.`
+The password comes from --password-file or a terminal prompt. Without either, or if you enter nothing, the command generates
+a password and prints it.`
 
-// read gives the password for a user; made: it was made here, and somebody has to hear it.
-func (p *passwords) read(c *cobra.Command, user string) (password string, made bool, err error) {
+// read returns the user's new password. If generated is true, the caller must print it.
+func (p *passwordFlags) read(c *cobra.Command, user string) (password string, generated bool, err error) {
 	switch {
 	case p.file == "-":
 		if password, err = textfile.ReadLine(c.InOrStdin()); err != nil {
@@ -55,9 +57,9 @@ func (p *passwords) read(c *cobra.Command, user string) (password string, made b
 			return "", false, fmt.Errorf("%w: --password-file: %w", errUsage, err)
 		}
 	case isTerminal(os.Stdin):
-		if password, err = askPassword(c, "new password of "+user+" (empty: one is made): "); err == nil && password != "" {
+		if password, err = askPassword(c, "new password for "+user+" (empty to generate one): "); err == nil && password != "" {
 			var again string
-			if again, err = askPassword(c, "the same again: "); err == nil && again != password {
+			if again, err = askPassword(c, "repeat the password: "); err == nil && again != password {
 				return "", false, fmt.Errorf("%w: the two passwords differ", errNotConfirmed)
 			}
 		}
@@ -73,9 +75,9 @@ func (p *passwords) read(c *cobra.Command, user string) (password string, made b
 	return password, false, err
 }
 
-func (p *passwords) set(r *remote, isNew bool) func(*cobra.Command, []string) error {
-	return r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
-		password, made, err := p.read(c, args[0])
+func (p *passwordFlags) set(r *remote, isNew bool) func(*cobra.Command, []string) error {
+	return r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+		password, generated, err := p.read(c, args[0])
 		if err != nil {
 			return err
 		}
@@ -83,25 +85,25 @@ func (p *passwords) set(r *remote, isNew bool) func(*cobra.Command, []string) er
 		if err != nil {
 			return err
 		}
-		if !made {
-			return rows(c, r.format, []admin.User{user})
+		if !generated {
+			return printRows(c, r.format, []admin.User{user})
 		}
-		return rows(c, r.format, []madeUser{{user.User, user.Mechanisms, password}})
+		return printRows(c, r.format, []userWithPassword{{user.User, user.Mechanisms, password}})
 	})
 }
 
-// madeUser is a user whose password was made here, and is shown this once.
-type madeUser struct {
+// userWithPassword is a user with a generated password, which is shown only once.
+type userWithPassword struct {
 	User       string   `json:"user"`
 	Mechanisms []string `json:"mechanisms"`
 	Password   string   `json:"password"`
 }
 
 func userCreate(r *remote) *cobra.Command {
-	var p passwords
+	var p passwordFlags
 	c := &cobra.Command{
-		Use: "create NAME", Short: "Create a user who can log in", Args: cobra.ExactArgs(1),
-		Long: "Create a user who can log in." + whichPassword,
+		Use: "create NAME", Short: "Create a user with a password", Args: cobra.ExactArgs(1),
+		Long: "Create a user with a password." + passwordHelp,
 		Example: `  streambus user create alice
   streambus user create alice --password-file /run/secrets/alice
   docker exec broker streambus user create alice`,
@@ -112,10 +114,10 @@ func userCreate(r *remote) *cobra.Command {
 }
 
 func userPassword(r *remote) *cobra.Command {
-	var p passwords
+	var p passwordFlags
 	c := &cobra.Command{
-		Use: "password NAME", Short: "Give a user another password", Args: cobra.ExactArgs(1),
-		Long:    "Give a user another password. Connections on which the user has logged in stay open, so that clients can be changed one by one." + whichPassword,
+		Use: "password NAME", Short: "Change a user's password", Args: cobra.ExactArgs(1),
+		Long:    "Change a user's password. Authenticated connections stay open, so clients can be updated one at a time." + passwordHelp,
 		Example: "  streambus user password alice",
 		RunE:    p.set(r, false),
 	}
@@ -127,22 +129,22 @@ func userDelete(r *remote) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user, and close the user's connections", Args: cobra.ExactArgs(1),
 		Example: "  streambus user delete alice --yes",
-		RunE: r.on(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
+		RunE: r.withClient(func(ctx context.Context, c *cobra.Command, a *admin.Client, args []string) error {
 			if _, err := a.Users(ctx, args[0]); err != nil {
 				return err
 			}
-			if err := r.confirm(c, "delete the user %s and close all connections of that name", args[0]); err != nil {
+			if err := r.confirm(c, "delete the user %s and close that user's connections", args[0]); err != nil {
 				return err
 			}
 			if err := a.DeleteUser(ctx, args[0]); err != nil {
 				return err
 			}
 			if rules, err := a.ACLs(ctx, admin.ACL{Principal: "User:" + args[0]}); err == nil && len(rules) > 0 {
-				fmt.Fprintf(c.ErrOrStderr(), "%d access rules name the user still, and would hold for a new one of that name: streambus acl delete --allow User:%[2]s --deny User:%[2]s\n", len(rules), args[0])
+				fmt.Fprintf(c.ErrOrStderr(), "%d ACLs still name this user and would apply to a new user of that name; to delete them: streambus acl delete --allow User:%[2]s --deny User:%[2]s\n", len(rules), args[0])
 			}
-			return rows(c, r.format, []admin.Done{{Kind: "user", Name: args[0], Done: "deleted"}})
+			return printRows(c, r.format, []admin.Result{{Kind: "user", Name: args[0], Done: "deleted"}})
 		}),
 	}
-	r.askYes(c)
+	r.yesFlag(c)
 	return c
 }

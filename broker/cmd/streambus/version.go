@@ -13,14 +13,14 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// about is what version tells.
-type about struct {
+// versionInfo is the output of the version command.
+type versionInfo struct {
 	Version  string     `json:"version"`
 	Commit   string     `json:"commit"`
-	Modified bool       `json:"modified"` // the commit is not all that was built
+	Modified bool       `json:"modified"` // the build had uncommitted changes
 	Go       string     `json:"go"`
 	Platform string     `json:"platform"`
-	IO       string     `json:"io"` // how this build does disk I/O on this machine
+	IO       string     `json:"io"` // the disk I/O backend of this build on this host
 	APIs     []apiRange `json:"apis"`
 }
 
@@ -36,12 +36,12 @@ func versionCommand() *cobra.Command {
 	var f format
 	c := &cobra.Command{
 		Use:     "version",
-		Short:   "Print the version, the commit, and the Kafka API versions served",
-		Long:    "Print the version, the commit, and the Kafka API versions served. On a terminal the API versions are left out unless --apis is said.",
+		Short:   "Print the version, the commit and the supported Kafka API versions",
+		Long:    "Print the version, the commit and the supported Kafka API versions. On a terminal, the API versions need --apis.",
 		Example: "  streambus version\n  streambus version --apis\n  streambus version --json | jq -r .commit",
 		Args:    cobra.NoArgs,
-		RunE: doing(func(c *cobra.Command) error {
-			a := aboutThis()
+		RunE: asFailure(func(c *cobra.Command) error {
+			a := buildVersion()
 			if !asJSON && !f.json {
 				return a.print(c.OutOrStdout(), apis || !isTerminal(c.OutOrStdout()))
 			}
@@ -49,13 +49,13 @@ func versionCommand() *cobra.Command {
 		}),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "the same as --format json")
-	c.Flags().BoolVar(&apis, "apis", false, "the Kafka API versions on a terminal, too")
-	c.Flags().Var(&f, "format", "how it is printed: text or json")
+	c.Flags().BoolVar(&apis, "apis", false, "print the Kafka API versions on a terminal too")
+	c.Flags().Var(&f, "format", "output format: text or json")
 	return c
 }
 
-func aboutThis() about {
-	a := about{Version: "unknown", Commit: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH, IO: engine.IO()}
+func buildVersion() versionInfo {
+	a := versionInfo{Version: "unknown", Commit: "unknown", Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH, IO: engine.IO()}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		a.Version = info.Main.Version
 		for _, s := range info.Settings {
@@ -67,7 +67,7 @@ func aboutThis() about {
 			}
 		}
 	}
-	if m := pseudo.FindStringSubmatch(a.Version); a.Commit == "unknown" && m != nil {
+	if m := pseudoVersion.FindStringSubmatch(a.Version); a.Commit == "unknown" && m != nil {
 		a.Commit = m[1]
 	}
 	for _, r := range api.Served() {
@@ -76,11 +76,11 @@ func aboutThis() about {
 	return a
 }
 
-// pseudo is the version of a build by go install, which knows no checkout: v0.0.0-20261218174301-0054844abcde.
-var pseudo = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(?:\+.*)?$`)
+// pseudoVersion extracts the commit from the version of a go install build, such as v0.0.0-20261218174301-0054844abcde.
+var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})(?:\+.*)?$`)
 
-// String is the line that most want, and what --version prints.
-func (a about) String() string {
+// String returns the line that --version prints.
+func (a versionInfo) String() string {
 	changed := ""
 	if a.Modified {
 		changed = " with changes"
@@ -88,7 +88,7 @@ func (a about) String() string {
 	return fmt.Sprintf("streambus %s, commit %s%s, %s, %s", a.Version, a.Commit, changed, a.Go, a.Platform)
 }
 
-func (a about) print(w io.Writer, apis bool) error {
+func (a versionInfo) print(w io.Writer, apis bool) error {
 	fmt.Fprintf(w, "%s\ndisk I/O by %s\n", a, a.IO)
 	if !apis {
 		return nil

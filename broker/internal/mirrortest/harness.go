@@ -135,11 +135,11 @@ func (e *env) wantDifference(err error, texts ...string) {
 }
 
 // options select the scenario's topics, or the given ones.
-func (e *env) options(topics ...string) admin.Mirroring {
+func (e *env) options(topics ...string) admin.MirrorOptions {
 	if len(topics) == 0 {
 		topics = []string{e.prefix + "*"}
 	}
-	return admin.Mirroring{Topics: topics, Until: true, Show: func(rows []admin.MirrorRow, notes []string) {
+	return admin.MirrorOptions{Topics: topics, Until: true, Show: func(rows []admin.MirrorRow, notes []string) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		e.rows, e.notes = rows, append(e.notes, notes...)
@@ -155,20 +155,20 @@ func (e *env) row(topic string) (row admin.MirrorRow) {
 	return row
 }
 
-func (e *env) once(o admin.Mirroring) error { return e.target.Mirror(e.ctx, e.source.Client, o) }
+func (e *env) once(o admin.MirrorOptions) error { return e.target.Mirror(e.ctx, e.source.Client, o) }
 
-func (e *env) cutover(o admin.Mirroring) error {
+func (e *env) cutover(o admin.MirrorOptions) error {
 	_, err := e.target.Cutover(e.ctx, e.source.Client, o)
 	return err
 }
 
-func (e *env) verify(o admin.Mirroring) error {
+func (e *env) verify(o admin.MirrorOptions) error {
 	_, err := e.target.VerifyMirror(e.ctx, e.source.Client, o)
 	return err
 }
 
 // background runs a mirror until stop is called or the scenario ends.
-func (e *env) background(o admin.Mirroring) (stop func()) {
+func (e *env) background(o admin.MirrorOptions) (stop func()) {
 	ctx, cancel := context.WithCancel(e.ctx)
 	o.Until = false
 	var wg sync.WaitGroup
@@ -318,7 +318,7 @@ func (c *cluster) set(topic, key, value string) {
 	if value == "" {
 		set, unset = nil, []string{key}
 	}
-	_, err := c.Change(c.e.ctx, admin.Resource{Topic: topic}, set, unset, false)
+	_, err := c.AlterSettings(c.e.ctx, admin.Resource{Topic: topic}, set, unset, false)
 	c.e.must(err)
 	c.e.eventually(key+" has changed", func() bool {
 		got, override := c.setting(topic, key)

@@ -137,7 +137,7 @@ func replacedSource(e *env) {
 
 	other := e.newTarget()
 	other.create(good)
-	if err := e.target.Mirror(e.ctx, other.Client, admin.Mirroring{}); err == nil || !strings.Contains(err.Error(), "--from names cluster") {
+	if err := e.target.Mirror(e.ctx, other.Client, admin.MirrorOptions{}); err == nil || !strings.Contains(err.Error(), "--from names cluster") {
 		e.Errorf("mirroring from another cluster: %v", err)
 	}
 

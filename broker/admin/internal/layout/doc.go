@@ -1,24 +1,24 @@
-// Package layout reads records from text and writes them as text, by a layout such as "%k:%v\n". It knows no topic and no connection.
+// Package layout parses records from text and formats them as text, by a layout such as "%k:%v\n".
 //
-// A layout is text with verbs in it. One layout serves both ways:
+// A layout is text with verbs. The same layout works in both directions:
 //
-//	%k %v        key, value; as they are, or {quoted}, {hex}, {base64}; reading also {json}, {re[...]} and {5}, which is 5 bytes
-//	%K %V        their lengths in bytes; reading, that many bytes follow as %k and %v
-//	%H %h{...}   how many headers there are, and how each is written, with %k and %v
-//	%p %d        partition, time in ms since 1970
-//	%t %o ...    what else a record has: written as franz-go's RecordFormatter does, read and not used
+//	%k %v        key, value: raw, {quoted}, {hex} or {base64}; for reading also {json}, {re[...]} and {5} (5 bytes)
+//	%K %V        their lengths in bytes; when reading, they give the sizes of the following %k and %v
+//	%H %h{...}   the number of headers, and the layout of each, with %k and %v
+//	%p %d        partition, timestamp in Unix milliseconds
+//	%t %o ...    other fields: written as by franz-go's RecordFormatter; parsed and ignored when reading
 //
-// A number is digits, or binary or hexadecimal in braces: %V{big32}, %p{hex8}.
+// A number is decimal, unless braces select a binary or hexadecimal encoding: %V{big32}, %p{hex8}.
 //
-// # What is read
+// # Invariants of reading
 //
-//	Y1  A field that the layout has is never null, however empty it is, but where it is the text that stands for null, or null in
-//	    {quoted}. A field that the layout does not have is null.
-//	Y2  A field ends at the text that follows it in the layout. When the record ends with its line, a field that another one follows
-//	    in that line does not go past the line: a missing separator is an error, and the next line is not made part of the record.
-//	Y3  Exact, read and written, gives the record that was written, whatever bytes it has.
-//	Y4  No field is longer than maxField, and no more memory is taken than the input has bytes, whatever a length in it says.
+//	Y1  A field in the layout is null only if it equals the null text, or is null in {quoted}; empty is not null.
+//	    A field that is not in the layout is null.
+//	Y2  A field ends at the text that follows it in the layout. In a line-based layout, only the line's last field
+//	    may reach the newline: a missing separator is an error, and does not pull the next line into the record.
+//	Y3  Exact round-trips every record, whatever its bytes.
+//	Y4  No field exceeds maxField, and memory use is bounded by the input's size, whatever a length prefix claims.
 package layout
 
-// Exact is a layout that loses nothing of a record but its offset: a line for each, for people, grep and sort.
+// Exact is a layout that preserves all of a record but its offset, in one readable line.
 const Exact = `%p %d %k{quoted} %v{quoted} %H%h{ %k{quoted} %v{quoted}}\n`

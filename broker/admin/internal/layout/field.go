@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-// names of the fields, for errors.
+// names are the fields' names in errors.
 var names = map[byte]string{'t': "topic", 'k': "key", 'v': "value"}
 
 // next reads a byte.
@@ -29,10 +29,10 @@ func (r *Reader) next() (byte, error) {
 	return c, nil
 }
 
-// take reads n bytes into buf, as they come: what a length claims takes no memory before it is there.
+// take reads n bytes into buf. It grows buf as data arrives, so a false length allocates nothing.
 func (r *Reader) take(n int64) error {
 	if r.buf = r.buf[:0]; n < 0 || n > maxField {
-		return fmt.Errorf("a length of %d bytes is none: the limit is %d", n, maxField)
+		return fmt.Errorf("invalid length of %d bytes: the limit is %d", n, maxField)
 	}
 	for left := int(n); left > 0; {
 		b, err := r.in.Peek(min(left, r.in.Size()))
@@ -46,12 +46,12 @@ func (r *Reader) take(n int64) error {
 	return nil
 }
 
-// skip is over bytes that were looked at.
+// skip consumes bytes that were peeked.
 func (r *Reader) skip(seen []byte) {
 	r.at += int64(len(seen))
 	r.line += bytes.Count(seen, []byte{'\n'})
 	if _, err := r.in.Discard(len(seen)); err != nil {
-		panic("bytes that were peeked at are not there: " + err.Error())
+		panic("discard peeked bytes: " + err.Error())
 	}
 }
 
@@ -60,12 +60,12 @@ func (r *Reader) exactly(text []byte) error {
 		return fmt.Errorf("%q is missing: %w", text, err)
 	}
 	if !bytes.Equal(r.buf, text) {
-		return fmt.Errorf("%q stands where the layout has %q", r.buf, text)
+		return fmt.Errorf("found %q, but the layout has %q", r.buf, text)
 	}
 	return nil
 }
 
-// text reads a key, value or topic; size is -1 where none was said. The bytes are a copy, nil for null.
+// text reads a key, value or topic. size is -1 without a length prefix. The result is a copy, or nil for null.
 func (r *Reader) text(f *field, size int64) (b []byte, err error) {
 	if n, err := strconv.Atoi(f.arg); err == nil {
 		size = int64(n)
@@ -96,12 +96,12 @@ func (r *Reader) text(f *field, size int64) (b []byte, err error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the %s is not in %s: %w", names[f.verb], f.arg, err)
+		return nil, fmt.Errorf("the %s is not valid %s: %w", names[f.verb], f.arg, err)
 	}
 	return b, nil
 }
 
-// until reads up to the text that ends a field, or to the end of the input where none does.
+// until reads up to the field's delimiter, or to EOF if it has none.
 func (r *Reader) until(f *field) error {
 	r.buf = r.buf[:0]
 	for {
@@ -110,9 +110,9 @@ func (r *Reader) until(f *field) error {
 		case err == io.EOF && f.end == nil:
 			return nil
 		case err != nil:
-			return fmt.Errorf("there is no %q after the %s: %w", f.end, names[f.verb], err)
+			return fmt.Errorf("missing %q after the %s: %w", f.end, names[f.verb], err)
 		case c == '\n' && f.line:
-			return fmt.Errorf("there is no %q after the %s; nothing of this line was sent", f.end, names[f.verb])
+			return fmt.Errorf("missing %q after the %s; this line was not sent", f.end, names[f.verb])
 		}
 		r.buf = append(r.buf, c)
 		if n := len(f.end); n > 0 && c == f.end[n-1] && bytes.HasSuffix(r.buf, f.end) {
@@ -125,7 +125,7 @@ func (r *Reader) until(f *field) error {
 	}
 }
 
-// quoted reads what quote has written.
+// quoted parses the output of quote.
 func (r *Reader) quoted() ([]byte, error) {
 	r.buf = r.buf[:0]
 	for slash := false; ; {
@@ -140,16 +140,16 @@ func (r *Reader) quoted() ([]byte, error) {
 				return nil, nil
 			}
 			if !bytes.HasPrefix([]byte("null"), r.buf) {
-				return nil, fmt.Errorf(`%q stands where "text" or null is wanted`, r.buf)
+				return nil, fmt.Errorf(`found %q, want "text" or null`, r.buf)
 			}
 		case c == '\n':
-			return nil, errors.New("a quoted text does not end in its line; a line end within it is \\n")
-		case n > 4*maxField: // as \xNN
-			return nil, fmt.Errorf("a quoted text has more than %d bytes", maxField)
+			return nil, errors.New("unterminated quoted string; write a newline in it as \\n")
+		case n > 4*maxField: // each byte may be escaped as \xNN
+			return nil, fmt.Errorf("a quoted string has more than %d bytes", maxField)
 		case n > 1 && c == '"' && !slash:
 			s, err := strconv.Unquote(string(r.buf))
 			if err != nil {
-				return nil, fmt.Errorf("%.60q is no quoted text: it may have \\n, \\t, \\\", \\\\ and \\xNN", r.buf)
+				return nil, fmt.Errorf("invalid quoted string %.60q: the escapes are \\n, \\t, \\\", \\\\ and \\xNN", r.buf)
 			}
 			return []byte(s), nil
 		default:
@@ -158,7 +158,7 @@ func (r *Reader) quoted() ([]byte, error) {
 	}
 }
 
-// json reads one JSON value, and leaves out the spaces between its parts.
+// json reads one JSON value and compacts it.
 func (r *Reader) json() error {
 	r.buf = r.buf[:0]
 	depth, inside, slash := 0, false, false
@@ -178,7 +178,7 @@ func (r *Reader) json() error {
 				inside, done = false, depth == 0
 			}
 			slash = c == '\\' && !slash
-		case space && len(r.buf) == 0: // before it
+		case space && len(r.buf) == 0: // leading whitespace
 			r.skip(b)
 			continue
 		case c == '"' && (depth > 0 || len(r.buf) == 0):
@@ -188,9 +188,9 @@ func (r *Reader) json() error {
 		case (c == '}' || c == ']') && depth > 0:
 			depth--
 			done = depth == 0
-		case depth == 0 && !word(c): // the end of a number, true, false or null
+		case depth == 0 && !isLiteralByte(c): // the end of a number, true, false or null
 			if len(r.buf) == 0 {
-				return fmt.Errorf("%q begins no JSON", c)
+				return fmt.Errorf("invalid JSON: unexpected %q", c)
 			}
 			done = true
 			continue
@@ -202,38 +202,39 @@ func (r *Reader) json() error {
 	}
 	var out bytes.Buffer
 	if err := json.Compact(&out, r.buf); err != nil {
-		return fmt.Errorf("it is no JSON: %w", err)
+		return fmt.Errorf("invalid JSON: %w", err)
 	}
 	r.buf = out.Bytes()
 	return nil
 }
 
-func word(c byte) bool {
+func isLiteralByte(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c == 'E' || c == '+' || c == '-' || c == '.'
 }
 
-// matching reads what a regular expression takes.
+// matching reads the prefix that the field's regular expression matches.
 func (r *Reader) matching(f *field) error {
-	ahead := &ahead{r: r}
+	ahead := &lookahead{r: r}
 	at := f.re.FindReaderIndex(ahead)
 	switch {
 	case ahead.full:
-		return fmt.Errorf("%s takes more than %d bytes for the %s", f.arg, r.in.Size(), names[f.verb])
+		return fmt.Errorf("%s matches more than %d bytes for the %s", f.arg, r.in.Size(), names[f.verb])
 	case at == nil:
 		return fmt.Errorf("the %s does not match %s", names[f.verb], f.arg)
 	}
 	return r.take(int64(at[1]))
 }
 
-// ahead shows runes without taking them, and no more than are asked for: the input may be somebody who types.
-type ahead struct {
+// lookahead peeks at runes without consuming them. It peeks no further than asked, because the input may be
+// interactive.
+type lookahead struct {
 	r    *Reader
 	at   int
-	full bool // there is more than can be looked at
+	full bool // the buffer is exhausted
 }
 
 // ReadRune implements io.RuneReader.
-func (a *ahead) ReadRune() (rune, int, error) {
+func (a *lookahead) ReadRune() (rune, int, error) {
 	for n := 1; ; n++ {
 		b, err := a.r.in.Peek(a.at + n)
 		a.full = a.full || err == bufio.ErrBufferFull
@@ -248,25 +249,25 @@ func (a *ahead) ReadRune() (rune, int, error) {
 	}
 }
 
-// sizes of numbers in bytes, as their braces name them; hexadecimal ones have that many digits.
+// The sizes of the number encodings, in bytes and in hexadecimal digits.
 var (
 	binaries = map[string]int{"big64": 8, "big32": 4, "big16": 2, "big8": 1, "byte": 1, "little64": 8, "little32": 4, "little16": 2, "little8": 1}
 	digits   = map[string]int{"hex64": 16, "hex32": 8, "hex16": 4, "hex8": 2, "hex4": 1}
 )
 
-// checkNumber looks at what a number's braces say. A length may be given there.
+// checkNumber validates a number's encoding. length says that the number is a length, which may be a constant.
 func checkNumber(arg string, length bool) error {
 	n, err := strconv.Atoi(arg)
 	switch {
 	case arg == "", arg == "ascii", arg == "number", arg == "bool", binaries[arg] > 0, digits[arg] > 0, err == nil && n > 0 && n <= maxField:
 		return nil
 	case length:
-		return errors.New("a length is read as digits, or as {big32}, {little32}, {hex8}, {byte} and the like, or is {5}, always the same")
+		return errors.New("a length is decimal, an encoding such as {big32}, {little32}, {hex8} or {byte}, or a constant such as {5}")
 	}
-	return errors.New("a number is read as digits, or as {big32}, {little32}, {hex8}, {byte} and the like")
+	return errors.New("a number is decimal, or an encoding such as {big32}, {little32}, {hex8} or {byte}")
 }
 
-// number reads a number.
+// number reads a number in the encoding arg.
 func (r *Reader) number(arg string, signed bool) (int64, error) {
 	if n, err := strconv.ParseInt(arg, 10, 64); err == nil {
 		return n, nil
@@ -289,7 +290,7 @@ func (r *Reader) number(arg string, signed bool) (int64, error) {
 		}
 		v, err := strconv.ParseUint(string(r.buf), 16, 64)
 		if err != nil {
-			return 0, fmt.Errorf("%q is no hexadecimal number", r.buf)
+			return 0, fmt.Errorf("invalid hexadecimal number %q", r.buf)
 		}
 		return int64(v), nil
 	}
@@ -316,8 +317,8 @@ func (r *Reader) number(arg string, signed bool) (int64, error) {
 	}
 	v, err := strconv.ParseInt(string(r.buf), 10, 64)
 	if err != nil {
-		b, _ := r.in.Peek(1) // whatever stands there, if anything does
-		return 0, fmt.Errorf("%q stands where a number is wanted", append(r.buf, b...))
+		b, _ := r.in.Peek(1) // the offending byte, if any
+		return 0, fmt.Errorf("found %q, want a number", append(r.buf, b...))
 	}
 	return v, nil
 }

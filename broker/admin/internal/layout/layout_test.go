@@ -35,8 +35,8 @@ func readAll(t testing.TB, layout, in string, null *string) (all []*kgo.Record, 
 	}
 }
 
-// tell is a record in a line: null is not "".
-func tell(r *kgo.Record) string {
+// describe formats a record in one line, distinguishing null from "".
+func describe(r *kgo.Record) string {
 	text := func(b []byte) string { return string(quote(nil, b)) }
 	s := text(r.Key) + " " + text(r.Value)
 	for _, h := range r.Headers {
@@ -53,24 +53,24 @@ func TestRead(t *testing.T) {
 	for _, c := range []struct {
 		layout, in string
 		null       *string
-		want       string // records, with | between them; what an error says after !
+		want       string // records separated by |, then ! and the expected error text
 	}{
 		{"%v\n", "a\n\nb", nil, `null "a"|null ""|null "b"`},
 		{"%v\n", "a\n\nb", null(""), `null "a"|null null|null "b"`},
 		{"%k:%v\n", "alice:\n:x\na:b:c\n", nil, `"alice" ""|"" "x"|"a" "b:c"`},
 		{"%k:%v\n", "alice:NULL\nNULL:NUL\n", null("NULL"), `"alice" null|null "NUL"`},
-		{"%k:%v\n", "a:1\noops\nb:2\n", nil, `"a" "1"!line 2 (record 2): there is no ":" after the key`},
-		{"%k:%v\n", "a:1\noops", nil, `"a" "1"!line 2 (record 2): there is no ":"`},
+		{"%k:%v\n", "a:1\noops\nb:2\n", nil, `"a" "1"!line 2 (record 2): missing ":" after the key`},
+		{"%k:%v\n", "a:1\noops", nil, `"a" "1"!line 2 (record 2): missing ":"`},
 		{"%k\\t%v\\n", "a\t1\n", nil, `"a" "1"`},
-		{"%k\n%v\n\n", "a\nx\ny\n\nb\n\n\n", nil, `"a" "x\ny"|"b" ""`}, // over lines, as the layout says
+		{"%k\n%v\n\n", "a\nx\ny\n\nb\n\n\n", nil, `"a" "x\ny"|"b" ""`}, // a multi-line layout
 		{"%k:%v;", "a\nb:c\nd;", nil, `"a\nb" "c\nd"`},
 		{"%k:%v", "a:b\nc", nil, `"a" "b\nc"`},
 		{"%v", "", nil, ""},
 		{"%k\n", "gone\n", nil, `"gone" null`},
 		{"%p %d %v\n", "2 1700000000000 x\n-1 -1 y\n", nil, `null "x" 2 1700000000000|null "y" -1 -1`},
-		{"%p %v\n", "x y\n", nil, `!"x" stands where a number is wanted`},
-		{"%p %v\n", "4294967296 y\n", nil, `!there is no partition 4294967296`},
-		{"%d %v\n", "99999999999999999999 y\n", nil, `!stands where a number is wanted`},
+		{"%p %v\n", "x y\n", nil, `!found "x", want a number`},
+		{"%p %v\n", "4294967296 y\n", nil, `!invalid partition 4294967296`},
+		{"%d %v\n", "99999999999999999999 y\n", nil, `!want a number`},
 		{"%K %k %V %v\n", "1 \n 3 a\nb\n0  0 \n", nil, `"\n" "a\nb"|"" ""`},
 		{"%V{big32}%v", "\x00\x00\x00\x02ab\x00\x00\x00\x00", nil, `null "ab"|null ""`},
 		{"%V{big32}%v", "\x00\x00\x00\x02a", nil, `!the input ends within the record`},
@@ -80,44 +80,44 @@ func TestRead(t *testing.T) {
 		{"%K{2}%k%v\n", "abc\n", nil, `"ab" "c"`},
 		{"%k{2}%v\n", "abc\n", nil, `"ab" "c"`},
 		{"%k{hex} %v{base64}\n", "00ff YQ==\n -\n", null("-"), `"\x00\xff" "a"|"" null`},
-		{"%k{hex}\n", "0\n", nil, `!not in hex`},
+		{"%k{hex}\n", "0\n", nil, `!not valid hex`},
 		{"%v{json} %k\n", "{\"a\" : [1, \"}\\\"\"]} k\nnull x\n-1.5e3 y\n", nil, `"k" "{\"a\":[1,\"}\\\"\"]}"|"x" "null"|"y" "-1.5e3"`},
 		{"%v{json}", "1 2\n\"a\"{}", nil, `null "1"|null "2"|null "\"a\""|null "{}"`},
-		{"%v{json}\n", "{1}\n", nil, `!it is no JSON`},
+		{"%v{json}\n", "{1}\n", nil, `!invalid JSON`},
 		{"%k{re([a-z]+)}%v\n", "ab12\n", nil, `"ab" "12"`},
 		{"%k{re([a-z]+)}%v\n", "12\n", nil, `!does not match`},
-		{"%k{re#a*#}", "b", nil, `!the layout takes nothing from it`},
+		{"%k{re#a*#}", "b", nil, `!the layout consumes no input`},
 		{"%H%h{ %k=%v;} %v\n", "2 a=1; a=; x\n0 y\n", nil, `null "x" a="1" a=""|null "y"`},
 		{"%H%h{%K}", "9999999999999", nil, `!ends within`},
 		{"%k{quoted}%v{quoted}\n", "null\"null\"\n\"\\x00\\\"\\\\\"\"\"\n", nil, `null "null"|"\x00\"\\" ""`},
-		{"%v{quoted}\n", "nul\n", nil, `!"nul\n" stands where`},
-		{"%v{quoted}\n", "\"a\n", nil, `!does not end in its line`},
-		{"%v{quoted}\n", `"\q"`, nil, `!is no quoted text`},
+		{"%v{quoted}\n", "nul\n", nil, `!found "nul\n", want`},
+		{"%v{quoted}\n", "\"a\n", nil, `!unterminated quoted string`},
+		{"%v{quoted}\n", `"\q"`, nil, `!invalid quoted string`},
 		{"%t %o %e %x %y %v\n", "t 1 2 3 4 v\n", nil, `null "v"`},
-		{"%%%{%}%v\n", "%{}v\n%%}x", nil, `null "v"!"%%}" stands where the layout has "%{}"`},
+		{"%%%{%}%v\n", "%{}v\n%%}x", nil, `null "v"!found "%%}", but the layout has "%{}"`},
 	} {
 		all, err := readAll(t, c.layout, c.in, c.null)
 		lines := []string{}
 		for _, r := range all {
-			lines = append(lines, tell(r))
+			lines = append(lines, describe(r))
 		}
-		want, says, fails := strings.Cut(c.want, "!")
-		if got := strings.Join(lines, "|"); got != want || (err != nil) != fails || fails && !strings.Contains(err.Error(), says) {
+		want, wantText, fails := strings.Cut(c.want, "!")
+		if got := strings.Join(lines, "|"); got != want || (err != nil) != fails || fails && !strings.Contains(err.Error(), wantText) {
 			t.Errorf("%q of %q: %s, %v\nwant %s", c.layout, c.in, got, err, c.want)
 		}
 	}
-	for layout, says := range map[string]string{
-		"": "empty", "%q": "%q cannot be read", "%k%K": "%K must stand before %k", "%K%K": "twice", "%h{%k}": "%H%h{...}", "%v{": "closing brace", "%v{x}": "{quoted}",
-		`\q`: "none of", "%d{go#2006#}": "a number is read as", "%V%v{json}": "ends by itself", "%k{re[(]}": "missing", "%V{0}%v": "always the same", "%i%v": "cannot be read",
+	for layout, wantText := range map[string]string{
+		"": "empty", "%q": "%q cannot be read", "%k%K": "%K must come before %k", "%K%K": "twice", "%h{%k}": "%H%h{...}", "%v{": "closing brace", "%v{x}": "{quoted}",
+		`\q`: "invalid escape", "%d{go#2006#}": "a number is decimal", "%V%v{json}": "self-delimiting", "%k{re[(]}": "missing", "%V{0}%v": "a constant", "%i%v": "cannot be read",
 	} {
-		if _, err := NewReader(strings.NewReader(""), layout, nil); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v, which does not say %q", layout, err, says)
+		if _, err := NewReader(strings.NewReader(""), layout, nil); err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%q: got %v, want %q in it", layout, err, wantText)
 		}
 	}
 }
 
-// TestAsBefore: layouts mean what franz-go's reader takes them to mean, but for null, which empty is not.
-func TestAsBefore(t *testing.T) {
+// TestMatchesFranzGo checks that layouts parse as in franz-go's RecordReader, except that empty is not null.
+func TestMatchesFranzGo(t *testing.T) {
 	for layout, in := range map[string]string{
 		"%v\n": "a\nb\n", "%k:%v\n": "a:1\nb:2:3\n", `%k\t%v\x0a`: "a\t1\n", "%v": "all\nof it", "%K%k%V%v": "1a2bc", "%V{big16}%v": "\x00\x01a",
 		"%p,%o,%d,%e,%x,%y,%t,%v;": "1,2,3,4,5,6,t,v;", "%H{byte}%h{%k=%v;}%v\n": "\x02a=1;b=2;v\n", "%v{json}%k\n": "{ \"a\":1 }k\n", "%k{re[\\d+]}%v\n": "12a\n",
@@ -145,10 +145,10 @@ func TestAsBefore(t *testing.T) {
 	}
 }
 
-var seed = flag.Uint64("layout.seed", testenv.Seed(0), "of the random records")
+var seed = flag.Uint64("layout.seed", testenv.Seed(0), "seed of the random records")
 
-// odd is bytes that a text format likes to lose.
-func odd(r *rand.Rand) []byte {
+// awkwardBytes returns bytes that text formats tend to mangle.
+func awkwardBytes(r *rand.Rand) []byte {
 	pieces := []string{"", "null", "\n", "\r\n", "\"", "\\", "\x00", "\xff", "\u202e", "\ufffd", " ", ":", "ä", "%k", "NULL"}
 	if r.IntN(4) == 0 {
 		return nil
@@ -160,7 +160,7 @@ func odd(r *rand.Rand) []byte {
 	return b
 }
 
-// TestExact is Y3.
+// TestExact checks Y3.
 func TestExact(t *testing.T) {
 	r := rand.New(rand.NewPCG(*seed, 0))
 	w, err := NewWriter(Exact, "")
@@ -170,9 +170,9 @@ func TestExact(t *testing.T) {
 	var text []byte
 	var want []*kgo.Record
 	for range 500 {
-		rec := &kgo.Record{Key: odd(r), Value: odd(r), Partition: r.Int32N(5), Timestamp: time.UnixMilli([]int64{-1, 0, 1, 1.7e12, 1.7e15, 1.7e18, math.MaxInt64}[r.IntN(7)])}
+		rec := &kgo.Record{Key: awkwardBytes(r), Value: awkwardBytes(r), Partition: r.Int32N(5), Timestamp: time.UnixMilli([]int64{-1, 0, 1, 1.7e12, 1.7e15, 1.7e18, math.MaxInt64}[r.IntN(7)])}
 		for range r.IntN(3) {
-			rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: string(odd(r)), Value: odd(r)})
+			rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: string(awkwardBytes(r)), Value: awkwardBytes(r)})
 		}
 		want = append(want, rec)
 		text = w(text, rec)
@@ -207,12 +207,12 @@ func TestWrite(t *testing.T) {
 	}
 	for _, bad := range []string{"%q", "%v{quoted", "%h{%k{quoted}%q}", "%"} {
 		if _, err := NewWriter(bad, ""); err == nil {
-			t.Errorf("%q is taken", bad)
+			t.Errorf("%q was accepted", bad)
 		}
 	}
 }
 
-// FuzzRead: whatever layout and input are, reading ends, and takes no more memory than the input is long.
+// FuzzRead checks that reading terminates and that its output is bounded by the input's size.
 func FuzzRead(f *testing.F) {
 	f.Add(Exact, "0 1 \"a\" null 1 \"h\" null\n", "")
 	f.Add("%K{big32}%k%v{json}%H{byte}%h{%k=%v;}", "\x00\x00\x00\x01a{}\x01a=b;", "-")
@@ -237,7 +237,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// slow gives a byte at a time and then an error.
+// slow returns one byte per call, and then an error.
 type slow struct{ s string }
 
 func (s *slow) Read(b []byte) (int, error) {
@@ -251,13 +251,13 @@ func (s *slow) Read(b []byte) (int, error) {
 
 var errBroken = errors.New("broken")
 
-// TestReadErrors: an input that fails is not one that ends.
+// TestReadErrors checks that a read error is not mistaken for EOF.
 func TestReadErrors(t *testing.T) {
 	r, err := NewReader(&slow{"a:b\nc"}, "%k:%v\n", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if rec, err := r.Read(); err != nil || tell(rec) != `"a" "b"` {
+	if rec, err := r.Read(); err != nil || describe(rec) != `"a" "b"` {
 		t.Error(rec, err)
 	}
 	if _, err := r.Read(); !errors.Is(err, errBroken) {

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// maxField is how long a field may be, in bytes: Kafka's own formats end at 2 GiB for all of a batch.
+// maxField is the maximum size of a field in bytes. Kafka's batch format ends at 2 GiB.
 const maxField = 1 << 30
 
 // Reader reads records from text.
@@ -24,22 +24,23 @@ type Reader struct {
 	null   *string
 	fields []field
 
-	buf   []byte // of the field that is being read
+	buf   []byte // the current field
 	at    int64  // bytes read
-	line  int    // that the next byte is on
+	line  int    // line number of the next byte
 	count int    // records read
 }
 
 // field is one step of reading a record.
 type field struct {
 	token
-	end  []byte // the text that ends it; nil: none does
-	line bool   // it does not go past the line
+	end  []byte // delimiter; may be nil
+	line bool   // must not contain a newline
 	re   *regexp.Regexp
-	sub  []field // of one header
+	sub  []field // fields of one header
 }
 
-// NewReader makes a Reader. Text that is null is one, if there is any; *null may be empty. A last line that lacks its end is a line.
+// NewReader returns a Reader. If null is not nil, a field equal to *null, which may be empty, is null. The last line
+// needs no newline.
 func NewReader(in io.Reader, layout string, null *string) (*Reader, error) {
 	tokens, err := split(layout)
 	if err != nil {
@@ -55,15 +56,16 @@ func NewReader(in io.Reader, layout string, null *string) (*Reader, error) {
 	return &Reader{in: bufio.NewReaderSize(in, 1<<16), null: null, fields: fields, line: 1}, nil
 }
 
-// Has says whether the layout has a verb.
+// Has reports whether the layout contains a verb.
 func (r *Reader) Has(verb byte) bool {
 	return slices.ContainsFunc(r.fields, func(f field) bool { return f.verb == verb })
 }
 
-// compile makes fields of tokens: text after a field that has no other end is its end. line says that the record ends with its line after them.
+// compile turns tokens into fields. The literal text after an undelimited field becomes its delimiter. line says that a
+// newline follows these tokens in the record.
 func compile(tokens []token, line bool) (fields []field, err error) {
 	if len(tokens) == 0 {
-		return nil, errors.New("it is empty")
+		return nil, errors.New("empty layout")
 	}
 	sized := map[byte]bool{}
 	for i, t := range tokens {
@@ -72,14 +74,14 @@ func compile(tokens []token, line bool) (fields []field, err error) {
 		switch t.verb {
 		case 0:
 			if n := len(fields); n > 0 && fields[n-1].open(sized) {
-				continue // it is the end of that one
+				continue // already the previous field's delimiter
 			}
 		case 'T', 'K', 'V', 'H':
 			if sized[t.verb] {
-				return nil, fmt.Errorf("%%%c stands in it twice", t.verb)
+				return nil, fmt.Errorf("%%%c appears twice", t.verb)
 			}
 			if slices.ContainsFunc(fields, func(f field) bool { return f.verb == t.verb|0x20 }) {
-				return nil, fmt.Errorf("%%%c must stand before %%%c", t.verb, t.verb|0x20)
+				return nil, fmt.Errorf("%%%c must come before %%%c", t.verb, t.verb|0x20)
 			}
 			sized[t.verb] = true
 			err = checkNumber(t.arg, true)
@@ -92,7 +94,7 @@ func compile(tokens []token, line bool) (fields []field, err error) {
 			}
 		case 'h':
 			if !t.braces || !sized['H'] {
-				return nil, errors.New("headers are read as %H%h{...}: how many there are, and how each is written")
+				return nil, errors.New("headers need %H%h{...}: their number, and the layout of each")
 			}
 			var inner []token
 			if inner, err = split(t.arg); err == nil {
@@ -109,7 +111,7 @@ func compile(tokens []token, line bool) (fields []field, err error) {
 	return fields, nil
 }
 
-// open says that nothing but the text after it ends a field.
+// open reports whether the field needs a delimiter.
 func (f *field) open(sized map[byte]bool) bool {
 	if f.verb != 't' && f.verb != 'k' && f.verb != 'v' || sized[f.verb&^0x20] || f.re != nil {
 		return false
@@ -118,7 +120,7 @@ func (f *field) open(sized map[byte]bool) bool {
 	return err != nil && f.arg != "quoted" && f.arg != "json"
 }
 
-// prepare looks at what a text's braces say.
+// prepare validates and compiles a text field's encoding.
 func (f *field) prepare(sized bool) (err error) {
 	if pattern, ok := strings.CutPrefix(f.arg, "re"); ok {
 		text, _, err := fenced(pattern)
@@ -132,17 +134,17 @@ func (f *field) prepare(sized bool) (err error) {
 	n, number := strconv.Atoi(f.arg)
 	switch {
 	case sized && (f.re != nil || f.arg == "json" || f.arg == "quoted" || number == nil):
-		return errors.New("it ends by itself; a length beside it says too much")
+		return errors.New("this encoding is self-delimiting and takes no length")
 	case number == nil && n > 0 && n <= maxField, f.re != nil:
 		return nil
 	case !slices.Contains([]string{"", "hex", "base64", "json", "quoted"}, f.arg):
-		return errors.New("a text is read as it is, or as {quoted}, {hex}, {base64}, {json}, {re[...]} or {5}, a number of bytes")
+		return errors.New("the encoding must be absent, {quoted}, {hex}, {base64}, {json}, {re[...]} or a size such as {5}")
 	}
 	return nil
 }
 
-// Read gives the next record, whose bytes are the caller's, or io.EOF where the input ends before one. Its time is zero where the
-// layout has none. Any other error ends the reading; it names the line.
+// Read returns the next record, which the caller owns, or io.EOF. The timestamp is zero if the layout has none. Any
+// other error is final, and names the line.
 func (r *Reader) Read() (*kgo.Record, error) {
 	if _, err := r.in.Peek(1); err != nil {
 		return nil, err
@@ -151,7 +153,7 @@ func (r *Reader) Read() (*kgo.Record, error) {
 	rec := &kgo.Record{}
 	err := r.read(r.fields, rec)
 	if err == nil && r.at == at {
-		err = errors.New("the layout takes nothing from it")
+		err = errors.New("the layout consumes no input")
 	}
 	if err != nil {
 		if errors.Is(err, io.EOF) {
@@ -163,9 +165,9 @@ func (r *Reader) Read() (*kgo.Record, error) {
 	return rec, nil
 }
 
-// read reads the fields of a record, or of one header, whose key and value are then those of rec.
+// read parses the fields of a record, or of one header, into rec.
 func (r *Reader) read(fields []field, rec *kgo.Record) error {
-	size := map[byte]int64{} // what %K, %V, %T and %H have said
+	size := map[byte]int64{} // values of %K, %V, %T and %H
 	for i := range fields {
 		f := &fields[i]
 		switch f.verb {
@@ -200,7 +202,7 @@ func (r *Reader) read(fields []field, rec *kgo.Record) error {
 			switch f.verb {
 			case 'p':
 				if rec.Partition = int32(n); int64(rec.Partition) != n || n < -1 {
-					return fmt.Errorf("there is no partition %d", n)
+					return fmt.Errorf("invalid partition %d", n)
 				}
 			case 'd':
 				rec.Timestamp = time.UnixMilli(n)
@@ -220,17 +222,17 @@ func (r *Reader) headers(f *field, n int64, rec *kgo.Record) error {
 			return err
 		}
 		if r.at == at {
-			return errors.New("the layout of a header takes nothing from the input")
+			return errors.New("the header layout consumes no input")
 		}
 		rec.Headers = append(rec.Headers, kgo.RecordHeader{Key: string(one.Key), Value: one.Value})
 	}
 	return nil
 }
 
-// lastLine ends the last line of an input that does not: printf hello | ... is a record as well as echo hello | ....
+// lastLine appends a missing final newline, so that "printf hello" yields a record like "echo hello".
 type lastLine struct {
 	in   io.Reader
-	last byte // 0 before the first one, and when there is no more to add
+	last byte // last byte read; 0 if no newline is owed
 }
 
 // Read implements io.Reader.
@@ -241,7 +243,7 @@ func (l *lastLine) Read(b []byte) (int, error) {
 		if l.last == '\n' {
 			l.last = 0
 		}
-		return n, nil // whatever else there is comes again
+		return n, nil // the next Read repeats any error
 	}
 	if err == io.EOF && l.last != 0 && len(b) > 0 {
 		b[0], l.last = '\n', 0

@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// token is a verb of a layout, or text between verbs.
+// token is a verb of a layout, or literal text.
 type token struct {
-	source string // as it stands in the layout
+	source string // as written in the layout
 	text   []byte // when verb is 0
 	verb   byte
-	arg    string // what stood in braces
+	arg    string // contents of the braces
 	braces bool
 }
 
-// split takes a layout apart.
+// split tokenizes a layout.
 func split(layout string) (all []token, err error) {
 	text := func(source string, c byte) {
 		if n := len(all); n > 0 && all[n-1].verb == 0 {
@@ -69,14 +69,14 @@ func escaped(s string) (c byte, n int, err error) {
 			}
 		}
 	}
-	return 0, 0, fmt.Errorf(`%q is none of \n, \t, \r, \\ and \xNN`, s[:min(len(s), 4)])
+	return 0, 0, fmt.Errorf(`invalid escape %q; use \n, \t, \r, \\ or \xNN`, s[:min(len(s), 4)])
 }
 
-var errBraces = errors.New("its closing brace is missing")
+var errBraces = errors.New("missing closing brace")
 
-// argument says how long what stands in a verb's braces is; s begins after the opening one.
+// argument returns the length of a verb's argument. s begins after the opening brace.
 func argument(verb byte, s string) (int, error) {
-	if verb == 'h' { // a layout within the layout, which has braces of its own
+	if verb == 'h' { // a nested layout, with its own braces
 		for i, open := 0, 1; i < len(s); i++ {
 			switch s[i] {
 			case '%':
@@ -106,7 +106,7 @@ func argument(verb byte, s string) (int, error) {
 	return 0, errBraces
 }
 
-// fenced reads text between fences, which are any number of the same character: [text], ##text##, {{text}}. n is how long all of it is.
+// fenced parses text between runs of one delimiter: [text], ##text##, {{text}}. n includes the delimiters.
 func fenced(s string) (text string, n int, err error) {
 	if s == "" {
 		return "", 0, errBraces

@@ -8,10 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Writer appends a record to dst as a layout says.
+// Writer appends a formatted record to dst.
 type Writer func(dst []byte, r *kgo.Record) []byte
 
-// NewWriter makes a Writer. null is what is written for a key or value that is null; {quoted} always has null.
+// NewWriter returns a Writer that writes null for a null key or value. {quoted} always writes the word null.
 func NewWriter(layout, null string) (Writer, error) {
 	tokens, err := split(layout)
 	if err != nil {
@@ -19,7 +19,7 @@ func NewWriter(layout, null string) (Writer, error) {
 	}
 	var parts []Writer
 	for len(tokens) > 0 {
-		n := max(1, slices.IndexFunc(tokens, token.quoted)) // franz-go writes as much as it can in one go
+		n := max(1, slices.IndexFunc(tokens, token.quoted)) // pass the longest possible run to franz-go
 		if !slices.ContainsFunc(tokens, token.quoted) {
 			n = len(tokens)
 		}
@@ -37,12 +37,12 @@ func NewWriter(layout, null string) (Writer, error) {
 	}, nil
 }
 
-// quoted says whether a verb is one that franz-go does not have.
+// quoted reports whether the verb uses {quoted}, which franz-go lacks.
 func (t token) quoted() bool {
 	return (t.verb == 'k' || t.verb == 'v') && t.arg == "quoted" || t.verb == 'h' && strings.Contains(t.arg, "{quoted}")
 }
 
-// writerOf is for one token that is quoted, or for any number that are not.
+// writerOf returns a Writer for one quoted token, or for a run of other tokens.
 func writerOf(tokens []token, null string) (Writer, error) {
 	switch t := tokens[0]; {
 	case !t.quoted():
@@ -54,7 +54,7 @@ func writerOf(tokens []token, null string) (Writer, error) {
 		if err != nil || null == "" {
 			return f.AppendRecord, err
 		}
-		return func(dst []byte, r *kgo.Record) []byte { return f.AppendRecord(dst, named(r, []byte(null))) }, nil
+		return func(dst []byte, r *kgo.Record) []byte { return f.AppendRecord(dst, replaceNulls(r, []byte(null))) }, nil
 	case t.verb == 'k':
 		return func(dst []byte, r *kgo.Record) []byte { return quote(dst, r.Key) }, nil
 	case t.verb == 'v':
@@ -70,8 +70,8 @@ func writerOf(tokens []token, null string) (Writer, error) {
 	}
 }
 
-// named is r with null in place of what is null, so that lengths are those of what is written.
-func named(r *kgo.Record, null []byte) *kgo.Record {
+// replaceNulls returns a copy of r with the null text in place of nulls, so that lengths match the output.
+func replaceNulls(r *kgo.Record, null []byte) *kgo.Record {
 	out := &kgo.Record{
 		Key: r.Key, Value: r.Value, Headers: slices.Clone(r.Headers), Timestamp: r.Timestamp, Topic: r.Topic, Partition: r.Partition, Attrs: r.Attrs,
 		ProducerEpoch: r.ProducerEpoch, ProducerID: r.ProducerID, LeaderEpoch: r.LeaderEpoch, Offset: r.Offset,
@@ -90,7 +90,7 @@ func named(r *kgo.Record, null []byte) *kgo.Record {
 	return out
 }
 
-// quote appends b as a Go string in double quotes, which has every byte of it in printable characters, or null.
+// quote appends b as a double-quoted Go string, or null.
 func quote(dst, b []byte) []byte {
 	if b == nil {
 		return append(dst, "null"...)

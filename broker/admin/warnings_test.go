@@ -20,8 +20,8 @@ func nodesOf(racks string) (all []Node) {
 	return all
 }
 
-// checkRemarks wants one remark for each element of want, containing it.
-func checkRemarks(t *testing.T, name string, got, want []string) {
+// checkWarnings requires one warning for each element of want, containing it.
+func checkWarnings(t *testing.T, name string, got, want []string) {
 	t.Helper()
 	ok := len(got) == len(want)
 	for i := 0; ok && i < len(want); i++ {
@@ -32,7 +32,7 @@ func checkRemarks(t *testing.T, name string, got, want []string) {
 	}
 }
 
-func TestQuorumRemarks(t *testing.T) {
+func TestQuorumWarnings(t *testing.T) {
 	t.Parallel()
 	for racks, want := range map[string][]string{
 		"A B C a":     nil,
@@ -44,9 +44,9 @@ func TestQuorumRemarks(t *testing.T) {
 		"A B C! a c":  {"Quorum voter 3 is down: 2 of 3 voters are left, and the metadata quorum needs 2. `streambus cluster voters move 3 5`"},
 		"A B! C! c":   {"Quorum voters 2, 3 are down: 1 of 3"},
 	} {
-		checkRemarks(t, racks, quorumRemarks(nodesOf(racks)), want)
+		checkWarnings(t, racks, quorumWarnings(nodesOf(racks)), want)
 	}
-	if got := quorumRemarks(nodesOf("A B C! a")); strings.Contains(got[0], "move") {
+	if got := quorumWarnings(nodesOf("A B C! a")); strings.Contains(got[0], "move") {
 		t.Errorf("advises a move that gives rack a the majority: %s", got)
 	}
 }
@@ -71,23 +71,24 @@ func TestCheckMove(t *testing.T) {
 	}
 }
 
-// TestLagRemarks: a broker is said to catch up only if it was seen to, and a replica being added is not missing.
-func TestLagRemarks(t *testing.T) {
+// TestLagWarnings checks that only a broker with observed progress is said to catch up, and that a replica being added
+// is not reported.
+func TestLagWarnings(t *testing.T) {
 	t.Parallel()
 	const out = "Broker 3 is out of the ISR of partition t-0: "
 	for name, c := range map[string]struct {
 		topic, racks, minISR, throttled string
 		adding, offline                 []int32
-		heard                           heard
+		heard                           probeResult
 		progress                        progress
 		want                            []string
 	}{
 		"catching up":    {progress: advancing, want: []string{out + "it is catching up"}},
 		"cut link":       {progress: stalled, want: []string{out + "it replicated nothing from the leader, broker 1"}},
 		"no report":      {want: []string{out + "it did not report"}},
-		"full disk":      {heard: heard{full: named{"3"}}, want: []string{"disk of broker 3 is full", out + "it cannot replicate"}},
-		"silent":         {heard: heard{silent: []Node{{ID: 3}}}, want: []string{"Broker 3 does not answer", out + "it does not respond"}},
-		"fenced":         {racks: "a b c!", want: []string{"Broker 3 is away"}},
+		"full disk":      {heard: probeResult{full: nameList{"3"}}, want: []string{"disk of broker 3 is full", out + "it cannot replicate"}},
+		"silent":         {heard: probeResult{silent: []Node{{ID: 3}}}, want: []string{"Broker 3 did not respond", out + "it does not respond"}},
+		"fenced":         {racks: "a b c!", want: []string{"Broker 3 is down"}},
 		"offline":        {offline: []int32{3}, want: []string{out + "its replica is offline"}},
 		"throttled":      {throttled: "1:1, 0:3", progress: stalled, want: []string{out + "replication is throttled"}},
 		"being added":    {adding: []int32{3}, minISR: "3"},
@@ -103,14 +104,14 @@ func TestLagRemarks(t *testing.T) {
 		all := []kmsg.MetadataResponseTopic{{Topic: &c.topic, Partitions: []kmsg.MetadataResponseTopicPartition{
 			{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, OfflineReplicas: c.offline},
 		}}}
-		o, running := Overview{Brokers: nodesOf(c.racks)}, map[place]reassignment{{c.topic, 0}: {adding: c.adding}}
+		o, running := Overview{Brokers: nodesOf(c.racks)}, map[partitionKey]reassignment{{c.topic, 0}: {adding: c.adding}}
 		o.count(all, running)
-		f := look(&o, all, running, map[string]map[string]string{c.topic: {minISR: c.minISR, throttledReplicas: c.throttled}})
-		f.heard = c.heard
+		f := diagnose(&o, all, running, map[string]map[string]string{c.topic: {minISR: c.minISR, throttledReplicas: c.throttled}})
+		f.probeResult = c.heard
 		for i := range f.laggards {
 			f.laggards[i].progress = c.progress
 		}
-		checkRemarks(t, name, f.remarks(&o), c.want)
+		checkWarnings(t, name, f.warnings(&o), c.want)
 		if behind := o.Brokers[2].Behind; behind != 1-len(c.adding) {
 			t.Errorf("%s: %d replicas behind", name, behind)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestOverviewOnLostConnections: a connection may be gone at any question, as after one that was given up, and the next one does.
+// TestOverviewOnLostConnections drops the connection at the first request of each type, and expects retries.
 func TestOverviewOnLostConnections(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
@@ -22,14 +22,14 @@ func TestOverviewOnLostConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(cluster.Close)
-	var mu sync.Mutex // the cluster may be asked for more when the answer is there
+	var mu sync.Mutex // requests may still arrive after Overview returns
 	lost := map[int16]bool{}
 	cluster.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		mu.Lock()
 		defer mu.Unlock()
 		switch key := kmsg.Key(req.Key()); key {
-		case kmsg.ApiVersions: // it belongs to the connection
+		case kmsg.ApiVersions: // part of connection setup
 			return nil, nil, false
 		default:
 			if lost[key.Int16()] {
@@ -50,7 +50,7 @@ func TestOverviewOnLostConnections(t *testing.T) {
 	}
 }
 
-// failing is a broker whose first requests end with these errors.
+// failing is a broker whose first requests fail with these errors.
 type failing []error
 
 func (f *failing) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
@@ -62,25 +62,26 @@ func (f *failing) Request(_ context.Context, req kmsg.Request) (kmsg.Response, e
 	return nil, err
 }
 
-func TestWhoIsAskedAgain(t *testing.T) {
+func TestRetrying(t *testing.T) {
 	t.Parallel()
 	refused := errors.New("wrong password")
 	for name, c := range map[string]struct {
 		broker failing
 		want   error
 	}{
-		"a connection is gone":            {failing{io.EOF}, nil},
-		"the next request is given to it": {failing{io.EOF, net.ErrClosed}, nil},
-		"all connections go":              {failing{io.EOF, io.EOF, io.EOF, io.EOF}, io.EOF},
-		"it will not":                     {failing{refused, refused}, refused},
+		"lost connection":                {failing{io.EOF}, nil},
+		"retry gets the same connection": {failing{io.EOF, net.ErrClosed}, nil},
+		"all connections lost":           {failing{io.EOF, io.EOF, io.EOF, io.EOF}, io.EOF},
+		"permanent error":                {failing{refused, refused}, refused},
 	} {
-		if _, err := (asked{&c.broker}).Request(t.Context(), whoIsThere()); !errors.Is(err, c.want) || len(c.broker) > 0 {
+		if _, err := (retrying{&c.broker}).Request(t.Context(), brokersRequest()); !errors.Is(err, c.want) || len(c.broker) > 0 {
 			t.Errorf("%s: %v, want %v; %d requests too few", name, err, c.want, len(c.broker))
 		}
 	}
 }
 
-// TestOverviewAsksTheControllerLast: a broker that does not reach the controller answers nothing that is asked after what it passes on.
+// TestOverviewAsksTheControllerLast checks the request order: a forwarded request blocks all later ones while the
+// broker cannot reach the controller.
 func TestOverviewAsksTheControllerLast(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
@@ -110,16 +111,16 @@ func TestOverviewAsksTheControllerLast(t *testing.T) {
 	if _, err := connect(t, Options{Brokers: cluster.ListenAddrs(), Timeout: time.Minute}).Overview(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	cluster.Close() // it asks no more
+	cluster.Close() // no further requests
 	mu.Lock()
 	defer mu.Unlock()
 	passed := slices.Index(asked, kmsg.DescribeQuorum)
 	if passed < 0 {
-		t.Fatalf("it asked for %v", asked)
+		t.Fatalf("no DescribeQuorum among %v", asked)
 	}
 	for _, key := range asked[passed:] {
 		if key != kmsg.ApiVersions && key != kmsg.DescribeQuorum && key != kmsg.ListPartitionReassignments {
-			t.Errorf("%v is asked after what is the controller's to answer: %v", key.Name(), asked)
+			t.Errorf("%v was sent after a forwarded request: %v", key.Name(), asked)
 		}
 	}
 }

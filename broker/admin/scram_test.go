@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestRounds: a server cannot keep us busy by what it asks for in a login.
-func TestRounds(t *testing.T) {
+// TestScramIterationLimit checks that a server cannot tie up the client with a huge SCRAM iteration count.
+func TestScramIterationLimit(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -27,7 +27,7 @@ func TestRounds(t *testing.T) {
 			if err != nil {
 				return
 			}
-			go answerLogins(c) // ends with the client
+			go serveScram(c) // ends with the client
 		}
 	}()
 	password := filepath.Join(t.TempDir(), "pw")
@@ -44,8 +44,8 @@ func TestRounds(t *testing.T) {
 	}
 }
 
-// answerLogins is a broker that wants two billion rounds.
-func answerLogins(c net.Conn) {
+// serveScram is a broker that demands two billion SCRAM iterations.
+func serveScram(c net.Conn) {
 	defer c.Close()
 	for {
 		var head [4]byte
@@ -61,7 +61,7 @@ func answerLogins(c net.Conn) {
 		case 18:
 			r := kmsg.NewPtrApiVersionsResponse()
 			r.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: 18, MaxVersion: 0}, {ApiKey: 17, MaxVersion: 1}, {ApiKey: 36, MaxVersion: 1}, {ApiKey: 3, MaxVersion: 1}}
-			r.ErrorCode = map[bool]int16{true: 35}[b[3] > 0] // it speaks version 0
+			r.ErrorCode = map[bool]int16{true: 35}[b[3] > 0] // UNSUPPORTED_VERSION above version 0
 			resp = r
 		case 17:
 			r := kmsg.NewPtrSASLHandshakeResponse()

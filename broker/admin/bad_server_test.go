@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// strange is a server that answers whatever is sent with the same bytes. first counts connections by the first byte that came.
-func strange(t *testing.T, answer []byte) (addr string, first *[256]atomic.Int32) {
+// cannedServer answers every connection with the same bytes. first counts the connections by their first byte.
+func cannedServer(t *testing.T, answer []byte) (addr string, first *[256]atomic.Int32) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -40,10 +40,11 @@ func strange(t *testing.T, answer []byte) (addr string, first *[256]atomic.Int32
 	return ln.Addr().String(), first
 }
 
-// TestHugeAnswers: what a server announces is not believed (CVE-2026-10142 of kafka-python): it costs an error, not two gigabytes.
-func TestHugeAnswers(t *testing.T) {
+// TestHugeResponse checks that an announced size of 2 GiB causes an error, not an allocation (as in kafka-python's
+// CVE-2026-10142).
+func TestHugeResponse(t *testing.T) {
 	t.Parallel()
-	addr, _ := strange(t, []byte{0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0})
+	addr, _ := cannedServer(t, []byte{0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0})
 	c, err := Connect(Options{Brokers: []string{addr}, Timeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
@@ -54,17 +55,17 @@ func TestHugeAnswers(t *testing.T) {
 	}
 }
 
-// TestNeverInTheClear: who wants TLS and meets a server without is told so; nothing is tried without it (CVE-2023-30450 of Redpanda).
-func TestNeverInTheClear(t *testing.T) {
+// TestNoPlaintextFallback checks that a TLS client never falls back to plaintext (as in Redpanda's CVE-2023-30450).
+func TestNoPlaintextFallback(t *testing.T) {
 	t.Parallel()
-	addr, first := strange(t, []byte("no TLS here\n"))
+	addr, first := cannedServer(t, []byte("no TLS here\n"))
 	c, err := Connect(Options{Brokers: []string{addr}, Timeout: time.Minute, TLS: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	if _, err := c.Brokers(t.Context()); err == nil {
-		t.Error("it works")
+		t.Error("connected to a server without TLS")
 	} else {
 		t.Log(err)
 	}

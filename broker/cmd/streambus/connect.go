@@ -15,13 +15,13 @@ import (
 	"golang.org/x/term"
 )
 
-// variablePrefix begins what the environment says to this program: settings of a broker, and how commands come to one.
+// variablePrefix begins all environment variables of this program: broker settings and connection flags.
 const variablePrefix = "STREAMBUS_"
 
-// dataDirVariable is a broker's setting log.dirs. Commands in its container find it there.
+// dataDirVariable sets log.dirs. Commands in a broker's container use it to find the admin socket.
 const dataDirVariable = variablePrefix + "LOG_DIRS"
 
-// variableOf names the variable that has a flag's value where the flag is not given; "" where there is none.
+// variableOf returns the environment variable with a flag's default, or "" if it has none.
 func variableOf(flag string) string {
 	if flag != "tls" && !strings.HasPrefix(flag, "tls-") && !strings.HasPrefix(flag, "sasl-") {
 		return ""
@@ -29,8 +29,8 @@ func variableOf(flag string) string {
 	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
-// isClients says that a variable is for commands, and no setting of a broker.
-func isClients(variable string) bool {
+// isClientVariable reports whether a variable configures the admin commands rather than a broker.
+func isClientVariable(variable string) bool {
 	found := variable == serversVariable
 	var r remote
 	c := &cobra.Command{}
@@ -39,8 +39,8 @@ func isClients(variable string) bool {
 	return found
 }
 
-// way works out how the command comes to its cluster: by what its flags say, else the environment, else 127.0.0.1:9092.
-func (r *remote) way(c *cobra.Command) (err error) {
+// resolveConnection completes the connection options from the flags, then the environment, then the defaults.
+func (r *remote) resolveConnection(c *cobra.Command) (err error) {
 	f := c.Flags()
 	given := func(names ...string) (yes bool) {
 		for _, n := range names {
@@ -51,15 +51,15 @@ func (r *remote) way(c *cobra.Command) (err error) {
 	servers := os.Getenv(serversVariable)
 	switch dir := os.Getenv(dataDirVariable); {
 	case given("data-dir") && given("bootstrap-server", "sasl-user", "sasl-token-file"):
-		return fmt.Errorf("%w: --data-dir goes to the broker on this machine, without a login: leave it out, or --bootstrap-server and the login", errUsage)
+		return fmt.Errorf("%w: --data-dir connects to the local broker without authentication, and cannot be combined with --bootstrap-server or SASL flags", errUsage)
 	case given("data-dir"):
-		return r.through(r.dataDir)
+		return r.useAdminSocket(r.dataDir)
 	case servers != "" && !given("bootstrap-server"):
 		r.o.Brokers = strings.Split(servers, ",")
 	case dir != "" && !given("bootstrap-server", "sasl-user", "sasl-token-file") && hasSocket(dir):
-		return r.through(dir)
+		return r.useAdminSocket(dir)
 	}
-	var other []string // ways to log in that count for nothing, since a flag says another
+	var other []string // variables to ignore, because a flag selects another mechanism
 	switch {
 	case given("sasl-token-file"):
 		other = []string{"sasl-mechanism", "sasl-user", "sasl-password-file"}
@@ -74,7 +74,7 @@ func (r *remote) way(c *cobra.Command) (err error) {
 		}
 	})
 	if err == nil && r.o.User != "" && r.o.PasswordFile == "" && isTerminal(os.Stdin) {
-		r.o.Password, err = askPassword(c, "password of "+r.o.User+": ")
+		r.o.Password, err = askPassword(c, "password for "+r.o.User+": ")
 	}
 	return err
 }
@@ -84,8 +84,8 @@ func hasSocket(dir string) bool {
 	return err == nil
 }
 
-// through has the command use a data directory's socket.
-func (r *remote) through(dir string) error {
+// useAdminSocket makes the command connect through the admin socket in a data directory.
+func (r *remote) useAdminSocket(dir string) error {
 	if _, err := os.Stat(dir); err != nil {
 		return fmt.Errorf("%w: --data-dir: %w", errUsage, err)
 	}
@@ -102,7 +102,7 @@ func (r *remote) through(dir string) error {
 	return nil
 }
 
-// askPassword asks the terminal, which does not show the answer.
+// askPassword prompts on the terminal without echo.
 func askPassword(c *cobra.Command, prompt string) (string, error) {
 	fmt.Fprint(c.ErrOrStderr(), prompt)
 	b, err := term.ReadPassword(int(os.Stdin.Fd()))

@@ -10,16 +10,17 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// atHand stands for the broker that Options.Dial leads to. No broker has such an address.
-const atHand = "at-hand.invalid:1"
+// localBroker is a placeholder address for the broker that Options.Dial connects to.
+const localBroker = "at-hand.invalid:1"
 
-// through connects to a broker by way of the one that Dial leads to. An older one answers itself, and says of most requests that they are not for it.
-func (o *Options) through(ctx context.Context, _, address string) (net.Conn, error) {
+// dialProxied connects to a broker through the one that Dial reaches. A broker too old to proxy handles the requests
+// itself, and rejects most as misdirected.
+func (o *Options) dialProxied(ctx context.Context, _, address string) (net.Conn, error) {
 	c, err := o.Dial(ctx)
-	if err != nil || address == atHand {
+	if err != nil || address == localBroker {
 		return c, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // an error shows at the next read
+	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) }) // an error surfaces at the next read
 	defer stop()
 	ask := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyAPIVersions, ClientID: wire.Through + address, HasClientID: true}, &wire.APIVersionsRequest{})
 	if _, err = c.Write(ask); err == nil {

@@ -7,7 +7,7 @@ import (
 	"unicode/utf16"
 )
 
-// configTexts are the configurations by the kind of client. (Go's %q is right for Go.)
+// configTexts are the configuration templates by kind of client.
 var configTexts = map[string]string{
 	"java": `
 bootstrap.servers={{property .Address}}
@@ -29,7 +29,7 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username={{property (jaas .User)}} password="PASSWORD";
 {{- end}}
 {{- end}}
-# Leave a broker that was cut off silently after 5 s, not 30 s.
+# Give up on an unreachable broker after 5 s instead of 30 s.
 request.timeout.ms=5000
 socket.connection.setup.timeout.ms=2000
 socket.connection.setup.timeout.max.ms=5000
@@ -52,7 +52,7 @@ sasl.username={{line .User}}
 sasl.password=PASSWORD
 {{- end}}
 {{- end}}
-# Leave a broker that was cut off silently after 5 s, not 60 s.
+# Give up on an unreachable broker after 5 s instead of 60 s.
 socket.timeout.ms=5000
 socket.connection.setup.timeout.ms=5000
 `,
@@ -83,7 +83,7 @@ config = {
     "sasl_plain_password": "PASSWORD",
 {{- end}}
 {{- end}}
-    # Leave a broker that was cut off silently after 5 s, not 30 s.
+    # Give up on an unreachable broker after 5 s instead of 30 s.
     "request_timeout_ms": 5000,
 }
 `,
@@ -108,8 +108,8 @@ const kafka = new Kafka({
   requestTimeout: 5000,
 })
 
-// Pass this to kafka.producer() and kafka.consumer(). With it and requestTimeout they leave a broker that was cut off
-// silently after seconds, not minutes.
+// Pass this to kafka.producer() and kafka.consumer(). With it and requestTimeout they give up on an unreachable
+// broker after seconds instead of minutes.
 const recovery = { metadataMaxAge: 5000 }
 `,
 	"go": `
@@ -141,7 +141,7 @@ client, err := kgo.NewClient(
 	kgo.SASL(scram.Auth{User: {{printf "%q" .User}}, Pass: "PASSWORD"}.As{{if eq .Mechanism "SCRAM-SHA-512"}}Sha512{{else}}Sha256{{end}}Mechanism()),
 {{- end}}
 {{- end}}
-	// Leave a broker that was cut off silently after 5 s, not 15 s or more.
+	// Give up on an unreachable broker after 5 s instead of 15 s or more.
 	kgo.RequestTimeoutOverhead(2*time.Second),
 	kgo.ProduceRequestTimeout(3*time.Second),
 	kgo.FetchMaxWait(time.Second),
@@ -160,7 +160,7 @@ roots := x509.NewCertPool()
 roots.AppendCertsFromPEM(pem)
 {{- end}}
 config := sarama.NewConfig()
-// Leave a broker that was cut off silently after 5 s, not 30 s.
+// Give up on an unreachable broker after 5 s instead of 30 s.
 config.Net.DialTimeout = 2 * time.Second
 config.Net.ReadTimeout = 5 * time.Second // in a consumer group, raise it above the longest rebalance
 {{- if .TLS}}
@@ -187,7 +187,7 @@ config.Net.SASL.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &s
 {{- end}}
 {{- if and .SASL (eq .Mechanism "OAUTHBEARER")}}
 
-// tokenFile has a token that is kept fresh.
+// tokenFile is a file that holds a current token.
 type tokenFile string
 
 func (f tokenFile) Token() (*sarama.AccessToken, error) {
@@ -196,14 +196,14 @@ func (f tokenFile) Token() (*sarama.AccessToken, error) {
 }
 {{- else if and .SASL (ne .Mechanism "PLAIN")}}
 
-// scramClient does what Sarama leaves to you, with github.com/xdg-go/scram.
+// scramClient implements sarama.SCRAMClient with github.com/xdg-go/scram.
 type scramClient struct {
 	hash scram.HashGeneratorFcn
 	*scram.ClientConversation
 }
 
 func (c *scramClient) Begin(user, password, authzID string) error {
-	client, err := c.hash.NewClientUnprepped(user, password, authzID) // Kafka takes a password as it is, without SASLprep
+	client, err := c.hash.NewClientUnprepped(user, password, authzID) // Kafka does not apply SASLprep
 	if err == nil {
 		c.ClientConversation = client.NewConversation()
 	}
@@ -213,12 +213,12 @@ func (c *scramClient) Begin(user, password, authzID string) error {
 `,
 }
 
-// quoteJAAS writes a text as a login module's option.
+// quoteJAAS quotes s as a JAAS login module option.
 func quoteJAAS(s string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
 }
 
-// escapeProperty writes a value as Java reads it from a file: as Latin-1, with escapes.
+// escapeProperty escapes s for a Java properties file, which is Latin-1.
 func escapeProperty(s string) string {
 	var b strings.Builder
 	for _, unit := range utf16.Encode([]rune(s)) {
@@ -234,15 +234,15 @@ func escapeProperty(s string) string {
 	return b.String()
 }
 
-// oneLine refuses what a file without escapes cannot hold.
+// oneLine rejects a value that a file format without escapes cannot represent.
 func oneLine(s string) (string, error) {
 	if strings.ContainsAny(s, "\r\n") || strings.TrimSpace(s) != s {
-		return "", fmt.Errorf("%q cannot stand in such a file", s)
+		return "", fmt.Errorf("%q cannot be represented in this file format", s)
 	}
 	return s, nil
 }
 
-// quoteJS writes a text as JavaScript and Python have it, too.
+// quoteJS quotes s as a JavaScript or Python string.
 func quoteJS(s string) (string, error) {
 	b, err := json.Marshal(s)
 	return string(b), err

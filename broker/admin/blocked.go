@@ -1,0 +1,64 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// blockedReason explains which down brokers block the reassignments, with advice. It returns "" if there are none.
+func blockedReason(ctx context.Context, c *Client, under map[partitionKey]reassignment) string {
+	ctx, done := c.withTimeout(ctx)
+	defer done()
+	nodes, _, err := c.nodes(ctx)
+	if err != nil {
+		return "" // the caller retries
+	}
+	topics, err := c.allTopics(ctx)
+	if err != nil {
+		return ""
+	}
+	return describeBlocked(nodes, topics, under)
+}
+
+// describeBlocked computes blockedReason from the cluster's metadata; under are the reassignments in progress.
+func describeBlocked(nodes []Node, topics []kmsg.MetadataResponseTopic, under map[partitionKey]reassignment) string {
+	var leaderless nameList // partitions without a leader
+	var of, away []string
+	catchingUp := map[int32]bool{} // brokers whose replicas must still catch up
+	for _, t := range topics {
+		topic := deref(t.Topic, "")
+		for _, p := range t.Partitions {
+			r, moves := under[partitionKey{topic, p.Partition}]
+			if !moves {
+				continue
+			}
+			if p.Leader < 0 {
+				if leaderless = append(leaderless, fmt.Sprintf("%s-%d", topic, p.Partition)); !slices.Contains(of, topic) {
+					of = append(of, topic)
+				}
+				continue
+			}
+			for _, b := range p.Replicas {
+				catchingUp[b] = catchingUp[b] || !slices.Contains(p.ISR, b) && !slices.Contains(r.removing, b)
+			}
+		}
+	}
+	for _, b := range nodes {
+		if b.State == "away" && catchingUp[b.ID] {
+			away = append(away, fmt.Sprint(b.ID))
+		}
+	}
+	var out []string
+	if len(leaderless) > 0 {
+		out = append(out, fmt.Sprintf("%s cannot be replicated: no in-sync replica is online. Restart those brokers; if they are permanently lost, `streambus cluster elect --unclean %s` continues with data loss.",
+			leaderless.of("partition"), strings.Join(of, " ")))
+	}
+	for _, id := range away {
+		out = append(out, fmt.Sprintf("The reassignment waits for broker %s, which is down and must receive replicas. Restart it; if it is permanently lost, run `streambus cluster drain %[1]s`.", id))
+	}
+	return strings.Join(out, "\n")
+}
