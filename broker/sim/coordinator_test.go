@@ -130,17 +130,17 @@ func (o *office) step(f *file, ev txn.Event) {
 	later := func(ev txn.Event) { w.after(0, o.p, func() { o.step(f, ev) }) }
 	for _, x := range f.t.Step(w.time(), ev) {
 		switch x := x.(type) {
-		case txn.Answer:
+		case txn.Respond:
 			answer, asked := f.waiting[x.Ticket], f.asked[x.Ticket]
 			delete(f.waiting, x.Ticket)
 			delete(f.asked, x.Ticket)
-			if a, ok := x.Answer.(txn.AdmitAnswer); ok && a.Errs[0] == nil {
+			if a, ok := x.Result.(txn.AdmitAnswer); ok && a.Errs[0] == nil {
 				later(txn.Release{Parts: asked}) // the log refuses what comes too late
 			}
-			answer(x.Answer)
+			answer(x.Result)
 		case txn.Write:
 			o.write(f, x.Meta, later)
-		case txn.Mark:
+		case txn.SendMarker:
 			o.mark(x, later)
 		case txn.Allocate:
 			w.deals.ids++
@@ -172,7 +172,7 @@ func (o *office) write(f *file, m txn.Meta, later func(txn.Event)) {
 	})
 }
 
-func (o *office) mark(m txn.Mark, later func(txn.Event)) {
+func (o *office) mark(m txn.SendMarker, later func(txn.Event)) {
 	w := o.p.w
 	at := control.Partition{Topic: w.topic, Index: m.Part.Partition}
 	if m.Part == committedOffsets {
@@ -190,12 +190,12 @@ func (o *office) mark(m txn.Mark, later func(txn.Event)) {
 	}
 	if to != nil && to != o.p && !w.calm && w.chance(20) { // the connection ends, and the marker comes all the same: perhaps when it was sent again
 		w.after(w.between(0, 3*time.Second), to, func() { write(func(any) {}) })
-		later(txn.Marked{Part: m.Part, Err: errTimeout})
+		later(txn.MarkerWritten{Part: m.Part, Err: errTimeout})
 		return
 	}
 	w.request(o.p, to, write, func(said any) {
 		err, _ := said.(error)
-		later(txn.Marked{Part: m.Part, Err: err})
+		later(txn.MarkerWritten{Part: m.Part, Err: err})
 	})
 }
 

@@ -121,7 +121,7 @@ func (c *writer) begin() {
 		all = append(all, txn.TopicPartition{Topic: "t", Partition: n})
 	}
 	all = append(all, committedOffsets)
-	c.coordinated(20, func(t txn.Ticket) txn.Event { return txn.Add{Ticket: t, Who: c.who, Parts: all} }, func(said any) {
+	c.coordinated(20, func(t txn.Ticket) txn.Event { return txn.Add{Ticket: t, Producer: c.who, Parts: all} }, func(said any) {
 		if _, failed := said.(error); failed {
 			c.init()
 			return
@@ -214,7 +214,7 @@ func (c *writer) offset(deal, tries int, done func(error)) {
 
 func (c *writer) end(deal int, commit bool) {
 	c.coordinated(20, func(t txn.Ticket) txn.Event {
-		return txn.End{Ticket: t, Who: c.who, Commit: commit, Version: c.protocol}
+		return txn.End{Ticket: t, Producer: c.who, Commit: commit, Version: c.protocol}
 	}, func(said any) {
 		a, ok := said.(txn.EndAnswer)
 		if !ok {
@@ -287,17 +287,17 @@ func (w *world) judge() {
 				}
 				there[x.deal][keyOf(n, x.sequence)] = true
 			case ended:
-				if x.by < by[x.Who.ID] {
-					w.broken("V29: a marker of coordinator %d at %d of %d, after one of %d", x.by, e.base, n, by[x.Who.ID])
+				if x.by < by[x.Producer.ID] {
+					w.broken("V29: a marker of coordinator %d at %d of %d, after one of %d", x.by, e.base, n, by[x.Producer.ID])
 				}
-				by[x.Who.ID] = x.by
-				for _, r := range open[x.Who.ID] {
+				by[x.Producer.ID] = x.by
+				for _, r := range open[x.Producer.ID] {
 					if old, known := outcome[r.deal]; known && old != x.Commit {
 						w.broken("V28: transaction %d is committed, and aborted by the marker at %d of %d", r.deal, e.base, n)
 					}
 					outcome[r.deal] = x.Commit
 				}
-				delete(open, x.Who.ID)
+				delete(open, x.Producer.ID)
 			}
 		}
 		for deal, commit := range w.deals.ends {

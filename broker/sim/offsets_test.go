@@ -69,7 +69,7 @@ func (k *keeper) Append(b batch.Batch, _ engine.Owner, waits partition.Waiter) (
 		}
 		known := k.r.log.producer(k.r.p.w.means, b.ProducerID())
 		if _, by, ok := b.ControlType(); ok {
-			return b, known.ends(ended{txn.Mark{Who: txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}}, batch.Epoch(by), batch.MarkerNumber(b)})
+			return b, known.ends(ended{txn.SendMarker{Producer: txn.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch()}}, batch.Epoch(by), batch.MarkerNumber(b)})
 		}
 		if b.ProducerEpoch() < known.epoch {
 			return b, engine.ErrFencedProducer
@@ -134,7 +134,7 @@ func (p *process) markOffsets(x ended, answer func(any)) {
 	}
 	err := k.r.forbid(x)
 	if err == nil {
-		err = k.groups.Offsets.Marker(context.Background(), 0, group.Producer{ID: x.Who.ID, Epoch: x.Who.Epoch}, int32(x.by), x.number, x.Commit, hears(func(err error) { answer(err) }))
+		err = k.groups.Offsets.Marker(context.Background(), 0, group.Producer{ID: x.Producer.ID, Epoch: x.Producer.Epoch}, int32(x.by), x.number, x.Commit, hears(func(err error) { answer(err) }))
 	}
 	switch {
 	case errors.Is(err, errWritten), errors.Is(err, engine.ErrFencedProducer), errors.Is(err, engine.ErrFencedCoordinator):

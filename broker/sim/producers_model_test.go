@@ -37,7 +37,7 @@ func TestProducers(t *testing.T) {
 			var there entry
 			var twice bool
 			if rng.IntN(4) == 0 {
-				x := ended{txn.Mark{Who: who, Commit: rng.IntN(2) == 0}, max(k.by, 0) + batch.Epoch(rng.IntN(3)-1), max(0, k.number+rng.Int64N(4)-1)}
+				x := ended{txn.SendMarker{Producer: who, Commit: rng.IntN(2) == 0}, max(k.by, 0) + batch.Epoch(rng.IntN(3)-1), max(0, k.number+rng.Int64N(4)-1)}
 				x.by = max(x.by, 0)
 				kind := batch.Abort
 				if x.Commit {

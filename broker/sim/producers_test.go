@@ -19,7 +19,7 @@ type sent struct {
 
 // ended is a marker of a transaction.
 type ended struct {
-	txn.Mark
+	txn.SendMarker
 	by     batch.Epoch // of the coordinator
 	number int64       // counts what coordinators have sent
 }
@@ -58,8 +58,8 @@ func (l *log) producer(means map[uint64]any, id batch.ProducerID) producer {
 				k.open = true
 			}
 		case ended:
-			if x.Who.ID == id {
-				in(x.Who.Epoch)
+			if x.Producer.ID == id {
+				in(x.Producer.Epoch)
 				end(x.by, x.number)
 			}
 		case batch.Batch: // of committed offsets
@@ -98,7 +98,7 @@ func (k producer) takes(x sent) (at entry, again bool, err error) {
 // ends says whether a marker may follow.
 func (k producer) ends(x ended) error {
 	switch {
-	case x.Who.Epoch < k.epoch:
+	case x.Producer.Epoch < k.epoch:
 		return engine.ErrFencedProducer
 	case x.by < k.by:
 		return engine.ErrFencedCoordinator
@@ -131,7 +131,7 @@ func (r *replica) expect(id string, who txn.Producer, part txn.TopicPartition, p
 	to := p.w.leader(p.store.Image(), p.w.deals.topic, 0)
 	p.w.request(p, to, func(answer func(any)) {
 		to.consult(id, func(t txn.Ticket) txn.Event {
-			return txn.Admit{Ticket: t, Who: who, Parts: []txn.TopicPartition{part}, Implicit: protocol >= 2}
+			return txn.Admit{Ticket: t, Producer: who, Parts: []txn.TopicPartition{part}, Implicit: protocol >= 2}
 		}, answer)
 	}, func(said any) {
 		if a, ok := said.(txn.AdmitAnswer); ok {
@@ -202,7 +202,7 @@ func (p *process) mark(at control.Partition, x ended, answer func(any)) {
 	var why error
 	r.write(1, true, func() (any, error) {
 		if why = r.forbid(x); why == nil {
-			why = r.log.producer(p.w.means, x.Who.ID).ends(x)
+			why = r.log.producer(p.w.means, x.Producer.ID).ends(x)
 		}
 		return x, why
 	}, func(_ entry, ok bool) {
@@ -219,11 +219,11 @@ var errWritten = errors.New("it is there already")
 
 // forbid has nothing more of a transaction land behind its marker, unless that is there already.
 func (r *replica) forbid(x ended) error {
-	if k := r.log.producer(r.p.w.means, x.Who.ID); x.Raised && k.open && k.epoch >= x.Who.Epoch {
+	if k := r.log.producer(r.p.w.means, x.Producer.ID); x.EpochBumped && k.open && k.epoch >= x.Producer.Epoch {
 		return errWritten
 	}
-	for _, l := range r.leaves[x.Who.ID] {
-		l.ended = l.ended || !x.Raised || l.epoch < x.Who.Epoch
+	for _, l := range r.leaves[x.Producer.ID] {
+		l.ended = l.ended || !x.EpochBumped || l.epoch < x.Producer.Epoch
 	}
 	return nil
 }

@@ -12,40 +12,44 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// What who asks for a coordinator can be told.
+// Errors of a coordinator lookup, with their Kafka error codes.
 var (
-	ErrNotHere = errors.New("another broker coordinates it")                // NOT_COORDINATOR
-	ErrLoading = errors.New("its state is being read; try again presently") // COORDINATOR_LOAD_IN_PROGRESS
+	ErrNotHere = errors.New("this broker is not the coordinator")  // NOT_COORDINATOR
+	ErrLoading = errors.New("coordinator load in progress; retry") // COORDINATOR_LOAD_IN_PROGRESS
 )
 
-// hold is how long a request waits for a coordinator that loads. That is mostly enough, and clients wait at least as long before they ask again.
-const hold = 500 * time.Millisecond
+// loadTimeout is how long a request waits for a coordinator to load. Most loads finish in that time, and a client would
+// back off at least as long before it retried.
+const loadTimeout = 500 * time.Millisecond
 
-// Coordinator is what a Directory gives. Close answers all who wait, and all who come.
+// Coordinator is a group or transaction coordinator. Close fails all pending and future requests.
 type Coordinator interface{ Close() }
 
-// Directory is the coordinators of one kind on this broker. Its methods may be called by any goroutine.
+// Directory holds this broker's coordinators of one kind. It is safe for concurrent use.
 type Directory[C Coordinator] struct {
 	Options[C]
 	wg sync.WaitGroup
 
-	sole *C // of a broker that is alone
+	standalone *C // the only coordinator of a standalone broker
 
-	mu     sync.Mutex
-	size   int // how many partitions the topic has; 0: it is not known here
-	terms  map[int32]*term[C]
-	last   map[int32]<-chan struct{} // closed when the last term of a partition is over, which may go on after this broker leads no more (O1)
-	closed bool
+	mu         sync.Mutex
+	partitions int // partitions of the internal topic; 0 if unknown
+	instances  map[int32]*instance[C]
+	// closed when the partition's latest coordinator has stopped, which can outlast its leadership (O1)
+	lastDone map[int32]<-chan struct{}
+	closed   bool
 }
 
-// Sole is the Directory of a broker that is alone: one coordinator has everything. It takes it over.
-func Sole[C Coordinator](c C) *Directory[C] { return &Directory[C]{sole: &c} }
+// Standalone returns the Directory of a standalone broker, where c coordinates every ID. The Directory owns c.
+func Sole[C Coordinator](c C) *Directory[C] { return &Directory[C]{standalone: &c} }
 
-// Options are what a Directory works with.
+// Options configure a Directory.
 type Options[C Coordinator] struct {
-	Open   func(ctx context.Context, log partition.Leadership) (C, error) // opens a coordinator over a partition
-	Due    func(id string) bool                                           // the metadata says that this broker leads the partition of an id, though Take may not yet
-	Led    func() []int32                                                 // the partitions that it leads by the metadata
+	Open func(ctx context.Context, log partition.Leadership) (C, error) // loads the coordinator of a partition
+	// reports whether the metadata makes this broker the ID's coordinator; may precede Update
+	Due func(id string) bool
+	// the partitions that this broker leads according to the metadata
+	Led    func() []int32
 	Logger *slog.Logger
 
 	// BelowMinISR lets a coordinator load while its partition is below min ISR. It then also reads writes that were never
@@ -53,23 +57,24 @@ type Options[C Coordinator] struct {
 	BelowMinISR bool
 }
 
-// New makes a Directory that has a coordinator for each partition that Take gives it. The caller must call Close.
+// New returns a Directory that runs a coordinator for each led partition passed to Update. The caller must call Close.
 func New[C Coordinator](o Options[C]) *Directory[C] {
-	return &Directory[C]{Options: o, terms: map[int32]*term[C]{}, last: map[int32]<-chan struct{}{}}
+	return &Directory[C]{Options: o, instances: map[int32]*instance[C]{}, lastDone: map[int32]<-chan struct{}{}}
 }
 
-// Size says how many partitions the topic has; 0: there is no such topic, any more or yet.
+// SetPartitionCount sets the partition count of the internal topic; 0 means that the topic does not exist.
 func (d *Directory[C]) Size(partitions int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.size = partitions
+	d.partitions = partitions
 }
 
-// Take says what has become of this broker's part in a partition; nil: it has none. It does not wait for what it begins and ends.
+// Update starts or stops a partition's coordinator after a role change, without waiting for it. p is nil if this broker
+// has no replica of the partition.
 func (d *Directory[C]) Take(index int32, p *partition.Partition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	old := d.terms[index]
+	old := d.instances[index]
 	var log partition.Leadership
 	leads := false
 	if p != nil {
@@ -80,36 +85,37 @@ func (d *Directory[C]) Take(index int32, p *partition.Partition) {
 	}
 	if old != nil {
 		old.cancel()
-		delete(d.terms, index)
+		delete(d.instances, index)
 	}
 	if leads {
-		t, before := newTerm[C](log), d.last[index]
-		d.terms[index], d.last[index] = t, t.over
-		d.wg.Go(func() { t.run(d, before) })
+		t, previous := newInstance[C](log), d.lastDone[index]
+		d.instances[index], d.lastDone[index] = t, t.done
+		d.wg.Go(func() { t.run(d, previous) })
 	}
 }
 
-// Of gives the coordinator of an id. It waits a moment for one that loads, or is about to. Errors: ErrNotHere, ErrLoading.
+// Get returns the coordinator of an ID, waiting briefly if it is loading or about to load. Errors: ErrNotCoordinator,
+// ErrLoading.
 func (d *Directory[C]) Of(ctx context.Context, id string) (C, error) {
-	if d.sole != nil {
-		return *d.sole, nil
+	if d.standalone != nil {
+		return *d.standalone, nil
 	}
-	for until := time.Now().Add(hold); ; {
-		c, err := d.wait(ctx, d.find(id), time.Until(until))
-		if !errors.Is(err, ErrNotHere) || !d.Due(id) || ctx.Err() != nil || time.Now().After(until) {
+	for deadline := time.Now().Add(loadTimeout); ; {
+		c, err := d.wait(ctx, d.find(id), time.Until(deadline))
+		if !errors.Is(err, ErrNotHere) || !d.Due(id) || ctx.Err() != nil || time.Now().After(deadline) {
 			return c, err
 		}
-		time.Sleep(look) // clients that are told to look elsewhere come back later than that
+		time.Sleep(pollInterval) // cheaper for the client than NOT_COORDINATOR and its backoff
 	}
 }
 
-// look is how often to look whether a partition that is due has come.
-const look = 5 * time.Millisecond
+// pollInterval is how often a lookup checks whether Update has caught up with the metadata.
+const pollInterval = 5 * time.Millisecond
 
-// Now is Of for who must not wait.
+// TryGet is like Get but does not wait.
 func (d *Directory[C]) Now(id string) (C, error) {
-	if d.sole != nil {
-		return *d.sole, nil
+	if d.standalone != nil {
+		return *d.standalone, nil
 	}
 	c, err := d.wait(context.Background(), d.find(id), 0)
 	if errors.Is(err, ErrNotHere) && d.Due(id) {
@@ -118,99 +124,100 @@ func (d *Directory[C]) Now(id string) (C, error) {
 	return c, err
 }
 
-// At is Now for a partition.
+// TryGetPartition is like TryGet but takes a partition index.
 func (d *Directory[C]) At(index int32) (C, error) {
-	if d.sole != nil {
-		return *d.sole, nil
+	if d.standalone != nil {
+		return *d.standalone, nil
 	}
 	d.mu.Lock()
-	t := d.terms[index]
+	t := d.instances[index]
 	d.mu.Unlock()
 	return d.wait(context.Background(), t, 0)
 }
 
-// All gives all coordinators, by partition. It waits a moment for those that load, or are about to. Errors: ErrLoading, with those that have.
+// All returns all coordinators in partition order, waiting briefly for those that are loading or about to load. On
+// ErrLoading it still returns those that have loaded.
 func (d *Directory[C]) All(ctx context.Context) ([]C, error) {
-	for until := time.Now().Add(hold); ; time.Sleep(look) {
-		all, err := d.all(ctx, time.Until(until))
+	for deadline := time.Now().Add(loadTimeout); ; time.Sleep(pollInterval) {
+		all, err := d.all(ctx, time.Until(deadline))
 		switch {
-		case err != nil || d.whole():
+		case err != nil || d.upToDate():
 			return all, err
-		case ctx.Err() != nil || time.Now().After(until):
+		case ctx.Err() != nil || time.Now().After(deadline):
 			return all, ErrLoading
 		}
 	}
 }
 
-// whole says that Take has come for all partitions that this broker leads.
-func (d *Directory[C]) whole() bool {
-	if d.sole != nil {
+// upToDate reports whether Update has been called for every partition that this broker leads.
+func (d *Directory[C]) upToDate() bool {
+	if d.standalone != nil {
 		return true
 	}
 	led := d.Led()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !slices.ContainsFunc(led, func(i int32) bool { return d.terms[i] == nil || d.terms[i].log.Ended() })
+	return !slices.ContainsFunc(led, func(i int32) bool { return d.instances[i] == nil || d.instances[i].log.Ended() })
 }
 
-// Loaded gives the coordinators that there are, by partition.
+// Loaded returns the loaded coordinators in partition order.
 func (d *Directory[C]) Loaded() []C {
 	all, _ := d.all(context.Background(), 0)
 	return all
 }
 
-// Each has f called with each coordinator that there is, and with those that load when they have, before anybody is given them.
+// Each calls f for every loaded coordinator now, and for every loading one before it serves requests.
 func (d *Directory[C]) Each(f func(C)) {
 	for _, c := range d.loadedOr(f) {
 		f(c)
 	}
 }
 
-// loadedOr gives the coordinators that there are, and leaves f to the others.
+// loadedOr returns the loaded coordinators and queues f for the others.
 func (d *Directory[C]) loadedOr(f func(C)) (all []C) {
-	if d.sole != nil {
-		return []C{*d.sole}
+	if d.standalone != nil {
+		return []C{*d.standalone}
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, t := range d.terms {
+	for _, t := range d.instances {
 		if t.loaded() {
 			all = append(all, t.c)
 		} else {
-			t.first = append(t.first, f)
+			t.onLoad = append(t.onLoad, f)
 		}
 	}
 	return all
 }
 
-// give lets a coordinator that has loaded be given to whoever asks, after what is to be done with it first.
-func (d *Directory[C]) give(t *term[C]) {
+// publish runs the callbacks queued for a loaded coordinator, then makes it visible to lookups.
+func (d *Directory[C]) publish(t *instance[C]) {
 	for {
 		d.mu.Lock()
-		first := t.first
-		if t.first = nil; len(first) == 0 {
+		callbacks := t.onLoad
+		if t.onLoad = nil; len(callbacks) == 0 {
 			close(t.ready)
 			d.mu.Unlock()
 			return
 		}
 		d.mu.Unlock()
-		for _, f := range first {
+		for _, f := range callbacks {
 			f(t.c)
 		}
 	}
 }
 
-func (d *Directory[C]) all(ctx context.Context, most time.Duration) (all []C, err error) {
-	if d.sole != nil {
-		return []C{*d.sole}, nil
+func (d *Directory[C]) all(ctx context.Context, timeout time.Duration) (all []C, err error) {
+	if d.standalone != nil {
+		return []C{*d.standalone}, nil
 	}
 	d.mu.Lock()
-	terms := maps.Clone(d.terms)
+	instances := maps.Clone(d.instances)
 	d.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, most)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for _, i := range slices.Sorted(maps.Keys(terms)) {
-		c, one := d.wait(ctx, terms[i], most)
+	for _, i := range slices.Sorted(maps.Keys(instances)) {
+		c, one := d.wait(ctx, instances[i], timeout)
 		switch {
 		case one == nil:
 			all = append(all, c)
@@ -221,22 +228,22 @@ func (d *Directory[C]) all(ctx context.Context, most time.Duration) (all []C, er
 	return all, err
 }
 
-func (d *Directory[C]) find(id string) *term[C] {
+func (d *Directory[C]) find(id string) *instance[C] {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.size == 0 {
+	if d.partitions == 0 {
 		return nil
 	}
-	return d.terms[int32(partition.ForKey(id, d.size))]
+	return d.instances[int32(partition.ForKey(id, d.partitions))]
 }
 
-// wait gives the coordinator of a term, once it has loaded.
-func (d *Directory[C]) wait(ctx context.Context, t *term[C], most time.Duration) (none C, err error) {
+// wait returns the instance's coordinator once it has loaded.
+func (d *Directory[C]) wait(ctx context.Context, t *instance[C], timeout time.Duration) (none C, err error) {
 	if t == nil || t.log.Ended() {
 		return none, ErrNotHere
 	}
-	if !t.loaded() && most > 0 {
-		timer := time.NewTimer(most)
+	if !t.loaded() && timeout > 0 {
+		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		select {
 		case <-t.ready:
@@ -253,18 +260,18 @@ func (d *Directory[C]) wait(ctx context.Context, t *term[C], most time.Duration)
 	return t.c, nil
 }
 
-// Close ends all coordinators, and waits for them.
+// Close stops all coordinators and waits for them.
 func (d *Directory[C]) Close() {
-	if d.sole != nil {
-		(*d.sole).Close()
+	if d.standalone != nil {
+		(*d.standalone).Close()
 		return
 	}
 	d.mu.Lock()
 	d.closed = true
-	for _, t := range d.terms {
+	for _, t := range d.instances {
 		t.cancel()
 	}
-	clear(d.terms)
+	clear(d.instances)
 	d.mu.Unlock()
 	d.wg.Wait()
 }

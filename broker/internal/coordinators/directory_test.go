@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake is a coordinator that notes how many of one partition there are at a time (O1).
+// fake is a coordinator that holds a lock while it is open, to detect two for one partition (O1).
 type fake struct {
 	epoch int32
 	open  *sync.Mutex
@@ -27,8 +27,8 @@ type fake struct {
 
 func (f *fake) Close() { f.open.Unlock() }
 
-// opened is a partition that this broker leads.
-func opened(t *testing.T) *partition.Partition {
+// openLeader opens a partition that this broker leads.
+func openLeader(t *testing.T) *partition.Partition {
 	t.Helper()
 	overdue.Watch(t)
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: disk.NewMem(), CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
@@ -44,14 +44,14 @@ func opened(t *testing.T) *partition.Partition {
 }
 
 func TestDirectory(t *testing.T) {
-	p := opened(t)
+	p := openLeader(t)
 	var open sync.Mutex
-	may := make(chan error)
+	proceed := make(chan error)
 	var due atomic.Bool
 	var led []int32
 	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return due.Load() }, Led: func() []int32 { return led }, Open: func(ctx context.Context, log partition.Leadership) (*fake, error) {
 		select {
-		case err := <-may:
+		case err := <-proceed:
 			if err != nil {
 				return nil, err
 			}
@@ -59,97 +59,98 @@ func TestDirectory(t *testing.T) {
 			return nil, ctx.Err()
 		}
 		if !open.TryLock() {
-			t.Error("O1: the last coordinator is there yet")
+			t.Error("O1: the previous coordinator is still open")
 		}
 		return &fake{int32(log.Epoch()), &open}, nil
 	}})
-	is := func(what string, want error, epoch int32) {
+	check := func(what string, want error, epoch int32) {
 		t.Helper()
 		if c, err := d.Now("id"); !errors.Is(err, want) || c != nil && c.epoch != epoch {
 			t.Errorf("%s: %+v, %v; want %v", what, c, err, want)
 		}
 	}
-	is("no topic", ErrNotHere, 0)
+	check("no topic", ErrNotHere, 0)
 	d.Size(1)
-	is("another broker leads", ErrNotHere, 0)
+	check("another broker leads", ErrNotHere, 0)
 	if all, err := d.All(t.Context()); len(all) > 0 || err != nil {
 		t.Errorf("all: %v, %v", all, err)
 	}
 	led = []int32{0}
 	if all, err := d.All(t.Context()); len(all) > 0 || !errors.Is(err, ErrLoading) {
-		t.Errorf("all, and one is about to load: %v, %v", all, err)
+		t.Errorf("All, with one about to load: %v, %v", all, err)
 	}
 	d.Take(0, p)
-	is("loading", ErrLoading, 0)
+	check("loading", ErrLoading, 0)
 	if all, err := d.All(t.Context()); len(all) > 0 || !errors.Is(err, ErrLoading) {
 		t.Errorf("all: %v, %v", all, err)
 	}
-	may <- errors.New("a bad record") // it is tried again
-	may <- nil
+	proceed <- errors.New("a bad record") // the load is retried
+	proceed <- nil
 	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 1 {
 		t.Fatalf("%+v, %v", c, err)
 	}
-	d.Take(0, p) // said twice
-	is("as before", nil, 1)
+	d.Take(0, p) // idempotent
+	check("unchanged", nil, 1)
 	p.SetRole(partition.Standalone(2))
-	is("a newer term has begun", ErrNotHere, 0) // O3, before the directory is told
+	check("new leader epoch", ErrNotHere, 0) // O3, even before Update
 	d.Take(0, p)
-	may <- nil
+	proceed <- nil
 	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 2 {
 		t.Fatalf("%+v, %v", c, err)
 	}
 	d.Take(0, nil)
-	is("the partition has gone", ErrNotHere, 0)
+	check("replica removed", ErrNotHere, 0)
 	due.Store(true)
-	comes := make(chan error, 1)
-	go func() { _, err := d.Of(t.Context(), "id"); comes <- err }()
+	result := make(chan error, 1)
+	go func() { _, err := d.Of(t.Context(), "id"); result <- err }()
 	d.Take(0, p)
-	may <- nil
-	if err := <-comes; err != nil {
-		t.Errorf("one that was due: %v", err)
+	proceed <- nil
+	if err := <-result; err != nil {
+		t.Errorf("Get before Update: %v", err)
 	}
 	d.Take(0, nil)
 	d.Take(0, p)
 	d.Close() // while it loads
 }
 
-// TestWhatConcernsAll reaches a coordinator that loads before anybody is given it: what it has read may be older.
-func TestWhatConcernsAll(t *testing.T) {
-	p := opened(t)
+// TestEachReachesLoadingCoordinators checks that the callback runs before a loading coordinator serves requests, since
+// the state that it loaded may be stale.
+func TestEachReachesLoadingCoordinators(t *testing.T) {
+	p := openLeader(t)
 	var open sync.Mutex
-	may := make(chan struct{})
+	proceed := make(chan struct{})
 	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(context.Context, partition.Leadership) (*fake, error) {
 		open.Lock()
-		<-may
+		<-proceed
 		return &fake{1, &open}, nil
 	}})
 	defer d.Close()
 	d.Size(1)
 	d.Take(0, p)
-	var told atomic.Int32
-	tell := func(*fake) { told.Add(1) }
-	d.Each(tell)
-	if told.Load() != 0 {
-		t.Error("it is told before it is there")
+	var calls atomic.Int32
+	callback := func(*fake) { calls.Add(1) }
+	d.Each(callback)
+	if calls.Load() != 0 {
+		t.Error("the callback ran before the coordinator loaded")
 	}
-	close(may)
+	close(proceed)
 	for c, err := d.Of(t.Context(), "id"); c == nil; c, err = d.Of(t.Context(), "id") {
 		if !errors.Is(err, ErrLoading) {
 			t.Fatal(err)
 		}
 	}
-	if told.Load() != 1 {
-		t.Error("it is given to somebody before it is told")
+	if calls.Load() != 1 {
+		t.Error("the coordinator was published before the callback ran")
 	}
-	if d.Each(tell); told.Load() != 2 {
-		t.Error("one that has loaded is not told")
+	if d.Each(callback); calls.Load() != 2 {
+		t.Error("the callback did not run for a loaded coordinator")
 	}
 }
 
-// TestWhoWaitsWhereTheDiskHangs: a broker that leads no more because its disk hangs does not hear who does, since that waits for the disk, too. Whoever
-// waits for a coordinator there is told to look elsewhere all the same.
-func TestWhoWaitsWhereTheDiskHangs(t *testing.T) {
-	p := opened(t)
+// TestResignWithoutUpdate covers a broker that resigns because its disk hangs. Metadata updates wait for that disk too,
+// so Update is not called; requests must still fail with ErrNotCoordinator.
+func TestResignWithoutUpdate(t *testing.T) {
+	p := openLeader(t)
 	var open sync.Mutex
 	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
 		open.Lock()
@@ -162,7 +163,7 @@ func TestWhoWaitsWhereTheDiskHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	partition.Leader{Partition: p}.Depose()
-	open.Lock() // it has answered all who waited
+	open.Lock() // blocks until the coordinator is closed
 	if _, err := d.At(0); !errors.Is(err, ErrNotHere) {
 		t.Error(err)
 	}
@@ -170,13 +171,13 @@ func TestWhoWaitsWhereTheDiskHangs(t *testing.T) {
 	p.SetRole(partition.Standalone(3))
 	d.Take(0, p)
 	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 3 {
-		t.Errorf("it leads again: %+v, %v", c, err)
+		t.Errorf("after re-election: %+v, %v", c, err)
 	}
 }
 
 // TestLoadBelowMinISR gives two coordinators a partition that is below min ISR and ends with an uncommitted batch.
 func TestLoadBelowMinISR(t *testing.T) {
-	p := opened(t)
+	p := openLeader(t)
 	role := partition.Role{Epoch: 2, Replicas: []int32{0, 1}, ISR: []int32{0}, MinISR: 2}
 	p.SetRole(role)
 	var b batch.Builder

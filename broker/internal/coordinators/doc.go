@@ -1,20 +1,19 @@
-// Package coordinators knows who of this broker coordinates a group or a transactional id.
+// Package coordinators maps group IDs and transactional IDs to the coordinators that run on this broker.
 //
-// The state of an id lies in one partition of a topic of the broker's own, and whoever leads that partition coordinates the id. A broker that is
-// alone leads all of them, and has one coordinator (Sole). Among others it has a coordinator for each partition, for as long as it leads it: a term.
-//
-//	directory.go  Directory: which partitions are led here, and the coordinator of each
-//	term.go       one of them, from its loading to its end
-//
-// It is not a coordinator, and does not know what they do; group and txn are.
+// The state of an ID is stored in one partition of an internal topic, and that partition's leader is its coordinator. A
+// standalone broker leads every partition and runs a single coordinator (Standalone). In a cluster, a broker runs one
+// coordinator instance per partition that it leads, for one leader epoch. Packages group and txn implement the
+// coordinators.
 //
 // # Invariants
 //
-//	O1  At any moment a partition has at most one coordinator here. The next one begins to load when the last one has answered all who waited.
-//	O2  A coordinator has read all that was ever acknowledged in its partition before anybody is given it.
-//	O3  Nobody is given a coordinator whose term is over, as far as this broker knows. What it still writes is refused (partition.Term).
+//	O1  A partition has at most one coordinator on this broker. The next one starts loading only after the
+//	    previous one has failed its pending requests.
+//	O2  A coordinator has read every acknowledged record of its partition before it serves a request.
+//	O3  A lookup never returns a coordinator whose leader epoch is known to have ended. The partition rejects any
+//	    further appends from it.
 //
 // # Locks
 //
-// Directory.mu is a leaf: nothing is called under it, and nothing waits.
+// Directory.mu is a leaf lock and is never held while blocking.
 package coordinators

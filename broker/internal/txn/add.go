@@ -2,15 +2,15 @@ package txn
 
 import "slices"
 
-// onAdd adds partitions, as a client of protocol 1 has done before it writes to them.
+// onAdd handles AddPartitionsToTxn, which a V1 client sends before it writes to a partition.
 func (t *Txn) onAdd(e Add) {
-	done := func(err error) { t.answer(e.Ticket, ErrAnswer{err}) }
-	if err := t.checkAdd(e.Who); err != nil {
-		t.deny(e.Who, err, done)
+	done := func(err error) { t.respond(e.Ticket, ErrAnswer{err}) }
+	if err := t.checkAdd(e.Producer); err != nil {
+		t.reject(e.Producer, err, done)
 		return
 	}
 	switch {
-	case t.pending != nil || t.meta.State.ends():
+	case t.pending != nil || t.meta.State.prepared():
 		done(ErrConcurrent)
 	case t.meta.State == Ongoing && t.meta.hasAll(e.Parts):
 		t.confirm(done)
@@ -19,18 +19,18 @@ func (t *Txn) onAdd(e Add) {
 	}
 }
 
-func (t *Txn) checkAdd(who Producer) error {
+func (t *Txn) checkAdd(producer Producer) error {
 	m := &t.meta
 	switch {
 	case t.lost != nil:
 		return t.lost
-	case t.fresh: // an Init is on its way to it; nobody has an id yet, so not even one who says it has none
+	case t.fresh: // the first Init is in progress: no producer ID is valid yet, not even "none"
 		return ErrInvalidMapping
-	case m.State.ends() && who == m.told(): // it has its answer, and goes on before the markers are written
+	case m.State.prepared() && producer == m.clientProducer(): // the client has its EndTxn response and continues before the markers are written
 		return nil
-	case who.ID != m.ID:
+	case producer.ID != m.ID:
 		return ErrInvalidMapping
-	case who.Epoch != m.Epoch:
+	case producer.Epoch != m.Epoch:
 		return ErrFenced
 	}
 	return nil
@@ -49,15 +49,15 @@ func (t *Txn) add(parts []TopicPartition, version int16, done func(error)) {
 	t.write(m, done)
 }
 
-// onAdmit lets records into partitions of the transaction. What it lets in it remembers, and holds the partition's marker back until the
-// records are released: without that a record could come behind the marker that ends its transaction, and would open one that nobody
-// ends (KIP-890).
+// onAdmit admits appends to partitions of the transaction. It counts each admitted append and withholds the partition's
+// marker until the append is released. Otherwise a record could follow the marker and open a hanging transaction
+// (KIP-890).
 func (t *Txn) onAdmit(e Admit) {
-	if err := t.checkAdd(e.Who); err != nil {
-		t.answer(e.Ticket, e.none(err))
+	if err := t.checkAdd(e.Producer); err != nil {
+		t.respond(e.Ticket, e.rejectAll(err))
 		return
 	}
-	ending := t.meta.State.ends() || t.pending != nil && (t.pending.next.State.ends() || t.pending.tombstone || t.pending.again != nil)
+	ending := t.meta.State.prepared() || t.pending != nil && (t.pending.next.State.prepared() || t.pending.tombstone || t.pending.rerun != nil)
 	switch {
 	case !ending && t.meta.State == Ongoing && t.meta.hasAll(e.Parts):
 		t.admit(e)
@@ -66,22 +66,22 @@ func (t *Txn) onAdmit(e Admit) {
 	case e.Implicit:
 		t.add(e.Parts, 2, func(err error) {
 			if err != nil {
-				t.answer(e.Ticket, e.none(err))
+				t.respond(e.Ticket, e.rejectAll(err))
 				return
 			}
 			t.admit(e)
 		})
 	case ending:
-		t.answer(e.Ticket, e.none(ErrConcurrent))
+		t.respond(e.Ticket, e.rejectAll(ErrConcurrent))
 	default:
 		t.admit(e)
 	}
 }
 
-// admit lets in what is part of the transaction.
+// admit admits the requested partitions that are in the transaction.
 func (t *Txn) admit(e Admit) {
-	if t.inside == nil {
-		t.inside = map[TopicPartition]int{}
+	if t.admitted == nil {
+		t.admitted = map[TopicPartition]int{}
 	}
 	errs := make([]error, len(e.Parts))
 	for i, p := range e.Parts {
@@ -89,29 +89,29 @@ func (t *Txn) admit(e Admit) {
 			errs[i] = ErrAbortable
 			continue
 		}
-		t.inside[p]++
+		t.admitted[p]++
 	}
-	t.answer(e.Ticket, AdmitAnswer{errs})
+	t.respond(e.Ticket, AdmitAnswer{errs})
 }
 
-// none lets in none of them.
-func (e Admit) none(err error) AdmitAnswer {
+// rejectAll fails every requested partition with err.
+func (e Admit) rejectAll(err error) AdmitAnswer {
 	return AdmitAnswer{slices.Repeat([]error{err}, len(e.Parts))}
 }
 
-// park lets an Admit wait for a change that is on its way, or for the markers of the last transaction.
+// park makes an Admit wait for a pending transition or for the previous transaction's markers.
 func (t *Txn) park(e Admit) {
 	if len(t.parked) >= t.limits.MaxParked {
-		t.answer(e.Ticket, e.none(ErrConcurrent))
+		t.respond(e.Ticket, e.rejectAll(ErrConcurrent))
 		return
 	}
-	if e.until.IsZero() {
-		e.until = t.now.Add(t.limits.AdmitWait)
+	if e.deadline.IsZero() {
+		e.deadline = t.now.Add(t.limits.AdmitWait)
 	}
 	t.parked = append(t.parked, e)
 }
 
-// unpark runs again what was parked, after something has changed. Those that still have to wait are parked in the same order.
+// unpark retries the parked requests after a state change. Those that must still wait keep their order.
 func (t *Txn) unpark() {
 	if t.pending != nil && len(t.parked) > 0 && t.lost == nil {
 		return
@@ -123,11 +123,11 @@ func (t *Txn) unpark() {
 	}
 }
 
-// unparkOverdue answers those that have waited long enough.
-func (t *Txn) unparkOverdue() {
+// expireParked fails the parked requests whose deadline has passed.
+func (t *Txn) expireParked() {
 	n := 0
-	for n < len(t.parked) && !t.now.Before(t.parked[n].until) {
-		t.answer(t.parked[n].Ticket, t.parked[n].none(ErrConcurrent))
+	for n < len(t.parked) && !t.now.Before(t.parked[n].deadline) {
+		t.respond(t.parked[n].Ticket, t.parked[n].rejectAll(ErrConcurrent))
 		n++
 	}
 	t.parked = slices.Delete(t.parked, 0, n)

@@ -16,83 +16,91 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Log is a partition of __transaction_state. partition.Partition is one.
+// Log is a partition of __transaction_state. partition.Partition implements it.
 type Log interface {
 	Append(b batch.Batch, own engine.Owner, w partition.Waiter) (engine.Appended, error)
 	Replay(f func(batch.Batch) error) error
 	Epoch() batch.Epoch
 }
 
-// Logs gives the partitions of __transaction_state. When the topic does not exist it makes it if create says so, else it gives none.
+// Logs returns the partitions of __transaction_state. If the topic does not exist, it creates the topic when create is
+// set and otherwise returns none.
 type Logs func(ctx context.Context, create bool) ([]Log, error)
 
-// Marker is what ends a transaction in one partition.
+// Marker ends a transaction in one partition.
 type Marker struct {
 	TopicPartition
 	Producer
 	Commit           bool
 	CoordinatorEpoch batch.Epoch // the leader epoch of the partition of __transaction_state
-	Raised           bool        // the epoch is higher than that of the records that it judges: protocol 2
-	Number           int64       // counts what a coordinator's broker has sent (batch.NumberedMarker); 0: it cannot come twice
+	Raised           bool        // the marker's epoch is above that of the transaction's records (V2)
+	// send sequence of the coordinator's broker (batch.NumberedMarker); 0 if the marker cannot be duplicated
+	Number int64
 }
 
-// Sink writes markers to data partitions and to those of __consumer_offsets, whose committed offsets they decide, too.
+// Sink writes markers to data partitions and to __consumer_offsets, where they also resolve pending offset commits.
 type Sink interface {
-	// WriteMarker writes a marker and calls done once, on any goroutine and perhaps before it returns: with nil when the marker is durable
-	// or the partition is of a topic that does not exist any more; with ErrMarkerFenced when there is a newer one; with any other error
-	// when it will not be written, and is to be tried again. It must not block. It is given all markers that there are, and bounds what is done at a
-	// time: it knows where they go, and those for a broker that hangs must not hold up others.
+	// WriteMarker writes a marker and calls done once, on any goroutine and possibly before it returns. done receives
+	// nil if the marker is durable or its topic was deleted, ErrMarkerFenced if the log has a newer marker, and any
+	// other error if the write should be retried.
+	//
+	// WriteMarker must not block. The coordinator submits all markers at once and the Sink limits concurrency, because
+	// only the Sink knows their destinations: markers for a hung broker must not delay others.
 	WriteMarker(m Marker, done func(error))
 }
 
-// IDs gives producer ids that were never given before. meta.Store is one.
+// IDs allocates unique producer IDs. meta.Store implements it.
 type IDs interface {
 	NewProducerID(ctx context.Context) (batch.ProducerID, error)
 }
 
-// Options are what a Coordinator works with. Logs, Sink, IDs and OffsetsOf must be set.
+// Options configure a Coordinator. Logs, Sink, IDs and OffsetsPartition are required.
 type Options struct {
 	Limits
-	Logs      Logs
-	Sink      Sink
-	IDs       IDs
-	OffsetsOf func(ctx context.Context, group string) (TopicPartition, error) // where a group's offsets lie, which it makes if need be
-	MaxIDs    int                                                             // so many ids are known at a time, until some expire: 1,000,000
-	Level     func() int16                                                    // transaction.version, where it may be raised while the Coordinator works; nil: it may not
-	Logger    *slog.Logger                                                    // discard
+	Logs Logs
+	Sink Sink
+	IDs  IDs
+	// a group's partition of __consumer_offsets; creates the topic if needed
+	OffsetsOf func(ctx context.Context, group string) (TopicPartition, error)
+	// limit on unexpired transactional IDs; default 1,000,000
+	MaxIDs int
+	// the current transaction.version, if it can be raised at run time; may be nil
+	Level  func() int16
+	Logger *slog.Logger // nil discards
 }
 
-// Coordinator is the transactional ids that belong to its Logs: all of them, where a broker is alone. Its methods may be called by any goroutine.
+// Coordinator is the transaction coordinator for the transactional IDs stored in its Logs (all IDs, on a standalone
+// broker). It is safe for concurrent use.
 type Coordinator struct {
 	opts    Options
 	tickets atomic.Uint64
 	clock   clock
 	inbox   inbox
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 
-	complaints map[string]complaint // run's own
+	warnings map[string]warning // owned by run
 
 	mu     sync.Mutex
 	txns   map[string]*entry
 	closed bool
 }
 
-// entry is one transactional id with its lock and those who wait for it.
+// entry holds one transactional ID's state machine, lock and pending requests.
 type entry struct {
 	id    string
 	log   Log
-	alarm alarm // the clock's
+	alarm alarm
 
 	mu      sync.Mutex
 	t       *Txn
-	waiting map[Ticket]func(answer any) // called outside mu; must not block. nil asks for the answer of a broker going down
-	closed  bool                        // no more steps
+	waiting map[Ticket]func(respond any) // called without mu and must not block; a nil result means shutdown
+	closed  bool                         // no further steps run
 }
 
-// Open loads what was going on, and goes on with it: it writes the markers of what was decided, and aborts what is out of time. The caller
-// must call Close. Errors: those of the logs, and of records that are none.
+// Open loads the transaction state and resumes it: it writes the markers of prepared transactions and aborts those that
+// have timed out. The caller must call Close. Open fails if a log cannot be read or holds a malformed record.
 func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	if o.Version < 0 || o.Version > 2 {
 		return nil, fmt.Errorf("transaction.version %d is not 0, 1 or 2", o.Version)
@@ -107,7 +115,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{opts: o, txns: map[string]*entry{}, complaints: map[string]complaint{}}
+	c := &Coordinator{opts: o, txns: map[string]*entry{}, warnings: map[string]warning{}}
 	c.inbox.wake, c.clock.wake = make(chan struct{}, 1), make(chan struct{}, 1)
 	if err := c.load(ctx); err != nil {
 		return nil, err
@@ -121,8 +129,8 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 	return c, nil
 }
 
-// Close answers all who wait with ErrNotAvailable, and all who come. Records and markers under way may still become durable: the next
-// start goes on from there.
+// Close fails all pending and future requests with ErrNotAvailable. Records and markers in flight may still become
+// durable; the next Open resumes from them.
 func (c *Coordinator) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -142,15 +150,16 @@ func (c *Coordinator) Close() {
 	}
 }
 
-// level is the transaction.version that counts. It is never lower than at the beginning: records of a lower one have no room for all that there is.
-func (c *Coordinator) level() int16 {
+// featureLevel returns the transaction.version in effect. It never drops below its initial value, because the records
+// of a lower version cannot hold all of the state.
+func (c *Coordinator) featureLevel() int16 {
 	if c.opts.Level == nil {
 		return c.opts.Version
 	}
 	return max(c.opts.Version, min(c.opts.Level(), 2))
 }
 
-// find gives the entry of an id, nil when there is none. With a log it makes one, unless there are as many as may be.
+// find returns the entry of an ID, or nil. If log is not nil, it creates a missing entry unless MaxIDs is reached.
 func (c *Coordinator) find(id string, log Log) (e *entry, open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,8 +171,8 @@ func (c *Coordinator) find(id string, log Log) (e *entry, open bool) {
 	return e, !c.closed
 }
 
-// forget lets a dead id go.
-func (c *Coordinator) forget(e *entry) {
+// remove drops the entry of a dead ID.
+func (c *Coordinator) remove(e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.txns[e.id] == e {
@@ -171,11 +180,11 @@ func (c *Coordinator) forget(e *entry) {
 	}
 }
 
-// logOf is where the records of an id that is not known yet go.
+// logOf returns the log that stores a new ID.
 func (c *Coordinator) logOf(ctx context.Context, id string) (Log, error) {
 	all, err := c.opts.Logs(ctx, true)
 	if err == nil && len(all) == 0 {
-		err = errors.New("the topic has no partition")
+		err = errors.New("the topic has no partitions")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: __transaction_state: %v", ErrNotAvailable, err)
@@ -183,14 +192,15 @@ func (c *Coordinator) logOf(ctx context.Context, id string) (Log, error) {
 	return all[partition.ForKey(id, len(all))], nil
 }
 
-// step runs the core on one event and does what it says. It is false when the id is dead, and then answer is not called.
-func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) bool {
-	level := c.level()
+// step runs the state machine on one event and executes its effects. If the ID is dead, step returns false and does not
+// call respond.
+func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any)) bool {
+	level := c.featureLevel()
 	e.mu.Lock()
 	if e.closed {
 		e.mu.Unlock()
 		if ticket != 0 {
-			answer(nil)
+			respond(nil)
 		}
 		return true
 	}
@@ -199,14 +209,14 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) 
 		return false
 	}
 	if ticket != 0 {
-		e.waiting[ticket] = answer
+		e.waiting[ticket] = respond
 	}
-	e.t.limits.Version = level // it may have risen
+	e.t.limits.Version = level // it may have been raised
 	fx := e.t.Step(time.Now(), ev)
-	give := make([]func(any), len(fx))
+	callbacks := make([]func(any), len(fx))
 	for i, f := range fx {
-		if a, ok := f.(Answer); ok {
-			give[i] = e.waiting[a.Ticket]
+		if a, ok := f.(Respond); ok {
+			callbacks[i] = e.waiting[a.Ticket]
 			delete(e.waiting, a.Ticket)
 		}
 	}
@@ -215,17 +225,17 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) 
 	dead := e.t.Dead()
 	e.mu.Unlock()
 	if dead {
-		c.forget(e)
+		c.remove(e)
 	}
 	for i, f := range fx {
 		switch f := f.(type) {
-		case Answer:
-			give[i](f.Answer)
+		case Respond:
+			callbacks[i](f.Result)
 		case Write:
 			c.write(e, f)
-		case Mark:
-			m := Marker{TopicPartition: f.Part, Producer: f.Who, Commit: f.Commit, CoordinatorEpoch: e.log.Epoch(), Raised: f.Raised}
-			c.opts.Sink.WriteMarker(m, func(err error) { c.inbox.post(e, Marked{f.Part, err}) })
+		case SendMarker:
+			m := Marker{TopicPartition: f.Part, Producer: f.Producer, Commit: f.Commit, CoordinatorEpoch: e.log.Epoch(), Raised: f.EpochBumped}
+			c.opts.Sink.WriteMarker(m, func(err error) { c.inbox.post(e, MarkerWritten{f.Part, err}) })
 		case Allocate:
 			c.allocate(e)
 		}
@@ -233,11 +243,12 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) 
 	return true
 }
 
-// allocate asks for a producer id on a goroutine of its own, for it may wait for a flush. There is at most one for each id.
+// allocate requests a producer ID on a new goroutine, since allocation may wait for a flush. Each transactional ID has
+// at most one allocation in flight.
 func (c *Coordinator) allocate(e *entry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.closed { // else Close waits already, and answers whoever waits
+	if !c.closed { // otherwise Close is already in wg.Wait, and fails the pending requests
 		c.wg.Go(func() {
 			id, err := c.opts.IDs.NewProducerID(c.ctx)
 			c.inbox.post(e, Allocated{id, err})
@@ -245,24 +256,24 @@ func (c *Coordinator) allocate(e *entry) {
 	}
 }
 
-// write appends the record of an id. The flush is shared with whatever else the disk is asked to flush.
+// write appends a record for the ID. The record shares its flush with other writes to the disk.
 func (c *Coordinator) write(e *entry, w Write) {
 	var value []byte
 	if !w.Tombstone {
-		value = appendValue(nil, &w.Meta, c.level())
+		value = appendValue(nil, &w.Meta, c.featureLevel())
 	}
 	var b batch.Builder
 	b.Add(c.opts.Now(), appendKey(nil, e.id), value)
-	if _, err := e.log.Append(b.Batch(), nil, written{c, e}); err != nil {
+	if _, err := e.log.Append(b.Batch(), nil, writeWaiter{c, e}); err != nil {
 		c.inbox.post(e, Written{Err: err})
 	}
 }
 
-// written is a record on its way to the disk.
-type written struct {
+// writeWaiter waits for a record to become durable.
+type writeWaiter struct {
 	c *Coordinator
 	e *entry
 }
 
-// Done passes the news on: it comes on a goroutine that must not be held up.
-func (w written) Done(err error) { w.c.inbox.post(w.e, Written{Err: err, Lost: err != nil}) }
+// Done posts the result to the inbox, because the calling goroutine must not block.
+func (w writeWaiter) Done(err error) { w.c.inbox.post(w.e, Written{Err: err, Lost: err != nil}) }

@@ -7,22 +7,22 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Limits bound what producers may ask for, and say when things are done. Zero values mean the defaults given.
+// Limits holds the coordinator's limits and intervals. A zero value selects the default shown.
 type Limits struct {
 	MaxTimeout     time.Duration // transaction.max.timeout.ms: 15 min
 	Expiration     time.Duration // transactional.id.expiration.ms: 7 days
 	AbortInterval  time.Duration // transaction.abort.timed.out.transaction.cleanup.interval.ms: 10 s
 	ExpireInterval time.Duration // transaction.remove.expired.transaction.cleanup.interval.ms: 1 h
 	AdmitWait      time.Duration // add.partitions.to.txn.retry.backoff.max.ms: 100 ms; how long an Admit may be parked
-	MaxParked      int           // so many Admits of one id are parked: 1000
-	MaxRecordBytes int           // the largest record that is written: 900 KiB, so that its batch fits a log's default limit
-	Retry          time.Duration // the first pause before a marker or record is tried again, doubled up to 50 times that: 100 ms
-	Version        int16         // the finalized transaction.version, 0 to 2. The zero value is 0: set it
+	MaxParked      int           // parked Admits per ID: 1000
+	MaxRecordBytes int           // record size limit, chosen so that the batch fits a log's default limit: 900 KiB
+	Retry          time.Duration // initial backoff for a failed marker or record, doubled up to maxDoublings times: 100 ms
+	Version        int16         // the finalized transaction.version, 0 to 2; no default
 
-	// Now is the wall clock, for what is written down and shown; nil: the time of the step. Nothing times out by it, but that of the life of
-	// the program before this one.
+	// Now is the wall clock, used for stored and reported timestamps; nil uses the time of the step. Timeouts depend on
+	// it only across a restart.
 	Now func() time.Time
-	// Steady is for that, and should not jump as Now may; nil: Now.
+	// Steady replaces Now when Load computes the age of a stored timestamp, and should not jump; nil uses Now.
 	Steady func() time.Time
 }
 
@@ -46,7 +46,7 @@ func (l *Limits) defaults() {
 	}
 }
 
-// wall is the wall clock at a step.
+// wall returns the wall-clock time of a step.
 func (l *Limits) wall(step time.Time) time.Time {
 	if l.Now == nil {
 		return step
@@ -54,62 +54,62 @@ func (l *Limits) wall(step time.Time) time.Time {
 	return l.Now()
 }
 
-// maxDoublings bounds the pause between tries to about 50 times the first.
+// maxDoublings caps the retry backoff at 64 times its initial value.
 const maxDoublings = 6
 
-// Txn is the state machine of one transactional id. Use New or Load. It is not safe for concurrent use.
+// Txn is the state machine of one transactional ID. Create it with New or Load. It is not safe for concurrent use.
 type Txn struct {
 	limits  Limits
-	meta    Meta             // what is durable
-	fresh   bool             // nothing is
-	pending *pending         // a change on its way; nothing else may change meanwhile
-	spare   batch.ProducerID // allocated and not used yet
-	lost    error            // why it is not known what the log holds: nothing works until the next start
+	meta    Meta             // the durable state
+	fresh   bool             // no record is durable yet
+	pending *pending         // the transition in progress, which excludes all others
+	spare   batch.ProducerID // allocated but not yet used
+	lost    error            // set if the outcome of a write is unknown; all requests fail until the ID is reloaded
 
-	started time.Time // of meta.StartedMs and meta.UpdatedMs, by the clock of Step, so that the wall clock may jump
+	started time.Time // meta.StartedMs and meta.UpdatedMs on Step's clock, immune to wall-clock jumps
 	updated time.Time
 
-	left    map[TopicPartition]markState // while it ends: partitions whose marker is not written
-	retryAt time.Time                    // when what failed is tried again; zero when nothing did
-	tries   int                          // how often it failed
-	inside  map[TopicPartition]int       // admitted and not released
-	parked  []Admit
+	markers  map[TopicPartition]markerState // in a Prepare state, the partitions that still need a marker
+	retryAt  time.Time                      // time of the next retry; zero if nothing failed
+	failures int                            // consecutive failures
+	admitted map[TopicPartition]int         // appends admitted and not yet released
+	parked   []Admit
 
-	now     time.Time // of this step
-	effects []Effect  // of this step
+	now     time.Time // of the current step
+	effects []Effect  // of the current step
 }
 
-type markState uint8
+type markerState uint8
 
 const (
-	markHeld   markState = iota // to be sent as soon as nobody is inside
-	markSent                    // not answered yet
-	markFailed                  // to be sent again
+	markerWithheld markerState = iota // withheld until the partition's admitted appends are released
+	markerSent                        // in flight
+	markerFailed                      // waiting for a retry
 )
 
-// pending is a change on its way: a record, or the producer id that has to be had first.
+// pending is a transition in progress: a record write, or the producer ID allocation that must precede it.
 type pending struct {
 	next      Meta
 	at        time.Time
 	tombstone bool
 	then      func(err error)
-	again     Event // what is to be run again when the id is there; then nothing is being written
+	rerun     Event // the event to rerun once the ID is allocated; nil during a write
 }
 
-// New gives the machine of an id that nothing is known of. Its first event must be an Init.
+// New returns the state machine of an unknown ID. Its first event must be an Init.
 func New(l Limits) *Txn {
 	l.defaults()
 	m := Meta{Producer: None, LastEpoch: NoEpoch, Previous: batch.NoProducerID, Next: batch.NoProducerID, UpdatedMs: NoTime, StartedMs: NoTime}
 	return &Txn{limits: l, meta: m, fresh: true, spare: batch.NoProducerID}
 }
 
-// Load gives the machine of an id whose last record, at the time now, is m. Its first event must be Resume. What m says of times to come was
-// written while the clock was ahead, and counts as now.
+// Load returns the state machine of an ID whose latest record is m. Its first event must be Resume. Future timestamps
+// in m, written while the clock was ahead, are treated as now.
 func Load(l Limits, now time.Time, m Meta) *Txn {
 	t := New(l)
 	t.meta, t.fresh, t.now = m, false, now
 	if m.LastEpoch == NoEpoch {
-		t.meta.LastEpoch = m.raisedFrom()
+		t.meta.LastEpoch = m.epochBeforeBump()
 	}
 	steady := t.limits.Steady
 	if steady == nil {
@@ -120,14 +120,14 @@ func Load(l Limits, now time.Time, m Meta) *Txn {
 	return t
 }
 
-// Meta is what is durable of the id. ok is false when nothing is.
+// Meta returns the durable state of the ID; ok is false if it has none.
 func (t *Txn) Meta() (m Meta, ok bool) { return t.meta, !t.fresh && t.meta.State != Dead }
 
-// Dead says that the id is gone and takes no more events.
+// Dead reports whether the ID has been removed and accepts no more events.
 func (t *Txn) Dead() bool { return t.meta.State == Dead }
 
-// Step takes one event at the time now and gives what is to be done. The effects are the caller's. now should have a monotonic reading, for
-// deadlines do not follow the wall clock then. Time may go back: what is due is due later then.
+// Step applies one event at time now and returns the effects, which the caller owns and must execute. now should have a
+// monotonic reading so that deadlines ignore wall-clock jumps. If time goes backwards, deadlines only fire later.
 func (t *Txn) Step(now time.Time, e Event) []Effect {
 	t.now, t.effects = now, nil
 	switch e := e.(type) {
@@ -143,13 +143,13 @@ func (t *Txn) Step(now time.Time, e Event) []Effect {
 		t.onEnd(e)
 	case Written:
 		t.onWritten(e)
-	case Marked:
-		t.onMarked(e)
+	case MarkerWritten:
+		t.onMarkerWritten(e)
 	case Allocated:
 		t.onAllocated(e)
 	case Resume:
-		if t.meta.State.ends() {
-			t.mark()
+		if t.meta.State.prepared() {
+			t.startMarkers()
 		}
 	case Tick:
 		t.onTick()
@@ -161,15 +161,15 @@ func (t *Txn) Step(now time.Time, e Event) []Effect {
 
 func (t *Txn) emit(f Effect) { t.effects = append(t.effects, f) }
 
-func (t *Txn) answer(ticket Ticket, a any) {
+func (t *Txn) respond(ticket Ticket, a any) {
 	if ticket != 0 {
-		t.emit(Answer{ticket, a})
+		t.emit(Respond{ticket, a})
 	}
 }
 
 func (t *Txn) nowMs() int64 { return t.limits.wall(t.now).UnixMilli() }
 
-// write begins a change. then is called when it has happened, or, with an error, when it has not.
+// write starts a transition. It calls then with nil once the record is durable, or with the error if the write failed.
 func (t *Txn) write(next Meta, then func(err error)) {
 	next.Previous = t.meta.ID
 	next.UpdatedMs = t.nowMs()
@@ -177,25 +177,26 @@ func (t *Txn) write(next Meta, then func(err error)) {
 	t.emit(Write{Meta: next})
 }
 
-// confirm writes once more what is so already. Only who coordinates the id still can do that. One that another has replaced, and that does not know it, would
-// answer from what it remembers: by protocol 1 all transactions of a producer have one epoch, and the next one would be taken for the last one, which is
-// committed. Nothing may be pending, nor markers on their way.
+// confirm rewrites the current state, which succeeds only if this broker is still the coordinator. Without it, a
+// deposed coordinator would respond from stale state: under V1 all of a producer's transactions share one epoch, so it
+// would mistake the next transaction for the last, committed one. No transition or marker may be in flight.
 func (t *Txn) confirm(then func(err error)) {
 	t.pending = &pending{next: t.meta, at: t.updated, then: then}
 	t.emit(Write{Meta: t.meta})
 }
 
-// deny tells a producer that it is not the right one. An epoch that was not given here may have been given by another coordinator, and be right.
-func (t *Txn) deny(who Producer, why error, done func(error)) {
+// reject fails a request whose producer ID or epoch does not match. A higher epoch may be valid and issued by a newer
+// coordinator, so reject first confirms that this one is still current.
+func (t *Txn) reject(producer Producer, cause error, done func(error)) {
 	switch {
-	case t.lost != nil || who.ID != t.meta.ID || who.Epoch <= t.meta.Epoch:
-		done(why)
-	case t.pending != nil || t.meta.State.ends():
+	case t.lost != nil || producer.ID != t.meta.ID || producer.Epoch <= t.meta.Epoch:
+		done(cause)
+	case t.pending != nil || t.meta.State.prepared():
 		done(ErrConcurrent)
 	default:
 		t.confirm(func(err error) {
 			if err == nil {
-				err = why
+				err = cause
 			}
 			done(err)
 		})
@@ -204,16 +205,16 @@ func (t *Txn) deny(who Producer, why error, done func(error)) {
 
 func (t *Txn) onWritten(e Written) {
 	p := t.pending
-	if p == nil || p.again != nil {
-		panic("txn: Written, and nothing was being written")
+	if p == nil || p.rerun != nil {
+		panic("txn: Written without a pending write")
 	}
 	t.pending = nil
 	switch {
 	case e.Lost:
-		t.lost = fmt.Errorf("%w: the last record of the id may or may not be in the log: %v", ErrNotAvailable, e.Err)
+		t.lost = fmt.Errorf("%w: the outcome of the last state write is unknown: %v", ErrNotAvailable, e.Err)
 		p.then(t.lost)
 	case e.Err != nil:
-		// Nothing was taken: all is as it was.
+		// The log rejected the record, so the state is unchanged.
 		if t.fresh {
 			t.meta.State = Dead
 		}
@@ -225,39 +226,39 @@ func (t *Txn) onWritten(e Written) {
 			t.started = p.at
 		}
 		t.meta, t.fresh = p.next, false
-		t.retryAt, t.tries = time.Time{}, 0
+		t.retryAt, t.failures = time.Time{}, 0
 		p.then(nil)
 	}
 	t.unpark()
 }
 
-// need gives a producer id that nobody has. Where there is none at hand it asks for one, and e is run again when it is there.
-func (t *Txn) need(e Event, then func(err error)) (id batch.ProducerID, ok bool) {
+// takeProducerID returns an unused producer ID. If none is spare, it requests one and reruns e when it arrives.
+func (t *Txn) takeProducerID(e Event, then func(err error)) (id batch.ProducerID, ok bool) {
 	if id = t.spare; id != batch.NoProducerID {
 		t.spare = batch.NoProducerID
 		return id, true
 	}
-	t.pending = &pending{again: e, then: then}
+	t.pending = &pending{rerun: e, then: then}
 	t.emit(Allocate{})
 	return batch.NoProducerID, false
 }
 
 func (t *Txn) onAllocated(e Allocated) {
 	p := t.pending
-	if p == nil || p.again == nil {
-		panic("txn: Allocated, and nobody asked")
+	if p == nil || p.rerun == nil {
+		panic("txn: Allocated without a pending allocation")
 	}
 	t.pending = nil
 	if e.Err != nil {
 		if t.fresh {
 			t.meta.State = Dead
 		}
-		p.then(fmt.Errorf("%w: no producer id: %v", ErrNotAvailable, e.Err))
+		p.then(fmt.Errorf("%w: allocate producer ID: %v", ErrNotAvailable, e.Err))
 		t.unpark()
 		return
 	}
 	t.spare = e.ID
-	switch again := p.again.(type) {
+	switch again := p.rerun.(type) {
 	case Init:
 		t.onInit(again)
 	case End:
@@ -266,33 +267,33 @@ func (t *Txn) onAllocated(e Allocated) {
 	t.unpark()
 }
 
-// Deadline is when the id next wants a Tick; ok is false when only another event can change it.
+// Deadline returns when the next Tick is due; ok is false if no timer is needed.
 func (t *Txn) Deadline() (at time.Time, ok bool) {
 	if t.lost != nil || t.Dead() {
 		return at, false
 	}
 	if t.pending == nil {
-		at, ok = t.due()
+		at, ok = t.stateDeadline()
 	}
-	if len(t.parked) > 0 { // in the order they came
-		if until := t.parked[0].until; !ok || until.Before(at) {
+	if len(t.parked) > 0 { // in arrival order
+		if until := t.parked[0].deadline; !ok || until.Before(at) {
 			at, ok = until, true
 		}
 	}
 	return at, ok
 }
 
-// due is when the state that is durable is to be left by itself.
-func (t *Txn) due() (at time.Time, ok bool) {
+// stateDeadline returns when the durable state times out, expires or needs a retry.
+func (t *Txn) stateDeadline() (at time.Time, ok bool) {
 	switch {
 	case t.fresh:
 		return at, false
-	case t.meta.State.ends():
+	case t.meta.State.prepared():
 		return t.retryAt, !t.retryAt.IsZero()
 	case t.meta.State == Ongoing:
-		at = after(t.started.Add(time.Duration(t.meta.TimeoutMs)*time.Millisecond), t.limits.AbortInterval)
+		at = nextInterval(t.started.Add(time.Duration(t.meta.TimeoutMs)*time.Millisecond), t.limits.AbortInterval)
 	default:
-		at = after(t.updated.Add(t.limits.Expiration), t.limits.ExpireInterval)
+		at = nextInterval(t.updated.Add(t.limits.Expiration), t.limits.ExpireInterval)
 	}
 	if t.retryAt.After(at) {
 		at = t.retryAt
@@ -300,25 +301,25 @@ func (t *Txn) due() (at time.Time, ok bool) {
 	return at, true
 }
 
-// after is the first round of that interval after t: what times out is looked for in rounds, as in Kafka.
-func after(t time.Time, interval time.Duration) time.Time {
+// nextInterval rounds t up to the next multiple of interval. Kafka also checks timeouts periodically.
+func nextInterval(t time.Time, interval time.Duration) time.Time {
 	n := max(interval.Milliseconds(), 1)
 	round := time.UnixMilli((t.UnixMilli()/n + 1) * n)
-	return t.Add(round.Sub(t)) // and not round: t has a monotonic reading
+	return t.Add(round.Sub(t)) // unlike round, this keeps t's monotonic reading
 }
 
 func (t *Txn) onTick() {
-	t.unparkOverdue()
+	t.expireParked()
 	if t.pending != nil || t.lost != nil {
 		return
 	}
-	if at, ok := t.due(); !ok || t.now.Before(at) {
+	if at, ok := t.stateDeadline(); !ok || t.now.Before(at) {
 		return
 	}
 	switch {
-	case t.meta.State.ends():
+	case t.meta.State.prepared():
 		t.retryAt = time.Time{}
-		t.remark()
+		t.sendMarkers()
 	case t.meta.State == Ongoing:
 		t.fence(func(err error) {
 			if err != nil {
@@ -335,10 +336,10 @@ func (t *Txn) onTick() {
 	}
 }
 
-// fail notes that something has to be tried again, after a pause that grows.
-func (t *Txn) fail() {
+// scheduleRetry schedules a retry with exponential backoff.
+func (t *Txn) scheduleRetry() {
 	if t.retryAt.IsZero() {
-		t.retryAt = t.now.Add(t.limits.Retry << min(t.tries, maxDoublings))
-		t.tries++
+		t.retryAt = t.now.Add(t.limits.Retry << min(t.failures, maxDoublings))
+		t.failures++
 	}
 }

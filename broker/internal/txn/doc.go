@@ -1,69 +1,70 @@
-// Package txn coordinates transactions (KIP-98, KIP-360, KIP-890): which producer owns a transactional id, which partitions its transaction
-// has, and whether it is committed or aborted.
+// Package txn is the transaction coordinator (KIP-98, KIP-360, KIP-890). It tracks which producer owns a transactional
+// ID, which partitions its transaction includes, and whether the transaction commits or aborts.
 //
-// It is not what a data log knows of transactions (engine/internal/txn: last stable offset, aborted ranges), it writes no marker itself (a
-// Sink does), keeps no committed offsets (group does), and knows no wire message (api translates). Two-phase commit (KIP-939) is not here.
+// Other packages track the last stable offset and aborted ranges (engine/internal/txn), write markers (a Sink), store
+// committed offsets (group) and translate wire messages (api). Two-phase commit (KIP-939) is not supported.
 //
-// # The core and the shell
+// # Core and shell
 //
-//	core.go init.go add.go end.go   Txn: the pure state machine of one id, Step(now, event) -> effects. It owns no clock, no goroutine,
-//	                                no lock: time is a parameter, Deadline says when it wants Tick.
-//	coordinator.go loop.go          Coordinator: the ids, a lock for each, one goroutine for what comes back and for the clock.
-//	requests.go view.go             what the api calls, an answer or a Reply for each request.
-//	record.go load.go               __transaction_state, in Kafka's own record format.
-//	versions.go                     which errors a client of some version knows.
+//	core.go init.go add.go end.go   Txn, the pure state machine of one ID: Step(now, event) -> effects. It has no
+//	                                clock, goroutine or lock; Deadline tells the shell when to send a Tick.
+//	coordinator.go loop.go          Coordinator: the IDs, a lock for each, and one goroutine for completions and timers.
+//	requests.go describe.go         the request methods that package api calls.
+//	record.go load.go               __transaction_state, in Kafka's record format.
+//	versions.go                     the errors that each request version understands.
 //
-// The states, and what moves between them:
+// States and transitions:
 //
 //	Empty ──add──▶ Ongoing ──commit──▶ PrepareCommit ──all markers──▶ CompleteCommit ──add──▶ Ongoing
-//	                  │                                                     ▲ init: Empty, from all that are complete
-//	                  └──abort, time is up, init by another──▶ PrepareAbort ──all markers──▶ CompleteAbort
+//	                  │                                                     ▲ init: Empty, from either Complete state
+//	                  └──abort, timeout, init by a new producer──▶ PrepareAbort ──all markers──▶ CompleteAbort
 //
-// Each arrow is one record. A change is written first and counts when it is durable; meanwhile nothing else may change, and who asks is
-// told ErrConcurrent, as in Kafka. The client is answered when the decision is durable, before its markers are written.
+// Each transition is one record and takes effect when that record is durable. Until then other requests fail with
+// ErrConcurrent, as in Kafka. The client gets its response when the outcome is durable, before the markers are written:
 //
-//	commit asked   Write(PrepareCommit)   Written   answer, Mark for each partition   Marked…   Write(CompleteCommit)   Written
+//	End   Write(PrepareCommit)   Written   Respond, SendMarker…   MarkerWritten…   Write(CompleteCommit)   Written
 //
-// A start finds the last record of each id: of Prepare… it sends all markers again, the others it takes as they are. So a crash at any
-// point repeats markers and loses nothing that was answered.
+// On load, the coordinator takes the latest record of each ID and resends all markers for the Prepare states. A crash
+// at any point may therefore repeat markers but loses nothing that was acknowledged.
 //
-// # The two protocols
+// # Transaction protocols V1 and V2
 //
-// Of a client of protocol 1 the epoch stays the same from one transaction to the next, and it names each partition by AddPartitionsToTxn
-// before it writes there. With protocol 2 (transaction.version 2) each EndTxn raises the epoch, markers carry the raised one, so a late
-// record of the last transaction is fenced by the log, and Produce and TxnOffsetCommit add their partition themselves. Both may be used on
-// one broker, even on one id one after the other; which one is told by the request's version.
+// Under V1 the producer epoch stays the same across transactions, and the client sends AddPartitionsToTxn before it
+// writes to a partition. Under V2 (transaction.version 2) every EndTxn bumps the epoch and the markers carry the bumped
+// epoch, so the log fences late records of the previous transaction; Produce and TxnOffsetCommit add their partitions
+// implicitly. The request version selects the protocol. One broker, and even one ID, may use both.
 //
 // # Admission
 //
-// A late record of protocol 1 is not fenced by the log: it has the same epoch as the marker. If it came behind the marker it would open a
-// transaction that nobody ends, and consumers of committed records would stand still. So who appends asks Admit first, and the marker of a
-// partition is not sent while an append to it is admitted and not released. This holds while coordinator and log are in one process.
+// The log cannot fence a late V1 record, because it has the same epoch as the marker. If it followed the marker, it
+// would open a hanging transaction and stall read_committed consumers. So the broker calls Admit before it appends, and
+// the coordinator withholds a partition's marker until every admitted append is released. This suffices while the
+// coordinator and the log are in one process.
 //
-// Among several brokers each partition of __transaction_state has a Coordinator of its own, on the broker that leads it (package coordinators).
-// There who appends takes a partition.Leave before it asks, by package remote, and releases at once what was admitted: the log refuses what comes
-// behind a marker. Markers carry the leader epoch of the coordinator's partition, and logs refuse those of a coordinator that was replaced.
+// In a cluster, the leader of each partition of __transaction_state runs its own Coordinator (package coordinators).
+// The appending broker takes a verification guard from its partition, asks the coordinator (package remote) and
+// releases the admission at once; the guard rejects an append that would follow a marker. Markers carry the coordinator
+// epoch, and logs reject those of a deposed coordinator.
 //
-// There a marker may come late, too: its answer was lost, it was sent again, and then the first one arrives. By protocol 1 it has the epoch of the next
-// transaction, which it would end. So markers are numbered in the order in which a broker sends them, the number is in the log (batch.NumberedMarker),
-// and a marker that is no newer than the last one ends nothing.
+// In a cluster a marker can also arrive late: its request times out, the retry succeeds, and then the original arrives.
+// Under V1 it has the epoch of the next transaction and would end it. So each broker numbers markers in send order, the
+// log stores the number (batch.NumberedMarker), and a marker that is not newer than the last one has no effect.
 //
 // # Invariants
 //
-//	X1  A transaction has one outcome, in all its partitions, and after every crash.
-//	X2  Whatever an answer says is durable before it is given, and still so: a coordinator that was replaced, and has not heard of it, can say
-//	    neither that something is done nor that a newer producer is there.
-//	X3  Every ticket that comes in with an event is answered exactly once. (Close answers those that are left.)
-//	X4  Once an InitProducerID is answered, no marker of an older epoch of that id is sent.
-//	X5  No record is in a log behind the marker that ends its transaction.
-//	X6  A producer id with an epoch is given to one client, but for the same client asking again, and the epoch MaxEpoch to none.
-//	X7  When it is not known whether a record is in the log (the disk failed, or another broker leads), the id does nothing more until it is loaded
-//	    again.
-//	X8  At start the last record of a key wins, a tombstone removes it.
+//	X1  A transaction has one outcome, in all its partitions and across crashes.
+//	X2  What a response states is durable before it is sent, and is current: a deposed coordinator can report
+//	    neither success nor that a newer producer exists.
+//	X3  Every ticket gets exactly one response. (Close fails the outstanding ones.)
+//	X4  After an InitProducerID response, no marker with an older epoch of that ID is sent.
+//	X5  No record follows the marker that ends its transaction.
+//	X6  A producer ID and epoch are issued to one client only (again, if it retries). MaxEpoch is never issued.
+//	X7  If the outcome of a write is unknown (disk failure or leader change), the ID is disabled until it is reloaded.
+//	X8  On load the latest record of a key wins, and a tombstone removes it.
 //
 // # Locks
 //
-// Coordinator.mu (the table) stands alone, and so do inbox.mu and Admission.mu. entry.mu (one id) comes before clock.mu. No lock
-// is held across a channel operation that can block, or across a call into the engine, a Sink or IDs. What comes back from those comes
-// on goroutines that must not be held up, so it is posted to the inbox.
+// Coordinator.mu, inbox.mu and Admission.mu are leaf locks. entry.mu precedes the timer queue's lock. No lock is held
+// across a blocking channel operation or a call into the engine, a Sink or IDs. Their completions run on goroutines
+// that must not block, so they are posted to the inbox.
 package txn

@@ -2,47 +2,50 @@ package txn
 
 import "github.com/streambus/streambus/engine/batch"
 
-// onEnd commits or aborts. The client is answered as soon as the decision is durable; the markers follow.
+// onEnd commits or aborts. The client gets its response as soon as the outcome is durable; the markers follow.
 //
-// With protocol 1 the epoch stays, so a repeated request is known by the state alone. With protocol 2 it goes up with each transaction
-// (KIP-890): a request with the epoch before is a repeated one, a request with the current epoch is the next one. What is not ongoing:
+// Under V1 the epoch is constant, so only the state identifies a retry. Under V2 each transaction bumps the epoch
+// (KIP-890): the previous epoch marks a retry and the current epoch a new request. For states other than Ongoing:
 //
-//	                   protocol 1           protocol 2, repeated      protocol 2, current
+//	                   V1                   V2, retry                 V2, current epoch
 //	                   commit    abort      commit      abort         commit    abort
-//	Empty              state     state      fenced      fenced        state     epoch goes up
-//	CompleteCommit     ok        state      ok          state         state     epoch goes up
-//	CompleteAbort      state     ok         fenced      ok            state     epoch goes up
-//	PrepareCommit      again     state      again       state         again     again
-//	PrepareAbort       state     again      fenced      again         again     again
+//	Empty              state     state      fenced      fenced        state     bump epoch
+//	CompleteCommit     ok        state      ok          state         state     bump epoch
+//	CompleteAbort      state     ok         fenced      ok            state     bump epoch
+//	PrepareCommit      retry     state      retry       state         retry     retry
+//	PrepareAbort       state     retry      fenced      retry         retry     retry
 //
-// state is ErrInvalidState, fenced ErrFenced, again ErrConcurrent. Any other epoch is fenced. By protocol 1 ok is
-// written down once more (confirm). A commit that finds an abort came when its time was over: ErrInvalidState would end the application, though nothing is wrong (KAFKA-20785). (Where Kafka fences a current epoch while the
-// last transaction is still ending, this asks to try again: it is the client that was just told that epoch.)
+// "state" is ErrInvalidState, "fenced" is ErrFenced and "retry" is ErrConcurrent. Any other epoch is fenced. Under V1,
+// "ok" first rewrites the record (confirm).
+//
+// A V2 commit that finds an abort arrived after the transaction timed out. It is fenced, because ErrInvalidState would
+// be fatal to a correct application (KAFKA-20785). Kafka fences the current epoch while the previous transaction is
+// still completing; this coordinator asks for a retry, since it has just issued that epoch to the client.
 func (t *Txn) onEnd(e End) {
 	done := func(err error) {
 		if err != nil {
-			t.answer(e.Ticket, EndAnswer{None, err})
+			t.respond(e.Ticket, EndAnswer{None, err})
 			return
 		}
-		t.answer(e.Ticket, EndAnswer{Producer: t.meta.told()})
+		t.respond(e.Ticket, EndAnswer{Producer: t.meta.clientProducer()})
 	}
-	repeated, err := t.checkEnd(e)
+	retry, err := t.checkEnd(e)
 	switch state := t.meta.State; {
 	case err != nil:
-		t.deny(e.Who, err, done)
+		t.reject(e.Producer, err, done)
 	case state == Ongoing:
 		t.prepare(e, done)
-	case repeated && e.Commit && (state == PrepareAbort || state == CompleteAbort):
+	case retry && e.Commit && (state == PrepareAbort || state == CompleteAbort):
 		done(ErrFenced)
-	case repeated:
-		done(repeatedEnd(state, e.Commit))
+	case retry:
+		done(retriedEnd(state, e.Commit))
 	case e.Version < 2:
-		if err := repeatedEnd(state, e.Commit); err != nil {
+		if err := retriedEnd(state, e.Commit); err != nil {
 			done(err)
 			return
 		}
 		t.confirm(done)
-	case state.ends():
+	case state.prepared():
 		done(ErrConcurrent)
 	case e.Commit:
 		done(ErrInvalidState)
@@ -51,8 +54,8 @@ func (t *Txn) onEnd(e End) {
 	}
 }
 
-// checkEnd says whether the producer is the right one, and whether it asks once more for what it has asked for already.
-func (t *Txn) checkEnd(e End) (repeated bool, err error) {
+// checkEnd validates the producer ID and epoch, and reports whether the request is a retry.
+func (t *Txn) checkEnd(e End) (retry bool, err error) {
 	m := &t.meta
 	switch {
 	case t.lost != nil:
@@ -60,34 +63,34 @@ func (t *Txn) checkEnd(e End) (repeated bool, err error) {
 	case t.fresh: // as in checkAdd
 		return false, ErrInvalidMapping
 	}
-	// Only a transaction that ended by protocol 2 has raised the epoch. After one of protocol 1 the epoch before is that of a producer that
-	// was fenced, and must not be told the current one (Kafka does not look at this).
+	// Only a V2 transaction bumps the epoch when it ends. After a V1 transaction, the previous epoch belongs to a
+	// fenced producer, which must not learn the current one. (Kafka does not check this.)
 	if e.Version >= 2 && m.Version >= 2 {
-		bumped := e.Who.ID == m.ID && e.Who.Epoch+1 == m.Epoch
-		renewed := e.Who.ID == m.Previous && e.Who.ID != m.ID && e.Who.Epoch == lastEpoch && m.Epoch == 0
-		repeated = bumped && (m.State.ends() || completed(m.State)) || renewed && completed(m.State)
-		if m.told().Epoch == MaxEpoch {
-			repeated = false // it was fenced with the last epoch, which no client may go on with
+		bumped := e.Producer.ID == m.ID && e.Producer.Epoch+1 == m.Epoch
+		rotated := e.Producer.ID == m.Previous && e.Producer.ID != m.ID && e.Producer.Epoch == lastEpoch && m.Epoch == 0
+		retry = bumped && (m.State.prepared() || completed(m.State)) || rotated && completed(m.State)
+		if m.clientProducer().Epoch == MaxEpoch {
+			retry = false // fenced with MaxEpoch, which no client may use
 		}
 	}
 	switch {
-	case repeated:
-	case e.Version >= 2 && m.State.ends() && e.Who == m.told(): // the next one, too early
-	case e.Who.ID != m.ID:
+	case retry:
+	case e.Version >= 2 && m.State.prepared() && e.Producer == m.clientProducer(): // the next transaction, too early
+	case e.Producer.ID != m.ID:
 		return false, ErrInvalidMapping
-	case e.Who.Epoch != m.Epoch:
+	case e.Producer.Epoch != m.Epoch:
 		return false, ErrFenced
 	}
 	if t.pending != nil {
 		return false, ErrConcurrent
 	}
-	return repeated, nil
+	return retry, nil
 }
 
 func completed(s State) bool { return s == CompleteCommit || s == CompleteAbort }
 
-// repeatedEnd is the answer to one who asks again: the outcome must be the one that was decided.
-func repeatedEnd(s State, commit bool) error {
+// retriedEnd returns the result of a retried EndTxn, which must request the outcome already decided.
+func retriedEnd(s State, commit bool) error {
 	switch {
 	case s == CompleteCommit && commit || s == CompleteAbort && !commit:
 		return nil
@@ -105,7 +108,7 @@ func (t *Txn) prepare(e End, done func(error)) {
 	}
 	if e.Version >= 2 {
 		if exhausted(m.Epoch) {
-			id, ok := t.need(e, done)
+			id, ok := t.takeProducerID(e, done)
 			if !ok {
 				return
 			}
@@ -114,68 +117,70 @@ func (t *Txn) prepare(e End, done func(error)) {
 		m.LastEpoch, m.Epoch = m.Epoch, min(m.Epoch, lastEpoch)+1
 	}
 	if t.meta.State != Ongoing {
-		m.StartedMs = t.nowMs() // an abort of nothing, which only protocol 2 has
+		m.StartedMs = t.nowMs() // an abort without a transaction (V2 only)
 	}
 	t.write(m, func(err error) {
 		done(err)
 		if err == nil {
-			t.mark()
+			t.startMarkers()
 		}
 	})
 }
 
-// mark begins to write the markers that the state asks for. It may be done again: a marker that is in the log twice does no harm.
-func (t *Txn) mark() {
-	t.left = make(map[TopicPartition]markState, len(t.meta.Parts))
+// startMarkers starts writing the markers of a prepared transaction. Repeating it is safe: duplicate markers are
+// harmless.
+func (t *Txn) startMarkers() {
+	t.markers = make(map[TopicPartition]markerState, len(t.meta.Parts))
 	for _, p := range t.meta.Parts {
-		t.left[p] = markHeld
+		t.markers[p] = markerWithheld
 	}
-	t.remark()
+	t.sendMarkers()
 }
 
-// remark sends the markers that are not on their way, except to where somebody is inside: records must not land behind the marker.
-func (t *Txn) remark() {
+// sendMarkers sends the outstanding markers that are not in flight. It skips partitions with admitted appends, whose
+// records must precede the marker.
+func (t *Txn) sendMarkers() {
 	for _, p := range t.meta.Parts {
-		s, ok := t.left[p]
-		if !ok || s == markSent || t.inside[p] > 0 {
+		s, ok := t.markers[p]
+		if !ok || s == markerSent || t.admitted[p] > 0 {
 			continue
 		}
-		t.left[p] = markSent
-		t.emit(Mark{Part: p, Who: t.meta.Producer, Commit: t.meta.State == PrepareCommit, Raised: t.meta.Version >= 2})
+		t.markers[p] = markerSent
+		t.emit(SendMarker{Part: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit, EpochBumped: t.meta.Version >= 2})
 	}
-	if len(t.left) == 0 {
+	if len(t.markers) == 0 {
 		t.complete()
 	}
 }
 
-func (t *Txn) onMarked(e Marked) {
+func (t *Txn) onMarkerWritten(e MarkerWritten) {
 	if t.lost != nil {
 		return
 	}
-	if !t.meta.State.ends() || t.left[e.Part] != markSent {
-		panic("txn: Marked, and no marker was sent to " + e.Part.Topic)
+	if !t.meta.State.prepared() || t.markers[e.Part] != markerSent {
+		panic("txn: MarkerWritten without a marker in flight to " + e.Part.Topic + e.Part.Topic)
 	}
 	if e.Err != nil {
-		t.left[e.Part] = markFailed
-		t.fail()
+		t.markers[e.Part] = markerFailed
+		t.scheduleRetry()
 		return
 	}
-	if delete(t.left, e.Part); len(t.left) == 0 {
+	if delete(t.markers, e.Part); len(t.markers) == 0 {
 		t.complete()
 	}
 }
 
-// complete writes down that all markers are in the logs.
+// complete records that all markers are written.
 func (t *Txn) complete() {
 	m := t.meta
 	m.State = CompleteAbort
 	if t.meta.State == PrepareCommit {
 		m.State = CompleteCommit
 	}
-	m.Producer, m.Next, m.Parts = m.told(), batch.NoProducerID, nil
+	m.Producer, m.Next, m.Parts = m.clientProducer(), batch.NoProducerID, nil
 	t.write(m, func(err error) {
 		if err != nil {
-			t.fail()
+			t.scheduleRetry()
 		}
 	})
 }
@@ -183,27 +188,27 @@ func (t *Txn) complete() {
 func (t *Txn) onRelease(e Release) {
 	free := false
 	for _, p := range e.Parts {
-		switch n := t.inside[p]; {
+		switch n := t.admitted[p]; {
 		case n <= 0:
-			panic("txn: Release of what was not admitted: " + p.Topic)
+			panic("txn: Release without an admission: " + p.Topic + p.Topic)
 		case n == 1:
-			delete(t.inside, p)
+			delete(t.admitted, p)
 			free = true
 		default:
-			t.inside[p] = n - 1
+			t.admitted[p] = n - 1
 		}
 	}
-	if free && t.lost == nil && t.meta.State.ends() && t.pending == nil {
-		t.sendFreed(e.Parts)
+	if free && t.lost == nil && t.meta.State.prepared() && t.pending == nil {
+		t.sendWithheld(e.Parts)
 	}
 }
 
-// sendFreed sends the markers that were held only because somebody was inside.
-func (t *Txn) sendFreed(parts []TopicPartition) {
+// sendWithheld sends the markers that waited only for admitted appends.
+func (t *Txn) sendWithheld(parts []TopicPartition) {
 	for _, p := range parts {
-		if s, ok := t.left[p]; ok && s == markHeld && t.inside[p] == 0 {
-			t.left[p] = markSent
-			t.emit(Mark{Part: p, Who: t.meta.Producer, Commit: t.meta.State == PrepareCommit, Raised: t.meta.Version >= 2})
+		if s, ok := t.markers[p]; ok && s == markerWithheld && t.admitted[p] == 0 {
+			t.markers[p] = markerSent
+			t.emit(SendMarker{Part: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit, EpochBumped: t.meta.Version >= 2})
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestEndTable is the table above onEnd.
+// TestEndTable checks the table in onEnd's comment.
 func TestEndTable(t *testing.T) {
 	const id, epoch = 7, 5
 	type row struct{ commit1, abort1, commitAgain, abortAgain, commit, abort error }
@@ -22,110 +22,110 @@ func TestEndTable(t *testing.T) {
 		PrepareAbort:   {ErrInvalidState, ErrConcurrent, ErrFenced, ErrConcurrent, ErrConcurrent, ErrConcurrent},
 	} {
 		ask := func(protocol int16, e batch.ProducerEpoch, commit bool) error {
-			l := labAt(t, meta(state, id, epoch, protocol))
+			l := harnessAt(t, meta(state, id, epoch, protocol))
 			l.holdMarks = true
 			got := l.end(Producer{id, e}, commit, protocol)
 			if written := got.Err == nil && e == epoch; written != (len(l.writes) > 0) {
 				t.Errorf("%v: %+v, %d records", state, got, len(l.writes))
 			}
-			is(t, fmt.Sprint(state, " another id"), l.end(Producer{id + 1, e}, commit, protocol).Err, ErrInvalidMapping)
-			is(t, fmt.Sprint(state, " an epoch beyond"), l.end(Producer{id, epoch + 9}, commit, protocol).Err, beyond(state))
+			checkErr(t, fmt.Sprint(state, " another id"), l.end(Producer{id + 1, e}, commit, protocol).Err, ErrInvalidMapping)
+			checkErr(t, fmt.Sprint(state, " future epoch"), l.end(Producer{id, epoch + 9}, commit, protocol).Err, futureEpochError(state))
 			return got.Err
 		}
-		is(t, fmt.Sprint(state, " commit by 1"), ask(0, epoch, true), want.commit1)
-		is(t, fmt.Sprint(state, " abort by 1"), ask(0, epoch, false), want.abort1)
-		is(t, fmt.Sprint(state, " commit again"), ask(2, epoch-1, true), want.commitAgain)
-		is(t, fmt.Sprint(state, " abort again"), ask(2, epoch-1, false), want.abortAgain)
-		is(t, fmt.Sprint(state, " commit"), ask(2, epoch, true), want.commit)
-		is(t, fmt.Sprint(state, " abort"), ask(2, epoch, false), want.abort)
+		checkErr(t, fmt.Sprint(state, " V1 commit"), ask(0, epoch, true), want.commit1)
+		checkErr(t, fmt.Sprint(state, " V1 abort"), ask(0, epoch, false), want.abort1)
+		checkErr(t, fmt.Sprint(state, " retried commit"), ask(2, epoch-1, true), want.commitAgain)
+		checkErr(t, fmt.Sprint(state, " retried abort"), ask(2, epoch-1, false), want.abortAgain)
+		checkErr(t, fmt.Sprint(state, " commit"), ask(2, epoch, true), want.commit)
+		checkErr(t, fmt.Sprint(state, " abort"), ask(2, epoch, false), want.abort)
 	}
-	l := labAt(t, meta(CompleteAbort, id, epoch, 0))
-	is(t, "an epoch fenced by InitProducerId, after a transaction of protocol 1", l.end(Producer{id, epoch - 1}, false, 2).Err, ErrFenced)
+	l := harnessAt(t, meta(CompleteAbort, id, epoch, 0))
+	checkErr(t, "epoch fenced by InitProducerId after a V1 transaction", l.end(Producer{id, epoch - 1}, false, 2).Err, ErrFenced)
 }
 
-// TestAdmissionHoldsTheMarkerBack (X5).
-func TestAdmissionHoldsTheMarkerBack(t *testing.T) {
-	me := Producer{7, 5}
-	l := labAt(t, meta(Ongoing, 7, 5, 0))
-	is(t, "add", l.add(me, 1), nil)
+// TestAdmissionWithholdsMarker checks X5.
+func TestAdmissionWithholdsMarker(t *testing.T) {
+	self := Producer{7, 5}
+	l := harnessAt(t, meta(Ongoing, 7, 5, 0))
+	checkErr(t, "add", l.add(self, 1), nil)
 	for range 2 {
-		if errs := l.admit(me, false, 1); errs[0] != nil {
+		if errs := l.admit(self, false, 1); errs[0] != nil {
 			t.Fatal(errs)
 		}
 	}
-	is(t, "end", l.end(me, true, 0).Err, nil)
+	checkErr(t, "end", l.end(self, true, 0).Err, nil)
 	if len(l.marks) != 1 || l.marks[0].Part.Partition != 0 {
 		t.Fatalf("markers %+v; want that of partition 0 only", l.marks)
 	}
-	is(t, "one more", l.admit(me, false, 1)[0], ErrConcurrent)
+	checkErr(t, "one more", l.admit(self, false, 1)[0], ErrConcurrent)
 	l.step(Release{tps(1)})
 	if len(l.marks) != 1 {
-		t.Fatal("one is still inside")
+		t.Fatal("the marker was sent before the last admission was released")
 	}
 	l.step(Release{tps(1)})
-	l.in(CompleteCommit, me)
+	l.wantState(CompleteCommit, self)
 }
 
 func TestTimeoutAborts(t *testing.T) {
 	for _, version := range []int16{0, 1, 2} {
-		l := newLab(t, version)
-		me := l.init(nil).Producer
-		is(t, "add", l.add(me, 0), nil)
+		l := newHarness(t, version)
+		self := l.init(nil).Producer
+		checkErr(t, "add", l.add(self, 0), nil)
 		at, ok := l.core.Deadline()
 		if over := at.Sub(l.now); !ok || over < time.Minute || over > time.Minute+10*time.Second {
-			t.Fatalf("due after %v, want the minute of the timeout and at most one round", over)
+			t.Fatalf("due after %v, want the timeout of a minute plus at most one cleanup interval", over)
 		}
 		l.now = at.Add(-time.Millisecond)
 		l.step(Tick{})
-		l.in(Ongoing, me)
-		l.refuse = errors.New("disk is full")
+		l.wantState(Ongoing, self)
+		l.writeErr = errors.New("disk is full")
 		l.now = at
 		l.step(Tick{})
-		l.in(Ongoing, me)
+		l.wantState(Ongoing, self)
 		again, ok := l.core.Deadline()
 		if !ok || !again.After(l.now) {
-			t.Fatalf("tried again at %v", again)
+			t.Fatalf("retry at %v", again)
 		}
-		l.refuse, l.now = nil, again
+		l.writeErr, l.now = nil, again
 		l.step(Tick{})
-		l.in(CompleteAbort, Producer{me.ID, me.Epoch + 1})
-		is(t, "commit", l.end(me, true, 0).Err, ErrFenced)
+		l.wantState(CompleteAbort, Producer{self.ID, self.Epoch + 1})
+		checkErr(t, "commit", l.end(self, true, 0).Err, ErrFenced)
 		if version == 2 {
-			is(t, "commit by protocol 2", l.end(me, true, 2).Err, ErrFenced)
-			if e := l.end(me, false, 2); e.Err != nil || e.Epoch != me.Epoch+1 {
-				t.Errorf("its abort, by which it goes on: %+v", e)
+			checkErr(t, "V2 commit", l.end(self, true, 2).Err, ErrFenced)
+			if e := l.end(self, false, 2); e.Err != nil || e.Epoch != self.Epoch+1 {
+				t.Errorf("V2 abort to recover: %+v", e)
 			}
 		}
 	}
 }
 
-// TestMarkersAreTriedAgain, with pauses that grow and end.
-func TestMarkersAreTriedAgain(t *testing.T) {
-	l := labAt(t, meta(PrepareCommit, 7, 5, 0))
+// TestMarkerRetryBackoff checks that the backoff is exponential and capped.
+func TestMarkerRetryBackoff(t *testing.T) {
+	l := harnessAt(t, meta(PrepareCommit, 7, 5, 0))
 	l.holdMarks = true
 	l.step(Resume{})
 	var pauses []time.Duration
 	for range 9 {
-		l.step(Marked{TopicPartition{"t", 0}, errors.New("offline")})
+		l.step(MarkerWritten{TopicPartition{"t", 0}, errors.New("offline")})
 		at, ok := l.core.Deadline()
 		if !ok {
-			t.Fatal("not tried again")
+			t.Fatal("no retry scheduled")
 		}
 		pauses = append(pauses, at.Sub(l.now))
 		l.now = at
 		l.step(Tick{})
 	}
 	if len(l.marks) != 10 || pauses[0] != 100*time.Millisecond || pauses[1] != 200*time.Millisecond || pauses[8] != 6400*time.Millisecond {
-		t.Errorf("%d markers, pauses %v", len(l.marks), pauses)
+		t.Errorf("%d markers, backoffs %v", len(l.marks), pauses)
 	}
-	l.refuse = errors.New("disk is full")
-	l.step(Marked{TopicPartition{"t", 0}, nil})
-	l.in(PrepareCommit, Producer{7, 5})
-	l.refuse = nil
+	l.writeErr = errors.New("disk is full")
+	l.step(MarkerWritten{TopicPartition{"t", 0}, nil})
+	l.wantState(PrepareCommit, Producer{7, 5})
+	l.writeErr = nil
 	l.now, _ = l.core.Deadline()
 	l.step(Tick{})
-	l.in(CompleteCommit, Producer{7, 5})
+	l.wantState(CompleteCommit, Producer{7, 5})
 	if len(l.marks) != 10 {
-		t.Errorf("%d markers: one was sent again only because of the record", len(l.marks))
+		t.Errorf("%d markers: a failed state write resent a marker", len(l.marks))
 	}
 }

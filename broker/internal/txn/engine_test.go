@@ -16,8 +16,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// site is a Coordinator over a real engine, on a disk in memory.
-type site struct {
+// engineEnv is a Coordinator over a real engine on an in-memory disk.
+type engineEnv struct {
 	engine *engine.Engine
 	state  []Log
 	data   []*partition.Partition
@@ -41,7 +41,7 @@ type waiter func(error)
 
 func (w waiter) Done(err error) { w(err) }
 
-func (s *site) WriteMarker(m Marker, done func(error)) {
+func (s *engineEnv) WriteMarker(m Marker, done func(error)) {
 	kind := batch.Abort
 	if m.Commit {
 		kind = batch.Commit
@@ -52,13 +52,13 @@ func (s *site) WriteMarker(m Marker, done func(error)) {
 	}
 }
 
-func build(t *testing.T, fs disk.FS, firstID batch.ProducerID) *site {
+func newEngineEnv(t *testing.T, fs disk.FS, firstID batch.ProducerID) *engineEnv {
 	t.Helper()
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &site{engine: e, ids: ids{next: firstID}}
+	s := &engineEnv{engine: e, ids: ids{next: firstID}}
 	for i := range 5 {
 		p, err := partition.Open(e, fmt.Sprint("p-", i), 1, engine.LogOptions{})
 		if err != nil {
@@ -80,34 +80,34 @@ func build(t *testing.T, fs disk.FS, firstID batch.ProducerID) *site {
 	return s
 }
 
-func (s *site) close(t *testing.T) {
+func (s *engineEnv) close(t *testing.T) {
 	s.c.Close()
 	if err := s.engine.Close(); err != nil {
 		t.Log(err)
 	}
 }
 
-// promise is an EndTxn that was answered: what the markers of the epoch must say, and where.
-type promise struct {
-	who    Producer
-	commit bool
-	parts  []TopicPartition
+// ack is an acknowledged EndTxn: the outcome and partitions that the markers of its epoch must match.
+type ack struct {
+	producer Producer
+	commit   bool
+	parts    []TopicPartition
 }
 
-type promises struct {
+type acks struct {
 	mu  sync.Mutex
-	all []promise
-	c   chan struct{} // gets a token for each
+	all []ack
+	c   chan struct{} // signaled for each ack
 }
 
-// produce runs transactions of one id until its Coordinator closes.
-func (s *site) produce(t *testing.T, id string, me Producer, r *rand.Rand, p *promises) {
+// produce runs transactions for one ID until the Coordinator closes.
+func (s *engineEnv) produce(t *testing.T, id string, self Producer, r *rand.Rand, p *acks) {
 	for {
 		parts := tps(int32(r.IntN(3)))
 		if r.IntN(2) == 0 {
 			parts = tps(0, 1, 2)
 		}
-		a := s.c.Admit(id, me, parts, true)
+		a := s.c.Admit(id, self, parts, true)
 		errs, err := a.Wait(t.Context())
 		a.Release()
 		if err != nil || errors.Is(errs[0], ErrNotAvailable) {
@@ -117,7 +117,7 @@ func (s *site) produce(t *testing.T, id string, me Producer, r *rand.Rand, p *pr
 			continue
 		}
 		commit := r.IntN(2) == 0
-		end := wait(t, s.c.EndTxn(id, me, commit, 2))
+		end := wait(t, s.c.EndTxn(id, self, commit, 2))
 		if errors.Is(end.Err, ErrNotAvailable) {
 			return
 		}
@@ -125,9 +125,9 @@ func (s *site) produce(t *testing.T, id string, me Producer, r *rand.Rand, p *pr
 			t.Error(errs, end.Err)
 			return
 		}
-		me = end.Producer
+		self = end.Producer
 		p.mu.Lock()
-		p.all = append(p.all, promise{me, commit, parts})
+		p.all = append(p.all, ack{self, commit, parts})
 		p.mu.Unlock()
 		select {
 		case p.c <- struct{}{}:
@@ -136,43 +136,45 @@ func (s *site) produce(t *testing.T, id string, me Producer, r *rand.Rand, p *pr
 	}
 }
 
-// TestPowerCuts runs transactions on an engine, cuts the power, and holds what the next start makes of it to what was answered (X1, X2).
+// TestPowerCuts cuts the power during transactions and checks the recovered state against the acknowledged outcomes
+// (X1, X2).
 func TestPowerCuts(t *testing.T) {
 	for seed := range uint64(15) {
 		fs := disk.NewMem()
-		s := build(t, fs, 0)
+		s := newEngineEnv(t, fs, 0)
 		r := rand.New(rand.NewPCG(seed, 2))
-		p := &promises{c: make(chan struct{}, 1)}
+		p := &acks{c: make(chan struct{}, 1)}
 		var wg sync.WaitGroup
 		const producers = 4
 		for i := range producers {
 			own := rand.New(rand.NewPCG(seed, uint64(10+i)))
 			id := fmt.Sprint("id-", i)
-			me := initID(t, s.c, id)
-			wg.Go(func() { s.produce(t, id, me, own, p) })
+			self := initID(t, s.c, id)
+			wg.Go(func() { s.produce(t, id, self, own, p) })
 		}
 		for range 5 + r.IntN(50) {
 			select {
 			case <-p.c:
 			case <-time.After(time.Minute):
-				t.Fatalf("seed %d: no transaction ends any more", seed)
+				t.Fatalf("seed %d: transactions stopped completing", seed)
 			}
 		}
 		p.mu.Lock()
-		promised := append([]promise(nil), p.all...)
+		acked := append([]ack(nil), p.all...)
 		p.mu.Unlock()
 		after := fs.Crash(r, r.Float64())
 		s.close(t)
 		wg.Wait()
 
-		s = build(t, after, 1000)
+		s = newEngineEnv(t, after, 1000)
 		for i := range producers {
 			id := fmt.Sprint("id-", i)
-			for wait(t, s.c.InitProducerID(t.Context(), id, 60_000, None)).Err != nil { // until what was going on is complete
+			// until the interrupted transaction completes
+			for wait(t, s.c.InitProducerID(t.Context(), id, 60_000, None)).Err != nil {
 				runtime.Gosched()
 			}
 		}
-		s.check(t, seed, promised)
+		s.check(t, seed, acked)
 		s.close(t)
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
@@ -180,32 +182,32 @@ func TestPowerCuts(t *testing.T) {
 	}
 }
 
-// check compares the markers in the logs with what was promised.
-func (s *site) check(t *testing.T, seed uint64, promised []promise) {
+// check compares the markers in the logs with the acknowledged outcomes.
+func (s *engineEnv) check(t *testing.T, seed uint64, acked []ack) {
 	outcome := map[Producer]batch.ControlType{}
 	in := map[Producer]map[int32]bool{}
 	for n, l := range s.data {
 		err := l.Replay(func(b batch.Batch) error {
 			kind, _, ok := b.ControlType()
-			who := Producer{b.ProducerID(), b.ProducerEpoch()}
-			if old, was := outcome[who]; !ok || was && old != kind {
-				t.Errorf("seed %d, X1: %+v is ended by %v and by %v (marker: %t)", seed, who, old, kind, ok)
+			producer := Producer{b.ProducerID(), b.ProducerEpoch()}
+			if old, was := outcome[producer]; !ok || was && old != kind {
+				t.Errorf("seed %d, X1: %+v is ended by %v and by %v (marker: %t)", seed, producer, old, kind, ok)
 			}
-			outcome[who] = kind
-			if in[who] == nil {
-				in[who] = map[int32]bool{}
+			outcome[producer] = kind
+			if in[producer] == nil {
+				in[producer] = map[int32]bool{}
 			}
-			in[who][int32(n)] = true
+			in[producer][int32(n)] = true
 			return nil
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, p := range promised {
+	for _, p := range acked {
 		for _, part := range p.parts {
-			if !in[p.who][part.Partition] || (outcome[p.who] == batch.Commit) != p.commit {
-				t.Errorf("seed %d, X2: commit %t of %+v in %+v was answered; markers in %v say %v", seed, p.commit, p.who, part, in[p.who], outcome[p.who])
+			if !in[p.producer][part.Partition] || (outcome[p.producer] == batch.Commit) != p.commit {
+				t.Errorf("seed %d, X2: commit %t of %+v in %+v was acknowledged; markers in %v are %v", seed, p.commit, p.producer, part, in[p.producer], outcome[p.producer])
 			}
 		}
 	}

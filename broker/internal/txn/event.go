@@ -6,123 +6,123 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Ticket names a request that waits for its answer. 0 is nobody.
+// Ticket identifies a request that awaits a response. Zero means that no response is wanted.
 type Ticket uint64
 
-// Event is what happens to a transactional id.
+// Event is an input to the state machine.
 type Event interface{ isEvent() }
 
-// What clients ask for.
+// Client requests.
 type (
-	// Init asks for a producer id and epoch. It is answered by an InitAnswer. The timeout has been checked.
+	// Init requests a producer ID and epoch, and yields an InitResult. The caller has validated the timeout.
 	Init struct {
 		Ticket    Ticket
 		TimeoutMs int32
-		Expected  *Producer // what the client has (KIP-360), nil if nothing
+		Expected  *Producer // the client's current ID and epoch (KIP-360), or nil
 	}
-	// Add adds partitions, beginning a transaction where there is none. It is answered by an ErrAnswer.
+	// Add adds partitions, starting a transaction if none is ongoing, and yields an AddResult.
 	Add struct {
-		Ticket  Ticket
-		Who     Producer
-		Parts   []TopicPartition
-		Version int16 // of the protocol: 2 where a broker adds them for a client
+		Ticket   Ticket
+		Producer Producer
+		Parts    []TopicPartition
+		Version  int16 // transaction protocol: 2 when a broker adds partitions for a client
 	}
-	// Admit asks whether records may be appended to partitions. It is answered by an AdmitAnswer; each partition that is admitted must be
-	// released once the records are in the log.
+	// Admit requests permission to append to partitions, and yields an AdmitResult. The caller must release each
+	// admitted partition after the append.
 	Admit struct {
 		Ticket   Ticket
-		Who      Producer
+		Producer Producer
 		Parts    []TopicPartition
-		Implicit bool      // add those that are missing, and wait for what stands in the way, as far as the limits say (protocol 2)
-		until    time.Time // when it has waited long enough, once it is parked
+		Implicit bool      // V2: add missing partitions, and wait up to AdmitWait for a concurrent operation
+		deadline time.Time // set when the request is parked
 	}
-	// Release says that records of an Admit are in the log, or will not be.
+	// Release reports that admitted appends have completed or were abandoned.
 	Release struct{ Parts []TopicPartition }
-	// End commits or aborts. It is answered by an EndAnswer.
+	// End commits or aborts, and yields an EndResult.
 	End struct {
-		Ticket  Ticket
-		Who     Producer
-		Commit  bool
-		Version int16 // of the protocol: at 2 the epoch goes up
+		Ticket   Ticket
+		Producer Producer
+		Commit   bool
+		Version  int16 // transaction protocol: 2 bumps the epoch
 	}
 )
 
-// What comes back from the shell, once for each effect, and what the clock says.
+// Events from the shell: one completion per effect, and timers.
 type (
-	// Written answers a Write.
+	// Written completes a Write.
 	Written struct {
-		Err  error // nil: it is durable
-		Lost bool  // it is not known whether it is, or will be after a restart; nothing more can be written
+		Err  error // nil if the record is durable
+		Lost bool  // the record may or may not survive a restart, and no further write is possible
 	}
-	// Marked answers a Mark: with nil, or ErrMarkerFenced, it is done.
-	Marked struct {
+	// MarkerWritten completes a SendMarker. The shell reports ErrMarkerFenced as nil.
+	MarkerWritten struct {
 		Part TopicPartition
 		Err  error
 	}
-	// Allocated answers an Allocate.
+	// Allocated completes an Allocate.
 	Allocated struct {
 		ID  batch.ProducerID
 		Err error
 	}
-	// Resume is the first event of an id that was loaded.
+	// Resume is the first event of a loaded ID.
 	Resume struct{}
-	// Tick says that Deadline is over.
+	// Tick reports that the Deadline has passed.
 	Tick struct{}
 )
 
-func (Init) isEvent()      {}
-func (Add) isEvent()       {}
-func (Admit) isEvent()     {}
-func (Release) isEvent()   {}
-func (End) isEvent()       {}
-func (Written) isEvent()   {}
-func (Marked) isEvent()    {}
-func (Allocated) isEvent() {}
-func (Resume) isEvent()    {}
-func (Tick) isEvent()      {}
+func (Init) isEvent()          {}
+func (Add) isEvent()           {}
+func (Admit) isEvent()         {}
+func (Release) isEvent()       {}
+func (End) isEvent()           {}
+func (Written) isEvent()       {}
+func (MarkerWritten) isEvent() {}
+func (Allocated) isEvent()     {}
+func (Resume) isEvent()        {}
+func (Tick) isEvent()          {}
 
-// Effect is what is to be done, in order.
+// Effect is an action for the shell, which executes effects in order.
 type Effect interface{ isEffect() }
 
 type (
-	// Write makes Meta the last record of the id; a tombstone if that is set. At most one is under way.
+	// Write appends Meta, or a tombstone, as the ID's latest record. At most one Write is in flight.
 	Write struct {
 		Meta      Meta
 		Tombstone bool
 	}
-	// Mark writes a marker to a partition.
-	Mark struct {
-		Part   TopicPartition
-		Who    Producer
-		Commit bool
-		Raised bool // the epoch is higher than that of the records
+	// SendMarker writes a marker to a partition.
+	SendMarker struct {
+		Part        TopicPartition
+		Producer    Producer
+		Commit      bool
+		EpochBumped bool // the marker's epoch is above that of the records
 	}
-	// Allocate asks for a producer id that nobody has.
+	// Allocate requests an unused producer ID.
 	Allocate struct{}
-	// Answer answers a ticket by an InitAnswer, ErrAnswer, AdmitAnswer or EndAnswer.
-	Answer struct {
+	// Respond completes a request with an InitResult, AddResult, AdmitResult or EndResult.
+	Respond struct {
 		Ticket Ticket
-		Answer any
+		Result any
 	}
 )
 
-func (Write) isEffect()    {}
-func (Mark) isEffect()     {}
-func (Allocate) isEffect() {}
-func (Answer) isEffect()   {}
+func (Write) isEffect()      {}
+func (SendMarker) isEffect() {}
+func (Allocate) isEffect()   {}
+func (Respond) isEffect()    {}
 
-// The answers.
+// Request results.
 type (
-	// InitAnswer has None on an error.
+	// InitResult is the issued producer ID and epoch, or None and an error.
 	InitAnswer struct {
 		Producer
 		Err error
 	}
-	// ErrAnswer is an error or nil.
+	// AddResult is the result of an Add.
 	ErrAnswer struct{ Err error }
-	// AdmitAnswer has an error or nil for each partition asked for.
+	// AdmitResult has an error or nil for each requested partition.
 	AdmitAnswer struct{ Errs []error }
-	// EndAnswer says what the client goes on with; None on an error.
+	// EndResult is the producer ID and epoch for the next transaction, or None and an error.
 	EndAnswer struct {
 		Producer
 		Err error

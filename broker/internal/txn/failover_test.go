@@ -6,22 +6,23 @@ import (
 	"time"
 )
 
-// TestWhoWasLateGoesOnElsewhere: a producer whose transaction was aborted may ask for the next epoch, also of a coordinator that has read of that only.
-func TestWhoWasLateGoesOnElsewhere(t *testing.T) {
-	for name, x := range map[string]struct{ me, next Producer }{
-		"the next epoch": {Producer{7, 5}, Producer{7, 6}},
-		"the last epoch": {Producer{7, lastEpoch - 1}, Producer{7, lastEpoch}},
-		"none is left":   {Producer{7, lastEpoch}, Producer{}}, // another id
+// TestTimedOutProducerRecoversAfterFailover checks that a producer whose transaction timed out can get the next epoch,
+// even from a coordinator that only loaded the abort.
+func TestTimedOutProducerRecoversAfterFailover(t *testing.T) {
+	for name, x := range map[string]struct{ self, next Producer }{
+		"the next epoch":   {Producer{7, 5}, Producer{7, 6}},
+		"the last epoch":   {Producer{7, lastEpoch - 1}, Producer{7, lastEpoch}},
+		"epochs exhausted": {Producer{7, lastEpoch}, Producer{}}, // gets a new producer ID
 	} {
 		for where, again := range map[string]bool{"here": false, "elsewhere": true} {
 			t.Run(name+", "+where, func(t *testing.T) {
-				l := labAt(t, meta(Ongoing, x.me.ID, x.me.Epoch, 2))
+				l := harnessAt(t, meta(Ongoing, x.self.ID, x.self.Epoch, 2))
 				l.now, _ = l.core.Deadline()
 				l.step(Tick{})
 				if again {
-					l.again()
+					l.reload()
 				}
-				a := l.init(&x.me)
+				a := l.init(&x.self)
 				if a.Err != nil || x.next != (Producer{}) && a.Producer != x.next || a.Epoch == MaxEpoch {
 					t.Errorf("%+v, want %+v", a, x.next)
 				}
@@ -30,13 +31,14 @@ func TestWhoWasLateGoesOnElsewhere(t *testing.T) {
 	}
 }
 
-// TestAClockThatJumpsForgetsNothing: a coordinator that begins while its broker's clock is ahead aborts nothing for that, and forgets nobody.
-func TestAClockThatJumpsForgetsNothing(t *testing.T) {
+// TestLoadWithClockAhead checks that a coordinator that loads while the wall clock is ahead neither aborts transactions
+// nor expires IDs.
+func TestLoadWithClockAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRack(1)
+		r := newFakeEnv(1)
 		c := r.start(t)
 		initID(t, c, "idle")
-		is(t, "add", wait(t, c.AddPartitions("busy", initID(t, c, "busy"), tps(0), 0)).Err, nil)
+		checkErr(t, "add", wait(t, c.AddPartitions("busy", initID(t, c, "busy"), tps(0), 0)).Err, nil)
 		c.Close()
 		c = r.start(t, func(o *Options) {
 			o.Now, o.Steady = func() time.Time { return time.Now().Round(0).AddDate(1, 0, 0) }, time.Now

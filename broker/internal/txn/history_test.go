@@ -8,18 +8,18 @@ import (
 var (
 	seedFlag  = flag.Uint64("txn.seed", 0, "run this history only")
 	crashFlag = flag.Int("txn.crash", 0, "and crash it at this effect")
-	manyFlag  = flag.Uint64("txn.many", 1, "run so many times as many histories")
+	manyFlag  = flag.Uint64("txn.many", 1, "multiply the number of histories by this factor")
 )
 
 const steps = 300
 
-// history runs a random history and gives how many records and markers it sent out.
-func history(t *testing.T, seed uint64, crashAt int) (w *world) {
-	w = newWorld(t, seed, crashAt)
+// history runs a random history and returns the final model.
+func history(t *testing.T, seed uint64, crashAt int) (w *model) {
+	w = newModel(t, seed, crashAt)
 	for range steps {
 		if w.act(); w.crashed {
 			w.restart()
-			for range 20 { // life goes on
+			for range 20 { // continue after the restart
 				w.act()
 			}
 			break
@@ -48,17 +48,17 @@ func TestHistories(t *testing.T) {
 		for _, log := range w.logs {
 			records += len(log)
 		}
-		if w.given.ID > 101 {
+		if w.issued.ID > 101 {
 			rotated++
 		}
 	}
 	t.Logf("%d commits, %d aborts, %d records and markers, %d histories with new producer ids", commits, aborts, records, rotated)
 	if commits < 500 || aborts < 500 || records < 10_000 || rotated < 100 {
-		t.Error("these histories are too dull to prove anything")
+		t.Error("the histories cover too few cases")
 	}
 }
 
-// TestCrashAnywhere crashes histories at each record and each marker that they send out.
+// TestCrashAnywhere crashes each history at every record and marker that it emits.
 func TestCrashAnywhere(t *testing.T) {
 	if *seedFlag != 0 {
 		history(t, *seedFlag, *crashFlag)

@@ -2,35 +2,35 @@ package txn
 
 import "github.com/streambus/streambus/engine/batch"
 
-// onInit gives the producer that asks an epoch that no other has (KIP-98), or the one that it got when it asked before (KIP-360). Where a
-// transaction is going on it is aborted first, and the producer asks again.
+// onInit issues a new epoch (KIP-98), or the same epoch again to a retry (KIP-360). An ongoing transaction is aborted
+// first, and the producer retries.
 //
-//	nothing known                             a new id, epoch 0
-//	ending                                    ErrConcurrent
-//	ongoing                                   abort under the next epoch, ErrConcurrent
-//	else, the client brings nothing           the next epoch; a new id where epochs are used up
-//	      what is current                     the same; from now on it may bring what it brought once more
-//	      what was current before             what is current: the last answer was lost
-//	      anything else                       ErrFenced
+//	unknown ID                            new producer ID, epoch 0
+//	Prepare state                         ErrConcurrent
+//	Ongoing                               abort with a bumped epoch, ErrConcurrent
+//	otherwise, the request has no epoch   bump the epoch; new producer ID if the epochs are exhausted
+//	           the current epoch          the same, and remember that epoch for a retry
+//	           the previous epoch         return the current epoch: the last response was lost
+//	           any other epoch            ErrFenced
 func (t *Txn) onInit(e Init) {
-	fail := func(err error) { t.answer(e.Ticket, InitAnswer{None, err}) }
+	fail := func(err error) { t.respond(e.Ticket, InitAnswer{None, err}) }
 	switch {
 	case t.lost != nil:
 		fail(t.lost)
 	case t.pending != nil:
 		fail(ErrConcurrent)
 	case t.fresh:
-		if id, ok := t.need(e, fail); ok {
+		if id, ok := t.takeProducerID(e, fail); ok {
 			t.initialize(e, Producer{id, 0}, NoEpoch)
 		}
-	case t.meta.State.ends():
-		if e.Expected != nil && !t.mayGoOn(*e.Expected) {
+	case t.meta.State.prepared():
+		if e.Expected != nil && !t.couldBeCurrent(*e.Expected) {
 			fail(ErrFenced)
 			return
 		}
 		fail(ErrConcurrent)
 	case t.meta.State == Ongoing:
-		// Kafka looks at the id only and has a producer with an old epoch abort what a newer one does, before it is told that it is fenced.
+		// Kafka checks only the producer ID, so a stale producer aborts a newer one's transaction before it is fenced.
 		if e.Expected != nil && *e.Expected != t.meta.Producer {
 			fail(ErrFenced)
 			return
@@ -53,25 +53,27 @@ func (t *Txn) initIdle(e Init, fail func(error)) {
 		t.bump(e, NoEpoch, fail)
 	case *e.Expected == m.Producer:
 		t.bump(e, m.Epoch, fail)
-	case t.mayGoOn(*e.Expected) && e.Expected.Epoch == m.LastEpoch && m.Epoch == MaxEpoch: // fenced with the last epoch, which nobody is told
+	// fenced with MaxEpoch, which is never issued
+	case t.couldBeCurrent(*e.Expected) && e.Expected.Epoch == m.LastEpoch && m.Epoch == MaxEpoch:
 		t.bump(e, m.LastEpoch, fail)
-	case t.mayGoOn(*e.Expected) && e.Expected.Epoch == m.LastEpoch:
+	case t.couldBeCurrent(*e.Expected) && e.Expected.Epoch == m.LastEpoch:
 		t.initialize(e, m.Producer, m.LastEpoch)
 	default:
 		fail(ErrFenced)
 	}
 }
 
-// mayGoOn says whether a client that has p could be the current one: it has this id, or the one before, whose epochs are used up.
-func (t *Txn) mayGoOn(p Producer) bool {
+// couldBeCurrent reports whether p could belong to the current client: it has the current producer ID, or the previous
+// one with exhausted epochs.
+func (t *Txn) couldBeCurrent(p Producer) bool {
 	m := &t.meta
-	return p.ID == m.ID || p.ID == m.Previous && exhausted(p.Epoch) || p == m.told()
+	return p.ID == m.ID || p.ID == m.Previous && exhausted(p.Epoch) || p == m.clientProducer()
 }
 
 func (t *Txn) bump(e Init, last batch.ProducerEpoch, fail func(error)) {
 	next := Producer{t.meta.ID, t.meta.Epoch + 1}
 	if exhausted(t.meta.Epoch) {
-		id, ok := t.need(e, fail)
+		id, ok := t.takeProducerID(e, fail)
 		if !ok {
 			return
 		}
@@ -80,21 +82,22 @@ func (t *Txn) bump(e Init, last batch.ProducerEpoch, fail func(error)) {
 	t.initialize(e, next, last)
 }
 
-func (t *Txn) initialize(e Init, who Producer, last batch.ProducerEpoch) {
+func (t *Txn) initialize(e Init, producer Producer, last batch.ProducerEpoch) {
 	m := t.meta
-	m.Producer, m.LastEpoch, m.Next = who, last, batch.NoProducerID
+	m.Producer, m.LastEpoch, m.Next = producer, last, batch.NoProducerID
 	m.TimeoutMs, m.State, m.Parts, m.StartedMs = e.TimeoutMs, Empty, nil, NoTime
 	t.write(m, func(err error) {
 		if err != nil {
-			t.answer(e.Ticket, InitAnswer{None, err})
+			t.respond(e.Ticket, InitAnswer{None, err})
 			return
 		}
-		t.answer(e.Ticket, InitAnswer{Producer: who})
+		t.respond(e.Ticket, InitAnswer{Producer: producer})
 	})
 }
 
-// fence aborts what is ongoing under an epoch that nobody was told, so that whoever has the current one can write nothing more. With
-// transaction.version 2 he may ask for the new one, as long as nobody else has: it may be him whose transaction took too long.
+// fence aborts the ongoing transaction with an epoch that no client has, which fences the current producer. With
+// transaction.version 2 that producer may claim the new epoch if no other has, since its transaction may merely have
+// timed out.
 func (t *Txn) fence(then func(error)) {
 	m := t.meta
 	m.LastEpoch, m.Next = NoEpoch, batch.NoProducerID
@@ -106,7 +109,7 @@ func (t *Txn) fence(then func(error)) {
 	t.write(m, func(err error) {
 		then(err)
 		if err == nil {
-			t.mark()
+			t.startMarkers()
 		}
 	})
 }

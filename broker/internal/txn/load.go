@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// load reads the last record of each id.
+// load reads the latest record of each ID.
 func (c *Coordinator) load(ctx context.Context) error {
 	logs, err := c.opts.Logs(ctx, false)
 	if err != nil {
@@ -22,7 +22,7 @@ func (c *Coordinator) load(ctx context.Context) error {
 			return fmt.Errorf("__transaction_state, partition %d: %w", i, err)
 		}
 		for id, m := range last {
-			// Partitions that were added to the topic have moved ids: what was written last counts.
+			// If the topic gained partitions, an ID may be in two of them. The latest write wins.
 			if old := c.txns[id]; old == nil || old.t.meta.UpdatedMs <= m.UpdatedMs {
 				c.txns[id] = &entry{id: id, log: l, t: Load(c.opts.Limits, now, m), waiting: map[Ticket]func(any){}}
 			}
@@ -31,8 +31,8 @@ func (c *Coordinator) load(ctx context.Context) error {
 	return nil
 }
 
-// Replay gives what the records of one partition amount to: the last of a key wins, a tombstone removes it.
-// Errors: those of replay, and of records that are none.
+// Replay returns the state stored in one partition: the latest record of a key wins, and a tombstone removes it. It
+// fails if replay fails or a record is malformed.
 func Replay(replay func(func(batch.Batch) error) error) (map[string]Meta, error) {
 	last := map[string]Meta{}
 	err := replay(func(b batch.Batch) error {

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// run is the Coordinator's own goroutine: it takes in what came back, and ticks what is due.
+// run is the Coordinator's goroutine. It delivers completions and timer ticks to the state machines.
 func (c *Coordinator) run() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for c.ctx.Err() == nil {
 		for _, p := range c.inbox.take() {
-			c.step(p.entry, c.takeIn(p), 0, nil)
+			c.step(p.entry, c.inspect(p), 0, nil)
 		}
 		e, wait := c.clock.next(time.Now())
 		if e != nil {
@@ -30,52 +30,52 @@ func (c *Coordinator) run() {
 	}
 }
 
-// takeIn looks at what came back before the core does.
-func (c *Coordinator) takeIn(p posted) Event {
+// inspect logs a failed completion and converts a fenced marker to a success.
+func (c *Coordinator) inspect(p completion) Event {
 	switch ev := p.event.(type) {
-	case Marked:
+	case MarkerWritten:
 		switch {
 		case errors.Is(ev.Err, ErrMarkerFenced):
-			ev.Err = nil // a later epoch has ended the transaction there
+			ev.Err = nil // a later epoch has already ended the transaction in that partition
 		case ev.Err != nil:
-			c.complain("the end of a transaction could not be written to a partition; it will be tried again",
+			c.warn("failed to write transaction marker; retrying",
 				"transactionalId", p.entry.id, "topic", ev.Part.Topic, "partition", ev.Part.Partition, "err", ev.Err)
 		}
 		return ev
 	case Written:
 		if ev.Err != nil {
-			c.complain("the state of a transactional id could not be written; its producer tries again", "transactionalId", p.entry.id, "lost", ev.Lost, "err", ev.Err)
+			c.warn("failed to write transaction state; the producer will retry", "transactionalId", p.entry.id, "lost", ev.Lost, "err", ev.Err)
 		}
 	}
 	return p.event
 }
 
-// complaint is a line of the log that repeats until what it is about is over.
-type complaint struct {
-	said  time.Time
-	times int // since then
+// warning is the rate-limiting state of one log message.
+type warning struct {
+	loggedAt time.Time
+	count    int // occurrences since loggedAt
 }
 
-// complain has such a line come at once, and then once a minute: it can be about each transaction that goes on. Only run may call it.
-func (c *Coordinator) complain(msg string, args ...any) {
-	last := c.complaints[msg]
-	last.times++
-	if now := time.Now(); now.Sub(last.said) >= time.Minute {
-		c.opts.Logger.Warn(msg, append(args, "times", last.times)...)
-		last = complaint{said: now}
+// warn logs a message at most once a minute, because one fault can affect every open transaction. Only run may call it.
+func (c *Coordinator) warn(msg string, args ...any) {
+	last := c.warnings[msg]
+	last.count++
+	if now := time.Now(); now.Sub(last.loggedAt) >= time.Minute {
+		c.opts.Logger.Warn(msg, append(args, "times", last.count)...)
+		last = warning{loggedAt: now}
 	}
-	c.complaints[msg] = last
+	c.warnings[msg] = last
 }
 
-// inbox holds what came back and waits for run. It is bounded by what was asked for.
+// inbox queues completions for run. The number of effects in flight bounds its size.
 type inbox struct {
 	wake chan struct{}
 
 	mu    sync.Mutex
-	posts []posted
+	posts []completion
 }
 
-type posted struct {
+type completion struct {
 	entry *entry
 	event Event
 }
@@ -83,12 +83,12 @@ type posted struct {
 // post does not block.
 func (b *inbox) post(e *entry, ev Event) {
 	b.mu.Lock()
-	b.posts = append(b.posts, posted{e, ev})
+	b.posts = append(b.posts, completion{e, ev})
 	b.mu.Unlock()
 	nudge(b.wake)
 }
 
-func (b *inbox) take() []posted {
+func (b *inbox) take() []completion {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := b.posts

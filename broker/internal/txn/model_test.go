@@ -11,10 +11,10 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// world is everything around one transactional id: its log, data partitions, producers, a clock, and what was promised to whom. It draws
-// everything from a seed, so a history can be run again up to any point. It knows the core by its effects only, but for Meta, from which it
-// tells one transaction from the next.
-type world struct {
+// model simulates the environment of one transactional ID: its log, data partitions, producers, a clock and the
+// acknowledged results. All randomness comes from a seed, so a history can be replayed up to any point. The model
+// observes the core only through its effects, and through Meta to tell transactions apart.
+type model struct {
 	t      *testing.T
 	seed   uint64
 	r      *rand.Rand
@@ -22,76 +22,76 @@ type world struct {
 	now    time.Time
 	limits Limits
 
-	durable *Meta               // the last record in the log; nil when there is none or a tombstone
-	writing *Write              // one that is not answered
-	asked   bool                // for a producer id
-	marking []Mark              // those that are not answered
-	logs    map[int32][]entryOf // the data partitions
-	nextID  batch.ProducerID
+	durable    *Meta                // the latest record in the log; nil if none or a tombstone
+	writing    *Write               // the write in flight
+	allocating bool                 // a producer ID allocation is in flight
+	marking    []SendMarker         // markers in flight
+	logs       map[int32][]logEntry // the data partitions
+	nextID     batch.ProducerID
 
-	tickets Ticket
-	open    map[Ticket]Event // not answered yet
-	inside  []*admitted
-	clients []*client
-	serial  int              // of the transaction that is ongoing or was last
-	ends    map[int]bool     // what was answered to EndTxn: commit or abort, by serial
-	given   Producer         // by the last InitAnswer
-	told    map[Producer]int // X6: which client has it
+	tickets    Ticket
+	open       map[Ticket]Event // requests without a response
+	admissions []*admitted
+	clients    []*client
+	serial     int              // of the ongoing or latest transaction
+	ends       map[int]bool     // acknowledged outcomes by serial; true is a commit
+	issued     Producer         // from the latest InitResult
+	owners     map[Producer]int // X6: the client that owns each ID and epoch
 
-	effects int // writes and marks so far
+	effects int // writes and markers so far
 	crashAt int // when to crash, 0 for never
 	crashed bool
 }
 
-// entryOf is one entry of a data partition: a record of a transaction or a marker.
-type entryOf struct {
-	who    Producer
-	serial int // of a record
-	marker bool
-	commit bool
+// logEntry is a transactional record or a marker in a data partition.
+type logEntry struct {
+	producer Producer
+	serial   int // of a record
+	marker   bool
+	commit   bool
 }
 
 type client struct {
-	n       int
-	who     Producer
-	old     Producer // what it had before
-	version int16    // 0 or 2
-	ticket  Ticket
+	n        int
+	producer Producer
+	old      Producer // its previous ID and epoch
+	version  int16    // 0 or 2
+	ticket   Ticket
 }
 
 type admitted struct {
-	who    Producer
-	serial int
-	parts  []TopicPartition
+	producer Producer
+	serial   int
+	parts    []TopicPartition
 }
 
-func newWorld(t *testing.T, seed uint64, crashAt int) *world {
-	w := &world{
+func newModel(t *testing.T, seed uint64, crashAt int) *model {
+	w := &model{
 		t: t, seed: seed, r: rand.New(rand.NewPCG(seed, 1)), now: time.UnixMilli(1_000_000), crashAt: crashAt,
 		limits: Limits{Version: 2, MaxTimeout: time.Minute, AbortInterval: time.Second, Expiration: time.Hour, MaxParked: 3},
-		logs:   map[int32][]entryOf{}, open: map[Ticket]Event{}, ends: map[int]bool{}, told: map[Producer]int{}, nextID: 100,
+		logs:   map[int32][]logEntry{}, open: map[Ticket]Event{}, ends: map[int]bool{}, owners: map[Producer]int{}, nextID: 100,
 	}
 	for i := range 3 {
-		w.clients = append(w.clients, &client{n: i, who: None, old: None, version: int16(w.r.IntN(2) * 2)})
+		w.clients = append(w.clients, &client{n: i, producer: None, old: None, version: int16(w.r.IntN(2) * 2)})
 	}
 	w.core = New(w.limits)
-	if w.r.IntN(2) == 0 { // epochs are nearly used up
+	if w.r.IntN(2) == 0 { // start with nearly exhausted epochs
 		m := w.core.meta
 		m.Producer, m.State, m.TimeoutMs, m.UpdatedMs = Producer{w.nextID, lastEpoch - batch.ProducerEpoch(w.r.IntN(8))}, Empty, 1000, w.now.UnixMilli()
-		w.durable, w.given = &m, m.Producer
+		w.durable, w.issued = &m, m.Producer
 		w.core = Load(w.limits, w.now, m)
 		w.step(Resume{})
 	}
 	return w
 }
 
-func (w *world) fatalf(format string, args ...any) {
+func (w *model) fatalf(format string, args ...any) {
 	w.t.Helper()
 	w.t.Fatalf("%s\nrepeat: go test ./broker/internal/txn -run %s -txn.seed=%d -txn.crash=%d", fmt.Sprintf(format, args...), w.t.Name(), w.seed, w.crashAt)
 }
 
-// step runs the core and takes in its effects. It crashes where the history is to crash.
-func (w *world) step(e Event) {
+// step runs the core and records its effects, crashing at effect number crashAt.
+func (w *model) step(e Event) {
 	if w.crashed {
 		return
 	}
@@ -99,31 +99,31 @@ func (w *world) step(e Event) {
 		w.core = New(w.limits)
 	}
 	if _, isInit := e.(Init); !isInit && w.core.fresh && w.core.pending == nil {
-		w.refuseUnknown(e)
+		w.rejectUnknown(e)
 		return
 	}
 	for _, f := range w.core.Step(w.now, e) {
 		switch f := f.(type) {
 		case Write:
 			if w.writing != nil {
-				w.fatalf("two records are under way")
+				w.fatalf("two writes in flight")
 			}
 			w.writing = &f
 			w.count()
-		case Mark:
+		case SendMarker:
 			w.checkMark(f)
 			w.marking = append(w.marking, f)
 			w.count()
 		case Allocate:
-			w.asked = true
-		case Answer:
-			w.answered(f)
+			w.allocating = true
+		case Respond:
+			w.responded(f)
 		}
 	}
 }
 
-// refuseUnknown is what the shell does with a request for an id that is not there.
-func (w *world) refuseUnknown(e Event) {
+// rejectUnknown mimics the shell's handling of a request for an unknown ID.
+func (w *model) rejectUnknown(e Event) {
 	switch e := e.(type) {
 	case Add:
 		delete(w.open, e.Ticket)
@@ -134,49 +134,49 @@ func (w *world) refuseUnknown(e Event) {
 	}
 }
 
-// persist puts a record into the log.
-func (w *world) persist(r Write) {
+// persist appends a record to the log.
+func (w *model) persist(r Write) {
 	if r.Tombstone {
 		w.durable = nil
 		return
 	}
 	if old := w.durable; old != nil && old.ID == r.Meta.ID && r.Meta.Epoch < old.Epoch {
-		w.fatalf("the epoch goes back: %+v after %+v", r.Meta, *old)
+		w.fatalf("the epoch decreased: %+v after %+v", r.Meta, *old)
 	}
-	if r.Meta.State == Ongoing && (w.durable == nil || w.durable.State != Ongoing) || r.Meta.State.ends() && len(r.Meta.Parts) == 0 {
+	if r.Meta.State == Ongoing && (w.durable == nil || w.durable.State != Ongoing) || r.Meta.State.prepared() && len(r.Meta.Parts) == 0 {
 		w.serial++
 	}
-	if r.Meta.State.ends() && w.durable.State.ends() {
+	if r.Meta.State.prepared() && w.durable.State.prepared() {
 		w.fatalf("X1: %v after %v", r.Meta.State, w.durable.State)
 	}
 	w.durable = &r.Meta
 }
 
-func (w *world) checkMark(m Mark) {
+func (w *model) checkMark(m SendMarker) {
 	switch d := w.durable; {
-	case d == nil || !d.State.ends():
-		w.fatalf("a marker, and no end is durable")
+	case d == nil || !d.State.prepared():
+		w.fatalf("marker sent without a durable outcome")
 	case m.Commit != (d.State == PrepareCommit):
 		w.fatalf("X1: marker %+v in state %v", m, d.State)
-	case m.Who.ID == w.given.ID && m.Who.Epoch < w.given.Epoch:
-		w.fatalf("X4: marker %+v after %+v was given", m, w.given)
+	case m.Producer.ID == w.issued.ID && m.Producer.Epoch < w.issued.Epoch:
+		w.fatalf("X4: marker %+v after %+v was issued", m, w.issued)
 	}
-	for _, a := range w.inside {
+	for _, a := range w.admissions {
 		if slices.Contains(a.parts, m.Part) {
-			w.fatalf("X5: marker for %+v while somebody is inside", m.Part)
+			w.fatalf("X5: marker for %+v during an admitted append", m.Part)
 		}
 	}
 }
 
-func (w *world) marked(m Mark) {
+func (w *model) marked(m SendMarker) {
 	log := w.logs[m.Part.Partition]
-	w.logs[m.Part.Partition] = append(log, entryOf{who: m.Who, marker: true, commit: m.Commit})
+	w.logs[m.Part.Partition] = append(log, logEntry{producer: m.Producer, marker: true, commit: m.Commit})
 }
 
-func (w *world) answered(a Answer) {
+func (w *model) responded(a Respond) {
 	e, ok := w.open[a.Ticket]
 	if !ok {
-		w.fatalf("X3: ticket %d is answered, and nobody waits for it", a.Ticket)
+		w.fatalf("X3: response to ticket %d, which is not pending", a.Ticket)
 	}
 	delete(w.open, a.Ticket)
 	c := w.clients[0]
@@ -186,7 +186,7 @@ func (w *world) answered(a Answer) {
 		}
 	}
 	c.ticket = 0
-	switch got := a.Answer.(type) {
+	switch got := a.Result.(type) {
 	case InitAnswer:
 		w.initialized(c, got)
 	case ErrAnswer:
@@ -200,91 +200,91 @@ func (w *world) answered(a Answer) {
 	}
 }
 
-func (w *world) initialized(c *client, got InitAnswer) {
+func (w *model) initialized(c *client, got InitAnswer) {
 	switch {
 	case errors.Is(got.Err, ErrFenced):
-		c.who, c.old = None, None // it gives up, and another one with the same transactional id comes
+		c.producer, c.old = None, None // the client exits, and a new one starts with the same transactional ID
 		return
 	case got.Err != nil:
 		return
 	case w.durable == nil || w.durable.Producer != got.Producer:
-		w.fatalf("X2: %+v was given, durable is %+v", got, w.durable)
+		w.fatalf("X2: %+v was issued, durable is %+v", got, w.durable)
 	case got.Epoch == MaxEpoch:
-		w.fatalf("X6: epoch %d was given", got.Epoch)
-	case got.ID == w.given.ID && got.Epoch < w.given.Epoch:
-		w.fatalf("X6: %+v was given after %+v", got, w.given)
+		w.fatalf("X6: epoch %d was issued", got.Epoch)
+	case got.ID == w.issued.ID && got.Epoch < w.issued.Epoch:
+		w.fatalf("X6: %+v was issued after %+v", got, w.issued)
 	}
 	w.own(c, got.Producer)
-	w.given = got.Producer
+	w.issued = got.Producer
 }
 
-// own notes who was given what.
-func (w *world) own(c *client, p Producer) {
-	if other, ok := w.told[p]; ok && other != c.n {
-		w.fatalf("X6: %+v was given to client %d and then to %d", p, other, c.n)
+// own records that p was issued to c.
+func (w *model) own(c *client, p Producer) {
+	if other, ok := w.owners[p]; ok && other != c.n {
+		w.fatalf("X6: %+v was issued to client %d and then to %d", p, other, c.n)
 	}
-	w.told[p] = c.n
-	if p != c.who {
-		c.old, c.who = c.who, p
+	w.owners[p] = c.n
+	if p != c.producer {
+		c.old, c.producer = c.producer, p
 	}
 }
 
-func (w *world) admitted(e Admit, got AdmitAnswer) {
-	in := &admitted{who: e.Who, serial: w.serial}
+func (w *model) admitted(e Admit, got AdmitAnswer) {
+	in := &admitted{producer: e.Producer, serial: w.serial}
 	for i, p := range e.Parts {
 		if got.Errs[i] != nil {
 			continue
 		}
-		if w.durable == nil || w.durable.State != Ongoing || !w.durable.has(p) || w.durable.Producer != e.Who {
-			w.fatalf("X2: %+v was admitted to %+v, durable is %+v", e.Who, p, w.durable)
+		if w.durable == nil || w.durable.State != Ongoing || !w.durable.has(p) || w.durable.Producer != e.Producer {
+			w.fatalf("X2: %+v was admitted to %+v, durable is %+v", e.Producer, p, w.durable)
 		}
 		in.parts = append(in.parts, p)
 	}
 	if len(in.parts) > 0 {
-		w.inside = append(w.inside, in)
+		w.admissions = append(w.admissions, in)
 	}
 }
 
-func (w *world) ended(c *client, e End, got EndAnswer) {
+func (w *model) ended(c *client, e End, got EndAnswer) {
 	if got.Err != nil {
 		return
 	}
 	decided := map[State]bool{PrepareCommit: true, CompleteCommit: true, PrepareAbort: false, CompleteAbort: false}
 	commit, ok := decided[w.durable.State]
 	if !ok || commit != e.Commit {
-		w.fatalf("X2: commit %t was answered, durable is %+v", e.Commit, w.durable)
+		w.fatalf("X2: commit %t was acknowledged, durable is %+v", e.Commit, w.durable)
 	}
 	if old, ok := w.ends[w.serial]; ok && old != e.Commit {
-		w.fatalf("X1: transaction %d was answered %t and %t", w.serial, old, e.Commit)
+		w.fatalf("X1: transaction %d was acknowledged as %t and %t", w.serial, old, e.Commit)
 	}
 	w.ends[w.serial] = e.Commit
 	if e.Version >= 2 {
-		if got.Producer != w.durable.told() {
-			w.fatalf("X2: %+v was answered, durable is %+v", got, w.durable)
+		if got.Producer != w.durable.clientProducer() {
+			w.fatalf("X2: %+v was returned, durable is %+v", got, w.durable)
 		}
 		if got.Epoch == MaxEpoch {
-			w.fatalf("X6: epoch %d was given", got.Epoch)
+			w.fatalf("X6: epoch %d was issued", got.Epoch)
 		}
 		w.own(c, got.Producer)
 	}
 }
 
-// checkEnd holds the data partitions to what was answered.
-func (w *world) checkEnd() {
+// checkEnd checks the data partitions against the acknowledged outcomes.
+func (w *model) checkEnd() {
 	if len(w.open) > 0 {
-		w.fatalf("X3: not answered: %+v", w.open)
+		w.fatalf("X3: no response: %+v", w.open)
 	}
 	outcome := map[int]bool{}
 	for p, log := range w.logs {
-		var pending []entryOf
+		var pending []logEntry
 		for _, e := range log {
 			if !e.marker {
 				pending = append(pending, e)
 				continue
 			}
 			for _, d := range pending {
-				if d.who.ID != e.who.ID || d.who.Epoch > e.who.Epoch {
-					w.fatalf("X5: record of %+v is ended by a marker of %+v", d.who, e.who)
+				if d.producer.ID != e.producer.ID || d.producer.Epoch > e.producer.Epoch {
+					w.fatalf("X5: record of %+v is ended by a marker of %+v", d.producer, e.producer)
 				}
 				if old, ok := outcome[d.serial]; ok && old != e.commit {
 					w.fatalf("X1: transaction %d is committed and aborted", d.serial)
@@ -294,12 +294,12 @@ func (w *world) checkEnd() {
 			pending = nil
 		}
 		if len(pending) > 0 {
-			w.fatalf("X5: partition %d has records that nothing ends: %+v", p, pending)
+			w.fatalf("X5: partition %d has a hanging transaction: %+v", p, pending)
 		}
 	}
 	for serial, commit := range outcome {
 		if said, ok := w.ends[serial]; ok && said != commit {
-			w.fatalf("X1: transaction %d was answered commit %t, its markers say %t", serial, said, commit)
+			w.fatalf("X1: transaction %d was acknowledged as commit %t, its markers are %t", serial, said, commit)
 		}
 	}
 }

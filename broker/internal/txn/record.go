@@ -8,9 +8,9 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Records of __transaction_state, in Kafka's own schemas (TransactionLogKey, TransactionLogValue), so that kafka-dump-log
-// --transaction-log-decoder reads them. Frozen. All integers are big-endian; s is an i16 length and as many bytes, S the same with
-// uvarint(length + 1); uvarint is 7 bits a byte, the lowest first.
+// Records of __transaction_state use Kafka's schemas (TransactionLogKey, TransactionLogValue), so kafka-dump-log
+// --transaction-log-decoder reads them. The format is frozen. Integers are big-endian; s is a string with an i16
+// length, S a string with a uvarint(length + 1).
 //
 //	key      version i16 (0) | transactionalId s
 //
@@ -21,19 +21,21 @@ import (
 //	value 1  version i16 (1) | producerId i64 | producerEpoch i16 | timeoutMs i32 | state i8
 //	         | uvarint(n + 1) (0 null) of { topic S | uvarint(n + 1) of { partition i32 } | tags uvarint (0) }
 //	         | updatedMs i64 | startedMs i64
-//	         | tags uvarint of { tag uvarint | size uvarint | … }, those with their default left out:
+//	         | tags uvarint of { tag uvarint | size uvarint | … }, omitted at their default:
 //	               0 previousProducerId i64 (-1) | 1 nextProducerId i64 (-1) | 2 clientTransactionVersion i16 (0)
-//	               100 lastProducerEpoch i16 (-1), which Kafka forgets: who repeats an InitProducerId to the next coordinator is fenced there
+//	               100 lastProducerEpoch i16 (-1)
 //
-// A null value is a tombstone. Version 1 is written where transaction.version is 1 or more, as by Kafka. Tags that are not known are
-// passed over (Kafka 4.1 has a 3, for two-phase commit).
+// Kafka does not store tag 100, so it fences an InitProducerId that is retried after a coordinator failover.
+//
+// A null value is a tombstone. As in Kafka, version 1 is written when transaction.version is at least 1. Unknown tags
+// are skipped (Kafka 4.1 uses tag 3 for two-phase commit).
 
 const (
 	keyVersion = 0
 	tagPrev    = 0
 	tagNext    = 1
 	tagVersion = 2
-	tagLast    = 100 // far from where Kafka counts on
+	tagLast    = 100 // far above Kafka's own tags
 )
 
 func appendKey(dst []byte, id string) []byte {
@@ -46,7 +48,7 @@ func appendString(dst []byte, s string) []byte {
 	return append(dst, s...)
 }
 
-// appendValue writes m, of which Parts must be sorted, in the version that goes with a finalized transaction.version.
+// appendValue encodes m in the record version for the given transaction.version. m.Partitions must be sorted.
 func appendValue(dst []byte, m *Meta, feature int16) []byte {
 	flexible := feature >= 1
 	version := uint16(0)
@@ -77,7 +79,7 @@ func appendParts(dst []byte, m *Meta, flexible bool) []byte {
 	if m.State == Empty {
 		return count(dst, -1)
 	}
-	dst = count(dst, topicsOf(m.Parts))
+	dst = count(dst, countTopics(m.Parts))
 	for rest := m.Parts; len(rest) > 0; {
 		n := sameTopic(rest)
 		if topic := rest[0].Topic; flexible {
@@ -98,7 +100,7 @@ func appendParts(dst []byte, m *Meta, flexible bool) []byte {
 	return dst
 }
 
-// sameTopic is how many partitions at the beginning of sorted ones are of one topic.
+// sameTopic counts the leading partitions of the sorted slice ps that share a topic.
 func sameTopic(ps []TopicPartition) int {
 	n := slices.IndexFunc(ps, func(p TopicPartition) bool { return p.Topic != ps[0].Topic })
 	if n < 0 {
@@ -107,7 +109,7 @@ func sameTopic(ps []TopicPartition) int {
 	return n
 }
 
-func topicsOf(ps []TopicPartition) (n int) {
+func countTopics(ps []TopicPartition) (n int) {
 	for ; len(ps) > 0; n++ {
 		ps = ps[sameTopic(ps):]
 	}
@@ -137,7 +139,7 @@ func appendTags(dst []byte, m *Meta) []byte {
 	return dst
 }
 
-// sizeOf is at least the size of m's value in either version.
+// sizeOf returns an upper bound on the encoded size of m in either version.
 func sizeOf(m *Meta) int {
 	n := 128 + 4*len(m.Parts)
 	for rest := m.Parts; len(rest) > 0; rest = rest[sameTopic(rest):] {
@@ -146,7 +148,7 @@ func sizeOf(m *Meta) int {
 	return n
 }
 
-// decodeKey reads a key; ok is false for a version that is not known, which is passed over.
+// decodeKey decodes a key. ok is false for an unknown version, which the caller skips.
 func decodeKey(b []byte) (id string, ok bool, err error) {
 	d := decoder{b: b}
 	if v := d.i16(); v != keyVersion && !d.short {
@@ -156,7 +158,7 @@ func decodeKey(b []byte) (id string, ok bool, err error) {
 	return id, true, d.end("key")
 }
 
-// decodeValue reads a value. What it allocates is bounded by a small multiple of len(b).
+// decodeValue decodes a value. It allocates at most a small multiple of len(b).
 func decodeValue(b []byte) (m Meta, err error) {
 	d := decoder{b: b}
 	version := d.i16()
@@ -178,7 +180,7 @@ func decodeValue(b []byte) (m Meta, err error) {
 	return m, m.check()
 }
 
-// check says what no coordinator writes.
+// check rejects states that no coordinator writes.
 func (m *Meta) check() error {
 	switch {
 	case m.State < Empty || m.State > CompleteAbort:
@@ -187,13 +189,13 @@ func (m *Meta) check() error {
 		return fmt.Errorf("%w: producer %d epoch %d", errRecord, m.ID, m.Epoch)
 	case m.State == Empty && len(m.Parts) > 0:
 		return fmt.Errorf("%w: %d partitions in state Empty", errRecord, len(m.Parts))
-	case m.Next != batch.NoProducerID && !m.State.ends():
+	case m.Next != batch.NoProducerID && !m.State.prepared():
 		return fmt.Errorf("%w: a next producer id in state %v", errRecord, m.State)
 	}
 	return nil
 }
 
-// decoder takes fields off b; once it is too short, all fields are zero and all counts 0.
+// decoder consumes fields from b. After a short read, all fields and counts are zero.
 type decoder struct {
 	b        []byte
 	short    bool
@@ -233,7 +235,8 @@ func (d *decoder) uvarint() int {
 	return int(v)
 }
 
-// count reads how many elements follow, each of at least size bytes; null is none. A count that what is left cannot hold is refused.
+// count reads the length of an array whose elements take at least size bytes; null is 0. It rejects a length that the
+// remaining bytes cannot hold.
 func (d *decoder) count(size int) int {
 	n := 0
 	if d.flexible {
@@ -276,7 +279,7 @@ func (d *decoder) parts() (all []TopicPartition) {
 	return slices.Compact(all)
 }
 
-// tags reads tagged fields into m, or passes them over.
+// tags decodes tagged fields into m, or skips them if m is nil.
 func (d *decoder) tags(m *Meta) {
 	for n := d.uvarint(); n > 0 && !d.short; n-- {
 		tag, size := d.uvarint(), d.uvarint()
@@ -304,7 +307,7 @@ func (d *decoder) tags(m *Meta) {
 
 func (d *decoder) end(what string) error {
 	if d.short || len(d.b) > 0 {
-		return fmt.Errorf("%w: %s: %d bytes are left, too short: %t", errRecord, what, len(d.b), d.short)
+		return fmt.Errorf("%w: %s: %d bytes remain, truncated: %t", errRecord, what, len(d.b), d.short)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func someMeta() Meta {
 	}
 }
 
-// TestRecordsAreFrozen: the bytes are on disks, and Kafka's tools read them.
+// TestRecordsAreFrozen pins the stored format, which Kafka's tools also read.
 func TestRecordsAreFrozen(t *testing.T) {
 	m := someMeta()
 	overflow := m
@@ -57,7 +57,7 @@ func TestRecordsAreFrozen(t *testing.T) {
 	}
 }
 
-// TestRecordsAgreeWithOracle has franz-go's kmsg read what is written, and reads what it writes.
+// TestRecordsAgreeWithOracle checks encoding and decoding against franz-go's kmsg.
 func TestRecordsAgreeWithOracle(t *testing.T) {
 	var k kmsg.TxnMetadataKey
 	if err := k.ReadFrom(appendKey(nil, "id")); err != nil || k.TransactionalID != "id" {
@@ -83,15 +83,15 @@ func TestRecordsAgreeWithOracle(t *testing.T) {
 		if diff := cmp.Diff(want, v, cmpopts.IgnoreTypes(kmsg.Tags{})); diff != "" {
 			t.Errorf("feature %d: the oracle reads\n%s", feature, diff)
 		}
-		m.LastEpoch = NoEpoch // the oracle has none
+		m.LastEpoch = NoEpoch // kmsg lacks this field
 		got, err := decodeValue(want.AppendTo(nil))
 		if diff := cmp.Diff(m, got); err != nil || diff != "" {
-			t.Errorf("feature %d: what the oracle writes is read with %v\n%s", feature, err, diff)
+			t.Errorf("feature %d: decoding the oracle's record: %v\n%s", feature, err, diff)
 		}
 	}
 }
 
-func TestRecordsComeBack(t *testing.T) {
+func TestRecordsRoundTrip(t *testing.T) {
 	for s := Empty; s <= CompleteAbort; s++ {
 		for feature := range int16(3) {
 			m := someMeta()
@@ -99,7 +99,7 @@ func TestRecordsComeBack(t *testing.T) {
 			if s == Empty {
 				m.Parts = nil
 			}
-			if s.ends() && feature > 0 {
+			if s.prepared() && feature > 0 {
 				m.Next = 123
 			}
 			if feature == 0 {
@@ -119,12 +119,12 @@ func TestRecordsComeBack(t *testing.T) {
 	}
 }
 
-func TestUnknownTagsArePassedOver(t *testing.T) {
+func TestUnknownTagsAreSkipped(t *testing.T) {
 	m := someMeta()
 	b := appendValue(nil, &m, 2)
 	at := len(b) - 1 - 10 - 4
 	if b[at] != 2 {
-		t.Fatal("the count of tags is elsewhere")
+		t.Fatal("the tag count is not at the expected position")
 	}
 	b[at] = 3
 	b = append(b, 3, 2, 0, 9) // Kafka 4.1's nextProducerEpoch
@@ -132,7 +132,7 @@ func TestUnknownTagsArePassedOver(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if _, ok, err := decodeKey([]byte{0, 1, 2}); ok || err != nil {
-		t.Errorf("a key of a later version: %t, %v; want it passed over", ok, err)
+		t.Errorf("a key of a later version: %t, %v; want it skipped", ok, err)
 	}
 }
 
@@ -167,7 +167,7 @@ func TestBadRecords(t *testing.T) {
 	}
 }
 
-// FuzzRecords: no bytes make the decoders panic, or allocate much more than they are; what is read can be written and read again.
+// FuzzRecords checks that the decoders neither panic nor over-allocate, and that decoded values round-trip.
 func FuzzRecords(f *testing.F) {
 	m := someMeta()
 	f.Add(appendKey(nil, "id"), appendValue(nil, &m, 0))
@@ -200,7 +200,7 @@ func FuzzRecords(f *testing.F) {
 	})
 }
 
-// TestPartitionFor: values of Java's String.hashCode.
+// TestPartitionFor checks against values of Java's String.hashCode.
 func TestPartitionFor(t *testing.T) {
 	for _, c := range []struct {
 		id   string

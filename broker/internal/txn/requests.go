@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// Reply is an answer that may be yet to come.
+// Reply is the future result of a request.
 type Reply[T any] struct {
 	c chan T
 }
 
-// Ready says that Wait would not wait.
+// Ready reports whether Wait would return immediately.
 func (r *Reply[T]) Ready() bool { return len(r.c) > 0 }
 
-// Wait waits for the answer, once, or until ctx ends.
+// Wait blocks until the result arrives or ctx ends. The result can be received only once.
 func (r *Reply[T]) Wait(ctx context.Context) (t T, err error) {
 	select {
 	case t = <-r.c:
@@ -27,21 +27,21 @@ func (r *Reply[T]) Wait(ctx context.Context) (t T, err error) {
 	}
 }
 
-func now[T any](t T) *Reply[T] {
+func readyReply[T any](t T) *Reply[T] {
 	r := &Reply[T]{make(chan T, 1)}
 	r.c <- t
 	return r
 }
 
-// ask puts one event to an id. failed is the answer for an error that comes from here.
-func ask[T any](c *Coordinator, id string, log Log, failed func(error) T, event func(Ticket) Event) *Reply[T] {
+// request sends one event to an ID. failed converts an error raised by the shell to a result.
+func request[T any](c *Coordinator, id string, log Log, failed func(error) T, event func(Ticket) Event) *Reply[T] {
 	r := &Reply[T]{make(chan T, 1)}
-	c.tell(id, log, event, func(err error) { r.c <- failed(err) }, func(a any) { r.c <- a.(T) })
+	c.submit(id, log, event, func(err error) { r.c <- failed(err) }, func(a any) { r.c <- a.(T) })
 	return r
 }
 
-// tell puts one event to an id and has either failed or answer called, once, perhaps later.
-func (c *Coordinator) tell(id string, log Log, event func(Ticket) Event, failed func(error), answer func(any)) (e *entry) {
+// submit sends one event to an ID. Exactly one of failed and respond is called, possibly after submit returns.
+func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, failed func(error), answer func(any)) (e *entry) {
 	ticket := Ticket(c.tickets.Add(1))
 	for {
 		e, open := c.find(id, log)
@@ -50,13 +50,13 @@ func (c *Coordinator) tell(id string, log Log, event func(Ticket) Event, failed 
 			failed(ErrNotAvailable)
 			return nil
 		case id == "":
-			failed(fmt.Errorf("%w: the transactional id is empty", ErrInvalidRequest))
+			failed(fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest))
 			return nil
 		case e == nil && log != nil:
-			failed(fmt.Errorf("%w: there are %d transactional ids already; those that are not used expire", ErrNotAvailable, c.opts.MaxIDs))
+			failed(fmt.Errorf("%w: limit of %d transactional IDs reached; retry after unused IDs expire", ErrNotAvailable, c.opts.MaxIDs))
 			return nil
 		case e == nil:
-			failed(fmt.Errorf("%w: there is no transactional id %q", ErrInvalidMapping, id))
+			failed(fmt.Errorf("%w: unknown transactional ID %q", ErrInvalidMapping, id))
 			return nil
 		}
 		if c.step(e, event(ticket), ticket, func(a any) {
@@ -67,119 +67,120 @@ func (c *Coordinator) tell(id string, log Log, event func(Ticket) Event, failed 
 			answer(a)
 		}) {
 			return e
-		} // else it died after it was looked up: look again
-		c.forget(e)
+		} // otherwise the entry died after the lookup; retry
+		c.remove(e)
 	}
 }
 
-// InitProducerID gives a producer with a transactional id its producer id and epoch (key 22), and fences those that had it before. current
-// is what the client has (KIP-360), None if nothing. Who has no transactional id gets its producer id from IDs directly.
+// InitProducerID (key 22) issues a producer ID and epoch for a transactional ID and fences its earlier producers.
+// current is the client's ID and epoch (KIP-360), or None. Producers without a transactional ID use IDs directly.
 // Errors: ErrInvalidRequest, ErrInvalidTimeout, ErrConcurrent, ErrFenced, ErrNotAvailable.
 func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs int32, current Producer) *Reply[InitAnswer] {
 	failed := func(err error) InitAnswer { return InitAnswer{None, err} }
 	switch {
 	case id == "" || len(id) > math.MaxInt16:
-		return now(failed(fmt.Errorf("%w: a transactional id has 1 to %d bytes", ErrInvalidRequest, math.MaxInt16)))
+		return readyReply(failed(fmt.Errorf("%w: a transactional ID must have 1 to %d bytes", ErrInvalidRequest, math.MaxInt16)))
 	case (current.ID == None.ID) != (current.Epoch == None.Epoch) || current.ID < None.ID || current.Epoch < None.Epoch:
-		return now(failed(fmt.Errorf("%w: producer id %d with epoch %d", ErrInvalidRequest, current.ID, current.Epoch)))
+		return readyReply(failed(fmt.Errorf("%w: producer id %d with epoch %d", ErrInvalidRequest, current.ID, current.Epoch)))
 	case timeoutMs <= 0 || time.Duration(timeoutMs)*time.Millisecond > c.opts.MaxTimeout:
-		return now(failed(fmt.Errorf("%w, or is none: %d ms, at most %d", ErrInvalidTimeout, timeoutMs, c.opts.MaxTimeout.Milliseconds())))
+		return readyReply(failed(fmt.Errorf("%w: %d ms; must be between 1 and transaction.max.timeout.ms (%d)", ErrInvalidTimeout, timeoutMs, c.opts.MaxTimeout.Milliseconds())))
 	}
 	log, err := c.logOf(ctx, id)
 	if err != nil {
-		return now(failed(err))
+		return readyReply(failed(err))
 	}
 	var expected *Producer
 	if current != None {
 		expected = &current
 	}
-	return ask(c, id, log, failed, func(t Ticket) Event { return Init{t, timeoutMs, expected} })
+	return request(c, id, log, failed, func(t Ticket) Event { return Init{t, timeoutMs, expected} })
 }
 
-// AddPartitions adds partitions to the transaction (key 24), and begins it where there is none. protocol is 0 for versions 0 to 3, which
-// clients send, and 2 for versions 4 and 5, by which a broker adds them for a client; one call for each transaction of such a request, and
-// Verify for those that are to be verified only. That the partitions exist is the caller's to check.
-// Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrTooManyInOne, ErrNotAvailable.
-func (c *Coordinator) AddPartitions(id string, who Producer, parts []TopicPartition, protocol int16) *Reply[ErrAnswer] {
+// AddPartitions (key 24) adds partitions to the transaction, starting one if none is ongoing. protocol is 0 for request
+// versions 0 to 3, which clients send, and 2 for versions 4 and 5, which brokers send on a client's behalf. The caller
+// makes one call per transaction in the request (Verify for verify-only ones) and checks that the partitions exist.
+// Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrTooManyPartitions, ErrNotAvailable.
+func (c *Coordinator) AddPartitions(id string, producer Producer, parts []TopicPartition, protocol int16) *Reply[ErrAnswer] {
 	failed := func(err error) ErrAnswer { return ErrAnswer{err} }
-	return ask(c, id, nil, failed, func(t Ticket) Event { return Add{t, who, parts, protocol} })
+	return request(c, id, nil, failed, func(t Ticket) Event { return Add{t, producer, parts, protocol} })
 }
 
-// AddOffsets adds the partition of __consumer_offsets that the group's offsets lie in (key 25). Errors: as AddPartitions.
-func (c *Coordinator) AddOffsets(ctx context.Context, id string, who Producer, group string) *Reply[ErrAnswer] {
+// AddOffsets (key 25) adds the group's partition of __consumer_offsets. Errors: as AddPartitions.
+func (c *Coordinator) AddOffsets(ctx context.Context, id string, producer Producer, group string) *Reply[ErrAnswer] {
 	part, err := c.opts.OffsetsOf(ctx, group)
 	if err != nil {
-		return now(ErrAnswer{fmt.Errorf("%w: __consumer_offsets: %v", ErrNotAvailable, err)})
+		return readyReply(ErrAnswer{fmt.Errorf("%w: __consumer_offsets: %v", ErrNotAvailable, err)})
 	}
-	return c.AddPartitions(id, who, []TopicPartition{part}, 0)
+	return c.AddPartitions(id, producer, []TopicPartition{part}, 0)
 }
 
-// EndTxn commits or aborts (key 26). protocol is 2 for version 5, whose answer carries the producer id and epoch to go on with, and 0 for
-// older ones. Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrInvalidState, ErrNotAvailable, and ErrUnsupported
-// for protocol 2 while transaction.version is lower.
-func (c *Coordinator) EndTxn(id string, who Producer, commit bool, protocol int16) *Reply[EndAnswer] {
+// EndTxn (key 26) commits or aborts. protocol is 2 for request version 5, whose response carries the next producer ID
+// and epoch, and 0 for older versions. Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent,
+// ErrInvalidState, ErrNotAvailable, and ErrUnsupported for protocol 2 below transaction.version 2.
+func (c *Coordinator) EndTxn(id string, producer Producer, commit bool, protocol int16) *Reply[EndAnswer] {
 	failed := func(err error) EndAnswer { return EndAnswer{None, err} }
-	if protocol > c.level() && protocol >= 2 { // the records of that version have no room for what it needs
-		return now(failed(ErrUnsupported))
+	if protocol > c.featureLevel() && protocol >= 2 { // older record versions cannot hold V2 state
+		return readyReply(failed(ErrUnsupported))
 	}
-	return ask(c, id, nil, failed, func(t Ticket) Event { return End{t, who, commit, protocol} })
+	return request(c, id, nil, failed, func(t Ticket) Event { return End{t, producer, commit, protocol} })
 }
 
-// Admission is the leave to append records of a transaction. Release must be called once they are in the log, whatever became of them: the
-// markers of those partitions wait for it.
+// Admission is permission to append transactional records. The caller must call Release after the append, whatever its
+// outcome, because the partitions' markers wait for it.
 type Admission struct {
 	c     *Coordinator
 	reply Reply[[]error]
 
-	mu       sync.Mutex
-	entry    *entry
-	parts    []TopicPartition // those that were asked for; once it is answered, those admitted
-	answered bool
-	released bool
+	mu        sync.Mutex
+	entry     *entry
+	parts     []TopicPartition // the requested partitions; after the result, the admitted ones
+	completed bool
+	released  bool
 }
 
-// Admit asks before records of a transaction are appended to partitions, by Produce (key 0) or TxnOffsetCommit (key 28). parts is not
-// changed.
+// Admit must precede a transactional append by Produce (key 0) or TxnOffsetCommit (key 28). It does not modify parts.
 //
-// Of a client of protocol 1 (Produce to 11, TxnOffsetCommit to 4) the partitions must have been added; it is answered at once. For protocol 2
-// (implicit) they are added now, and the answer comes when that is durable; while the markers of the last transaction are being written it
-// waits for them, up to Limits.AdmitWait.
+// Under V1 (Produce up to v11, TxnOffsetCommit up to v4) the client must have added the partitions, and the result is
+// immediate. Under V2 (implicit) Admit adds them and completes when that is durable. It waits up to Limits.AdmitWait
+// for the previous transaction's markers.
 //
-// Errors, one for each partition: ErrAbortable, or for all of them ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent,
-// ErrTooManyInOne, ErrNotAvailable, ErrUnsupported. Answerable turns them into what that version of the request knows.
-func (c *Coordinator) Admit(id string, who Producer, parts []TopicPartition, implicit bool) *Admission {
+// Errors are per partition: ErrAbortable, or for all partitions ErrInvalidRequest, ErrInvalidMapping, ErrFenced,
+// ErrConcurrent, ErrTooManyPartitions, ErrNotAvailable or ErrUnsupported. ErrorForVersion adapts them to the request
+// version.
+func (c *Coordinator) Admit(id string, producer Producer, parts []TopicPartition, implicit bool) *Admission {
 	a := &Admission{c: c, reply: Reply[[]error]{make(chan []error, 1)}, parts: parts}
 	failed := func(err error) {
-		a.answer(slices.Repeat([]error{err}, len(parts)))
+		a.complete(slices.Repeat([]error{err}, len(parts)))
 	}
-	if implicit && c.level() < 2 {
+	if implicit && c.featureLevel() < 2 {
 		failed(ErrUnsupported)
 		return a
 	}
-	e := c.tell(id, nil, func(t Ticket) Event { return Admit{Ticket: t, Who: who, Parts: parts, Implicit: implicit} }, failed,
-		func(answer any) { a.answer(answer.(AdmitAnswer).Errs) })
+	e := c.submit(id, nil, func(t Ticket) Event { return Admit{Ticket: t, Producer: producer, Parts: parts, Implicit: implicit} }, failed,
+		func(answer any) { a.complete(answer.(AdmitAnswer).Errs) })
 	a.mu.Lock()
 	a.entry = e
 	a.mu.Unlock()
-	a.releaseIfDue()
+	a.maybeRelease()
 	return a
 }
 
-// Ready says that Wait would not wait.
+// Ready reports whether Wait would return immediately.
 func (a *Admission) Ready() bool { return a.reply.Ready() }
 
-// Wait waits for the answer, once, or until ctx ends: an error or nil for each partition. Release must be called in either case.
+// Wait blocks until ctx ends or the result arrives: an error or nil for each partition. It may be called once. The
+// caller must call Release in either case.
 func (a *Admission) Wait(ctx context.Context) ([]error, error) { return a.reply.Wait(ctx) }
 
-// Release says that nothing more will be appended. It may be called at any time; only the first call counts.
+// Release reports that no more records will be appended. It is idempotent and may be called at any time.
 func (a *Admission) Release() {
 	a.mu.Lock()
 	a.released = true
 	a.mu.Unlock()
-	a.releaseIfDue()
+	a.maybeRelease()
 }
 
-func (a *Admission) answer(errs []error) {
+func (a *Admission) complete(errs []error) {
 	var in []TopicPartition
 	for i, p := range a.parts {
 		if errs[i] == nil {
@@ -187,18 +188,18 @@ func (a *Admission) answer(errs []error) {
 		}
 	}
 	a.mu.Lock()
-	a.parts, a.answered = in, true
+	a.parts, a.completed = in, true
 	a.mu.Unlock()
 	a.reply.c <- errs
-	a.releaseIfDue()
+	a.maybeRelease()
 }
 
-// releaseIfDue releases once all of it is there: the answer, the entry, and the call of Release.
-func (a *Admission) releaseIfDue() {
+// maybeRelease sends the Release event once the result has arrived, the entry is known and Release has been called.
+func (a *Admission) maybeRelease() {
 	a.mu.Lock()
 	var in []TopicPartition
 	e := a.entry
-	if a.answered && a.released && e != nil {
+	if a.completed && a.released && e != nil {
 		in, a.parts = a.parts, nil
 	}
 	a.mu.Unlock()
@@ -207,10 +208,10 @@ func (a *Admission) releaseIfDue() {
 	}
 }
 
-// Verify says for each partition whether it is in the ongoing transaction (key 24, versions 4 and 5, verifyOnly). Errors: as Admit. It lets
-// nobody in: it is for a broker that asks for itself.
-func (c *Coordinator) Verify(id string, who Producer, parts []TopicPartition) []error {
-	a := c.Admit(id, who, parts, false)
+// Verify reports for each partition whether it is in the ongoing transaction (key 24, versions 4 and 5, verifyOnly). It
+// serves other brokers and withholds no marker. Errors: as Admit.
+func (c *Coordinator) Verify(id string, producer Producer, parts []TopicPartition) []error {
+	a := c.Admit(id, producer, parts, false)
 	defer a.Release()
 	return <-a.reply.c // never parked
 }

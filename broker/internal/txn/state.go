@@ -8,11 +8,11 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// State is where a transactional id is in its life. The numbers are those of Kafka's records: frozen.
+// State is the state of a transactional ID. The values are stored in Kafka's record format and are frozen.
 type State int8
 
-// The states, named as Kafka names them. Dead and PrepareEpochFence are never written: the first is what is left after a tombstone, the
-// second is Kafka's name for a fence whose record is on its way, which here is part of going to PrepareAbort.
+// The states have Kafka's names. Two are never written: Dead follows a tombstone, and PrepareEpochFence, Kafka's name
+// for a fencing write in flight, is here part of the transition to PrepareAbort.
 const (
 	Empty             State = 0
 	Ongoing           State = 1
@@ -28,26 +28,26 @@ var stateNames = [...]string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort"
 
 func (s State) String() string { return stateNames[s] }
 
-// StateNamed finds a state by the name that ListTransactions uses.
-func StateNamed(name string) (s State, ok bool) {
+// ParseState returns the state with the name that ListTransactions uses.
+func ParseState(name string) (s State, ok bool) {
 	i := slices.Index(stateNames[:], name)
 	return State(i), i >= 0
 }
 
-// ends says that the outcome is decided and the markers are being written.
-func (s State) ends() bool { return s == PrepareCommit || s == PrepareAbort }
+// prepared reports whether the outcome is decided and the markers are being written.
+func (s State) prepared() bool { return s == PrepareCommit || s == PrepareAbort }
 
-// The epochs. A client is never told MaxEpoch, so that there is always one left to fence it with.
+// Producer epochs. MaxEpoch is never issued, so one epoch is always left to fence a client with.
 const (
 	NoEpoch   batch.ProducerEpoch = -1
 	MaxEpoch  batch.ProducerEpoch = 1<<15 - 1
-	lastEpoch                     = MaxEpoch - 1 // the last one that a client may be told
+	lastEpoch                     = MaxEpoch - 1 // the highest epoch issued to a client
 )
 
-// exhausted says that a producer id has no epoch left to give.
+// exhausted reports whether a producer ID has no epoch left to issue.
 func exhausted(e batch.ProducerEpoch) bool { return e >= lastEpoch }
 
-// TopicPartition is a partition that is part of a transaction.
+// TopicPartition identifies a partition in a transaction.
 type TopicPartition struct {
 	Topic     string
 	Partition int32
@@ -57,47 +57,47 @@ func compare(a, b TopicPartition) int {
 	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// Producer is a producer id with an epoch.
+// Producer is a producer ID and epoch.
 type Producer struct {
 	ID    batch.ProducerID
 	Epoch batch.ProducerEpoch
 }
 
-// None is what takes the place of a Producer in an answer that has none, and in a request of a client that has none yet.
+// None is the Producer in a failed response, or in the request of a client that has no producer ID yet.
 var None = Producer{batch.NoProducerID, NoEpoch}
 
-// NoTime is a time in milliseconds that is not set.
+// NoTime is an unset timestamp.
 const NoTime int64 = -1
 
-// Meta is what is known of one transactional id: the content of its last record. It is not changed; a new one takes its place.
+// Meta is the state of one transactional ID, as stored in its latest record. It is immutable.
 type Meta struct {
 	Producer
-	LastEpoch batch.ProducerEpoch // the epoch before, as far as a repeated request may still come with it
-	Previous  batch.ProducerID    // the producer id before the last change
-	Next      batch.ProducerID    // while the transaction ends: the id that its client goes on with, where the epochs are used up
+	LastEpoch batch.ProducerEpoch // the previous epoch, if a retry may still carry it
+	Previous  batch.ProducerID    // the producer ID before the latest transition
+	Next      batch.ProducerID    // in a Prepare state with exhausted epochs, the client's next producer ID
 	TimeoutMs int32
 	State     State
-	Version   int16            // of the protocol that the client spoke last: 2 is KIP-890's second part
-	Parts     []TopicPartition // sorted, without repetitions; shared, so not to be changed
-	UpdatedMs int64            // since 1970
-	StartedMs int64            // since 1970; NoTime before the first transaction
+	Version   int16            // the transaction protocol that the client last used; 2 is KIP-890 part 2
+	Parts     []TopicPartition // sorted and unique; shared, so read-only
+	UpdatedMs int64            // Unix time
+	StartedMs int64            // Unix time; NoTime before the first transaction
 }
 
-// told is what the client goes on with, once it has been answered.
-func (m *Meta) told() Producer {
+// clientProducer returns the producer ID and epoch that the client uses after its EndTxn response.
+func (m *Meta) clientProducer() Producer {
 	if m.Next != batch.NoProducerID {
 		return Producer{m.Next, 0}
 	}
 	return m.Producer
 }
 
-// raisedFrom is the epoch before the one that the end of a transaction has raised, by protocol 2; NoEpoch after anything else. The record of
-// an older release does not have it, and who had that epoch may come with it to the next coordinator.
-func (m *Meta) raisedFrom() batch.ProducerEpoch {
+// epochBeforeBump returns the epoch before a V2 transaction's end bumped it, and NoEpoch in any other state. Records of
+// older releases lack LastEpoch, and a client may retry with that epoch against the next coordinator.
+func (m *Meta) epochBeforeBump() batch.ProducerEpoch {
 	switch {
-	case m.Version < 2 || !m.State.ends() && !completed(m.State):
+	case m.Version < 2 || !m.State.prepared() && !completed(m.State):
 		return NoEpoch
-	case m.Epoch == 0 && m.Previous != m.ID: // the epochs of the last id were used up
+	case m.Epoch == 0 && m.Previous != m.ID: // the previous producer ID's epochs were exhausted
 		return lastEpoch
 	}
 	return m.Epoch - 1
@@ -112,7 +112,7 @@ func (m *Meta) hasAll(ps []TopicPartition) bool {
 	return !slices.ContainsFunc(ps, func(p TopicPartition) bool { return !m.has(p) })
 }
 
-// with gives the partitions with those of ps added.
+// with returns the union of m.Partitions and ps.
 func (m *Meta) with(ps []TopicPartition) []TopicPartition {
 	all := slices.Concat(m.Parts, ps)
 	slices.SortFunc(all, compare)

@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// Operation is a request that Answerable knows.
+// Operation is a request type whose errors depend on its version.
 type Operation uint8
 
-// The requests whose errors depend on their version.
+// The operations that ErrorForVersion supports.
 const (
 	OpInitProducerID Operation = iota
 	OpAddPartitions
@@ -18,50 +18,52 @@ const (
 	OpTxnOffsetCommit
 )
 
-// Answerable gives the error that a client of that version of the request knows, and does the right thing on, in place of err.
+// ErrorForVersion replaces err with an error that clients of that request version handle correctly. The table gives the
+// first version that understands each error:
 //
-//	                   PRODUCER_FENCED           TRANSACTION_ABORTABLE   CONCURRENT_TRANSACTIONS, no coordinator
+//	                   PRODUCER_FENCED           TRANSACTION_ABORTABLE     CONCURRENT_TRANSACTIONS
 //	InitProducerId     4, else ErrInvalidEpoch
 //	AddPartitions      2, else ErrInvalidEpoch   5, else ErrInvalidState
 //	AddOffsets         2, else ErrInvalidEpoch
 //	EndTxn             2, else ErrInvalidEpoch
-//	Produce            ErrInvalidEpoch           11, else ErrInvalidState  12, else ErrTryAgain; no coordinator always ErrTryAgain
+//	Produce            ErrInvalidEpoch           11, else ErrInvalidState  12, else ErrTryAgain
 //	TxnOffsetCommit    ErrInvalidEpoch           4, else ErrInvalidState   5, else ErrNotAvailable
 //
-// ErrTooManyInOne becomes ErrAbortable where that is known. Sources: KIP-588 (fenced), KIP-890 (the rest).
+// For Produce, ErrNotAvailable always becomes ErrTryAgain. ErrTooManyPartitions becomes ErrAbortable where that is
+// understood. Sources: KIP-588 (fencing) and KIP-890.
 func Answerable(op Operation, version int16, err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, ErrFenced) && version < knowsFenced(op) {
-		return instead(ErrInvalidEpoch, err)
+	if errors.Is(err, ErrFenced) && version < minFencedVersion(op) {
+		return reclassify(ErrInvalidEpoch, err)
 	}
-	if errors.Is(err, ErrAbortable) && version < knowsAbortable(op) {
-		return instead(ErrInvalidState, err)
+	if errors.Is(err, ErrAbortable) && version < minAbortableVersion(op) {
+		return reclassify(ErrInvalidState, err)
 	}
-	if errors.Is(err, ErrTooManyInOne) && version >= knowsAbortable(op) {
-		return instead(ErrAbortable, err)
+	if errors.Is(err, ErrTooManyInOne) && version >= minAbortableVersion(op) {
+		return reclassify(ErrAbortable, err)
 	}
 	switch op {
 	case OpProduce:
 		if errors.Is(err, ErrConcurrent) && version < 12 || errors.Is(err, ErrNotAvailable) {
-			return instead(ErrTryAgain, err)
+			return reclassify(ErrTryAgain, err)
 		}
 	case OpTxnOffsetCommit:
 		if errors.Is(err, ErrConcurrent) && version < 5 {
-			return instead(ErrNotAvailable, err)
+			return reclassify(ErrNotAvailable, err)
 		}
 	}
 	return err
 }
 
-// instead keeps the text of err and the class of known.
-func instead(known, err error) error { return fmt.Errorf("%w (%v)", known, err) }
+// reclassify returns an error that matches only known but keeps the text of err.
+func reclassify(known, err error) error { return fmt.Errorf("%w (%v)", known, err) }
 
 const never = 1<<15 - 1
 
-// knowsFenced is the first version whose clients take PRODUCER_FENCED for an answer.
-func knowsFenced(op Operation) int16 {
+// minFencedVersion returns the first version that understands PRODUCER_FENCED.
+func minFencedVersion(op Operation) int16 {
 	switch op {
 	case OpInitProducerID:
 		return 4
@@ -73,8 +75,8 @@ func knowsFenced(op Operation) int16 {
 	panic(fmt.Sprintf("txn: operation %d", op))
 }
 
-// knowsAbortable is the first version whose clients take TRANSACTION_ABORTABLE for an answer.
-func knowsAbortable(op Operation) int16 {
+// minAbortableVersion returns the first version that understands TRANSACTION_ABORTABLE.
+func minAbortableVersion(op Operation) int16 {
 	switch op {
 	case OpProduce:
 		return 11
@@ -83,5 +85,5 @@ func knowsAbortable(op Operation) int16 {
 	case OpAddPartitions:
 		return 5
 	}
-	return never // they are never given it
+	return never // the other operations never return it
 }

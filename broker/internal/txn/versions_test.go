@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAnswerable(t *testing.T) {
+func TestErrorForVersion(t *testing.T) {
 	for _, c := range []struct {
 		op      Operation
 		version int16
@@ -29,9 +29,9 @@ func TestAnswerable(t *testing.T) {
 		{OpAddPartitions, 3, ErrTooManyInOne, ErrTooManyInOne}, {OpAddOffsets, 4, ErrTooManyInOne, ErrTooManyInOne},
 	} {
 		got := Answerable(c.op, c.version, c.err)
-		is(t, fmt.Sprintf("%d v%d", c.op, c.version), got, c.want)
+		checkErr(t, fmt.Sprintf("%d v%d", c.op, c.version), got, c.want)
 		if c.want != c.err && errors.Is(got, c.err) {
-			t.Errorf("%d v%d: %v is of both classes", c.op, c.version, got)
+			t.Errorf("%d v%d: %v matches both errors", c.op, c.version, got)
 		}
 	}
 }

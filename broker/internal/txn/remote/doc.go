@@ -1,8 +1,7 @@
-// Package remote is what transactions need of other brokers: markers are written by whoever leads their partition, and who leads a partition asks
-// the coordinator of a transaction before records of it are appended.
+// Package remote carries transaction traffic between brokers. Markers is a txn.Sink that sends markers, in batches, to
+// each partition's leader. Coordinators lets a partition leader verify a transactional append with the coordinator,
+// whether local or remote.
 //
-//	markers.go  Markers: a txn.Sink that writes here or has another broker write, many markers in one request
-//	ask.go      Coordinators: asks the coordinator of a transactional id, wherever it is
-//
-// It decides nothing: txn.Coordinator sends a marker again until it is written, and partition.Leave keeps late records out.
+// The package makes no decisions: txn.Coordinator retries a marker until it is written, and the partition's
+// verification guard rejects late records.
 package remote

@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// alone is a log whose replicas are away, once that is set.
+// stallingLog is a log whose appends never complete once stalled is set.
 type alone struct{ away atomic.Bool }
 
 func (l *alone) Append(_ batch.Batch, _ engine.Owner, w partition.Waiter) (engine.Appended, error) {
@@ -30,7 +30,7 @@ func (l *alone) Epoch() batch.Epoch                   { return 1 }
 // NewProducerID implements txn.IDs.
 func (l *alone) NewProducerID(context.Context) (batch.ProducerID, error) { return 1, nil }
 
-// TestNobodyWaitsForEverHere: a coordinator on this broker may keep who asks waiting no longer than one on another.
+// TestLocalCoordinatorTimeout checks that a local coordinator is subject to the same timeout as a remote one.
 func TestNobodyWaitsForEverHere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(alone)

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// leader is another broker: it answers each request as the test says, and closes the connection for nil.
+// fakeBroker serves requests with respond, and closes the connection when respond returns nil.
 func leader(t *testing.T, answer func(wire.RequestHeader, []byte) wire.Message) (address string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -74,7 +74,7 @@ func at(topic string, partition int32) txn.TopicPartition {
 	return txn.TopicPartition{Topic: topic, Partition: partition}
 }
 
-// TestMarkersLeaveTogether holds the first request back, and has one request carry all that waits meanwhile.
+// TestMarkersAreBatched blocks the first requests and checks that one request carries the markers queued meanwhile.
 func TestMarkersLeaveTogether(t *testing.T) {
 	var mu sync.Mutex
 	var markers []int // in each request
@@ -143,7 +143,7 @@ func TestMarkersLeaveTogether(t *testing.T) {
 	}
 }
 
-// TestMarkersFollowTheirPartitions: what waits for a broker that hangs goes elsewhere when others lead its partitions.
+// TestMarkersFollowLeaderChanges checks that markers queued for a hung broker are rerouted to the new leader.
 func TestMarkersFollowTheirPartitions(t *testing.T) {
 	came, hold := make(chan struct{}, 100), make(chan struct{})
 	var late atomic.Int32
@@ -184,13 +184,13 @@ func TestMarkersFollowTheirPartitions(t *testing.T) {
 	close(hold)
 	left.Wait()
 	if late.Load() != 10 {
-		t.Errorf("%d of 10 have gone to the next leader", late.Load())
+		t.Errorf("%d of 10 markers reached the new leader", late.Load())
 	}
 }
 
-var errAny = errors.New("any error upon which it is sent again")
+var errAny = errors.New("any retriable error")
 
-// TestAskingLooksForTheCoordinator asks one that has just moved.
+// TestAdmitRetriesDuringFailover calls a coordinator that has just moved.
 func TestAskingLooksForTheCoordinator(t *testing.T) {
 	asked := 0
 	address := leader(t, func(h wire.RequestHeader, body []byte) wire.Message {
@@ -229,11 +229,11 @@ func TestAskingLooksForTheCoordinator(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := c.Admit(ctx, "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0)}, true); !errors.Is(err, context.Canceled) {
-		t.Errorf("a client that has gone: %v", err)
+		t.Errorf("canceled request: %v", err)
 	}
 }
 
-// here is a txn.Sink that passes on the numbers of markers.
+// localSink is a txn.Sink that reports marker numbers.
 type here chan int64
 
 func (h here) WriteMarker(m txn.Marker, done func(error)) {
@@ -241,7 +241,8 @@ func (h here) WriteMarker(m txn.Marker, done func(error)) {
 	done(nil)
 }
 
-// TestMarkersAreNumbered: one that is sent again is newer than the first, which may come yet. So it is if this broker leads by then.
+// TestMarkersAreNumbered checks that a retried marker has a higher number than the original, which may still arrive,
+// even if this broker has become the leader.
 func TestMarkersAreNumbered(t *testing.T) {
 	numbers := make(here, 1)
 	address := leader(t, func(h wire.RequestHeader, body []byte) wire.Message {

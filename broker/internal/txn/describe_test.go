@@ -11,15 +11,15 @@ import (
 
 func TestList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRack(3)
+		r := newFakeEnv(3)
 		c := r.start(t)
 		defer c.Close()
 		var ids []batch.ProducerID
 		for _, id := range []string{"app-1", "app-2", "b"} {
-			me := initID(t, c, id)
-			ids = append(ids, me.ID)
+			self := initID(t, c, id)
+			ids = append(ids, self.ID)
 			if id != "b" {
-				is(t, "add", wait(t, c.AddPartitions(id, me, tps(0), 0)).Err, nil)
+				checkErr(t, "add", wait(t, c.AddPartitions(id, self, tps(0), 0)).Err, nil)
 			}
 			time.Sleep(time.Second)
 		}
@@ -41,7 +41,7 @@ func TestList(t *testing.T) {
 			"bad":       {f: Filter{LongerMs: -1, Pattern: "a)|(b"}, err: ErrPattern},
 		} {
 			all, unknown, err := c.List(f.f)
-			is(t, name, err, f.err)
+			checkErr(t, name, err, f.err)
 			var got []string
 			for _, l := range all {
 				got = append(got, l.ID)

@@ -11,23 +11,23 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Description is one transactional id as DescribeTransactions tells it.
+// Description is one transactional ID in a DescribeTransactions response.
 type Description struct {
 	Producer
 	State     State
 	TimeoutMs int32
 	StartedMs int64            // NoTime before the first transaction
-	Parts     []TopicPartition // sorted; not to be changed
+	Parts     []TopicPartition // sorted; read-only
 }
 
-// Describe tells of one id (key 65). Errors: ErrInvalidRequest, ErrNotFound, ErrNotAvailable.
+// Describe (key 65) describes one ID. Errors: ErrInvalidRequest, ErrNotFound, ErrNotAvailable.
 func (c *Coordinator) Describe(id string) (Description, error) {
 	e, open := c.find(id, nil)
 	switch {
 	case !open:
 		return Description{}, ErrNotAvailable
 	case id == "":
-		return Description{}, fmt.Errorf("%w: the transactional id is empty", ErrInvalidRequest)
+		return Description{}, fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest)
 	}
 	if m, ok := e.meta(); ok {
 		return Description{m.Producer, m.State, m.TimeoutMs, m.StartedMs, m.Parts}, nil
@@ -35,7 +35,7 @@ func (c *Coordinator) Describe(id string) (Description, error) {
 	return Description{}, fmt.Errorf("%w: %q", ErrNotFound, id)
 }
 
-// meta is what is durable of an entry; e may be nil.
+// meta returns the entry's durable state. e may be nil.
 func (e *entry) meta() (m Meta, ok bool) {
 	if e == nil {
 		return m, false
@@ -45,31 +45,32 @@ func (e *entry) meta() (m Meta, ok bool) {
 	return e.t.Meta()
 }
 
-// Filter says which ids List gives. The zero value of each field but LongerMs is all.
+// Filter selects the IDs that List returns. An empty field matches every ID.
 type Filter struct {
 	States      []string
 	ProducerIDs []batch.ProducerID
-	LongerMs    int64  // those whose transaction began longer ago; negative is all (version 1)
-	Pattern     string // a regular expression that matches the whole id (version 2)
+	LongerMs    int64  // match transactions that began more than this long ago; negative matches all (version 1)
+	Pattern     string // a regular expression that must match the whole ID (version 2)
 }
 
-// Listed is one transactional id as ListTransactions tells it.
+// Listed is one transactional ID in a ListTransactions response.
 type Listed struct {
 	ID         string
 	ProducerID batch.ProducerID
 	State      State
 }
 
-// List gives the ids that f lets through, sorted, and the names in f.States that are no states (key 66). Errors: ErrPattern, ErrNotAvailable.
+// List (key 66) returns the sorted IDs that match f, and the unknown names in f.States. Errors: ErrPattern,
+// ErrNotAvailable.
 func (c *Coordinator) List(f Filter) (all []Listed, unknown []string, err error) {
 	return List([]*Coordinator{c}, f)
 }
 
-// List is that of several coordinators.
+// List merges the listings of several coordinators.
 func List(coordinators []*Coordinator, f Filter) (all []Listed, unknown []string, err error) {
 	var states []State
 	for _, name := range f.States {
-		if s, ok := StateNamed(name); ok {
+		if s, ok := ParseState(name); ok {
 			states = append(states, s)
 		} else {
 			unknown = append(unknown, name)
@@ -77,7 +78,8 @@ func List(coordinators []*Coordinator, f Filter) (all []Listed, unknown []string
 	}
 	var pattern *regexp.Regexp
 	if f.Pattern != "" {
-		if _, err = regexp.Compile(f.Pattern); err == nil { // by itself first: it must not close the group
+		// compile it alone first, so that it cannot close the enclosing group
+		if _, err = regexp.Compile(f.Pattern); err == nil {
 			pattern, err = regexp.Compile(`\A(?:` + f.Pattern + `)\z`)
 		}
 		if err != nil {

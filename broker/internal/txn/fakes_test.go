@@ -12,20 +12,20 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// shelf is a Log in memory. Flushes happen when told, or at once on another goroutine, as the engine does it.
-type shelf struct {
-	manual  atomic.Bool
-	mu      sync.Mutex
-	refuse  error
-	batches []batch.Batch
-	waiting []partition.Waiter
+// memLog is an in-memory Log. It flushes on demand, or immediately on another goroutine as the engine does.
+type memLog struct {
+	manual    atomic.Bool
+	mu        sync.Mutex
+	appendErr error
+	batches   []batch.Batch
+	waiting   []partition.Waiter
 }
 
-func (s *shelf) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engine.Appended, error) {
+func (s *memLog) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engine.Appended, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.refuse != nil {
-		return engine.Appended{}, s.refuse
+	if s.appendErr != nil {
+		return engine.Appended{}, s.appendErr
 	}
 	b.Stamp(batch.Offset(len(s.batches)), 3)
 	s.batches = append(s.batches, b)
@@ -36,7 +36,7 @@ func (s *shelf) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engin
 	return engine.Appended{Base: b.BaseOffset(), Last: b.LastOffset()}, nil
 }
 
-func (s *shelf) flush(err error) {
+func (s *memLog) flush(err error) {
 	s.mu.Lock()
 	ws := s.waiting
 	s.waiting = nil
@@ -46,7 +46,7 @@ func (s *shelf) flush(err error) {
 	}
 }
 
-func (s *shelf) Replay(f func(batch.Batch) error) error {
+func (s *memLog) Replay(f func(batch.Batch) error) error {
 	for _, b := range s.batches {
 		if err := f(b); err != nil {
 			return err
@@ -55,36 +55,36 @@ func (s *shelf) Replay(f func(batch.Batch) error) error {
 	return nil
 }
 
-func (s *shelf) Epoch() batch.Epoch { return 3 }
+func (s *memLog) Epoch() batch.Epoch { return 3 }
 
-func (s *shelf) count() int {
+func (s *memLog) count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.batches)
 }
 
-// rack is everything around a Coordinator.
-type rack struct {
-	shelves []*shelf
-	made    bool
-	next    atomic.Int64
+// fakeEnv provides a Coordinator's logs, Sink and IDs.
+type fakeEnv struct {
+	stateLogs []*memLog
+	created   bool
+	next      atomic.Int64
 
-	mu     sync.Mutex
-	marked []Marker
-	answer func(m Marker) error // nil: all are written
-	hold   bool
-	held   []func(error)
+	mu        sync.Mutex
+	marked    []Marker
+	markerErr func(m Marker) error // nil: every marker succeeds
+	hold      bool
+	held      []func(error)
 }
 
-func newRack(n int) *rack {
-	r := &rack{}
+func newFakeEnv(n int) *fakeEnv {
+	r := &fakeEnv{}
 	for range n {
-		r.shelves = append(r.shelves, &shelf{})
+		r.stateLogs = append(r.stateLogs, &memLog{})
 	}
 	return r
 }
 
-func (r *rack) WriteMarker(m Marker, done func(error)) {
+func (r *fakeEnv) WriteMarker(m Marker, done func(error)) {
 	r.mu.Lock()
 	if r.hold {
 		r.held = append(r.held, done)
@@ -92,8 +92,8 @@ func (r *rack) WriteMarker(m Marker, done func(error)) {
 		return
 	}
 	var err error
-	if r.answer != nil {
-		err = r.answer(m)
+	if r.markerErr != nil {
+		err = r.markerErr(m)
 	}
 	if err == nil {
 		r.marked = append(r.marked, m)
@@ -102,38 +102,38 @@ func (r *rack) WriteMarker(m Marker, done func(error)) {
 	done(err)
 }
 
-func (r *rack) markers() []Marker {
+func (r *fakeEnv) markers() []Marker {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.marked)
 }
 
-func (r *rack) NewProducerID(context.Context) (batch.ProducerID, error) {
+func (r *fakeEnv) NewProducerID(context.Context) (batch.ProducerID, error) {
 	return batch.ProducerID(r.next.Add(1)), nil
 }
 
-func (r *rack) logs(_ context.Context, create bool) ([]Log, error) {
+func (r *fakeEnv) logs(_ context.Context, create bool) ([]Log, error) {
 	r.mu.Lock()
-	r.made = r.made || create
-	made := r.made
+	r.created = r.created || create
+	made := r.created
 	r.mu.Unlock()
 	if !made {
 		return nil, nil
 	}
 	var out []Log
-	for _, s := range r.shelves {
+	for _, s := range r.stateLogs {
 		out = append(out, s)
 	}
 	return out, nil
 }
 
-func (r *rack) options() Options {
+func (r *fakeEnv) options() Options {
 	return Options{Limits: Limits{Version: 2}, Logs: r.logs, Sink: r, IDs: r, OffsetsOf: func(_ context.Context, g string) (TopicPartition, error) {
 		return TopicPartition{"__consumer_offsets", int32(len(g))}, nil
 	}}
 }
 
-func (r *rack) start(t *testing.T, change ...func(*Options)) *Coordinator {
+func (r *fakeEnv) start(t *testing.T, change ...func(*Options)) *Coordinator {
 	t.Helper()
 	o := r.options()
 	for _, f := range change {

@@ -1,0 +1,32 @@
+package txn
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// TestFeatureLevelUpgrade checks that timed-out producers can recover once transaction.version is raised under a
+// running coordinator.
+func TestFeatureLevelUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		level := int16(0)
+		c := newFakeEnv(1).start(t, func(o *Options) { o.Version, o.Level = 0, func() int16 { return level } })
+		defer c.Close()
+		level = 2
+		self := initID(t, c, "id")
+		admission := c.Admit("id", self, tps(0), true)
+		if errs, err := admission.Wait(t.Context()); err != nil || errs[0] != nil {
+			t.Fatal(errs, err)
+		}
+		admission.Release()
+		time.Sleep(time.Minute + 11*time.Second) // the transaction times out
+		if d, err := c.Describe("id"); err != nil || d.State != CompleteAbort {
+			t.Fatalf("%+v, %v", d, err)
+		}
+		a := wait(t, c.EndTxn("id", self, false, 2))
+		if checkErr(t, "abort", a.Err, nil); a.Producer != (Producer{self.ID, self.Epoch + 1}) {
+			t.Errorf("the producer continues as %+v", a.Producer)
+		}
+	})
+}
