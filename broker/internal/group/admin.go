@@ -11,30 +11,30 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// Admin is what administrators see of the groups, and do to them, whoever their members are. Its methods may be called by any goroutine.
+// Admin serves the administrative group APIs for both protocols. It is safe for concurrent use.
 type Admin struct {
 	groups  *table
 	offsets *Offsets
 }
 
-// Description is a group of the classic protocol as DescribeGroups tells it.
+// Description is a classic group in a DescribeGroups response.
 type Description struct {
-	State        string // as Kafka names it; "Dead" is of a group that does not exist
+	State        string // Kafka's state name; "Dead" if the group does not exist
 	ProtocolType string
-	Protocol     string // "" unless the group is stable, as is the Metadata of its members
+	Protocol     string // empty, like the members' Metadata, unless the group is Stable
 	Members      []MemberDescription
 }
 
-// MemberDescription is a member in a Description. In a rebalance it has the Assignment of the last generation, which it may still read. The
-// bytes are the group's: they must not be changed.
+// MemberDescription is a member in a Description. During a rebalance, Assignment is that of the previous generation,
+// which the member may still be consuming. The byte slices are shared and read-only.
 type MemberDescription struct {
 	Identity
 	ClientID, ClientHost string
 	Metadata, Assignment []byte
 }
 
-// Describe tells of a group. Of one that does not exist, or is of the consumer protocol, it gives a dead one and ErrNotFound (versions
-// before 6 of DescribeGroups answer that without an error). Other errors: ErrNotAvailable.
+// Describe describes a classic group. For a missing group or a consumer group it returns a Dead group and ErrNotFound
+// (DescribeGroups before v6 omits the error). Other errors: ErrNotAvailable.
 func (a *Admin) Describe(id string) (Description, error) {
 	dead := Description{State: Dead.String()}
 	for {
@@ -73,13 +73,13 @@ func (g *Group) describe() Description {
 	return d
 }
 
-// ConsumerDescription is a consumer group as ConsumerGroupDescribe tells it, with the topics by whose names its ids are to be read.
+// ConsumerDescription is a group in a ConsumerGroupDescribe response, with the Image that resolves its topic IDs.
 type ConsumerDescription struct {
 	consumer.Description
 	Image *consumer.Image
 }
 
-// ConsumerDescribe tells of a consumer group. Errors: ErrNotFound, also for a group of the classic protocol; ErrNotAvailable.
+// ConsumerDescribe describes a consumer group. Errors: ErrNotFound, also for a classic group; ErrNotAvailable.
 func (a *Admin) ConsumerDescribe(id string) (ConsumerDescription, error) {
 	for {
 		e, open := a.groups.find(id, false)
@@ -91,14 +91,14 @@ func (a *Admin) ConsumerDescribe(id string) (ConsumerDescription, error) {
 		case e.hold():
 			defer e.mu.Unlock()
 			if e.group.consumer == nil {
-				return ConsumerDescription{}, fmt.Errorf("%w: %q is no consumer group", ErrNotFound, id)
+				return ConsumerDescription{}, fmt.Errorf("%w: %q is not a consumer group", ErrNotFound, id)
 			}
 			return ConsumerDescription{e.group.consumer.Describe(), e.group.limits.image()}, nil
 		}
 	}
 }
 
-// Listed is a group in ListGroups.
+// Listed is a group in a ListGroups response.
 type Listed struct {
 	Group        string
 	ProtocolType string
@@ -106,7 +106,7 @@ type Listed struct {
 	Type         string // "classic" or "consumer"
 }
 
-// List lists groups by name. states and types, where not empty, say which, in any case (KIP-518, KIP-848).
+// List returns the groups sorted by ID. states and types are optional, case-insensitive filters (KIP-518, KIP-848).
 func (a *Admin) List(states, types []string) ([]Listed, error) {
 	entries, open := a.groups.all()
 	if !open {
@@ -141,8 +141,8 @@ func listed(g *core) Listed {
 	return Listed{g.id, g.classic.rebalance.protocolType, g.state(), "classic"}
 }
 
-// Delete deletes a group with its offsets. w is told when that is durable; on an error it is not called.
-// Errors: ErrNotFound, ErrNotEmpty, ErrNotAvailable, and the engine's.
+// Delete deletes a group and its offsets, and notifies w when the deletion is durable. If Delete returns an error, w is
+// not called. Errors: ErrNotFound, ErrNotEmpty, ErrNotAvailable and engine errors.
 func (a *Admin) Delete(ctx context.Context, id string, w partition.Waiter) error {
 	for {
 		e, open := a.groups.find(id, false)
@@ -168,9 +168,9 @@ func (a *Admin) Delete(ctx context.Context, id string, w partition.Waiter) error
 	}
 }
 
-// OffsetDelete takes offsets of a group out, and gives one error or nil for each partition: ErrSubscribed where a member reads the topic.
-// w is told when the others are gone; on an error it is not called. Errors: ErrNotFound; ErrNotEmpty for a group with members that are no
-// consumers; ErrNotAvailable and the engine's.
+// OffsetDelete deletes committed offsets and returns an error or nil per partition: ErrSubscribed if a member
+// subscribes to the topic. It notifies w when the other deletions are durable, unless it returns an error. Errors:
+// ErrNotFound; ErrNotEmpty if the group has non-consumer members; ErrNotAvailable and engine errors.
 func (a *Admin) OffsetDelete(ctx context.Context, id string, all []TopicPartition, w partition.Waiter) ([]error, error) {
 	for {
 		e, open := a.groups.find(id, false)
@@ -196,13 +196,13 @@ func (a *Admin) OffsetDelete(ctx context.Context, id string, all []TopicPartitio
 func (a *Admin) offsetDeleteHeld(l *lane, e *entry, all []TopicPartition, w partition.Waiter) ([]error, error) {
 	reads, known := e.group.subscription()
 	if !known {
-		return nil, fmt.Errorf("%w: %q has members, and what they read is not known here", ErrNotEmpty, e.group.id)
+		return nil, fmt.Errorf("%w: %q has members whose subscriptions are unknown", ErrNotEmpty, e.group.id)
 	}
 	errs := make([]error, len(all))
 	var free []TopicPartition
 	for i, tp := range all {
 		if reads(tp.Topic) {
-			errs[i] = fmt.Errorf("%w: a member of %q reads %q", ErrSubscribed, e.group.id, tp.Topic)
+			errs[i] = fmt.Errorf("%w: a member of %q subscribes to %q", ErrSubscribed, e.group.id, tp.Topic)
 		} else {
 			free = append(free, tp)
 		}

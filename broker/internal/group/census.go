@@ -7,14 +7,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
-// Census is what one group is at this moment.
+// Stats is a snapshot of one group for metrics.
 type Census struct {
 	ID      string
-	State   string // as Kafka names it
+	State   string // Kafka's state name
 	Members int
 }
 
-// Census lists the groups that are known for having or awaiting members, by id. It takes one group's lock at a time.
+// Stats returns the groups that have or await members, sorted by ID. It locks one group at a time.
 func (a *Admin) Census() []Census {
 	all, _ := a.groups.all()
 	out := make([]Census, 0, len(all))
@@ -36,7 +36,7 @@ func census(g *core) Census {
 	return Census{g.id, g.state(), len(g.classic.members.order)}
 }
 
-// States lists the states that a group may be in: those of the classic protocol, then those that only consumer groups know.
+// States returns all group states: those of the classic protocol, then those specific to consumer groups.
 func States() []string {
 	return []string{Empty.String(), PreparingRebalance.String(), CompletingRebalance.String(), Stable.String(), string(consumer.Assigning), string(consumer.Reconciling)}
 }

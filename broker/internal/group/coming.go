@@ -6,8 +6,9 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// announced has write append offsets of a group, and count called, under o.mu, when they are durable. From before the append on the ledger has them as
-// coming: a tombstone would stand behind them in the log, and whoever writes one has to know of them. w and the errors are those of write.
+// writeInFlight calls write to append a group's offsets, and calls commit under o.mu once they are durable. It records
+// the offsets as in flight before the append, because a later tombstone would follow them in the log and its writer
+// must know about them. w and the errors are as for write.
 func (o *Offsets) announced(group string, rows []stored, w partition.Waiter, write func(apply func(error)) error, count func()) error {
 	o.mu.Lock()
 	o.ledgers.add(group).announce(rows)
@@ -38,14 +39,14 @@ func (o *Offsets) announced(group string, rows []stored, w partition.Waiter, wri
 	return err
 }
 
-// announce notes offsets that are coming.
+// addInFlight records offsets that are about to be appended.
 func (g *ledger) announce(rows []stored) {
 	for _, s := range rows {
 		g.coming[s.TopicPartition] = append(g.coming[s.TopicPartition], s.Committed)
 	}
 }
 
-// arrived takes back what announce has noted: they are there, or never will be.
+// removeInFlight undoes addInFlight once the append has succeeded or failed.
 func (g *ledger) arrived(rows []stored) {
 	for _, s := range rows {
 		all := g.coming[s.TopicPartition]

@@ -12,10 +12,10 @@ import (
 type CommitRequest struct {
 	Group      string
 	Who        Identity
-	Generation Generation // or the member epoch; NoGeneration is a client that is in no group
-	Epochs     bool       // from OffsetCommit 9 and TxnOffsetCommit 6: members of consumer groups commit by their epoch, an unknown group is ErrNotFound
+	Generation Generation // or the member epoch; NoGeneration for a client outside the group
+	Epochs     bool       // OffsetCommit v9+, TxnOffsetCommit v6+: member epochs are valid, and an unknown group is ErrNotFound
 	Producer   *Producer
-	Retention  time.Duration // OffsetCommit 2 to 4: how long the offsets last, whatever the broker's retention; 0: by the broker's
+	Retention  time.Duration // OffsetCommit v2 to v4: overrides the broker's retention if not 0
 	Offsets    []Committed
 }
 
@@ -24,9 +24,10 @@ func (c *Coordinator) Commit(ctx context.Context, id string, who Identity, g Gen
 	return c.CommitOffsets(ctx, CommitRequest{Group: id, Who: who, Generation: g, Offsets: all}, w)
 }
 
-// CommitOffsets commits offsets, all or none, if the group allows it. w is told when they are durable; those of a transaction count when
-// Offsets.Marker commits it. On an error w is not called. Errors: ErrUnknownMember, ErrIllegalGeneration, ErrRebalanceInProgress,
-// ErrFencedInstance, ErrStaleEpoch, ErrUnsupportedVersion, ErrNotFound, ErrNotAvailable; the engine's, among them ErrFencedProducer.
+// CommitOffsets validates the request against the group and commits its offsets atomically. It notifies w when they are
+// durable, unless it returns an error. Transactional offsets take effect when Offsets.Marker commits the transaction.
+// Errors: ErrUnknownMember, ErrIllegalGeneration, ErrRebalanceInProgress, ErrFencedInstance, ErrStaleEpoch,
+// ErrUnsupportedVersion, ErrNotFound, ErrNotAvailable, and engine errors such as ErrFencedProducer.
 func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w partition.Waiter) error {
 	for {
 		e, open := c.groups.find(r.Group, false)
@@ -44,7 +45,7 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w part
 		switch {
 		case err != nil:
 			return err
-		case e == nil: // a simple consumer's group, which is nothing but offsets
+		case e == nil: // a simple consumer's group, which has only offsets
 			return c.append(l, r, w)
 		case e.hold():
 			defer e.mu.Unlock()
@@ -54,7 +55,7 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w part
 			if err := e.group.mayCommit(time.Now(), r); err != nil {
 				return err
 			}
-			return c.append(l, r, w) // under the lock: no generation comes between the check and the record
+			return c.append(l, r, w) // under the lock, so the generation cannot change between the check and the append
 		}
 	}
 }
@@ -69,15 +70,15 @@ func (c *Coordinator) append(l *lane, r CommitRequest, w partition.Waiter) error
 // FetchRequest is one group of an OffsetFetch.
 type FetchRequest struct {
 	Group       string
-	Member      string     // "" and a negative epoch: version 8 and before, or who is in no group
-	Epoch       Generation // of the member of a consumer group
+	Member      string     // empty, with a negative epoch, up to v8 or for a client outside the group
+	Epoch       Generation // the member epoch in a consumer group
 	Partitions  []TopicPartition
-	All         bool // all that was committed, in place of Partitions
-	StableFirst bool // require_stable: ErrUnstable for partitions that a transaction under way has offsets for
+	All         bool // fetch all committed offsets and ignore Partitions
+	StableFirst bool // return ErrUnstable for partitions with pending transactional offsets
 }
 
-// FetchOffsets gives what a group has committed; a group that never was has committed nothing, which is no error. The error is the whole
-// group's: ErrUnknownMember, ErrStaleEpoch, ErrNotAvailable.
+// FetchOffsets returns a group's committed offsets. An unknown group has none, which is not an error. Group-level
+// errors: ErrUnknownMember, ErrStaleEpoch, ErrNotAvailable.
 func (c *Coordinator) FetchOffsets(r FetchRequest) ([]Fetched, error) {
 	e, open := c.groups.find(r.Group, false)
 	if !open {

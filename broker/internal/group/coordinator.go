@@ -13,7 +13,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
-// Coordinator is the groups that belong to its Logs: all of them, where a broker is alone. Its methods may be called by any goroutine.
+// Coordinator is the group coordinator for the groups stored in its Logs (all groups, on a standalone broker). It is
+// safe for concurrent use.
 type Coordinator struct {
 	Offsets *Offsets
 	Admin   Admin
@@ -23,13 +24,13 @@ type Coordinator struct {
 	clock   *clock
 	expirer expirer
 	tickets atomic.Uint64
-	life    context.Context // ends with Close
+	life    context.Context // canceled by Close
 	end     context.CancelFunc
 	chores  sync.WaitGroup
 }
 
-// Start starts a Coordinator over the offsets loaded, and takes over the groups that were loaded with them: their members have as long
-// as their sessions to be heard of. The caller must call Close.
+// Start starts a Coordinator with the loaded offsets and groups. Every loaded member starts a new session. The caller
+// must call Close.
 func Start(l Limits, o *Offsets) *Coordinator {
 	l.defaults()
 	c := &Coordinator{Offsets: o, limits: l}
@@ -43,7 +44,7 @@ func Start(l Limits, o *Offsets) *Coordinator {
 	return c
 }
 
-// Close answers all who wait with ErrNotAvailable, and all who come.
+// Close fails all pending and future requests with ErrNotAvailable.
 func (c *Coordinator) Close() {
 	all := c.groups.close()
 	c.end()
@@ -55,7 +56,8 @@ func (c *Coordinator) Close() {
 	c.limits.Log.flush()
 }
 
-// step runs the core on one event, answers whom it says, and arms the clock. It is false when the group is gone.
+// step runs the state machine on one event, executes its effects and updates the group's timer. It returns false if the
+// group has been deleted.
 func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) bool {
 	if !e.hold() {
 		return false
@@ -76,7 +78,8 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) 
 	return true
 }
 
-// settle logs rebalances and arms the clock after a step, and lets go of a group that never was one. Callers hold e.mu, which it releases.
+// finishStep logs rebalances, updates the timer and drops a group that never formed. The caller holds e.mu; finishStep
+// releases it.
 func (c *Coordinator) settle(e *entry) {
 	now := time.Now()
 	e.group.noteLeft(c.limits.wall(now))
@@ -107,14 +110,14 @@ func (c *Coordinator) tick(a alarm) {
 	}
 }
 
-// maxIDPrefix keeps member ids short, whatever clients call themselves.
+// maxIDPrefix limits the client ID prefix of a generated member ID.
 const maxIDPrefix = 200
 
-// maxProtocols is how many protocols a member may have. Clients have five at most. The protocols of all members are compared with each other, and the group
-// waits for that.
+// maxProtocols limits the protocols of one member, because all members' protocols are compared under the group's lock.
+// Real clients send at most five.
 const maxProtocols = 100
 
-// Join enters a group, making it where there is none. clientID begins the member id that a new member is given.
+// Join handles JoinGroup, creating the group if needed. A new member's ID starts with clientID.
 func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinAnswer] {
 	var missing *JoinAnswer
 	if j.Who.Member != "" {
@@ -132,7 +135,7 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinAnswer] {
 	}
 	err := checkNames(names...)
 	if len(j.Protocols) > maxProtocols {
-		err = fmt.Errorf("%w: %d protocols, at most %d are taken", ErrInconsistentProtocol, len(j.Protocols), maxProtocols)
+		err = fmt.Errorf("%w: %d protocols exceed the limit of %d", ErrInconsistentProtocol, len(j.Protocols), maxProtocols)
 	}
 	if err != nil {
 		r := newReply[JoinAnswer]()
@@ -143,42 +146,42 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinAnswer] {
 	return ask(c, id, closing, missing, func(t Ticket) Event { j.Ticket = t; return j })
 }
 
-// checkNames refuses names that no record can hold. Compact strings on the wire may be longer. Errors: ErrInvalidGroup.
+// checkNames rejects names too long for a record; compact strings on the wire can be longer. Errors: ErrInvalidGroup.
 func checkNames(names ...string) error {
 	for _, name := range names {
 		if len(name) > math.MaxInt16 {
-			return fmt.Errorf("%w: a name of %d bytes, the most is %d", ErrInvalidGroup, len(name), math.MaxInt16)
+			return fmt.Errorf("%w: a name of %d bytes exceeds the limit of %d", ErrInvalidGroup, len(name), math.MaxInt16)
 		}
 	}
 	return nil
 }
 
-// noGroup says that a group does not exist, in the words of an error.
-func noGroup(err error, id string) error { return fmt.Errorf("%w: there is no group %q", err, id) }
+// noGroup wraps err for a group that does not exist.
+func noGroup(err error, id string) error { return fmt.Errorf("%w: group %q does not exist", err, id) }
 
-// Sync asks for the assignment of a generation.
+// Sync handles SyncGroup.
 func (c *Coordinator) Sync(id string, s Sync) *Reply[SyncAnswer] {
 	missing := SyncAnswer{Err: noGroup(ErrUnknownMember, id)}
 	return ask(c, id, SyncAnswer{Err: ErrNotAvailable}, &missing, func(t Ticket) Event { s.Ticket = t; return s })
 }
 
-// Heartbeat keeps a member in. It waits for a flush at most.
+// Heartbeat renews a member's session. It blocks for at most one flush.
 func (c *Coordinator) Heartbeat(id string, who Identity, g Generation) error {
 	return (<-c.HeartbeatLater(id, who, g).c).Err
 }
 
-// HeartbeatLater is Heartbeat for who must not wait. The answer is there at once but while the group has something to be made durable.
+// HeartbeatAsync is the non-blocking form of Heartbeat. The result is immediate unless the group has a write in flight.
 func (c *Coordinator) HeartbeatLater(id string, who Identity, g Generation) *Reply[ErrAnswer] {
 	missing := ErrAnswer{noGroup(ErrUnknownMember, id)}
 	return ask(c, id, ErrAnswer{ErrNotAvailable}, &missing, func(t Ticket) Event { return Heartbeat{t, who, g} })
 }
 
-// Leave takes members out, with one error or nil for each. It waits for a flush at most.
+// Leave removes members and returns an error or nil for each. It blocks for at most one flush.
 func (c *Coordinator) Leave(id string, members []Identity) []error {
 	return (<-c.LeaveLater(id, members).c).Errs
 }
 
-// LeaveLater is Leave for who must not wait. reasons are the client's own, by member.
+// LeaveAsync is the non-blocking form of Leave. reasons holds the client's reason for each member.
 func (c *Coordinator) LeaveLater(id string, members []Identity, reasons ...string) *Reply[LeaveAnswer] {
 	same := func(err error) LeaveAnswer {
 		errs := make([]error, len(members))
@@ -191,16 +194,16 @@ func (c *Coordinator) LeaveLater(id string, members []Identity, reasons ...strin
 	return ask(c, id, same(ErrNotAvailable), &missing, func(t Ticket) Event { return Leave{t, members, reasons} })
 }
 
-// restore makes the groups that were loaded.
+// restore rebuilds the loaded groups.
 func (c *Coordinator) restore() {
-	if c.limits.Topics != nil { // a crash may have come between the deletion of a topic and that of its offsets
+	if c.limits.Topics != nil { // the broker may have crashed between deleting a topic and deleting its offsets
 		now := c.Image()
 		c.Offsets.dropTopics(c.life, c.Offsets.Names(), func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.replaced(now) })
 	}
-	now := time.Now() // not before: the log may be slow, and nobody can be heard of yet
+	now := time.Now() // only now: the log may be slow, and no heartbeat can arrive yet
 	for id, f := range c.Offsets.found {
 		g := core{id: id, limits: &c.limits}
-		switch { // at most one is there, but for a foreign log: the newer protocol counts then
+		switch { // only a log that another broker implementation wrote can have both; the newer protocol wins
 		case f.consumer.Exists():
 			g.consumer = f.consumer.Restore(c.limits.consumers(), now, c.limits.settings(id).Session)
 			g.noteLeft(f.since)
@@ -218,8 +221,8 @@ func (c *Coordinator) restore() {
 	c.Offsets.found = nil
 }
 
-// TopicsDeleted takes out what all groups have committed for topics that are no more. It does not wait until that is durable.
-// There may be new ones of their names.
+// TopicsDeleted deletes all groups' offsets for the deleted topics, without waiting for durability. Offsets of new
+// topics with the same names are kept.
 func (c *Coordinator) TopicsDeleted(names ...string) {
 	now := c.Image()
 	c.Offsets.dropTopics(c.life, c.Offsets.groupsOf(names), func(o Committed) bool {
@@ -228,5 +231,5 @@ func (c *Coordinator) TopicsDeleted(names ...string) {
 	})
 }
 
-// Image is the topics that there are.
+// Image returns the current topic metadata.
 func (c *Coordinator) Image() *consumer.Image { return c.limits.image() }

@@ -8,20 +8,20 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// core is a group of either protocol, and goes from the one to the other. It is as pure as both are: time is a parameter, and what was
-// decided comes back as effects and records. The topics are what Limits.Topics gives.
+// core is a group of either protocol and converts between them. Like both state machines it is pure: time is a
+// parameter, and it returns effects and records. Topic metadata comes from Limits.Topics.
 type core struct {
 	id       string
 	limits   *Limits
-	classic  *Group          // a group of the classic protocol, or
-	consumer *consumer.Group // a consumer group: one of them is nil
-	left     time.Time       // when the last member of a consumer group left; zero: it has some
+	classic  *Group // exactly one of classic and consumer is set
+	consumer *consumer.Group
+	left     time.Time // when a consumer group's last member left; zero if it has members
 
-	reported       phase     // as transitions saw it last
+	reported       phase     // as of the last call of transitions
 	rebalanceBegan time.Time // of the rebalance in progress
 }
 
-// noteLeft notes since when a consumer group is empty, which it does not know itself.
+// updateEmptySince tracks when a consumer group became empty, which consumer.Group does not record.
 func (c *core) noteLeft(now time.Time) {
 	switch {
 	case c.consumer == nil || c.consumer.Len() > 0:
@@ -31,7 +31,7 @@ func (c *core) noteLeft(now time.Time) {
 	}
 }
 
-// step takes one event of the classic protocol, or a Tick.
+// step applies a classic-protocol event or a Tick.
 func (c *core) step(now time.Time, ev Event) ([]Effect, []pair) {
 	if c.consumer != nil {
 		return c.stepConsumer(now, ev)
@@ -39,7 +39,7 @@ func (c *core) step(now time.Time, ev Event) ([]Effect, []pair) {
 	return c.classic.Step(now, ev), nil
 }
 
-// deadline is when the group next wants a Tick.
+// deadline returns when the next Tick is due.
 func (c *core) deadline() (at time.Time, ok bool) {
 	if c.consumer != nil {
 		return c.consumer.Deadline()
@@ -47,7 +47,7 @@ func (c *core) deadline() (at time.Time, ok bool) {
 	return c.classic.Deadline()
 }
 
-// state is the state that the group is in, as Kafka names it.
+// state returns Kafka's name for the group's state.
 func (c *core) state() string {
 	if c.consumer != nil {
 		return string(c.consumer.State())
@@ -55,7 +55,7 @@ func (c *core) state() string {
 	return c.classic.State().String()
 }
 
-// empty says that the group has no members.
+// empty reports whether the group has no members.
 func (c *core) empty() bool {
 	if c.consumer != nil {
 		return c.consumer.Len() == 0
@@ -63,18 +63,18 @@ func (c *core) empty() bool {
 	return c.classic.State() == Empty
 }
 
-// idle says that nobody is about to come in.
+// noPendingMembers reports whether no client holds a member ID that it has yet to join with (KIP-394).
 func (c *core) idle() bool { return c.consumer != nil || len(c.classic.members.pending) == 0 }
 
-// unused says that the group is empty and never had a generation.
+// unused reports whether the group is empty and has never had a generation.
 func (c *core) unused() bool {
 	return c.classic != nil && c.classic.State() == Empty && c.classic.rebalance.generation == 0
 }
 
-// key is a record's key without a name.
+// key returns the group's record key of a kind that has no name.
 func (c *core) key(kind record.Kind) record.Key { return record.Key{Kind: kind, Group: c.id} }
 
-// pairs are the records of a consumer group, with the group's name.
+// keyValues adds the group ID to a consumer group's records.
 func (c *core) pairs(records []consumer.Record) []pair {
 	out := make([]pair, len(records))
 	for i, r := range records {
@@ -84,7 +84,7 @@ func (c *core) pairs(records []consumer.Record) []pair {
 	return out
 }
 
-// tombstones are the records that take the group out. A classic one without a generation has none to take out, as in Kafka.
+// tombstones returns the records that delete the group. As in Kafka, a classic group without a generation has none.
 func (c *core) tombstones() []pair {
 	switch {
 	case c.consumer != nil:
@@ -95,7 +95,7 @@ func (c *core) tombstones() []pair {
 	return []pair{{key: c.key(record.Classic)}}
 }
 
-// mayCommit asks the group.
+// checkCommit validates an offset commit against the group's membership.
 func (c *core) mayCommit(now time.Time, r CommitRequest) error {
 	if c.consumer != nil {
 		return mayCommitConsumer(c.consumer, c.limits.image(), r)
@@ -104,7 +104,7 @@ func (c *core) mayCommit(now time.Time, r CommitRequest) error {
 	return fx[0].Answer.(ErrAnswer).Err
 }
 
-// mayCommitConsumer follows Kafka's ConsumerGroup.validateOffsetCommit.
+// checkConsumerCommit follows Kafka's ConsumerGroup.validateOffsetCommit.
 func mayCommitConsumer(g *consumer.Group, image *consumer.Image, r CommitRequest) error {
 	switch {
 	case r.Generation < 0 && g.Len() == 0:
@@ -117,17 +117,17 @@ func mayCommitConsumer(g *consumer.Group, image *consumer.Image, r CommitRequest
 	case err != nil:
 		return err
 	case r.Producer == nil && !r.Epochs && !m.SpeaksClassic():
-		return fmt.Errorf("%w: a member of a consumer group commits by version 9 or later", ErrUnsupportedVersion)
+		return fmt.Errorf("%w: members of a consumer group must use OffsetCommit v9 or later", ErrUnsupportedVersion)
 	}
 	all := make([]consumer.TopicPartition, len(r.Offsets))
 	for i, o := range r.Offsets {
-		t, _ := image.Topic(o.Topic) // one that is gone was assigned to nobody
+		t, _ := image.Topic(o.Topic) // a deleted topic gets the zero ID, which is assigned to no member
 		all[i] = consumer.TopicPartition{Topic: t.ID, Partition: o.Partition}
 	}
 	return m.MayCommit(int32(r.Generation), all)
 }
 
-// mayFetch asks the group. Those of the classic protocol let everybody see.
+// checkFetch validates an offset fetch. A classic group accepts every fetch.
 func (c *core) mayFetch(member string, epoch Generation) error {
 	if c.consumer == nil {
 		return nil
@@ -139,8 +139,8 @@ func (c *core) mayFetch(member string, epoch Generation) error {
 	return m.MayFetch(int32(epoch))
 }
 
-// subscription says which topics the members of the group read. known is false where members are no consumers: their metadata are their
-// own. A consumer whose metadata cannot be read is taken to read everything, as in Kafka.
+// subscription returns a predicate for the group's subscribed topics. known is false if the members are not consumers,
+// since their metadata is opaque. As in Kafka, a consumer with unparsable metadata counts as subscribed to every topic.
 func (c *core) subscription() (reads func(topic string) bool, known bool) {
 	if c.consumer != nil {
 		return c.consumer.Reads, true
@@ -170,8 +170,8 @@ func (c *core) subscription() (reads func(topic string) bool, known bool) {
 	return func(t string) bool { return topics[t] }, true
 }
 
-// expiry says how the group's offsets expire: since when they count, zero for when each was committed, and which topics they do not
-// expire for. may is false where none do.
+// expiry returns the group's offset expiration rule: when retention starts (zero means at each commit) and which topics
+// are exempt. canExpire is false if no offset expires.
 func (c *core) expiry() (since time.Time, reads func(string) bool, may bool) {
 	if c.consumer != nil {
 		return c.left, c.consumer.Reads, true

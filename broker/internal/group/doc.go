@@ -1,86 +1,89 @@
-// Package group coordinates consumer groups, of the classic protocol and of KIP-848: who is a member, who leads, which generation counts,
-// and which offsets the group has committed.
+// Package group is the group coordinator for the classic protocol and the consumer protocol (KIP-848). It tracks
+// membership, the group leader, generations and committed offsets.
 //
-// It is not the assignor: how partitions are shared out is decided by the clients, and their metadata and assignments are
-// opaque bytes here, in the classic protocol. It knows no wire message (api translates) and no socket.
+// In the classic protocol the clients assign partitions, and the coordinator treats their metadata and assignments as
+// opaque bytes. Package api translates wire messages.
 //
-// # The cores and the shell
+// # Cores and shell
 //
-// The cores are pure: they own no clock, goroutine or lock. Time is a parameter, a deadline says when they want a Tick, and what they decide
-// comes back as effects and records.
+// The cores are pure: they have no clock, goroutine or lock. Time is a parameter, a deadline tells the shell when to
+// send a Tick, and decisions are returned as effects and records.
 //
-//	core.go         core: a group of either protocol, as the shell sees it.
-//	group.go        Group: a group of the classic protocol. It says who may do what (join.go sync.go leave.go); three types do the rest:
-//	rebalance.go      rebalance: the phases from one generation to the next, and the record of it (save.go);
-//	roster.go         roster: the members (member.go), who leads them, which protocol they choose;
-//	step.go           step: the time of an event, and the answers that it brings.
-//	consumer        the package of groups of KIP-848; assign is what shares partitions out.
-//	mixed.go        what both protocols ask of a consumer group; migrate.go: the way between the protocols.
-//	transition.go   the starts and completions of rebalances in either protocol, with their reasons.
-//	embedded.go     what consumers put into their opaque bytes, where it must be known.
+//	core.go               core: a group of either protocol, as the shell sees it.
+//	group.go              Group: a classic group. It validates requests (join.go sync.go leave.go) and has three parts:
+//	rebalance.go            rebalance: the join and sync phases, and the group's record (save.go);
+//	member_set.go           memberSet: the members (member.go), their leader and protocol selection;
+//	step.go                 step: the time and the responses of the current event.
+//	consumer/             the KIP-848 state machine; assign/ has its assignors.
+//	mixed.go              requests of both protocols to a consumer group; migrate.go: upgrade and downgrade.
+//	transition.go         the starts and completions of rebalances, with their reasons.
+//	embedded.go           the consumer protocol embedded in classic metadata.
 //
-// The shell has them act on __consumer_offsets, for many at once:
+// The shell runs the cores of many groups against __consumer_offsets:
 //
-//	coordinator.go  Coordinator: what members ask for, and the clock that ticks their groups (clock.go). modern.go, commit.go: more of it.
-//	admin.go        Admin: what administrators, and metrics (census.go), ask for.
-//	rebalance_log.go  RebalanceLog: logs those transitions at a bounded rate.
-//	expire.go       expirer: takes out what has expired.
-//	table.go        table: the groups by name; entry.go: one group with its lock, and the answers that wait for its records (queue.go late.go).
-//	offsets.go      Offsets: what groups commit, written and read, or on its way (coming.go); ledger.go: what that amounts to.
-//	lane.go         the way to __consumer_offsets; load.go: the way back from it, at start. record: its records, in Kafka's schemas.
+//	coordinator.go        Coordinator: member requests (also consumer_heartbeat.go, commit.go) and timers.
+//	admin.go              Admin: administrative requests and metrics (stats.go).
+//	rebalance_log.go      RebalanceLog: logs transitions at a bounded rate.
+//	expire.go             expirer: deletes expired offsets and groups.
+//	table.go              table: the groups by ID; entry.go: one group, its lock and its delayed responses
+//	                      (queue.go delayed_response.go).
+//	offsets.go            Offsets: commits, fetches and writes in flight (inflight.go); offset_cache.go: their state.
+//	writer.go             appends to __consumer_offsets; load.go: replays it; record/: its records, in Kafka's schemas.
 //
-// The states and what moves between them (KIP-62, KIP-134, KIP-345, KIP-394):
+// States of a classic group (KIP-62, KIP-134, KIP-345, KIP-394):
 //
-//	Empty --join--> PreparingRebalance --all joined, or time is up--> CompletingRebalance --leader syncs--> Stable
-//	  ^                     |     ^                                          |                               |
-//	  +----nobody left------+     +--------join, leave, session expired------+-------------------------------+
+//	Empty --join--> PreparingRebalance --all joined, or timeout--> CompletingRebalance --leader syncs--> Stable
+//	  ^                     |     ^                                          |                             |
+//	  +-----no members------+     +--------join, leave, session expired------+-----------------------------+
 //
 // # Invariants
 //
-//	G1  In one generation at most one member is told that it is the leader.
-//	G2  The generation only grows, for as long as the group exists. (A generation whose leader never sent assignments is
-//	    forgotten by a crash, as in Kafka: its members are told ILLEGAL_GENERATION and join again.)
-//	G3  A member that is given an assignment in generation g was a member when g was formed, and the assignment is the one
-//	    that g's leader sent.
-//	G4  Every ticket that comes in with an event is answered exactly once, however the group goes on.
-//	G5  A commit is answered, and seen by OffsetFetch, only after its record is durable.
-//	G6  Records are applied in the order of the log, when written as when read at start: the last of a key wins, a tombstone
-//	    removes it, and a transaction's offsets count when its marker is there, unless there is a later record by then.
-//	G7  Nothing is told that depends on a record which is not durable: answers of a group wait for what was saved before them.
-//	    (Describe, ConsumerDescribe and List show what is, durable or not: nobody acts as a member by them.)
-//	G8  At any moment a restart finds the newest generation that was told to anybody with its assignment, with its members:
-//	    they go on with their next heartbeat.
-//	G9  An offset counts for the topic that it was committed for, and for no later one of the same name. (A record of an older release, or with an
-//	    expiry of its own, does not say for which. It goes when the deletion of the topic is heard of.)
+//	G1  A generation has at most one leader.
+//	G2  The generation never decreases while the group exists. (As in Kafka, a crash loses a generation whose leader
+//	    never sent assignments; its members get ILLEGAL_GENERATION and rejoin.)
+//	G3  A member that receives an assignment in generation g was a member when g formed, and the assignment is the
+//	    one that g's leader sent.
+//	G4  Every ticket gets exactly one response.
+//	G5  A commit is acknowledged, and visible to OffsetFetch, only after its record is durable.
+//	G6  Records apply in log order, both when written and when loaded: the latest record of a key wins, a tombstone
+//	    removes it, and transactional offsets take effect at their marker unless a later record supersedes them.
+//	G7  No response depends on a record that is not durable: a group's responses wait for its earlier writes.
+//	    (Describe, ConsumerDescribe and List show in-memory state, since members do not act on them.)
+//	G8  A restart recovers the latest generation whose assignment any member has received, with its members. They
+//	    continue with their next heartbeat.
+//	G9  An offset applies to the topic that it was committed for, never to a later topic of the same name. (A record
+//	    of an older release, or one with its own expiry, has no topic ID; it is deleted with the topic.)
 //
-// # Among several brokers
+// # In a cluster
 //
-// Each partition of __consumer_offsets has a Coordinator of its own, on the broker that leads it, for as long as it does (package coordinators).
-// It reads the partition when all that was acknowledged is known to be there, and is closed when the broker leads it no more; what it still writes
-// is refused. Members notice nothing but an error that has them look for the coordinator: their sessions begin anew, with full length.
+// The leader of each partition of __consumer_offsets runs its own Coordinator (package coordinators). It loads the
+// partition once every acknowledged record is known to be present, and closes when the broker loses leadership; the
+// partition rejects any later append. Members see only an error that makes them rediscover the coordinator, and their
+// sessions restart at full length.
 //
 // # Locks
 //
-// table.mu (the groups by name) before entry.mu (one group) before lane.mu (a partition of __consumer_offsets, held while
-// something is appended to it). Offsets.mu, lanes.mu, queue.mu, answer.mu, RebalanceLog.mu and clock.mu stand alone. What the engine calls when records are
-// durable takes Offsets.mu, queue.mu and answer.mu only, so an append may wait for the engine under the other locks. No lock is held across a channel
-// operation that can block.
+// The order is table.mu, entry.mu (one group), writer.mu (one partition of __consumer_offsets, held during an append).
+// Offsets.mu, writers.mu, queue.mu, delayedResponse.mu, RebalanceLog.mu and the timer queue's lock are leaves. The
+// engine's durability callbacks take only Offsets.mu, queue.mu and delayedResponse.mu, so an append may wait for the
+// engine under the other locks. No lock is held across a blocking channel operation.
 //
-// # Offsets in transactions
+// # Transactional offsets
 //
-// TxnOffsetCommit appends a batch in the producer's name; its offsets are pending (ledger.pending) until Offsets.Marker has appended the
-// marker that ends the transaction in that partition. Until then OffsetFetch with require_stable answers ErrUnstable. A start reads the log
-// with its markers and comes to the same.
+// TxnOffsetCommit appends a batch under the producer's ID. Its offsets are pending (groupOffsets.pending) until
+// Offsets.Marker appends the transaction's marker to that partition; meanwhile OffsetFetch with require_stable returns
+// ErrUnstable. A load replays the markers and reaches the same state.
 //
-// # Between the protocols
+// # Protocol migration
 //
-// An empty group is converted by whoever joins by the other protocol. A classic group of consumers that is stable becomes a consumer group
-// by the first heartbeat of the new protocol: its members go on inside (consumer/classic.go), with their generation as member epoch and what they
-// were assigned. In a rebalance that heartbeat is answered ErrNotAvailable, and comes again. When the last member of the new protocol leaves or goes back, the
-// group is classic again, and rebalances. Limits.Migration forbids either way.
+// An empty group converts to the protocol of the next member that joins. A stable classic group of consumers is
+// upgraded by the first consumer-protocol heartbeat. Its members stay (consumer/classic.go) and keep their assignments,
+// with the generation as their member epoch. During a rebalance that heartbeat fails with ErrNotAvailable and the
+// client retries. When the last consumer-protocol member leaves or reverts, the group is downgraded and rebalances.
+// Limits.Migration can disable either direction.
 //
-// # Expiry
+// # Offset expiration
 //
-// As KIP-211 has it: the comment of expirer.expire says how. A commit to an empty group draws its life out, where Kafka counts from when it became empty
-// whatever is committed later.
+// Expiration follows KIP-211; see expirer.expire. One difference: a commit to an empty group restarts that offset's
+// retention, whereas Kafka always counts from when the group became empty.
 package group

@@ -6,31 +6,31 @@ import (
 	"fmt"
 )
 
-// The consumer protocol that clients put into the opaque bytes of the classic protocol. It is looked at only to know which topics a group
-// reads, and to take members over into a consumer group. Source: Kafka's ConsumerProtocolSubscription and ConsumerProtocolAssignment,
-// versions 0 to 3; a later version only adds fields behind those.
+// The consumer protocol that clients embed in the classic protocol's opaque metadata. The coordinator parses it only to
+// learn a group's subscriptions and to upgrade members. Source: Kafka's ConsumerProtocolSubscription and
+// ConsumerProtocolAssignment, versions 0 to 3; later versions only append fields.
 //
-//	subscription  version i16 | topics [s] | userData bytes | from 1: owned [topic s | partitions [i32]] | from 2: generation i32 |
-//	              from 3: rack s
+//	subscription  version i16 | topics [s] | userData bytes | from 1: owned [topic s | partitions [i32]] |
+//	              from 2: generation i32 | from 3: rack s
 //	assignment    version i16 | [topic s | partitions [i32]] | userData bytes
 //
-// s is an i16 length and as many bytes, [x] an i32 count and as many x, bytes an i32 length (-1 is null) and as many.
+// s is a string with an i16 length, [x] an array with an i32 count, and bytes has an i32 length (-1 is null).
 
-// ConsumerType is the protocol type of consumers; others (connect, sr) are free to put what they like into their metadata.
+// ConsumerType is the protocol type of consumers. The metadata of other types (connect, sr) is opaque.
 const ConsumerType = "consumer"
 
-// errEmbedded is the class of metadata that are not what a consumer sends.
-var errEmbedded = errors.New("bad consumer metadata")
+// errEmbedded is wrapped by all errors about malformed consumer metadata.
+var errEmbedded = errors.New("malformed consumer metadata")
 
-// subscription is what a consumer says in its metadata.
+// subscription is a consumer's parsed JoinGroup metadata.
 type subscription struct {
 	topics     []string
 	owned      []TopicPartition
-	generation Generation // NoGeneration where it is not told
+	generation Generation // NoGeneration if absent
 	rack       string
 }
 
-// reader takes fields off b; once it is too short, all fields are zero.
+// reader consumes fields from b. After a short read, all fields are zero.
 type reader struct {
 	b     []byte
 	short bool
@@ -50,7 +50,7 @@ func (d *reader) i16() int16     { return int16(binary.BigEndian.Uint16(d.take(2
 func (d *reader) i32() int32     { return int32(binary.BigEndian.Uint32(d.take(4))) }
 func (d *reader) string() string { return string(d.take(int(d.i16()))) }
 
-// count reads the length of a list whose elements take at least least bytes each.
+// count reads the length of an array whose elements take at least minSize bytes.
 func (d *reader) count(least int) int {
 	n := int(d.i32())
 	if n < 0 {
@@ -79,7 +79,7 @@ func (d *reader) partitions() (out []TopicPartition) {
 	return out
 }
 
-// parseSubscription reads the metadata of a member. Errors: errEmbedded.
+// parseSubscription parses a member's metadata. Errors: errEmbedded.
 func parseSubscription(b []byte) (s subscription, err error) {
 	d := reader{b: b}
 	version := d.i16()
@@ -105,7 +105,7 @@ func parseSubscription(b []byte) (s subscription, err error) {
 	return s, nil
 }
 
-// parseAssignment reads what a member was assigned; no bytes are nothing. Errors: errEmbedded.
+// parseAssignment parses a member's assignment; empty input is an empty assignment. Errors: errEmbedded.
 func parseAssignment(b []byte) ([]TopicPartition, error) {
 	if len(b) == 0 {
 		return nil, nil

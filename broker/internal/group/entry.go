@@ -11,16 +11,16 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// entry is one group with its lock and those who wait for it.
+// entry holds one group's state machine, lock and pending requests.
 type entry struct {
 	mu      sync.Mutex
 	group   core
-	parked  map[Ticket]func(answer any) // must not block. nil asks for the answer of a broker going down
-	closed  bool                        // nobody may be parked any more
-	gone    bool                        // deleted: look the name up again
+	parked  map[Ticket]func(answer any) // must not block; a nil result means that the coordinator is unavailable
+	closed  bool                        // no further requests may be parked
+	gone    bool                        // removed from the table; the caller must look the ID up again
 	armed   time.Time                   // the alarm that counts, zero when none; others of this entry are stale
-	unsaved []pair                      // records that were refused; they go with the next ones (G7)
-	out     queue                       // answers that wait for what they depend on to be durable
+	unsaved []pair                      // records that the log rejected, to be written with the next ones (G7)
+	out     queue                       // responses that wait for earlier records to become durable
 }
 
 func newEntry(g core) *entry {
@@ -28,7 +28,7 @@ func newEntry(g core) *entry {
 	return &entry{group: g, parked: map[Ticket]func(any){}}
 }
 
-// hold locks an entry; it is false, and nothing locked, where the group is gone.
+// lockLive locks the entry. If the group has been deleted, it returns false with the entry unlocked.
 func (e *entry) hold() bool {
 	e.mu.Lock()
 	if e.gone {
@@ -38,7 +38,7 @@ func (e *entry) hold() bool {
 	return true
 }
 
-// close answers all who wait, and all who come.
+// close fails all pending and future requests.
 func (e *entry) close() {
 	e.mu.Lock()
 	parked := e.parked
@@ -60,7 +60,7 @@ func (e *entry) arm() (at time.Time, set bool) {
 	return at, true
 }
 
-// carryOut does what a step asks for. Callers hold mu.
+// execute writes a step's records and then delivers its responses. The caller holds mu.
 func (e *entry) carryOut(ctx context.Context, o *Offsets, fx []Effect, pairs []pair) {
 	var tell []func(err error)
 	for _, f := range fx {
@@ -85,8 +85,8 @@ func (e *entry) carryOut(ctx context.Context, o *Offsets, fx []Effect, pairs []p
 	})
 }
 
-// save appends records of a group and has told called when they, and all that was saved before, are durable (G7). When they are refused
-// (the disk is full), told is given the error, and they go before whatever is told next. Callers hold mu.
+// save appends a group's records and calls respond when they and all earlier ones are durable (G7). If the log rejects
+// them (a full disk), respond gets the error and the records are retried before the next response. The caller holds mu.
 func (e *entry) save(ctx context.Context, o *Offsets, pairs []pair, told func(err error)) {
 	a := &answer{told: told}
 	t := e.out.add(a.tell)
@@ -106,7 +106,7 @@ func (e *entry) save(ctx context.Context, o *Offsets, pairs []pair, told func(er
 	switch {
 	case err == nil:
 		e.unsaved = nil
-	case !errors.Is(err, record.ErrRecord): // that will never be written (checkNames keeps it out)
+	case !errors.Is(err, record.ErrRecord): // an unencodable record is never retried (checkNames prevents it)
 		e.unsaved = pairs
 	}
 	if err != nil {
@@ -114,7 +114,7 @@ func (e *entry) save(ctx context.Context, o *Offsets, pairs []pair, told func(er
 	}
 }
 
-// merge puts records behind others, each key once: only its last value counts.
+// merge appends kvs to old and drops the records of old that they supersede.
 func merge(old, pairs []pair) []pair {
 	if len(old) == 0 {
 		return pairs
@@ -132,13 +132,14 @@ func merge(old, pairs []pair) []pair {
 	return append(out, pairs...)
 }
 
-// delete deletes an empty group with its offsets. Callers hold mu, and take the group out of the table afterwards.
+// delete deletes an empty group and its offsets. The caller holds mu and afterwards removes the entry from the table.
 func (e *entry) delete(o *Offsets, l *lane, w partition.Waiter) error {
 	id := e.group.id
 	if !e.group.empty() {
 		return fmt.Errorf("%w: %q has members", ErrNotEmpty, id)
 	}
-	err := o.drop(l, id, o.partitionsOf(id), merge(e.unsaved, e.group.tombstones()), w) // members that have left may still be in the log
+	// departed members may still be in the log
+	err := o.drop(l, id, o.partitionsOf(id), merge(e.unsaved, e.group.tombstones()), w)
 	if err == nil {
 		e.gone = true
 	}

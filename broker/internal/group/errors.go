@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
-// What a member can be told. The api maps them one to one onto Kafka's error codes of the same names.
+// Errors returned to clients. Package api maps each to the Kafka error code of the same name.
 var (
 	ErrUnknownMember        = consumer.ErrUnknownMember
 	ErrIllegalGeneration    = consumer.ErrIllegalGeneration

@@ -6,22 +6,22 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// Ticket names a request that waits for an answer. 0 is none.
+// Ticket identifies a request that awaits a response. Zero means none.
 type Ticket uint64
 
-// Generation counts the rebalances of a group. NoGeneration is what a consumer outside group management sends.
+// Generation counts a group's rebalances.
 type Generation int32
 
-// NoGeneration is the generation of a simple consumer.
+// NoGeneration is the generation of a simple consumer, which does not use group management.
 const NoGeneration Generation = -1
 
-// Protocol is an assignor that a member can run, and its metadata for it.
+// Protocol is an assignor that a member supports, with the member's metadata for it.
 type Protocol struct {
 	Name     string
 	Metadata []byte
 }
 
-// Identity is who speaks: the member id and, for a static member, the group.instance.id ("" is none).
+// Identity is a member ID and, for a static member, its group.instance.id.
 type Identity struct {
 	Member   string
 	Instance string
@@ -30,44 +30,44 @@ type Identity struct {
 // Event is one of Join, Sync, Heartbeat, Leave, Commit, Tick, Forget.
 type Event interface{ event() }
 
-// Join asks to be a member of the next generation. Answered by JoinAnswer, as a rule much later.
+// Join is a JoinGroup request. Its JoinResult usually comes when the join phase ends.
 type Join struct {
 	Ticket           Ticket
 	Who              Identity
-	NewID            string // the id to give when Who.Member is "" (the core makes nothing up)
-	ClientID         string // for those who describe the group, as is the next
+	NewID            string // the member ID to assign if Identity.Member is empty; keeps the core deterministic
+	ClientID         string // for DescribeGroups, like ClientHost
 	ClientHost       string
 	ProtocolType     string
-	Protocols        []Protocol // most wanted first
+	Protocols        []Protocol // in order of preference
 	SessionTimeout   time.Duration
 	RebalanceTimeout time.Duration
 	RequireKnownID   bool   // KIP-394: JoinGroup v4 and later
 	CanSkip          bool   // KIP-814: JoinGroup v9
-	Reason           string // KIP-800: why the client joins, for the log
+	Reason           string // KIP-800: the client's reason, for the log
 }
 
-// Sync asks for the assignment; the leader brings those of all. Answered by SyncAnswer.
+// Sync is a SyncGroup request; the leader's carries all assignments. It yields a SyncResult.
 type Sync struct {
 	Ticket       Ticket
 	Who          Identity
 	Generation   Generation
-	ProtocolType string // "" when the client does not say
-	Protocol     string // "" when the client does not say
+	ProtocolType string // empty if the client omits it
+	Protocol     string // empty if the client omits it
 	Assignments  map[string][]byte
 }
 
-// Heartbeat keeps a member alive. Answered by ErrAnswer.
+// Heartbeat renews a member's session. It yields an ErrResult.
 type Heartbeat struct {
 	Ticket     Ticket
 	Who        Identity
 	Generation Generation
 }
 
-// Leave takes members out. Answered by LeaveAnswer.
+// Leave removes members. It yields a LeaveResult.
 type Leave struct {
 	Ticket  Ticket
 	Members []Identity
-	Reasons []string // KIP-800: why each leaves, for the log; may be shorter than Members
+	Reasons []string // KIP-800: each member's reason, for the log; may be shorter than Members
 }
 
 func (e Leave) reason(member int) string {
@@ -77,18 +77,18 @@ func (e Leave) reason(member int) string {
 	return ""
 }
 
-// Commit asks whether offsets may be committed. Answered by ErrAnswer.
+// Commit validates an offset commit. It yields an ErrResult.
 type Commit struct {
 	Ticket        Ticket
 	Who           Identity
 	Generation    Generation
-	Transactional bool // TxnOffsetCommit: the producer's epoch fences, so a member need not be named
+	Transactional bool // TxnOffsetCommit: the producer epoch fences, so the member ID is optional
 }
 
-// Tick says that time has passed; due deadlines fire.
+// Tick fires the deadlines that have passed.
 type Tick struct{}
 
-// Forget asks the group to die if it is empty.
+// Discard moves the group to Dead if it is empty.
 type Forget struct{}
 
 func (Join) event()      {}
@@ -99,20 +99,19 @@ func (Commit) event()    {}
 func (Tick) event()      {}
 func (Forget) event()    {}
 
-// Effect answers a ticket or, where Ticket is 0, has the group saved. It is the only thing that a group does to the world.
-//
-// What a step answers, and what any later step answers, may be told only when all that was to be saved until then is durable (G7).
+// Effect is a group's only output: a response to a ticket or, if Ticket is 0, a Save. The shell may send a response
+// only when all earlier Saves are durable (G7).
 type Effect struct {
 	Ticket Ticket
-	Answer any // JoinAnswer, SyncAnswer, LeaveAnswer or ErrAnswer; Save
+	Answer any // JoinResult, SyncResult, LeaveResult, ErrResult or Save
 }
 
-// Save has the group's record written: the generation and its members.
+// Save writes the group's record: its generation and members.
 type Save struct {
 	Value *record.ClassicValue
 }
 
-// JoinAnswer is the outcome of a Join.
+// JoinResult is the result of a Join.
 type JoinAnswer struct {
 	Err          error
 	Generation   Generation
@@ -124,13 +123,13 @@ type JoinAnswer struct {
 	Members      []MemberInfo // only for the leader
 }
 
-// MemberInfo is what the leader is told of a member.
+// MemberInfo is a member in the leader's JoinResult.
 type MemberInfo struct {
 	Identity
 	Metadata []byte
 }
 
-// SyncAnswer is the outcome of a Sync.
+// SyncResult is the result of a Sync.
 type SyncAnswer struct {
 	Err          error
 	ProtocolType string
@@ -138,12 +137,12 @@ type SyncAnswer struct {
 	Assignment   []byte
 }
 
-// LeaveAnswer is the outcome of a Leave, one error (or nil) per member asked for.
+// LeaveResult has an error or nil for each member of a Leave.
 type LeaveAnswer struct {
 	Errs []error
 }
 
-// ErrAnswer is the outcome of a Heartbeat or Commit: nil or what is wrong.
+// ErrResult is the result of a Heartbeat or Commit.
 type ErrAnswer struct {
 	Err error
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// expirer takes out offsets that have expired, and groups that nothing is left of.
+// expirer deletes expired offsets, and empty groups that have no offsets left.
 type expirer struct {
 	groups  *table
 	offsets *Offsets
 	limits  *Limits
 }
 
-// run looks every CheckInterval, until ctx ends.
+// run calls expire every CheckInterval until ctx ends.
 func (x *expirer) run(ctx context.Context) {
 	t := time.NewTicker(x.limits.CheckInterval)
 	defer t.Stop()
@@ -29,10 +29,10 @@ func (x *expirer) run(ctx context.Context) {
 	}
 }
 
-// expire takes out what has expired at the time now. It does not wait until that is durable: what is not is done again later.
+// expire deletes what has expired at time now. It does not wait for durability; a later pass repeats any lost deletion.
 //
-// An offset expires when it has not been committed for Retention and its group is empty, counted from when it became so (KIP-211); or
-// when it has not been committed for Retention, and its group is stable, or without members that joined, and reads the topic no more.
+// An offset expires when its last commit is older than Retention and either its group has been empty for that long
+// (KIP-211), or its group is stable or has only simple consumers and no member subscribes to the topic.
 func (x *expirer) expire(ctx context.Context, now time.Time) {
 	ids := x.offsets.Names()
 	entries, _ := x.groups.all()
@@ -48,7 +48,7 @@ func (x *expirer) expire(ctx context.Context, now time.Time) {
 	}
 }
 
-// expireGroup expires one group. An error is left to the next time: the disk's is told by the engine.
+// expireGroup expires one group. It ignores errors: the engine reports disk errors, and the next pass retries.
 func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 	l, err := x.offsets.lanes.of(ctx, id)
 	if err != nil {
@@ -60,10 +60,10 @@ func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 		return
 	}
 	if e == nil {
-		l.mu.Lock() // no commit comes between the look and the tombstones
+		l.mu.Lock() // no commit may come between the check and the tombstones
 		defer l.mu.Unlock()
 		due, _ := x.offsets.expired(id, now, x.limits.Retention, time.Time{}, nil)
-		_ = x.offsets.dropHeld(l, id, due, nil, none) // tried again the next time
+		_ = x.offsets.dropHeld(l, id, due, nil, none) // retried by the next pass
 		return
 	}
 	if !e.hold() {
@@ -76,7 +76,7 @@ func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 		due, left = x.offsets.expired(id, now, x.limits.Retention, since, reads)
 	}
 	if !left && e.group.empty() && e.group.idle() {
-		_ = e.delete(x.offsets, l, none) // tried again the next time
+		_ = e.delete(x.offsets, l, none) // retried by the next pass
 	} else {
 		_ = x.offsets.drop(l, id, due, nil, none)
 	}

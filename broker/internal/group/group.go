@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// State is where a group is in its life.
+// State is the state of a classic group.
 type State uint8
 
-// The states, named as Kafka names them.
+// The states, with Kafka's names.
 const (
 	Empty State = iota
 	PreparingRebalance
@@ -22,8 +22,8 @@ func (s State) String() string {
 	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
 }
 
-// Group is the state machine of one group: it says who may do what, and has its rebalance move the members on. The zero value is not ready:
-// use New. It is not safe for concurrent use.
+// Group is the state machine of one classic group. It validates requests and drives the rebalance. Create it with New.
+// It is not safe for concurrent use.
 type Group struct {
 	*step
 	limits    Limits
@@ -31,7 +31,7 @@ type Group struct {
 	rebalance rebalance
 }
 
-// New gives an empty group.
+// New returns an empty group.
 func New(l Limits) *Group {
 	l.defaults()
 	g := &Group{step: new(step), limits: l, members: newRoster()}
@@ -39,10 +39,10 @@ func New(l Limits) *Group {
 	return g
 }
 
-// State is the state that the group is in.
+// State returns the group's state.
 func (g *Group) State() State { return g.rebalance.state }
 
-// Step takes one event at the time now, which must not go back, and gives what is to be done. The effects are the caller's.
+// Step applies one event at time now, which must not decrease, and returns the effects, which the caller owns.
 func (g *Group) Step(now time.Time, e Event) []Effect {
 	*g.step = step{now: now}
 	switch e := e.(type) {
@@ -68,7 +68,7 @@ func (g *Group) Step(now time.Time, e Event) []Effect {
 	return g.effects
 }
 
-// Deadline is when the group next wants a Tick; ok is false when only a request can change it.
+// Deadline returns when the next Tick is due; ok is false if no timer is needed.
 func (g *Group) Deadline() (at time.Time, ok bool) {
 	at, ok = g.members.deadline()
 	if end := g.rebalance.phaseEnd; !end.IsZero() && (!ok || end.Before(at)) {
@@ -77,11 +77,11 @@ func (g *Group) Deadline() (at time.Time, ok bool) {
 	return at, ok
 }
 
-// memberAt finds the member that an event of a generation comes from.
+// memberAt looks up a member and validates the generation of its request.
 func (g *Group) memberAt(who Identity, at Generation) (*member, error) {
 	m, err := g.members.know(who)
 	if err == nil && at != g.rebalance.generation && (at != m.epoch || at == 0) {
-		return nil, fmt.Errorf("%w: %d, the group is at %d", ErrIllegalGeneration, at, g.rebalance.generation)
+		return nil, fmt.Errorf("%w: %d, but the group's generation is %d", ErrIllegalGeneration, at, g.rebalance.generation)
 	}
 	return m, err
 }
@@ -101,7 +101,7 @@ func (g *Group) onHeartbeat(e Heartbeat) error {
 	return nil
 }
 
-// onCommit follows Kafka's validateOffsetCommit: a simple consumer may commit while nobody is in the group.
+// onCommit follows Kafka's validateOffsetCommit: a simple consumer may commit while the group is empty.
 func (g *Group) onCommit(e Commit) error {
 	switch {
 	case g.State() == Dead:
@@ -109,7 +109,7 @@ func (g *Group) onCommit(e Commit) error {
 	case e.Generation < 0 && (g.State() == Empty || e.Transactional && e.Who == Identity{}):
 		return nil
 	case e.Generation < 0 && e.Who == Identity{}:
-		return fmt.Errorf("%w: the group has members, and the commit comes from none", ErrUnknownMember)
+		return fmt.Errorf("%w: the group has members, but the commit has no member ID", ErrUnknownMember)
 	}
 	m, err := g.memberAt(e.Who, e.Generation)
 	if err != nil {
@@ -122,11 +122,11 @@ func (g *Group) onCommit(e Commit) error {
 	return nil
 }
 
-// onTick fires what is due: ids never used, sessions, then the phase.
+// onTick expires pending member IDs, then sessions, then the rebalance phase.
 func (g *Group) onTick() {
 	g.members.expirePending(g.now)
 	for _, m := range slices.Clone(g.members.order) {
-		if g.members.byID[m.Member] == nil { // gone with the one before
+		if g.members.byID[m.Member] == nil { // removed as a result of an earlier removal
 			continue
 		}
 		if t, counts := m.due(); counts && !t.After(g.now) {

@@ -24,8 +24,8 @@ func (g *Group) onJoin(e Join) {
 	}
 }
 
-// hasRoom is Kafka's acceptJoiningMember: during a join phase only those count that have joined in it.
-// A static member that comes back takes its own place.
+// hasCapacity follows Kafka's acceptJoiningMember: during a join phase only the members that have rejoined count. A
+// returning static member reuses its slot.
 func (g *Group) hasRoom(who Identity) bool {
 	id := who.Member
 	if _, known := g.members.static[who.Instance]; known && id == "" {
@@ -43,7 +43,7 @@ func (g *Group) hasRoom(who Identity) bool {
 	return g.members.byID[id] != nil || len(g.members.order) < g.limits.MaxSize
 }
 
-// fits says that the group can go on with this member: same type, and a protocol that all members have.
+// compatible reports whether the member has the group's protocol type and a protocol that all members support.
 func (g *Group) fits(e Join) bool {
 	if e.ProtocolType == "" || len(e.Protocols) == 0 {
 		return false
@@ -86,7 +86,7 @@ func (g *Group) joinKnown(e Join) {
 	}
 	same := m.matches(e.Protocols)
 	switch {
-	case g.State() == CompletingRebalance && same, // the answer was lost: give it again
+	case g.State() == CompletingRebalance && same, // the response was lost; send it again
 		g.State() == Stable && same && m.Member != g.members.leader:
 		g.touch(m)
 		m.fresh = false
@@ -98,8 +98,8 @@ func (g *Group) joinKnown(e Join) {
 	}
 }
 
-// rejoinCause says what is new about the join of a known member. A consumer's metadata also holds the partitions that it
-// owns, so it changes in the second round of every cooperative rebalance.
+// rejoinCause describes what changed in a known member's join. A consumer's metadata includes its owned partitions, so
+// it changes in the second round of every cooperative rebalance.
 func (g *Group) rejoinCause(m *member, e Join, same bool) string {
 	if same {
 		return "rejoined as the leader"
@@ -128,8 +128,8 @@ func (g *Group) addMember(e Join, id string) {
 	g.rebalance.proceed(because(m, "joined", e.Reason))
 }
 
-// replaceStatic lets a restarted static member take over under a new id (KIP-345). In a stable group nothing else changes
-// as long as the protocol that the group would choose is the same.
+// replaceStatic lets a restarted static member take over under a new member ID (KIP-345). A stable group does not
+// rebalance unless the selected protocol would change.
 func (g *Group) replaceStatic(e Join, m *member) {
 	wasLeader := g.members.leader
 	g.failJoin(m, ErrFencedInstance)
@@ -140,11 +140,11 @@ func (g *Group) replaceStatic(e Join, m *member) {
 		g.rebalance.proceed(because(m, "replaced the static member of that instance", e.Reason))
 		return
 	}
-	g.rebalance.save() // the member's new id
+	g.rebalance.save() // persist the new member ID
 	a := g.rebalance.joined(m)
 	if e.CanSkip {
 		a.Skip = a.Leader == m.Member
-	} else { // before v9 the old leader's id is told, so that the client does not assign
+	} else { // before v9, return the old leader ID so that the client does not compute an assignment
 		a.Leader, a.Members = wasLeader, nil
 	}
 	g.answer(m.join, a)

@@ -12,34 +12,35 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Log is a partition of __consumer_offsets. partition.Partition is one.
+// Log is a partition of __consumer_offsets. partition.Partition implements it.
 type Log interface {
 	Append(b batch.Batch, own engine.Owner, w partition.Waiter) (engine.Appended, error)
 	Replay(f func(batch.Batch) error) error
 }
 
-// Logs gives the partitions of __consumer_offsets. When the topic does not exist it makes it if create says so, else it
-// gives none.
+// Logs returns the partitions of __consumer_offsets. If the topic does not exist, it creates the topic when create is
+// set and otherwise returns none.
 type Logs func(ctx context.Context, create bool) ([]Log, error)
 
-// lane is a partition of __consumer_offsets as the coordinator writes to it: what a record means is applied when it is durable (G5),
-// in the order of the log (G6).
+// writer appends to one partition of __consumer_offsets. It applies records once they are durable (G5), in log order
+// (G6).
 type lane struct {
 	log Log
-	now func() time.Time // the wall clock, by which records are stamped
+	now func() time.Time // the wall clock, for record timestamps
 
-	mu sync.Mutex // held while something is appended, so that q is in the order of the log
+	mu sync.Mutex // held during an append, so that q is in log order
 	q  queue
 }
 
-// append appends a batch. apply is called when it is durable, or never will be. On an error it is not called.
+// append appends a batch and calls apply when the batch is durable or has failed. If append returns an error, apply is
+// not called.
 func (l *lane) append(b batch.Batch, apply func(err error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.appendHeld(b, apply)
 }
 
-// appendHeld is append for who holds mu.
+// appendLocked is append for a caller that holds mu.
 func (l *lane) appendHeld(b batch.Batch, apply func(err error)) error {
 	refused := false
 	t := l.q.add(func(err error) {
@@ -55,13 +56,13 @@ func (l *lane) appendHeld(b batch.Batch, apply func(err error)) error {
 	return nil
 }
 
-// pair is a record to be written; a nil value is a tombstone.
+// keyValue is a record to write. A nil value is a tombstone.
 type pair struct {
 	key   record.Key
 	value record.Value
 }
 
-// build makes a batch of records. Errors: record.ErrRecord.
+// build encodes records as a batch. Errors: record.ErrRecord.
 func build(b *batch.Builder, now time.Time, pairs []pair) (batch.Batch, error) {
 	for _, p := range pairs {
 		key, err := p.key.Append(nil)
@@ -77,13 +78,12 @@ func build(b *batch.Builder, now time.Time, pairs []pair) (batch.Batch, error) {
 	return b.Batch(), nil
 }
 
-// write appends records, all or none. apply is called when they are durable, or never will be; on an error it is not called. Without
-// records it is called at once.
+// write appends records atomically; apply is as for append. With no records it calls apply immediately.
 func (l *lane) write(pairs []pair, apply func(err error)) error {
 	return l.writeBy(l.append, pairs, apply)
 }
 
-// writeBy is write by append or appendHeld.
+// writeWith is write using the given append function: append or appendLocked.
 func (l *lane) writeBy(appends func(batch.Batch, func(error)) error, pairs []pair, apply func(err error)) error {
 	var b batch.Builder
 	built, err := build(&b, l.now(), pairs)
@@ -97,16 +97,17 @@ func (l *lane) writeBy(appends func(batch.Batch, func(error)) error, pairs []pai
 	return appends(built, apply)
 }
 
-// lanes is __consumer_offsets as the coordinator writes to it. Its partitions are looked up once: they last until they are closed.
+// writers holds a writer for each partition of __consumer_offsets. It looks the partitions up once; they stay valid
+// until they are closed.
 type lanes struct {
 	logs Logs
-	now  func() time.Time // the wall clock, by which records are stamped
+	now  func() time.Time // the wall clock, for record timestamps
 
 	mu     sync.Mutex
 	opened []*lane
 }
 
-// all gives all partitions, nil where the topic does not exist and create is false.
+// all returns every partition's writer, or nil if the topic does not exist and create is false.
 func (a *lanes) all(ctx context.Context, create bool) ([]*lane, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -123,7 +124,7 @@ func (a *lanes) all(ctx context.Context, create bool) ([]*lane, error) {
 	return a.opened, nil
 }
 
-// of is the lane of a group. The topic is made when it is not there.
+// forGroup returns the writer of a group's partition, creating the topic if needed.
 func (a *lanes) of(ctx context.Context, group string) (*lane, error) {
 	all, err := a.all(ctx, true)
 	if err != nil {

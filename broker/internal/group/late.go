@@ -6,19 +6,20 @@ import (
 	"time"
 )
 
-// ReplicasTake is Limits.Patience where there are other brokers: as long as Kafka's coordinators wait for a commit by default.
+// DefaultCommitTimeout is Limits.CommitTimeout in a cluster. It is Kafka's default for offsets.commit.timeout.ms.
 const ReplicasTake = 5 * time.Second
 
-// ErrLate is told when that is over. They may have it later.
-var ErrLate = fmt.Errorf("%w: other brokers do not have in time what it has written down", ErrNotAvailable)
+// ErrCommitTimeout reports that CommitTimeout passed. The records may still be replicated later.
+var ErrLate = fmt.Errorf("%w: timed out waiting for in-sync replicas of __consumer_offsets", ErrNotAvailable)
 
-// answer is told once: when it may be, or that this takes too long. What it depends on stays in its place (G7), so later answers wait for that, too.
+// delayedResponse is delivered exactly once: when its records are durable, or on timeout. After a timeout the records
+// stay in the queue (G7), so later responses still wait for them.
 type answer struct {
-	over func() // called when it was told that it takes too long; may be nil
+	over func() // may be nil
 
 	mu   sync.Mutex
-	told func(err error) // nil: it has been
-	late *time.Timer     // nil: it may take for ever
+	told func(err error) // nil once delivered
+	late *time.Timer     // nil if there is no timeout
 }
 
 func (a *answer) tell(err error) {
@@ -34,7 +35,7 @@ func (a *answer) tell(err error) {
 	}
 }
 
-// expect begins to count the time of an answer that has not been told. 0 is for ever.
+// startTimer starts the timeout of an undelivered response. Zero disables the timeout.
 func (a *answer) expect(patience time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

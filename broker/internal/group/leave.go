@@ -16,12 +16,12 @@ func (g *Group) onLeave(e Leave) {
 		}
 	}
 	g.answer(e.Ticket, LeaveAnswer{errs})
-	if left.Count > 0 || g.State() == PreparingRebalance { // an id given out and never used may have held up the others
+	if left.Count > 0 || g.State() == PreparingRebalance { // the join phase may have been waiting for a pending member ID
 		g.rebalance.proceed(left.String())
 	}
 }
 
-// leave takes one out. A static member may be named by its instance id alone (KIP-345, the admin's way).
+// leave removes one member. An administrator may identify a static member by its instance ID alone (KIP-345).
 func (g *Group) leave(who Identity) (gone *member, err error) {
 	if g.State() == Dead {
 		return nil, ErrNotAvailable

@@ -11,40 +11,40 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// ledgers is what all groups have committed. Offsets has the lock for it.
+// offsetCache holds the committed offsets of all groups. Offsets.mu guards it.
 type ledgers struct {
 	byGroup map[string]*ledger
-	byTopic map[string]map[string]bool // the groups whose ledgers name a topic
-	open    map[open]map[string]bool   // the groups that transactions under way have offsets for
-	last    int64                      // stored.place of the newest
+	byTopic map[string]map[string]bool // the groups that have offsets for a topic
+	open    map[open]map[string]bool   // the groups for which each open transaction has pending offsets
+	last    int64                      // the latest stored.seq
 }
 
-// open is a producer with a transaction under way in a partition of __consumer_offsets.
+// txnKey identifies a producer's open transaction in one partition of __consumer_offsets.
 type open struct {
 	lane     *lane
 	producer batch.ProducerID
 }
 
-// ledger is what one group has committed.
+// groupOffsets holds one group's offsets.
 type ledger struct {
 	offsets map[TopicPartition]stored
-	pending map[batch.ProducerID]map[TopicPartition]stored // of transactions that have not ended
-	coming  map[TopicPartition][]Committed                 // on their way to the log's replicas
+	pending map[batch.ProducerID]map[TopicPartition]stored // offsets of open transactions
+	coming  map[TopicPartition][]Committed                 // appended but not yet durable
 }
 
-// stored is a committed offset and what decides when it expires.
+// stored is a committed offset with its expiration times.
 type stored struct {
 	Committed
 	committedMs int64
-	expireMs    int64 // 0: by the broker's retention
-	place       int64 // grows with the place in the log
+	expireMs    int64 // 0 means the broker's retention
+	place       int64 // increases in log order
 }
 
 func newLedgers() ledgers {
 	return ledgers{byGroup: map[string]*ledger{}, byTopic: map[string]map[string]bool{}, open: map[open]map[string]bool{}}
 }
 
-// put makes offsets count.
+// put applies committed offsets.
 func (a *ledgers) put(group string, all ...stored) {
 	g := a.add(group)
 	a.index(group, all)
@@ -55,7 +55,7 @@ func (a *ledgers) put(group string, all ...stored) {
 	}
 }
 
-// of gives a group's ledger to read. One that has committed nothing has an empty one.
+// get returns a group's offsets for reading; an unknown group has none.
 func (a *ledgers) of(group string) *ledger {
 	if g := a.byGroup[group]; g != nil {
 		return g
@@ -63,7 +63,7 @@ func (a *ledgers) of(group string) *ledger {
 	return new(ledger)
 }
 
-// add gives a group's ledger to write in, making it where there is none.
+// getOrCreate returns a group's offsets for writing.
 func (a *ledgers) add(group string) *ledger {
 	g := a.byGroup[group]
 	if g == nil {
@@ -73,7 +73,7 @@ func (a *ledgers) add(group string) *ledger {
 	return g
 }
 
-// remove takes offsets out, with those of transactions under way: a tombstone stands for both, as in Kafka.
+// remove deletes offsets, including pending transactional ones: as in Kafka, a tombstone covers both.
 func (a *ledgers) remove(group string, all ...TopicPartition) {
 	g := a.byGroup[group]
 	if g == nil {
@@ -91,7 +91,7 @@ func (a *ledgers) remove(group string, all ...TopicPartition) {
 	a.tidy(group, g)
 }
 
-// index records in byTopic that a group's ledger has these offsets.
+// index records in byTopic that the group has these offsets.
 func (a *ledgers) index(group string, all []stored) {
 	for i, s := range all {
 		if i > 0 && s.Topic == all[i-1].Topic || a.byTopic[s.Topic][group] {
@@ -104,7 +104,7 @@ func (a *ledgers) index(group string, all []stored) {
 	}
 }
 
-// unindex updates byTopic after offsets of these partitions have left a group's ledger.
+// unindex updates byTopic after the group's offsets for these partitions were removed.
 func (a *ledgers) unindex(group string, g *ledger, removed iter.Seq[TopicPartition]) {
 	unused := map[string]bool{}
 	for tp := range removed {
@@ -126,7 +126,7 @@ func (a *ledgers) tidy(group string, g *ledger) {
 	}
 }
 
-// begin notes offsets that count when the producer's transaction commits.
+// putPending records offsets that take effect when the producer's transaction commits.
 func (a *ledgers) begin(l *lane, group string, producer batch.ProducerID, all ...stored) {
 	g := a.add(group)
 	a.index(group, all)
@@ -145,8 +145,8 @@ func (a *ledgers) begin(l *lane, group string, producer batch.ProducerID, all ..
 	a.open[k][group] = true
 }
 
-// end applies a marker. Of two offsets for a partition the later record counts, whenever its transaction ended: the log cleaner keeps no other
-// (KAFKA-5247).
+// completeTxn applies a marker. Of two offsets for one partition, the later record wins regardless of when its
+// transaction ended, because compaction keeps only that record (KAFKA-5247).
 func (a *ledgers) end(l *lane, producer batch.ProducerID, commit bool) {
 	k := open{l, producer}
 	for group := range a.open[k] {
@@ -168,7 +168,7 @@ func (a *ledgers) end(l *lane, producer batch.ProducerID, commit bool) {
 	delete(a.open, k)
 }
 
-// fetch is Offsets.Fetch for the group.
+// fetch implements Offsets.Fetch for the group.
 func (g *ledger) fetch(asked []TopicPartition, stable bool) []Fetched {
 	if asked == nil {
 		asked = g.partitions(stable)
@@ -188,12 +188,12 @@ func (g *ledger) fetch(asked []TopicPartition, stable bool) []Fetched {
 	return out
 }
 
-// nothing is what a group has committed for a partition that it has committed nothing for.
+// noOffset is the result for a partition without a committed offset.
 func nothing(tp TopicPartition) Committed {
 	return Committed{TopicPartition: tp, Offset: -1, Epoch: batch.NoEpoch}
 }
 
-// partitions lists those with an offset, and, if asked, those with an undecided one only.
+// partitions returns the partitions with a committed offset and, if withPending is set, those with a pending one.
 func (g *ledger) partitions(undecided bool) []TopicPartition {
 	set := map[TopicPartition]bool{}
 	for tp := range g.offsets {
@@ -209,7 +209,7 @@ func (g *ledger) partitions(undecided bool) []TopicPartition {
 	return sortedPartitions(set)
 }
 
-// all lists those with an offset, decided or not, or soon.
+// all returns the partitions with a committed, pending or in-flight offset.
 func (g *ledger) all() []TopicPartition {
 	set := map[TopicPartition]bool{}
 	for _, tp := range g.partitions(true) {
@@ -221,7 +221,7 @@ func (g *ledger) all() []TopicPartition {
 	return sortedPartitions(set)
 }
 
-// having keeps of partitions those that the group has offsets for, decided or not, or soon.
+// existing returns those of the given partitions that have a committed, pending or in-flight offset.
 func (g *ledger) having(all []TopicPartition) []TopicPartition {
 	set := map[TopicPartition]bool{}
 	for _, tp := range all {
@@ -232,7 +232,7 @@ func (g *ledger) having(all []TopicPartition) []TopicPartition {
 	return sortedPartitions(set)
 }
 
-// gone lists the partitions that have offsets of topics that are gone only.
+// obsolete returns the partitions whose offsets all belong to deleted topics.
 func (g *ledger) gone(is func(Committed) bool) []TopicPartition {
 	return slices.DeleteFunc(g.all(), func(tp TopicPartition) bool {
 		all := slices.Clone(g.coming[tp])
@@ -248,7 +248,7 @@ func (g *ledger) gone(is func(Committed) bool) []TopicPartition {
 	})
 }
 
-// expired lists the offsets that have expired. left says that the group keeps others.
+// expired returns the expired offsets. remaining reports whether the group has others.
 func (g *ledger) expired(now time.Time, retention time.Duration, since time.Time, reads func(string) bool) (due []TopicPartition, left bool) {
 	set := map[TopicPartition]bool{}
 	for tp, s := range g.offsets {

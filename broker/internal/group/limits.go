@@ -7,29 +7,29 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
-// Limits bound what members may ask for. Zero values mean the defaults given.
+// Limits configure a Coordinator. A zero value selects the default shown.
 type Limits struct {
 	MinSession   time.Duration // default 6 s
 	MaxSession   time.Duration // default 30 min
 	MaxSize      int           // default 2^31-1
-	InitialDelay time.Duration // how long the first rebalance waits for more members; 0 is not at all
+	InitialDelay time.Duration // how long the first rebalance waits for more members; 0 does not wait
 
-	// Of consumer groups (KIP-848).
+	// Consumer groups (KIP-848).
 	ConsumerMaxSize int                         // group.consumer.max.size; default 2^31-1
 	Assignors       []string                    // group.consumer.assignors: the first is the default; default uniform, range
 	Migration       Migration                   // group.consumer.migration.policy
-	Settings        func(group string) Settings // a group's own settings; nil: the defaults. It must not block
-	Topics          func() *consumer.Image      // the topics that there are now, all of them; nil: none. It must not block
+	Settings        func(group string) Settings // per-group settings; nil uses the defaults; must not block
+	Topics          func() *consumer.Image      // the current metadata of all topics; nil means no topics; must not block
 
-	Retention     time.Duration // offsets.retention.minutes: how long offsets outlive their group; default 7 days, negative is for ever
+	Retention     time.Duration // offsets.retention.minutes; default 7 days, negative never expires
 	CheckInterval time.Duration // offsets.retention.check.interval.ms; default 10 min
 
-	Patience time.Duration // how long an answer waits for other brokers to have what it depends on; 0: there are none, and it waits
+	Patience time.Duration // how long a response waits for replication; 0 (standalone) waits indefinitely
 
 	Log *RebalanceLog // nil: rebalances are not logged
 
-	// Now is the wall clock, for when a group came into its state; nil: the time of the step. Sessions and rebalances do not follow it.
-	// Steady is the time by which offsets expire, and should not jump as Now may; default Now.
+	// Now is the wall clock for state timestamps; nil uses the time of the step. Session and rebalance timeouts ignore
+	// it. Steady is the clock for offset expiration and should not jump; it defaults to Now.
 	Now, Steady func() time.Time
 }
 
@@ -54,15 +54,15 @@ func (l *Limits) defaults() {
 	}
 }
 
-// checkSession refuses a session timeout that members may not ask for. Errors: ErrInvalidSession.
+// checkSession validates a session timeout. Errors: ErrInvalidSession.
 func (l *Limits) checkSession(d time.Duration) error {
 	if d < l.MinSession || d > l.MaxSession {
-		return fmt.Errorf("%w: %v is not within %v and %v", ErrInvalidSession, d, l.MinSession, l.MaxSession)
+		return fmt.Errorf("%w: %v is not between %v and %v", ErrInvalidSession, d, l.MinSession, l.MaxSession)
 	}
 	return nil
 }
 
-// wall is the wall clock's time at a step.
+// wall returns the wall-clock time of a step.
 func (l *Limits) wall(step time.Time) time.Time {
 	if l.Now == nil {
 		return step
@@ -70,17 +70,17 @@ func (l *Limits) wall(step time.Time) time.Time {
 	return l.Now()
 }
 
-// Settings are those of one consumer group (KIP-848, group configs). Zero values mean the defaults given.
+// Settings are the group configs of one consumer group (KIP-848). A zero value selects the default shown.
 type Settings struct {
 	Session   time.Duration // consumer.session.timeout.ms; default 45 s
-	Heartbeat time.Duration // consumer.heartbeat.interval.ms, that members are told; default 5 s
+	Heartbeat time.Duration // consumer.heartbeat.interval.ms; default 5 s
 }
 
 func (l *Limits) consumers() consumer.Limits {
 	return consumer.Limits{MaxSize: l.ConsumerMaxSize, Assignors: l.Assignors}
 }
 
-// settings are those that a group has.
+// settings returns a group's settings with defaults applied.
 func (l *Limits) settings(id string) (s Settings) {
 	if l.Settings != nil {
 		s = l.Settings(id)
@@ -94,10 +94,10 @@ func (l *Limits) settings(id string) (s Settings) {
 	return s
 }
 
-// noTopics is what a Coordinator sees that was given no topics.
+// noTopics is the image used when Limits.Topics is nil.
 var noTopics = consumer.NewImage(1, nil)
 
-// image is the topics that there are.
+// image returns the current topic metadata.
 func (l *Limits) image() *consumer.Image {
 	if l.Topics == nil {
 		return noTopics

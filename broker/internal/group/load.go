@@ -11,15 +11,15 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// found is a group as its records tell of it.
+// loadedGroup is a group's state as read from the log.
 type found struct {
 	classic  *record.ClassicValue
 	consumer consumer.Stored
-	since    time.Time // of its last record
+	since    time.Time // timestamp of its latest record
 }
 
-// OpenOffsets loads what was committed, and the groups, which Start takes over. now is the wall clock, by which commits are stamped; nil:
-// time.Now.
+// OpenOffsets loads the committed offsets, and the groups that Start then takes over. now is the wall clock for commit
+// timestamps; nil uses time.Now.
 func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets, error) {
 	o := newOffsets(logs, now)
 	all, err := o.lanes.all(ctx, false)
@@ -37,7 +37,7 @@ func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets
 	return o, nil
 }
 
-// loader applies what is read from a lane. Whoever uses it holds Offsets.mu.
+// loader applies the batches of one partition. The caller holds Offsets.mu.
 type loader struct {
 	lane    *lane
 	ledgers *ledgers
@@ -93,7 +93,7 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 	return nil
 }
 
-// group applies a record of a group.
+// group applies a group metadata record.
 func (l *loader) group(k record.Key, value []byte, at time.Time) error {
 	f := l.found[k.Group]
 	if f == nil {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// member is one member as the group knows it.
+// member is a member of a classic group.
 type member struct {
 	Identity
 	clientID, clientHost string
@@ -14,15 +14,15 @@ type member struct {
 	sessionTimeout       time.Duration
 	rebalanceTimeout     time.Duration
 	assignment           []byte
-	join, sync           Ticket     // parked requests, 0 when none
-	fresh                bool       // has never been told its generation
-	synced               bool       // has asked for the assignment of this generation
-	epoch                Generation // of a consumer group that has just become this one: it counts until the next generation. 0: none
-	deadline             time.Time  // of the session; not looked at while a request is parked, but for a fresh member's
+	join, sync           Ticket     // parked requests; 0 if none
+	fresh                bool       // has not yet received a generation
+	synced               bool       // has sent SyncGroup in this generation
+	epoch                Generation // after a downgrade, the member epoch, valid until the next generation; else 0
+	deadline             time.Time  // session expiry; ignored while a request is parked, unless isNew
 }
 
-// newMemberTimeout is how long a new member's JoinGroup may be parked. The client does not know its id yet, so it cannot
-// send heartbeats, and would be a dead weight for ever if it went away (Kafka has the same 5 minutes).
+// newMemberTimeout limits how long a new member's JoinGroup is parked. The client has no member ID yet and cannot send
+// heartbeats, so it would otherwise stay forever after a disconnect. Kafka also uses 5 minutes.
 const newMemberTimeout = 5 * time.Minute
 
 func (m *member) supports(name string) bool {
@@ -43,7 +43,7 @@ func (m *member) metadata(name string) []byte {
 	return nil
 }
 
-// ordered is the member's protocols, the one named first.
+// protocolsPreferring returns the member's protocols with the named one first.
 func (m *member) ordered(first string) []Protocol {
 	out := slices.Clone(m.protocols)
 	slices.SortStableFunc(out, func(a, b Protocol) int {
@@ -58,7 +58,7 @@ func (m *member) ordered(first string) []Protocol {
 	return out
 }
 
-// matches says that a join brings nothing new.
+// matches reports whether a join's protocols and metadata equal the member's.
 func (m *member) matches(protocols []Protocol) bool {
 	if len(m.protocols) != len(protocols) {
 		return false
@@ -71,7 +71,7 @@ func (m *member) matches(protocols []Protocol) bool {
 	return true
 }
 
-// due is when the member must be taken out unless it is heard of; ok is false while it is known to wait.
+// expiresAt returns when the member's session expires; ok is false while a parked request keeps it alive.
 func (m *member) due() (at time.Time, ok bool) {
 	parked := m.join != 0 || m.sync != 0
 	return m.deadline, !parked || m.fresh

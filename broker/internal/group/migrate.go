@@ -11,10 +11,11 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// Migration says which way a group with members may go between the protocols (group.consumer.migration.policy). An empty one always may.
+// Migration is group.consumer.migration.policy: the directions in which a non-empty group may change protocol. An empty
+// group always may.
 type Migration uint8
 
-// The policies, as Kafka names them.
+// The policies, with Kafka's names.
 const (
 	Bidirectional Migration = iota
 	OnlyUpgrade
@@ -22,22 +23,24 @@ const (
 	Disabled
 )
 
-// upgraded makes the consumer group that a classic one becomes, with its records. Nothing is changed.
-// Errors: ErrNotFound where it may not be; ErrNotAvailable in the middle of a rebalance, which soon ends.
+// upgraded returns the consumer group that the classic group would become, and its records, without modifying c.
+// Errors: ErrNotFound if the upgrade is not allowed; ErrNotAvailable during a rebalance.
 func (c *core) upgraded(now time.Time) (*consumer.Group, []consumer.Record, error) {
 	g := c.classic
 	limits := c.limits.consumers()
-	no := func(why string) error { return fmt.Errorf("%w: %q is no consumer group: %s", ErrNotFound, c.id, why) }
+	no := func(why string) error {
+		return fmt.Errorf("%w: %q is not a consumer group: %s", ErrNotFound, c.id, why)
+	}
 	switch {
 	case g.State() == Empty:
 		fresh, records := consumer.FromClassic(limits, now, int32(g.rebalance.generation), nil)
 		return fresh, records, nil
 	case c.limits.Migration != Bidirectional && c.limits.Migration != OnlyUpgrade:
-		return nil, nil, no("it has members of the classic protocol, and the upgrade is disabled")
+		return nil, nil, no("it has classic members and group.consumer.migration.policy disables the upgrade")
 	case g.rebalance.protocolType != ConsumerType:
-		return nil, nil, no("its members are no consumers")
+		return nil, nil, no("its members are not consumers")
 	case c.limits.ConsumerMaxSize > 0 && len(g.members.order) > c.limits.ConsumerMaxSize:
-		return nil, nil, no("it has more members than a consumer group may")
+		return nil, nil, no("it has more members than group.consumer.max.size")
 	case g.State() != Stable:
 		return nil, nil, fmt.Errorf("%w: %q is rebalancing", ErrNotAvailable, c.id)
 	}
@@ -47,7 +50,7 @@ func (c *core) upgraded(now time.Time) (*consumer.Group, []consumer.Record, erro
 		j, err := joinOf(image, m.Identity, m.ordered(g.rebalance.protocol))
 		assigned, err2 := parseAssignment(m.assignment)
 		if err != nil || err2 != nil {
-			return nil, nil, no("what its members say of themselves cannot be read")
+			return nil, nil, no("its members' metadata cannot be parsed")
 		}
 		j.ClientID, j.ClientHost, j.Session, j.Rebalance = m.clientID, m.clientHost, m.sessionTimeout, m.rebalanceTimeout
 		members[i] = consumer.ClassicMember{ClassicJoin: j, Assigned: byID(image, assigned)}
@@ -56,7 +59,7 @@ func (c *core) upgraded(now time.Time) (*consumer.Group, []consumer.Record, erro
 	return made, records, nil
 }
 
-// joinOf reads what a consumer says in the metadata for its first protocol. Errors: errEmbedded.
+// parseClassicJoin parses the metadata of a consumer's first protocol. Errors: errEmbedded.
 func joinOf(image *consumer.Image, who Identity, protocols []Protocol) (consumer.ClassicJoin, error) {
 	j := consumer.ClassicJoin{Member: who.Member, Instance: who.Instance}
 	if len(protocols) == 0 {
@@ -73,7 +76,7 @@ func joinOf(image *consumer.Image, who Identity, protocols []Protocol) (consumer
 	return j, nil
 }
 
-// byID gives the ids of the topics that exist.
+// withTopicIDs converts topic names to IDs and drops the partitions that do not exist.
 func byID(image *consumer.Image, all []TopicPartition) (out []consumer.TopicPartition) {
 	for _, tp := range all {
 		if t, ok := image.Topic(tp.Topic); ok && tp.Partition >= 0 && tp.Partition < t.Partitions {
@@ -83,7 +86,7 @@ func byID(image *consumer.Image, all []TopicPartition) (out []consumer.TopicPart
 	return out
 }
 
-// embed writes an assignment as the consumer protocol has it (embedded.go), in the version of a member's metadata.
+// encodeAssignment encodes an assignment in the embedded consumer protocol, in the version of the member's metadata.
 func embed(image *consumer.Image, all []consumer.TopicPartition, metadata []byte) []byte {
 	version := uint16(0)
 	if len(metadata) >= 2 {
@@ -108,9 +111,9 @@ func embed(image *consumer.Image, all []consumer.TopicPartition, metadata []byte
 	return binary.BigEndian.AppendUint32(b, 0xffffffff) // no user data
 }
 
-// downgrade makes a consumer group classic again when the last member of the new protocol has gone and others are left. They go on in a
-// rebalance: until they have joined, each may commit by the epoch that it was told. The record has a higher one, so that they join again, too, if another
-// coordinator takes over meanwhile.
+// downgrade converts a consumer group to a classic group if only classic members remain, and starts a rebalance. Until
+// a member rejoins, it may commit with its member epoch. The record stores a higher generation, so the members also
+// rejoin if the coordinator fails over meanwhile.
 func (c *core) downgrade(now time.Time) []pair {
 	members := c.consumer.Classics()
 	if len(members) == 0 || c.limits.Migration == OnlyUpgrade || c.limits.Migration == Disabled || len(members) > c.limits.MaxSize {
@@ -122,7 +125,7 @@ func (c *core) downgrade(now time.Time) []pair {
 	for _, m := range members {
 		i := slices.IndexFunc(m.Protocols, func(p record.ClassicProtocol) bool { return p.Name == v.Protocol })
 		if i < 0 {
-			return nil // the core lets nobody in who has no protocol in common with the others
+			return nil // unreachable: a join requires a protocol in common with the other members
 		}
 		v.Members = append(v.Members, record.ClassicMember{
 			ID: m.Member, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost, RebalanceMs: millis(m.Rebalance),
@@ -138,11 +141,12 @@ func (c *core) downgrade(now time.Time) []pair {
 			back.protocols = append(back.protocols, Protocol(p))
 		}
 	}
-	c.classic.rebalance.prepare("the last member of the consumer protocol is gone; the group returns to the classic protocol") // nobody waits for anything, so there are no effects
+	// no request is parked, so there are no effects
+	c.classic.rebalance.prepare("the last member of the consumer protocol is gone; the group returns to the classic protocol")
 	return pairs
 }
 
-// common is the first protocol of the first member that all have.
+// commonProtocol returns the first member's most preferred protocol that all members support.
 func common(members []consumer.ClassicMember) string {
 	for _, p := range members[0].Protocols {
 		if !slices.ContainsFunc(members, func(m consumer.ClassicMember) bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
-// heartbeat takes a heartbeat of the consumer protocol, and converts the group first if that must be.
+// heartbeat handles a consumer-protocol heartbeat, upgrading the group first if needed.
 func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Answer, []pair, error) {
 	if c.consumer != nil {
 		a, records, err := c.consumer.Heartbeat(now, c.limits.image(), h)
@@ -18,7 +18,7 @@ func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Answer, 
 		return a, pairs, err
 	}
 	if h.Epoch != consumer.JoinEpoch {
-		return consumer.Answer{}, nil, fmt.Errorf("%w: %q is no consumer group", ErrNotFound, c.id)
+		return consumer.Answer{}, nil, fmt.Errorf("%w: %q is not a consumer group", ErrNotFound, c.id)
 	}
 	g, records, err := c.upgraded(now)
 	if err != nil {
@@ -26,14 +26,14 @@ func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Answer, 
 	}
 	a, more, err := g.Heartbeat(now, c.limits.image(), h)
 	if err != nil {
-		return a, nil, err // the classic group stays as it is
+		return a, nil, err // the classic group is unchanged
 	}
 	pairs := append(c.tombstones(), c.pairs(append(records, more...))...)
 	c.classic, c.consumer = nil, g
 	return a, pairs, nil
 }
 
-// stepConsumer does an event of the classic protocol on a consumer group.
+// stepConsumer applies a classic-protocol event to a consumer group.
 func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []pair) {
 	switch ev := ev.(type) {
 	case Join:
@@ -61,7 +61,7 @@ func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []pair)
 	panic(fmt.Sprintf("group: event %T of a consumer group", ev))
 }
 
-// joinConsumer lets a consumer of the classic protocol into a consumer group; an empty one becomes a classic group.
+// joinConsumer adds a classic consumer to a consumer group. An empty group converts to a classic group instead.
 func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []pair) {
 	if c.consumer.Len() == 0 {
 		pairs = c.tombstones()
@@ -77,7 +77,7 @@ func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []pair) {
 	case session != nil:
 		a.Err = session
 	case j.ProtocolType != ConsumerType || err != nil:
-		a.Err = fmt.Errorf("%w: type %q; the group is one of consumers", ErrInconsistentProtocol, j.ProtocolType)
+		a.Err = fmt.Errorf("%w: type %q cannot join a consumer group", ErrInconsistentProtocol, j.ProtocolType)
 	case j.Who == Identity{} && j.RequireKnownID:
 		a.Err, a.Member = ErrMemberIDRequired, j.NewID
 	}
@@ -88,7 +88,7 @@ func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []pair) {
 	joined, records, err := c.consumer.Join(now, c.limits.image(), who)
 	pairs = c.pairs(records)
 	if a.Err = err; err == nil {
-		if back := c.downgrade(now); len(back) > 0 { // it has taken the place of the last static member of the new protocol
+		if back := c.downgrade(now); len(back) > 0 { // it replaced the last consumer-protocol member, which was static
 			j.Who.Member = joined.Member
 			return c.classic.Step(now, j), append(pairs, back...)
 		}

@@ -8,19 +8,19 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
-// HeartbeatAnswer is the outcome of a ConsumerHeartbeat. With an error only Err counts.
+// HeartbeatResult is the result of ConsumerHeartbeat. If Err is set, the other fields are meaningless.
 type HeartbeatAnswer struct {
 	consumer.Answer
 	Interval time.Duration // until the next heartbeat
 	Err      error
 }
 
-// ConsumerHeartbeat takes a ConsumerGroupHeartbeat: a member joins, goes on or leaves. Session and NewID of h are filled in. The topics of
-// h.Owned and of the answer are ids: Image knows their names. A classic group is converted by a joining member, when it is empty, or when it
-// is one of consumers and Limits.Migration allows it.
+// ConsumerHeartbeat handles a ConsumerGroupHeartbeat, with which a member joins, stays or leaves. It fills in h.Session
+// and h.NewID. h.Owned and the result use topic IDs, which Image resolves. A joining member converts a classic group if
+// the group is empty, or if it consists of consumers and Limits.Migration allows the upgrade.
 //
-// Errors: ErrInvalidRequest, ErrNotFound, ErrUnknownMember, ErrFencedEpoch, ErrUnreleasedInstance, ErrFencedInstance, ErrUnsupportedAssignor,
-// ErrInvalidRegex, ErrMaxSize; ErrNotAvailable, which clients answer by trying again.
+// Errors: ErrInvalidRequest, ErrNotFound, ErrUnknownMember, ErrFencedEpoch, ErrUnreleasedInstance, ErrFencedInstance,
+// ErrUnsupportedAssignor, ErrInvalidRegex, ErrMaxSize, and the retriable ErrNotAvailable.
 func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[HeartbeatAnswer] {
 	r := newReply[HeartbeatAnswer]()
 	s := c.limits.settings(id)
@@ -29,7 +29,7 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 	if h.Rack != nil {
 		names = append(names, *h.Rack)
 	}
-	if err := cmp.Or(checkNames(names...), h.Check()); err != nil { // before it is said that there is no such group
+	if err := cmp.Or(checkNames(names...), h.Check()); err != nil { // takes precedence over ErrNotFound
 		r.give(HeartbeatAnswer{Err: err})
 		return r
 	}
@@ -46,7 +46,7 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 			continue
 		}
 		c.heartbeatHeld(e, h, func(a HeartbeatAnswer) {
-			if h.Epoch >= consumer.JoinEpoch { // who leaves has none to keep
+			if h.Epoch >= consumer.JoinEpoch { // a leaving member gets no interval
 				a.Interval = s.Heartbeat
 			}
 			r.give(a)
@@ -55,7 +55,7 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 	}
 }
 
-// heartbeatHeld does a heartbeat. Callers hold e.mu, which it releases.
+// heartbeatLocked applies a heartbeat. The caller holds e.mu; heartbeatLocked releases it.
 func (c *Coordinator) heartbeatHeld(e *entry, h consumer.Heartbeat, give func(HeartbeatAnswer)) {
 	if e.closed {
 		e.mu.Unlock()

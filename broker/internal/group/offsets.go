@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TopicPartition is what an offset is committed for.
+// TopicPartition identifies a partition by topic name.
 type TopicPartition struct {
 	Topic     string
 	Partition int32
@@ -23,27 +23,27 @@ type TopicPartition struct {
 // Committed is one committed offset.
 type Committed struct {
 	TopicPartition
-	TopicID  consumer.ID // zero: not known, as in records of older releases
+	TopicID  consumer.ID // zero if unknown, as in records of older releases
 	Offset   batch.Offset
 	Epoch    batch.Epoch
 	Metadata string
 }
 
-// replaced says that another topic has the name by now.
+// recreated reports whether the topic has been recreated since the commit.
 func (c Committed) replaced(now *consumer.Image) bool {
 	t, exists := now.Topic(c.Topic)
 	return exists && c.TopicID != consumer.ID{} && c.TopicID != t.ID
 }
 
-// Offsets is what groups have committed. Its methods may be called by any goroutine.
+// Offsets stores the committed offsets of groups. It is safe for concurrent use.
 type Offsets struct {
 	lanes  lanes
-	topics func() *consumer.Image // that there are now; the Coordinator says
+	topics func() *consumer.Image // current topic metadata; set by Start
 
 	mu      sync.Mutex
 	ledgers ledgers
 
-	found map[string]*found // groups that were read when it was opened; taken by the Coordinator
+	found map[string]*found // groups read by OpenOffsets, until Start takes them
 }
 
 func newOffsets(logs Logs, now func() time.Time) *Offsets {
@@ -53,14 +53,14 @@ func newOffsets(logs Logs, now func() time.Time) *Offsets {
 	return &Offsets{lanes: lanes{logs: logs, now: now}, topics: new(Limits).image, ledgers: newLedgers(), found: map[string]*found{}}
 }
 
-// Has says that the group has committed anything, or has a transaction under way that would.
+// Has reports whether the group has committed, pending or in-flight offsets.
 func (o *Offsets) Has(group string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.ledgers.byGroup[group] != nil
 }
 
-// Get gives what the group has committed for a partition.
+// Get returns the group's committed offset for a partition.
 func (o *Offsets) Get(group string, tp TopicPartition) (c Committed, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -68,7 +68,7 @@ func (o *Offsets) Get(group string, tp TopicPartition) (c Committed, ok bool) {
 	return s.Committed, ok
 }
 
-// All gives all that the group has committed, by topic and partition.
+// All returns the group's committed offsets, sorted by topic and partition.
 func (o *Offsets) All(group string) []Committed {
 	all := o.Fetch(group, nil, false)
 	out := make([]Committed, len(all))
@@ -78,15 +78,15 @@ func (o *Offsets) All(group string) []Committed {
 	return out
 }
 
-// Fetched is the answer for one partition. Without a committed offset, or with an error, Offset and Epoch are -1.
+// Fetched is the result for one partition. Offset and Epoch are -1 on an error or if nothing is committed.
 type Fetched struct {
 	Committed
 	Err error // nil or ErrUnstable
 }
 
-// Fetch gives what the group has committed for the partitions asked for, in their order, or, for nil, all, by topic and partition. With
-// stable, a partition for which a transaction under way has an offset is ErrUnstable (KIP-447): the client asks again. What was committed for an
-// older topic of the same name is not given: a tombstone may not have come, or not yet.
+// Fetch returns the group's offsets for the requested partitions in request order or, for nil, all of them sorted. If
+// stable is set, a partition with a pending transactional offset gets ErrUnstable (KIP-447) and the client retries.
+// Offsets of an earlier topic with the same name are hidden, since their tombstones may be late or missing.
 func (o *Offsets) Fetch(group string, asked []TopicPartition, stable bool) []Fetched {
 	now := o.topics()
 	o.mu.Lock()
@@ -103,36 +103,36 @@ func (o *Offsets) Fetch(group string, asked []TopicPartition, stable bool) []Fet
 	return out
 }
 
-// Names lists the groups that have committed anything, sorted.
+// Names returns the sorted IDs of the groups that have offsets.
 func (o *Offsets) Names() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Sorted(maps.Keys(o.ledgers.byGroup))
 }
 
-// partitionsOf lists all that a group has offsets for, decided or not, or soon.
+// partitionsOf returns the partitions for which the group has a committed, pending or in-flight offset.
 func (o *Offsets) partitionsOf(group string) []TopicPartition {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.ledgers.of(group).all()
 }
 
-// having keeps of partitions those that the group has offsets for.
+// existing returns those of the given partitions for which the group has offsets.
 func (o *Offsets) having(group string, all []TopicPartition) []TopicPartition {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.ledgers.of(group).having(all)
 }
 
-// expired lists the offsets of a group that have expired. left says that the group keeps others.
+// expired returns the group's expired offsets. remaining reports whether it has others.
 func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time, reads func(string) bool) (due []TopicPartition, left bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.ledgers.of(group).expired(now, retention, since, reads)
 }
 
-// Commit writes offsets of a group, all or none, without asking the group. w is told when they are durable and Fetch gives them (G5);
-// on an error it is not called. Errors: the engine's, those of making the topic.
+// Commit writes a group's offsets atomically, without validating membership. It notifies w when they are durable and
+// visible to Fetch (G5), unless it returns an error from the engine or from creating the topic.
 func (o *Offsets) Commit(ctx context.Context, group string, all []Committed, w partition.Waiter) error {
 	l, err := o.lanes.of(ctx, group)
 	if err != nil {
@@ -165,14 +165,15 @@ func offsetKey(group string, tp TopicPartition) record.Key {
 	return record.Key{Kind: record.Offset, Group: group, Name: tp.Topic, Partition: tp.Partition}
 }
 
-// Producer is who has a transaction under way.
+// Producer identifies a transactional producer.
 type Producer struct {
 	ID    batch.ProducerID
 	Epoch batch.ProducerEpoch
 }
 
-// txnCommit writes offsets of a group as part of a producer's transaction, all or none, without asking the group. w is told when they are
-// durable: they count when Marker commits the transaction. Errors: as for Commit, and engine.ErrFencedProducer.
+// txnCommit writes a group's offsets atomically in a producer's transaction, without validating membership. It notifies
+// w when they are durable; they take effect when Marker commits the transaction. Errors: as for Commit, and
+// engine.ErrFencedProducer.
 func (o *Offsets) txnCommit(l *lane, group string, p Producer, all []Committed, w partition.Waiter) error {
 	now := l.now()
 	rows, pairs := offsetRecords(group, all, now, 0)
@@ -188,16 +189,17 @@ func (o *Offsets) txnCommit(l *lane, group string, p Producer, all []Committed, 
 	return o.announced(group, rows, w, func(apply func(error)) error { return l.append(built, apply) }, func() { o.ledgers.begin(l, group, p.ID, rows...) })
 }
 
-// Marker ends a producer's transaction in a partition of __consumer_offsets: its offsets count, or vanish. w is told when the marker
-// is durable and applied. A marker for which there is nothing to end is written all the same, and harmless. number is that of batch.NumberedMarker.
-// Errors: ErrNotAvailable where there is no such partition, and the engine's.
+// Marker ends a producer's transaction in a partition of __consumer_offsets, which applies or discards its pending
+// offsets. It notifies w when the marker is durable and applied. A marker without an open transaction is written too,
+// and is harmless. number is as for batch.NumberedMarker. Errors: ErrNotAvailable for an unknown partition, and engine
+// errors.
 func (o *Offsets) Marker(ctx context.Context, index int, p Producer, coordinatorEpoch int32, number int64, commit bool, w partition.Waiter) error {
 	all, err := o.lanes.all(ctx, true)
 	if err != nil {
 		return err
 	}
 	if index < 0 || index >= len(all) {
-		return fmt.Errorf("%w: __consumer_offsets has %d partitions, not %d", ErrNotAvailable, len(all), index)
+		return fmt.Errorf("%w: __consumer_offsets has %d partitions and no partition %d", ErrNotAvailable, len(all), index)
 	}
 	l, kind := all[index], batch.Abort
 	if commit {
@@ -213,18 +215,19 @@ func (o *Offsets) Marker(ctx context.Context, index int, p Producer, coordinator
 	})
 }
 
-// removeBatch is how many offsets one batch of tombstones takes out.
+// removeBatch is the maximum number of offset tombstones in one batch.
 const removeBatch = 1000
 
-// drop writes tombstones for offsets of a group, followed by more records of the group, and takes the offsets out when they are
-// durable. w is told after the last batch; on an error it is not called, and some of the offsets may be gone.
+// drop writes tombstones for a group's offsets, then the records in more, and removes the offsets once the tombstones
+// are durable. It notifies w after the last batch. If it returns an error, w is not called and some offsets may already
+// be deleted.
 func (o *Offsets) drop(l *lane, group string, all []TopicPartition, more []pair, w partition.Waiter) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return o.dropHeld(l, group, all, more, w)
 }
 
-// dropHeld is drop for who holds l.mu.
+// dropLocked is drop for a caller that holds l.mu.
 func (o *Offsets) dropHeld(l *lane, group string, all []TopicPartition, more []pair, w partition.Waiter) error {
 	for chunk := range slices.Chunk(all, removeBatch) {
 		pairs := make([]pair, len(chunk))
@@ -252,7 +255,7 @@ func (o *Offsets) dropHeld(l *lane, group string, all []TopicPartition, more []p
 	return l.writeBy(l.appendHeld, more, w.Done)
 }
 
-// groupsOf lists the groups that have offsets of any of these topics, decided or not.
+// groupsOf returns the groups that have committed or pending offsets for any of the topics.
 func (o *Offsets) groupsOf(topics []string) (groups []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -263,24 +266,24 @@ func (o *Offsets) groupsOf(topics []string) (groups []string) {
 	return slices.Compact(groups)
 }
 
-// dropTopics takes out what these groups have committed for topics that are gone.
+// dropTopics deletes these groups' offsets of deleted topics.
 func (o *Offsets) dropTopics(ctx context.Context, groups []string, gone func(Committed) bool) {
 	for _, id := range groups {
 		if len(o.gone(id, gone)) == 0 {
-			continue // who has none does not wait for an append that the disk holds up
+			continue // skip the writer's lock, which a stalled append may hold
 		}
 		l, err := o.lanes.of(ctx, id)
 		if err == nil {
 			err = o.dropGone(l, id, gone)
 		}
 		if err != nil {
-			return // the disk is full or has failed, which the engine tells; the offsets expire
+			return // the engine reports a full or failed disk, and the offsets expire later
 		}
 	}
 }
 
 func (o *Offsets) dropGone(l *lane, group string, gone func(Committed) bool) error {
-	l.mu.Lock() // no commit for a new topic comes between the look and the tombstones
+	l.mu.Lock() // no commit for a recreated topic may come between the check and the tombstones
 	defer l.mu.Unlock()
 	due := o.gone(group, gone)
 	if len(due) == 0 {
@@ -289,7 +292,7 @@ func (o *Offsets) dropGone(l *lane, group string, gone func(Committed) bool) err
 	return o.dropHeld(l, group, due, nil, partition.NewFuture())
 }
 
-// gone lists the partitions for which the group has offsets of topics that are gone only.
+// obsolete returns the partitions whose offsets in the group all belong to deleted topics.
 func (o *Offsets) gone(group string, is func(Committed) bool) []TopicPartition {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -5,15 +5,15 @@ import (
 	"sync"
 )
 
-// queue calls functions in the order in which they were put in, one at a time, each when it is done and all before it have been
-// called. The functions must not block, and must take no lock that is held while something is put in.
+// queue runs completion callbacks one at a time in insertion order: each runs once it is done and all earlier ones have
+// run. A callback must not block or take a lock that is held around add.
 type queue struct {
 	mu      sync.Mutex
 	turns   []*turn
-	calling bool // a goroutine is at it; who comes in between leaves it the work
+	calling bool // a goroutine is running callbacks and will pick up those that complete meanwhile
 }
 
-// turn is a place in a queue. It is a partition.Waiter.
+// queueItem is one callback in a queue. It implements partition.Waiter.
 type turn struct {
 	q    *queue
 	f    func(err error)
@@ -21,7 +21,7 @@ type turn struct {
 	err  error
 }
 
-// add puts f at the end.
+// add appends f.
 func (q *queue) add(f func(err error)) *turn {
 	t := &turn{q: q, f: f}
 	q.mu.Lock()
@@ -30,7 +30,7 @@ func (q *queue) add(f func(err error)) *turn {
 	return t
 }
 
-// Done has f called with err, now or when its turn has come. Only the first call counts.
+// Done completes the item; f runs with err once all earlier items have run. Only the first call has an effect.
 func (t *turn) Done(err error) {
 	q := t.q
 	q.mu.Lock()
@@ -57,7 +57,7 @@ func (t *turn) Done(err error) {
 	q.mu.Unlock()
 }
 
-// forget takes a turn out if it waits for nothing but those before it, and its function has nothing to do any more.
+// remove drops an item whose callback is no longer needed, if it is done and waits only for earlier items.
 func (q *queue) forget(t *turn) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -66,14 +66,14 @@ func (q *queue) forget(t *turn) {
 	}
 }
 
-// idle says that nothing waits.
+// empty reports whether no callback is waiting.
 func (q *queue) idle() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.turns) == 0
 }
 
-// all ends every turn that is not done with err.
+// failAll completes every outstanding item with err.
 func (q *queue) all(err error) {
 	q.mu.Lock()
 	waiting := slices.Clone(q.turns)

@@ -7,46 +7,46 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/consumer"
 )
 
-// rebalance takes the members of a group from one generation to the next: by a join phase, which ends when all have joined or time is up,
-// and a sync phase, in which the leader says what each is assigned. Who may take part is the Group's to say.
+// rebalance moves a group from one generation to the next. The join phase ends when all members have rejoined or the
+// timeout passes; in the sync phase the leader sends the assignments. Group validates the requests.
 type rebalance struct {
 	*step
 	limits  *Limits
 	members *roster
 
 	state        State
-	since        time.Time // when it came into the state, by the wall clock
+	since        time.Time // wall-clock time of the last state change
 	generation   Generation
 	protocolType string
 	protocol     string
-	phaseEnd     time.Time // end of the join or of the sync phase; zero when there is none
+	phaseEnd     time.Time // deadline of the join or sync phase; zero if none
 
-	initial     bool          // this join phase is the first: it ends by time only
-	initialLeft time.Duration // how much longer it may be drawn out
-	newcomer    bool          // somebody joined since it was last drawn out
+	initial     bool          // the first join phase of an empty group, which ends only by timeout
+	initialLeft time.Duration // how much longer the initial delay may be extended
+	newcomer    bool          // a member joined since the last extension
 
-	// For the log; core.transitions takes them.
+	// Consumed by core.transitions for the log.
 	reasons consumer.Reasons // why a rebalance was started
 	evicted consumer.Reasons // members that timed out while it was in progress
 }
 
 func (r *rebalance) enter(s State) { r.state, r.since = s, r.limits.wall(r.now) }
 
-// form enters the state that a new generation begins in.
+// nextGeneration starts a new generation in state s.
 func (r *rebalance) form(s State) {
 	r.enter(s)
 	r.generation++
 	r.initial = false
 }
 
-// remove takes a member out. The others go on when proceed is called.
+// remove removes a member. The caller must then call proceed.
 func (r *rebalance) remove(m *member) {
 	r.failJoin(m, ErrUnknownMember)
 	r.failSync(m, ErrUnknownMember)
 	r.members.remove(m)
 }
 
-// proceed starts a rebalance after members have come, gone or changed, or moves on the one that there is.
+// proceed starts a rebalance after a membership change, or advances the one in progress.
 func (r *rebalance) proceed(reason string) {
 	if r.state == PreparingRebalance {
 		r.maybeCompleteJoin()
@@ -61,7 +61,7 @@ func (r *rebalance) prepare(reason string) {
 	first := r.state == Empty
 	for _, m := range r.members.order {
 		r.failSync(m, ErrRebalanceInProgress)
-		m.synced = false // the assignment is told until there is another (DescribeGroups)
+		m.synced = false // the old assignment stays visible to DescribeGroups until it is replaced
 	}
 	r.enter(PreparingRebalance)
 	r.initial = first
@@ -79,14 +79,15 @@ func (r *rebalance) prepare(reason string) {
 	r.maybeCompleteJoin()
 }
 
-// maybeCompleteJoin ends the join phase when nobody is missing; the first one always lasts its time.
+// maybeCompleteJoin ends the join phase once all members have rejoined, except during the initial delay.
 func (r *rebalance) maybeCompleteJoin() {
 	if !r.initial && r.members.allJoined() {
 		r.completeJoin()
 	}
 }
 
-// completeJoin forms the next generation of those who joined. Static members that have not are kept until their session ends.
+// completeJoin forms the next generation from the members that rejoined. Static members that did not are kept until
+// their session expires.
 func (r *rebalance) completeJoin() {
 	for _, m := range slices.Clone(r.members.order) {
 		if m.join == 0 && m.Instance == "" {
@@ -100,7 +101,7 @@ func (r *rebalance) completeJoin() {
 		r.save()
 		return
 	}
-	if !r.members.electLeader() { // only static members, none of them here yet: give them as long again
+	if !r.members.electLeader() { // only static members remain and none has rejoined: extend the phase
 		r.phaseEnd = r.now.Add(max(r.members.rebalanceTimeout(), time.Millisecond))
 		return
 	}
@@ -114,7 +115,7 @@ func (r *rebalance) completeJoin() {
 	r.phaseEnd = r.now.Add(max(r.members.rebalanceTimeout(), time.Millisecond))
 }
 
-// assign takes the leader's assignments and tells those who wait. A member left out is assigned nothing.
+// assign stores the leader's assignments and responds to the parked SyncGroups. An omitted member gets an empty one.
 func (r *rebalance) assign(all map[string][]byte) {
 	r.enter(Stable)
 	for _, m := range r.members.order {
@@ -130,7 +131,7 @@ func (r *rebalance) assign(all map[string][]byte) {
 	}
 }
 
-// tick ends the phase if its time is up.
+// tick ends the phase if its deadline has passed.
 func (r *rebalance) tick() {
 	if r.state == PreparingRebalance {
 		r.maybeCompleteJoin()
@@ -152,7 +153,7 @@ func (r *rebalance) tick() {
 	}
 }
 
-// dropUnsynced takes out those who never asked for their assignment.
+// dropUnsynced removes the members that did not send SyncGroup.
 func (r *rebalance) dropUnsynced() {
 	var dropped consumer.Reasons
 	for _, m := range slices.Clone(r.members.order) {
@@ -166,7 +167,7 @@ func (r *rebalance) dropUnsynced() {
 	}
 }
 
-// joined is the answer to a member of the generation formed.
+// joinResult returns a member's JoinGroup response for the current generation.
 func (r *rebalance) joined(m *member) JoinAnswer {
 	leader := r.members.leader
 	a := JoinAnswer{Generation: r.generation, ProtocolType: r.protocolType, Protocol: r.protocol, Leader: leader, Member: m.Member}
@@ -178,7 +179,7 @@ func (r *rebalance) joined(m *member) JoinAnswer {
 	return a
 }
 
-// assigned is the answer to a member that has asked for its assignment.
+// syncResult returns a member's SyncGroup response.
 func (r *rebalance) assigned(m *member) SyncAnswer {
 	return SyncAnswer{ProtocolType: r.protocolType, Protocol: r.protocol, Assignment: m.assignment}
 }

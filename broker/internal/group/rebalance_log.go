@@ -31,7 +31,7 @@ type RebalanceLog struct {
 
 type groupLog struct {
 	lines, dropped int
-	last           transition // dropped
+	last           transition // the latest dropped transition
 	lastReason     string
 }
 

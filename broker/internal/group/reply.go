@@ -5,30 +5,30 @@ import (
 	"fmt"
 )
 
-// Reply is an answer that may be yet to come.
+// Reply is the future result of a request.
 type Reply[T any] struct {
 	c chan T
 }
 
 func newReply[T any]() *Reply[T] { return &Reply[T]{make(chan T, 1)} }
 
-// Ready says that Wait would not wait.
+// Ready reports whether Wait would return immediately.
 func (r *Reply[T]) Ready() bool { return len(r.c) > 0 }
 
-// Wait waits for the answer, once, or until ctx ends.
+// Wait blocks until the result arrives or ctx ends. The result can be received only once.
 func (r *Reply[T]) Wait(ctx context.Context) (t T, err error) {
 	select {
 	case t = <-r.c:
 		return t, nil
 	case <-ctx.Done():
-		return t, fmt.Errorf("wait for the group: %w", context.Cause(ctx))
+		return t, fmt.Errorf("wait for the group coordinator: %w", context.Cause(ctx))
 	}
 }
 
-func (r *Reply[T]) give(t T) { r.c <- t } // there is room: every ticket is answered once (G4)
+func (r *Reply[T]) give(t T) { r.c <- t } // never blocks: every ticket gets one response (G4)
 
-// ask puts one event to a group and gives the Reply for its ticket. closing is the answer of a broker that goes down, and
-// missing the one when there is no such group; nil makes the group.
+// request sends one event to a group. closing is the result if the coordinator is unavailable. missing is the result if
+// the group does not exist; nil creates the group instead.
 func ask[T any](c *Coordinator, id string, closing T, missing *T, event func(Ticket) Event) *Reply[T] {
 	r := newReply[T]()
 	ticket := Ticket(c.tickets.Add(1))
@@ -51,6 +51,6 @@ func ask[T any](c *Coordinator, id string, closing T, missing *T, event func(Tic
 		}
 		if c.step(e, event(ticket), ticket, answer) {
 			return r
-		} // else the group died after it was looked up: look again
+		} // otherwise the group was deleted after the lookup; retry
 	}
 }

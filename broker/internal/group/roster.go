@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// roster is who is in a group, who leads, and who is about to come.
+// memberSet holds a classic group's members, leader and pending member IDs.
 type roster struct {
 	byID    map[string]*member
-	order   []*member            // as they came, so that equal inputs give equal outputs
+	order   []*member            // in join order, for determinism
 	static  map[string]*member   // by group.instance.id
-	pending map[string]time.Time // ids given out under KIP-394 and not seen since, until when they count
-	leader  string               // "" only while there are no members
+	pending map[string]time.Time // member IDs issued under KIP-394 and not yet used, with their expiry
+	leader  string               // empty only if there are no members
 }
 
 func newRoster() *roster {
@@ -44,7 +44,7 @@ func (r *roster) remove(m *member) {
 	}
 }
 
-// rename gives a member another id, in its old place.
+// rename changes a member's ID and keeps its position.
 func (r *roster) rename(m *member, id string) {
 	delete(r.byID, m.Member)
 	if r.leader == m.Member {
@@ -54,7 +54,7 @@ func (r *roster) rename(m *member, id string) {
 	r.byID[id] = m
 }
 
-// know says whether who is a member, and the one it says it is.
+// lookup finds a member and verifies its instance ID.
 func (r *roster) know(who Identity) (*member, error) {
 	if who.Instance != "" {
 		m, ok := r.static[who.Instance]
@@ -62,7 +62,7 @@ func (r *roster) know(who Identity) (*member, error) {
 			return nil, fmt.Errorf("%w: no static member %q", ErrUnknownMember, who.Instance)
 		}
 		if m.Member != who.Member {
-			return nil, fmt.Errorf("%w: %q is now %q, not %q", ErrFencedInstance, who.Instance, m.Member, who.Member)
+			return nil, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, who.Instance, m.Member, who.Member)
 		}
 	}
 	m, ok := r.byID[who.Member]
@@ -72,7 +72,7 @@ func (r *roster) know(who Identity) (*member, error) {
 	return m, nil
 }
 
-// deadline is when the next session ends, or an id that was given out; ok is false while neither can.
+// deadline returns the earliest expiry of a session or a pending member ID; ok is false if there is none.
 func (r *roster) deadline() (at time.Time, ok bool) {
 	sooner := func(t time.Time) {
 		if !ok || t.Before(at) {
@@ -90,7 +90,7 @@ func (r *roster) deadline() (at time.Time, ok bool) {
 	return at, ok
 }
 
-// expirePending forgets the ids that nobody came with in time.
+// expirePending drops the pending member IDs that were not used in time.
 func (r *roster) expirePending(now time.Time) {
 	for id, t := range r.pending {
 		if !t.After(now) {
@@ -110,10 +110,10 @@ func (r *roster) awaitingJoin() int {
 	return n
 }
 
-// allJoined says that a join phase need not wait for anybody.
+// allJoined reports whether every member has rejoined and no member ID is pending.
 func (r *roster) allJoined() bool { return len(r.pending) == 0 && r.awaitingJoin() == len(r.order) }
 
-// rebalanceTimeout is the longest that any member asked for.
+// rebalanceTimeout returns the largest rebalance timeout of any member.
 func (r *roster) rebalanceTimeout() time.Duration {
 	var d time.Duration
 	for _, m := range r.order {
@@ -122,7 +122,7 @@ func (r *roster) rebalanceTimeout() time.Duration {
 	return d
 }
 
-// electLeader keeps the leader if it has joined, else takes the first that has.
+// electLeader keeps the leader if it has rejoined, and otherwise picks the first member that has.
 func (r *roster) electLeader() bool {
 	if m := r.byID[r.leader]; m != nil && m.join != 0 {
 		return true
@@ -136,7 +136,7 @@ func (r *roster) electLeader() bool {
 	return false
 }
 
-// allSupport asks all members but the one named.
+// allSupport reports whether every member other than except supports the protocol.
 func (r *roster) allSupport(protocol, but string) bool {
 	for _, m := range r.order {
 		if m.Member != but && !m.supports(protocol) {
@@ -146,7 +146,8 @@ func (r *roster) allSupport(protocol, but string) bool {
 	return true
 }
 
-// choose lets every member vote for the first of its protocols that all have. A tie goes to the leader's liking.
+// selectProtocol has each member vote for its most preferred protocol that all support. The leader's preference breaks
+// ties.
 func (r *roster) choose() string {
 	votes := map[string]int{}
 	for _, m := range r.order {

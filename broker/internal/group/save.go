@@ -7,13 +7,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// save has the group written down as it is now. It is called when a generation has got its assignment, when a static member of it is
-// given a new id, and when nobody is left: what lies between is decided anew after a restart, as in Kafka.
+// save emits the group's record. As in Kafka, the record is written when a generation gets its assignment, when a
+// static member gets a new ID, and when the group becomes empty. A restart repeats any rebalance in between.
 func (r *rebalance) save() {
 	r.effects = append(r.effects, Effect{0, Save{r.value()}})
 }
 
-// value is the group's record. Only a generation that has its assignment has members in it.
+// value returns the group's record. It lists members only if the group is Stable.
 func (r *rebalance) value() *record.ClassicValue {
 	v := &record.ClassicValue{ProtocolType: r.protocolType, Generation: int32(r.generation), StateMs: r.since.UnixMilli()}
 	if r.state != Stable {
@@ -32,7 +32,7 @@ func (r *rebalance) value() *record.ClassicValue {
 
 func millis(d time.Duration) int32 { return int32(min(d.Milliseconds(), math.MaxInt32)) }
 
-// Restore gives the group that a record tells of. Its members have as long as their sessions to be heard of.
+// Restore rebuilds a group from its record. Every member starts a new session.
 func Restore(l Limits, now time.Time, v *record.ClassicValue) *Group {
 	g := New(l)
 	g.now = now
@@ -40,7 +40,7 @@ func Restore(l Limits, now time.Time, v *record.ClassicValue) *Group {
 	r.generation, r.protocolType = Generation(v.Generation), v.ProtocolType
 	r.since = time.UnixMilli(v.StateMs)
 	if v.StateMs < 0 {
-		r.since = l.wall(now) // not known (a record of an old Kafka): offsets had better live too long
+		r.since = l.wall(now) // unknown (an old Kafka's record): err towards keeping offsets longer
 	}
 	for _, one := range v.Members {
 		if g.members.byID[one.ID] != nil {

@@ -2,7 +2,7 @@ package group
 
 import "time"
 
-// step is the event that a group is taking: when, and what comes of it.
+// step holds the time and the effects of the current event.
 type step struct {
 	now     time.Time
 	effects []Effect
@@ -14,7 +14,7 @@ func (s *step) answer(t Ticket, a any) {
 	}
 }
 
-// refuse answers a join that is not parked. id is the member id that the client is to go on with.
+// rejectJoin fails a join that is not parked. id is the member ID that the client should use next.
 func (s *step) refuse(e Join, id string, err error) {
 	s.answer(e.Ticket, JoinAnswer{Err: err, Generation: NoGeneration, Member: id})
 }
@@ -29,11 +29,11 @@ func (s *step) failSync(m *member, err error) {
 	m.sync = 0
 }
 
-// touch begins a member's session anew.
+// touch renews a member's session.
 func (s *step) touch(m *member) { m.deadline = s.now.Add(m.sessionTimeout) }
 
-// park keeps a join of m and takes over what it says. A join already parked is an older try of the same client: it is
-// answered so that its connection can go on.
+// park holds m's join until the join phase ends, and applies its fields. A join that is already parked is an earlier
+// attempt of the same client; it is failed to unblock its connection.
 func (s *step) park(m *member, e Join) {
 	s.failJoin(m, ErrRebalanceInProgress)
 	m.join = e.Ticket

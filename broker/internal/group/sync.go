@@ -14,7 +14,7 @@ func (g *Group) onSync(e Sync) {
 		g.answer(e.Ticket, g.rebalance.assigned(m))
 		return
 	}
-	g.failSync(m, ErrRebalanceInProgress) // an older try of the same client
+	g.failSync(m, ErrRebalanceInProgress) // an earlier attempt of the same client
 	m.sync = e.Ticket
 	if m.Member == g.members.leader {
 		g.rebalance.assign(e.Assignments)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// table is the groups of a Coordinator, by name.
+// table holds a Coordinator's groups by ID.
 type table struct {
 	limits *Limits
 
@@ -16,7 +16,7 @@ type table struct {
 	closed bool
 }
 
-// find gives a group, nil where there is none and create is false. open is false once the Coordinator goes down.
+// find returns a group, or nil if it does not exist and create is false. open is false once the Coordinator is closed.
 func (t *table) find(id string, create bool) (e *entry, open bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -28,21 +28,21 @@ func (t *table) find(id string, create bool) (e *entry, open bool) {
 	return e, !t.closed
 }
 
-// add puts in a group that was loaded.
+// add inserts a loaded group.
 func (t *table) add(e *entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.byID[e.group.id] = e
 }
 
-// all lists the groups.
+// all returns all groups.
 func (t *table) all() (entries []*entry, open bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Collect(maps.Values(t.byID)), !t.closed
 }
 
-// close gives all groups, and has no more of them.
+// close empties the table and returns its groups.
 func (t *table) close() map[string]*entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,7 +52,7 @@ func (t *table) close() map[string]*entry {
 	return all
 }
 
-// remove takes a group out that is gone.
+// remove drops the entry if its group has been deleted.
 func (t *table) remove(e *entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -63,7 +63,7 @@ func (t *table) remove(e *entry) {
 	}
 }
 
-// forget lets a group go that never had a generation, so that names made up by clients do not pile up.
+// discard drops a group that never had a generation, so that arbitrary client-chosen IDs do not accumulate.
 func (t *table) forget(e *entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,7 +15,7 @@ type phase struct {
 	members int
 }
 
-// settled says that no rebalance is in progress. Both protocols have these two states.
+// settled reports whether no rebalance is in progress. Both protocols have these two states.
 func (p phase) settled() bool { return p.state == Stable.String() || p.state == Empty.String() }
 
 // transition is the start or the completion of a rebalance.

@@ -7,39 +7,39 @@ import (
 	"strings"
 )
 
-// ID is the id of a topic.
+// ID is a topic ID.
 type ID = [16]byte
 
-// TopicPartition is a partition.
+// TopicPartition identifies a partition by topic ID.
 type TopicPartition struct {
 	Topic     ID
 	Partition int32
 }
 
-// Compare orders partitions by topic, then number.
+// Compare orders partitions by topic ID, then index.
 func Compare(a, b TopicPartition) int {
 	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
 }
 
-// Member is who is to be given partitions.
+// Member is a group member as an assignor sees it.
 type Member struct {
 	ID       string
-	Instance string // of a static member, else ""
-	Topics   []ID   // that exist and it subscribes to, each once
+	Instance string // group.instance.id; empty for a dynamic member
+	Topics   []ID   // subscribed topics that exist, without duplicates
 	Has      []TopicPartition
 }
 
-// Assignor gives each member, by id, its partitions in order (those without any may be missing). partitions is how many each topic has.
-// The arguments are not changed.
+// Assignor returns each member's sorted partitions by member ID; a member without any may be absent. partitions holds
+// each topic's partition count. The arguments are not modified.
 type Assignor func(members []Member, partitions map[ID]int32) map[string][]TopicPartition
 
-// Default is the assignor of members who name none.
+// Default is the assignor used when no member names one.
 const Default = "uniform"
 
-// Names lists the assignors that there are, Default first.
+// Names returns the supported assignors, Default first.
 func Names() []string { return []string{Default, "range"} }
 
-// ByName finds an assignor, nil when there is none.
+// ByName returns the named assignor, or nil.
 func ByName(name string) Assignor {
 	switch name {
 	case "uniform":
@@ -50,7 +50,7 @@ func ByName(name string) Assignor {
 	return nil
 }
 
-// readers lists for each topic who subscribes to it, in the order of members.
+// subscribers returns, for each topic, the indexes of the members that subscribe to it, in order.
 func readers(members []Member, partitions map[ID]int32) map[ID][]int {
 	out := map[ID][]int{}
 	for i, m := range members {
@@ -72,9 +72,9 @@ func sortedTopics(of map[ID][]int) []ID {
 	return out
 }
 
-// Range gives the members of each topic contiguous ranges, the first ones one more when it does not come out even (A5). Static members come
-// first, by instance, so that one who comes back under another id keeps its place. It is not sticky, as Kafka's is not (see the package):
-// Member.Has is not looked at.
+// Range assigns each topic in contiguous ranges; the first members get one extra partition if it does not divide evenly
+// (A5). Static members sort first, by instance ID, so they keep their ranges under a new member ID. Like Kafka's, it is
+// not sticky and ignores Member.Current (see the package comment).
 func Range(members []Member, partitions map[ID]int32) map[string][]TopicPartition {
 	sorted := slices.Clone(members)
 	slices.SortFunc(sorted, func(a, b Member) int {

@@ -1,31 +1,31 @@
-// Package assign shares partitions out among the members of a consumer group (KIP-848's server-side assignors). It is pure functions: equal
-// inputs give equal outputs, in whatever order they come.
+// Package assign implements the server-side assignors of KIP-848. They are pure functions whose output does not depend
+// on the order of the input. They compute a target assignment; group/consumer reconciles the members with it.
 //
-// It knows no epochs and no owners: what it gives is a target, and group/consumer leads the members there.
+//	uniform  as balanced as possible, and sticky
+//	range    contiguous ranges per topic in member order, so topics with equal partition counts and subscribers
+//	         are co-partitioned
 //
-//	uniform  as even as can be, and what can stay where it is stays
-//	range    each topic in contiguous ranges, by the order of the members: topics with as many partitions and the same members are joined
-//	         (co-partitioned)
-//
-// Racks are not looked at.
+// Neither is rack-aware.
 //
 // # Range is not sticky
 //
-// Range does not look at what members have: who comes or goes shifts the ranges of the others. It is Kafka's server-side assignor to the
-// partition, and that one is not sticky either. The first of KIP-848 was, lost co-partitioning by it, and was rewritten to make each
-// assignment anew (KAFKA-16944, apache/kafka pull request 16504; that it is not sticky is said again in 23155). What stays where it is
-// stays by the order of the members: static ones come first, by instance id, and keep their ranges when they come back under another
-// member id. TestRangeIsKafkas of broker/clients holds Range against the RangeAssignor of Kafka 4.4.0 on random groups. Who wants little
-// moved takes uniform.
+// Range ignores the current assignment, so a member that joins or leaves shifts the other members' ranges. It matches
+// Kafka's server-side range assignor exactly. Kafka's first version was sticky, which broke co-partitioning, and was
+// rewritten to compute each assignment from scratch (KAFKA-16944, apache/kafka pull requests 16504 and 23155). Only the
+// member order gives stability: static members sort first, by instance ID, and keep their ranges when they rejoin with
+// a new member ID. A test in broker/clients compares Range with the RangeAssignor of Kafka 4.4.0 on random groups. Use
+// uniform to minimize movement.
 //
 // # Invariants
 //
-//	A1  Every partition of a topic that anybody subscribes to is given to exactly one member who subscribes to it; no other is given out.
-//	A2  uniform: no single partition could move from a member to another who subscribes to it and has two or more less. Where all subscribe
-//	    to the same, numbers differ by one at most.
-//	A3  uniform: an assignment that fulfils A1 and A2 is left as it is.
-//	A4  uniform: nobody loses a partition that it could keep to a member that has more than it in the end. Where all subscribe to the same
-//	    and were evenly served, who comes gets its share, rounded down, and nothing else moves; when one goes, only what it had moves.
-//	A5  range: of each topic, what a member has is one range, and numbers differ by one at most among its subscribers, the first ones having
-//	    more. Topics with as many partitions and the same subscribers are shared out alike. What members have had does not matter.
+//	A1  Every partition of a subscribed topic is assigned to exactly one of its subscribers. Nothing else is assigned.
+//	A2  uniform: no partition could move to another subscriber that has at least two fewer partitions. With identical
+//	    subscriptions, counts differ by at most one.
+//	A3  uniform: an assignment that satisfies A1 and A2 is unchanged.
+//	A4  uniform: a member never loses a partition that it could keep to a member that ends up with more. With identical
+//	    subscriptions and a balanced assignment, a joining member gets its share, rounded down, and nothing else
+//	    moves; when a member leaves, only its partitions move.
+//	A5  range: a member has one range per topic, and counts differ by at most one among the topic's subscribers, the
+//	    first ones having more. Topics with equal partition counts and subscribers are assigned alike. The current
+//	    assignment has no influence.
 package assign

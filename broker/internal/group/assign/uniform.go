@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Uniform gives the members as even a share as their subscriptions allow, and leaves them what they have as far as that allows.
+// Uniform balances partitions as evenly as the subscriptions allow, and moves as few as that permits.
 func Uniform(members []Member, partitions map[ID]int32) map[string][]TopicPartition {
 	u := newUniform(members, partitions)
 	u.keep()
@@ -25,14 +25,14 @@ func Uniform(members []Member, partitions map[ID]int32) map[string][]TopicPartit
 	return out
 }
 
-// uniform is one assignment in the making. Members are known by their place in members, which is by id.
+// uniform is an assignment in progress. Members are identified by their index in members, which is sorted by ID.
 type uniform struct {
 	members    []Member
 	partitions map[ID]int32
 	readers    map[ID][]int
 	given      [][]TopicPartition
 	taken      map[TopicPartition]bool
-	had        map[TopicPartition]int // who had it, of those that it could be left to
+	had        map[TopicPartition]int // previous owner, if it is still eligible
 	total      int
 }
 
@@ -49,7 +49,7 @@ func newUniform(members []Member, partitions map[ID]int32) *uniform {
 	return u
 }
 
-// keep gives everybody what it has, if it may still have it.
+// keep gives each member the current partitions that it is still eligible for.
 func (u *uniform) keep() {
 	for i, m := range u.members {
 		for _, tp := range m.Has {
@@ -71,7 +71,7 @@ func (u *uniform) homogeneous() bool {
 	return true
 }
 
-// shed takes from members what is over their share, where all subscribe to the same: the share is known, so there is no need to search.
+// shed unassigns partitions above each member's quota. It needs identical subscriptions, where the quota is known.
 func (u *uniform) shed() {
 	if len(u.members) == 0 {
 		return
@@ -91,7 +91,8 @@ func (u *uniform) shed() {
 	}
 }
 
-// fill gives what nobody has to who has least of those who may have it; topics that few subscribe to come first.
+// fill assigns each unassigned partition to its least loaded subscriber, starting with the topics that have the fewest
+// subscribers.
 func (u *uniform) fill() {
 	topics := sortedTopics(u.readers)
 	slices.SortStableFunc(topics, func(a, b ID) int { return cmp.Compare(len(u.readers[a]), len(u.readers[b])) })
@@ -108,13 +109,13 @@ func (u *uniform) fill() {
 	}
 }
 
-// poorest is who has least of those who subscribe to a topic; the first of several.
+// leastLoaded returns the topic's first subscriber with the fewest partitions.
 func (u *uniform) poorest(t ID) int {
 	return slices.MinFunc(u.readers[t], func(a, b int) int { return cmp.Compare(len(u.given[a]), len(u.given[b])) })
 }
 
-// balance moves single partitions until there is none to move (A2, A4), those first that came last. Each move makes the sum of the squares
-// of what members have smaller, or leaves it and brings a partition back to who had it, so it ends.
+// balance moves single partitions, most recently assigned first, until A2 and A4 hold. It terminates because each move
+// either lowers the sum of the squared counts, or keeps that sum and returns a partition to its previous owner.
 func (u *uniform) balance() {
 	for moved := true; moved; {
 		moved = false
@@ -131,7 +132,8 @@ func (u *uniform) balance() {
 	}
 }
 
-// better is where a partition of i's should be instead: with who had it, if that one has less than i, or with one who has two or more less.
+// betterOwner returns the member that should take tp from member i: its previous owner if that has fewer partitions
+// than i, or a subscriber with at least two fewer.
 func (u *uniform) better(i int, tp TopicPartition) (to int, ok bool) {
 	if had, ok := u.had[tp]; ok && len(u.given[had]) < len(u.given[i]) {
 		return had, true

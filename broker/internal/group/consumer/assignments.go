@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// memberState is where a member is on its way to the target. The numbers are Kafka's, and stored.
+// memberState is a member's reconciliation state. The values are Kafka's and are stored.
 type memberState int8
 
 const (
@@ -20,15 +20,15 @@ const (
 
 func (s memberState) String() string { return [...]string{"STABLE", "UNREVOKED", "UNRELEASED"}[s] }
 
-// assignments is what the members of a group have, and what they are to have.
+// assignments holds the members' current and target assignments.
 type assignments struct {
 	*step
-	target      map[string][]TopicPartition // by member id, in order
-	targetEpoch int32                       // the group epoch that the target was made for
+	target      map[string][]TopicPartition // by member ID; sorted
+	targetEpoch int32                       // the assignment epoch
 	owners      map[TopicPartition]string   // C1
 }
 
-// reconcile moves a member on towards its target, after a heartbeat in which it told what it owns, if told.
+// reconcile advances a member towards its target after a heartbeat. owned is valid only if hasOwned is set.
 func (a *assignments) reconcile(m *Member, owned []TopicPartition, told bool) {
 	switch {
 	case m.state == stable && m.epoch == a.targetEpoch:
@@ -59,7 +59,7 @@ func (a *assignments) reconcile(m *Member, owned []TopicPartition, told bool) {
 	a.settle(m, state, a.targetEpoch, assigned, nil)
 }
 
-// settle gives a member what it has from now on.
+// setCurrent updates a member's current assignment.
 func (a *assignments) settle(m *Member, state memberState, epoch int32, assigned, revoking []TopicPartition) {
 	if m.state == state && m.epoch == epoch && slices.Equal(m.assigned, assigned) && slices.Equal(m.revoking, revoking) {
 		return
@@ -74,12 +74,12 @@ func (a *assignments) settle(m *Member, state memberState, epoch int32, assigned
 	a.emit(record.Current, m.id, m.current())
 }
 
-// own notes what a member has (C1).
+// own records the member as the owner of its partitions (C1).
 func (a *assignments) own(m *Member) {
 	for _, all := range [][]TopicPartition{m.assigned, m.revoking} {
 		for _, tp := range all {
 			if other, owned := a.owners[tp]; owned {
-				panic(fmt.Sprintf("consumer group: C1: %x-%d of %q is given to %q", tp.Topic, tp.Partition, other, m.id))
+				panic(fmt.Sprintf("consumer group: C1: %x-%d is owned by %q and assigned to %q", tp.Topic, tp.Partition, other, m.id))
 			}
 			a.owners[tp] = m.id
 		}
@@ -94,7 +94,7 @@ func (a *assignments) disown(m *Member) {
 	}
 }
 
-// owes has a member give back what it said that it owned, and was not assigned.
+// revokeUnassigned makes a member revoke the partitions that it reported as owned and that are assigned to no member.
 func (a *assignments) owes(m *Member, owned []TopicPartition) {
 	revoking := a.free(flat(byTopic(owned)))
 	if len(revoking) == 0 {
@@ -105,12 +105,12 @@ func (a *assignments) owes(m *Member, owned []TopicPartition) {
 	a.own(m)
 }
 
-// free takes out of a list what has an owner.
+// unowned removes the partitions that have an owner from all.
 func (a *assignments) free(all []TopicPartition) []TopicPartition {
 	return slices.DeleteFunc(all, func(tp TopicPartition) bool { _, owned := a.owners[tp]; return owned })
 }
 
-// waits says that nothing is free yet of what a member is still to get.
+// blocked reports whether every partition of the member's target still has an owner.
 func (a *assignments) waits(m *Member) bool {
 	for _, tp := range a.target[m.id] {
 		if _, owned := a.owners[tp]; !owned {
@@ -120,7 +120,7 @@ func (a *assignments) waits(m *Member) bool {
 	return true
 }
 
-// retarget makes the target anew when the group epoch has gone beyond it.
+// updateTarget recomputes the target assignment if the group epoch has passed the assignment epoch.
 func (a *assignments) retarget(epoch int32, read *subscriptions, assignors []string) {
 	if epoch == a.targetEpoch {
 		return
@@ -150,11 +150,11 @@ func (a *assignments) retarget(epoch int32, read *subscriptions, assignors []str
 	a.emit(record.Target, "", &record.TargetValue{Epoch: epoch, MadeMs: a.now.UnixMilli()})
 }
 
-// comeBack lets a static member that was away, as old, go on with all that it had.
+// rejoinStatic gives a returning static member the assignment that it had under member ID old.
 func (a *assignments) comeBack(m *Member, old string) {
 	a.disown(m)
 	m.epoch, m.previous, m.state, m.revoking, m.revokeBy = JoinEpoch, JoinEpoch, stable, nil, time.Time{}
-	m.since = nil // what it commits late from before is not for now
+	m.since = nil // reject late commits from the previous incarnation
 	a.own(m)
 	if m.id != old {
 		a.target[m.id] = a.target[old]
@@ -164,14 +164,15 @@ func (a *assignments) comeBack(m *Member, old string) {
 	}
 }
 
-// remove takes a member out: what it had is free.
+// remove deletes a member and releases its partitions.
 func (a *assignments) remove(m *Member) {
 	a.disown(m)
 	delete(a.target, m.id)
 	a.bury(m.id)
 }
 
-// restore gives a member what it had. Of a partition that two claim, which no step here writes (C1), the first keeps it.
+// restore loads a member's current assignment. If two members claim a partition, which this package never writes (C1),
+// the first keeps it.
 func (a *assignments) restore(m *Member, v *record.CurrentValue, now time.Time) {
 	m.epoch, m.previous = v.Epoch, v.Previous
 	if v.State >= int8(stable) && v.State <= int8(unreleased) {

@@ -9,30 +9,30 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// Members that speak the classic protocol can be in the group beside the others (KIP-848, online migration): their generation is the member
-// epoch. JoinGroup tells what they have and subscribe to, SyncGroup gives them their assignment, a heartbeat that is answered
-// ErrRebalanceInProgress has them join again. Nobody of them leads.
+// A consumer group can include members that use the classic protocol (KIP-848 online migration). Their generation is
+// the member epoch. JoinGroup carries their subscription and owned partitions, SyncGroup returns their assignment, and
+// ErrRebalanceInProgress in a heartbeat response makes them rejoin. None of them is the group leader.
 
-// What only such members can be told.
+// Errors specific to classic members.
 var (
 	ErrIllegalGeneration    = errors.New("illegal generation")
 	ErrRebalanceInProgress  = errors.New("rebalance in progress")
 	ErrInconsistentProtocol = errors.New("inconsistent group protocol")
 )
 
-// ClassicJoin is a JoinGroup of a consumer.
+// ClassicJoin is a consumer's JoinGroup request.
 type ClassicJoin struct {
 	Member, Instance     string
-	NewID                string // the id to give where Member is ""
+	NewID                string // the member ID to assign if Member is empty
 	ClientID, ClientHost string
 	Rack                 string
 	Topics               []string
 	Owned                []TopicPartition
 	Session, Rebalance   time.Duration
-	Protocols            []record.ClassicProtocol // most wanted first
+	Protocols            []record.ClassicProtocol // in order of preference
 }
 
-// ClassicJoined is its outcome.
+// ClassicJoined is the result of a ClassicJoin.
 type ClassicJoined struct {
 	Member   string
 	Epoch    int32
@@ -43,11 +43,12 @@ func supports(all []record.ClassicProtocol, name string) bool {
 	return slices.ContainsFunc(all, func(p record.ClassicProtocol) bool { return p.Name == name })
 }
 
-// Join takes a JoinGroup. Records and errors are as for Heartbeat. Errors: ErrInconsistentProtocol, ErrMaxSize, ErrUnknownMember, ErrFencedInstance.
+// Join handles a JoinGroup. Records and errors behave as for Heartbeat. Errors: ErrInconsistentProtocol, ErrMaxSize,
+// ErrUnknownMember, ErrFencedInstance.
 func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined, []Record, error) {
 	*g.step = step{now: now, image: image}
 	if len(j.Protocols) == 0 || !g.members.haveInCommon(j.Member, j.Protocols) {
-		return ClassicJoined{}, nil, fmt.Errorf("%w: no assignor that all members have", ErrInconsistentProtocol)
+		return ClassicJoined{}, nil, fmt.Errorf("%w: no assignor is supported by all members", ErrInconsistentProtocol)
 	}
 	p, err := g.members.admitClassic(j)
 	if err != nil {
@@ -57,12 +58,13 @@ func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined,
 	was := m.value()
 	m.updateClassic(j)
 	g.advance(m, joined, g.renew(m, was), j.Owned, true)
-	m.deadline, m.classicBy = now.Add(m.session), now.Add(m.rebalance) // until it syncs
+	m.deadline, m.classicBy = now.Add(m.session), now.Add(m.rebalance) // the deadline for SyncGroup
 	return ClassicJoined{m.id, m.epoch, j.Protocols[0].Name}, g.records, nil
 }
 
-// Sync gives a member its assignment, with its metadata for its first assignor, and that one's name. protocolType and protocol are "" where the client does not say.
-// Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration, ErrInconsistentProtocol, ErrRebalanceInProgress.
+// Sync returns a member's assignment, and the metadata and name of its preferred assignor. protocolType and protocol
+// are empty if the client omits them. Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
+// ErrInconsistentProtocol, ErrRebalanceInProgress.
 func (g *Group) Sync(now time.Time, id, instance string, epoch int32, protocolType, protocol string) (assigned []TopicPartition, metadata []byte, name string, err error) {
 	m, err := g.members.knowClassic(id, instance)
 	if err != nil {
@@ -70,7 +72,7 @@ func (g *Group) Sync(now time.Time, id, instance string, epoch int32, protocolTy
 	}
 	switch {
 	case epoch != m.epoch:
-		return nil, nil, "", fmt.Errorf("%w: %d, the member is at %d", ErrIllegalGeneration, epoch, m.epoch)
+		return nil, nil, "", fmt.Errorf("%w: %d, but the member epoch is %d", ErrIllegalGeneration, epoch, m.epoch)
 	case protocolType != "" && protocolType != "consumer" || protocol != "" && !supports(m.classic.Protocols, protocol):
 		return nil, nil, "", fmt.Errorf("%w: %q %q", ErrInconsistentProtocol, protocolType, protocol)
 	case g.epoch > m.epoch && m.state != unrevoked:
@@ -82,18 +84,19 @@ func (g *Group) Sync(now time.Time, id, instance string, epoch int32, protocolTy
 	return m.assigned, first.Metadata, first.Name, nil
 }
 
-// Beat keeps a member in. Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration; ErrRebalanceInProgress: it must join again.
+// ClassicHeartbeat renews a classic member's session. Errors: ErrUnknownMember, ErrFencedInstance,
+// ErrIllegalGeneration, and ErrRebalanceInProgress if the member must rejoin.
 func (g *Group) Beat(now time.Time, image *Image, id, instance string, epoch int32) ([]Record, error) {
 	m, err := g.members.knowClassic(id, instance)
 	if err != nil {
 		return nil, err
 	}
 	if epoch != m.epoch {
-		return nil, fmt.Errorf("%w: %d, the member is at %d", ErrIllegalGeneration, epoch, m.epoch)
+		return nil, fmt.Errorf("%w: %d, but the member epoch is %d", ErrIllegalGeneration, epoch, m.epoch)
 	}
 	m.deadline = now.Add(m.session)
 	*g.step = step{now: now, image: image}
-	if g.subscriptions.refresh(false) { // members of the other protocol may be few, or late, to notice that topics have changed
+	if g.subscriptions.refresh(false) { // do not rely on consumer-protocol heartbeats to notice topic changes
 		g.bump(topicsChanged)
 	}
 	if m.epoch < g.epoch || m.state == unrevoked || m.state == unreleased && !g.assignments.waits(m) {
@@ -103,8 +106,8 @@ func (g *Group) Beat(now time.Time, image *Image, id, instance string, epoch int
 	return g.records, nil
 }
 
-// Leave takes a member out, whatever it speaks: Kafka's Admin removes members with the LeaveGroup of the classic protocol. A static one may be
-// named by its instance id alone. Errors: ErrUnknownMember, ErrFencedInstance.
+// Leave removes a member of either protocol, since Kafka's Admin client removes all members with LeaveGroup. A static
+// member may be identified by its instance ID alone. Errors: ErrUnknownMember, ErrFencedInstance.
 func (g *Group) Leave(now time.Time, id, instance, clientReason string) ([]Record, error) {
 	if holder := g.members.static[instance]; holder != nil && id == "" {
 		id = holder.id
@@ -122,15 +125,16 @@ func (g *Group) Leave(now time.Time, id, instance, clientReason string) ([]Recor
 	return g.records, nil
 }
 
-// ClassicMember is a member as it goes from the one protocol to the other.
+// ClassicMember is a member's state during an upgrade or downgrade.
 type ClassicMember struct {
 	ClassicJoin
-	Assigned []TopicPartition // what it has
-	Epoch    int32            // of a member of a consumer group
+	Assigned []TopicPartition
+	Epoch    int32 // the member epoch in the consumer group
 }
 
-// FromClassic makes the group of a stable classic one. The records are all of it. Of a partition that was assigned twice the first keeps it.
-// What a member had when it joined last, and nobody is assigned, it may be giving back only now (KIP-429).
+// FromClassic converts a stable classic group and returns the records of its entire state. If a partition was assigned
+// twice, the first member keeps it. A partition that a member owned at its last join and that is now unassigned may
+// still be under revocation (KIP-429).
 func FromClassic(l Limits, now time.Time, generation int32, members []ClassicMember) (*Group, []Record) {
 	g := New(l)
 	g.now = now
@@ -157,7 +161,7 @@ func FromClassic(l Limits, now time.Time, generation int32, members []ClassicMem
 	return g, g.records
 }
 
-// Classics gives the members, in order, when all speak the classic protocol and there are any; else none.
+// ClassicMembers returns the members in order if all of them use the classic protocol, and nil otherwise.
 func (g *Group) Classics() (out []ClassicMember) {
 	for _, m := range g.members.order() {
 		if m.classic == nil {

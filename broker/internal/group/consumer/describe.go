@@ -2,7 +2,7 @@ package consumer
 
 import "slices"
 
-// Description is a group as ConsumerGroupDescribe tells it.
+// Description is a group in a ConsumerGroupDescribe response.
 type Description struct {
 	State           State
 	Epoch           int32
@@ -11,18 +11,18 @@ type Description struct {
 	Members         []MemberDescription
 }
 
-// MemberDescription is a member in a Description. The slices are the caller's to read, not to change.
+// MemberDescription is a member in a Description. The slices are read-only.
 type MemberDescription struct {
 	ID, Instance, Rack   string
 	ClientID, ClientHost string
 	Epoch                int32
-	Classic              bool     // it speaks the classic protocol
-	Topics               []string // named, not those of Regex
+	Classic              bool     // the member uses the classic protocol
+	Topics               []string // subscribed by name, excluding matches of Regex
 	Regex                string
-	Assigned, Target     []TopicPartition // in order
+	Assigned, Target     []TopicPartition // sorted
 }
 
-// Describe tells of the group.
+// Describe returns the group's current state.
 func (g *Group) Describe() Description {
 	d := Description{State: g.State(), Epoch: g.epoch, AssignmentEpoch: g.assignments.targetEpoch, Assignor: g.members.assignor(g.assignors)}
 	for _, m := range g.members.order() {

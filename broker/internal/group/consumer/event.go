@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// What a member can be told.
+// Errors returned to members.
 var (
 	ErrInvalidRequest      = errors.New("invalid request")
 	ErrUnknownMember       = errors.New("unknown member id")
@@ -21,35 +21,35 @@ var (
 	ErrMaxSize             = errors.New("group is full")
 )
 
-// The epochs of heartbeats that do not keep a member in.
+// Member epochs with which a heartbeat joins or leaves.
 const (
 	JoinEpoch        int32 = 0
 	LeaveEpoch       int32 = -1
-	LeaveStaticEpoch int32 = -2 // for a while: the place is kept until the session ends
+	LeaveStaticEpoch int32 = -2 // temporary leave: the assignment is kept until the session expires
 )
 
-// Heartbeat is a ConsumerGroupHeartbeat. Fields that are nil, or negative, say that nothing has changed.
+// Heartbeat is a ConsumerGroupHeartbeat request. A nil or negative field means unchanged.
 type Heartbeat struct {
 	Member       string
-	Instance     string // "" is none, as for Rack and Assignor
+	Instance     string // empty means none, as for Rack and Assignor
 	Epoch        int32
 	Rack         *string
-	RebalanceMs  int32 // -1: as before
+	RebalanceMs  int32 // -1 if unchanged
 	Topics       []string
 	TopicsTold   bool // Topics is not null
 	Regex        *string
-	Sight        Sight // nil: it may know of all topics
+	Sight        Sight // nil if the member may describe all topics
 	Assignor     *string
 	Owned        []TopicPartition
 	OwnedTold    bool // Owned is not null
 	ClientID     string
 	ClientHost   string
-	Session      time.Duration // how long the member may be silent from now on
-	MustNameSelf bool          // version 1: the client makes its member id up
-	NewID        string        // the id to give where Member is "" (the core makes nothing up)
+	Session      time.Duration // the session timeout
+	MustNameSelf bool          // version 1: the client generates its member ID
+	NewID        string        // the member ID to assign if Member is empty; keeps the core deterministic
 }
 
-// Check holds a heartbeat to what the protocol says, whatever the group is. Errors: ErrInvalidRequest.
+// Check validates a heartbeat independently of the group's state. Errors: ErrInvalidRequest.
 func (e Heartbeat) Check() error {
 	bad := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", ErrInvalidRequest, fmt.Sprintf(format, args...))
@@ -60,29 +60,29 @@ func (e Heartbeat) Check() error {
 	case e.Member == "" && (e.MustNameSelf || e.Epoch != JoinEpoch):
 		return bad("MemberId must not be empty")
 	case e.Epoch == LeaveStaticEpoch && e.Instance == "":
-		return bad("InstanceId must be given by a member that leaves for a while")
+		return bad("InstanceId must be given for a temporary leave")
 	case e.Epoch == JoinEpoch && e.RebalanceMs < 0:
 		return bad("RebalanceTimeoutMs must be given when joining")
 	case e.Epoch == JoinEpoch && len(e.Owned) > 0:
 		return bad("TopicPartitions must be empty when joining")
-	case e.Epoch == JoinEpoch && !e.TopicsTold && e.Regex == nil: // told of none is a member that waits for its first topic
+	case e.Epoch == JoinEpoch && !e.TopicsTold && e.Regex == nil: // an empty list is valid: the member has no topics yet
 		return bad("SubscribedTopicNames or SubscribedTopicRegex must be given when joining")
 	}
 	return nil
 }
 
-// Sight is which topics a member may know of, when it subscribes by a regular expression. Two that are equal see the same.
+// TopicFilter selects the topics that a member's regular expression may match. Equal filters select the same topics.
 type Sight interface{ Sees(topic string) bool }
 
-// Answer is the outcome of a Heartbeat.
+// Result is the result of a Heartbeat.
 type Answer struct {
 	Member   string
 	Epoch    int32
 	Assigned []TopicPartition
-	Told     bool // Assigned is to be told; else nothing has changed
+	Told     bool // the response must include Assigned; otherwise it is unchanged
 }
 
-// Record is a record to be written. Key.Group is left to the caller; a nil Value is a tombstone.
+// Record is a record to write. The caller fills in Key.Group. A nil Value is a tombstone.
 type Record struct {
 	Key   record.Key
 	Value record.Value

@@ -11,27 +11,27 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// State is where a group is, as Kafka names it.
+// State is the state of a consumer group.
 type State string
 
-// The states.
+// The states, with Kafka's names.
 const (
 	Empty       State = "Empty"
-	Assigning   State = "Assigning"   // the target is not made yet
-	Reconciling State = "Reconciling" // some members are not there yet
+	Assigning   State = "Assigning"   // the target assignment is out of date
+	Reconciling State = "Reconciling" // some members have not reached their target
 	Stable      State = "Stable"
 )
 
-// Limits bound a group. Zero values mean the defaults given.
+// Limits configure a group. A zero value selects the default shown.
 type Limits struct {
 	MaxSize   int      // default 2^31-1
-	Assignors []string // that members may name, the first being the default; default all, assign.Default first
+	Assignors []string // the assignors that members may name, the default first; default assign.Names()
 }
 
 // Group is the state machine of one group. It is not safe for concurrent use.
 type Group struct {
 	*step
-	assignors     []string // on offer, the default first
+	assignors     []string // the default first
 	epoch         int32
 	members       *roster
 	subscriptions *subscriptions
@@ -39,7 +39,7 @@ type Group struct {
 	reasons       Reasons // for TakeReasons
 }
 
-// New gives an empty group.
+// New returns an empty group.
 func New(l Limits) *Group {
 	if l.MaxSize == 0 {
 		l.MaxSize = 1<<31 - 1
@@ -56,7 +56,7 @@ func New(l Limits) *Group {
 	}
 }
 
-// State is the state that the group is in.
+// State returns the group's state.
 func (g *Group) State() State {
 	target := g.assignments.targetEpoch
 	switch {
@@ -73,27 +73,28 @@ func (g *Group) State() State {
 	return Stable
 }
 
-// Len is how many members there are.
+// Len returns the number of members.
 func (g *Group) Len() int { return len(g.members.byID) }
 
-// Epoch is the group epoch.
+// Epoch returns the group epoch.
 func (g *Group) Epoch() int32 { return g.epoch }
 
-// Member finds a member, as it is until the next step. Errors: ErrUnknownMember.
+// Member returns a member, which is valid until the next step. Errors: ErrUnknownMember.
 func (g *Group) Member(id string) (*Member, error) { return g.members.know(id, "") }
 
-// Reads says whether a member subscribes to a topic.
+// IsSubscribed reports whether any member subscribes to a topic.
 func (g *Group) Reads(topic string) bool { return g.subscriptions.reads(topic) }
 
-// Heartbeat takes a heartbeat at the time now, which must not go back. The records are the caller's, to be durable before anybody is told
-// anything. On an error there are none, and nothing has changed (C3), but that the answer's epoch and member are to be told.
+// Heartbeat handles a heartbeat at time now, which must not decrease. The caller owns the records and must make them
+// durable before it responds. On an error there are no records and the group is unchanged (C3), but the response must
+// still carry the result's member ID and epoch.
 func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Answer, []Record, error) {
 	*g.step = step{now: now, image: image}
 	if err := e.Check(); err != nil {
 		return Answer{}, nil, err
 	}
 	if e.Assignor != nil && *e.Assignor != "" && !slices.Contains(g.assignors, *e.Assignor) {
-		return Answer{}, nil, fmt.Errorf("%w: %q; there are %s", ErrUnsupportedAssignor, *e.Assignor, strings.Join(g.assignors, ", "))
+		return Answer{}, nil, fmt.Errorf("%w: %q; supported: %s", ErrUnsupportedAssignor, *e.Assignor, strings.Join(g.assignors, ", "))
 	}
 	if e.Epoch == LeaveEpoch || e.Epoch == LeaveStaticEpoch {
 		err := g.leave(e)
@@ -115,7 +116,7 @@ func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Answer, []R
 	}
 	changed := g.renew(m, was)
 	g.subscriptions.look(m, e.Sight)
-	g.advance(m, joined, changed, e.Owned, e.OwnedTold || e.Epoch == JoinEpoch) // who joins has nothing
+	g.advance(m, joined, changed, e.Owned, e.OwnedTold || e.Epoch == JoinEpoch) // a joining member owns nothing
 	m.session = e.Session
 	m.deadline = now.Add(m.session)
 	a := Answer{Member: m.id, Epoch: m.epoch, Assigned: m.assigned}
@@ -124,7 +125,7 @@ func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Answer, []R
 	return a, g.records, nil
 }
 
-// enter lets a member in at its place. changed says that the set of members has changed.
+// enter adds or resumes the member in slot p. changed reports whether the set of members changed.
 func (g *Group) enter(p place) (m *Member, changed bool) {
 	if p.member == nil {
 		m = &Member{id: p.id, instance: p.instance, previous: -1}
@@ -141,7 +142,7 @@ func (g *Group) enter(p place) (m *Member, changed bool) {
 	return m, false
 }
 
-// advance has the group take in what its members and the topics have come to, and moves a member on that told what it owns, if told.
+// advance bumps the group epoch if members or topics changed, updates the target assignment, and reconciles m.
 func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition, told bool) {
 	switch bump := g.subscriptions.refresh(joined || changed); {
 	case joined:
@@ -157,14 +158,14 @@ func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition,
 
 const topicsChanged = "a subscribed topic was created, deleted or given more partitions"
 
-// bump begins the next group epoch.
+// bump increments the group epoch.
 func (g *Group) bump(reason string) {
 	g.reasons.Add(reason)
 	g.epoch++
 	g.emit(record.Consumer, "", &record.ConsumerValue{Epoch: g.epoch, MetadataHash: g.subscriptions.hash})
 }
 
-// leave takes a member out that says so, or lets a static one go for a while.
+// leave handles a member's leave, or a static member's temporary leave.
 func (g *Group) leave(e Heartbeat) error {
 	m, err := g.members.know(e.Member, e.Instance)
 	switch {
@@ -174,14 +175,14 @@ func (g *Group) leave(e Heartbeat) error {
 		g.remove(m, "left")
 		return nil
 	case m.instance == "":
-		return fmt.Errorf("%w: %q is no static member", ErrInvalidRequest, e.Member)
+		return fmt.Errorf("%w: %q is not a static member", ErrInvalidRequest, e.Member)
 	}
 	m.revokeBy = time.Time{}
-	g.assignments.settle(m, stable, LeaveStaticEpoch, m.assigned, nil) // what it was to revoke it has given back by going
+	g.assignments.settle(m, stable, LeaveStaticEpoch, m.assigned, nil) // leaving completes any pending revocation
 	return nil
 }
 
-// remove takes a member out because of what it did.
+// remove removes a member. cause is logged as the reason for the rebalance.
 func (g *Group) remove(m *Member, did string) {
 	g.assignments.remove(m)
 	g.members.remove(m)
@@ -189,7 +190,7 @@ func (g *Group) remove(m *Member, did string) {
 	g.bump(m.label() + " " + did)
 }
 
-// Tick takes out the members that are due. The records are the caller's.
+// Tick removes the members that have timed out. The caller owns the records.
 func (g *Group) Tick(now time.Time) []Record {
 	*g.step = step{now: now}
 	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
@@ -206,7 +207,7 @@ func (g *Group) Tick(now time.Time) []Record {
 	return g.records
 }
 
-// Deadline is when the group next wants a Tick; ok is false when only a heartbeat can change it.
+// Deadline returns when the next Tick is due; ok is false if no timer is needed.
 func (g *Group) Deadline() (at time.Time, ok bool) {
 	for _, m := range g.members.byID {
 		for _, t := range m.deadlines() {
@@ -218,7 +219,7 @@ func (g *Group) Deadline() (at time.Time, ok bool) {
 	return at, ok
 }
 
-// Tombstones are the records that take the group out.
+// Tombstones returns the records that delete the group.
 func (g *Group) Tombstones() (out []Record) {
 	add := func(kind record.Kind, name string) {
 		out = append(out, Record{Key: record.Key{Kind: kind, Name: name}})
@@ -232,7 +233,7 @@ func (g *Group) Tombstones() (out []Record) {
 		add(record.Regex, re)
 	}
 	add(record.Target, "")
-	add(record.Partitions, "") // of a Kafka 4.0 that may have written here
+	add(record.Partitions, "") // in case Kafka 4.0 wrote this log
 	add(record.Consumer, "")
 	return out
 }

@@ -8,26 +8,26 @@ import (
 	"github.com/streambus/streambus/broker/internal/immutable"
 )
 
-// ID is the id of a topic.
+// ID is a topic ID.
 type ID = assign.ID
 
-// TopicPartition is a partition, by its topic's id.
+// TopicPartition identifies a partition by topic ID.
 type TopicPartition = assign.TopicPartition
 
-// Topic is a topic as the group sees it.
+// Topic is the metadata of a topic that assignment depends on.
 type Topic struct {
 	ID         ID
 	Partitions int32
 }
 
-// Image is the topics that there are at one moment. It does not change, and may be shared.
+// Image is an immutable snapshot of all topics.
 type Image struct {
 	version int64
 	byName  immutable.Map[string, Topic]
 	names   immutable.Map[ID, string]
 }
 
-// NewImage makes an Image. version is above 0 and must differ from that of any other Image with other topics.
+// NewImage returns an Image. version must be positive, and Images with different topics must have different versions.
 func NewImage(version int64, topics map[string]Topic) *Image {
 	i := &Image{version: version}
 	for name, t := range topics {
@@ -52,13 +52,13 @@ func (i *Image) Without(version int64, name string) *Image {
 	return next
 }
 
-// Name finds the name of a topic.
+// Name looks up a topic's name by ID.
 func (i *Image) Name(id ID) (name string, ok bool) { return i.names.Lookup(id) }
 
-// Topic finds a topic by name.
+// Topic looks up a topic by name.
 func (i *Image) Topic(name string) (t Topic, ok bool) { return i.byName.Lookup(name) }
 
-// hash sums up the topics named (each once, in order) as far as they exist: what a group's assignment depends on.
+// hash returns the metadata hash of the named topics that exist. names must be sorted and unique.
 func (i *Image) hash(names []string) int64 {
 	h := fnv.New64a()
 	some := false

@@ -9,12 +9,12 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// Member is one member as the group knows it.
+// Member is a member of a consumer group.
 type Member struct {
 	id, instance         string
 	rack                 string
 	clientID, clientHost string
-	topics               []string // named, sorted, each once
+	topics               []string // subscribed by name; sorted and unique
 	regex                string
 	assignor             string
 	rebalance            time.Duration
@@ -24,16 +24,16 @@ type Member struct {
 	state           memberState
 	assigned        []TopicPartition         // sorted
 	revoking        []TopicPartition         // sorted; still owned
-	since           map[TopicPartition]int32 // of each of both, the epoch that it came with
+	since           map[TopicPartition]int32 // for assigned and revoking, the epoch at which each was assigned
 
-	classic   *record.ClassicInfo // of a member that speaks the classic protocol, else nil
-	classicBy time.Time           // when such a member must have joined again, or synced; zero when it need not
+	classic   *record.ClassicInfo // nil unless the member uses the classic protocol
+	classicBy time.Time           // when a classic member must have rejoined or synced; zero if not required
 
-	deadline time.Time // of the session
-	revokeBy time.Time // when it must have given back what it revokes; zero when it need not
+	deadline time.Time // session expiry
+	revokeBy time.Time // when revocation must be complete; zero if none is pending
 }
 
-// value is the member's record.
+// value returns the member's metadata record.
 func (m *Member) value() *record.MemberValue {
 	return &record.MemberValue{
 		Instance: m.instance, Rack: m.rack, ClientID: m.clientID, ClientHost: m.clientHost, Topics: m.topics, Regex: m.regex,
@@ -41,9 +41,9 @@ func (m *Member) value() *record.MemberValue {
 	}
 }
 
-// update takes over what a heartbeat says of its member.
+// update applies the fields of a heartbeat.
 func (m *Member) update(e Heartbeat) {
-	m.classic, m.classicBy = nil, time.Time{} // whoever sends such heartbeats speaks the new protocol
+	m.classic, m.classicBy = nil, time.Time{} // the member now uses the consumer protocol
 	if e.Rack != nil {
 		m.rack = *e.Rack
 	}
@@ -64,16 +64,17 @@ func (m *Member) update(e Heartbeat) {
 	}
 }
 
-// updateClassic takes over what a JoinGroup says of its member.
+// updateClassic applies the fields of a JoinGroup.
 func (m *Member) updateClassic(j ClassicJoin) {
 	m.rack, m.clientID, m.clientHost, m.rebalance, m.session = j.Rack, j.ClientID, j.ClientHost, j.Rebalance, j.Session
 	m.topics, m.regex, m.assignor = slices.Compact(slices.Sorted(slices.Values(j.Topics))), "", ""
 	m.classic = &record.ClassicInfo{SessionMs: int32(j.Session.Milliseconds()), Protocols: j.Protocols}
 }
 
-// mayGoOn holds the epoch of a heartbeat against the member's. One that joins has given up all that it had, perhaps because it was fenced. One
-// epoch behind is taken when the answer that told the new epoch may have been lost, which is so as long as the member says what it has, and
-// claims nothing else. Errors: ErrFencedEpoch: the member gives up all and joins.
+// checkEpoch validates a heartbeat's member epoch. JoinEpoch is always valid: a joining member has given up its
+// partitions, perhaps after being fenced. The previous epoch is valid if the response with the new one may have been
+// lost, that is, if the member reports owning a subset of its assignment. On ErrFencedEpoch the client gives up its
+// partitions and rejoins.
 func (m *Member) mayGoOn(e Heartbeat) error {
 	if e.Epoch == m.epoch || e.Epoch == JoinEpoch {
 		return nil
@@ -81,25 +82,25 @@ func (m *Member) mayGoOn(e Heartbeat) error {
 	if e.Epoch < m.epoch && e.Epoch == m.previous && e.OwnedTold && subset(e.Owned, m.assigned) {
 		return nil
 	}
-	return fmt.Errorf("%w: %d, the member is at %d", ErrFencedEpoch, e.Epoch, m.epoch)
+	return fmt.Errorf("%w: %d, but the member epoch is %d", ErrFencedEpoch, e.Epoch, m.epoch)
 }
 
-// SpeaksClassic says that the member speaks the classic protocol.
+// IsClassic reports whether the member uses the classic protocol.
 func (m *Member) SpeaksClassic() bool { return m.classic != nil }
 
-// MayFetch says whether the member may fetch offsets at an epoch, or a generation. Errors: ErrStaleEpoch, ErrIllegalGeneration.
+// CheckFetch validates the epoch or generation of an offset fetch. Errors: ErrStaleEpoch, ErrIllegalGeneration.
 func (m *Member) MayFetch(epoch int32) error {
 	switch {
 	case epoch == m.epoch:
 		return nil
 	case m.classic != nil:
-		return fmt.Errorf("%w: %d, the member is at %d", ErrIllegalGeneration, epoch, m.epoch)
+		return fmt.Errorf("%w: %d, but the member epoch is %d", ErrIllegalGeneration, epoch, m.epoch)
 	}
-	return fmt.Errorf("%w: %d, the member is at %d", ErrStaleEpoch, epoch, m.epoch)
+	return fmt.Errorf("%w: %d, but the member epoch is %d", ErrStaleEpoch, epoch, m.epoch)
 }
 
-// MayCommit says whether the member may commit offsets of partitions. Errors are as for MayFetch. An epoch that the member has left behind
-// does for those that it has had since then, so that what is under way when others join or leave is not lost.
+// CheckCommit validates an offset commit; errors are as for CheckFetch. An older epoch is valid for partitions that the
+// member has owned since that epoch, so that commits in flight survive other members' joins and leaves.
 func (m *Member) MayCommit(epoch int32, all []TopicPartition) error {
 	err := m.MayFetch(epoch)
 	if err == nil || epoch > m.epoch {
@@ -113,17 +114,18 @@ func (m *Member) MayCommit(epoch int32, all []TopicPartition) error {
 	return nil
 }
 
-// deadlines are when the member must be taken out unless it has done what it must until then; zero ones do not count.
+// deadlines returns the times at which the member times out; zero values are unset.
 func (m *Member) deadlines() []time.Time { return []time.Time{m.deadline, m.revokeBy, m.classicBy} }
 
-// joinWithin gives a member its rebalance timeout to join again.
+// requireRejoin starts a classic member's rebalance timeout.
 func (m *Member) joinWithin(now time.Time) {
 	if m.classicBy.IsZero() {
 		m.classicBy = now.Add(m.rebalance)
 	}
 }
 
-// date notes since when the member has had each of its partitions: as before says, or since now.
+// setAssignedAt records the epoch at which each partition was assigned: the one that before returns, or the current
+// one.
 func (m *Member) date(before func(TopicPartition) (epoch int32, had bool)) {
 	since := make(map[TopicPartition]int32, len(m.assigned)+len(m.revoking))
 	for _, all := range [][]TopicPartition{m.assigned, m.revoking} {
@@ -142,7 +144,7 @@ func (m *Member) current() *record.CurrentValue {
 	return &record.CurrentValue{Epoch: m.epoch, Previous: m.previous, State: int8(m.state), Assigned: m.dated(m.assigned), Revoking: m.dated(m.revoking)}
 }
 
-// dated is byTopic with the epochs that the member has had the partitions since.
+// withEpochs is byTopic with each partition's assignment epoch.
 func (m *Member) dated(all []TopicPartition) []record.TopicPartitions {
 	out := byTopic(all)
 	for i := range out {

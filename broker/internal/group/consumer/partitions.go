@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// byTopic is partitions, in order, as records have them.
+// byTopic groups sorted partitions by topic, as records store them.
 func byTopic(all []TopicPartition) (out []record.TopicPartitions) {
 	for _, tp := range all {
 		if n := len(out); n == 0 || out[n-1].Topic != tp.Topic {
@@ -19,7 +19,7 @@ func byTopic(all []TopicPartition) (out []record.TopicPartitions) {
 	return out
 }
 
-// flat is the reverse of byTopic; the result is in order, each once.
+// flatten is the inverse of byTopic. The result is sorted and unique.
 func flat(all []record.TopicPartitions) (out []TopicPartition) {
 	for _, t := range all {
 		for _, p := range t.Partitions {
@@ -30,13 +30,13 @@ func flat(all []record.TopicPartitions) (out []TopicPartition) {
 	return slices.Compact(out)
 }
 
-// has says whether a sorted list has a partition.
+// has reports whether sorted contains tp.
 func has(sorted []TopicPartition, tp TopicPartition) bool {
 	_, found := slices.BinarySearchFunc(sorted, tp, assign.Compare)
 	return found
 }
 
-// split parts what is had, in order, into what a target, in order, has too, and the rest.
+// split divides current into the partitions that the sorted target contains and the rest, preserving order.
 func split(had, target []TopicPartition) (kept, rest []TopicPartition) {
 	for _, tp := range had {
 		if has(target, tp) {
@@ -48,12 +48,12 @@ func split(had, target []TopicPartition) (kept, rest []TopicPartition) {
 	return kept, rest
 }
 
-// intersects says whether a list has anything of a sorted one.
+// intersects reports whether list and sorted share a partition.
 func intersects(list, sorted []TopicPartition) bool {
 	return slices.ContainsFunc(list, func(tp TopicPartition) bool { return has(sorted, tp) })
 }
 
-// subset says whether a sorted list has all of another.
+// subset reports whether sorted contains every partition of list.
 func subset(list, sorted []TopicPartition) bool {
 	return !slices.ContainsFunc(list, func(tp TopicPartition) bool { return !has(sorted, tp) })
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// Stored gathers the records of a group: the last of each key counts, in whatever order the keys come. The zero value is ready.
+// Stored accumulates a group's records during a load. The latest record of a key wins, and keys may come in any order.
+// The zero value is ready to use.
 type Stored struct {
 	consumer *record.ConsumerValue
 	target   *record.TargetValue
@@ -17,7 +18,8 @@ type Stored struct {
 	regexes  map[string]*record.RegexValue
 }
 
-// Apply takes a record in; a nil value is a tombstone. Kinds that are not of a consumer group are passed over. Errors: record.ErrRecord.
+// Apply applies a record; a nil value is a tombstone. It ignores kinds that do not belong to a consumer group. Errors:
+// record.ErrRecord.
 func (s *Stored) Apply(k record.Key, value []byte) error {
 	switch k.Kind {
 	case record.Consumer:
@@ -64,10 +66,10 @@ func keyed[T any, P value[T]](at *map[string]P, name string, b []byte) error {
 	return record.Decode(b, v)
 }
 
-// Exists says whether the records are of a group that was not deleted.
+// Exists reports whether the records describe a group that has not been deleted.
 func (s *Stored) Exists() bool { return s.consumer != nil }
 
-// Restore gives the group that records tell of. Its members have as long as session says to be heard of.
+// Restore rebuilds the group from its records. Every member starts a new session of the given timeout.
 func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group {
 	g := New(l)
 	g.epoch, g.subscriptions.hash = s.consumer.Epoch, s.consumer.MetadataHash
@@ -95,7 +97,7 @@ func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group 
 	}
 	for text, v := range s.regexes {
 		if re, err := compileRegex(text); err == nil {
-			re.topics, re.at = slices.Compact(slices.Sorted(slices.Values(v.Topics))), -1 // to be held against the topics again
+			re.topics, re.at = slices.Compact(slices.Sorted(slices.Values(v.Topics))), -1 // resolve it again
 			g.subscriptions.regexes[text] = re
 		}
 	}
@@ -107,7 +109,7 @@ func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group 
 	return g
 }
 
-// usable is what a member of the classic protocol says of itself, nil where it has no assignor, which no step here writes.
+// validClassic returns c, or nil if it has no assignor, which this package never writes.
 func usable(c *record.ClassicInfo) *record.ClassicInfo {
 	if len(c.Protocols) == 0 {
 		return nil
@@ -115,7 +117,7 @@ func usable(c *record.ClassicInfo) *record.ClassicInfo {
 	return c
 }
 
-// epochs is since when a member has had partitions, as far as the records say.
+// epochs returns the stored assignment epoch of each partition that has one.
 func epochs(all []record.TopicPartitions) map[TopicPartition]int32 {
 	since := map[TopicPartition]int32{}
 	for _, t := range all {

@@ -9,21 +9,21 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// roster is who is in a group, and who may come in.
+// memberSet holds a group's members and validates joins.
 type roster struct {
 	maxSize int
 	byID    map[string]*Member
-	static  map[string]*Member // by instance id
+	static  map[string]*Member // by instance ID
 }
 
-// place is where a member comes in.
+// slot is the membership that a request resolves to.
 type place struct {
-	member       *Member // that is in already; nil: there is none yet
-	back         bool    // it was away, and goes on under the id below
+	member       *Member // the existing member, or nil for a new one
+	back         bool    // a static member returns and takes the ID below
 	id, instance string
 }
 
-// order lists the members by id, so that equal inputs give equal outputs.
+// sorted returns the members ordered by ID, for determinism.
 func (r *roster) order() []*Member {
 	return slices.SortedFunc(maps.Values(r.byID), func(a, b *Member) int { return cmp.Compare(a.id, b.id) })
 }
@@ -48,7 +48,7 @@ func (r *roster) rename(m *Member, id string) {
 	r.byID[id] = m
 }
 
-// check holds an instance id, if any, to be the member's.
+// checkInstance verifies that the instance ID, if any, belongs to the member.
 func (r *roster) check(id, instance string) error {
 	if instance == "" {
 		return nil
@@ -58,12 +58,12 @@ func (r *roster) check(id, instance string) error {
 	case holder == nil:
 		return fmt.Errorf("%w: no static member %q", ErrUnknownMember, instance)
 	case holder.id != id:
-		return fmt.Errorf("%w: %q is now %q, not %q", ErrFencedInstance, instance, holder.id, id)
+		return fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, instance, holder.id, id)
 	}
 	return nil
 }
 
-// know finds a member, whatever it speaks. instance is "" where none is named.
+// lookup finds a member of either protocol. instance may be empty.
 func (r *roster) know(id, instance string) (*Member, error) {
 	if err := r.check(id, instance); err != nil {
 		return nil, err
@@ -74,19 +74,19 @@ func (r *roster) know(id, instance string) (*Member, error) {
 	return nil, fmt.Errorf("%w: %q", ErrUnknownMember, id)
 }
 
-// knowClassic finds a member that speaks the classic protocol.
+// lookupClassic finds a member that uses the classic protocol.
 func (r *roster) knowClassic(id, instance string) (*Member, error) {
 	if err := r.check(id, instance); err != nil {
 		return nil, err
 	}
 	m := r.byID[id]
 	if m == nil || m.classic == nil {
-		return nil, fmt.Errorf("%w: %q, in the classic protocol", ErrUnknownMember, id)
+		return nil, fmt.Errorf("%w: no classic member %q", ErrUnknownMember, id)
 	}
 	return m, nil
 }
 
-// admit finds the place of the member that a heartbeat is of.
+// admit resolves a heartbeat to a slot.
 func (r *roster) admit(e Heartbeat) (place, error) {
 	id := cmp.Or(e.Member, e.NewID)
 	m, holder := r.byID[id], r.static[e.Instance]
@@ -108,37 +108,37 @@ func (r *roster) admit(e Heartbeat) (place, error) {
 	return place{id: id}, nil
 }
 
-// admitStatic finds the place of a static member that joins.
+// admitStatic resolves a static member's join.
 func (r *roster) admitStatic(e Heartbeat, id string) (place, error) {
 	m, holder := r.byID[id], r.static[e.Instance]
 	switch {
 	case holder == nil && m != nil:
-		return place{}, fmt.Errorf("%w: member %q is in under another instance id", ErrUnreleasedInstance, id)
+		return place{}, fmt.Errorf("%w: member %q has another instance ID", ErrUnreleasedInstance, id)
 	case holder == nil:
 		return place{id: id, instance: e.Instance}, nil
 	case m != holder && m != nil:
-		return place{}, fmt.Errorf("%w: member %q is in already, and not as %q", ErrUnreleasedInstance, id, e.Instance)
+		return place{}, fmt.Errorf("%w: member %q exists and is not instance %q", ErrUnreleasedInstance, id, e.Instance)
 	case holder.epoch == LeaveStaticEpoch, holder.classic != nil:
 		return place{member: holder, back: true, id: id}, nil
 	case m == holder:
-		return place{member: m}, m.mayGoOn(e) // the answer to its join may have been lost
+		return place{member: m}, m.mayGoOn(e) // the response to its join may have been lost
 	}
 	return place{}, fmt.Errorf("%w: %q is held by %q", ErrUnreleasedInstance, e.Instance, holder.id)
 }
 
-// admitClassic finds the place of a member that joins by the classic protocol. A static member that comes back takes its own at once.
+// admitClassic resolves a JoinGroup. A returning static member takes over its slot immediately.
 func (r *roster) admitClassic(j ClassicJoin) (place, error) {
 	id := j.Member
 	m, holder := r.byID[id], r.static[j.Instance]
 	switch {
 	case holder != nil && id != "" && m != holder:
-		return place{}, fmt.Errorf("%w: %q is now %q, not %q", ErrFencedInstance, j.Instance, holder.id, id)
+		return place{}, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, j.Instance, holder.id, id)
 	case holder != nil && id != "":
 		return place{member: holder}, nil
 	case holder != nil:
 		return place{member: holder, back: true, id: j.NewID}, nil
 	case id != "" && m != nil && j.Instance != m.instance:
-		return place{}, fmt.Errorf("%w: %q has another instance id", ErrUnknownMember, id)
+		return place{}, fmt.Errorf("%w: %q has another instance ID", ErrUnknownMember, id)
 	case id != "" && m != nil:
 		return place{member: m}, nil
 	case id != "" && j.Instance != "":
@@ -149,8 +149,7 @@ func (r *roster) admitClassic(j ClassicJoin) (place, error) {
 	return place{id: cmp.Or(id, j.NewID), instance: j.Instance}, nil
 }
 
-// haveInCommon says that a consumer with these assignors could be in the group: the members that speak the classic protocol have one in
-// common with it.
+// haveCommonProtocol reports whether all other classic members support one of the protocols.
 func (r *roster) haveInCommon(id string, protocols []record.ClassicProtocol) bool {
 	return slices.ContainsFunc(protocols, func(p record.ClassicProtocol) bool {
 		for other, m := range r.byID {
@@ -162,13 +161,13 @@ func (r *roster) haveInCommon(id string, protocols []record.ClassicProtocol) boo
 	})
 }
 
-// assignor is the assignor that most members name, of those on offer; the first, when none does.
+// assignor returns the offered assignor that most members name, or the first one if none is named.
 func (r *roster) assignor(offered []string) string {
 	votes := map[string]int{}
 	best := offered[0]
 	for _, m := range r.order() {
 		name := m.assignor
-		if !slices.Contains(offered, name) { // "", or no more on offer since a restart
+		if !slices.Contains(offered, name) { // empty, or no longer configured since a restart
 			continue
 		}
 		if votes[name]++; votes[name] > votes[best] {

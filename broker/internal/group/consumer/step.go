@@ -7,26 +7,27 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// step is the event that a group is taking: when, among which topics, and the records that it brings.
+// step holds the time, topic metadata and output records of the current event.
 type step struct {
 	now     time.Time
 	image   *Image
 	records []Record
 }
 
-// emit notes a record.
+// emit adds a record to the output.
 func (s *step) emit(kind record.Kind, name string, v record.Value) {
 	s.records = append(s.records, Record{record.Key{Kind: kind, Name: name}, v})
 }
 
-// bury notes that a member id is no more.
+// emitTombstones deletes the records of a member ID.
 func (s *step) bury(id string) {
 	s.emit(record.Current, id, nil)
 	s.emit(record.TargetOf, id, nil)
 	s.emit(record.Member, id, nil)
 }
 
-// renew notes what a member says of itself, if that is not what it was. It says whether what the target depends on has changed.
+// emitMember writes the member's metadata record if it differs from was, and reports whether the change affects the
+// target assignment.
 func (s *step) renew(m *Member, was *record.MemberValue) (changed bool) {
 	now := m.value()
 	if sameMember(was, now) && m.previous >= 0 {

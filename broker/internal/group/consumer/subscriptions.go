@@ -9,30 +9,30 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// maxRegex bounds the length of a regular expression in bytes: Go's engine is RE2, so matching takes time linear in the name, but the program
-// grows with the expression.
+// maxRegex limits a regular expression's length in bytes. RE2 matches in time linear in the topic name, but the
+// compiled program grows with the expression.
 const maxRegex = 1024
 
-// regex is a regular expression that members subscribe by, and the topics it stood for when it was held against an image.
+// regex is a subscribed regular expression and the topics that it last resolved to.
 type regex struct {
 	re     *regexp.Regexp
 	topics []string // sorted
-	at     int64    // version of the image; 0: not held against one yet
-	by     string   // the member as which it is held against one: what others may not know of they get, too, as in Kafka. "": not known since a restart
-	sight  Sight    // of that one, when it was last heard of
+	at     int64    // version of the resolved image; 0 if never resolved, -1 if stale
+	by     string   // the member whose ACLs resolve it for all subscribers, as in Kafka; empty after a restart
+	sight  Sight    // that member's filter at its last heartbeat
 }
 
-// subscriptions is what the members of a group read: topics that they name, and those that their regular expressions stand for.
+// subscriptions tracks the topics that the members subscribe to, by name or regular expression.
 type subscriptions struct {
 	*step
 	members *roster
 	regexes map[string]*regex
-	hash    int64 // of the topics subscribed to when the group epoch was bumped last
-	seen    int64 // version of the image that the hash and the regexes were held against; 0 is none
+	hash    int64 // metadata hash of the subscribed topics at the last epoch bump
+	seen    int64 // version of the image behind hash and regexes; 0 if none
 }
 
-// compile reads the expression of a heartbeat; nil where there is none, or it is known. The whole name must match, as in Kafka.
-// Errors: ErrInvalidRegex.
+// compile compiles a heartbeat's regular expression, and returns nil if it has none or it is already known. As in
+// Kafka, it must match the whole topic name. Errors: ErrInvalidRegex.
 func (s *subscriptions) compile(e Heartbeat) (*regex, error) {
 	if e.Regex == nil || *e.Regex == "" || s.regexes[*e.Regex] != nil {
 		return nil, nil
@@ -42,9 +42,9 @@ func (s *subscriptions) compile(e Heartbeat) (*regex, error) {
 
 func compileRegex(text string) (*regex, error) {
 	if len(text) > maxRegex {
-		return nil, fmt.Errorf("%w: %d bytes, the most is %d", ErrInvalidRegex, len(text), maxRegex)
+		return nil, fmt.Errorf("%w: %d bytes exceeds the limit of %d", ErrInvalidRegex, len(text), maxRegex)
 	}
-	if _, err := regexp.Compile(text); err != nil { // alone: it must not close the group below
+	if _, err := regexp.Compile(text); err != nil { // compile it alone first, so that it cannot close the group below
 		return nil, fmt.Errorf("%w: %q: %w", ErrInvalidRegex, text, err)
 	}
 	re, err := regexp.Compile("^(?:" + text + ")$")
@@ -54,10 +54,10 @@ func compileRegex(text string) (*regex, error) {
 	return &regex{re: re}, nil
 }
 
-// add takes a compiled expression in.
+// add registers a compiled expression.
 func (s *subscriptions) add(text string, re *regex) { s.regexes[text], s.seen = re, 0 }
 
-// look has a member's regular expression stand for what it may know of, unless another member's does.
+// setFilter resolves m's regular expression with m's filter from now on, unless another subscriber's filter is in use.
 func (s *subscriptions) look(m *Member, sight Sight) {
 	re := s.regexes[m.regex]
 	if m.regex == "" || re == nil {
@@ -78,7 +78,7 @@ func (s *subscriptions) look(m *Member, sight Sight) {
 	re.by, re.sight = m.id, sight
 }
 
-// resolve holds a regular expression against the image.
+// resolve matches a regular expression against the image.
 func (s *subscriptions) resolve(text string, re *regex) {
 	if re.at == s.image.version || re.by == "" {
 		return
@@ -98,7 +98,7 @@ func (s *subscriptions) resolve(text string, re *regex) {
 	}
 }
 
-// dropRegexes forgets the regular expressions that nobody subscribes by any more.
+// dropRegexes deletes the regular expressions that no member subscribes to.
 func (s *subscriptions) dropRegexes() {
 	for _, text := range slices.Sorted(maps.Keys(s.regexes)) {
 		used := false
@@ -112,7 +112,7 @@ func (s *subscriptions) dropRegexes() {
 	}
 }
 
-// of is what a member reads: names, sorted, each once. Whether they exist is another matter.
+// topicsOf returns a member's subscribed topic names, sorted and unique. The topics need not exist.
 func (s *subscriptions) of(m *Member) []string {
 	re := s.regexes[m.regex]
 	if m.regex == "" || re == nil || len(re.topics) == 0 {
@@ -123,7 +123,7 @@ func (s *subscriptions) of(m *Member) []string {
 	return slices.Compact(all)
 }
 
-// reads says whether a member subscribes to a topic.
+// isSubscribed reports whether any member subscribes to a topic.
 func (s *subscriptions) reads(topic string) bool {
 	for _, m := range s.members.byID {
 		if _, found := slices.BinarySearch(s.of(m), topic); found {
@@ -133,8 +133,8 @@ func (s *subscriptions) reads(topic string) bool {
 	return false
 }
 
-// refresh holds all against the topics that there are. It says whether the group epoch must be bumped: members have changed, or what exists of
-// what they read has.
+// refresh resolves the subscriptions against the current image. It reports whether the group epoch must be bumped
+// because the members or the subscribed topics changed.
 func (s *subscriptions) refresh(changed bool) (bump bool) {
 	if !changed && s.seen == s.image.version {
 		return false

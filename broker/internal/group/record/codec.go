@@ -7,10 +7,11 @@ import (
 	"math"
 )
 
-// ErrRecord is the class of bytes that are no record, and of structs that no record can hold.
-var ErrRecord = errors.New("bad record in __consumer_offsets")
+// ErrRecord is wrapped by all errors about malformed records and about values that cannot be encoded.
+var ErrRecord = errors.New("malformed record in __consumer_offsets")
 
-// codec writes to or reads from b, by one description. After an error all fields are zero.
+// codec encodes to or decodes from b, so that one visit method describes both directions. After an error, all decoded
+// fields are zero.
 type codec struct {
 	b        []byte
 	writing  bool
@@ -24,10 +25,10 @@ func (c *codec) fail(format string, args ...any) {
 	}
 }
 
-// take is the next n bytes of what is read.
+// take consumes the next n bytes.
 func (c *codec) take(n int) []byte {
 	if c.err == nil && (n < 0 || n > len(c.b)) {
-		c.fail("%d bytes are wanted, %d are left", n, len(c.b))
+		c.fail("need %d bytes, have %d", n, len(c.b))
 	}
 	if c.err != nil {
 		return nil
@@ -73,14 +74,14 @@ func (c *codec) uvarint(v uint64) uint64 {
 	}
 	v, n := binary.Uvarint(c.b)
 	if n <= 0 || n > 5 {
-		c.fail("no varint")
+		c.fail("invalid varint")
 		return 0
 	}
 	c.b = c.b[n:]
 	return v
 }
 
-// length is the length of a list, bytes or, where wide is false, a string; -1 is null.
+// length codes the length of an array or bytes or, if wide is false, of a string; -1 is null.
 func (c *codec) length(n int, wide bool) int {
 	switch {
 	case c.flexible:
@@ -91,16 +92,16 @@ func (c *codec) length(n int, wide bool) int {
 	return int(int16(c.fixed(2, uint64(n))))
 }
 
-// str is a string that cannot be null.
+// str codes a non-nullable string.
 func (c *codec) str(v *string) { c.text(v, false) }
 
-// nstr is a string whose "" is null.
+// nstr codes a nullable string; null is "".
 func (c *codec) nstr(v *string) { c.text(v, true) }
 
 func (c *codec) text(v *string, nullable bool) {
 	if c.writing {
 		if len(*v) > math.MaxInt16 {
-			c.fail("a name of %d bytes", len(*v))
+			c.fail("a name of %d bytes is too long", len(*v))
 			return
 		}
 		if nullable && *v == "" {
@@ -119,7 +120,7 @@ func (c *codec) text(v *string, nullable bool) {
 	*v = string(c.take(n))
 }
 
-// bytes is never null when written.
+// bytes codes a byte string and never writes null.
 func (c *codec) bytes(v *[]byte) {
 	if c.writing {
 		c.length(len(*v), true)
@@ -134,7 +135,7 @@ func (c *codec) bytes(v *[]byte) {
 	*v = append([]byte(nil), c.take(n)...)
 }
 
-// list visits the elements of a list, each of which takes at least least bytes.
+// list visits the elements of an array, each of which takes at least minSize bytes.
 func list[T any](c *codec, v *[]T, least int, visit func(*codec, *T)) {
 	n := c.length(len(*v), true)
 	if !c.writing {
@@ -143,7 +144,7 @@ func list[T any](c *codec, v *[]T, least int, visit func(*codec, *T)) {
 			return
 		}
 		if n > len(c.b)/least {
-			c.fail("a list of %d in %d bytes", n, len(c.b))
+			c.fail("an array of %d elements cannot fit in %d bytes", n, len(c.b))
 			return
 		}
 		*v = make([]T, n)
@@ -169,11 +170,11 @@ func (c *codec) ints(v *[]int32) { list(c, v, 4, (*codec).i32) }
 // tag is a tagged field.
 type tag struct {
 	n     uint64
-	set   bool // write it
+	set   bool // the field is present when encoding
 	visit func(*codec)
 }
 
-// tags is the tagged fields that end a struct: those given, in order, and when reading any others, which are passed over.
+// tags codes the tagged fields that end a struct. known must be in tag order; decoding skips any others.
 func (c *codec) tags(known ...tag) {
 	if !c.flexible {
 		return
@@ -184,7 +185,7 @@ func (c *codec) tags(known ...tag) {
 	}
 	n := c.uvarint(0)
 	if n > uint64(len(c.b))/2 {
-		c.fail("%d tagged fields in %d bytes", n, len(c.b))
+		c.fail("%d tagged fields cannot fit in %d bytes", n, len(c.b))
 	}
 	for ; n > 0 && c.err == nil; n-- {
 		number, size := c.uvarint(0), c.uvarint(0)
@@ -193,7 +194,7 @@ func (c *codec) tags(known ...tag) {
 			if t.n == number && sub.err == nil {
 				t.visit(&sub)
 				if c.err = sub.err; len(sub.b) > 0 {
-					c.fail("%d bytes are left over in tagged field %d", len(sub.b), number)
+					c.fail("%d trailing bytes in tagged field %d", len(sub.b), number)
 				}
 			}
 		}

@@ -2,15 +2,15 @@ package record
 
 import "fmt"
 
-// ID is the id of a topic.
+// ID is a topic ID.
 type ID = [16]byte
 
-// Kind says what a record is about. It is the version of its key.
+// Kind is a record type, stored as the version of the key.
 type Kind int16
 
-// The kinds, as Kafka numbers them.
+// The record types, with Kafka's numbers.
 const (
-	OffsetOld  Kind = 0 // read only; the same as Offset
+	OffsetOld  Kind = 0 // decoded as Offset, never written
 	Offset     Kind = 1
 	Classic    Kind = 2
 	Consumer   Kind = 3
@@ -22,12 +22,12 @@ const (
 	Regex      Kind = 16
 )
 
-// Key is the key of a record. Which fields count depends on the kind. It is comparable.
+// Key is a record key. Kind determines which fields are used. It is comparable.
 type Key struct {
 	Kind      Kind
 	Group     string
 	Name      string // the topic, the member or the regular expression
-	Partition int32  // of an offset
+	Partition int32  // for Offset
 }
 
 func (k *Key) visit(c *codec) (known bool) {
@@ -50,7 +50,7 @@ func (k *Key) visit(c *codec) (known bool) {
 	return true
 }
 
-// Append appends the key's bytes. Errors: ErrRecord where a name is longer than a record can hold.
+// Append encodes the key. Errors: ErrRecord if a name is too long.
 func (k Key) Append(dst []byte) ([]byte, error) {
 	c := codec{b: dst, writing: true}
 	if !k.visit(&c) {
@@ -59,7 +59,7 @@ func (k Key) Append(dst []byte) ([]byte, error) {
 	return c.b, c.err
 }
 
-// DecodeKey reads a key. known is false, without an error, for a kind that is not in this package. OffsetOld is given as Offset.
+// DecodeKey decodes a key. For an unknown kind it returns known == false and no error. OffsetOld is returned as Offset.
 // Errors: ErrRecord.
 func DecodeKey(b []byte) (k Key, known bool, err error) {
 	c := codec{b: b}
@@ -70,7 +70,7 @@ func DecodeKey(b []byte) (k Key, known bool, err error) {
 		return k, false, nil
 	}
 	if len(c.b) > 0 {
-		c.fail("key: %d bytes are left over", len(c.b))
+		c.fail("key: %d trailing bytes", len(c.b))
 	}
 	if k.Kind == OffsetOld {
 		k.Kind = Offset

@@ -2,14 +2,14 @@ package record
 
 import "fmt"
 
-// Value is the value of a record: a pointer to one of the structs below.
+// Value is a record value: a pointer to one of the structs below.
 type Value interface {
-	// versions are those that are read, and the one that is written; flexible is the first that is flexible.
+	// versions returns the highest readable version, the version written, and the first flexible version.
 	versions() (highest, written, flexible int16)
 	visit(c *codec, version int16)
 }
 
-// New gives the Value for a kind, nil for one that has none here.
+// New returns an empty Value for a kind, or nil if the kind has none.
 func New(k Kind) Value {
 	switch k {
 	case Offset, OffsetOld:
@@ -32,7 +32,7 @@ func New(k Kind) Value {
 	return nil
 }
 
-// Append appends the bytes of v. Errors: ErrRecord where a name is longer than a record can hold.
+// Append encodes v. Errors: ErrRecord if a name is too long.
 func Append(dst []byte, v Value) ([]byte, error) {
 	_, version, flexible := v.versions()
 	c := codec{b: dst, writing: true, flexible: version >= flexible}
@@ -41,14 +41,14 @@ func Append(dst []byte, v Value) ([]byte, error) {
 	return c.b, c.err
 }
 
-// Decode reads into v, which keeps nothing of b. Errors: ErrRecord.
+// Decode decodes b into v, which does not alias b. Errors: ErrRecord.
 func Decode(b []byte, v Value) error {
 	c := codec{b: b}
 	var version int16
 	c.i16(&version)
 	highest, _, flexible := v.versions()
 	if c.err == nil && (version < 0 || version > highest) {
-		c.fail("version %d of %T", version, v)
+		c.fail("unknown version %d of %T", version, v)
 	}
 	if c.err != nil {
 		return c.err
@@ -56,7 +56,7 @@ func Decode(b []byte, v Value) error {
 	c.flexible = version >= flexible
 	v.visit(&c, version)
 	if c.err == nil && len(c.b) > 0 {
-		c.fail("%d bytes are left over", len(c.b))
+		c.fail("%d trailing bytes", len(c.b))
 	}
 	if c.err != nil {
 		return fmt.Errorf("%T: %w", v, c.err)
@@ -67,16 +67,16 @@ func Decode(b []byte, v Value) error {
 // OffsetValue is a committed offset.
 type OffsetValue struct {
 	Offset    int64
-	Epoch     int32 // leader epoch of the record before it; -1: not known
+	Epoch     int32 // leader epoch of the last consumed record; -1 if unknown
 	Metadata  string
 	CommitMs  int64
-	ExpireMs  int64 // version 1 only, else -1: when it expires whatever the broker's retention
+	ExpireMs  int64 // version 1 only, else -1: an expiry time that overrides the broker's retention
 	HasExpiry bool
-	Topic     ID // version 4 only, else zero: what the offset was committed for, of all the topics that had the name of the key in turn
+	Topic     ID // version 4 only, else zero: distinguishes topics that had the same name
 }
 
 func (v *OffsetValue) versions() (highest, written, flexible int16) {
-	if v.HasExpiry { // as Kafka writes it; who asks for it (OffsetCommit 2 to 4) tells no leader epoch
+	if v.HasExpiry { // as in Kafka; the requests that set an expiry (OffsetCommit v2 to v4) have no leader epoch
 		return 4, 1, 4
 	}
 	return 4, 4, 4
@@ -98,13 +98,13 @@ func (v *OffsetValue) visit(c *codec, version int16) {
 	c.tags(tag{0, v.Topic != ID{}, func(c *codec) { c.id(&v.Topic) }})
 }
 
-// ClassicValue is the generation of a classic group, or, without members, that it is empty.
+// ClassicValue is the current generation of a classic group. Without members, the group is empty.
 type ClassicValue struct {
 	ProtocolType string
 	Generation   int32
 	Protocol     string
 	Leader       string
-	StateMs      int64 // since when it is in its state; -1: not known
+	StateMs      int64 // time of the last state change; -1 if unknown
 	Members      []ClassicMember
 }
 
@@ -114,7 +114,7 @@ type ClassicMember struct {
 	ClientID, ClientHost string
 	RebalanceMs          int32
 	SessionMs            int32
-	Subscription         []byte // its metadata for the protocol chosen
+	Subscription         []byte // the member's metadata for the selected protocol
 	Assignment           []byte
 }
 
@@ -154,7 +154,7 @@ func (v *ClassicValue) visit(c *codec, version int16) {
 // ConsumerValue is the epoch of a consumer group.
 type ConsumerValue struct {
 	Epoch        int32
-	MetadataHash int64 // of the topics subscribed to
+	MetadataHash int64 // of the subscribed topics
 }
 
 func (*ConsumerValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
@@ -164,24 +164,24 @@ func (v *ConsumerValue) visit(c *codec, _ int16) {
 	c.tags(tag{0, v.MetadataHash != 0, func(c *codec) { c.i64(&v.MetadataHash) }})
 }
 
-// MemberValue is what a member of a consumer group says of itself.
+// MemberValue is the metadata of a consumer group member.
 type MemberValue struct {
 	Instance, Rack       string
 	ClientID, ClientHost string
-	Topics               []string // names subscribed to
+	Topics               []string // subscribed by name
 	Regex                string
 	RebalanceMs          int32
 	Assignor             string
-	Classic              *ClassicInfo // nil but for a member that speaks the classic protocol
+	Classic              *ClassicInfo // nil unless the member uses the classic protocol
 }
 
-// ClassicInfo is kept of a member that speaks the classic protocol in a consumer group.
+// ClassicInfo is the extra metadata of a classic member of a consumer group.
 type ClassicInfo struct {
 	SessionMs int32
 	Protocols []ClassicProtocol
 }
 
-// ClassicProtocol is an assignor that such a member can run, and its metadata for it.
+// ClassicProtocol is an assignor that a classic member supports, with the member's metadata for it.
 type ClassicProtocol struct {
 	Name     string
 	Metadata []byte
@@ -201,7 +201,7 @@ func (v *MemberValue) visit(c *codec, _ int16) {
 	c.tags(tag{0, v.Classic != nil, v.visitClassic})
 }
 
-// visitClassic is a nullable struct: a byte 1, then its fields; -1 is null.
+// visitClassic codes a nullable struct: the byte 1 and its fields, or -1 for null.
 func (v *MemberValue) visitClassic(c *codec) {
 	there := int8(1)
 	if c.i8(&there); there < 0 || c.err != nil {
@@ -220,10 +220,10 @@ func (v *MemberValue) visitClassic(c *codec) {
 	c.tags()
 }
 
-// TargetValue is the epoch that the target assignment was made for.
+// TargetValue is the assignment epoch.
 type TargetValue struct {
 	Epoch  int32
-	MadeMs int64 // when, 0: not known
+	MadeMs int64 // when the target was computed; 0 if unknown
 }
 
 func (*TargetValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
@@ -233,11 +233,11 @@ func (v *TargetValue) visit(c *codec, _ int16) {
 	c.tags(tag{0, v.MadeMs != 0, func(c *codec) { c.i64(&v.MadeMs) }})
 }
 
-// TopicPartitions is partitions of a topic.
+// TopicPartitions lists partitions of one topic.
 type TopicPartitions struct {
 	Topic      ID
 	Partitions []int32
-	Epochs     []int32 // of a CurrentValue: since when the member has had each; nil: not known
+	Epochs     []int32 // in a CurrentValue, the epoch at which each was assigned; nil if unknown
 }
 
 func (c *codec) topics(v *[]TopicPartitions) {
@@ -248,7 +248,7 @@ func (c *codec) topics(v *[]TopicPartitions) {
 	})
 }
 
-// TargetOfValue is the target assignment of a member.
+// MemberTargetValue is the target assignment of a member.
 type TargetOfValue struct {
 	Topics []TopicPartitions
 }
@@ -260,10 +260,10 @@ func (v *TargetOfValue) visit(c *codec, _ int16) {
 	c.tags()
 }
 
-// CurrentValue is what a member has now, and where it is on its way to the target.
+// CurrentValue is a member's current assignment and reconciliation state.
 type CurrentValue struct {
 	Epoch, Previous int32
-	State           int8 // 0 stable, 1 must revoke, 2 waits for others to release
+	State           int8 // 0 stable, 1 unrevoked partitions, 2 unreleased partitions
 	Assigned        []TopicPartitions
 	Revoking        []TopicPartitions
 }
@@ -279,10 +279,10 @@ func (v *CurrentValue) visit(c *codec, _ int16) {
 	c.tags()
 }
 
-// RegexValue is the topics that a regular expression stood for.
+// RegexValue lists the topics that a regular expression resolved to.
 type RegexValue struct {
 	Topics  []string
-	Version int64 // of the metadata that it was held against
+	Version int64 // of the metadata image that resolved it
 	AtMs    int64
 }
 
