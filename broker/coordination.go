@@ -64,18 +64,18 @@ func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic stri
 	first, end := int32(0), int32(e.Topic.Partitions)
 	switch e.Kind {
 	case topics.Deleted:
-		d.Size(0)
+		d.SetPartitionCount(0)
 	case topics.Moved:
 		first, end = e.Partition, e.Partition+1
 	default:
-		d.Size(e.Topic.Partitions)
+		d.SetPartitionCount(e.Topic.Partitions)
 	}
 	for i := first; i < end; i++ {
 		p, err := e.Topic.Partition(i)
 		if err != nil || e.Kind == topics.Deleted { // it is on others, or offline
 			p = nil
 		}
-		d.Take(i, p)
+		d.Update(i, p)
 	}
 }
 

@@ -23,7 +23,7 @@ func (c *coordination) openGroups(ctx context.Context) error {
 		return err
 	}
 	all := group.Start(c.groupLimits(seen.current), offsets)
-	c.groups = coordinators.Sole(all)
+	c.groups = coordinators.Standalone(all)
 	_, err = c.topics.Watch(ctx, func(e topics.Event) {
 		if e.Kind == topics.Deleted {
 			// Here, and not by the by: the tombstones come before whatever is committed for a new topic of that name. It makes no topic: where
@@ -37,8 +37,8 @@ func (c *coordination) openGroups(ctx context.Context) error {
 // shareGroups has a coordinator for each partition of __consumer_offsets that this broker leads.
 func (c *coordination) shareGroups(ctx context.Context) error {
 	limits := c.groupLimits(sharedTopics(c.topics.Store()))
-	limits.Patience = group.ReplicasTake
-	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true, Due: c.leaders().due(topics.OffsetsTopic), Led: c.leaders().led(topics.OffsetsTopic), Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
+	limits.CommitTimeout = group.DefaultCommitTimeout
+	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true, IsCoordinator: c.leaders().due(topics.OffsetsTopic), LedPartitions: c.leaders().led(topics.OffsetsTopic), Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
 		offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)
 		if err != nil {
 			return nil, err

@@ -98,7 +98,7 @@ func (m *markers) write(x txn.Marker, w told) error {
 	if !m.shared {
 		return m.append(x, p, w)
 	}
-	again, err := partition.Leader{Partition: p}.AppendMarker(x.ID, x.Epoch, x.Raised, func() error { return m.append(x, p, w) })
+	again, err := partition.Leader{Partition: p}.AppendMarker(x.ID, x.Epoch, x.EpochBumped, func() error { return m.append(x, p, w) })
 	if again {
 		w(nil)
 	}
@@ -107,7 +107,7 @@ func (m *markers) write(x txn.Marker, w told) error {
 
 func (m *markers) append(x txn.Marker, p *partition.Partition, w told) error {
 	if x.Topic == topics.OffsetsTopic {
-		c, err := m.groups.At(x.Partition)
+		c, err := m.groups.TryGetPartition(x.Partition)
 		if err != nil {
 			return err
 		}

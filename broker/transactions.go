@@ -17,7 +17,7 @@ func (c *coordination) openTransactions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.txns = coordinators.Sole(all)
+	c.txns = coordinators.Standalone(all)
 	return nil
 }
 
@@ -29,10 +29,10 @@ const markersTake = 3 * time.Second
 func (c *coordination) shareTransactions(ctx context.Context) error {
 	o, leaders := c.others, c.leaders()
 	o.markers = remote.NewMarkers(&o.calls, leaders.of, c.markers)
-	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger, Due: leaders.due(topics.TransactionsTopic), Led: leaders.led(topics.TransactionsTopic), Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
+	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger, IsCoordinator: leaders.due(topics.TransactionsTopic), LedPartitions: leaders.led(topics.TransactionsTopic), Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
 		t := c.txnOptions(func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, o.markers)
 		t.AdmitWait = markersTake
-		t.Level = c.txnVersion // clients hear of it from all brokers at once
+		t.FeatureLevel = c.txnVersion // clients hear of it from all brokers at once
 		return txn.Open(ctx, t)
 	}})
 	_, err := c.topics.Watch(ctx, func(e topics.Event) { assign(c.txns, topics.TransactionsTopic, e) })
@@ -48,7 +48,7 @@ func (c *coordination) txnOptions(logs txn.Logs, sink txn.Sink) txn.Options {
 			ExpireInterval: millis(s, "transaction.remove.expired.transaction.cleanup.interval.ms"),
 			Version:        c.txnVersion(), Now: c.now, Steady: c.steady,
 		},
-		Logs: logs, Sink: sink, IDs: c.topics.Store(), OffsetsOf: c.offsetsOf, Logger: c.logger,
+		Logs: logs, Sink: sink, IDs: c.topics.Store(), OffsetsPartition: c.offsetsOf, Logger: c.logger,
 	}
 }
 

@@ -77,7 +77,7 @@ func randomGroup(r *rand.Rand) (members []assign.Member, partitions map[assign.I
 			for p := range partitions[topic] {
 				if tp := (assign.TopicPartition{Topic: topic, Partition: p}); !owned[tp] && r.IntN(3) == 0 {
 					owned[tp] = true
-					m.Has = append(m.Has, tp)
+					m.Current = append(m.Current, tp)
 				}
 			}
 		}
@@ -99,7 +99,7 @@ func groupText(members []assign.Member, partitions map[assign.ID]int32) string {
 		for i, topic := range m.Topics {
 			topics[i] = fmt.Sprint(topic[7])
 		}
-		fmt.Fprintf(&b, "member %s %s %s %s\n", m.ID, cmp.Or(m.Instance, "-"), cmp.Or(strings.Join(topics, ","), "-"), cmp.Or(partitionsText(m.Has), "-"))
+		fmt.Fprintf(&b, "member %s %s %s %s\n", m.ID, cmp.Or(m.Instance, "-"), cmp.Or(strings.Join(topics, ","), "-"), cmp.Or(partitionsText(m.Current), "-"))
 	}
 	return b.String() + "assign\n"
 }

@@ -117,7 +117,7 @@ func (p *process) consult(id string, event func(txn.Ticket) txn.Event, answer fu
 	}
 	f.waiting[o.tickets] = answer
 	if a, ok := ev.(txn.Admit); ok {
-		f.asked[o.tickets] = a.Parts
+		f.asked[o.tickets] = a.Partitions
 	}
 	o.step(f, ev)
 }
@@ -134,8 +134,8 @@ func (o *office) step(f *file, ev txn.Event) {
 			answer, asked := f.waiting[x.Ticket], f.asked[x.Ticket]
 			delete(f.waiting, x.Ticket)
 			delete(f.asked, x.Ticket)
-			if a, ok := x.Result.(txn.AdmitAnswer); ok && a.Errs[0] == nil {
-				later(txn.Release{Parts: asked}) // the log refuses what comes too late
+			if a, ok := x.Result.(txn.AdmitResult); ok && a.Errs[0] == nil {
+				later(txn.Release{Partitions: asked}) // the log refuses what comes too late
 			}
 			answer(x.Result)
 		case txn.Write:
@@ -174,15 +174,15 @@ func (o *office) write(f *file, m txn.Meta, later func(txn.Event)) {
 
 func (o *office) mark(m txn.SendMarker, later func(txn.Event)) {
 	w := o.p.w
-	at := control.Partition{Topic: w.topic, Index: m.Part.Partition}
-	if m.Part == committedOffsets {
+	at := control.Partition{Topic: w.topic, Index: m.Partition.Partition}
+	if m.Partition == committedOffsets {
 		at = control.Partition{Topic: w.deals.topic, Index: 1}
 	}
 	to := w.leader(o.p.store.Image(), at.Topic, at.Index)
 	w.deals.markers++
 	x := ended{m, o.epoch, w.deals.markers}
 	write := func(answer func(any)) {
-		if m.Part == committedOffsets {
+		if m.Partition == committedOffsets {
 			to.markOffsets(x, answer)
 		} else {
 			to.mark(at, x, answer)
@@ -190,12 +190,12 @@ func (o *office) mark(m txn.SendMarker, later func(txn.Event)) {
 	}
 	if to != nil && to != o.p && !w.calm && w.chance(20) { // the connection ends, and the marker comes all the same: perhaps when it was sent again
 		w.after(w.between(0, 3*time.Second), to, func() { write(func(any) {}) })
-		later(txn.MarkerWritten{Part: m.Part, Err: errTimeout})
+		later(txn.MarkerWritten{Partition: m.Partition, Err: errTimeout})
 		return
 	}
 	w.request(o.p, to, write, func(said any) {
 		err, _ := said.(error)
-		later(txn.MarkerWritten{Part: m.Part, Err: err})
+		later(txn.MarkerWritten{Partition: m.Partition, Err: err})
 	})
 }
 

@@ -59,11 +59,11 @@ func (c *writer) coordinated(tries int, event func(txn.Ticket) txn.Event, done f
 	w.request(nil, to, func(answer func(any)) { to.consult(c.id, event, answer) }, func(said any) {
 		err, _ := said.(error)
 		switch a := said.(type) {
-		case txn.InitAnswer:
+		case txn.InitResult:
 			err = a.Err
-		case txn.ErrAnswer:
+		case txn.AddResult:
 			err = a.Err
-		case txn.EndAnswer:
+		case txn.EndResult:
 			err = a.Err
 		}
 		for _, passing := range []error{errTimeout, errNotController, errNotCoordinator, txn.ErrConcurrent, txn.ErrNotAvailable} {
@@ -121,7 +121,7 @@ func (c *writer) begin() {
 		all = append(all, txn.TopicPartition{Topic: "t", Partition: n})
 	}
 	all = append(all, committedOffsets)
-	c.coordinated(20, func(t txn.Ticket) txn.Event { return txn.Add{Ticket: t, Producer: c.who, Parts: all} }, func(said any) {
+	c.coordinated(20, func(t txn.Ticket) txn.Event { return txn.Add{Ticket: t, Producer: c.who, Partitions: all} }, func(said any) {
 		if _, failed := said.(error); failed {
 			c.init()
 			return
@@ -139,7 +139,7 @@ func (c *writer) init() {
 	}
 	timeout := int32(500 + c.w.rng.IntN(5000))
 	c.coordinated(50, func(t txn.Ticket) txn.Event { return txn.Init{Ticket: t, TimeoutMs: timeout, Expected: was} }, func(said any) {
-		if a, ok := said.(txn.InitAnswer); ok {
+		if a, ok := said.(txn.InitResult); ok {
 			c.own(a.Producer)
 			c.work()
 			return
@@ -216,7 +216,7 @@ func (c *writer) end(deal int, commit bool) {
 	c.coordinated(20, func(t txn.Ticket) txn.Event {
 		return txn.End{Ticket: t, Producer: c.who, Commit: commit, Version: c.protocol}
 	}, func(said any) {
-		a, ok := said.(txn.EndAnswer)
+		a, ok := said.(txn.EndResult)
 		if !ok {
 			c.init()
 			return

@@ -78,7 +78,7 @@ var planted = []bug{
 var plantedDeals = []bug{
 	{"a coordinator loads before it is known what was acknowledged", []edit{{begins, "p.office == nil && !r.core.Settled()", "false"}}},
 	{"a group coordinator below min ISR loads only up to the high watermark", []edit{{core, "return max(c.high, c.start)", "return c.high"}}},
-	{"offsets of aborted transactions count", []edit{{"broker/internal/group/ledger.go", "if commit && g.offsets", "if g.offsets"}}},
+	{"offsets of aborted transactions count", []edit{{"broker/internal/group/offset_cache.go", "if commit && g.offsets", "if g.offsets"}}},
 	{"the next coordinator writes no markers", []edit{{"broker/internal/txn/core.go", "		if t.meta.State.prepared() {\n			t.startMarkers()\n		}\n	case Tick", "	case Tick"}}},
 	{"a producer is fenced in its own epoch", []edit{{"broker/internal/txn/init.go", "	m.Epoch = min(m.Epoch, lastEpoch) + 1", "	_ = 0"}}},
 	{"markers of coordinators that were replaced count (KAFKA-9144)", []edit{{"broker/sim/producers_test.go", "x.by < k.by", "false"}}},

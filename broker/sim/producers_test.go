@@ -131,10 +131,10 @@ func (r *replica) expect(id string, who txn.Producer, part txn.TopicPartition, p
 	to := p.w.leader(p.store.Image(), p.w.deals.topic, 0)
 	p.w.request(p, to, func(answer func(any)) {
 		to.consult(id, func(t txn.Ticket) txn.Event {
-			return txn.Admit{Ticket: t, Producer: who, Parts: []txn.TopicPartition{part}, Implicit: protocol >= 2}
+			return txn.Admit{Ticket: t, Producer: who, Partitions: []txn.TopicPartition{part}, Implicit: protocol >= 2}
 		}, answer)
 	}, func(said any) {
-		if a, ok := said.(txn.AdmitAnswer); ok {
+		if a, ok := said.(txn.AdmitResult); ok {
 			if said = nil; a.Errs[0] != nil {
 				said = a.Errs[0]
 			}

@@ -32,10 +32,10 @@ func offsetCommit(r *request) (listen.Pending, error) {
 	resp, all := commitShape(r, &req)
 	done := partition.NewFuture()
 	// Simple consumers may commit under the group "", as in Kafka.
-	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err == nil {
 		err = g.CommitOffsets(r.ctx, group.CommitRequest{
-			Group: req.GroupID, Who: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 			Generation: group.Generation(req.GenerationID), Epochs: r.version >= 9, Retention: retention(req.RetentionTimeMs), Offsets: all,
 		}, done)
 	}

@@ -71,12 +71,12 @@ func committedBy(r *request, in *wire.OffsetFetchRequestGroup, stable, sure bool
 		return nil, r.s.codeOf(denied)
 	}
 	ask := group.FetchRequest{
-		Group: in.GroupID, Member: deref(in.MemberID), Epoch: group.Generation(in.MemberEpoch), All: in.Topics == nil, StableFirst: stable,
+		Group: in.GroupID, Member: deref(in.MemberID), Epoch: group.Generation(in.MemberEpoch), All: in.Topics == nil, RequireStable: stable,
 	}
 	out, places := offsetShape(r, in.Topics, &ask)
 	g, err := oneOfMany(r, r.s.Groups, in.GroupID)
 	if err == nil && !sure {
-		err = coordinators.ErrNotHere
+		err = coordinators.ErrNotCoordinator
 	}
 	if err != nil {
 		return nil, r.s.codeOf(err)

@@ -19,17 +19,17 @@ func joinGroup(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	if denied := r.may(acl.Read, acl.Group, req.GroupID); denied != nil {
-		return r.answer(joinResponse(r.s, group.JoinAnswer{Err: denied, Generation: group.NoGeneration})), nil
+		return r.answer(joinResponse(r.s, group.JoinResult{Err: denied, Generation: group.NoGeneration})), nil
 	}
 	if err := errGroup(req.GroupID); err != nil {
-		return r.answer(joinResponse(r.s, group.JoinAnswer{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
+		return r.answer(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
 	}
 	rebalance := req.RebalanceTimeoutMs
 	if r.version < 1 || rebalance < 0 {
 		rebalance = req.SessionTimeoutMs
 	}
 	j := group.Join{
-		Who:          group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+		Identity:     group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 		ProtocolType: req.ProtocolType, Protocols: make([]group.Protocol, len(req.Protocols)),
 		SessionTimeout: ms(req.SessionTimeoutMs), RebalanceTimeout: ms(rebalance),
 		ClientHost: r.clientHost(), RequireKnownID: r.version >= 4, CanSkip: r.version >= 9, Reason: deref(req.Reason),
@@ -37,15 +37,15 @@ func joinGroup(r *request) (listen.Pending, error) {
 	for i, p := range req.Protocols {
 		j.Protocols[i] = group.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)} // it outlives the frame
 	}
-	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
-		return r.answer(joinResponse(r.s, group.JoinAnswer{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
+		return r.answer(joinResponse(r.s, group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID})), nil
 	}
 	reply := g.Join(req.GroupID, r.client, j)
 	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := inRebalance(ctx, r, req.GroupID, reply)
-		if errors.Is(err, coordinators.ErrNotHere) {
-			a, err = group.JoinAnswer{Err: err, Generation: group.NoGeneration, Member: req.MemberID}, nil
+		if errors.Is(err, coordinators.ErrNotCoordinator) {
+			a, err = group.JoinResult{Err: err, Generation: group.NoGeneration, Member: req.MemberID}, nil
 		}
 		return joinResponse(r.s, a), err
 	}), nil
@@ -69,7 +69,7 @@ func errGroup(id string) error {
 
 func ms(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
 
-func joinResponse(s *Server, a group.JoinAnswer) *wire.JoinGroupResponse {
+func joinResponse(s *Server, a group.JoinResult) *wire.JoinGroupResponse {
 	resp := &wire.JoinGroupResponse{
 		ErrorCode: s.codeOf(a.Err), GenerationID: int32(a.Generation), Leader: a.Leader, MemberID: a.Member, SkipAssignment: a.Skip,
 		ProtocolType: orNil(a.ProtocolType), ProtocolName: orNil(a.Protocol), Members: []wire.JoinGroupResponseMember{},

@@ -18,7 +18,7 @@ func heartbeat(r *request) (listen.Pending, error) {
 	if err := r.mayJoin(req.GroupID); err != nil {
 		return r.answer(&wire.HeartbeatResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
-	g, err := r.s.Groups.Now(req.GroupID)
+	g, err := r.s.Groups.TryGet(req.GroupID)
 	if errors.Is(err, coordinators.ErrLoading) {
 		err = nil // as in Kafka: Java's clients do not know that error here, and the sessions begin anew when it is loaded
 	}
@@ -26,11 +26,11 @@ func heartbeat(r *request) (listen.Pending, error) {
 		return r.answer(&wire.HeartbeatResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
 	who := group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)}
-	reply := g.HeartbeatLater(req.GroupID, who, group.Generation(req.GenerationID))
+	reply := g.HeartbeatAsync(req.GroupID, who, group.Generation(req.GenerationID))
 	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if err == nil && a.Err == nil && r.strayed(ctx, req.GroupID) { // it is a member here all the same, if nobody has taken over
-			a.Err = coordinators.ErrNotHere
+			a.Err = coordinators.ErrNotCoordinator
 		}
 		return &wire.HeartbeatResponse{ErrorCode: r.s.codeOf(a.Err)}, err
 	}), nil

@@ -26,11 +26,11 @@ func leaveGroup(r *request) (listen.Pending, error) {
 		who[i] = group.Identity{Member: m.MemberID, Instance: deref(m.GroupInstanceID)}
 		reasons[i] = deref(m.Reason)
 	}
-	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
 		return r.answer(&wire.LeaveGroupResponse{ErrorCode: r.s.codeOf(err)}), nil
 	}
-	reply := g.LeaveLater(req.GroupID, who, reasons...)
+	reply := g.LeaveAsync(req.GroupID, who, reasons...)
 	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if err != nil {

@@ -17,34 +17,34 @@ func syncGroup(r *request) (listen.Pending, error) {
 		return nil, err
 	}
 	if r.version >= 5 && (deref(req.ProtocolType) == "" || deref(req.ProtocolName) == "") { // KIP-559
-		return r.answer(syncResponse(r.s, group.SyncAnswer{Err: group.ErrInconsistentProtocol})), nil
+		return r.answer(syncResponse(r.s, group.SyncResult{Err: group.ErrInconsistentProtocol})), nil
 	}
 	if err := r.mayJoin(req.GroupID); err != nil {
-		return r.answer(syncResponse(r.s, group.SyncAnswer{Err: err})), nil
+		return r.answer(syncResponse(r.s, group.SyncResult{Err: err})), nil
 	}
 	s := group.Sync{
-		Who:        group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
+		Identity:   group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)},
 		Generation: group.Generation(req.GenerationID), ProtocolType: deref(req.ProtocolType), Protocol: deref(req.ProtocolName),
 		Assignments: make(map[string][]byte, len(req.Assignments)),
 	}
 	for _, a := range req.Assignments {
 		s.Assignments[a.MemberID] = bytes.Clone(a.Assignment) // it outlives the frame
 	}
-	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
-		return r.answer(syncResponse(r.s, group.SyncAnswer{Err: err})), nil
+		return r.answer(syncResponse(r.s, group.SyncResult{Err: err})), nil
 	}
 	reply := g.Sync(req.GroupID, s)
 	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := inRebalance(ctx, r, req.GroupID, reply)
-		if errors.Is(err, coordinators.ErrNotHere) {
-			a, err = group.SyncAnswer{Err: err}, nil
+		if errors.Is(err, coordinators.ErrNotCoordinator) {
+			a, err = group.SyncResult{Err: err}, nil
 		}
 		return syncResponse(r.s, a), err
 	}), nil
 }
 
-func syncResponse(s *Server, a group.SyncAnswer) *wire.SyncGroupResponse {
+func syncResponse(s *Server, a group.SyncResult) *wire.SyncGroupResponse {
 	return &wire.SyncGroupResponse{
 		ErrorCode: s.codeOf(a.Err), ProtocolType: orNil(a.ProtocolType), ProtocolName: orNil(a.Protocol), Assignment: a.Assignment,
 	}

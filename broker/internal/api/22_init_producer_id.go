@@ -27,7 +27,7 @@ func initProducerID(r *request) (listen.Pending, error) {
 	}
 	if req.TransactionalID != nil {
 		current := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-		c, err := r.s.Txns.Here.Of(r.ctx, *req.TransactionalID)
+		c, err := r.s.Txns.Here.Get(r.ctx, *req.TransactionalID)
 		if err != nil {
 			resp.ErrorCode = r.s.codeOf(err)
 			return r.answer(resp), nil
@@ -39,7 +39,7 @@ func initProducerID(r *request) (listen.Pending, error) {
 				return nil, err
 			}
 			if a.Err != nil {
-				resp.ErrorCode = r.s.codeOf(txn.Answerable(txn.OpInitProducerID, r.version, a.Err))
+				resp.ErrorCode = r.s.codeOf(txn.ErrorForVersion(txn.OpInitProducerID, r.version, a.Err))
 				return resp, nil
 			}
 			resp.ProducerID, resp.ProducerEpoch = int64(a.Producer.ID), int16(a.Producer.Epoch)

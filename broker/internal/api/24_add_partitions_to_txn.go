@@ -21,7 +21,7 @@ type adding struct {
 
 	parts []txn.TopicPartition
 	code  wire.ErrorCode // of the partitions that were not attempted, as another one may not be added
-	reply *txn.Reply[txn.ErrAnswer]
+	reply *txn.Reply[txn.AddResult]
 	leave *txn.Admission // that another broker asks for
 	errs  []error        // when they were verified
 }
@@ -148,7 +148,7 @@ func (a *adding) finish(ctx context.Context, r *request) error {
 		if err != nil {
 			return err
 		}
-		one := r.s.codeOf(txn.Answerable(txn.OpAddPartitions, r.version, answer.Err))
+		one := r.s.codeOf(txn.ErrorForVersion(txn.OpAddPartitions, r.version, answer.Err))
 		code = func(int) wire.ErrorCode { return one }
 	}
 	if a.leave != nil {
@@ -160,7 +160,7 @@ func (a *adding) finish(ctx context.Context, r *request) error {
 	}
 	if a.errs != nil {
 		code = func(i int) wire.ErrorCode {
-			return r.s.codeOf(txn.Answerable(txn.OpAddPartitions, r.version, a.errs[i]))
+			return r.s.codeOf(txn.ErrorForVersion(txn.OpAddPartitions, r.version, a.errs[i]))
 		}
 	}
 	a.fill(code)

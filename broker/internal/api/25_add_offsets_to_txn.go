@@ -25,7 +25,7 @@ func addOffsetsToTxn(r *request) (listen.Pending, error) {
 		return r.answer(resp), nil
 	}
 	who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-	c, err := r.s.Txns.Here.Of(r.ctx, req.TransactionalID)
+	c, err := r.s.Txns.Here.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		resp.ErrorCode = r.s.codeOf(err)
 		return r.answer(resp), nil
@@ -38,7 +38,7 @@ func addOffsetsToTxn(r *request) (listen.Pending, error) {
 	reply := c.AddOffsets(ctx, req.TransactionalID, who, req.GroupID)
 	return r.written(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
-		resp.ErrorCode = r.s.codeOf(txn.Answerable(txn.OpAddOffsets, r.version, a.Err))
+		resp.ErrorCode = r.s.codeOf(txn.ErrorForVersion(txn.OpAddOffsets, r.version, a.Err))
 		return resp, err
 	}, func(err error) wire.Message {
 		resp.ErrorCode = r.s.codeOf(err)

@@ -24,7 +24,7 @@ func endTxn(r *request) (listen.Pending, error) {
 		protocol = 2
 	}
 	who := txn.Producer{ID: batch.ProducerID(req.ProducerID), Epoch: batch.ProducerEpoch(req.ProducerEpoch)}
-	c, err := r.s.Txns.Here.Of(r.ctx, req.TransactionalID)
+	c, err := r.s.Txns.Here.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		return r.answer(&wire.EndTxnResponse{ErrorCode: r.s.codeOf(err), ProducerID: -1, ProducerEpoch: -1}), nil
 	}
@@ -35,7 +35,7 @@ func endTxn(r *request) (listen.Pending, error) {
 			return nil, err
 		}
 		resp := &wire.EndTxnResponse{ProducerID: -1, ProducerEpoch: -1}
-		if resp.ErrorCode = r.s.codeOf(txn.Answerable(txn.OpEndTxn, r.version, a.Err)); a.Err == nil {
+		if resp.ErrorCode = r.s.codeOf(txn.ErrorForVersion(txn.OpEndTxn, r.version, a.Err)); a.Err == nil {
 			resp.ProducerID, resp.ProducerEpoch = int64(a.Producer.ID), int16(a.Producer.Epoch)
 		}
 		return resp, nil

@@ -58,7 +58,7 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 					TopicPartition: txn.TopicPartition{Topic: t.Name, Partition: p},
 					Producer:       txn.Producer{ID: batch.ProducerID(m.ProducerID), Epoch: batch.ProducerEpoch(m.ProducerEpoch)},
 					Commit:         m.TransactionResult, CoordinatorEpoch: batch.Epoch(m.CoordinatorEpoch),
-					Raised: m.TransactionVersion >= 2, Number: req.Number,
+					EpochBumped: m.TransactionVersion >= 2, Number: req.Number,
 				}, done.Done)
 			}
 		}
@@ -87,7 +87,7 @@ func writeTxnMarkers(r *request) (listen.Pending, error) {
 				return nil, context.Cause(ctx)
 			}
 			switch {
-			case errors.Is(err, coordinators.ErrNotHere), errors.Is(err, coordinators.ErrLoading):
+			case errors.Is(err, coordinators.ErrNotCoordinator), errors.Is(err, coordinators.ErrLoading):
 				*w.code = wire.CodeNotLeaderOrFollower // of __consumer_offsets: clients know no coordinators here
 			case errors.Is(err, errTimedOut):
 				*w.code = wire.CodeRequestTimedOut

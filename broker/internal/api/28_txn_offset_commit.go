@@ -45,7 +45,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	if err := errGroup(req.GroupID); err != nil {
 		return err
 	}
-	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
 		return err
 	}
@@ -56,14 +56,14 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 	}
 	commit := func() error {
 		return g.CommitOffsets(r.ctx, group.CommitRequest{
-			Group: req.GroupID, Who: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)}, Generation: group.Generation(req.GenerationID),
+			Group: req.GroupID, Identity: group.Identity{Member: req.MemberID, Instance: deref(req.GroupInstanceID)}, Generation: group.Generation(req.GenerationID),
 			Producer: &group.Producer{ID: who.ID, Epoch: who.Epoch}, Epochs: r.version >= 6, Offsets: all,
 		}, done)
 	}
 	if r.s.Txns.Afar != nil {
 		return txnCommitAfar(r, req.TransactionalID, who, at, commit)
 	}
-	c, err := r.s.Txns.Here.Of(r.ctx, req.TransactionalID)
+	c, err := r.s.Txns.Here.Get(r.ctx, req.TransactionalID)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 		err = errs[0]
 	}
 	if err != nil {
-		return txn.Answerable(txn.OpTxnOffsetCommit, r.version, err)
+		return txn.ErrorForVersion(txn.OpTxnOffsetCommit, r.version, err)
 	}
 	return commit()
 }
@@ -83,7 +83,7 @@ func txnCommit(r *request, req *wire.TxnOffsetCommitRequest, all []group.Committ
 func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartition, commit func() error) error {
 	t := r.s.Topics.Topic(at.Topic)
 	if t == nil {
-		return coordinators.ErrNotHere
+		return coordinators.ErrNotCoordinator
 	}
 	p, err := t.Partition(at.Partition)
 	if err != nil {
@@ -97,7 +97,7 @@ func txnCommitAfar(r *request, id string, who txn.Producer, at txn.TopicPartitio
 			err = errs[0]
 		}
 		if err != nil {
-			return txn.Answerable(txn.OpTxnOffsetCommit, r.version, err)
+			return txn.ErrorForVersion(txn.OpTxnOffsetCommit, r.version, err)
 		}
 	}
 	return leave.Do(commit)

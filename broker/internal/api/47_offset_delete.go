@@ -24,7 +24,7 @@ func offsetDelete(r *request) (listen.Pending, error) {
 	}
 	resp, all, places := offsetDeleteShape(r, &req)
 	done := partition.NewFuture()
-	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	var errs []error
 	if err == nil {
 		errs, err = g.Admin.OffsetDelete(r.ctx, req.GroupID, all, done)

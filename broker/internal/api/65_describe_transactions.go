@@ -31,7 +31,7 @@ func describeTransactions(r *request) (listen.Pending, error) {
 		}
 		out.TransactionState, out.TransactionTimeoutMs, out.TransactionStartTimeMs = d.State.String(), d.TimeoutMs, d.StartedMs
 		out.ProducerID, out.ProducerEpoch = int64(d.ID), int16(d.Epoch)
-		for _, p := range d.Parts {
+		for _, p := range d.Partitions {
 			if !r.sees(acl.Describe, acl.Topic, p.Topic) {
 				continue
 			}

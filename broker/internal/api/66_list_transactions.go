@@ -13,9 +13,9 @@ func listTransactions(r *request) (listen.Pending, error) {
 	if err := r.decode(&req); err != nil {
 		return nil, err
 	}
-	f := txn.Filter{States: req.StateFilters, LongerMs: -1, Pattern: deref(req.TransactionalIDPattern)}
+	f := txn.Filter{States: req.StateFilters, MinDurationMs: -1, Pattern: deref(req.TransactionalIDPattern)}
 	if r.version >= 1 {
-		f.LongerMs = req.DurationFilterMs
+		f.MinDurationMs = req.DurationFilterMs
 	}
 	for _, id := range req.ProducerIDFilters {
 		f.ProducerIDs = append(f.ProducerIDs, batch.ProducerID(id))

@@ -35,26 +35,26 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 	}
 	h := consumer.Heartbeat{
 		Member: req.MemberID, Instance: deref(req.InstanceID), Epoch: req.MemberEpoch, Rack: req.RackID, RebalanceMs: req.RebalanceTimeoutMs,
-		Topics: req.SubscribedTopicNames, TopicsTold: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
-		OwnedTold: req.Topics != nil, ClientID: r.client, ClientHost: r.clientHost(), MustNameSelf: r.version >= 1,
+		Topics: req.SubscribedTopicNames, HasTopics: req.SubscribedTopicNames != nil, Regex: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+		HasOwned: req.Topics != nil, ClientID: r.client, ClientHost: r.clientHost(), RequireMemberID: r.version >= 1,
 	}
 	if !r.free() {
-		h.Sight = sight{r.view}
+		h.Filter = sight{r.view}
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			h.Owned = append(h.Owned, assign.TopicPartition{Topic: t.TopicID, Partition: p})
 		}
 	}
-	g, err := r.s.Groups.Of(r.ctx, req.GroupID)
+	g, err := r.s.Groups.Get(r.ctx, req.GroupID)
 	if err != nil {
-		return r.answer(consumerHeartbeatResponse(r.s, group.HeartbeatAnswer{Err: err})), nil
+		return r.answer(consumerHeartbeatResponse(r.s, group.HeartbeatResult{Err: err})), nil
 	}
 	reply := g.ConsumerHeartbeat(req.GroupID, h)
 	return r.later(reply.Ready, func(ctx context.Context) (wire.Message, error) {
 		a, err := reply.Wait(ctx)
 		if err == nil && a.Err == nil && r.strayed(ctx, req.GroupID) {
-			a.Err = coordinators.ErrNotHere
+			a.Err = coordinators.ErrNotCoordinator
 		}
 		return consumerHeartbeatResponse(r.s, a), err
 	}), nil
@@ -64,14 +64,14 @@ func consumerGroupHeartbeat(r *request) (listen.Pending, error) {
 type sight struct{ of *acl.View }
 
 // Sees implements consumer.Sight.
-func (s sight) Sees(topic string) bool { return s.of.Allows(acl.Describe, acl.Topic, topic) }
+func (s sight) Allows(topic string) bool { return s.of.Allows(acl.Describe, acl.Topic, topic) }
 
-func consumerHeartbeatResponse(s *Server, a group.HeartbeatAnswer) *wire.ConsumerGroupHeartbeatResponse {
+func consumerHeartbeatResponse(s *Server, a group.HeartbeatResult) *wire.ConsumerGroupHeartbeatResponse {
 	if a.Err != nil {
 		return &wire.ConsumerGroupHeartbeatResponse{ErrorCode: s.codeOf(a.Err), ErrorMessage: message(a.Err)}
 	}
 	resp := &wire.ConsumerGroupHeartbeatResponse{MemberID: orNil(a.Member), MemberEpoch: a.Epoch, HeartbeatIntervalMs: int32(a.Interval.Milliseconds())}
-	if !a.Told {
+	if !a.HasAssignment {
 		return resp
 	}
 	resp.Assignment = &wire.ConsumerGroupHeartbeatResponseAssignment{}

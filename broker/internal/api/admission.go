@@ -96,7 +96,7 @@ func admitAll(r *request, req *wire.ProduceRequest) (a admission, err error) {
 		return admission{}, err
 	}
 	for i, err := range errs {
-		a.all[at[i]].err = txn.Answerable(txn.OpProduce, r.version, err)
+		a.all[at[i]].err = txn.ErrorForVersion(txn.OpProduce, r.version, err)
 	}
 	return a, nil
 }
@@ -107,7 +107,7 @@ func (a *admission) ask(r *request, id string, who txn.Producer, parts []txn.Top
 	if r.s.Txns.Afar != nil {
 		return r.s.Txns.Afar.Admit(r.ctx, id, who, parts, implicit)
 	}
-	c, err := r.s.Txns.Here.Of(r.ctx, id)
+	c, err := r.s.Txns.Here.Get(r.ctx, id)
 	if err != nil {
 		return nil, err
 	}

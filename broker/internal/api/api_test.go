@@ -81,19 +81,19 @@ func newFixtureSized(t testing.TB, fs disk.FS, commitFileBytes int64) *fixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	groups := group.Start(group.Limits{MinSession: time.Millisecond, Patience: group.ReplicasTake, Topics: imagesOf(keeper.Catalog)}, offsets)
+	groups := group.Start(group.Limits{MinSession: time.Millisecond, CommitTimeout: group.DefaultCommitTimeout, Topics: imagesOf(keeper.Catalog)}, offsets)
 	offsetsOf := func(context.Context, string) (txn.TopicPartition, error) {
 		return txn.TopicPartition{Topic: topics.OffsetsTopic}, nil
 	}
-	txns, err := txn.Open(context.Background(), txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(keeper), Sink: nowhere{}, IDs: store, OffsetsOf: offsetsOf})
+	txns, err := txn.Open(context.Background(), txn.Options{Limits: txn.Limits{Version: 2}, Logs: transactionLogs(keeper), Sink: nowhere{}, IDs: store, OffsetsPartition: offsetsOf})
 	if err != nil {
 		t.Fatal(err)
 	}
 	draining := make(chan struct{})
 	close(draining) // nothing waits here
 	f.Server = New(Options{
-		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false, Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: keeper, Groups: coordinators.Sole(groups),
-		Txns: Txns{Here: coordinators.Sole(txns), Markers: nowhere{}, OffsetsOf: offsetsOf}, Disk: Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
+		NodeID: 1, Endpoints: map[string]Endpoint{"PLAINTEXT": {"h", 9}, "OUTSIDE": {"o", 10}}, AutoCreate: false, Limits: Limits{FetchBytes: 1 << 20, ForwardBytes: 1 << 20}, Store: store, Topics: keeper, Groups: coordinators.Standalone(groups),
+		Txns: Txns{Here: coordinators.Standalone(txns), Markers: nowhere{}, OffsetsOf: offsetsOf}, Disk: Disk{Dir: "/d", Usage: func() (int64, int64) { return -1, -1 }, Err: e.Err},
 		Quorum: func() Quorum { return Quorum{} }, Logger: log, Draining: draining,
 	})
 	f.session = f.Session(listen.Peer{Remote: &net.TCPAddr{}, Listener: "PLAINTEXT"})

@@ -49,7 +49,7 @@ var codes = []struct {
 	{partition.ErrClosed, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotLeader, wire.CodeNotLeaderOrFollower},
 	{partition.ErrNotEnoughReplicas, wire.CodeNotEnoughReplicas},
-	{coordinators.ErrNotHere, wire.CodeNotCoordinator},
+	{coordinators.ErrNotCoordinator, wire.CodeNotCoordinator},
 	{coordinators.ErrLoading, wire.CodeCoordinatorLoadInProgress},
 	{errUnsettled, wire.CodeOffsetNotAvailable},
 	{control.ErrFactor, wire.CodeInvalidReplicationFactor},
@@ -91,7 +91,7 @@ var codes = []struct {
 	{txn.ErrNotAvailable, wire.CodeCoordinatorNotAvailable},
 	{txn.ErrTryAgain, wire.CodeNotEnoughReplicas},
 	{partition.ErrTxnEnded, wire.CodeNotEnoughReplicas}, // asked again, its coordinator says what has become of it
-	{txn.ErrTooManyInOne, wire.CodeUnknownServerError},
+	{txn.ErrTooManyPartitions, wire.CodeUnknownServerError},
 	{txn.ErrUnsupported, wire.CodeUnsupportedVersion},
 	{txn.ErrMarkerFenced, wire.CodeInvalidProducerEpoch},
 	{group.ErrUnknownMember, wire.CodeUnknownMemberID},

@@ -44,7 +44,7 @@ func TestGoingDownIsToldInEveryVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Groups = coordinators.Sole(group.Start(group.Limits{}, offsets))
+	f.Groups = coordinators.Standalone(group.Start(group.Limits{}, offsets))
 	f.Groups.Close()
 	asked := []wire.OffsetFetchRequestTopic{{Name: "t", PartitionIndexes: []int32{3}}}
 	reqs := []wire.Message{
@@ -235,7 +235,7 @@ func TestOffsetsNameTheirTopic(t *testing.T) {
 	if code = max(code, resp.Topics[0].Partitions[0].ErrorCode); code != wire.CodeNone {
 		t.Fatal(code)
 	}
-	g, err := f.Groups.Now("g")
+	g, err := f.Groups.TryGet("g")
 	done := partition.NewFuture()
 	if err == nil {
 		err = g.Offsets.Marker(t.Context(), partition.ForKey("g", f.Topics.Topic(topics.OffsetsTopic).Partitions), group.Producer{ID: batch.ProducerID(id), Epoch: batch.ProducerEpoch(epoch)}, 0, 0, true, done)
@@ -249,7 +249,7 @@ func TestOffsetsNameTheirTopic(t *testing.T) {
 // committed wants group g to have committed one offset, for a topic.
 func (f *fixture) committed(t *testing.T, topic meta.UUID, offset int64) {
 	t.Helper()
-	g, err := f.Groups.Now("g")
+	g, err := f.Groups.TryGet("g")
 	if err != nil {
 		t.Fatal(err)
 	}

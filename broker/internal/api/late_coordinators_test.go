@@ -80,7 +80,7 @@ func TestNobodyMakesTheTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		f.Cluster = new(members.Cluster)
-		c, err := txn.Open(t.Context(), txn.Options{Logs: transactionLogs(f.Topics), Sink: nowhere{}, IDs: f.Store, OffsetsOf: func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
+		c, err := txn.Open(t.Context(), txn.Options{Logs: transactionLogs(f.Topics), Sink: nowhere{}, IDs: f.Store, OffsetsPartition: func(ctx context.Context, _ string) (at txn.TopicPartition, err error) {
 			<-ctx.Done()
 			return at, ctx.Err()
 		}})
@@ -88,7 +88,7 @@ func TestNobodyMakesTheTopic(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		f.Txns.Here = coordinators.Sole(c)
+		f.Txns.Here = coordinators.Standalone(c)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		_, ok := f.do(ctx, frameOf(3, &wire.AddOffsetsToTxnRequest{TransactionalID: "x", GroupID: "g"}))

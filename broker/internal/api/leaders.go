@@ -186,7 +186,7 @@ func inRebalance[T any](ctx context.Context, r *request, id string, reply *group
 		case err == nil || ctx.Err() != nil:
 			return a, err
 		case r.strayed(ctx, id):
-			return a, coordinators.ErrNotHere
+			return a, coordinators.ErrNotCoordinator
 		}
 	}
 	return reply.Wait(ctx)
@@ -201,8 +201,8 @@ func (l *layout) moving(t *topics.Topic, index int32) bool {
 
 // oneOfMany gives the coordinator of one of the ids that a request may name. Of those that load, all together are waited for as long as one.
 func oneOfMany[C coordinators.Coordinator](r *request, all *coordinators.Directory[C], id string) (c C, err error) {
-	if c, err = all.Now(id); err != nil {
-		r.wait(func(ctx context.Context) { c, err = all.Of(ctx, id) })
+	if c, err = all.TryGet(id); err != nil {
+		r.wait(func(ctx context.Context) { c, err = all.Get(ctx, id) })
 	}
 	return c, err
 }

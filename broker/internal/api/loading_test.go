@@ -19,15 +19,15 @@ import (
 // loading is a directory whose coordinators never come to be.
 func loading[C coordinators.Coordinator](t *testing.T, p *partition.Partition) *coordinators.Directory[C] {
 	d := coordinators.New(coordinators.Options[C]{
-		Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true },
+		Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true },
 		Open: func(ctx context.Context, _ partition.Leadership) (none C, err error) {
 			<-ctx.Done()
 			return none, ctx.Err()
 		},
 	})
 	t.Cleanup(d.Close)
-	d.Size(1)
-	d.Take(0, p)
+	d.SetPartitionCount(1)
+	d.Update(0, p)
 	return d
 }
 

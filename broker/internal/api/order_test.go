@@ -406,6 +406,6 @@ func TestClientGoesWhileItsRequestWaits(t *testing.T) {
 }
 
 func hasOffsets(f *fixture, id string) bool {
-	g, err := f.Groups.Now(id)
+	g, err := f.Groups.TryGet(id)
 	return err == nil && g.Offsets.Has(id)
 }

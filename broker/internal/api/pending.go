@@ -72,13 +72,13 @@ func (r *request) written(ready func() bool, wait func(context.Context) (wire.Me
 	if r.s.Cluster == nil {
 		return r.later(ready, wait)
 	}
-	until := time.Now().Add(group.ReplicasTake)
+	until := time.Now().Add(group.DefaultCommitTimeout)
 	return r.later(ready, func(ctx context.Context) (wire.Message, error) {
 		soon, cancel := context.WithDeadline(ctx, until)
 		defer cancel()
 		m, err := wait(soon)
 		if err != nil && ctx.Err() == nil && soon.Err() != nil {
-			return late(group.ErrLate), nil
+			return late(group.ErrCommitTimeout), nil
 		}
 		return m, err
 	})

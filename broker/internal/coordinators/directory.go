@@ -14,8 +14,8 @@ import (
 
 // Errors of a coordinator lookup, with their Kafka error codes.
 var (
-	ErrNotHere = errors.New("this broker is not the coordinator")  // NOT_COORDINATOR
-	ErrLoading = errors.New("coordinator load in progress; retry") // COORDINATOR_LOAD_IN_PROGRESS
+	ErrNotCoordinator = errors.New("this broker is not the coordinator")  // NOT_COORDINATOR
+	ErrLoading        = errors.New("coordinator load in progress; retry") // COORDINATOR_LOAD_IN_PROGRESS
 )
 
 // loadTimeout is how long a request waits for a coordinator to load. Most loads finish in that time, and a client would
@@ -41,16 +41,16 @@ type Directory[C Coordinator] struct {
 }
 
 // Standalone returns the Directory of a standalone broker, where c coordinates every ID. The Directory owns c.
-func Sole[C Coordinator](c C) *Directory[C] { return &Directory[C]{standalone: &c} }
+func Standalone[C Coordinator](c C) *Directory[C] { return &Directory[C]{standalone: &c} }
 
 // Options configure a Directory.
 type Options[C Coordinator] struct {
 	Open func(ctx context.Context, log partition.Leadership) (C, error) // loads the coordinator of a partition
 	// reports whether the metadata makes this broker the ID's coordinator; may precede Update
-	Due func(id string) bool
+	IsCoordinator func(id string) bool
 	// the partitions that this broker leads according to the metadata
-	Led    func() []int32
-	Logger *slog.Logger
+	LedPartitions func() []int32
+	Logger        *slog.Logger
 
 	// BelowMinISR lets a coordinator load while its partition is below min ISR. It then also reads writes that were never
 	// acknowledged and may yet be lost. That is harmless for an offset commit, but not for the outcome of a transaction.
@@ -63,7 +63,7 @@ func New[C Coordinator](o Options[C]) *Directory[C] {
 }
 
 // SetPartitionCount sets the partition count of the internal topic; 0 means that the topic does not exist.
-func (d *Directory[C]) Size(partitions int) {
+func (d *Directory[C]) SetPartitionCount(partitions int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.partitions = partitions
@@ -71,7 +71,7 @@ func (d *Directory[C]) Size(partitions int) {
 
 // Update starts or stops a partition's coordinator after a role change, without waiting for it. p is nil if this broker
 // has no replica of the partition.
-func (d *Directory[C]) Take(index int32, p *partition.Partition) {
+func (d *Directory[C]) Update(index int32, p *partition.Partition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	old := d.instances[index]
@@ -96,13 +96,13 @@ func (d *Directory[C]) Take(index int32, p *partition.Partition) {
 
 // Get returns the coordinator of an ID, waiting briefly if it is loading or about to load. Errors: ErrNotCoordinator,
 // ErrLoading.
-func (d *Directory[C]) Of(ctx context.Context, id string) (C, error) {
+func (d *Directory[C]) Get(ctx context.Context, id string) (C, error) {
 	if d.standalone != nil {
 		return *d.standalone, nil
 	}
 	for deadline := time.Now().Add(loadTimeout); ; {
 		c, err := d.wait(ctx, d.find(id), time.Until(deadline))
-		if !errors.Is(err, ErrNotHere) || !d.Due(id) || ctx.Err() != nil || time.Now().After(deadline) {
+		if !errors.Is(err, ErrNotCoordinator) || !d.IsCoordinator(id) || ctx.Err() != nil || time.Now().After(deadline) {
 			return c, err
 		}
 		time.Sleep(pollInterval) // cheaper for the client than NOT_COORDINATOR and its backoff
@@ -113,19 +113,19 @@ func (d *Directory[C]) Of(ctx context.Context, id string) (C, error) {
 const pollInterval = 5 * time.Millisecond
 
 // TryGet is like Get but does not wait.
-func (d *Directory[C]) Now(id string) (C, error) {
+func (d *Directory[C]) TryGet(id string) (C, error) {
 	if d.standalone != nil {
 		return *d.standalone, nil
 	}
 	c, err := d.wait(context.Background(), d.find(id), 0)
-	if errors.Is(err, ErrNotHere) && d.Due(id) {
+	if errors.Is(err, ErrNotCoordinator) && d.IsCoordinator(id) {
 		err = ErrLoading
 	}
 	return c, err
 }
 
 // TryGetPartition is like TryGet but takes a partition index.
-func (d *Directory[C]) At(index int32) (C, error) {
+func (d *Directory[C]) TryGetPartition(index int32) (C, error) {
 	if d.standalone != nil {
 		return *d.standalone, nil
 	}
@@ -154,7 +154,7 @@ func (d *Directory[C]) upToDate() bool {
 	if d.standalone != nil {
 		return true
 	}
-	led := d.Led()
+	led := d.LedPartitions()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return !slices.ContainsFunc(led, func(i int32) bool { return d.instances[i] == nil || d.instances[i].log.Ended() })
@@ -240,7 +240,7 @@ func (d *Directory[C]) find(id string) *instance[C] {
 // wait returns the instance's coordinator once it has loaded.
 func (d *Directory[C]) wait(ctx context.Context, t *instance[C], timeout time.Duration) (none C, err error) {
 	if t == nil || t.log.Ended() {
-		return none, ErrNotHere
+		return none, ErrNotCoordinator
 	}
 	if !t.loaded() && timeout > 0 {
 		timer := time.NewTimer(timeout)
@@ -253,7 +253,7 @@ func (d *Directory[C]) wait(ctx context.Context, t *instance[C], timeout time.Du
 	}
 	switch {
 	case t.log.Ended():
-		return none, ErrNotHere
+		return none, ErrNotCoordinator
 	case !t.loaded():
 		return none, ErrLoading
 	}

@@ -49,7 +49,7 @@ func TestDirectory(t *testing.T) {
 	proceed := make(chan error)
 	var due atomic.Bool
 	var led []int32
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return due.Load() }, Led: func() []int32 { return led }, Open: func(ctx context.Context, log partition.Leadership) (*fake, error) {
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return due.Load() }, LedPartitions: func() []int32 { return led }, Open: func(ctx context.Context, log partition.Leadership) (*fake, error) {
 		select {
 		case err := <-proceed:
 			if err != nil {
@@ -65,13 +65,13 @@ func TestDirectory(t *testing.T) {
 	}})
 	check := func(what string, want error, epoch int32) {
 		t.Helper()
-		if c, err := d.Now("id"); !errors.Is(err, want) || c != nil && c.epoch != epoch {
+		if c, err := d.TryGet("id"); !errors.Is(err, want) || c != nil && c.epoch != epoch {
 			t.Errorf("%s: %+v, %v; want %v", what, c, err, want)
 		}
 	}
-	check("no topic", ErrNotHere, 0)
-	d.Size(1)
-	check("another broker leads", ErrNotHere, 0)
+	check("no topic", ErrNotCoordinator, 0)
+	d.SetPartitionCount(1)
+	check("another broker leads", ErrNotCoordinator, 0)
 	if all, err := d.All(t.Context()); len(all) > 0 || err != nil {
 		t.Errorf("all: %v, %v", all, err)
 	}
@@ -79,37 +79,37 @@ func TestDirectory(t *testing.T) {
 	if all, err := d.All(t.Context()); len(all) > 0 || !errors.Is(err, ErrLoading) {
 		t.Errorf("All, with one about to load: %v, %v", all, err)
 	}
-	d.Take(0, p)
+	d.Update(0, p)
 	check("loading", ErrLoading, 0)
 	if all, err := d.All(t.Context()); len(all) > 0 || !errors.Is(err, ErrLoading) {
 		t.Errorf("all: %v, %v", all, err)
 	}
 	proceed <- errors.New("a bad record") // the load is retried
 	proceed <- nil
-	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 1 {
+	if c, err := d.Get(t.Context(), "id"); err != nil || c.epoch != 1 {
 		t.Fatalf("%+v, %v", c, err)
 	}
-	d.Take(0, p) // idempotent
+	d.Update(0, p) // idempotent
 	check("unchanged", nil, 1)
 	p.SetRole(partition.Standalone(2))
-	check("new leader epoch", ErrNotHere, 0) // O3, even before Update
-	d.Take(0, p)
+	check("new leader epoch", ErrNotCoordinator, 0) // O3, even before Update
+	d.Update(0, p)
 	proceed <- nil
-	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 2 {
+	if c, err := d.Get(t.Context(), "id"); err != nil || c.epoch != 2 {
 		t.Fatalf("%+v, %v", c, err)
 	}
-	d.Take(0, nil)
-	check("replica removed", ErrNotHere, 0)
+	d.Update(0, nil)
+	check("replica removed", ErrNotCoordinator, 0)
 	due.Store(true)
 	result := make(chan error, 1)
-	go func() { _, err := d.Of(t.Context(), "id"); result <- err }()
-	d.Take(0, p)
+	go func() { _, err := d.Get(t.Context(), "id"); result <- err }()
+	d.Update(0, p)
 	proceed <- nil
 	if err := <-result; err != nil {
 		t.Errorf("Get before Update: %v", err)
 	}
-	d.Take(0, nil)
-	d.Take(0, p)
+	d.Update(0, nil)
+	d.Update(0, p)
 	d.Close() // while it loads
 }
 
@@ -119,14 +119,14 @@ func TestEachReachesLoadingCoordinators(t *testing.T) {
 	p := openLeader(t)
 	var open sync.Mutex
 	proceed := make(chan struct{})
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(context.Context, partition.Leadership) (*fake, error) {
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true }, Open: func(context.Context, partition.Leadership) (*fake, error) {
 		open.Lock()
 		<-proceed
 		return &fake{1, &open}, nil
 	}})
 	defer d.Close()
-	d.Size(1)
-	d.Take(0, p)
+	d.SetPartitionCount(1)
+	d.Update(0, p)
 	var calls atomic.Int32
 	callback := func(*fake) { calls.Add(1) }
 	d.Each(callback)
@@ -134,7 +134,7 @@ func TestEachReachesLoadingCoordinators(t *testing.T) {
 		t.Error("the callback ran before the coordinator loaded")
 	}
 	close(proceed)
-	for c, err := d.Of(t.Context(), "id"); c == nil; c, err = d.Of(t.Context(), "id") {
+	for c, err := d.Get(t.Context(), "id"); c == nil; c, err = d.Get(t.Context(), "id") {
 		if !errors.Is(err, ErrLoading) {
 			t.Fatal(err)
 		}
@@ -152,25 +152,25 @@ func TestEachReachesLoadingCoordinators(t *testing.T) {
 func TestResignWithoutUpdate(t *testing.T) {
 	p := openLeader(t)
 	var open sync.Mutex
-	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), Due: func(string) bool { return true }, Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
+	d := New(Options[*fake]{Logger: slog.New(slog.DiscardHandler), IsCoordinator: func(string) bool { return true }, Open: func(_ context.Context, log partition.Leadership) (*fake, error) {
 		open.Lock()
 		return &fake{int32(log.Epoch()), &open}, nil
 	}})
 	defer d.Close()
-	d.Size(1)
-	d.Take(0, p)
-	if _, err := d.Of(t.Context(), "id"); err != nil {
+	d.SetPartitionCount(1)
+	d.Update(0, p)
+	if _, err := d.Get(t.Context(), "id"); err != nil {
 		t.Fatal(err)
 	}
 	partition.Leader{Partition: p}.Depose()
 	open.Lock() // blocks until the coordinator is closed
-	if _, err := d.At(0); !errors.Is(err, ErrNotHere) {
+	if _, err := d.TryGetPartition(0); !errors.Is(err, ErrNotCoordinator) {
 		t.Error(err)
 	}
 	open.Unlock()
 	p.SetRole(partition.Standalone(3))
-	d.Take(0, p)
-	if c, err := d.Of(t.Context(), "id"); err != nil || c.epoch != 3 {
+	d.Update(0, p)
+	if c, err := d.Get(t.Context(), "id"); err != nil || c.epoch != 3 {
 		t.Errorf("after re-election: %+v, %v", c, err)
 	}
 }
@@ -197,7 +197,7 @@ func TestLoadBelowMinISR(t *testing.T) {
 			loaded[below] <- batches
 			return c, err
 		}})
-		d.Take(0, p)
+		d.Update(0, p)
 		all = append(all, d)
 	}
 	if batches := <-loaded[true]; batches != 1 {

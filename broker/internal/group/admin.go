@@ -46,7 +46,7 @@ func (a *Admin) Describe(id string) (Description, error) {
 			return Description{State: Empty.String()}, nil
 		case e == nil:
 			return dead, noGroup(ErrNotFound, id)
-		case e.hold():
+		case e.lockLive():
 			defer e.mu.Unlock()
 			if e.group.consumer != nil {
 				return dead, fmt.Errorf("%w: %q is a consumer group", ErrNotFound, id)
@@ -88,7 +88,7 @@ func (a *Admin) ConsumerDescribe(id string) (ConsumerDescription, error) {
 			return ConsumerDescription{}, ErrNotAvailable
 		case e == nil:
 			return ConsumerDescription{}, noGroup(ErrNotFound, id)
-		case e.hold():
+		case e.lockLive():
 			defer e.mu.Unlock()
 			if e.group.consumer == nil {
 				return ConsumerDescription{}, fmt.Errorf("%w: %q is not a consumer group", ErrNotFound, id)
@@ -117,7 +117,7 @@ func (a *Admin) List(states, types []string) ([]Listed, error) {
 		all[id] = Listed{id, "", Empty.String(), "classic"}
 	}
 	for _, e := range entries {
-		if e.hold() {
+		if e.lockLive() {
 			all[e.group.id] = listed(&e.group)
 			e.mu.Unlock()
 		}
@@ -155,11 +155,11 @@ func (a *Admin) Delete(ctx context.Context, id string, w partition.Waiter) error
 		if e == nil {
 			return noGroup(ErrNotFound, id)
 		}
-		l, err := a.offsets.lanes.of(ctx, id)
+		l, err := a.offsets.writers.forGroup(ctx, id)
 		if err != nil {
 			return err
 		}
-		if e.hold() {
+		if e.lockLive() {
 			err := e.delete(a.offsets, l, w)
 			e.mu.Unlock()
 			a.groups.remove(e)
@@ -180,32 +180,32 @@ func (a *Admin) OffsetDelete(ctx context.Context, id string, all []TopicPartitio
 		if e == nil && !a.offsets.Has(id) {
 			return nil, noGroup(ErrNotFound, id)
 		}
-		l, err := a.offsets.lanes.of(ctx, id)
+		l, err := a.offsets.writers.forGroup(ctx, id)
 		switch {
 		case err != nil:
 			return nil, err
 		case e == nil:
-			return make([]error, len(all)), a.offsets.drop(l, id, a.offsets.having(id, all), nil, w)
-		case e.hold():
+			return make([]error, len(all)), a.offsets.drop(l, id, a.offsets.existing(id, all), nil, w)
+		case e.lockLive():
 			defer e.mu.Unlock()
-			return a.offsetDeleteHeld(l, e, all, w)
+			return a.offsetDeleteLocked(l, e, all, w)
 		}
 	}
 }
 
-func (a *Admin) offsetDeleteHeld(l *lane, e *entry, all []TopicPartition, w partition.Waiter) ([]error, error) {
-	reads, known := e.group.subscription()
+func (a *Admin) offsetDeleteLocked(l *writer, e *entry, all []TopicPartition, w partition.Waiter) ([]error, error) {
+	subscribed, known := e.group.subscription()
 	if !known {
 		return nil, fmt.Errorf("%w: %q has members whose subscriptions are unknown", ErrNotEmpty, e.group.id)
 	}
 	errs := make([]error, len(all))
 	var free []TopicPartition
 	for i, tp := range all {
-		if reads(tp.Topic) {
+		if subscribed(tp.Topic) {
 			errs[i] = fmt.Errorf("%w: a member of %q subscribes to %q", ErrSubscribed, e.group.id, tp.Topic)
 		} else {
 			free = append(free, tp)
 		}
 	}
-	return errs, a.offsets.drop(l, e.group.id, a.offsets.having(e.group.id, free), nil, w)
+	return errs, a.offsets.drop(l, e.group.id, a.offsets.existing(e.group.id, free), nil, w)
 }

@@ -18,9 +18,9 @@ import (
 )
 
 // A hundred members of the classic protocol come and go; in no generation has a partition two owners.
-func TestAHundredMembers(t *testing.T) {
+func TestHundredMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startOn(t, Limits{InitialDelay: time.Second}, &shelf{})
+		c := startOn(t, Limits{InitialDelay: time.Second}, &memLog{})
 		defer c.Close()
 		var mu sync.Mutex
 		owners := map[string]string{} // "generation/partition" to member
@@ -65,7 +65,7 @@ func churn(t *testing.T, c *Coordinator, id string, got func(Generation, string)
 	j.RebalanceTimeout = 10 * time.Second
 	a := wait(t, c.Join("g", "m", j))
 	if errors.Is(a.Err, ErrMemberIDRequired) {
-		j.Who.Member = a.Member
+		j.Identity.Member = a.Member
 		a = wait(t, c.Join("g", "m", j))
 	}
 	if a.Err != nil {
@@ -78,7 +78,7 @@ func churn(t *testing.T, c *Coordinator, id string, got func(Generation, string)
 			all[m] = fmt.Append(all[m], p, " ")
 		}
 	}
-	s := wait(t, c.Sync("g", Sync{Who: Identity{Member: a.Member}, Generation: a.Generation, Assignments: all}))
+	s := wait(t, c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: a.Generation, Assignments: all}))
 	if s.Err != nil {
 		return a.Member
 	}
@@ -93,9 +93,9 @@ func churn(t *testing.T, c *Coordinator, id string, got func(Generation, string)
 }
 
 // Whatever was done, a restart finds it: offsets, transactions under way, groups of both kinds.
-func TestARestartFindsTheSame(t *testing.T) {
+func TestRestartPreservesState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, w := &shelf{}, newWorld(fourPartitions)
+		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		open := func() *Coordinator {
 			made := true
 			o, err := OpenOffsets(t.Context(), logsOf(&made, s), nil)
@@ -134,13 +134,13 @@ func TestARestartFindsTheSame(t *testing.T) {
 				done(c.Admin.Delete(t.Context(), group(), f), f)
 			},
 			"expire": func(t *rapid.T) {
-				c.expirer.expire(c.life, time.Now().Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "hours"))*time.Hour))
+				c.expirer.expire(c.ctx, time.Now().Add(time.Duration(rapid.IntRange(0, 300).Draw(t, "hours"))*time.Hour))
 			},
 			"heartbeat": func(t *rapid.T) {
 				id, m := group(), rapid.SampledFrom([]string{"m1", "m2"}).Draw(t, "member")
 				h := full(m, epochs[id+m])
 				if h.Epoch > 0 && rapid.Bool().Draw(t, "leaves") {
-					h = brief(m, consumer.LeaveEpoch)
+					h = minimal(m, consumer.LeaveEpoch)
 				}
 				r, err := c.ConsumerHeartbeat(id, h).Wait(t.Context())
 				if err != nil {
@@ -160,7 +160,7 @@ func TestARestartFindsTheSame(t *testing.T) {
 				if err != nil || a.Err != nil || a.Leader != a.Member {
 					return // in a rebalance that waits for others: it is left to the restart
 				}
-				_, err = c.Sync(id, Sync{Who: Identity{Member: a.Member}, Generation: a.Generation}).Wait(t.Context())
+				_, err = c.Sync(id, Sync{Identity: Identity{Member: a.Member}, Generation: a.Generation}).Wait(t.Context())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -197,12 +197,12 @@ func snapshot(c *Coordinator, groups bool) (out string) {
 	return out
 }
 
-func TestQueueKeepsTheOrder(t *testing.T) {
+func TestQueueOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var q queue
 		var got []int
 		n := rapid.IntRange(1, 20).Draw(t, "n")
-		turns := make([]*turn, n)
+		turns := make([]*queueItem, n)
 		for i := range turns {
 			turns[i] = q.add(func(err error) {
 				if (err != nil) != (i%2 == 0) {
@@ -225,16 +225,16 @@ func TestQueueKeepsTheOrder(t *testing.T) {
 				t.Fatalf("called in the order %v", got)
 			}
 		}
-		if len(got) != n || len(q.turns) != 0 {
-			t.Fatalf("%d of %d were called, %d are left", len(got), n, len(q.turns))
+		if len(got) != n || len(q.items) != 0 {
+			t.Fatalf("%d of %d were called, %d are left", len(got), n, len(q.items))
 		}
 	})
 }
 
 var errRefused = errors.New("refused")
 
-func TestNamesThatNoRecordHolds(t *testing.T) {
-	c := startOn(t, Limits{}, &shelf{})
+func TestOversizedNames(t *testing.T) {
+	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
 	long := strings.Repeat("x", 1<<15)
 	if a := wait(t, c.Join(long, "", anyJoin(""))); !errors.Is(a.Err, ErrInvalidGroup) {

@@ -11,7 +11,7 @@ import (
 // CommitRequest is an OffsetCommit or, with a Producer, a TxnOffsetCommit.
 type CommitRequest struct {
 	Group      string
-	Who        Identity
+	Identity   Identity
 	Generation Generation // or the member epoch; NoGeneration for a client outside the group
 	Epochs     bool       // OffsetCommit v9+, TxnOffsetCommit v6+: member epochs are valid, and an unknown group is ErrNotFound
 	Producer   *Producer
@@ -20,8 +20,8 @@ type CommitRequest struct {
 }
 
 // Commit is CommitOffsets for versions before 9.
-func (c *Coordinator) Commit(ctx context.Context, id string, who Identity, g Generation, all []Committed, w partition.Waiter) error {
-	return c.CommitOffsets(ctx, CommitRequest{Group: id, Who: who, Generation: g, Offsets: all}, w)
+func (c *Coordinator) Commit(ctx context.Context, id string, ident Identity, g Generation, all []Committed, w partition.Waiter) error {
+	return c.CommitOffsets(ctx, CommitRequest{Group: id, Identity: ident, Generation: g, Offsets: all}, w)
 }
 
 // CommitOffsets validates the request against the group and commits its offsets atomically. It notifies w when they are
@@ -41,18 +41,18 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w part
 		case e == nil && r.Generation >= 0:
 			return noGroup(ErrIllegalGeneration, r.Group)
 		}
-		l, err := c.Offsets.lanes.of(ctx, r.Group)
+		l, err := c.Offsets.writers.forGroup(ctx, r.Group)
 		switch {
 		case err != nil:
 			return err
 		case e == nil: // a simple consumer's group, which has only offsets
 			return c.append(l, r, w)
-		case e.hold():
+		case e.lockLive():
 			defer e.mu.Unlock()
 			if e.closed {
 				return ErrNotAvailable
 			}
-			if err := e.group.mayCommit(time.Now(), r); err != nil {
+			if err := e.group.checkCommit(time.Now(), r); err != nil {
 				return err
 			}
 			return c.append(l, r, w) // under the lock, so the generation cannot change between the check and the append
@@ -60,7 +60,7 @@ func (c *Coordinator) CommitOffsets(ctx context.Context, r CommitRequest, w part
 	}
 }
 
-func (c *Coordinator) append(l *lane, r CommitRequest, w partition.Waiter) error {
+func (c *Coordinator) append(l *writer, r CommitRequest, w partition.Waiter) error {
 	if r.Producer != nil {
 		return c.Offsets.txnCommit(l, r.Group, *r.Producer, r.Offsets, w)
 	}
@@ -69,12 +69,12 @@ func (c *Coordinator) append(l *lane, r CommitRequest, w partition.Waiter) error
 
 // FetchRequest is one group of an OffsetFetch.
 type FetchRequest struct {
-	Group       string
-	Member      string     // empty, with a negative epoch, up to v8 or for a client outside the group
-	Epoch       Generation // the member epoch in a consumer group
-	Partitions  []TopicPartition
-	All         bool // fetch all committed offsets and ignore Partitions
-	StableFirst bool // return ErrUnstable for partitions with pending transactional offsets
+	Group         string
+	Member        string     // empty, with a negative epoch, up to v8 or for a client outside the group
+	Epoch         Generation // the member epoch in a consumer group
+	Partitions    []TopicPartition
+	All           bool // fetch all committed offsets and ignore Partitions
+	RequireStable bool // return ErrUnstable for partitions with pending transactional offsets
 }
 
 // FetchOffsets returns a group's committed offsets. An unknown group has none, which is not an error. Group-level
@@ -86,17 +86,17 @@ func (c *Coordinator) FetchOffsets(r FetchRequest) ([]Fetched, error) {
 	}
 	if e != nil && (r.Member != "" || r.Epoch >= 0) {
 		e.mu.Lock()
-		err := e.group.mayFetch(r.Member, r.Epoch)
+		err := e.group.checkFetch(r.Member, r.Epoch)
 		e.mu.Unlock()
 		if err != nil {
 			return nil, fmt.Errorf("fetch offsets of group %q: %w", r.Group, err)
 		}
 	}
 	if r.All {
-		return c.Offsets.Fetch(r.Group, nil, r.StableFirst), nil
+		return c.Offsets.Fetch(r.Group, nil, r.RequireStable), nil
 	}
 	if r.Partitions == nil {
 		r.Partitions = []TopicPartition{}
 	}
-	return c.Offsets.Fetch(r.Group, r.Partitions, r.StableFirst), nil
+	return c.Offsets.Fetch(r.Group, r.Partitions, r.RequireStable), nil
 }

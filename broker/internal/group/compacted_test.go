@@ -18,7 +18,7 @@ func TestCompactionChangesNoOffset(t *testing.T) {
 		"two transactions', the first ends last": {&one, &two},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &shelf{}
+			s := &memLog{}
 			c := startOn(t, Limits{}, s)
 			for i, p := range by {
 				done := partition.NewFuture()

@@ -24,9 +24,9 @@ type Coordinator struct {
 	clock   *clock
 	expirer expirer
 	tickets atomic.Uint64
-	life    context.Context // canceled by Close
-	end     context.CancelFunc
-	chores  sync.WaitGroup
+	ctx     context.Context // canceled by Close
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
 }
 
 // Start starts a Coordinator with the loaded offsets and groups. Every loaded member starts a new session. The caller
@@ -37,19 +37,19 @@ func Start(l Limits, o *Offsets) *Coordinator {
 	o.topics = c.Image
 	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}}
 	c.Admin, c.expirer = Admin{c.groups, o}, expirer{c.groups, o, &c.limits}
-	c.life, c.end = context.WithCancel(context.Background())
+	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.clock = startClock(c.tick)
 	c.restore()
-	c.chores.Go(func() { c.expirer.run(c.life) })
+	c.wg.Go(func() { c.expirer.run(c.ctx) })
 	return c
 }
 
 // Close fails all pending and future requests with ErrNotAvailable.
 func (c *Coordinator) Close() {
 	all := c.groups.close()
-	c.end()
+	c.cancel()
 	c.clock.close()
-	c.chores.Wait()
+	c.wg.Wait()
 	for _, e := range all {
 		e.close()
 	}
@@ -58,31 +58,31 @@ func (c *Coordinator) Close() {
 
 // step runs the state machine on one event, executes its effects and updates the group's timer. It returns false if the
 // group has been deleted.
-func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, answer func(any)) bool {
-	if !e.hold() {
+func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any)) bool {
+	if !e.lockLive() {
 		return false
 	}
 	if e.closed {
 		e.mu.Unlock()
 		if ticket != 0 {
-			answer(nil)
+			respond(nil)
 		}
 		return true
 	}
 	if ticket != 0 {
-		e.parked[ticket] = answer
+		e.parked[ticket] = respond
 	}
 	fx, pairs := e.group.step(time.Now(), ev)
-	e.carryOut(c.life, c.Offsets, fx, pairs)
-	c.settle(e)
+	e.execute(c.ctx, c.Offsets, fx, pairs)
+	c.finishStep(e)
 	return true
 }
 
 // finishStep logs rebalances, updates the timer and drops a group that never formed. The caller holds e.mu; finishStep
 // releases it.
-func (c *Coordinator) settle(e *entry) {
+func (c *Coordinator) finishStep(e *entry) {
 	now := time.Now()
-	e.group.noteLeft(c.limits.wall(now))
+	e.group.updateEmptySince(c.limits.wall(now))
 	for _, t := range e.group.transitions(now) { // under the lock, so that a group's lines are in order
 		c.limits.Log.record(now, t)
 	}
@@ -93,7 +93,7 @@ func (c *Coordinator) settle(e *entry) {
 		c.clock.set(at, e)
 	}
 	if unused {
-		c.groups.forget(e)
+		c.groups.discard(e)
 	}
 }
 
@@ -118,18 +118,18 @@ const maxIDPrefix = 200
 const maxProtocols = 100
 
 // Join handles JoinGroup, creating the group if needed. A new member's ID starts with clientID.
-func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinAnswer] {
-	var missing *JoinAnswer
-	if j.Who.Member != "" {
-		missing = &JoinAnswer{Err: noGroup(ErrUnknownMember, id), Generation: NoGeneration, Member: j.Who.Member}
+func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinResult] {
+	var missing *JoinResult
+	if j.Identity.Member != "" {
+		missing = &JoinResult{Err: noGroup(ErrUnknownMember, id), Generation: NoGeneration, Member: j.Identity.Member}
 	}
 	j.ClientID = clientID
 	prefix := clientID
-	if j.Who.Instance != "" {
-		prefix = j.Who.Instance
+	if j.Identity.Instance != "" {
+		prefix = j.Identity.Instance
 	}
 	j.NewID = prefix[:min(len(prefix), maxIDPrefix)] + "-" + rand.Text()
-	names := []string{id, j.Who.Instance, j.ProtocolType, clientID, j.ClientHost}
+	names := []string{id, j.Identity.Instance, j.ProtocolType, clientID, j.ClientHost}
 	for _, p := range j.Protocols {
 		names = append(names, p.Name)
 	}
@@ -138,12 +138,12 @@ func (c *Coordinator) Join(id, clientID string, j Join) *Reply[JoinAnswer] {
 		err = fmt.Errorf("%w: %d protocols exceed the limit of %d", ErrInconsistentProtocol, len(j.Protocols), maxProtocols)
 	}
 	if err != nil {
-		r := newReply[JoinAnswer]()
-		r.give(JoinAnswer{Err: err, Generation: NoGeneration, Member: j.Who.Member})
+		r := newReply[JoinResult]()
+		r.complete(JoinResult{Err: err, Generation: NoGeneration, Member: j.Identity.Member})
 		return r
 	}
-	closing := JoinAnswer{Err: ErrNotAvailable, Generation: NoGeneration, Member: j.Who.Member}
-	return ask(c, id, closing, missing, func(t Ticket) Event { j.Ticket = t; return j })
+	closing := JoinResult{Err: ErrNotAvailable, Generation: NoGeneration, Member: j.Identity.Member}
+	return request(c, id, closing, missing, func(t Ticket) Event { j.Ticket = t; return j })
 }
 
 // checkNames rejects names too long for a record; compact strings on the wire can be longer. Errors: ErrInvalidGroup.
@@ -160,53 +160,53 @@ func checkNames(names ...string) error {
 func noGroup(err error, id string) error { return fmt.Errorf("%w: group %q does not exist", err, id) }
 
 // Sync handles SyncGroup.
-func (c *Coordinator) Sync(id string, s Sync) *Reply[SyncAnswer] {
-	missing := SyncAnswer{Err: noGroup(ErrUnknownMember, id)}
-	return ask(c, id, SyncAnswer{Err: ErrNotAvailable}, &missing, func(t Ticket) Event { s.Ticket = t; return s })
+func (c *Coordinator) Sync(id string, s Sync) *Reply[SyncResult] {
+	missing := SyncResult{Err: noGroup(ErrUnknownMember, id)}
+	return request(c, id, SyncResult{Err: ErrNotAvailable}, &missing, func(t Ticket) Event { s.Ticket = t; return s })
 }
 
 // Heartbeat renews a member's session. It blocks for at most one flush.
-func (c *Coordinator) Heartbeat(id string, who Identity, g Generation) error {
-	return (<-c.HeartbeatLater(id, who, g).c).Err
+func (c *Coordinator) Heartbeat(id string, ident Identity, g Generation) error {
+	return (<-c.HeartbeatAsync(id, ident, g).c).Err
 }
 
 // HeartbeatAsync is the non-blocking form of Heartbeat. The result is immediate unless the group has a write in flight.
-func (c *Coordinator) HeartbeatLater(id string, who Identity, g Generation) *Reply[ErrAnswer] {
-	missing := ErrAnswer{noGroup(ErrUnknownMember, id)}
-	return ask(c, id, ErrAnswer{ErrNotAvailable}, &missing, func(t Ticket) Event { return Heartbeat{t, who, g} })
+func (c *Coordinator) HeartbeatAsync(id string, ident Identity, g Generation) *Reply[ErrResult] {
+	missing := ErrResult{noGroup(ErrUnknownMember, id)}
+	return request(c, id, ErrResult{ErrNotAvailable}, &missing, func(t Ticket) Event { return Heartbeat{t, ident, g} })
 }
 
 // Leave removes members and returns an error or nil for each. It blocks for at most one flush.
 func (c *Coordinator) Leave(id string, members []Identity) []error {
-	return (<-c.LeaveLater(id, members).c).Errs
+	return (<-c.LeaveAsync(id, members).c).Errs
 }
 
 // LeaveAsync is the non-blocking form of Leave. reasons holds the client's reason for each member.
-func (c *Coordinator) LeaveLater(id string, members []Identity, reasons ...string) *Reply[LeaveAnswer] {
-	same := func(err error) LeaveAnswer {
+func (c *Coordinator) LeaveAsync(id string, members []Identity, reasons ...string) *Reply[LeaveResult] {
+	same := func(err error) LeaveResult {
 		errs := make([]error, len(members))
 		for i := range errs {
 			errs[i] = err
 		}
-		return LeaveAnswer{errs}
+		return LeaveResult{errs}
 	}
 	missing := same(noGroup(ErrUnknownMember, id))
-	return ask(c, id, same(ErrNotAvailable), &missing, func(t Ticket) Event { return Leave{t, members, reasons} })
+	return request(c, id, same(ErrNotAvailable), &missing, func(t Ticket) Event { return Leave{t, members, reasons} })
 }
 
 // restore rebuilds the loaded groups.
 func (c *Coordinator) restore() {
 	if c.limits.Topics != nil { // the broker may have crashed between deleting a topic and deleting its offsets
 		now := c.Image()
-		c.Offsets.dropTopics(c.life, c.Offsets.Names(), func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.replaced(now) })
+		c.Offsets.dropTopics(c.ctx, c.Offsets.Names(), func(o Committed) bool { _, exists := now.Topic(o.Topic); return !exists || o.recreated(now) })
 	}
 	now := time.Now() // only now: the log may be slow, and no heartbeat can arrive yet
-	for id, f := range c.Offsets.found {
+	for id, f := range c.Offsets.loaded {
 		g := core{id: id, limits: &c.limits}
 		switch { // only a log that another broker implementation wrote can have both; the newer protocol wins
 		case f.consumer.Exists():
 			g.consumer = f.consumer.Restore(c.limits.consumers(), now, c.limits.settings(id).Session)
-			g.noteLeft(f.since)
+			g.updateEmptySince(f.updated)
 		case f.classic != nil:
 			g.classic = Restore(c.limits, now, f.classic)
 		default:
@@ -218,14 +218,14 @@ func (c *Coordinator) restore() {
 			c.clock.set(at, e)
 		}
 	}
-	c.Offsets.found = nil
+	c.Offsets.loaded = nil
 }
 
 // TopicsDeleted deletes all groups' offsets for the deleted topics, without waiting for durability. Offsets of new
 // topics with the same names are kept.
 func (c *Coordinator) TopicsDeleted(names ...string) {
 	now := c.Image()
-	c.Offsets.dropTopics(c.life, c.Offsets.groupsOf(names), func(o Committed) bool {
+	c.Offsets.dropTopics(c.ctx, c.Offsets.groupsOf(names), func(o Committed) bool {
 		t, exists := now.Topic(o.Topic)
 		return slices.Contains(names, o.Topic) && (!exists || o.TopicID != t.ID)
 	})

@@ -20,21 +20,21 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// shelf is a Log in memory. Flushes happen when told, or at once.
-type shelf struct {
-	manual  bool
-	refuse  error
-	mu      sync.Mutex
-	batches []batch.Batch
-	end     batch.Offset
-	waiting []partition.Waiter
+// memLog is a Log in memory. Flushes happen when told, or at once.
+type memLog struct {
+	manual    bool
+	appendErr error
+	mu        sync.Mutex
+	batches   []batch.Batch
+	end       batch.Offset
+	waiting   []partition.Waiter
 }
 
-func (s *shelf) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engine.Appended, error) {
+func (s *memLog) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engine.Appended, error) {
 	s.mu.Lock()
-	if s.refuse != nil {
+	if s.appendErr != nil {
 		s.mu.Unlock()
-		return engine.Appended{}, s.refuse
+		return engine.Appended{}, s.appendErr
 	}
 	b.Stamp(s.end, 0)
 	s.end = b.NextOffset()
@@ -48,13 +48,13 @@ func (s *shelf) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engin
 }
 
 // written is what was appended so far.
-func (s *shelf) written() []batch.Batch {
+func (s *memLog) written() []batch.Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.batches)
 }
 
-func (s *shelf) flush(err error) {
+func (s *memLog) flush(err error) {
 	s.mu.Lock()
 	ws := s.waiting
 	s.waiting = nil
@@ -64,7 +64,7 @@ func (s *shelf) flush(err error) {
 	}
 }
 
-func (s *shelf) Replay(f func(batch.Batch) error) error {
+func (s *memLog) Replay(f func(batch.Batch) error) error {
 	for _, b := range s.batches {
 		if err := f(b); err != nil {
 			return err
@@ -73,23 +73,23 @@ func (s *shelf) Replay(f func(batch.Batch) error) error {
 	return nil
 }
 
-func logsOf(made *bool, shelves ...*shelf) Logs {
+func logsOf(made *bool, logs ...*memLog) Logs {
 	return func(_ context.Context, create bool) ([]Log, error) {
 		if *made = *made || create; !*made {
 			return nil, nil
 		}
 		var out []Log
-		for _, s := range shelves {
+		for _, s := range logs {
 			out = append(out, s)
 		}
 		return out, nil
 	}
 }
 
-func startOn(t *testing.T, l Limits, shelves ...*shelf) *Coordinator {
+func startOn(t *testing.T, l Limits, logs ...*memLog) *Coordinator {
 	t.Helper()
-	made := slices.ContainsFunc(shelves, func(s *shelf) bool { return len(s.batches) > 0 })
-	o, err := OpenOffsets(t.Context(), logsOf(&made, shelves...), nil)
+	made := slices.ContainsFunc(logs, func(s *memLog) bool { return len(s.batches) > 0 })
+	o, err := OpenOffsets(t.Context(), logsOf(&made, logs...), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func startOn(t *testing.T, l Limits, shelves ...*shelf) *Coordinator {
 }
 
 func anyJoin(member string) Join {
-	return Join{Who: Identity{Member: member}, ProtocolType: "consumer", Protocols: ranged, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute, RequireKnownID: true}
+	return Join{Identity: Identity{Member: member}, ProtocolType: "consumer", Protocols: ranged, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute, RequireKnownID: true}
 }
 
 func wait[T any](t *testing.T, r *Reply[T]) T {
@@ -109,9 +109,9 @@ func wait[T any](t *testing.T, r *Reply[T]) T {
 	return a
 }
 
-func TestCoordinatorByTheClock(t *testing.T) {
+func TestCoordinatorTimers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startOn(t, Limits{InitialDelay: time.Second}, &shelf{})
+		c := startOn(t, Limits{InitialDelay: time.Second}, &memLog{})
 		defer c.Close()
 		began := time.Now()
 		first := wait(t, c.Join("g", "client", anyJoin("")))
@@ -122,7 +122,7 @@ func TestCoordinatorByTheClock(t *testing.T) {
 		if joined.Err != nil || time.Since(began) != time.Second {
 			t.Errorf("after %v: %+v; want to be joined when the first delay is over", time.Since(began), joined)
 		}
-		synced := wait(t, c.Sync("g", Sync{Who: Identity{Member: first.Member}, Generation: 1, Assignments: map[string][]byte{first.Member: []byte("all")}}))
+		synced := wait(t, c.Sync("g", Sync{Identity: Identity{Member: first.Member}, Generation: 1, Assignments: map[string][]byte{first.Member: []byte("all")}}))
 		if string(synced.Assignment) != "all" {
 			t.Errorf("%+v", synced)
 		}
@@ -147,9 +147,9 @@ func TestCoordinatorByTheClock(t *testing.T) {
 	})
 }
 
-func TestNamesMadeUpAreForgotten(t *testing.T) {
+func TestUnusedGroupsAreDiscarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startOn(t, Limits{}, &shelf{})
+		c := startOn(t, Limits{}, &memLog{})
 		defer c.Close()
 		for i := range 1000 {
 			wait(t, c.Join(fmt.Sprint("g", i), "", anyJoin("")))
@@ -163,9 +163,9 @@ func TestNamesMadeUpAreForgotten(t *testing.T) {
 	})
 }
 
-// TestMembersHaveFewProtocols: a group does not compare thousands of them with thousands.
-func TestMembersHaveFewProtocols(t *testing.T) {
-	c := startOn(t, Limits{}, &shelf{})
+// TestProtocolLimit: a group does not compare thousands of them with thousands.
+func TestProtocolLimit(t *testing.T) {
+	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
 	for n, want := range map[int]error{maxProtocols: ErrMemberIDRequired, maxProtocols + 1: ErrInconsistentProtocol} {
 		j := anyJoin("")
@@ -179,9 +179,9 @@ func TestMembersHaveFewProtocols(t *testing.T) {
 	}
 }
 
-func TestCloseAnswersTheParked(t *testing.T) {
+func TestCloseFailsParkedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startOn(t, Limits{InitialDelay: time.Hour}, &shelf{})
+		c := startOn(t, Limits{InitialDelay: time.Hour}, &memLog{})
 		j := anyJoin("")
 		j.RequireKnownID, j.RebalanceTimeout = false, 2*time.Hour
 		parked := c.Join("g", "", j)
@@ -202,8 +202,8 @@ func TestCloseAnswersTheParked(t *testing.T) {
 	})
 }
 
-func TestManyClientsAtOnce(t *testing.T) {
-	c := startOn(t, Limits{InitialDelay: time.Millisecond, MinSession: time.Millisecond}, &shelf{})
+func TestConcurrentClients(t *testing.T) {
+	c := startOn(t, Limits{InitialDelay: time.Millisecond, MinSession: time.Millisecond}, &memLog{})
 	defer c.Close()
 	var wg sync.WaitGroup
 	for range 16 {
@@ -223,7 +223,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 				for _, m := range a.Members {
 					all[m.Member] = []byte(m.Member)
 				}
-				s := wait(t, c.Sync("g", Sync{Who: Identity{Member: id}, Generation: a.Generation, Assignments: all}))
+				s := wait(t, c.Sync("g", Sync{Identity: Identity{Member: id}, Generation: a.Generation, Assignments: all}))
 				if s.Err == nil && string(s.Assignment) != id {
 					t.Errorf("G3: %q was assigned what %q was to have", id, s.Assignment)
 				}
@@ -238,8 +238,8 @@ func at(topic string, p int32, o batch.Offset) Committed {
 	return Committed{TopicPartition: TopicPartition{topic, p}, Offset: o, Epoch: batch.NoEpoch}
 }
 
-func TestCommitCountsWhenItIsFlushed(t *testing.T) {
-	s := &shelf{manual: true}
+func TestCommitVisibleAfterFlush(t *testing.T) {
+	s := &memLog{manual: true}
 	c := startOn(t, Limits{}, s)
 	defer c.Close()
 	commit := func(o batch.Offset) *partition.Future {
@@ -272,7 +272,7 @@ func TestCommitCountsWhenItIsFlushed(t *testing.T) {
 	if got := c.Offsets.All("g"); len(got) != 2 || got[0].Offset != 7 || got[1].Offset != 8 {
 		t.Errorf("%+v", got)
 	}
-	s.refuse = engine.ErrFull
+	s.appendErr = engine.ErrFull
 	if err := c.Commit(t.Context(), "g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)}, partition.NewFuture()); !errors.Is(err, engine.ErrFull) {
 		t.Error(err)
 	}
@@ -282,8 +282,8 @@ func TestCommitCountsWhenItIsFlushed(t *testing.T) {
 }
 
 func TestOffsetsAreLoaded(t *testing.T) {
-	shelves := []*shelf{{}, {}, {}}
-	c := startOn(t, Limits{}, shelves...)
+	logs := []*memLog{{}, {}, {}}
+	c := startOn(t, Limits{}, logs...)
 	for i := range 50 {
 		f := partition.NewFuture()
 		all := []Committed{{TopicPartition{"t", int32(i % 3)}, consumer.ID{9}, batch.Offset(i), 4, fmt.Sprint("meta ", i)}}
@@ -299,10 +299,10 @@ func TestOffsetsAreLoaded(t *testing.T) {
 	}
 	b.Add(time.Now(), key, nil) // a tombstone
 	b.Add(time.Now(), []byte{0, 11, 0, 1, 'g'}, []byte("a share group of a real Kafka"))
-	if _, err := shelves[partition.ForKey("group 0", 3)].Append(b.Batch(), nil, partition.NewFuture()); err != nil {
+	if _, err := logs[partition.ForKey("group 0", 3)].Append(b.Batch(), nil, partition.NewFuture()); err != nil {
 		t.Fatal(err)
 	}
-	again := startOn(t, Limits{}, shelves...)
+	again := startOn(t, Limits{}, logs...)
 	defer again.Close()
 	for g := range 7 {
 		for p := range int32(3) {
@@ -319,7 +319,7 @@ func TestOffsetsAreLoaded(t *testing.T) {
 }
 
 // Java: Math.abs("…".hashCode()) % n.
-func TestPartitionForIsKafkas(t *testing.T) {
+func TestPartitionForMatchesKafka(t *testing.T) {
 	for group, want := range map[string]int{"": 0, "a": 47, "console-consumer-1": 24, "hello": 22, "ä": 28, "polygenelubricants": 0, "😀group": 32} {
 		if got := partition.ForKey(group, 50); got != want {
 			t.Errorf("%q: %d, want %d", group, got, want)
@@ -328,7 +328,7 @@ func TestPartitionForIsKafkas(t *testing.T) {
 }
 
 func FuzzLoad(f *testing.F) {
-	for _, p := range []pair{
+	for _, p := range []keyValue{
 		{offsetKey("g", TopicPartition{"t", 1}), &record.OffsetValue{Offset: 5, Metadata: "m", CommitMs: 7}},
 		{record.Key{Kind: record.Classic, Group: "g"}, &record.ClassicValue{Generation: 1, Members: []record.ClassicMember{{ID: "m"}, {ID: "m"}}}},
 	} {
@@ -342,13 +342,13 @@ func FuzzLoad(f *testing.F) {
 		var b batch.Builder
 		b.Add(time.UnixMilli(1), key, value)
 		o := newOffsets(nil, nil)
-		if err := o.loader(&lane{}).load(b.Batch()); err != nil {
+		if err := o.loader(&writer{}).load(b.Batch()); err != nil {
 			if !errors.Is(err, record.ErrRecord) {
 				t.Errorf("%v is not ErrRecord", err)
 			}
 			return
 		}
-		for _, found := range o.found {
+		for _, found := range o.loaded {
 			if found.classic != nil {
 				g := Restore(Limits{}, time.Unix(0, 0), found.classic)
 				g.Step(time.Unix(1<<40, 0), Tick{})
@@ -370,9 +370,9 @@ func FuzzEmbedded(f *testing.F) {
 	})
 }
 
-// TestGenerationsOfOffsetsAlone: who claims to be a member of a group that has offsets and no members is unknown, as in Kafka.
-func TestGenerationsOfOffsetsAlone(t *testing.T) {
-	c := startOn(t, Limits{}, new(shelf))
+// TestMemberCommitToOffsetsOnlyGroup: who claims to be a member of a group that has offsets and no members is unknown, as in Kafka.
+func TestMemberCommitToOffsetsOnlyGroup(t *testing.T) {
+	c := startOn(t, Limits{}, new(memLog))
 	defer c.Close()
 	done := partition.NewFuture()
 	if err := c.Commit(t.Context(), "g", Identity{}, NoGeneration, []Committed{at("t", 0, 1)}, done); err != nil {
@@ -383,7 +383,7 @@ func TestGenerationsOfOffsetsAlone(t *testing.T) {
 	}
 	for _, epochs := range []bool{false, true} {
 		for id, want := range map[string]error{"g": ErrUnknownMember, "none": map[bool]error{false: ErrIllegalGeneration, true: ErrNotFound}[epochs]} {
-			r := CommitRequest{Group: id, Who: Identity{Member: "m"}, Generation: 3, Epochs: epochs, Offsets: []Committed{at("t", 0, 2)}}
+			r := CommitRequest{Group: id, Identity: Identity{Member: "m"}, Generation: 3, Epochs: epochs, Offsets: []Committed{at("t", 0, 2)}}
 			if err := c.CommitOffsets(t.Context(), r, partition.NewFuture()); !errors.Is(err, want) {
 				t.Errorf("group %q, epochs %v: %v, want %v", id, epochs, err, want)
 			}

@@ -11,28 +11,28 @@ import (
 // core is a group of either protocol and converts between them. Like both state machines it is pure: time is a
 // parameter, and it returns effects and records. Topic metadata comes from Limits.Topics.
 type core struct {
-	id       string
-	limits   *Limits
-	classic  *Group // exactly one of classic and consumer is set
-	consumer *consumer.Group
-	left     time.Time // when a consumer group's last member left; zero if it has members
+	id         string
+	limits     *Limits
+	classic    *Group // exactly one of classic and consumer is set
+	consumer   *consumer.Group
+	emptySince time.Time // when a consumer group's last member left; zero if it has members
 
 	reported       phase     // as of the last call of transitions
 	rebalanceBegan time.Time // of the rebalance in progress
 }
 
 // updateEmptySince tracks when a consumer group became empty, which consumer.Group does not record.
-func (c *core) noteLeft(now time.Time) {
+func (c *core) updateEmptySince(now time.Time) {
 	switch {
 	case c.consumer == nil || c.consumer.Len() > 0:
-		c.left = time.Time{}
-	case c.left.IsZero():
-		c.left = now
+		c.emptySince = time.Time{}
+	case c.emptySince.IsZero():
+		c.emptySince = now
 	}
 }
 
 // step applies a classic-protocol event or a Tick.
-func (c *core) step(now time.Time, ev Event) ([]Effect, []pair) {
+func (c *core) step(now time.Time, ev Event) ([]Effect, []keyValue) {
 	if c.consumer != nil {
 		return c.stepConsumer(now, ev)
 	}
@@ -64,7 +64,9 @@ func (c *core) empty() bool {
 }
 
 // noPendingMembers reports whether no client holds a member ID that it has yet to join with (KIP-394).
-func (c *core) idle() bool { return c.consumer != nil || len(c.classic.members.pending) == 0 }
+func (c *core) noPendingMembers() bool {
+	return c.consumer != nil || len(c.classic.members.pending) == 0
+}
 
 // unused reports whether the group is empty and has never had a generation.
 func (c *core) unused() bool {
@@ -75,48 +77,48 @@ func (c *core) unused() bool {
 func (c *core) key(kind record.Kind) record.Key { return record.Key{Kind: kind, Group: c.id} }
 
 // keyValues adds the group ID to a consumer group's records.
-func (c *core) pairs(records []consumer.Record) []pair {
-	out := make([]pair, len(records))
+func (c *core) keyValues(records []consumer.Record) []keyValue {
+	out := make([]keyValue, len(records))
 	for i, r := range records {
 		r.Key.Group = c.id
-		out[i] = pair{r.Key, r.Value}
+		out[i] = keyValue{r.Key, r.Value}
 	}
 	return out
 }
 
 // tombstones returns the records that delete the group. As in Kafka, a classic group without a generation has none.
-func (c *core) tombstones() []pair {
+func (c *core) tombstones() []keyValue {
 	switch {
 	case c.consumer != nil:
-		return c.pairs(c.consumer.Tombstones())
+		return c.keyValues(c.consumer.Tombstones())
 	case c.classic.rebalance.generation == 0:
 		return nil
 	}
-	return []pair{{key: c.key(record.Classic)}}
+	return []keyValue{{key: c.key(record.Classic)}}
 }
 
 // checkCommit validates an offset commit against the group's membership.
-func (c *core) mayCommit(now time.Time, r CommitRequest) error {
+func (c *core) checkCommit(now time.Time, r CommitRequest) error {
 	if c.consumer != nil {
-		return mayCommitConsumer(c.consumer, c.limits.image(), r)
+		return checkConsumerCommit(c.consumer, c.limits.image(), r)
 	}
-	fx := c.classic.Step(now, Commit{1, r.Who, r.Generation, r.Producer != nil})
-	return fx[0].Answer.(ErrAnswer).Err
+	fx := c.classic.Step(now, Commit{1, r.Identity, r.Generation, r.Producer != nil})
+	return fx[0].Result.(ErrResult).Err
 }
 
 // checkConsumerCommit follows Kafka's ConsumerGroup.validateOffsetCommit.
-func mayCommitConsumer(g *consumer.Group, image *consumer.Image, r CommitRequest) error {
+func checkConsumerCommit(g *consumer.Group, image *consumer.Image, r CommitRequest) error {
 	switch {
 	case r.Generation < 0 && g.Len() == 0:
 		return nil
-	case r.Generation < 0 && r.Producer != nil && r.Who == Identity{}:
+	case r.Generation < 0 && r.Producer != nil && r.Identity == Identity{}:
 		return nil
 	}
-	m, err := g.Member(r.Who.Member)
+	m, err := g.Member(r.Identity.Member)
 	switch {
 	case err != nil:
 		return err
-	case r.Producer == nil && !r.Epochs && !m.SpeaksClassic():
+	case r.Producer == nil && !r.Epochs && !m.IsClassic():
 		return fmt.Errorf("%w: members of a consumer group must use OffsetCommit v9 or later", ErrUnsupportedVersion)
 	}
 	all := make([]consumer.TopicPartition, len(r.Offsets))
@@ -124,11 +126,11 @@ func mayCommitConsumer(g *consumer.Group, image *consumer.Image, r CommitRequest
 		t, _ := image.Topic(o.Topic) // a deleted topic gets the zero ID, which is assigned to no member
 		all[i] = consumer.TopicPartition{Topic: t.ID, Partition: o.Partition}
 	}
-	return m.MayCommit(int32(r.Generation), all)
+	return m.CheckCommit(int32(r.Generation), all)
 }
 
 // checkFetch validates an offset fetch. A classic group accepts every fetch.
-func (c *core) mayFetch(member string, epoch Generation) error {
+func (c *core) checkFetch(member string, epoch Generation) error {
 	if c.consumer == nil {
 		return nil
 	}
@@ -136,14 +138,14 @@ func (c *core) mayFetch(member string, epoch Generation) error {
 	if err != nil {
 		return err
 	}
-	return m.MayFetch(int32(epoch))
+	return m.CheckFetch(int32(epoch))
 }
 
 // subscription returns a predicate for the group's subscribed topics. known is false if the members are not consumers,
 // since their metadata is opaque. As in Kafka, a consumer with unparsable metadata counts as subscribed to every topic.
-func (c *core) subscription() (reads func(topic string) bool, known bool) {
+func (c *core) subscription() (subscribed func(topic string) bool, known bool) {
 	if c.consumer != nil {
-		return c.consumer.Reads, true
+		return c.consumer.IsSubscribed, true
 	}
 	g := c.classic
 	if len(g.members.order) == 0 {
@@ -172,9 +174,9 @@ func (c *core) subscription() (reads func(topic string) bool, known bool) {
 
 // expiry returns the group's offset expiration rule: when retention starts (zero means at each commit) and which topics
 // are exempt. canExpire is false if no offset expires.
-func (c *core) expiry() (since time.Time, reads func(string) bool, may bool) {
+func (c *core) expiry() (since time.Time, subscribed func(string) bool, canExpire bool) {
 	if c.consumer != nil {
-		return c.left, c.consumer.Reads, true
+		return c.emptySince, c.consumer.IsSubscribed, true
 	}
 	r := &c.classic.rebalance
 	switch {
@@ -183,8 +185,8 @@ func (c *core) expiry() (since time.Time, reads func(string) bool, may bool) {
 	case r.state == Empty:
 		return time.Time{}, nil, true
 	case r.state == Stable && r.protocolType == ConsumerType:
-		reads, may = c.subscription()
-		return time.Time{}, reads, may
+		subscribed, canExpire = c.subscription()
+		return time.Time{}, subscribed, canExpire
 	}
 	return time.Time{}, nil, false
 }

@@ -16,21 +16,21 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// formed makes a group of one member in generation 1, and gives the member.
-func formed(t *testing.T, c *Coordinator, group string, topics ...string) string {
+// formGroup makes a group of one member in generation 1, and gives the member.
+func formGroup(t *testing.T, c *Coordinator, group string, topics ...string) string {
 	t.Helper()
 	j := anyJoin("")
-	j.RequireKnownID, j.Protocols = false, []Protocol{{"range", subscribing(topics...)}}
+	j.RequireKnownID, j.Protocols = false, []Protocol{{"range", subscriptionBytes(topics...)}}
 	a := wait(t, c.Join(group, "client", j))
-	s := wait(t, c.Sync(group, Sync{Who: Identity{Member: a.Member}, Generation: a.Generation, Assignments: map[string][]byte{a.Member: []byte("mine")}}))
+	s := wait(t, c.Sync(group, Sync{Identity: Identity{Member: a.Member}, Generation: a.Generation, Assignments: map[string][]byte{a.Member: []byte("mine")}}))
 	if a.Err != nil || s.Err != nil || string(s.Assignment) != "mine" {
 		t.Fatalf("%+v %+v", a, s)
 	}
 	return a.Member
 }
 
-// subscribing is what a consumer sends in its metadata.
-func subscribing(topics ...string) []byte {
+// subscriptionBytes is what a consumer sends in its metadata.
+func subscriptionBytes(topics ...string) []byte {
 	b := []byte{0, 0, 0, 0, 0, byte(len(topics))}
 	for _, name := range topics {
 		b = append(append(b, 0, byte(len(name))), name...)
@@ -38,11 +38,11 @@ func subscribing(topics ...string) []byte {
 	return append(b, 255, 255, 255, 255)
 }
 
-func TestMembersGoOnAfterACrash(t *testing.T) {
+func TestMembersSurviveCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{}
+		s := &memLog{}
 		c := startOn(t, Limits{}, s)
-		member := formed(t, c, "g", "t")
+		member := formGroup(t, c, "g", "t")
 		c.Close() // what is on the shelf is all that is left, as after kill -9
 		again := startOn(t, Limits{}, s)
 		defer again.Close()
@@ -65,16 +65,16 @@ func TestMembersGoOnAfterACrash(t *testing.T) {
 	})
 }
 
-func TestAGenerationIsToldWhenItIsDurable(t *testing.T) {
+func TestSyncWaitsForDurability(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{manual: true}
+		s := &memLog{manual: true}
 		c := startOn(t, Limits{}, s)
 		defer c.Close()
 		j := anyJoin("")
 		j.RequireKnownID = false
 		a := wait(t, c.Join("g", "client", j))
-		sync := c.Sync("g", Sync{Who: Identity{Member: a.Member}, Generation: 1, Assignments: map[string][]byte{a.Member: []byte("mine")}})
-		again := c.Sync("g", Sync{Who: Identity{Member: a.Member}, Generation: 1})
+		sync := c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1, Assignments: map[string][]byte{a.Member: []byte("mine")}})
+		again := c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1})
 		synctest.Wait()
 		if sync.Ready() || again.Ready() {
 			t.Error("G7: an assignment was told before it was durable")
@@ -94,39 +94,39 @@ func TestAGenerationIsToldWhenItIsDurable(t *testing.T) {
 	})
 }
 
-func TestWhatWasRefusedGoesFirst(t *testing.T) {
+func TestRejectedRecordsAreRetriedFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{refuse: engine.ErrFull}
+		s := &memLog{appendErr: engine.ErrFull}
 		c := startOn(t, Limits{}, s)
 		j := anyJoin("")
 		j.RequireKnownID = false
 		a := wait(t, c.Join("g", "client", j))
-		sync := Sync{Who: Identity{Member: a.Member}, Generation: 1, Assignments: map[string][]byte{a.Member: []byte("mine")}}
+		sync := Sync{Identity: Identity{Member: a.Member}, Generation: 1, Assignments: map[string][]byte{a.Member: []byte("mine")}}
 		for range 2 {
 			if got := wait(t, c.Sync("g", sync)); !errors.Is(got.Err, ErrNotAvailable) {
 				t.Errorf("the disk is full: %+v", got)
 			}
 		}
-		if err := c.Heartbeat("g", sync.Who, 1); !errors.Is(err, ErrNotAvailable) {
+		if err := c.Heartbeat("g", sync.Identity, 1); !errors.Is(err, ErrNotAvailable) {
 			t.Errorf("G7: %v of a generation that is not durable", err)
 		}
 		s.mu.Lock()
-		s.refuse = nil
+		s.appendErr = nil
 		s.mu.Unlock()
-		if err := c.Heartbeat("g", sync.Who, 1); err != nil || len(s.written()) != 1 {
+		if err := c.Heartbeat("g", sync.Identity, 1); err != nil || len(s.written()) != 1 {
 			t.Errorf("%v, %d batches", err, len(s.written()))
 		}
 		c.Close()
 		again := startOn(t, Limits{}, s)
 		defer again.Close()
-		if got := wait(t, again.Sync("g", Sync{Who: sync.Who, Generation: 1})); string(got.Assignment) != "mine" {
+		if got := wait(t, again.Sync("g", Sync{Identity: sync.Identity, Generation: 1})); string(got.Assignment) != "mine" {
 			t.Errorf("%+v", got)
 		}
 	})
 }
 
-// commitOf commits one offset by a client outside of the group.
-func commitOf(t *testing.T, c *Coordinator, group, topic string, o batch.Offset) {
+// commitOffset commits one offset by a client outside of the group.
+func commitOffset(t *testing.T, c *Coordinator, group, topic string, o batch.Offset) {
 	t.Helper()
 	f := partition.NewFuture()
 	if err := errors.Join(c.Offsets.Commit(t.Context(), group, []Committed{at(topic, 0, o)}, f), f.Wait(t.Context())); err != nil {
@@ -135,10 +135,10 @@ func commitOf(t *testing.T, c *Coordinator, group, topic string, o batch.Offset)
 }
 
 func TestTransactionalOffsets(t *testing.T) {
-	shelves := []*shelf{{}, {}, {}}
-	c := startOn(t, Limits{}, shelves...)
+	logs := []*memLog{{}, {}, {}}
+	c := startOn(t, Limits{}, logs...)
 	g := "group"
-	commitOf(t, c, g, "t", 1)
+	commitOffset(t, c, g, "t", 1)
 	send := func(p Producer, all ...Committed) {
 		t.Helper()
 		f := partition.NewFuture()
@@ -154,9 +154,9 @@ func TestTransactionalOffsets(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	look := func(c *Coordinator, stable bool, want ...any) {
+	check := func(c *Coordinator, stable bool, want ...any) {
 		t.Helper()
-		got, err := c.FetchOffsets(FetchRequest{Group: g, Epoch: -1, All: true, StableFirst: stable})
+		got, err := c.FetchOffsets(FetchRequest{Group: g, Epoch: -1, All: true, RequireStable: stable})
 		if err != nil || len(got) != len(want) {
 			t.Fatalf("%+v, %v; want %v", got, err, want)
 		}
@@ -169,26 +169,26 @@ func TestTransactionalOffsets(t *testing.T) {
 	one, two := Producer{7, 0}, Producer{8, 3}
 	send(one, at("t", 0, 10), at("u", 0, 11))
 	send(two, at("v", 0, 20))
-	look(c, false, 1)
-	look(c, true, ErrUnstable, ErrUnstable, ErrUnstable)
-	restarted := startOn(t, Limits{}, shelves...)
-	look(restarted, false, 1)
-	look(restarted, true, ErrUnstable, ErrUnstable, ErrUnstable)
+	check(c, false, 1)
+	check(c, true, ErrUnstable, ErrUnstable, ErrUnstable)
+	restarted := startOn(t, Limits{}, logs...)
+	check(restarted, false, 1)
+	check(restarted, true, ErrUnstable, ErrUnstable, ErrUnstable)
 	restarted.Close()
 	end(c, one, true)
-	look(c, true, 10, 11, ErrUnstable)
+	check(c, true, 10, 11, ErrUnstable)
 	end(c, two, false)
-	look(c, true, 10, 11)
+	check(c, true, 10, 11)
 	end(c, two, false) // nothing to end
 	send(two, at("t", 0, 30))
-	commitOf(t, c, g, "t", 31)
+	commitOffset(t, c, g, "t", 31)
 	end(c, two, true) // the later record counts
-	look(c, true, 31, 11)
+	check(c, true, 31, 11)
 	c.Close()
-	restarted = startOn(t, Limits{}, shelves...)
+	restarted = startOn(t, Limits{}, logs...)
 	defer restarted.Close()
-	look(restarted, true, 31, 11)
-	if n := len(restarted.Offsets.ledgers.open); n != 0 {
+	check(restarted, true, 31, 11)
+	if n := len(restarted.Offsets.cache.openTxns); n != 0 {
 		t.Errorf("%d transactions are open after all ended", n)
 	}
 	if err := restarted.Offsets.Marker(t.Context(), 3, one, 0, 0, true, partition.NewFuture()); !errors.Is(err, ErrNotAvailable) {
@@ -197,21 +197,21 @@ func TestTransactionalOffsets(t *testing.T) {
 }
 
 func TestTransactionsOfMembers(t *testing.T) {
-	c := startOn(t, Limits{}, &shelf{})
+	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
-	member := formed(t, c, "g", "t")
+	member := formGroup(t, c, "g", "t")
 	for _, x := range []struct {
-		who  Identity
-		g    Generation
-		want error
+		ident Identity
+		g     Generation
+		want  error
 	}{
 		{Identity{}, -1, nil}, {Identity{Member: member}, 1, nil}, {Identity{Member: member}, 0, ErrIllegalGeneration},
 		{Identity{Member: "stranger"}, 1, ErrUnknownMember}, {Identity{Member: member, Instance: "i"}, 1, ErrUnknownMember},
 	} {
 		f := partition.NewFuture()
-		r := CommitRequest{Group: "g", Who: x.who, Generation: x.g, Producer: &Producer{1, 0}, Offsets: []Committed{at("t", 0, 1)}}
+		r := CommitRequest{Group: "g", Identity: x.ident, Generation: x.g, Producer: &Producer{1, 0}, Offsets: []Committed{at("t", 0, 1)}}
 		if err := c.CommitOffsets(t.Context(), r, f); !errors.Is(err, x.want) {
-			t.Errorf("%+v %d: %v, want %v", x.who, x.g, err, x.want)
+			t.Errorf("%+v %d: %v, want %v", x.ident, x.g, err, x.want)
 		}
 	}
 	if err := c.CommitOffsets(t.Context(), CommitRequest{Group: "none", Generation: 3, Epochs: true}, partition.NewFuture()); !errors.Is(err, ErrNotFound) {
@@ -223,10 +223,10 @@ func TestTransactionsOfMembers(t *testing.T) {
 }
 
 func TestListAndDelete(t *testing.T) {
-	s := &shelf{}
+	s := &memLog{}
 	c := startOn(t, Limits{}, s)
-	member := formed(t, c, "full", "t")
-	commitOf(t, c, "simple", "t", 1)
+	member := formGroup(t, c, "full", "t")
+	commitOffset(t, c, "simple", "t", 1)
 	list := func(states, types []string) string {
 		all, err := c.Admin.List(states, types)
 		return fmt.Sprint(all, err)
@@ -252,7 +252,7 @@ func TestListAndDelete(t *testing.T) {
 			t.Errorf("%s: %v, want %v", id, err, want)
 		}
 	}
-	commitOf(t, c, "full", "t", 1)
+	commitOffset(t, c, "full", "t", 1)
 	c.Leave("full", []Identity{{Member: member}})
 	if err := del("full"); err != nil {
 		t.Error(err)
@@ -272,11 +272,11 @@ func TestListAndDelete(t *testing.T) {
 }
 
 func TestOffsetDelete(t *testing.T) {
-	c := startOn(t, Limits{}, &shelf{})
+	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
-	formed(t, c, "g", "read")
-	commitOf(t, c, "g", "read", 1)
-	commitOf(t, c, "g", "old", 1)
+	formGroup(t, c, "g", "read")
+	commitOffset(t, c, "g", "read", 1)
+	commitOffset(t, c, "g", "old", 1)
 	f := partition.NewFuture()
 	errs, err := c.Admin.OffsetDelete(t.Context(), "g", []TopicPartition{{"read", 0}, {"old", 0}, {"old", 9}}, f)
 	if err := errors.Join(err, f.Wait(t.Context())); err != nil || !errors.Is(errs[0], ErrSubscribed) || errs[1] != nil || errs[2] != nil {
@@ -298,16 +298,16 @@ func TestOffsetDelete(t *testing.T) {
 
 func TestOffsetsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{}
+		s := &memLog{}
 		c := startOn(t, Limits{Retention: time.Hour, CheckInterval: time.Minute, MaxSession: 10 * time.Hour}, s)
 		defer c.Close()
 		j := anyJoin("")
-		j.RequireKnownID, j.SessionTimeout, j.Protocols = false, 10*time.Hour, []Protocol{{"range", subscribing("read")}}
+		j.RequireKnownID, j.SessionTimeout, j.Protocols = false, 10*time.Hour, []Protocol{{"range", subscriptionBytes("read")}}
 		a := wait(t, c.Join("g", "client", j))
-		wait(t, c.Sync("g", Sync{Who: Identity{Member: a.Member}, Generation: 1}))
+		wait(t, c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1}))
 		for _, id := range []string{"g", "simple"} {
-			commitOf(t, c, id, "read", 1)
-			commitOf(t, c, id, "old", 1)
+			commitOffset(t, c, id, "read", 1)
+			commitOffset(t, c, id, "old", 1)
 		}
 		topics := func() string {
 			synctest.Wait()
@@ -345,14 +345,14 @@ func TestOffsetsExpire(t *testing.T) {
 	})
 }
 
-// TestTheWallClockJumps: commits are stamped by it, members and offsets do not expire by it.
-func TestTheWallClockJumps(t *testing.T) {
+// TestWallClockJumps: commits are stamped by it, members and offsets do not expire by it.
+func TestWallClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const year = 365 * 24 * time.Hour
 		var skew atomic.Int64
 		now := func() time.Time { return time.Now().Round(0).Add(time.Duration(skew.Load())) }
 		var made bool
-		s := &shelf{}
+		s := &memLog{}
 		o, err := OpenOffsets(t.Context(), logsOf(&made, s), now)
 		if err != nil {
 			t.Fatal(err)
@@ -362,8 +362,8 @@ func TestTheWallClockJumps(t *testing.T) {
 		j := anyJoin("")
 		j.RequireKnownID = false
 		a := wait(t, c.Join("g", "client", j))
-		wait(t, c.Sync("g", Sync{Who: Identity{Member: a.Member}, Generation: 1}))
-		commitOf(t, c, "simple", "t", 1)
+		wait(t, c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1}))
+		commitOffset(t, c, "simple", "t", 1)
 		for _, by := range []time.Duration{year, -year, 0} {
 			skew.Store(int64(by))
 			for range 15 {
@@ -377,7 +377,7 @@ func TestTheWallClockJumps(t *testing.T) {
 			}
 		}
 		skew.Store(int64(year))
-		commitOf(t, c, "ahead", "t", 1)
+		commitOffset(t, c, "ahead", "t", 1)
 		written := s.written()
 		if got := written[len(written)-1].MaxTimestamp(); got != now().UnixMilli() {
 			t.Errorf("a commit has the time %d by a clock that says %v", got, now())
@@ -393,11 +393,11 @@ func TestTheWallClockJumps(t *testing.T) {
 	})
 }
 
-// TestOffsetsThatBringTheirRetention: OffsetCommit 2 to 4 may say how long offsets last, which outlives a restart, and counts however long
+// TestPerCommitRetention: OffsetCommit 2 to 4 may say how long offsets last, which outlives a restart, and counts however long
 // the broker's retention is.
-func TestOffsetsThatBringTheirRetention(t *testing.T) {
+func TestPerCommitRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &shelf{}
+		s := &memLog{}
 		c := startOn(t, Limits{Retention: -1, CheckInterval: time.Minute}, s)
 		for topic, retention := range map[string]time.Duration{"short": time.Hour, "long": 3 * time.Hour, "kept": 0} {
 			w := partition.NewFuture()
@@ -434,34 +434,34 @@ func TestOffsetsThatBringTheirRetention(t *testing.T) {
 	})
 }
 
-func TestOffsetsGoWithTheirTopic(t *testing.T) {
-	s := &shelf{}
+func TestTopicDeletionDeletesOffsets(t *testing.T) {
+	s := &memLog{}
 	c := startOn(t, Limits{}, s)
 	defer c.Close()
 	for i := range 5 {
-		commitOf(t, c, fmt.Sprint("g", i), "gone", 1)
+		commitOffset(t, c, fmt.Sprint("g", i), "gone", 1)
 	}
-	commitOf(t, c, "g0", "kept", 1)
+	commitOffset(t, c, "g0", "kept", 1)
 	c.TopicsDeleted("gone")
 	if names := c.Offsets.Names(); len(names) != 1 || len(c.Offsets.All("g0")) != 1 {
 		t.Errorf("%v", names)
 	}
 }
 
-// TestDeletedWithWhatWasRefused: a group is deleted after the disk was full when its last member left. A new one of its name does not begin with that member.
-func TestDeletedWithWhatWasRefused(t *testing.T) {
+// TestDeleteWritesRejectedRecords: a group is deleted after the disk was full when its last member left. A new one of its name does not begin with that member.
+func TestDeleteWritesRejectedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := &shelf{}, newWorld(fourPartitions)
+		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		defer c.Close()
 		refuse := func(err error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			s.refuse = err
+			s.appendErr = err
 		}
 		beat(t, c, "g", full("old", 0))
 		refuse(engine.ErrFull)
-		if a := wait(t, c.ConsumerHeartbeat("g", brief("old", consumer.LeaveEpoch))); !errors.Is(a.Err, ErrNotAvailable) {
+		if a := wait(t, c.ConsumerHeartbeat("g", minimal("old", consumer.LeaveEpoch))); !errors.Is(a.Err, ErrNotAvailable) {
 			t.Fatalf("%+v", a)
 		}
 		refuse(nil)
@@ -478,29 +478,29 @@ func TestDeletedWithWhatWasRefused(t *testing.T) {
 	})
 }
 
-// slow is a log that takes its time for each append.
-type slow struct{ *shelf }
+// slowLog is a log that takes its time for each append.
+type slowLog struct{ *memLog }
 
-func (s slow) Append(b batch.Batch, own engine.Owner, w partition.Waiter) (engine.Appended, error) {
+func (s slowLog) Append(b batch.Batch, own engine.Owner, w partition.Waiter) (engine.Appended, error) {
 	time.Sleep(time.Minute)
-	return s.shelf.Append(b, own, w)
+	return s.memLog.Append(b, own, w)
 }
 
-// TestSessionsBeginWhenItIsThere: a coordinator that begins writes down which topics have been deleted, and the log may be slow. Members cannot reach it
+// TestSessionsStartAfterLoad: a coordinator that begins writes down which topics have been deleted, and the log may be slow. Members cannot reach it
 // before that is done.
-func TestSessionsBeginWhenItIsThere(t *testing.T) {
+func TestSessionsStartAfterLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		logs, w := []*shelf{{}, {}}, newWorld(fourPartitions)
+		logs, w := []*memLog{{}, {}}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), logs...)
 		other := "other"
 		for partition.ForKey(other, 2) == partition.ForKey("g", 2) {
 			other += "s"
 		}
-		member := formed(t, c, "g", "t")
-		commitOf(t, c, other, "gone", 1)
+		member := formGroup(t, c, "g", "t")
+		commitOffset(t, c, other, "gone", 1)
 		c.Close()
 		both := []Log{logs[0], logs[1]}
-		both[partition.ForKey(other, 2)] = slow{logs[partition.ForKey(other, 2)]}
+		both[partition.ForKey(other, 2)] = slowLog{logs[partition.ForKey(other, 2)]}
 		o, err := OpenOffsets(t.Context(), func(context.Context, bool) ([]Log, error) { return both, nil }, nil)
 		if err != nil {
 			t.Fatal(err)

@@ -51,12 +51,12 @@ func (d *reader) i32() int32     { return int32(binary.BigEndian.Uint32(d.take(4
 func (d *reader) string() string { return string(d.take(int(d.i16()))) }
 
 // count reads the length of an array whose elements take at least minSize bytes.
-func (d *reader) count(least int) int {
+func (d *reader) count(minSize int) int {
 	n := int(d.i32())
 	if n < 0 {
 		n = 0
 	}
-	if n > len(d.b)/least {
+	if n > len(d.b)/minSize {
 		d.short = true
 		return 0
 	}

@@ -30,14 +30,14 @@ func onEngine(t *testing.T, fs disk.FS) (*Coordinator, *engine.Engine) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Start(Limits{Topics: newWorld(fourPartitions).image.Load}, o), e
+	return Start(Limits{Topics: newFakeTopics(fourPartitions).image.Load}, o), e
 }
 
 // The whole way to the disk and back, with the power cut: what was answered is there.
 func TestOnTheEngine(t *testing.T) {
 	fs := disk.NewMem()
 	c, e := onEngine(t, fs)
-	member := formed(t, c, "classic", "t")
+	member := formGroup(t, c, "classic", "t")
 	a := beat(t, c, "modern", full("m", 0))
 	send := func(p Producer, o ...Committed) error {
 		f := partition.NewFuture()
@@ -83,7 +83,7 @@ func TestOnTheEngine(t *testing.T) {
 	if err := c.Heartbeat("classic", Identity{Member: member}, 1); err != nil {
 		t.Errorf("the next heartbeat: %v", err)
 	}
-	if again := beat(t, c, "modern", brief("m", a.Epoch)); again.Epoch != a.Epoch || again.Told {
+	if again := beat(t, c, "modern", minimal("m", a.Epoch)); again.Epoch != a.Epoch || again.HasAssignment {
 		t.Errorf("%+v", again)
 	}
 }

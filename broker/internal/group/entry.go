@@ -13,14 +13,14 @@ import (
 
 // entry holds one group's state machine, lock and pending requests.
 type entry struct {
-	mu      sync.Mutex
-	group   core
-	parked  map[Ticket]func(answer any) // must not block; a nil result means that the coordinator is unavailable
-	closed  bool                        // no further requests may be parked
-	gone    bool                        // removed from the table; the caller must look the ID up again
-	armed   time.Time                   // the alarm that counts, zero when none; others of this entry are stale
-	unsaved []pair                      // records that the log rejected, to be written with the next ones (G7)
-	out     queue                       // responses that wait for earlier records to become durable
+	mu        sync.Mutex
+	group     core
+	parked    map[Ticket]func(answer any) // must not block; a nil result means that the coordinator is unavailable
+	closed    bool                        // no further requests may be parked
+	deleted   bool                        // removed from the table; the caller must look the ID up again
+	armed     time.Time                   // the alarm that counts, zero when none; others of this entry are stale
+	unsaved   []keyValue                  // records that the log rejected, to be written with the next ones (G7)
+	responses queue                       // responses that wait for earlier records to become durable
 }
 
 func newEntry(g core) *entry {
@@ -29,9 +29,9 @@ func newEntry(g core) *entry {
 }
 
 // lockLive locks the entry. If the group has been deleted, it returns false with the entry unlocked.
-func (e *entry) hold() bool {
+func (e *entry) lockLive() bool {
 	e.mu.Lock()
-	if e.gone {
+	if e.deleted {
 		e.mu.Unlock()
 		return false
 	}
@@ -44,7 +44,7 @@ func (e *entry) close() {
 	parked := e.parked
 	e.parked, e.closed = nil, true
 	e.mu.Unlock()
-	e.out.all(ErrNotAvailable)
+	e.responses.failAll(ErrNotAvailable)
 	for _, f := range parked {
 		f(nil)
 	}
@@ -61,25 +61,25 @@ func (e *entry) arm() (at time.Time, set bool) {
 }
 
 // execute writes a step's records and then delivers its responses. The caller holds mu.
-func (e *entry) carryOut(ctx context.Context, o *Offsets, fx []Effect, pairs []pair) {
-	var tell []func(err error)
+func (e *entry) execute(ctx context.Context, o *Offsets, fx []Effect, kvs []keyValue) {
+	var responses []func(err error)
 	for _, f := range fx {
-		if s, ok := f.Answer.(Save); ok {
-			pairs = append(pairs, pair{e.group.key(record.Classic), s.Value})
+		if s, ok := f.Result.(Save); ok {
+			kvs = append(kvs, keyValue{e.group.key(record.Classic), s.Value})
 			continue
 		}
-		give := e.parked[f.Ticket]
+		respond := e.parked[f.Ticket]
 		delete(e.parked, f.Ticket)
-		tell = append(tell, func(err error) {
+		responses = append(responses, func(err error) {
 			if err != nil {
-				give(nil)
+				respond(nil)
 				return
 			}
-			give(f.Answer)
+			respond(f.Result)
 		})
 	}
-	e.save(ctx, o, pairs, func(err error) {
-		for _, f := range tell {
+	e.save(ctx, o, kvs, func(err error) {
+		for _, f := range responses {
 			f(err)
 		}
 	})
@@ -87,27 +87,27 @@ func (e *entry) carryOut(ctx context.Context, o *Offsets, fx []Effect, pairs []p
 
 // save appends a group's records and calls respond when they and all earlier ones are durable (G7). If the log rejects
 // them (a full disk), respond gets the error and the records are retried before the next response. The caller holds mu.
-func (e *entry) save(ctx context.Context, o *Offsets, pairs []pair, told func(err error)) {
-	a := &answer{told: told}
-	t := e.out.add(a.tell)
-	a.over = func() { e.out.forget(t) }
-	pairs = merge(e.unsaved, pairs)
-	if len(pairs) == 0 {
-		if t.Done(nil); !e.out.idle() {
-			a.expect(e.group.limits.Patience)
+func (e *entry) save(ctx context.Context, o *Offsets, kvs []keyValue, respond func(err error)) {
+	a := &delayedResponse{respond: respond}
+	t := e.responses.add(a.deliver)
+	a.onTimeout = func() { e.responses.remove(t) }
+	kvs = merge(e.unsaved, kvs)
+	if len(kvs) == 0 {
+		if t.Done(nil); !e.responses.empty() {
+			a.startTimer(e.group.limits.CommitTimeout)
 		}
 		return
 	}
-	a.expect(e.group.limits.Patience)
-	l, err := o.lanes.of(ctx, e.group.id)
+	a.startTimer(e.group.limits.CommitTimeout)
+	l, err := o.writers.forGroup(ctx, e.group.id)
 	if err == nil {
-		err = l.write(pairs, t.Done)
+		err = l.write(kvs, t.Done)
 	}
 	switch {
 	case err == nil:
 		e.unsaved = nil
 	case !errors.Is(err, record.ErrRecord): // an unencodable record is never retried (checkNames prevents it)
-		e.unsaved = pairs
+		e.unsaved = kvs
 	}
 	if err != nil {
 		t.Done(err)
@@ -115,25 +115,25 @@ func (e *entry) save(ctx context.Context, o *Offsets, pairs []pair, told func(er
 }
 
 // merge appends kvs to old and drops the records of old that they supersede.
-func merge(old, pairs []pair) []pair {
+func merge(old, kvs []keyValue) []keyValue {
 	if len(old) == 0 {
-		return pairs
+		return kvs
 	}
 	renewed := map[record.Key]bool{}
-	for _, p := range pairs {
+	for _, p := range kvs {
 		renewed[p.key] = true
 	}
-	var out []pair
+	var out []keyValue
 	for _, p := range old {
 		if !renewed[p.key] {
 			out = append(out, p)
 		}
 	}
-	return append(out, pairs...)
+	return append(out, kvs...)
 }
 
 // delete deletes an empty group and its offsets. The caller holds mu and afterwards removes the entry from the table.
-func (e *entry) delete(o *Offsets, l *lane, w partition.Waiter) error {
+func (e *entry) delete(o *Offsets, l *writer, w partition.Waiter) error {
 	id := e.group.id
 	if !e.group.empty() {
 		return fmt.Errorf("%w: %q has members", ErrNotEmpty, id)
@@ -141,7 +141,7 @@ func (e *entry) delete(o *Offsets, l *lane, w partition.Waiter) error {
 	// departed members may still be in the log
 	err := o.drop(l, id, o.partitionsOf(id), merge(e.unsaved, e.group.tombstones()), w)
 	if err == nil {
-		e.gone = true
+		e.deleted = true
 	}
 	return err
 }

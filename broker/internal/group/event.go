@@ -33,7 +33,7 @@ type Event interface{ event() }
 // Join is a JoinGroup request. Its JoinResult usually comes when the join phase ends.
 type Join struct {
 	Ticket           Ticket
-	Who              Identity
+	Identity         Identity
 	NewID            string // the member ID to assign if Identity.Member is empty; keeps the core deterministic
 	ClientID         string // for DescribeGroups, like ClientHost
 	ClientHost       string
@@ -49,7 +49,7 @@ type Join struct {
 // Sync is a SyncGroup request; the leader's carries all assignments. It yields a SyncResult.
 type Sync struct {
 	Ticket       Ticket
-	Who          Identity
+	Identity     Identity
 	Generation   Generation
 	ProtocolType string // empty if the client omits it
 	Protocol     string // empty if the client omits it
@@ -59,7 +59,7 @@ type Sync struct {
 // Heartbeat renews a member's session. It yields an ErrResult.
 type Heartbeat struct {
 	Ticket     Ticket
-	Who        Identity
+	Identity   Identity
 	Generation Generation
 }
 
@@ -80,7 +80,7 @@ func (e Leave) reason(member int) string {
 // Commit validates an offset commit. It yields an ErrResult.
 type Commit struct {
 	Ticket        Ticket
-	Who           Identity
+	Identity      Identity
 	Generation    Generation
 	Transactional bool // TxnOffsetCommit: the producer epoch fences, so the member ID is optional
 }
@@ -89,7 +89,7 @@ type Commit struct {
 type Tick struct{}
 
 // Discard moves the group to Dead if it is empty.
-type Forget struct{}
+type Discard struct{}
 
 func (Join) event()      {}
 func (Sync) event()      {}
@@ -97,13 +97,13 @@ func (Heartbeat) event() {}
 func (Leave) event()     {}
 func (Commit) event()    {}
 func (Tick) event()      {}
-func (Forget) event()    {}
+func (Discard) event()   {}
 
 // Effect is a group's only output: a response to a ticket or, if Ticket is 0, a Save. The shell may send a response
 // only when all earlier Saves are durable (G7).
 type Effect struct {
 	Ticket Ticket
-	Answer any // JoinResult, SyncResult, LeaveResult, ErrResult or Save
+	Result any // JoinResult, SyncResult, LeaveResult, ErrResult or Save
 }
 
 // Save writes the group's record: its generation and members.
@@ -112,7 +112,7 @@ type Save struct {
 }
 
 // JoinResult is the result of a Join.
-type JoinAnswer struct {
+type JoinResult struct {
 	Err          error
 	Generation   Generation
 	ProtocolType string
@@ -130,7 +130,7 @@ type MemberInfo struct {
 }
 
 // SyncResult is the result of a Sync.
-type SyncAnswer struct {
+type SyncResult struct {
 	Err          error
 	ProtocolType string
 	Protocol     string
@@ -138,11 +138,11 @@ type SyncAnswer struct {
 }
 
 // LeaveResult has an error or nil for each member of a Leave.
-type LeaveAnswer struct {
+type LeaveResult struct {
 	Errs []error
 }
 
 // ErrResult is the result of a Heartbeat or Commit.
-type ErrAnswer struct {
+type ErrResult struct {
 	Err error
 }

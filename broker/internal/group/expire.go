@@ -50,7 +50,7 @@ func (x *expirer) expire(ctx context.Context, now time.Time) {
 
 // expireGroup expires one group. It ignores errors: the engine reports disk errors, and the next pass retries.
 func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
-	l, err := x.offsets.lanes.of(ctx, id)
+	l, err := x.offsets.writers.forGroup(ctx, id)
 	if err != nil {
 		return
 	}
@@ -63,19 +63,19 @@ func (x *expirer) expireGroup(ctx context.Context, id string, now time.Time) {
 		l.mu.Lock() // no commit may come between the check and the tombstones
 		defer l.mu.Unlock()
 		due, _ := x.offsets.expired(id, now, x.limits.Retention, time.Time{}, nil)
-		_ = x.offsets.dropHeld(l, id, due, nil, none) // retried by the next pass
+		_ = x.offsets.dropLocked(l, id, due, nil, none) // retried by the next pass
 		return
 	}
-	if !e.hold() {
+	if !e.lockLive() {
 		return
 	}
-	since, reads, may := e.group.expiry()
+	since, subscribed, canExpire := e.group.expiry()
 	var due []TopicPartition
 	left := true
-	if may {
-		due, left = x.offsets.expired(id, now, x.limits.Retention, since, reads)
+	if canExpire {
+		due, left = x.offsets.expired(id, now, x.limits.Retention, since, subscribed)
 	}
-	if !left && e.group.empty() && e.group.idle() {
+	if !left && e.group.empty() && e.group.noPendingMembers() {
 		_ = e.delete(x.offsets, l, none) // retried by the next pass
 	} else {
 		_ = x.offsets.drop(l, id, due, nil, none)

@@ -27,14 +27,14 @@ func (s State) String() string {
 type Group struct {
 	*step
 	limits    Limits
-	members   *roster
+	members   *memberSet
 	rebalance rebalance
 }
 
 // New returns an empty group.
 func New(l Limits) *Group {
 	l.defaults()
-	g := &Group{step: new(step), limits: l, members: newRoster()}
+	g := &Group{step: new(step), limits: l, members: newMemberSet()}
 	g.rebalance = rebalance{step: g.step, limits: &g.limits, members: g.members}
 	return g
 }
@@ -51,14 +51,14 @@ func (g *Group) Step(now time.Time, e Event) []Effect {
 	case Sync:
 		g.onSync(e)
 	case Heartbeat:
-		g.answer(e.Ticket, ErrAnswer{g.onHeartbeat(e)})
+		g.respond(e.Ticket, ErrResult{g.onHeartbeat(e)})
 	case Leave:
 		g.onLeave(e)
 	case Commit:
-		g.answer(e.Ticket, ErrAnswer{g.onCommit(e)})
+		g.respond(e.Ticket, ErrResult{g.onCommit(e)})
 	case Tick:
 		g.onTick()
-	case Forget:
+	case Discard:
 		if g.State() == Empty && len(g.members.pending) == 0 {
 			g.rebalance.enter(Dead)
 		}
@@ -78,8 +78,8 @@ func (g *Group) Deadline() (at time.Time, ok bool) {
 }
 
 // memberAt looks up a member and validates the generation of its request.
-func (g *Group) memberAt(who Identity, at Generation) (*member, error) {
-	m, err := g.members.know(who)
+func (g *Group) memberAt(ident Identity, at Generation) (*member, error) {
+	m, err := g.members.lookup(ident)
 	if err == nil && at != g.rebalance.generation && (at != m.epoch || at == 0) {
 		return nil, fmt.Errorf("%w: %d, but the group's generation is %d", ErrIllegalGeneration, at, g.rebalance.generation)
 	}
@@ -90,7 +90,7 @@ func (g *Group) onHeartbeat(e Heartbeat) error {
 	if g.State() == Dead {
 		return ErrNotAvailable
 	}
-	m, err := g.memberAt(e.Who, e.Generation)
+	m, err := g.memberAt(e.Identity, e.Generation)
 	if err != nil {
 		return err
 	}
@@ -106,12 +106,12 @@ func (g *Group) onCommit(e Commit) error {
 	switch {
 	case g.State() == Dead:
 		return ErrNotAvailable
-	case e.Generation < 0 && (g.State() == Empty || e.Transactional && e.Who == Identity{}):
+	case e.Generation < 0 && (g.State() == Empty || e.Transactional && e.Identity == Identity{}):
 		return nil
-	case e.Generation < 0 && e.Who == Identity{}:
+	case e.Generation < 0 && e.Identity == Identity{}:
 		return fmt.Errorf("%w: the group has members, but the commit has no member ID", ErrUnknownMember)
 	}
-	m, err := g.memberAt(e.Who, e.Generation)
+	m, err := g.memberAt(e.Identity, e.Generation)
 	if err != nil {
 		return err
 	}
@@ -129,9 +129,9 @@ func (g *Group) onTick() {
 		if g.members.byID[m.Member] == nil { // removed as a result of an earlier removal
 			continue
 		}
-		if t, counts := m.due(); counts && !t.After(g.now) {
+		if t, counts := m.expiresAt(); counts && !t.After(g.now) {
 			reason := fmt.Sprintf("%s timed out: no heartbeat within the session timeout of %v", m.label(), m.sessionTimeout)
-			if m.fresh {
+			if m.isNew {
 				reason = fmt.Sprintf("%s timed out: its first JoinGroup was pending for %v", m.label(), newMemberTimeout)
 			}
 			if g.State() == PreparingRebalance {

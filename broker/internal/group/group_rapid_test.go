@@ -19,7 +19,7 @@ type model struct {
 	now        time.Time
 	tickets    Ticket
 	saved      *record.ClassicValue // the newest
-	asked      map[Ticket]Event     // not answered yet
+	requested  map[Ticket]Event     // not answered yet
 	ids        []string             // every member id ever given out
 	generation Generation
 	leaders    map[Generation]map[string]bool   // who was told it leads, static ones by instance
@@ -29,7 +29,7 @@ type model struct {
 
 func newModel(delay time.Duration) *model {
 	return &model{
-		g: New(Limits{InitialDelay: delay, MaxSize: 5}), now: time.Unix(0, 0), asked: map[Ticket]Event{},
+		g: New(Limits{InitialDelay: delay, MaxSize: 5}), now: time.Unix(0, 0), requested: map[Ticket]Event{},
 		leaders: map[Generation]map[string]bool{}, formed: map[Generation]map[string]bool{}, sent: map[Generation]map[string]string{},
 	}
 }
@@ -43,32 +43,32 @@ func put[V any](m map[Generation]map[string]V, g Generation, k string, v V) {
 
 func (m *model) step(t *rapid.T, e Event) {
 	for _, f := range m.g.Step(m.now, e) {
-		if s, save := f.Answer.(Save); save && f.Ticket == 0 {
+		if s, save := f.Result.(Save); save && f.Ticket == 0 {
 			m.saved = s.Value
 			continue
 		}
-		asked, ok := m.asked[f.Ticket]
+		requested, ok := m.requested[f.Ticket]
 		if !ok {
 			t.Fatalf("G4: ticket %d answered, nobody waits for it", f.Ticket)
 		}
-		delete(m.asked, f.Ticket)
-		switch a := f.Answer.(type) {
-		case JoinAnswer:
+		delete(m.requested, f.Ticket)
+		switch a := f.Result.(type) {
+		case JoinResult:
 			m.joined(t, a)
-		case SyncAnswer:
-			m.synced(t, asked.(Sync), a)
+		case SyncResult:
+			m.synced(t, requested.(Sync), a)
 		}
 	}
 	if m.g.rebalance.generation < m.generation {
 		t.Fatalf("G2: generation went from %d to %d", m.generation, m.g.rebalance.generation)
 	}
 	m.generation = m.g.rebalance.generation
-	m.parked(t)
-	m.survives(t)
+	m.checkParked(t)
+	m.checkRestore(t)
 }
 
-// survives replays what was saved, as after a crash at this moment: the group with its members, or an earlier generation (G8).
-func (m *model) survives(t *rapid.T) {
+// checkRestore replays what was saved, as after a crash at this moment: the group with its members, or an earlier generation (G8).
+func (m *model) checkRestore(t *rapid.T) {
 	if m.saved == nil {
 		if m.g.State() == Stable {
 			t.Fatal("G8: stable, and never saved")
@@ -92,48 +92,48 @@ func (m *model) survives(t *rapid.T) {
 	}
 	for _, mem := range again.members.order {
 		fx := again.Step(m.now, Heartbeat{1, mem.Identity, again.rebalance.generation})
-		if err := fx[0].Answer.(ErrAnswer).Err; err != nil {
+		if err := fx[0].Result.(ErrResult).Err; err != nil {
 			t.Fatalf("G8: %q's next heartbeat after a restart: %v", mem.Member, err)
 		}
 	}
 }
 
-func (m *model) joined(t *rapid.T, a JoinAnswer) {
+func (m *model) joined(t *rapid.T, a JoinResult) {
 	if a.Member != "" && !slices.Contains(m.ids, a.Member) {
 		m.ids = append(m.ids, a.Member)
 	}
 	if a.Err != nil {
 		return
 	}
-	who := a.Member
+	ident := a.Member
 	if mem := m.g.members.byID[a.Member]; mem != nil && mem.Instance != "" {
-		who = "static " + mem.Instance
+		ident = "static " + mem.Instance
 	}
 	put(m.formed, a.Generation, a.Member, true)
 	if a.Leader == a.Member {
-		put(m.leaders, a.Generation, who, true)
+		put(m.leaders, a.Generation, ident, true)
 		if len(m.leaders[a.Generation]) > 1 {
 			t.Fatalf("G1: generation %d has leaders %v", a.Generation, m.leaders[a.Generation])
 		}
 	}
 }
 
-func (m *model) synced(t *rapid.T, e Sync, a SyncAnswer) {
+func (m *model) synced(t *rapid.T, e Sync, a SyncResult) {
 	if a.Err != nil {
 		return
 	}
-	if !m.formed[e.Generation][e.Who.Member] {
-		t.Fatalf("G3: %q was assigned in generation %d and never told that it is in it", e.Who.Member, e.Generation)
+	if !m.formed[e.Generation][e.Identity.Member] {
+		t.Fatalf("G3: %q was assigned in generation %d and never told that it is in it", e.Identity.Member, e.Generation)
 	}
-	mem := m.g.members.byID[e.Who.Member]
+	mem := m.g.members.byID[e.Identity.Member]
 	static := mem != nil && mem.Instance != "" // it may have been assigned to the id that it had before
-	if !static && string(a.Assignment) != m.sent[e.Generation][e.Who.Member] {
-		t.Fatalf("G3: %q was assigned %q, the leader sent %q", e.Who.Member, a.Assignment, m.sent[e.Generation][e.Who.Member])
+	if !static && string(a.Assignment) != m.sent[e.Generation][e.Identity.Member] {
+		t.Fatalf("G3: %q was assigned %q, the leader sent %q", e.Identity.Member, a.Assignment, m.sent[e.Generation][e.Identity.Member])
 	}
 }
 
-// parked holds G4's other half: a ticket is either parked with a member or answered.
-func (m *model) parked(t *rapid.T) {
+// checkParked holds G4's other half: a ticket is either parked with a member or answered.
+func (m *model) checkParked(t *rapid.T) {
 	held := map[Ticket]bool{}
 	for id, mem := range m.g.members.byID {
 		held[mem.join], held[mem.sync] = true, true
@@ -141,7 +141,7 @@ func (m *model) parked(t *rapid.T) {
 			t.Fatalf("member %q is filed under %q, instance %q under %+v", mem.Member, id, mem.Instance, m.g.members.static[mem.Instance])
 		}
 	}
-	for ticket, e := range m.asked {
+	for ticket, e := range m.requested {
 		if !held[ticket] {
 			t.Fatalf("G4: ticket %d (%T) is neither answered nor parked; state %v", ticket, e, m.g.State())
 		}
@@ -154,14 +154,14 @@ func (m *model) parked(t *rapid.T) {
 	}
 }
 
-func (m *model) ask(t *rapid.T, make func(Ticket) Event) {
+func (m *model) send(t *rapid.T, make func(Ticket) Event) {
 	m.tickets++
 	e := make(m.tickets)
-	m.asked[m.tickets] = e
+	m.requested[m.tickets] = e
 	m.step(t, e)
 }
 
-func (m *model) who(t *rapid.T) Identity {
+func (m *model) ident(t *rapid.T) Identity {
 	ids := append([]string{""}, m.ids...)
 	return Identity{rapid.SampledFrom(ids).Draw(t, "id"), rapid.SampledFrom([]string{"", "", "s1", "s2"}).Draw(t, "instance")}
 }
@@ -172,11 +172,11 @@ func (m *model) gen(t *rapid.T) Generation {
 
 // sync brings the leader's assignments only from the leader, as clients do; each is marked with its generation.
 func (m *model) syncEvent(t *rapid.T, ticket Ticket) Event {
-	e := Sync{Ticket: ticket, Who: m.who(t), Generation: m.gen(t), Assignments: map[string][]byte{}}
-	if e.Who.Member != m.g.members.leader || m.g.State() != CompletingRebalance || e.Generation != m.generation {
+	e := Sync{Ticket: ticket, Identity: m.ident(t), Generation: m.gen(t), Assignments: map[string][]byte{}}
+	if e.Identity.Member != m.g.members.leader || m.g.State() != CompletingRebalance || e.Generation != m.generation {
 		return e
 	}
-	if _, err := m.g.members.know(e.Who); err != nil {
+	if _, err := m.g.members.lookup(e.Identity); err != nil {
 		return e
 	}
 	for id := range m.g.members.byID {
@@ -191,23 +191,23 @@ func TestGroupInvariants(t *testing.T) {
 		m := newModel(time.Duration(rapid.IntRange(0, 1).Draw(t, "delay")) * time.Second)
 		t.Repeat(map[string]func(*rapid.T){
 			"join": func(t *rapid.T) {
-				who := m.who(t)
+				ident := m.ident(t)
 				protocols := rapid.SampledFrom([][]Protocol{ranged, ranged, {{"range", nil}, {"sticky", nil}}, {{"odd", nil}}}).Draw(t, "protocols")
 				known, skip := rapid.Bool().Draw(t, "required"), rapid.Bool().Draw(t, "skip")
-				m.ask(t, func(ticket Ticket) Event {
-					return Join{Ticket: ticket, Who: who, NewID: fmt.Sprint("m", ticket), ProtocolType: "consumer", Protocols: protocols,
+				m.send(t, func(ticket Ticket) Event {
+					return Join{Ticket: ticket, Identity: ident, NewID: fmt.Sprint("m", ticket), ProtocolType: "consumer", Protocols: protocols,
 						SessionTimeout: 10 * time.Second, RebalanceTimeout: 30 * time.Second, RequireKnownID: known, CanSkip: skip}
 				})
 			},
-			"sync": func(t *rapid.T) { m.ask(t, func(ticket Ticket) Event { return m.syncEvent(t, ticket) }) },
+			"sync": func(t *rapid.T) { m.send(t, func(ticket Ticket) Event { return m.syncEvent(t, ticket) }) },
 			"beat": func(t *rapid.T) {
-				m.ask(t, func(ticket Ticket) Event { return Heartbeat{ticket, m.who(t), m.gen(t)} })
+				m.send(t, func(ticket Ticket) Event { return Heartbeat{ticket, m.ident(t), m.gen(t)} })
 			},
 			"commit": func(t *rapid.T) {
-				m.ask(t, func(ticket Ticket) Event { return Commit{ticket, m.who(t), m.gen(t), false} })
+				m.send(t, func(ticket Ticket) Event { return Commit{ticket, m.ident(t), m.gen(t), false} })
 			},
 			"leave": func(t *rapid.T) {
-				m.ask(t, func(ticket Ticket) Event { return Leave{Ticket: ticket, Members: []Identity{m.who(t)}} })
+				m.send(t, func(ticket Ticket) Event { return Leave{Ticket: ticket, Members: []Identity{m.ident(t)}} })
 			},
 			"time": func(t *rapid.T) {
 				m.now = m.now.Add(time.Duration(rapid.IntRange(1, 20000).Draw(t, "ms")) * time.Millisecond)
@@ -230,13 +230,13 @@ func (m *model) settle(t *rapid.T) {
 		}
 		m.step(t, Tick{})
 	}
-	if len(m.asked) != 0 || m.g.State() != Empty || len(m.g.members.pending) != 0 {
-		t.Fatalf("silence for ever leaves %d tickets, %d ids, state %v", len(m.asked), len(m.g.members.pending), m.g.State())
+	if len(m.requested) != 0 || m.g.State() != Empty || len(m.g.members.pending) != 0 {
+		t.Fatalf("silence for ever leaves %d tickets, %d ids, state %v", len(m.requested), len(m.g.members.pending), m.g.State())
 	}
 }
 
 // A group whose clients behave comes to rest: all in one generation, all with an assignment.
-func TestGroupComesToRest(t *testing.T) {
+func TestGroupConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(time.Second)
 		n := rapid.IntRange(1, 5).Draw(t, "members")
@@ -260,14 +260,14 @@ func TestGroupComesToRest(t *testing.T) {
 }
 
 // client does what a consumer would do next; while calm is false it is at times idle.
-func (m *model) client(t *rapid.T, id *string, mood int, calm bool) {
-	if mood == 0 && !calm {
+func (m *model) client(t *rapid.T, id *string, action int, active bool) {
+	if action == 0 && !active {
 		return
 	}
 	mem := m.g.members.byID[*id]
 	join := func(id string) {
-		m.ask(t, func(ticket Ticket) Event {
-			return Join{Ticket: ticket, Who: Identity{id, ""}, NewID: fmt.Sprint("m", ticket), ProtocolType: "consumer", Protocols: ranged,
+		m.send(t, func(ticket Ticket) Event {
+			return Join{Ticket: ticket, Identity: Identity{id, ""}, NewID: fmt.Sprint("m", ticket), ProtocolType: "consumer", Protocols: ranged,
 				SessionTimeout: 10 * time.Second, RebalanceTimeout: 30 * time.Second, RequireKnownID: true}
 		})
 	}
@@ -280,7 +280,7 @@ func (m *model) client(t *rapid.T, id *string, mood int, calm bool) {
 	case m.g.State() == PreparingRebalance:
 		join(*id)
 	case !mem.synced:
-		m.ask(t, func(ticket Ticket) Event {
+		m.send(t, func(ticket Ticket) Event {
 			all := map[string][]byte{}
 			for other := range m.g.members.byID {
 				all[other] = fmt.Appendf(nil, "%d/%s", m.generation, other)
@@ -288,18 +288,18 @@ func (m *model) client(t *rapid.T, id *string, mood int, calm bool) {
 					put(m.sent, m.generation, other, string(all[other]))
 				}
 			}
-			return Sync{Ticket: ticket, Who: Identity{*id, ""}, Generation: m.generation, Assignments: all}
+			return Sync{Ticket: ticket, Identity: Identity{*id, ""}, Generation: m.generation, Assignments: all}
 		})
 	default:
-		m.ask(t, func(ticket Ticket) Event { return Heartbeat{ticket, Identity{*id, ""}, m.generation} })
+		m.send(t, func(ticket Ticket) Event { return Heartbeat{ticket, Identity{*id, ""}, m.generation} })
 	}
 }
 
-func TestRefusalsNameThemselves(t *testing.T) {
+func TestUnknownMemberInEmptyGroup(t *testing.T) {
 	g := New(Limits{})
 	for _, e := range []Event{Heartbeat{1, Identity{"x", ""}, 0}, Commit{1, Identity{"x", ""}, 0, false}} {
 		fx := g.Step(time.Unix(0, 0), e)
-		if len(fx) != 1 || !errors.Is(fx[0].Answer.(ErrAnswer).Err, ErrUnknownMember) {
+		if len(fx) != 1 || !errors.Is(fx[0].Result.(ErrResult).Err, ErrUnknownMember) {
 			t.Errorf("%T in an empty group: %+v", e, fx)
 		}
 	}

@@ -9,15 +9,15 @@ func (g *Group) onJoin(e Join) {
 	session := g.limits.checkSession(e.SessionTimeout)
 	switch {
 	case g.State() == Dead:
-		g.refuse(e, e.Who.Member, ErrNotAvailable)
+		g.rejectJoin(e, e.Identity.Member, ErrNotAvailable)
 	case session != nil:
-		g.refuse(e, e.Who.Member, session)
-	case !g.hasRoom(e.Who):
-		delete(g.members.pending, e.Who.Member)
-		g.refuse(e, "", fmt.Errorf("%w: it has %d members", ErrMaxSize, len(g.members.order)))
-	case !g.fits(e):
-		g.refuse(e, e.Who.Member, fmt.Errorf("%w: type %q", ErrInconsistentProtocol, e.ProtocolType))
-	case e.Who.Member == "":
+		g.rejectJoin(e, e.Identity.Member, session)
+	case !g.hasCapacity(e.Identity):
+		delete(g.members.pending, e.Identity.Member)
+		g.rejectJoin(e, "", fmt.Errorf("%w: it has %d members", ErrMaxSize, len(g.members.order)))
+	case !g.compatible(e):
+		g.rejectJoin(e, e.Identity.Member, fmt.Errorf("%w: type %q", ErrInconsistentProtocol, e.ProtocolType))
+	case e.Identity.Member == "":
 		g.joinNew(e)
 	default:
 		g.joinKnown(e)
@@ -26,9 +26,9 @@ func (g *Group) onJoin(e Join) {
 
 // hasCapacity follows Kafka's acceptJoiningMember: during a join phase only the members that have rejoined count. A
 // returning static member reuses its slot.
-func (g *Group) hasRoom(who Identity) bool {
-	id := who.Member
-	if _, known := g.members.static[who.Instance]; known && id == "" {
+func (g *Group) hasCapacity(ident Identity) bool {
+	id := ident.Member
+	if _, known := g.members.static[ident.Instance]; known && id == "" {
 		return true
 	}
 	switch g.State() {
@@ -44,7 +44,7 @@ func (g *Group) hasRoom(who Identity) bool {
 }
 
 // compatible reports whether the member has the group's protocol type and a protocol that all members support.
-func (g *Group) fits(e Join) bool {
+func (g *Group) compatible(e Join) bool {
 	if e.ProtocolType == "" || len(e.Protocols) == 0 {
 		return false
 	}
@@ -54,12 +54,12 @@ func (g *Group) fits(e Join) bool {
 	if e.ProtocolType != g.rebalance.protocolType {
 		return false
 	}
-	return slices.ContainsFunc(e.Protocols, func(p Protocol) bool { return g.members.allSupport(p.Name, e.Who.Member) })
+	return slices.ContainsFunc(e.Protocols, func(p Protocol) bool { return g.members.allSupport(p.Name, e.Identity.Member) })
 }
 
 func (g *Group) joinNew(e Join) {
-	if e.Who.Instance != "" {
-		if old, ok := g.members.static[e.Who.Instance]; ok {
+	if e.Identity.Instance != "" {
+		if old, ok := g.members.static[e.Identity.Instance]; ok {
 			g.replaceStatic(e, old)
 			return
 		}
@@ -68,20 +68,20 @@ func (g *Group) joinNew(e Join) {
 	}
 	if e.RequireKnownID {
 		g.members.pending[e.NewID] = g.now.Add(e.SessionTimeout)
-		g.refuse(e, e.NewID, ErrMemberIDRequired)
+		g.rejectJoin(e, e.NewID, ErrMemberIDRequired)
 		return
 	}
 	g.addMember(e, e.NewID)
 }
 
 func (g *Group) joinKnown(e Join) {
-	if _, ok := g.members.pending[e.Who.Member]; ok && e.Who.Instance == "" {
-		g.addMember(e, e.Who.Member)
+	if _, ok := g.members.pending[e.Identity.Member]; ok && e.Identity.Instance == "" {
+		g.addMember(e, e.Identity.Member)
 		return
 	}
-	m, err := g.members.know(e.Who)
+	m, err := g.members.lookup(e.Identity)
 	if err != nil {
-		g.refuse(e, e.Who.Member, err)
+		g.rejectJoin(e, e.Identity.Member, err)
 		return
 	}
 	same := m.matches(e.Protocols)
@@ -89,12 +89,12 @@ func (g *Group) joinKnown(e Join) {
 	case g.State() == CompletingRebalance && same, // the response was lost; send it again
 		g.State() == Stable && same && m.Member != g.members.leader:
 		g.touch(m)
-		m.fresh = false
-		g.answer(e.Ticket, g.rebalance.joined(m))
+		m.isNew = false
+		g.respond(e.Ticket, g.rebalance.joinResult(m))
 	default:
-		did := g.rejoinCause(m, e, same)
+		cause := g.rejoinCause(m, e, same)
 		g.park(m, e)
-		g.rebalance.proceed(because(m, did, e.Reason))
+		g.rebalance.proceed(describeCause(m, cause, e.Reason))
 	}
 }
 
@@ -121,11 +121,11 @@ func (g *Group) addMember(e Join, id string) {
 	if len(g.members.order) == 0 {
 		g.rebalance.protocolType = e.ProtocolType
 	}
-	m := &member{Identity: Identity{Member: id, Instance: e.Who.Instance}, fresh: true}
+	m := &member{Identity: Identity{Member: id, Instance: e.Identity.Instance}, isNew: true}
 	g.members.add(m)
 	g.rebalance.newcomer = true
 	g.park(m, e)
-	g.rebalance.proceed(because(m, "joined", e.Reason))
+	g.rebalance.proceed(describeCause(m, "joined", e.Reason))
 }
 
 // replaceStatic lets a restarted static member take over under a new member ID (KIP-345). A stable group does not
@@ -136,17 +136,17 @@ func (g *Group) replaceStatic(e Join, m *member) {
 	g.failSync(m, ErrFencedInstance)
 	g.members.rename(m, e.NewID)
 	g.park(m, e)
-	if g.State() != Stable || g.members.choose() != g.rebalance.protocol {
-		g.rebalance.proceed(because(m, "replaced the static member of that instance", e.Reason))
+	if g.State() != Stable || g.members.selectProtocol() != g.rebalance.protocol {
+		g.rebalance.proceed(describeCause(m, "replaced the static member of that instance", e.Reason))
 		return
 	}
 	g.rebalance.save() // persist the new member ID
-	a := g.rebalance.joined(m)
+	a := g.rebalance.joinResult(m)
 	if e.CanSkip {
 		a.Skip = a.Leader == m.Member
 	} else { // before v9, return the old leader ID so that the client does not compute an assignment
 		a.Leader, a.Members = wasLeader, nil
 	}
-	g.answer(m.join, a)
+	g.respond(m.join, a)
 	m.join = 0
 }

@@ -24,7 +24,7 @@ type Limits struct {
 	Retention     time.Duration // offsets.retention.minutes; default 7 days, negative never expires
 	CheckInterval time.Duration // offsets.retention.check.interval.ms; default 10 min
 
-	Patience time.Duration // how long a response waits for replication; 0 (standalone) waits indefinitely
+	CommitTimeout time.Duration // how long a response waits for replication; 0 (standalone) waits indefinitely
 
 	Log *RebalanceLog // nil: rebalances are not logged
 

@@ -12,17 +12,17 @@ import (
 )
 
 // loadedGroup is a group's state as read from the log.
-type found struct {
+type loadedGroup struct {
 	classic  *record.ClassicValue
 	consumer consumer.Stored
-	since    time.Time // timestamp of its latest record
+	updated  time.Time // timestamp of its latest record
 }
 
 // OpenOffsets loads the committed offsets, and the groups that Start then takes over. now is the wall clock for commit
 // timestamps; nil uses time.Now.
 func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets, error) {
 	o := newOffsets(logs, now)
-	all, err := o.lanes.all(ctx, false)
+	all, err := o.writers.all(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -39,18 +39,18 @@ func OpenOffsets(ctx context.Context, logs Logs, now func() time.Time) (*Offsets
 
 // loader applies the batches of one partition. The caller holds Offsets.mu.
 type loader struct {
-	lane    *lane
-	ledgers *ledgers
-	found   map[string]*found
+	writer *writer
+	cache  *offsetCache
+	loaded map[string]*loadedGroup
 }
 
-func (o *Offsets) loader(l *lane) *loader { return &loader{l, &o.ledgers, o.found} }
+func (o *Offsets) loader(l *writer) *loader { return &loader{l, &o.cache, o.loaded} }
 
 // load applies a batch. Errors: record.ErrRecord.
 func (l *loader) load(b batch.Batch) error {
 	if b.Control() {
 		if kind, _, ok := b.ControlType(); ok && (kind == batch.Commit || kind == batch.Abort) {
-			l.ledgers.end(l.lane, b.ProducerID(), kind == batch.Commit)
+			l.cache.completeTxn(l.writer, b.ProducerID(), kind == batch.Commit)
 		}
 		return nil
 	}
@@ -74,7 +74,7 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 	}
 	tp := TopicPartition{k.Name, k.Partition}
 	if r.Value == nil {
-		l.ledgers.remove(k.Group, tp)
+		l.cache.remove(k.Group, tp)
 		return nil
 	}
 	var v record.OffsetValue
@@ -86,21 +86,21 @@ func (l *loader) record(b batch.Batch, r batch.Record) error {
 		s.expireMs = v.ExpireMs
 	}
 	if b.Transactional() {
-		l.ledgers.begin(l.lane, k.Group, b.ProducerID(), s)
+		l.cache.putPending(l.writer, k.Group, b.ProducerID(), s)
 		return nil
 	}
-	l.ledgers.put(k.Group, s)
+	l.cache.put(k.Group, s)
 	return nil
 }
 
 // group applies a group metadata record.
 func (l *loader) group(k record.Key, value []byte, at time.Time) error {
-	f := l.found[k.Group]
+	f := l.loaded[k.Group]
 	if f == nil {
-		f = new(found)
-		l.found[k.Group] = f
+		f = new(loadedGroup)
+		l.loaded[k.Group] = f
 	}
-	f.since = at
+	f.updated = at
 	if k.Kind == record.Classic {
 		if f.classic = nil; value == nil {
 			return nil

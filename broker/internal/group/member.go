@@ -15,7 +15,7 @@ type member struct {
 	rebalanceTimeout     time.Duration
 	assignment           []byte
 	join, sync           Ticket     // parked requests; 0 if none
-	fresh                bool       // has not yet received a generation
+	isNew                bool       // has not yet received a generation
 	synced               bool       // has sent SyncGroup in this generation
 	epoch                Generation // after a downgrade, the member epoch, valid until the next generation; else 0
 	deadline             time.Time  // session expiry; ignored while a request is parked, unless isNew
@@ -44,7 +44,7 @@ func (m *member) metadata(name string) []byte {
 }
 
 // protocolsPreferring returns the member's protocols with the named one first.
-func (m *member) ordered(first string) []Protocol {
+func (m *member) protocolsPreferring(first string) []Protocol {
 	out := slices.Clone(m.protocols)
 	slices.SortStableFunc(out, func(a, b Protocol) int {
 		switch {
@@ -72,7 +72,7 @@ func (m *member) matches(protocols []Protocol) bool {
 }
 
 // expiresAt returns when the member's session expires; ok is false while a parked request keeps it alive.
-func (m *member) due() (at time.Time, ok bool) {
+func (m *member) expiresAt() (at time.Time, ok bool) {
 	parked := m.join != 0 || m.sync != 0
-	return m.deadline, !parked || m.fresh
+	return m.deadline, !parked || m.isNew
 }

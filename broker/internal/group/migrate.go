@@ -47,21 +47,21 @@ func (c *core) upgraded(now time.Time) (*consumer.Group, []consumer.Record, erro
 	image := c.limits.image()
 	members := make([]consumer.ClassicMember, len(g.members.order))
 	for i, m := range g.members.order {
-		j, err := joinOf(image, m.Identity, m.ordered(g.rebalance.protocol))
+		j, err := parseClassicJoin(image, m.Identity, m.protocolsPreferring(g.rebalance.protocol))
 		assigned, err2 := parseAssignment(m.assignment)
 		if err != nil || err2 != nil {
 			return nil, nil, no("its members' metadata cannot be parsed")
 		}
 		j.ClientID, j.ClientHost, j.Session, j.Rebalance = m.clientID, m.clientHost, m.sessionTimeout, m.rebalanceTimeout
-		members[i] = consumer.ClassicMember{ClassicJoin: j, Assigned: byID(image, assigned)}
+		members[i] = consumer.ClassicMember{ClassicJoin: j, Assigned: withTopicIDs(image, assigned)}
 	}
 	made, records := consumer.FromClassic(limits, now, int32(g.rebalance.generation), members)
 	return made, records, nil
 }
 
 // parseClassicJoin parses the metadata of a consumer's first protocol. Errors: errEmbedded.
-func joinOf(image *consumer.Image, who Identity, protocols []Protocol) (consumer.ClassicJoin, error) {
-	j := consumer.ClassicJoin{Member: who.Member, Instance: who.Instance}
+func parseClassicJoin(image *consumer.Image, ident Identity, protocols []Protocol) (consumer.ClassicJoin, error) {
+	j := consumer.ClassicJoin{Member: ident.Member, Instance: ident.Instance}
 	if len(protocols) == 0 {
 		return j, fmt.Errorf("%w: no protocols", errEmbedded)
 	}
@@ -69,7 +69,7 @@ func joinOf(image *consumer.Image, who Identity, protocols []Protocol) (consumer
 	if err != nil {
 		return j, err
 	}
-	j.Rack, j.Topics, j.Owned = s.rack, s.topics, byID(image, s.owned)
+	j.Rack, j.Topics, j.Owned = s.rack, s.topics, withTopicIDs(image, s.owned)
 	for _, p := range protocols {
 		j.Protocols = append(j.Protocols, record.ClassicProtocol(p))
 	}
@@ -77,7 +77,7 @@ func joinOf(image *consumer.Image, who Identity, protocols []Protocol) (consumer
 }
 
 // withTopicIDs converts topic names to IDs and drops the partitions that do not exist.
-func byID(image *consumer.Image, all []TopicPartition) (out []consumer.TopicPartition) {
+func withTopicIDs(image *consumer.Image, all []TopicPartition) (out []consumer.TopicPartition) {
 	for _, tp := range all {
 		if t, ok := image.Topic(tp.Topic); ok && tp.Partition >= 0 && tp.Partition < t.Partitions {
 			out = append(out, consumer.TopicPartition{Topic: t.ID, Partition: tp.Partition})
@@ -87,7 +87,7 @@ func byID(image *consumer.Image, all []TopicPartition) (out []consumer.TopicPart
 }
 
 // encodeAssignment encodes an assignment in the embedded consumer protocol, in the version of the member's metadata.
-func embed(image *consumer.Image, all []consumer.TopicPartition, metadata []byte) []byte {
+func encodeAssignment(image *consumer.Image, all []consumer.TopicPartition, metadata []byte) []byte {
 	version := uint16(0)
 	if len(metadata) >= 2 {
 		version = min(binary.BigEndian.Uint16(metadata), 3)
@@ -114,14 +114,14 @@ func embed(image *consumer.Image, all []consumer.TopicPartition, metadata []byte
 // downgrade converts a consumer group to a classic group if only classic members remain, and starts a rebalance. Until
 // a member rejoins, it may commit with its member epoch. The record stores a higher generation, so the members also
 // rejoin if the coordinator fails over meanwhile.
-func (c *core) downgrade(now time.Time) []pair {
-	members := c.consumer.Classics()
+func (c *core) downgrade(now time.Time) []keyValue {
+	members := c.consumer.ClassicMembers()
 	if len(members) == 0 || c.limits.Migration == OnlyUpgrade || c.limits.Migration == Disabled || len(members) > c.limits.MaxSize {
 		return nil
 	}
 	image := c.limits.image()
 	v := &record.ClassicValue{ProtocolType: ConsumerType, Generation: c.consumer.Epoch(), Leader: members[0].Member, StateMs: c.limits.wall(now).UnixMilli()}
-	v.Protocol = common(members)
+	v.Protocol = commonProtocol(members)
 	for _, m := range members {
 		i := slices.IndexFunc(m.Protocols, func(p record.ClassicProtocol) bool { return p.Name == v.Protocol })
 		if i < 0 {
@@ -129,10 +129,10 @@ func (c *core) downgrade(now time.Time) []pair {
 		}
 		v.Members = append(v.Members, record.ClassicMember{
 			ID: m.Member, Instance: m.Instance, ClientID: m.ClientID, ClientHost: m.ClientHost, RebalanceMs: millis(m.Rebalance),
-			SessionMs: millis(m.Session), Subscription: m.Protocols[i].Metadata, Assignment: embed(image, m.Assigned, m.Protocols[i].Metadata),
+			SessionMs: millis(m.Session), Subscription: m.Protocols[i].Metadata, Assignment: encodeAssignment(image, m.Assigned, m.Protocols[i].Metadata),
 		})
 	}
-	pairs := append(c.pairs(c.consumer.Tombstones()), pair{c.key(record.Classic), v})
+	pairs := append(c.keyValues(c.consumer.Tombstones()), keyValue{c.key(record.Classic), v})
 	c.consumer, c.classic = nil, Restore(*c.limits, now, v)
 	for _, m := range members {
 		back := c.classic.members.byID[m.Member]
@@ -147,7 +147,7 @@ func (c *core) downgrade(now time.Time) []pair {
 }
 
 // commonProtocol returns the first member's most preferred protocol that all members support.
-func common(members []consumer.ClassicMember) string {
+func commonProtocol(members []consumer.ClassicMember) string {
 	for _, p := range members[0].Protocols {
 		if !slices.ContainsFunc(members, func(m consumer.ClassicMember) bool {
 			return !slices.ContainsFunc(m.Protocols, func(q record.ClassicProtocol) bool { return q.Name == p.Name })

@@ -14,26 +14,26 @@ import (
 // again. To be told of an illegal generation would have them give up all at once.
 func TestDowngradeIsARebalance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := &shelf{}, newWorld(fourPartitions)
+		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		defer c.Close()
 		beat(t, c, "g", full("new", 0))
 		old := Identity{Member: wait(t, c.Join("g", "old", classicJoin(""))).Member}
-		if got := assignment(t, wait(t, c.Sync("g", Sync{Who: old, Generation: 2}))); len(got) != 0 {
+		if got := assignment(t, wait(t, c.Sync("g", Sync{Identity: old, Generation: 2}))); len(got) != 0 {
 			t.Fatalf("%v, and the new member has not given anything back", got)
 		}
-		beat(t, c, "g", brief("new", 1))
-		beat(t, c, "g", consumer.Heartbeat{Member: "new", Epoch: 1, RebalanceMs: -1, OwnedTold: true})
+		beat(t, c, "g", minimal("new", 1))
+		beat(t, c, "g", consumer.Heartbeat{Member: "new", Epoch: 1, RebalanceMs: -1, HasOwned: true})
 		if err := c.Heartbeat("g", old, 2); !errors.Is(err, ErrRebalanceInProgress) {
 			t.Fatalf("two partitions are free for it: %v", err)
 		}
 		wait(t, c.Join("g", "old", classicJoin(old.Member)))
-		has := assignment(t, wait(t, c.Sync("g", Sync{Who: old, Generation: 2})))
+		has := assignment(t, wait(t, c.Sync("g", Sync{Identity: old, Generation: 2})))
 		if len(has) != 2 {
 			t.Fatalf("%v", has)
 		}
 
-		beat(t, c, "g", brief("new", consumer.LeaveEpoch))
+		beat(t, c, "g", minimal("new", consumer.LeaveEpoch))
 		commit := func(c *Coordinator, g Generation) error {
 			f := partition.NewFuture()
 			return errors.Join(c.Commit(t.Context(), "g", old, g, []Committed{at("t", has[0].Partition, 8)}, f))
@@ -64,16 +64,16 @@ func TestDowngradeIsARebalance(t *testing.T) {
 	})
 }
 
-// TestUpgradeInTheMiddleOfARevocation: members that rebalance cooperatively give partitions back after they have heard of it, and join once more. Whoever brings
+// TestUpgradeDuringRevocation: members that rebalance cooperatively give partitions back after they have heard of it, and join once more. Whoever brings
 // the new protocol meanwhile waits for that.
-func TestUpgradeInTheMiddleOfARevocation(t *testing.T) {
+func TestUpgradeDuringRevocation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := &shelf{}, newWorld(fourPartitions)
+		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		defer func() { c.Close() }()
 		join := func(member string, owned ...int32) Join {
 			j := classicJoin(member)
-			b := subscribing("t")
+			b := subscriptionBytes("t")
 			b[1] = 1 // the version that says what the member has
 			b = append(b, 0, 0, 0, 1, 0, 1, 't', 0, 0, 0, byte(len(owned)))
 			for _, p := range owned {
@@ -87,12 +87,12 @@ func TestUpgradeInTheMiddleOfARevocation(t *testing.T) {
 			for _, p := range partitions {
 				all = append(all, consumer.TopicPartition{Topic: consumer.ID{1}, Partition: p})
 			}
-			return embed(w.image.Load(), all, nil)
+			return encodeAssignment(w.image.Load(), all, nil)
 		}
 		old := Identity{Member: wait(t, c.Join("g", "old", join(""))).Member}
-		wait(t, c.Sync("g", Sync{Who: old, Generation: 1, Assignments: map[string][]byte{old.Member: give(0, 1, 2, 3)}}))
+		wait(t, c.Sync("g", Sync{Identity: old, Generation: 1, Assignments: map[string][]byte{old.Member: give(0, 1, 2, 3)}}))
 		wait(t, c.Join("g", "old", join(old.Member, 0, 1, 2, 3)))
-		wait(t, c.Sync("g", Sync{Who: old, Generation: 2, Assignments: map[string][]byte{old.Member: give(0, 1)}})) // 2 and 3 are for somebody who comes
+		wait(t, c.Sync("g", Sync{Identity: old, Generation: 2, Assignments: map[string][]byte{old.Member: give(0, 1)}})) // 2 and 3 are for somebody who comes
 
 		if a := beat(t, c, "g", full("new", 0)); len(a.Assigned) != 0 {
 			t.Errorf("%v is given to another member, and the first may read it still", a.Assigned)
@@ -100,10 +100,10 @@ func TestUpgradeInTheMiddleOfARevocation(t *testing.T) {
 		c.Close()
 		c = startOn(t, w.limits(), s)
 		j := wait(t, c.Join("g", "old", join(old.Member, 0, 1)))
-		if got := assignment(t, wait(t, c.Sync("g", Sync{Who: old, Generation: j.Generation}))); len(got) != 2 {
+		if got := assignment(t, wait(t, c.Sync("g", Sync{Identity: old, Generation: j.Generation}))); len(got) != 2 {
 			t.Errorf("the first has %v", got)
 		}
-		if a := beat(t, c, "g", brief("new", 3)); len(a.Assigned) != 2 {
+		if a := beat(t, c, "g", minimal("new", 3)); len(a.Assigned) != 2 {
 			t.Errorf("when it has given it back: %v", a.Assigned)
 		}
 	})
@@ -113,32 +113,32 @@ func TestUpgradeInTheMiddleOfARevocation(t *testing.T) {
 // its assignor counts again.
 func TestDowngradeByRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := &shelf{}, newWorld(fourPartitions)
+		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		defer c.Close()
-		var all []*Reply[JoinAnswer]
+		var all []*Reply[JoinResult]
 		for _, instance := range []string{"a", "b"} {
 			h := full(instance, 0)
 			h.Instance = instance
 			beat(t, c, "g", h)
 		}
-		var who []Identity
+		var ident []Identity
 		for _, instance := range []string{"a", "b"} {
 			j := classicJoin("")
-			j.Who.Instance = instance
+			j.Identity.Instance = instance
 			all = append(all, c.Join("g", instance, j))
 			if instance == "a" {
-				who = append(who, Identity{wait(t, all[0]).Member, instance})
+				ident = append(ident, Identity{wait(t, all[0]).Member, instance})
 			}
 		}
 		if l, _ := c.Admin.List(nil, nil); len(l) != 1 || l[0].Type != "classic" {
 			t.Errorf("%+v", l)
 		}
-		if err := c.Heartbeat("g", who[0], 2); !errors.Is(err, ErrRebalanceInProgress) {
+		if err := c.Heartbeat("g", ident[0], 2); !errors.Is(err, ErrRebalanceInProgress) {
 			t.Errorf("the other one joins again: %v", err)
 		}
-		j := classicJoin(who[0].Member)
-		j.Who = who[0]
+		j := classicJoin(ident[0].Member)
+		j.Identity = ident[0]
 		first, second := wait(t, c.Join("g", "a", j)), wait(t, all[1])
 		if first.Err != nil || second.Err != nil || first.Generation != second.Generation || len(first.Members)+len(second.Members) != 2 {
 			t.Errorf("%+v %+v", first, second)

@@ -8,51 +8,51 @@ import (
 )
 
 // heartbeat handles a consumer-protocol heartbeat, upgrading the group first if needed.
-func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Answer, []pair, error) {
+func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Result, []keyValue, error) {
 	if c.consumer != nil {
 		a, records, err := c.consumer.Heartbeat(now, c.limits.image(), h)
-		pairs := c.pairs(records)
+		pairs := c.keyValues(records)
 		if h.Epoch < 0 && err == nil {
 			pairs = append(pairs, c.downgrade(now)...)
 		}
 		return a, pairs, err
 	}
 	if h.Epoch != consumer.JoinEpoch {
-		return consumer.Answer{}, nil, fmt.Errorf("%w: %q is not a consumer group", ErrNotFound, c.id)
+		return consumer.Result{}, nil, fmt.Errorf("%w: %q is not a consumer group", ErrNotFound, c.id)
 	}
 	g, records, err := c.upgraded(now)
 	if err != nil {
-		return consumer.Answer{}, nil, err
+		return consumer.Result{}, nil, err
 	}
 	a, more, err := g.Heartbeat(now, c.limits.image(), h)
 	if err != nil {
 		return a, nil, err // the classic group is unchanged
 	}
-	pairs := append(c.tombstones(), c.pairs(append(records, more...))...)
+	pairs := append(c.tombstones(), c.keyValues(append(records, more...))...)
 	c.classic, c.consumer = nil, g
 	return a, pairs, nil
 }
 
 // stepConsumer applies a classic-protocol event to a consumer group.
-func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []pair) {
+func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []keyValue) {
 	switch ev := ev.(type) {
 	case Join:
 		return c.joinConsumer(now, ev)
 	case Sync:
 		return []Effect{{ev.Ticket, c.syncConsumer(now, ev)}}, nil
 	case Heartbeat:
-		records, err := c.consumer.Beat(now, c.limits.image(), ev.Who.Member, ev.Who.Instance, int32(ev.Generation))
-		return []Effect{{ev.Ticket, ErrAnswer{err}}}, c.pairs(records)
+		records, err := c.consumer.ClassicHeartbeat(now, c.limits.image(), ev.Identity.Member, ev.Identity.Instance, int32(ev.Generation))
+		return []Effect{{ev.Ticket, ErrResult{err}}}, c.keyValues(records)
 	case Leave:
 		errs := make([]error, len(ev.Members))
-		for i, who := range ev.Members {
+		for i, ident := range ev.Members {
 			var records []consumer.Record
-			records, errs[i] = c.consumer.Leave(now, who.Member, who.Instance, ev.reason(i))
-			pairs = append(pairs, c.pairs(records)...)
+			records, errs[i] = c.consumer.Leave(now, ident.Member, ident.Instance, ev.reason(i))
+			pairs = append(pairs, c.keyValues(records)...)
 		}
-		return []Effect{{ev.Ticket, LeaveAnswer{errs}}}, append(pairs, c.downgrade(now)...)
+		return []Effect{{ev.Ticket, LeaveResult{errs}}}, append(pairs, c.downgrade(now)...)
 	case Tick:
-		pairs = c.pairs(c.consumer.Tick(now))
+		pairs = c.keyValues(c.consumer.Tick(now))
 		if len(pairs) > 0 {
 			pairs = append(pairs, c.downgrade(now)...)
 		}
@@ -62,7 +62,7 @@ func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []pair)
 }
 
 // joinConsumer adds a classic consumer to a consumer group. An empty group converts to a classic group instead.
-func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []pair) {
+func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []keyValue) {
 	if c.consumer.Len() == 0 {
 		pairs = c.tombstones()
 		g := New(*c.limits)
@@ -70,37 +70,37 @@ func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []pair) {
 		c.consumer, c.classic = nil, g
 		return g.Step(now, j), pairs
 	}
-	a := JoinAnswer{Generation: NoGeneration, Member: j.Who.Member}
-	who, err := joinOf(c.limits.image(), j.Who, j.Protocols)
+	a := JoinResult{Generation: NoGeneration, Member: j.Identity.Member}
+	ident, err := parseClassicJoin(c.limits.image(), j.Identity, j.Protocols)
 	session := c.limits.checkSession(j.SessionTimeout)
 	switch {
 	case session != nil:
 		a.Err = session
 	case j.ProtocolType != ConsumerType || err != nil:
 		a.Err = fmt.Errorf("%w: type %q cannot join a consumer group", ErrInconsistentProtocol, j.ProtocolType)
-	case j.Who == Identity{} && j.RequireKnownID:
+	case j.Identity == Identity{} && j.RequireKnownID:
 		a.Err, a.Member = ErrMemberIDRequired, j.NewID
 	}
 	if a.Err != nil {
 		return []Effect{{j.Ticket, a}}, nil
 	}
-	who.NewID, who.ClientID, who.ClientHost, who.Session, who.Rebalance = j.NewID, j.ClientID, j.ClientHost, j.SessionTimeout, j.RebalanceTimeout
-	joined, records, err := c.consumer.Join(now, c.limits.image(), who)
-	pairs = c.pairs(records)
+	ident.NewID, ident.ClientID, ident.ClientHost, ident.Session, ident.Rebalance = j.NewID, j.ClientID, j.ClientHost, j.SessionTimeout, j.RebalanceTimeout
+	joined, records, err := c.consumer.Join(now, c.limits.image(), ident)
+	pairs = c.keyValues(records)
 	if a.Err = err; err == nil {
 		if back := c.downgrade(now); len(back) > 0 { // it replaced the last consumer-protocol member, which was static
-			j.Who.Member = joined.Member
+			j.Identity.Member = joined.Member
 			return c.classic.Step(now, j), append(pairs, back...)
 		}
-		a = JoinAnswer{Generation: Generation(joined.Epoch), ProtocolType: ConsumerType, Protocol: joined.Protocol, Member: joined.Member}
+		a = JoinResult{Generation: Generation(joined.Epoch), ProtocolType: ConsumerType, Protocol: joined.Protocol, Member: joined.Member}
 	}
 	return []Effect{{j.Ticket, a}}, pairs
 }
 
-func (c *core) syncConsumer(now time.Time, s Sync) SyncAnswer {
-	assigned, metadata, name, err := c.consumer.Sync(now, s.Who.Member, s.Who.Instance, int32(s.Generation), s.ProtocolType, s.Protocol)
+func (c *core) syncConsumer(now time.Time, s Sync) SyncResult {
+	assigned, metadata, name, err := c.consumer.Sync(now, s.Identity.Member, s.Identity.Instance, int32(s.Generation), s.ProtocolType, s.Protocol)
 	if err != nil {
-		return SyncAnswer{Err: err}
+		return SyncResult{Err: err}
 	}
-	return SyncAnswer{ProtocolType: ConsumerType, Protocol: name, Assignment: embed(c.limits.image(), assigned, metadata)}
+	return SyncResult{ProtocolType: ConsumerType, Protocol: name, Assignment: encodeAssignment(c.limits.image(), assigned, metadata)}
 }

@@ -30,41 +30,41 @@ type Committed struct {
 }
 
 // recreated reports whether the topic has been recreated since the commit.
-func (c Committed) replaced(now *consumer.Image) bool {
+func (c Committed) recreated(now *consumer.Image) bool {
 	t, exists := now.Topic(c.Topic)
 	return exists && c.TopicID != consumer.ID{} && c.TopicID != t.ID
 }
 
 // Offsets stores the committed offsets of groups. It is safe for concurrent use.
 type Offsets struct {
-	lanes  lanes
-	topics func() *consumer.Image // current topic metadata; set by Start
+	writers writers
+	topics  func() *consumer.Image // current topic metadata; set by Start
 
-	mu      sync.Mutex
-	ledgers ledgers
+	mu    sync.Mutex
+	cache offsetCache
 
-	found map[string]*found // groups read by OpenOffsets, until Start takes them
+	loaded map[string]*loadedGroup // groups read by OpenOffsets, until Start takes them
 }
 
 func newOffsets(logs Logs, now func() time.Time) *Offsets {
 	if now == nil {
 		now = time.Now
 	}
-	return &Offsets{lanes: lanes{logs: logs, now: now}, topics: new(Limits).image, ledgers: newLedgers(), found: map[string]*found{}}
+	return &Offsets{writers: writers{logs: logs, now: now}, topics: new(Limits).image, cache: newOffsetCache(), loaded: map[string]*loadedGroup{}}
 }
 
 // Has reports whether the group has committed, pending or in-flight offsets.
 func (o *Offsets) Has(group string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.ledgers.byGroup[group] != nil
+	return o.cache.byGroup[group] != nil
 }
 
 // Get returns the group's committed offset for a partition.
 func (o *Offsets) Get(group string, tp TopicPartition) (c Committed, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	s, ok := o.ledgers.of(group).offsets[tp]
+	s, ok := o.cache.get(group).offsets[tp]
 	return s.Committed, ok
 }
 
@@ -87,17 +87,17 @@ type Fetched struct {
 // Fetch returns the group's offsets for the requested partitions in request order or, for nil, all of them sorted. If
 // stable is set, a partition with a pending transactional offset gets ErrUnstable (KIP-447) and the client retries.
 // Offsets of an earlier topic with the same name are hidden, since their tombstones may be late or missing.
-func (o *Offsets) Fetch(group string, asked []TopicPartition, stable bool) []Fetched {
+func (o *Offsets) Fetch(group string, requested []TopicPartition, stable bool) []Fetched {
 	now := o.topics()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	out := o.ledgers.of(group).fetch(asked, stable)
-	if asked == nil {
-		return slices.DeleteFunc(out, func(f Fetched) bool { return f.replaced(now) })
+	out := o.cache.get(group).fetch(requested, stable)
+	if requested == nil {
+		return slices.DeleteFunc(out, func(f Fetched) bool { return f.recreated(now) })
 	}
 	for i, f := range out {
-		if f.replaced(now) {
-			out[i].Committed = nothing(f.TopicPartition)
+		if f.recreated(now) {
+			out[i].Committed = noOffset(f.TopicPartition)
 		}
 	}
 	return out
@@ -107,54 +107,54 @@ func (o *Offsets) Fetch(group string, asked []TopicPartition, stable bool) []Fet
 func (o *Offsets) Names() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Sorted(maps.Keys(o.ledgers.byGroup))
+	return slices.Sorted(maps.Keys(o.cache.byGroup))
 }
 
 // partitionsOf returns the partitions for which the group has a committed, pending or in-flight offset.
 func (o *Offsets) partitionsOf(group string) []TopicPartition {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.ledgers.of(group).all()
+	return o.cache.get(group).all()
 }
 
 // existing returns those of the given partitions for which the group has offsets.
-func (o *Offsets) having(group string, all []TopicPartition) []TopicPartition {
+func (o *Offsets) existing(group string, all []TopicPartition) []TopicPartition {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.ledgers.of(group).having(all)
+	return o.cache.get(group).existing(all)
 }
 
 // expired returns the group's expired offsets. remaining reports whether it has others.
-func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time, reads func(string) bool) (due []TopicPartition, left bool) {
+func (o *Offsets) expired(group string, now time.Time, retention time.Duration, since time.Time, subscribed func(string) bool) (due []TopicPartition, left bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.ledgers.of(group).expired(now, retention, since, reads)
+	return o.cache.get(group).expired(now, retention, since, subscribed)
 }
 
 // Commit writes a group's offsets atomically, without validating membership. It notifies w when they are durable and
 // visible to Fetch (G5), unless it returns an error from the engine or from creating the topic.
 func (o *Offsets) Commit(ctx context.Context, group string, all []Committed, w partition.Waiter) error {
-	l, err := o.lanes.of(ctx, group)
+	l, err := o.writers.forGroup(ctx, group)
 	if err != nil {
 		return err
 	}
 	return o.commit(l, group, 0, all, w)
 }
 
-func (o *Offsets) commit(l *lane, group string, retention time.Duration, all []Committed, w partition.Waiter) error {
+func (o *Offsets) commit(l *writer, group string, retention time.Duration, all []Committed, w partition.Waiter) error {
 	rows, pairs := offsetRecords(group, all, l.now(), retention)
-	return o.announced(group, rows, w, func(apply func(error)) error { return l.write(pairs, apply) }, func() { o.ledgers.put(group, rows...) })
+	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.write(pairs, apply) }, func() { o.cache.put(group, rows...) })
 }
 
-func offsetRecords(group string, all []Committed, now time.Time, retention time.Duration) (rows []stored, pairs []pair) {
+func offsetRecords(group string, all []Committed, now time.Time, retention time.Duration) (rows []stored, pairs []keyValue) {
 	ms, expire := now.UnixMilli(), int64(0)
 	if retention > 0 {
 		expire = now.Add(retention).UnixMilli()
 	}
-	rows, pairs = make([]stored, len(all)), make([]pair, len(all))
+	rows, pairs = make([]stored, len(all)), make([]keyValue, len(all))
 	for i, c := range all {
 		rows[i] = stored{Committed: c, committedMs: ms, expireMs: expire}
-		pairs[i] = pair{offsetKey(group, c.TopicPartition), &record.OffsetValue{
+		pairs[i] = keyValue{offsetKey(group, c.TopicPartition), &record.OffsetValue{
 			Offset: int64(c.Offset), Epoch: int32(c.Epoch), Metadata: c.Metadata, CommitMs: ms, ExpireMs: expire, HasExpiry: expire > 0, Topic: c.TopicID,
 		}}
 	}
@@ -174,7 +174,7 @@ type Producer struct {
 // txnCommit writes a group's offsets atomically in a producer's transaction, without validating membership. It notifies
 // w when they are durable; they take effect when Marker commits the transaction. Errors: as for Commit, and
 // engine.ErrFencedProducer.
-func (o *Offsets) txnCommit(l *lane, group string, p Producer, all []Committed, w partition.Waiter) error {
+func (o *Offsets) txnCommit(l *writer, group string, p Producer, all []Committed, w partition.Waiter) error {
 	now := l.now()
 	rows, pairs := offsetRecords(group, all, now, 0)
 	b := batch.Builder{ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseSequence: batch.NoSequence, Sequenced: true, Transactional: true}
@@ -186,7 +186,7 @@ func (o *Offsets) txnCommit(l *lane, group string, p Producer, all []Committed, 
 		w.Done(nil)
 		return nil
 	}
-	return o.announced(group, rows, w, func(apply func(error)) error { return l.append(built, apply) }, func() { o.ledgers.begin(l, group, p.ID, rows...) })
+	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.append(built, apply) }, func() { o.cache.putPending(l, group, p.ID, rows...) })
 }
 
 // Marker ends a producer's transaction in a partition of __consumer_offsets, which applies or discards its pending
@@ -194,7 +194,7 @@ func (o *Offsets) txnCommit(l *lane, group string, p Producer, all []Committed, 
 // and is harmless. number is as for batch.NumberedMarker. Errors: ErrNotAvailable for an unknown partition, and engine
 // errors.
 func (o *Offsets) Marker(ctx context.Context, index int, p Producer, coordinatorEpoch int32, number int64, commit bool, w partition.Waiter) error {
-	all, err := o.lanes.all(ctx, true)
+	all, err := o.writers.all(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -208,7 +208,7 @@ func (o *Offsets) Marker(ctx context.Context, index int, p Producer, coordinator
 	return l.append(batch.NumberedMarker(kind, p.ID, p.Epoch, coordinatorEpoch, number, l.now()), func(err error) {
 		if err == nil {
 			o.mu.Lock()
-			o.ledgers.end(l, p.ID, commit)
+			o.cache.completeTxn(l, p.ID, commit)
 			o.mu.Unlock()
 		}
 		w.Done(err)
@@ -221,24 +221,24 @@ const removeBatch = 1000
 // drop writes tombstones for a group's offsets, then the records in more, and removes the offsets once the tombstones
 // are durable. It notifies w after the last batch. If it returns an error, w is not called and some offsets may already
 // be deleted.
-func (o *Offsets) drop(l *lane, group string, all []TopicPartition, more []pair, w partition.Waiter) error {
+func (o *Offsets) drop(l *writer, group string, all []TopicPartition, more []keyValue, w partition.Waiter) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return o.dropHeld(l, group, all, more, w)
+	return o.dropLocked(l, group, all, more, w)
 }
 
 // dropLocked is drop for a caller that holds l.mu.
-func (o *Offsets) dropHeld(l *lane, group string, all []TopicPartition, more []pair, w partition.Waiter) error {
+func (o *Offsets) dropLocked(l *writer, group string, all []TopicPartition, more []keyValue, w partition.Waiter) error {
 	for chunk := range slices.Chunk(all, removeBatch) {
-		pairs := make([]pair, len(chunk))
+		pairs := make([]keyValue, len(chunk))
 		for i, tp := range chunk {
-			pairs[i] = pair{key: offsetKey(group, tp)}
+			pairs[i] = keyValue{key: offsetKey(group, tp)}
 		}
 		last := chunk[len(chunk)-1] == all[len(all)-1]
-		err := l.writeBy(l.appendHeld, pairs, func(err error) {
+		err := l.writeWith(l.appendLocked, pairs, func(err error) {
 			if err == nil {
 				o.mu.Lock()
-				o.ledgers.remove(group, chunk...)
+				o.cache.remove(group, chunk...)
 				o.mu.Unlock()
 			}
 			if last && len(more) == 0 {
@@ -252,7 +252,7 @@ func (o *Offsets) dropHeld(l *lane, group string, all []TopicPartition, more []p
 	if len(all) > 0 && len(more) == 0 {
 		return nil
 	}
-	return l.writeBy(l.appendHeld, more, w.Done)
+	return l.writeWith(l.appendLocked, more, w.Done)
 }
 
 // groupsOf returns the groups that have committed or pending offsets for any of the topics.
@@ -260,7 +260,7 @@ func (o *Offsets) groupsOf(topics []string) (groups []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, topic := range topics {
-		groups = slices.AppendSeq(groups, maps.Keys(o.ledgers.byTopic[topic]))
+		groups = slices.AppendSeq(groups, maps.Keys(o.cache.byTopic[topic]))
 	}
 	slices.Sort(groups)
 	return slices.Compact(groups)
@@ -269,12 +269,12 @@ func (o *Offsets) groupsOf(topics []string) (groups []string) {
 // dropTopics deletes these groups' offsets of deleted topics.
 func (o *Offsets) dropTopics(ctx context.Context, groups []string, gone func(Committed) bool) {
 	for _, id := range groups {
-		if len(o.gone(id, gone)) == 0 {
+		if len(o.obsolete(id, gone)) == 0 {
 			continue // skip the writer's lock, which a stalled append may hold
 		}
-		l, err := o.lanes.of(ctx, id)
+		l, err := o.writers.forGroup(ctx, id)
 		if err == nil {
-			err = o.dropGone(l, id, gone)
+			err = o.dropObsolete(l, id, gone)
 		}
 		if err != nil {
 			return // the engine reports a full or failed disk, and the offsets expire later
@@ -282,19 +282,19 @@ func (o *Offsets) dropTopics(ctx context.Context, groups []string, gone func(Com
 	}
 }
 
-func (o *Offsets) dropGone(l *lane, group string, gone func(Committed) bool) error {
+func (o *Offsets) dropObsolete(l *writer, group string, gone func(Committed) bool) error {
 	l.mu.Lock() // no commit for a recreated topic may come between the check and the tombstones
 	defer l.mu.Unlock()
-	due := o.gone(group, gone)
+	due := o.obsolete(group, gone)
 	if len(due) == 0 {
 		return nil
 	}
-	return o.dropHeld(l, group, due, nil, partition.NewFuture())
+	return o.dropLocked(l, group, due, nil, partition.NewFuture())
 }
 
 // obsolete returns the partitions whose offsets in the group all belong to deleted topics.
-func (o *Offsets) gone(group string, is func(Committed) bool) []TopicPartition {
+func (o *Offsets) obsolete(group string, is func(Committed) bool) []TopicPartition {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.ledgers.of(group).gone(is)
+	return o.cache.get(group).obsolete(is)
 }

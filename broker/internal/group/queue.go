@@ -9,12 +9,12 @@ import (
 // run. A callback must not block or take a lock that is held around add.
 type queue struct {
 	mu      sync.Mutex
-	turns   []*turn
-	calling bool // a goroutine is running callbacks and will pick up those that complete meanwhile
+	items   []*queueItem
+	running bool // a goroutine is running callbacks and will pick up those that complete meanwhile
 }
 
 // queueItem is one callback in a queue. It implements partition.Waiter.
-type turn struct {
+type queueItem struct {
 	q    *queue
 	f    func(err error)
 	done bool
@@ -22,61 +22,61 @@ type turn struct {
 }
 
 // add appends f.
-func (q *queue) add(f func(err error)) *turn {
-	t := &turn{q: q, f: f}
+func (q *queue) add(f func(err error)) *queueItem {
+	t := &queueItem{q: q, f: f}
 	q.mu.Lock()
-	q.turns = append(q.turns, t)
+	q.items = append(q.items, t)
 	q.mu.Unlock()
 	return t
 }
 
 // Done completes the item; f runs with err once all earlier items have run. Only the first call has an effect.
-func (t *turn) Done(err error) {
+func (t *queueItem) Done(err error) {
 	q := t.q
 	q.mu.Lock()
 	if !t.done {
 		t.done, t.err = true, err
 	}
-	if q.calling {
+	if q.running {
 		q.mu.Unlock()
 		return
 	}
-	q.calling = true
-	for len(q.turns) > 0 && q.turns[0].done {
-		next := q.turns[0]
-		q.turns[0] = nil
-		q.turns = q.turns[1:]
+	q.running = true
+	for len(q.items) > 0 && q.items[0].done {
+		next := q.items[0]
+		q.items[0] = nil
+		q.items = q.items[1:]
 		q.mu.Unlock()
 		next.f(next.err)
 		q.mu.Lock()
 	}
-	if len(q.turns) == 0 {
-		q.turns = nil
+	if len(q.items) == 0 {
+		q.items = nil
 	}
-	q.calling = false
+	q.running = false
 	q.mu.Unlock()
 }
 
 // remove drops an item whose callback is no longer needed, if it is done and waits only for earlier items.
-func (q *queue) forget(t *turn) {
+func (q *queue) remove(t *queueItem) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if t.done {
-		q.turns = slices.DeleteFunc(q.turns, func(other *turn) bool { return other == t })
+		q.items = slices.DeleteFunc(q.items, func(other *queueItem) bool { return other == t })
 	}
 }
 
 // empty reports whether no callback is waiting.
-func (q *queue) idle() bool {
+func (q *queue) empty() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return len(q.turns) == 0
+	return len(q.items) == 0
 }
 
 // failAll completes every outstanding item with err.
-func (q *queue) all(err error) {
+func (q *queue) failAll(err error) {
 	q.mu.Lock()
-	waiting := slices.Clone(q.turns)
+	waiting := slices.Clone(q.items)
 	q.mu.Unlock()
 	for _, t := range waiting {
 		t.Done(err)

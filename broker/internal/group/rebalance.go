@@ -12,7 +12,7 @@ import (
 type rebalance struct {
 	*step
 	limits  *Limits
-	members *roster
+	members *memberSet
 
 	state        State
 	since        time.Time // wall-clock time of the last state change
@@ -33,7 +33,7 @@ type rebalance struct {
 func (r *rebalance) enter(s State) { r.state, r.since = s, r.limits.wall(r.now) }
 
 // nextGeneration starts a new generation in state s.
-func (r *rebalance) form(s State) {
+func (r *rebalance) nextGeneration(s State) {
 	r.enter(s)
 	r.generation++
 	r.initial = false
@@ -96,7 +96,7 @@ func (r *rebalance) completeJoin() {
 		}
 	}
 	if len(r.members.order) == 0 {
-		r.form(Empty)
+		r.nextGeneration(Empty)
 		r.protocol, r.phaseEnd = "", time.Time{}
 		r.save()
 		return
@@ -105,11 +105,11 @@ func (r *rebalance) completeJoin() {
 		r.phaseEnd = r.now.Add(max(r.members.rebalanceTimeout(), time.Millisecond))
 		return
 	}
-	r.form(CompletingRebalance)
-	r.protocol = r.members.choose()
+	r.nextGeneration(CompletingRebalance)
+	r.protocol = r.members.selectProtocol()
 	for _, m := range r.members.order {
-		r.answer(m.join, r.joined(m))
-		m.join, m.fresh, m.synced, m.epoch = 0, false, false, 0
+		r.respond(m.join, r.joinResult(m))
+		m.join, m.isNew, m.synced, m.epoch = 0, false, false, 0
 		r.touch(m)
 	}
 	r.phaseEnd = r.now.Add(max(r.members.rebalanceTimeout(), time.Millisecond))
@@ -125,7 +125,7 @@ func (r *rebalance) assign(all map[string][]byte) {
 	for _, m := range r.members.order {
 		if m.sync != 0 {
 			r.touch(m)
-			r.answer(m.sync, r.assigned(m))
+			r.respond(m.sync, r.syncResult(m))
 			m.sync = 0
 		}
 	}
@@ -168,9 +168,9 @@ func (r *rebalance) dropUnsynced() {
 }
 
 // joinResult returns a member's JoinGroup response for the current generation.
-func (r *rebalance) joined(m *member) JoinAnswer {
+func (r *rebalance) joinResult(m *member) JoinResult {
 	leader := r.members.leader
-	a := JoinAnswer{Generation: r.generation, ProtocolType: r.protocolType, Protocol: r.protocol, Leader: leader, Member: m.Member}
+	a := JoinResult{Generation: r.generation, ProtocolType: r.protocolType, Protocol: r.protocol, Leader: leader, Member: m.Member}
 	if m.Member == leader {
 		for _, other := range r.members.order {
 			a.Members = append(a.Members, MemberInfo{other.Identity, other.metadata(r.protocol)})
@@ -180,6 +180,6 @@ func (r *rebalance) joined(m *member) JoinAnswer {
 }
 
 // syncResult returns a member's SyncGroup response.
-func (r *rebalance) assigned(m *member) SyncAnswer {
-	return SyncAnswer{ProtocolType: r.protocolType, Protocol: r.protocol, Assignment: m.assignment}
+func (r *rebalance) syncResult(m *member) SyncResult {
+	return SyncResult{ProtocolType: r.protocolType, Protocol: r.protocol, Assignment: m.assignment}
 }

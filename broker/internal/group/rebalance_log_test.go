@@ -49,11 +49,11 @@ func (l *logLines) expect(t *testing.T, patterns ...string) {
 	}
 }
 
-func startLogging(t *testing.T) (*Coordinator, *world, *logLines) {
-	w, lines := newWorld(fourPartitions), new(logLines)
+func startLogging(t *testing.T) (*Coordinator, *fakeTopics, *logLines) {
+	w, lines := newFakeTopics(fourPartitions), new(logLines)
 	limits := w.limits()
 	limits.Log = NewRebalanceLog(slog.New(slog.NewTextHandler(lines, nil)))
-	c := startOn(t, limits, &shelf{})
+	c := startOn(t, limits, &memLog{})
 	t.Cleanup(c.Close)
 	return c, w, lines
 }
@@ -61,17 +61,17 @@ func startLogging(t *testing.T) (*Coordinator, *world, *logLines) {
 func TestClassicRebalancesAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _, log := startLogging(t)
-		join := func(client, member, topic, reason string) *Reply[JoinAnswer] {
+		join := func(client, member, topic, reason string) *Reply[JoinResult] {
 			metadata := binary.BigEndian.AppendUint16([]byte{0, 0, 0, 0, 0, 1}, uint16(len(topic)))
 			metadata = append(append(metadata, topic...), 0, 0, 0, 0)
 			return c.Join("g", client, Join{
-				Who: Identity{Member: member}, ClientHost: "/h", ProtocolType: ConsumerType, Protocols: []Protocol{{"range", metadata}},
+				Identity: Identity{Member: member}, ClientHost: "/h", ProtocolType: ConsumerType, Protocols: []Protocol{{"range", metadata}},
 				SessionTimeout: 30 * time.Second, RebalanceTimeout: 10 * time.Second, Reason: reason,
 			})
 		}
-		sync := func(r *Reply[JoinAnswer]) string {
+		sync := func(r *Reply[JoinResult]) string {
 			a := wait(t, r)
-			wait(t, c.Sync("g", Sync{Who: Identity{Member: a.Member}, Generation: a.Generation}))
+			wait(t, c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: a.Generation}))
 			return a.Member
 		}
 		a := sync(join("a", "", "t", ""))
@@ -95,7 +95,7 @@ func TestClassicRebalancesAreLogged(t *testing.T) {
 
 		d := sync(join("d", "", "t", ""))
 		log.take()
-		wait(t, c.LeaveLater("g", []Identity{{Member: d}}, "closing"))
+		wait(t, c.LeaveAsync("g", []Identity{{Member: d}}, "closing"))
 		log.expect(t, `member d-.* left; client reason: closing"`, `new_state=Empty`)
 	})
 }
@@ -113,15 +113,15 @@ func TestConsumerRebalancesAreLogged(t *testing.T) {
 		one = beat(t, c, "g", full("m1", one.Epoch, one.Assigned...))
 		one = beat(t, c, "g", full("m1", one.Epoch, one.Assigned...))
 		log.expect(t)
-		beat(t, c, "g", brief("m2", 2))
+		beat(t, c, "g", minimal("m2", 2))
 		log.expect(t, `old_state=Reconciling new_state=Stable epoch=2 members=2 duration=1s`)
 
-		beat(t, c, "g", brief("m2", consumer.LeaveEpoch))
-		one = beat(t, c, "g", brief("m1", one.Epoch))
+		beat(t, c, "g", minimal("m2", consumer.LeaveEpoch))
+		one = beat(t, c, "g", minimal("m1", one.Epoch))
 		log.expect(t, `epoch=3 members=1 reason="member m2 .* left"`, `completed`)
 
 		w.image.Store(consumer.NewImage(2, map[string]consumer.Topic{"t": {ID: consumer.ID{1}, Partitions: 5}}))
-		one = beat(t, c, "g", brief("m1", one.Epoch))
+		one = beat(t, c, "g", minimal("m1", one.Epoch))
 		log.expect(t, `epoch=4 .* reason="a subscribed topic was`, `completed`)
 
 		h := full("m1", one.Epoch, one.Assigned...)
@@ -139,7 +139,7 @@ func TestRebalanceLogIsBounded(t *testing.T) {
 		c, _, log := startLogging(t)
 		cycle := func(group string) { // four lines
 			beat(t, c, group, full("m", 0))
-			beat(t, c, group, brief("m", consumer.LeaveEpoch))
+			beat(t, c, group, minimal("m", consumer.LeaveEpoch))
 		}
 		for range 100 {
 			cycle("storm")

@@ -25,29 +25,29 @@ func (r *Reply[T]) Wait(ctx context.Context) (t T, err error) {
 	}
 }
 
-func (r *Reply[T]) give(t T) { r.c <- t } // never blocks: every ticket gets one response (G4)
+func (r *Reply[T]) complete(t T) { r.c <- t } // never blocks: every ticket gets one response (G4)
 
 // request sends one event to a group. closing is the result if the coordinator is unavailable. missing is the result if
 // the group does not exist; nil creates the group instead.
-func ask[T any](c *Coordinator, id string, closing T, missing *T, event func(Ticket) Event) *Reply[T] {
+func request[T any](c *Coordinator, id string, closing T, missing *T, event func(Ticket) Event) *Reply[T] {
 	r := newReply[T]()
 	ticket := Ticket(c.tickets.Add(1))
 	for {
 		e, open := c.groups.find(id, missing == nil)
 		switch {
 		case !open:
-			r.give(closing)
+			r.complete(closing)
 			return r
 		case e == nil:
-			r.give(*missing)
+			r.complete(*missing)
 			return r
 		}
 		answer := func(a any) {
 			if a == nil {
-				r.give(closing)
+				r.complete(closing)
 				return
 			}
-			r.give(a.(T))
+			r.complete(a.(T))
 		}
 		if c.step(e, event(ticket), ticket, answer) {
 			return r

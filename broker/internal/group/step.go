@@ -8,24 +8,24 @@ type step struct {
 	effects []Effect
 }
 
-func (s *step) answer(t Ticket, a any) {
+func (s *step) respond(t Ticket, a any) {
 	if t != 0 {
 		s.effects = append(s.effects, Effect{t, a})
 	}
 }
 
 // rejectJoin fails a join that is not parked. id is the member ID that the client should use next.
-func (s *step) refuse(e Join, id string, err error) {
-	s.answer(e.Ticket, JoinAnswer{Err: err, Generation: NoGeneration, Member: id})
+func (s *step) rejectJoin(e Join, id string, err error) {
+	s.respond(e.Ticket, JoinResult{Err: err, Generation: NoGeneration, Member: id})
 }
 
 func (s *step) failJoin(m *member, err error) {
-	s.answer(m.join, JoinAnswer{Err: err, Generation: NoGeneration, Member: m.Member})
+	s.respond(m.join, JoinResult{Err: err, Generation: NoGeneration, Member: m.Member})
 	m.join = 0
 }
 
 func (s *step) failSync(m *member, err error) {
-	s.answer(m.sync, SyncAnswer{Err: err})
+	s.respond(m.sync, SyncResult{Err: err})
 	m.sync = 0
 }
 
@@ -41,7 +41,7 @@ func (s *step) park(m *member, e Join) {
 	m.clientID, m.clientHost = e.ClientID, e.ClientHost
 	m.sessionTimeout, m.rebalanceTimeout = e.SessionTimeout, e.RebalanceTimeout
 	s.touch(m)
-	if m.fresh {
+	if m.isNew {
 		m.deadline = s.now.Add(newMemberTimeout)
 	}
 }

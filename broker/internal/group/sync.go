@@ -3,15 +3,15 @@ package group
 import "fmt"
 
 func (g *Group) onSync(e Sync) {
-	m, err := g.maySync(e)
+	m, err := g.checkSync(e)
 	if err != nil {
-		g.answer(e.Ticket, SyncAnswer{Err: err})
+		g.respond(e.Ticket, SyncResult{Err: err})
 		return
 	}
 	m.synced = true
 	g.touch(m)
 	if g.State() == Stable {
-		g.answer(e.Ticket, g.rebalance.assigned(m))
+		g.respond(e.Ticket, g.rebalance.syncResult(m))
 		return
 	}
 	g.failSync(m, ErrRebalanceInProgress) // an earlier attempt of the same client
@@ -21,11 +21,11 @@ func (g *Group) onSync(e Sync) {
 	}
 }
 
-func (g *Group) maySync(e Sync) (*member, error) {
+func (g *Group) checkSync(e Sync) (*member, error) {
 	if g.State() == Dead {
 		return nil, ErrNotAvailable
 	}
-	m, err := g.memberAt(e.Who, e.Generation)
+	m, err := g.memberAt(e.Identity, e.Generation)
 	if err != nil {
 		return nil, err
 	}

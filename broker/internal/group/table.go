@@ -58,13 +58,13 @@ func (t *table) remove(e *entry) {
 	defer t.mu.Unlock()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.gone && t.byID[e.group.id] == e {
+	if e.deleted && t.byID[e.group.id] == e {
 		delete(t.byID, e.group.id)
 	}
 }
 
 // discard drops a group that never had a generation, so that arbitrary client-chosen IDs do not accumulate.
-func (t *table) forget(e *entry) {
+func (t *table) discard(e *entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	e.mu.Lock()
@@ -73,8 +73,8 @@ func (t *table) forget(e *entry) {
 	if len(e.unsaved) > 0 || t.byID[e.group.id] != e || g == nil {
 		return
 	}
-	if g.Step(time.Now(), Forget{}); g.State() == Dead {
-		e.gone = true
+	if g.Step(time.Now(), Discard{}); g.State() == Dead {
+		e.deleted = true
 		delete(t.byID, e.group.id)
 	}
 }

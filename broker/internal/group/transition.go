@@ -79,10 +79,10 @@ func (m *member) label() string {
 	return consumer.Label(m.Member, m.Instance, m.clientID, m.clientHost)
 }
 
-// because describes what a member did, with the reason that its client gave, if any (KIP-800).
-func because(m *member, did, clientReason string) string {
+// describeCause describes what a member did, with the reason that its client gave, if any (KIP-800).
+func describeCause(m *member, cause, clientReason string) string {
 	if clientReason == "" {
-		return m.label() + " " + did
+		return m.label() + " " + cause
 	}
-	return fmt.Sprintf("%s %s; client reason: %.255s", m.label(), did, clientReason)
+	return fmt.Sprintf("%s %s; client reason: %.255s", m.label(), cause, clientReason)
 }

@@ -118,9 +118,9 @@ func (e *emitter) kafkaCluster(r *Sources, c clusterStats) {
 
 // groupStats returns the statistics of the local coordinators' groups, including groups that only have committed
 // offsets.
-func groupStats(r *Sources) (all []group.Census) {
+func groupStats(r *Sources) (all []group.Stats) {
 	for _, c := range r.Groups.Loaded() {
-		known := c.Admin.Census()
+		known := c.Admin.Stats()
 		all = append(all, known...)
 		seen := make(map[string]bool, len(known))
 		for _, g := range known {
@@ -128,7 +128,7 @@ func groupStats(r *Sources) (all []group.Census) {
 		}
 		for _, id := range c.Offsets.Names() {
 			if !seen[id] {
-				all = append(all, group.Census{ID: id, State: group.Empty.String()})
+				all = append(all, group.Stats{ID: id, State: group.Empty.String()})
 			}
 		}
 	}

@@ -4,7 +4,7 @@ import "slices"
 
 // onAdd handles AddPartitionsToTxn, which a V1 client sends before it writes to a partition.
 func (t *Txn) onAdd(e Add) {
-	done := func(err error) { t.respond(e.Ticket, ErrAnswer{err}) }
+	done := func(err error) { t.respond(e.Ticket, AddResult{err}) }
 	if err := t.checkAdd(e.Producer); err != nil {
 		t.reject(e.Producer, err, done)
 		return
@@ -12,10 +12,10 @@ func (t *Txn) onAdd(e Add) {
 	switch {
 	case t.pending != nil || t.meta.State.prepared():
 		done(ErrConcurrent)
-	case t.meta.State == Ongoing && t.meta.hasAll(e.Parts):
+	case t.meta.State == Ongoing && t.meta.hasAll(e.Partitions):
 		t.confirm(done)
 	default:
-		t.add(e.Parts, e.Version, done)
+		t.add(e.Partitions, e.Version, done)
 	}
 }
 
@@ -41,9 +41,9 @@ func (t *Txn) add(parts []TopicPartition, version int16, done func(error)) {
 	if m.State != Ongoing {
 		m.StartedMs = t.nowMs()
 	}
-	m.State, m.Version, m.Parts = Ongoing, version, m.with(parts)
+	m.State, m.Version, m.Partitions = Ongoing, version, m.with(parts)
 	if sizeOf(&m) > t.limits.MaxRecordBytes {
-		done(ErrTooManyInOne)
+		done(ErrTooManyPartitions)
 		return
 	}
 	t.write(m, done)
@@ -59,12 +59,12 @@ func (t *Txn) onAdmit(e Admit) {
 	}
 	ending := t.meta.State.prepared() || t.pending != nil && (t.pending.next.State.prepared() || t.pending.tombstone || t.pending.rerun != nil)
 	switch {
-	case !ending && t.meta.State == Ongoing && t.meta.hasAll(e.Parts):
+	case !ending && t.meta.State == Ongoing && t.meta.hasAll(e.Partitions):
 		t.admit(e)
 	case e.Implicit && (ending || t.pending != nil):
 		t.park(e)
 	case e.Implicit:
-		t.add(e.Parts, 2, func(err error) {
+		t.add(e.Partitions, 2, func(err error) {
 			if err != nil {
 				t.respond(e.Ticket, e.rejectAll(err))
 				return
@@ -83,20 +83,20 @@ func (t *Txn) admit(e Admit) {
 	if t.admitted == nil {
 		t.admitted = map[TopicPartition]int{}
 	}
-	errs := make([]error, len(e.Parts))
-	for i, p := range e.Parts {
+	errs := make([]error, len(e.Partitions))
+	for i, p := range e.Partitions {
 		if t.meta.State != Ongoing || !t.meta.has(p) {
 			errs[i] = ErrAbortable
 			continue
 		}
 		t.admitted[p]++
 	}
-	t.respond(e.Ticket, AdmitAnswer{errs})
+	t.respond(e.Ticket, AdmitResult{errs})
 }
 
 // rejectAll fails every requested partition with err.
-func (e Admit) rejectAll(err error) AdmitAnswer {
-	return AdmitAnswer{slices.Repeat([]error{err}, len(e.Parts))}
+func (e Admit) rejectAll(err error) AdmitResult {
+	return AdmitResult{slices.Repeat([]error{err}, len(e.Partitions))}
 }
 
 // park makes an Admit wait for a pending transition or for the previous transaction's markers.

@@ -33,7 +33,7 @@ type Marker struct {
 	Producer
 	Commit           bool
 	CoordinatorEpoch batch.Epoch // the leader epoch of the partition of __transaction_state
-	Raised           bool        // the marker's epoch is above that of the transaction's records (V2)
+	EpochBumped      bool        // the marker's epoch is above that of the transaction's records (V2)
 	// send sequence of the coordinator's broker (batch.NumberedMarker); 0 if the marker cannot be duplicated
 	Number int64
 }
@@ -61,12 +61,12 @@ type Options struct {
 	Sink Sink
 	IDs  IDs
 	// a group's partition of __consumer_offsets; creates the topic if needed
-	OffsetsOf func(ctx context.Context, group string) (TopicPartition, error)
+	OffsetsPartition func(ctx context.Context, group string) (TopicPartition, error)
 	// limit on unexpired transactional IDs; default 1,000,000
 	MaxIDs int
 	// the current transaction.version, if it can be raised at run time; may be nil
-	Level  func() int16
-	Logger *slog.Logger // nil discards
+	FeatureLevel func() int16
+	Logger       *slog.Logger // nil discards
 }
 
 // Coordinator is the transaction coordinator for the transactional IDs stored in its Logs (all IDs, on a standalone
@@ -153,10 +153,10 @@ func (c *Coordinator) Close() {
 // featureLevel returns the transaction.version in effect. It never drops below its initial value, because the records
 // of a lower version cannot hold all of the state.
 func (c *Coordinator) featureLevel() int16 {
-	if c.opts.Level == nil {
+	if c.opts.FeatureLevel == nil {
 		return c.opts.Version
 	}
-	return max(c.opts.Version, min(c.opts.Level(), 2))
+	return max(c.opts.Version, min(c.opts.FeatureLevel(), 2))
 }
 
 // find returns the entry of an ID, or nil. If log is not nil, it creates a missing entry unless MaxIDs is reached.
@@ -234,8 +234,8 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 		case Write:
 			c.write(e, f)
 		case SendMarker:
-			m := Marker{TopicPartition: f.Part, Producer: f.Producer, Commit: f.Commit, CoordinatorEpoch: e.log.Epoch(), Raised: f.EpochBumped}
-			c.opts.Sink.WriteMarker(m, func(err error) { c.inbox.post(e, MarkerWritten{f.Part, err}) })
+			m := Marker{TopicPartition: f.Partition, Producer: f.Producer, Commit: f.Commit, CoordinatorEpoch: e.log.Epoch(), EpochBumped: f.EpochBumped}
+			c.opts.Sink.WriteMarker(m, func(err error) { c.inbox.post(e, MarkerWritten{f.Partition, err}) })
 		case Allocate:
 			c.allocate(e)
 		}

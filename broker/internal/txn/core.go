@@ -16,7 +16,7 @@ type Limits struct {
 	AdmitWait      time.Duration // add.partitions.to.txn.retry.backoff.max.ms: 100 ms; how long an Admit may be parked
 	MaxParked      int           // parked Admits per ID: 1000
 	MaxRecordBytes int           // record size limit, chosen so that the batch fits a log's default limit: 900 KiB
-	Retry          time.Duration // initial backoff for a failed marker or record, doubled up to maxDoublings times: 100 ms
+	RetryBackoff   time.Duration // initial backoff for a failed marker or record, doubled up to maxDoublings times: 100 ms
 	Version        int16         // the finalized transaction.version, 0 to 2; no default
 
 	// Now is the wall clock, used for stored and reported timestamps; nil uses the time of the step. Timeouts depend on
@@ -37,7 +37,7 @@ func (l *Limits) defaults() {
 	set(&l.AbortInterval, 10*time.Second)
 	set(&l.ExpireInterval, time.Hour)
 	set(&l.AdmitWait, 100*time.Millisecond)
-	set(&l.Retry, 100*time.Millisecond)
+	set(&l.RetryBackoff, 100*time.Millisecond)
 	if l.MaxParked == 0 {
 		l.MaxParked = 1000
 	}
@@ -99,7 +99,7 @@ type pending struct {
 // New returns the state machine of an unknown ID. Its first event must be an Init.
 func New(l Limits) *Txn {
 	l.defaults()
-	m := Meta{Producer: None, LastEpoch: NoEpoch, Previous: batch.NoProducerID, Next: batch.NoProducerID, UpdatedMs: NoTime, StartedMs: NoTime}
+	m := Meta{Producer: None, LastEpoch: NoEpoch, PreviousID: batch.NoProducerID, NextID: batch.NoProducerID, UpdatedMs: NoTime, StartedMs: NoTime}
 	return &Txn{limits: l, meta: m, fresh: true, spare: batch.NoProducerID}
 }
 
@@ -171,7 +171,7 @@ func (t *Txn) nowMs() int64 { return t.limits.wall(t.now).UnixMilli() }
 
 // write starts a transition. It calls then with nil once the record is durable, or with the error if the write failed.
 func (t *Txn) write(next Meta, then func(err error)) {
-	next.Previous = t.meta.ID
+	next.PreviousID = t.meta.ID
 	next.UpdatedMs = t.nowMs()
 	t.pending = &pending{next: next, at: t.now, then: then}
 	t.emit(Write{Meta: next})
@@ -220,7 +220,7 @@ func (t *Txn) onWritten(e Written) {
 		}
 		p.then(fmt.Errorf("%w: %v", ErrNotAvailable, e.Err))
 	case p.tombstone:
-		t.meta = Meta{Producer: None, State: Dead, Next: batch.NoProducerID}
+		t.meta = Meta{Producer: None, State: Dead, NextID: batch.NoProducerID}
 	default:
 		if t.updated = p.at; t.meta.State != Ongoing {
 			t.started = p.at
@@ -339,7 +339,7 @@ func (t *Txn) onTick() {
 // scheduleRetry schedules a retry with exponential backoff.
 func (t *Txn) scheduleRetry() {
 	if t.retryAt.IsZero() {
-		t.retryAt = t.now.Add(t.limits.Retry << min(t.failures, maxDoublings))
+		t.retryAt = t.now.Add(t.limits.RetryBackoff << min(t.failures, maxDoublings))
 		t.failures++
 	}
 }

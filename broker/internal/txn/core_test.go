@@ -94,7 +94,7 @@ func TestAddErrors(t *testing.T) {
 	for i := range many {
 		many[i] = int32(i)
 	}
-	checkErr(t, "too many", l.add(self, many...), ErrTooManyInOne)
+	checkErr(t, "too many", l.add(self, many...), ErrTooManyPartitions)
 	checkErr(t, "fewer", l.add(self, many[:100]...), nil)
 }
 
@@ -150,7 +150,7 @@ func TestImplicitAdmitWaitsAndTimesOut(t *testing.T) {
 	l.now = at
 	l.step(Tick{})
 	for ticket := Ticket(1); ticket <= 2; ticket++ {
-		a, ok := l.results[ticket].(AdmitAnswer)
+		a, ok := l.results[ticket].(AdmitResult)
 		if !ok || !errors.Is(a.Errs[0], ErrConcurrent) {
 			t.Errorf("%+v", l.results[ticket])
 		}
@@ -159,11 +159,11 @@ func TestImplicitAdmitWaitsAndTimesOut(t *testing.T) {
 	l.admit(self, true, 1, 2)
 	l.step(MarkerWritten{TopicPartition{"t", 0}, nil})
 	for ticket := Ticket(4); ticket <= 5; ticket++ {
-		if a, ok := l.results[ticket].(AdmitAnswer); !ok || slices.ContainsFunc(a.Errs, func(err error) bool { return err != nil }) {
+		if a, ok := l.results[ticket].(AdmitResult); !ok || slices.ContainsFunc(a.Errs, func(err error) bool { return err != nil }) {
 			t.Errorf("%+v", l.results[ticket])
 		}
 	}
-	if m, _ := l.core.Meta(); m.State != Ongoing || len(m.Parts) != 2 || m.Version != 2 {
+	if m, _ := l.core.Meta(); m.State != Ongoing || len(m.Partitions) != 2 || m.Version != 2 {
 		t.Errorf("%+v", m)
 	}
 }
@@ -194,7 +194,7 @@ func TestFailedWrites(t *testing.T) {
 			l.ticket++
 			l.step(Add{l.ticket, self, tps(9), 0})
 			l.step(Written{Err: errors.New("disk is broken"), Lost: lost})
-			checkErr(t, what, l.results[l.ticket].(ErrAnswer).Err, ErrNotAvailable)
+			checkErr(t, what, l.results[l.ticket].(AddResult).Err, ErrNotAvailable)
 			if after, _ := l.core.Meta(); fmt.Sprint(after) != fmt.Sprint(before) {
 				t.Errorf("%+v, was %+v", after, before)
 			}

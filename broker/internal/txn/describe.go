@@ -14,10 +14,10 @@ import (
 // Description is one transactional ID in a DescribeTransactions response.
 type Description struct {
 	Producer
-	State     State
-	TimeoutMs int32
-	StartedMs int64            // NoTime before the first transaction
-	Parts     []TopicPartition // sorted; read-only
+	State      State
+	TimeoutMs  int32
+	StartedMs  int64            // NoTime before the first transaction
+	Partitions []TopicPartition // sorted; read-only
 }
 
 // Describe (key 65) describes one ID. Errors: ErrInvalidRequest, ErrNotFound, ErrNotAvailable.
@@ -30,7 +30,7 @@ func (c *Coordinator) Describe(id string) (Description, error) {
 		return Description{}, fmt.Errorf("%w: empty transactional ID", ErrInvalidRequest)
 	}
 	if m, ok := e.meta(); ok {
-		return Description{m.Producer, m.State, m.TimeoutMs, m.StartedMs, m.Parts}, nil
+		return Description{m.Producer, m.State, m.TimeoutMs, m.StartedMs, m.Partitions}, nil
 	}
 	return Description{}, fmt.Errorf("%w: %q", ErrNotFound, id)
 }
@@ -47,10 +47,10 @@ func (e *entry) meta() (m Meta, ok bool) {
 
 // Filter selects the IDs that List returns. An empty field matches every ID.
 type Filter struct {
-	States      []string
-	ProducerIDs []batch.ProducerID
-	LongerMs    int64  // match transactions that began more than this long ago; negative matches all (version 1)
-	Pattern     string // a regular expression that must match the whole ID (version 2)
+	States        []string
+	ProducerIDs   []batch.ProducerID
+	MinDurationMs int64  // match transactions that began more than this long ago; negative matches all (version 1)
+	Pattern       string // a regular expression that must match the whole ID (version 2)
 }
 
 // Listed is one transactional ID in a ListTransactions response.
@@ -101,7 +101,7 @@ func List(coordinators []*Coordinator, f Filter) (all []Listed, unknown []string
 			case !ok:
 			case len(f.States) > 0 && !slices.Contains(states, m.State):
 			case len(f.ProducerIDs) > 0 && !slices.Contains(f.ProducerIDs, m.ID):
-			case f.LongerMs >= 0 && (m.StartedMs == NoTime || nowMs-m.StartedMs <= f.LongerMs):
+			case f.MinDurationMs >= 0 && (m.StartedMs == NoTime || nowMs-m.StartedMs <= f.MinDurationMs):
 			case pattern != nil && !pattern.MatchString(e.id):
 			default:
 				all = append(all, Listed{e.id, m.ID, m.State})

@@ -30,15 +30,15 @@ func TestList(t *testing.T) {
 			unknown []string
 			err     error
 		}{
-			"all":       {f: Filter{LongerMs: -1}, want: []string{"app-1", "app-2", "b"}},
-			"state":     {f: Filter{LongerMs: -1, States: []string{"Empty", "Nonsense"}}, want: []string{"b"}, unknown: []string{"Nonsense"}},
-			"no state":  {f: Filter{LongerMs: -1, States: []string{"Nonsense"}}, unknown: []string{"Nonsense"}},
-			"producer":  {f: Filter{LongerMs: -1, ProducerIDs: ids[1:2]}, want: []string{"app-2"}},
-			"longer":    {f: Filter{LongerMs: 2500}, want: []string{"app-1"}},
-			"all begun": {f: Filter{LongerMs: 0}, want: []string{"app-1", "app-2"}},
-			"pattern":   {f: Filter{LongerMs: -1, Pattern: "app-.|x"}, want: []string{"app-1", "app-2"}},
-			"part":      {f: Filter{LongerMs: -1, Pattern: "app"}},
-			"bad":       {f: Filter{LongerMs: -1, Pattern: "a)|(b"}, err: ErrPattern},
+			"all":       {f: Filter{MinDurationMs: -1}, want: []string{"app-1", "app-2", "b"}},
+			"state":     {f: Filter{MinDurationMs: -1, States: []string{"Empty", "Nonsense"}}, want: []string{"b"}, unknown: []string{"Nonsense"}},
+			"no state":  {f: Filter{MinDurationMs: -1, States: []string{"Nonsense"}}, unknown: []string{"Nonsense"}},
+			"producer":  {f: Filter{MinDurationMs: -1, ProducerIDs: ids[1:2]}, want: []string{"app-2"}},
+			"longer":    {f: Filter{MinDurationMs: 2500}, want: []string{"app-1"}},
+			"all begun": {f: Filter{MinDurationMs: 0}, want: []string{"app-1", "app-2"}},
+			"pattern":   {f: Filter{MinDurationMs: -1, Pattern: "app-.|x"}, want: []string{"app-1", "app-2"}},
+			"part":      {f: Filter{MinDurationMs: -1, Pattern: "app"}},
+			"bad":       {f: Filter{MinDurationMs: -1, Pattern: "a)|(b"}, err: ErrPattern},
 		} {
 			all, unknown, err := c.List(f.f)
 			checkErr(t, name, err, f.err)

@@ -24,10 +24,10 @@ import "github.com/streambus/streambus/engine/batch"
 func (t *Txn) onEnd(e End) {
 	done := func(err error) {
 		if err != nil {
-			t.respond(e.Ticket, EndAnswer{None, err})
+			t.respond(e.Ticket, EndResult{None, err})
 			return
 		}
-		t.respond(e.Ticket, EndAnswer{Producer: t.meta.clientProducer()})
+		t.respond(e.Ticket, EndResult{Producer: t.meta.clientProducer()})
 	}
 	retry, err := t.checkEnd(e)
 	switch state := t.meta.State; {
@@ -67,7 +67,7 @@ func (t *Txn) checkEnd(e End) (retry bool, err error) {
 	// fenced producer, which must not learn the current one. (Kafka does not check this.)
 	if e.Version >= 2 && m.Version >= 2 {
 		bumped := e.Producer.ID == m.ID && e.Producer.Epoch+1 == m.Epoch
-		rotated := e.Producer.ID == m.Previous && e.Producer.ID != m.ID && e.Producer.Epoch == lastEpoch && m.Epoch == 0
+		rotated := e.Producer.ID == m.PreviousID && e.Producer.ID != m.ID && e.Producer.Epoch == lastEpoch && m.Epoch == 0
 		retry = bumped && (m.State.prepared() || completed(m.State)) || rotated && completed(m.State)
 		if m.clientProducer().Epoch == MaxEpoch {
 			retry = false // fenced with MaxEpoch, which no client may use
@@ -102,7 +102,7 @@ func retriedEnd(s State, commit bool) error {
 
 func (t *Txn) prepare(e End, done func(error)) {
 	m := t.meta
-	m.State, m.Version, m.Next = PrepareAbort, e.Version, batch.NoProducerID
+	m.State, m.Version, m.NextID = PrepareAbort, e.Version, batch.NoProducerID
 	if e.Commit {
 		m.State = PrepareCommit
 	}
@@ -112,7 +112,7 @@ func (t *Txn) prepare(e End, done func(error)) {
 			if !ok {
 				return
 			}
-			m.Next = id
+			m.NextID = id
 		}
 		m.LastEpoch, m.Epoch = m.Epoch, min(m.Epoch, lastEpoch)+1
 	}
@@ -130,8 +130,8 @@ func (t *Txn) prepare(e End, done func(error)) {
 // startMarkers starts writing the markers of a prepared transaction. Repeating it is safe: duplicate markers are
 // harmless.
 func (t *Txn) startMarkers() {
-	t.markers = make(map[TopicPartition]markerState, len(t.meta.Parts))
-	for _, p := range t.meta.Parts {
+	t.markers = make(map[TopicPartition]markerState, len(t.meta.Partitions))
+	for _, p := range t.meta.Partitions {
 		t.markers[p] = markerWithheld
 	}
 	t.sendMarkers()
@@ -140,13 +140,13 @@ func (t *Txn) startMarkers() {
 // sendMarkers sends the outstanding markers that are not in flight. It skips partitions with admitted appends, whose
 // records must precede the marker.
 func (t *Txn) sendMarkers() {
-	for _, p := range t.meta.Parts {
+	for _, p := range t.meta.Partitions {
 		s, ok := t.markers[p]
 		if !ok || s == markerSent || t.admitted[p] > 0 {
 			continue
 		}
 		t.markers[p] = markerSent
-		t.emit(SendMarker{Part: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit, EpochBumped: t.meta.Version >= 2})
+		t.emit(SendMarker{Partition: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit, EpochBumped: t.meta.Version >= 2})
 	}
 	if len(t.markers) == 0 {
 		t.complete()
@@ -157,15 +157,15 @@ func (t *Txn) onMarkerWritten(e MarkerWritten) {
 	if t.lost != nil {
 		return
 	}
-	if !t.meta.State.prepared() || t.markers[e.Part] != markerSent {
-		panic("txn: MarkerWritten without a marker in flight to " + e.Part.Topic + e.Part.Topic)
+	if !t.meta.State.prepared() || t.markers[e.Partition] != markerSent {
+		panic("txn: MarkerWritten without a marker in flight to " + e.Partition.Topic + e.Partition.Topic)
 	}
 	if e.Err != nil {
-		t.markers[e.Part] = markerFailed
+		t.markers[e.Partition] = markerFailed
 		t.scheduleRetry()
 		return
 	}
-	if delete(t.markers, e.Part); len(t.markers) == 0 {
+	if delete(t.markers, e.Partition); len(t.markers) == 0 {
 		t.complete()
 	}
 }
@@ -177,7 +177,7 @@ func (t *Txn) complete() {
 	if t.meta.State == PrepareCommit {
 		m.State = CompleteCommit
 	}
-	m.Producer, m.Next, m.Parts = m.clientProducer(), batch.NoProducerID, nil
+	m.Producer, m.NextID, m.Partitions = m.clientProducer(), batch.NoProducerID, nil
 	t.write(m, func(err error) {
 		if err != nil {
 			t.scheduleRetry()
@@ -187,7 +187,7 @@ func (t *Txn) complete() {
 
 func (t *Txn) onRelease(e Release) {
 	free := false
-	for _, p := range e.Parts {
+	for _, p := range e.Partitions {
 		switch n := t.admitted[p]; {
 		case n <= 0:
 			panic("txn: Release without an admission: " + p.Topic + p.Topic)
@@ -199,7 +199,7 @@ func (t *Txn) onRelease(e Release) {
 		}
 	}
 	if free && t.lost == nil && t.meta.State.prepared() && t.pending == nil {
-		t.sendWithheld(e.Parts)
+		t.sendWithheld(e.Partitions)
 	}
 }
 
@@ -208,7 +208,7 @@ func (t *Txn) sendWithheld(parts []TopicPartition) {
 	for _, p := range parts {
 		if s, ok := t.markers[p]; ok && s == markerWithheld && t.admitted[p] == 0 {
 			t.markers[p] = markerSent
-			t.emit(SendMarker{Part: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit, EpochBumped: t.meta.Version >= 2})
+			t.emit(SendMarker{Partition: p, Producer: t.meta.Producer, Commit: t.meta.State == PrepareCommit, EpochBumped: t.meta.Version >= 2})
 		}
 	}
 }

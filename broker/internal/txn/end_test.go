@@ -54,7 +54,7 @@ func TestAdmissionWithholdsMarker(t *testing.T) {
 		}
 	}
 	checkErr(t, "end", l.end(self, true, 0).Err, nil)
-	if len(l.marks) != 1 || l.marks[0].Part.Partition != 0 {
+	if len(l.marks) != 1 || l.marks[0].Partition.Partition != 0 {
 		t.Fatalf("markers %+v; want that of partition 0 only", l.marks)
 	}
 	checkErr(t, "one more", l.admit(self, false, 1)[0], ErrConcurrent)

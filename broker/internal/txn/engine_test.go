@@ -72,7 +72,7 @@ func newEngineEnv(t *testing.T, fs disk.FS, firstID batch.ProducerID) *engineEnv
 	}
 	s.c, err = Open(t.Context(), Options{
 		Limits: Limits{Version: 2}, Logs: func(context.Context, bool) ([]Log, error) { return s.state, nil }, Sink: s, IDs: &s.ids,
-		OffsetsOf: func(context.Context, string) (TopicPartition, error) { return TopicPartition{}, errors.ErrUnsupported },
+		OffsetsPartition: func(context.Context, string) (TopicPartition, error) { return TopicPartition{}, errors.ErrUnsupported },
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -22,22 +22,22 @@ type (
 	}
 	// Add adds partitions, starting a transaction if none is ongoing, and yields an AddResult.
 	Add struct {
-		Ticket   Ticket
-		Producer Producer
-		Parts    []TopicPartition
-		Version  int16 // transaction protocol: 2 when a broker adds partitions for a client
+		Ticket     Ticket
+		Producer   Producer
+		Partitions []TopicPartition
+		Version    int16 // transaction protocol: 2 when a broker adds partitions for a client
 	}
 	// Admit requests permission to append to partitions, and yields an AdmitResult. The caller must release each
 	// admitted partition after the append.
 	Admit struct {
-		Ticket   Ticket
-		Producer Producer
-		Parts    []TopicPartition
-		Implicit bool      // V2: add missing partitions, and wait up to AdmitWait for a concurrent operation
-		deadline time.Time // set when the request is parked
+		Ticket     Ticket
+		Producer   Producer
+		Partitions []TopicPartition
+		Implicit   bool      // V2: add missing partitions, and wait up to AdmitWait for a concurrent operation
+		deadline   time.Time // set when the request is parked
 	}
 	// Release reports that admitted appends have completed or were abandoned.
-	Release struct{ Parts []TopicPartition }
+	Release struct{ Partitions []TopicPartition }
 	// End commits or aborts, and yields an EndResult.
 	End struct {
 		Ticket   Ticket
@@ -56,8 +56,8 @@ type (
 	}
 	// MarkerWritten completes a SendMarker. The shell reports ErrMarkerFenced as nil.
 	MarkerWritten struct {
-		Part TopicPartition
-		Err  error
+		Partition TopicPartition
+		Err       error
 	}
 	// Allocated completes an Allocate.
 	Allocated struct {
@@ -92,7 +92,7 @@ type (
 	}
 	// SendMarker writes a marker to a partition.
 	SendMarker struct {
-		Part        TopicPartition
+		Partition   TopicPartition
 		Producer    Producer
 		Commit      bool
 		EpochBumped bool // the marker's epoch is above that of the records
@@ -114,16 +114,16 @@ func (Respond) isEffect()    {}
 // Request results.
 type (
 	// InitResult is the issued producer ID and epoch, or None and an error.
-	InitAnswer struct {
+	InitResult struct {
 		Producer
 		Err error
 	}
 	// AddResult is the result of an Add.
-	ErrAnswer struct{ Err error }
+	AddResult struct{ Err error }
 	// AdmitResult has an error or nil for each requested partition.
-	AdmitAnswer struct{ Errs []error }
+	AdmitResult struct{ Errs []error }
 	// EndResult is the producer ID and epoch for the next transaction, or None and an error.
-	EndAnswer struct {
+	EndResult struct {
 		Producer
 		Err error
 	}

@@ -128,7 +128,7 @@ func (r *fakeEnv) logs(_ context.Context, create bool) ([]Log, error) {
 }
 
 func (r *fakeEnv) options() Options {
-	return Options{Limits: Limits{Version: 2}, Logs: r.logs, Sink: r, IDs: r, OffsetsOf: func(_ context.Context, g string) (TopicPartition, error) {
+	return Options{Limits: Limits{Version: 2}, Logs: r.logs, Sink: r, IDs: r, OffsetsPartition: func(_ context.Context, g string) (TopicPartition, error) {
 		return TopicPartition{"__consumer_offsets", int32(len(g))}, nil
 	}}
 }

@@ -42,9 +42,9 @@ func harnessAt(t *testing.T, m Meta) *harness {
 }
 
 func meta(s State, id batch.ProducerID, epoch batch.ProducerEpoch, version int16) Meta {
-	m := Meta{Producer: Producer{id, epoch}, LastEpoch: NoEpoch, Previous: id, Next: batch.NoProducerID, State: s, Version: version}
+	m := Meta{Producer: Producer{id, epoch}, LastEpoch: NoEpoch, PreviousID: id, NextID: batch.NoProducerID, State: s, Version: version}
 	if s == Ongoing || s.prepared() {
-		m.Parts = []TopicPartition{{"t", 0}}
+		m.Partitions = []TopicPartition{{"t", 0}}
 	}
 	return m
 }
@@ -66,7 +66,7 @@ func (l *harness) step(e Event) {
 		case SendMarker:
 			l.marks = append(l.marks, f)
 			if !l.holdMarks {
-				l.step(MarkerWritten{f.Part, nil})
+				l.step(MarkerWritten{f.Partition, nil})
 			}
 		case Allocate:
 			l.nextID++
@@ -83,27 +83,27 @@ func (l *harness) request(event func(Ticket) Event) any {
 	return l.results[l.ticket]
 }
 
-func (l *harness) init(expected *Producer) InitAnswer {
+func (l *harness) init(expected *Producer) InitResult {
 	l.t.Helper()
-	return l.request(func(t Ticket) Event { return Init{t, 60_000, expected} }).(InitAnswer)
+	return l.request(func(t Ticket) Event { return Init{t, 60_000, expected} }).(InitResult)
 }
 
 func (l *harness) add(producer Producer, parts ...int32) error {
 	l.t.Helper()
-	return l.request(func(t Ticket) Event { return Add{t, producer, tps(parts...), 0} }).(ErrAnswer).Err
+	return l.request(func(t Ticket) Event { return Add{t, producer, tps(parts...), 0} }).(AddResult).Err
 }
 
-func (l *harness) end(producer Producer, commit bool, version int16) EndAnswer {
+func (l *harness) end(producer Producer, commit bool, version int16) EndResult {
 	l.t.Helper()
-	return l.request(func(t Ticket) Event { return End{t, producer, commit, version} }).(EndAnswer)
+	return l.request(func(t Ticket) Event { return End{t, producer, commit, version} }).(EndResult)
 }
 
 // admit returns the per-partition errors, or nil if the request is parked.
 func (l *harness) admit(producer Producer, implicit bool, parts ...int32) []error {
 	l.t.Helper()
 	a, _ := l.request(func(t Ticket) Event {
-		return Admit{Ticket: t, Producer: producer, Parts: tps(parts...), Implicit: implicit}
-	}).(AdmitAnswer)
+		return Admit{Ticket: t, Producer: producer, Partitions: tps(parts...), Implicit: implicit}
+	}).(AdmitResult)
 	return a.Errs
 }
 

@@ -13,7 +13,7 @@ import "github.com/streambus/streambus/engine/batch"
 //	           the previous epoch         return the current epoch: the last response was lost
 //	           any other epoch            ErrFenced
 func (t *Txn) onInit(e Init) {
-	fail := func(err error) { t.respond(e.Ticket, InitAnswer{None, err}) }
+	fail := func(err error) { t.respond(e.Ticket, InitResult{None, err}) }
 	switch {
 	case t.lost != nil:
 		fail(t.lost)
@@ -67,7 +67,7 @@ func (t *Txn) initIdle(e Init, fail func(error)) {
 // one with exhausted epochs.
 func (t *Txn) couldBeCurrent(p Producer) bool {
 	m := &t.meta
-	return p.ID == m.ID || p.ID == m.Previous && exhausted(p.Epoch) || p == m.clientProducer()
+	return p.ID == m.ID || p.ID == m.PreviousID && exhausted(p.Epoch) || p == m.clientProducer()
 }
 
 func (t *Txn) bump(e Init, last batch.ProducerEpoch, fail func(error)) {
@@ -84,14 +84,14 @@ func (t *Txn) bump(e Init, last batch.ProducerEpoch, fail func(error)) {
 
 func (t *Txn) initialize(e Init, producer Producer, last batch.ProducerEpoch) {
 	m := t.meta
-	m.Producer, m.LastEpoch, m.Next = producer, last, batch.NoProducerID
-	m.TimeoutMs, m.State, m.Parts, m.StartedMs = e.TimeoutMs, Empty, nil, NoTime
+	m.Producer, m.LastEpoch, m.NextID = producer, last, batch.NoProducerID
+	m.TimeoutMs, m.State, m.Partitions, m.StartedMs = e.TimeoutMs, Empty, nil, NoTime
 	t.write(m, func(err error) {
 		if err != nil {
-			t.respond(e.Ticket, InitAnswer{None, err})
+			t.respond(e.Ticket, InitResult{None, err})
 			return
 		}
-		t.respond(e.Ticket, InitAnswer{Producer: producer})
+		t.respond(e.Ticket, InitResult{Producer: producer})
 	})
 }
 
@@ -100,7 +100,7 @@ func (t *Txn) initialize(e Init, producer Producer, last batch.ProducerEpoch) {
 // timed out.
 func (t *Txn) fence(then func(error)) {
 	m := t.meta
-	m.LastEpoch, m.Next = NoEpoch, batch.NoProducerID
+	m.LastEpoch, m.NextID = NoEpoch, batch.NoProducerID
 	if t.limits.Version >= 2 {
 		m.LastEpoch = m.Epoch
 	}

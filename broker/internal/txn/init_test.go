@@ -13,9 +13,9 @@ func TestInit(t *testing.T) {
 	p := func(id batch.ProducerID, e batch.ProducerEpoch) *Producer { return &Producer{id, e} }
 	last := func(m Meta, e batch.ProducerEpoch) Meta { m.LastEpoch = e; return m }
 	rotated := meta(Empty, 8, 0, 0)
-	rotated.Previous, rotated.LastEpoch = 7, lastEpoch
+	rotated.PreviousID, rotated.LastEpoch = 7, lastEpoch
 	renewing := meta(PrepareCommit, 7, MaxEpoch, 2)
-	renewing.Next = 9
+	renewing.NextID = 9
 	for name, c := range map[string]struct {
 		m        Meta
 		expected *Producer
@@ -215,7 +215,7 @@ func TestExpiry(t *testing.T) {
 	checkErr(t, "init during expiration", l.init(nil).Err, ErrConcurrent)
 	l.admit(Producer{7, 5}, true, 0)
 	l.step(Written{})
-	if a, ok := l.results[l.ticket].(AdmitAnswer); !ok || !errors.Is(a.Errs[0], ErrInvalidMapping) {
+	if a, ok := l.results[l.ticket].(AdmitResult); !ok || !errors.Is(a.Errs[0], ErrInvalidMapping) {
 		t.Errorf("parked request: %+v", l.results[l.ticket])
 	}
 }

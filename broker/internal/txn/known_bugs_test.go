@@ -68,7 +68,7 @@ func TestKnownBugs(t *testing.T) {
 			l.step(Init{99, 60_000, nil})
 			after := l.writes[0].Meta
 			l.step(Written{Err: errors.New("another broker leads"), Lost: true})
-			checkErr(t, "new producer", l.results[99].(InitAnswer).Err, ErrNotAvailable)
+			checkErr(t, "new producer", l.results[99].(InitResult).Err, ErrNotAvailable)
 			checkErr(t, "and again", l.init(nil).Err, ErrNotAvailable)
 			for _, m := range []Meta{before, after} {
 				next := harnessAt(t, m)

@@ -39,7 +39,7 @@ func (c *Coordinator) inspect(p completion) Event {
 			ev.Err = nil // a later epoch has already ended the transaction in that partition
 		case ev.Err != nil:
 			c.warn("failed to write transaction marker; retrying",
-				"transactionalId", p.entry.id, "topic", ev.Part.Topic, "partition", ev.Part.Partition, "err", ev.Err)
+				"transactionalId", p.entry.id, "topic", ev.Partition.Topic, "partition", ev.Partition.Partition, "err", ev.Err)
 		}
 		return ev
 	case Written:

@@ -104,7 +104,7 @@ func (w *model) request(c *client) {
 		w.send(c, func(t Ticket) Event { return Add{t, producer, w.someParts(), c.version} })
 	case n < 6:
 		w.send(c, func(t Ticket) Event {
-			return Admit{Ticket: t, Producer: producer, Parts: w.someParts(), Implicit: c.version == 2}
+			return Admit{Ticket: t, Producer: producer, Partitions: w.someParts(), Implicit: c.version == 2}
 		})
 	default:
 		w.send(c, func(t Ticket) Event { return End{t, producer, w.r.IntN(5) > 0, c.version} })
@@ -133,7 +133,7 @@ func (w *model) deliver(i int, fail bool) {
 	if !fail || w.r.IntN(2) == 0 {
 		w.marked(m)
 	}
-	w.step(MarkerWritten{m.Part, err})
+	w.step(MarkerWritten{m.Partition, err})
 }
 
 // release appends the records of an admission and releases it.

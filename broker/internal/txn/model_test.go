@@ -143,7 +143,7 @@ func (w *model) persist(r Write) {
 	if old := w.durable; old != nil && old.ID == r.Meta.ID && r.Meta.Epoch < old.Epoch {
 		w.fatalf("the epoch decreased: %+v after %+v", r.Meta, *old)
 	}
-	if r.Meta.State == Ongoing && (w.durable == nil || w.durable.State != Ongoing) || r.Meta.State.prepared() && len(r.Meta.Parts) == 0 {
+	if r.Meta.State == Ongoing && (w.durable == nil || w.durable.State != Ongoing) || r.Meta.State.prepared() && len(r.Meta.Partitions) == 0 {
 		w.serial++
 	}
 	if r.Meta.State.prepared() && w.durable.State.prepared() {
@@ -162,15 +162,15 @@ func (w *model) checkMark(m SendMarker) {
 		w.fatalf("X4: marker %+v after %+v was issued", m, w.issued)
 	}
 	for _, a := range w.admissions {
-		if slices.Contains(a.parts, m.Part) {
-			w.fatalf("X5: marker for %+v during an admitted append", m.Part)
+		if slices.Contains(a.parts, m.Partition) {
+			w.fatalf("X5: marker for %+v during an admitted append", m.Partition)
 		}
 	}
 }
 
 func (w *model) marked(m SendMarker) {
-	log := w.logs[m.Part.Partition]
-	w.logs[m.Part.Partition] = append(log, logEntry{producer: m.Producer, marker: true, commit: m.Commit})
+	log := w.logs[m.Partition.Partition]
+	w.logs[m.Partition.Partition] = append(log, logEntry{producer: m.Producer, marker: true, commit: m.Commit})
 }
 
 func (w *model) responded(a Respond) {
@@ -187,20 +187,20 @@ func (w *model) responded(a Respond) {
 	}
 	c.ticket = 0
 	switch got := a.Result.(type) {
-	case InitAnswer:
+	case InitResult:
 		w.initialized(c, got)
-	case ErrAnswer:
-		if add := e.(Add); got.Err == nil && (w.durable.State != Ongoing || !w.durable.hasAll(add.Parts)) {
+	case AddResult:
+		if add := e.(Add); got.Err == nil && (w.durable.State != Ongoing || !w.durable.hasAll(add.Partitions)) {
 			w.fatalf("X2: %+v was added, durable is %+v", add, w.durable)
 		}
-	case AdmitAnswer:
+	case AdmitResult:
 		w.admitted(e.(Admit), got)
-	case EndAnswer:
+	case EndResult:
 		w.ended(c, e.(End), got)
 	}
 }
 
-func (w *model) initialized(c *client, got InitAnswer) {
+func (w *model) initialized(c *client, got InitResult) {
 	switch {
 	case errors.Is(got.Err, ErrFenced):
 		c.producer, c.old = None, None // the client exits, and a new one starts with the same transactional ID
@@ -229,9 +229,9 @@ func (w *model) own(c *client, p Producer) {
 	}
 }
 
-func (w *model) admitted(e Admit, got AdmitAnswer) {
+func (w *model) admitted(e Admit, got AdmitResult) {
 	in := &admitted{producer: e.Producer, serial: w.serial}
-	for i, p := range e.Parts {
+	for i, p := range e.Partitions {
 		if got.Errs[i] != nil {
 			continue
 		}
@@ -245,7 +245,7 @@ func (w *model) admitted(e Admit, got AdmitAnswer) {
 	}
 }
 
-func (w *model) ended(c *client, e End, got EndAnswer) {
+func (w *model) ended(c *client, e End, got EndResult) {
 	if got.Err != nil {
 		return
 	}

@@ -79,8 +79,8 @@ func appendParts(dst []byte, m *Meta, flexible bool) []byte {
 	if m.State == Empty {
 		return count(dst, -1)
 	}
-	dst = count(dst, countTopics(m.Parts))
-	for rest := m.Parts; len(rest) > 0; {
+	dst = count(dst, countTopics(m.Partitions))
+	for rest := m.Partitions; len(rest) > 0; {
 		n := sameTopic(rest)
 		if topic := rest[0].Topic; flexible {
 			dst = binary.AppendUvarint(dst, uint64(len(topic)+1))
@@ -118,17 +118,17 @@ func countTopics(ps []TopicPartition) (n int) {
 
 func appendTags(dst []byte, m *Meta) []byte {
 	n := 0
-	for _, set := range []bool{m.Previous != batch.NoProducerID, m.Next != batch.NoProducerID, m.Version != 0, m.LastEpoch != NoEpoch} {
+	for _, set := range []bool{m.PreviousID != batch.NoProducerID, m.NextID != batch.NoProducerID, m.Version != 0, m.LastEpoch != NoEpoch} {
 		if set {
 			n++
 		}
 	}
 	dst = append(dst, byte(n))
-	if m.Previous != batch.NoProducerID {
-		dst = binary.BigEndian.AppendUint64(append(dst, tagPrev, 8), uint64(m.Previous))
+	if m.PreviousID != batch.NoProducerID {
+		dst = binary.BigEndian.AppendUint64(append(dst, tagPrev, 8), uint64(m.PreviousID))
 	}
-	if m.Next != batch.NoProducerID {
-		dst = binary.BigEndian.AppendUint64(append(dst, tagNext, 8), uint64(m.Next))
+	if m.NextID != batch.NoProducerID {
+		dst = binary.BigEndian.AppendUint64(append(dst, tagNext, 8), uint64(m.NextID))
 	}
 	if m.Version != 0 {
 		dst = binary.BigEndian.AppendUint16(append(dst, tagVersion, 2), uint16(m.Version))
@@ -141,8 +141,8 @@ func appendTags(dst []byte, m *Meta) []byte {
 
 // sizeOf returns an upper bound on the encoded size of m in either version.
 func sizeOf(m *Meta) int {
-	n := 128 + 4*len(m.Parts)
-	for rest := m.Parts; len(rest) > 0; rest = rest[sameTopic(rest):] {
+	n := 128 + 4*len(m.Partitions)
+	for rest := m.Partitions; len(rest) > 0; rest = rest[sameTopic(rest):] {
 		n += 12 + len(rest[0].Topic)
 	}
 	return n
@@ -166,10 +166,10 @@ func decodeValue(b []byte) (m Meta, err error) {
 		return m, fmt.Errorf("%w: value version %d", errRecord, version)
 	}
 	d.flexible = version == 1
-	m.Previous, m.Next, m.LastEpoch = batch.NoProducerID, batch.NoProducerID, NoEpoch
+	m.PreviousID, m.NextID, m.LastEpoch = batch.NoProducerID, batch.NoProducerID, NoEpoch
 	m.ID, m.Epoch = batch.ProducerID(d.i64()), batch.ProducerEpoch(d.i16())
 	m.TimeoutMs, m.State = d.i32(), State(d.i8())
-	m.Parts = d.parts()
+	m.Partitions = d.parts()
 	m.UpdatedMs, m.StartedMs = d.i64(), d.i64()
 	if d.flexible {
 		d.tags(&m)
@@ -187,9 +187,9 @@ func (m *Meta) check() error {
 		return fmt.Errorf("%w: state %d", errRecord, m.State)
 	case m.ID < 0 || m.Epoch < 0:
 		return fmt.Errorf("%w: producer %d epoch %d", errRecord, m.ID, m.Epoch)
-	case m.State == Empty && len(m.Parts) > 0:
-		return fmt.Errorf("%w: %d partitions in state Empty", errRecord, len(m.Parts))
-	case m.Next != batch.NoProducerID && !m.State.prepared():
+	case m.State == Empty && len(m.Partitions) > 0:
+		return fmt.Errorf("%w: %d partitions in state Empty", errRecord, len(m.Partitions))
+	case m.NextID != batch.NoProducerID && !m.State.prepared():
 		return fmt.Errorf("%w: a next producer id in state %v", errRecord, m.State)
 	}
 	return nil
@@ -289,9 +289,9 @@ func (d *decoder) tags(m *Meta) {
 		}
 		switch tag {
 		case tagPrev:
-			m.Previous = batch.ProducerID(field.i64())
+			m.PreviousID = batch.ProducerID(field.i64())
 		case tagNext:
-			m.Next = batch.ProducerID(field.i64())
+			m.NextID = batch.ProducerID(field.i64())
 		case tagVersion:
 			m.Version = field.i16()
 		case tagLast:

@@ -17,9 +17,9 @@ import (
 
 func someMeta() Meta {
 	return Meta{
-		Producer: Producer{7, 3}, LastEpoch: NoEpoch, Previous: 7, Next: batch.NoProducerID, TimeoutMs: 60000, State: PrepareCommit, Version: 2,
-		Parts:     []TopicPartition{{"__consumer_offsets", 12}, {"orders", 0}, {"orders", 5}},
-		UpdatedMs: 1700000000123, StartedMs: 1700000000000,
+		Producer: Producer{7, 3}, LastEpoch: NoEpoch, PreviousID: 7, NextID: batch.NoProducerID, TimeoutMs: 60000, State: PrepareCommit, Version: 2,
+		Partitions: []TopicPartition{{"__consumer_offsets", 12}, {"orders", 0}, {"orders", 5}},
+		UpdatedMs:  1700000000123, StartedMs: 1700000000000,
 	}
 }
 
@@ -27,9 +27,9 @@ func someMeta() Meta {
 func TestRecordsAreFrozen(t *testing.T) {
 	m := someMeta()
 	overflow := m
-	overflow.Next, overflow.LastEpoch = 99, 2
+	overflow.NextID, overflow.LastEpoch = 99, 2
 	empty := m
-	empty.State, empty.Parts, empty.Version, empty.StartedMs, empty.Previous = Empty, nil, 0, NoTime, batch.NoProducerID
+	empty.State, empty.Partitions, empty.Version, empty.StartedMs, empty.PreviousID = Empty, nil, 0, NoTime, batch.NoProducerID
 	offsets, orders := hex.EncodeToString([]byte("__consumer_offsets")), hex.EncodeToString([]byte("orders"))
 	for _, c := range []struct {
 		name, want string
@@ -65,7 +65,7 @@ func TestRecordsAgreeWithOracle(t *testing.T) {
 	}
 	for feature := range int16(3) {
 		m := someMeta()
-		m.Next, m.LastEpoch = 44, 2
+		m.NextID, m.LastEpoch = 44, 2
 		want := kmsg.TxnMetadataValue{
 			Version: min(feature, 1), ProducerID: 7, ProducerEpoch: 3, TimeoutMillis: 60000, State: 2,
 			Topics:              []kmsg.TxnMetadataValueTopic{{Topic: "__consumer_offsets", Partitions: []int32{12}}, {Topic: "orders", Partitions: []int32{0, 5}}},
@@ -74,7 +74,7 @@ func TestRecordsAgreeWithOracle(t *testing.T) {
 		}
 		if feature == 0 {
 			want.PreviousProducerID, want.NextProducerID, want.ClientTransactionVersion = -1, -1, 0
-			m.Previous, m.Next, m.Version = batch.NoProducerID, batch.NoProducerID, 0
+			m.PreviousID, m.NextID, m.Version = batch.NoProducerID, batch.NoProducerID, 0
 		}
 		var v kmsg.TxnMetadataValue
 		if err := v.ReadFrom(appendValue(nil, &m, feature)); err != nil {
@@ -97,13 +97,13 @@ func TestRecordsRoundTrip(t *testing.T) {
 			m := someMeta()
 			m.State = s
 			if s == Empty {
-				m.Parts = nil
+				m.Partitions = nil
 			}
 			if s.prepared() && feature > 0 {
-				m.Next = 123
+				m.NextID = 123
 			}
 			if feature == 0 {
-				m.Previous, m.Version = batch.NoProducerID, 0
+				m.PreviousID, m.Version = batch.NoProducerID, 0
 			} else {
 				m.LastEpoch = 2
 			}
@@ -151,7 +151,7 @@ func TestBadRecords(t *testing.T) {
 	}
 	for name, change := range map[string]func(*Meta){
 		"dead": func(m *Meta) { m.State = Dead }, "state": func(m *Meta) { m.State = -1 }, "id": func(m *Meta) { m.ID = -1 },
-		"epoch": func(m *Meta) { m.Epoch = -1 }, "next": func(m *Meta) { m.State, m.Next = Ongoing, 5 },
+		"epoch": func(m *Meta) { m.Epoch = -1 }, "next": func(m *Meta) { m.State, m.NextID = Ongoing, 5 },
 	} {
 		m := someMeta()
 		change(&m)
@@ -171,7 +171,7 @@ func TestBadRecords(t *testing.T) {
 func FuzzRecords(f *testing.F) {
 	m := someMeta()
 	f.Add(appendKey(nil, "id"), appendValue(nil, &m, 0))
-	m.Next = 5
+	m.NextID = 5
 	f.Add(appendKey(nil, ""), appendValue(nil, &m, 2))
 	f.Add([]byte{0, 0, 0x7f, 0xff}, append(appendValue(nil, &Meta{}, 2)[:17], 0xff, 0xff, 0xff, 0xff, 7))
 	f.Fuzz(func(t *testing.T, key, value []byte) {

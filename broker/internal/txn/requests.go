@@ -41,7 +41,7 @@ func request[T any](c *Coordinator, id string, log Log, failed func(error) T, ev
 }
 
 // submit sends one event to an ID. Exactly one of failed and respond is called, possibly after submit returns.
-func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, failed func(error), answer func(any)) (e *entry) {
+func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, failed func(error), respond func(any)) (e *entry) {
 	ticket := Ticket(c.tickets.Add(1))
 	for {
 		e, open := c.find(id, log)
@@ -64,7 +64,7 @@ func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, faile
 				failed(ErrNotAvailable)
 				return
 			}
-			answer(a)
+			respond(a)
 		}) {
 			return e
 		} // otherwise the entry died after the lookup; retry
@@ -75,8 +75,8 @@ func (c *Coordinator) submit(id string, log Log, event func(Ticket) Event, faile
 // InitProducerID (key 22) issues a producer ID and epoch for a transactional ID and fences its earlier producers.
 // current is the client's ID and epoch (KIP-360), or None. Producers without a transactional ID use IDs directly.
 // Errors: ErrInvalidRequest, ErrInvalidTimeout, ErrConcurrent, ErrFenced, ErrNotAvailable.
-func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs int32, current Producer) *Reply[InitAnswer] {
-	failed := func(err error) InitAnswer { return InitAnswer{None, err} }
+func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs int32, current Producer) *Reply[InitResult] {
+	failed := func(err error) InitResult { return InitResult{None, err} }
 	switch {
 	case id == "" || len(id) > math.MaxInt16:
 		return readyReply(failed(fmt.Errorf("%w: a transactional ID must have 1 to %d bytes", ErrInvalidRequest, math.MaxInt16)))
@@ -100,16 +100,16 @@ func (c *Coordinator) InitProducerID(ctx context.Context, id string, timeoutMs i
 // versions 0 to 3, which clients send, and 2 for versions 4 and 5, which brokers send on a client's behalf. The caller
 // makes one call per transaction in the request (Verify for verify-only ones) and checks that the partitions exist.
 // Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent, ErrTooManyPartitions, ErrNotAvailable.
-func (c *Coordinator) AddPartitions(id string, producer Producer, parts []TopicPartition, protocol int16) *Reply[ErrAnswer] {
-	failed := func(err error) ErrAnswer { return ErrAnswer{err} }
+func (c *Coordinator) AddPartitions(id string, producer Producer, parts []TopicPartition, protocol int16) *Reply[AddResult] {
+	failed := func(err error) AddResult { return AddResult{err} }
 	return request(c, id, nil, failed, func(t Ticket) Event { return Add{t, producer, parts, protocol} })
 }
 
 // AddOffsets (key 25) adds the group's partition of __consumer_offsets. Errors: as AddPartitions.
-func (c *Coordinator) AddOffsets(ctx context.Context, id string, producer Producer, group string) *Reply[ErrAnswer] {
-	part, err := c.opts.OffsetsOf(ctx, group)
+func (c *Coordinator) AddOffsets(ctx context.Context, id string, producer Producer, group string) *Reply[AddResult] {
+	part, err := c.opts.OffsetsPartition(ctx, group)
 	if err != nil {
-		return readyReply(ErrAnswer{fmt.Errorf("%w: __consumer_offsets: %v", ErrNotAvailable, err)})
+		return readyReply(AddResult{fmt.Errorf("%w: __consumer_offsets: %v", ErrNotAvailable, err)})
 	}
 	return c.AddPartitions(id, producer, []TopicPartition{part}, 0)
 }
@@ -117,8 +117,8 @@ func (c *Coordinator) AddOffsets(ctx context.Context, id string, producer Produc
 // EndTxn (key 26) commits or aborts. protocol is 2 for request version 5, whose response carries the next producer ID
 // and epoch, and 0 for older versions. Errors: ErrInvalidRequest, ErrInvalidMapping, ErrFenced, ErrConcurrent,
 // ErrInvalidState, ErrNotAvailable, and ErrUnsupported for protocol 2 below transaction.version 2.
-func (c *Coordinator) EndTxn(id string, producer Producer, commit bool, protocol int16) *Reply[EndAnswer] {
-	failed := func(err error) EndAnswer { return EndAnswer{None, err} }
+func (c *Coordinator) EndTxn(id string, producer Producer, commit bool, protocol int16) *Reply[EndResult] {
+	failed := func(err error) EndResult { return EndResult{None, err} }
 	if protocol > c.featureLevel() && protocol >= 2 { // older record versions cannot hold V2 state
 		return readyReply(failed(ErrUnsupported))
 	}
@@ -156,8 +156,10 @@ func (c *Coordinator) Admit(id string, producer Producer, parts []TopicPartition
 		failed(ErrUnsupported)
 		return a
 	}
-	e := c.submit(id, nil, func(t Ticket) Event { return Admit{Ticket: t, Producer: producer, Parts: parts, Implicit: implicit} }, failed,
-		func(answer any) { a.complete(answer.(AdmitAnswer).Errs) })
+	e := c.submit(id, nil, func(t Ticket) Event {
+		return Admit{Ticket: t, Producer: producer, Partitions: parts, Implicit: implicit}
+	}, failed,
+		func(respond any) { a.complete(respond.(AdmitResult).Errs) })
 	a.mu.Lock()
 	a.entry = e
 	a.mu.Unlock()

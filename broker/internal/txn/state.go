@@ -72,21 +72,21 @@ const NoTime int64 = -1
 // Meta is the state of one transactional ID, as stored in its latest record. It is immutable.
 type Meta struct {
 	Producer
-	LastEpoch batch.ProducerEpoch // the previous epoch, if a retry may still carry it
-	Previous  batch.ProducerID    // the producer ID before the latest transition
-	Next      batch.ProducerID    // in a Prepare state with exhausted epochs, the client's next producer ID
-	TimeoutMs int32
-	State     State
-	Version   int16            // the transaction protocol that the client last used; 2 is KIP-890 part 2
-	Parts     []TopicPartition // sorted and unique; shared, so read-only
-	UpdatedMs int64            // Unix time
-	StartedMs int64            // Unix time; NoTime before the first transaction
+	LastEpoch  batch.ProducerEpoch // the previous epoch, if a retry may still carry it
+	PreviousID batch.ProducerID    // the producer ID before the latest transition
+	NextID     batch.ProducerID    // in a Prepare state with exhausted epochs, the client's next producer ID
+	TimeoutMs  int32
+	State      State
+	Version    int16            // the transaction protocol that the client last used; 2 is KIP-890 part 2
+	Partitions []TopicPartition // sorted and unique; shared, so read-only
+	UpdatedMs  int64            // Unix time
+	StartedMs  int64            // Unix time; NoTime before the first transaction
 }
 
 // clientProducer returns the producer ID and epoch that the client uses after its EndTxn response.
 func (m *Meta) clientProducer() Producer {
-	if m.Next != batch.NoProducerID {
-		return Producer{m.Next, 0}
+	if m.NextID != batch.NoProducerID {
+		return Producer{m.NextID, 0}
 	}
 	return m.Producer
 }
@@ -97,14 +97,14 @@ func (m *Meta) epochBeforeBump() batch.ProducerEpoch {
 	switch {
 	case m.Version < 2 || !m.State.prepared() && !completed(m.State):
 		return NoEpoch
-	case m.Epoch == 0 && m.Previous != m.ID: // the previous producer ID's epochs were exhausted
+	case m.Epoch == 0 && m.PreviousID != m.ID: // the previous producer ID's epochs were exhausted
 		return lastEpoch
 	}
 	return m.Epoch - 1
 }
 
 func (m *Meta) has(p TopicPartition) bool {
-	_, ok := slices.BinarySearchFunc(m.Parts, p, compare)
+	_, ok := slices.BinarySearchFunc(m.Partitions, p, compare)
 	return ok
 }
 
@@ -114,7 +114,7 @@ func (m *Meta) hasAll(ps []TopicPartition) bool {
 
 // with returns the union of m.Partitions and ps.
 func (m *Meta) with(ps []TopicPartition) []TopicPartition {
-	all := slices.Concat(m.Parts, ps)
+	all := slices.Concat(m.Partitions, ps)
 	slices.SortFunc(all, compare)
 	return slices.Compact(all)
 }

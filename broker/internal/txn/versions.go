@@ -31,7 +31,7 @@ const (
 //
 // For Produce, ErrNotAvailable always becomes ErrTryAgain. ErrTooManyPartitions becomes ErrAbortable where that is
 // understood. Sources: KIP-588 (fencing) and KIP-890.
-func Answerable(op Operation, version int16, err error) error {
+func ErrorForVersion(op Operation, version int16, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -41,7 +41,7 @@ func Answerable(op Operation, version int16, err error) error {
 	if errors.Is(err, ErrAbortable) && version < minAbortableVersion(op) {
 		return reclassify(ErrInvalidState, err)
 	}
-	if errors.Is(err, ErrTooManyInOne) && version >= minAbortableVersion(op) {
+	if errors.Is(err, ErrTooManyPartitions) && version >= minAbortableVersion(op) {
 		return reclassify(ErrAbortable, err)
 	}
 	switch op {

@@ -25,10 +25,10 @@ func TestErrorForVersion(t *testing.T) {
 		{OpTxnOffsetCommit, 5, ErrFenced, ErrInvalidEpoch},
 		{OpTxnOffsetCommit, 3, ErrAbortable, ErrInvalidState}, {OpTxnOffsetCommit, 4, ErrAbortable, ErrAbortable},
 		{OpTxnOffsetCommit, 4, ErrConcurrent, ErrNotAvailable}, {OpTxnOffsetCommit, 5, ErrConcurrent, ErrConcurrent},
-		{OpEndTxn, 0, nil, nil}, {OpProduce, 12, ErrTooManyInOne, ErrAbortable}, {OpTxnOffsetCommit, 5, ErrTooManyInOne, ErrAbortable},
-		{OpAddPartitions, 3, ErrTooManyInOne, ErrTooManyInOne}, {OpAddOffsets, 4, ErrTooManyInOne, ErrTooManyInOne},
+		{OpEndTxn, 0, nil, nil}, {OpProduce, 12, ErrTooManyPartitions, ErrAbortable}, {OpTxnOffsetCommit, 5, ErrTooManyPartitions, ErrAbortable},
+		{OpAddPartitions, 3, ErrTooManyPartitions, ErrTooManyPartitions}, {OpAddOffsets, 4, ErrTooManyPartitions, ErrTooManyPartitions},
 	} {
-		got := Answerable(c.op, c.version, c.err)
+		got := ErrorForVersion(c.op, c.version, c.err)
 		checkErr(t, fmt.Sprintf("%d v%d", c.op, c.version), got, c.want)
 		if c.want != c.err && errors.Is(got, c.err) {
 			t.Errorf("%d v%d: %v matches both errors", c.op, c.version, got)

@@ -26,7 +26,7 @@ type Member struct {
 	ID       string
 	Instance string // group.instance.id; empty for a dynamic member
 	Topics   []ID   // subscribed topics that exist, without duplicates
-	Has      []TopicPartition
+	Current  []TopicPartition
 }
 
 // Assignor returns each member's sorted partitions by member ID; a member without any may be absent. partitions holds
@@ -51,7 +51,7 @@ func ByName(name string) Assignor {
 }
 
 // subscribers returns, for each topic, the indexes of the members that subscribe to it, in order.
-func readers(members []Member, partitions map[ID]int32) map[ID][]int {
+func subscribers(members []Member, partitions map[ID]int32) map[ID][]int {
 	out := map[ID][]int{}
 	for i, m := range members {
 		for _, t := range m.Topics {
@@ -84,7 +84,7 @@ func Range(members []Member, partitions map[ID]int32) map[string][]TopicPartitio
 		return cmp.Or(strings.Compare(a.Instance, b.Instance), strings.Compare(a.ID, b.ID))
 	})
 	out := map[string][]TopicPartition{}
-	of := readers(sorted, partitions)
+	of := subscribers(sorted, partitions)
 	for _, t := range sortedTopics(of) {
 		n, all := int32(len(of[t])), partitions[t]
 		next := int32(0)

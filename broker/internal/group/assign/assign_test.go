@@ -12,8 +12,8 @@ import (
 
 func topic(n int) ID { return ID{byte(n)} }
 
-// drawn is a random group with what its members had before.
-func drawn(t *rapid.T) (members []Member, partitions map[ID]int32) {
+// drawGroup is a random group with what its members had before.
+func drawGroup(t *rapid.T) (members []Member, partitions map[ID]int32) {
 	partitions = map[ID]int32{}
 	for i := range rapid.IntRange(0, 5).Draw(t, "topics") {
 		partitions[topic(i)] = rapid.Int32Range(0, 7).Draw(t, "partitions")
@@ -30,15 +30,15 @@ func drawn(t *rapid.T) (members []Member, partitions map[ID]int32) {
 			}
 		}
 		for range rapid.IntRange(0, 6).Draw(t, "has") { // some of it nonsense
-			m.Has = append(m.Has, TopicPartition{topic(rapid.IntRange(0, 5).Draw(t, "t")), rapid.Int32Range(-1, 7).Draw(t, "p")})
+			m.Current = append(m.Current, TopicPartition{topic(rapid.IntRange(0, 5).Draw(t, "t")), rapid.Int32Range(-1, 7).Draw(t, "p")})
 		}
 		members = append(members, m)
 	}
 	return members, partitions
 }
 
-// whole holds an assignment to A1.
-func whole(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
+// checkComplete holds an assignment to A1.
+func checkComplete(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
 	owner := map[TopicPartition]string{}
 	for _, m := range members {
 		if !slices.IsSortedFunc(got[m.ID], Compare) {
@@ -64,10 +64,10 @@ func whole(t *rapid.T, members []Member, partitions map[ID]int32, got map[string
 
 func TestUniform(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		members, partitions := drawn(t)
-		got := uniformly(t, members, partitions)
+		members, partitions := drawGroup(t)
+		got := checkUniform(t, members, partitions)
 		for i := range members {
-			members[i].Has = got[members[i].ID]
+			members[i].Current = got[members[i].ID]
 		}
 		slices.Reverse(members)
 		if again := Uniform(members, partitions); !reflect.DeepEqual(again, got) {
@@ -76,8 +76,8 @@ func TestUniform(t *testing.T) {
 	})
 }
 
-// TestUniformGoesOn: a group lives on, each time with what it was given before, while members come, go and change what they read.
-func TestUniformGoesOn(t *testing.T) {
+// TestUniformUnderChurn: a group lives on, each time with what it was given before, while members come, go and change what they read.
+func TestUniformUnderChurn(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions := map[ID]int32{}
 		for i := range rapid.IntRange(1, 6).Draw(t, "topics") {
@@ -104,9 +104,9 @@ func TestUniformGoesOn(t *testing.T) {
 			default:
 				members = append(members, Member{ID: fmt.Sprintf("m%d-%d", 9-n%10, n), Topics: reads()})
 			}
-			got := uniformly(t, members, partitions)
+			got := checkUniform(t, members, partitions)
 			for i := range members {
-				members[i].Has = got[members[i].ID]
+				members[i].Current = got[members[i].ID]
 			}
 			if again := Uniform(members, partitions); !reflect.DeepEqual(again, got) {
 				t.Fatalf("A3: %v became %v", got, again)
@@ -115,10 +115,10 @@ func TestUniformGoesOn(t *testing.T) {
 	})
 }
 
-// uniformly assigns, and holds the assignment to A1, A2 and A4.
-func uniformly(t *rapid.T, members []Member, partitions map[ID]int32) map[string][]TopicPartition {
+// checkUniform assigns, and holds the assignment to A1, A2 and A4.
+func checkUniform(t *rapid.T, members []Member, partitions map[ID]int32) map[string][]TopicPartition {
 	got := Uniform(members, partitions)
-	whole(t, members, partitions, got)
+	checkComplete(t, members, partitions, got)
 	for _, m := range members {
 		for _, other := range members {
 			for _, tp := range got[m.ID] {
@@ -128,15 +128,15 @@ func uniformly(t *rapid.T, members []Member, partitions map[ID]int32) map[string
 			}
 		}
 	}
-	keepsOrWins(t, members, partitions, got)
+	checkSticky(t, members, partitions, got)
 	return got
 }
 
-// keepsOrWins holds an assignment to A4. What two claim to have had is the first one's, by id.
-func keepsOrWins(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
+// checkSticky holds an assignment to A4. What two claim to have had is the first one's, by id.
+func checkSticky(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
 	had := map[TopicPartition]string{}
 	for _, m := range slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.ID, b.ID) }) {
-		for _, tp := range m.Has {
+		for _, tp := range m.Current {
 			if had[tp] == "" && slices.Contains(m.Topics, tp.Topic) && tp.Partition >= 0 && tp.Partition < partitions[tp.Topic] {
 				had[tp] = m.ID
 			}
@@ -153,12 +153,12 @@ func keepsOrWins(t *rapid.T, members []Member, partitions map[ID]int32, got map[
 
 func TestRange(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		members, partitions := drawn(t)
+		members, partitions := drawGroup(t)
 		got := Range(members, partitions)
-		whole(t, members, partitions, got)
-		ranges(t, members, partitions, got)
+		checkComplete(t, members, partitions, got)
+		checkRanges(t, members, partitions, got)
 		for i := range members {
-			members[i].Has = got[members[i].ID]
+			members[i].Current = got[members[i].ID]
 		}
 		slices.Reverse(members)
 		if again := Range(members, partitions); !reflect.DeepEqual(again, got) {
@@ -187,8 +187,8 @@ func TestRange(t *testing.T) {
 	}
 }
 
-// ranges holds an assignment to A5. numbersOf is what a member has of a topic.
-func ranges(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
+// checkRanges holds an assignment to A5. numbersOf is what a member has of a topic.
+func checkRanges(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
 	numbersOf := func(id string, topic ID) (all []int32) {
 		for _, tp := range got[id] {
 			if tp.Topic == topic {
@@ -224,9 +224,9 @@ func ranges(t *rapid.T, members []Member, partitions map[ID]int32, got map[strin
 	}
 }
 
-// TestUniformMovesLittle: one member comes to a group that was evenly served, takes its share and nothing else moves; when it goes, only
+// TestUniformMinimalMovement: one member comes to a group that was evenly served, takes its share and nothing else moves; when it goes, only
 // what it had moves (A4).
-func TestUniformMovesLittle(t *testing.T) {
+func TestUniformMinimalMovement(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions, total := map[ID]int32{}, 0
 		var topics []ID
@@ -239,15 +239,15 @@ func TestUniformMovesLittle(t *testing.T) {
 			m := Member{ID: fmt.Sprint("m", i), Topics: topics}
 			for range rapid.IntRange(0, 6).Draw(t, "has") { // so that the even start is not always the same
 				tp := TopicPartition{rapid.SampledFrom(topics).Draw(t, "t"), rapid.Int32Range(0, 19).Draw(t, "p")}
-				if !slices.Contains(m.Has, tp) {
-					m.Has = append(m.Has, tp)
+				if !slices.Contains(m.Current, tp) {
+					m.Current = append(m.Current, tp)
 				}
 			}
 			old = append(old, m)
 		}
 		give := func(all map[string][]TopicPartition) {
 			for i := range old {
-				old[i].Has = all[old[i].ID]
+				old[i].Current = all[old[i].ID]
 			}
 		}
 		before := Uniform(old, partitions)

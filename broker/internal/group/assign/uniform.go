@@ -17,9 +17,9 @@ func Uniform(members []Member, partitions map[ID]int32) map[string][]TopicPartit
 	u.balance()
 	out := map[string][]TopicPartition{}
 	for i, m := range u.members {
-		if len(u.given[i]) > 0 {
-			slices.SortFunc(u.given[i], Compare)
-			out[m.ID] = u.given[i]
+		if len(u.assignment[i]) > 0 {
+			slices.SortFunc(u.assignment[i], Compare)
+			out[m.ID] = u.assignment[i]
 		}
 	}
 	return out
@@ -27,23 +27,23 @@ func Uniform(members []Member, partitions map[ID]int32) map[string][]TopicPartit
 
 // uniform is an assignment in progress. Members are identified by their index in members, which is sorted by ID.
 type uniform struct {
-	members    []Member
-	partitions map[ID]int32
-	readers    map[ID][]int
-	given      [][]TopicPartition
-	taken      map[TopicPartition]bool
-	had        map[TopicPartition]int // previous owner, if it is still eligible
-	total      int
+	members     []Member
+	partitions  map[ID]int32
+	subscribers map[ID][]int
+	assignment  [][]TopicPartition
+	taken       map[TopicPartition]bool
+	previous    map[TopicPartition]int // previous owner, if it is still eligible
+	total       int
 }
 
 func newUniform(members []Member, partitions map[ID]int32) *uniform {
 	u := &uniform{
-		members: slices.Clone(members), partitions: partitions, given: make([][]TopicPartition, len(members)),
-		taken: map[TopicPartition]bool{}, had: map[TopicPartition]int{},
+		members: slices.Clone(members), partitions: partitions, assignment: make([][]TopicPartition, len(members)),
+		taken: map[TopicPartition]bool{}, previous: map[TopicPartition]int{},
 	}
 	slices.SortFunc(u.members, func(a, b Member) int { return strings.Compare(a.ID, b.ID) })
-	u.readers = readers(u.members, partitions)
-	for t := range u.readers {
+	u.subscribers = subscribers(u.members, partitions)
+	for t := range u.subscribers {
 		u.total += int(partitions[t])
 	}
 	return u
@@ -52,18 +52,18 @@ func newUniform(members []Member, partitions map[ID]int32) *uniform {
 // keep gives each member the current partitions that it is still eligible for.
 func (u *uniform) keep() {
 	for i, m := range u.members {
-		for _, tp := range m.Has {
-			if tp.Partition >= 0 && tp.Partition < u.partitions[tp.Topic] && !u.taken[tp] && slices.Contains(u.readers[tp.Topic], i) {
+		for _, tp := range m.Current {
+			if tp.Partition >= 0 && tp.Partition < u.partitions[tp.Topic] && !u.taken[tp] && slices.Contains(u.subscribers[tp.Topic], i) {
 				u.taken[tp] = true
-				u.had[tp] = i
-				u.given[i] = append(u.given[i], tp)
+				u.previous[tp] = i
+				u.assignment[i] = append(u.assignment[i], tp)
 			}
 		}
 	}
 }
 
 func (u *uniform) homogeneous() bool {
-	for _, of := range u.readers {
+	for _, of := range u.subscribers {
 		if len(of) != len(u.members) {
 			return false
 		}
@@ -77,7 +77,7 @@ func (u *uniform) shed() {
 		return
 	}
 	share, extra := u.total/len(u.members), u.total%len(u.members)
-	for i, has := range u.given {
+	for i, has := range u.assignment {
 		limit := share
 		if len(has) > share && extra > 0 {
 			limit++
@@ -87,15 +87,15 @@ func (u *uniform) shed() {
 			delete(u.taken, has[len(has)-1])
 			has = has[:len(has)-1]
 		}
-		u.given[i] = has
+		u.assignment[i] = has
 	}
 }
 
 // fill assigns each unassigned partition to its least loaded subscriber, starting with the topics that have the fewest
 // subscribers.
 func (u *uniform) fill() {
-	topics := sortedTopics(u.readers)
-	slices.SortStableFunc(topics, func(a, b ID) int { return cmp.Compare(len(u.readers[a]), len(u.readers[b])) })
+	topics := sortedTopics(u.subscribers)
+	slices.SortStableFunc(topics, func(a, b ID) int { return cmp.Compare(len(u.subscribers[a]), len(u.subscribers[b])) })
 	for _, t := range topics {
 		for p := range u.partitions[t] {
 			tp := TopicPartition{t, p}
@@ -103,15 +103,15 @@ func (u *uniform) fill() {
 				continue
 			}
 			u.taken[tp] = true
-			to := u.poorest(t)
-			u.given[to] = append(u.given[to], tp)
+			to := u.leastLoaded(t)
+			u.assignment[to] = append(u.assignment[to], tp)
 		}
 	}
 }
 
 // leastLoaded returns the topic's first subscriber with the fewest partitions.
-func (u *uniform) poorest(t ID) int {
-	return slices.MinFunc(u.readers[t], func(a, b int) int { return cmp.Compare(len(u.given[a]), len(u.given[b])) })
+func (u *uniform) leastLoaded(t ID) int {
+	return slices.MinFunc(u.subscribers[t], func(a, b int) int { return cmp.Compare(len(u.assignment[a]), len(u.assignment[b])) })
 }
 
 // balance moves single partitions, most recently assigned first, until A2 and A4 hold. It terminates because each move
@@ -119,12 +119,12 @@ func (u *uniform) poorest(t ID) int {
 func (u *uniform) balance() {
 	for moved := true; moved; {
 		moved = false
-		for i := range u.given {
-			for at := len(u.given[i]) - 1; at >= 0; at-- {
-				tp := u.given[i][at]
-				if to, ok := u.better(i, tp); ok {
-					u.given[i] = slices.Delete(u.given[i], at, at+1)
-					u.given[to] = append(u.given[to], tp)
+		for i := range u.assignment {
+			for at := len(u.assignment[i]) - 1; at >= 0; at-- {
+				tp := u.assignment[i][at]
+				if to, ok := u.betterOwner(i, tp); ok {
+					u.assignment[i] = slices.Delete(u.assignment[i], at, at+1)
+					u.assignment[to] = append(u.assignment[to], tp)
 					moved = true
 				}
 			}
@@ -134,10 +134,10 @@ func (u *uniform) balance() {
 
 // betterOwner returns the member that should take tp from member i: its previous owner if that has fewer partitions
 // than i, or a subscriber with at least two fewer.
-func (u *uniform) better(i int, tp TopicPartition) (to int, ok bool) {
-	if had, ok := u.had[tp]; ok && len(u.given[had]) < len(u.given[i]) {
+func (u *uniform) betterOwner(i int, tp TopicPartition) (to int, ok bool) {
+	if had, ok := u.previous[tp]; ok && len(u.assignment[had]) < len(u.assignment[i]) {
 		return had, true
 	}
-	to = u.poorest(tp.Topic)
-	return to, len(u.given[to])+1 < len(u.given[i])
+	to = u.leastLoaded(tp.Topic)
+	return to, len(u.assignment[to])+1 < len(u.assignment[i])
 }

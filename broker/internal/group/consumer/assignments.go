@@ -29,18 +29,18 @@ type assignments struct {
 }
 
 // reconcile advances a member towards its target after a heartbeat. owned is valid only if hasOwned is set.
-func (a *assignments) reconcile(m *Member, owned []TopicPartition, told bool) {
+func (a *assignments) reconcile(m *Member, owned []TopicPartition, hasOwned bool) {
 	switch {
 	case m.state == stable && m.epoch == a.targetEpoch:
 		return
-	case m.state == unrevoked && (!told || intersects(owned, m.revoking)):
+	case m.state == unrevoked && (!hasOwned || intersects(owned, m.revoking)):
 		return
 	}
 	target := a.target[m.id]
 	kept, taken := split(m.assigned, target)
-	if len(taken) > 0 && (!told || intersects(owned, taken)) {
-		a.settle(m, unrevoked, m.epoch, kept, taken)
-		m.revokeBy = a.now.Add(m.rebalance)
+	if len(taken) > 0 && (!hasOwned || intersects(owned, taken)) {
+		a.setCurrent(m, unrevoked, m.epoch, kept, taken)
+		m.revokeBy = a.now.Add(m.rebalanceTimeout)
 		return
 	}
 	m.revokeBy = time.Time{}
@@ -56,20 +56,20 @@ func (a *assignments) reconcile(m *Member, owned []TopicPartition, told bool) {
 		assigned = append(assigned, tp)
 	}
 	slices.SortFunc(assigned, assign.Compare)
-	a.settle(m, state, a.targetEpoch, assigned, nil)
+	a.setCurrent(m, state, a.targetEpoch, assigned, nil)
 }
 
 // setCurrent updates a member's current assignment.
-func (a *assignments) settle(m *Member, state memberState, epoch int32, assigned, revoking []TopicPartition) {
+func (a *assignments) setCurrent(m *Member, state memberState, epoch int32, assigned, revoking []TopicPartition) {
 	if m.state == state && m.epoch == epoch && slices.Equal(m.assigned, assigned) && slices.Equal(m.revoking, revoking) {
 		return
 	}
-	a.disown(m)
+	a.release(m)
 	if m.epoch != epoch {
-		m.previous, m.epoch = m.epoch, epoch
+		m.previousEpoch, m.epoch = m.epoch, epoch
 	}
 	m.state, m.assigned, m.revoking = state, assigned, revoking
-	m.date(func(tp TopicPartition) (int32, bool) { at, had := m.since[tp]; return at, had })
+	m.setAssignedAt(func(tp TopicPartition) (int32, bool) { at, had := m.assignedAt[tp]; return at, had })
 	a.own(m)
 	a.emit(record.Current, m.id, m.current())
 }
@@ -86,7 +86,7 @@ func (a *assignments) own(m *Member) {
 	}
 }
 
-func (a *assignments) disown(m *Member) {
+func (a *assignments) release(m *Member) {
 	for _, all := range [][]TopicPartition{m.assigned, m.revoking} {
 		for _, tp := range all {
 			delete(a.owners, tp)
@@ -95,23 +95,23 @@ func (a *assignments) disown(m *Member) {
 }
 
 // revokeUnassigned makes a member revoke the partitions that it reported as owned and that are assigned to no member.
-func (a *assignments) owes(m *Member, owned []TopicPartition) {
-	revoking := a.free(flat(byTopic(owned)))
+func (a *assignments) revokeUnassigned(m *Member, owned []TopicPartition) {
+	revoking := a.unowned(flatten(byTopic(owned)))
 	if len(revoking) == 0 {
 		return
 	}
-	a.disown(m)
-	m.state, m.revoking, m.revokeBy = unrevoked, revoking, a.now.Add(m.rebalance)
+	a.release(m)
+	m.state, m.revoking, m.revokeBy = unrevoked, revoking, a.now.Add(m.rebalanceTimeout)
 	a.own(m)
 }
 
 // unowned removes the partitions that have an owner from all.
-func (a *assignments) free(all []TopicPartition) []TopicPartition {
+func (a *assignments) unowned(all []TopicPartition) []TopicPartition {
 	return slices.DeleteFunc(all, func(tp TopicPartition) bool { _, owned := a.owners[tp]; return owned })
 }
 
 // blocked reports whether every partition of the member's target still has an owner.
-func (a *assignments) waits(m *Member) bool {
+func (a *assignments) blocked(m *Member) bool {
 	for _, tp := range a.target[m.id] {
 		if _, owned := a.owners[tp]; !owned {
 			return false
@@ -121,15 +121,15 @@ func (a *assignments) waits(m *Member) bool {
 }
 
 // updateTarget recomputes the target assignment if the group epoch has passed the assignment epoch.
-func (a *assignments) retarget(epoch int32, read *subscriptions, assignors []string) {
+func (a *assignments) updateTarget(epoch int32, subs *subscriptions, assignors []string) {
 	if epoch == a.targetEpoch {
 		return
 	}
 	partitions := map[ID]int32{}
-	members := make([]assign.Member, 0, len(read.members.byID))
-	for _, m := range read.members.order() {
-		one := assign.Member{ID: m.id, Instance: m.instance, Has: a.target[m.id]}
-		for _, name := range read.of(m) {
+	members := make([]assign.Member, 0, len(subs.members.byID))
+	for _, m := range subs.members.sorted() {
+		one := assign.Member{ID: m.id, Instance: m.instance, Current: a.target[m.id]}
+		for _, name := range subs.topicsOf(m) {
 			if t, ok := a.image.Topic(name); ok {
 				partitions[t.ID] = t.Partitions
 				one.Topics = append(one.Topics, t.ID)
@@ -137,57 +137,57 @@ func (a *assignments) retarget(epoch int32, read *subscriptions, assignors []str
 		}
 		members = append(members, one)
 	}
-	made := assign.ByName(read.members.assignor(assignors))(members, partitions)
+	computed := assign.ByName(subs.members.assignor(assignors))(members, partitions)
 	for _, one := range members {
 		old, had := a.target[one.ID]
-		if had && slices.Equal(old, made[one.ID]) {
+		if had && slices.Equal(old, computed[one.ID]) {
 			continue
 		}
-		a.target[one.ID] = made[one.ID]
-		a.emit(record.TargetOf, one.ID, targetValue(made[one.ID]))
+		a.target[one.ID] = computed[one.ID]
+		a.emit(record.MemberTarget, one.ID, targetValue(computed[one.ID]))
 	}
 	a.targetEpoch = epoch
-	a.emit(record.Target, "", &record.TargetValue{Epoch: epoch, MadeMs: a.now.UnixMilli()})
+	a.emit(record.Target, "", &record.TargetValue{Epoch: epoch, TimestampMs: a.now.UnixMilli()})
 }
 
 // rejoinStatic gives a returning static member the assignment that it had under member ID old.
-func (a *assignments) comeBack(m *Member, old string) {
-	a.disown(m)
-	m.epoch, m.previous, m.state, m.revoking, m.revokeBy = JoinEpoch, JoinEpoch, stable, nil, time.Time{}
-	m.since = nil // reject late commits from the previous incarnation
+func (a *assignments) rejoinStatic(m *Member, old string) {
+	a.release(m)
+	m.epoch, m.previousEpoch, m.state, m.revoking, m.revokeBy = JoinEpoch, JoinEpoch, stable, nil, time.Time{}
+	m.assignedAt = nil // reject late commits from the previous incarnation
 	a.own(m)
 	if m.id != old {
 		a.target[m.id] = a.target[old]
 		delete(a.target, old)
-		a.bury(old)
-		a.emit(record.TargetOf, m.id, targetValue(a.target[m.id]))
+		a.emitTombstones(old)
+		a.emit(record.MemberTarget, m.id, targetValue(a.target[m.id]))
 	}
 }
 
 // remove deletes a member and releases its partitions.
 func (a *assignments) remove(m *Member) {
-	a.disown(m)
+	a.release(m)
 	delete(a.target, m.id)
-	a.bury(m.id)
+	a.emitTombstones(m.id)
 }
 
 // restore loads a member's current assignment. If two members claim a partition, which this package never writes (C1),
 // the first keeps it.
 func (a *assignments) restore(m *Member, v *record.CurrentValue, now time.Time) {
-	m.epoch, m.previous = v.Epoch, v.Previous
+	m.epoch, m.previousEpoch = v.Epoch, v.Previous
 	if v.State >= int8(stable) && v.State <= int8(unreleased) {
 		m.state = memberState(v.State)
 	}
-	m.assigned = a.free(flat(v.Assigned))
-	_, m.revoking = split(a.free(flat(v.Revoking)), m.assigned)
+	m.assigned = a.unowned(flatten(v.Assigned))
+	_, m.revoking = split(a.unowned(flatten(v.Revoking)), m.assigned)
 	since := epochs(append(slices.Clone(v.Assigned), v.Revoking...))
-	m.date(func(tp TopicPartition) (int32, bool) { at, known := since[tp]; return at, known })
+	m.setAssignedAt(func(tp TopicPartition) (int32, bool) { at, known := since[tp]; return at, known })
 	a.own(m)
 	if m.state == unrevoked {
-		m.revokeBy = now.Add(m.rebalance)
+		m.revokeBy = now.Add(m.rebalanceTimeout)
 	}
 }
 
-func targetValue(all []TopicPartition) *record.TargetOfValue {
-	return &record.TargetOfValue{Topics: byTopic(all)}
+func targetValue(all []TopicPartition) *record.MemberTargetValue {
+	return &record.MemberTargetValue{Topics: byTopic(all)}
 }

@@ -47,7 +47,7 @@ func supports(all []record.ClassicProtocol, name string) bool {
 // ErrUnknownMember, ErrFencedInstance.
 func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined, []Record, error) {
 	*g.step = step{now: now, image: image}
-	if len(j.Protocols) == 0 || !g.members.haveInCommon(j.Member, j.Protocols) {
+	if len(j.Protocols) == 0 || !g.members.haveCommonProtocol(j.Member, j.Protocols) {
 		return ClassicJoined{}, nil, fmt.Errorf("%w: no assignor is supported by all members", ErrInconsistentProtocol)
 	}
 	p, err := g.members.admitClassic(j)
@@ -57,8 +57,8 @@ func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined,
 	m, joined := g.enter(p)
 	was := m.value()
 	m.updateClassic(j)
-	g.advance(m, joined, g.renew(m, was), j.Owned, true)
-	m.deadline, m.classicBy = now.Add(m.session), now.Add(m.rebalance) // the deadline for SyncGroup
+	g.advance(m, joined, g.emitMember(m, was), j.Owned, true)
+	m.deadline, m.classicBy = now.Add(m.sessionTimeout), now.Add(m.rebalanceTimeout) // the deadline for SyncGroup
 	return ClassicJoined{m.id, m.epoch, j.Protocols[0].Name}, g.records, nil
 }
 
@@ -66,7 +66,7 @@ func (g *Group) Join(now time.Time, image *Image, j ClassicJoin) (ClassicJoined,
 // are empty if the client omits them. Errors: ErrUnknownMember, ErrFencedInstance, ErrIllegalGeneration,
 // ErrInconsistentProtocol, ErrRebalanceInProgress.
 func (g *Group) Sync(now time.Time, id, instance string, epoch int32, protocolType, protocol string) (assigned []TopicPartition, metadata []byte, name string, err error) {
-	m, err := g.members.knowClassic(id, instance)
+	m, err := g.members.lookupClassic(id, instance)
 	if err != nil {
 		return nil, nil, "", err
 	}
@@ -76,31 +76,31 @@ func (g *Group) Sync(now time.Time, id, instance string, epoch int32, protocolTy
 	case protocolType != "" && protocolType != "consumer" || protocol != "" && !supports(m.classic.Protocols, protocol):
 		return nil, nil, "", fmt.Errorf("%w: %q %q", ErrInconsistentProtocol, protocolType, protocol)
 	case g.epoch > m.epoch && m.state != unrevoked:
-		m.joinWithin(now)
+		m.requireRejoin(now)
 		return nil, nil, "", ErrRebalanceInProgress
 	}
-	m.classicBy, m.deadline = time.Time{}, now.Add(m.session)
+	m.classicBy, m.deadline = time.Time{}, now.Add(m.sessionTimeout)
 	first := m.classic.Protocols[0]
 	return m.assigned, first.Metadata, first.Name, nil
 }
 
 // ClassicHeartbeat renews a classic member's session. Errors: ErrUnknownMember, ErrFencedInstance,
 // ErrIllegalGeneration, and ErrRebalanceInProgress if the member must rejoin.
-func (g *Group) Beat(now time.Time, image *Image, id, instance string, epoch int32) ([]Record, error) {
-	m, err := g.members.knowClassic(id, instance)
+func (g *Group) ClassicHeartbeat(now time.Time, image *Image, id, instance string, epoch int32) ([]Record, error) {
+	m, err := g.members.lookupClassic(id, instance)
 	if err != nil {
 		return nil, err
 	}
 	if epoch != m.epoch {
 		return nil, fmt.Errorf("%w: %d, but the member epoch is %d", ErrIllegalGeneration, epoch, m.epoch)
 	}
-	m.deadline = now.Add(m.session)
+	m.deadline = now.Add(m.sessionTimeout)
 	*g.step = step{now: now, image: image}
 	if g.subscriptions.refresh(false) { // do not rely on consumer-protocol heartbeats to notice topic changes
 		g.bump(topicsChanged)
 	}
-	if m.epoch < g.epoch || m.state == unrevoked || m.state == unreleased && !g.assignments.waits(m) {
-		m.joinWithin(now)
+	if m.epoch < g.epoch || m.state == unrevoked || m.state == unreleased && !g.assignments.blocked(m) {
+		m.requireRejoin(now)
 		return g.records, ErrRebalanceInProgress
 	}
 	return g.records, nil
@@ -112,16 +112,16 @@ func (g *Group) Leave(now time.Time, id, instance, clientReason string) ([]Recor
 	if holder := g.members.static[instance]; holder != nil && id == "" {
 		id = holder.id
 	}
-	m, err := g.members.know(id, instance)
+	m, err := g.members.lookup(id, instance)
 	if err != nil {
 		return nil, err
 	}
 	*g.step = step{now: now}
-	did := "left"
+	cause := "left"
 	if clientReason != "" {
-		did = fmt.Sprintf("left; client reason: %.255s", clientReason)
+		cause = fmt.Sprintf("left; client reason: %.255s", clientReason)
 	}
-	g.remove(m, did)
+	g.remove(m, cause)
 	return g.records, nil
 }
 
@@ -140,37 +140,37 @@ func FromClassic(l Limits, now time.Time, generation int32, members []ClassicMem
 	g.now = now
 	g.epoch, g.assignments.targetEpoch = generation, generation
 	for _, c := range members {
-		m := &Member{id: c.Member, instance: c.Instance, epoch: generation, previous: generation}
+		m := &Member{id: c.Member, instance: c.Instance, epoch: generation, previousEpoch: generation}
 		m.updateClassic(c.ClassicJoin)
-		m.deadline = now.Add(m.session)
-		m.assigned = g.assignments.free(flat(byTopic(c.Assigned)))
+		m.deadline = now.Add(m.sessionTimeout)
+		m.assigned = g.assignments.unowned(flatten(byTopic(c.Assigned)))
 		g.members.add(m)
 		g.assignments.own(m)
 		g.assignments.target[m.id] = m.assigned
 	}
 	for _, c := range members {
-		g.assignments.owes(g.members.byID[c.Member], c.Owned)
+		g.assignments.revokeUnassigned(g.members.byID[c.Member], c.Owned)
 	}
-	for _, m := range g.members.order() {
+	for _, m := range g.members.sorted() {
 		g.emit(record.Member, m.id, m.value())
-		g.emit(record.TargetOf, m.id, targetValue(m.assigned))
+		g.emit(record.MemberTarget, m.id, targetValue(m.assigned))
 		g.emit(record.Current, m.id, m.current())
 	}
 	g.emit(record.Consumer, "", &record.ConsumerValue{Epoch: g.epoch, MetadataHash: g.subscriptions.hash})
-	g.emit(record.Target, "", &record.TargetValue{Epoch: generation, MadeMs: now.UnixMilli()})
+	g.emit(record.Target, "", &record.TargetValue{Epoch: generation, TimestampMs: now.UnixMilli()})
 	return g, g.records
 }
 
 // ClassicMembers returns the members in order if all of them use the classic protocol, and nil otherwise.
-func (g *Group) Classics() (out []ClassicMember) {
-	for _, m := range g.members.order() {
+func (g *Group) ClassicMembers() (out []ClassicMember) {
+	for _, m := range g.members.sorted() {
 		if m.classic == nil {
 			return nil
 		}
 		out = append(out, ClassicMember{
 			ClassicJoin: ClassicJoin{
 				Member: m.id, Instance: m.instance, ClientID: m.clientID, ClientHost: m.clientHost, Rack: m.rack, Topics: m.topics,
-				Session: m.session, Rebalance: m.rebalance, Protocols: m.classic.Protocols,
+				Session: m.sessionTimeout, Rebalance: m.rebalanceTimeout, Protocols: m.classic.Protocols,
 			},
 			Assigned: m.assigned, Epoch: m.epoch,
 		})

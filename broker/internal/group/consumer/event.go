@@ -30,23 +30,23 @@ const (
 
 // Heartbeat is a ConsumerGroupHeartbeat request. A nil or negative field means unchanged.
 type Heartbeat struct {
-	Member       string
-	Instance     string // empty means none, as for Rack and Assignor
-	Epoch        int32
-	Rack         *string
-	RebalanceMs  int32 // -1 if unchanged
-	Topics       []string
-	TopicsTold   bool // Topics is not null
-	Regex        *string
-	Sight        Sight // nil if the member may describe all topics
-	Assignor     *string
-	Owned        []TopicPartition
-	OwnedTold    bool // Owned is not null
-	ClientID     string
-	ClientHost   string
-	Session      time.Duration // the session timeout
-	MustNameSelf bool          // version 1: the client generates its member ID
-	NewID        string        // the member ID to assign if Member is empty; keeps the core deterministic
+	Member          string
+	Instance        string // empty means none, as for Rack and Assignor
+	Epoch           int32
+	Rack            *string
+	RebalanceMs     int32 // -1 if unchanged
+	Topics          []string
+	HasTopics       bool // Topics is not null
+	Regex           *string
+	Filter          TopicFilter // nil if the member may describe all topics
+	Assignor        *string
+	Owned           []TopicPartition
+	HasOwned        bool // Owned is not null
+	ClientID        string
+	ClientHost      string
+	Session         time.Duration // the session timeout
+	RequireMemberID bool          // version 1: the client generates its member ID
+	NewID           string        // the member ID to assign if Member is empty; keeps the core deterministic
 }
 
 // Check validates a heartbeat independently of the group's state. Errors: ErrInvalidRequest.
@@ -57,7 +57,7 @@ func (e Heartbeat) Check() error {
 	switch {
 	case e.Epoch < LeaveStaticEpoch:
 		return bad("MemberEpoch %d", e.Epoch)
-	case e.Member == "" && (e.MustNameSelf || e.Epoch != JoinEpoch):
+	case e.Member == "" && (e.RequireMemberID || e.Epoch != JoinEpoch):
 		return bad("MemberId must not be empty")
 	case e.Epoch == LeaveStaticEpoch && e.Instance == "":
 		return bad("InstanceId must be given for a temporary leave")
@@ -65,21 +65,21 @@ func (e Heartbeat) Check() error {
 		return bad("RebalanceTimeoutMs must be given when joining")
 	case e.Epoch == JoinEpoch && len(e.Owned) > 0:
 		return bad("TopicPartitions must be empty when joining")
-	case e.Epoch == JoinEpoch && !e.TopicsTold && e.Regex == nil: // an empty list is valid: the member has no topics yet
+	case e.Epoch == JoinEpoch && !e.HasTopics && e.Regex == nil: // an empty list is valid: the member has no topics yet
 		return bad("SubscribedTopicNames or SubscribedTopicRegex must be given when joining")
 	}
 	return nil
 }
 
 // TopicFilter selects the topics that a member's regular expression may match. Equal filters select the same topics.
-type Sight interface{ Sees(topic string) bool }
+type TopicFilter interface{ Allows(topic string) bool }
 
 // Result is the result of a Heartbeat.
-type Answer struct {
-	Member   string
-	Epoch    int32
-	Assigned []TopicPartition
-	Told     bool // the response must include Assigned; otherwise it is unchanged
+type Result struct {
+	Member        string
+	Epoch         int32
+	Assigned      []TopicPartition
+	HasAssignment bool // the response must include Assigned; otherwise it is unchanged
 }
 
 // Record is a record to write. The caller fills in Key.Group. A nil Value is a tombstone.

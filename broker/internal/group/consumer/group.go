@@ -33,7 +33,7 @@ type Group struct {
 	*step
 	assignors     []string // the default first
 	epoch         int32
-	members       *roster
+	members       *memberSet
 	subscriptions *subscriptions
 	assignments   *assignments
 	reasons       Reasons // for TakeReasons
@@ -48,7 +48,7 @@ func New(l Limits) *Group {
 		l.Assignors = assign.Names()
 	}
 	s := new(step)
-	members := &roster{maxSize: l.MaxSize, byID: map[string]*Member{}, static: map[string]*Member{}}
+	members := &memberSet{maxSize: l.MaxSize, byID: map[string]*Member{}, static: map[string]*Member{}}
 	return &Group{
 		step: s, assignors: l.Assignors, members: members,
 		subscriptions: &subscriptions{step: s, members: members, regexes: map[string]*regex{}},
@@ -80,33 +80,33 @@ func (g *Group) Len() int { return len(g.members.byID) }
 func (g *Group) Epoch() int32 { return g.epoch }
 
 // Member returns a member, which is valid until the next step. Errors: ErrUnknownMember.
-func (g *Group) Member(id string) (*Member, error) { return g.members.know(id, "") }
+func (g *Group) Member(id string) (*Member, error) { return g.members.lookup(id, "") }
 
 // IsSubscribed reports whether any member subscribes to a topic.
-func (g *Group) Reads(topic string) bool { return g.subscriptions.reads(topic) }
+func (g *Group) IsSubscribed(topic string) bool { return g.subscriptions.isSubscribed(topic) }
 
 // Heartbeat handles a heartbeat at time now, which must not decrease. The caller owns the records and must make them
 // durable before it responds. On an error there are no records and the group is unchanged (C3), but the response must
 // still carry the result's member ID and epoch.
-func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Answer, []Record, error) {
+func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Result, []Record, error) {
 	*g.step = step{now: now, image: image}
 	if err := e.Check(); err != nil {
-		return Answer{}, nil, err
+		return Result{}, nil, err
 	}
 	if e.Assignor != nil && *e.Assignor != "" && !slices.Contains(g.assignors, *e.Assignor) {
-		return Answer{}, nil, fmt.Errorf("%w: %q; supported: %s", ErrUnsupportedAssignor, *e.Assignor, strings.Join(g.assignors, ", "))
+		return Result{}, nil, fmt.Errorf("%w: %q; supported: %s", ErrUnsupportedAssignor, *e.Assignor, strings.Join(g.assignors, ", "))
 	}
 	if e.Epoch == LeaveEpoch || e.Epoch == LeaveStaticEpoch {
 		err := g.leave(e)
-		return Answer{Member: e.Member, Epoch: e.Epoch}, g.records, err
+		return Result{Member: e.Member, Epoch: e.Epoch}, g.records, err
 	}
 	compiled, err := g.subscriptions.compile(e)
 	if err != nil {
-		return Answer{}, nil, err
+		return Result{}, nil, err
 	}
 	p, err := g.members.admit(e)
 	if err != nil {
-		return Answer{}, nil, err
+		return Result{}, nil, err
 	}
 	m, joined := g.enter(p)
 	before, was := m.assigned, m.value()
@@ -114,36 +114,36 @@ func (g *Group) Heartbeat(now time.Time, image *Image, e Heartbeat) (Answer, []R
 	if compiled != nil {
 		g.subscriptions.add(m.regex, compiled)
 	}
-	changed := g.renew(m, was)
-	g.subscriptions.look(m, e.Sight)
-	g.advance(m, joined, changed, e.Owned, e.OwnedTold || e.Epoch == JoinEpoch) // a joining member owns nothing
-	m.session = e.Session
-	m.deadline = now.Add(m.session)
-	a := Answer{Member: m.id, Epoch: m.epoch, Assigned: m.assigned}
-	full := e.RebalanceMs >= 0 && (e.TopicsTold || e.Regex != nil) && e.OwnedTold
-	a.Told = e.Epoch == JoinEpoch || full || !slices.Equal(before, m.assigned)
+	changed := g.emitMember(m, was)
+	g.subscriptions.setFilter(m, e.Filter)
+	g.advance(m, joined, changed, e.Owned, e.HasOwned || e.Epoch == JoinEpoch) // a joining member owns nothing
+	m.sessionTimeout = e.Session
+	m.deadline = now.Add(m.sessionTimeout)
+	a := Result{Member: m.id, Epoch: m.epoch, Assigned: m.assigned}
+	full := e.RebalanceMs >= 0 && (e.HasTopics || e.Regex != nil) && e.HasOwned
+	a.HasAssignment = e.Epoch == JoinEpoch || full || !slices.Equal(before, m.assigned)
 	return a, g.records, nil
 }
 
 // enter adds or resumes the member in slot p. changed reports whether the set of members changed.
-func (g *Group) enter(p place) (m *Member, changed bool) {
+func (g *Group) enter(p slot) (m *Member, changed bool) {
 	if p.member == nil {
-		m = &Member{id: p.id, instance: p.instance, previous: -1}
+		m = &Member{id: p.id, instance: p.instance, previousEpoch: -1}
 		g.members.add(m)
 		return m, true
 	}
 	m = p.member
-	if p.back {
+	if p.returning {
 		old := m.id
 		g.members.rename(m, p.id)
-		g.assignments.comeBack(m, old)
+		g.assignments.rejoinStatic(m, old)
 		g.emit(record.Member, m.id, m.value())
 	}
 	return m, false
 }
 
 // advance bumps the group epoch if members or topics changed, updates the target assignment, and reconciles m.
-func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition, told bool) {
+func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition, hasOwned bool) {
 	switch bump := g.subscriptions.refresh(joined || changed); {
 	case joined:
 		g.bump(m.label() + " joined")
@@ -152,8 +152,8 @@ func (g *Group) advance(m *Member, joined, changed bool, owned []TopicPartition,
 	case bump:
 		g.bump(topicsChanged)
 	}
-	g.assignments.retarget(g.epoch, g.subscriptions, g.assignors)
-	g.assignments.reconcile(m, owned, told)
+	g.assignments.updateTarget(g.epoch, g.subscriptions, g.assignors)
+	g.assignments.reconcile(m, owned, hasOwned)
 }
 
 const topicsChanged = "a subscribed topic was created, deleted or given more partitions"
@@ -167,7 +167,7 @@ func (g *Group) bump(reason string) {
 
 // leave handles a member's leave, or a static member's temporary leave.
 func (g *Group) leave(e Heartbeat) error {
-	m, err := g.members.know(e.Member, e.Instance)
+	m, err := g.members.lookup(e.Member, e.Instance)
 	switch {
 	case err != nil:
 		return err
@@ -178,30 +178,30 @@ func (g *Group) leave(e Heartbeat) error {
 		return fmt.Errorf("%w: %q is not a static member", ErrInvalidRequest, e.Member)
 	}
 	m.revokeBy = time.Time{}
-	g.assignments.settle(m, stable, LeaveStaticEpoch, m.assigned, nil) // leaving completes any pending revocation
+	g.assignments.setCurrent(m, stable, LeaveStaticEpoch, m.assigned, nil) // leaving completes any pending revocation
 	return nil
 }
 
 // remove removes a member. cause is logged as the reason for the rebalance.
-func (g *Group) remove(m *Member, did string) {
+func (g *Group) remove(m *Member, cause string) {
 	g.assignments.remove(m)
 	g.members.remove(m)
 	g.subscriptions.dropRegexes()
-	g.bump(m.label() + " " + did)
+	g.bump(m.label() + " " + cause)
 }
 
 // Tick removes the members that have timed out. The caller owns the records.
 func (g *Group) Tick(now time.Time) []Record {
 	*g.step = step{now: now}
 	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
-	for _, m := range g.members.order() {
+	for _, m := range g.members.sorted() {
 		switch {
 		case due(m.deadline):
-			g.remove(m, fmt.Sprintf("timed out: no heartbeat within the session timeout of %v", m.session))
+			g.remove(m, fmt.Sprintf("timed out: no heartbeat within the session timeout of %v", m.sessionTimeout))
 		case due(m.revokeBy):
-			g.remove(m, fmt.Sprintf("timed out: it did not revoke its partitions within the rebalance timeout of %v", m.rebalance))
+			g.remove(m, fmt.Sprintf("timed out: it did not revoke its partitions within the rebalance timeout of %v", m.rebalanceTimeout))
 		case due(m.classicBy):
-			g.remove(m, fmt.Sprintf("timed out: it did not rejoin or sync within the rebalance timeout of %v", m.rebalance))
+			g.remove(m, fmt.Sprintf("timed out: it did not rejoin or sync within the rebalance timeout of %v", m.rebalanceTimeout))
 		}
 	}
 	return g.records
@@ -224,9 +224,9 @@ func (g *Group) Tombstones() (out []Record) {
 	add := func(kind record.Kind, name string) {
 		out = append(out, Record{Key: record.Key{Kind: kind, Name: name}})
 	}
-	for _, m := range g.members.order() {
+	for _, m := range g.members.sorted() {
 		add(record.Current, m.id)
-		add(record.TargetOf, m.id)
+		add(record.MemberTarget, m.id)
 		add(record.Member, m.id)
 	}
 	for _, re := range slices.Sorted(maps.Keys(g.subscriptions.regexes)) {

@@ -10,34 +10,34 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// bench is a group with one topic of four partitions, and its time.
-type bench struct {
+// harness is a group with one topic of four partitions, and its time.
+type harness struct {
 	t     *testing.T
 	g     *Group
 	now   time.Time
 	image *Image
 }
 
-func newBench(t *testing.T) *bench {
-	return &bench{t, New(Limits{MaxSize: 3}), time.Unix(100, 0), NewImage(1, map[string]Topic{"t": {ID{1}, 4}, "u": {ID{2}, 1}})}
+func newHarness(t *testing.T) *harness {
+	return &harness{t, New(Limits{MaxSize: 3}), time.Unix(100, 0), NewImage(1, map[string]Topic{"t": {ID{1}, 4}, "u": {ID{2}, 1}})}
 }
 
 // full is a heartbeat that tells all.
 func full(id string, epoch int32, owned ...TopicPartition) Heartbeat {
-	return Heartbeat{Member: id, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, TopicsTold: true, Owned: owned, OwnedTold: true, Session: session}
+	return Heartbeat{Member: id, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true, Owned: owned, HasOwned: true, Session: session}
 }
 
-// beat is one that tells nothing new.
-func beat(id string, epoch int32) Heartbeat {
+// minimal is one that tells nothing new.
+func minimal(id string, epoch int32) Heartbeat {
 	return Heartbeat{Member: id, Epoch: epoch, RebalanceMs: -1, Session: session}
 }
 
-func (b *bench) send(e Heartbeat) (Answer, error) {
+func (b *harness) send(e Heartbeat) (Result, error) {
 	a, _, err := b.g.Heartbeat(b.now, b.image, e)
 	return a, err
 }
 
-func (b *bench) ok(e Heartbeat) Answer {
+func (b *harness) ok(e Heartbeat) Result {
 	b.t.Helper()
 	a, err := b.send(e)
 	if err != nil {
@@ -46,7 +46,7 @@ func (b *bench) ok(e Heartbeat) Answer {
 	return a
 }
 
-func (b *bench) refused(e Heartbeat, want error) {
+func (b *harness) wantErr(e Heartbeat, want error) {
 	b.t.Helper()
 	before := dump(b.g)
 	if _, err := b.send(e); !errors.Is(err, want) {
@@ -57,20 +57,20 @@ func (b *bench) refused(e Heartbeat, want error) {
 	}
 }
 
-func mayFetch(g *Group, id string, epoch int32) error {
+func checkFetch(g *Group, id string, epoch int32) error {
 	m, err := g.Member(id)
 	if err != nil {
 		return err
 	}
-	return m.MayFetch(epoch)
+	return m.CheckFetch(epoch)
 }
 
-func mayCommit(g *Group, id string, epoch int32, all []TopicPartition) error {
+func checkCommit(g *Group, id string, epoch int32, all []TopicPartition) error {
 	m, err := g.Member(id)
 	if err != nil {
 		return err
 	}
-	return m.MayCommit(epoch, all)
+	return m.CheckCommit(epoch, all)
 }
 
 func parts(n ...int32) (out []TopicPartition) {
@@ -81,40 +81,40 @@ func parts(n ...int32) (out []TopicPartition) {
 }
 
 func TestTwoMembersShare(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	a := b.ok(full("a", 0))
-	if a.Epoch != 1 || len(a.Assigned) != 4 || !a.Told || b.g.State() != Stable {
+	if a.Epoch != 1 || len(a.Assigned) != 4 || !a.HasAssignment || b.g.State() != Stable {
 		t.Fatalf("%+v %v", a, b.g.State())
 	}
-	if again := b.ok(beat("a", 1)); again.Told {
+	if again := b.ok(minimal("a", 1)); again.HasAssignment {
 		t.Errorf("nothing new was told: %+v", again)
 	}
 	x := b.ok(full("b", 0))
 	if x.Epoch != 2 || len(x.Assigned) != 0 || b.g.members.byID["b"].state != unreleased || b.g.State() != Reconciling {
 		t.Fatalf("%+v %v: what a has not given back went to b", x, b.g.members.byID["b"].state)
 	}
-	a = b.ok(beat("a", 1))
-	if a.Epoch != 1 || !a.Told || len(a.Assigned) != 2 {
+	a = b.ok(minimal("a", 1))
+	if a.Epoch != 1 || !a.HasAssignment || len(a.Assigned) != 2 {
 		t.Fatalf("%+v: a must give back two and stay in its epoch", a)
 	}
-	if x = b.ok(beat("b", 2)); len(x.Assigned) != 0 {
+	if x = b.ok(minimal("b", 2)); len(x.Assigned) != 0 {
 		t.Fatalf("C1: %+v", x)
 	}
-	e := beat("a", 1)
-	e.Owned, e.OwnedTold = a.Assigned, true
+	e := minimal("a", 1)
+	e.Owned, e.HasOwned = a.Assigned, true
 	if a = b.ok(e); a.Epoch != 2 {
 		t.Errorf("%+v: a has given back", a)
 	}
-	if x = b.ok(beat("b", 2)); len(x.Assigned) != 2 || b.g.State() != Stable {
+	if x = b.ok(minimal("b", 2)); len(x.Assigned) != 2 || b.g.State() != Stable {
 		t.Errorf("%+v %v", x, b.g.State())
 	}
-	if err := errors.Join(mayFetch(b.g, "a", 2), mayFetch(b.g, "b", 2)); err != nil {
+	if err := errors.Join(checkFetch(b.g, "a", 2), checkFetch(b.g, "b", 2)); err != nil {
 		t.Error(err)
 	}
-	if err := mayFetch(b.g, "a", 1); !errors.Is(err, ErrStaleEpoch) {
+	if err := checkFetch(b.g, "a", 1); !errors.Is(err, ErrStaleEpoch) {
 		t.Error(err)
 	}
-	if err := mayFetch(b.g, "z", 1); !errors.Is(err, ErrUnknownMember) {
+	if err := checkFetch(b.g, "z", 1); !errors.Is(err, ErrUnknownMember) {
 		t.Error(err)
 	}
 	if d := b.g.Describe(); d.Epoch != 2 || d.AssignmentEpoch != 2 || d.Assignor != "uniform" || len(d.Members) != 2 || len(d.Members[1].Target) != 2 {
@@ -122,26 +122,26 @@ func TestTwoMembersShare(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
-	b := newBench(t)
+func TestInvalidHeartbeats(t *testing.T) {
+	b := newHarness(t)
 	with := func(e Heartbeat, f func(*Heartbeat)) Heartbeat { f(&e); return e }
 	name := func(s string) *string { return &s }
-	for why, e := range map[string]Heartbeat{
+	for name, e := range map[string]Heartbeat{
 		"no rebalance timeout": with(full("a", 0), func(e *Heartbeat) { e.RebalanceMs = -1 }),
 		"owns when joining":    full("a", 0, parts(1)...),
-		"no subscription":      with(full("a", 0), func(e *Heartbeat) { e.Topics, e.TopicsTold = nil, false }),
-		"no name in version 1": with(full("", 0), func(e *Heartbeat) { e.MustNameSelf = true }),
-		"no name":              beat("", 4),
-		"leaves for a while":   beat("a", LeaveStaticEpoch),
-		"an odd epoch":         beat("a", -3),
+		"no subscription":      with(full("a", 0), func(e *Heartbeat) { e.Topics, e.HasTopics = nil, false }),
+		"no name in version 1": with(full("", 0), func(e *Heartbeat) { e.RequireMemberID = true }),
+		"no name":              minimal("", 4),
+		"leaves for a while":   minimal("a", LeaveStaticEpoch),
+		"an odd epoch":         minimal("a", -3),
 	} {
-		t.Run(why, func(*testing.T) { b.refused(e, ErrInvalidRequest) })
+		t.Run(name, func(*testing.T) { b.wantErr(e, ErrInvalidRequest) })
 	}
-	b.refused(beat("a", 1), ErrUnknownMember)
-	b.refused(beat("a", LeaveEpoch), ErrUnknownMember)
-	b.refused(with(full("a", 0), func(e *Heartbeat) { e.Assignor = name("sticky") }), ErrUnsupportedAssignor)
+	b.wantErr(minimal("a", 1), ErrUnknownMember)
+	b.wantErr(minimal("a", LeaveEpoch), ErrUnknownMember)
+	b.wantErr(with(full("a", 0), func(e *Heartbeat) { e.Assignor = name("sticky") }), ErrUnsupportedAssignor)
 	for _, bad := range []string{"(", "a)(b", strings.Repeat("x", maxRegex+1), `(?=x)`} {
-		b.refused(with(full("a", 0), func(e *Heartbeat) { e.Regex = name(bad) }), ErrInvalidRegex)
+		b.wantErr(with(full("a", 0), func(e *Heartbeat) { e.Regex = name(bad) }), ErrInvalidRegex)
 	}
 	first := b.ok(with(full("", 0), func(e *Heartbeat) { e.NewID = "made" }))
 	if first.Member != "made" || first.Epoch != 1 {
@@ -149,36 +149,36 @@ func TestRefusals(t *testing.T) {
 	}
 	b.ok(full("b", 0))
 	b.ok(full("c", 0))
-	b.refused(full("d", 0), ErrMaxSize)
-	b.refused(beat("made", 2), ErrFencedEpoch)
-	if a := b.ok(full("made", 0)); a.Epoch < 1 || !a.Told { // its first answer was lost
+	b.wantErr(full("d", 0), ErrMaxSize)
+	b.wantErr(minimal("made", 2), ErrFencedEpoch)
+	if a := b.ok(full("made", 0)); a.Epoch < 1 || !a.HasAssignment { // its first answer was lost
 		t.Errorf("%+v", a)
 	}
-	b.refused(full("made", 0, parts(0)...), ErrInvalidRequest)
+	b.wantErr(full("made", 0, parts(0)...), ErrInvalidRequest)
 }
 
 // A consumer that matches names itself joins with none as long as no topic has such a name.
-func TestAMemberMayWaitForItsFirstTopic(t *testing.T) {
-	for why, change := range map[string]func(*Heartbeat){
+func TestJoinWithEmptySubscription(t *testing.T) {
+	for name, change := range map[string]func(*Heartbeat){
 		"no topic":         func(e *Heartbeat) { e.Topics = nil },
-		"no expression":    func(e *Heartbeat) { e.Topics, e.TopicsTold, e.Regex = nil, false, new(string) },
+		"no expression":    func(e *Heartbeat) { e.Topics, e.HasTopics, e.Regex = nil, false, new(string) },
 		"neither of them":  func(e *Heartbeat) { e.Topics, e.Regex = nil, new(string) },
 		"one that is gone": func(e *Heartbeat) { e.Topics = []string{"gone"} },
 	} {
-		b := newBench(t)
+		b := newHarness(t)
 		e := full("a", 0)
 		change(&e)
-		if a := b.ok(e); a.Epoch != 1 || !a.Told || len(a.Assigned) != 0 || b.g.State() != Stable {
-			t.Errorf("%s: %+v %v", why, a, b.g.State())
+		if a := b.ok(e); a.Epoch != 1 || !a.HasAssignment || len(a.Assigned) != 0 || b.g.State() != Stable {
+			t.Errorf("%s: %+v %v", name, a, b.g.State())
 		}
 		if a := b.ok(full("a", 1)); a.Epoch != 2 || len(a.Assigned) != 4 {
-			t.Errorf("%s, then one: %+v", why, a)
+			t.Errorf("%s, then one: %+v", name, a)
 		}
 	}
 }
 
-func TestALostEpochIsToldAgain(t *testing.T) {
-	b := newBench(t)
+func TestPreviousEpochAfterLostResponse(t *testing.T) {
+	b := newHarness(t)
 	b.ok(full("a", 0))
 	e := full("a", 1, parts(0, 1, 2, 3)...)
 	e.Topics = []string{"t", "u"}
@@ -189,19 +189,19 @@ func TestALostEpochIsToldAgain(t *testing.T) {
 		t.Errorf("%+v: epoch 1 comes again, since the answer was lost", a)
 	}
 	e.Owned = append(parts(0), TopicPartition{Topic: ID{9}})
-	b.refused(e, ErrFencedEpoch)
-	b.refused(beat("a", 3), ErrFencedEpoch)
+	b.wantErr(e, ErrFencedEpoch)
+	b.wantErr(minimal("a", 3), ErrFencedEpoch)
 }
 
 // Kafka's Admin removes members with the old LeaveGroup, whatever they speak; nobody but the operator knows that static ones will not return.
-func TestAnOperatorRemovesMembers(t *testing.T) {
-	b := newBench(t)
+func TestAdminRemovesMembers(t *testing.T) {
+	b := newHarness(t)
 	for _, id := range []string{"a", "b", "c"} {
 		e := full(id, 0)
 		e.Instance = "instance of " + id
 		b.ok(e)
 	}
-	e := beat("b", LeaveStaticEpoch)
+	e := minimal("b", LeaveStaticEpoch)
 	e.Instance = "instance of b"
 	b.ok(e) // its place is kept
 	for who, want := range map[[2]string]error{
@@ -222,24 +222,24 @@ func TestAnOperatorRemovesMembers(t *testing.T) {
 }
 
 func TestStaticMembers(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	static := func(id string, epoch int32) Heartbeat {
 		e := full(id, epoch)
 		if epoch != 0 {
-			e = beat(id, epoch)
+			e = minimal(id, epoch)
 		}
 		e.Instance = "i"
 		return e
 	}
 	b.ok(static("a", 0))
 	b.ok(full("other", 0))
-	b.refused(static("b", 0), ErrUnreleasedInstance)
-	b.refused(static("b", 1), ErrFencedInstance)
-	b.refused(static("b", LeaveEpoch), ErrFencedInstance)
+	b.wantErr(static("b", 0), ErrUnreleasedInstance)
+	b.wantErr(static("b", 1), ErrFencedInstance)
+	b.wantErr(static("b", LeaveEpoch), ErrFencedInstance)
 	b.ok(static("a", LeaveStaticEpoch))
-	b.refused(static("a", 1), ErrFencedEpoch)
+	b.wantErr(static("a", 1), ErrFencedEpoch)
 	had, epoch := slices.Clone(b.g.members.byID["a"].assigned), b.g.epoch
-	b.refused(static("other", 0), ErrUnreleasedInstance)
+	b.wantErr(static("other", 0), ErrUnreleasedInstance)
 	back := b.ok(static("b", 0))
 	kept, _ := split(had, b.g.assignments.target["b"])
 	if b.g.epoch != epoch || back.Epoch != b.g.assignments.targetEpoch || !slices.Equal(back.Assigned, kept) || b.g.members.byID["a"] != nil {
@@ -251,34 +251,34 @@ func TestStaticMembers(t *testing.T) {
 	if b.g.Len() != 0 || b.g.State() != Empty {
 		t.Errorf("%d members after the session", b.g.Len())
 	}
-	b.refused(static("b", 3), ErrUnknownMember)
+	b.wantErr(static("b", 3), ErrUnknownMember)
 }
 
-func TestWhoDoesNotGiveBackIsTakenOut(t *testing.T) {
-	b := newBench(t)
+func TestRevocationTimeout(t *testing.T) {
+	b := newHarness(t)
 	b.ok(full("a", 0))
 	b.ok(full("b", 0))
-	b.ok(beat("a", 1)) // must revoke within 60 s
+	b.ok(minimal("a", 1)) // must revoke within 60 s
 	for range 3 {
 		b.now = b.now.Add(25 * time.Second)
 		b.g.Tick(b.now)
 		if b.g.members.byID["a"] != nil {
-			b.ok(beat("a", 1))
+			b.ok(minimal("a", 1))
 		}
-		b.ok(beat("b", b.g.members.byID["b"].epoch))
+		b.ok(minimal("b", b.g.members.byID["b"].epoch))
 	}
 	if b.g.members.byID["a"] != nil || len(b.g.members.byID["b"].assigned) != 4 {
 		t.Errorf("a: %v, b has %v", b.g.members.byID["a"], b.g.members.byID["b"].assigned)
 	}
 }
 
-func TestOnlyWhatIsOnOfferAssigns(t *testing.T) {
-	b := newBench(t)
+func TestOnlyConfiguredAssignors(t *testing.T) {
+	b := newHarness(t)
 	b.g = New(Limits{Assignors: []string{"range"}})
 	e := full("a", 0)
 	uniform := "uniform"
 	e.Assignor = &uniform
-	b.refused(e, ErrUnsupportedAssignor)
+	b.wantErr(e, ErrUnsupportedAssignor)
 	b.ok(full("a", 0))
 	b.g.members.byID["a"].assignor = uniform // from before a restart
 	if got := b.g.members.assignor(b.g.assignors); got != "range" {
@@ -287,46 +287,46 @@ func TestOnlyWhatIsOnOfferAssigns(t *testing.T) {
 }
 
 func TestTopicsChange(t *testing.T) {
-	b := newBench(t)
+	b := newHarness(t)
 	re := "u|w.*"
 	e := full("a", 0)
 	e.Regex = &re
-	if a := b.ok(e); len(a.Assigned) != 5 || !b.g.Reads("u") || b.g.Reads("w1") {
+	if a := b.ok(e); len(a.Assigned) != 5 || !b.g.IsSubscribed("u") || b.g.IsSubscribed("w1") {
 		t.Fatalf("%+v", a)
 	}
 	b.image = NewImage(2, map[string]Topic{"t": {ID{1}, 6}, "u": {ID{2}, 1}, "w1": {ID{3}, 2}, "uu": {ID{4}, 1}})
-	if a := b.ok(beat("a", 1)); len(a.Assigned) != 9 || a.Epoch != 2 {
+	if a := b.ok(minimal("a", 1)); len(a.Assigned) != 9 || a.Epoch != 2 {
 		t.Errorf("grown, and a new topic: %+v", a)
 	}
 	b.image = NewImage(3, map[string]Topic{"t": {ID{1}, 6}, "u": {ID{2}, 1}, "other": {ID{5}, 1}, "w1": {ID{3}, 2}})
-	if a := b.ok(beat("a", 2)); a.Told || a.Epoch != 2 {
+	if a := b.ok(minimal("a", 2)); a.HasAssignment || a.Epoch != 2 {
 		t.Errorf("what the group does not read has changed: %+v", a)
 	}
 	b.image = NewImage(4, map[string]Topic{"t": {ID{7}, 1}}) // deleted and made again
-	a := b.ok(beat("a", 2))
+	a := b.ok(minimal("a", 2))
 	if len(a.Assigned) != 0 || a.Epoch != 2 {
 		t.Errorf("%+v", a)
 	}
-	told := beat("a", 2)
-	told.OwnedTold = true
-	if a = b.ok(told); a.Epoch != 3 || len(a.Assigned) != 1 || a.Assigned[0].Topic != (ID{7}) {
+	hasOwned := minimal("a", 2)
+	hasOwned.HasOwned = true
+	if a = b.ok(hasOwned); a.Epoch != 3 || len(a.Assigned) != 1 || a.Assigned[0].Topic != (ID{7}) {
 		t.Errorf("%+v", a)
 	}
 }
 
-// TestFencedMemberJoinsAgain: whoever is told to give up all comes back under his name, with what he is to have (KAFKA-19233).
-func TestFencedMemberJoinsAgain(t *testing.T) {
-	b := newBench(t)
+// TestFencedMemberRejoins: whoever is told to give up all comes back under his name, with what he is to have (KAFKA-19233).
+func TestFencedMemberRejoins(t *testing.T) {
+	b := newHarness(t)
 	b.ok(full("a", 0))
 	b.ok(full("b", 0))
-	e := beat("a", 1)
-	e.Owned, e.OwnedTold = parts(), true
+	e := minimal("a", 1)
+	e.Owned, e.HasOwned = parts(), true
 	if a := b.ok(e); a.Epoch != 2 || len(a.Assigned) != 2 {
 		t.Fatalf("%+v", a)
 	}
-	b.refused(beat("a", 1), ErrFencedEpoch) // the epoch before, and it does not say what it has
-	b.refused(full("a", 3), ErrFencedEpoch)
-	if a := b.ok(full("a", 0)); a.Epoch != 2 || len(a.Assigned) != 2 || !a.Told {
+	b.wantErr(minimal("a", 1), ErrFencedEpoch) // the epoch before, and it does not say what it has
+	b.wantErr(full("a", 3), ErrFencedEpoch)
+	if a := b.ok(full("a", 0)); a.Epoch != 2 || len(a.Assigned) != 2 || !a.HasAssignment {
 		t.Errorf("%+v", a)
 	}
 	if a := b.ok(full("b", 0)); a.Epoch != 2 || len(a.Assigned) != 2 || b.g.State() != Stable {
@@ -334,11 +334,11 @@ func TestFencedMemberJoinsAgain(t *testing.T) {
 	}
 }
 
-// TestCommitsUnderWay: an epoch that is behind commits for what the member has had since then, and for nothing else (KAFKA-20066).
-func TestCommitsUnderWay(t *testing.T) {
-	b := newBench(t)
+// TestCommitWithOlderEpoch: an epoch that is behind commits for what the member has had since then, and for nothing else (KAFKA-20066).
+func TestCommitWithOlderEpoch(t *testing.T) {
+	b := newHarness(t)
 	var log Stored
-	send := func(e Heartbeat) Answer {
+	send := func(e Heartbeat) Result {
 		t.Helper()
 		a, records, err := b.g.Heartbeat(b.now, b.image, e)
 		if err != nil {
@@ -359,17 +359,17 @@ func TestCommitsUnderWay(t *testing.T) {
 	}
 	had := send(full("a", 0)).Assigned
 	send(full("b", 0))
-	kept := send(beat("a", 1)).Assigned // and has the rest to give back
+	kept := send(minimal("a", 1)).Assigned // and has the rest to give back
 	lost := slices.DeleteFunc(slices.Clone(had), func(tp TopicPartition) bool { return slices.Contains(kept, tp) })
-	if err := mayCommit(b.g, "a", 1, had); err != nil {
+	if err := checkCommit(b.g, "a", 1, had); err != nil {
 		t.Errorf("before it has given anything back: %v", err)
 	}
 	send(full("a", 1, kept...))
-	if got := send(beat("b", 2)).Assigned; !slices.Equal(got, lost) {
+	if got := send(minimal("b", 2)).Assigned; !slices.Equal(got, lost) {
 		t.Fatalf("b has %v, want %v", got, lost)
 	}
 	for _, g := range []*Group{b.g, log.Restore(Limits{}, b.now, session)} {
-		for why, c := range map[string]struct {
+		for name, c := range map[string]struct {
 			member string
 			epoch  int32
 			parts  []TopicPartition
@@ -384,8 +384,8 @@ func TestCommitsUnderWay(t *testing.T) {
 			"before it had them":       {"b", 1, lost, ErrStaleEpoch},
 			"who is no member":         {"z", 2, kept, ErrUnknownMember},
 		} {
-			if err := mayCommit(g, c.member, c.epoch, c.parts); !errors.Is(err, c.want) {
-				t.Errorf("%s: %v, want %v", why, err, c.want)
+			if err := checkCommit(g, c.member, c.epoch, c.parts); !errors.Is(err, c.want) {
+				t.Errorf("%s: %v, want %v", name, err, c.want)
 			}
 		}
 	}

@@ -17,14 +17,14 @@ type Member struct {
 	topics               []string // subscribed by name; sorted and unique
 	regex                string
 	assignor             string
-	rebalance            time.Duration
-	session              time.Duration
+	rebalanceTimeout     time.Duration
+	sessionTimeout       time.Duration
 
-	epoch, previous int32
-	state           memberState
-	assigned        []TopicPartition         // sorted
-	revoking        []TopicPartition         // sorted; still owned
-	since           map[TopicPartition]int32 // for assigned and revoking, the epoch at which each was assigned
+	epoch, previousEpoch int32
+	state                memberState
+	assigned             []TopicPartition         // sorted
+	revoking             []TopicPartition         // sorted; still owned
+	assignedAt           map[TopicPartition]int32 // for assigned and revoking, the epoch at which each was assigned
 
 	classic   *record.ClassicInfo // nil unless the member uses the classic protocol
 	classicBy time.Time           // when a classic member must have rejoined or synced; zero if not required
@@ -37,7 +37,7 @@ type Member struct {
 func (m *Member) value() *record.MemberValue {
 	return &record.MemberValue{
 		Instance: m.instance, Rack: m.rack, ClientID: m.clientID, ClientHost: m.clientHost, Topics: m.topics, Regex: m.regex,
-		RebalanceMs: int32(m.rebalance.Milliseconds()), Assignor: m.assignor, Classic: m.classic,
+		RebalanceMs: int32(m.rebalanceTimeout.Milliseconds()), Assignor: m.assignor, Classic: m.classic,
 	}
 }
 
@@ -48,9 +48,9 @@ func (m *Member) update(e Heartbeat) {
 		m.rack = *e.Rack
 	}
 	if e.RebalanceMs >= 0 {
-		m.rebalance = time.Duration(e.RebalanceMs) * time.Millisecond
+		m.rebalanceTimeout = time.Duration(e.RebalanceMs) * time.Millisecond
 	}
-	if e.TopicsTold {
+	if e.HasTopics {
 		m.topics = slices.Compact(slices.Sorted(slices.Values(e.Topics)))
 	}
 	if e.Regex != nil {
@@ -66,7 +66,7 @@ func (m *Member) update(e Heartbeat) {
 
 // updateClassic applies the fields of a JoinGroup.
 func (m *Member) updateClassic(j ClassicJoin) {
-	m.rack, m.clientID, m.clientHost, m.rebalance, m.session = j.Rack, j.ClientID, j.ClientHost, j.Rebalance, j.Session
+	m.rack, m.clientID, m.clientHost, m.rebalanceTimeout, m.sessionTimeout = j.Rack, j.ClientID, j.ClientHost, j.Rebalance, j.Session
 	m.topics, m.regex, m.assignor = slices.Compact(slices.Sorted(slices.Values(j.Topics))), "", ""
 	m.classic = &record.ClassicInfo{SessionMs: int32(j.Session.Milliseconds()), Protocols: j.Protocols}
 }
@@ -75,21 +75,21 @@ func (m *Member) updateClassic(j ClassicJoin) {
 // partitions, perhaps after being fenced. The previous epoch is valid if the response with the new one may have been
 // lost, that is, if the member reports owning a subset of its assignment. On ErrFencedEpoch the client gives up its
 // partitions and rejoins.
-func (m *Member) mayGoOn(e Heartbeat) error {
+func (m *Member) checkEpoch(e Heartbeat) error {
 	if e.Epoch == m.epoch || e.Epoch == JoinEpoch {
 		return nil
 	}
-	if e.Epoch < m.epoch && e.Epoch == m.previous && e.OwnedTold && subset(e.Owned, m.assigned) {
+	if e.Epoch < m.epoch && e.Epoch == m.previousEpoch && e.HasOwned && subset(e.Owned, m.assigned) {
 		return nil
 	}
 	return fmt.Errorf("%w: %d, but the member epoch is %d", ErrFencedEpoch, e.Epoch, m.epoch)
 }
 
 // IsClassic reports whether the member uses the classic protocol.
-func (m *Member) SpeaksClassic() bool { return m.classic != nil }
+func (m *Member) IsClassic() bool { return m.classic != nil }
 
 // CheckFetch validates the epoch or generation of an offset fetch. Errors: ErrStaleEpoch, ErrIllegalGeneration.
-func (m *Member) MayFetch(epoch int32) error {
+func (m *Member) CheckFetch(epoch int32) error {
 	switch {
 	case epoch == m.epoch:
 		return nil
@@ -101,13 +101,13 @@ func (m *Member) MayFetch(epoch int32) error {
 
 // CheckCommit validates an offset commit; errors are as for CheckFetch. An older epoch is valid for partitions that the
 // member has owned since that epoch, so that commits in flight survive other members' joins and leaves.
-func (m *Member) MayCommit(epoch int32, all []TopicPartition) error {
-	err := m.MayFetch(epoch)
+func (m *Member) CheckCommit(epoch int32, all []TopicPartition) error {
+	err := m.CheckFetch(epoch)
 	if err == nil || epoch > m.epoch {
 		return err
 	}
 	for _, tp := range all {
-		if since, has := m.since[tp]; !has || epoch < since {
+		if since, has := m.assignedAt[tp]; !has || epoch < since {
 			return err
 		}
 	}
@@ -118,15 +118,15 @@ func (m *Member) MayCommit(epoch int32, all []TopicPartition) error {
 func (m *Member) deadlines() []time.Time { return []time.Time{m.deadline, m.revokeBy, m.classicBy} }
 
 // requireRejoin starts a classic member's rebalance timeout.
-func (m *Member) joinWithin(now time.Time) {
+func (m *Member) requireRejoin(now time.Time) {
 	if m.classicBy.IsZero() {
-		m.classicBy = now.Add(m.rebalance)
+		m.classicBy = now.Add(m.rebalanceTimeout)
 	}
 }
 
 // setAssignedAt records the epoch at which each partition was assigned: the one that before returns, or the current
 // one.
-func (m *Member) date(before func(TopicPartition) (epoch int32, had bool)) {
+func (m *Member) setAssignedAt(before func(TopicPartition) (epoch int32, had bool)) {
 	since := make(map[TopicPartition]int32, len(m.assigned)+len(m.revoking))
 	for _, all := range [][]TopicPartition{m.assigned, m.revoking} {
 		for _, tp := range all {
@@ -137,19 +137,19 @@ func (m *Member) date(before func(TopicPartition) (epoch int32, had bool)) {
 			since[tp] = at
 		}
 	}
-	m.since = since
+	m.assignedAt = since
 }
 
 func (m *Member) current() *record.CurrentValue {
-	return &record.CurrentValue{Epoch: m.epoch, Previous: m.previous, State: int8(m.state), Assigned: m.dated(m.assigned), Revoking: m.dated(m.revoking)}
+	return &record.CurrentValue{Epoch: m.epoch, Previous: m.previousEpoch, State: int8(m.state), Assigned: m.withEpochs(m.assigned), Revoking: m.withEpochs(m.revoking)}
 }
 
 // withEpochs is byTopic with each partition's assignment epoch.
-func (m *Member) dated(all []TopicPartition) []record.TopicPartitions {
+func (m *Member) withEpochs(all []TopicPartition) []record.TopicPartitions {
 	out := byTopic(all)
 	for i := range out {
 		for _, p := range out[i].Partitions {
-			out[i].Epochs = append(out[i].Epochs, m.since[TopicPartition{Topic: out[i].Topic, Partition: p}])
+			out[i].Epochs = append(out[i].Epochs, m.assignedAt[TopicPartition{Topic: out[i].Topic, Partition: p}])
 		}
 	}
 	return out

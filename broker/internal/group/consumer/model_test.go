@@ -30,8 +30,8 @@ type client struct {
 	regex        string
 	assignor     string
 	owned        []TopicPartition
-	goal         []TopicPartition // told, not yet taken
-	hasGoal      bool
+	pending      []TopicPartition // told, not yet taken
+	hasPending   bool
 	sent         []TopicPartition // what it told last
 	full         bool             // the next heartbeat tells all
 	last         time.Time        // when it was heard of last
@@ -42,22 +42,22 @@ type client struct {
 
 // model drives a group with clients and holds it to C1 to C5.
 type model struct {
-	g       *Group
-	now     time.Time
-	image   *Image
-	topics  map[string]Topic
-	clients []*client
-	ids     int
-	stored  Stored
-	epoch   int32
-	target  int32
-	epochs  map[string]int32
-	steps   int
-	every   int // so many steps lie between two restarts
+	g            *Group
+	now          time.Time
+	image        *Image
+	topics       map[string]Topic
+	clients      []*client
+	ids          int
+	stored       Stored
+	epoch        int32
+	target       int32
+	epochs       map[string]int32
+	steps        int
+	restoreEvery int // so many steps lie between two restarts
 }
 
 func newModel() *model {
-	m := &model{g: New(Limits{MaxSize: 200}), now: time.Unix(100, 0), topics: map[string]Topic{}, epochs: map[string]int32{}, every: 7}
+	m := &model{g: New(Limits{MaxSize: 200}), now: time.Unix(100, 0), topics: map[string]Topic{}, epochs: map[string]int32{}, restoreEvery: 7}
 	m.alter("t0", 3)
 	return m
 }
@@ -78,8 +78,8 @@ func (m *model) alter(name string, partitions int32) {
 	m.image = NewImage(int64(m.ids), maps.Clone(m.topics))
 }
 
-// keep writes records as the log would, and reads them.
-func (m *model) keep(t fatal, records []Record) {
+// persist writes records as the log would, and reads them.
+func (m *model) persist(t fatal, records []Record) {
 	t.Helper()
 	for _, r := range records {
 		var b []byte
@@ -123,8 +123,8 @@ func (m *model) check(t fatal) {
 		m.epochs[id] = mem.epoch
 		had += len(mem.assigned) + len(mem.revoking)
 	}
-	if m.steps++; m.steps%m.every == 0 {
-		m.survives(t)
+	if m.steps++; m.steps%m.restoreEvery == 0 {
+		m.checkRestore(t)
 	}
 	maps.DeleteFunc(m.epochs, func(id string, _ int32) bool { return m.g.members.byID[id] == nil })
 	if had != len(m.g.assignments.owners) {
@@ -132,8 +132,8 @@ func (m *model) check(t fatal) {
 	}
 }
 
-// survives restores the group from its records, as after a crash at this moment (C4).
-func (m *model) survives(t fatal) {
+// checkRestore restores the group from its records, as after a crash at this moment (C4).
+func (m *model) checkRestore(t fatal) {
 	t.Helper()
 	if !m.stored.Exists() {
 		if m.g.epoch != 0 {
@@ -150,77 +150,77 @@ func (m *model) survives(t fatal) {
 // dump is all that must survive.
 func dump(g *Group) string {
 	s := fmt.Sprintln(g.epoch, g.assignments.targetEpoch, g.subscriptions.hash, slices.Sorted(maps.Keys(g.subscriptions.regexes)), slices.Sorted(maps.Keys(g.members.static)), len(g.assignments.owners))
-	for _, m := range g.members.order() {
+	for _, m := range g.members.sorted() {
 		v := m.value()
 		if v.Classic != nil {
 			s += fmt.Sprint(*v.Classic, " ")
 			v.Classic = nil
 		}
-		s += fmt.Sprintln(m.id, *v, m.epoch, m.previous, m.state, m.assigned, m.revoking, g.assignments.target[m.id], g.subscriptions.of(m))
+		s += fmt.Sprintln(m.id, *v, m.epoch, m.previousEpoch, m.state, m.assigned, m.revoking, g.assignments.target[m.id], g.subscriptions.topicsOf(m))
 	}
 	return s
 }
 
 func (m *model) join(c *client) Heartbeat {
-	return Heartbeat{Member: c.id, Instance: c.instance, RebalanceMs: 60000, Topics: c.topics, TopicsTold: true, Regex: &c.regex,
-		Assignor: &c.assignor, OwnedTold: true, ClientID: "c", ClientHost: "h", Session: session, MustNameSelf: true}
+	return Heartbeat{Member: c.id, Instance: c.instance, RebalanceMs: 60000, Topics: c.topics, HasTopics: true, Regex: &c.regex,
+		Assignor: &c.assignor, HasOwned: true, ClientID: "c", ClientHost: "h", Session: session, RequireMemberID: true}
 }
 
-// beat sends a heartbeat of a client; a lost one is processed, but not answered.
-func (m *model) beat(t fatal, c *client, lost bool) {
+// heartbeat sends a heartbeat of a client; a lost one is processed, but not answered.
+func (m *model) heartbeat(t fatal, c *client, lost bool) {
 	t.Helper()
 	if c.classic {
-		m.classicBeat(t, c, lost)
+		m.classicHeartbeat(t, c, lost)
 		return
 	}
 	e := m.join(c)
 	e.Epoch = c.epoch
 	if c.epoch != JoinEpoch {
 		changed := !slices.Equal(c.sent, c.owned)
-		if e.OwnedTold = changed || c.full; e.OwnedTold {
+		if e.HasOwned = changed || c.full; e.HasOwned {
 			e.Owned = c.owned
 		}
 		if !c.full {
-			e.RebalanceMs, e.Topics, e.TopicsTold, e.Regex, e.Assignor = -1, nil, false, nil, nil
+			e.RebalanceMs, e.Topics, e.HasTopics, e.Regex, e.Assignor = -1, nil, false, nil, nil
 		}
 	}
 	a, records, err := m.g.Heartbeat(m.now, m.image, e)
-	m.keep(t, records)
+	m.persist(t, records)
 	if err == nil {
 		c.last = m.now
 	}
 	switch {
 	case lost:
-		c.full, c.hasGoal = true, false // what it was about to take it asks for again
+		c.full, c.hasPending = true, false // what it was about to take it asks for again
 	case errors.Is(err, ErrFencedEpoch), errors.Is(err, ErrUnknownMember):
 		if c.epoch == JoinEpoch {
 			m.ids++
 			c.id = fmt.Sprint("m", m.ids) // a new process
 		}
-		c.epoch, c.owned, c.sent, c.hasGoal = JoinEpoch, nil, nil, false
+		c.epoch, c.owned, c.sent, c.hasPending = JoinEpoch, nil, nil, false
 	case errors.Is(err, ErrUnreleasedInstance): // the client gives up
 		m.clients = slices.DeleteFunc(m.clients, func(other *client) bool { return other == c })
 	case err != nil:
 		t.Fatalf("%+v: %v", e, err)
 	default:
-		if e.OwnedTold {
+		if e.HasOwned {
 			c.sent = slices.Clone(c.owned)
 		}
 		c.epoch, c.full = a.Epoch, false
-		if a.Told {
-			c.goal, c.hasGoal = a.Assigned, true
+		if a.HasAssignment {
+			c.pending, c.hasPending = a.Assigned, true
 		}
 	}
 	m.check(t)
 }
 
-// classicBeat has a client of the classic protocol do what it would do next: join, sync or send a heartbeat.
-func (m *model) classicBeat(t fatal, c *client, lost bool) {
+// classicHeartbeat has a client of the classic protocol do what it would do next: join, sync or send a heartbeat.
+func (m *model) classicHeartbeat(t fatal, c *client, lost bool) {
 	t.Helper()
 	if c.epoch != JoinEpoch && !c.mustJoin {
-		records, err := m.g.Beat(m.now, m.image, c.id, "", c.epoch)
-		m.keep(t, records)
-		m.classicTold(t, c, err)
+		records, err := m.g.ClassicHeartbeat(m.now, m.image, c.id, "", c.epoch)
+		m.persist(t, records)
+		m.handleClassicErr(t, c, err)
 		return
 	}
 	if c.eager {
@@ -230,7 +230,7 @@ func (m *model) classicBeat(t fatal, c *client, lost bool) {
 		Member: c.id, ClientID: "c", ClientHost: "h", Topics: c.topics, Owned: c.owned, Session: session, Rebalance: time.Minute,
 		Protocols: []record.ClassicProtocol{{Name: "range", Metadata: []byte("x")}},
 	})
-	m.keep(t, records)
+	m.persist(t, records)
 	if err == nil && !lost {
 		c.epoch, c.mustJoin = a.Epoch, false
 		m.check(t)
@@ -240,10 +240,10 @@ func (m *model) classicBeat(t fatal, c *client, lost bool) {
 			c.owned = slices.Clone(assigned)
 		}
 	}
-	m.classicTold(t, c, err)
+	m.handleClassicErr(t, c, err)
 }
 
-func (m *model) classicTold(t fatal, c *client, err error) {
+func (m *model) handleClassicErr(t fatal, c *client, err error) {
 	t.Helper()
 	switch {
 	case errors.Is(err, ErrRebalanceInProgress):
@@ -256,10 +256,10 @@ func (m *model) classicTold(t fatal, c *client, err error) {
 	m.check(t)
 }
 
-// take has a client come to what it was told.
-func (m *model) take(t fatal, c *client) {
-	if c.hasGoal {
-		c.owned, c.hasGoal = slices.Clone(c.goal), false
+// applyAssignment has a client come to what it was told.
+func (m *model) applyAssignment(t fatal, c *client) {
+	if c.hasPending {
+		c.owned, c.hasPending = slices.Clone(c.pending), false
 	}
 	m.check(t)
 }
@@ -279,7 +279,7 @@ func (m *model) leave(t fatal, i int, epoch int32) {
 	if err != nil && !errors.Is(err, ErrUnknownMember) && !errors.Is(err, ErrFencedInstance) {
 		t.Fatalf("%v", err)
 	}
-	m.keep(t, records)
+	m.persist(t, records)
 	m.check(t)
 }
 
@@ -290,17 +290,17 @@ func (m *model) wait(t fatal, d time.Duration) {
 		mem := m.g.members.byID[c.id]
 		return mem != nil && slices.ContainsFunc(mem.deadlines(), func(d time.Time) bool { return !d.IsZero() && !d.After(m.now) })
 	})
-	m.keep(t, m.g.Tick(m.now))
+	m.persist(t, m.g.Tick(m.now))
 	m.check(t)
 }
 
-// settle lets everybody go on until nothing changes (C5).
-func (m *model) settle(t fatal) {
+// converge lets everybody go on until nothing changes (C5).
+func (m *model) converge(t fatal) {
 	t.Helper()
 	for round := 0; ; round++ {
 		for _, c := range slices.Clone(m.clients) {
-			m.beat(t, c, false)
-			m.take(t, c)
+			m.heartbeat(t, c, false)
+			m.applyAssignment(t, c)
 		}
 		m.wait(t, time.Second)
 		done := m.g.State() == Stable || m.g.State() == Empty
@@ -317,7 +317,7 @@ func (m *model) settle(t fatal) {
 	}
 	want := map[TopicPartition]bool{}
 	for _, mem := range m.g.members.byID {
-		for _, name := range m.g.subscriptions.of(mem) {
+		for _, name := range m.g.subscriptions.topicsOf(mem) {
 			for p := range m.topics[name].Partitions {
 				want[TopicPartition{Topic: m.topics[name].ID, Partition: p}] = true
 			}
@@ -348,7 +348,7 @@ func TestGroupInvariants(t *testing.T) {
 				if len(topics) == 0 || rapid.Bool().Draw(t, "both") {
 					regex = rapid.SampledFrom([]string{"t.", "t1|t2", "none"}).Draw(t, "regex")
 				}
-				m.beat(t, m.newClient(topics, regex, instance), rapid.IntRange(0, 5).Draw(t, "lost") == 0)
+				m.heartbeat(t, m.newClient(topics, regex, instance), rapid.IntRange(0, 5).Draw(t, "lost") == 0)
 			},
 			"join classic": func(t *rapid.T) {
 				if len(m.clients) > 6 {
@@ -356,18 +356,18 @@ func TestGroupInvariants(t *testing.T) {
 				}
 				c := m.newClient(rapid.SampledFrom([][]string{{"t0"}, {"t0", "t1"}}).Draw(t, "topics"), "", "")
 				c.classic, c.eager = true, rapid.Bool().Draw(t, "eager")
-				m.beat(t, c, rapid.IntRange(0, 5).Draw(t, "lost") == 0)
+				m.heartbeat(t, c, rapid.IntRange(0, 5).Draw(t, "lost") == 0)
 			},
-			"beat": func(t *rapid.T) { m.beat(t, pick(t), rapid.IntRange(0, 5).Draw(t, "lost") == 0) },
-			"take": func(t *rapid.T) { m.take(t, pick(t)) },
+			"beat": func(t *rapid.T) { m.heartbeat(t, pick(t), rapid.IntRange(0, 5).Draw(t, "lost") == 0) },
+			"take": func(t *rapid.T) { m.applyAssignment(t, pick(t)) },
 			"round": func(t *rapid.T) {
 				for _, c := range slices.Clone(m.clients) {
-					m.beat(t, c, false)
+					m.heartbeat(t, c, false)
 				}
 			},
 			"all take": func(t *rapid.T) {
 				for _, c := range m.clients {
-					m.take(t, c)
+					m.applyAssignment(t, c)
 				}
 			},
 			"resubscribe": func(t *rapid.T) {
@@ -392,31 +392,31 @@ func TestGroupInvariants(t *testing.T) {
 				m.alter(rapid.SampledFrom([]string{"t0", "t1", "t2"}).Draw(t, "topic"), rapid.SampledFrom([]int32{0, 1, 4, 6}).Draw(t, "partitions"))
 			},
 			"time":   func(t *rapid.T) { m.wait(t, time.Duration(rapid.IntRange(0, 20000).Draw(t, "ms"))*time.Millisecond) },
-			"settle": func(t *rapid.T) { m.settle(t) },
+			"settle": func(t *rapid.T) { m.converge(t) },
 		})
-		m.settle(t)
+		m.converge(t)
 	})
 }
 
 // A hundred members come and go, and no partition has two owners; in the end all is even.
-func TestAHundredMembers(t *testing.T) {
+func TestHundredMembers(t *testing.T) {
 	m := newModel()
 	m.alter("t0", 150)
-	m.every = 101
+	m.restoreEvery = 101
 	for i := range 100 {
-		m.beat(t, m.newClient([]string{"t0"}, "", ""), false)
+		m.heartbeat(t, m.newClient([]string{"t0"}, "", ""), false)
 		if i%3 == 0 {
 			for _, c := range m.clients {
-				m.beat(t, c, i%7 == 0)
-				m.take(t, c)
+				m.heartbeat(t, c, i%7 == 0)
+				m.applyAssignment(t, c)
 			}
 		}
 	}
 	for len(m.clients) > 50 {
 		m.leave(t, (len(m.clients)*7)%len(m.clients), LeaveEpoch)
-		m.beat(t, m.clients[0], false)
+		m.heartbeat(t, m.clients[0], false)
 	}
-	m.settle(t)
+	m.converge(t)
 	for id, mem := range m.g.members.byID {
 		if len(mem.assigned) != 3 {
 			t.Errorf("%q has %d partitions, want 3", id, len(mem.assigned))
@@ -454,7 +454,7 @@ func FuzzRestore(f *testing.F) {
 		image := NewImage(1, map[string]Topic{"t0": {ID{1}, 2}})
 		none := ""
 		for range 3 {
-			_, _, _ = g.Heartbeat(time.Unix(1, 0), image, Heartbeat{Member: "y", RebalanceMs: 1, Topics: []string{"t0"}, TopicsTold: true, Regex: &none, Session: session})
+			_, _, _ = g.Heartbeat(time.Unix(1, 0), image, Heartbeat{Member: "y", RebalanceMs: 1, Topics: []string{"t0"}, HasTopics: true, Regex: &none, Session: session})
 		}
 		g.Tick(time.Unix(1<<40, 0))
 	})

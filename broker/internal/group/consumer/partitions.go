@@ -20,7 +20,7 @@ func byTopic(all []TopicPartition) (out []record.TopicPartitions) {
 }
 
 // flatten is the inverse of byTopic. The result is sorted and unique.
-func flat(all []record.TopicPartitions) (out []TopicPartition) {
+func flatten(all []record.TopicPartitions) (out []TopicPartition) {
 	for _, t := range all {
 		for _, p := range t.Partitions {
 			out = append(out, TopicPartition{Topic: t.Topic, Partition: p})
@@ -37,8 +37,8 @@ func has(sorted []TopicPartition, tp TopicPartition) bool {
 }
 
 // split divides current into the partitions that the sorted target contains and the rest, preserving order.
-func split(had, target []TopicPartition) (kept, rest []TopicPartition) {
-	for _, tp := range had {
+func split(current, target []TopicPartition) (kept, rest []TopicPartition) {
+	for _, tp := range current {
 		if has(target, tp) {
 			kept = append(kept, tp)
 		} else {

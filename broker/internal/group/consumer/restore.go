@@ -13,7 +13,7 @@ type Stored struct {
 	consumer *record.ConsumerValue
 	target   *record.TargetValue
 	members  map[string]*record.MemberValue
-	targets  map[string]*record.TargetOfValue
+	targets  map[string]*record.MemberTargetValue
 	currents map[string]*record.CurrentValue
 	regexes  map[string]*record.RegexValue
 }
@@ -23,17 +23,17 @@ type Stored struct {
 func (s *Stored) Apply(k record.Key, value []byte) error {
 	switch k.Kind {
 	case record.Consumer:
-		return one(&s.consumer, value)
+		return decodeSingle(&s.consumer, value)
 	case record.Target:
-		return one(&s.target, value)
+		return decodeSingle(&s.target, value)
 	case record.Member:
-		return keyed(&s.members, k.Name, value)
-	case record.TargetOf:
-		return keyed(&s.targets, k.Name, value)
+		return decodeKeyed(&s.members, k.Name, value)
+	case record.MemberTarget:
+		return decodeKeyed(&s.targets, k.Name, value)
 	case record.Current:
-		return keyed(&s.currents, k.Name, value)
+		return decodeKeyed(&s.currents, k.Name, value)
 	case record.Regex:
-		return keyed(&s.regexes, k.Name, value)
+		return decodeKeyed(&s.regexes, k.Name, value)
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ type value[T any] interface {
 	record.Value
 }
 
-func one[T any, P value[T]](at *P, b []byte) error {
+func decodeSingle[T any, P value[T]](at *P, b []byte) error {
 	if b == nil {
 		*at = nil
 		return nil
@@ -53,7 +53,7 @@ func one[T any, P value[T]](at *P, b []byte) error {
 	return record.Decode(b, *at)
 }
 
-func keyed[T any, P value[T]](at *map[string]P, name string, b []byte) error {
+func decodeKeyed[T any, P value[T]](at *map[string]P, name string, b []byte) error {
 	if b == nil {
 		delete(*at, name)
 		return nil
@@ -80,28 +80,28 @@ func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group 
 		m := &Member{
 			id: id, instance: v.Instance, rack: v.Rack, clientID: v.ClientID, clientHost: v.ClientHost,
 			topics: slices.Compact(slices.Sorted(slices.Values(v.Topics))), regex: v.Regex, assignor: v.Assignor,
-			rebalance: time.Duration(v.RebalanceMs) * time.Millisecond, session: session, deadline: now.Add(session),
+			rebalanceTimeout: time.Duration(v.RebalanceMs) * time.Millisecond, sessionTimeout: session, deadline: now.Add(session),
 			classic: v.Classic,
 		}
 		if m.classic != nil {
-			m.session = time.Duration(m.classic.SessionMs) * time.Millisecond
-			m.deadline = now.Add(m.session)
-			m.classic = usable(m.classic)
+			m.sessionTimeout = time.Duration(m.classic.SessionMs) * time.Millisecond
+			m.deadline = now.Add(m.sessionTimeout)
+			m.classic = validClassic(m.classic)
 		}
 		g.members.add(m)
 	}
 	for id, v := range s.targets {
 		if g.members.byID[id] != nil {
-			g.assignments.target[id] = flat(v.Topics)
+			g.assignments.target[id] = flatten(v.Topics)
 		}
 	}
 	for text, v := range s.regexes {
 		if re, err := compileRegex(text); err == nil {
-			re.topics, re.at = slices.Compact(slices.Sorted(slices.Values(v.Topics))), -1 // resolve it again
+			re.topics, re.version = slices.Compact(slices.Sorted(slices.Values(v.Topics))), -1 // resolve it again
 			g.subscriptions.regexes[text] = re
 		}
 	}
-	for _, m := range g.members.order() {
+	for _, m := range g.members.sorted() {
 		if v := s.currents[m.id]; v != nil {
 			g.assignments.restore(m, v, now)
 		}
@@ -110,7 +110,7 @@ func (s *Stored) Restore(l Limits, now time.Time, session time.Duration) *Group 
 }
 
 // validClassic returns c, or nil if it has no assignor, which this package never writes.
-func usable(c *record.ClassicInfo) *record.ClassicInfo {
+func validClassic(c *record.ClassicInfo) *record.ClassicInfo {
 	if len(c.Protocols) == 0 {
 		return nil
 	}

@@ -20,17 +20,17 @@ func (s *step) emit(kind record.Kind, name string, v record.Value) {
 }
 
 // emitTombstones deletes the records of a member ID.
-func (s *step) bury(id string) {
+func (s *step) emitTombstones(id string) {
 	s.emit(record.Current, id, nil)
-	s.emit(record.TargetOf, id, nil)
+	s.emit(record.MemberTarget, id, nil)
 	s.emit(record.Member, id, nil)
 }
 
 // emitMember writes the member's metadata record if it differs from was, and reports whether the change affects the
 // target assignment.
-func (s *step) renew(m *Member, was *record.MemberValue) (changed bool) {
+func (s *step) emitMember(m *Member, was *record.MemberValue) (changed bool) {
 	now := m.value()
-	if sameMember(was, now) && m.previous >= 0 {
+	if sameMember(was, now) && m.previousEpoch >= 0 {
 		return false
 	}
 	s.emit(record.Member, m.id, now)

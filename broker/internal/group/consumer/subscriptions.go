@@ -15,20 +15,20 @@ const maxRegex = 1024
 
 // regex is a subscribed regular expression and the topics that it last resolved to.
 type regex struct {
-	re     *regexp.Regexp
-	topics []string // sorted
-	at     int64    // version of the resolved image; 0 if never resolved, -1 if stale
-	by     string   // the member whose ACLs resolve it for all subscribers, as in Kafka; empty after a restart
-	sight  Sight    // that member's filter at its last heartbeat
+	re       *regexp.Regexp
+	topics   []string    // sorted
+	version  int64       // version of the resolved image; 0 if never resolved, -1 if stale
+	resolver string      // the member whose ACLs resolve it for all subscribers, as in Kafka; empty after a restart
+	filter   TopicFilter // that member's filter at its last heartbeat
 }
 
 // subscriptions tracks the topics that the members subscribe to, by name or regular expression.
 type subscriptions struct {
 	*step
-	members *roster
-	regexes map[string]*regex
-	hash    int64 // metadata hash of the subscribed topics at the last epoch bump
-	seen    int64 // version of the image behind hash and regexes; 0 if none
+	members      *memberSet
+	regexes      map[string]*regex
+	hash         int64 // metadata hash of the subscribed topics at the last epoch bump
+	imageVersion int64 // version of the image behind hash and regexes; 0 if none
 }
 
 // compile compiles a heartbeat's regular expression, and returns nil if it has none or it is already known. As in
@@ -55,46 +55,46 @@ func compileRegex(text string) (*regex, error) {
 }
 
 // add registers a compiled expression.
-func (s *subscriptions) add(text string, re *regex) { s.regexes[text], s.seen = re, 0 }
+func (s *subscriptions) add(text string, re *regex) { s.regexes[text], s.imageVersion = re, 0 }
 
 // setFilter resolves m's regular expression with m's filter from now on, unless another subscriber's filter is in use.
-func (s *subscriptions) look(m *Member, sight Sight) {
+func (s *subscriptions) setFilter(m *Member, filter TopicFilter) {
 	re := s.regexes[m.regex]
 	if m.regex == "" || re == nil {
 		return
 	}
-	if other := s.members.byID[re.by]; other != nil && other != m && other.regex == m.regex {
+	if other := s.members.byID[re.resolver]; other != nil && other != m && other.regex == m.regex {
 		return
 	}
-	if re.by == "" {
-		s.seen = 0
+	if re.resolver == "" {
+		s.imageVersion = 0
 	}
-	if re.sight != sight {
-		s.seen = 0
-		if re.at > 0 {
-			re.at = -1
+	if re.filter != filter {
+		s.imageVersion = 0
+		if re.version > 0 {
+			re.version = -1
 		}
 	}
-	re.by, re.sight = m.id, sight
+	re.resolver, re.filter = m.id, filter
 }
 
 // resolve matches a regular expression against the image.
 func (s *subscriptions) resolve(text string, re *regex) {
-	if re.at == s.image.version || re.by == "" {
+	if re.version == s.image.version || re.resolver == "" {
 		return
 	}
 	var topics []string
 	for name := range s.image.byName.Keys() {
-		if re.re.MatchString(name) && (re.sight == nil || re.sight.Sees(name)) {
+		if re.re.MatchString(name) && (re.filter == nil || re.filter.Allows(name)) {
 			topics = append(topics, name)
 		}
 	}
 	slices.Sort(topics)
-	first := re.at == 0
-	re.at = s.image.version
+	first := re.version == 0
+	re.version = s.image.version
 	if first || !slices.Equal(topics, re.topics) {
 		re.topics = topics
-		s.emit(record.Regex, text, &record.RegexValue{Topics: topics, Version: re.at, AtMs: s.now.UnixMilli()})
+		s.emit(record.Regex, text, &record.RegexValue{Topics: topics, Version: re.version, TimestampMs: s.now.UnixMilli()})
 	}
 }
 
@@ -113,7 +113,7 @@ func (s *subscriptions) dropRegexes() {
 }
 
 // topicsOf returns a member's subscribed topic names, sorted and unique. The topics need not exist.
-func (s *subscriptions) of(m *Member) []string {
+func (s *subscriptions) topicsOf(m *Member) []string {
 	re := s.regexes[m.regex]
 	if m.regex == "" || re == nil || len(re.topics) == 0 {
 		return m.topics
@@ -124,9 +124,9 @@ func (s *subscriptions) of(m *Member) []string {
 }
 
 // isSubscribed reports whether any member subscribes to a topic.
-func (s *subscriptions) reads(topic string) bool {
+func (s *subscriptions) isSubscribed(topic string) bool {
 	for _, m := range s.members.byID {
-		if _, found := slices.BinarySearch(s.of(m), topic); found {
+		if _, found := slices.BinarySearch(s.topicsOf(m), topic); found {
 			return true
 		}
 	}
@@ -136,17 +136,17 @@ func (s *subscriptions) reads(topic string) bool {
 // refresh resolves the subscriptions against the current image. It reports whether the group epoch must be bumped
 // because the members or the subscribed topics changed.
 func (s *subscriptions) refresh(changed bool) (bump bool) {
-	if !changed && s.seen == s.image.version {
+	if !changed && s.imageVersion == s.image.version {
 		return false
 	}
-	s.seen = s.image.version
+	s.imageVersion = s.image.version
 	s.dropRegexes()
 	for _, text := range slices.Sorted(maps.Keys(s.regexes)) {
 		s.resolve(text, s.regexes[text])
 	}
 	names := map[string]bool{}
 	for _, m := range s.members.byID {
-		for _, name := range s.of(m) {
+		for _, name := range s.topicsOf(m) {
 			names[name] = true
 		}
 	}

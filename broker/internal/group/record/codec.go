@@ -136,14 +136,14 @@ func (c *codec) bytes(v *[]byte) {
 }
 
 // list visits the elements of an array, each of which takes at least minSize bytes.
-func list[T any](c *codec, v *[]T, least int, visit func(*codec, *T)) {
+func list[T any](c *codec, v *[]T, minSize int, visit func(*codec, *T)) {
 	n := c.length(len(*v), true)
 	if !c.writing {
 		*v = nil
 		if n <= 0 || c.err != nil {
 			return
 		}
-		if n > len(c.b)/least {
+		if n > len(c.b)/minSize {
 			c.fail("an array of %d elements cannot fit in %d bytes", n, len(c.b))
 			return
 		}
@@ -156,9 +156,9 @@ func list[T any](c *codec, v *[]T, least int, visit func(*codec, *T)) {
 	}
 }
 
-func (c *codec) strings(v *[]string) { list(c, v, c.leastString(), (*codec).str) }
+func (c *codec) strings(v *[]string) { list(c, v, c.minStringSize(), (*codec).str) }
 
-func (c *codec) leastString() int {
+func (c *codec) minStringSize() int {
 	if c.flexible {
 		return 1
 	}

@@ -10,16 +10,16 @@ type Kind int16
 
 // The record types, with Kafka's numbers.
 const (
-	OffsetOld  Kind = 0 // decoded as Offset, never written
-	Offset     Kind = 1
-	Classic    Kind = 2
-	Consumer   Kind = 3
-	Partitions Kind = 4 // only tombstones are written
-	Member     Kind = 5
-	Target     Kind = 6
-	TargetOf   Kind = 7
-	Current    Kind = 8
-	Regex      Kind = 16
+	OffsetOld    Kind = 0 // decoded as Offset, never written
+	Offset       Kind = 1
+	Classic      Kind = 2
+	Consumer     Kind = 3
+	Partitions   Kind = 4 // only tombstones are written
+	Member       Kind = 5
+	Target       Kind = 6
+	MemberTarget Kind = 7
+	Current      Kind = 8
+	Regex        Kind = 16
 )
 
 // Key is a record key. Kind determines which fields are used. It is comparable.
@@ -41,7 +41,7 @@ func (k *Key) visit(c *codec) (known bool) {
 		c.i32(&k.Partition)
 	case Classic, Consumer, Partitions, Target:
 		c.str(&k.Group)
-	case Member, TargetOf, Current, Regex:
+	case Member, MemberTarget, Current, Regex:
 		c.str(&k.Group)
 		c.str(&k.Name)
 	default:

@@ -22,14 +22,14 @@ var (
 		Consumer: &ConsumerValue{Epoch: 3, MetadataHash: -4},
 		Member: &MemberValue{"i", "r", "client", "/::1", []string{"t", "u"}, "t.*", 300000, "uniform",
 			&ClassicInfo{10000, []ClassicProtocol{{"range", []byte("meta")}}}},
-		Target:   &TargetValue{Epoch: 4, MadeMs: 5},
-		TargetOf: &TargetOfValue{[]TopicPartitions{{Topic: topicA, Partitions: []int32{0, 1}}}},
-		Current:  &CurrentValue{5, 4, 1, []TopicPartitions{{topicA, []int32{2}, []int32{4}}}, []TopicPartitions{{Topic: topicA, Partitions: []int32{3}}}},
-		Regex:    &RegexValue{[]string{"t1", "t2"}, 6, 7},
+		Target:       &TargetValue{Epoch: 4, TimestampMs: 5},
+		MemberTarget: &MemberTargetValue{[]TopicPartitions{{Topic: topicA, Partitions: []int32{0, 1}}}},
+		Current:      &CurrentValue{5, 4, 1, []TopicPartitions{{topicA, []int32{2}, []int32{4}}}, []TopicPartitions{{Topic: topicA, Partitions: []int32{3}}}},
+		Regex:        &RegexValue{[]string{"t1", "t2"}, 6, 7},
 	}
 )
 
-func TestValuesSurvive(t *testing.T) {
+func TestValuesRoundTrip(t *testing.T) {
 	for kind, v := range values {
 		b, err := Append(nil, v)
 		if err != nil {
@@ -53,10 +53,10 @@ func TestValuesSurvive(t *testing.T) {
 	}
 }
 
-func TestKeysSurvive(t *testing.T) {
+func TestKeysRoundTrip(t *testing.T) {
 	for _, k := range []Key{
 		{Kind: Offset, Group: "g", Name: "t1", Partition: 3}, {Kind: Classic, Group: "g"}, {Kind: Consumer, Group: "g"}, {Kind: Partitions, Group: "g"},
-		{Kind: Member, Group: "g", Name: "m"}, {Kind: Target, Group: "g"}, {Kind: TargetOf, Group: "g", Name: "m"},
+		{Kind: Member, Group: "g", Name: "m"}, {Kind: Target, Group: "g"}, {Kind: MemberTarget, Group: "g", Name: "m"},
 		{Kind: Current, Group: "g", Name: "m"}, {Kind: Regex, Group: "g", Name: "a.*"},
 	} {
 		b, err := k.Append(nil)
@@ -105,26 +105,26 @@ func TestKmsgAgrees(t *testing.T) {
 		}
 	}
 	for kind, k := range map[Kind]interface{ ReadFrom([]byte) error }{Offset: new(kmsg.OffsetCommitValue), Classic: new(kmsg.GroupMetadataValue)} {
-		ours, err := Append(nil, values[kind])
+		got, err := Append(nil, values[kind])
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := k.ReadFrom(ours); err != nil {
+		if err := k.ReadFrom(got); err != nil {
 			t.Errorf("%T: %v", k, err)
 		}
-		if theirs := k.(interface{ AppendTo([]byte) []byte }).AppendTo(nil); !bytes.Equal(ours, theirs) {
-			t.Errorf("%T: % x, want % x", k, ours, theirs)
+		if want := k.(interface{ AppendTo([]byte) []byte }).AppendTo(nil); !bytes.Equal(got, want) {
+			t.Errorf("%T: % x, want % x", k, got, want)
 		}
 	}
 }
 
 // The flexible kinds, by hand from the schemas.
-func TestBytesAreKafkas(t *testing.T) {
+func TestBytesMatchKafka(t *testing.T) {
 	for kind, want := range map[Kind]string{
-		Consumer: "\x00\x00" + "\x00\x00\x00\x03" + "\x01\x00\x08\xff\xff\xff\xff\xff\xff\xff\xfc",
-		Target:   "\x00\x00" + "\x00\x00\x00\x04" + "\x01\x00\x08\x00\x00\x00\x00\x00\x00\x00\x05",
-		TargetOf: "\x00\x00" + "\x02" + string(topicA[:]) + "\x03\x00\x00\x00\x00\x00\x00\x00\x01" + "\x00" + "\x00",
-		Regex:    "\x00\x00" + "\x03\x03t1\x03t2" + "\x00\x00\x00\x00\x00\x00\x00\x06" + "\x00\x00\x00\x00\x00\x00\x00\x07" + "\x00",
+		Consumer:     "\x00\x00" + "\x00\x00\x00\x03" + "\x01\x00\x08\xff\xff\xff\xff\xff\xff\xff\xfc",
+		Target:       "\x00\x00" + "\x00\x00\x00\x04" + "\x01\x00\x08\x00\x00\x00\x00\x00\x00\x00\x05",
+		MemberTarget: "\x00\x00" + "\x02" + string(topicA[:]) + "\x03\x00\x00\x00\x00\x00\x00\x00\x01" + "\x00" + "\x00",
+		Regex:        "\x00\x00" + "\x03\x03t1\x03t2" + "\x00\x00\x00\x00\x00\x00\x00\x06" + "\x00\x00\x00\x00\x00\x00\x00\x07" + "\x00",
 		Member: "\x00\x00" + "\x02i\x02r\x07client\x05/::1\x03\x02t\x02u\x04t.*" + "\x00\x04\x93\xe0" + "\x08uniform" +
 			"\x01\x00\x13" + "\x01\x00\x00\x27\x10\x02\x06range\x05meta\x00\x00",
 	} {
@@ -134,13 +134,13 @@ func TestBytesAreKafkas(t *testing.T) {
 	}
 }
 
-func TestLyingCountsAllocateNothing(t *testing.T) {
+func TestOversizedCountsAllocateNothing(t *testing.T) {
 	for _, b := range [][]byte{
 		{0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f}, {0, 0, 0xff, 0xff, 0xff, 0x7f},
 	} {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		err := Decode(b, new(TargetOfValue))
+		err := Decode(b, new(MemberTargetValue))
 		runtime.ReadMemStats(&after)
 		if n := after.TotalAlloc - before.TotalAlloc; err == nil || n > 64<<10 {
 			t.Errorf("% x: %v, %d bytes allocated", b, err, n)

@@ -22,8 +22,8 @@ func New(k Kind) Value {
 		return new(MemberValue)
 	case Target:
 		return new(TargetValue)
-	case TargetOf:
-		return new(TargetOfValue)
+	case MemberTarget:
+		return new(MemberTargetValue)
 	case Current:
 		return new(CurrentValue)
 	case Regex:
@@ -203,8 +203,8 @@ func (v *MemberValue) visit(c *codec, _ int16) {
 
 // visitClassic codes a nullable struct: the byte 1 and its fields, or -1 for null.
 func (v *MemberValue) visitClassic(c *codec) {
-	there := int8(1)
-	if c.i8(&there); there < 0 || c.err != nil {
+	present := int8(1)
+	if c.i8(&present); present < 0 || c.err != nil {
 		return
 	}
 	if !c.writing {
@@ -222,15 +222,15 @@ func (v *MemberValue) visitClassic(c *codec) {
 
 // TargetValue is the assignment epoch.
 type TargetValue struct {
-	Epoch  int32
-	MadeMs int64 // when the target was computed; 0 if unknown
+	Epoch       int32
+	TimestampMs int64 // when the target was computed; 0 if unknown
 }
 
 func (*TargetValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
 
 func (v *TargetValue) visit(c *codec, _ int16) {
 	c.i32(&v.Epoch)
-	c.tags(tag{0, v.MadeMs != 0, func(c *codec) { c.i64(&v.MadeMs) }})
+	c.tags(tag{0, v.TimestampMs != 0, func(c *codec) { c.i64(&v.TimestampMs) }})
 }
 
 // TopicPartitions lists partitions of one topic.
@@ -249,13 +249,13 @@ func (c *codec) topics(v *[]TopicPartitions) {
 }
 
 // MemberTargetValue is the target assignment of a member.
-type TargetOfValue struct {
+type MemberTargetValue struct {
 	Topics []TopicPartitions
 }
 
-func (*TargetOfValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
+func (*MemberTargetValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
 
-func (v *TargetOfValue) visit(c *codec, _ int16) {
+func (v *MemberTargetValue) visit(c *codec, _ int16) {
 	c.topics(&v.Topics)
 	c.tags()
 }
@@ -281,9 +281,9 @@ func (v *CurrentValue) visit(c *codec, _ int16) {
 
 // RegexValue lists the topics that a regular expression resolved to.
 type RegexValue struct {
-	Topics  []string
-	Version int64 // of the metadata image that resolved it
-	AtMs    int64
+	Topics      []string
+	Version     int64 // of the metadata image that resolved it
+	TimestampMs int64
 }
 
 func (*RegexValue) versions() (highest, written, flexible int16) { return 0, 0, 0 }
@@ -291,6 +291,6 @@ func (*RegexValue) versions() (highest, written, flexible int16) { return 0, 0, 
 func (v *RegexValue) visit(c *codec, _ int16) {
 	c.strings(&v.Topics)
 	c.i64(&v.Version)
-	c.i64(&v.AtMs)
+	c.i64(&v.TimestampMs)
 	c.tags()
 }

@@ -54,7 +54,7 @@ func (c *Coordinators) admit(ctx context.Context, id string, who txn.Producer, p
 	at := c.Where(id)
 	switch {
 	case at.Here:
-		here, err := c.Here.Of(ctx, id)
+		here, err := c.Here.Get(ctx, id)
 		if err != nil {
 			return nil, err
 		}

@@ -44,7 +44,7 @@ func TestNobodyWaitsForEverHere(t *testing.T) {
 			t.Fatal(err, who.Err)
 		}
 		log.away.Store(true)
-		c := &Coordinators{Here: coordinators.Sole(here), Where: func(string) Place { return Place{Exists: true, Here: true} }}
+		c := &Coordinators{Here: coordinators.Standalone(here), Where: func(string) Place { return Place{Exists: true, Here: true} }}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		errs, err := c.Admit(ctx, "id", who.Producer, []txn.TopicPartition{at("t", 0)}, true)

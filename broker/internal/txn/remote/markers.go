@@ -190,7 +190,7 @@ func request(all []sent) *wire.WriteTxnMarkersRequest {
 			one := wire.WriteTxnMarkersRequestMarker{
 				ProducerID: int64(s.ID), ProducerEpoch: int16(s.Epoch), TransactionResult: s.Commit, CoordinatorEpoch: int32(s.CoordinatorEpoch),
 			}
-			if s.Raised {
+			if s.EpochBumped {
 				one.TransactionVersion = 2
 			}
 			req.Markers = append(req.Markers, one)

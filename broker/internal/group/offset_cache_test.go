@@ -8,10 +8,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestLedgersIndexTopics: byTopic names exactly the groups that have offsets of a topic, so deleting it visits no others.
-func TestLedgersIndexTopics(t *testing.T) {
+// TestOffsetCacheTopicIndex: byTopic names exactly the groups that have offsets of a topic, so deleting it visits no others.
+func TestOffsetCacheTopicIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a := newLedgers()
+		a := newOffsetCache()
 		for range 40 {
 			group, producer := rapid.SampledFrom([]string{"g", "h"}).Draw(t, "group"), batch.ProducerID(rapid.IntRange(1, 2).Draw(t, "producer"))
 			s := stored{Committed: at(rapid.SampledFrom([]string{"t", "u"}).Draw(t, "topic"), 0, 1)}
@@ -20,9 +20,9 @@ func TestLedgersIndexTopics(t *testing.T) {
 			case 0:
 				a.put(group, s)
 			case 1:
-				a.begin(nil, group, producer, s)
+				a.putPending(nil, group, producer, s)
 			case 2:
-				a.end(nil, producer, rapid.Bool().Draw(t, "commit"))
+				a.completeTxn(nil, producer, rapid.Bool().Draw(t, "commit"))
 			default:
 				a.remove(group, s.TopicPartition)
 			}

@@ -9,14 +9,14 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestCommitsOnTheirWay has offsets taken out while newer ones are on their way to the disk, or to the replicas.
-func TestCommitsOnTheirWay(t *testing.T) {
+// TestDeleteWithCommitInFlight has offsets taken out while newer ones are on their way to the disk, or to the replicas.
+func TestDeleteWithCommitInFlight(t *testing.T) {
 	const retention = time.Hour
 	member := func(t *testing.T, c *Coordinator) {
-		c.Leave("g", []Identity{{Member: formed(t, c, "g", "t")}})
+		c.Leave("g", []Identity{{Member: formGroup(t, c, "g", "t")}})
 	}
 	simple := func(*testing.T, *Coordinator) {}
-	expire := func(c *Coordinator) { c.expirer.expire(c.life, c.limits.Steady()) }
+	expire := func(c *Coordinator) { c.expirer.expire(c.ctx, c.limits.Steady()) }
 	for name, x := range map[string]struct {
 		group func(t *testing.T, c *Coordinator)
 		out   func(c *Coordinator)
@@ -32,10 +32,10 @@ func TestCommitsOnTheirWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &shelf{}
+				s := &memLog{}
 				c := startOn(t, Limits{Retention: retention, CheckInterval: 1000 * time.Hour}, s)
 				x.group(t, c)
-				commitOf(t, c, "g", "t", 1)
+				commitOffset(t, c, "g", "t", 1)
 				time.Sleep(2 * retention)
 				s.manual = true
 				r := CommitRequest{Group: "g", Generation: NoGeneration, Offsets: []Committed{at("t", x.part, 2)}}

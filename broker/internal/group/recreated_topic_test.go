@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestTopicIsMadeAgain: what was committed for a topic does not count for the next one of its name, and what is committed for that one stays.
-func TestTopicIsMadeAgain(t *testing.T) {
+// TestRecreatedTopic: what was committed for a topic does not count for the next one of its name, and what is committed for that one stays.
+func TestRecreatedTopic(t *testing.T) {
 	older, newer := consumer.ID{1}, consumer.ID{2}
 	topic := func(id consumer.ID) *consumer.Image {
 		return consumer.NewImage(int64(id[0]), map[string]consumer.Topic{"t": {ID: id, Partitions: 1}})
@@ -24,8 +24,8 @@ func TestTopicIsMadeAgain(t *testing.T) {
 		return done
 	}
 	type stage struct {
-		log    *shelf
-		topics *world
+		log    *memLog
+		topics *fakeTopics
 		*Coordinator
 	}
 	again := func(t *testing.T, s *stage) {
@@ -44,10 +44,10 @@ func TestTopicIsMadeAgain(t *testing.T) {
 			}
 		}, -1},
 		"while the disk is full": {func(_ *testing.T, s *stage) {
-			s.log.refuse = engine.ErrFull
+			s.log.appendErr = engine.ErrFull
 			s.topics.image.Store(topic(newer))
 			s.TopicsDeleted("t")
-			s.log.refuse = nil
+			s.log.appendErr = nil
 		}, -1},
 		"the coordinator hears of it when there is a new offset": {func(t *testing.T, s *stage) {
 			s.topics.image.Store(topic(newer))
@@ -81,7 +81,7 @@ func TestTopicIsMadeAgain(t *testing.T) {
 		}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &stage{log: &shelf{}, topics: newWorld(nil)}
+			s := &stage{log: &memLog{}, topics: newFakeTopics(nil)}
 			s.topics.image.Store(topic(older))
 			s.Coordinator = startOn(t, s.topics.limits(), s.log)
 			if err := commit(t, s.Coordinator, older, 1, nil).Wait(t.Context()); err != nil {
@@ -102,15 +102,15 @@ func TestTopicIsMadeAgain(t *testing.T) {
 	}
 }
 
-// TestDeletionWaitsForNobody: the deletion of a topic does not wait for groups that have nothing to do with it, whose partition the disk may hold up.
-func TestDeletionWaitsForNobody(t *testing.T) {
-	c := startOn(t, Limits{}, &shelf{})
+// TestTopicDeletionSkipsUnrelatedGroups: the deletion of a topic does not wait for groups that have nothing to do with it, whose partition the disk may hold up.
+func TestTopicDeletionSkipsUnrelatedGroups(t *testing.T) {
+	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
 	done := partition.NewFuture()
 	if err := c.Offsets.Commit(t.Context(), "g", []Committed{{TopicPartition: TopicPartition{"t", 0}}}, done); err != nil || done.Wait(t.Context()) != nil {
 		t.Fatal(err)
 	}
-	l, err := c.Offsets.lanes.of(t.Context(), "g")
+	l, err := c.Offsets.writers.forGroup(t.Context(), "g")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,46 +10,46 @@ import (
 )
 
 // memberSet holds a group's members and validates joins.
-type roster struct {
+type memberSet struct {
 	maxSize int
 	byID    map[string]*Member
 	static  map[string]*Member // by instance ID
 }
 
 // slot is the membership that a request resolves to.
-type place struct {
+type slot struct {
 	member       *Member // the existing member, or nil for a new one
-	back         bool    // a static member returns and takes the ID below
+	returning    bool    // a static member returns and takes the ID below
 	id, instance string
 }
 
 // sorted returns the members ordered by ID, for determinism.
-func (r *roster) order() []*Member {
+func (r *memberSet) sorted() []*Member {
 	return slices.SortedFunc(maps.Values(r.byID), func(a, b *Member) int { return cmp.Compare(a.id, b.id) })
 }
 
-func (r *roster) add(m *Member) {
+func (r *memberSet) add(m *Member) {
 	r.byID[m.id] = m
 	if m.instance != "" {
 		r.static[m.instance] = m
 	}
 }
 
-func (r *roster) remove(m *Member) {
+func (r *memberSet) remove(m *Member) {
 	delete(r.byID, m.id)
 	if m.instance != "" {
 		delete(r.static, m.instance)
 	}
 }
 
-func (r *roster) rename(m *Member, id string) {
+func (r *memberSet) rename(m *Member, id string) {
 	delete(r.byID, m.id)
 	m.id = id
 	r.byID[id] = m
 }
 
 // checkInstance verifies that the instance ID, if any, belongs to the member.
-func (r *roster) check(id, instance string) error {
+func (r *memberSet) checkInstance(id, instance string) error {
 	if instance == "" {
 		return nil
 	}
@@ -64,8 +64,8 @@ func (r *roster) check(id, instance string) error {
 }
 
 // lookup finds a member of either protocol. instance may be empty.
-func (r *roster) know(id, instance string) (*Member, error) {
-	if err := r.check(id, instance); err != nil {
+func (r *memberSet) lookup(id, instance string) (*Member, error) {
+	if err := r.checkInstance(id, instance); err != nil {
 		return nil, err
 	}
 	if m := r.byID[id]; m != nil {
@@ -75,8 +75,8 @@ func (r *roster) know(id, instance string) (*Member, error) {
 }
 
 // lookupClassic finds a member that uses the classic protocol.
-func (r *roster) knowClassic(id, instance string) (*Member, error) {
-	if err := r.check(id, instance); err != nil {
+func (r *memberSet) lookupClassic(id, instance string) (*Member, error) {
+	if err := r.checkInstance(id, instance); err != nil {
 		return nil, err
 	}
 	m := r.byID[id]
@@ -87,70 +87,70 @@ func (r *roster) knowClassic(id, instance string) (*Member, error) {
 }
 
 // admit resolves a heartbeat to a slot.
-func (r *roster) admit(e Heartbeat) (place, error) {
+func (r *memberSet) admit(e Heartbeat) (slot, error) {
 	id := cmp.Or(e.Member, e.NewID)
 	m, holder := r.byID[id], r.static[e.Instance]
 	switch {
 	case e.Epoch == JoinEpoch && m == nil && holder == nil && len(r.byID) >= r.maxSize:
-		return place{}, fmt.Errorf("%w: it has %d members", ErrMaxSize, len(r.byID))
+		return slot{}, fmt.Errorf("%w: it has %d members", ErrMaxSize, len(r.byID))
 	case e.Instance != "" && e.Epoch == JoinEpoch:
 		return r.admitStatic(e, id)
 	}
-	if err := r.check(id, e.Instance); err != nil {
-		return place{}, err
+	if err := r.checkInstance(id, e.Instance); err != nil {
+		return slot{}, err
 	}
 	switch {
 	case m != nil:
-		return place{member: m}, m.mayGoOn(e)
+		return slot{member: m}, m.checkEpoch(e)
 	case e.Epoch != JoinEpoch:
-		return place{}, fmt.Errorf("%w: %q", ErrUnknownMember, id)
+		return slot{}, fmt.Errorf("%w: %q", ErrUnknownMember, id)
 	}
-	return place{id: id}, nil
+	return slot{id: id}, nil
 }
 
 // admitStatic resolves a static member's join.
-func (r *roster) admitStatic(e Heartbeat, id string) (place, error) {
+func (r *memberSet) admitStatic(e Heartbeat, id string) (slot, error) {
 	m, holder := r.byID[id], r.static[e.Instance]
 	switch {
 	case holder == nil && m != nil:
-		return place{}, fmt.Errorf("%w: member %q has another instance ID", ErrUnreleasedInstance, id)
+		return slot{}, fmt.Errorf("%w: member %q has another instance ID", ErrUnreleasedInstance, id)
 	case holder == nil:
-		return place{id: id, instance: e.Instance}, nil
+		return slot{id: id, instance: e.Instance}, nil
 	case m != holder && m != nil:
-		return place{}, fmt.Errorf("%w: member %q exists and is not instance %q", ErrUnreleasedInstance, id, e.Instance)
+		return slot{}, fmt.Errorf("%w: member %q exists and is not instance %q", ErrUnreleasedInstance, id, e.Instance)
 	case holder.epoch == LeaveStaticEpoch, holder.classic != nil:
-		return place{member: holder, back: true, id: id}, nil
+		return slot{member: holder, returning: true, id: id}, nil
 	case m == holder:
-		return place{member: m}, m.mayGoOn(e) // the response to its join may have been lost
+		return slot{member: m}, m.checkEpoch(e) // the response to its join may have been lost
 	}
-	return place{}, fmt.Errorf("%w: %q is held by %q", ErrUnreleasedInstance, e.Instance, holder.id)
+	return slot{}, fmt.Errorf("%w: %q is held by %q", ErrUnreleasedInstance, e.Instance, holder.id)
 }
 
 // admitClassic resolves a JoinGroup. A returning static member takes over its slot immediately.
-func (r *roster) admitClassic(j ClassicJoin) (place, error) {
+func (r *memberSet) admitClassic(j ClassicJoin) (slot, error) {
 	id := j.Member
 	m, holder := r.byID[id], r.static[j.Instance]
 	switch {
 	case holder != nil && id != "" && m != holder:
-		return place{}, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, j.Instance, holder.id, id)
+		return slot{}, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, j.Instance, holder.id, id)
 	case holder != nil && id != "":
-		return place{member: holder}, nil
+		return slot{member: holder}, nil
 	case holder != nil:
-		return place{member: holder, back: true, id: j.NewID}, nil
+		return slot{member: holder, returning: true, id: j.NewID}, nil
 	case id != "" && m != nil && j.Instance != m.instance:
-		return place{}, fmt.Errorf("%w: %q has another instance ID", ErrUnknownMember, id)
+		return slot{}, fmt.Errorf("%w: %q has another instance ID", ErrUnknownMember, id)
 	case id != "" && m != nil:
-		return place{member: m}, nil
+		return slot{member: m}, nil
 	case id != "" && j.Instance != "":
-		return place{}, fmt.Errorf("%w: no static member %q", ErrUnknownMember, j.Instance)
+		return slot{}, fmt.Errorf("%w: no static member %q", ErrUnknownMember, j.Instance)
 	case len(r.byID) >= r.maxSize:
-		return place{}, fmt.Errorf("%w: it has %d members", ErrMaxSize, len(r.byID))
+		return slot{}, fmt.Errorf("%w: it has %d members", ErrMaxSize, len(r.byID))
 	}
-	return place{id: cmp.Or(id, j.NewID), instance: j.Instance}, nil
+	return slot{id: cmp.Or(id, j.NewID), instance: j.Instance}, nil
 }
 
 // haveCommonProtocol reports whether all other classic members support one of the protocols.
-func (r *roster) haveInCommon(id string, protocols []record.ClassicProtocol) bool {
+func (r *memberSet) haveCommonProtocol(id string, protocols []record.ClassicProtocol) bool {
 	return slices.ContainsFunc(protocols, func(p record.ClassicProtocol) bool {
 		for other, m := range r.byID {
 			if other != id && m.classic != nil && !supports(m.classic.Protocols, p.Name) {
@@ -162,10 +162,10 @@ func (r *roster) haveInCommon(id string, protocols []record.ClassicProtocol) boo
 }
 
 // assignor returns the offered assignor that most members name, or the first one if none is named.
-func (r *roster) assignor(offered []string) string {
+func (r *memberSet) assignor(offered []string) string {
 	votes := map[string]int{}
 	best := offered[0]
-	for _, m := range r.order() {
+	for _, m := range r.sorted() {
 		name := m.assignor
 		if !slices.Contains(offered, name) { // empty, or no longer configured since a restart
 			continue

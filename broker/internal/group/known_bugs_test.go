@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// TestLosses tells how others have lost committed offsets, whose consumers then began anew elsewhere.
-func TestLosses(t *testing.T) {
+// TestKnownBugs tells how others have lost committed offsets, whose consumers then began anew elsewhere.
+func TestKnownBugs(t *testing.T) {
 	const retention = time.Hour
 	limits := Limits{Retention: retention, CheckInterval: time.Minute, MaxSession: 100 * time.Hour}
 	// member joins a group, with a session that outlives the story.
 	member := func(id string) Join {
 		j := anyJoin(id)
-		j.RequireKnownID, j.SessionTimeout, j.RebalanceTimeout, j.Protocols = false, 100*time.Hour, 100*time.Hour, []Protocol{{"range", subscribing("t")}}
+		j.RequireKnownID, j.SessionTimeout, j.RebalanceTimeout, j.Protocols = false, 100*time.Hour, 100*time.Hour, []Protocol{{"range", subscriptionBytes("t")}}
 		return j
 	}
 	has := func(t *testing.T, c *Coordinator, when string, want bool) {
@@ -23,15 +23,15 @@ func TestLosses(t *testing.T) {
 			t.Errorf("%s: %d offsets", when, n)
 		}
 	}
-	for name, events := range map[string]func(t *testing.T, s *shelf, c *Coordinator) *Coordinator{
-		"KAFKA-8069: another coordinator loads offsets that are old, of a group that is alive": func(t *testing.T, s *shelf, c *Coordinator) *Coordinator {
+	for name, events := range map[string]func(t *testing.T, s *memLog, c *Coordinator) *Coordinator{
+		"KAFKA-8069: another coordinator loads offsets that are old, of a group that is alive": func(t *testing.T, s *memLog, c *Coordinator) *Coordinator {
 			a := wait(t, c.Join("g", "client", member("")))
-			wait(t, c.Sync("g", Sync{Who: Identity{Member: a.Member}, Generation: 1}))
-			commitOf(t, c, "g", "t", 1)
+			wait(t, c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1}))
+			commitOffset(t, c, "g", "t", 1)
 			time.Sleep(3 * retention)
 			c.Close()
 			c = startOn(t, limits, s)
-			c.expirer.expire(c.life, c.limits.Steady())
+			c.expirer.expire(c.ctx, c.limits.Steady())
 			has(t, c, "loaded", true)
 			time.Sleep(3 * retention)
 			has(t, c, "later", true)
@@ -39,24 +39,24 @@ func TestLosses(t *testing.T) {
 			time.Sleep(retention / 2)
 			c.Close()
 			c = startOn(t, limits, s)
-			c.expirer.expire(c.life, c.limits.Steady())
+			c.expirer.expire(c.ctx, c.limits.Steady())
 			has(t, c, "loaded when the group had been empty for half its time", true)
 			time.Sleep(retention/2 + 2*time.Minute)
 			has(t, c, "when that was over", false)
 			return c
 		},
-		"KAFKA-13636: a rebalance takes longer than offsets last": func(t *testing.T, _ *shelf, c *Coordinator) *Coordinator {
+		"KAFKA-13636: a rebalance takes longer than offsets last": func(t *testing.T, _ *memLog, c *Coordinator) *Coordinator {
 			a := wait(t, c.Join("g", "client", member("")))
 			second := c.Join("g", "client", member(""))
 			wait(t, c.Join("g", "client", member(a.Member)))
 			b := wait(t, second)
 			for _, id := range []string{a.Member, b.Member} {
-				c.Sync("g", Sync{Who: Identity{Member: id}, Generation: b.Generation})
+				c.Sync("g", Sync{Identity: Identity{Member: id}, Generation: b.Generation})
 			}
-			commitOf(t, c, "g", "t", 1)
+			commitOffset(t, c, "g", "t", 1)
 			time.Sleep(retention / 2)
 			other := member(b.Member)
-			other.Protocols = []Protocol{{"range", subscribing("t", "u")}}
+			other.Protocols = []Protocol{{"range", subscriptionBytes("t", "u")}}
 			second = c.Join("g", "client", other) // the first one does not hear of it
 			time.Sleep(3 * retention)
 			if d, _ := c.Admin.Describe("g"); d.State != PreparingRebalance.String() {
@@ -71,21 +71,21 @@ func TestLosses(t *testing.T) {
 			has(t, c, "while assignments are awaited", true)
 			return c
 		},
-		"a consumer group is restarted whose topic has been quiet for long": func(t *testing.T, s *shelf, c *Coordinator) *Coordinator {
+		"a consumer group is restarted whose topic has been quiet for long": func(t *testing.T, s *memLog, c *Coordinator) *Coordinator {
 			c.Close()
-			seen, limits := newWorld(fourPartitions), limits
+			seen, limits := newFakeTopics(fourPartitions), limits
 			limits.Topics, limits.Settings = seen.image.Load, func(string) Settings { return Settings{Session: 100 * time.Hour} }
 			c = startOn(t, limits, s)
 			beat(t, c, "g", full("m", 0))
-			commitOf(t, c, "g", "t", 1)
+			commitOffset(t, c, "g", "t", 1)
 			time.Sleep(3 * retention)
 			has(t, c, "while it has a member", true)
-			beat(t, c, "g", brief("m", -1))
-			c.expirer.expire(c.life, c.limits.Steady())
+			beat(t, c, "g", minimal("m", -1))
+			c.expirer.expire(c.ctx, c.limits.Steady())
 			has(t, c, "when its last member has just left", true)
 			c.Close()
 			c = startOn(t, limits, s)
-			c.expirer.expire(c.life, c.limits.Steady())
+			c.expirer.expire(c.ctx, c.limits.Steady())
 			has(t, c, "loaded", true)
 			time.Sleep(retention + 2*time.Minute)
 			has(t, c, "when nobody has come for long", false)
@@ -94,7 +94,7 @@ func TestLosses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &shelf{}
+				s := &memLog{}
 				c := events(t, s, startOn(t, limits, s))
 				c.Close()
 			})

@@ -24,7 +24,7 @@ type Logs func(ctx context.Context, create bool) ([]Log, error)
 
 // writer appends to one partition of __consumer_offsets. It applies records once they are durable (G5), in log order
 // (G6).
-type lane struct {
+type writer struct {
 	log Log
 	now func() time.Time // the wall clock, for record timestamps
 
@@ -34,14 +34,14 @@ type lane struct {
 
 // append appends a batch and calls apply when the batch is durable or has failed. If append returns an error, apply is
 // not called.
-func (l *lane) append(b batch.Batch, apply func(err error)) error {
+func (l *writer) append(b batch.Batch, apply func(err error)) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.appendHeld(b, apply)
+	return l.appendLocked(b, apply)
 }
 
 // appendLocked is append for a caller that holds mu.
-func (l *lane) appendHeld(b batch.Batch, apply func(err error)) error {
+func (l *writer) appendLocked(b batch.Batch, apply func(err error)) error {
 	refused := false
 	t := l.q.add(func(err error) {
 		if !refused { // set before Done is called, if at all
@@ -57,13 +57,13 @@ func (l *lane) appendHeld(b batch.Batch, apply func(err error)) error {
 }
 
 // keyValue is a record to write. A nil value is a tombstone.
-type pair struct {
+type keyValue struct {
 	key   record.Key
 	value record.Value
 }
 
 // build encodes records as a batch. Errors: record.ErrRecord.
-func build(b *batch.Builder, now time.Time, pairs []pair) (batch.Batch, error) {
+func build(b *batch.Builder, now time.Time, pairs []keyValue) (batch.Batch, error) {
 	for _, p := range pairs {
 		key, err := p.key.Append(nil)
 		var value []byte
@@ -79,12 +79,12 @@ func build(b *batch.Builder, now time.Time, pairs []pair) (batch.Batch, error) {
 }
 
 // write appends records atomically; apply is as for append. With no records it calls apply immediately.
-func (l *lane) write(pairs []pair, apply func(err error)) error {
-	return l.writeBy(l.append, pairs, apply)
+func (l *writer) write(pairs []keyValue, apply func(err error)) error {
+	return l.writeWith(l.append, pairs, apply)
 }
 
 // writeWith is write using the given append function: append or appendLocked.
-func (l *lane) writeBy(appends func(batch.Batch, func(error)) error, pairs []pair, apply func(err error)) error {
+func (l *writer) writeWith(appends func(batch.Batch, func(error)) error, pairs []keyValue, apply func(err error)) error {
 	var b batch.Builder
 	built, err := build(&b, l.now(), pairs)
 	switch {
@@ -99,16 +99,16 @@ func (l *lane) writeBy(appends func(batch.Batch, func(error)) error, pairs []pai
 
 // writers holds a writer for each partition of __consumer_offsets. It looks the partitions up once; they stay valid
 // until they are closed.
-type lanes struct {
+type writers struct {
 	logs Logs
 	now  func() time.Time // the wall clock, for record timestamps
 
 	mu     sync.Mutex
-	opened []*lane
+	opened []*writer
 }
 
 // all returns every partition's writer, or nil if the topic does not exist and create is false.
-func (a *lanes) all(ctx context.Context, create bool) ([]*lane, error) {
+func (a *writers) all(ctx context.Context, create bool) ([]*writer, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.opened != nil {
@@ -119,13 +119,13 @@ func (a *lanes) all(ctx context.Context, create bool) ([]*lane, error) {
 		return nil, fmt.Errorf("committed offsets: %w", err)
 	}
 	for _, l := range logs {
-		a.opened = append(a.opened, &lane{log: l, now: a.now})
+		a.opened = append(a.opened, &writer{log: l, now: a.now})
 	}
 	return a.opened, nil
 }
 
 // forGroup returns the writer of a group's partition, creating the topic if needed.
-func (a *lanes) of(ctx context.Context, group string) (*lane, error) {
+func (a *writers) forGroup(ctx context.Context, group string) (*writer, error) {
 	all, err := a.all(ctx, true)
 	if err != nil {
 		return nil, err

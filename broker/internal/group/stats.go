@@ -8,32 +8,32 @@ import (
 )
 
 // Stats is a snapshot of one group for metrics.
-type Census struct {
+type Stats struct {
 	ID      string
 	State   string // Kafka's state name
 	Members int
 }
 
 // Stats returns the groups that have or await members, sorted by ID. It locks one group at a time.
-func (a *Admin) Census() []Census {
+func (a *Admin) Stats() []Stats {
 	all, _ := a.groups.all()
-	out := make([]Census, 0, len(all))
+	out := make([]Stats, 0, len(all))
 	for _, e := range all {
 		e.mu.Lock()
-		if !e.gone {
-			out = append(out, census(&e.group))
+		if !e.deleted {
+			out = append(out, groupStats(&e.group))
 		}
 		e.mu.Unlock()
 	}
-	slices.SortFunc(out, func(a, b Census) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(out, func(a, b Stats) int { return strings.Compare(a.ID, b.ID) })
 	return out
 }
 
-func census(g *core) Census {
+func groupStats(g *core) Stats {
 	if g.consumer != nil {
-		return Census{g.id, g.state(), g.consumer.Len()}
+		return Stats{g.id, g.state(), g.consumer.Len()}
 	}
-	return Census{g.id, g.state(), len(g.classic.members.order)}
+	return Stats{g.id, g.state(), len(g.classic.members.order)}
 }
 
 // States returns all group states: those of the classic protocol, then those specific to consumer groups.

@@ -12,24 +12,24 @@ import (
 )
 
 // offsetCache holds the committed offsets of all groups. Offsets.mu guards it.
-type ledgers struct {
-	byGroup map[string]*ledger
-	byTopic map[string]map[string]bool // the groups that have offsets for a topic
-	open    map[open]map[string]bool   // the groups for which each open transaction has pending offsets
-	last    int64                      // the latest stored.seq
+type offsetCache struct {
+	byGroup  map[string]*groupOffsets
+	byTopic  map[string]map[string]bool // the groups that have offsets for a topic
+	openTxns map[txnKey]map[string]bool // the groups for which each open transaction has pending offsets
+	lastSeq  int64                      // the latest stored.seq
 }
 
 // txnKey identifies a producer's open transaction in one partition of __consumer_offsets.
-type open struct {
-	lane     *lane
+type txnKey struct {
+	writer   *writer
 	producer batch.ProducerID
 }
 
 // groupOffsets holds one group's offsets.
-type ledger struct {
-	offsets map[TopicPartition]stored
-	pending map[batch.ProducerID]map[TopicPartition]stored // offsets of open transactions
-	coming  map[TopicPartition][]Committed                 // appended but not yet durable
+type groupOffsets struct {
+	offsets  map[TopicPartition]stored
+	pending  map[batch.ProducerID]map[TopicPartition]stored // offsets of open transactions
+	inFlight map[TopicPartition][]Committed                 // appended but not yet durable
 }
 
 // stored is a committed offset with its expiration times.
@@ -37,44 +37,44 @@ type stored struct {
 	Committed
 	committedMs int64
 	expireMs    int64 // 0 means the broker's retention
-	place       int64 // increases in log order
+	seq         int64 // increases in log order
 }
 
-func newLedgers() ledgers {
-	return ledgers{byGroup: map[string]*ledger{}, byTopic: map[string]map[string]bool{}, open: map[open]map[string]bool{}}
+func newOffsetCache() offsetCache {
+	return offsetCache{byGroup: map[string]*groupOffsets{}, byTopic: map[string]map[string]bool{}, openTxns: map[txnKey]map[string]bool{}}
 }
 
 // put applies committed offsets.
-func (a *ledgers) put(group string, all ...stored) {
-	g := a.add(group)
+func (a *offsetCache) put(group string, all ...stored) {
+	g := a.getOrCreate(group)
 	a.index(group, all)
 	for _, s := range all {
-		a.last++
-		s.place = a.last
+		a.lastSeq++
+		s.seq = a.lastSeq
 		g.offsets[s.TopicPartition] = s
 	}
 }
 
 // get returns a group's offsets for reading; an unknown group has none.
-func (a *ledgers) of(group string) *ledger {
+func (a *offsetCache) get(group string) *groupOffsets {
 	if g := a.byGroup[group]; g != nil {
 		return g
 	}
-	return new(ledger)
+	return new(groupOffsets)
 }
 
 // getOrCreate returns a group's offsets for writing.
-func (a *ledgers) add(group string) *ledger {
+func (a *offsetCache) getOrCreate(group string) *groupOffsets {
 	g := a.byGroup[group]
 	if g == nil {
-		g = &ledger{map[TopicPartition]stored{}, map[batch.ProducerID]map[TopicPartition]stored{}, map[TopicPartition][]Committed{}}
+		g = &groupOffsets{map[TopicPartition]stored{}, map[batch.ProducerID]map[TopicPartition]stored{}, map[TopicPartition][]Committed{}}
 		a.byGroup[group] = g
 	}
 	return g
 }
 
 // remove deletes offsets, including pending transactional ones: as in Kafka, a tombstone covers both.
-func (a *ledgers) remove(group string, all ...TopicPartition) {
+func (a *offsetCache) remove(group string, all ...TopicPartition) {
 	g := a.byGroup[group]
 	if g == nil {
 		return
@@ -88,11 +88,11 @@ func (a *ledgers) remove(group string, all ...TopicPartition) {
 		}
 	}
 	a.unindex(group, g, slices.Values(all))
-	a.tidy(group, g)
+	a.removeIfEmpty(group, g)
 }
 
 // index records in byTopic that the group has these offsets.
-func (a *ledgers) index(group string, all []stored) {
+func (a *offsetCache) index(group string, all []stored) {
 	for i, s := range all {
 		if i > 0 && s.Topic == all[i-1].Topic || a.byTopic[s.Topic][group] {
 			continue
@@ -105,7 +105,7 @@ func (a *ledgers) index(group string, all []stored) {
 }
 
 // unindex updates byTopic after the group's offsets for these partitions were removed.
-func (a *ledgers) unindex(group string, g *ledger, removed iter.Seq[TopicPartition]) {
+func (a *offsetCache) unindex(group string, g *groupOffsets, removed iter.Seq[TopicPartition]) {
 	unused := map[string]bool{}
 	for tp := range removed {
 		unused[tp.Topic] = true
@@ -120,42 +120,42 @@ func (a *ledgers) unindex(group string, g *ledger, removed iter.Seq[TopicPartiti
 	}
 }
 
-func (a *ledgers) tidy(group string, g *ledger) {
-	if len(g.offsets) == 0 && len(g.pending) == 0 && len(g.coming) == 0 {
+func (a *offsetCache) removeIfEmpty(group string, g *groupOffsets) {
+	if len(g.offsets) == 0 && len(g.pending) == 0 && len(g.inFlight) == 0 {
 		delete(a.byGroup, group)
 	}
 }
 
 // putPending records offsets that take effect when the producer's transaction commits.
-func (a *ledgers) begin(l *lane, group string, producer batch.ProducerID, all ...stored) {
-	g := a.add(group)
+func (a *offsetCache) putPending(l *writer, group string, producer batch.ProducerID, all ...stored) {
+	g := a.getOrCreate(group)
 	a.index(group, all)
 	if g.pending[producer] == nil {
 		g.pending[producer] = map[TopicPartition]stored{}
 	}
 	for _, s := range all {
-		a.last++
-		s.place = a.last
+		a.lastSeq++
+		s.seq = a.lastSeq
 		g.pending[producer][s.TopicPartition] = s
 	}
-	k := open{l, producer}
-	if a.open[k] == nil {
-		a.open[k] = map[string]bool{}
+	k := txnKey{l, producer}
+	if a.openTxns[k] == nil {
+		a.openTxns[k] = map[string]bool{}
 	}
-	a.open[k][group] = true
+	a.openTxns[k][group] = true
 }
 
 // completeTxn applies a marker. Of two offsets for one partition, the later record wins regardless of when its
 // transaction ended, because compaction keeps only that record (KAFKA-5247).
-func (a *ledgers) end(l *lane, producer batch.ProducerID, commit bool) {
-	k := open{l, producer}
-	for group := range a.open[k] {
+func (a *offsetCache) completeTxn(l *writer, producer batch.ProducerID, commit bool) {
+	k := txnKey{l, producer}
+	for group := range a.openTxns[k] {
 		g := a.byGroup[group]
 		if g == nil {
 			continue
 		}
 		for tp, s := range g.pending[producer] {
-			if commit && g.offsets[tp].place < s.place {
+			if commit && g.offsets[tp].seq < s.seq {
 				g.offsets[tp] = s
 			}
 		}
@@ -163,25 +163,25 @@ func (a *ledgers) end(l *lane, producer batch.ProducerID, commit bool) {
 		if delete(g.pending, producer); !commit {
 			a.unindex(group, g, maps.Keys(ended))
 		}
-		a.tidy(group, g)
+		a.removeIfEmpty(group, g)
 	}
-	delete(a.open, k)
+	delete(a.openTxns, k)
 }
 
 // fetch implements Offsets.Fetch for the group.
-func (g *ledger) fetch(asked []TopicPartition, stable bool) []Fetched {
-	if asked == nil {
-		asked = g.partitions(stable)
+func (g *groupOffsets) fetch(requested []TopicPartition, stable bool) []Fetched {
+	if requested == nil {
+		requested = g.partitions(stable)
 	}
-	out := make([]Fetched, len(asked))
-	for i, tp := range asked {
+	out := make([]Fetched, len(requested))
+	for i, tp := range requested {
 		s, ok := g.offsets[tp]
 		f := Fetched{Committed: s.Committed}
-		if stable && g.undecided(tp) {
+		if stable && g.hasPending(tp) {
 			f.Err, ok = ErrUnstable, false
 		}
 		if !ok {
-			f.Committed = nothing(tp)
+			f.Committed = noOffset(tp)
 		}
 		out[i] = f
 	}
@@ -189,17 +189,17 @@ func (g *ledger) fetch(asked []TopicPartition, stable bool) []Fetched {
 }
 
 // noOffset is the result for a partition without a committed offset.
-func nothing(tp TopicPartition) Committed {
+func noOffset(tp TopicPartition) Committed {
 	return Committed{TopicPartition: tp, Offset: -1, Epoch: batch.NoEpoch}
 }
 
 // partitions returns the partitions with a committed offset and, if withPending is set, those with a pending one.
-func (g *ledger) partitions(undecided bool) []TopicPartition {
+func (g *groupOffsets) partitions(withPending bool) []TopicPartition {
 	set := map[TopicPartition]bool{}
 	for tp := range g.offsets {
 		set[tp] = true
 	}
-	if undecided {
+	if withPending {
 		for _, pending := range g.pending {
 			for tp := range pending {
 				set[tp] = true
@@ -210,22 +210,22 @@ func (g *ledger) partitions(undecided bool) []TopicPartition {
 }
 
 // all returns the partitions with a committed, pending or in-flight offset.
-func (g *ledger) all() []TopicPartition {
+func (g *groupOffsets) all() []TopicPartition {
 	set := map[TopicPartition]bool{}
 	for _, tp := range g.partitions(true) {
 		set[tp] = true
 	}
-	for tp := range g.coming {
+	for tp := range g.inFlight {
 		set[tp] = true
 	}
 	return sortedPartitions(set)
 }
 
 // existing returns those of the given partitions that have a committed, pending or in-flight offset.
-func (g *ledger) having(all []TopicPartition) []TopicPartition {
+func (g *groupOffsets) existing(all []TopicPartition) []TopicPartition {
 	set := map[TopicPartition]bool{}
 	for _, tp := range all {
-		if _, ok := g.offsets[tp]; ok || g.undecided(tp) || len(g.coming[tp]) > 0 {
+		if _, ok := g.offsets[tp]; ok || g.hasPending(tp) || len(g.inFlight[tp]) > 0 {
 			set[tp] = true
 		}
 	}
@@ -233,9 +233,9 @@ func (g *ledger) having(all []TopicPartition) []TopicPartition {
 }
 
 // obsolete returns the partitions whose offsets all belong to deleted topics.
-func (g *ledger) gone(is func(Committed) bool) []TopicPartition {
+func (g *groupOffsets) obsolete(is func(Committed) bool) []TopicPartition {
 	return slices.DeleteFunc(g.all(), func(tp TopicPartition) bool {
-		all := slices.Clone(g.coming[tp])
+		all := slices.Clone(g.inFlight[tp])
 		if s, ok := g.offsets[tp]; ok {
 			all = append(all, s.Committed)
 		}
@@ -249,15 +249,15 @@ func (g *ledger) gone(is func(Committed) bool) []TopicPartition {
 }
 
 // expired returns the expired offsets. remaining reports whether the group has others.
-func (g *ledger) expired(now time.Time, retention time.Duration, since time.Time, reads func(string) bool) (due []TopicPartition, left bool) {
+func (g *groupOffsets) expired(now time.Time, retention time.Duration, since time.Time, subscribed func(string) bool) (due []TopicPartition, left bool) {
 	set := map[TopicPartition]bool{}
 	for tp, s := range g.offsets {
-		if g.undecided(tp) || len(g.coming[tp]) > 0 || reads != nil && reads(tp.Topic) || !s.expired(now, retention, since) {
+		if g.hasPending(tp) || len(g.inFlight[tp]) > 0 || subscribed != nil && subscribed(tp.Topic) || !s.expired(now, retention, since) {
 			continue
 		}
 		set[tp] = true
 	}
-	return sortedPartitions(set), len(set) < len(g.offsets) || len(g.pending) > 0 || len(g.coming) > 0
+	return sortedPartitions(set), len(set) < len(g.offsets) || len(g.pending) > 0 || len(g.inFlight) > 0
 }
 
 func sortedPartitions(set map[TopicPartition]bool) []TopicPartition {
@@ -266,7 +266,7 @@ func sortedPartitions(set map[TopicPartition]bool) []TopicPartition {
 	})
 }
 
-func (g *ledger) undecided(tp TopicPartition) bool {
+func (g *groupOffsets) hasPending(tp TopicPartition) bool {
 	for _, pending := range g.pending {
 		if _, ok := pending[tp]; ok {
 			return true

@@ -14,31 +14,31 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// world is topics that change.
-type world struct {
+// fakeTopics is topics that change.
+type fakeTopics struct {
 	image atomic.Pointer[consumer.Image]
 }
 
-func newWorld(topics map[string]consumer.Topic) *world {
-	w := new(world)
+func newFakeTopics(topics map[string]consumer.Topic) *fakeTopics {
+	w := new(fakeTopics)
 	w.image.Store(consumer.NewImage(1, topics))
 	return w
 }
 
 var fourPartitions = map[string]consumer.Topic{"t": {ID: consumer.ID{1}, Partitions: 4}, "u": {ID: consumer.ID{2}, Partitions: 1}}
 
-func (w *world) limits() Limits { return Limits{Topics: w.image.Load} }
+func (w *fakeTopics) limits() Limits { return Limits{Topics: w.image.Load} }
 
 // full is a heartbeat that tells all.
 func full(member string, epoch int32, owned ...consumer.TopicPartition) consumer.Heartbeat {
-	return consumer.Heartbeat{Member: member, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, TopicsTold: true, Owned: owned, OwnedTold: true, ClientID: "c"}
+	return consumer.Heartbeat{Member: member, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true, Owned: owned, HasOwned: true, ClientID: "c"}
 }
 
-func brief(member string, epoch int32) consumer.Heartbeat {
+func minimal(member string, epoch int32) consumer.Heartbeat {
 	return consumer.Heartbeat{Member: member, Epoch: epoch, RebalanceMs: -1}
 }
 
-func beat(t *testing.T, c *Coordinator, group string, h consumer.Heartbeat) HeartbeatAnswer {
+func beat(t *testing.T, c *Coordinator, group string, h consumer.Heartbeat) HeartbeatResult {
 	t.Helper()
 	a := wait(t, c.ConsumerHeartbeat(group, h))
 	if a.Err != nil {
@@ -47,9 +47,9 @@ func beat(t *testing.T, c *Coordinator, group string, h consumer.Heartbeat) Hear
 	return a
 }
 
-func TestConsumerGroupOutlivesACrash(t *testing.T) {
+func TestConsumerGroupSurvivesCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := &shelf{}, newWorld(fourPartitions)
+		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		a := beat(t, c, "g", full("m1", 0))
 		if a.Epoch != 1 || len(a.Assigned) != 4 || a.Interval != 5*time.Second {
@@ -68,13 +68,13 @@ func TestConsumerGroupOutlivesACrash(t *testing.T) {
 			r    CommitRequest
 			want error
 		}{
-			{CommitRequest{Who: Identity{Member: "m1"}, Generation: 1, Epochs: true}, nil},
-			{CommitRequest{Who: Identity{Member: "m1"}, Generation: 0, Epochs: true}, ErrStaleEpoch},
-			{CommitRequest{Who: Identity{Member: "m1"}, Generation: 1}, ErrUnsupportedVersion},
-			{CommitRequest{Who: Identity{Member: "m9"}, Generation: 1, Epochs: true}, ErrUnknownMember},
+			{CommitRequest{Identity: Identity{Member: "m1"}, Generation: 1, Epochs: true}, nil},
+			{CommitRequest{Identity: Identity{Member: "m1"}, Generation: 0, Epochs: true}, ErrStaleEpoch},
+			{CommitRequest{Identity: Identity{Member: "m1"}, Generation: 1}, ErrUnsupportedVersion},
+			{CommitRequest{Identity: Identity{Member: "m9"}, Generation: 1, Epochs: true}, ErrUnknownMember},
 			{CommitRequest{Generation: -1, Epochs: true}, ErrUnknownMember},
 			{CommitRequest{Generation: -1, Producer: &Producer{1, 0}}, nil},
-			{CommitRequest{Who: Identity{Member: "m1"}, Generation: 0, Producer: &Producer{1, 0}}, ErrStaleEpoch},
+			{CommitRequest{Identity: Identity{Member: "m1"}, Generation: 0, Producer: &Producer{1, 0}}, ErrStaleEpoch},
 		} {
 			if err := commit(c, x.r); !errors.Is(err, x.want) {
 				t.Errorf("%d: %v, want %v", i, err, x.want)
@@ -87,7 +87,7 @@ func TestConsumerGroupOutlivesACrash(t *testing.T) {
 		if err != nil || len(d.Members) != 2 || d.State != consumer.Reconciling || d.Epoch != 2 {
 			t.Fatalf("%+v %v", d, err)
 		}
-		if a := beat(t, c, "g", brief("m1", 1)); len(a.Assigned) != 2 {
+		if a := beat(t, c, "g", minimal("m1", 1)); len(a.Assigned) != 2 {
 			t.Errorf("%+v: two must go to m2", a)
 		}
 		if got, err := c.FetchOffsets(FetchRequest{Group: "g", Member: "m1", Epoch: 1, Partitions: []TopicPartition{{"t", 0}, {"t", 1}}}); err != nil || got[0].Offset != 5 || got[1].Offset != -1 {
@@ -122,9 +122,9 @@ func TestConsumerGroupOutlivesACrash(t *testing.T) {
 	})
 }
 
-func TestConsumerAnswersWhenItIsDurable(t *testing.T) {
+func TestConsumerHeartbeatWaitsForDurability(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := &shelf{manual: true}, newWorld(fourPartitions)
+		s, w := &memLog{manual: true}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		defer c.Close()
 		r := c.ConsumerHeartbeat("g", full("m", 0))
@@ -137,16 +137,16 @@ func TestConsumerAnswersWhenItIsDurable(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 		s.mu.Lock()
-		s.refuse = engine.ErrFull
+		s.appendErr = engine.ErrFull
 		s.mu.Unlock()
 		if a := wait(t, c.ConsumerHeartbeat("g", full("n", 0))); !errors.Is(a.Err, ErrNotAvailable) {
 			t.Errorf("%+v", a)
 		}
 		s.mu.Lock()
-		s.refuse, s.manual = nil, false
+		s.appendErr, s.manual = nil, false
 		s.mu.Unlock()
 		beat(t, c, "g", full("n", 0))
-		if a := wait(t, c.ConsumerHeartbeat("none", brief("m", 4))); !errors.Is(a.Err, ErrNotFound) {
+		if a := wait(t, c.ConsumerHeartbeat("none", minimal("m", 4))); !errors.Is(a.Err, ErrNotFound) {
 			t.Errorf("%+v", a)
 		}
 		if a := wait(t, c.ConsumerHeartbeat("none", consumer.Heartbeat{Member: "m", Epoch: -3})); !errors.Is(a.Err, ErrInvalidRequest) {
@@ -159,7 +159,7 @@ func TestConsumerAnswersWhenItIsDurable(t *testing.T) {
 }
 
 // assignment is what a consumer of the classic protocol is given.
-func assignment(t *testing.T, a SyncAnswer) (out []TopicPartition) {
+func assignment(t *testing.T, a SyncResult) (out []TopicPartition) {
 	t.Helper()
 	out, err := parseAssignment(a.Assignment)
 	if a.Err != nil || err != nil {
@@ -169,42 +169,42 @@ func assignment(t *testing.T, a SyncAnswer) (out []TopicPartition) {
 }
 
 func classicJoin(member string) Join {
-	return Join{Who: Identity{Member: member}, ProtocolType: ConsumerType, Protocols: []Protocol{{"range", subscribing("t")}}, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute}
+	return Join{Identity: Identity{Member: member}, ProtocolType: ConsumerType, Protocols: []Protocol{{"range", subscriptionBytes("t")}}, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute}
 }
 
 // A group of two consumers of the classic protocol is upgraded one by one, and downgraded again, with the offsets kept and no partition in
 // two hands.
 func TestOnlineMigration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, w := &shelf{}, newWorld(fourPartitions)
+		s, w := &memLog{}, newFakeTopics(fourPartitions)
 		c := startOn(t, w.limits(), s)
 		first := wait(t, c.Join("g", "old", classicJoin("")))
 		all := []consumer.TopicPartition{{Topic: consumer.ID{1}, Partition: 0}, {Topic: consumer.ID{1}, Partition: 1}, {Topic: consumer.ID{1}, Partition: 2}, {Topic: consumer.ID{1}, Partition: 3}}
-		who := Identity{Member: first.Member}
-		wait(t, c.Sync("g", Sync{Who: who, Generation: 1, Assignments: map[string][]byte{who.Member: embed(w.image.Load(), all, nil)}}))
-		commitOf(t, c, "g", "t", 7)
+		ident := Identity{Member: first.Member}
+		wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1, Assignments: map[string][]byte{ident.Member: encodeAssignment(w.image.Load(), all, nil)}}))
+		commitOffset(t, c, "g", "t", 7)
 
 		n := beat(t, c, "g", full("new", 0)) // the upgrade
 		if n.Epoch != 2 || len(n.Assigned) != 0 {
 			t.Fatalf("%+v: all is the old member's", n)
 		}
-		if err := c.Heartbeat("g", who, 1); !errors.Is(err, ErrRebalanceInProgress) {
+		if err := c.Heartbeat("g", ident, 1); !errors.Is(err, ErrRebalanceInProgress) {
 			t.Errorf("the old member must join again: %v", err)
 		}
 		c.Close() // and a crash in between changes nothing
 		c = startOn(t, w.limits(), s)
 		defer c.Close()
-		j := wait(t, c.Join("g", "old", classicJoin(who.Member)))
+		j := wait(t, c.Join("g", "old", classicJoin(ident.Member)))
 		if j.Err != nil || j.Generation != 2 || j.Protocol != "range" || j.Leader != "" || len(j.Members) != 0 {
 			t.Fatalf("%+v", j)
 		}
-		if got := assignment(t, wait(t, c.Sync("g", Sync{Who: who, Generation: 2, ProtocolType: "consumer", Protocol: "range"}))); len(got) != 2 {
+		if got := assignment(t, wait(t, c.Sync("g", Sync{Identity: ident, Generation: 2, ProtocolType: "consumer", Protocol: "range"}))); len(got) != 2 {
 			t.Errorf("%v", got)
 		}
-		if err := c.Heartbeat("g", who, 2); err != nil {
+		if err := c.Heartbeat("g", ident, 2); err != nil {
 			t.Error(err)
 		}
-		if a := beat(t, c, "g", brief("new", 2)); len(a.Assigned) != 2 {
+		if a := beat(t, c, "g", minimal("new", 2)); len(a.Assigned) != 2 {
 			t.Errorf("%+v", a)
 		}
 		d, err := c.Admin.ConsumerDescribe("g")
@@ -212,8 +212,8 @@ func TestOnlineMigration(t *testing.T) {
 			t.Errorf("%+v %v", d, err)
 		}
 		for i, err := range []error{
-			wait(t, c.Sync("g", Sync{Who: who, Generation: 1})).Err, c.Heartbeat("g", who, 1), c.Heartbeat("g", Identity{Member: "new"}, 2),
-			wait(t, c.Join("g", "", anyTyped("connect"))).Err, wait(t, c.Join("g", "", anyTyped("consumer"))).Err,
+			wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1})).Err, c.Heartbeat("g", ident, 1), c.Heartbeat("g", Identity{Member: "new"}, 2),
+			wait(t, c.Join("g", "", nonConsumerJoin("connect"))).Err, wait(t, c.Join("g", "", nonConsumerJoin("consumer"))).Err,
 		} {
 			want := []error{ErrIllegalGeneration, ErrIllegalGeneration, ErrUnknownMember, ErrInconsistentProtocol, ErrInconsistentProtocol}[i]
 			if !errors.Is(err, want) {
@@ -221,16 +221,16 @@ func TestOnlineMigration(t *testing.T) {
 			}
 		}
 		f := partition.NewFuture()
-		if err := errors.Join(c.Commit(t.Context(), "g", who, 2, []Committed{at("t", 1, 8)}, f), f.Wait(t.Context())); err != nil {
+		if err := errors.Join(c.Commit(t.Context(), "g", ident, 2, []Committed{at("t", 1, 8)}, f), f.Wait(t.Context())); err != nil {
 			t.Errorf("a member of the classic protocol commits by its generation: %v", err)
 		}
 
-		beat(t, c, "g", brief("new", consumer.LeaveEpoch)) // the downgrade
-		if err := c.Heartbeat("g", who, 2); !errors.Is(err, ErrRebalanceInProgress) {
+		beat(t, c, "g", minimal("new", consumer.LeaveEpoch)) // the downgrade
+		if err := c.Heartbeat("g", ident, 2); !errors.Is(err, ErrRebalanceInProgress) {
 			t.Errorf("%v", err)
 		}
-		j = wait(t, c.Join("g", "old", classicJoin(who.Member)))
-		if j.Err != nil || j.Leader != who.Member || j.Generation <= 3 {
+		j = wait(t, c.Join("g", "old", classicJoin(ident.Member)))
+		if j.Err != nil || j.Leader != ident.Member || j.Generation <= 3 {
 			t.Fatalf("%+v", j)
 		}
 		if got := c.Offsets.All("g"); len(got) != 2 || got[0].Offset != 7 {
@@ -242,20 +242,20 @@ func TestOnlineMigration(t *testing.T) {
 	})
 }
 
-// anyTyped is a join whose metadata no consumer sends.
-func anyTyped(protocolType string) Join {
+// nonConsumerJoin is a join whose metadata no consumer sends.
+func nonConsumerJoin(protocolType string) Join {
 	j := classicJoin("")
 	j.ProtocolType, j.Protocols = protocolType, []Protocol{{"range", []byte{1}}}
 	return j
 }
 
 func TestMigrationPolicies(t *testing.T) {
-	w := newWorld(fourPartitions)
+	w := newFakeTopics(fourPartitions)
 	for _, policy := range []Migration{OnlyDowngrade, Disabled} {
 		l := w.limits()
 		l.Migration = policy
-		c := startOn(t, l, &shelf{})
-		member := formed(t, c, "g", "t")
+		c := startOn(t, l, &memLog{})
+		member := formGroup(t, c, "g", "t")
 		if a := wait(t, c.ConsumerHeartbeat("g", full("new", 0))); !errors.Is(a.Err, ErrNotFound) {
 			t.Errorf("%d: %+v", policy, a)
 		}
@@ -263,15 +263,15 @@ func TestMigrationPolicies(t *testing.T) {
 		if a := wait(t, c.ConsumerHeartbeat("g", full("new", 0))); a.Err != nil || a.Epoch <= 2 {
 			t.Errorf("%d: an empty group: %+v", policy, a)
 		}
-		beat(t, c, "g", brief("new", consumer.LeaveEpoch))
+		beat(t, c, "g", minimal("new", consumer.LeaveEpoch))
 		if a := wait(t, c.Join("g", "", classicJoin(""))); a.Err != nil || a.Generation <= 3 {
 			t.Errorf("%d: and back: %+v", policy, a)
 		}
 		c.Close()
 	}
-	c := startOn(t, w.limits(), &shelf{})
+	c := startOn(t, w.limits(), &memLog{})
 	defer c.Close()
-	formed(t, c, "odd", "t") // its assignment is no consumer's
+	formGroup(t, c, "odd", "t") // its assignment is no consumer's
 	if a := wait(t, c.ConsumerHeartbeat("odd", full("new", 0))); !errors.Is(a.Err, ErrNotFound) {
 		t.Errorf("%+v", a)
 	}
@@ -281,11 +281,11 @@ func TestMigrationPolicies(t *testing.T) {
 	}
 }
 
-func TestOffsetsOfMissingTopicsGoAtStart(t *testing.T) {
-	s, w := &shelf{}, newWorld(fourPartitions)
+func TestStartDeletesOffsetsOfMissingTopics(t *testing.T) {
+	s, w := &memLog{}, newFakeTopics(fourPartitions)
 	c := startOn(t, w.limits(), s)
-	commitOf(t, c, "g", "t", 1)
-	commitOf(t, c, "g", "gone", 1)
+	commitOffset(t, c, "g", "t", 1)
+	commitOffset(t, c, "g", "gone", 1)
 	c.Close()
 	c = startOn(t, w.limits(), s)
 	defer c.Close()

@@ -9,8 +9,8 @@ import (
 )
 
 // HeartbeatResult is the result of ConsumerHeartbeat. If Err is set, the other fields are meaningless.
-type HeartbeatAnswer struct {
-	consumer.Answer
+type HeartbeatResult struct {
+	consumer.Result
 	Interval time.Duration // until the next heartbeat
 	Err      error
 }
@@ -21,8 +21,8 @@ type HeartbeatAnswer struct {
 //
 // Errors: ErrInvalidRequest, ErrNotFound, ErrUnknownMember, ErrFencedEpoch, ErrUnreleasedInstance, ErrFencedInstance,
 // ErrUnsupportedAssignor, ErrInvalidRegex, ErrMaxSize, and the retriable ErrNotAvailable.
-func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[HeartbeatAnswer] {
-	r := newReply[HeartbeatAnswer]()
+func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[HeartbeatResult] {
+	r := newReply[HeartbeatResult]()
 	s := c.limits.settings(id)
 	h.Session, h.NewID = s.Session, rand.Text()
 	names := append([]string{id, h.Member, h.Instance, h.ClientID, h.ClientHost}, h.Topics...)
@@ -30,45 +30,45 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 		names = append(names, *h.Rack)
 	}
 	if err := cmp.Or(checkNames(names...), h.Check()); err != nil { // takes precedence over ErrNotFound
-		r.give(HeartbeatAnswer{Err: err})
+		r.complete(HeartbeatResult{Err: err})
 		return r
 	}
 	for {
 		e, open := c.groups.find(id, h.Epoch == consumer.JoinEpoch)
 		switch {
 		case !open:
-			r.give(HeartbeatAnswer{Err: ErrNotAvailable})
+			r.complete(HeartbeatResult{Err: ErrNotAvailable})
 			return r
 		case e == nil:
-			r.give(HeartbeatAnswer{Err: noGroup(ErrNotFound, id)})
+			r.complete(HeartbeatResult{Err: noGroup(ErrNotFound, id)})
 			return r
-		case !e.hold():
+		case !e.lockLive():
 			continue
 		}
-		c.heartbeatHeld(e, h, func(a HeartbeatAnswer) {
+		c.heartbeatLocked(e, h, func(a HeartbeatResult) {
 			if h.Epoch >= consumer.JoinEpoch { // a leaving member gets no interval
 				a.Interval = s.Heartbeat
 			}
-			r.give(a)
+			r.complete(a)
 		})
 		return r
 	}
 }
 
 // heartbeatLocked applies a heartbeat. The caller holds e.mu; heartbeatLocked releases it.
-func (c *Coordinator) heartbeatHeld(e *entry, h consumer.Heartbeat, give func(HeartbeatAnswer)) {
+func (c *Coordinator) heartbeatLocked(e *entry, h consumer.Heartbeat, give func(HeartbeatResult)) {
 	if e.closed {
 		e.mu.Unlock()
-		give(HeartbeatAnswer{Err: ErrNotAvailable})
+		give(HeartbeatResult{Err: ErrNotAvailable})
 		return
 	}
 	a, pairs, err := e.group.heartbeat(time.Now(), h)
-	answer := HeartbeatAnswer{Answer: a, Err: err}
-	e.save(c.life, c.Offsets, pairs, func(lost error) {
+	answer := HeartbeatResult{Result: a, Err: err}
+	e.save(c.ctx, c.Offsets, pairs, func(lost error) {
 		if lost != nil {
-			answer = HeartbeatAnswer{Err: ErrNotAvailable}
+			answer = HeartbeatResult{Err: ErrNotAvailable}
 		}
 		give(answer)
 	})
-	c.settle(e)
+	c.finishStep(e)
 }

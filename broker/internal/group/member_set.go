@@ -7,7 +7,7 @@ import (
 )
 
 // memberSet holds a classic group's members, leader and pending member IDs.
-type roster struct {
+type memberSet struct {
 	byID    map[string]*member
 	order   []*member            // in join order, for determinism
 	static  map[string]*member   // by group.instance.id
@@ -15,11 +15,11 @@ type roster struct {
 	leader  string               // empty only if there are no members
 }
 
-func newRoster() *roster {
-	return &roster{byID: map[string]*member{}, static: map[string]*member{}, pending: map[string]time.Time{}}
+func newMemberSet() *memberSet {
+	return &memberSet{byID: map[string]*member{}, static: map[string]*member{}, pending: map[string]time.Time{}}
 }
 
-func (r *roster) add(m *member) {
+func (r *memberSet) add(m *member) {
 	r.byID[m.Member] = m
 	r.order = append(r.order, m)
 	if m.Instance != "" {
@@ -30,7 +30,7 @@ func (r *roster) add(m *member) {
 	}
 }
 
-func (r *roster) remove(m *member) {
+func (r *memberSet) remove(m *member) {
 	delete(r.byID, m.Member)
 	r.order = slices.DeleteFunc(r.order, func(other *member) bool { return other == m })
 	if m.Instance != "" && r.static[m.Instance] == m {
@@ -45,7 +45,7 @@ func (r *roster) remove(m *member) {
 }
 
 // rename changes a member's ID and keeps its position.
-func (r *roster) rename(m *member, id string) {
+func (r *memberSet) rename(m *member, id string) {
 	delete(r.byID, m.Member)
 	if r.leader == m.Member {
 		r.leader = id
@@ -55,25 +55,25 @@ func (r *roster) rename(m *member, id string) {
 }
 
 // lookup finds a member and verifies its instance ID.
-func (r *roster) know(who Identity) (*member, error) {
-	if who.Instance != "" {
-		m, ok := r.static[who.Instance]
+func (r *memberSet) lookup(ident Identity) (*member, error) {
+	if ident.Instance != "" {
+		m, ok := r.static[ident.Instance]
 		if !ok {
-			return nil, fmt.Errorf("%w: no static member %q", ErrUnknownMember, who.Instance)
+			return nil, fmt.Errorf("%w: no static member %q", ErrUnknownMember, ident.Instance)
 		}
-		if m.Member != who.Member {
-			return nil, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, who.Instance, m.Member, who.Member)
+		if m.Member != ident.Member {
+			return nil, fmt.Errorf("%w: instance %q belongs to member %q, not %q", ErrFencedInstance, ident.Instance, m.Member, ident.Member)
 		}
 	}
-	m, ok := r.byID[who.Member]
+	m, ok := r.byID[ident.Member]
 	if !ok {
-		return nil, fmt.Errorf("%w: %q", ErrUnknownMember, who.Member)
+		return nil, fmt.Errorf("%w: %q", ErrUnknownMember, ident.Member)
 	}
 	return m, nil
 }
 
 // deadline returns the earliest expiry of a session or a pending member ID; ok is false if there is none.
-func (r *roster) deadline() (at time.Time, ok bool) {
+func (r *memberSet) deadline() (at time.Time, ok bool) {
 	sooner := func(t time.Time) {
 		if !ok || t.Before(at) {
 			at, ok = t, true
@@ -83,7 +83,7 @@ func (r *roster) deadline() (at time.Time, ok bool) {
 		sooner(t)
 	}
 	for _, m := range r.order {
-		if t, counts := m.due(); counts {
+		if t, counts := m.expiresAt(); counts {
 			sooner(t)
 		}
 	}
@@ -91,7 +91,7 @@ func (r *roster) deadline() (at time.Time, ok bool) {
 }
 
 // expirePending drops the pending member IDs that were not used in time.
-func (r *roster) expirePending(now time.Time) {
+func (r *memberSet) expirePending(now time.Time) {
 	for id, t := range r.pending {
 		if !t.After(now) {
 			delete(r.pending, id)
@@ -100,7 +100,7 @@ func (r *roster) expirePending(now time.Time) {
 }
 
 // awaitingJoin counts the members whose join is parked.
-func (r *roster) awaitingJoin() int {
+func (r *memberSet) awaitingJoin() int {
 	n := 0
 	for _, m := range r.order {
 		if m.join != 0 {
@@ -111,10 +111,10 @@ func (r *roster) awaitingJoin() int {
 }
 
 // allJoined reports whether every member has rejoined and no member ID is pending.
-func (r *roster) allJoined() bool { return len(r.pending) == 0 && r.awaitingJoin() == len(r.order) }
+func (r *memberSet) allJoined() bool { return len(r.pending) == 0 && r.awaitingJoin() == len(r.order) }
 
 // rebalanceTimeout returns the largest rebalance timeout of any member.
-func (r *roster) rebalanceTimeout() time.Duration {
+func (r *memberSet) rebalanceTimeout() time.Duration {
 	var d time.Duration
 	for _, m := range r.order {
 		d = max(d, m.rebalanceTimeout)
@@ -123,7 +123,7 @@ func (r *roster) rebalanceTimeout() time.Duration {
 }
 
 // electLeader keeps the leader if it has rejoined, and otherwise picks the first member that has.
-func (r *roster) electLeader() bool {
+func (r *memberSet) electLeader() bool {
 	if m := r.byID[r.leader]; m != nil && m.join != 0 {
 		return true
 	}
@@ -137,9 +137,9 @@ func (r *roster) electLeader() bool {
 }
 
 // allSupport reports whether every member other than except supports the protocol.
-func (r *roster) allSupport(protocol, but string) bool {
+func (r *memberSet) allSupport(protocol, except string) bool {
 	for _, m := range r.order {
-		if m.Member != but && !m.supports(protocol) {
+		if m.Member != except && !m.supports(protocol) {
 			return false
 		}
 	}
@@ -148,7 +148,7 @@ func (r *roster) allSupport(protocol, but string) bool {
 
 // selectProtocol has each member vote for its most preferred protocol that all support. The leader's preference breaks
 // ties.
-func (r *roster) choose() string {
+func (r *memberSet) selectProtocol() string {
 	votes := map[string]int{}
 	for _, m := range r.order {
 		for _, p := range m.protocols {
