@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// machine makes a /proc and a /sys of these files.
+// machine returns a fake /proc and /sys with the given files.
 func machine(t *testing.T, files map[string]string) system {
 	t.Helper()
 	s := system{root: t.TempDir()}
@@ -39,14 +39,14 @@ func machine(t *testing.T, files map[string]string) system {
 	return s
 }
 
-// holds checks what a result says; a result that does not hold must say what to do.
-func holds(t *testing.T, r Result, passed bool, severity Severity, current string) {
+// expect checks a result, and that it has advice if and only if it failed.
+func expect(t *testing.T, r Result, passed bool, severity Severity, current string) {
 	t.Helper()
 	if r.Passed != passed || r.Severity != severity || !strings.Contains(r.Current, current) || r.Required == "" || r.Condition == "" {
 		t.Errorf("%+v: want passed %t, %s, current %q", r, passed, severity, current)
 	}
 	if r.Passed == (r.Do != "") {
-		t.Errorf("%+v: what to do is said exactly when the condition does not hold", r)
+		t.Errorf("%+v: want advice if and only if the check failed", r)
 	}
 }
 
@@ -58,35 +58,35 @@ func TestShares(t *testing.T) {
 		t.Errorf("busy %v steal %v %t, want .3, .2", busy, steal, ok)
 	}
 	if _, _, ok := shares(a, a); ok {
-		t.Error("no time has passed, so there is no share")
+		t.Error("got CPU shares for an empty interval")
 	}
 }
 
 func TestPressure(t *testing.T) {
 	psi := func(avg string) string { return "some avg10=" + avg + " avg60=0.00 avg300=0.00 total=1" }
 	s := machine(t, map[string]string{"proc/pressure/io": psi("35.50"), "proc/pressure/cpu": psi("1.25")})
-	holds(t, s.pressure("io"), false, Warning, "35.5 %")
-	holds(t, s.pressure("cpu"), true, Warning, "1.2 %")
-	holds(t, s.pressure("memory"), true, Warning, unknown)
+	expect(t, s.pressure("io"), false, Warning, "35.5 %")
+	expect(t, s.pressure("cpu"), true, Warning, "1.2 %")
+	expect(t, s.pressure("memory"), true, Warning, unknown)
 }
 
 func TestKernelSettings(t *testing.T) {
 	const clock, pages, maps = "sys/devices/system/clocksource/clocksource0/current_clocksource", "sys/kernel/mm/transparent_hugepage/enabled", "proc/sys/vm/max_map_count"
 	good := machine(t, map[string]string{clock: "tsc", pages: "always [madvise] never", maps: "1048576",
 		"proc/meminfo": "MemTotal: 1000 kB\nSwapTotal: 0 kB\nSwapFree: 0 kB"})
-	holds(t, good.clockSource(), true, Warning, "tsc")
-	holds(t, good.hugePages(), true, Warning, "madvise")
-	holds(t, good.maps(), true, Warning, "1048576")
-	holds(t, good.swap(), true, Warning, "there is none")
+	expect(t, good.clockSource(), true, Warning, "tsc")
+	expect(t, good.hugePages(), true, Warning, "madvise")
+	expect(t, good.maps(), true, Warning, "1048576")
+	expect(t, good.swap(), true, Warning, "no swap")
 	bad := machine(t, map[string]string{clock: "hpet", pages: "[always] madvise never", maps: "65530",
 		"proc/meminfo": "SwapTotal: 2048 kB\nSwapFree: 1024 kB"})
-	holds(t, bad.clockSource(), false, Warning, "hpet")
-	holds(t, bad.hugePages(), false, Warning, "always")
-	holds(t, bad.maps(), false, Warning, "65530")
-	holds(t, bad.swap(), false, Warning, "1.0 MiB")
+	expect(t, bad.clockSource(), false, Warning, "hpet")
+	expect(t, bad.hugePages(), false, Warning, "always")
+	expect(t, bad.maps(), false, Warning, "65530")
+	expect(t, bad.swap(), false, Warning, "1.0 MiB")
 	nothing := machine(t, nil)
 	for _, r := range []Result{nothing.clockSource(), nothing.hugePages(), nothing.maps(), nothing.swap()} {
-		holds(t, r, true, Warning, unknown)
+		expect(t, r, true, Warning, unknown)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestGovernor(t *testing.T) {
 		name     string
 		state    cpufreq.State
 		err      error
-		at       int // which result
+		at       int // index of the result
 		passed   bool
 		severity Severity
 		current  string
@@ -109,11 +109,11 @@ func TestGovernor(t *testing.T) {
 		{"slow", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "powersave", Driver: "acpi-cpufreq"}}}, nil, 0, false, Stop, "powersave"},
 		{"adaptive", cpufreq.State{Policies: []cpufreq.Policy{{Governor: "powersave", Driver: "amd-pstate-epp"}}}, nil, 0, false, Warning, "powersave"},
 	} {
-		t.Run(c.name, func(t *testing.T) { holds(t, Governor(c.state, c.err)[c.at], c.passed, c.severity, c.current) })
+		t.Run(c.name, func(t *testing.T) { expect(t, Governor(c.state, c.err)[c.at], c.passed, c.severity, c.current) })
 	}
 }
 
-// mounts is a machine whose process has these mounts.
+// mounts returns a fake system with the given mountinfo lines.
 func mounts(t *testing.T, lines ...string) system {
 	s := machine(t, map[string]string{"proc/7/mountinfo": strings.Join(lines, "\n")})
 	if err := os.Symlink("7", s.path("proc/self")); err != nil {
@@ -136,14 +136,14 @@ func TestFileSystem(t *testing.T) {
 		current         string
 	}{
 		{"/data/streambus", true, true, Warning, Warning, "ext4 on /data"},
-		{"/database", false, true, Warning, Warning, "btrfs on /"}, // /data is not above it
+		{"/database", false, true, Warning, Warning, "btrfs on /"}, // /data is not a parent
 		{"/fast", true, false, Warning, Stop, "xfs on /fast"},
 		{"/mem/x", false, true, Stop, Warning, "tmpfs on /mem"},
 		{"/slow", true, false, Warning, Warning, "ext4 on /slow"},
 	} {
 		r := s.fileSystem(c.dir)
-		holds(t, r[0], c.kind, c.kindIs, c.current)
-		holds(t, r[1], c.options, c.stopped, "")
+		expect(t, r[0], c.kind, c.kindIs, c.current)
+		expect(t, r[1], c.options, c.stopped, "")
 	}
 }
 
@@ -154,12 +154,12 @@ func TestDisk(t *testing.T) {
 		t.Errorf("%+v", all)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("the probe has left %v %v", left, err)
+		t.Errorf("the probe left files behind: %v %v", left, err)
 	}
 	all = disk(context.Background(), dir, 1<<60, 1<<50)
-	holds(t, all[0], false, Stop, "iB")
-	holds(t, all[1], false, Stop, "/s")
-	holds(t, disk(context.Background(), filepath.Join(dir, "missing"), 1, 0)[0], false, Stop, "no such file")
+	expect(t, all[0], false, Stop, "iB")
+	expect(t, all[1], false, Stop, "/s")
+	expect(t, disk(context.Background(), filepath.Join(dir, "missing"), 1, 0)[0], false, Stop, "no such file")
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, err := probe(ctx, dir, 1<<30); !errors.Is(err, context.Canceled) {
@@ -174,7 +174,7 @@ func TestNetwork(t *testing.T) {
 	}
 	defer cluster.Close()
 	all := network(context.Background(), cluster.ListenAddrs()[0], nil, true)
-	if len(all) != 2 || !strings.Contains(all[0].Current, "median") || !all[1].Passed || !strings.Contains(all[1].Current, "there and") {
+	if len(all) != 2 || !strings.Contains(all[0].Current, "median") || !all[1].Passed || !strings.Contains(all[1].Current, "sent and") {
 		t.Errorf("%+v", all)
 	}
 }
@@ -185,7 +185,7 @@ func TestNetworkRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	done := make(chan struct{})
-	go func() { // answers with nonsense, then refuses
+	go func() { // responds with HTTP; later connections are refused
 		defer close(done)
 		if c, err := l.Accept(); err == nil {
 			_, _ = c.Read(make([]byte, 1<<10)) // a connection closed with unread bytes is reset
@@ -193,13 +193,13 @@ func TestNetworkRefused(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
-	holds(t, network(context.Background(), l.Addr().String(), nil, false)[0], false, Stop, "no Kafka broker")
+	expect(t, network(context.Background(), l.Addr().String(), nil, false)[0], false, Stop, "not a Kafka broker")
 	_ = l.Close()
 	<-done
-	holds(t, network(context.Background(), "127.0.0.1:1", nil, false)[0], false, Stop, "refused")
+	expect(t, network(context.Background(), "127.0.0.1:1", nil, false)[0], false, Stop, "refused")
 }
 
-func TestSurroundings(t *testing.T) {
+func TestChecklist(t *testing.T) {
 	web := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		if q.URL.Path != "/metrics" {
 			w.WriteHeader(http.StatusNotFound)
@@ -207,22 +207,22 @@ func TestSurroundings(t *testing.T) {
 	}))
 	defer web.Close()
 	ctx, dir := context.Background(), t.TempDir()
-	holds(t, monitoring(ctx, web.URL+"/metrics"), true, Warning, "0 B")
-	holds(t, monitoring(ctx, web.URL+"/"), false, Warning, "404")
-	holds(t, baseline(dir), false, Warning, "none")
+	expect(t, monitoring(ctx, web.URL+"/metrics"), true, Warning, "0 B")
+	expect(t, monitoring(ctx, web.URL+"/"), false, Warning, "404")
+	expect(t, baseline(dir), false, Warning, "none")
 	plan := filepath.Join(dir, "2026-01-01-plan.txt")
 	if err := os.WriteFile(plan, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, baseline(dir), true, Warning, "plan.txt")
-	holds(t, rollback(plan), false, Warning, "empty")
+	expect(t, baseline(dir), true, Warning, "plan.txt")
+	expect(t, rollback(plan), false, Warning, "empty")
 	if err := os.WriteFile(plan, []byte("stop it"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	holds(t, rollback(plan), true, Warning, "plan.txt")
-	holds(t, rollback(""), false, Warning, "none")
-	holds(t, rollback(filepath.Join(dir, "x")), false, Warning, "no such file")
-	if all := around(ctx, Options{Brokers: []string{"127.0.0.1:1"}, Checklist: true}); len(all) != 2 || !strings.Contains(all[0].Condition, "http://127.0.0.1:9644/metrics") {
+	expect(t, rollback(plan), true, Warning, "plan.txt")
+	expect(t, rollback(""), false, Warning, "none")
+	expect(t, rollback(filepath.Join(dir, "x")), false, Warning, "no such file")
+	if all := checklist(ctx, Options{Brokers: []string{"127.0.0.1:1"}, Checklist: true}); len(all) != 2 || !strings.Contains(all[0].Condition, "http://127.0.0.1:9644/metrics") {
 		t.Errorf("%+v", all)
 	}
 }
@@ -235,7 +235,7 @@ func TestRing(t *testing.T) {
 	t.Logf("io_uring: %s", r.Current)
 }
 
-// TestRunReal goes over this machine, whatever it is.
+// TestRunReal runs all checks on the actual machine.
 func TestRunReal(t *testing.T) {
 	all := Run(context.Background(), Options{Window: time.Millisecond, Dir: t.TempDir(), Checklist: true, Baseline: "x"})
 	seen := map[string]bool{}
@@ -251,24 +251,24 @@ func TestRunReal(t *testing.T) {
 }
 
 func TestTable(t *testing.T) {
-	all := []Result{{"a", "1", "1", Warning, true, ""}, {"b", "1", "2", Stop, false, "mend it"}}
+	all := []Result{{"a", "1", "1", Warning, true, ""}, {"b", "1", "2", Stop, false, "fix it"}}
 	var b bytes.Buffer
 	if err := Table(&b, all); err != nil {
 		t.Fatal(err)
 	}
-	want := "CONDITION  REQUIRED  CURRENT  SEVERITY  PASSED\na          1         1        warning   true\nb          1         2        fatal     false\n\nb: mend it\n"
+	want := "CONDITION  REQUIRED  CURRENT  SEVERITY  PASSED\na          1         1        warning   true\nb          1         2        fatal     false\n\nb: fix it\n"
 	if b.String() != want {
 		t.Errorf("%s", b.String())
 	}
 	b.Reset()
 	if err := Print(&b, all); err != nil || b.String() != want {
-		t.Errorf("%v: a buffer gets another table:\n%s", err, b.String())
+		t.Errorf("%v: Print to a buffer differs from Table:\n%s", err, b.String())
 	}
-	if got, want := list(all), "ok       a: 1 (required: 1)\nfatal    b: 2 (required: 1); mend it\n"; got != want {
+	if got, want := list(all), "ok       a: 1 (required: 1)\nfatal    b: 2 (required: 1); fix it\n"; got != want {
 		t.Errorf("as a list:\n%s", got)
 	}
 	if !Fatal(all) || Fatal(all[:1]) {
-		t.Error("fatal is what is fatal and does not hold")
+		t.Error("Fatal must report only failed fatal checks")
 	}
 }
 

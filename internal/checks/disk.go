@@ -15,82 +15,83 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The probe of the disk: first flushes of one page each, as a group commit of one small record does, then blocks with a flush every few.
+// The disk probe first flushes single pages, like group commits of one small record, and then large blocks.
 const (
-	probePage     = 4 << 10
-	probeFlushes  = 200
-	probeBlock    = 1 << 20
-	probeFlushAll = 8         // blocks
-	probeMost     = 256 << 20 // bytes
-	probeTime     = time.Second
-	spaceLeft     = 64 << 20 // the probe leaves at least this free
+	probePage           = 4 << 10
+	probeFlushes        = 200
+	probeBlock          = 1 << 20
+	probeBlocksPerFlush = 8         // blocks per flush
+	probeMaxBytes       = 256 << 20 // bytes
+	probeTime           = time.Second
+	reservedSpace       = 64 << 20 // the probe leaves at least this many bytes free
 )
 
-const slowestFlush = 10 * time.Millisecond
+const maxFlushLatency = 10 * time.Millisecond
 
-// suspectFlush: a virtual disk that is faster than this may not flush at all.
+// A virtual disk that flushes faster than suspectFlush may be ignoring flushes.
 const suspectFlush = 100 * time.Microsecond
 
-// disk looks at free space, and writes a little.
+// disk checks free space, flush latency and write throughput.
 func disk(ctx context.Context, dir string, needSpace, needWrite int64) []Result {
 	space := Result{Condition: "free disk space", Required: ">= " + Bytes(needSpace), Severity: Stop}
 	free, err := freeSpace(dir)
 	if err != nil {
-		space.Current, space.Do = fmt.Sprintf("%s: %v", dir, err), "name the directory that the test will write in, with --dir"
+		space.Current, space.Do = fmt.Sprintf("%s: %v", dir, err), "pass the test's data directory with --dir"
 		return []Result{space}
 	}
 	if space.Current, space.Passed = Bytes(free), free >= needSpace; !space.Passed {
-		space.Do = "free some, or run with less: a full disk ends the test"
+		space.Do = "free some space or shorten the test: a full disk aborts it"
 	}
 	all := []Result{space}
-	flush := Result{Condition: "flush of 4 KiB (write and fdatasync)", Required: fmt.Sprintf("median <= %v", slowestFlush), Severity: Warning}
+	flush := Result{Condition: "flush of 4 KiB (write and fdatasync)", Required: fmt.Sprintf("median <= %v", maxFlushLatency), Severity: Warning}
 	write := Result{Condition: "disk write speed, flushed", Required: "any", Severity: Warning}
 	if needWrite > 0 {
 		write.Required, write.Severity = ">= "+Bytes(needWrite)+"/s", Stop
 	}
-	p, err := probe(ctx, dir, free-spaceLeft)
+	p, err := probe(ctx, dir, free-reservedSpace)
 	if err != nil {
-		flush.Current, flush.Severity, flush.Do = err.Error(), Stop, "the test could not write there either: choose another --dir, or give this user the right to"
+		flush.Current, flush.Severity, flush.Do = err.Error(), Stop, "the directory is not writable: choose another --dir or fix its permissions"
 		return append(all, flush)
 	}
 	median, high := p.flushes[len(p.flushes)/2], p.flushes[len(p.flushes)*99/100]
-	flush.Current, flush.Passed = fmt.Sprintf("median %v, p99 %v", rounded(median), rounded(high)), median <= slowestFlush
+	flush.Current, flush.Passed = fmt.Sprintf("median %v, p99 %v", rounded(median), rounded(high)), median <= maxFlushLatency
 	if !flush.Passed {
-		flush.Do = "an acknowledgement waits for one flush: use a disk with a power-protected cache, or a local one"
+		flush.Do = "every acknowledgement waits for a flush: use a local disk, or one with power-loss protection"
 	} else if median < suspectFlush {
-		flush.Current += " (quick: right for a disk with a protected cache, else it may ignore flushes)"
+		flush.Current += " (very fast: unless the disk has power-loss protection, it may be ignoring flushes)"
 	}
 	if p.bytes > 0 {
 		speed := float64(p.bytes) / p.took.Seconds()
 		write.Current, write.Passed = Bytes(int64(speed))+"/s", int64(speed) >= needWrite
 		if !write.Passed {
-			write.Do = "the disk cannot take what the test writes: lower the rate, or use a faster disk"
+			write.Do = "the disk is too slow for the test: lower the rate or use a faster disk"
 		}
 		all = append(all, write)
 	}
 	return append(all, flush)
 }
 
-// measured is what the probe found; flushes are sorted.
-type measured struct {
+// probeResult holds the probe's measurements. flushes is sorted.
+type probeResult struct {
 	flushes []time.Duration
 	bytes   int64
 	took    time.Duration
 }
 
-// probe writes at most probeMost bytes, or room, for about twice probeTime, into a file that it removes.
-func probe(ctx context.Context, dir string, room int64) (m measured, err error) {
+// probe writes to a temporary file for about twice probeTime. It writes about min(probeMaxBytes, available) bytes at
+// most.
+func probe(ctx context.Context, dir string, available int64) (m probeResult, err error) {
 	f, err := os.CreateTemp(dir, ".preflight-*")
 	if err != nil {
 		return m, err
 	}
 	defer func() { err = errors.Join(err, f.Close(), os.Remove(f.Name())) }()
-	if room < probePage*probeFlushes {
-		return m, fmt.Errorf("no room for the probe: %w", unix.ENOSPC)
+	if available < probePage*probeFlushes {
+		return m, fmt.Errorf("not enough space for the probe: %w", unix.ENOSPC)
 	}
 	block := make([]byte, probeBlock)
 	for i := range block {
-		block[i] = byte(i * 131) // not zeros, which some disks leave out
+		block[i] = byte(i * 131) // some disks elide zeros
 	}
 	var at int64
 	put := func(n int) error {
@@ -107,8 +108,8 @@ func probe(ctx context.Context, dir string, room int64) (m measured, err error) 
 	}
 	slices.Sort(m.flushes)
 	begin := time.Now()
-	for m.bytes < min(probeMost, room-at) && time.Since(begin) < probeTime {
-		for range probeFlushAll {
+	for m.bytes < min(probeMaxBytes, available-at) && time.Since(begin) < probeTime {
+		for range probeBlocksPerFlush {
 			if err := put(probeBlock); err != nil {
 				return m, err
 			}
@@ -116,13 +117,13 @@ func probe(ctx context.Context, dir string, room int64) (m measured, err error) 
 		if err := errors.Join(flushData(f), ctx.Err()); err != nil {
 			return m, err
 		}
-		m.bytes += probeFlushAll * probeBlock
+		m.bytes += probeBlocksPerFlush * probeBlock
 		m.took = time.Since(begin)
 	}
 	return m, nil
 }
 
-// fileSystem looks at what holds dir and how it is mounted.
+// fileSystem checks the type and mount options of the file system that holds dir.
 func (s system) fileSystem(dir string) []Result {
 	kind := Result{Condition: "file system", Required: "ext4 or xfs", Current: unknown, Severity: Warning, Passed: true}
 	m := s.mountOf(dir)
@@ -133,9 +134,9 @@ func (s system) fileSystem(dir string) []Result {
 	switch m.FSType {
 	case "ext4", "xfs":
 	case "tmpfs", "ramfs":
-		kind.Passed, kind.Severity, kind.Do = false, Stop, "memory is no disk: nothing there is durable, and what is measured is not what a disk does"
+		kind.Passed, kind.Severity, kind.Do = false, Stop, "the directory is in memory: nothing is durable and the results do not reflect a disk; choose another --dir"
 	default:
-		kind.Passed, kind.Do = false, "the crash tests run on ext4 and xfs; elsewhere figures, and what a power cut leaves, may be others"
+		kind.Passed, kind.Do = false, "only ext4 and xfs are crash-tested; performance and behaviour after a power failure may differ"
 	}
 	options := Result{Condition: "mount options", Required: "flushes reach the disk", Severity: Warning, Passed: true}
 	var notable []string
@@ -144,11 +145,11 @@ func (s system) fileSystem(dir string) []Result {
 			switch {
 			case k == "nobarrier" || k == "barrier" && v == "0":
 				options.Passed, options.Severity = false, Stop
-				options.Do = "mount it without nobarrier: a flush that does not reach the disk is fast and void"
+				options.Do = "mount without nobarrier: flushes do not reach the disk, which invalidates the results"
 			case k == "sync" || k == "dirsync":
-				options.Passed, options.Do = false, "mount it without "+k+": every write waits, also those that need not"
+				options.Passed, options.Do = false, "mount without "+k+": it makes every write synchronous"
 			case k == "data" && v == "journal":
-				options.Passed, options.Do = false, "mount it with data=ordered: with data=journal every byte is written twice"
+				options.Passed, options.Do = false, "mount with data=ordered: data=journal writes every byte twice"
 			case k != "noatime" && k != "relatime" && k != "discard":
 				continue
 			}
@@ -160,12 +161,13 @@ func (s system) fileSystem(dir string) []Result {
 	}
 	slices.Sort(notable)
 	if options.Current = strings.Join(slices.Compact(notable), ","); options.Current == "" {
-		options.Current = "the defaults"
+		options.Current = "defaults"
 	}
 	return []Result{kind, options}
 }
 
-// mountOf finds the mount that holds dir: the longest mount point at or above it; of several on one point the last hides the others.
+// mountOf returns the mount with the longest mount point at or above dir. A later mount on the same point shadows
+// earlier ones.
 func (s system) mountOf(dir string) (best *procfs.MountInfo) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -195,13 +197,13 @@ func (s system) mountOf(dir string) (best *procfs.MountInfo) {
 	return best
 }
 
-// units of Bytes and ParseBytes, the largest first.
+// units lists the suffixes of Bytes and ParseBytes, binary ones first, in descending size.
 var units = []struct {
 	name string
 	size int64
 }{{"TiB", 1 << 40}, {"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"TB", 1e12}, {"GB", 1e9}, {"MB", 1e6}, {"kB", 1e3}, {"B", 1}}
 
-// Bytes prints a size in binary units.
+// Bytes formats a size in binary units.
 func Bytes(n int64) string {
 	for _, u := range units[:4] {
 		if n >= u.size {
@@ -211,7 +213,7 @@ func Bytes(n int64) string {
 	return fmt.Sprintf("%d B", n)
 }
 
-// ParseBytes reads 10GiB, 50MB/s, 4096: a size, or a rate, in bytes.
+// ParseBytes parses a size or rate such as 10GiB, 50MB/s or 4096.
 func ParseBytes(text string) (int64, error) {
 	rest := strings.TrimSuffix(strings.ReplaceAll(text, " ", ""), "/s")
 	factor := int64(1)
@@ -223,7 +225,7 @@ func ParseBytes(text string) (int64, error) {
 	}
 	f, err := strconv.ParseFloat(rest, 64)
 	if f *= float64(factor); err != nil || !(f >= 0 && f < 1<<62) {
-		return 0, fmt.Errorf("%q is no size: write 10GiB, 500MB or 50MB/s", text)
+		return 0, fmt.Errorf("invalid size %q: want a value such as 10GiB, 500MB or 50MB/s", text)
 	}
 	return int64(f), nil
 }

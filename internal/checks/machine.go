@@ -16,28 +16,28 @@ import (
 	"github.com/streambus/streambus/internal/cpufreq"
 )
 
-// The limits. Each is a bound of noise, not of speed.
+// Thresholds. They limit noise; they do not require any particular speed.
 const (
-	mostBusy     = 0.10 // of the CPUs, by others
-	mostSteal    = 0.02 // of the CPUs, taken by the hypervisor
-	mostPressure = 10.0 // percent of the last 10 s in which some task waited
-	leastFiles   = 65536
-	leastMaps    = 262144 // the engine maps both indexes of a sealed segment
-	leastLocked  = 8 << 20
+	maxBusy         = 0.10 // fraction of CPU time used by other processes
+	maxSteal        = 0.02 // fraction of CPU time taken by the hypervisor
+	maxPressure     = 10.0 // percentage of the last 10 s in which some task stalled
+	minOpenFiles    = 65536
+	minMapCount     = 262144 // the engine maps both indexes of a sealed segment
+	minLockedMemory = 8 << 20
 )
 
-// load watches how much of the machine others use: the caller is to be idle meanwhile.
+// load samples background CPU use and pressure. The caller must be idle meanwhile.
 func (s system) load(ctx context.Context, window time.Duration) []Result {
-	busy := Result{Condition: "CPU used by others", Required: fmt.Sprintf("<= %.0f %%", mostBusy*100), Current: unknown, Severity: Warning, Passed: true}
-	steal := Result{Condition: "CPU stolen by the host", Required: fmt.Sprintf("<= %.0f %%", mostSteal*100), Current: unknown, Severity: Warning, Passed: true}
-	if b, st, ok := s.watch(ctx, window); ok {
-		busy.Current, busy.Passed = percent(b), b <= mostBusy
-		steal.Current, steal.Passed = percent(st), st <= mostSteal
+	busy := Result{Condition: "CPU used by others", Required: fmt.Sprintf("<= %.0f %%", maxBusy*100), Current: unknown, Severity: Warning, Passed: true}
+	steal := Result{Condition: "CPU stolen by the host", Required: fmt.Sprintf("<= %.0f %%", maxSteal*100), Current: unknown, Severity: Warning, Passed: true}
+	if b, st, ok := s.sampleCPU(ctx, window); ok {
+		busy.Current, busy.Passed = percent(b), b <= maxBusy
+		steal.Current, steal.Passed = percent(st), st <= maxSteal
 		if !busy.Passed {
-			busy.Do = "stop what else runs (top -o %CPU shows it), or believe only A/B runs that alternate"
+			busy.Do = "stop other processes (see top -o %CPU), or rely only on interleaved A/B runs"
 		}
 		if !steal.Passed {
-			steal.Do = "the host gives this machine less than it shows: take dedicated CPUs, or believe only A/B runs that alternate"
+			steal.Do = "the host is overcommitted: use dedicated CPUs, or rely only on interleaved A/B runs"
 		}
 	}
 	all := []Result{busy, steal}
@@ -47,8 +47,8 @@ func (s system) load(ctx context.Context, window time.Duration) []Result {
 	return all
 }
 
-// watch gives the shares of all CPU time that were used, and stolen, during the window.
-func (s system) watch(ctx context.Context, window time.Duration) (busy, steal float64, ok bool) {
+// sampleCPU returns the fractions of CPU time that were busy and stolen during the window.
+func (s system) sampleCPU(ctx context.Context, window time.Duration) (busy, steal float64, ok bool) {
 	before, err := s.cpuTimes()
 	if err != nil {
 		return 0, 0, false
@@ -84,9 +84,9 @@ func shares(a, b procfs.CPUStat) (busy, steal float64, ok bool) {
 	return busy / all, steal / all, true
 }
 
-// pressure is the kernel's own word for waiting (Documentation/accounting/psi.rst).
+// pressure checks the kernel's pressure stall information (Documentation/accounting/psi.rst).
 func (s system) pressure(what string) Result {
-	r := Result{Condition: "pressure: " + what, Required: fmt.Sprintf("<= %.0f %% of the last 10 s", mostPressure), Current: unknown, Severity: Warning, Passed: true}
+	r := Result{Condition: "pressure: " + what, Required: fmt.Sprintf("<= %.0f %% of the last 10 s", maxPressure), Current: unknown, Severity: Warning, Passed: true}
 	fs, err := procfs.NewFS(s.path("proc"))
 	if err != nil {
 		return r
@@ -95,9 +95,9 @@ func (s system) pressure(what string) Result {
 	if err != nil || psi.Some == nil {
 		return r // a kernel without PSI
 	}
-	r.Current, r.Passed = fmt.Sprintf("%.1f %%", psi.Some.Avg10), psi.Some.Avg10 <= mostPressure
+	r.Current, r.Passed = fmt.Sprintf("%.1f %%", psi.Some.Avg10), psi.Some.Avg10 <= maxPressure
 	if !r.Passed {
-		r.Do = "tasks wait for " + what + " already: wait until the machine is quiet (cat /proc/pressure/" + what + ")"
+		r.Do = "tasks are already stalling on " + what + ": wait until the machine is idle (cat /proc/pressure/" + what + ")"
 	}
 	return r
 }
@@ -107,15 +107,15 @@ func (s system) governor() []Result {
 	return Governor(state, err)
 }
 
-// Governor judges what cpufreq.Tree.Read gave.
+// Governor evaluates the result of cpufreq.Tree.Read.
 func Governor(s cpufreq.State, err error) []Result {
 	r := Result{Condition: "CPU governor", Required: "performance", Severity: Warning}
 	switch {
 	case err != nil:
-		r.Current, r.Severity, r.Do = err.Error(), Stop, "make the files of /sys/devices/system/cpu/cpufreq readable: without them nobody knows what the clock does"
+		r.Current, r.Severity, r.Do = err.Error(), Stop, "cannot determine the CPU frequency policy: make /sys/devices/system/cpu/cpufreq readable"
 		return []Result{r}
 	case len(s.Policies) == 0:
-		r.Current, r.Passed = "no cpufreq (a virtual machine, or the firmware chooses)", true
+		r.Current, r.Passed = "no cpufreq (virtual machine or firmware-controlled)", true
 		return []Result{r}
 	}
 	var all []Result
@@ -123,10 +123,10 @@ func Governor(s cpufreq.State, err error) []Result {
 		all = append(all, policy(p)...)
 	}
 	if s.Boost != nil {
-		b := Result{Condition: "turbo", Required: "off, for runs that are compared", Current: "off", Severity: Warning, Passed: !*s.Boost}
+		b := Result{Condition: "turbo", Required: "off, for comparable runs", Current: "off", Severity: Warning, Passed: !*s.Boost}
 		if *s.Boost {
 			b.Current = "on"
-			b.Do = "the clock depends on temperature: " + s.BoostOff
+			b.Do = "the CPU frequency varies with temperature: " + s.BoostOff
 		}
 		all = append(all, b)
 	}
@@ -140,10 +140,10 @@ func policy(p cpufreq.Policy) []Result {
 	}
 	if !r.Passed {
 		r.Do = "sudo bin/governor --set performance, and --restore afterwards"
-		// Of the pstate drivers "powersave" is a governor that follows the load; of all others it is the lowest clock, always.
+		// With the pstate drivers, "powersave" scales with load. With all others it pins the lowest frequency.
 		if p.Governor == "powersave" && !strings.HasPrefix(p.Driver, "intel_pstate") && !strings.HasPrefix(p.Driver, "amd-pstate-epp") {
 			r.Severity = Stop
-			r.Do = "the CPUs are held at their lowest clock: " + r.Do
+			r.Do = "the CPUs are pinned to their lowest frequency: " + r.Do
 		}
 	}
 	all := []Result{r}
@@ -156,13 +156,13 @@ func policy(p cpufreq.Policy) []Result {
 
 func megahertz(kHz int64) string { return fmt.Sprintf("%d MHz", kHz/1000) }
 
-// fastClocks are read without a system call.
+// fastClocks are the clock sources that can be read without a system call.
 var fastClocks = []string{"tsc", "kvm-clock", "hyperv_clocksource_tsc_page", "arch_sys_counter", "riscv_clocksource"}
 
 func (s system) clockSource() Result {
 	r := Result{Condition: "clock source", Required: "read without a system call", Current: s.line("sys/devices/system/clocksource/clocksource0/current_clocksource"), Severity: Warning}
 	if r.Passed = r.Current == unknown || slices.Contains(fastClocks, r.Current); !r.Passed {
-		r.Do = "each reading of the clock costs about a microsecond; dmesg | grep -i clocksource says why the kernel left the TSC"
+		r.Do = "each clock read costs about a microsecond; dmesg | grep -i clocksource shows why the kernel stopped using the TSC"
 	}
 	return r
 }
@@ -174,7 +174,7 @@ func (s system) hugePages() Result {
 		r.Current, _, _ = strings.Cut(rest, "]")
 	}
 	if r.Passed = r.Current != "always"; !r.Passed {
-		r.Do = "memory figures and tails move with the kernel's compaction: echo madvise | sudo tee /sys/kernel/mm/transparent_hugepage/enabled"
+		r.Do = "kernel memory compaction distorts memory use and tail latency: echo madvise | sudo tee /sys/kernel/mm/transparent_hugepage/enabled"
 	}
 	return r
 }
@@ -192,24 +192,24 @@ func (s system) swap() Result {
 	used := int64(*m.SwapTotalBytes - *m.SwapFreeBytes)
 	r.Current, r.Passed = Bytes(used), used == 0
 	if used == 0 && *m.SwapTotalBytes == 0 {
-		r.Current = "0, there is none"
+		r.Current = "0 (no swap)"
 	}
 	if !r.Passed {
-		r.Do = "what is swapped out comes back in the middle of the run: free memory, then sudo swapoff -a && sudo swapon -a"
+		r.Do = "swapping in during the run distorts latency: free memory, then sudo swapoff -a && sudo swapon -a"
 	}
 	return r
 }
 
-// maps looks at how many files a process may map.
+// maps checks the limit on memory mappings per process.
 func (s system) maps() Result {
-	r := Result{Condition: "vm.max_map_count", Required: fmt.Sprintf(">= %d", leastMaps), Current: s.line("proc/sys/vm/max_map_count"), Severity: Warning, Passed: true}
-	if n, err := strconv.ParseInt(r.Current, 10, 64); err == nil && n < leastMaps {
-		r.Passed, r.Do = false, fmt.Sprintf("a broker with more than about %d segments reads the indexes of the others into memory: sudo sysctl vm.max_map_count=%d", n/2, leastMaps)
+	r := Result{Condition: "vm.max_map_count", Required: fmt.Sprintf(">= %d", minMapCount), Current: s.line("proc/sys/vm/max_map_count"), Severity: Warning, Passed: true}
+	if n, err := strconv.ParseInt(r.Current, 10, 64); err == nil && n < minMapCount {
+		r.Passed, r.Do = false, fmt.Sprintf("beyond about %d segments, a broker loads indexes into memory instead of mapping them: sudo sysctl vm.max_map_count=%d", n/2, minMapCount)
 	}
 	return r
 }
 
-// uring asks the kernel for a small ring, as the broker does, and gives it back.
+// uring checks that an io_uring can be created.
 func uring() Result {
 	r := Result{Condition: "io_uring", Required: "allowed", Current: "allowed", Severity: Warning, Passed: true}
 	fd, err := newRing()
@@ -220,31 +220,31 @@ func uring() Result {
 	case err == nil:
 		return r
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
-		r.Do = "seccomp or the sysctl kernel.io_uring_disabled forbids it: use deploy/seccomp.json, or sudo sysctl kernel.io_uring_disabled=0; the broker works without"
+		r.Do = "blocked by seccomp or kernel.io_uring_disabled: use deploy/seccomp.json, or sudo sysctl kernel.io_uring_disabled=0; the broker also works without io_uring"
 	case errors.Is(err, unix.ENOSYS):
-		r.Do = "this kernel has none; the broker works without"
+		r.Do = "the kernel does not support io_uring; the broker also works without it"
 	default:
-		r.Do = "the broker works without"
+		r.Do = "the broker also works without io_uring"
 	}
 	r.Current, r.Passed = err.Error(), false
 	return r
 }
 
 func openFiles() Result {
-	r := Result{Condition: "limit of open files", Required: fmt.Sprintf(">= %d", leastFiles), Current: unknown, Severity: Warning, Passed: true}
+	r := Result{Condition: "limit of open files", Required: fmt.Sprintf(">= %d", minOpenFiles), Current: unknown, Severity: Warning, Passed: true}
 	n, ok := limit(unix.RLIMIT_NOFILE)
 	if !ok {
 		return r
 	}
-	r.Current, r.Passed = count(n), n >= leastFiles
+	r.Current, r.Passed = formatLimit(n), n >= minOpenFiles
 	if !r.Passed {
-		r.Do = fmt.Sprintf("every connection and every open segment is a file: ulimit -n %d, or LimitNOFILE= in the unit", leastFiles)
+		r.Do = fmt.Sprintf("each connection and open segment needs a file descriptor: ulimit -n %d, or LimitNOFILE= in the systemd unit", minOpenFiles)
 	}
 	return r
 }
 
 func lockedMemory() Result {
-	r := Result{Condition: "limit of locked memory", Required: ">= " + Bytes(leastLocked), Current: unknown, Severity: Warning, Passed: true}
+	r := Result{Condition: "limit of locked memory", Required: ">= " + Bytes(minLockedMemory), Current: unknown, Severity: Warning, Passed: true}
 	n, ok := limit(unix.RLIMIT_MEMLOCK)
 	if !ok {
 		return r
@@ -252,23 +252,23 @@ func lockedMemory() Result {
 	if r.Current = Bytes(int64(min(n, 1<<62))); n == unix.RLIM_INFINITY {
 		r.Current = "unlimited"
 	}
-	if r.Passed = n >= leastLocked; !r.Passed {
-		r.Do = "old kernels charge rings to it: ulimit -l unlimited, or LimitMEMLOCK=infinity in the unit"
+	if r.Passed = n >= minLockedMemory; !r.Passed {
+		r.Do = "old kernels count io_uring rings as locked memory: ulimit -l unlimited, or LimitMEMLOCK=infinity in the systemd unit"
 	}
 	return r
 }
 
-// clockSynced asks the kernel whether something keeps its clock right.
+// clockSynced checks that the system clock is synchronized.
 func clockSynced() Result {
-	r := Result{Condition: "clock is kept right", Required: "by NTP or PTP", Current: "yes", Severity: Warning, Passed: true}
-	right, known := clockState()
+	r := Result{Condition: "clock is kept right", Required: "synchronized by NTP or PTP", Current: "yes", Severity: Warning, Passed: true}
+	synced, known := clockState()
 	if !known {
 		r.Current = unknown
 		return r
 	}
-	if r.Passed = right; !r.Passed {
+	if r.Passed = synced; !r.Passed {
 		r.Current = "no"
-		r.Do = "latencies from one machine to another are wrong by what the clocks differ: run chrony or systemd-timesyncd on all of them"
+		r.Do = "clock skew distorts latencies measured across machines: run chrony or systemd-timesyncd on all of them"
 	}
 	return r
 }
@@ -281,7 +281,7 @@ func limit(which int) (uint64, bool) {
 	return l.Cur, true
 }
 
-// line is the first line of a file, or "unknown".
+// line returns the first line of a file, or "unknown".
 func (s system) line(name string) string {
 	b, err := os.ReadFile(s.path(name))
 	if err != nil {
@@ -293,7 +293,7 @@ func (s system) line(name string) string {
 
 func percent(f float64) string { return fmt.Sprintf("%.1f %%", f*100) }
 
-func count(n uint64) string {
+func formatLimit(n uint64) string {
 	if n == unix.RLIM_INFINITY {
 		return "unlimited"
 	}

@@ -13,51 +13,51 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// The probe of the network.
+// Parameters of the network probe.
 const (
-	roundTrips     = 20
-	slowestTrip    = 5 * time.Millisecond // what the guide calls the same data centre
-	connectTimeout = 5 * time.Second
-	answerLimit    = 4 << 20 // bytes of one answer that are read at most
+	roundTrips       = 20
+	maxRoundTrip     = 5 * time.Millisecond // the limit for "same data centre"
+	connectTimeout   = 5 * time.Second
+	maxResponseBytes = 4 << 20 // bytes
 
-	// The bandwidth probe asks for the metadata of topics by names that no topic can have, they are so long, and forbids their creation
-	// besides: the names go one way in the request and come back in the answer, nothing is stored, and any Kafka answers it.
+	// The bandwidth probe requests metadata for topic names that are too long to be valid, with auto-creation off. Any
+	// Kafka broker echoes the names in its response and stores nothing.
 	namesInRequest  = 32
 	nameBytes       = 16 << 10
 	bandwidthRounds = 32
 )
 
-// network connects to a broker, asks ApiVersions a few times, and on request moves some MiB.
+// network measures the ApiVersions round-trip time to a broker and, optionally, the bandwidth.
 func network(ctx context.Context, broker string, secure *tls.Config, bandwidth bool) []Result {
-	r := Result{Condition: "round trip to " + broker, Required: fmt.Sprintf("median <= %v", slowestTrip), Severity: Warning}
+	r := Result{Condition: "round trip to " + broker, Required: fmt.Sprintf("median <= %v", maxRoundTrip), Severity: Warning}
 	if _, _, err := net.SplitHostPort(broker); err != nil {
 		broker = net.JoinHostPort(broker, "9092")
 	}
 	c, err := dial(ctx, broker, secure)
 	if err == nil {
-		defer func() { _ = c.Close() }() // it was only read from
+		defer func() { _ = c.Close() }() // nothing to flush
 		var trips []time.Duration
 		if trips, err = ping(c); err == nil {
 			median := trips[len(trips)/2]
-			r.Current, r.Passed = fmt.Sprintf("median %v, longest %v", rounded(median), rounded(trips[len(trips)-1])), median <= slowestTrip
+			r.Current, r.Passed = fmt.Sprintf("median %v, max %v", rounded(median), rounded(trips[len(trips)-1])), median <= maxRoundTrip
 			if !r.Passed {
-				r.Do = "every acks=all waits at least that long: run the load nearer to the broker, or say so beside the figures"
+				r.Do = "every acks=all request takes at least this long: run the load closer to the broker, or report the round-trip time with the results"
 			}
 		}
 	}
 	if err != nil {
-		r.Required, r.Severity = "an answer to ApiVersions", Stop
-		r.Current, r.Do = err.Error(), "start the broker, or name its host:port; for a listener with TLS add --tls"
+		r.Required, r.Severity = "an ApiVersions response", Stop
+		r.Current, r.Do = err.Error(), "start the broker or correct its host:port; add --tls for a TLS listener"
 		return []Result{r}
 	}
 	if !bandwidth {
 		return []Result{r}
 	}
 	b := Result{Condition: "bandwidth with " + broker, Required: "any", Severity: Warning}
-	if sent, received, err := stream(c); err != nil {
-		b.Current, b.Do = err.Error(), "the broker did not answer large Metadata requests: leave --bandwidth out"
+	if sent, received, err := measureBandwidth(c); err != nil {
+		b.Current, b.Do = err.Error(), "the broker did not respond to large Metadata requests: omit --bandwidth"
 	} else {
-		b.Current, b.Passed = fmt.Sprintf("at least %s/s there and %s/s back", Bytes(sent), Bytes(received)), true
+		b.Current, b.Passed = fmt.Sprintf("at least %s/s sent and %s/s received", Bytes(sent), Bytes(received)), true
 	}
 	return []Result{r, b}
 }
@@ -75,10 +75,10 @@ func dial(ctx context.Context, broker string, secure *tls.Config) (net.Conn, err
 	if err != nil {
 		return nil, err
 	}
-	return c, c.SetDeadline(time.Now().Add(2 * connectTimeout)) // for all that follows
+	return c, c.SetDeadline(time.Now().Add(2 * connectTimeout)) // covers the whole probe
 }
 
-// ping asks for the versions and gives the times, sorted. Brokers answer it before any login.
+// ping returns the sorted round-trip times of ApiVersions requests, which need no authentication.
 func ping(c net.Conn) ([]time.Duration, error) {
 	q := wire.NewRequest(wire.KeyAPIVersions)
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{ClientID: "preflight", HasClientID: true}, q)
@@ -88,35 +88,35 @@ func ping(c net.Conn) ([]time.Duration, error) {
 		if _, err := c.Write(frame); err != nil {
 			return nil, err
 		}
-		answer, err := wire.ReadFrame(c, answerLimit, nil)
+		response, err := wire.ReadFrame(c, maxResponseBytes, nil)
 		if errors.Is(err, wire.ErrFrameTooLarge) { // such as HTTP/1.1 400
-			return nil, fmt.Errorf("what answers is no Kafka broker, or speaks TLS: %w", err)
+			return nil, fmt.Errorf("the server is not a Kafka broker, or it expects TLS: %w", err)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("no answer to ApiVersions: %w", err)
+			return nil, fmt.Errorf("no ApiVersions response: %w", err)
 		}
 		trips = append(trips, time.Since(start))
-		if _, body, err := wire.DecodeResponseHeader(answer, wire.KeyAPIVersions, 0); err != nil {
+		if _, body, err := wire.DecodeResponseHeader(response, wire.KeyAPIVersions, 0); err != nil {
 			return nil, err
 		} else if err := wire.Decode(wire.NewResponse(wire.KeyAPIVersions), 0, body); err != nil {
-			return nil, fmt.Errorf("that is no Kafka broker: %w", err)
+			return nil, fmt.Errorf("the server is not a Kafka broker: %w", err)
 		}
 	}
 	slices.Sort(trips)
 	return trips, nil
 }
 
-// stream sends large requests one after another without waiting, and reads the answers beside: bytes a second of each way.
-func stream(c net.Conn) (sent, received int64, err error) {
-	const version = 4 // the first that can forbid creation
+// measureBandwidth pipelines large requests while reading the responses. It returns bytes/s in each direction.
+func measureBandwidth(c net.Conn) (sent, received int64, err error) {
+	const version = 4 // the first version that can disable auto-creation
 	q := &wire.MetadataRequest{AllowAutoTopicCreation: false}
 	for i := range namesInRequest {
-		q.Topics = append(q.Topics, wire.MetadataRequestTopic{Name: name(i)})
+		q.Topics = append(q.Topics, wire.MetadataRequestTopic{Name: invalidTopic(i)})
 	}
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{Version: version, ClientID: "preflight", HasClientID: true}, q)
 	begin := time.Now()
 	wrote := make(chan error, 1)
-	go func() { // ends with the last write, or when the deadline of c is over
+	go func() { // ends after the last write or at the deadline of c
 		var err error
 		for range bandwidthRounds {
 			if _, err = c.Write(frame); err != nil {
@@ -126,13 +126,13 @@ func stream(c net.Conn) (sent, received int64, err error) {
 		wrote <- err
 	}()
 	for range bandwidthRounds {
-		answer, readErr := wire.ReadFrame(c, answerLimit, nil)
+		response, readErr := wire.ReadFrame(c, maxResponseBytes, nil)
 		if readErr != nil {
 			err = readErr
-			_ = c.Close() // so that the writer ends
+			_ = c.Close() // unblocks the writer
 			break
 		}
-		received += int64(len(answer)) + wire.SizePrefixBytes
+		received += int64(len(response)) + wire.SizePrefixBytes
 	}
 	if writeErr := <-wrote; err == nil {
 		err = writeErr
@@ -144,13 +144,13 @@ func stream(c net.Conn) (sent, received int64, err error) {
 	return int64(float64(len(frame)*bandwidthRounds) / took), int64(float64(received) / took), err
 }
 
-// name is one that no topic has.
-func name(i int) *string {
+// invalidTopic returns a name that is too long for a topic.
+func invalidTopic(i int) *string {
 	n := fmt.Sprintf("preflight-%0*d", nameBytes-10, i)
 	return &n
 }
 
-// anyRemote says whether a broker is on another machine, as far as its name tells.
+// anyRemote reports whether any broker's address is not loopback.
 func anyRemote(brokers []string) bool {
 	return slices.ContainsFunc(brokers, func(b string) bool {
 		host := host(b)

@@ -1,4 +1,4 @@
-// Package columns makes texts of commands fit the terminal that shows them. What goes to a file or a pipe stays as it is.
+// Package columns wraps command output to the width of the terminal. Output to a file or pipe is left unchanged.
 package columns
 
 import (
@@ -10,7 +10,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Of is how many columns a terminal has; 0: w is none.
+// Of returns the width of w in columns, or 0 if w is not a terminal.
 func Of(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -22,18 +22,19 @@ func Of(w io.Writer) int {
 	return 80
 }
 
-// narrowest is how many columns text wants. Where there are fewer the terminal breaks the lines.
-const narrowest = 24
+// minWidth is the narrowest width to wrap to. Below it, wrapping is left to the terminal.
+const minWidth = 24
 
-// Help folds a command's help to so many columns; 0: there is no limit. Paragraphs are filled anew, and what is said of flags and commands stays in
-// its column. Examples keep their lines, so that they can be copied.
+// Help wraps a command's help text; 0 columns means no limit. Paragraphs are refilled, and descriptions of flags and
+// commands stay in their column. Examples are not wrapped, so they can be copied.
 func Help(text string, columns int) string {
 	heading := ""
-	return each(text, columns, func(block []string) []string {
+	return wrapBlocks(text, columns, func(block []string) []string {
 		before := heading
 		heading = block[len(block)-1]
 		switch flat := block[0][0] != ' '; {
-		case flat && slices.ContainsFunc(block, func(l string) bool { return len(l) > 1 && strings.ContainsAny(l[:1], "*-#") && l[1] == ' ' }): // a list
+		// a list
+		case flat && slices.ContainsFunc(block, func(l string) bool { return len(l) > 1 && strings.ContainsAny(l[:1], "*-#") && l[1] == ' ' }):
 			return block
 		case flat:
 			return fill(strings.Join(block, " "), columns)
@@ -44,9 +45,9 @@ func Help(text string, columns int) string {
 	})
 }
 
-// Tables folds the last column of tables, and what stands between them.
+// Tables wraps the last column of each table in text, and the paragraphs between the tables.
 func Tables(text string, columns int) string {
-	return each(text, columns, func(block []string) []string {
+	return wrapBlocks(text, columns, func(block []string) []string {
 		if all := strings.Join(block, " "); block[0][0] != ' ' && !strings.Contains(all, "  ") {
 			return fill(all, columns)
 		}
@@ -54,9 +55,10 @@ func Tables(text string, columns int) string {
 	})
 }
 
-// each has fold look at each run of lines that are all indented or all not, if one of them is too long.
-func each(text string, columns int, fold func([]string) []string) string {
-	if columns < narrowest {
+// wrapBlocks splits text into blocks of indented or unindented lines and calls wrap for each. It uses the result only
+// for blocks with an overlong line.
+func wrapBlocks(text string, columns int, wrap func([]string) []string) string {
+	if columns < minWidth {
 		return text
 	}
 	var out []string
@@ -71,7 +73,7 @@ func each(text string, columns int, fold func([]string) []string) string {
 			out, lines = append(out, ""), lines[1:]
 			continue
 		}
-		if block := fold(lines[:n]); long {
+		if block := wrap(lines[:n]); long {
 			out = append(out, block...)
 		} else {
 			out = append(out, lines[:n]...)
@@ -81,7 +83,7 @@ func each(text string, columns int, fold func([]string) []string) string {
 	return strings.Join(out, "\n")
 }
 
-// fill breaks text at blanks.
+// fill wraps text at spaces.
 func fill(text string, columns int) (lines []string) {
 	line, length := "", 0
 	for word := range strings.FieldsSeq(text) {
@@ -99,7 +101,7 @@ func fill(text string, columns int) (lines []string) {
 	return append(lines, line)
 }
 
-// table folds the last column of a table, which two blanks set off in one line at least.
+// table wraps the last column of a table. At least one line must separate that column by two spaces.
 func table(block []string, columns int) (lines []string) {
 	last := 0
 	for _, l := range block {
@@ -110,7 +112,7 @@ func table(block []string, columns int) (lines []string) {
 	}
 	for _, l := range block {
 		r := []rune(l)
-		if len(r) <= columns || last == 0 || columns-last < narrowest || r[last-1] != ' ' {
+		if len(r) <= columns || last == 0 || columns-last < minWidth || r[last-1] != ' ' {
 			lines = append(lines, l)
 			continue
 		}

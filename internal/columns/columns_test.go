@@ -28,7 +28,7 @@ Flags:
   -h, --help   help for do
 `
 
-const folded = `Do this and that, with everything that there
+const wrapped = `Do this and that, with everything that there
 is, --all of it, one after the other.
 
   an example in the text, which is left as it is
@@ -54,7 +54,7 @@ Flags:
 `
 
 func TestHelp(t *testing.T) {
-	if got := Help(help, 44); got != folded {
+	if got := Help(help, 44); got != wrapped {
 		t.Errorf("44 columns:\n%s", got)
 	}
 	for _, columns := range []int{0, 10, 200} {
@@ -66,7 +66,7 @@ func TestHelp(t *testing.T) {
 
 func TestTables(t *testing.T) {
 	if got, want := Tables("a.star  5s   what it is for, in…\nb.star  10m  short\n", 28), "a.star  5s   what it is for, in…\nb.star  10m  short\n"; got != want {
-		t.Errorf("too narrow for a column, and yet folded:\n%s", got)
+		t.Errorf("wrapped a column narrower than minWidth:\n%s", got)
 	}
 	if got, want := Tables("What comes is a table with what there is.\n\n  a  b\n", 24), "What comes is a table\nwith what there is.\n\n  a  b\n"; got != want {
 		t.Errorf("24 columns:\n%s", got)

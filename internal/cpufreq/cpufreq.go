@@ -1,18 +1,19 @@
-// Package cpufreq reads how the kernel chooses the clock of the CPUs, sets the governor of every policy, and puts back what was there.
+// Package cpufreq reads, sets and restores the kernel's CPU frequency governors.
 //
-// It is not a judge: what fits a benchmark is internal/checks'. It sets the governor and nothing else: turbo, frequency limits and idle
-// states are read or left alone. A machine without cpufreq, as most virtual ones are, has no policies, which is no error.
+// It changes only the governor, never turbo, frequency limits or idle states. A machine without cpufreq, such as most
+// virtual machines, has no policies; that is not an error. Package checks evaluates the state.
 //
 //	t := cpufreq.Tree{Sys: "/sys", Saved: cpufreq.DefaultSaved}
 //	s, err := t.Read()           // policies, boost
-//	err = t.Set("performance")   // remembers what was there in t.Saved
-//	err = t.Restore()            // puts it back and forgets it
+//	err = t.Set("performance")   // saves the previous governors in t.Saved
+//	err = t.Restore()            // restores them and removes t.Saved
 //
-// The files are those of the kernel's Documentation/admin-guide/pm/cpufreq.rst and intel_pstate.rst:
+// The kernel documents the files in Documentation/admin-guide/pm/cpufreq.rst and intel_pstate.rst. Under
+// devices/system/cpu they are:
 //
-//	devices/system/cpu/cpufreq/policy*/scaling_{driver,governor,available_governors,max_freq}, affected_cpus, cpuinfo_max_freq
-//	devices/system/cpu/cpufreq/boost             1 on, 0 off
-//	devices/system/cpu/intel_pstate/no_turbo     1 off, 0 on; intel_pstate has no boost file
+//	cpufreq/policy*/         scaling_{driver,governor,available_governors,max_freq}, affected_cpus, cpuinfo_max_freq
+//	cpufreq/boost            1 on, 0 off
+//	intel_pstate/no_turbo    1 off, 0 on; intel_pstate has no boost file
 package cpufreq
 
 import (
@@ -28,16 +29,17 @@ import (
 	"syscall"
 )
 
-// DefaultSaved is where Set remembers what was there. Like the governors themselves, /run does not outlive a boot.
+// DefaultSaved is the default file in which Set saves the previous governors. Like the governors, /run is reset at
+// boot.
 const DefaultSaved = "/run/streambus-governor.json"
 
-// ErrNone is a machine whose clock the kernel does not control: there is nothing to set.
-var ErrNone = errors.New("this machine has no cpufreq: its host, or its firmware, chooses the clock")
+// ErrNone is returned by Set if the kernel does not control the CPU frequency.
+var ErrNone = errors.New("this machine has no cpufreq: its host or firmware controls the CPU frequency")
 
-// ErrNothingSaved is Restore without a Set before.
-var ErrNothingSaved = errors.New("nothing is remembered, so there is nothing to put back")
+// ErrNothingSaved is returned by Restore without a preceding Set.
+var ErrNothingSaved = errors.New("no saved governors to restore")
 
-// Tree is a sysfs, and the file in which Set remembers what was there.
+// Tree is a sysfs root and the file in which Set saves the previous governors.
 type Tree struct {
 	Sys   string // usually /sys
 	Saved string // usually DefaultSaved
@@ -45,46 +47,46 @@ type Tree struct {
 
 // Policy is a set of CPUs that share a clock.
 type Policy struct {
-	Name           string   `json:"name"` // policy0
-	CPUs           string   `json:"cpus"` // as the kernel says it: "0 1"
+	Name           string   `json:"name"` // such as policy0
+	CPUs           string   `json:"cpus"` // in the kernel's format: "0 1"
 	Driver         string   `json:"driver"`
 	Governor       string   `json:"governor"`
 	Available      []string `json:"available"`
-	MaxKHz         int64    `json:"max_khz"`          // the highest the governor may choose; 0 unknown
-	HardwareMaxKHz int64    `json:"hardware_max_khz"` // the highest there is; 0 unknown
+	MaxKHz         int64    `json:"max_khz"`          // the governor's upper limit; 0 if unknown
+	HardwareMaxKHz int64    `json:"hardware_max_khz"` // the hardware's maximum; 0 if unknown
 }
 
-// State is what Read found.
+// State is the result of Read.
 type State struct {
-	Policies []Policy `json:"policies"` // none: no cpufreq
-	Boost    *bool    `json:"boost"`    // turbo is on or off; nil: the kernel does not say
-	BoostOff string   `json:"-"`        // the command that switches it off
+	Policies []Policy `json:"policies"` // empty without cpufreq
+	Boost    *bool    `json:"boost"`    // whether turbo is on; nil if unknown
+	BoostOff string   `json:"-"`        // the command that disables turbo
 }
 
 // saved is the format of the file Tree.Saved.
 type saved struct {
-	Governors map[string]string `json:"governors"` // policy -> what it had before the first Set
+	Governors map[string]string `json:"governors"` // policy -> governor before the first Set
 }
 
 func (t Tree) cpu(parts ...string) string {
 	return filepath.Join(append([]string{t.Sys, "devices", "system", "cpu"}, parts...)...)
 }
 
-// Read looks at every policy. An error means that a policy is there and cannot be read.
+// Read returns all policies. It fails only if a policy exists but cannot be read.
 func (t Tree) Read() (State, error) {
 	var s State
 	dirs, err := filepath.Glob(t.cpu("cpufreq", "policy[0-9]*"))
 	if err != nil {
 		return s, err
 	}
-	slices.SortFunc(dirs, func(a, b string) int { return number(a) - number(b) })
+	slices.SortFunc(dirs, func(a, b string) int { return policyNumber(a) - policyNumber(b) })
 	for _, dir := range dirs {
 		p := Policy{Name: filepath.Base(dir), CPUs: line(dir, "affected_cpus"), Driver: line(dir, "scaling_driver"),
 			Available: strings.Fields(line(dir, "scaling_available_governors")),
 			MaxKHz:    kHz(dir, "scaling_max_freq"), HardwareMaxKHz: kHz(dir, "cpuinfo_max_freq")}
 		b, err := os.ReadFile(filepath.Join(dir, "scaling_governor"))
 		if err != nil {
-			return s, fmt.Errorf("the governor of %s: %w", p.Name, err)
+			return s, fmt.Errorf("read governor of %s: %w", p.Name, err)
 		}
 		p.Governor = strings.TrimSpace(string(b))
 		s.Policies = append(s.Policies, p)
@@ -100,8 +102,8 @@ func (t Tree) Read() (State, error) {
 	return s, nil
 }
 
-// Set gives every policy the governor. What was there before the first Set is kept in t.Saved first, so that Restore can put it back also
-// after a Set that failed half way.
+// Set sets the governor of every policy. It first saves the current governors in t.Saved, so Restore also works after a
+// partial failure.
 func (t Tree) Set(governor string) error {
 	s, err := t.Read()
 	if err != nil {
@@ -113,26 +115,26 @@ func (t Tree) Set(governor string) error {
 	before := saved{Governors: map[string]string{}}
 	for _, p := range s.Policies {
 		if !slices.Contains(p.Available, governor) {
-			return fmt.Errorf("%s (%s) has no governor %q: it has %s", p.Name, p.Driver, governor, strings.Join(p.Available, ", "))
+			return fmt.Errorf("%s (%s) has no governor %q; available: %s", p.Name, p.Driver, governor, strings.Join(p.Available, ", "))
 		}
 		before.Governors[p.Name] = p.Governor
 	}
-	if err := t.tryWriting(s.Policies[0].Name); err != nil {
-		return err // nothing has changed, so nothing is to be remembered
+	if err := t.checkWritable(s.Policies[0].Name); err != nil {
+		return err // nothing changed, so there is nothing to save
 	}
-	if err := t.remember(before); err != nil {
+	if err := t.save(before); err != nil {
 		return err
 	}
 	for _, p := range s.Policies {
 		if err := t.write(p.Name, governor); err != nil {
-			return fmt.Errorf("%w; `--restore` puts back those that were changed", err)
+			return fmt.Errorf("%w; `--restore` undoes the partial change", err)
 		}
 	}
 	return nil
 }
 
-// tryWriting asks whether the governor may be written, and writes nothing.
-func (t Tree) tryWriting(policy string) error {
+// checkWritable checks for permission to set the governor, without setting it.
+func (t Tree) checkWritable(policy string) error {
 	f, err := os.OpenFile(t.file(policy), os.O_WRONLY, 0)
 	if err != nil {
 		return err
@@ -140,8 +142,8 @@ func (t Tree) tryWriting(policy string) error {
 	return f.Close()
 }
 
-// remember keeps what was there, unless an earlier Set has: its answer is the older one.
-func (t Tree) remember(s saved) error {
+// save writes t.Saved, unless an earlier Set already saved the original governors.
+func (t Tree) save(s saved) error {
 	b, err := json.Marshal(s)
 	if err != nil {
 		return err
@@ -151,28 +153,28 @@ func (t Tree) remember(s saved) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("remembering what was there: %w", err)
+		return fmt.Errorf("save current governors: %w", err)
 	}
 	_, err = f.Write(append(b, '\n'))
 	return errors.Join(err, f.Close())
 }
 
-// Restore puts back what Set has remembered, and forgets it once all of it is back.
+// Restore restores the governors that Set saved, and then removes t.Saved.
 func (t Tree) Restore() error {
 	b, err := os.ReadFile(t.Saved)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w (%s is not there)", ErrNothingSaved, t.Saved)
+		return fmt.Errorf("%w (%s does not exist)", ErrNothingSaved, t.Saved)
 	}
 	if err != nil {
 		return err
 	}
 	var s saved
 	if err := json.Unmarshal(b, &s); err != nil {
-		return fmt.Errorf("%s cannot be read: %w; set the governors by hand and remove the file", t.Saved, err)
+		return fmt.Errorf("cannot parse %s: %w; set the governors by hand and remove the file", t.Saved, err)
 	}
 	for policy, governor := range s.Governors {
 		if policy != filepath.Base(policy) || !strings.HasPrefix(policy, "policy") {
-			return fmt.Errorf("%s names %q, which is no policy; set the governors by hand and remove the file", t.Saved, policy)
+			return fmt.Errorf("%s contains the invalid policy %q; set the governors by hand and remove the file", t.Saved, policy)
 		}
 		if err := t.write(policy, governor); err != nil {
 			return err
@@ -192,18 +194,18 @@ func (t Tree) write(policy, governor string) error {
 	return errors.Join(err, f.Close())
 }
 
-// Explain says what to do about an error of Set or Restore. command is the command line that failed.
+// Explain adds advice to an error of Set or Restore. command is the command line that failed.
 func Explain(err error, command string) error {
 	switch {
 	case errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w; /sys is read-only here, as in most containers: run `%s` on the host", err, command)
 	case errors.Is(err, fs.ErrPermission):
-		return fmt.Errorf("%w; only root may do that: sudo %s", err, command)
+		return fmt.Errorf("%w; this requires root: sudo %s", err, command)
 	}
 	return err
 }
 
-// line is the one line of a file of sysfs, or nothing.
+// line returns the content of a one-line sysfs file, or "".
 func line(dir, name string) string {
 	b, err := os.ReadFile(filepath.Join(dir, name))
 	if err != nil {
@@ -220,8 +222,8 @@ func kHz(dir, name string) int64 {
 	return n
 }
 
-// number is that of policy12; anything else sorts first.
-func number(dir string) int {
+// policyNumber returns 12 for policy12, and -1 for any other form of name.
+func policyNumber(dir string) int {
 	n, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(dir), "policy"))
 	if err != nil {
 		return -1

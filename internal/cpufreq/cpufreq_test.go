@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fake makes a sysfs with these governors, one policy each.
+// fake returns a sysfs tree with one policy for each governor.
 func fake(t *testing.T, governors ...string) Tree {
 	t.Helper()
 	tree := Tree{Sys: t.TempDir(), Saved: filepath.Join(t.TempDir(), "saved.json")}
@@ -64,13 +64,13 @@ func TestRead(t *testing.T) {
 		t.Errorf("read %+v", p)
 	}
 	if s.Boost != nil {
-		t.Errorf("boost %v without a file that says so", *s.Boost)
+		t.Errorf("boost = %v without a boost file, want nil", *s.Boost)
 	}
 	put(t, tree, "cpufreq", "boost", "1")
 	if s, _ = tree.Read(); s.Boost == nil || !*s.Boost || !strings.HasPrefix(s.BoostOff, "echo 0 ") || !strings.HasSuffix(s.BoostOff, "cpufreq/boost") {
 		t.Errorf("cpufreq/boost 1 is on: %q", s.BoostOff)
 	}
-	put(t, tree, "intel_pstate", "no_turbo", "1") // wins: with intel_pstate the other file is not there
+	put(t, tree, "intel_pstate", "no_turbo", "1") // takes precedence over cpufreq/boost
 	if s, _ = tree.Read(); s.Boost == nil || *s.Boost || !strings.HasPrefix(s.BoostOff, "echo 1 ") || !strings.HasSuffix(s.BoostOff, "intel_pstate/no_turbo") {
 		t.Errorf("intel_pstate/no_turbo 1 is off: %q", s.BoostOff)
 	}
@@ -78,7 +78,7 @@ func TestRead(t *testing.T) {
 
 func TestSetAndRestore(t *testing.T) {
 	tree := fake(t, "schedutil", "powersave")
-	for range 2 { // the second Set must not remember the first one's work
+	for range 2 { // the second Set must not overwrite the saved governors
 		if err := tree.Set("performance"); err != nil {
 			t.Fatal(err)
 		}
@@ -107,12 +107,12 @@ func TestSetRefuses(t *testing.T) {
 		t.Errorf("an unknown governor: %v", err)
 	}
 	if _, err := os.Stat(tree.Saved); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a refused Set has remembered something: %v", err)
+		t.Errorf("a rejected Set saved state: %v", err)
 	}
 }
 
-// TestRestoreHostile: a saved file cannot make Restore write elsewhere.
-func TestRestoreHostile(t *testing.T) {
+// A crafted state file must not make Restore write outside the policy directories.
+func TestRestoreRejectsInvalidState(t *testing.T) {
 	tree := fake(t, "schedutil")
 	for _, text := range []string{`{"governors":{"../policy0":"x"}}`, `{"governors":{"policy/../../x":"x"}}`, `not json`} {
 		if err := os.WriteFile(tree.Saved, []byte(text), 0o644); err != nil {
@@ -135,7 +135,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// TestReal reads the machine's own tree, whatever it has.
+// TestReal reads the machine's actual sysfs.
 func TestReal(t *testing.T) {
 	s, err := Tree{Sys: "/sys"}.Read()
 	if err != nil {

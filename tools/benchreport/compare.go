@@ -13,27 +13,27 @@ import (
 	"github.com/streambus/streambus/internal/stats"
 )
 
-var errRegression = errors.New("worse, beyond noise and beyond the margin")
+var errRegression = errors.New("significant regression beyond the margin")
 
-// change is one unit of one benchmark in two runs.
+// change compares one metric of one benchmark between two runs.
 type change struct {
 	name, unit   string
 	n1, n2       int
 	old, new     float64 // medians
 	p            float64 // of the Mann-Whitney U test, two-sided
 	significant  bool    // after Holm's correction over all changes
-	visible      float64 // the smallest change, as a fraction, that would have been seen in 4 of 5 such comparisons; +Inf: none
-	worse        float64 // the change as a fraction, above 0 when NEW is worse
+	detectable   float64 // smallest change detectable with 80 % power, as a fraction; +Inf if none is
+	worse        float64 // the change as a fraction; positive if NEW is worse
 	beyondMargin bool
 }
 
-// judged are the units that a verdict rests on, of those that a result has; -1: less is better.
-func judged(r result) map[string]int {
+// comparedUnits returns the units of r that the verdict uses: 1 if higher is better, -1 if lower is.
+func comparedUnits(r result) map[string]int {
 	if _, ok := r.values["CPU-s/GB"]; !ok {
 		return map[string]int{"ns/op": -1}
 	}
 	units := map[string]int{"CPU-s/GB": -1, "p50-us": -1, "p99-us": -1}
-	if !strings.Contains(r.name, "/rate=") { // at a given rate the throughput is given
+	if !strings.Contains(r.name, "/rate=") { // a fixed rate determines the throughput
 		units["MB/s"] = 1
 	}
 	return units
@@ -55,7 +55,7 @@ func compareFiles(base, next string, margin, alpha float64, out io.Writer) error
 	return verdict(changes, missing, margin, alpha, out)
 }
 
-// compare gives all changes, those that are worst first, and what only one side has.
+// compare returns all changes, worst first, and the metrics that only one side has.
 func compare(a, b set, margin, alpha float64) (changes []change, missing []string) {
 	olds, news := a.samples(), b.samples()
 	for key, old := range olds {
@@ -78,7 +78,7 @@ func compare(a, b set, margin, alpha float64) (changes []change, missing []strin
 	for i, corrected := range stats.Holm(p) {
 		c := &changes[i]
 		c.significant = corrected <= alpha
-		c.visible = visible(olds[sampleKey{c.name, c.unit}], news[sampleKey{c.name, c.unit}], alpha/float64(len(changes)))
+		c.detectable = detectable(olds[sampleKey{c.name, c.unit}], news[sampleKey{c.name, c.unit}], alpha/float64(len(changes)))
 		c.beyondMargin = math.Abs(c.worse) > margin
 	}
 	slices.SortFunc(changes, func(x, y change) int {
@@ -99,7 +99,7 @@ type sampleKey struct{ name, unit string }
 func (s set) samples() map[sampleKey][]float64 {
 	out := map[sampleKey][]float64{}
 	for _, r := range s {
-		for unit := range judged(r) {
+		for unit := range comparedUnits(r) {
 			if v, ok := r.values[unit]; ok {
 				key := sampleKey{r.name, unit}
 				out[key] = append(out[key], v)
@@ -126,10 +126,10 @@ func median(sorted []float64) float64 {
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
-// visible estimates the smallest change that the test would find in four of five comparisons: that of the t test with as much noise, for
-// samples that are pi/3 times smaller, which is what ranks cost when noise is normal. Noise is taken from the quartiles of both samples, so that
-// an outlier does not count. +Inf when so few values can never be significant.
-func visible(old, new []float64, alpha float64) float64 {
+// detectable estimates the smallest change that the U test detects with 80 % power. It uses the t test's formula with
+// samples smaller by pi/3, the rank test's relative efficiency under normal noise. Noise is estimated from the
+// quartiles, to ignore outliers. It returns +Inf if the samples are too small for any significant result.
+func detectable(old, new []float64, alpha float64) float64 {
 	n1, n2 := len(old), len(new)
 	if smallestP(n1, n2) > alpha {
 		return math.Inf(1)
@@ -139,7 +139,7 @@ func visible(old, new []float64, alpha float64) float64 {
 	return (quantile(1-alpha/2) + quantile(power)) * noise * math.Sqrt(math.Pi/3*(1/float64(n1)+1/float64(n2)))
 }
 
-// smallestP is the p of two samples of which one lies wholly above the other: two of all ways to share the ranks.
+// smallestP returns the p-value of two samples that do not overlap: two of all possible rank assignments.
 func smallestP(n1, n2 int) float64 {
 	ways := 1.0
 	for i := range n1 {
@@ -150,7 +150,8 @@ func smallestP(n1, n2 int) float64 {
 
 func square(x float64) float64 { return x * x }
 
-// spread is the standard deviation that normal values with these quartiles would have, as a fraction of the median.
+// spread returns the standard deviation of a normal distribution with the same interquartile range, as a fraction of
+// the median.
 func spread(values []float64) float64 {
 	v := slices.Sorted(slices.Values(values))
 	m := median(v)
@@ -159,11 +160,11 @@ func spread(values []float64) float64 {
 	}
 	const perQuartileRange = 1.349
 	n := len(v)
-	return (at(v, 0.75*float64(n-1)) - at(v, 0.25*float64(n-1))) / perQuartileRange / math.Abs(m)
+	return (interpolate(v, 0.75*float64(n-1)) - interpolate(v, 0.25*float64(n-1))) / perQuartileRange / math.Abs(m)
 }
 
-// at interpolates between sorted values.
-func at(v []float64, i float64) float64 {
+// interpolate returns the value at the fractional index i of the sorted v.
+func interpolate(v []float64, i float64) float64 {
 	lo := int(i)
 	if lo+1 >= len(v) {
 		return v[lo]
@@ -171,13 +172,13 @@ func at(v []float64, i float64) float64 {
 	return v[lo] + (i-float64(lo))*(v[lo+1]-v[lo])
 }
 
-// quantile of the standard normal distribution.
+// quantile is the quantile function of the standard normal distribution.
 func quantile(p float64) float64 { return math.Sqrt2 * math.Erfinv(2*p-1) }
 
-// verdict prints the changes and says what they come to.
+// verdict prints the changes and the overall verdict. It returns errRegression if any metric regressed.
 func verdict(changes []change, missing []string, margin, alpha float64, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "verdict\tbenchmark\tunit\tbase\tnew\tchange\tp\tn\tcould have seen")
+	fmt.Fprintln(w, "verdict\tbenchmark\tunit\tbase\tnew\tchange\tp\tn\tdetectable")
 	var worse, better, noise, blind int
 	for _, c := range changes {
 		word := "~"
@@ -188,12 +189,12 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 			word, better = "better", better+1
 		case c.significant:
 			word = "small"
-		case math.IsInf(c.visible, 1):
+		case math.IsInf(c.detectable, 1):
 			word, blind = "blind", blind+1
 		default:
 			noise++
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%.4g\t%.4g\t%+.1f %%\t%.3g\t%d+%d\t%s\n", word, c.name, c.unit, c.old, c.new, 100*(c.new/nonzero(c.old)-1), c.p, c.n1, c.n2, percent(c.visible))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%.4g\t%.4g\t%+.1f %%\t%.3g\t%d+%d\t%s\n", word, c.name, c.unit, c.old, c.new, 100*(c.new/nonzero(c.old)-1), c.p, c.n1, c.n2, percent(c.detectable))
 	}
 	if err := w.Flush(); err != nil {
 		return err
@@ -202,19 +203,19 @@ func verdict(changes []change, missing []string, margin, alpha float64, out io.W
 		fmt.Fprintln(out, "not compared:", m)
 	}
 	fmt.Fprintf(out, "\n%d comparisons, Mann-Whitney U with Holm's correction at %.3g, margin %s:\n", len(changes), alpha, percent(margin))
-	fmt.Fprintf(out, "%d worse beyond noise and margin, %d better, %d within noise (~) or the margin (small)\n", worse, better, len(changes)-worse-better-blind)
+	fmt.Fprintf(out, "%d significantly worse beyond the margin, %d better, %d within noise (~) or the margin (small)\n", worse, better, len(changes)-worse-better-blind)
 	if blind > 0 {
-		fmt.Fprintf(out, "%d blind: with so few values no change whatever could be significant over %d comparisons; raise COUNT\n", blind, len(changes))
+		fmt.Fprintf(out, "%d blind: too few samples for any significant result over %d comparisons; raise COUNT\n", blind, len(changes))
 	}
 	var seen []float64
 	for _, c := range changes {
-		if !math.IsInf(c.visible, 1) {
-			seen = append(seen, c.visible)
+		if !math.IsInf(c.detectable, 1) {
+			seen = append(seen, c.detectable)
 		}
 	}
 	slices.Sort(seen)
 	if noise > 0 {
-		fmt.Fprintf(out, "smallest change that would have been seen in 4 of 5 such comparisons: %s at best, %s in the middle, %s at worst\n", percent(seen[0]), percent(median(seen)), percent(seen[len(seen)-1]))
+		fmt.Fprintf(out, "smallest detectable change (80 %% power): min %s, median %s, max %s\n", percent(seen[0]), percent(median(seen)), percent(seen[len(seen)-1]))
 	}
 	switch {
 	case worse > 0:
@@ -241,7 +242,7 @@ func nonzero(x float64) float64 {
 
 func percent(x float64) string {
 	if math.IsInf(x, 1) {
-		return "nothing"
+		return "none"
 	}
 	return fmt.Sprintf("%.1f %%", 100*x)
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// lines writes n rounds of a benchmark around a value, each by its noise, and gives the file's name.
-func lines(t *testing.T, rng *rand.Rand, name string, n int, units map[string]float64, noise float64) string {
+// writeRun writes n results with the given means and relative noise, and returns the file's name.
+func writeRun(t *testing.T, rng *rand.Rand, name string, n int, units map[string]float64, noise float64) string {
 	t.Helper()
 	var b strings.Builder
 	b.WriteString("pkg: example.com/bench\n")
@@ -54,7 +54,7 @@ func TestVerdicts(t *testing.T) {
 		name       string
 		to         map[string]float64
 		n          int
-		says       string
+		want       string
 		regression bool
 	}{
 		{"slower", scaled("MB/s", 0.7), 10, "CHANGED FOR THE WORSE", true},
@@ -63,17 +63,17 @@ func TestVerdicts(t *testing.T) {
 		{"within the margin", scaled("MB/s", 0.98), 10, "not changed beyond noise and margin\n", false},
 		{"too few", scaled("MB/s", 0.5), 3, "too few values", false},
 	} {
-		base, next := lines(t, rng, "A/x=1", c.n, round, 0.001), lines(t, rng, "A/x=1", c.n, c.to, 0.001)
+		base, next := writeRun(t, rng, "A/x=1", c.n, round, 0.001), writeRun(t, rng, "A/x=1", c.n, c.to, 0.001)
 		var out bytes.Buffer
 		err := compareFiles(base, next, 0.05, 0.05, &out)
-		if errors.Is(err, errRegression) != c.regression || err != nil && !c.regression || !strings.Contains(out.String(), c.says) {
+		if errors.Is(err, errRegression) != c.regression || err != nil && !c.regression || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: %v\n%s", c.name, err, out.String())
 		}
 	}
 }
 
-// TestANoisyRunSaysWhatItWouldHaveMissed: "not changed" alone would be taken for more than it is.
-func TestANoisyRunSaysWhatItWouldHaveMissed(t *testing.T) {
+// "Not changed" alone would overstate what a noisy run shows.
+func TestNoisyRunReportsDetectableChange(t *testing.T) {
 	values := func(from float64) (all set) {
 		for i := range 8 {
 			all = append(all, result{name: "A", values: map[string]float64{"ns/op": from + 20*float64(i)}})
@@ -87,19 +87,20 @@ func TestANoisyRunSaysWhatItWouldHaveMissed(t *testing.T) {
 	}
 }
 
-// TestAtAGivenRateThroughputIsNoVerdict: it is what was offered.
-func TestAtAGivenRateThroughputIsNoVerdict(t *testing.T) {
+// At a fixed rate, throughput is just the offered load.
+func TestThroughputIgnoredAtFixedRate(t *testing.T) {
 	rng := newRand(t)
-	base := lines(t, rng, "A/rate=1", 8, map[string]float64{"MB/s": 100, "CPU-s/GB": 1}, 0)
-	next := lines(t, rng, "A/rate=1", 8, map[string]float64{"MB/s": 10, "CPU-s/GB": 1}, 0)
+	base := writeRun(t, rng, "A/rate=1", 8, map[string]float64{"MB/s": 100, "CPU-s/GB": 1}, 0)
+	next := writeRun(t, rng, "A/rate=1", 8, map[string]float64{"MB/s": 10, "CPU-s/GB": 1}, 0)
 	var out bytes.Buffer
 	if err := compareFiles(base, next, 0.05, 0.05, &out); err != nil || strings.Contains(out.String(), "MB/s") {
 		t.Errorf("%v\n%s", err, out.String())
 	}
 }
 
-// TestNoiseAloneSeldomAlarms looks 300 times at two runs of the same program with 40 metrics: without a correction nearly all would alarm.
-func TestNoiseAloneSeldomAlarms(t *testing.T) {
+// Compares two runs of the same program with 40 metrics, 300 times. Without a correction, nearly every comparison would
+// report a change.
+func TestFalsePositiveRate(t *testing.T) {
 	rng := newRand(t)
 	alarms := 0
 	for range 300 {
@@ -119,21 +120,21 @@ func TestNoiseAloneSeldomAlarms(t *testing.T) {
 			}
 		}
 	}
-	if alarms > 45 { // 15 are to be expected; so many come by chance in less than one of 10^9 runs
-		t.Errorf("%d of 300 looks at noise raised an alarm, about 15 should", alarms)
+	if alarms > 45 { // 15 are expected; over 45 has a probability below 1e-9
+		t.Errorf("%d of 300 comparisons were false positives, want about 15", alarms)
 	}
 }
 
-// TestWhatIsSaidToBeVisibleIsSeen makes changes of just the size that is said to be visible: most are found. And of a fifth of that, few.
-func TestWhatIsSaidToBeVisibleIsSeen(t *testing.T) {
+// Most changes of the reported detectable size are detected, and few of a fifth of that size.
+func TestDetectableChangeIsDetected(t *testing.T) {
 	rng := newRand(t)
 	const n, noise, tries = 10, 0.05, 400
-	// The true noise is known here, so the estimate from quartiles is left out: both samples have exactly its spread.
+	// The true noise is known, so cancel the quartile estimate by using samples with exactly that spread.
 	exact := []float64{}
 	for i := range n {
 		exact = append(exact, 1+noise*quantile((float64(i)+0.5)/n))
 	}
-	size := visible(exact, exact, 0.05) * noise / spread(exact)
+	size := detectable(exact, exact, 0.05) * noise / spread(exact)
 	seen := func(by float64) (found int) {
 		for range tries {
 			var x, y []float64
@@ -147,7 +148,7 @@ func TestWhatIsSaidToBeVisibleIsSeen(t *testing.T) {
 		return found
 	}
 	if full, fifth := seen(size), seen(size/5); full < tries*6/10 || full > tries*95/100 || fifth > tries/4 {
-		t.Errorf("a change of %.1f %% was seen %d times of %d, a fifth of it %d times", 100*size, full, tries, fifth)
+		t.Errorf("a change of %.1f %% was detected %d times of %d, a fifth of it %d times", 100*size, full, tries, fifth)
 	}
 }
 

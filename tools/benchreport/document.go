@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// size is a column of the guide's targets.
+// size is a record size: one column of the targets table.
 type size struct{ Title, record string }
 
 var sizes = []size{{"small, 100 B", "100B"}, {"medium, 1 KiB", "1KiB"}, {"large, 10 KiB", "10KiB"}}
 
-// target is one of the guide's. SIZE in its benchmark stands for the record size.
+// target is a performance target. SIZE in the benchmark name stands for the record size.
 type target struct {
 	what, bench, unit string
 	limit             float64
-	atLeast           bool    // the value has to be above the limit, else below
-	scale             float64 // from the unit of the benchmark to that of the limit
-	shown             string  // unit of the limit
+	atLeast           bool    // whether the limit is a lower bound
+	scale             float64 // converts the benchmark's unit to the limit's
+	limitUnit         string  // unit of the limit
 }
 
 const (
@@ -34,26 +34,26 @@ var targets = []target{
 	{"end-to-end latency p99.9", endToEnd, "p99.9-us", 100, false, 1e-3, "ms"},
 	{"one producer", producing, "records/s", 10_000, true, 1, "msgs/s"},
 	{"one consumer", consuming, "records/s", 10_000, true, 1, "msgs/s"},
-	{"broker's CPU at 10,000 msgs/s", endToEnd, "cores", 1, false, 1, "cores"},
-	{"broker's memory at 10,000 msgs/s, at its peak", endToEnd, "peak-RSS-MiB", 500, false, 1.048576, "MB"},
-	{"network overhead, producing", producing, "overhead-%", 10, false, 1, "%"},
-	{"network overhead, consuming", consuming, "overhead-%", 10, false, 1, "%"},
+	{"broker CPU at 10,000 msgs/s", endToEnd, "cores", 1, false, 1, "cores"},
+	{"broker peak memory at 10,000 msgs/s", endToEnd, "peak-RSS-MiB", 500, false, 1.048576, "MB"},
+	{"network overhead, produce", producing, "overhead-%", 10, false, 1, "%"},
+	{"network overhead, consume", consuming, "overhead-%", 10, false, 1, "%"},
 }
 
-// measured gives the target's value for a size.
+// measured returns the measured value for a record size, in the unit of the limit.
 func (t *target) measured(s set, z size) (float64, bool) {
 	r, ok := s.find(strings.ReplaceAll(t.bench, "SIZE", z.record))
 	v, has := r.values[t.unit]
 	return v * t.scale, ok && has
 }
 
-// asked is the limit in words.
-func (t *target) asked() string {
+// bound formats the limit, such as " < 5 ms".
+func (t *target) bound() string {
 	sign := "<"
 	if t.atLeast {
 		sign = ">"
 	}
-	return fmt.Sprintf(" %s %g %s", sign, t.limit, t.shown)
+	return fmt.Sprintf(" %s %g %s", sign, t.limit, t.limitUnit)
 }
 
 func (t *target) met(v float64) bool {
@@ -63,18 +63,18 @@ func (t *target) met(v float64) bool {
 	return v < t.limit
 }
 
-// document gives benchmarks.md and the plots it shows, by file name, from the newest results.
+// document returns benchmarks.md and its plots, by file name.
 func document(s set) map[string][]byte {
 	d := &doc{files: map[string][]byte{}}
 	d.line("# Benchmarks")
 	d.line("")
-	d.line("`make docs` writes this page from the newest runs in `bench/results`. [Benchmarking](../internals/benchmarking.md) says how to measure.")
-	d.verdicts(s)
+	d.line("`make docs` generates this page from the newest runs in `bench/results`. [Benchmarking](../internals/benchmarking.md) explains how to measure.")
+	d.summary(s)
 	d.targets(s)
 	d.sustained(s)
 	d.peers(s)
-	d.limits(s)
-	d.everything(s)
+	d.baselines(s)
+	d.allResults(s)
 	d.runs(s)
 	d.files["benchmarks.md"] = []byte(d.b.String())
 	return d.files
@@ -87,7 +87,7 @@ type doc struct {
 
 func (d *doc) line(format string, args ...any) { fmt.Fprintf(&d.b, format+"\n", args...) }
 
-// plot writes a plot beside the document and shows it.
+// plot adds an SVG file and embeds it in the page.
 func (d *doc) plot(name string, p plot) {
 	if svg := p.svg(); svg != "" {
 		d.files["benchmarks-"+name+".svg"] = []byte(svg)
@@ -96,8 +96,8 @@ func (d *doc) plot(name string, p plot) {
 	}
 }
 
-// verdicts are what decides: targets that are missed, and peers that win.
-func (d *doc) verdicts(s set) {
+// summary lists the missed targets and the comparisons that a peer wins.
+func (d *doc) summary(s set) {
 	var missed, lost []string
 	measured, compared := 0, 0
 	for _, t := range targets {
@@ -105,30 +105,30 @@ func (d *doc) verdicts(s set) {
 			if v, ok := t.measured(s, z); ok {
 				measured++
 				if !t.met(v) {
-					missed = append(missed, fmt.Sprintf("%s%s with records of %s: %s", t.what, t.asked(), z.record, number(v)))
+					missed = append(missed, fmt.Sprintf("%s%s with %s records: %s", t.what, t.bound(), z.record, number(v)))
 				}
 			}
 		}
 	}
 	for _, r := range s.under("Peer") {
-		if !promisesAlike(r) {
+		if !sameDurability(r) {
 			continue
 		}
 		compared++
-		if loses(r) {
+		if peerWins(r) {
 			_, title := measure(r)
 			title, _, _ = strings.Cut(title, ", ") // a ratio has no unit
-			lost = append(lost, fmt.Sprintf("%s (%.3g times %s)", title, r.values["x-peer"], part(r.name, "peer")))
+			lost = append(lost, fmt.Sprintf("%s (%.3g× %s)", title, r.values["x-peer"], part(r.name, "peer")))
 		}
 	}
 	d.line("")
 	d.line("* **Targets:** %d of %d are met.%s", measured-len(missed), measured, list(" Missed: ", missed))
-	d.sustainedVerdicts(s)
-	d.line("* **Other brokers** that promise as much: StreamBus is better in %d of %d measures.%s", compared-len(lost), compared, list(" It loses in: ", lost))
-	d.line("* **Compare ratios, not figures.** Each line was measured beside a limit of the same run. Broker and clients shared the cores of a virtual machine, whose speed changes from minute to minute.")
+	d.sustainedSummary(s)
+	d.line("* **Other brokers at equal durability:** StreamBus is better in %d of %d metrics.%s", compared-len(lost), compared, list(" It is worse in: ", lost))
+	d.line("* **Compare ratios, not absolute figures.** Each result has a baseline from the same run. Broker and clients shared the cores of a virtual machine whose speed varies from minute to minute.")
 }
 
-// list is a sentence, or nothing.
+// list returns head followed by the items, or "" if there are none.
 func list(head string, items []string) string {
 	if len(items) == 0 {
 		return ""
@@ -136,12 +136,12 @@ func list(head string, items []string) string {
 	return head + strings.Join(items, "; ") + "."
 }
 
-// runs lists where the results come from.
+// runs lists the commit and machine of each results file.
 func (d *doc) runs(s set) {
 	d.line("")
 	d.line("## Runs")
 	d.line("")
-	d.line("| run | commit | machine | file system | Go | load when it began |")
+	d.line("| run | commit | machine | file system | Go | load average at start |")
 	d.line("|---|---|---|---|---|---|")
 	seen := map[string]bool{}
 	for _, r := range slices.SortedFunc(slices.Values(s), func(a, b result) int { return cmp.Compare(a.file, b.file) }) {
@@ -154,17 +154,17 @@ func (d *doc) runs(s set) {
 	}
 }
 
-// targets is the guide's table. What was not measured says so.
+// targets writes the table of performance targets, including those not measured.
 func (d *doc) targets(s set) {
 	d.line("")
 	d.line("## Targets")
 	d.line("")
-	d.line("Every acknowledged record is on the disk (`durability=fsync`). Latency is from the time a record was due, at 10,000 records/s, until a consumer had it. `BenchmarkE2E_Latency` measures it; `BenchmarkProducer_Throughput` and `BenchmarkConsumer_Throughput` with `client=franz-go` measure the rest.")
+	d.line("Every record is flushed to disk before it is acknowledged (`durability=fsync`). Latency runs from a record's scheduled send time, at 10,000 records/s, until a consumer receives it. It comes from `BenchmarkE2E_Latency`; throughput and overhead come from `BenchmarkProducer_Throughput` and `BenchmarkConsumer_Throughput` with `client=franz-go`.")
 	d.line("")
 	d.line("| target | %s | %s | %s |", sizes[0].Title, sizes[1].Title, sizes[2].Title)
 	d.line("|---|---|---|---|")
 	for _, t := range targets {
-		row := fmt.Sprintf("| %s%s |", t.what, t.asked())
+		row := fmt.Sprintf("| %s%s |", t.what, t.bound())
 		for _, z := range sizes {
 			v, ok := t.measured(s, z)
 			switch {
@@ -178,13 +178,13 @@ func (d *doc) targets(s set) {
 		}
 		d.line("%s", row)
 	}
-	latency := plot{title: "End-to-end latency at 10,000 records/s, and the targets", unit: "ms"}
-	rates := plot{title: "One client, and the target of 10,000", unit: "records/s"}
+	latency := plot{title: "End-to-end latency at 10,000 records/s, with targets", unit: "ms"}
+	rates := plot{title: "Single-client throughput, with the target of 10,000", unit: "records/s"}
 	for _, z := range sizes {
 		for _, t := range targets {
-			if v, ok := t.measured(s, z); ok && t.shown == "ms" {
+			if v, ok := t.measured(s, z); ok && t.limitUnit == "ms" {
 				latency.bars = append(latency.bars, bar{label: z.Title + ", " + strings.TrimPrefix(t.what, "end-to-end latency "), value: v, mark: t.limit})
-			} else if ok && t.shown == "msgs/s" {
+			} else if ok && t.limitUnit == "msgs/s" {
 				rates.bars = append(rates.bars, bar{label: t.what + ", " + z.Title, value: v, mark: t.limit})
 			}
 		}
@@ -193,32 +193,32 @@ func (d *doc) targets(s set) {
 	d.plot("clients", rates)
 }
 
-// limits are the ratios to what the machine gave bare programs in the same rounds.
-func (d *doc) limits(s set) {
+// baselines plots throughput relative to the baseline programs that ran in the same rounds.
+func (d *doc) baselines(s set) {
 	d.line("")
-	d.line("## Beside the limits of the same run")
+	d.line("## Throughput relative to baselines")
 	d.line("")
-	d.line("Each bar is StreamBus's throughput over that of a bare program, which does only this:")
+	d.line("Each bar is the ratio of StreamBus's throughput to that of a baseline: a minimal program, measured in the same run, that does only the essential I/O.")
 	d.line("")
-	d.line("| | the bare program |")
+	d.line("| unit | the baseline |")
 	d.line("|---|---|")
-	for _, b := range [][2]string{{"x-device", "writes and flushes"}, {"x-bare-group", "commits groups of records"}, {"x-bare-append", "appends to files"}, {"x-bare-reads", "reads files"},
-		{"x-sink", "reads frames off the network, writes and flushes them"}, {"x-sendfile", "sends files"}} {
+	for _, b := range [][2]string{{"x-device", "writes and flushes"}, {"x-bare-group", "group-commits records"}, {"x-bare-append", "appends to files"}, {"x-bare-reads", "reads files"},
+		{"x-sink", "reads frames from the network, then writes and flushes them"}, {"x-sendfile", "sends files with sendfile"}} {
 		d.line("| `%s` | %s |", b[0], b[1])
 	}
 	d.line("")
-	d.line("%s", "Whiskers are the extremes over the rounds. A whole client (franz-go) uses the same cores, so its lines include the client's own work, above all compression.")
+	d.line("%s", "Whiskers show the minimum and maximum over the rounds. A full client (franz-go) shares the cores, so its results include the client's own work, mainly compression.")
 	for _, l := range []struct{ name, title, family string }{
 		{"storage-write", "Appends", "Storage_Write"}, {"storage-read", "Cold reads", "Storage_Sequential Storage_Random"},
 		{"producers", "Producers", "Producer_Throughput Producer_Send Producer_SendBatch Concurrent_Producers"},
 		{"consumers", "Consumers", "Consumer_Throughput Consumer_Receive Concurrent_Consumers"},
 	} {
-		p := plot{title: l.title + ", throughput over that of a bare program", unit: "ratio", line: 1}
+		p := plot{title: l.title + ", throughput relative to the baseline", unit: "ratio", line: 1}
 		for _, family := range strings.Fields(l.family) {
 			for _, r := range s.under(family) {
 				for _, unit := range []string{"x-device", "x-bare-group", "x-bare-append", "x-bare-reads", "x-sink", "x-sendfile"} {
 					if v, ok := r.values[unit]; ok {
-						p.bars = append(p.bars, bar{label: short(family, r.tail()) + " " + unit, value: v, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
+						p.bars = append(p.bars, bar{label: shortLabel(family, r.tail()) + " " + unit, value: v, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
 					}
 				}
 			}
@@ -227,14 +227,14 @@ func (d *doc) limits(s set) {
 	}
 }
 
-// short leaves out of a label what all have.
-func short(family, tail string) string {
+// shortLabel removes the parts that all labels have in common.
+func shortLabel(family, tail string) string {
 	_, family, _ = strings.Cut(family, "_")
 	tail = strings.NewReplacer("durability=fsync/", "", "durability=", "", "codec=none/", "", "partitions=", "p=", "client=", "").Replace(tail)
 	return family + " " + tail
 }
 
-// peers are the other brokers, beside StreamBus in the same run.
+// peers writes the comparison with other brokers.
 func (d *doc) peers(s set) {
 	peers := s.under("Peer")
 	slices.SortStableFunc(peers, func(a, b result) int {
@@ -243,26 +243,26 @@ func (d *doc) peers(s set) {
 		return cmp.Compare(i, j)
 	})
 	d.line("")
-	d.line("## Other brokers, in the same run")
+	d.line("## Comparison with other brokers")
 	d.line("")
 	if len(peers) == 0 {
-		d.line("None on record yet: `make benchmark-peers RECORD=1`.")
+		d.line("No results recorded yet: run `make benchmark-peers RECORD=1`.")
 		return
 	}
-	d.line("`make benchmark-peers`: the same disk, payloads and programs, rounds in turn; the results' own file prints the settings. Each ratio is StreamBus over the peer within a round, the median with its extremes. **Bold: StreamBus loses.** CPU is the broker's, for a million records; latencies are at 2,000 records/s, from the time a record was due.")
-	ratios := plot{title: "How many times better StreamBus is than a peer that promises as much; below 1 it loses", unit: "ratio", line: 1}
+	d.line("`make benchmark-peers` runs the brokers in interleaved rounds with the same disk, payloads and clients; the results file lists the settings. Each ratio is StreamBus / peer within a round: the median, with minimum and maximum. **Bold: StreamBus is worse.** CPU is broker CPU time per million records. Latencies are at 2,000 records/s, measured from each record's scheduled send time.")
+	ratios := plot{title: "StreamBus relative to peers at equal durability; above 1 is better", unit: "ratio", line: 1}
 	for _, like := range []bool{true, false} {
 		d.line("")
 		if like {
-			d.line("Against a peer that promises as much: both flush before they acknowledge (`kafka-flush`, `nats-sync`), or neither does.")
+			d.line("Equal durability: both brokers flush before they acknowledge (`kafka-flush`, `nats-sync`), or neither does.")
 		} else {
-			d.line("StreamBus flushes and the peer does not, which loses acknowledged records in a power cut:")
+			d.line("Unequal durability: StreamBus flushes and the peer does not, so the peer loses acknowledged records in a power failure.")
 		}
 		d.line("")
-		d.line("| | measured by | peer | StreamBus | its figure | the peer's | StreamBus / peer | better is |")
+		d.line("| metric | driver | peer | StreamBus durability | StreamBus | peer result | StreamBus / peer | better is |")
 		d.line("|---|---|---|---|---|---|---|---|")
 		for _, r := range peers {
-			if promisesAlike(r) == like {
+			if sameDurability(r) == like {
 				d.peer(r)
 			}
 		}
@@ -275,15 +275,15 @@ func (d *doc) peers(s set) {
 	d.plot("peers", ratios)
 }
 
-// peerMeasures are what bench/peers measures, in the order of the tables.
+// peerMeasures lists the metrics of bench/peers in table order.
 var peerMeasures = []struct{ name, title string }{
-	{"produce-MB_s", "produced, MB/s"}, {"produce-MiB_s", "produced, MiB/s"}, {"consume-MB_s", "consumed, MB/s"}, {"consume-MiB_s", "consumed, MiB/s"},
-	{"ack-p50-us", "acknowledged p50, µs"}, {"ack-p99-us", "acknowledged p99, µs"}, {"e2e-p50-us", "received p50, µs"}, {"e2e-p99-us", "received p99, µs"},
-	{"produce-CPU-s_Mrecord", "CPU of producing, s"}, {"consume-CPU-s_Mrecord", "CPU of consuming, s"}, {"rate-CPU-s_Mrecord", "CPU at 2,000 records/s, s"},
-	{"idle-CPU-pct", "idle CPU, %"}, {"RSS-MiB", "memory (RSS), MiB"}, {"start-s", "start, s"},
+	{"produce-MB_s", "produce throughput, MB/s"}, {"produce-MiB_s", "produce throughput, MiB/s"}, {"consume-MB_s", "consume throughput, MB/s"}, {"consume-MiB_s", "consume throughput, MiB/s"},
+	{"ack-p50-us", "ack p50, µs"}, {"ack-p99-us", "ack p99, µs"}, {"e2e-p50-us", "end-to-end p50, µs"}, {"e2e-p99-us", "end-to-end p99, µs"},
+	{"produce-CPU-s_Mrecord", "produce CPU, s"}, {"consume-CPU-s_Mrecord", "consume CPU, s"}, {"rate-CPU-s_Mrecord", "CPU at 2,000 records/s, s"},
+	{"idle-CPU-pct", "idle CPU, %"}, {"RSS-MiB", "memory (RSS), MiB"}, {"start-s", "startup time, s"},
 }
 
-// measure gives the place and the words of a result's measure; one that is not known comes last, by its name.
+// measure returns the sort position and title of a result's metric. Unknown metrics sort last and keep their name.
 func measure(r result) (place int, title string) {
 	name := part(r.name, "measure")
 	for i, m := range peerMeasures {
@@ -294,13 +294,13 @@ func measure(r result) (place int, title string) {
 	return len(peerMeasures), name
 }
 
-// peer is a row of the table.
+// peer writes one table row.
 func (d *doc) peer(r result) {
 	_, title := measure(r)
 	x := r.values["x-peer"]
 	cell := fmt.Sprintf("%.3g (%.3g to %.3g)", x, r.values["x-peer:min"], r.values["x-peer:max"])
 	better := part(r.name, "better")
-	if loses(r) {
+	if peerWins(r) {
 		cell = "**" + cell + "**"
 	}
 	by := part(r.name, "driver")
@@ -315,19 +315,19 @@ func (d *doc) peer(r result) {
 	d.line("| %s | %s | %s | %s | %s | %s | %s | %s |", title, by, part(r.name, "peer"), part(r.name, "streambus"), number(r.values["streambus"]), number(r.values["peer"]), cell, better)
 }
 
-// loses says whether the peer is better.
-func loses(r result) bool { return r.values["x-peer"] > 1 != (part(r.name, "better") == "more") }
+// peerWins reports whether the peer is better.
+func peerWins(r result) bool { return r.values["x-peer"] > 1 != (part(r.name, "better") == "more") }
 
-// promisesAlike says whether the peer flushes before it acknowledges if StreamBus does, and only then.
-func promisesAlike(r result) bool {
+// sameDurability reports whether both brokers flush before they acknowledge, or neither does.
+func sameDurability(r result) bool {
 	peer := part(r.name, "peer")
 	flushes := strings.HasSuffix(peer, "-flush") || strings.HasSuffix(peer, "-sync")
 	return flushes == (part(r.name, "streambus") == "fsync")
 }
 
-// likeForLike is a bar for a peer that promises as much, turned so that more is better.
+// likeForLike returns the bar for a peer with the same durability, inverted if needed so that higher is better.
 func likeForLike(r result) (bar, bool) {
-	if !promisesAlike(r) || part(r.name, "driver") == "loadscript" {
+	if !sameDurability(r) || part(r.name, "driver") == "loadscript" {
 		return bar{}, false
 	}
 	_, title := measure(r)
@@ -336,7 +336,7 @@ func likeForLike(r result) (bar, bool) {
 	}
 	b := bar{label: title + ", " + part(r.name, "peer"), value: r.values["x-peer"], lo: r.values["x-peer:min"], hi: r.values["x-peer:max"]}
 	if strings.HasPrefix(part(r.name, "driver"), "kafka") {
-		b.label += ", by Kafka's tool"
+		b.label += ", Kafka's tool"
 	}
 	if part(r.name, "better") == "less" {
 		b.value, b.lo, b.hi = inverse(b.value), inverse(b.hi), inverse(b.lo)
@@ -351,7 +351,7 @@ func inverse(x float64) float64 {
 	return 1 / x
 }
 
-// part gives the value of key=value in a name.
+// part returns the value of key=value in a benchmark name.
 func part(name, key string) string {
 	for p := range strings.SplitSeq(name, "/") {
 		if v, ok := strings.CutPrefix(p, key+"="); ok {
@@ -361,8 +361,8 @@ func part(name, key string) string {
 	return ""
 }
 
-// everything is a table for each family, of its main units.
-func (d *doc) everything(s set) {
+// allResults writes a table of the main units for each benchmark family.
+func (d *doc) allResults(s set) {
 	d.line("")
 	d.line("## All results")
 	for _, family := range s.families() {
@@ -390,11 +390,12 @@ func (d *doc) everything(s set) {
 	}
 }
 
-// mainUnits are those that say most: the leading ones and the ratios, without their extremes; time for an op only where no rate says it better.
+// mainUnits returns the leading units and the ratios, without minima and maxima. It omits ns/op where that is
+// meaningless.
 func mainUnits(rows set) (out []string) {
 	units := rows.units()
 	for _, u := range units {
-		if u == "ns/op" && slices.ContainsFunc(units, saysMoreThanTime) {
+		if u == "ns/op" && slices.ContainsFunc(units, supersedesTime) {
 			continue
 		}
 		if slices.Contains(leading, u) || strings.HasPrefix(u, "x-") && !strings.Contains(u, ":") {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// TestDocumentIsCurrent: what is in docs/ is what the results on record say.
+// The generated page must match the recorded results.
 func TestDocumentIsCurrent(t *testing.T) {
 	files, err := documents("../../bench/results")
 	if err != nil {
@@ -22,7 +22,7 @@ func TestDocumentIsCurrent(t *testing.T) {
 	for name, want := range files {
 		got, err := os.ReadFile(filepath.Join("../../docs/reference", name))
 		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("docs/%s is not what bench/results say (%v): run make docs", name, err)
+			t.Errorf("docs/reference/%s does not match bench/results (%v): run make docs", name, err)
 		}
 	}
 	runs, err := filepath.Glob("../../bench/results/*.txt")
@@ -31,7 +31,7 @@ func TestDocumentIsCurrent(t *testing.T) {
 	}
 	for _, r := range runs {
 		if !bytes.Contains(files["benchmarks.md"], []byte("results/"+filepath.Base(r))) && !strings.Contains(r, "-baseline-") {
-			t.Errorf("%s has nothing that a newer run does not have: remove it", r)
+			t.Errorf("%s is superseded by newer runs: remove it", r)
 		}
 	}
 	plots, err := filepath.Glob("../../docs/reference/benchmarks-*.svg")
@@ -40,12 +40,12 @@ func TestDocumentIsCurrent(t *testing.T) {
 	}
 	for _, p := range plots {
 		if files[filepath.Base(p)] == nil {
-			t.Errorf("%s is of no result any more: remove it", p)
+			t.Errorf("%s is no longer generated: remove it", p)
 		}
 	}
 }
 
-// record writes a run with these lines, and gives its name.
+// record writes a results file and returns its name.
 func record(t *testing.T, dir, file, date string, lines ...string) string {
 	t.Helper()
 	name := filepath.Join(dir, file)
@@ -56,12 +56,12 @@ func record(t *testing.T, dir, file, date string, lines ...string) string {
 	return name
 }
 
-func TestTargetsAreJudgedByTheNewestRun(t *testing.T) {
+func TestTargetsUseNewestRun(t *testing.T) {
 	dir := t.TempDir()
 	const bench = "BenchmarkE2E_Latency/durability=fsync/record=100B/rate=10000/partitions=4-2 7 "
 	record(t, dir, "b-old.txt", "2026-01-01T00:00:00Z", bench+"1000 p50-us 1000 p95-us 1000 p99-us")
 	record(t, dir, "a-new.txt", "2026-01-02T00:00:00Z", bench+"5000 p50-us 7000 p95-us 8000 p99-us 0.5 cores",
-		bench+"6000 p50-us", bench+"9000 p50-us") // of several lines the median counts
+		bench+"6000 p50-us", bench+"9000 p50-us") // the median of repeated lines is used
 	files, err := documents(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -71,11 +71,11 @@ func TestTargetsAreJudgedByTheNewestRun(t *testing.T) {
 		"| end-to-end latency p50 < 5 ms | **6.00, missed** | not measured | not measured |",
 		"| end-to-end latency p95 < 20 ms | 7.00 | not measured | not measured |",
 		"| end-to-end latency p99.9 < 100 ms | not measured |",
-		"| broker's CPU at 10,000 msgs/s < 1 cores | 0.50 |",
+		"| broker CPU at 10,000 msgs/s < 1 cores | 0.50 |",
 		"c-a-new.txt",
 	} {
 		if !strings.Contains(text, want) {
-			t.Errorf("without %q:\n%s", want, text)
+			t.Errorf("missing %q:\n%s", want, text)
 		}
 	}
 	if strings.Contains(text, "b-old") {
@@ -83,7 +83,7 @@ func TestTargetsAreJudgedByTheNewestRun(t *testing.T) {
 	}
 }
 
-func TestAnOutcomeThatIsNotGoodStandsBesideItsFigures(t *testing.T) {
+func TestFailedOutcomeIsShown(t *testing.T) {
 	dir := t.TempDir()
 	record(t, dir, "l.txt", "2026-01-01T00:00:00Z", "outcome: a threshold failed", "BenchmarkLoad/scenario=a/stage=all 5 2000000 p50-ns", "outcome: passed", "BenchmarkLoad/scenario=b/stage=all 5 7 records/s")
 	files, err := documents(dir)
@@ -92,7 +92,7 @@ func TestAnOutcomeThatIsNotGoodStandsBesideItsFigures(t *testing.T) {
 	}
 	text := string(files["benchmarks.md"])
 	if !strings.Contains(text, "| scenario=a/stage=all (a threshold failed) | | 2000 |") || !strings.Contains(text, "| scenario=b/stage=all | 7.00 | |") {
-		t.Errorf("the table is\n%s", text)
+		t.Errorf("unexpected table:\n%s", text)
 	}
 }
 
@@ -106,20 +106,20 @@ func TestPeersThatWinAreBold(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(files["benchmarks.md"])
-	if !strings.Contains(text, "| produced, MB/s | x | kafka | fsync | 50.0 | 100 | **0.5 (0.4 to 0.6)** | more |") || !strings.Contains(text, "| p99-us | x | kafka | fsync | 50.0 | 100 | 0.5 (0.4 to 0.6) | less |") {
-		t.Errorf("the table is\n%s", text)
+	if !strings.Contains(text, "| produce throughput, MB/s | x | kafka | fsync | 50.0 | 100 | **0.5 (0.4 to 0.6)** | more |") || !strings.Contains(text, "| p99-us | x | kafka | fsync | 50.0 | 100 | 0.5 (0.4 to 0.6) | less |") {
+		t.Errorf("unexpected table:\n%s", text)
 	}
 }
 
-func TestPeersArePlottedLikeForLikeAndMoreIsBetter(t *testing.T) {
+func TestLikeForLike(t *testing.T) {
 	values := map[string]float64{"x-peer": 0.5, "x-peer:min": 0.25, "x-peer:max": 1}
 	for name, want := range map[string]bar{
-		"Peer/measure=start-s/driver=all/better=less/peer=kafka-flush/streambus=fsync":             {label: "start, kafka-flush", value: 2, lo: 1, hi: 4},
-		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats/streambus=page-cache":       {label: "produced, nats", value: 0.5, lo: 0.25, hi: 1},
+		"Peer/measure=start-s/driver=all/better=less/peer=kafka-flush/streambus=fsync":             {label: "startup time, kafka-flush", value: 2, lo: 1, hi: 4},
+		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats/streambus=page-cache":       {label: "produce throughput, nats", value: 0.5, lo: 0.25, hi: 1},
 		"Peer/measure=produce-MB_s/driver=client/better=more/peer=kafka/streambus=fsync":           {},
 		"Peer/measure=produce-MB_s/driver=client/better=more/peer=nats-sync/streambus=page-cache":  {},
 		"Peer/measure=ack-p50-us/driver=loadscript/better=less/peer=kafka/streambus=page-cache":    {},
-		"Peer/measure=produce-MiB_s/driver=kafka-x/better=more/peer=kafka/streambus=page-cache":    {label: "produced, kafka, by Kafka's tool", value: 0.5, lo: 0.25, hi: 1},
+		"Peer/measure=produce-MiB_s/driver=kafka-x/better=more/peer=kafka/streambus=page-cache":    {label: "produce throughput, kafka, Kafka's tool", value: 0.5, lo: 0.25, hi: 1},
 		"Peer/measure=rate-CPU-s_Mrecord/driver=client/better=more/peer=nats/streambus=page-cache": {label: "CPU at 2,000 records/s, nats", value: 0.5, lo: 0.25, hi: 1},
 	} {
 		if got, ok := likeForLike(result{name: name, values: values}); got != want || ok != (want != bar{}) {
@@ -128,7 +128,7 @@ func TestPeersArePlottedLikeForLikeAndMoreIsBetter(t *testing.T) {
 	}
 }
 
-func TestNamesAreInTheOrderOfTheirQuantities(t *testing.T) {
+func TestNaturalOrder(t *testing.T) {
 	want := []string{"A/p=1", "A/p=8", "A/p=64", "A/record=100B", "A/record=1KiB", "A/record=10KiB", "A/record=10KiB/io=sync", "B"}
 	got := slices.Clone(want)
 	slices.Reverse(got)
@@ -137,7 +137,7 @@ func TestNamesAreInTheOrderOfTheirQuantities(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	if byQuantity("x=01", "x=1") == 0 || byQuantity("x=1", "x=1") != 0 {
-		t.Error("names that differ are the same, or one name is not")
+		t.Error("byQuantity must return 0 for identical names only")
 	}
 }
 
@@ -150,7 +150,7 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-func TestReportHoldsAllFiguresAndNoLinks(t *testing.T) {
+func TestReportIsSelfContained(t *testing.T) {
 	dir := t.TempDir()
 	in := record(t, dir, "r.txt", "2026-01-01T00:00:00Z", "BenchmarkA_B/x=<1>-2 7 12.5 MB/s 333 p99-us 0.7 x-sink 0.6 x-sink:min 0.8 x-sink:max", "BenchmarkA_B/x=2-2 7 2000 MB/s")
 	if err := run([]string{"report", "-o", dir, in}, io.Discard, io.Discard); err != nil {
@@ -170,7 +170,7 @@ func TestReportHoldsAllFiguresAndNoLinks(t *testing.T) {
 		}
 	}
 	if bytes.Contains(html, []byte("x=<1>")) || bytes.Contains(html, []byte("src=")) || bytes.Count(html, []byte("href=")) != bytes.Count(html, []byte(`href="#`)) {
-		t.Error("the page has a name that is not escaped, or a link to elsewhere")
+		t.Error("the page has an unescaped name or an external link")
 	}
 }
 
@@ -189,7 +189,7 @@ func TestPlotsAreWellFormed(t *testing.T) {
 		}
 	}
 	if p := (&plot{}); p.svg() != "" {
-		t.Error("a plot of nothing was drawn")
+		t.Error("an empty plot was drawn")
 	}
 }
 

@@ -1,10 +1,10 @@
-// Benchreport reads benchmark results in the Go format, and says in tables and plots what they hold.
+// Benchreport turns results in the Go benchmark format into tables, plots and comparisons.
 //
-//	benchreport report  -o DIR FILE…                 one self-contained DIR/benchmarks.html, and DIR/benchmarks.md
-//	benchreport docs    -results bench/results -o docs/reference    docs/reference/benchmarks.md and its plots: the guide's targets beside what is on record
-//	benchreport compare -margin 0.05 BASE NEW        a verdict: changed beyond noise or not, and what could have been seen
+//	benchreport report -o DIR FILE…           a self-contained DIR/benchmarks.html, and DIR/benchmarks.md
+//	benchreport docs                          docs/reference/benchmarks.md and its plots, from bench/results
+//	benchreport compare -margin 0.05 BASE NEW significant changes, and the smallest detectable ones
 //
-// It runs no benchmark (bench/record and bench/versus do), and shows nothing that is not in the files. benchstat shows the same files otherwise.
+// It does not run benchmarks; bench/record and bench/versus do. benchstat reads the same files.
 package main
 
 import (
@@ -18,20 +18,22 @@ import (
 	"strings"
 )
 
-const help = `benchreport says in tables and plots what benchmark results in the Go format hold.
+const help = `benchreport turns results in the Go benchmark format into tables, plots and comparisons.
 
 Usage:
-  benchreport report  [-o DIR] FILE...               DIR/benchmarks.html, one page that needs nothing else, and DIR/benchmarks.md, of the
-                                                     newest run of each name; -o bin/benchmarks
-  benchreport docs    [-results DIR] [-o DIR]        benchmarks.md and its plots; -results bench/results -o docs/reference
+  benchreport report [-o DIR] FILE...
+      Write a self-contained DIR/benchmarks.html, and DIR/benchmarks.md, from the newest run of each benchmark.
+      Default: -o bin/benchmarks.
+  benchreport docs [-results DIR] [-o DIR]
+      Write the manual's benchmarks.md and its plots. Default: -results bench/results -o docs/reference.
   benchreport compare [-margin 0.05] [-alpha 0.05] BASE NEW
-                                                     a verdict on two files with several lines for each name. -margin is the change that is
-                                                     tolerated, as a fraction; -alpha the chance of one false alarm over all comparisons
+      Compare two files with several samples of each benchmark. -margin is the tolerated change, as a fraction.
+      -alpha is the probability of any false positive over all comparisons.
 
 Exit code:
-  0  done; nothing is worse
-  1  compare: worse, beyond noise and beyond the margin
-  2  wrong usage, or a file that cannot be read
+  0  success; no regression
+  1  compare found a significant regression beyond the margin
+  2  usage error, or an unreadable file
 `
 
 func main() {
@@ -48,7 +50,7 @@ func main() {
 
 func run(args []string, out, errs io.Writer) error {
 	if len(args) == 0 {
-		return errors.New("want a command: report, docs or compare (--help says more)")
+		return errors.New("want a command: report, docs or compare (see --help)")
 	}
 	f := flag.NewFlagSet("benchreport "+args[0], flag.ContinueOnError)
 	f.SetOutput(errs)
@@ -58,12 +60,12 @@ func run(args []string, out, errs io.Writer) error {
 		f.Usage()
 		return flag.ErrHelp
 	case "report":
-		dir := f.String("o", "bin/benchmarks", "folder for benchmarks.html and benchmarks.md")
+		dir := f.String("o", "bin/benchmarks", "output directory for benchmarks.html and benchmarks.md")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
 		if f.NArg() == 0 {
-			return errors.New("report: want files with results")
+			return errors.New("report: want at least one results file")
 		}
 		s, err := readFiles(f.Args())
 		if err != nil {
@@ -71,8 +73,8 @@ func run(args []string, out, errs io.Writer) error {
 		}
 		return writeReport(s.newest(), *dir, errs)
 	case "docs":
-		results := f.String("results", "bench/results", "folder with results")
-		dir := f.String("o", "docs/reference", "folder for benchmarks.md and its plots")
+		results := f.String("results", "bench/results", "directory of results")
+		dir := f.String("o", "docs/reference", "output directory for benchmarks.md and its plots")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
@@ -88,8 +90,8 @@ func run(args []string, out, errs io.Writer) error {
 		fmt.Fprintf(errs, "written: %s and %d plots\n", filepath.Join(*dir, "benchmarks.md"), len(files)-1)
 		return nil
 	case "compare":
-		margin := f.Float64("margin", 0.05, "change that is tolerated, as a fraction")
-		alpha := f.Float64("alpha", 0.05, "chance of one false alarm over all comparisons together")
+		margin := f.Float64("margin", 0.05, "tolerated change, as a fraction")
+		alpha := f.Float64("alpha", 0.05, "probability of any false positive over all comparisons")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
@@ -98,16 +100,17 @@ func run(args []string, out, errs io.Writer) error {
 		}
 		return compareFiles(f.Arg(0), f.Arg(1), *margin, *alpha, out)
 	}
-	return fmt.Errorf("%q is no command: report, docs or compare (--help says more)", args[0])
+	return fmt.Errorf("unknown command %q: want report, docs or compare (see --help)", args[0])
 }
 
-// documents makes benchmarks.md and its plots from the results on record.
+// documents returns benchmarks.md and its plots for the results in dir.
 func documents(dir string) (map[string][]byte, error) {
 	names, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil {
 		return nil, err
 	}
-	names = slices.DeleteFunc(names, func(n string) bool { return strings.Contains(n, "-baseline-") }) // single rounds, for comparisons
+	// single rounds, used only by compare
+	names = slices.DeleteFunc(names, func(n string) bool { return strings.Contains(n, "-baseline-") })
 	slices.Sort(names)
 	s, err := readFiles(names)
 	if err != nil {

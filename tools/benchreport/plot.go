@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// bar is one line of a plot.
+// bar is one row of a plot.
 type bar struct {
 	label  string
 	value  float64
-	lo, hi float64 // extremes, drawn as a whisker when both are above 0
-	mark   float64 // a target, drawn as a stroke, when above 0
+	lo, hi float64 // minimum and maximum, drawn as a whisker if both are positive
+	mark   float64 // a target, drawn as a tick if positive
 }
 
-// plot is a chart of horizontal bars on one axis, from 0 or, over more than two orders of magnitude, logarithmic.
+// plot is a horizontal bar chart. Its axis is linear from 0, or logarithmic if the values span more than two orders of
+// magnitude.
 type plot struct {
 	title, unit string
 	bars        []bar
-	line        float64 // a stroke through all bars, such as a ratio of 1; 0: none
+	line        float64 // a reference line, such as the ratio 1; 0 for none
 }
 
 // Sizes in px.
@@ -31,11 +32,11 @@ const (
 	topHeight  = 30
 )
 
-// style serves light and dark pages; the colours differ in lightness too, for those who do not see them.
+// style supports light and dark themes. The colours also differ in lightness, for colour-blind readers.
 const style = `<style>text{font:12px system-ui,sans-serif;fill:#24292f}.t{font-weight:600;font-size:13px}.v{fill:#57606a}.b{fill:#3b7dd8}.l{fill:#d9822b}.w{stroke:#24292f;stroke-width:1.2}.m{stroke:#c4432b;stroke-width:2}.g{stroke:#8c959f;stroke-dasharray:3 3}` +
 	`@media(prefers-color-scheme:dark){text{fill:#e6edf3}.v{fill:#9da7b1}.b{fill:#5b9bf0}.l{fill:#f0a04b}.w{stroke:#e6edf3}.m{stroke:#ff8a70}.g{stroke:#768390}}</style>`
 
-// svg draws the plot; nothing when it has no bars.
+// svg renders the plot. It returns "" if there are no bars.
 func (p *plot) svg() string {
 	if len(p.bars) == 0 {
 		return ""
@@ -59,7 +60,7 @@ func (p *plot) svg() string {
 		end := x(one.value)
 		fmt.Fprintf(&b, `<text x="%d" y="%d" text-anchor="end">%s</text>`, labelWidth-8, y+13, html.EscapeString(one.label))
 		from, class := float64(labelWidth), "b"
-		if p.line > 0 && scale != "" { // there is no 0 to begin at: bars go out from the line, those to the left lose
+		if p.line > 0 && scale != "" { // a log axis has no 0, so bars start at the reference line
 			from = x(p.line)
 			if end < from {
 				class = "l"
@@ -84,7 +85,7 @@ func (p *plot) svg() string {
 	return b.String()
 }
 
-// axis gives the place of a value, and what to say of the scale.
+// axis returns the mapping from value to x coordinate, and a suffix that describes the scale.
 func (p *plot) axis() (place func(float64) float64, scale string) {
 	lo, hi := math.Inf(1), p.line
 	for _, b := range p.bars {
@@ -98,13 +99,13 @@ func (p *plot) axis() (place func(float64) float64, scale string) {
 	if hi <= 100*lo {
 		return func(v float64) float64 { return labelWidth + width*v/max(hi, 1e-300) }, ""
 	}
-	from := math.Log10(lo) - 0.5 // the smallest has a bar too
+	from := math.Log10(lo) - 0.5 // keeps the smallest bar visible
 	return func(v float64) float64 {
 		return labelWidth + width*max(0, (math.Log10(max(v, 1e-300))-from)/(math.Log10(hi)-from))
 	}, ", logarithmic"
 }
 
-// number prints a value with three figures and no exponent.
+// number formats a value with about three significant digits.
 func number(v float64) string {
 	switch a := math.Abs(v); {
 	case v == 0:

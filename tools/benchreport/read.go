@@ -13,24 +13,24 @@ import (
 	"golang.org/x/perf/benchfmt"
 )
 
-// set is results in the order of their files.
+// set is a list of results in file order.
 type set []result
 
-// result is one line of a benchmark.
+// result is one benchmark line.
 type result struct {
-	name string // without "Benchmark" and the number of processors
-	pkg  string // last element of its path
+	name string // without "Benchmark" and the GOMAXPROCS suffix
+	pkg  string // last element of the import path
 	file string
-	// outcome is what a load run came to; empty for others.
+	// outcome is the verdict of a load test; empty for other benchmarks.
 	outcome string
 	config  map[string]string
-	values  map[string]float64 // by unit, as it was printed
+	values  map[string]float64 // by unit
 }
 
-// configKeys are the lines above results that are shown, in this order.
+// configKeys lists the configuration lines to show, in order.
 var configKeys = []string{"commit", "date", "machine", "processor", "cores", "memory", "kernel", "governor", "filesystem", "disk", "go", "load", "preflight", "durability", "memory-before", "settings", "sustained", "version-kafka", "version-baseline", "command"}
 
-// readFiles reads files whole. A line that cannot be read is an error, with its place.
+// readFiles parses results files. A malformed line is an error that names its position.
 func readFiles(names []string) (s set, err error) {
 	for _, name := range names {
 		f, err := os.Open(name)
@@ -52,7 +52,7 @@ func readFiles(names []string) (s set, err error) {
 		if err == nil {
 			err = r.Err()
 		}
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 		if err != nil {
 			return nil, fmt.Errorf("reading results: %w", err)
 		}
@@ -76,7 +76,7 @@ func newResult(rec *benchfmt.Result, file string) result {
 		if v.OrigUnit != "" {
 			unit, value = v.OrigUnit, v.OrigValue
 		}
-		if short, ok := strings.CutSuffix(unit, "-ns"); ok { // latencies are in µs everywhere
+		if short, ok := strings.CutSuffix(unit, "-ns"); ok { // report all latencies in µs
 			unit, value = short+"-us", value/1e3
 		}
 		r.values[unit] = value
@@ -84,7 +84,7 @@ func newResult(rec *benchfmt.Result, file string) result {
 	return r
 }
 
-// gomaxprocs is the number at the end of a name, or "".
+// gomaxprocs returns the numeric suffix of a name, or "".
 func gomaxprocs(n benchfmt.Name) string {
 	_, parts := n.Parts()
 	if len(parts) > 0 {
@@ -95,7 +95,7 @@ func gomaxprocs(n benchfmt.Name) string {
 	return ""
 }
 
-// newest keeps, of each name, the latest run; of its lines, where there are several, the median of each unit.
+// newest keeps the latest run of each benchmark, reducing repeated lines to the median of each unit.
 func (s set) newest() set {
 	latest := map[string]set{}
 	for _, r := range s {
@@ -109,13 +109,13 @@ func (s set) newest() set {
 	}
 	out := make(set, 0, len(latest))
 	for _, lines := range latest {
-		out = append(out, lines.middle())
+		out = append(out, lines.medians())
 	}
 	slices.SortFunc(out, func(a, b result) int { return cmp.Or(cmp.Compare(a.pkg, b.pkg), byQuantity(a.name, b.name)) })
 	return out
 }
 
-// byQuantity compares names with numbers in them as people do: p=8 before p=64, 100B before 1KiB.
+// byQuantity compares names in natural order: p=8 before p=64, 100B before 1KiB.
 func byQuantity(a, b string) int {
 	whole := cmp.Compare(a, b)
 	for a != "" && b != "" {
@@ -135,7 +135,7 @@ func byQuantity(a, b string) int {
 	return whole
 }
 
-// quantity is the number that s begins with, in bytes if it is a size, and how long it is; 0 long if there is none.
+// quantity parses the number or size at the start of s. length is 0 if there is none.
 func quantity(s string) (value float64, length int) {
 	length = len(s) - len(strings.TrimLeft(s, "0123456789"))
 	value, err := strconv.ParseFloat(s[:length], 64)
@@ -150,8 +150,8 @@ func quantity(s string) (value float64, length int) {
 	return value, length
 }
 
-// middle is one result for several of the same name.
-func (s set) middle() result {
+// medians merges results of the same benchmark into one, with the median of each unit.
+func (s set) medians() result {
 	all := map[string][]float64{}
 	for _, r := range s {
 		for unit, v := range r.values {
@@ -167,7 +167,7 @@ func (s set) middle() result {
 	return one
 }
 
-// find gives the result of a name.
+// find returns the result with the given name.
 func (s set) find(name string) (result, bool) {
 	for _, r := range s {
 		if r.name == name {
@@ -177,7 +177,7 @@ func (s set) find(name string) (result, bool) {
 	return result{}, false
 }
 
-// under gives those whose name is prefix or goes on after it with a slash, in their order.
+// under returns the results named prefix or prefix/…, in order.
 func (s set) under(prefix string) (out set) {
 	for _, r := range s {
 		if r.name == prefix || strings.HasPrefix(r.name, prefix+"/") {
@@ -187,7 +187,7 @@ func (s set) under(prefix string) (out set) {
 	return out
 }
 
-// families are the parts of names before the first slash, in order of appearance.
+// families returns the distinct first name components, in order of appearance.
 func (s set) families() (out []string) {
 	for _, r := range s {
 		family, _, _ := strings.Cut(r.name, "/")
@@ -198,7 +198,7 @@ func (s set) families() (out []string) {
 	return out
 }
 
-// title is the name without its family, with the outcome where that is not good.
+// title returns the name without its family, plus the outcome if the run did not pass.
 func (r *result) title() string {
 	if r.outcome != "" && r.outcome != "passed" {
 		return r.tail() + " (" + r.outcome + ")"
@@ -206,7 +206,7 @@ func (r *result) title() string {
 	return r.tail()
 }
 
-// tail is what comes after the family in a name.
+// tail returns the name without its family.
 func (r *result) tail() string {
 	if _, after, ok := strings.Cut(r.name, "/"); ok {
 		return after
@@ -214,7 +214,7 @@ func (r *result) tail() string {
 	return r.name
 }
 
-// units are those of the results, the important ones first.
+// units returns the units of the results, leading ones first.
 func (s set) units() (out []string) {
 	seen := map[string]bool{}
 	for _, r := range s {
@@ -236,5 +236,5 @@ func (s set) units() (out []string) {
 	return append(out, rest...)
 }
 
-// leading are the units that come first in tables.
+// leading lists the units that come first in tables.
 var leading = []string{"MB/s", "records/s", "consumed/s", "p50-us", "p95-us", "p99-us", "p99.9-us", "e2e-p50-us", "e2e-p99-us", "e2e-p99.9-us", "p50-ms", "p99-ms", "kafka-p50-ms", "p50-records/s", "kafka-p50-records/s", "times", "kafka-times", "CPU-s/GB", "CPU-s/Mrecord", "cores", "peak-RSS-MiB", "cpu-ns/op", "ns/op", "B/op", "allocs/op"}

@@ -14,7 +14,7 @@ import (
 //go:embed report.html
 var page string
 
-// writeReport writes results as one page without links to anything, and the same as Markdown.
+// writeReport writes the results as a self-contained HTML page and as Markdown.
 func writeReport(s set, dir string, errs io.Writer) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -34,15 +34,15 @@ func writeReport(s set, dir string, errs io.Writer) error {
 	return nil
 }
 
-// view is what both show.
+// view is the model for both formats.
 type view struct {
-	Targets  []targetRow // the guide's, as far as they were measured
+	Targets  []targetRow // only those that were measured
 	Sizes    []size
 	Runs     []origin
 	Families []family
 }
 
-// targetRow is a target of the guide, and what was measured for each size.
+// targetRow is a target with its result for each record size.
 type targetRow struct {
 	What  string
 	Cells []targetCell
@@ -61,7 +61,7 @@ type origin struct {
 
 type family struct {
 	Name  string
-	Plots []template.HTML // made by plot.svg, which escapes
+	Plots []template.HTML // escaped by plot.svg
 	Units []string
 	Rows  []row
 }
@@ -92,10 +92,10 @@ func newView(s set) view {
 	return v
 }
 
-// targetRows leaves out targets that were measured for no size.
+// targetRows omits targets that were not measured for any size.
 func targetRows(s set) (out []targetRow) {
 	for _, t := range targets {
-		one, any := targetRow{What: t.what + t.asked()}, false
+		one, any := targetRow{What: t.what + t.bound()}, false
 		for _, z := range sizes {
 			v, ok := t.measured(s, z)
 			if !ok {
@@ -112,10 +112,10 @@ func targetRows(s set) (out []targetRow) {
 	return out
 }
 
-// newFamily shows all units in the table, and the first of throughput, of latency and of ratios in plots.
+// newFamily tabulates all units, and plots the first available throughput, latency and ratio.
 func newFamily(name string, rows set) family {
 	f := family{Name: name, Units: rows.units()}
-	if slices.ContainsFunc(f.Units, saysMoreThanTime) {
+	if slices.ContainsFunc(f.Units, supersedesTime) {
 		f.Units = slices.DeleteFunc(f.Units, func(u string) bool { return u == "ns/op" })
 	}
 	for _, choice := range [][]string{{"MB/s", "s/start", "cores", "ns/op"}, {"p99-us"}, {"x-device", "x-sink", "x-sendfile", "x-bare-reads", "x-bare-pread", "x-clean", "x-peer"}} {
@@ -126,7 +126,7 @@ func newFamily(name string, rows set) family {
 			}
 			for _, r := range rows {
 				if value, ok := r.values[unit]; ok {
-					p.bars = append(p.bars, bar{label: strings.TrimPrefix(short(name, r.tail()), "_ "), value: value, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
+					p.bars = append(p.bars, bar{label: strings.TrimPrefix(shortLabel(name, r.tail()), "_ "), value: value, lo: r.values[unit+":min"], hi: r.values[unit+":max"]})
 				}
 			}
 			if svg := p.svg(); svg != "" {
@@ -149,8 +149,8 @@ func newFamily(name string, rows set) family {
 	return f
 }
 
-// saysMoreThanTime: an op of these is a round, whose time is what was asked for.
-func saysMoreThanTime(unit string) bool {
+// supersedesTime reports whether unit makes ns/op meaningless: an op is then a round of fixed duration.
+func supersedesTime(unit string) bool {
 	return unit == "CPU-s/GB" || unit == "s/start" || unit == "cores" || unit == "cpu-ns/op"
 }
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// labelled is a part of a benchmark's name, and how the document shows it.
+// labelled is a component of a benchmark name and its title in the page.
 type labelled struct{ name, title string }
 
-// The loads, measures and peers of BenchmarkSustained, in the order of the table.
+// The loads, metrics and peers of BenchmarkSustained, in table order.
 var (
 	sustainedLoads = []labelled{
 		{"1MB", "1 MB batches"}, {"64KB", "64 KB batches"}, {"tail", "1 MB batches, two consumers at the tail"},
@@ -19,16 +19,16 @@ var (
 	sustainedMeasures = []labelled{
 		{"produce-MB_s", "throughput, MB/s"}, {"synced-MB_s", "throughput with a final sync, MB/s"},
 		{"disk-written-B_B", "disk bytes per byte produced"}, {"CPU-s_GB", "broker CPU, s/GB"}, {"ack-p99-us", "ack p99, µs"},
-		{"retained-ratio", "throughput / throughput without consumers"}, {"disk-read-MB", "read from the disk, MB"},
+		{"retained-ratio", "throughput / throughput without consumers"}, {"disk-read-MB", "disk reads, MB"},
 		{"lag-MB", "consumer lag at the last ack, MB"},
 		{"small-p50-us", "1 KiB producer's ack p50, µs"}, {"small-p99-us", "1 KiB producer's ack p99, µs"},
 		{"cores-cores", "broker CPU, cores"},
 		{"e2e-p50-us", "end-to-end p50, µs"}, {"e2e-p95-us", "end-to-end p95, µs"}, {"e2e-p99-us", "end-to-end p99, µs"},
 	}
-	sustainedPeers = []labelled{{"kafka", "Kafka"}, {"device", "bare device"}, {"baseline", "baseline"}, {"none", ""}}
+	sustainedPeers = []labelled{{"kafka", "Kafka"}, {"device", "raw device"}, {"baseline", "baseline"}, {"none", ""}}
 )
 
-// label finds a part of a result's name in a list. An unknown one comes last, under its own name.
+// label returns the sort position and title of a name component. Unknown ones sort last and keep their name.
 func label(list []labelled, r result, key string) (place int, title string) {
 	name := part(r.name, key)
 	if i := slices.IndexFunc(list, func(l labelled) bool { return l.name == name }); i >= 0 {
@@ -37,7 +37,8 @@ func label(list []labelled, r result, key string) (place int, title string) {
 	return len(list), name
 }
 
-// sustainedTarget bounds StreamBus's ratio to a peer or, where peer is empty, its own figure. The result's name says in which direction.
+// sustainedTarget bounds StreamBus's ratio to a peer or, if peer is empty, its absolute value. The result's name gives
+// the direction.
 type sustainedTarget struct {
 	load, measure, peer string
 	limit               float64
@@ -51,15 +52,15 @@ var sustainedTargets = []sustainedTarget{
 	{"64KB", "produce-MB_s", "kafka", 0.7},
 	{"64KB", "ack-p99-us", "kafka", 1},
 	{"tail", "retained-ratio", "", 0.9},
-	{"tail", "disk-read-MB", "", 1}, // no records; the file system may read some metadata
+	{"tail", "disk-read-MB", "", 1}, // no record reads; the file system may read some metadata
 	{"mixed", "small-p99-us", "baseline", 1},
 	{"rate-1KiB", "cores-cores", "kafka", 0.5},
 	{"rate-10KiB", "e2e-p95-us", "", 20_000},
 	{"rate-10KiB", "e2e-p99-us", "", 50_000},
 }
 
-// judgeSustained gives the target of a result in words, and whether it is met. text is empty if the result has no target.
-func judgeSustained(r result) (text string, met bool) {
+// checkSustained formats a result's target and reports whether it is met. text is empty if there is no target.
+func checkSustained(r result) (text string, met bool) {
 	peer := part(r.name, "peer")
 	for _, t := range sustainedTargets {
 		if t.load != part(r.name, "load") || t.measure != part(r.name, "measure") {
@@ -67,7 +68,7 @@ func judgeSustained(r result) (text string, met bool) {
 		}
 		v, ok := r.values["x-peer"]
 		switch {
-		case t.peer == "" && (peer == "kafka" || peer == "none"): // one row for each figure
+		case t.peer == "" && (peer == "kafka" || peer == "none"): // check each absolute value in one row only
 			v = r.values["streambus"]
 		case t.peer == peer && ok:
 			text = "ratio "
@@ -82,16 +83,16 @@ func judgeSustained(r result) (text string, met bool) {
 	return "", false
 }
 
-// kafkaWins says whether Kafka is the peer and has the better figure.
+// kafkaWins reports whether the peer is Kafka and is better.
 func kafkaWins(r result) bool {
-	ours, theirs := r.values["streambus"], r.values["peer"]
+	ownValue, peerValue := r.values["streambus"], r.values["peer"]
 	if x, ok := r.values["x-peer"]; ok {
-		ours, theirs = x, 1
+		ownValue, peerValue = x, 1
 	}
-	return part(r.name, "peer") == "kafka" && ours != theirs && ours > theirs != (part(r.name, "better") == "more")
+	return part(r.name, "peer") == "kafka" && ownValue != peerValue && ownValue > peerValue != (part(r.name, "better") == "more")
 }
 
-// sustainedRows gives the results of the sustained loads in the order of the table.
+// sustainedRows returns the sustained-load results in table order.
 func sustainedRows(s set) set {
 	rows := s.under("Sustained")
 	by := func(list []labelled, key string, a, b result) int {
@@ -105,17 +106,17 @@ func sustainedRows(s set) set {
 	return rows
 }
 
-// sustainedVerdicts is the summary's line about the sustained loads.
-func (d *doc) sustainedVerdicts(s set) {
+// sustainedSummary writes the summary lines for the sustained loads.
+func (d *doc) sustainedSummary(s set) {
 	var missed, lost []string
-	judged, compared := 0, 0
+	checked, compared := 0, 0
 	for _, r := range sustainedRows(s) {
 		_, load := label(sustainedLoads, r, "load")
 		_, what := label(sustainedMeasures, r, "measure")
-		if text, met := judgeSustained(r); text != "" {
-			if judged++; !met {
+		if text, met := checkSustained(r); text != "" {
+			if checked++; !met {
 				if _, peer := label(sustainedPeers, r, "peer"); strings.HasPrefix(text, "ratio") {
-					missed = append(missed, fmt.Sprintf("%s: %s (%.3g times the %s figure, target %s)", load, what, r.values["x-peer"], peer, text))
+					missed = append(missed, fmt.Sprintf("%s: %s (%.3g× %s, target %s)", load, what, r.values["x-peer"], peer, text))
 				} else {
 					missed = append(missed, fmt.Sprintf("%s: %s (%s, target %s)", load, what, number(r.values["streambus"]), text))
 				}
@@ -127,15 +128,15 @@ func (d *doc) sustainedVerdicts(s set) {
 			}
 		}
 	}
-	if judged > 0 {
-		d.line("* **Sustained load:** %d of %d targets are met.%s", judged-len(missed), judged, list(" Missed: ", missed))
+	if checked > 0 {
+		d.line("* **Sustained load:** %d of %d targets are met.%s", checked-len(missed), checked, list(" Missed: ", missed))
 	}
 	if compared > 0 {
-		d.line("* **Kafka with its defaults**, which does not flush, wins in %d of %d measures of sustained load.%s", len(lost), compared, list(" They are: ", lost))
+		d.line("* **Kafka with default settings**, which does not flush, wins in %d of %d sustained-load metrics.%s", len(lost), compared, list(" They are: ", lost))
 	}
 }
 
-// sustained is the table of the sustained loads.
+// sustained writes the table of sustained loads.
 func (d *doc) sustained(s set) {
 	rows := sustainedRows(s)
 	if len(rows) == 0 {
@@ -144,37 +145,38 @@ func (d *doc) sustained(s set) {
 	d.line("")
 	d.line("## Sustained load")
 	d.line("")
-	d.line("`make benchmark-peers`: StreamBus flushes before it acknowledges; Apache Kafka has its default flush settings and acknowledges from the "+
-		"page cache. A bulk load produces %s over 16 connections with 5 requests in flight each, to 16 partitions. The bare device takes 4 MiB "+
-		"`O_DIRECT` writes to new blocks, each followed by `fdatasync`. Each ratio is taken within a round: the median, with its extremes. "+
-		"**Bold: Kafka wins, or a target is missed.** [Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
+	d.line("`make benchmark-peers`: StreamBus flushes before it acknowledges; Apache Kafka uses its default flush settings and "+
+		"acknowledges from the page cache. A bulk load produces %s to 16 partitions over 16 connections with 5 requests in "+
+		"flight each. The raw device baseline is 4 MiB `O_DIRECT` writes to new blocks, each followed by `fdatasync`. Ratios "+
+		"are computed within each round: the median, with minimum and maximum. **Bold: Kafka wins, or a target is missed.** "+
+		"[Benchmarking](../internals/benchmarking.md#sustained-load) describes the loads.", rows[0].config["sustained"])
 	if v := rows[0].config["version-baseline"]; v != "" {
 		d.line("")
 		d.line("The baseline is another build of StreamBus: `%s`.", v)
 	}
 	d.line("")
-	d.line("| load | measure | StreamBus | peer | the peer's | StreamBus / peer | better is | target |")
+	d.line("| load | metric | StreamBus | peer | peer result | StreamBus / peer | better is | target |")
 	d.line("|---|---|---|---|---|---|---|---|")
 	for _, r := range rows {
 		_, load := label(sustainedLoads, r, "load")
 		_, what := label(sustainedMeasures, r, "measure")
 		_, peer := label(sustainedPeers, r, "peer")
-		var theirs, ratio string
+		var peerValue, ratio string
 		if v, ok := r.values["peer"]; ok {
-			theirs = number(v)
+			peerValue = number(v)
 		}
 		if x, ok := r.values["x-peer"]; ok {
 			ratio = fmt.Sprintf("%.3g (%.3g to %.3g)", x, r.values["x-peer:min"], r.values["x-peer:max"])
 		}
 		if kafkaWins(r) {
-			peer, theirs = "**"+peer+"**", "**"+theirs+"**"
+			peer, peerValue = "**"+peer+"**", "**"+peerValue+"**"
 		}
-		target, met := judgeSustained(r)
+		target, met := checkSustained(r)
 		if met {
 			target += ", met"
 		} else if target != "" {
 			target = "**" + target + ", missed**"
 		}
-		d.line("| %s | %s | %s | %s | %s | %s | %s | %s |", load, what, number(r.values["streambus"]), peer, theirs, ratio, part(r.name, "better"), target)
+		d.line("| %s | %s | %s | %s | %s | %s | %s | %s |", load, what, number(r.values["streambus"]), peer, peerValue, ratio, part(r.name, "better"), target)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestSustainedTargetsAndKafkasWinsAreShown(t *testing.T) {
+func TestSustainedTable(t *testing.T) {
 	dir := t.TempDir()
 	const bench = "BenchmarkSustained/load="
 	record(t, dir, "p.txt", "2026-01-01T00:00:00Z", "sustained: 3200 MiB", "version-baseline: older",
@@ -21,18 +21,18 @@ func TestSustainedTargetsAndKafkasWinsAreShown(t *testing.T) {
 	}
 	text := string(files["benchmarks.md"])
 	for _, want := range []string{
-		"* **Sustained load:** 3 of 5 targets are met. Missed: 1 MB batches: throughput with a final sync, MB/s (0.8 times the Kafka figure, target ratio ≥ 1); ",
-		"wins in 2 of 3 measures",
-		"produces 3200 MiB over", "StreamBus: `older`",
+		"* **Sustained load:** 3 of 5 targets are met. Missed: 1 MB batches: throughput with a final sync, MB/s (0.8× Kafka, target ratio ≥ 1); ",
+		"wins in 2 of 3 sustained-load metrics",
+		"produces 3200 MiB to", "StreamBus: `older`",
 		"| 400 | **Kafka** | **500** | 0.8 (0.7 to 0.9) | more | **ratio ≥ 1, missed** |\n" +
-			"| 1 MB batches | throughput with a final sync, MB/s | 400 | bare device | 450 | 0.89 (0.8 to 0.9) | more | ratio ≥ 0.8, met |\n",
+			"| 1 MB batches | throughput with a final sync, MB/s | 400 | raw device | 450 | 0.89 (0.8 to 0.9) | more | ratio ≥ 0.8, met |\n",
 		"| 1.05 (1 to 1.1) | less | ≤ 1.1, met |",
 		"| baseline | 2.10 | 0.5 (0.5 to 0.5) | less |  |",
-		"| read from the disk, MB | 0 | Kafka | 0 |  | less | ≤ 1, met |",
+		"| disk reads, MB | 0 | Kafka | 0 |  | less | ≤ 1, met |",
 		"| less | **≤ 20000, missed** |",
 	} {
 		if !strings.Contains(text, want) {
-			t.Errorf("without %q:\n%s", want, text)
+			t.Errorf("missing %q:\n%s", want, text)
 		}
 	}
 	if strings.Contains(text, "### Sustained") {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// pair names a connection whichever way a packet goes: the lesser address first.
+// pair identifies a connection regardless of direction. a is the lower address.
 type pair struct{ a, b netip.AddrPort }
 
 func pairOf(x, y netip.AddrPort) pair {
@@ -18,7 +18,7 @@ func pairOf(x, y netip.AddrPort) pair {
 	return pair{x, y}
 }
 
-// assembler puts segments in order.
+// assembler reassembles TCP streams.
 type assembler struct {
 	ports []uint16
 	emit  func(Chunk) error
@@ -26,34 +26,35 @@ type assembler struct {
 	count int
 }
 
-// flow is a connection; sides[0] is what the client sends.
+// flow is a connection. sides[0] is the client-to-server direction.
 type flow struct {
 	Flow
 	sides [2]side
 }
 
-// side is one direction.
+// side is the reassembly state of one direction.
 type side struct {
-	known   bool   // first and next hold
-	first   uint32 // the sequence number of the first byte
-	next    uint32 // the one that is due
-	over    bool   // FIN has come
-	held    []early
-	pending int // bytes in held
+	known   bool   // first and next are valid
+	first   uint32 // sequence number of the first byte
+	next    uint32 // next expected sequence number
+	closed  bool   // FIN was seen
+	queue   []span
+	pending int // payload bytes in queue
 }
 
-// early is a segment that came before those in front of it.
-type early struct {
+// span is a segment's data at its sequence number. payload is shorter than size if the capture truncated the packet.
+type span struct {
 	seq     uint32
 	payload []byte
 	size    int
 }
 
-// segment takes the next packet.
+// segment processes the next packet.
 func (a *assembler) segment(at time.Time, s segment) error {
 	key := pairOf(s.from, s.to)
 	f := a.flows[key]
-	if f != nil && s.syn && !s.ack && f.sides[0].known && f.sides[0].first != s.seq+1 { // not repeated: the ports are used again
+	// not a retransmission: the ports are being reused
+	if f != nil && s.syn && !s.ack && f.sides[0].known && f.sides[0].first != s.seq+1 {
 		if err := a.end(at, key, f); err != nil {
 			return err
 		}
@@ -61,10 +62,10 @@ func (a *assembler) segment(at time.Time, s segment) error {
 	}
 	if f == nil {
 		if s.rst || s.size == 0 && !s.syn {
-			return nil // the rest of a connection that is over
+			return nil // a trailing packet of a closed connection
 		}
 		if len(a.flows) >= MaxFlows {
-			return fmt.Errorf("more than %d connections at once: capture fewer, as with tcpdump 'port 9092'", MaxFlows)
+			return fmt.Errorf("more than %d concurrent connections: narrow the capture, for example with tcpdump 'port 9092'", MaxFlows)
 		}
 		a.count++
 		f = a.begin(s)
@@ -81,17 +82,18 @@ func (a *assembler) segment(at time.Time, s segment) error {
 		}
 		return nil
 	}
-	if err := a.take(at, f, which, early{s.seq, s.payload, s.size}); err != nil {
+	if err := a.receive(at, f, which, span{s.seq, s.payload, s.size}); err != nil {
 		return err
 	}
-	d.over = d.over || s.fin
-	if s.rst || f.sides[0].over && f.sides[1].over {
+	d.closed = d.closed || s.fin
+	if s.rst || f.sides[0].closed && f.sides[1].closed {
 		return a.end(at, key, f)
 	}
 	return nil
 }
 
-// begin decides who the client is: the one that says SYN, or else the one without a server's port, or else the one with the higher port.
+// begin creates a flow. The client is the sender of the SYN, else the side without a server port, else the side with
+// the higher port.
 func (a *assembler) begin(s segment) *flow {
 	fromClient := s.from.Port() > s.to.Port()
 	switch {
@@ -109,34 +111,34 @@ func (a *assembler) begin(s segment) *flow {
 	return f
 }
 
-// take gives out what is due, and holds what came early.
-func (a *assembler) take(at time.Time, f *flow, which int, e early) error {
+// receive emits in-order data and queues out-of-order data.
+func (a *assembler) receive(at time.Time, f *flow, which int, e span) error {
 	d := &f.sides[which]
 	if e.size == 0 {
 		return nil
 	}
-	if !d.known { // the capture began in the middle
+	if !d.known { // the capture started mid-connection
 		d.known, d.first, d.next = true, e.seq, e.seq
 	}
 	if int32(e.seq-d.next) > 0 {
 		e.payload = bytes.Clone(e.payload)
-		i := len(d.held) // nearly always the last
-		for i > 0 && int32(d.held[i-1].seq-e.seq) > 0 {
+		i := len(d.queue) // usually the last position
+		for i > 0 && int32(d.queue[i-1].seq-e.seq) > 0 {
 			i--
 		}
-		d.held = slices.Insert(d.held, i, e)
+		d.queue = slices.Insert(d.queue, i, e)
 		d.pending += len(e.payload)
-	} else if err := a.give(at, f, which, e, 0); err != nil {
+	} else if err := a.deliver(at, f, which, e, 0); err != nil {
 		return err
 	}
-	return a.drain(at, f, which, d.pending > MaxPending || len(d.held) > maxPackets)
+	return a.drain(at, f, which, d.pending > MaxPending || len(d.queue) > maxPackets)
 }
 
-// drain gives out what is no longer early; force gives up waiting for what is missing.
+// drain emits the queued segments that are now in order. With force, it skips over gaps.
 func (a *assembler) drain(at time.Time, f *flow, which int, force bool) error {
 	d := &f.sides[which]
-	for len(d.held) > 0 {
-		e := d.held[0]
+	for len(d.queue) > 0 {
+		e := d.queue[0]
 		lost := int64(0)
 		if gap := int32(e.seq - d.next); gap > 0 {
 			if !force {
@@ -144,19 +146,19 @@ func (a *assembler) drain(at time.Time, f *flow, which int, force bool) error {
 			}
 			lost, d.next = int64(gap), e.seq
 		}
-		d.held, d.pending = d.held[1:], d.pending-len(e.payload)
-		if err := a.give(at, f, which, e, lost); err != nil {
+		d.queue, d.pending = d.queue[1:], d.pending-len(e.payload)
+		if err := a.deliver(at, f, which, e, lost); err != nil {
 			return err
 		}
 	}
-	d.held = nil
+	d.queue = nil
 	return nil
 }
 
-// give passes on a segment that begins at or before what is due.
-func (a *assembler) give(at time.Time, f *flow, which int, e early, lost int64) error {
+// deliver emits a segment that starts at or before the next expected byte.
+func (a *assembler) deliver(at time.Time, f *flow, which int, e span, lost int64) error {
 	d := &f.sides[which]
-	old := int(d.next - e.seq) // sent before
+	old := int(d.next - e.seq) // retransmitted bytes
 	if old >= e.size {
 		return nil
 	}
@@ -167,7 +169,7 @@ func (a *assembler) give(at time.Time, f *flow, which int, e early, lost int64) 
 			return err
 		}
 	}
-	if cut := e.size - max(old, len(e.payload)); cut > 0 { // the capture has not kept the whole packet
+	if cut := e.size - max(old, len(e.payload)); cut > 0 { // the capture truncated the packet
 		return a.emit(Chunk{Flow: &f.Flow, At: at, FromClient: which == 0, Lost: int64(cut)})
 	}
 	return nil
@@ -183,7 +185,7 @@ func (a *assembler) end(at time.Time, key pair, f *flow) error {
 	return a.emit(Chunk{Flow: &f.Flow, At: at, End: true})
 }
 
-// finish ends all connections, the oldest first.
+// finish ends all connections, oldest first.
 func (a *assembler) finish() error {
 	var left []*flow
 	for _, f := range a.flows {

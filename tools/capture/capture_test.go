@@ -27,7 +27,7 @@ var (
 	start   = time.Date(2026, 1, 2, 3, 4, 5, 678, time.UTC)
 )
 
-// packets writes a short conversation and returns the file's header and its packets.
+// packets writes a short conversation and returns the file header and the packets.
 func packets(t testing.TB, client, server netip.AddrPort, pieces ...string) (head []byte, all [][]byte) {
 	t.Helper()
 	var b bytes.Buffer
@@ -67,8 +67,8 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// heard is what Read gave, as text.
-func heard(t *testing.T, file []byte) string {
+// transcript formats the chunks that Read emits.
+func transcript(t *testing.T, file []byte) string {
 	t.Helper()
 	var b strings.Builder
 	must(t, Read(bytes.NewReader(file), nil, func(c Chunk) error {
@@ -103,7 +103,7 @@ func TestConversation(t *testing.T) {
 			t.Errorf("%+v of %+v", first, first.Flow)
 		}
 		want := "1 > lost 0 \"hello\"\n1 < lost 0 \"world\"\n1 > lost 0 \"again\"\n1 end\n"
-		if got := heard(t, file(head, p...)); got != want {
+		if got := transcript(t, file(head, p...)); got != want {
 			t.Errorf("got\n%swant\n%s", got, want)
 		}
 	}
@@ -125,14 +125,14 @@ func TestOrder(t *testing.T) {
 		{"only the end", file(head, fins...), ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got := heard(t, c.file); got != c.want {
+			if got := transcript(t, c.file); got != c.want {
 				t.Errorf("got\n%swant\n%s", got, c.want)
 			}
 		})
 	}
 }
 
-// TestShuffled: whatever the order of packets, and whatever is sent twice, the bytes come out as they were sent.
+// Reordered and duplicated packets reassemble to the original bytes.
 func TestShuffled(t *testing.T) {
 	seed := testenv.Seed(0)
 	defer func() {
@@ -166,18 +166,18 @@ func TestShuffled(t *testing.T) {
 	}
 }
 
-// TestCut: packets that the capture has not kept whole leave a hole of the right size.
-func TestCut(t *testing.T) {
+// A truncated packet leaves a gap of the right size.
+func TestTruncatedPacket(t *testing.T) {
 	head, p := packets(t, client4, server4, "abcdef", "", "gh")
 	one := bytes.Clone(p[2])
 	binary.LittleEndian.PutUint32(one[8:], binary.LittleEndian.Uint32(one[8:])-2)
 	want := "1 > lost 0 \"abcd\"\n1 > lost 2 \"\"\n1 > lost 0 \"gh\"\n1 end\n"
-	if got := heard(t, file(head, p[0], one[:len(one)-2], p[4])); got != want {
+	if got := transcript(t, file(head, p[0], one[:len(one)-2], p[4])); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }
 
-// TestLinks: the same packets behind the headers of other links.
+// The same packets parse under each supported link header.
 func TestLinks(t *testing.T) {
 	head, p := packets(t, client4, server4, "hello")
 	for _, c := range []struct {
@@ -194,22 +194,22 @@ func TestLinks(t *testing.T) {
 		binary.LittleEndian.PutUint32(head[20:], c.link)
 		var all [][]byte
 		for _, packet := range p {
-			b := slices.Concat(packet[:packetHead], c.header, packet[packetHead:])
-			binary.LittleEndian.PutUint32(b[8:], uint32(len(b)-packetHead))
+			b := slices.Concat(packet[:packetHeaderSize], c.header, packet[packetHeaderSize:])
+			binary.LittleEndian.PutUint32(b[8:], uint32(len(b)-packetHeaderSize))
 			all = append(all, b)
 		}
-		if got := heard(t, file(head, all...)); got != "1 > lost 0 \"hello\"\n1 end\n" {
+		if got := transcript(t, file(head, all...)); got != "1 > lost 0 \"hello\"\n1 end\n" {
 			t.Errorf("link %d with %d bytes: %s", c.link, len(c.header), got)
 		}
 	}
 }
 
-// TestWhoIsTheServer: without a SYN, a port tells.
-func TestWhoIsTheServer(t *testing.T) {
+// Without a SYN, the port identifies the server.
+func TestServerIdentifiedByPort(t *testing.T) {
 	low := netip.MustParseAddrPort("10.0.0.1:2000") // a client with a lower port than the server's
 	head, p := packets(t, low, server4, "q", "a")
 	for _, first := range []int{2, 3} {
-		if got := heard(t, file(head, p[first])); !strings.HasPrefix(got, []string{"1 > ", "1 < "}[first-2]) {
+		if got := transcript(t, file(head, p[first])); !strings.HasPrefix(got, []string{"1 > ", "1 < "}[first-2]) {
 			t.Errorf("packet %d: %s", first, got)
 		}
 	}
@@ -217,7 +217,7 @@ func TestWhoIsTheServer(t *testing.T) {
 
 func TestNotACapture(t *testing.T) {
 	head, p := packets(t, client4, server4, "hello")
-	huge := bytes.Clone(p[0][:packetHead])
+	huge := bytes.Clone(p[0][:packetHeaderSize])
 	binary.LittleEndian.PutUint32(huge[8:], 1<<31)
 	wrongLink := bytes.Clone(head)
 	wrongLink[20] = 250
@@ -225,11 +225,11 @@ func TestNotACapture(t *testing.T) {
 		file []byte
 		want string
 	}{
-		{nil, "cut off"},
+		{nil, "truncated"},
 		{[]byte("\x0a\x0d\x0d\x0a and the rest of a pcapng"), "editcap"},
-		{make([]byte, 100), "begins with 00000000"},
+		{make([]byte, 100), "magic number 00000000"},
 		{wrongLink, "type 250"},
-		{file(head, p[0][:20]), "packet 1 is cut off"},
+		{file(head, p[0][:20]), "packet 1 is truncated"},
 		{file(head, huge), "packet 1 claims"},
 	} {
 		err := Read(bytes.NewReader(c.file), nil, func(Chunk) error { return nil })
@@ -239,7 +239,7 @@ func TestNotACapture(t *testing.T) {
 	}
 }
 
-// TestBounds: what comes early is held up to a bound, then the hole is given up.
+// Out-of-order data is queued up to MaxPending; then the gap is reported as lost.
 func TestBounds(t *testing.T) {
 	var b bytes.Buffer
 	w, err := NewWriter(&b)
@@ -286,7 +286,7 @@ func FuzzRead(f *testing.F) {
 			t.Errorf("%v", err)
 		}
 		if total > len(b) {
-			t.Errorf("%d bytes came of %d", total, len(b))
+			t.Errorf("emitted %d bytes from a file of %d", total, len(b))
 		}
 	})
 }

@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// Read reads a capture and gives each piece of its TCP connections to f. ports are those that servers listen on, for connections whose
-// beginning was not captured; none is 9092. An error of f ends the reading and is returned.
+// Read calls f for each chunk of the capture's TCP connections, and stops at f's first error. ports lists the server
+// ports (default 9092), which identify the server if the handshake was not captured.
 func Read(r io.Reader, ports []uint16, f func(Chunk) error) error {
 	in := bufio.NewReaderSize(r, 1<<20)
-	var head [headerSize]byte
+	var head [fileHeaderSize]byte
 	if _, err := io.ReadFull(in, head[:]); err != nil {
-		return fmt.Errorf("%w: its header is cut off: %w", ErrFormat, err)
+		return fmt.Errorf("%w: truncated header: %w", ErrFormat, err)
 	}
 	order, fraction, err := magic(head[:4])
 	if err != nil {
 		return err
 	}
-	link := order.Uint32(head[20:]) & 0x0fffffff // the upper bits are about checksums
+	link := order.Uint32(head[20:]) & 0x0fffffff // the upper bits describe checksums
 	if _, err := payloadOfLink(nil, link); errors.Is(err, ErrFormat) {
 		return err
 	}
@@ -32,11 +32,11 @@ func Read(r io.Reader, ports []uint16, f func(Chunk) error) error {
 	a := assembler{ports: ports, emit: f, flows: map[pair]*flow{}}
 	packet := make([]byte, 0, 64<<10)
 	for n := 1; ; n++ {
-		var ph [packetHead]byte
+		var ph [packetHeaderSize]byte
 		if _, err := io.ReadFull(in, ph[:]); err == io.EOF {
 			return a.finish()
 		} else if err != nil {
-			return errors.Join(fmt.Errorf("%w: packet %d is cut off", ErrFormat, n), a.finish())
+			return errors.Join(fmt.Errorf("%w: packet %d is truncated", ErrFormat, n), a.finish())
 		}
 		captured := order.Uint32(ph[8:])
 		if captured > maxPacket {
@@ -47,12 +47,12 @@ func Read(r io.Reader, ports []uint16, f func(Chunk) error) error {
 		}
 		packet = packet[:captured]
 		if _, err := io.ReadFull(in, packet); err != nil {
-			return errors.Join(fmt.Errorf("%w: packet %d is cut off", ErrFormat, n), a.finish())
+			return errors.Join(fmt.Errorf("%w: packet %d is truncated", ErrFormat, n), a.finish())
 		}
 		at := time.Unix(int64(order.Uint32(ph[:])), int64(order.Uint32(ph[4:]))*fraction).UTC()
 		ip, err := payloadOfLink(packet, link)
 		if err != nil {
-			continue // no IP packet
+			continue // not an IP packet
 		}
 		if s, ok := parseIP(ip); ok {
 			if err := a.segment(at, s); err != nil {
@@ -62,7 +62,7 @@ func Read(r io.Reader, ports []uint16, f func(Chunk) error) error {
 	}
 }
 
-// magic gives the byte order, and the nanoseconds in a unit of the fraction.
+// magic returns the file's byte order and the nanoseconds per unit of a timestamp's fraction.
 func magic(b []byte) (binary.ByteOrder, int64, error) {
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		switch order.Uint32(b) {
@@ -73,14 +73,14 @@ func magic(b []byte) (binary.ByteOrder, int64, error) {
 		}
 	}
 	if binary.BigEndian.Uint32(b) == 0x0a0d0d0a {
-		return nil, 0, fmt.Errorf("%w but a pcapng: convert it with `editcap -F pcap IN OUT`, or capture with tcpdump -w", ErrFormat)
+		return nil, 0, fmt.Errorf("%w: it is pcapng; convert it with `editcap -F pcap IN OUT`, or capture with tcpdump -w", ErrFormat)
 	}
-	return nil, 0, fmt.Errorf("%w: it begins with %x", ErrFormat, b)
+	return nil, 0, fmt.Errorf("%w: unknown magic number %x", ErrFormat, b)
 }
 
 var errNotIP = errors.New("not an IP packet")
 
-// payloadOfLink takes off the link header. A link type that is not known is ErrFormat.
+// payloadOfLink strips the link header. It returns ErrFormat for an unknown link type.
 func payloadOfLink(b []byte, link uint32) ([]byte, error) {
 	skip := func(head, typeAt int) ([]byte, error) {
 		if len(b) < head {
@@ -99,7 +99,7 @@ func payloadOfLink(b []byte, link uint32) ([]byte, error) {
 		return b, nil
 	}
 	switch link {
-	case 0: // BSD loopback: the address family; the IP version says the same
+	case 0: // BSD loopback: the address family, which the IP version repeats
 		if len(b) < 4 {
 			return nil, errNotIP
 		}
@@ -110,13 +110,13 @@ func payloadOfLink(b []byte, link uint32) ([]byte, error) {
 		return b, nil
 	case 113: // Linux cooked (tcpdump -i any)
 		return skip(16, 14)
-	case 276: // the same, version 2
+	case 276: // Linux cooked, version 2
 		return skip(20, 0)
 	}
-	return nil, fmt.Errorf("%w of a link that is understood: type %d; capture on eth0, lo or any", ErrFormat, link)
+	return nil, fmt.Errorf("%w: unsupported link type %d; capture on eth0, lo or any", ErrFormat, link)
 }
 
-// segment is a TCP segment. payload may be shorter than size: the capture may have cut the packet.
+// segment is a TCP segment. payload is shorter than size if the capture truncated the packet.
 type segment struct {
 	from, to      netip.AddrPort
 	seq           uint32
@@ -126,7 +126,7 @@ type segment struct {
 	size          int
 }
 
-// parseIP reads IP and TCP headers; false for what is not TCP, or a fragment, or broken.
+// parseIP parses the IP and TCP headers. ok is false for other protocols, fragments and malformed packets.
 func parseIP(b []byte) (s segment, ok bool) {
 	if len(b) < 1 {
 		return s, false
@@ -146,7 +146,7 @@ func parseIPv4(b []byte) (s segment, ok bool) {
 	}
 	head, total := int(b[0]&15)*4, int(binary.BigEndian.Uint16(b[2:]))
 	if total == 0 {
-		total = len(b) // segmentation by the network card: the kernel leaves it to the captured length
+		total = len(b) // segmentation offload leaves the length unset
 	}
 	fragment := binary.BigEndian.Uint16(b[6:])&0x3fff != 0
 	if head < 20 || len(b) < head || total < head || fragment || b[9] != 6 {
@@ -166,7 +166,7 @@ func parseIPv6(b []byte) (s segment, ok bool) {
 	if size == 0 {
 		size = len(rest)
 	}
-	for next == 0 || next == 43 || next == 60 { // hop by hop, routing, destination options; each says how long it is
+	for next == 0 || next == 43 || next == 60 { // extension headers: hop-by-hop, routing, destination options
 		if len(rest) < 8 {
 			return s, false
 		}

@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Writer writes a capture of connections whose bytes are known and whose packets are not: it makes up headers that are right but for the
-// checksums of TCP, which are 0. Not safe for concurrent use.
+// Writer writes a capture from stream data by synthesizing packet headers. They are valid except for the TCP checksums,
+// which are 0. It is not safe for concurrent use.
 type Writer struct {
 	w    io.Writer
-	seqs map[pair][2]uint32 // what the lesser, and the other, address sends next
+	seqs map[pair][2]uint32 // next sequence numbers of pair.a and pair.b
 	buf  []byte
 }
 
-// NewWriter writes the header of the file.
+// NewWriter writes the file header to w.
 func NewWriter(w io.Writer) (*Writer, error) {
 	head := binary.LittleEndian.AppendUint32(nil, 0xa1b23c4d) // nanoseconds
 	head = binary.LittleEndian.AppendUint16(head, 2)
@@ -27,7 +27,7 @@ func NewWriter(w io.Writer) (*Writer, error) {
 	return &Writer{w: w, seqs: map[pair][2]uint32{}}, err
 }
 
-// The flags of TCP.
+// TCP flags.
 const (
 	flagFIN = 1
 	flagSYN = 2
@@ -45,10 +45,10 @@ func (w *Writer) Open(at time.Time, client, server netip.AddrPort) error {
 	return w.packet(at, server, client, flagSYN|flagACK, nil)
 }
 
-// Data writes bytes that went from one end of an open connection to the other.
+// Data writes data sent in one direction of an open connection.
 func (w *Writer) Data(at time.Time, from, to netip.AddrPort, data []byte) error {
 	for len(data) > 0 {
-		n := min(len(data), sendMost)
+		n := min(len(data), maxSegment)
 		if err := w.packet(at, from, to, flagACK|flagPSH, data[:n]); err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (w *Writer) Data(at time.Time, from, to netip.AddrPort, data []byte) error 
 	return nil
 }
 
-// Close writes the end of a connection.
+// Close writes the FIN packets of a connection.
 func (w *Writer) Close(at time.Time, client, server netip.AddrPort) error {
 	if err := w.packet(at, client, server, flagACK|flagFIN, nil); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (w *Writer) Close(at time.Time, client, server netip.AddrPort) error {
 	return err
 }
 
-// packet writes one packet and counts what it takes of the sequence numbers.
+// packet writes one packet and advances the sender's sequence number.
 func (w *Writer) packet(at time.Time, from, to netip.AddrPort, flags byte, data []byte) error {
 	key := pairOf(from, to)
 	mine, other := 0, 1
@@ -75,7 +75,7 @@ func (w *Writer) packet(at time.Time, from, to netip.AddrPort, flags byte, data 
 		mine, other = 1, 0
 	}
 	seqs := w.seqs[key]
-	b := append(w.buf[:0], make([]byte, packetHead)...)
+	b := append(w.buf[:0], make([]byte, packetHeaderSize)...)
 	b = appendIP(b, from.Addr().Unmap(), to.Addr().Unmap(), 20+len(data))
 	b = binary.BigEndian.AppendUint16(b, from.Port())
 	b = binary.BigEndian.AppendUint16(b, to.Port())
@@ -88,8 +88,8 @@ func (w *Writer) packet(at time.Time, from, to netip.AddrPort, flags byte, data 
 	w.buf = b
 	binary.LittleEndian.PutUint32(b, uint32(at.Unix()))
 	binary.LittleEndian.PutUint32(b[4:], uint32(at.Nanosecond()))
-	binary.LittleEndian.PutUint32(b[8:], uint32(len(b)-packetHead))
-	binary.LittleEndian.PutUint32(b[12:], uint32(len(b)-packetHead))
+	binary.LittleEndian.PutUint32(b[8:], uint32(len(b)-packetHeaderSize))
+	binary.LittleEndian.PutUint32(b[12:], uint32(len(b)-packetHeaderSize))
 	seqs[mine] += uint32(len(data))
 	if flags&(flagSYN|flagFIN) != 0 {
 		seqs[mine]++
@@ -99,7 +99,7 @@ func (w *Writer) packet(at time.Time, from, to netip.AddrPort, flags byte, data 
 	return err
 }
 
-// appendIP appends an IP header for size bytes of TCP. Addresses of two kinds are both written as IPv6.
+// appendIP appends an IP header for a TCP segment of size bytes. Mixed address families are written as IPv6.
 func appendIP(b []byte, from, to netip.Addr, size int) []byte {
 	const hops = 64
 	if !from.Is4() || !to.Is4() {

@@ -1,6 +1,6 @@
 const frames = [...document.querySelectorAll(".f")];
 const full = frames[0].dataset;
-// Show stretches the part [x, x+w) over the whole width; what lies below it is its callers, which stay.
+// show zooms the range [x, x+w) to the full width. Its callers, below it, stay visible.
 function show(x, w) {
   const scale = full.w / w;
   for (const f of frames) {
@@ -13,8 +13,8 @@ function show(x, w) {
     rect.setAttribute("x", left);
     rect.setAttribute("width", right - left);
     text.setAttribute("x", left + 3);
-    const room = Math.floor((right - left - 6) / 6.6), name = f.dataset.n;
-    text.textContent = room < 3 ? "" : name.length > room ? name.slice(0, room - 1) + "…" : name;
+    const chars = Math.floor((right - left - 6) / 6.6), name = f.dataset.n;
+    text.textContent = chars < 3 ? "" : name.length > chars ? name.slice(0, chars - 1) + "…" : name;
   }
 }
 for (const f of frames) f.addEventListener("click", () => show(+f.dataset.x, +f.dataset.w));

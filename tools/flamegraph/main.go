@@ -1,9 +1,10 @@
-// Flamegraph draws a profile of a Go program (runtime/pprof, /debug/pprof) as one SVG that needs nothing else: open it in a browser, click a frame
-// to widen it, click the ground to go back.
+// Flamegraph renders a Go profile (runtime/pprof, /debug/pprof) as a self-contained SVG. In a browser, click a frame to
+// zoom in and the background to reset.
 //
 //	flamegraph [-sample alloc_space] PROFILE >flame.svg
 //
-// Width is the share of the samples, the callers are below. It does not list or compare (`go tool pprof -top`, `-http` do).
+// A frame's width is its share of the samples, and callers are below callees. To list or compare profiles, use `go tool
+// pprof -top` or `-http`.
 package main
 
 import (
@@ -33,27 +34,27 @@ func main() {
 func run(args []string, out, errs io.Writer) error {
 	f := flag.NewFlagSet("flamegraph", flag.ContinueOnError)
 	f.SetOutput(errs)
-	sample := f.String("sample", "", "kind of sample, such as cpu, alloc_space or inuse_space; none: the profile's own choice")
+	sample := f.String("sample", "", "sample type, such as cpu, alloc_space or inuse_space (default: the profile's)")
 	f.Usage = func() {
-		fmt.Fprintln(errs, "Usage: flamegraph [-sample KIND] PROFILE >flame.svg\ndraws a profile of a Go program (runtime/pprof, /debug/pprof).")
+		fmt.Fprintln(errs, "Usage: flamegraph [-sample TYPE] PROFILE >flame.svg\nRenders a Go profile (runtime/pprof, /debug/pprof) as a flame graph.")
 		f.PrintDefaults()
 	}
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if f.NArg() != 1 {
-		return errors.New("want one file with a profile (--help says more)")
+		return errors.New("want one file with a profile (see --help)")
 	}
 	in, err := os.Open(f.Arg(0))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = in.Close() }() // only read
+	defer func() { _ = in.Close() }() // read-only
 	p, err := profile.Parse(in)
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.Arg(0), err)
 	}
-	root, kind, err := gather(p, *sample)
+	root, kind, err := aggregate(p, *sample)
 	if err != nil {
 		return err
 	}
@@ -62,10 +63,10 @@ func run(args []string, out, errs io.Writer) error {
 	return w.Flush()
 }
 
-// frame is a function below its callers.
+// frame is a node of the call tree.
 type frame struct {
 	name     string
-	value    int64 // of it and all that it calls
+	value    int64 // cumulative, including callees
 	children map[string]*frame
 }
 
@@ -78,8 +79,8 @@ func (f *frame) child(name string) *frame {
 	return c
 }
 
-// gather adds up the samples of one kind.
-func gather(p *profile.Profile, sample string) (root *frame, kind *profile.ValueType, err error) {
+// aggregate builds the call tree for one sample type.
+func aggregate(p *profile.Profile, sample string) (root *frame, kind *profile.ValueType, err error) {
 	if sample == "" {
 		sample = p.DefaultSampleType
 	}
@@ -92,7 +93,7 @@ func gather(p *profile.Profile, sample string) (root *frame, kind *profile.Value
 		for _, t := range p.SampleType {
 			have = append(have, t.Type)
 		}
-		return nil, nil, fmt.Errorf("the profile has no samples of kind %q; it has %s", sample, strings.Join(have, ", "))
+		return nil, nil, fmt.Errorf("the profile has no sample type %q; it has %s", sample, strings.Join(have, ", "))
 	}
 	root = &frame{name: "all", children: map[string]*frame{}}
 	for _, s := range p.Sample {
@@ -103,7 +104,7 @@ func gather(p *profile.Profile, sample string) (root *frame, kind *profile.Value
 		root.value += v
 		node := root
 		for _, l := range slices.Backward(s.Location) { // the last is the outermost
-			for _, line := range slices.Backward(l.Line) { // and of what is inlined too
+			for _, line := range slices.Backward(l.Line) { // likewise for inlined calls
 				if line.Function != nil {
 					node = node.child(line.Function.Name)
 					node.value += v
@@ -117,13 +118,13 @@ func gather(p *profile.Profile, sample string) (root *frame, kind *profile.Value
 	return root, p.SampleType[at], nil
 }
 
-// Sizes in px; frames narrower than leastWidth are left out.
+// Sizes in px. Frames narrower than minWidth are omitted.
 const (
-	width      = 1200
-	frameRows  = 17
-	margin     = 34
-	leastWidth = 0.3
-	charWidth  = 6.6
+	width     = 1200
+	rowHeight = 17
+	margin    = 34
+	minWidth  = 0.3
+	charWidth = 6.6
 )
 
 //go:embed flame.js
@@ -131,7 +132,7 @@ var script string
 
 func (f *frame) depth() (n int) {
 	for _, c := range f.children {
-		if float64(c.value)*width/float64(f.value) >= leastWidth || len(f.children) == 1 {
+		if float64(c.value)*width/float64(f.value) >= minWidth || len(f.children) == 1 {
 			n = max(n, c.depth())
 		}
 	}
@@ -139,12 +140,12 @@ func (f *frame) depth() (n int) {
 }
 
 func draw(w io.Writer, root *frame, kind *profile.ValueType) {
-	height := root.depth()*frameRows + 2*margin
+	height := root.depth()*rowHeight + 2*margin
 	fmt.Fprintf(w, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="100%%" font-family="ui-monospace,monospace" font-size="11">`, width, height)
 	fmt.Fprintf(w, "<style>rect{stroke:#fff;stroke-width:.5}.f:hover rect{stroke:#000}.f{cursor:pointer}text{pointer-events:none;fill:#111}</style>\n")
 	fmt.Fprintf(w, `<rect id="ground" width="%d" height="%d" fill="#fbfaf7"/><text x="%d" y="20" text-anchor="middle" font-size="14">%s of %s</text>`+"\n",
 		width, height, width/2, html.EscapeString(kind.Type), amount(root.value, kind.Unit))
-	d := drawing{w: w, total: root.value, unit: kind.Unit, ground: height - margin}
+	d := drawing{w: w, total: root.value, unit: kind.Unit, bottom: height - margin}
 	d.frame(root, 0, 0)
 	fmt.Fprintf(w, "<script><![CDATA[\n%s]]></script></svg>\n", script)
 }
@@ -153,19 +154,19 @@ type drawing struct {
 	w      io.Writer
 	total  int64
 	unit   string
-	ground int // y below the lowest row
+	bottom int // y of the bottom edge
 }
 
-// frame draws f, whose samples begin at from, and what it calls above it, widest first.
+// frame draws f at sample offset from, and its callees above it, widest first.
 func (d *drawing) frame(f *frame, from int64, row int) {
 	x, wide := float64(from)*width/float64(d.total), float64(f.value)*width/float64(d.total)
-	if wide < leastWidth {
+	if wide < minWidth {
 		return
 	}
-	y := d.ground - (row+1)*frameRows
+	y := d.bottom - (row+1)*rowHeight
 	fmt.Fprintf(d.w, `<g class="f" data-x="%.2f" data-w="%.2f" data-n="%s"><title>%s: %s, %.2f %%</title><rect x="%.2f" y="%d" width="%.2f" height="%d" rx="1.5" fill="%s"/><text x="%.2f" y="%d">%s</text></g>`+"\n",
-		x, wide, html.EscapeString(brief(f.name)), html.EscapeString(f.name), amount(f.value, d.unit), 100*float64(f.value)/float64(d.total),
-		x, y, wide, frameRows-1, colour(f.name), x+3, y+12, html.EscapeString(fit(brief(f.name), wide)))
+		x, wide, html.EscapeString(shortName(f.name)), html.EscapeString(f.name), amount(f.value, d.unit), 100*float64(f.value)/float64(d.total),
+		x, y, wide, rowHeight-1, colour(f.name), x+3, y+12, html.EscapeString(fit(shortName(f.name), wide)))
 	children := slices.SortedFunc(maps.Values(f.children), func(a, b *frame) int {
 		return cmp.Or(cmp.Compare(b.value, a.value), cmp.Compare(a.name, b.name))
 	})
@@ -175,10 +176,10 @@ func (d *drawing) frame(f *frame, from int64, row int) {
 	}
 }
 
-// brief leaves the folders of the package path out of a name.
-func brief(name string) string { return name[strings.LastIndex(name, "/")+1:] }
+// shortName strips the directories of the package path from a function name.
+func shortName(name string) string { return name[strings.LastIndex(name, "/")+1:] }
 
-// fit cuts a name to a width.
+// fit truncates a name to a width.
 func fit(name string, wide float64) string {
 	if n := int((wide - 6) / charWidth); n < 3 {
 		return ""
@@ -188,9 +189,9 @@ func fit(name string, wide float64) string {
 	return name
 }
 
-// colour goes by whose code it is, and a shade by the name.
+// colour picks the hue by package (project, runtime, system calls or other) and the shade by name.
 func colour(name string) string {
-	hue := 28 // others
+	hue := 28 // other packages
 	switch {
 	case strings.HasPrefix(name, "github.com/streambus/"):
 		hue = 210

@@ -14,8 +14,8 @@ import (
 	"github.com/google/pprof/profile"
 )
 
-// write makes a profile of stacks "outer;inner" with a value each.
-func write(t *testing.T, stacks map[string]int64) string {
+// writeProfile writes a profile of "outer;inner" stacks and returns the file's name.
+func writeProfile(t *testing.T, stacks map[string]int64) string {
 	t.Helper()
 	p := &profile.Profile{SampleType: []*profile.ValueType{{Type: "samples", Unit: "count"}, {Type: "cpu", Unit: "nanoseconds"}}}
 	functions := map[string]*profile.Location{}
@@ -46,7 +46,7 @@ func write(t *testing.T, stacks map[string]int64) string {
 }
 
 func TestFramesAreAsWideAsTheirShare(t *testing.T) {
-	name := write(t, map[string]int64{"main.main;a/b.F": 750, "main.main;a/b.G[int]": 200, "main.main": 50})
+	name := writeProfile(t, map[string]int64{"main.main;a/b.F": 750, "main.main;a/b.G[int]": 200, "main.main": 50})
 	var out, errs bytes.Buffer
 	if err := run([]string{name}, &out, &errs); err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestFramesAreAsWideAsTheirShare(t *testing.T) {
 		"G":         fmt.Sprintf(`data-x="%d.00" data-w="%d.00" data-n="b.G[int]"`, width*75/100, width*20/100),
 	} {
 		if !strings.Contains(out.String(), want) {
-			t.Errorf("%s: without %s:\n%s", what, want, out.String())
+			t.Errorf("%s: missing %s:\n%s", what, want, out.String())
 		}
 	}
 	d := xml.NewDecoder(&out)
@@ -70,15 +70,15 @@ func TestFramesAreAsWideAsTheirShare(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeDrawnIsSaid(t *testing.T) {
-	good := write(t, map[string]int64{"main.main": 5})
+func TestErrors(t *testing.T) {
+	good := writeProfile(t, map[string]int64{"main.main": 5})
 	nothing := filepath.Join(t.TempDir(), "x")
 	if err := os.WriteFile(nothing, []byte("no profile"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	for want, args := range map[string][]string{
 		"it has samples, cpu": {"-sample", "heap", good}, "want one file": {}, "no such file": {nothing + "y"},
-		"no samples": {write(t, nil)}, "x: ": {nothing},
+		"no samples": {writeProfile(t, nil)}, "x: ": {nothing},
 	} {
 		if err := run(args, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %q", args, err, want)

@@ -1,5 +1,5 @@
-// Command governor says whether the clock of the CPUs is fit for benchmarks, sets the governor of all of them, and puts back what was
-// there. How that is done is internal/cpufreq's, and what is judged internal/checks'; this is their command line.
+// Command governor checks, sets and restores the CPU frequency governor for benchmarking. It is the command line of
+// internal/cpufreq and checks.Governor.
 package main
 
 import (
@@ -14,33 +14,33 @@ import (
 	"github.com/streambus/streambus/internal/cpufreq"
 )
 
-const help = `governor says whether the clock of the CPUs is fit for benchmarks, and makes it so.
+const help = `governor checks and sets the CPU frequency governor for benchmarking.
 
 Usage:
-  governor [--json]            look only
-  governor --set performance   set the governor of every CPU; what was there is remembered in ` + cpufreq.DefaultSaved + `
-  governor --restore           put back what was there before the first --set
+  governor [--json]            check only
+  governor --set performance   set the governor of every CPU; the previous ones are saved in ` + cpufreq.DefaultSaved + `
+  governor --restore           restore the governors from before the first --set
 
-It prints five columns: condition, required, current, severity, passed. A machine without cpufreq, as most virtual ones are, passes: its
-host chooses the clock. Setting needs root. Governors are forgotten at a boot, and so is what is remembered.
+The output has five columns: condition, required, current, severity, passed. A machine without cpufreq, such as
+most virtual machines, passes. --set and --restore need root. A reboot resets the governors and the saved state.
 
 Flags:
-  --set GOVERNOR   one that every CPU offers: performance, powersave, schedutil, ...
+  --set GOVERNOR   a governor that every CPU supports: performance, powersave, schedutil, ...
   --restore        undo --set
-  --json           the result as JSON
-  --state FILE     where to remember what was there (default ` + cpufreq.DefaultSaved + `)
-  --sys DIR        the sysfs to look at (default /sys)
-  --help           this text
+  --json           print the results as JSON
+  --state FILE     where to save the previous governors (default ` + cpufreq.DefaultSaved + `)
+  --sys DIR        sysfs root (default /sys)
+  --help           show this help
 
 Exit code:
-  0  fit, or only warnings; or done
-  1  a fatal condition does not hold, or setting failed
-  2  wrong usage
+  0  success; there may be warnings
+  1  a fatal check failed, or the governor could not be set
+  2  usage error
 `
 
-// The exit codes.
+// Exit codes.
 const (
-	exitFit     = 0
+	exitOK      = 0
 	exitFailure = 1
 	exitUsage   = 2
 )
@@ -70,7 +70,7 @@ func parse(args []string) (c command, err error) {
 	case f.NArg() > 0:
 		return c, fmt.Errorf("%q: governor takes flags only; did you mean --set %s?", f.Arg(0), f.Arg(0))
 	case c.set != "" && c.restore:
-		return c, errors.New("--set and --restore are opposites: give one")
+		return c, errors.New("--set and --restore are mutually exclusive")
 	}
 	return c, nil
 }
@@ -81,7 +81,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		if _, err := io.WriteString(stdout, help); err != nil {
 			return exitFailure
 		}
-		return exitFit
+		return exitOK
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "governor: %v\nTry `governor --help`.\n", err)
@@ -104,10 +104,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if checks.Fatal(results) {
 		return exitFailure
 	}
-	return exitFit
+	return exitOK
 }
 
-// change sets or restores, where that is asked for.
+// change applies --set or --restore, if given.
 func (c command) change() error {
 	switch {
 	case c.restore:

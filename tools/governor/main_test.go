@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// sys makes a sysfs with one policy; none if the governor is empty.
+// sys returns a sysfs root with one policy, or with none if governor is empty.
 func sys(t *testing.T, governor, driver string) string {
 	t.Helper()
 	root := t.TempDir()
@@ -47,11 +47,11 @@ func TestColumns(t *testing.T) {
 		code             int
 		want             []string
 	}{
-		{"performance", "acpi-cpufreq", exitFit, []string{"CPU governor, policy0", "performance (acpi-cpufreq)", "true"}},
-		{"schedutil", "acpi-cpufreq", exitFit, []string{"warning", "false", "governor --set performance"}},
-		{"powersave", "intel_pstate", exitFit, []string{"warning", "false"}}, // follows the load
-		{"powersave", "acpi-cpufreq", exitFailure, []string{"fatal", "false", "lowest clock"}},
-		{"", "", exitFit, []string{"no cpufreq", "true"}},
+		{"performance", "acpi-cpufreq", exitOK, []string{"CPU governor, policy0", "performance (acpi-cpufreq)", "true"}},
+		{"schedutil", "acpi-cpufreq", exitOK, []string{"warning", "false", "governor --set performance"}},
+		{"powersave", "intel_pstate", exitOK, []string{"warning", "false"}}, // scales with load
+		{"powersave", "acpi-cpufreq", exitFailure, []string{"fatal", "false", "lowest frequency"}},
+		{"", "", exitOK, []string{"no cpufreq", "true"}},
 	} {
 		code, out, errs := governor("--sys", sys(t, c.governor, c.driver))
 		if code != c.code || errs != "" {
@@ -78,13 +78,13 @@ func TestJSON(t *testing.T) {
 
 func TestSetRestore(t *testing.T) {
 	root, state := sys(t, "schedutil", "acpi-cpufreq"), filepath.Join(t.TempDir(), "state.json")
-	if code, out, errs := governor("--set", "performance", "--sys", root, "--state", state); code != exitFit || !strings.Contains(out, "true") {
+	if code, out, errs := governor("--set", "performance", "--sys", root, "--state", state); code != exitOK || !strings.Contains(out, "true") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
-	if code, out, errs := governor("--restore", "--sys", root, "--state", state); code != exitFit || !strings.Contains(out, "schedutil") {
+	if code, out, errs := governor("--restore", "--sys", root, "--state", state); code != exitOK || !strings.Contains(out, "schedutil") {
 		t.Fatalf("exit code %d\n%s%s", code, out, errs)
 	}
-	if code, _, errs := governor("--restore", "--sys", root, "--state", state); code != exitFailure || !strings.Contains(errs, "nothing is remembered") {
+	if code, _, errs := governor("--restore", "--sys", root, "--state", state); code != exitFailure || !strings.Contains(errs, "no saved governors") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }
@@ -96,10 +96,10 @@ func TestRefusals(t *testing.T) {
 		want string
 	}{
 		{[]string{"performance"}, exitUsage, "did you mean --set performance?"},
-		{[]string{"--set", "a", "--restore"}, exitUsage, "opposites"},
+		{[]string{"--set", "a", "--restore"}, exitUsage, "mutually exclusive"},
 		{[]string{"--warp"}, exitUsage, "--help"},
 		{[]string{"--set", "performance", "--sys", sys(t, "", "")}, exitFailure, "no cpufreq"},
-		{[]string{"--set", "warp", "--sys", sys(t, "schedutil", "")}, exitFailure, "it has performance, powersave, schedutil"},
+		{[]string{"--set", "warp", "--sys", sys(t, "schedutil", "")}, exitFailure, "available: performance, powersave, schedutil"},
 	} {
 		if code, _, errs := governor(c.args...); code != c.code || !strings.Contains(errs, c.want) {
 			t.Errorf("%v: exit code %d, %s", c.args, code, errs)

@@ -1,6 +1,5 @@
-// Package layers holds the import policy of the project (policy.txt) and the test that enforces it.
+// Package layers holds the project's import policy (policy.txt) and the test that enforces it.
 //
-// The test parses the files itself, in the test process: `go test` caches a test that shells out to `go list`, since it does
-// not see which files that program read, and would stay green after a forbidden import. Files opened by the test process
-// are part of the cache key.
+// The test parses the source files itself, because the files that a test opens are part of its cache key. A test that
+// ran `go list` would stay cached, and green, after a forbidden import was added.
 package layers

@@ -29,22 +29,22 @@ func TestImportsFollowThePolicy(t *testing.T) {
 		t.Error(v)
 	}
 	if files < 100 {
-		t.Fatalf("only %d files were looked at: is this the project's root?", files)
+		t.Fatalf("only %d files were checked: is this the project root?", files)
 	}
 }
 
-// TestForbiddenImportsAreFound plants one of each kind: a policy test that finds nothing must be able to.
+// TestForbiddenImportsAreFound plants each kind of violation, to show that the policy test can fail.
 func TestForbiddenImportsAreFound(t *testing.T) {
 	for file, c := range map[string]struct{ imports, why string }{
 		"engine/x.go":                          {Module + "/broker", "engine may import"},
 		"engine/disk/x.go":                     {Module + "/engine/batch", "engine/disk may import"},
 		"wire/x_test.go":                       {Module + "/engine/disk", "wire may import"},
-		"wire/x.go":                            {Module + "/engine/batch", "wire may import"}, // its tests may
+		"wire/x.go":                            {Module + "/engine/batch", "wire may import"}, // allowed in tests only
 		"loadscript/internal/drive/x.go":       {Module + "/broker", "drive may import"},
 		"loadscript/internal/drive/y.go":       {Module + "/engine", "drive may import"},
 		"loadscript/internal/measure/x.go":     {Module + "/loadscript/internal/evaluate", "measure may import"},
 		"broker/x.go":                          {Module + "/loadscript/internal/plan", "broker may import"},
-		"newplace/x.go":                        {Module + "/engine", "no line"},
+		"newplace/x.go":                        {Module + "/engine", "no rule"},
 		"broker/internal/api/x.go":             {"github.com/twmb/franz-go/pkg/kmsg", "may be imported only in"},
 		"broker/internal/api/y.go":             {"github.com/twmb/franz-go/pkg/kgo", "may be imported only in"},
 		"engine/internal/commit/x.go":          {"github.com/pawelgaczynski/giouring", "may be imported only in"},
@@ -65,7 +65,7 @@ func TestForbiddenImportsAreFound(t *testing.T) {
 	}
 }
 
-func TestPolicyRefusesNonsense(t *testing.T) {
+func TestParsePolicyErrors(t *testing.T) {
 	for _, bad := range []string{"engine", "-> wire", "only x", "wire ->\nwire -> engine"} {
 		if _, err := ParsePolicy(bad); err == nil {
 			t.Errorf("%q was accepted", bad)

@@ -18,33 +18,33 @@ const Module = "github.com/streambus/streambus"
 
 // Policy is a parsed policy.txt.
 type Policy struct {
-	may  map[string][]string // folder -> folders it may import; "test:FOLDER" in test files only
-	only map[string][]string // outside module path -> folders that may import it; "test" stands for test files anywhere
+	allowed map[string][]string // directory, or "*" -> directories it may import; "test:DIR" in test files only
+	only    map[string][]string // third-party path -> directories that may import it; "test" means any test file
 }
 
-// ParsePolicy reads the format that policy.txt explains.
+// ParsePolicy parses the format described in policy.txt.
 func ParsePolicy(text string) (*Policy, error) {
-	p := &Policy{may: map[string][]string{}, only: map[string][]string{}}
+	p := &Policy{allowed: map[string][]string{}, only: map[string][]string{}}
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		line = strings.TrimSpace(line)
 		if line == "" {
 			continue
 		}
-		into, sep := p.may, "->"
+		into, sep := p.allowed, "->"
 		if rest, ok := strings.CutPrefix(line, "only "); ok {
 			line, into, sep = rest, p.only, ":"
 		}
 		left, right, ok := strings.Cut(line, sep)
 		if left = strings.TrimSpace(left); !ok || left == "" || into[left] != nil {
-			return nil, fmt.Errorf("policy line %d: want FOLDER -> FOLDERS or only PATH : FOLDERS, once each: %q", i+1, line)
+			return nil, fmt.Errorf("policy line %d: want DIR -> DIR... or only MODULE : DIR..., once each: %q", i+1, line)
 		}
 		into[left] = append([]string{}, strings.Fields(right)...)
 	}
 	return p, nil
 }
 
-// Check reads every Go file below root and says which imports the policy forbids, each with file, line and reason.
+// Check returns the forbidden imports in the Go files under root, each with position and reason.
 func (p *Policy) Check(root string) (violations []string, files int, err error) {
 	err = filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -95,29 +95,29 @@ func (p *Policy) checkFile(rel string, src []byte) (violations []string, err err
 	return violations, nil
 }
 
-// forbids gives the reason why a file of folder dir may not import a path, or "".
+// forbids returns the reason why a file in dir may not import a path, or "" if it may.
 func (p *Policy) forbids(dir string, test bool, imported string) string {
 	if inside, ok := strings.CutPrefix(imported, Module+"/"); ok {
-		folder, rule := longest(p.may, dir)
+		ruleDir, rule := longest(p.allowed, dir)
 		if rule == nil {
-			return "no line of tools/layers/policy.txt speaks of " + dir
+			return "tools/layers/policy.txt has no rule for " + dir
 		}
-		if under(inside, folder) || slices.ContainsFunc(slices.Concat(rule, p.may["*"]), func(r string) bool {
+		if under(inside, ruleDir) || slices.ContainsFunc(slices.Concat(rule, p.allowed["*"]), func(r string) bool {
 			r, testOnly := strings.CutPrefix(r, "test:")
 			return (test || !testOnly) && under(inside, r)
 		}) {
 			return ""
 		}
-		return fmt.Sprintf("%s may import %v only", folder, rule)
+		return fmt.Sprintf("%s may import %v only", ruleDir, rule)
 	}
-	module, folders := longest(p.only, imported)
-	if folders == nil || slices.ContainsFunc(folders, func(r string) bool { return r == "test" && test || under(dir, r) }) {
+	module, dirs := longest(p.only, imported)
+	if dirs == nil || slices.ContainsFunc(dirs, func(r string) bool { return r == "test" && test || under(dir, r) }) {
 		return ""
 	}
-	return fmt.Sprintf("%s may be imported only in %v", module, folders)
+	return fmt.Sprintf("%s may be imported only in %v", module, dirs)
 }
 
-// longest finds the rule of the deepest folder (or path) that holds name.
+// longest returns the rule with the longest path that contains name.
 func longest(rules map[string][]string, name string) (key string, rule []string) {
 	for k, r := range rules {
 		if under(name, k) && len(k) > len(key) {
@@ -127,4 +127,4 @@ func longest(rules map[string][]string, name string) (key string, rule []string)
 	return key, rule
 }
 
-func under(name, folder string) bool { return name == folder || strings.HasPrefix(name, folder+"/") }
+func under(name, dir string) bool { return name == dir || strings.HasPrefix(name, dir+"/") }

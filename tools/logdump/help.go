@@ -1,65 +1,66 @@
 package main
 
-const help = `logdump prints what the files of a StreamBus data directory hold, and checks them.
+const help = `logdump prints and verifies the files of a StreamBus data directory, like "streambus log dump".
 
 Usage:
   logdump [flags] PATH...
 
-PATH is a data directory, a log's folder, or one file of them; its name says what it is, or else its first bytes:
-  checkpoint                 how far each log is durable without the commit log
+PATH is a data directory, a log directory or a single file. The file type is detected by name, or else by content:
+  checkpoint                 the offset up to which each log is durable without the commit log
   checkpoint.hwm             the high watermark of each replicated log
-  commit/*.commit, *.spare   the commit log: frames and their entries
-  LOG/log.meta               the id of a log
-  LOG/*.log                  a segment: record batches as Kafka stores them
-  LOG/*.index, *.timeindex   where to look for an offset, a time (Kafka's layout)
-  LOG/*.seal                 checksums of every 64 KiB of a full segment
-  LOG/recap                  a log's index, producers and epochs, for a quick start
-  .lock                      which process uses the directory
-  .scrub                     when the scrubber has read everything last, and how far it is since
+  commit/*.commit, *.spare   the commit log (write-ahead log): frames and their entries
+  LOG/log.meta               the log's ID
+  LOG/*.log                  a segment: record batches in Kafka's format
+  LOG/*.index, *.timeindex   offset and time indexes in Kafka's format
+  LOG/*.seal                 checksums of each 64 KiB block of a sealed segment
+  LOG/recap                  state snapshot for fast startup: index, producers and leader epochs
+  .lock                      the process that uses the directory
+  .scrub                     the scrubber's last complete pass and its current position
 
 Flags:
-  --verify          check only, and print what is wrong; a data directory is checked as a whole and byte for byte: every CRC, the
-                    offsets without gaps, seals, indexes against the log, the commit log's frames, the checkpoint against the logs
-  --records         a row for each record too (and for each block of a seal)
-  --values          keys, values and headers too; implies --records
-  --from OFFSET     leave out batches, records and index entries below the offset
-  --max N           at most N rows of a file; what follows is neither shown nor checked
-  --compacted       gaps between offsets are no damage: the logs are compacted
-  --format FORMAT   text (default) or json: one object a line
-  --help            this text
+  --verify          print only problems. A data directory is verified in full: every CRC, offset continuity, seals,
+                    indexes against segments, commit log frames, and the checkpoint against the logs
+  --records         also print a row for each record, and for each block of a seal
+  --values          also print keys, values and headers; implies --records
+  --from OFFSET     skip batches, records and index entries below the offset
+  --max N           print at most N rows per file; the rest is neither shown nor verified
+  --compacted       the logs are compacted, so offset gaps are not corruption
+  --format FORMAT   text (default) or json (one object per line)
+  --help            show this help
 
 Output:
-  Text is in columns: each line begins with the kind of row, and a line that begins with # names the columns, whenever they change.
-  No column is empty ("-" is nothing) and none holds a space, but for the words that end a finding. Contents are quoted as in Go,
-  with \x20 for a space; null is the key or value that is not there. Times are UTC. "at" is the byte of the file where it begins.
-  In json, times are milliseconds, and contents that are not UTF-8 are {"base64": "..."}.
-  Findings are lines of the kind damage or note. A note is nothing to worry about: what a crash may leave and nobody was promised.
-  At the end, --verify prints a line of counts to stderr.
+  Text output is in columns. Each line starts with the row's kind; a # line names the columns whenever they change.
+  An empty column is "-", and only a finding's final message contains spaces. Contents are quoted as in Go, with
+  \x20 for a space; an absent key or value is null. Times are UTC, and "at" is the byte position in the file.
+  In JSON, times are milliseconds, and contents that are not UTF-8 are {"base64": "..."}.
+  Findings are rows of kind damage (corruption) or note (harmless, such as unacknowledged data left by a crash).
+  --verify ends with a summary line on stderr.
 
-A running broker:
-  logdump takes no lock and may be run beside a broker; it changes nothing. But files change while it reads: the newest batch or frame
-  may be half written, a file may go. So look again: what was only being written is gone then, damage is still there. For an
-  answer that holds, stop the broker, or take a snapshot of the file system and verify that.
+With a running broker:
+  logdump is read-only and takes no lock, so it is safe to run. But the newest batch or frame may be partly written,
+  and files may be deleted while it reads. If it reports a problem, run it again: only corruption persists. For a
+  definitive result, stop the broker or verify a file system snapshot.
 
 Exit code:
-  0  good
-  1  damage was found
-  2  wrong usage, or something could not be read
+  0  no corruption
+  1  corruption found
+  2  usage error, or a path could not be read
 
 Examples:
   logdump --verify /var/lib/streambus
-      Is everything well? "0 damaged", and exit code 0, if so.
+      Verify a data directory. An intact one gives "0 damaged" and exit code 0.
   logdump /var/lib/streambus/orders-0/00000000000000000000.log
-      The batches of a segment.
+      List the batches of a segment.
   logdump --records --values --from 4711 --max 3 /var/lib/streambus/orders-0
-      Record 4711, and a little more.
+      Show record 4711 and the next rows.
   logdump /var/lib/streambus/orders-0/*.log | awk '$1=="batch" {n[$13]++; b[$13]+=$5} END {for (c in n) print c, n[c], b[c]}'
-      How many batches and bytes there are of each codec.
+      Count batches and bytes by compression codec.
   logdump --format json /var/lib/streambus/checkpoint | jq 'select(.kind=="log") | {name, start, end}'
-      Where each log begins and ends.
+      Show the start and end offset of each log.
   logdump /var/lib/streambus/commit | awk '$1=="frame" {print $5}' | sort -n | uniq -c
-      How large the group commits were, in entries.
+      Show the distribution of group commit sizes, in entries.
 
-What no check can see: a last frame of the commit log that was flushed and then lost looks like one that was never finished, unless a
-mark lies behind it; the leader epochs of batches above the checkpoint, or in a segment that was rolled and has no seal yet.
+Verification cannot detect two things. A final commit log frame that was flushed and then lost looks like an unfinished
+one, unless a mark follows it. And no checksum covers the leader epochs of batches above the checkpoint, or in a rolled
+segment that is not yet sealed.
 `

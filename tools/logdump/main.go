@@ -1,5 +1,5 @@
-// Command logdump prints what the files of a StreamBus data directory hold, in words, and checks them. It only reads: it takes no lock,
-// repairs nothing and may be used beside a running broker. What the files mean is engine/inspect's; this is its command line.
+// Command logdump prints and verifies the files of a StreamBus data directory. It is read-only and takes no lock, so it
+// can run beside a broker. Package engine/inspect does the work.
 package main
 
 import (
@@ -19,15 +19,15 @@ import (
 	"github.com/streambus/streambus/engine/inspect/show"
 )
 
-// The exit codes.
+// Exit codes.
 const (
-	exitGood   = 0
-	exitDamage = 1
-	exitUsage  = 2 // wrong usage, or a path that cannot be read
+	exitOK      = 0
+	exitCorrupt = 1
+	exitUsage   = 2 // usage error, or an unreadable path
 )
 
 func main() {
-	signal.Ignore(syscall.SIGPIPE) // `logdump … | head` is no failure: the write says EPIPE
+	signal.Ignore(syscall.SIGPIPE) // for `logdump … | head`, let the write return EPIPE
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 
@@ -44,7 +44,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 		if _, err := io.WriteString(stdout, help); err != nil {
 			return exitUsage
 		}
-		return exitGood
+		return exitOK
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "logdump: %v\nTry `logdump --help`.\n", err)
@@ -53,10 +53,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 	buffered := bufio.NewWriterSize(stdout, 64<<10)
 	out := show.New(c.format == "json", buffered)
 	bar := show.NewProgress(stderr)
-	if c.o.Verify { // rows show by themselves how far it is
+	if c.o.Verify { // otherwise the rows themselves show progress
 		c.o.Progress = bar.Callback()
 	}
-	code := exitGood
+	code := exitOK
 	failed := 0
 	for _, p := range c.paths {
 		if err := inspect.Path(inspect.ReadOnly(disk.OS{}), p, c.o, out); errors.Is(err, syscall.EPIPE) {
@@ -82,12 +82,12 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 func codeOf(p *show.Printer) int {
 	if damage, _ := p.Found(); damage > 0 {
-		return exitDamage
+		return exitCorrupt
 	}
-	return exitGood
+	return exitOK
 }
 
-// parse reads the command line. flag stops at the first path, so flags behind paths are read too.
+// parse parses the command line. Unlike package flag, it also accepts flags after paths.
 func parse(args []string) (c command, err error) {
 	set := flag.NewFlagSet("logdump", flag.ContinueOnError)
 	set.SetOutput(io.Discard)
@@ -110,13 +110,13 @@ func parse(args []string) (c command, err error) {
 	c.o.Records = c.o.Records || c.o.Values
 	switch {
 	case c.format != "text" && c.format != "json":
-		return c, fmt.Errorf("--format=%s: give text or json", c.format)
+		return c, fmt.Errorf("--format=%s: want text or json", c.format)
 	case c.o.Max < 0 || *from < 0:
-		return c, fmt.Errorf("--max and --from count from 0")
+		return c, fmt.Errorf("--max and --from must not be negative")
 	case c.o.Verify && (c.o.Records || c.o.Max > 0 || *from > 0):
-		return c, fmt.Errorf("--verify checks everything and shows no rows: leave out --records, --values, --from and --max")
+		return c, fmt.Errorf("--verify cannot be combined with --records, --values, --from or --max")
 	case len(c.paths) == 0:
-		return c, fmt.Errorf("name a file, a log's folder or a data directory")
+		return c, fmt.Errorf("want a file, a log directory or a data directory")
 	}
 	for i, p := range c.paths {
 		if c.paths[i], err = filepath.Abs(p); err != nil {
@@ -126,13 +126,13 @@ func parse(args []string) (c command, err error) {
 	return c, nil
 }
 
-// explain says what to do about an error.
+// explain adds advice to an error.
 func explain(err error) error {
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return fmt.Errorf("%w; run it as the user of the broker", err)
+		return fmt.Errorf("%w; run logdump as the broker's user", err)
 	case errors.Is(err, os.ErrNotExist):
-		return fmt.Errorf("%w; look at the name (a running broker may also have removed it just now)", err)
+		return fmt.Errorf("%w; check the path (a running broker may have just deleted the file)", err)
 	}
 	return err
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestMain lets the test binary be logdump, so that exit codes and pipes are those of a real process.
+// TestMain lets the test binary act as logdump, to test exit codes and pipes with a real process.
 func TestMain(m *testing.M) {
 	if os.Getenv("BE_LOGDUMP") != "" {
 		main()
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 type watcher struct {
 	mu   sync.Mutex
@@ -48,8 +48,9 @@ func (w *watcher) Flushed(end batch.Offset) {
 
 func (w *watcher) Failed(err error) { panic(err) }
 
-// data makes a data directory with one log: batches with and without producer, one compressed, one sealed segment.
-func data(t *testing.T) string {
+// dataDir creates a data directory with one log. It has a sealed segment, a compressed batch, and batches with and
+// without a producer ID.
+func dataDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	e, err := engine.Open(context.Background(), engine.Options{Dir: dir, CommitFileBytes: 64 << 10, ReserveBytes: -1, ScrubInterval: -1})
@@ -67,7 +68,8 @@ func data(t *testing.T) string {
 		}
 		w.mu.Unlock()
 	}
-	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() { // the second segment is begun: the first is sealed now
+	// the log has rolled; wait until the first segment is sealed
+	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		_, err := os.Stat(filepath.Join(dir, "orders-0", fmt.Sprintf("%020d.seal", 0)))
 		if err == nil {
 			break
@@ -95,10 +97,10 @@ func makeBatch(i int) batch.Batch {
 	packed.Write(out[:batch.HeaderSize])
 	z := gzip.NewWriter(&packed)
 	if _, err := z.Write(out.Records()); err != nil {
-		panic(err) // memory
+		panic(err) // cannot happen with a bytes.Buffer
 	}
 	if err := z.Close(); err != nil {
-		panic(err) // memory
+		panic(err) // cannot happen with a bytes.Buffer
 	}
 	out = packed.Bytes()
 	binary.BigEndian.PutUint32(out[8:], uint32(len(out)-batch.Overhead))
@@ -120,17 +122,18 @@ func dump(args ...string) (stdout, stderr string, code int) {
 	return out.String(), errs.String(), code
 }
 
-// scrub takes out what is random: the generation of a commit-log file, the time in a recap, and the checksums over them.
-func scrub(s, dir string) string {
+// normalize replaces the values that vary between runs: commit log generations and the checksums over random data or
+// times.
+func normalize(s, dir string) string {
 	s = strings.ReplaceAll(s, dir, "DATA")
 	s = regexp.MustCompile(`(?m)^((?:file|frame|mark) .*) [0-9a-f]{16} (.*)$`).ReplaceAllString(s, "$1 GENERATION $2")
 	s = regexp.MustCompile(`(?m)^((?:file|frame|mark) .*) [0-9a-f]{8} +((?:no +|yes +)?(?:ok|bad))$`).ReplaceAllString(s, "$1 CRC $2")
 	return regexp.MustCompile(`(?m)^(recap .*) [0-9a-f]{8} (ok|bad)$`).ReplaceAllString(s, "$1 CRC $2")
 }
 
-// TestGolden: what is printed of each kind of file.
+// TestGolden checks the output for each file type.
 func TestGolden(t *testing.T) {
-	dir := data(t)
+	dir := dataDir(t)
 	log := filepath.Join(dir, "orders-0")
 	for name, args := range map[string][]string{
 		"checkpoint": {filepath.Join(dir, "checkpoint")},
@@ -148,7 +151,7 @@ func TestGolden(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := dump(args...)
-			got := fmt.Sprintf("%s%sexit %d\n", scrub(stdout, dir), stderr, code)
+			got := fmt.Sprintf("%s%sexit %d\n", normalize(stdout, dir), stderr, code)
 			golden := filepath.Join("testdata", name+".golden")
 			if *rewrite {
 				must(t, os.MkdirAll("testdata", 0o755))
@@ -163,17 +166,17 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// TestColumns: every row has as many columns as its heading, and nothing reaches a terminal but ASCII.
+// Every row has as many columns as its heading, and text output is printable ASCII.
 func TestColumns(t *testing.T) {
-	dir := data(t)
+	dir := dataDir(t)
 	stdout, _, code := dump("--values", dir)
-	if code != exitGood {
+	if code != exitOK {
 		t.Fatalf("exit %d", code)
 	}
 	columns := 0
 	for line := range strings.Lines(stdout) {
 		if strings.ContainsFunc(strings.TrimSuffix(line, "\n"), func(r rune) bool { return r < ' ' || r > '~' }) {
-			t.Errorf("not plain: %q", line)
+			t.Errorf("not printable ASCII: %q", line)
 		}
 		switch n := len(strings.Fields(line)); {
 		case strings.HasPrefix(line, "# "):
@@ -194,7 +197,7 @@ func TestColumns(t *testing.T) {
 
 func TestUsage(t *testing.T) {
 	stdout, _, code := dump("--help")
-	if code != exitGood || !strings.Contains(stdout, "Examples:") {
+	if code != exitOK || !strings.Contains(stdout, "Examples:") {
 		t.Errorf("--help: exit %d, %q", code, stdout)
 	}
 	for _, args := range [][]string{{}, {"--nonsense", "/"}, {"--format=xml", "/"}, {"--max=-1", "/"}, {"--verify", "--records", "/"}, {"/does/not/exist"}} {
@@ -203,6 +206,6 @@ func TestUsage(t *testing.T) {
 		}
 	}
 	if _, stderr, code := dump("--verify", "/does/not/exist"); code != exitUsage || strings.Contains(stderr, "0 damaged") {
-		t.Errorf("what is not there is well: exit %d, %q", code, stderr)
+		t.Errorf("a missing path verified as intact: exit %d, %q", code, stderr)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// process runs the program as a process of its own.
+// process returns a command that runs logdump as a subprocess.
 func process(args ...string) *exec.Cmd {
 	c := exec.Command(os.Args[0], args...)
 	c.Env = append(os.Environ(), "BE_LOGDUMP=1")
@@ -22,7 +22,7 @@ func process(args ...string) *exec.Cmd {
 }
 
 func TestProcess(t *testing.T) {
-	dir := data(t)
+	dir := dataDir(t)
 	exit := func(want int, args ...string) string {
 		t.Helper()
 		out, err := process(args...).CombinedOutput()
@@ -36,23 +36,23 @@ func TestProcess(t *testing.T) {
 		}
 		return string(out)
 	}
-	exit(exitGood, dir)
-	exit(exitGood, dir, "--verify")
+	exit(exitOK, dir)
+	exit(exitOK, dir, "--verify")
 	exit(exitUsage)
 	name := filepath.Join(dir, "orders-0", fmt.Sprintf("%020d.log", 0))
 	b, err := os.ReadFile(name)
 	must(t, err)
 	b[100] ^= 1
 	must(t, os.WriteFile(name, b, 0o600))
-	if out := exit(exitDamage, "--verify", dir); !strings.Contains(out, "damage "+name+" 0 ") {
-		t.Errorf("it says %s", out)
+	if out := exit(exitCorrupt, "--verify", dir); !strings.Contains(out, "damage "+name+" 0 ") {
+		t.Errorf("unexpected output: %s", out)
 	}
-	exit(exitDamage, name)
+	exit(exitCorrupt, name)
 }
 
-// TestPipeClosedEarly: `logdump … | head -1` ends quietly.
+// `logdump … | head -1` must exit without an error.
 func TestPipeClosedEarly(t *testing.T) {
-	dir := data(t)
+	dir := dataDir(t)
 	r, w, err := os.Pipe()
 	must(t, err)
 	args := []string{"--values"}

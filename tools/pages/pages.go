@@ -1,4 +1,4 @@
-// Package pages writes the pages of the guides that are made from the programs, and compares them. Only tests import it.
+// Package pages generates reference pages from the programs and checks that they are current. Only tests import it.
 package pages
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Same fails the test if a page is not what the program says of itself; with rewrite it writes the page first.
+// Same fails the test unless file contains text. With rewrite, it writes the file first.
 func Same(t testing.TB, file string, text []byte, rewrite bool) {
 	t.Helper()
 	if rewrite {
@@ -26,7 +26,7 @@ func Same(t testing.TB, file string, text []byte, rewrite bool) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(have, text) {
-		t.Errorf("%s is not what the program says: `make docs` writes it anew", file)
+		t.Errorf("%s is out of date: run `make docs`", file)
 	}
 }
 

@@ -1,5 +1,5 @@
-// Command preflight goes through the checklist before a benchmark or a load test: the machine, the disk, the network, and what belongs
-// around the test. The conditions are internal/checks'; this is their command line.
+// Command preflight checks the machine, the disk, the network and the operational preparations before a benchmark or
+// load test. It is the command line of internal/checks.
 package main
 
 import (
@@ -19,46 +19,47 @@ import (
 	"github.com/streambus/streambus/internal/checks"
 )
 
-const help = `preflight goes through the checklist before a benchmark or a load test.
+const help = `preflight checks the machine, the disk and the network before a benchmark or load test.
 
 Usage:
   preflight [flags]
 
-It prints five columns: condition, required, current, severity, passed; and below them what to do about those that do not hold. A condition
-is fatal only where results would be void or the run cannot be. It changes nothing: the file it writes in --dir is removed.
+The output has five columns (condition, required, current, severity, passed), followed by advice for each failed
+check. A check is fatal only if its failure would invalidate the results or prevent the run. preflight changes no
+settings, and it removes the file that it writes in --dir.
 
-Of this machine, for a second:
-  CPU used by others, CPU stolen by the host, pressure (PSI), CPU governor, turbo, clock source, transparent huge pages, swap, io_uring
-  (a ring is asked for), limits of open files, locked memory and mappings
+Local checks (one second):
+  background CPU use, CPU steal, pressure (PSI), CPU governor, turbo, clock source, transparent huge pages, swap,
+  io_uring, and the limits on open files, locked memory and memory mappings
 
 Flags:
-  --dir DIR               where the test will write (default: the current directory): file system, mount options, free space, and a probe of
-                          two seconds that writes at most 256 MiB and flushes it
-  --need-space SIZE       free space that the test needs, as in 20GiB (default 1GiB)
-  --need-write RATE       bytes a second that the disk must take, flushed, as in 200MB/s (default: any)
-  --brokers HOST:PORT,..  each must answer ApiVersions; 20 round trips are timed; --bootstrap-server is the same flag
-  --bandwidth             also send each broker 16 MiB of Metadata requests for topics that cannot exist (none is made) and read the same
-                          from its answers: the bandwidth is at least what goes through
-  --tls                   the brokers speak TLS; no login is needed
-  --tls-ca FILE           certificates to trust, in PEM (implies --tls; default: the system's)
-  --metrics URL,..        must answer (default: http://HOST:9644/metrics of each broker)
-  --baseline DIR          recorded results (default bench/results)
-  --rollback-plan FILE    says how to stop the test and go back
-  --window DURATION       how long others are watched (default 1s)
-  --json                  the result as JSON
-  --help                  this text
+  --dir DIR               the test's data directory (default: the current one). Checks the file system, mount options
+                          and free space, and writes and flushes up to 256 MiB for two seconds
+  --need-space SIZE       required free space, such as 20GiB (default 1GiB)
+  --need-write RATE       required flushed write throughput, such as 200MB/s (default: any)
+  --brokers HOST:PORT,..  time 20 ApiVersions round trips to each broker; alias: --bootstrap-server
+  --bandwidth             also measure a lower bound on the bandwidth to each broker, by exchanging 16 MiB of
+                          Metadata requests for invalid topic names; no topics are created
+  --tls                   connect with TLS; no authentication is needed
+  --tls-ca FILE           trusted certificates in PEM (implies --tls; default: the system's)
+  --metrics URL,..        URLs that must respond (default: http://HOST:9644/metrics of each broker)
+  --baseline DIR          directory of recorded results (default bench/results)
+  --rollback-plan FILE    a document that describes how to stop the test and roll back
+  --window DURATION       how long to sample background load (default 1s)
+  --json                  print the results as JSON
+  --help                  show this help
 
 Exit code:
-  0  go; there may be warnings
-  1  a fatal condition does not hold
-  2  wrong usage
+  0  ready; there may be warnings
+  1  a fatal check failed
+  2  usage error
 `
 
-// The exit codes.
+// Exit codes.
 const (
-	exitGo    = 0
-	exitStop  = 1
-	exitUsage = 2
+	exitOK      = 0
+	exitFailure = 1
+	exitUsage   = 2
 )
 
 func main() {
@@ -81,7 +82,7 @@ func parse(args []string) (o checks.Options, asJSON bool, err error) {
 		return func(s string) error {
 			for one := range strings.SplitSeq(s, ",") {
 				if one = strings.TrimSpace(one); one == "" {
-					return errors.New("one of the list is empty")
+					return errors.New("a list element is empty")
 				}
 				*p = append(*p, one)
 			}
@@ -109,18 +110,18 @@ func parse(args []string) (o checks.Options, asJSON bool, err error) {
 	case f.NArg() > 0:
 		return o, asJSON, fmt.Errorf("%q: preflight takes flags only", f.Arg(0))
 	case o.Window < 10*time.Millisecond || o.Window > time.Hour:
-		return o, asJSON, fmt.Errorf("--window %v: give 10ms to 1h", o.Window)
+		return o, asJSON, fmt.Errorf("--window %v: want 10ms to 1h", o.Window)
 	case o.Bandwidth && len(o.Brokers) == 0:
 		return o, asJSON, errors.New("--bandwidth needs --brokers")
 	}
 	if *secure || *ca != "" {
-		o.TLS, err = trust(*ca)
+		o.TLS, err = tlsConfig(*ca)
 	}
 	return o, asJSON, err
 }
 
-// trust makes a TLS configuration that trusts the certificates in the file, or the system's.
-func trust(file string) (*tls.Config, error) {
+// tlsConfig returns a configuration that trusts the certificates in file, or the system's if file is empty.
+func tlsConfig(file string) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if file == "" {
 		return c, nil
@@ -131,7 +132,7 @@ func trust(file string) (*tls.Config, error) {
 	}
 	c.RootCAs = x509.NewCertPool()
 	if !c.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("--tls-ca %s: there is no certificate in PEM in it", file)
+		return nil, fmt.Errorf("--tls-ca %s: no certificate found; want PEM", file)
 	}
 	return c, nil
 }
@@ -140,9 +141,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	o, asJSON, err := parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		if _, err := io.WriteString(stdout, help); err != nil {
-			return exitStop
+			return exitFailure
 		}
-		return exitGo
+		return exitOK
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "preflight: %v\nTry `preflight --help`.\n", err)
@@ -150,8 +151,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	results := checks.Run(ctx, o)
 	if ctx.Err() != nil {
-		fmt.Fprintln(stderr, "preflight: interrupted; nothing is left behind")
-		return exitStop
+		fmt.Fprintln(stderr, "preflight: interrupted; temporary files were removed")
+		return exitFailure
 	}
 	show := checks.Print
 	if asJSON {
@@ -159,10 +160,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	if err := show(stdout, results); err != nil {
 		fmt.Fprintf(stderr, "preflight: %v\n", err)
-		return exitStop
+		return exitFailure
 	}
 	if checks.Fatal(results) {
-		return exitStop
+		return exitFailure
 	}
-	return exitGo
+	return exitOK
 }

@@ -36,7 +36,7 @@ func TestChecklist(t *testing.T) {
 	if err := os.WriteFile(plan, []byte("stop the load\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	// The folder of the test need not be on a disk, so only the exit code of what follows from the flags is judged here.
+	// The test may run on tmpfs, which is fatal, so check individual results and not the exit code.
 	_, out, errs := preflight("--json", "--window", "10ms", "--dir", ".", "--brokers", cluster.ListenAddrs()[0], "--rollback-plan", plan, "--baseline", "../../bench/results")
 	var all []checks.Result
 	if err := json.Unmarshal([]byte(out), &all); err != nil {
@@ -48,17 +48,17 @@ func TestChecklist(t *testing.T) {
 	}
 	for _, c := range []string{"rollback plan", "baseline on record", "free disk space"} {
 		if !passed[c] {
-			t.Errorf("%s does not hold: %s", c, out)
+			t.Errorf("%s failed: %s", c, out)
 		}
 	}
 	if held, ok := passed["metrics at http://127.0.0.1:9644/metrics"]; !ok {
-		t.Errorf("monitoring was not asked for (it holds: %t): %s", held, out)
+		t.Errorf("monitoring was not checked (passed: %t): %s", held, out)
 	}
 }
 
-// TestTLS: a broker that speaks TLS answers who trusts its certificate, and nobody else.
+// The probe of a TLS listener succeeds only with TLS and a trusted certificate.
 func TestTLS(t *testing.T) {
-	web := httptest.NewTLSServer(nil) // for its certificate, which is good for 127.0.0.1
+	web := httptest.NewTLSServer(nil) // only for its certificate, which is valid for 127.0.0.1
 	defer web.Close()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.TLS(&tls.Config{Certificates: web.TLS.Certificates}))
 	if err != nil {
@@ -91,24 +91,24 @@ func TestTLS(t *testing.T) {
 		t.Errorf("with the system's certificates: %+v", r)
 	}
 	if r := trip(); r.Passed || !strings.Contains(r.Do, "--tls") {
-		t.Errorf("in the clear: %+v", r)
+		t.Errorf("plaintext: %+v", r)
 	}
 }
 
 func TestFatal(t *testing.T) {
 	code, out, _ := preflight("--window", "10ms", "--dir", t.TempDir(), "--need-space", "1000000TiB")
-	if code != exitStop || !strings.Contains(out, "free some") {
+	if code != exitFailure || !strings.Contains(out, "free some") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 	code, out, _ = preflight("--window", "10ms", "--dir", t.TempDir(), "--brokers", "127.0.0.1:1")
-	if code != exitStop || !strings.Contains(out, "start the broker") {
+	if code != exitFailure || !strings.Contains(out, "start the broker") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 }
 
 func TestUsage(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"--need-space lots", "is no size"},
+		{"--need-space lots", "invalid size"},
 		{"here", "flags only"},
 		{"--bandwidth", "needs --brokers"},
 		{"--window 1ns", "10ms to 1h"},
@@ -121,7 +121,7 @@ func TestUsage(t *testing.T) {
 			t.Errorf("%s: exit code %d: %s", c.args, code, errs)
 		}
 	}
-	if code, out, _ := preflight("--help"); code != exitGo || !strings.Contains(out, "--need-write") {
+	if code, out, _ := preflight("--help"); code != exitOK || !strings.Contains(out, "--need-write") {
 		t.Errorf("--help: exit code %d\n%s", code, out)
 	}
 }

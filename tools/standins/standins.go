@@ -1,4 +1,4 @@
-// Package standins is for tests of several programs: what they may meet where they look for a broker.
+// Package standins provides servers that are not brokers, to test how the programs report a wrong address.
 package standins
 
 import (
@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// HTTP answers whatever is sent as a server of HTTP does, and gives its address.
+// HTTP starts a server that responds to anything with HTTP status 400, and returns its address.
 func HTTP(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

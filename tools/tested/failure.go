@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// failure is a test or a package that has failed, and the gist of what it said. A test that hangs ends with the stacks of hundreds of goroutines, and the
-// one line that counts is far from the end of the run, which is all that some logs keep.
+// failure is a failed test or package with an excerpt of its output. Failures are repeated at the end of the run
+// because some CI logs keep only the tail, which hundreds of goroutine stacks can fill.
 type failure struct {
 	test
-	gist []string
+	excerpt []string
 }
 
 const (
-	maxFailures = 10  // that are told again
-	maxGist     = 16  // lines of each
-	maxMessage  = 3   // lines of one thing that a test has said
-	maxWidth    = 300 // characters of a line
+	maxFailures = 10  // in the summary
+	maxExcerpt  = 16  // lines per failure
+	maxMessage  = 3   // lines per test message
+	maxWidth    = 300 // characters per line
 )
 
 var (
@@ -27,28 +27,28 @@ var (
 	summary   = regexp.MustCompile(`^(\s*--- FAIL: |FAIL\b|exit status )`)
 )
 
-// gist is why a program has ended and where its tests were then, or else what was said first and last. The first is what went wrong, as a rule: the logs
-// that a test adds when it has failed are long.
-func gist(said []string) []string {
-	lines := slices.DeleteFunc(slices.Collect(strings.Lines(strings.Join(said, ""))), func(l string) bool {
-		return chatter.MatchString(l) || summary.MatchString(l)
+// excerpt returns the panic message and the tests' stack positions, or else the first and last lines of output. The
+// first lines usually hold the cause, and the rest is logs.
+func excerpt(output []string) []string {
+	lines := slices.DeleteFunc(slices.Collect(strings.Lines(strings.Join(output, ""))), func(l string) bool {
+		return verboseOnly.MatchString(l) || summary.MatchString(l)
 	})
 	if at := slices.IndexFunc(lines, crash.MatchString); at >= 0 {
-		lines = append([]string{lines[at]}, places(strings.Join(lines[at:], ""))...)
-		return lines[:min(len(lines), maxGist)]
+		lines = append([]string{lines[at]}, testPositions(strings.Join(lines[at:], ""))...)
+		return lines[:min(len(lines), maxExcerpt)]
 	}
-	if lines = beginnings(lines); len(lines) > maxGist {
-		return slices.Concat(lines[:maxGist/2], []string{"…"}, lines[len(lines)-maxGist/2:])
+	if lines = truncateMessages(lines); len(lines) > maxExcerpt {
+		return slices.Concat(lines[:maxExcerpt/2], []string{"…"}, lines[len(lines)-maxExcerpt/2:])
 	}
 	return lines
 }
 
-// beginnings are the first lines of each message. `go test` indents the lines that follow the first one.
-func beginnings(lines []string) (out []string) {
-	const goesOn = "        "
+// truncateMessages keeps the first maxMessage lines of each message. `go test` indents continuation lines.
+func truncateMessages(lines []string) (out []string) {
+	const continuation = "        "
 	n := 0
 	for _, l := range lines {
-		if n++; !strings.HasPrefix(l, goesOn) {
+		if n++; !strings.HasPrefix(l, continuation) {
 			n = 1
 		}
 		if n <= maxMessage {
@@ -58,8 +58,9 @@ func beginnings(lines []string) (out []string) {
 	return out
 }
 
-// places are the lines of test files in the stacks of tests. Tests that wait for their turn, or for those inside them, are left out.
-func places(stacks string) (all []string) {
+// testPositions returns the test file positions in the stacks of running tests. It skips tests that are blocked in
+// Parallel or Run.
+func testPositions(stacks string) (all []string) {
 	for stack := range strings.SplitSeq(stacks, "\n\n") {
 		if !strings.Contains(stack, "\ntesting.tRunner(") || strings.Contains(stack, "\ntesting.(*T).Parallel(") || strings.Contains(stack, "\ntesting.(*T).Run(") {
 			continue
@@ -73,26 +74,26 @@ func places(stacks string) (all []string) {
 	return all
 }
 
-// failed remembers a failure, unless it is a repetition, or has nothing to say but that one inside it has failed.
-func (r *report) failed(id test, said []string) {
-	g := gist(said)
-	told := slices.ContainsFunc(r.failures, func(f failure) bool {
+// failed records a failure, unless it is a repeat or a parent with no output besides its subtest's failure.
+func (r *report) failed(id test, output []string) {
+	g := excerpt(output)
+	covered := slices.ContainsFunc(r.failures, func(f failure) bool {
 		return f.Package == id.Package && (id.Test == "" || strings.HasPrefix(f.Test, id.Test+"/"))
 	})
 	again := slices.ContainsFunc(r.failures, func(f failure) bool { return f.test == id })
-	if !again && (len(g) > 0 || !told) {
+	if !again && (len(g) > 0 || !covered) {
 		r.failures = append(r.failures, failure{id, g})
 	}
 }
 
-// tellFailures prints them again, in short.
-func (r *report) tellFailures(module string) {
+// printFailures prints the summary of failures.
+func (r *report) printFailures(module string) {
 	if len(r.failures) > 0 {
-		fmt.Fprintf(r.out, "\nFailed, in short:\n")
+		fmt.Fprintf(r.out, "\nFailures:\n")
 	}
 	for _, f := range r.failures[:min(len(r.failures), maxFailures)] {
 		fmt.Fprintf(r.out, "  FAIL %s\n", f.name(module))
-		for _, l := range f.gist {
+		for _, l := range f.excerpt {
 			fmt.Fprintf(r.out, "      %.*s\n", maxWidth, strings.TrimSpace(l))
 		}
 	}

@@ -33,7 +33,7 @@ func run(args []string, out, errs io.Writer) (code int, err error) {
 	often := 0
 	if len(args) > 1 && args[0] == "-often" {
 		if often, err = strconv.Atoi(args[1]); err != nil || often < 1 {
-			return 2, fmt.Errorf("-often wants how many times, such as 100, not %q", args[1])
+			return 2, fmt.Errorf("-often: want a positive count such as 100, got %q", args[1])
 		}
 		args = args[2:]
 	}
@@ -43,13 +43,13 @@ func run(args []string, out, errs io.Writer) (code int, err error) {
 		}
 	}
 	interrupted := make(chan os.Signal, 1)
-	signal.Notify(interrupted, os.Interrupt) // go test gets it, too, and ends; then there is something to report
+	signal.Notify(interrupted, os.Interrupt) // go test also gets the signal and exits; stay alive to print the summary
 	began, r := time.Now(), newReport(out)
 	if code, err = goTest(args, r, errs); err != nil {
 		return code, err
 	}
 	if often > 0 && code == 0 {
-		fmt.Fprintf(out, "\nThe tests that took at most %v s, %d times more:\n", quick, often)
+		fmt.Fprintf(out, "\nRepeating the tests that took at most %v s, %d times:\n", quick, often)
 		for _, again := range r.took.repeats(often) {
 			if len(interrupted) > 0 {
 				code = 1
@@ -70,7 +70,7 @@ func run(args []string, out, errs io.Writer) (code int, err error) {
 	return code, nil
 }
 
-// goTest runs go test into a report, and gives its exit code.
+// goTest runs go test, feeds its events to r and returns its exit code.
 func goTest(args []string, r *report, errs io.Writer) (code int, err error) {
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = errs
@@ -87,7 +87,7 @@ func goTest(args []string, r *report, errs io.Writer) (code int, err error) {
 			r.line(line[:len(line)-1])
 		}
 		if err != nil {
-			break // the exit code says whether it ended well
+			break // the exit code reports any failure
 		}
 	}
 	err = cmd.Wait()

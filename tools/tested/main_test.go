@@ -11,14 +11,14 @@ import (
 	"testing"
 )
 
-// module has a test that passes, two that are skipped, one that fails inside another, two that say much as they fail, one that panics, and one that hangs.
+// module has tests that pass, skip, fail in a subtest, fail with long output, panic and hang.
 var module = map[string]string{
 	"go.mod": "module example.org/m\n\ngo 1.26\n",
 	"a/a_test.go": `package a
 
 import "testing"
 
-func TestGood(t *testing.T) { t.Log("nobody reads this") }
+func TestGood(t *testing.T) { t.Log("hidden output") }
 func TestTool(t *testing.T) { t.Log("looking for it"); t.Skip("promtool is not installed\n(apt-get install prometheus)") }
 func TestOther(t *testing.T) { t.Run("x", func(t *testing.T) { t.Skipf("promtool is not installed\n(apt-get install prometheus)") }) }
 func TestMute(t *testing.T) { t.SkipNow() }
@@ -46,7 +46,7 @@ func TestHang(t *testing.T) {
 `,
 }
 
-// enter makes a module of files, and goes there.
+// enter creates a module from files and changes into its directory.
 func enter(t *testing.T, files map[string]string) {
 	dir := t.TempDir()
 	for name, text := range files {
@@ -69,13 +69,13 @@ func TestReport(t *testing.T) {
 		never    string
 	}{
 		{"./a", 0, []string{`(?m)^ok\s+example.org/m/a\s`, `(?m)^  promtool is not installed \(apt-get install prometheus\)\n\s+example.org/m/a TestOther/x, example.org/m/a TestTool$`,
-			`no reason is given\n\s+\S+ TestMute`, `That took \d+s\.\n2 passed, 0 failed, 3 skipped\n$`}, "nobody reads|=== RUN|looking for|Failed"},
+			`no reason given\n\s+\S+ TestMute`, `Finished in \d+s\.\n2 passed, 0 failed, 3 skipped\n$`}, "hidden output|=== RUN|looking for|Failures"},
 		{"./...", 1, []string{`b_test.go:5: 2 is not 3`, `--- FAIL: TestBad/x`, `panic: out of cheese`, `cannot use "text"`, `FAIL\s+example.org/m/d \[build failed\]`,
 			`e\s+\[no test files\]`, `3 skipped\n$`,
-			`(?s)Failed, in short:.*  FAIL \S+/b TestBad/x\n +b_test.go:5: 2 is not 3\n`, `  FAIL \S+/c TestPanic\n +panic: out of cheese.*\n +at \S+/c_test.go:5\n`,
+			`(?s)Failures:.*  FAIL \S+/b TestBad/x\n +b_test.go:5: 2 is not 3\n`, `  FAIL \S+/c TestPanic\n +panic: out of cheese.*\n +at \S+/c_test.go:5\n`,
 			`  FAIL \S+/b TestLogs\n +b_test.go:6: the cause\n +b_test.go:6: the log:\n( +a line\n){2}  FAIL`,
 			`  FAIL \S+/b TestMany\n +b_test.go:7: wrong 0\n(.*\n){15} +b_test.go:7: wrong 99\n`,
-			`  FAIL \S+/d\n`, `  FAIL \S+/f TestHang\n +panic: overdue\n +at \S+/f_test.go:[78]\n`}, `nobody reads|=== RUN|  FAIL \S+/(b TestBad|b|c|f|f TestLater)\n|at \S+/f_test.go:5`},
+			`  FAIL \S+/d\n`, `  FAIL \S+/f TestHang\n +panic: overdue\n +at \S+/f_test.go:[78]\n`}, `hidden output|=== RUN|  FAIL \S+/(b TestBad|b|c|f|f TestLater)\n|at \S+/f_test.go:5`},
 	} {
 		var out, errs strings.Builder
 		code, err := run([]string{c.packages}, &out, &errs)
@@ -94,7 +94,7 @@ func TestReport(t *testing.T) {
 }
 
 func TestOften(t *testing.T) {
-	// There are many of them: a busy machine may make any one slow.
+	// Use several tests, because a busy machine can make any one of them too slow to be repeated.
 	text := "package a\n\nimport \"testing\"\n\nvar runs = map[string]int{}\n\n" +
 		"func later(t *testing.T) { if runs[t.Name()]++; runs[t.Name()] > 2 { t.Error(\"not this time\") } }\n"
 	for i := range 9 {
@@ -107,8 +107,8 @@ func TestOften(t *testing.T) {
 		if code != want || (err != nil) != (want == 2) || strings.Contains(out.String(), "not this time") != (want == 1) {
 			t.Errorf("-often %s: code %d, %v\n%s", often, code, err, out.String())
 		}
-		if _, short, _ := strings.Cut(out.String(), "Failed, in short"); strings.Count(short, " Test0\n") > 1 {
-			t.Errorf("a test that has failed twice is told twice:%s", short)
+		if _, short, _ := strings.Cut(out.String(), "Failures:"); strings.Count(short, " Test0\n") > 1 {
+			t.Errorf("a test that failed twice is listed twice:%s", short)
 		}
 	}
 }

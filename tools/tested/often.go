@@ -7,10 +7,12 @@ import (
 	"strings"
 )
 
-// quick is how many seconds a test may take to be repeated. Quick tests are seldom run by themselves, so one that fails every tenth time is first seen in CI.
+// quick is the longest duration, in seconds, of a test that -often repeats. Repetition finds flaky tests before CI
+// does.
 const quick = 0.1
 
-// times are how many seconds each test function took, with the tests inside it: what a parallel one takes is not in the time of its parent.
+// times holds the seconds that each test function took, plus those of its subtests: a parent's time excludes parallel
+// subtests.
 type times map[test]float64
 
 func (t times) add(id test, seconds float64) {
@@ -18,7 +20,7 @@ func (t times) add(id test, seconds float64) {
 	t[id] += seconds
 }
 
-// repeats are the arguments of go test that run the quick tests n times, for one package after the other.
+// repeats returns the go test arguments that run the quick tests n times, one list per package.
 func (t times) repeats(n int) (runs [][]string) {
 	names := map[string][]string{}
 	for id, seconds := range t {

@@ -18,34 +18,34 @@ type event struct {
 	Elapsed                                   float64 // seconds
 }
 
-// test names one; without a Test it is what a package says itself.
+// test identifies a test, or a package if Test is empty.
 type test struct{ Package, Test string }
 
 func (id test) name(module string) string {
 	return strings.TrimSpace(strings.TrimPrefix(id.Package, module+"/") + " " + id.Test)
 }
 
-// report takes the events of a run, prints what `go test` would print, and remembers what is told at the end.
+// report consumes the events of a run. It prints what `go test` would, and collects the summary.
 type report struct {
-	out    io.Writer
-	said   map[test][]string // by tests that are not over
-	counts map[string]int    // by Action; of tests, not of packages
-	why    map[string][]test // reasons, and the tests that were skipped for them
-	took   times             // by the tests that have passed
+	out     io.Writer
+	output  map[test][]string // of running tests
+	counts  map[string]int    // tests by Action
+	skipped map[string][]test // skipped tests by reason
+	took    times             // of passed tests
 
 	elapsed map[test]float64 // seconds, of packages and of test functions
 
-	failures []failure // in the order of their ends
+	failures []failure // in order of completion
 }
 
 func newReport(out io.Writer) *report {
 	return &report{
-		out: out, said: map[test][]string{}, counts: map[string]int{}, why: map[string][]test{},
+		out: out, output: map[test][]string{}, counts: map[string]int{}, skipped: map[string][]test{},
 		took: times{}, elapsed: map[test]float64{},
 	}
 }
 
-// line takes one line. What is no event is printed as it is.
+// line processes one line of output. Lines that are not events are printed unchanged.
 func (r *report) line(line []byte) {
 	var e event
 	if json.Unmarshal(line, &e) != nil || e.Action == "" {
@@ -57,9 +57,9 @@ func (r *report) line(line []byte) {
 	case "build-output":
 		fmt.Fprint(r.out, e.Output)
 	case "output":
-		r.said[id] = append(r.said[id], e.Output)
+		r.output[id] = append(r.output[id], e.Output)
 	case "pass", "fail", "skip":
-		r.over(id, e.Action)
+		r.finish(id, e.Action)
 		top, _, _ := strings.Cut(e.Test, "/") // a parallel subtest may take longer than its parent reports
 		r.elapsed[test{e.Package, top}] = max(r.elapsed[test{e.Package, top}], e.Elapsed)
 	}
@@ -68,84 +68,85 @@ func (r *report) line(line []byte) {
 	}
 }
 
-// over ends a test or a package.
-func (r *report) over(id test, how string) {
-	said := r.said[id]
-	delete(r.said, id)
+// finish handles the end of a test or package.
+func (r *report) finish(id test, action string) {
+	output := r.output[id]
+	delete(r.output, id)
 	if id.Test == "" {
-		r.packageOver(id.Package, said, how == "fail")
+		r.finishPackage(id.Package, output, action == "fail")
 		return
 	}
-	r.counts[how]++
-	if how == "skip" {
-		why := reason(said)
-		r.why[why] = append(r.why[why], id)
+	r.counts[action]++
+	if action == "skip" {
+		why := reason(output)
+		r.skipped[why] = append(r.skipped[why], id)
 	}
-	if how == "fail" {
-		r.failed(id, said)
-		r.print(said)
+	if action == "fail" {
+		r.failed(id, output)
+		r.print(output)
 	}
 }
 
-// packageOver prints what a package says of itself. Tests of it that never ended were under way when it died: their output tells why.
-func (r *report) packageOver(name string, said []string, failed bool) {
-	for _, id := range slices.SortedFunc(maps.Keys(r.said), func(a, b test) int { return cmp.Compare(a.Test, b.Test) }) {
+// finishPackage prints a package's own output. If the package crashed, it also prints the output of its unfinished
+// tests, which shows the cause.
+func (r *report) finishPackage(name string, output []string, failed bool) {
+	for _, id := range slices.SortedFunc(maps.Keys(r.output), func(a, b test) int { return cmp.Compare(a.Test, b.Test) }) {
 		if id.Package == name {
 			if failed {
-				r.print(r.said[id])
-				if slices.ContainsFunc(r.said[id], crash.MatchString) {
-					r.failed(id, r.said[id])
+				r.print(r.output[id])
+				if slices.ContainsFunc(r.output[id], crash.MatchString) {
+					r.failed(id, r.output[id])
 				}
 			}
-			delete(r.said, id)
+			delete(r.output, id)
 		}
 	}
-	r.print(said)
+	r.print(output)
 	if failed {
-		r.failed(test{Package: name}, said)
+		r.failed(test{Package: name}, output)
 	}
 }
 
-// chatter is what tests print only with -v.
-var chatter = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) |PASS\n$)`)
+// verboseOnly matches the lines that go test prints only with -v.
+var verboseOnly = regexp.MustCompile(`^(=== (RUN|PAUSE|CONT|NAME) |PASS\n$)`)
 
 func (r *report) print(lines []string) {
 	for _, l := range lines {
-		if !chatter.MatchString(l) {
+		if !verboseOnly.MatchString(l) {
 			fmt.Fprint(r.out, l)
 		}
 	}
 }
 
 var (
-	verdict = regexp.MustCompile(`^\s*--- SKIP: `)
-	place   = regexp.MustCompile(`^\s*\S+\.go:\d+: `)
+	skipLine = regexp.MustCompile(`^\s*--- SKIP: `)
+	position = regexp.MustCompile(`^\s*\S+\.go:\d+: `)
 )
 
-// reason is the last thing that a skipped test said.
-func reason(said []string) string {
+// reason returns the last message of a skipped test.
+func reason(output []string) string {
 	why := ""
-	for _, l := range said {
+	for _, l := range output {
 		switch {
-		case chatter.MatchString(l) || verdict.MatchString(l):
-		case place.MatchString(l) || why == "":
-			why = strings.TrimSpace(place.ReplaceAllString(l, ""))
+		case verboseOnly.MatchString(l) || skipLine.MatchString(l):
+		case position.MatchString(l) || why == "":
+			why = strings.TrimSpace(position.ReplaceAllString(l, ""))
 		default:
-			why += " " + strings.TrimSpace(l) // the same message goes on
+			why += " " + strings.TrimSpace(l) // continuation line
 		}
 	}
-	return cmp.Or(why, "no reason is given")
+	return cmp.Or(why, "no reason given")
 }
 
 // close prints the summary: the slowest, skipped and failed tests, the counts and the duration.
 func (r *report) close(module string, took time.Duration) {
-	r.tellSlowest(module)
-	if len(r.why) > 0 {
-		fmt.Fprintf(r.out, "\nSkipped, and why:\n")
+	r.printSlowest(module)
+	if len(r.skipped) > 0 {
+		fmt.Fprintf(r.out, "\nSkipped:\n")
 	}
-	for _, why := range slices.Sorted(maps.Keys(r.why)) {
+	for _, why := range slices.Sorted(maps.Keys(r.skipped)) {
 		var names []string
-		for _, id := range r.why[why] {
+		for _, id := range r.skipped[why] {
 			names = append(names, id.name(module))
 		}
 		slices.Sort(names)
@@ -155,9 +156,9 @@ func (r *report) close(module string, took time.Duration) {
 		}
 		fmt.Fprintf(r.out, "  %s\n      %s%s\n", why, strings.Join(names, ", "), more)
 	}
-	r.tellFailures(module)
-	fmt.Fprintf(r.out, "\nThat took %s.\n%d passed, %d failed, %d skipped\n", took.Round(time.Second), r.counts["pass"], r.counts["fail"], r.counts["skip"])
+	r.printFailures(module)
+	fmt.Fprintf(r.out, "\nFinished in %s.\n%d passed, %d failed, %d skipped\n", took.Round(time.Second), r.counts["pass"], r.counts["fail"], r.counts["skip"])
 }
 
-// maxNames is how many tests are named for one reason.
+// maxNames is the number of tests listed per skip reason.
 const maxNames = 5

@@ -12,8 +12,8 @@ const (
 	minSlow    = 1.0 // seconds; faster packages and tests are not listed
 )
 
-// tellSlowest prints the packages and the test functions that took longest.
-func (r *report) tellSlowest(module string) {
+// printSlowest prints the slowest packages and test functions.
+func (r *report) printSlowest(module string) {
 	var packages, tests []test
 	for _, id := range slices.SortedFunc(maps.Keys(r.elapsed), func(a, b test) int {
 		return cmp.Or(cmp.Compare(r.elapsed[b], r.elapsed[a]), cmp.Compare(a.name(module), b.name(module)))

@@ -19,7 +19,7 @@ func TestSlowest(t *testing.T) {
 	} {
 		r.line([]byte(`{"Action":` + e + `}`))
 	}
-	r.tellSlowest("m")
+	r.printSlowest("m")
 	const want = "\nSlowest packages:\n     6.0s  b\n     3.0s  a\n\nSlowest tests:\n     5.0s  b TestParallel\n     2.0s  a TestSlow\n"
 	if out.String() != want {
 		t.Errorf("got%s\nwant%s", out.String(), want)

@@ -21,8 +21,8 @@ var Root = sync.OnceValue(func() string {
 	panic(fmt.Sprintf("testenv: the working directory is outside the module (%v)", err))
 })
 
-// Bin returns the directory that holds the programs of "make build". "make test-e2e" builds them once and names the directory in
-// TEST_BIN. Under a plain "go test -tags e2e", the first call runs "make test-programs".
+// Bin returns the directory that holds the programs of "make build". "make test-e2e" builds them once and names the
+// directory in TEST_BIN. Under a plain "go test -tags e2e", the first call runs "make test-programs".
 func Bin(t testing.TB) string {
 	t.Helper()
 	dir, err := bin()

@@ -1,4 +1,5 @@
-// Package testenv tells a test which tier it runs in, and provides what the tiers share: seeds, sizes, built programs and polling.
+// Package testenv tells a test which tier it runs in, and provides what the tiers share: seeds, sizes, built programs
+// and polling.
 //
 //	make test           in-process tests with fixed seeds and small sizes; they need nothing but Go
 //	make test-e2e       tests in files tagged e2e: real processes, disks, a browser, the guides
@@ -25,7 +26,8 @@ func Size[T any](quick, nightly T) T {
 	return quick
 }
 
-// Rounds is Size for the number of rounds of a random test. The race detector makes each several times slower, so it gets a quarter.
+// Rounds is Size for the number of rounds of a random test. The race detector makes each several times slower, so it
+// gets a quarter.
 func Rounds(quick, nightly int) int {
 	if Race {
 		return Size(quick, nightly) / 4
@@ -36,8 +38,8 @@ func Rounds(quick, nightly int) int {
 // fixedSeed is the seed of every random test in the per-commit tiers.
 const fixedSeed = 1
 
-// Seed returns the seed of a random test: the value of its flag if that is not 0, otherwise a fixed seed, or a fresh one in a nightly run.
-// The test must log the seed, so that a failure can be replayed.
+// Seed returns the seed of a random test: the value of its flag if that is not 0, otherwise a fixed seed, or a fresh
+// one in a nightly run. The test must log the seed, so that a failure can be replayed.
 func Seed(flag uint64) uint64 {
 	switch {
 	case flag != 0:
@@ -51,7 +53,8 @@ func Seed(flag uint64) uint64 {
 // hangTimeout only turns a hang into a failure. No test may depend on its value.
 const hangTimeout = 2 * time.Minute
 
-// Eventually polls until cond is true. It fails the test if that never happens; what names the awaited event in the failure.
+// Eventually polls until cond is true. It fails the test if that never happens; what names the awaited event in the
+// failure.
 func Eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(hangTimeout)

@@ -16,10 +16,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// A message is made into a tree by reflection over its struct, so a new API key needs nothing here. The tree is of object, list and
-// scalars: what JSON and the text have in common.
+// Messages are converted to a tree by reflection, so a new API key needs no code here. The text and JSON printers share
+// that tree.
 
-// object is the fields of a struct in the order of the protocol.
+// object holds the fields of a struct in protocol order.
 type object []member
 
 type member struct {
@@ -30,10 +30,10 @@ type member struct {
 // list is an array.
 type list []any
 
-// code is text without quotes: a name of Kafka's, an ID, or words about bytes that are not shown.
+// code is a value printed without quotes: a Kafka constant, an ID, or a description of omitted bytes.
 type code string
 
-// MarshalJSON keeps the order.
+// MarshalJSON preserves the field order.
 func (o object) MarshalJSON() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteByte('{')
@@ -52,20 +52,20 @@ func (o object) MarshalJSON() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// hidden are fields that hold secrets, or what they can be guessed from.
+// hidden lists the fields that hold secrets or allow them to be guessed.
 var hidden = map[string]bool{"AuthBytes": true, "Salt": true, "SaltedPassword": true}
 
-// secretNames are parts of the names of settings whose values are secrets.
+// secretNames lists substrings that mark a setting as secret.
 var secretNames = []string{"password", "secret", "jaas", "token", "credential"}
 
-// always are fields that say what is spoken of, also where they are 0.
-var always = map[string]bool{"PartitionIndex": true, "Key": true, "NodeID": true, "LeaderID": true, "Acks": true, "BaseOffset": true, "Offset": true}
+// alwaysShown lists identifying fields, which are printed even at their default value.
+var alwaysShown = map[string]bool{"PartitionIndex": true, "Key": true, "NodeID": true, "LeaderID": true, "Acks": true, "BaseOffset": true, "Offset": true}
 
-// longestQuote is how many bytes of an opaque field are shown.
-const longestQuote = 64
+// maxQuote is the number of bytes shown of an opaque field.
+const maxQuote = 64
 
-// tree makes a message into an object. Unless all are asked for, fields with Kafka's default value, which are also those that the version
-// does not carry, are left out, but for those of always.
+// tree converts a message to an object. Unless all is set, it omits fields at their default value, which includes those
+// absent from the version.
 func tree(m wire.Message, request, all bool) object {
 	fresh := wire.NewResponse(m.Key())
 	if request {
@@ -79,10 +79,10 @@ func structTree(v, defaults reflect.Value, all bool) object {
 	o := object{}
 	for i := range t.NumField() {
 		f := t.Field(i)
-		if !f.IsExported() || f.Name == "RecordsSize" { // of a broker that splices; never set by decoding
+		if !f.IsExported() || f.Name == "RecordsSize" { // only set by a broker that splices, never by decoding
 			continue
 		}
-		shown := always[f.Name] && t != reflect.TypeFor[wire.APIVersionsRequest]() // whose NodeID is optional
+		shown := alwaysShown[f.Name] && t != reflect.TypeFor[wire.APIVersionsRequest]() // its NodeID is optional
 		if !all && !shown && isDefault(v.Field(i), defaults.Field(i)) {
 			continue
 		}
@@ -95,7 +95,7 @@ func structTree(v, defaults reflect.Value, all bool) object {
 	return o
 }
 
-// secretSetting says whether a struct is the value of a setting that is a secret.
+// secretSetting reports whether the struct v describes a secret setting.
 func secretSetting(v reflect.Value) bool {
 	name := v.FieldByName("Name")
 	if !name.IsValid() || name.Kind() != reflect.String {
@@ -110,11 +110,11 @@ func secretSetting(v reflect.Value) bool {
 	return false
 }
 
-// isDefault compares; an array that is empty is not one that is null.
+// isDefault reports whether v equals the default d. An empty array differs from a null one.
 func isDefault(v, d reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.Slice:
-		text := v.Type().Elem().Kind() == reflect.Uint8 // empty or null: nobody makes a difference
+		text := v.Type().Elem().Kind() == reflect.Uint8 // for bytes, empty and null are equivalent
 		return v.Len() == 0 && d.Len() == 0 && (text || v.IsNil() == d.IsNil())
 	case reflect.Pointer:
 		return v.IsNil() && d.IsNil()
@@ -130,10 +130,10 @@ var (
 	typeKey  = reflect.TypeFor[wire.Key]()
 )
 
-// value is one field.
+// value converts one field.
 func value(name string, v reflect.Value, all bool) any {
 	switch v.Type() {
-	case typeUUID: // as Kafka's own tools print topic IDs
+	case typeUUID: // Kafka's format for topic IDs
 		id := v.Interface().(wire.UUID)
 		return code(base64.RawURLEncoding.EncodeToString(id[:]))
 	case typeCode, typeKey:
@@ -170,10 +170,10 @@ func value(name string, v reflect.Value, all bool) any {
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
 		return v.Int()
 	}
-	panic(fmt.Sprintf("wiredump: a field of kind %s: teach value() about it", v.Type())) // TestAllMessages meets every field
+	panic(fmt.Sprintf("wiredump: value() does not handle fields of type %s", v.Type())) // TestAllMessages covers every field
 }
 
-// defaultOf is what an element of an array is before it is decoded.
+// defaultOf returns the default value of an array element.
 func defaultOf(t reflect.Type) reflect.Value {
 	p := reflect.New(t)
 	if d, ok := p.Interface().(interface{ Default() }); ok {
@@ -182,7 +182,8 @@ func defaultOf(t reflect.Type) reflect.Value {
 	return p.Elem()
 }
 
-// contents shows bytes: record batches in words, names as text, secrets not at all, and of the rest the beginning.
+// contents formats bytes: record batches as summaries, printable bytes as text, secrets as a length, and anything else
+// as a prefix.
 func contents(name string, b []byte) any {
 	switch {
 	case name == "Records":
@@ -191,27 +192,27 @@ func contents(name string, b []byte) any {
 		return code(fmt.Sprintf("%d bytes, not shown", len(b)))
 	case printable(b):
 		return string(b)
-	case len(b) > longestQuote:
-		return code(fmt.Sprintf("%d bytes, %q...", len(b), b[:longestQuote]))
+	case len(b) > maxQuote:
+		return code(fmt.Sprintf("%d bytes, %q...", len(b), b[:maxQuote]))
 	}
 	return code(fmt.Sprintf("%d bytes, %q", len(b), b))
 }
 
 func printable(b []byte) bool {
-	const longestName = 249 // of a topic
-	if len(b) > longestName || !utf8.Valid(b) {
+	const maxName = 249 // of a topic
+	if len(b) > maxName || !utf8.Valid(b) {
 		return false
 	}
 	return !bytes.ContainsFunc(b, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
-// batches says what a set of record batches holds, and where it goes wrong. A fetch may end inside a batch, which is no error.
+// batches summarizes a record set up to its first error. A fetch response may legitimately end inside a batch.
 func batches(b []byte) any {
 	l := list{}
 	for len(b) > 0 {
 		one, err := batch.First(b)
 		if errors.Is(err, batch.ErrShort) {
-			return append(l, object{{"Bytes", int64(len(b))}, {"Rest", code("of a batch that is cut off")}})
+			return append(l, object{{"Bytes", int64(len(b))}, {"Rest", code("truncated batch")}})
 		}
 		if err != nil {
 			return append(l, object{{"Bytes", int64(len(b))}, {"Problem", code(err.Error())}})
@@ -238,7 +239,7 @@ func batchTree(b batch.Batch) object {
 		o = append(o, member{"Control", code(controlName(t))})
 	}
 	if b.CRC() != b.ComputeCRC() {
-		o = append(o, member{"Problem", code(fmt.Sprintf("CRC %08x, but its bytes have %08x", b.CRC(), b.ComputeCRC()))})
+		o = append(o, member{"Problem", code(fmt.Sprintf("CRC mismatch: stored %08x, computed %08x", b.CRC(), b.ComputeCRC()))})
 	}
 	return o
 }

@@ -9,17 +9,17 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// The bounds of a connection, whatever it carries.
+// Per-connection limits.
 const (
-	defaultFrame = 100 << 20 // bytes of a frame: Kafka's default of socket.request.max.bytes
-	mostAsked    = 10_000    // requests without their answers
-	keepBuffer   = 1 << 20   // a larger buffer is dropped when it is empty
-	fewestBytes  = 4         // of a frame: an answer is at least its correlation ID
+	defaultMaxFrame = 100 << 20 // Kafka's default socket.request.max.bytes
+	maxPending      = 10_000    // requests awaiting a response
+	maxIdleBuffer   = 1 << 20   // a larger buffer is released when it is empty
+	minFrame        = 4         // the smallest frame is a correlation ID
 )
 
-// event is a request, an answer, or what went wrong.
+// event is a request, a response or a problem.
 type event struct {
-	At          time.Time // zero: unknown
+	At          time.Time // zero if unknown
 	Conn        int
 	From, To    string
 	Kind        string // request, response, broken, lost, unanswered
@@ -28,47 +28,48 @@ type event struct {
 	Correlation int32
 	ClientID    *string
 	Bytes       int
-	Took        time.Duration // response: since the request; 0 unknown
-	Fields      wire.Message  // nil: could not be read
+	Took        time.Duration // for a response, the time since its request; 0 if unknown
+	Fields      wire.Message  // nil if decoding failed
 	Problem     string
-	Note        string // what is worth knowing and no problem
+	Note        string // informational
 }
 
-// asked is a request whose answer is due.
-type asked struct {
+// pendingRequest is a request that awaits its response.
+type pendingRequest struct {
 	key     wire.Key
 	version int16
 	at      time.Time
-	known   bool // there is a codec
+	known   bool // package wire supports this key and version
 }
 
-// conversation is one connection. It is used by one goroutine at a time.
+// conversation decodes one connection. It is not safe for concurrent use.
 type conversation struct {
 	id             int
 	client, server string
 	limit          int
 	emit           func(event) error
-	due            map[int32]asked
-	order          []int32 // of due, the oldest first; some may be gone
+	pending        map[int32]pendingRequest
+	order          []int32 // keys of pending, oldest first; may contain stale entries
 	sides          [2]framer
 }
 
 func newConversation(id int, client, server string, limit int, emit func(event) error) *conversation {
-	return &conversation{id: id, client: client, server: server, limit: limit, emit: emit, due: map[int32]asked{}}
+	return &conversation{id: id, client: client, server: server, limit: limit, emit: emit, pending: map[int32]pendingRequest{}}
 }
 
-// framer cuts one direction into frames.
+// framer splits one direction into frames.
 type framer struct {
 	buf  []byte
-	lost bool // the place in the stream is not known: wait for a chunk that looks like the beginning of a frame
+	lost bool // out of sync: skip chunks until one looks like the start of a frame
 	skip int64
 }
 
-// feed takes what came next; lost bytes are missing before it. Memory is what has come, at most the limit of a frame.
+// feed processes the next data, which follows a gap of lost bytes. It buffers only bytes that have arrived, up to the
+// frame size limit.
 func (c *conversation) feed(at time.Time, fromClient bool, lost int64, data []byte) error {
 	f := c.side(fromClient)
 	if lost > 0 {
-		if err := c.say(at, fromClient, "lost", fmt.Sprintf("%d bytes are missing from the capture", lost), len(f.buf)); err != nil {
+		if err := c.emitProblem(at, fromClient, "lost", fmt.Sprintf("%d bytes are missing from the capture", lost), len(f.buf)); err != nil {
 			return err
 		}
 		f.buf, f.lost = nil, true
@@ -83,11 +84,11 @@ func (c *conversation) feed(at time.Time, fromClient bool, lost int64, data []by
 	f.buf = append(f.buf, data...)
 	rest := f.buf
 	for {
-		frame, behind, err := c.cut(rest)
+		frame, remaining, err := c.nextFrame(rest)
 		if err != nil {
 			n := len(rest)
 			f.buf, f.lost = nil, true
-			return c.say(at, fromClient, "broken", err.Error(), n)
+			return c.emitProblem(at, fromClient, "broken", err.Error(), n)
 		}
 		if frame == nil {
 			break
@@ -95,24 +96,24 @@ func (c *conversation) feed(at time.Time, fromClient bool, lost int64, data []by
 		if err := c.frame(at, fromClient, frame); err != nil {
 			return err
 		}
-		rest = behind
+		rest = remaining
 	}
-	if len(rest) == 0 && cap(f.buf) > keepBuffer {
+	if len(rest) == 0 && cap(f.buf) > maxIdleBuffer {
 		f.buf = nil
-	} else if len(rest) < len(f.buf) { // something was used: the rest moves to the front
+	} else if len(rest) < len(f.buf) { // move the unconsumed bytes to the front
 		f.buf = f.buf[:copy(f.buf, rest)]
 	}
 	return nil
 }
 
-// cut gives the first frame of b without its size; nil if it is not all there.
-func (c *conversation) cut(b []byte) (frame, rest []byte, err error) {
+// nextFrame returns the first frame of b without its size prefix, or nil if it is incomplete.
+func (c *conversation) nextFrame(b []byte) (frame, rest []byte, err error) {
 	if len(b) < wire.SizePrefixBytes {
 		return nil, b, nil
 	}
 	size := int(int32(binary.BigEndian.Uint32(b)))
-	if size < fewestBytes || size > c.limit {
-		return nil, nil, fmt.Errorf("a frame claims %d bytes (4 to %d are allowed, see --max-frame): this is no Kafka in the clear", size, c.limit)
+	if size < minFrame || size > c.limit {
+		return nil, nil, fmt.Errorf("invalid frame size %d (want 4 to %d, see --max-frame): the traffic is not plaintext Kafka", size, c.limit)
 	}
 	if b = b[wire.SizePrefixBytes:]; len(b) < size {
 		return nil, nil, nil
@@ -127,18 +128,18 @@ func (c *conversation) side(fromClient bool) *framer {
 	return &c.sides[1]
 }
 
-// plausible says whether data may be the beginning of a frame.
+// plausible reports whether data could be the start of a frame.
 func (c *conversation) plausible(fromClient bool, data []byte) bool {
 	if len(data) < 12 {
 		return false
 	}
-	if size := int(int32(binary.BigEndian.Uint32(data))); size < fewestBytes || size > c.limit {
+	if size := int(int32(binary.BigEndian.Uint32(data))); size < minFrame || size > c.limit {
 		return false
 	}
 	if fromClient {
 		return wire.Supported(wire.Key(binary.BigEndian.Uint16(data[4:])), int16(binary.BigEndian.Uint16(data[6:]))) == nil
 	}
-	_, known := c.due[int32(binary.BigEndian.Uint32(data[4:]))]
+	_, known := c.pending[int32(binary.BigEndian.Uint32(data[4:]))]
 	return known
 }
 
@@ -165,8 +166,8 @@ func (c *conversation) request(at time.Time, frame []byte) error {
 			}
 		}
 	}
-	if newer(h) {
-		e.Note = "a newer version than is known here; a broker that does not know it answers in version 0"
+	if isNewerAPIVersions(h) {
+		e.Note = "newer than wiredump supports; a broker that does not support it responds in version 0"
 	} else if err != nil {
 		e.Problem = err.Error()
 	}
@@ -176,8 +177,9 @@ func (c *conversation) request(at time.Time, frame []byte) error {
 	return c.emit(e)
 }
 
-// newer says whether a client asks for versions in one that is newer than ours: that is how clients and brokers of different age begin.
-func newer(h wire.RequestHeader) bool {
+// isNewerAPIVersions reports whether h is an ApiVersions request in a version newer than ours, which is normal in
+// version negotiation.
+func isNewerAPIVersions(h wire.RequestHeader) bool {
 	return h.Key == wire.KeyAPIVersions && h.Version > newestAPIVersions()
 }
 
@@ -190,31 +192,31 @@ func newestAPIVersions() int16 {
 	return 0
 }
 
-// expect remembers a request until its answer. The oldest is forgotten when there are too many.
+// expect tracks a request until its response arrives. At the limit it evicts the oldest request.
 func (c *conversation) expect(h wire.RequestHeader, at time.Time) {
-	for len(c.due) >= mostAsked || len(c.order) >= 2*mostAsked {
-		delete(c.due, c.order[0])
+	for len(c.pending) >= maxPending || len(c.order) >= 2*maxPending {
+		delete(c.pending, c.order[0])
 		c.order = c.order[1:]
 	}
-	if _, again := c.due[h.CorrelationID]; !again {
+	if _, again := c.pending[h.CorrelationID]; !again {
 		c.order = append(c.order, h.CorrelationID)
 	}
-	c.due[h.CorrelationID] = asked{h.Key, h.Version, at, wire.Supported(h.Key, h.Version) == nil}
+	c.pending[h.CorrelationID] = pendingRequest{h.Key, h.Version, at, wire.Supported(h.Key, h.Version) == nil}
 }
 
 func (c *conversation) response(at time.Time, frame []byte) error {
 	id := int32(binary.BigEndian.Uint32(frame))
 	e := event{At: at, Conn: c.id, From: c.server, To: c.client, Kind: "response", Key: -1, Correlation: id, Bytes: len(frame)}
-	q, ok := c.due[id]
-	delete(c.due, id)
-	for len(c.order) > 0 { // the answered ones at the front
-		if _, due := c.due[c.order[0]]; due {
+	q, ok := c.pending[id]
+	delete(c.pending, id)
+	for len(c.order) > 0 { // drop completed requests from the front
+		if _, due := c.pending[c.order[0]]; due {
 			break
 		}
 		c.order = c.order[1:]
 	}
 	if !ok {
-		e.Problem = "its request was not seen"
+		e.Problem = "no matching request"
 		return c.emit(e)
 	}
 	e.Key, e.Version = q.key, q.version
@@ -222,31 +224,31 @@ func (c *conversation) response(at time.Time, frame []byte) error {
 		e.Took = at.Sub(q.at)
 	}
 	if q.key == wire.KeyAPIVersions {
-		e.Version, e.Fields, e.Problem = versions(q.version, frame)
+		e.Version, e.Fields, e.Problem = decodeAPIVersions(q.version, frame)
 		return c.emit(e)
 	}
 	if !q.known {
-		e.Problem = fmt.Sprintf("there is no codec for %s %d", q.key, q.version)
+		e.Problem = fmt.Sprintf("no codec for %s %d", q.key, q.version)
 		return c.emit(e)
 	}
-	e.Fields, e.Problem = answer(e.Key, e.Version, frame)
+	e.Fields, e.Problem = decodeResponse(e.Key, e.Version, frame)
 	return c.emit(e)
 }
 
-// versions decodes an answer to ApiVersions: in the version asked for, or the newest that is known, or, from a broker that does not know
-// that version, in version 0.
-func versions(asked int16, frame []byte) (version int16, m wire.Message, problem string) {
+// decodeAPIVersions decodes an ApiVersions response in the requested version, capped at the newest known. It falls back
+// to version 0, which brokers use to reject a version.
+func decodeAPIVersions(asked int16, frame []byte) (version int16, m wire.Message, problem string) {
 	version = min(asked, newestAPIVersions())
-	if m, problem = answer(wire.KeyAPIVersions, version, frame); m == nil {
-		if old, oldProblem := answer(wire.KeyAPIVersions, 0, frame); old != nil {
+	if m, problem = decodeResponse(wire.KeyAPIVersions, version, frame); m == nil {
+		if old, oldProblem := decodeResponse(wire.KeyAPIVersions, 0, frame); old != nil {
 			return 0, old, oldProblem
 		}
 	}
 	return version, m, problem
 }
 
-// answer decodes an answer; nil if it cannot be read, and why.
-func answer(k wire.Key, version int16, frame []byte) (m wire.Message, problem string) {
+// decodeResponse returns the decoded response, or nil and the reason.
+func decodeResponse(k wire.Key, version int16, frame []byte) (m wire.Message, problem string) {
 	_, body, err := wire.DecodeResponseHeader(frame, k, version)
 	if err == nil {
 		m = wire.NewResponse(k)
@@ -258,37 +260,37 @@ func answer(k wire.Key, version int16, frame []byte) (m wire.Message, problem st
 	return m, problem
 }
 
-// decode reads a message and says if bytes were left over, which brokers pass over.
+// decode decodes a message and reports trailing bytes, which brokers ignore, as a problem.
 func decode(m wire.Message, version int16, body []byte) (problem string, err error) {
 	left, err := wire.DecodePrefix(m, version, body)
 	if err == nil && left > 0 {
-		problem = fmt.Sprintf("%d bytes are left over", left)
+		problem = fmt.Sprintf("%d trailing bytes", left)
 	}
 	return problem, err
 }
 
-// end says what is left of the conversation.
+// end reports incomplete frames, skipped bytes and unanswered requests.
 func (c *conversation) end(at time.Time) error {
 	for _, fromClient := range []bool{true, false} {
 		f := c.side(fromClient)
 		if len(f.buf) > 0 {
-			if err := c.say(at, fromClient, "broken", io.ErrUnexpectedEOF.Error()+": the connection, or the capture, ends inside a frame", len(f.buf)); err != nil {
+			if err := c.emitProblem(at, fromClient, "broken", io.ErrUnexpectedEOF.Error()+": the connection or capture ends inside a frame", len(f.buf)); err != nil {
 				return err
 			}
 		}
 		if f.skip > 0 {
-			if err := c.say(at, fromClient, "lost", fmt.Sprintf("%d bytes were passed over: no frame began there", f.skip), 0); err != nil {
+			if err := c.emitProblem(at, fromClient, "lost", fmt.Sprintf("skipped %d bytes while looking for a frame boundary", f.skip), 0); err != nil {
 				return err
 			}
 		}
 	}
-	if len(c.due) > 0 {
-		return c.say(at, false, "unanswered", fmt.Sprintf("%d requests have no answer", len(c.due)), 0)
+	if len(c.pending) > 0 {
+		return c.emitProblem(at, false, "unanswered", fmt.Sprintf("%d requests have no response", len(c.pending)), 0)
 	}
 	return nil
 }
 
-func (c *conversation) say(at time.Time, fromClient bool, kind, problem string, n int) error {
+func (c *conversation) emitProblem(at time.Time, fromClient bool, kind, problem string, n int) error {
 	e := event{At: at, Conn: c.id, From: c.client, To: c.server, Kind: kind, Key: -1, Bytes: n, Problem: problem}
 	if !fromClient {
 		e.From, e.To = c.server, c.client

@@ -22,7 +22,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
 
@@ -33,17 +33,17 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// talk is a conversation whose events are kept and printed.
-type talk struct {
+// recorder is a conversation that keeps and prints its events.
+type recorder struct {
 	*conversation
 	events []event
 	out    bytes.Buffer
 	p      *printer
 }
 
-func newTalk() *talk {
-	k := &talk{}
-	k.p = &printer{w: bufio.NewWriter(&k.out), live: true, most: 20}
+func newRecorder() *recorder {
+	k := &recorder{}
+	k.p = &printer{w: bufio.NewWriter(&k.out), live: true, maxElements: 20}
 	k.conversation = newConversation(1, "client:1", "broker:9092", 1<<20, func(e event) error {
 		k.events = append(k.events, e)
 		return k.p.event(e)
@@ -51,18 +51,18 @@ func newTalk() *talk {
 	return k
 }
 
-func (k *talk) ask(t *testing.T, id int32, m wire.Message, version int16) {
+func (k *recorder) sendRequest(t *testing.T, id int32, m wire.Message, version int16) {
 	t.Helper()
 	h := wire.RequestHeader{Version: version, CorrelationID: id, ClientID: "app", HasClientID: true}
 	must(t, k.feed(noon.Add(time.Duration(id)*time.Millisecond), true, 0, wire.AppendRequestFrame(nil, h, m)))
 }
 
-func (k *talk) answer(t *testing.T, id int32, m wire.Message, version int16) {
+func (k *recorder) sendResponse(t *testing.T, id int32, m wire.Message, version int16) {
 	t.Helper()
 	must(t, k.feed(noon.Add(time.Duration(id)*time.Millisecond+1500*time.Microsecond), false, 0, wire.AppendResponseFrame(nil, id, m, version)))
 }
 
-// records is a set of two batches, and the beginning of a third.
+// records returns two batches followed by the start of a third.
 func records() []byte {
 	var b batch.Builder
 	at := time.UnixMilli(1767355200000)
@@ -77,7 +77,7 @@ func records() []byte {
 	return append(all, one[:30]...)
 }
 
-// fill sets every exported field to something that is no default, so that all of them are met.
+// fill sets every exported field to a non-default value.
 func fill(v reflect.Value, name string) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -118,19 +118,19 @@ func fill(v reflect.Value, name string) {
 	}
 }
 
-// TestAllMessages: every key and version, with all fields set, is understood in both directions and printed in both forms.
+// Every key and version, with all fields set, decodes in both directions and prints as text and JSON.
 func TestAllMessages(t *testing.T) {
 	seen := 0
 	for _, r := range wire.Codecs() {
 		for version := r.Min; version <= r.Max; version++ {
 			t.Run(fmt.Sprintf("%s %d", r.Key, version), func(t *testing.T) {
-				k := newTalk()
+				k := newRecorder()
 				k.p.all = true
 				q, a := wire.NewRequest(r.Key), wire.NewResponse(r.Key)
 				fill(reflect.ValueOf(q).Elem(), "")
 				fill(reflect.ValueOf(a).Elem(), "")
-				k.ask(t, 1, q, version)
-				k.answer(t, 1, a, version)
+				k.sendRequest(t, 1, q, version)
+				k.sendResponse(t, 1, a, version)
 				if len(k.events) != 2 || k.p.problems > 0 || k.events[1].Took != 1500*time.Microsecond {
 					t.Fatalf("%d events: %s", len(k.events), k.out.String())
 				}
@@ -151,29 +151,29 @@ func TestAllMessages(t *testing.T) {
 	}
 }
 
-// story is a short conversation with what is worth seeing.
-func story(t *testing.T, k *talk) {
+// story plays a short conversation that covers the notable cases.
+func story(t *testing.T, k *recorder) {
 	name := "orders"
-	k.ask(t, 1, wire.NewRequest(wire.KeyAPIVersions), 0)
+	k.sendRequest(t, 1, wire.NewRequest(wire.KeyAPIVersions), 0)
 	versions := wire.NewResponse(wire.KeyAPIVersions).(*wire.APIVersionsResponse)
 	versions.APIKeys = []wire.Range{{Key: wire.KeyProduce, Min: 3, Max: 13}}
-	k.answer(t, 1, versions, 0)
-	k.ask(t, 2, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}}, AllowAutoTopicCreation: true}, 12)
-	k.ask(t, 3, &wire.ProduceRequest{Acks: -1, TimeoutMs: 30000, Topics: []wire.ProduceRequestTopic{{Name: []byte(name),
+	k.sendResponse(t, 1, versions, 0)
+	k.sendRequest(t, 2, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: &name}}, AllowAutoTopicCreation: true}, 12)
+	k.sendRequest(t, 3, &wire.ProduceRequest{Acks: -1, TimeoutMs: 30000, Topics: []wire.ProduceRequestTopic{{Name: []byte(name),
 		Partitions: []wire.ProduceRequestPartition{{PartitionIndex: 2, Records: records()}}}}}, 9)
 	produced := wire.NewResponse(wire.KeyProduce).(*wire.ProduceResponse)
 	part := wire.ProduceResponsePartition{PartitionIndex: 2, ErrorCode: wire.CodeNotLeaderOrFollower, BaseOffset: -1}
 	produced.Topics = []wire.ProduceResponseTopic{{Name: []byte(name), Partitions: []wire.ProduceResponsePartition{part}}}
-	k.answer(t, 3, produced, 9)
-	k.ask(t, 4, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00hunter2")}, 2)
-	k.ask(t, 5, &wire.ProduceRequest{Acks: 0}, 9)
+	k.sendResponse(t, 3, produced, 9)
+	k.sendRequest(t, 4, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00hunter2")}, 2)
+	k.sendRequest(t, 5, &wire.ProduceRequest{Acks: 0}, 9)
 	configs := wire.NewResponse(wire.KeyDescribeConfigs).(*wire.DescribeConfigsResponse)
 	secret := "hunter2"
 	configs.Results = []wire.DescribeConfigsResponseResult{{ResourceName: "0", Configs: []wire.DescribeConfigsResponseConfig{
 		{Name: "ssl.keystore.password", Value: &secret}, {Name: "num.partitions", Value: &name}}}}
-	k.ask(t, 6, wire.NewRequest(wire.KeyDescribeConfigs), 4)
-	k.answer(t, 6, configs, 4)
-	k.answer(t, 99, produced, 9)
+	k.sendRequest(t, 6, wire.NewRequest(wire.KeyDescribeConfigs), 4)
+	k.sendResponse(t, 6, configs, 4)
+	k.sendResponse(t, 99, produced, 9)
 	must(t, k.feed(noon.Add(time.Second), true, 0, []byte("\x00\x00\x00\x0a\x00\x63\x00\x01\x00\x00\x00\x07\xff\xff")))
 	must(t, k.feed(noon.Add(time.Second), true, 0, []byte("\x16\x03\x01\x02\x00\x01")))
 	must(t, k.end(noon.Add(time.Second)))
@@ -189,7 +189,7 @@ func golden(t *testing.T, name, got string) {
 	want, err := os.ReadFile(file)
 	must(t, err)
 	if got != string(want) {
-		t.Errorf("%s differs (-rewrite writes it anew); got\n%s", file, got)
+		t.Errorf("%s differs (-rewrite updates it); got\n%s", file, got)
 	}
 }
 
@@ -198,7 +198,7 @@ func TestStory(t *testing.T) {
 		file string
 		set  func(*printer)
 	}{{"story.txt", func(*printer) {}}, {"story.jsonl", func(p *printer) { p.json = true }}} {
-		k := newTalk()
+		k := newRecorder()
 		c.set(k.p)
 		story(t, k)
 		if strings.Contains(k.out.String(), "hunter2") {
@@ -208,15 +208,15 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// TestPieces: it does not matter how the bytes are cut.
-func TestPieces(t *testing.T) {
+// Decoding does not depend on chunk boundaries.
+func TestChunkBoundaries(t *testing.T) {
 	var whole []byte
 	for id := range int32(20) {
 		h := wire.RequestHeader{CorrelationID: id}
 		whole = wire.AppendRequestFrame(whole, h, wire.NewRequest(wire.KeyListGroups))
 	}
 	for size := 1; size < 60; size++ {
-		k := newTalk()
+		k := newRecorder()
 		for at := 0; at < len(whole); at += size {
 			must(t, k.feed(noon, true, 0, whole[at:min(at+size, len(whole))]))
 		}
@@ -226,9 +226,9 @@ func TestPieces(t *testing.T) {
 	}
 }
 
-// TestHole: after a hole the next chunk that begins with a frame is understood again.
-func TestHole(t *testing.T) {
-	k := newTalk()
+// After a gap, decoding resumes at the next chunk that starts with a frame.
+func TestResyncAfterGap(t *testing.T) {
+	k := newRecorder()
 	frame := wire.AppendRequestFrame(nil, wire.RequestHeader{CorrelationID: 5, ClientID: "app", HasClientID: true}, wire.NewRequest(wire.KeyListGroups))
 	must(t, k.feed(noon, true, 0, frame[:6]))
 	must(t, k.feed(noon, true, 100, []byte("the rest of something large")))
@@ -238,10 +238,10 @@ func TestHole(t *testing.T) {
 	if got := kinds(k.events); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	k = newTalk() // the same for answers, which say less about themselves
-	k.ask(t, 8, wire.NewRequest(wire.KeyListGroups), 0)
+	k = newRecorder() // responses resynchronize by correlation ID
+	k.sendRequest(t, 8, wire.NewRequest(wire.KeyListGroups), 0)
 	must(t, k.feed(noon, false, 1, []byte("garbage, and enough of it")))
-	k.answer(t, 8, wire.NewResponse(wire.KeyListGroups), 0)
+	k.sendResponse(t, 8, wire.NewResponse(wire.KeyListGroups), 0)
 	must(t, k.end(noon))
 	if got := kinds(k.events); got != "request lost response" {
 		t.Errorf("%s", got)
@@ -256,74 +256,74 @@ func kinds(all []event) string {
 	return strings.Join(k, " ")
 }
 
-// TestForgotten: requests whose answers never come take bounded memory.
-func TestForgotten(t *testing.T) {
-	k := newTalk()
+// Unanswered requests use bounded memory.
+func TestPendingRequestsAreBounded(t *testing.T) {
+	k := newRecorder()
 	k.emit = func(event) error { return nil }
 	q := wire.NewRequest(wire.KeyListGroups)
-	for id := range int32(3 * mostAsked) {
-		k.ask(t, id, q, 0)
+	for id := range int32(3 * maxPending) {
+		k.sendRequest(t, id, q, 0)
 		if id%2 == 0 {
-			k.answer(t, id, wire.NewResponse(wire.KeyListGroups), 0)
+			k.sendResponse(t, id, wire.NewResponse(wire.KeyListGroups), 0)
 		}
 	}
-	if len(k.due) > mostAsked || len(k.order) > 2*mostAsked {
-		t.Errorf("%d due, %d in order", len(k.due), len(k.order))
+	if len(k.pending) > maxPending || len(k.order) > 2*maxPending {
+		t.Errorf("%d pending, %d in order", len(k.pending), len(k.order))
 	}
-	if _, ok := k.due[3*mostAsked-1]; !ok {
-		t.Error("the newest was forgotten")
+	if _, ok := k.pending[3*maxPending-1]; !ok {
+		t.Error("the newest request was evicted")
 	}
 }
 
-// TestOldAPIVersions: a broker that does not know the version answers in version 0.
+// A broker rejects an unknown ApiVersions version in version 0.
 func TestOldAPIVersions(t *testing.T) {
-	k := newTalk()
+	k := newRecorder()
 	a := wire.NewResponse(wire.KeyAPIVersions).(*wire.APIVersionsResponse)
 	a.ErrorCode = wire.CodeUnsupportedVersion
-	k.ask(t, 1, wire.NewRequest(wire.KeyAPIVersions), 4)
-	k.answer(t, 1, a, 0)
+	k.sendRequest(t, 1, wire.NewRequest(wire.KeyAPIVersions), 4)
+	k.sendResponse(t, 1, a, 0)
 	if e := k.events[1]; e.Version != 0 || e.Problem != "" || !strings.Contains(k.out.String(), "UNSUPPORTED_VERSION") {
 		t.Errorf("%+v\n%s", e, k.out.String())
 	}
 }
 
-// TestTopicID: an ID looks as Kafka's tools print it.
+// Topic IDs are printed in Kafka's format.
 func TestTopicID(t *testing.T) {
-	k := newTalk()
-	k.ask(t, 1, &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{TopicID: wire.UUID{0xfb, 15: 1}}}}, 13)
+	k := newRecorder()
+	k.sendRequest(t, 1, &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{TopicID: wire.UUID{0xfb, 15: 1}}}}, 13)
 	if out := k.out.String(); !strings.Contains(out, "TopicID -wAAAAAAAAAAAAAAAAAAAQ") {
 		t.Error(out)
 	}
 }
 
-// TestAlterSCRAM: what a password can be guessed from is not shown.
+// Salts and salted passwords are redacted.
 func TestAlterSCRAM(t *testing.T) {
-	k := newTalk()
-	k.ask(t, 1, &wire.AlterUserSCRAMCredentialsRequest{Upsertions: []wire.AlterUserSCRAMCredentialsRequestUpsertion{
+	k := newRecorder()
+	k.sendRequest(t, 1, &wire.AlterUserSCRAMCredentialsRequest{Upsertions: []wire.AlterUserSCRAMCredentialsRequestUpsertion{
 		{Name: "alice", Mechanism: 1, Iterations: 4096, Salt: []byte("pepper"), SaltedPassword: []byte("hunter2")}}}, 0)
 	if out := k.out.String(); strings.Contains(out, "hunter2") || strings.Contains(out, "pepper") || !strings.Contains(out, "alice") {
 		t.Error(out)
 	}
 }
 
-func TestDamagedRecords(t *testing.T) {
+func TestCorruptRecords(t *testing.T) {
 	b := records()
 	b[70] ^= 1
-	k := newTalk()
-	k.ask(t, 1, &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{Name: []byte("x"), Partitions: []wire.ProduceRequestPartition{{Records: b}}}}}, 9)
-	if out := k.out.String(); !strings.Contains(out, "but its bytes have") {
+	k := newRecorder()
+	k.sendRequest(t, 1, &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{Name: []byte("x"), Partitions: []wire.ProduceRequestPartition{{Records: b}}}}}, 9)
+	if out := k.out.String(); !strings.Contains(out, "CRC mismatch") {
 		t.Error(out)
 	}
 	b[16] = 1 // an old format
-	k = newTalk()
-	k.ask(t, 1, &wire.ProduceRequest{Topics: []wire.ProduceRequestTopic{{Partitions: []wire.ProduceRequestPartition{{Records: b}}}}}, 9)
+	k = newRecorder()
+	k.sendRequest(t, 1, &wire.ProduceRequest{Topics: []wire.ProduceRequestTopic{{Partitions: []wire.ProduceRequestPartition{{Records: b}}}}}, 9)
 	if out := k.out.String(); !strings.Contains(out, batch.ErrMagic.Error()) {
 		t.Error(out)
 	}
 }
 
-// TestStops: an error of the output ends the reading.
-func TestStops(t *testing.T) {
+// An output error stops decoding.
+func TestOutputErrorStopsDecoding(t *testing.T) {
 	want := errors.New("full")
 	c := newConversation(1, "", "", 100, func(event) error { return want })
 	if err := c.feed(noon, true, 0, wire.AppendRequestFrame(nil, wire.RequestHeader{}, wire.NewRequest(wire.KeyListGroups))); !errors.Is(err, want) {
@@ -331,25 +331,25 @@ func TestStops(t *testing.T) {
 	}
 }
 
-// FuzzFeed: no input makes it panic, and what it holds stays within what has come.
+// No input causes a panic, and the buffers never exceed the bytes received.
 func FuzzFeed(f *testing.F) {
 	f.Add(wire.AppendRequestFrame(nil, wire.RequestHeader{}, wire.NewRequest(wire.KeyListGroups)), wire.AppendResponseFrame(nil, 0, wire.NewResponse(wire.KeyListGroups), 0), uint8(3), true)
 	q := &wire.ProduceRequest{Acks: 1, Topics: []wire.ProduceRequestTopic{{Name: []byte("x"), Partitions: []wire.ProduceRequestPartition{{Records: records()}}}}}
 	f.Add(wire.AppendRequestFrame(nil, wire.RequestHeader{Version: 9}, q), []byte("\x00\x00\x00\x04\x00\x00\x00\x00"), uint8(40), false)
-	f.Fuzz(func(t *testing.T, requests, answers []byte, size uint8, asJSON bool) {
+	f.Fuzz(func(t *testing.T, requests, responses []byte, size uint8, asJSON bool) {
 		var out bytes.Buffer
-		p := &printer{w: bufio.NewWriter(&out), json: asJSON, all: size%2 == 0, most: 3}
+		p := &printer{w: bufio.NewWriter(&out), json: asJSON, all: size%2 == 0, maxElements: 3}
 		c := newConversation(1, "a", "b", 1<<16, p.event)
 		step := int(size) + 1
-		for at := 0; at < max(len(requests), len(answers)); at += step {
-			for i, b := range [][]byte{requests, answers} {
+		for at := 0; at < max(len(requests), len(responses)); at += step {
+			for i, b := range [][]byte{requests, responses} {
 				lost := int64(0)
 				if at/step%17 == 16 {
 					lost = 1
 				}
 				must(t, c.feed(noon, i == 0, lost, b[min(at, len(b)):min(at+step, len(b))]))
 				if held := len(c.sides[i].buf); held > at+step {
-					t.Fatalf("%d bytes are held of %d", held, at+step)
+					t.Fatalf("%d bytes buffered after receiving %d", held, at+step)
 				}
 			}
 		}

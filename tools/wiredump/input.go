@@ -14,11 +14,11 @@ import (
 	"github.com/streambus/streambus/tools/capture"
 )
 
-// readSize is how much of a raw stream is looked at at once.
+// readSize is the read buffer size for raw streams.
 const readSize = 64 << 10
 
-// captured reads a pcap file.
-func captured(r io.Reader, c command, emit func(event) error) error {
+// decodeCapture decodes a pcap file.
+func decodeCapture(r io.Reader, c command, emit func(event) error) error {
 	all := map[int]*conversation{}
 	return capture.Read(r, c.ports, func(k capture.Chunk) error {
 		v := all[k.Flow.ID]
@@ -34,13 +34,13 @@ func captured(r io.Reader, c command, emit func(event) error) error {
 	})
 }
 
-// streams reads the requests of one connection, then its answers; either may be missing.
-func streams(requests, answers io.Reader, c command, emit func(event) error) error {
+// decodeStreams decodes the requests of one connection and then its responses. Either reader may be nil.
+func decodeStreams(requests, responses io.Reader, c command, emit func(event) error) error {
 	v := newConversation(1, "", "", c.maxFrame, emit)
 	for _, side := range []struct {
 		r          io.Reader
 		fromClient bool
-	}{{requests, true}, {answers, false}} {
+	}{{requests, true}, {responses, false}} {
 		if side.r == nil {
 			continue
 		}
@@ -48,8 +48,8 @@ func streams(requests, answers io.Reader, c command, emit func(event) error) err
 			return err
 		}
 	}
-	if answers == nil {
-		clear(v.due) // nobody looked for answers
+	if responses == nil {
+		clear(v.pending) // no responses were expected
 	}
 	return v.end(time.Time{})
 }
@@ -70,8 +70,7 @@ func feedAll(v *conversation, r io.Reader, fromClient bool) error {
 	}
 }
 
-// hexReader reads the bytes that a dump in hexadecimal digits stands for: bare digits, or lines of xxd or hexdump -C, which have an offset
-// in front and the characters behind. What follows a # is a comment.
+// hexReader decodes a hex dump: bare digits, or the output of xxd or hexdump -C. A # starts a comment.
 type hexReader struct {
 	lines *bufio.Scanner
 	n     int
@@ -97,7 +96,7 @@ func (h *hexReader) Read(p []byte) (int, error) {
 		digits := hexDigits(h.lines.Text())
 		b, err := hex.DecodeString(digits)
 		if err != nil {
-			return 0, fmt.Errorf("line %d: %w: give digits, or the output of xxd or hexdump -C", h.n, err)
+			return 0, fmt.Errorf("line %d: %w: want hexadecimal digits, or the output of xxd or hexdump -C", h.n, err)
 		}
 		h.left = b
 	}
@@ -106,7 +105,7 @@ func (h *hexReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// hexDigits takes offset, characters, comment and spaces off a line.
+// hexDigits strips the offset, the character column, comments and spaces from a line.
 func hexDigits(line string) string {
 	line, _, _ = strings.Cut(line, "#")
 	if _, rest, ok := strings.Cut(line, ": "); ok { // xxd: offset: digits, two spaces, characters
@@ -117,11 +116,11 @@ func hexDigits(line string) string {
 	return strings.Join(strings.Fields(line), "")
 }
 
-// isCapture looks at the first bytes of a file, which stay to be read.
+// isCapture reports whether r starts with a pcap or pcapng magic number. It consumes nothing.
 func isCapture(r *bufio.Reader) (bool, error) {
 	b, err := r.Peek(4)
 	if errors.Is(err, io.EOF) {
-		return false, nil // too short to be one
+		return false, nil // too short for a capture
 	}
 	if err != nil {
 		return false, err
@@ -145,10 +144,10 @@ func open(name string, stdin io.Reader) (io.Reader, func() error, error) {
 	return f, f.Close, nil
 }
 
-// checkAddress says whether a listener or broker is host:port.
+// checkAddress checks that a is host:port.
 func checkAddress(flag, a string) error {
 	if _, _, err := net.SplitHostPort(a); err != nil {
-		return fmt.Errorf("%s %q: %w; write host:port", flag, a, err)
+		return fmt.Errorf("%s %q: %w; want host:port", flag, a, err)
 	}
 	return nil
 }

@@ -1,9 +1,9 @@
-// Command wiredump says in words what Kafka clients and brokers send each other: from a capture, from raw bytes, or as a proxy between
-// them. What the bytes mean is wire's and engine/batch's, what packets are is tools/capture's; here frames are cut, answers are matched
-// with their requests, and all is printed.
+// Command wiredump decodes the traffic between Kafka clients and brokers, from a capture, from raw bytes or as a proxy.
+// It splits streams into frames, matches responses with requests and prints them. Packages wire and engine/batch decode
+// the messages, and tools/capture the packets.
 //
-// It judges nothing and changes nothing that goes through it. Input is hostile: a frame is held as it comes, up to --max-frame, a
-// connection remembers at most 10,000 requests without answers, and decoding has the bounds of package wire.
+// The proxy never modifies traffic. Input is untrusted: a frame is buffered as it arrives, up to --max-frame, each
+// connection tracks at most 10,000 unanswered requests, and decoding has the limits of package wire.
 package main
 
 import (
@@ -25,15 +25,15 @@ import (
 	"github.com/streambus/streambus/tools/capture"
 )
 
-// The exit codes.
+// Exit codes.
 const (
-	exitGood    = 0
+	exitOK      = 0
 	exitProblem = 1
-	exitUsage   = 2 // wrong usage, or a file that cannot be read
+	exitUsage   = 2 // usage error, or an unreadable file
 )
 
 func main() {
-	signal.Ignore(syscall.SIGPIPE) // `wiredump … | head` is no failure: the write says EPIPE
+	signal.Ignore(syscall.SIGPIPE) // for `wiredump … | head`, let the write return EPIPE
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 	stop()
@@ -42,12 +42,12 @@ func main() {
 
 // command is the parsed command line.
 type command struct {
-	json, all, hex      bool
-	most, maxFrame      int
-	ports               []uint16
-	requests, responses string
-	file                string
-	listen, to, save    string
+	json, all, hex        bool
+	maxElements, maxFrame int
+	ports                 []uint16
+	requests, responses   string
+	file                  string
+	listen, to, save      string
 }
 
 func parse(args []string) (c command, err error) {
@@ -56,8 +56,8 @@ func parse(args []string) (c command, err error) {
 	f.BoolVar(&c.json, "json", false, "")
 	f.BoolVar(&c.all, "all", false, "")
 	f.BoolVar(&c.hex, "hex", false, "")
-	f.IntVar(&c.most, "max", 20, "")
-	f.IntVar(&c.maxFrame, "max-frame", defaultFrame, "")
+	f.IntVar(&c.maxElements, "max", 20, "")
+	f.IntVar(&c.maxFrame, "max-frame", defaultMaxFrame, "")
 	f.StringVar(&c.requests, "requests", "", "")
 	f.StringVar(&c.responses, "responses", "", "")
 	f.StringVar(&c.listen, "listen", "", "")
@@ -67,7 +67,7 @@ func parse(args []string) (c command, err error) {
 		for _, p := range strings.Split(s, ",") {
 			n, err := strconv.ParseUint(p, 10, 16)
 			if err != nil || n == 0 {
-				return errors.New("give ports from 1 to 65535")
+				return errors.New("want ports from 1 to 65535")
 			}
 			c.ports = append(c.ports, uint16(n))
 		}
@@ -77,7 +77,7 @@ func parse(args []string) (c command, err error) {
 		return c, err
 	}
 	if f.NArg() > 1 {
-		return c, fmt.Errorf("%q: one FILE at a time, and flags before it", f.Arg(1))
+		return c, fmt.Errorf("unexpected argument %q: want one FILE, after the flags", f.Arg(1))
 	}
 	c.file = f.Arg(0)
 	return c, c.check()
@@ -92,17 +92,17 @@ func (c command) check() error {
 	}
 	switch {
 	case ways != 1:
-		return errors.New("give a FILE, or --requests and --responses, or --listen and --to")
+		return errors.New("want a FILE, or --requests and --responses, or --listen and --to")
 	case (c.listen == "") != (c.to == ""):
-		return errors.New("--listen and --to go together: where clients connect, and the broker they are passed on to")
+		return errors.New("--listen (the proxy's address) and --to (the broker's) must be used together")
 	case c.save != "" && c.listen == "":
-		return errors.New("--save keeps what the proxy sees: give --listen and --to")
+		return errors.New("--save requires --listen and --to")
 	case c.hex && c.listen != "":
-		return errors.New("--hex is for files")
-	case c.most < 0:
-		return errors.New("--max counts from 0")
-	case c.maxFrame < fewestBytes || c.maxFrame > math.MaxInt32:
-		return fmt.Errorf("--max-frame %d: give %d to %d bytes", c.maxFrame, fewestBytes, math.MaxInt32)
+		return errors.New("--hex applies only to files")
+	case c.maxElements < 0:
+		return errors.New("--max must not be negative")
+	case c.maxFrame < minFrame || c.maxFrame > math.MaxInt32:
+		return fmt.Errorf("--max-frame %d: want %d to %d bytes", c.maxFrame, minFrame, math.MaxInt32)
 	case c.listen != "":
 		return errors.Join(checkAddress("--listen", c.listen), checkAddress("--to", c.to))
 	}
@@ -115,24 +115,24 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		if _, err := io.WriteString(stdout, help); err != nil {
 			return exitUsage
 		}
-		return exitGood
+		return exitOK
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "wiredump: %v\nTry `wiredump --help`.\n", err)
 		return exitUsage
 	}
-	p := &printer{w: bufio.NewWriterSize(stdout, 64<<10), json: c.json, all: c.all, most: c.most, live: c.listen != "" || c.file == "-"}
+	p := &printer{w: bufio.NewWriterSize(stdout, 64<<10), json: c.json, all: c.all, maxElements: c.maxElements, live: c.listen != "" || c.file == "-"}
 	switch {
 	case c.listen != "":
-		err = c.live(ctx, p, stderr)
+		err = c.runProxy(ctx, p, stderr)
 	case c.file == "":
-		err = c.pair(stdin, p)
+		err = c.dumpPair(stdin, p)
 	default:
-		err = c.one(stdin, p)
+		err = c.dumpFile(stdin, p)
 	}
 	err = errors.Join(err, p.w.Flush())
 	switch {
-	case errors.Is(err, syscall.EPIPE): // whoever read has seen enough
+	case errors.Is(err, syscall.EPIPE): // the reader closed the pipe
 	case errors.Is(err, capture.ErrFormat):
 		fmt.Fprintf(stderr, "wiredump: %v\n", err)
 		return exitProblem
@@ -143,11 +143,11 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	if p.problems > 0 {
 		return exitProblem
 	}
-	return exitGood
+	return exitOK
 }
 
-// one reads a file that is a capture, or the bytes of a client.
-func (c command) one(stdin io.Reader, p *printer) error {
+// dumpFile decodes a capture or a client's raw bytes.
+func (c command) dumpFile(stdin io.Reader, p *printer) error {
 	r, done, err := open(c.file, stdin)
 	if err != nil {
 		return err
@@ -160,17 +160,17 @@ func (c command) one(stdin io.Reader, p *printer) error {
 	switch {
 	case err != nil:
 	case yes:
-		err = captured(in, c, p.event)
+		err = decodeCapture(in, c, p.event)
 	default:
-		err = streams(in, nil, c, p.event)
+		err = decodeStreams(in, nil, c, p.event)
 	}
 	return errors.Join(err, done())
 }
 
-// pair reads the two directions of a connection.
-func (c command) pair(stdin io.Reader, p *printer) error {
+// dumpPair decodes the two directions of one connection.
+func (c command) dumpPair(stdin io.Reader, p *printer) error {
 	if c.requests == c.responses {
-		return errors.New("--requests and --responses are two files")
+		return errors.New("--requests and --responses must be different files")
 	}
 	var in [2]io.Reader
 	for i, name := range []string{c.requests, c.responses} {
@@ -181,16 +181,15 @@ func (c command) pair(stdin io.Reader, p *printer) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = done() }() // it was only read from
+		defer func() { _ = done() }() // read-only
 		if in[i] = r; c.hex {
 			in[i] = newHexReader(r)
 		}
 	}
-	return streams(in[0], in[1], c, p.event)
+	return decodeStreams(in[0], in[1], c, p.event)
 }
 
-// live is the proxy.
-func (c command) live(ctx context.Context, p *printer, stderr io.Writer) (err error) {
+func (c command) runProxy(ctx context.Context, p *printer, stderr io.Writer) (err error) {
 	l, err := net.Listen("tcp", c.listen)
 	if err != nil {
 		return err
@@ -201,7 +200,7 @@ func (c command) live(ctx context.Context, p *printer, stderr io.Writer) (err er
 		defer one.Unlock()
 		fmt.Fprintf(stderr, "wiredump: "+format+"\n", a...)
 	}
-	x := &proxy{to: c.to, maxFrame: c.maxFrame, note: note, emit: p.event}
+	x := &proxy{to: c.to, maxFrame: c.maxFrame, logf: note, emit: p.event}
 	if c.save != "" {
 		f, createErr := os.Create(c.save)
 		if createErr != nil {
@@ -212,6 +211,6 @@ func (c command) live(ctx context.Context, p *printer, stderr io.Writer) (err er
 			return errors.Join(err, l.Close())
 		}
 	}
-	note("listening on %s for %s; interrupt to end", l.Addr(), c.to)
+	note("listening on %s for %s; press Ctrl-C to stop", l.Addr(), c.to)
 	return x.serve(ctx, l)
 }

@@ -38,7 +38,7 @@ func response(id int32) []byte {
 	return wire.AppendResponseFrame(nil, id, wire.NewResponse(wire.KeyListGroups), 0)
 }
 
-// file writes a file of the test.
+// file writes b to a temporary file and returns its name.
 func file(t *testing.T, b []byte) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "file")
@@ -49,19 +49,19 @@ func file(t *testing.T, b []byte) string {
 func TestRawStreams(t *testing.T) {
 	q, a := append(request(1), request(2)...), append(response(1), response(2)...)
 	code, out, errs := dump(nil, file(t, q))
-	if code != exitGood || strings.Count(out, "request ListGroups 0") != 2 || strings.Contains(out, "unanswered") {
+	if code != exitOK || strings.Count(out, "request ListGroups 0") != 2 || strings.Contains(out, "unanswered") {
 		t.Errorf("requests alone: exit code %d\n%s%s", code, out, errs)
 	}
 	code, out, errs = dump(nil, "--requests", file(t, q), "--responses", file(t, a))
-	if code != exitGood || strings.Count(out, "response ListGroups 0") != 2 {
+	if code != exitOK || strings.Count(out, "response ListGroups 0") != 2 {
 		t.Errorf("both: exit code %d\n%s%s", code, out, errs)
 	}
 	code, out, _ = dump(nil, "--responses", file(t, a))
-	if code != exitProblem || strings.Count(out, "its request was not seen") != 2 {
-		t.Errorf("answers alone: exit code %d\n%s", code, out)
+	if code != exitProblem || strings.Count(out, "no matching request") != 2 {
+		t.Errorf("responses only: exit code %d\n%s", code, out)
 	}
 	if code, out, _ = dump(q[:len(q)-1], "-"); code != exitProblem || !strings.Contains(out, "inside a frame") {
-		t.Errorf("cut off: exit code %d\n%s", code, out)
+		t.Errorf("truncated: exit code %d\n%s", code, out)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestHex(t *testing.T) {
 	for name, text := range map[string]string{
 		"digits": hex.EncodeToString(b), "spaced": fmt.Sprintf("% x\n# a comment\n", b), "xxd": xxd, "hexdump": hex.Dump(b),
 	} {
-		if code, out, errs := dump([]byte(text), "--hex", "-"); code != exitGood || strings.Count(out, "ListGroups") != 2 {
+		if code, out, errs := dump([]byte(text), "--hex", "-"); code != exitOK || strings.Count(out, "ListGroups") != 2 {
 			t.Errorf("%s: exit code %d\n%s%s", name, code, out, errs)
 		}
 	}
@@ -98,25 +98,25 @@ func TestCapture(t *testing.T) {
 	must(t, w.Data(noon.Add(2e6), to, from, response(1)))
 	must(t, w.Close(noon, from, to))
 	code, out, errs := dump(b.Bytes(), "-")
-	if code != exitGood || !strings.Contains(out, "#1 [::1]:9092 > [::1]:4000 response ListGroups 0 id 1") || !strings.Contains(out, "after 2ms") {
+	if code != exitOK || !strings.Contains(out, "#1 [::1]:9092 > [::1]:4000 response ListGroups 0 id 1") || !strings.Contains(out, "after 2ms") {
 		t.Errorf("exit code %d\n%s%s", code, out, errs)
 	}
-	if code, _, errs = dump(b.Bytes()[:b.Len()-3], "-"); code != exitProblem || !strings.Contains(errs, "cut off") {
-		t.Errorf("a capture that is cut off: exit code %d: %s", code, errs)
+	if code, _, errs = dump(b.Bytes()[:b.Len()-3], "-"); code != exitProblem || !strings.Contains(errs, "truncated") {
+		t.Errorf("truncated capture: exit code %d: %s", code, errs)
 	}
 }
 
 func TestUsage(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
-		{"", "give a FILE"},
+		{"", "want a FILE"},
 		{"a b", "one FILE"},
-		{"--listen :1", "go together"},
+		{"--listen :1", "used together"},
 		{"--listen :1 --to broker", "host:port"},
-		{"--save x file", "give --listen"},
+		{"--save x file", "requires --listen"},
 		{"--port 0 file", "1 to 65535"},
-		{"--max -1 file", "from 0"},
+		{"--max -1 file", "negative"},
 		{"--max-frame 1 file", "4 to"},
-		{"--requests x --responses x", "two files"},
+		{"--requests x --responses x", "different files"},
 		{"--warp", "--help"},
 		{"missing-file", "no such file"},
 	} {
@@ -126,14 +126,14 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-// notes collects what the proxy says, which its goroutines do.
-type notes struct {
+// logBuffer collects the proxy's stderr. It is safe for concurrent use.
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 	line chan string
 }
 
-func (n *notes) Write(p []byte) (int, error) {
+func (n *logBuffer) Write(p []byte) (int, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.text.Write(p)
@@ -144,33 +144,34 @@ func (n *notes) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// next gives what comes, and fails if nothing does.
+// next receives from ch, and fails the test if that hangs.
 func next[T any](t *testing.T, ch <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-ch:
 		return v
 	case <-time.After(time.Minute):
-		t.Fatal("nothing came for a minute")
+		t.Fatal("timed out waiting for the proxy")
 		panic("not reached")
 	}
 }
 
-// TestProxy: a real client talks through it to a fake broker; what was told live is told again from the saved capture.
+// A real client connects through the proxy to a fake broker. The saved capture must decode to the same events as the
+// live traffic.
 func TestProxy(t *testing.T) {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	must(t, err)
 	defer cluster.Close()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
-	said := &notes{line: make(chan string, 10)}
+	stderr := &logBuffer{line: make(chan string, 10)}
 	var out bytes.Buffer
 	save := filepath.Join(t.TempDir(), "saved.pcap")
 	code := make(chan int)
 	go func() {
-		code <- run(ctx, []string{"--json", "--listen", "127.0.0.1:0", "--to", cluster.ListenAddrs()[0], "--save", save}, nil, &out, said)
+		code <- run(ctx, []string{"--json", "--listen", "127.0.0.1:0", "--to", cluster.ListenAddrs()[0], "--save", save}, nil, &out, stderr)
 	}()
-	_, address, _ := strings.Cut(next(t, said.line), "listening on ")
+	_, address, _ := strings.Cut(next(t, stderr.line), "listening on ")
 	address, _, _ = strings.Cut(address, " for ")
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ClientID("through"))
 	must(t, err)
@@ -179,24 +180,24 @@ func TestProxy(t *testing.T) {
 		must(t, err)
 	}
 	client.Close()
-	silent, err := net.Dial("tcp", address) // does not keep the proxy from ending
+	silent, err := net.Dial("tcp", address) // an idle connection must not block shutdown
 	must(t, err)
 	stop()
-	if got := next(t, code); got != exitGood {
-		t.Fatalf("exit code %d: %s\n%s", got, said.text.String(), out.String())
+	if got := next(t, code); got != exitOK {
+		t.Fatalf("exit code %d: %s\n%s", got, stderr.text.String(), out.String())
 	}
 	must(t, silent.Close())
 	live := counts(t, out.Bytes())
 	if live["request Metadata"] != 3 || live["response Metadata"] != 3 || live["request ApiVersions"] < 1 {
-		t.Errorf("told live: %v\n%s", live, out.String())
+		t.Errorf("live events: %v\n%s", live, out.String())
 	}
 	exit, again, errs := dump(nil, "--json", save)
-	if replayed := counts(t, []byte(again)); exit != exitGood || fmt.Sprint(replayed) != fmt.Sprint(live) {
-		t.Errorf("exit code %d, told again: %v, live: %v\n%s", exit, replayed, live, errs)
+	if replayed := counts(t, []byte(again)); exit != exitOK || fmt.Sprint(replayed) != fmt.Sprint(live) {
+		t.Errorf("exit code %d, replayed: %v, live: %v\n%s", exit, replayed, live, errs)
 	}
 }
 
-// counts counts kind and API of lines of JSON.
+// counts counts JSON events by kind and API.
 func counts(t *testing.T, lines []byte) map[string]int {
 	t.Helper()
 	n := map[string]int{}
@@ -211,29 +212,29 @@ func counts(t *testing.T, lines []byte) map[string]int {
 	return n
 }
 
-// TestProxyWithoutBroker: a client is turned away, and the proxy goes on.
+// If the broker is down, the proxy disconnects the client and keeps running.
 func TestProxyWithoutBroker(t *testing.T) {
 	ctx, stop := context.WithCancel(context.Background())
-	said := &notes{line: make(chan string, 10)}
+	stderr := &logBuffer{line: make(chan string, 10)}
 	code := make(chan int)
 	go func() {
-		code <- run(ctx, []string{"--listen", "127.0.0.1:0", "--to", "127.0.0.1:1"}, nil, &bytes.Buffer{}, said)
+		code <- run(ctx, []string{"--listen", "127.0.0.1:0", "--to", "127.0.0.1:1"}, nil, &bytes.Buffer{}, stderr)
 	}()
-	_, address, _ := strings.Cut(next(t, said.line), "listening on ")
+	_, address, _ := strings.Cut(next(t, stderr.line), "listening on ")
 	address, _, _ = strings.Cut(address, " for ")
 	for range 2 {
 		c, err := net.Dial("tcp", address)
 		must(t, err)
-		if line := next(t, said.line); !strings.Contains(line, "is the broker there?") {
+		if line := next(t, stderr.line); !strings.Contains(line, "is the broker running?") {
 			t.Error(line)
 		}
 		if _, err := c.Read(make([]byte, 1)); err == nil {
-			t.Error("the connection is still there")
+			t.Error("the connection is still open")
 		}
 		must(t, c.Close())
 	}
 	stop()
-	if got := next(t, code); got != exitGood {
+	if got := next(t, code); got != exitOK {
 		t.Errorf("exit code %d", got)
 	}
 }

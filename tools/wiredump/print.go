@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// printer writes events in words, or as JSON, one object a line. Not safe for concurrent use.
+// printer writes events as text or as JSON lines. It is not safe for concurrent use.
 type printer struct {
-	w        *bufio.Writer
-	json     bool
-	all      bool // fields with their default value, too
-	live     bool // each event is seen at once
-	most     int  // elements of an array that the text shows; 0 all
-	problems int
+	w           *bufio.Writer
+	json        bool
+	all         bool // include fields at their default value
+	live        bool // flush after each event
+	maxElements int  // array elements shown in text; 0 for all
+	problems    int
 }
 
 // jsonEvent is a line of --json.
@@ -63,7 +63,7 @@ func (p *printer) event(e event) error {
 	return p.end()
 }
 
-// end ends an event; it gives the first error of all writes so far, which bufio keeps.
+// end completes an event and returns the first write error so far, which bufio retains.
 func (p *printer) end() error {
 	if p.live {
 		return p.w.Flush()
@@ -88,7 +88,7 @@ func (p *printer) line(e event, fields object) error {
 	if err != nil {
 		return err
 	}
-	_, _ = p.w.Write(append(b, '\n')) // end tells the error
+	_, _ = p.w.Write(append(b, '\n')) // end returns the error
 	return p.end()
 }
 
@@ -120,10 +120,10 @@ func (p *printer) head(e event) {
 	if e.Took > 0 {
 		fmt.Fprintf(&b, " after %v", e.Took.Round(time.Microsecond))
 	}
-	_, _ = io.WriteString(p.w, b.String()+"\n") // end tells the error
+	_, _ = io.WriteString(p.w, b.String()+"\n") // end returns the error
 }
 
-// member writes a field, and what is in it, indented.
+// member writes a field and its children, indented.
 func (p *printer) member(m member, depth int) {
 	indent := strings.Repeat("  ", depth)
 	switch v := m.value.(type) {
@@ -135,15 +135,15 @@ func (p *printer) member(m member, depth int) {
 	case list:
 		p.list(m.name, v, indent, depth)
 	default:
-		fmt.Fprintf(p.w, "%s%s: %s%s\n", indent, m.name, scalar(v), words(m.name, v))
+		fmt.Fprintf(p.w, "%s%s: %s%s\n", indent, m.name, scalar(v), meaning(m.name, v))
 	}
 }
 
-// list writes an array: scalars on one line, objects one below the other.
+// list writes an array: scalars on one line, objects on one line each.
 func (p *printer) list(name string, l list, indent string, depth int) {
 	shown := l
-	if p.most > 0 && len(l) > p.most {
-		shown = l[:p.most]
+	if p.maxElements > 0 && len(l) > p.maxElements {
+		shown = l[:p.maxElements]
 	}
 	if len(l) == 0 {
 		fmt.Fprintf(p.w, "%s%s: []\n", indent, name)
@@ -177,7 +177,7 @@ func (p *printer) list(name string, l list, indent string, depth int) {
 	}
 }
 
-// simple says whether an object fits on a line.
+// simple reports whether an object fits on one line.
 func simple(o object) bool {
 	for _, m := range o {
 		switch v := m.value.(type) {
@@ -194,13 +194,13 @@ func simple(o object) bool {
 	return true
 }
 
-// flat writes a value on one line.
+// flat formats a value on one line.
 func flat(v any) string {
 	switch v := v.(type) {
 	case object:
 		parts := make([]string, len(v))
 		for i, m := range v {
-			parts[i] = m.name + " " + flat(m.value) + words(m.name, m.value)
+			parts[i] = m.name + " " + flat(m.value) + meaning(m.name, m.value)
 		}
 		if len(parts) == 0 {
 			return "all defaults"
@@ -228,17 +228,17 @@ func scalar(v any) string {
 	return fmt.Sprint(v)
 }
 
-// meanings are words for numbers that mean something.
+// meanings describes special numeric values, by field name.
 var meanings = map[string]map[int64]string{
-	"Acks":           {-1: "all in sync", 0: "no answer", 1: "the leader"},
+	"Acks":           {-1: "all in-sync replicas", 0: "no acknowledgement", 1: "leader only"},
 	"IsolationLevel": {0: "read uncommitted", 1: "read committed"},
 	"Timestamp":      {-1: "latest", -2: "earliest", -3: "largest timestamp", -4: "earliest local", -5: "latest tiered"},
-	"SessionEpoch":   {-1: "no session", 0: "a new session"},
+	"SessionEpoch":   {-1: "no session", 0: "new session"},
 	"KeyType":        {0: "group", 1: "transaction", 2: "share group"},
-	"MemberEpoch":    {-1: "leaves", -2: "leaves for a while", 0: "joins"},
+	"MemberEpoch":    {-1: "leaves", -2: "static leave", 0: "joins"},
 }
 
-func words(name string, v any) string {
+func meaning(name string, v any) string {
 	if n, ok := v.(int64); ok {
 		if word, ok := meanings[name][n]; ok {
 			return " (" + word + ")"

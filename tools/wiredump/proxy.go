@@ -13,28 +13,28 @@ import (
 	"github.com/streambus/streambus/tools/capture"
 )
 
-// proxy passes connections on to a broker, and tells what they carry. Bytes are told first and go on then, as they are, so that no answer is told
-// before its request; a frame that cannot be read goes on like any other.
+// proxy forwards connections to a broker and prints their traffic. It prints data before forwarding it, so a response
+// never appears before its request. Undecodable data is forwarded unchanged too.
 type proxy struct {
 	to       string
 	maxFrame int
 	emit     func(event) error
-	save     *capture.Writer // nil: nothing is kept
-	note     func(format string, a ...any)
+	save     *capture.Writer // nil without --save
+	logf     func(format string, a ...any)
 
-	mu   sync.Mutex // emit, save, and all conversations
+	mu   sync.Mutex // guards emit, save and all conversations
 	next int
 	open map[net.Conn]bool
-	err  error // the first of emit or save: nothing is told after it
+	err  error // first error of emit or save; decoding stops after it
 }
 
-// The bounds of the proxy.
+// Proxy limits.
 const (
-	mostConnections = 1000
-	dialTimeout     = 10 * time.Second
+	maxConnections = 1000
+	dialTimeout    = 10 * time.Second
 )
 
-// serve accepts until ctx ends, then closes all connections and waits for them.
+// serve accepts connections until ctx ends, then closes them all and waits for their goroutines.
 func (p *proxy) serve(ctx context.Context, l net.Listener) error {
 	p.open = map[net.Conn]bool{}
 	ctx, cancel := context.WithCancel(ctx)
@@ -42,14 +42,14 @@ func (p *proxy) serve(ctx context.Context, l net.Listener) error {
 	var all sync.WaitGroup
 	all.Go(func() {
 		<-ctx.Done()
-		_ = l.Close() // ends Accept
+		_ = l.Close() // unblocks Accept
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		for c := range p.open {
-			_ = c.Close() // ends the copying
+			_ = c.Close() // unblocks copy
 		}
 	})
-	slots := make(chan struct{}, mostConnections)
+	slots := make(chan struct{}, maxConnections)
 	for {
 		c, err := l.Accept()
 		if err != nil {
@@ -63,18 +63,18 @@ func (p *proxy) serve(ctx context.Context, l net.Listener) error {
 		select {
 		case slots <- struct{}{}:
 			all.Go(func() {
-				p.pass(ctx, c)
+				p.forward(ctx, c)
 				<-slots
 			})
 		default:
-			p.note("%s is turned away: %d connections are open", c.RemoteAddr(), mostConnections)
+			p.logf("rejected %s: %d connections are open", c.RemoteAddr(), maxConnections)
 			_ = c.Close()
 		}
 	}
 }
 
-// keep remembers a connection so that the end closes it; false if the end has come.
-func (p *proxy) keep(ctx context.Context, c net.Conn) bool {
+// track registers a connection to be closed at shutdown. It returns false if shutdown has begun.
+func (p *proxy) track(ctx context.Context, c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if ctx.Err() != nil {
@@ -91,16 +91,16 @@ func (p *proxy) drop(c net.Conn) {
 	delete(p.open, c)
 }
 
-// pass carries one connection to its end.
-func (p *proxy) pass(ctx context.Context, client net.Conn) {
+// forward proxies one connection until it ends.
+func (p *proxy) forward(ctx context.Context, client net.Conn) {
 	defer p.drop(client)
 	broker, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", p.to)
 	if err != nil {
-		p.note("%v: is the broker there? %s is turned away", err, client.RemoteAddr())
+		p.logf("%v: is the broker running? Disconnecting %s", err, client.RemoteAddr())
 		return
 	}
 	defer p.drop(broker)
-	if !p.keep(ctx, client) || !p.keep(ctx, broker) {
+	if !p.track(ctx, client) || !p.track(ctx, broker) {
 		return
 	}
 	from, to := addr(client.RemoteAddr()), addr(broker.RemoteAddr())
@@ -123,16 +123,16 @@ func (p *proxy) pass(ctx context.Context, client net.Conn) {
 	}
 }
 
-// copy carries one direction, and passes on its end.
+// copy forwards one direction, including its EOF.
 func (p *proxy) copy(v *conversation, from, to net.Conn, fromClient bool, source, target netip.AddrPort) {
 	buf := make([]byte, readSize)
 	for {
 		n, err := from.Read(buf)
 		at := time.Now()
 		if n > 0 {
-			p.tell(v, at, fromClient, buf[:n], source, target)
+			p.record(v, at, fromClient, buf[:n], source, target)
 			if _, err := to.Write(buf[:n]); err != nil {
-				_ = from.Close() // the other direction ends, too
+				_ = from.Close() // also ends the other direction
 				return
 			}
 		}
@@ -147,11 +147,11 @@ func (p *proxy) copy(v *conversation, from, to net.Conn, fromClient bool, source
 	}
 }
 
-func (p *proxy) tell(v *conversation, at time.Time, fromClient bool, data []byte, source, target netip.AddrPort) {
+func (p *proxy) record(v *conversation, at time.Time, fromClient bool, data []byte, source, target netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
-		return // traffic goes on; what could not be written is said at the end
+		return // keep forwarding; serve returns the error
 	}
 	if p.save != nil {
 		p.fail(p.save.Data(at, source, target, data))
@@ -159,11 +159,11 @@ func (p *proxy) tell(v *conversation, at time.Time, fromClient bool, data []byte
 	p.fail(v.feed(at, fromClient, 0, data))
 }
 
-// fail keeps the first error. The caller holds mu.
+// fail records the first error. The caller holds mu.
 func (p *proxy) fail(err error) {
 	if p.err == nil && err != nil {
-		p.err = fmt.Errorf("nothing more is told of the traffic, which goes on: %w", err)
-		p.note("%v", p.err)
+		p.err = fmt.Errorf("decoding stopped; traffic is still forwarded: %w", err)
+		p.logf("%v", p.err)
 	}
 }
 

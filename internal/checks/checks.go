@@ -1,14 +1,14 @@
-// Package checks asks whether a machine is fit for a benchmark, and says it in the five columns of `rpk redpanda check`: condition,
-// required, current, severity, passed.
+// Package checks tests whether a machine is suitable for benchmarking. Results have the five columns of `rpk redpanda
+// check`: condition, required, current, severity, passed.
 //
-// It only looks: it changes no setting, and what it writes (the probe of the disk) it removes. It does not decide what to do with the
-// answer. A condition is fatal only where results would be void, or where the run cannot be; all else is a warning.
+// The checks change no settings, and the disk probe removes its file. A check is fatal only if its failure would
+// invalidate the results or prevent the run. The caller decides what to do about failures.
 //
-//	results := checks.Quick(ctx)                       // a quarter of a second, of this machine alone: for reports
-//	results := checks.Run(ctx, checks.Options{…})      // all of it: what bin/preflight prints
+//	results := checks.Quick(ctx)                  // 250 ms, local machine only; for reports
+//	results := checks.Run(ctx, checks.Options{…}) // everything; used by preflight
 //	if checks.Fatal(results) { … }
 //
-// What cannot be found out passes, and Current says "unknown": a check that cannot see is no reason to stop.
+// A check that cannot determine its value passes, with Current set to "unknown".
 package checks
 
 import (
@@ -27,28 +27,28 @@ import (
 	"github.com/streambus/streambus/internal/columns"
 )
 
-// Severity is how bad it is if a condition does not hold.
+// Severity is the consequence of a failed check.
 type Severity string
 
 const (
-	Warning Severity = "warning" // results are worse or noisier than they could be, or something is missing around the test
-	Stop    Severity = "fatal"   // results would be void, or the run cannot be
+	Warning Severity = "warning" // results may be worse or noisier, or a preparation is missing
+	Stop    Severity = "fatal"   // results would be invalid, or the test cannot run
 )
 
-// Result is one condition.
+// Result is the outcome of one check.
 type Result struct {
 	Condition string   `json:"condition"`
 	Required  string   `json:"required"`
 	Current   string   `json:"current"`
 	Severity  Severity `json:"severity"`
 	Passed    bool     `json:"passed"`
-	Do        string   `json:"do,omitempty"` // what to do about it; empty when it holds
+	Do        string   `json:"do,omitempty"` // advice; empty if the check passed
 }
 
-// unknown passes.
+// unknown is Current for a value that cannot be determined. Such a check passes.
 const unknown = "unknown"
 
-// Fatal says whether a fatal condition does not hold.
+// Fatal reports whether a fatal check failed.
 func Fatal(all []Result) bool {
 	for _, r := range all {
 		if !r.Passed && r.Severity == Stop {
@@ -58,22 +58,22 @@ func Fatal(all []Result) bool {
 	return false
 }
 
-// Print prints the table, or the list if w is a terminal that is too narrow for it.
+// Print writes the results as a table, or as a list if w is a terminal too narrow for the table.
 func Print(w io.Writer, all []Result) error {
 	var table strings.Builder
 	if err := Table(&table, all); err != nil {
 		return err
 	}
-	text, wide := table.String(), columns.Of(w)
+	text, width := table.String(), columns.Of(w)
 	conditions, _, _ := strings.Cut(text, "\n\n")
-	if wide > 0 && slices.ContainsFunc(strings.Split(conditions, "\n"), func(l string) bool { return utf8.RuneCountInString(l) > wide }) {
-		text = columns.Tables(list(all), wide)
+	if width > 0 && slices.ContainsFunc(strings.Split(conditions, "\n"), func(l string) bool { return utf8.RuneCountInString(l) > width }) {
+		text = columns.Tables(list(all), width)
 	}
 	_, err := io.WriteString(w, text)
 	return err
 }
 
-// list says the same in lines that can be folded.
+// list formats the results as lines that can be wrapped.
 func list(all []Result) string {
 	var b strings.Builder
 	for _, r := range all {
@@ -89,7 +89,7 @@ func list(all []Result) string {
 	return b.String()
 }
 
-// Table prints the five columns, and below them what to do about the conditions that do not hold.
+// Table writes the results as a table, followed by advice for each failed check.
 func Table(w io.Writer, all []Result) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "CONDITION\tREQUIRED\tCURRENT\tSEVERITY\tPASSED")
@@ -112,7 +112,7 @@ func Table(w io.Writer, all []Result) error {
 	return err
 }
 
-// JSON prints the results as one array.
+// JSON writes the results as one JSON array.
 func JSON(w io.Writer, all []Result) error {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
@@ -120,26 +120,27 @@ func JSON(w io.Writer, all []Result) error {
 	return e.Encode(all)
 }
 
-// Options say what the test needs, and where. The zero value looks at this machine only.
+// Options selects the checks. The zero value checks only the local machine.
 type Options struct {
-	Root      string        // where proc and sys are; empty is /
-	Window    time.Duration // how long the load of others is watched; 0 is a second
-	Dir       string        // where the test will write; empty: the disk is not looked at
-	NeedSpace int64         // bytes free in Dir; 0 is a GiB
-	NeedWrite int64         // bytes a second that the disk must take, flushed; 0: any
-	Brokers   []string      // host:port, each is connected to
-	TLS       *tls.Config   // nil: the brokers speak in the clear
-	Bandwidth bool          // send and receive some MiB with each broker
-	Metrics   []string      // URLs that must answer: the brokers' /metrics
-	Baseline  string        // folder of recorded results; empty: not asked for
-	Rollback  string        // file with the plan for going back
-	Checklist bool          // monitoring, baseline and rollback plan are asked for even where they are not named
+	Root      string        // parent of proc and sys; default /
+	Window    time.Duration // how long to sample background load; default 1 s
+	Dir       string        // the test's data directory; empty skips the disk checks
+	NeedSpace int64         // required free bytes in Dir; default 1 GiB
+	NeedWrite int64         // required flushed write throughput in bytes/s; 0 accepts any
+	Brokers   []string      // host:port of each broker to probe
+	TLS       *tls.Config   // nil for plaintext
+	Bandwidth bool          // also measure the bandwidth to each broker
+	Metrics   []string      // the brokers' metrics URLs, which must respond
+	Baseline  string        // directory of recorded results; empty skips the check
+	Rollback  string        // file with the rollback plan
+	Checklist bool          // check monitoring and the rollback plan even if Metrics and Rollback are empty
 }
 
-// QuickWindow is how long Quick watches the machine.
+// QuickWindow is how long Quick samples the machine's load.
 const QuickWindow = 250 * time.Millisecond
 
-// Quick looks at what every benchmark on this machine depends on. It takes QuickWindow and writes nothing; call it before the load begins.
+// Quick runs the local checks that matter to every benchmark. It takes QuickWindow and writes nothing. Call it before
+// the load starts.
 func Quick(ctx context.Context) []Result {
 	s := system{root: "/"}
 	all := s.load(ctx, QuickWindow)
@@ -147,7 +148,7 @@ func Quick(ctx context.Context) []Result {
 	return append(all, s.clockSource(), s.hugePages(), s.swap())
 }
 
-// Run looks at all that the options ask for.
+// Run runs all checks that o selects.
 func Run(ctx context.Context, o Options) []Result {
 	if o.Root == "" {
 		o.Root = "/"
@@ -172,7 +173,7 @@ func Run(ctx context.Context, o Options) []Result {
 	for _, b := range o.Brokers {
 		all = append(all, network(ctx, b, o.TLS, o.Bandwidth)...)
 	}
-	return append(all, around(ctx, o)...)
+	return append(all, checklist(ctx, o)...)
 }
 
 // system is the machine's /proc and /sys.

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What only Linux can be asked is not known elsewhere. The broker needs Linux; loadscript does not.
+// Fallbacks for Linux-only system calls. The broker needs Linux, but loadscript does not.
 
 func newRing() (int, error) { return -1, unix.ENOSYS }
 
@@ -22,4 +22,4 @@ func freeSpace(dir string) (int64, error) {
 
 func flushData(f *os.File) error { return f.Sync() }
 
-func clockState() (right, known bool) { return true, false }
+func clockState() (synced, known bool) { return true, false }

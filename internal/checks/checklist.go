@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// around looks at what belongs around a test: somebody watches, there is something to compare with, and a way back.
-func around(ctx context.Context, o Options) []Result {
+// checklist checks the operational preparations for a test: monitoring, a baseline and a rollback plan.
+func checklist(ctx context.Context, o Options) []Result {
 	var all []Result
 	urls := o.Metrics
 	if len(urls) == 0 && o.Checklist {
@@ -34,19 +34,19 @@ func around(ctx context.Context, o Options) []Result {
 }
 
 func monitoring(ctx context.Context, url string) Result {
-	r := Result{Condition: "metrics at " + url, Required: "an answer", Severity: Warning}
+	r := Result{Condition: "metrics at " + url, Required: "HTTP 200", Severity: Warning}
 	n, err := get(ctx, url)
 	if err != nil {
-		r.Current, r.Do = err.Error(), "name the broker's metrics with --metrics URL; in production let Prometheus read them (deploy/prometheus.yml)"
+		r.Current, r.Do = err.Error(), "pass the broker's metrics URL with --metrics; in production, scrape it with Prometheus (deploy/prometheus.yml)"
 		return r
 	}
 	r.Current, r.Passed = Bytes(n), true
 	return r
 }
 
-// get reads a page, at most some MiB of it, and says how long it was.
+// get fetches url, reading at most 64 MiB, and returns the body's size.
 func get(ctx context.Context, url string) (n int64, err error) {
-	const most = 64 << 20
+	const maxBytes = 64 << 20
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	q, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -62,24 +62,24 @@ func get(ctx context.Context, url string) (n int64, err error) {
 	if a.StatusCode != http.StatusOK {
 		return 0, fmt.Errorf("status %s", a.Status)
 	}
-	return io.Copy(io.Discard, io.LimitReader(a.Body, most))
+	return io.Copy(io.Discard, io.LimitReader(a.Body, maxBytes))
 }
 
 func baseline(dir string) Result {
 	r := Result{Condition: "baseline on record", Required: "results in " + dir, Severity: Warning}
 	files, err := filepath.Glob(filepath.Join(dir, "*.txt"))
 	if err != nil || len(files) == 0 {
-		r.Current, r.Do = "none", "record one before you change anything: make benchmark-baseline"
+		r.Current, r.Do = "none", "record a baseline before making changes: make benchmark-baseline"
 		return r
 	}
-	r.Current, r.Passed = fmt.Sprintf("%d files, the last is %s", len(files), filepath.Base(files[len(files)-1])), true
+	r.Current, r.Passed = fmt.Sprintf("%d files, latest %s", len(files), filepath.Base(files[len(files)-1])), true
 	return r
 }
 
 func rollback(file string) Result {
-	r := Result{Condition: "rollback plan", Required: "a file that says how to go back", Severity: Warning}
+	r := Result{Condition: "rollback plan", Required: "a file that describes the rollback", Severity: Warning}
 	if file == "" {
-		r.Current, r.Do = "none named", "write down how to stop the test and what to put back, and name the file with --rollback-plan FILE"
+		r.Current, r.Do = "none given", "document how to stop the test and roll back, and pass the file with --rollback-plan FILE"
 		return r
 	}
 	st, err := os.Stat(file)
@@ -89,9 +89,9 @@ func rollback(file string) Result {
 	case st.IsDir() || st.Size() == 0:
 		r.Current = file + " is empty"
 	default:
-		r.Current, r.Passed = fmt.Sprintf("%s, of %s", file, st.ModTime().Format(time.DateOnly)), true
+		r.Current, r.Passed = fmt.Sprintf("%s, modified %s", file, st.ModTime().Format(time.DateOnly)), true
 		return r
 	}
-	r.Do = "write down how to stop the test and what to put back, and name the file with --rollback-plan FILE"
+	r.Do = "document how to stop the test and roll back, and pass the file with --rollback-plan FILE"
 	return r
 }

@@ -9,12 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ringParamsSize is struct io_uring_params of the kernel's io_uring.h: ten words and two tables of offsets of ten words each. All zero is
-// a plain ring.
+// ringParamsSize is the size of struct io_uring_params: ten words and two offset tables of ten words each. All zeros
+// request a default ring.
 const ringParamsSize = 120
 
-// newRing makes the smallest ring and returns its descriptor. It is asked for by a bare system call because the package for rings is the
-// engine's own and is not there in every build.
+// newRing creates a minimal io_uring and returns its descriptor. It uses a raw system call because the io_uring package
+// is internal to the engine and not part of every build.
 func newRing() (int, error) {
 	var params [ringParamsSize]byte
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, 1, uintptr(unsafe.Pointer(&params[0])), 0)
@@ -24,7 +24,7 @@ func newRing() (int, error) {
 	return int(fd), nil
 }
 
-// freeSpace is what an ordinary user may still write to the file system that holds dir, in bytes.
+// freeSpace returns the bytes available to unprivileged users on the file system that holds dir.
 func freeSpace(dir string) (int64, error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
@@ -33,11 +33,11 @@ func freeSpace(dir string) (int64, error) {
 	return int64(min(st.Bavail*uint64(cmp.Or(st.Frsize, st.Bsize)), math.MaxInt64)), nil
 }
 
-// flushData brings a file's data to the disk, as a commit log does.
+// flushData flushes a file's data with fdatasync, as the commit log does.
 func flushData(f *os.File) error { return unix.Fdatasync(int(f.Fd())) }
 
-// clockState asks the kernel whether something keeps its clock right; known is false where it does not say.
-func clockState() (right, known bool) {
+// clockState reports whether the system clock is synchronized. known is false if the kernel does not say.
+func clockState() (synced, known bool) {
 	var t unix.Timex
 	state, err := unix.Adjtimex(&t)
 	return state != unix.TIME_ERROR, err == nil
