@@ -13,16 +13,15 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-var gib = flag.Int("gib", 1, "how much BenchmarkBroker_Start has the broker hold, and BenchmarkBroker_Burst sends it, in GiB")
+var gib = flag.Int("gib", 1, "GiB stored before BenchmarkBroker_Start and produced by BenchmarkBroker_Burst")
 
-// BenchmarkBroker_Idle is a broker with topics and nobody who asks for anything: its memory, and its CPU time over time. (It has no limit to
-// be held against but nothing at all.)
+// BenchmarkBroker_Idle measures the memory and CPU use of a broker with partitions but no clients. It has no baseline.
 func BenchmarkBroker_Idle(b *testing.B) {
 	for _, partitions := range []int{1, 1000, 5000} {
 		b.Run(fmt.Sprintf("partitions=%d", partitions), func(b *testing.B) {
-			server := setup{}.alone(b)
-			create(b, server.addr, topic, partitions)
-			server.rest(b)
+			server := setup{}.dedicated(b)
+			createTopic(b, server.addr, topic, partitions)
+			server.quiesce(b)
 			s := bare.Samples{}
 			for b.Loop() {
 				cpu, begin := server.cpu(b), time.Now()
@@ -35,17 +34,17 @@ func BenchmarkBroker_Idle(b *testing.B) {
 	}
 }
 
-// BenchmarkBroker_Start is how long a broker takes that was stopped in order, from the start of its process until it is ready, beside one that
-// has no partition.
+// BenchmarkBroker_Start measures the time from process start to readiness after a clean shutdown. The baseline is a
+// broker without partitions.
 func BenchmarkBroker_Start(b *testing.B) {
 	const partitions = 1000
 	b.Run(fmt.Sprintf("partitions=%d/GiB=%d", partitions, *gib), func(b *testing.B) {
-		empty, full := setup{}.alone(b), setup{}.alone(b)
-		create(b, full.addr, topic, partitions)
+		empty, full := setup{}.dedicated(b), setup{}.dedicated(b)
+		createTopic(b, full.addr, topic, partitions)
 		fill(b, full.addr, topic, partitions, 64, *gib<<30)
 		s := bare.Samples{}
 		for b.Loop() {
-			x, y := full.again(b), empty.again(b)
+			x, y := full.restart(b), empty.restart(b)
 			s.Add("s/start", x.Seconds())
 			s.Add("empty-s/start", y.Seconds())
 			s.Add("x-empty", x.Seconds()/y.Seconds())
@@ -54,8 +53,8 @@ func BenchmarkBroker_Start(b *testing.B) {
 	})
 }
 
-// BenchmarkBroker_Burst is what a new broker is sent first, -gib GiB as fast as it takes them, by 16 connections with 5 batches of 64 KiB in
-// flight each: with 16 commit-log files, beside the default of 4.
+// BenchmarkBroker_Burst produces -gib GiB to a new broker at full speed, over 16 connections with five 64 KiB batches
+// in flight each. It compares 16 commit log files with the default of 4.
 func BenchmarkBroker_Burst(b *testing.B) {
 	const files = 16
 	b.Run(fmt.Sprintf("files=%d/GiB=%d", files, *gib), func(b *testing.B) {
@@ -76,12 +75,12 @@ func BenchmarkBroker_Burst(b *testing.B) {
 		s.Quantiles("", &xs)
 		s.Quantiles("default-", &ys)
 		s.Report(b.ReportMetric)
-		b.ReportMetric(0, "ns/op") // that of a round says nothing
+		b.ReportMetric(0, "ns/op") // meaningless for a round
 	})
 }
 
-// burst loads a new broker once, and removes it.
-func (s setup) burst(b *testing.B) done {
+// burst starts a new broker, loads it once and removes it.
+func (s setup) burst(b *testing.B) roundResult {
 	b.Helper()
 	const connections, partitions = 16, 16
 	server := s.run(b)
@@ -92,20 +91,20 @@ func (s setup) burst(b *testing.B) done {
 			b.Error(err)
 		}
 	}()
-	create(b, server.addr, topic, partitions)
+	createTopic(b, server.addr, topic, partitions)
 	if _, err := bare.FillCache(scratch, bare.LeaveFree); err != nil {
 		b.Fatal(err)
 	}
-	server.rest(b)
+	server.quiesce(b)
 	pumps, _ := pumps(connections, partitions, 64, 1000, 5)
 	for _, p := range pumps {
-		p.most = int64(*gib) << 30 / connections
+		p.maxBytes = int64(*gib) << 30 / connections
 	}
-	return side{server, together(b, server.addr, pumps)}.round(b)
+	return side{server, concurrently(b, server.addr, pumps)}.round(b)
 }
 
-// alone gives a broker of its own, which ends with the benchmark.
-func (s setup) alone(b *testing.B) *server {
+// dedicated starts a broker that is not shared and stops with the benchmark.
+func (s setup) dedicated(b *testing.B) *server {
 	b.Helper()
 	server := s.run(b)
 	b.Cleanup(func() {
@@ -115,8 +114,8 @@ func (s setup) alone(b *testing.B) *server {
 	return server
 }
 
-// again ends the broker in order and starts it again with the same arguments. It gives the time until it is ready.
-func (s *server) again(b *testing.B) time.Duration {
+// restart stops the broker cleanly, starts it with the same arguments and returns the time until it is ready.
+func (s *server) restart(b *testing.B) time.Duration {
 	b.Helper()
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	if err := s.cmd.Wait(); err != nil {

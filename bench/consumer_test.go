@@ -18,10 +18,11 @@ import (
 
 const fetchVersion = 12
 
-// fill puts so many bytes or more into a topic's partitions, evenly, in batches of so many records of 1,000 bytes.
+// fill produces at least the given bytes, evenly over the topic's partitions. records is the batch size, in records of
+// 1,000 bytes.
 func fill(b *testing.B, addr, topic string, partitions, records, bytes int) {
 	b.Helper()
-	p := &pump{frames: requests(topic, 0, partitions, records, 1000), records: records, inFlight: 64, check: refused}
+	p := &pump{frames: requests(topic, 0, partitions, records, 1000), records: records, inFlight: 64, check: produceError}
 	var t bare.Tally
 	for t.Bytes < int64(bytes) {
 		p.run(b, addr, &t)
@@ -31,14 +32,14 @@ func fill(b *testing.B, addr, topic string, partitions, records, bytes int) {
 	}
 }
 
-// reader fetches partitions over one connection, one request at a time, from the beginning on, and again when it is at the end.
+// reader fetches partitions over one connection, one request at a time. At the end of a partition it starts over.
 type reader struct {
 	req  wire.FetchRequest
 	next map[int32]int64
 	body []byte
 }
 
-// newReader reads the topic's partitions in [from, to), at most so many bytes of each at a time.
+// newReader returns a reader of the partitions in [from, to), with a per-partition fetch limit of bytes.
 func newReader(from, to, bytes int) *reader {
 	r := &reader{next: map[int32]int64{}}
 	r.req.Default()
@@ -69,7 +70,7 @@ func (r *reader) run(b *testing.B, addr string, t *bare.Tally) {
 		begin := time.Now()
 		frame = wire.AppendRequestFrame(frame[:0], wire.RequestHeader{Key: wire.KeyFetch, Version: fetchVersion, ClientID: "bench", HasClientID: true}, &r.req)
 		if _, err = c.Write(frame); err == nil {
-			r.body, err = readAnswer(in, r.body)
+			r.body, err = readFrame(in, r.body)
 		}
 		t.Latency.Add(time.Since(begin))
 		var rest []byte
@@ -80,7 +81,7 @@ func (r *reader) run(b *testing.B, addr string, t *bare.Tally) {
 			err = resp.Decode(fetchVersion, rest)
 		}
 		if err == nil {
-			err = r.take(&resp, t)
+			err = r.advance(&resp, t)
 		}
 		if err != nil {
 			b.Error(err)
@@ -89,8 +90,8 @@ func (r *reader) run(b *testing.B, addr string, t *bare.Tally) {
 	}
 }
 
-// take counts what came and moves on; a partition that is at its end begins anew.
-func (r *reader) take(resp *wire.FetchResponse, t *bare.Tally) error {
+// advance counts the fetched records and moves the fetch offsets, wrapping around at the end.
+func (r *reader) advance(resp *wire.FetchResponse, t *bare.Tally) error {
 	for _, p := range resp.Topics[0].Partitions {
 		if p.ErrorCode != wire.CodeNone {
 			return fmt.Errorf("fetch: %v", p.ErrorCode)
@@ -100,7 +101,7 @@ func (r *reader) take(resp *wire.FetchResponse, t *bare.Tally) error {
 		for rest := p.Records; ; {
 			one, err := batch.First(rest)
 			if err != nil {
-				break // the last one is cut
+				break // the last batch is partial
 			}
 			t.Ops += int64(one.Count())
 			next, rest = int64(one.NextOffset()), rest[len(one):]
@@ -113,21 +114,21 @@ func (r *reader) take(resp *wire.FetchResponse, t *bare.Tally) error {
 	return nil
 }
 
-// asker asks a sink for bytes, one request at a time.
-type asker struct{ bytes int }
+// sinkReader requests bytes from the sink, one request at a time.
+type sinkReader struct{ bytes int }
 
-func (a asker) run(b *testing.B, addr string, t *bare.Tally) {
+func (a sinkReader) run(b *testing.B, addr string, t *bare.Tally) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		b.Error(err)
 		return
 	}
 	defer func() { _ = c.Close() }()
-	in, body, frame := bufio.NewReaderSize(c, 64<<10), []byte{}, ask(a.bytes)
+	in, body, frame := bufio.NewReaderSize(c, 64<<10), []byte{}, readRequest(a.bytes)
 	for end := time.Now().Add(*round); time.Now().Before(end); {
 		begin := time.Now()
 		if _, err = c.Write(frame); err == nil {
-			body, err = readAnswer(in, body)
+			body, err = readFrame(in, body)
 		}
 		if err != nil {
 			b.Error(err)
@@ -139,13 +140,13 @@ func (a asker) run(b *testing.B, addr string, t *bare.Tally) {
 	}
 }
 
-// client is one that works for a round.
+// client generates load for one round.
 type client interface {
 	run(b *testing.B, addr string, t *bare.Tally)
 }
 
-// together runs clients at a time and gives what they did.
-func together[C client](b *testing.B, addr string, clients []C) func() bare.Tally {
+// concurrently returns a function that runs all clients for a round and merges their tallies.
+func concurrently[C client](b *testing.B, addr string, clients []C) func() bare.Tally {
 	return func() (t bare.Tally) {
 		tallies := make([]bare.Tally, len(clients))
 		var wg sync.WaitGroup
@@ -163,19 +164,19 @@ func together[C client](b *testing.B, addr string, clients []C) func() bare.Tall
 	}
 }
 
-// versusSendfile measures readers of a topic that is in the page cache, beside a sink that is asked for answers of so many bytes.
+// versusSendfile measures readers of a topic in the page cache against a sink that sends responses of the given size.
 func versusSendfile(b *testing.B, s setup, partitions, records, total int, readers []*reader, bytes int) {
 	server, sink := withTopic(b, s, partitions), startSink(b)
 	fill(b, server.addr, topic, partitions, records, total)
-	askers := make([]asker, len(readers))
-	for i := range askers {
-		askers[i] = asker{bytes}
+	sinkReaders := make([]sinkReader, len(readers))
+	for i := range sinkReaders {
+		sinkReaders[i] = sinkReader{bytes}
 	}
-	measure(b, side{server, together(b, server.addr, readers)}, "sendfile", side{sink, together(b, sink.addr, askers)}, nil)
+	measure(b, side{server, concurrently(b, server.addr, readers)}, "sendfile", side{sink, concurrently(b, sink.addr, sinkReaders)}, nil)
 }
 
-// BenchmarkConsumer_Throughput reads a topic of 256 MB from the page cache, again and again: by bare requests (a latency is that of one), and,
-// as client=franz-go, by a whole client that checks and unpacks what it gets.
+// BenchmarkConsumer_Throughput repeatedly reads a 256 MB topic from the page cache. It uses raw Fetch requests, with
+// latency per request, and as client=franz-go a full client that verifies and decompresses the batches.
 func BenchmarkConsumer_Throughput(b *testing.B) {
 	const total = 256_000_000
 	for _, c := range []struct {
@@ -196,7 +197,8 @@ func BenchmarkConsumer_Throughput(b *testing.B) {
 	}
 }
 
-// consumeAll measures whole clients, a new one in each round. MB are of values; overhead-% is what went over the connections beyond them.
+// consumeAll measures full clients, a new one for each pass over the topic. MB counts value bytes; overhead-% is the
+// additional network traffic.
 func consumeAll(b *testing.B, record int, codec string, total int) {
 	const partitions = 10
 	server, sink := withTopic(b, setup{}, partitions), startSink(b)
@@ -217,12 +219,12 @@ func consumeAll(b *testing.B, record int, codec string, total int) {
 		last.wire, last.bytes = wires.n.Load(), t.Bytes
 		return t
 	}
-	measure(b, side{server, consume}, "sendfile", side{sink, together(b, sink.addr, []asker{{10 << 20}})}, func(s bare.Samples) {
+	measure(b, side{server, consume}, "sendfile", side{sink, concurrently(b, sink.addr, []sinkReader{{10 << 20}})}, func(s bare.Samples) {
 		s.Add("overhead-%", 100*(float64(last.wire)/float64(last.bytes)-1))
 	})
 }
 
-// readOnce reads the topic of so many records by a new client, to its end.
+// readOnce reads the whole topic with a new client.
 func readOnce(b *testing.B, addr string, wires *wireBytes, records int, t *bare.Tally) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.Dialer(wires.dial), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
@@ -242,8 +244,8 @@ func readOnce(b *testing.B, addr string, wires *wireBytes, records int, t *bare.
 	}
 }
 
-// BenchmarkConsumer_Receive reads one record after the other, a request for each, as a consumer does that keeps up with a slow producer: a
-// latency is that of one request. The sink sends as many bytes.
+// BenchmarkConsumer_Receive fetches one record per request, like a consumer that keeps up with a slow producer. Latency
+// is per request. The sink sends the same number of bytes.
 func BenchmarkConsumer_Receive(b *testing.B) {
 	for _, c := range []setup{{}, {io: "sync"}} {
 		b.Run(c.name("record=1000B"), func(b *testing.B) {
@@ -252,7 +254,7 @@ func BenchmarkConsumer_Receive(b *testing.B) {
 	}
 }
 
-// BenchmarkConcurrent_Consumers is many connections, each of which reads its own share of the partitions.
+// BenchmarkConcurrent_Consumers divides the partitions among many connections.
 func BenchmarkConcurrent_Consumers(b *testing.B) {
 	const partitions = 64
 	for _, n := range []int{1, 8, 64} {

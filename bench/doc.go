@@ -1,32 +1,30 @@
-// Package bench measures the `streambus` program from outside, over its socket, beside a bare program that does only what cannot be left out, in
-// the same run. It has no code outside its tests: `make benchmark-client` runs them.
+// Package bench benchmarks the streambus program over its socket, against a baseline program measured in the same run.
+// It contains only tests: run them with `make benchmark-client`. The storage benchmarks are in ./engine, and the
+// comparison with other brokers is in bench/peers.
 //
-// It is not the engine's benchmarks (./engine, make benchmark-storage), which stand beside what they measure, and not a comparison with other
-// brokers (bench/peers).
+//	BenchmarkProducer_Throughput    one pipelined connection; also a full client, by record size and codec
+//	BenchmarkProducer_Send          synchronous sends of one record
+//	BenchmarkProducer_SendBatch     synchronous sends of 100 records
+//	BenchmarkConsumer_Throughput    reads from the page cache, with raw requests and with a full client
+//	BenchmarkConsumer_Receive       one record per request
+//	BenchmarkE2E_Latency            latency at a fixed rate, from scheduled send time to receipt
+//	BenchmarkConcurrent_Producers   many producer connections
+//	BenchmarkConcurrent_Consumers   many consumer connections
+//	BenchmarkTLS_Produce, _Consume  TLS against plaintext
+//	BenchmarkReplication_Ack        acks=all latency of three replicas against one broker, with 2 ms commits
+//	BenchmarkBroker_Idle            memory and CPU without clients
+//	BenchmarkBroker_Start           startup time after a clean shutdown; -gib=10 for more data
+//	BenchmarkBroker_Burst           a new broker's first GiB, by commit.log.files; -gib=2 for more data
 //
-//	BenchmarkProducer_Throughput    one connection, many requests in flight; and a whole client, by record size and codec
-//	BenchmarkProducer_Send          a record, its answer, the next record
-//	BenchmarkProducer_SendBatch     100 records, their answers, the next ones
-//	BenchmarkConsumer_Throughput    a topic read from the page cache, by bare requests and by a whole client
-//	BenchmarkConsumer_Receive       a record for each request
-//	BenchmarkE2E_Latency            records at a rate, from the time they are due until a consumer has them
-//	BenchmarkConcurrent_Producers   many connections
-//	BenchmarkConcurrent_Consumers
-//	BenchmarkTLS_Produce, _Consume  the same over TLS and in the clear
-//	BenchmarkReplication_Ack        the latency of acks=all with three replicas over that of one broker, on disks that take 2 ms for a commit
-//	BenchmarkBroker_Idle            topics, and nobody who asks for anything
-//	BenchmarkBroker_Start           from the start of the process until it is ready, after it was stopped in order; -gib=10 for more data
-//	BenchmarkBroker_Burst           a new broker's first GiB at full speed, with more commit-log files and with the default; -gib=2 for more data
+// An iteration is one round: the broker runs for -round, then the baseline for as long. Results are medians over the
+// rounds, and the x-… ratios are computed within each round. The baseline (sink_test.go) reads frames from TCP, writes
+// and fdatasyncs them in groups, and acknowledges them; for reads it sends a cached file with sendfile. Clients run in
+// the benchmark process and share the machine's cores, so CPU figures use the measured process's own CPU clock.
 //
-// An iteration is one round: the broker for -round, then the bare program for as long. Figures are medians of the rounds; ratios x-… are taken
-// within a round. The bare program (sink_test.go) reads frames from TCP, writes and fdatasyncs them in groups, and answers; or sends bytes of a
-// cached file by sendfile. Clients run in the benchmark's own process and share the machine's cores with what they measure, so CPU is that of
-// the measured process alone, by its own clock.
-//
-//	MB/s, records/s           of values (client=franz-go, E2E, Send) or of frames and batches (bare requests), 10^6 bytes
-//	CPU-s/GB, CPU-s/Mrecord   CPU time of the broker; cores is CPU time over time
-//	peak-RSS-MiB              the most memory the broker has had in the benchmark, warm-up included
-//	sink-…, sendfile-…        the bare program's own figures
-//	x-sink, x-sink-CPU        the broker's MB/s over the bare program's, and its CPU time for a GB over the other's
-//	x-sink-p50, x-sink-p99    the same of latencies: below 1 is better than the bare program
+//	MB/s, records/s           values (client=franz-go, E2E, Send) or frames and batches (raw requests); MB is 10^6 bytes
+//	CPU-s/GB, CPU-s/Mrecord   broker CPU time; cores is CPU time / elapsed time
+//	peak-RSS-MiB              the broker's peak memory during the benchmark, including warm-up
+//	sink-…, sendfile-…        the baseline's own results
+//	x-sink, x-sink-CPU        broker / baseline, for MB/s and for CPU time per GB
+//	x-sink-p50, x-sink-p99    broker / baseline, for latency: below 1 beats the baseline
 package bench

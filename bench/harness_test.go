@@ -29,22 +29,22 @@ import (
 
 var (
 	program = flag.String("program", "../bin/streambus", "the broker to measure (make build)")
-	round   = flag.Duration("round", time.Second, "how long each is measured in an iteration")
-	profile = flag.String("profile", "", "write a profile of the broker under load to this file, and measure nothing else")
+	round   = flag.Duration("round", time.Second, "duration of each side's measurement in an iteration")
+	profile = flag.String("profile", "", "write a profile of the broker under load to this file instead of measuring")
 	kind    = flag.String("profile.kind", "profile", "what -profile writes: profile (CPU) or allocs")
-	length  = flag.Int("profile.seconds", 10, "how long -profile takes")
+	length  = flag.Int("profile.seconds", 10, "duration of -profile")
 )
 
-// setup is what a benchmark asks of the broker; zero is what a user gets who asks for nothing.
+// setup is a benchmark's broker configuration. The zero value is the default configuration.
 type setup struct {
-	durability string // fsync (also ""), page-cache
-	io         string // of --io; "" is auto
-	tls        bool   // a second listener speaks TLS: server.secure
+	durability string // fsync (or "") or page-cache
+	io         string // value of --io; "" is auto
+	tls        bool   // add a TLS listener: server.secure
 	files      int    // commit.log.files; 0 is the default
 }
 
-// start gives a broker with this setup, at rest, the same for all benchmarks: a new one would write its commit log's files full of zeros beside
-// what is measured. The caller makes the topic, which goes with the benchmark.
+// start returns an idle broker with this setup. Benchmarks share it, because a new broker would zero-fill its commit
+// log files during the measurement. The caller creates and deletes the topic.
 func (s setup) start(b *testing.B) *server {
 	b.Helper()
 	if running[s] == nil {
@@ -53,20 +53,20 @@ func (s setup) start(b *testing.B) *server {
 			running[s].settle(b)
 		}
 	}
-	if _, err := bare.FillCache(scratch, bare.LeaveFree); err != nil { // what benchmarks before this one removed
+	if _, err := bare.FillCache(scratch, bare.LeaveFree); err != nil { // refill the memory that earlier benchmarks freed
 		b.Fatal(err)
 	}
-	running[s].rest(b)
+	running[s].quiesce(b)
 	return running[s]
 }
 
-// running are the processes of this run, which stop ends; the bare program's setup is {io: "none"}.
+// running holds the shared processes, which stop kills. The sink's key is {io: "none"}.
 var (
 	running = map[setup]*server{}
-	scratch string // where they write
+	scratch string // parent of their directories
 )
 
-// stop ends all processes and removes what they wrote.
+// stop kills the shared processes and removes their data.
 func stop() error {
 	for _, s := range running {
 		_ = s.cmd.Process.Kill()
@@ -78,8 +78,8 @@ func stop() error {
 	return os.RemoveAll(scratch)
 }
 
-// folder makes a folder for a process.
-func folder(b *testing.B) string {
+// processDir creates a directory for one process.
+func processDir(b *testing.B) string {
 	b.Helper()
 	var err error
 	if scratch == "" {
@@ -97,7 +97,7 @@ func folder(b *testing.B) string {
 
 func (s setup) run(b *testing.B) *server {
 	b.Helper()
-	args := []string{"broker", "--data-dir", filepath.Join(folder(b), "data"), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
+	args := []string{"broker", "--data-dir", filepath.Join(processDir(b), "data"), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners="}
 	if *profile != "" {
 		args = append(args, "--set", "http.listeners=http://127.0.0.1:0", "--set", "http.pprof.enable=true")
 	}
@@ -108,7 +108,7 @@ func (s setup) run(b *testing.B) *server {
 		args = append(args, "--io", s.io)
 	}
 	if s.tls {
-		args = append(args, secured(b)...)
+		args = append(args, tlsArgs(b)...)
 	}
 	if s.files > 0 {
 		args = append(args, "--set", "commit.log.files="+strconv.Itoa(s.files))
@@ -116,17 +116,17 @@ func (s setup) run(b *testing.B) *server {
 	return serve(b, exec.Command(*program, args...), "broker is ready")
 }
 
-// settle writes until all files of the commit log exist; from then on they are used again and again.
+// settle produces until all commit log files exist. From then on the broker recycles them.
 func (s *server) settle(b *testing.B) {
 	b.Helper()
 	const files, bytes = 4, 256 << 20 // commit.log.file.bytes
-	create(b, s.addr, "settle", 1)
+	createTopic(b, s.addr, "settle", 1)
 	fill(b, s.addr, "settle", 1, 64, files*bytes)
-	remove(b, s.addr, "settle")
+	deleteTopic(b, s.addr, "settle")
 }
 
-// rest lets what others left in the page cache reach the disk, and forgets how much memory the process had.
-func (s *server) rest(b *testing.B) {
+// quiesce flushes the page cache's dirty data and resets the process's peak RSS.
+func (s *server) quiesce(b *testing.B) {
 	b.Helper()
 	if err := bare.Flush(scratch); err != nil {
 		b.Fatal(err)
@@ -137,23 +137,23 @@ func (s *server) rest(b *testing.B) {
 	}
 }
 
-// server is a process that is measured.
+// server is a process under measurement.
 type server struct {
 	cmd  *exec.Cmd
 	addr string
 
-	secure string // of the listener with TLS, as dial takes it; "": there is none
-	http   string // of a broker that has it
+	secure string // address of the TLS listener, in dial's format, if any
+	http   string // address of the HTTP listener, if any
 }
 
 var (
-	ready  = regexp.MustCompile(`(?:listen=)?(127\.0\.0\.1:\d+)`)
-	others = regexp.MustCompile(`listen=[^ ,]+,(\S+)`)
-	served = regexp.MustCompile(`http=(\S+)`)
+	ready          = regexp.MustCompile(`(?:listen=)?(127\.0\.0\.1:\d+)`)
+	secondListener = regexp.MustCompile(`listen=[^ ,]+,(\S+)`)
+	httpListener   = regexp.MustCompile(`http=(\S+)`)
 )
 
-// serve starts a process whose output names its address.
-func serve(b *testing.B, cmd *exec.Cmd, says string) *server {
+// serve starts a process and waits for the output line that contains marker and its address.
+func serve(b *testing.B, cmd *exec.Cmd, marker string) *server {
 	b.Helper()
 	out, in, err := os.Pipe()
 	if err != nil {
@@ -165,29 +165,29 @@ func serve(b *testing.B, cmd *exec.Cmd, says string) *server {
 		b.Fatalf("%v (make build)", err)
 	}
 	_ = in.Close()
-	var said []string
-	for lines := bufio.NewScanner(out); lines.Scan(); said = append(said, lines.Text()) {
-		if m := ready.FindStringSubmatch(lines.Text()); m != nil && strings.Contains(lines.Text(), says) {
+	var output []string
+	for lines := bufio.NewScanner(out); lines.Scan(); output = append(output, lines.Text()) {
+		if m := ready.FindStringSubmatch(lines.Text()); m != nil && strings.Contains(lines.Text(), marker) {
 			go func() { _, _ = io.Copy(io.Discard, out) }()
 			s := &server{cmd: cmd, addr: m[1]}
-			if second := others.FindStringSubmatch(lines.Text()); second != nil {
+			if second := secondListener.FindStringSubmatch(lines.Text()); second != nil {
 				s.secure = overTLS + second[1]
 			}
-			if h := served.FindStringSubmatch(strings.Join(said, " ")); h != nil {
+			if h := httpListener.FindStringSubmatch(strings.Join(output, " ")); h != nil {
 				s.http = h[1]
 			}
 			return s
 		}
 	}
 	_ = cmd.Wait()
-	b.Fatalf("%s ended before it was ready: %s", cmd.Path, strings.Join(said, "; "))
+	b.Fatalf("%s ended before it was ready: %s", cmd.Path, strings.Join(output, "; "))
 	return nil
 }
 
-// startSink gives the bare program of sink_test.go.
+// startSink returns the baseline server of sink_test.go.
 func startSink(b *testing.B) *server { return startSinkAs(b, setup{io: "none"}) }
 
-// startKeeper gives one that keeps what it gets.
+// startKeeper returns a sink that retains its data instead of overwriting it.
 func startKeeper(b *testing.B) *server {
 	return startSinkAs(b, setup{io: "none", durability: "kept"}, keepEnv+"=yes")
 }
@@ -196,13 +196,13 @@ func startSinkAs(b *testing.B, none setup, env ...string) *server {
 	b.Helper()
 	if running[none] == nil {
 		cmd := exec.Command(os.Args[0])
-		cmd.Env = append(append(os.Environ(), sinkEnv+"="+folder(b)), env...)
+		cmd.Env = append(append(os.Environ(), sinkEnv+"="+processDir(b)), env...)
 		running[none] = serve(b, cmd, "")
 	}
 	return running[none]
 }
 
-// cpu is how long the process has been on a processor, user and system, by its clock (clock_getcpuclockid(3)).
+// cpu returns the process's user and system CPU time (clock_getcpuclockid(3)).
 func (s *server) cpu(b *testing.B) time.Duration {
 	b.Helper()
 	const scheduled = 2 // CPUCLOCK_SCHED
@@ -213,7 +213,7 @@ func (s *server) cpu(b *testing.B) time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// peakMiB is the most memory that the process has had since it rested.
+// peakMiB returns the process's peak RSS since quiesce.
 func (s *server) peakMiB(b *testing.B) float64 {
 	b.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
@@ -228,33 +228,33 @@ func (s *server) peakMiB(b *testing.B) float64 {
 	return kib / 1024
 }
 
-// side is one of the two that an iteration measures.
+// side is the broker or the baseline in a comparison.
 type side struct {
 	server *server
 	work   func() bare.Tally // one round
 }
 
-// done is what a side did in a round.
-type done struct {
+// roundResult is one side's result for one round.
+type roundResult struct {
 	bare.Tally
 	elapsed, cpu time.Duration
 }
 
-func (s side) round(b *testing.B) (d done) {
+func (s side) round(b *testing.B) (d roundResult) {
 	cpu, begin := s.server.cpu(b), time.Now()
 	d.Tally = s.work()
 	d.elapsed, d.cpu = time.Since(begin), s.server.cpu(b)-cpu
 	if d.Ops == 0 {
-		b.Fatal("nothing was done in a round: give it more time with BENCHTIME")
+		b.Fatal("no operation completed in a round: increase BENCHTIME")
 	}
 	return d
 }
 
-func (d *done) mbPerSecond() float64 { return float64(d.Bytes) / 1e6 / d.elapsed.Seconds() }
-func (d *done) cpuPerGB() float64    { return d.cpu.Seconds() / (float64(d.Bytes) / 1e9) }
+func (d *roundResult) mbPerSecond() float64 { return float64(d.Bytes) / 1e6 / d.elapsed.Seconds() }
+func (d *roundResult) cpuPerGB() float64    { return d.cpu.Seconds() / (float64(d.Bytes) / 1e9) }
 
-// measure alternates rounds of the broker and of what it is held against, named. It reports medians of the rounds, and quantiles of the
-// latencies of all rounds together. Both are run once before, unmeasured.
+// measure interleaves rounds of the broker and of the named baseline, after one warm-up round each. It reports medians
+// over the rounds, and latency quantiles over all rounds combined.
 func measure(b *testing.B, broker side, name string, other side, more func(s bare.Samples)) {
 	b.Helper()
 	broker.work()
@@ -290,10 +290,10 @@ func measure(b *testing.B, broker side, name string, other side, more func(s bar
 	s.Quantiles(name+"-", &ys)
 	s.Report(b.ReportMetric)
 	b.ReportMetric(broker.server.peakMiB(b), "peak-RSS-MiB")
-	b.ReportMetric(0, "ns/op") // that of a round says nothing
+	b.ReportMetric(0, "ns/op") // meaningless for a round
 }
 
-// writeProfile keeps the broker at work while it is profiled.
+// writeProfile keeps the broker under load while it is profiled.
 func writeProfile(b *testing.B, broker side) {
 	b.Helper()
 	profiled := make(chan error, 1)
@@ -319,14 +319,14 @@ func writeProfile(b *testing.B, broker side) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			b.SkipNow() // no figures: they would be those of a broker under a profiler
+			b.SkipNow() // the profiler would distort the results
 		default:
 			broker.work()
 		}
 	}
 }
 
-// call sends a request over a connection of its own and reads the answer.
+// call sends a request on a new connection and reads the response.
 func call(b *testing.B, addr string, version int16, req, resp wire.Message) {
 	b.Helper()
 	c, err := net.Dial("tcp", addr)
@@ -337,7 +337,7 @@ func call(b *testing.B, addr string, version int16, req, resp wire.Message) {
 	if _, err := c.Write(wire.AppendRequestFrame(nil, wire.RequestHeader{Key: req.Key(), Version: version, ClientID: "bench", HasClientID: true}, req)); err != nil {
 		b.Fatal(err)
 	}
-	body, err := readAnswer(c, nil)
+	body, err := readFrame(c, nil)
 	if err == nil {
 		_, body, err = wire.DecodeResponseHeader(body, req.Key(), version)
 	}
@@ -349,8 +349,8 @@ func call(b *testing.B, addr string, version int16, req, resp wire.Message) {
 	}
 }
 
-// readAnswer reads one frame, into buf when it has the room, and gives its body.
-func readAnswer(r io.Reader, buf []byte) ([]byte, error) {
+// readFrame reads one frame, reusing buf if it is large enough, and returns its body.
+func readFrame(r io.Reader, buf []byte) ([]byte, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return buf, err
@@ -361,8 +361,8 @@ func readAnswer(r io.Reader, buf []byte) ([]byte, error) {
 	return buf, err
 }
 
-// create makes a topic.
-func create(b *testing.B, addr, topic string, partitions int) {
+// createTopic creates a topic with one replica.
+func createTopic(b *testing.B, addr, topic string, partitions int) {
 	b.Helper()
 	var resp wire.CreateTopicsResponse
 	call(b, addr, 5, &wire.CreateTopicsRequest{TimeoutMs: 30_000, Topics: []wire.CreateTopicsRequestTopic{
@@ -372,8 +372,7 @@ func create(b *testing.B, addr, topic string, partitions int) {
 	}
 }
 
-// remove deletes a topic.
-func remove(b *testing.B, addr, topic string) {
+func deleteTopic(b *testing.B, addr, topic string) {
 	b.Helper()
 	var resp wire.DeleteTopicsResponse
 	call(b, addr, 4, &wire.DeleteTopicsRequest{TimeoutMs: 30_000, TopicNames: []string{topic}}, &resp)
@@ -382,16 +381,16 @@ func remove(b *testing.B, addr, topic string) {
 	}
 }
 
-// withTopic gives the broker of a setup, with the topic for as long as the benchmark runs.
+// withTopic returns the broker for a setup, with a topic that is deleted after the benchmark.
 func withTopic(b *testing.B, s setup, partitions int) *server {
 	b.Helper()
 	server := s.start(b)
-	create(b, server.addr, topic, partitions)
-	b.Cleanup(func() { remove(b, server.addr, topic) })
+	createTopic(b, server.addr, topic, partitions)
+	b.Cleanup(func() { deleteTopic(b, server.addr, topic) })
 	return server
 }
 
-// batchOf is a batch of so many records of so many bytes each, half of them random, as much as a codec can make little of.
+// batchOf returns a batch of values that are half random, so they compress by about half.
 func batchOf(records, bytes int) batch.Batch {
 	var out batch.Builder
 	for range records {
@@ -400,7 +399,7 @@ func batchOf(records, bytes int) batch.Batch {
 	return out.Batch()
 }
 
-// values are 4,096 different values of so many bytes: enough that a codec does not meet one again in its window.
+// values returns 4,096 distinct values, enough that none repeats within a codec's window.
 func values(bytes int) [][]byte {
 	out := make([][]byte, 4<<10)
 	for i := range out {
@@ -409,7 +408,7 @@ func values(bytes int) [][]byte {
 	return out
 }
 
-// value is so many bytes, half of them random and the rest zeros.
+// value returns a value that is half random bytes and half zeros.
 func value(bytes int) []byte {
 	v := make([]byte, bytes)
 	copy(v, bare.Payload(bytes/2))

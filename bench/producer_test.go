@@ -20,7 +20,7 @@ const (
 	topic          = "t"
 )
 
-// requests are produce requests of one batch, one for each partition of a topic in [from, to).
+// requests returns a Produce request with one batch for each partition in [from, to).
 func requests(topic string, from, to, records, bytes int) (frames [][]byte) {
 	for p := from; p < to; p++ {
 		frames = append(frames, wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyProduce, Version: produceVersion, CorrelationID: int32(p), ClientID: "bench", HasClientID: true},
@@ -30,8 +30,8 @@ func requests(topic string, from, to, records, bytes int) (frames [][]byte) {
 	return frames
 }
 
-// refused says what is wrong with a produce response.
-func refused(body []byte) error {
+// produceError returns the error in a Produce response, if any.
+func produceError(body []byte) error {
 	var resp wire.ProduceResponse
 	_, rest, err := wire.DecodeResponseHeader(body, wire.KeyProduce, produceVersion)
 	if err == nil {
@@ -46,16 +46,16 @@ func refused(body []byte) error {
 	return nil
 }
 
-// pump sends frames over one connection, so many of them unanswered at a time, and waits for all answers.
+// pump pipelines frames over one connection and waits for all responses.
 type pump struct {
 	frames   [][]byte
-	records  int // in a frame
+	records  int // per frame
 	inFlight int
-	check    func(answer []byte) error
-	// rate is how many frames are due in a second, each then at its own time, from which its latency counts. 0: as many as go.
+	check    func(response []byte) error
+	// rate is the frames per second of an open loop, with latency measured from the scheduled time. 0 means full speed.
 	rate float64
-	// most is how many bytes are sent, however long it takes. 0: as many as go in -round.
-	most int64
+	// maxBytes is the amount to send, regardless of time. 0 means to send for -round.
+	maxBytes int64
 }
 
 func (p *pump) run(b *testing.B, addr string, t *bare.Tally) {
@@ -66,7 +66,7 @@ func (p *pump) run(b *testing.B, addr string, t *bare.Tally) {
 	}
 	defer func() { _ = c.Close() }()
 	sent, ended := make(chan time.Time, p.inFlight), make(chan error, 1)
-	go func() { ended <- p.answers(c, sent, t) }()
+	go func() { ended <- p.readResponses(c, sent, t) }()
 	err = p.send(c, sent, ended, t)
 	close(sent)
 	if err == nil {
@@ -86,7 +86,7 @@ func (p *pump) send(c net.Conn, sent chan<- time.Time, ended <-chan error, t *ba
 			time.Sleep(due.Sub(at))
 			at = due
 		}
-		if p.most > 0 && t.Bytes >= p.most || p.most == 0 && at.Sub(begin) >= *round {
+		if p.maxBytes > 0 && t.Bytes >= p.maxBytes || p.maxBytes == 0 && at.Sub(begin) >= *round {
 			return nil
 		}
 		select {
@@ -103,10 +103,10 @@ func (p *pump) send(c net.Conn, sent chan<- time.Time, ended <-chan error, t *ba
 	}
 }
 
-func (p *pump) answers(c net.Conn, sent <-chan time.Time, t *bare.Tally) (err error) {
+func (p *pump) readResponses(c net.Conn, sent <-chan time.Time, t *bare.Tally) (err error) {
 	r, body := bufio.NewReaderSize(c, 64<<10), []byte{}
 	for at := range sent {
-		if body, err = readAnswer(r, body); err != nil {
+		if body, err = readFrame(r, body); err != nil {
 			return err
 		}
 		t.Latency.Add(time.Since(at))
@@ -119,10 +119,11 @@ func (p *pump) answers(c net.Conn, sent <-chan time.Time, t *bare.Tally) (err er
 	return nil
 }
 
-// pumps gives pumps for the broker, each with its share of the partitions, and the same for the sink, which answers otherwise.
+// pumps returns n pumps that divide the partitions among them, and equivalent ones for the sink, whose responses are
+// not checked.
 func pumps(n, partitions, records, bytes, inFlight int) (broker, sink []*pump) {
 	for i := range n {
-		p := pump{frames: requests(topic, i*partitions/n, (i+1)*partitions/n, records, bytes), records: records, inFlight: inFlight, check: refused}
+		p := pump{frames: requests(topic, i*partitions/n, (i+1)*partitions/n, records, bytes), records: records, inFlight: inFlight, check: produceError}
 		q := p
 		q.check = nil
 		broker, sink = append(broker, &p), append(sink, &q)
@@ -130,18 +131,18 @@ func pumps(n, partitions, records, bytes, inFlight int) (broker, sink []*pump) {
 	return broker, sink
 }
 
-// versusSink measures pumps.
+// versusSink measures pumps against the sink.
 func versusSink(b *testing.B, s setup, partitions int, broker, sink []*pump) {
 	server, bare := withTopic(b, s, partitions), startSink(b)
-	measure(b, side{server, together(b, server.addr, broker)}, "sink", side{bare, together(b, bare.addr, sink)}, nil)
+	measure(b, side{server, concurrently(b, server.addr, broker)}, "sink", side{bare, concurrently(b, bare.addr, sink)}, nil)
 }
 
-// BenchmarkProducer_Throughput is one connection with 128 requests in flight, each of one batch that is one record; and, as client=franz-go,
-// a whole client that makes batches of records. The sink rewrites one file, whose pages are in the cache; beside=keeper is held against one
-// that keeps what it gets, as the broker does: on virtual machines, a page of the cache that is used for the first time costs more than the
-// copy into it.
+// BenchmarkProducer_Throughput uses one connection with 128 requests in flight, each with a single-record batch, and as
+// client=franz-go a full client that batches records. The sink overwrites one cached file. With beside=keeper the
+// baseline retains its data, as the broker does: on virtual machines, first touching a page cache page costs more than
+// copying into it.
 func BenchmarkProducer_Throughput(b *testing.B) {
-	const around = 90 // bytes of a batch of one record that are not its value
+	const overhead = 90 // bytes of a single-record batch besides the value
 	for _, c := range []struct {
 		setup
 		batch, partitions int
@@ -150,15 +151,15 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 		{setup{durability: "page-cache"}, 16 << 10, 10}, {setup{io: "sync"}, 16 << 10, 10},
 	} {
 		b.Run(c.name(fmt.Sprintf("batch=%dKiB/partitions=%d", c.batch>>10, c.partitions)), func(b *testing.B) {
-			broker, sink := pumps(1, c.partitions, 1, c.batch-around, 128)
+			broker, sink := pumps(1, c.partitions, 1, c.batch-overhead, 128)
 			versusSink(b, c.setup, c.partitions, broker, sink)
 		})
 	}
 	for _, kib := range []int{1, 16, 64} {
 		b.Run(setup{}.name(fmt.Sprintf("batch=%dKiB/partitions=10/beside=keeper", kib)), func(b *testing.B) {
-			broker, keeper := pumps(1, 10, 1, kib<<10-around, 128)
+			broker, keeper := pumps(1, 10, 1, kib<<10-overhead, 128)
 			server, bare := withTopic(b, setup{}, 10), startKeeper(b)
-			measure(b, side{server, together(b, server.addr, broker)}, "keeper", side{bare, together(b, bare.addr, keeper)}, nil)
+			measure(b, side{server, concurrently(b, server.addr, broker)}, "keeper", side{bare, concurrently(b, bare.addr, keeper)}, nil)
 		})
 	}
 	for _, c := range []struct {
@@ -176,7 +177,7 @@ func BenchmarkProducer_Throughput(b *testing.B) {
 	}
 }
 
-// name is that of a sub-benchmark: what was asked for, then what.
+// name returns a sub-benchmark's name: the setup combined with what.
 func (s setup) name(what string) string {
 	durability := s.durability
 	if durability == "" {
@@ -192,8 +193,8 @@ var codecs = map[string]kgo.CompressionCodec{
 	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
-// produceAll measures a client that produces as fast as it can, beside a sink that is sent batches of 64 KiB. MB are of values; overhead-% is
-// what went over the connections, both ways, beyond them.
+// produceAll measures a client at full speed against a sink that receives 64 KiB batches. MB counts value bytes;
+// overhead-% is the additional network traffic in both directions.
 func produceAll(b *testing.B, s setup, record int, codec string) {
 	const partitions = 10
 	server, bareSink := withTopic(b, s, partitions), startSink(b)
@@ -207,7 +208,7 @@ func produceAll(b *testing.B, s setup, record int, codec string) {
 		var failed atomic.Pointer[error]
 		ctx, cancel := context.WithTimeout(context.Background(), *round)
 		defer cancel()
-		for i := 0; ctx.Err() == nil; i++ { // Produce waits while the client holds as many records as it may
+		for i := 0; ctx.Err() == nil; i++ { // Produce blocks while the client's buffer is full
 			t.Ops++
 			client.Produce(context.Background(), &kgo.Record{Value: values[i%len(values)]}, func(_ *kgo.Record, err error) {
 				if err != nil {
@@ -226,7 +227,7 @@ func produceAll(b *testing.B, s setup, record int, codec string) {
 		return t
 	}
 	_, sink := pumps(1, partitions, 1, 64<<10, 128)
-	measure(b, side{server, produce}, "sink", side{bareSink, together(b, bareSink.addr, sink)}, func(s bare.Samples) {
+	measure(b, side{server, produce}, "sink", side{bareSink, concurrently(b, bareSink.addr, sink)}, func(s bare.Samples) {
 		s.Add("overhead-%", 100*(float64(last.wire)/float64(last.bytes)-1))
 	})
 }
@@ -241,7 +242,7 @@ func newClient(b *testing.B, addr string, opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// wireBytes counts what goes over connections, both ways.
+// wireBytes counts network traffic in both directions.
 type wireBytes struct{ n atomic.Int64 }
 
 func (w *wireBytes) dial(ctx context.Context, network, host string) (net.Conn, error) {
@@ -267,8 +268,8 @@ func (c *countedConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// BenchmarkProducer_Send is one client that sends a record and waits for its answer, again and again: latencies are what a program sees that
-// cannot go on before its record is safe. The sink gets a frame of the same bytes.
+// BenchmarkProducer_Send sends one record at a time and waits for each acknowledgement, like an application that needs
+// each record durable before it continues. The sink receives frames of the same size.
 func BenchmarkProducer_Send(b *testing.B) {
 	for _, c := range []struct {
 		setup
@@ -278,7 +279,7 @@ func BenchmarkProducer_Send(b *testing.B) {
 	}
 }
 
-// BenchmarkProducer_SendBatch sends 100 records at a time and waits for the answers of all.
+// BenchmarkProducer_SendBatch sends 100 records at a time and waits for all acknowledgements.
 func BenchmarkProducer_SendBatch(b *testing.B) {
 	for _, c := range []struct {
 		setup
@@ -309,10 +310,11 @@ func sendSync(b *testing.B, s setup, records, record int) {
 		return t
 	}
 	_, sink := pumps(1, 1, records, record, 1)
-	measure(b, side{server, send}, "sink", side{bareSink, together(b, bareSink.addr, sink)}, nil)
+	measure(b, side{server, send}, "sink", side{bareSink, concurrently(b, bareSink.addr, sink)}, nil)
 }
 
-// BenchmarkConcurrent_Producers is many connections, each with 5 requests in flight, as Kafka's producer has, of one batch of 16 KiB.
+// BenchmarkConcurrent_Producers uses many connections with 16 KiB batches and, like Kafka's producer, 5 requests in
+// flight each.
 func BenchmarkConcurrent_Producers(b *testing.B) {
 	const partitions = 64
 	for _, n := range []int{1, 8, 64} {

@@ -25,7 +25,7 @@ const slowDisk = "1 delay=1ms full=false skew=0s\n"
 func BenchmarkReplication_Ack(b *testing.B) {
 	b.Run("flush=2ms/replicas=3", func(b *testing.B) {
 		single := startSlow(b, "listeners=PLAINTEXT://127.0.0.1:0")
-		create(b, single.addr, topic, 1)
+		createTopic(b, single.addr, topic, 1)
 		measure(b, oneAtATime(b, startSlowCluster(b)), "single", oneAtATime(b, single), nil)
 	})
 }
@@ -43,11 +43,11 @@ func oneAtATime(b *testing.B, s *server) side {
 		for begin := time.Now(); time.Since(begin) < *round; t.Ops++ {
 			sent := time.Now()
 			if _, err = c.Write(frames[0]); err == nil {
-				body, err = readAnswer(c, body)
+				body, err = readFrame(c, body)
 			}
 			t.Latency.Add(time.Since(sent))
 			if err == nil {
-				err = refused(body)
+				err = produceError(body)
 			}
 			if err != nil {
 				b.Fatal(err)
@@ -70,21 +70,21 @@ func slowCommand(b *testing.B, settings ...string) *exec.Cmd {
 	if err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := os.NewFile(uintptr(fds[0]), "failpoints"), os.NewFile(uintptr(fds[1]), "failpoints")
-	if _, err := ours.WriteString(slowDisk); err != nil {
+	parent, child := os.NewFile(uintptr(fds[0]), "failpoints"), os.NewFile(uintptr(fds[1]), "failpoints")
+	if _, err := parent.WriteString(slowDisk); err != nil {
 		b.Fatal(err)
 	}
-	cmd := exec.Command(*program, "broker", "--data-dir", filepath.Join(folder(b), "data"))
+	cmd := exec.Command(*program, "broker", "--data-dir", filepath.Join(processDir(b), "data"))
 	for _, s := range append(settings, "http.listeners=", "commit.log.file.bytes=16777216") {
 		cmd.Args = append(cmd.Args, "--set", s)
 	}
-	cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{theirs}
+	cmd.Env, cmd.ExtraFiles = append(os.Environ(), "STREAMBUS_FAILPOINTS=3"), []*os.File{child}
 	b.Cleanup(func() {
 		if cmd.Process != nil {
 			_ = cmd.Process.Kill()
 			_ = cmd.Wait()
 		}
-		_, _ = ours.Close(), theirs.Close()
+		_, _ = parent.Close(), child.Close()
 	})
 	return cmd
 }

@@ -15,7 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sinkEnv makes the test binary a sink: its value is the folder to write in. With keepEnv it keeps what it gets.
+// sinkEnv makes the test binary act as the sink; its value is the data directory. keepEnv makes the sink retain its
+// data.
 const (
 	sinkEnv = "BENCH_SINK_DIR"
 	keepEnv = "BENCH_SINK_KEEPS"
@@ -38,16 +39,17 @@ func TestMain(m *testing.M) {
 }
 
 const (
-	sinkFile     = 256 << 20 // written round and round, as a commit log is
-	sinkGroup    = 1 << 20   // bytes of one write, and
-	sinkFrames   = 1024      // frames of one write (IOV_MAX)
-	sinkInFlight = 256       // frames of one connection that wait
-	askBody      = 8         // bytes after the size of a frame that asks for bytes: a number to answer with, and how many
+	sinkFile        = 256 << 20 // overwritten in a cycle, like a commit log
+	sinkGroup       = 1 << 20   // maximum bytes per write
+	sinkFrames      = 1024      // maximum frames per write (IOV_MAX)
+	sinkInFlight    = 256       // queued frames
+	readRequestSize = 8         // body of a read request: correlation ID and byte count
 )
 
-// sink is what nobody can leave out, and nothing else. It reads frames of all connections, writes them to a file in groups with a flush
-// for each, and answers each with 8 bytes; and to a frame that asks for bytes it sends so many of a cached file by sendfile. It prints
-// its address and serves until it is killed. One that keeps goes on in a new file where another begins anew, as whoever stores must.
+// sink is the baseline server: it does only the unavoidable work of a durable broker. It reads frames from all
+// connections, writes them to a file with one flush per group, and acknowledges each with 8 bytes. It serves read
+// requests from a cached file with sendfile. It prints its address and runs until killed. With keeps, it continues in a
+// new file instead of wrapping around.
 func sink(dir string, keeps bool) error {
 	f, err := newSinkFile(filepath.Join(dir, "sink"))
 	if err != nil {
@@ -78,7 +80,7 @@ func newSinkFile(name string) (*os.File, error) {
 	return f, f.Sync()
 }
 
-// keptFile makes a file to go on in, with its room reserved.
+// keptFile creates and preallocates the next file of a retaining sink.
 func keptFile(name string) (*os.File, error) {
 	f, err := os.Create(name)
 	if err == nil {
@@ -87,7 +89,8 @@ func keptFile(name string) (*os.File, error) {
 	return f, err
 }
 
-// serveSink serves until the listener is closed or the disk fails. What is kept goes to keep, if that is a folder.
+// serveSink serves until the listener is closed or the disk fails. If keep is not empty, it retains data in that
+// directory.
 func serveSink(ln net.Listener, f *os.File, keep string) error {
 	frames := make(chan sinkFrame, sinkInFlight)
 	failed := make(chan error, 2)
@@ -105,20 +108,20 @@ func serveSink(ln net.Listener, f *os.File, keep string) error {
 	return <-failed
 }
 
-// sinkFrame is a frame that waits for the disk.
+// sinkFrame is a frame queued for the disk.
 type sinkFrame struct {
 	body []byte
 	from *sinkConn
 }
 
-// sinkConn is one connection; answers is of the commit alone.
+// sinkConn is one connection. Only commitSink uses acks.
 type sinkConn struct {
 	net.Conn
-	free    chan []byte // bodies to read into again
-	answers []byte
+	free chan []byte // reusable buffers
+	acks []byte
 }
 
-// readSink reads one connection to its end. What goes wrong ends it, and its client says so.
+// readSink reads one connection until it ends. On an error it closes the connection, which the client reports.
 func readSink(conn net.Conn, f *os.File, frames chan<- sinkFrame) {
 	c := &sinkConn{Conn: conn, free: make(chan []byte, sinkInFlight)}
 	r := bufio.NewReaderSize(c, 64<<10)
@@ -128,25 +131,25 @@ func readSink(conn net.Conn, f *os.File, frames chan<- sinkFrame) {
 		case b = <-c.free:
 		default:
 		}
-		b, err := readAnswer(r, b)
-		if err == nil && len(b) == askBody {
-			err = c.give(f, b)
+		b, err := readFrame(r, b)
+		if err == nil && len(b) == readRequestSize {
+			err = c.sendFile(f, b)
 		}
 		if err != nil {
 			_ = c.Close()
 			return
 		}
-		if len(b) != askBody {
+		if len(b) != readRequestSize {
 			frames <- sinkFrame{b, c}
 		}
 	}
 }
 
-// give answers a frame that asks for bytes.
-func (c *sinkConn) give(f *os.File, ask []byte) error {
-	n := int64(binary.BigEndian.Uint32(ask[4:]))
+// sendFile serves a read request.
+func (c *sinkConn) sendFile(f *os.File, request []byte) error {
+	n := int64(binary.BigEndian.Uint32(request[4:]))
 	head := binary.BigEndian.AppendUint32(nil, uint32(4+n))
-	if _, err := c.Write(append(head, ask[:4]...)); err != nil {
+	if _, err := c.Write(append(head, request[:4]...)); err != nil {
 		return err
 	}
 	in := int(f.Fd())
@@ -173,7 +176,7 @@ func (c *sinkConn) give(f *os.File, ask []byte) error {
 	return errors.Join(failed, err)
 }
 
-// commitSink writes what has come while the last group was flushed.
+// commitSink is the group commit loop: it writes the frames that arrived during the previous flush.
 func commitSink(f *os.File, keep string, frames <-chan sinkFrame) error {
 	at, files := int64(0), 0
 	var group []sinkFrame
@@ -197,7 +200,7 @@ func commitSink(f *os.File, keep string, frames <-chan sinkFrame) error {
 				if err != nil {
 					return err
 				}
-				if files > 1 { // the first one is for those who ask for bytes
+				if files > 1 { // the first file serves read requests
 					_ = f.Close()
 				}
 				f = next
@@ -210,35 +213,35 @@ func commitSink(f *os.File, keep string, frames <-chan sinkFrame) error {
 			return err
 		}
 		at += int64(size)
-		answerSink(group)
+		ackSink(group)
 	}
 	return nil
 }
 
-// answerSink answers a group, with one write for each connection.
-func answerSink(group []sinkFrame) {
+// ackSink acknowledges a group with one write per connection.
+func ackSink(group []sinkFrame) {
 	for _, b := range group {
-		b.from.answers = append(append(b.from.answers, 0, 0, 0, 4), b.body[4:8]...) // the correlation id
+		b.from.acks = append(append(b.from.acks, 0, 0, 0, 4), b.body[4:8]...) // the correlation id
 		select {
 		case b.from.free <- b.body:
 		default:
 		}
 	}
 	for _, b := range group {
-		if len(b.from.answers) > 0 {
-			_, _ = b.from.Write(b.from.answers) // a connection that broke is its client's to notice
-			b.from.answers = b.from.answers[:0]
+		if len(b.from.acks) > 0 {
+			_, _ = b.from.Write(b.from.acks) // the client reports a broken connection
+			b.from.acks = b.from.acks[:0]
 		}
 	}
 }
 
-// ask is a frame that asks a sink for n bytes.
-func ask(n int) []byte {
-	f := binary.BigEndian.AppendUint32(nil, askBody)
+// readRequest returns a frame that requests n bytes from the sink.
+func readRequest(n int) []byte {
+	f := binary.BigEndian.AppendUint32(nil, readRequestSize)
 	return binary.BigEndian.AppendUint32(append(f, 0, 0, 0, 7), uint32(n))
 }
 
-func TestSinkKeepsWhatItAnswersAndGivesWhatIsAsked(t *testing.T) {
+func TestSinkStoresAndServes(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "sink")
 	f, err := os.Create(name)
 	if err != nil {
@@ -265,19 +268,19 @@ func TestSinkKeepsWhatItAnswersAndGivesWhatIsAsked(t *testing.T) {
 		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)); err != nil {
 			t.Fatal(err)
 		}
-		answer, err := readAnswer(c, nil)
-		if err != nil || !bytes.Equal(answer, body[4:8]) {
-			t.Fatalf("connection %d was answered %q: %v", i, answer, err)
+		response, err := readFrame(c, nil)
+		if err != nil || !bytes.Equal(response, body[4:8]) {
+			t.Fatalf("connection %d got response %q: %v", i, response, err)
 		}
 		want = append(want, body...)
 	}
-	const most = 300 << 10
-	if _, err := conns[1].Write(ask(most)); err != nil {
+	const size = 300 << 10
+	if _, err := conns[1].Write(readRequest(size)); err != nil {
 		t.Fatal(err)
 	}
-	got, err := readAnswer(conns[1], nil)
-	if err != nil || len(got) != 4+most || !bytes.Equal(got[4:4+len(want)], want) {
-		t.Errorf("asked for %d bytes, got %d that begin %.8q: %v", most, len(got), got, err)
+	got, err := readFrame(conns[1], nil)
+	if err != nil || len(got) != 4+size || !bytes.Equal(got[4:4+len(want)], want) {
+		t.Errorf("requested %d bytes, got %d starting with %.8q: %v", size, len(got), got, err)
 	}
 	for _, c := range conns {
 		_ = c.Close()

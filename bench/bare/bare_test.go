@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestHistogramIsWithinABucketOfTheTruth(t *testing.T) {
+func TestHistogramQuantiles(t *testing.T) {
 	seed := testenv.Seed(0)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var h, other Histogram
@@ -40,12 +40,12 @@ func TestHistogramIsWithinABucketOfTheTruth(t *testing.T) {
 	for _, q := range []float64{0, 0.01, 0.5, 0.9, 0.99, 0.999, 1} {
 		want := all[min(int(q*float64(len(all))), len(all)-1)]
 		if got := h.Quantile(q); got < want || float64(got) > float64(want)*(1+1.0/subBuckets)+1 {
-			t.Errorf("seed %d: quantile %v is %d, truth %d", seed, q, got, want)
+			t.Errorf("seed %d: quantile %v is %d, want %d", seed, q, got, want)
 		}
 	}
 }
 
-func TestHistogramTakesAnything(t *testing.T) {
+func TestHistogramOutOfRange(t *testing.T) {
 	var h Histogram
 	if h.Quantile(0.5) != 0 {
 		t.Error("an empty histogram has a quantile")
@@ -109,7 +109,7 @@ func TestAppendLeavesNothing(t *testing.T) {
 		t.Errorf("left %v, %v", left, err)
 	}
 	if _, err := Append(dir+"/none", 1, 10, time.Minute); err == nil {
-		t.Error("a missing folder was written to")
+		t.Error("no error for a missing directory")
 	}
 }
 
@@ -119,7 +119,7 @@ func TestGroupCommitReportsAFailedDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := GroupCommit(f, 4, 2, 100, time.Minute); err == nil {
-		t.Error("writes to a closed file went well")
+		t.Error("no error for writes to a closed file")
 	}
 }
 
@@ -160,7 +160,7 @@ func TestStampChangesEverySector(t *testing.T) {
 		}
 	}
 	if bytes.Equal(Payload(64), Payload(64)) {
-		t.Error("two payloads are alike")
+		t.Error("two payloads are identical")
 	}
 }
 
@@ -185,13 +185,13 @@ func TestTickerKeepsCount(t *testing.T) {
 	}
 }
 
-// TestThreadsAreCounted: the thread that counts runs, and nobody is counted who does not.
+// The calling thread counts as busy, and sleeping threads do not.
 func TestThreadsAreCounted(t *testing.T) {
 	if n := BusyThreads(); n < 1 || n > 64 {
 		t.Errorf("%d threads are busy", n)
 	}
-	most := WatchThreads()
-	if n := most(); n < 0 {
+	peak := WatchThreads()
+	if n := peak(); n < 0 {
 		t.Error(n)
 	}
 }
@@ -203,7 +203,7 @@ func TestFillCacheLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := len(holes)
-	filled, err := FillCache(dir, int64(info.Freeram)*int64(info.Unit)-(64<<20)) // little: a test is no benchmark
+	filled, err := FillCache(dir, int64(info.Freeram)*int64(info.Unit)-(64<<20)) // fill only a little
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -214,18 +214,18 @@ func TestFillCacheLeavesNothing(t *testing.T) {
 	for _, f := range holes[before:] {
 		info, err := f.Stat()
 		if err != nil || info.Sys().(*syscall.Stat_t).Blocks != 0 {
-			t.Errorf("%d bytes take room on the disk: %v", info.Size(), err)
+			t.Errorf("the file of %d bytes occupies disk blocks: %v", info.Size(), err)
 		}
 		sizes += info.Size()
 	}
 	if filled != sizes {
-		t.Errorf("%d bytes are said to be filled, the files have %d", filled, sizes)
+		t.Errorf("FillCache reported %d bytes, the files have %d", filled, sizes)
 	}
 	if filled, err = FillCache(dir, 1<<60); err != nil || filled != 0 || len(holes) > before+1 {
 		t.Errorf("nothing to fill: %v, %d bytes, %d files", err, filled, len(holes)-before)
 	}
 	if _, err := FillCache(dir+"/none", 0); err == nil {
-		t.Error("a missing folder was written to")
+		t.Error("no error for a missing directory")
 	}
 	all := holes
 	EmptyCache()

@@ -1,25 +1,25 @@
-// Package bare holds programs that do only the I/O of a storage engine, so that a benchmark can say how near the engine comes
-// to what the machine allows: the same records, the same number of writers, the same file system, minus the engine.
+// Package bare provides I/O baselines: minimal programs that do only the I/O of a storage engine. A benchmark runs them
+// with the same records, writers and file system to show how close the engine comes to the machine's limit.
 //
-// It is NOT a storage engine: nothing here can be recovered, no frame carries a checksum, no order is kept. It knows no log,
-// batch or offset, and imports nothing of this module.
+// They have no recovery, checksums, ordering, batches or offsets, and import nothing from this module.
 //
-//	PerRecord     each writer writes its record and syncs: what a program without group commit gets
-//	GroupCommit   a queue, one write, one sync, wake all: what a program with nothing but group commit gets
-//	Device        1 MiB writes, each synced: what the disk gives
-//	Append        each writer appends to a new file, unsynced: what the page cache gives
-//	SyncLatency   a 4 KiB overwrite, and how long its sync takes
+//	PerRecord     each writer writes and syncs its own record: no group commit
+//	GroupCommit   a queue, one write, one sync, wake all: group commit and nothing else
+//	Device        1 MiB writes, each synced: the disk's throughput
+//	Append        each writer appends to a new file without syncing: the page cache's throughput
+//	SyncLatency   the sync latency of a 4 KiB overwrite
 //	Sequential    each reader reads its own file to the end
-//	Random        each reader reads pages at random places
+//	Random        each reader reads random pages
 //
-// A figure from another minute of a shared machine says nothing, so a benchmark alternates rounds of its subject and of these
-// (A B A B), each made by Round, and compares the medians.
+// The speed of a shared machine varies from minute to minute, so a benchmark interleaves rounds of its subject and a
+// baseline (A B A B) with Round, and compares the medians.
 //
 // # Invariants
 //
-//	R1  Every 512 bytes that are written differ from all that were written before: Stamp sees to it.
-//	R2  All writes but Append's overwrite a file of zeros that is durable: no round pays for metadata. The engine recycles its files likewise.
-//	R3  A record counts when it is durable, and its latency ends when its writer knows.
+//	R1  Every 512 bytes written differ from all written before (see Stamp).
+//	R2  All writes except Append's overwrite a durable, zero-filled file, so no round pays for metadata updates.
+//	    The engine recycles its files in the same way.
+//	R3  A record counts once it is durable, and its latency ends when its writer is notified.
 //
 // Lock order: group.mu is the only lock.
 package bare

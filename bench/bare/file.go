@@ -13,14 +13,14 @@ import (
 
 const pageSize = 4096
 
-// File is a durable file of zeros to overwrite (R2).
+// File is a durable, zero-filled file to overwrite (R2).
 type File struct {
 	f    *os.File
 	fd   int
 	size int64
 }
 
-// NewFile writes size bytes of zeros to a new file and syncs it. The caller must Close it; it stays on the disk.
+// NewFile creates a file of size zero bytes and syncs it. The caller must Close it, which does not remove it.
 func NewFile(name string, size int64) (*File, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -34,13 +34,13 @@ func NewFile(name string, size int64) (*File, error) {
 		err = f.Sync()
 	}
 	if err != nil {
-		_ = f.Close() // the first error counts
-		return nil, fmt.Errorf("file of zeros: %w", err)
+		_ = f.Close() // report the first error
+		return nil, fmt.Errorf("zero-fill file: %w", err)
 	}
 	return &File{f: f, fd: int(f.Fd()), size: size}, nil
 }
 
-// Close lets the file go.
+// Close closes the file.
 func (f *File) Close() error { return f.f.Close() }
 
 func (f *File) sync() error {
@@ -51,7 +51,6 @@ func (f *File) sync() error {
 	}
 }
 
-// write puts p at off, all of it.
 func (f *File) write(p []byte, off int64) error {
 	_, err := f.f.WriteAt(p, off)
 	return err
@@ -59,10 +58,10 @@ func (f *File) write(p []byte, off int64) error {
 
 var stamps atomic.Uint64
 
-// Unique is a number that no other call in this process gets: for those who stamp their own records (R1).
+// Unique returns a number that is unique in this process, for callers that stamp their own records (R1).
 func Unique() uint64 { return stamps.Add(1) }
 
-// Stamp makes p differ from everything stamped before, in each 512 bytes (R1), from byte from on.
+// Stamp writes a unique number into every 512 bytes of p, starting at from (R1).
 func Stamp(p []byte, from int) {
 	n := Unique()
 	for at := from; at+8 <= len(p); at += 512 {
@@ -70,7 +69,7 @@ func Stamp(p []byte, from int) {
 	}
 }
 
-// Payload gives n random bytes, so that no layer below can make little of them.
+// Payload returns n random bytes, which no lower layer can compress.
 func Payload(n int) []byte {
 	p := make([]byte, n+8)
 	r := rand.NewPCG(Unique(), uint64(n))
@@ -80,26 +79,26 @@ func Payload(n int) []byte {
 	return p[:n:n]
 }
 
-// Flush waits until everything in the page cache of the file system that holds dir is on the disk.
+// Flush syncs the whole file system that holds dir.
 func Flush(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	if err := unix.Syncfs(int(f.Fd())); err != nil {
 		return fmt.Errorf("syncfs %s: %w", dir, err)
 	}
 	return nil
 }
 
-// Drop makes the named file durable and takes it out of the page cache, and says how many of its pages are cached still.
+// Drop syncs the named file, evicts it from the page cache and returns the number of its pages still cached.
 func Drop(name string) (cached int64, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = f.Close() }() // only read
+	defer func() { _ = f.Close() }() // read-only
 	fd := int(f.Fd())
 	if err := unix.Fdatasync(fd); err != nil {
 		return 0, fmt.Errorf("fdatasync %s: %w", name, err)
@@ -109,31 +108,34 @@ func Drop(name string) (cached int64, err error) {
 	}
 	var st unix.Cachestat_t
 	if err := unix.Cachestat(uint(fd), &unix.CachestatRange{}, &st, 0); err != nil {
-		return 0, nil // before Linux 6.5 nobody knows; the advice is all there is
+		return 0, nil // cachestat needs Linux 6.5; assume that the advice worked
 	}
 	return int64(st.Cache), nil
 }
 
-// holes are the files of FillCache: when one is closed, its pages are free again.
+// holes holds the files of FillCache. Closing one frees its cached pages.
 var holes []*os.File
 
-// EmptyCache undoes FillCache. The next to write new files need not look for pages that it can have back, which costs CPU time and
-// latency, but finds no memory prepared: for what writes little.
+// EmptyCache undoes FillCache, for benchmarks that write little. Writers then avoid the CPU and latency cost of page
+// reclaim, but get untouched memory.
 func EmptyCache() {
 	for _, f := range holes {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 	}
 	holes = nil
 }
 
-// LeaveFree is what FillCache should leave free for a benchmark of new files, in bytes.
+// LeaveFree is the number of bytes that FillCache should leave free for a benchmark that writes new files.
 const LeaveFree = 512 << 20
 
-// FillCache makes free memory page cache, all but so many bytes, by reading a file of nothing but a hole in dir: as on a machine that has
-// run for a day. On a virtual machine, memory that was free for a while is often not there until it is touched, and who writes new files
-// then measures how fast the host finds memory (0.4 GB/s where the engine writes 1 GB/s with memory that is there). It gives how many bytes it
-// has filled, 0 when so little was free. They stay available to whoever asks for memory. The file has no name and no blocks, and goes with
-// EmptyCache or when the process ends. One goroutine at a time may call it.
+// FillCache turns all free memory except leave bytes into page cache, as on a long-running machine, by reading a sparse
+// file in dir. It returns the number of bytes filled, which remain reclaimable.
+//
+// A virtual machine's host often backs free memory only on first touch. Writing new files would then measure the host's
+// page faults: 0.4 GB/s where the engine writes 1 GB/s to backed memory.
+//
+// The file is unlinked, occupies no blocks, and disappears at EmptyCache or process exit. FillCache is not safe for
+// concurrent use.
 func FillCache(dir string, leave int64) (filled int64, err error) {
 	var info unix.Sysinfo_t
 	if err := unix.Sysinfo(&info); err != nil {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Durations are counted in buckets: exact below subBuckets ns, then subBuckets to each doubling, so that a bucket is at most
-// 1/subBuckets (3 %) wide. The last doubling ends at 2^36 ns, 68 s; longer ones count there.
+// Buckets are exact below subBuckets ns. Above that, each doubling has subBuckets buckets, so a bucket's relative width
+// is at most 1/subBuckets (3 %). Durations beyond 2^36 ns (68 s) count in the last bucket.
 const (
 	subBits    = 5
 	subBuckets = 1 << subBits
@@ -19,13 +19,13 @@ type Histogram struct {
 	total  uint64
 }
 
-// Add counts one duration; one below 0 counts as 0.
+// Add counts one duration. A negative one counts as 0.
 func (h *Histogram) Add(d time.Duration) {
 	h.counts[bucketOf(uint64(max(d, 0)))]++
 	h.total++
 }
 
-// Merge adds what o counted.
+// Merge adds the counts of o.
 func (h *Histogram) Merge(o *Histogram) {
 	for i, n := range o.counts {
 		h.counts[i] += n
@@ -33,10 +33,10 @@ func (h *Histogram) Merge(o *Histogram) {
 	h.total += o.total
 }
 
-// Count is how many durations were added.
+// Count returns the number of durations added.
 func (h *Histogram) Count() uint64 { return h.total }
 
-// Quantile is the duration that the fraction q of all durations does not exceed, up to the width of a bucket; 0 when empty.
+// Quantile returns the q-quantile, rounded up to a bucket boundary, or 0 if h is empty.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	want := uint64(q * float64(h.total))
 	var seen uint64
@@ -59,7 +59,7 @@ func bucketOf(ns uint64) int {
 	return shift*subBuckets + int(ns>>shift)
 }
 
-// upperOf is the largest value of a bucket, in ns.
+// upperOf returns the largest value of bucket i, in ns.
 func upperOf(i int) uint64 {
 	if i < subBuckets {
 		return uint64(i)

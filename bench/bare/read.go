@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Sequential lets one goroutine for each named file read it from the beginning to the end, block bytes at a time. Drop the
-// files first when cold reads are meant.
+// Sequential reads each named file from start to end in its own goroutine, block bytes at a time. For cold reads, Drop
+// the files first.
 func Sequential(names []string, block int) (Run, error) {
 	files, err := openAll(names)
 	if err != nil {
@@ -37,7 +37,7 @@ func Sequential(names []string, block int) (Run, error) {
 	})
 }
 
-// Random lets so many goroutines each do so many reads of block bytes at random pages of the named file.
+// Random runs readers goroutines that each perform reads reads of block bytes at random pages of the named file.
 func Random(name string, readers, reads, block int, seed uint64) (Run, error) {
 	files, err := openAll([]string{name})
 	if err != nil {
@@ -77,6 +77,6 @@ func openAll(names []string) (files []*os.File, err error) {
 
 func closeAll(files []*os.File) {
 	for _, f := range files {
-		_ = f.Close() // only read
+		_ = f.Close() // read-only
 	}
 }

@@ -10,15 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Tally is what one worker did in a round. It belongs to that worker until the round ends.
+// Tally counts one worker's operations in a round. The worker owns it until the round ends.
 type Tally struct {
-	Ops     int64 // records, or reads
-	Bytes   int64 // of those, payload only
+	Ops     int64 // records or reads
+	Bytes   int64 // payload only
 	Syncs   int64
-	Latency Histogram // of each op, as its worker saw it
+	Latency Histogram // per operation, as seen by the worker
 }
 
-// Run is what all workers of a round did together.
+// Run is the combined result of all workers in a round.
 type Run struct {
 	Tally
 	Elapsed time.Duration // from the start of the first worker to the end of the last
@@ -26,17 +26,17 @@ type Run struct {
 	Mallocs uint64        // heap allocations of the whole process
 }
 
-// OpsPerSecond is the rate of the round.
+// OpsPerSecond returns the operation rate.
 func (r *Run) OpsPerSecond() float64 { return float64(r.Ops) / r.Elapsed.Seconds() }
 
-// MBPerSecond is the rate of payload, in 10^6 bytes.
+// MBPerSecond returns the payload throughput in 10^6 bytes/s.
 func (r *Run) MBPerSecond() float64 { return float64(r.Bytes) / 1e6 / r.Elapsed.Seconds() }
 
-// CPUPerGB is the seconds of CPU for 10^9 bytes of payload.
+// CPUPerGB returns the CPU seconds per 10^9 bytes of payload.
 func (r *Run) CPUPerGB() float64 { return r.CPU.Seconds() / (float64(r.Bytes) / 1e9) }
 
-// Round runs work in so many goroutines, sets stop after d (never when d is 0), and waits for all of them. A worker that
-// returns an error sets stop. Garbage is collected before, so that a round does not pay for the one before it.
+// Round runs work in workers goroutines and waits for them. It sets stop after d (never if d is 0) or when a worker
+// fails. It collects garbage first, so that a round does not pay for the previous one.
 func Round(d time.Duration, workers int, work func(worker int, t *Tally, stop *atomic.Bool) error) (Run, error) {
 	var stop atomic.Bool
 	tallies := make([]Tally, workers)
@@ -67,7 +67,7 @@ func Round(d time.Duration, workers int, work func(worker int, t *Tally, stop *a
 	return r, errors.Join(errs...)
 }
 
-// Merge adds what another worker did.
+// Merge adds another worker's tally.
 func (t *Tally) Merge(o *Tally) {
 	t.Ops += o.Ops
 	t.Bytes += o.Bytes

@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// Samples gathers the metrics of rounds, by unit. Not safe for concurrent use.
+// Samples collects per-round metrics by unit. It is not safe for concurrent use.
 type Samples map[string][]float64
 
-// Add notes the value of one round.
+// Add records one round's value.
 func (s Samples) Add(unit string, v float64) { s[unit] = append(s[unit], v) }
 
-// Quantiles notes p50, p95, p99 and p99.9 of a round in µs; nothing when no duration was counted.
+// Quantiles records p50, p95, p99 and p99.9 of h in µs, unless h is empty.
 func (s Samples) Quantiles(prefix string, h *Histogram) {
 	if h.Count() == 0 {
 		return
@@ -27,8 +27,8 @@ var quantiles = []struct {
 	of   float64
 }{{"p50", 0.5}, {"p95", 0.95}, {"p99", 0.99}, {"p99.9", 0.999}}
 
-// Report hands out the median of each unit over the rounds (testing.B has a method for it) and, of ratios, which begin with x-, the
-// extremes too. The values are sorted afterwards.
+// Report calls metric, typically testing.B.ReportMetric, with the median of each unit. For ratios, whose units start
+// with x-, it also reports the minimum and maximum. It sorts the samples in place.
 func (s Samples) Report(metric func(v float64, unit string)) {
 	for unit, v := range s {
 		slices.Sort(v)
@@ -40,5 +40,5 @@ func (s Samples) Report(metric func(v float64, unit string)) {
 	}
 }
 
-// Ratio is a over b, of durations of which one may be 0.
+// Ratio returns a / b, treating a zero b as 1 ns.
 func Ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, 1)) }

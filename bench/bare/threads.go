@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// BusyThreads counts the threads of this process, kernel workers of its rings among them, that run or wait for the disk (states R
-// and D in /proc/self/task/*/stat). Those that the runtime keeps asleep for later are not counted.
+// BusyThreads counts this process's threads, including io_uring workers, that are running or blocked on disk I/O
+// (states R and D in /proc/self/task/*/stat).
 func BusyThreads() (n int) {
 	tasks, err := filepath.Glob("/proc/self/task/*/stat")
 	if err != nil {
-		panic(err) // the pattern is a good one
+		panic(err) // the pattern is valid
 	}
 	for _, name := range tasks {
 		b, err := os.ReadFile(name)
 		if err != nil {
-			continue // it has ended
+			continue // the thread has exited
 		}
 		if at := bytes.LastIndexByte(b, ')'); at >= 0 && at+2 < len(b) && (b[at+2] == 'R' || b[at+2] == 'D') {
 			n++
@@ -26,11 +26,12 @@ func BusyThreads() (n int) {
 	return n
 }
 
-// threadsTick is how often WatchThreads looks. A look allocates for each thread, which shows in the figures of a round.
+// threadsTick is the sampling interval of WatchThreads. Sampling allocates per thread, which shows in a round's
+// results.
 const threadsTick = 20 * time.Millisecond
 
-// WatchThreads looks at BusyThreads until the function that it gives is called, which tells the most there were at once.
-func WatchThreads() (most func() int) {
+// WatchThreads samples BusyThreads until the returned function is called, which returns the maximum.
+func WatchThreads() (peak func() int) {
 	stop, done := make(chan struct{}), make(chan int)
 	go func() {
 		tick := time.NewTicker(threadsTick)

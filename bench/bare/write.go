@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PerRecord lets each of so many goroutines write a record of size bytes and sync it, again and again. All write to one file,
-// each to its own pages: no page is shared, so that no writer waits for another's.
+// PerRecord runs writers goroutines that each write and sync one record of size bytes at a time. They share one file
+// but no pages, so none waits for another's writeback.
 func PerRecord(f *File, writers, size int, d time.Duration) (Run, error) {
 	step := int64(pageUp(size))
 	region := f.size / int64(writers) / step * step
@@ -42,10 +42,10 @@ func (t *Tally) done(size int) {
 
 func pageUp(n int) int { return (n + pageSize - 1) / pageSize * pageSize }
 
-// Device writes 1 MiB at a time over the whole file, each synced: what the disk gives to one writer that never waits.
+// Device measures the disk's throughput for one writer, with synced 1 MiB writes that cycle through the file.
 func Device(f *File, d time.Duration) (Run, error) { return overwrite(f, 1<<20, false, d) }
 
-// SyncLatency overwrites 4 KiB at a time; Latency is that of the sync alone.
+// SyncLatency overwrites 4 KiB at a time. Latency covers only the sync.
 func SyncLatency(f *File, d time.Duration) (Run, error) { return overwrite(f, pageSize, true, d) }
 
 func overwrite(f *File, size int, syncOnly bool, d time.Duration) (Run, error) {
@@ -74,16 +74,16 @@ func overwrite(f *File, size int, syncOnly bool, d time.Duration) (Run, error) {
 	})
 }
 
-// appendStep is how much room Append reserves at once: as the engine does for a busy segment.
+// appendStep is the preallocation step of Append, matching the engine's for a busy segment.
 const appendStep = 16 << 20
 
-// Append lets each of so many goroutines append records of size bytes to a new file of its own in dir, with room reserved and
-// without a sync: what the page cache gives to whoever writes new pages. The files are removed.
+// Append measures the page cache's throughput for new pages. Each of writers goroutines appends records of size bytes
+// to its own preallocated file in dir, without syncing. The files are removed afterwards.
 func Append(dir string, writers, size int, d time.Duration) (Run, error) {
 	names := make([]string, writers)
 	defer func() {
 		for _, name := range names {
-			_ = os.Remove(name) // the folder is a temporary one
+			_ = os.Remove(name) // dir is temporary anyway
 		}
 	}()
 	return Round(d, writers, func(i int, t *Tally, stop *atomic.Bool) error {
@@ -92,14 +92,14 @@ func Append(dir string, writers, size int, d time.Duration) (Run, error) {
 			return err
 		}
 		names[i] = f.Name()
-		defer func() { _ = f.Close() }() // nothing is to be durable
-		p, room := Payload(size), int64(0)
+		defer func() { _ = f.Close() }() // the data need not be durable
+		p, allocated := Payload(size), int64(0)
 		for first := true; first || !stop.Load(); first = false { // at least one, however slow the disk
 			Stamp(p, 0)
 			begin := time.Now()
-			if t.Bytes+int64(size) > room {
-				room += max(appendStep, int64(size))
-				if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, room); err != nil && err != unix.EOPNOTSUPP {
+			if t.Bytes+int64(size) > allocated {
+				allocated += max(appendStep, int64(size))
+				if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, allocated); err != nil && err != unix.EOPNOTSUPP {
 					return &os.PathError{Op: "fallocate", Path: names[i], Err: err}
 				}
 			}
@@ -113,10 +113,10 @@ func Append(dir string, writers, size int, d time.Duration) (Run, error) {
 	})
 }
 
-// groupBytes is the most that one group holds: as in the engine.
+// groupBytes is the size limit of a group, matching the engine's.
 const groupBytes = 4 << 20
 
-// group is a bare group commit: a queue and one goroutine that makes it durable.
+// group is a minimal group commit: a queue and one committer goroutine.
 type group struct {
 	f      *File
 	mu     sync.Mutex
@@ -132,12 +132,12 @@ type record struct {
 	p     []byte
 	begin time.Time
 	err   error
-	done  chan *record // of its writer; has room for all its records
+	done  chan *record // the writer's channel, with capacity for all its records
 }
 
-// GroupCommit lets so many goroutines each keep inFlight records of size bytes on the way through a group commit: one queue,
-// one write of the whole group to the next free page (so that no durable page is written again before the file is full), one
-// sync, wake all, two rounds of the scheduler, the next group.
+// GroupCommit runs writers goroutines that each keep inFlight records of size bytes in a group commit. The committer
+// writes each group with one write at the next free page, so it rewrites no durable page until the file wraps. It then
+// syncs, wakes the writers and yields twice before it takes the next group.
 func GroupCommit(f *File, writers, inFlight, size int, d time.Duration) (Run, error) {
 	g := &group{f: f}
 	g.work.L = &g.mu
@@ -152,7 +152,7 @@ func GroupCommit(f *File, writers, inFlight, size int, d time.Duration) (Run, er
 	return r, err
 }
 
-// write is one writer.
+// write is one writer's loop.
 func (g *group) write(inFlight, size int, t *Tally, stop *atomic.Bool) error {
 	done := make(chan *record, inFlight)
 	for range inFlight {
@@ -192,7 +192,7 @@ func (g *group) put(r *record) {
 	}
 }
 
-// run is the committing goroutine.
+// run is the committer's loop.
 func (g *group) run() {
 	var taken []*record
 	buf, off := make([]byte, 0, groupBytes), int64(0)
@@ -227,7 +227,7 @@ func (g *group) run() {
 	}
 }
 
-// take waits for records and takes as many as fit into a group; none when the group commit is closed.
+// take waits for records and dequeues as many as fit in a group. It returns none once g is closed and drained.
 func (g *group) take(into []*record) []*record {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,12 +1,12 @@
-// Codecs measures what it costs a broker to take compressed batches, which it has to open: StreamBus, StreamBus that trusts its producers
-// (compressed.records.check=false), and Apache Kafka, which does the same work, one after the other in each round.
+// Codecs measures a broker's CPU cost of accepting compressed batches, which it must decompress to validate. It
+// interleaves StreamBus, StreamBus with compressed.records.check=false ("trusting"), and Apache Kafka.
 //
 //	make benchmark-codecs            go run ./bench/codecs [-count 5] [-mb 100] [-kib 64]
 //
-// The batches are made before anything is measured, and sent by one connection with several requests in flight. Kafka's log is in the page
-// cache by default, so StreamBus's topics are set to the same. A figure is the CPU time of the broker's process for a GB (10^9 bytes) of records
-// as they are without compression: the median of the rounds. x-kafka and x-trusting are StreamBus over the other within a round: less is
-// better. Each side has taken all codecs five times before it is measured.
+// Batches are prebuilt and pipelined over one connection. Kafka acknowledges from the page cache by default, so
+// StreamBus is configured likewise. Results are the broker's CPU time per GB (10^9 bytes) of uncompressed records, as
+// the median over the rounds. x-kafka and x-trusting are StreamBus / other within a round; lower is better. Each side
+// is warmed up with five passes over all codecs.
 package main
 
 import (
@@ -39,7 +39,7 @@ var codecs = []struct {
 
 func main() {
 	count := flag.Int("count", 5, "rounds")
-	mb := flag.Int("mb", 100, "10^6 bytes of records to send in each round, for each codec")
+	mb := flag.Int("mb", 100, "MB (10^6 bytes) of records per round and codec")
 	size := flag.Int("kib", 64, "KiB of records in a batch, before compression")
 	bin := flag.String("bin", "bin", "directory with streambus and peers-kafka (or set KAFKA_JARS)")
 	flag.Parse()
@@ -49,7 +49,7 @@ func main() {
 	}
 }
 
-// side is a broker that runs, and what is asked of the topics there.
+// side is a running broker and the topic configuration to use on it.
 type side struct {
 	name   string
 	broker *broker
@@ -83,10 +83,10 @@ func run(count, mb, size int, bin string) (err error) {
 		}
 		n := max(mb*1e6/plain, 1)
 		all := make([][]float64, len(sides))
-		for round := -1; round < count; round++ { // the first is to warm up
+		for round := -1; round < count; round++ { // round -1 is warm-up
 			for i := range sides {
 				s := &sides[(i+round+1)%len(sides)]
-				spent, err := s.take(fmt.Sprintf("%s-%s-%d", c.name, s.name, round+1), b, n)
+				spent, err := s.produce(fmt.Sprintf("%s-%s-%d", c.name, s.name, round+1), b, n)
 				if err != nil {
 					return fmt.Errorf("%s, %s: %w", s.name, c.name, err)
 				}
@@ -102,7 +102,7 @@ func run(count, mb, size int, bin string) (err error) {
 	return nil
 }
 
-// warm has each side take all codecs several times: a JVM compiles what it does often, and goes on for a while.
+// warm sends all codecs to each side several times, so that the JVM's JIT compilation settles.
 func warm(sides []side, mb, size int) error {
 	for turn := range 4 {
 		for _, c := range codecs {
@@ -111,7 +111,7 @@ func warm(sides []side, mb, size int) error {
 				return err
 			}
 			for i := range sides {
-				if _, err := sides[i].take(fmt.Sprintf("warm-%s-%s-%d", c.name, sides[i].name, turn), b, max(mb*1e6/plain, 1)); err != nil {
+				if _, err := sides[i].produce(fmt.Sprintf("warm-%s-%s-%d", c.name, sides[i].name, turn), b, max(mb*1e6/plain, 1)); err != nil {
 					return fmt.Errorf("%s, %s: %w", sides[i].name, c.name, err)
 				}
 			}
@@ -120,7 +120,7 @@ func warm(sides []side, mb, size int) error {
 	return nil
 }
 
-// report ends a line with the median of each side, and those of the first over each other one's.
+// report completes a result line with each side's median and the first side's ratios to the others.
 func report(sides []side, all [][]float64) {
 	for i, s := range sides {
 		fmt.Printf("\t%.3f %s-CPU-s/GB", median(all[i]), s.name)
@@ -140,7 +140,7 @@ func median(v []float64) float64 {
 	return (s[(len(s)-1)/2] + s[len(s)/2]) / 2
 }
 
-// build makes a batch of records of about 200 bytes, as a shop's events might be.
+// build returns a batch of JSON shop events of about 200 bytes each, and its uncompressed size.
 func build(c batch.Codec, size int) (b batch.Batch, plain int, err error) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var made batch.Builder
@@ -159,13 +159,13 @@ func build(c batch.Codec, size int) (b batch.Batch, plain int, err error) {
 	return b.Recoded(packed, c), plain, err
 }
 
-// take sends the batch n times to a new topic and gives the CPU time that the broker spent.
-func (s *side) take(topic string, b batch.Batch, n int) (time.Duration, error) {
+// produce sends the batch n times to a new topic and returns the broker's CPU time.
+func (s *side) produce(topic string, b batch.Batch, n int) (time.Duration, error) {
 	c, err := net.Dial("tcp", s.broker.addr)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = c.Close() }() // all answers are here
+	defer func() { _ = c.Close() }() // all responses were read
 	if err := create(c, topic, s.config); err != nil {
 		return 0, err
 	}
@@ -173,18 +173,18 @@ func (s *side) take(topic string, b batch.Batch, n int) (time.Duration, error) {
 		Acks: 1, TimeoutMs: 30_000,
 		Topics: []wire.ProduceRequestTopic{{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{Records: b}}}},
 	})
-	if err := first(c, frame); err != nil {
+	if err := produceFirst(c, frame); err != nil {
 		return 0, err
 	}
 	before, err := s.broker.cpu()
 	if err != nil {
 		return 0, err
 	}
-	room := make(chan struct{}, 5) // as many requests are in flight
+	slots := make(chan struct{}, 5) // limits the requests in flight
 	sent := make(chan error, 1)
 	go func() {
 		for range n {
-			room <- struct{}{}
+			slots <- struct{}{}
 			if _, err := c.Write(frame); err != nil {
 				sent <- err
 				return
@@ -193,11 +193,11 @@ func (s *side) take(topic string, b batch.Batch, n int) (time.Duration, error) {
 		sent <- nil
 	}()
 	for range n {
-		if err := answered(c); err != nil {
-			_ = c.Close() // so that the other side ends, too
+		if err := readAck(c); err != nil {
+			_ = c.Close() // also stops the sender
 			return 0, err
 		}
-		<-room
+		<-slots
 	}
 	if err := <-sent; err != nil {
 		return 0, err
@@ -206,21 +206,21 @@ func (s *side) take(topic string, b batch.Batch, n int) (time.Duration, error) {
 	return after - before, err
 }
 
-// first sends a frame until it is taken: Kafka makes a topic before its partitions have a leader.
-func first(c io.ReadWriter, frame []byte) (err error) {
+// produceFirst retries a request until it succeeds: Kafka creates a topic before its partitions have a leader.
+func produceFirst(c io.ReadWriter, frame []byte) (err error) {
 	for range 100 {
 		if _, err := c.Write(frame); err != nil {
 			return err
 		}
-		if err = answered(c); err == nil {
+		if err = readAck(c); err == nil {
 			return nil
 		}
-		time.Sleep(20 * time.Millisecond) // it is another program: there is nothing to wait for
+		time.Sleep(20 * time.Millisecond) // an external process offers no event to wait for
 	}
 	return err
 }
 
-func answered(c io.Reader) error {
+func readAck(c io.Reader) error {
 	var resp wire.ProduceResponse
 	if err := receive(c, 9, &resp); err != nil {
 		return err
@@ -298,7 +298,7 @@ func startKafka(bin, dir string) (*broker, error) {
 		"-XX:InitiatingHeapOccupancyPercent=35", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}
 	format := append(slices.Clone(java), "kafka.tools.StorageTool", "format", "-t", "U3RyZWFtQnVzUGVlcnMtMQ", "-c", config)
 	if out, err := exec.Command("java", format...).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("format Kafka's folder: %w: %s", err, out)
+		return nil, fmt.Errorf("format Kafka's log directory: %w: %s", err, out)
 	}
 	return spawn(addr, "java", append(java, "kafka.Kafka", config)...)
 }
@@ -311,11 +311,11 @@ func freeAddr() (string, error) {
 	return ln.Addr().String(), ln.Close()
 }
 
-// spawn starts a process and waits until it makes topics.
+// spawn starts a broker and waits until it can create a topic.
 func spawn(addr, program string, args ...string) (*broker, error) {
-	var said strings.Builder
+	var stderr strings.Builder
 	cmd := exec.Command(program, args...)
-	cmd.Stderr = &said
+	cmd.Stderr = &stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		return nil, err
@@ -330,10 +330,10 @@ func spawn(addr, program string, args ...string) (*broker, error) {
 		if last = err; err == nil {
 			return b, nil
 		}
-		time.Sleep(100 * time.Millisecond) // it is another program: there is nothing to wait for
+		time.Sleep(100 * time.Millisecond) // an external process offers no event to wait for
 	}
 	b.stop()
-	return nil, fmt.Errorf("%s is not ready: %w: %s", program, last, said.String())
+	return nil, fmt.Errorf("%s is not ready: %w: %s", program, last, stderr.String())
 }
 
 func (b *broker) stop() {
@@ -341,7 +341,7 @@ func (b *broker) stop() {
 	_ = b.cmd.Wait() // it was killed
 }
 
-// cpu is how long the process has been on a processor, by its clock (clock_getcpuclockid(3)).
+// cpu returns the process's CPU time (clock_getcpuclockid(3)).
 func (b *broker) cpu() (time.Duration, error) {
 	const scheduled = 2 // CPUCLOCK_SCHED
 	var t unix.Timespec

@@ -1,9 +1,10 @@
-// Load runs the load scripts in their short form and prints what they measured in the Go benchmark format (loadscript's bench.txt).
+// Load runs short versions of the bundled load scripts and prints their results in the Go benchmark format
+// (loadscript's bench.txt).
 //
 //	go run ./bench/load [-loadscript bin/loadscript] [-duration 20s] [-count 1] [SCRIPT…]
 //
-// It does not judge: a threshold that fails, or a generator that was late (a machine shared with the broker), is said on standard error, and
-// the figures are printed. A script that lost a record, or did not run, is an error.
+// A failed threshold or an overloaded generator is reported on stderr, and the results are still printed. A script that
+// loses records or fails to run is an error.
 package main
 
 import (
@@ -22,10 +23,10 @@ import (
 	"time"
 )
 
-// quarter stands for a quarter of -duration.
+// quarter is a placeholder for a quarter of -duration.
 const quarter = "QUARTER"
 
-// short are the scripts that are run by default, with what makes them short and bearable for two cores.
+// short lists the default scripts, with parameters that scale them down for two cores.
 var short = []struct {
 	script string
 	params []string
@@ -38,8 +39,8 @@ var short = []struct {
 	{"consumer_group", []string{"--rate", "1k/s"}},
 }
 
-// loadscript's exit codes (docs/reference/cli.md) after which there are figures.
-var told = map[int]string{0: "passed", 99: "a threshold failed", 95: "the measurement is invalid: the generator did not keep up"}
+// outcomes describes the loadscript exit codes that leave results (docs/reference/loadscript-cli.md).
+var outcomes = map[int]string{0: "passed", 99: "a threshold failed", 95: "the measurement is invalid: the generator did not keep up"}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -57,13 +58,13 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	f := flag.NewFlagSet("load", flag.ContinueOnError)
 	f.SetOutput(errs)
 	program := f.String("loadscript", "bin/loadscript", "the program to run (make build)")
-	scripts := f.String("scripts", "scripts", "folder of the scripts")
-	duration := f.Duration("duration", 20*time.Second, "how long each script's load lasts")
-	count := f.Int("count", 1, "how often each is run, in turn")
+	scripts := f.String("scripts", "scripts", "directory of the scripts")
+	duration := f.Duration("duration", 20*time.Second, "duration of each script's load")
+	count := f.Int("count", 1, "number of passes over the scripts")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
-	if err := known(f.Args()); err != nil {
+	if err := checkScripts(f.Args()); err != nil {
 		return err
 	}
 	tmp, err := os.MkdirTemp("", "streambus-load-")
@@ -84,7 +85,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 			if i := slices.Index(command, quarter); i >= 0 {
 				command[i] = (*duration / 4).String()
 			}
-			if err := one(ctx, *program, command, dir, out, errs); err != nil {
+			if err := runScript(ctx, *program, command, dir, out, errs); err != nil {
 				return err
 			}
 		}
@@ -92,27 +93,27 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 	return nil
 }
 
-// known refuses what is not in the list, before anything is run.
-func known(scripts []string) error {
+// checkScripts rejects unknown scripts before any is run.
+func checkScripts(scripts []string) error {
 	var names []string
 	for _, s := range short {
 		names = append(names, s.script)
 	}
 	for _, s := range scripts {
 		if !slices.Contains(names, s) {
-			return fmt.Errorf("%s: no script with a short form; there are %s", s, strings.Join(names, ", "))
+			return fmt.Errorf("%s: unknown script; want one of %s", s, strings.Join(names, ", "))
 		}
 	}
 	return nil
 }
 
-// one runs a script and copies its figures.
-func one(ctx context.Context, program string, command []string, dir string, out, errs io.Writer) error {
+// runScript runs a script and copies its results to out.
+func runScript(ctx context.Context, program string, command []string, dir string, out, errs io.Writer) error {
 	fmt.Fprintln(errs, program, strings.Join(command, " "))
 	cmd := exec.CommandContext(ctx, program, command...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 30 * time.Second
-	said, err := cmd.CombinedOutput()
+	output, err := cmd.CombinedOutput()
 	code := 0
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
@@ -120,9 +121,9 @@ func one(ctx context.Context, program string, command []string, dir string, out,
 	} else if err != nil {
 		return fmt.Errorf("%w (make build)", err)
 	}
-	meaning, ok := told[code]
+	meaning, ok := outcomes[code]
 	if !ok {
-		return fmt.Errorf("%s ended with %d:\n%s", command[1], code, said)
+		return fmt.Errorf("%s exited with code %d:\n%s", command[1], code, output)
 	}
 	fmt.Fprintln(errs, "  ", meaning)
 	text, err := os.ReadFile(filepath.Join(dir, "bench.txt"))

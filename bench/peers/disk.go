@@ -17,8 +17,8 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// writeDirect measures the bare device, in MB/s: 4 MiB O_DIRECT writes to newly allocated blocks, each followed by fdatasync. The error is
-// errors.ErrUnsupported where the file system has no O_DIRECT or fallocate.
+// writeDirect measures the raw device in MB/s, with 4 MiB O_DIRECT writes to newly allocated blocks, each followed by
+// fdatasync. It returns errors.ErrUnsupported if the file system lacks O_DIRECT or fallocate.
 func writeDirect(dir string, bytes int64) (float64, error) {
 	const block, hugePage = 4 << 20, 2 << 20
 	name := filepath.Join(dir, "device")
@@ -29,7 +29,7 @@ func writeDirect(dir string, bytes int64) (float64, error) {
 	} else if err != nil {
 		return 0, err
 	}
-	defer func() { _ = f.Close() }() // all of it was synced
+	defer func() { _ = f.Close() }() // already synced
 	bytes = (bytes + block - 1) / block * block
 	if err := unix.Fallocate(int(f.Fd()), 0, 0, bytes); err != nil {
 		return 0, fmt.Errorf("fallocate: %w", err)
@@ -39,7 +39,7 @@ func writeDirect(dir string, bytes int64) (float64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("mmap: %w", err)
 	}
-	defer func() { _ = unix.Munmap(mapped) }()   // it was mapped
+	defer func() { _ = unix.Munmap(mapped) }()   // cannot fail for a valid mapping
 	_ = unix.Madvise(mapped, unix.MADV_HUGEPAGE) // only advice
 	buf := mapped[-uintptr(unsafe.Pointer(&mapped[0]))%hugePage:][:block]
 	copy(buf, bare.Payload(block))
@@ -55,7 +55,8 @@ func writeDirect(dir string, bytes int64) (float64, error) {
 	return float64(bytes) / 1e6 / time.Since(begin).Seconds(), nil
 }
 
-// diskWritten gives the bytes that all processes have written to the block device under dir. ok is false if there is no such device.
+// diskWritten returns the bytes that all processes have written to the block device under dir. ok is false if there is
+// none.
 func diskWritten(dir string) (bytes int64, ok bool) {
 	var st unix.Stat_t
 	if unix.Stat(dir, &st) != nil {
@@ -71,7 +72,7 @@ func diskWritten(dir string) (bytes int64, ok bool) {
 	return sectors * sectorBytes, err == nil
 }
 
-// segmentBytes gives the disk space of the segment files below dir, including those that are being deleted.
+// segmentBytes returns the disk space of the segment files under dir, including those being deleted.
 func segmentBytes(dir string) (bytes int64) {
 	_ = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error { // files disappear during the walk
 		if err != nil || !strings.Contains(d.Name(), ".log") && !strings.HasSuffix(d.Name(), ".blk") { // .blk: JetStream

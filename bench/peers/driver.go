@@ -16,19 +16,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// What drivers send: see also settings.
+// Load parameters; keep settings in step.
 const (
 	recordBytes = 1 << 10
-	rate        = 2000 // records a second, for latencies
-	window      = 4000 // records that NATS' client may have unanswered; its default, and what kgo is given too
+	rate        = 2000 // records/s for latency measurements
+	window      = 4000 // unacknowledged records: the default of nats.go, also applied to kgo
 )
 
-// settings are printed above the results.
-const settings = "short loads: records of 1 KiB, half random; one topic with one partition, or one stream; kgo: acks=all, no compression, at full speed linger 5 ms and 4,000 records unanswered, at a rate linger 0; " +
-	"nats.go: PublishAsync with 4,000 unanswered; Kafka's tools: 10 partitions, acks=all, else their defaults; loadscript: bench/peers/peer.star; " +
-	"bulk loads: 16 connections and partitions, 5 prebuilt requests in flight each, acks=all, random records of 1,000 bytes; rate loads: kgo, 4 partitions"
+// settings is printed above the results.
+const settings = "short loads: records of 1 KiB, half random; one topic with one partition, or one stream; " +
+	"kgo: acks=all, no compression, at full speed linger 5 ms and 4,000 unacknowledged records, at a fixed rate linger 0; " +
+	"nats.go: PublishAsync with 4,000 unacknowledged; Kafka's tools: 10 partitions, acks=all, otherwise defaults; " +
+	"loadscript: bench/peers/peer.star; bulk loads: 16 connections and partitions, 5 prebuilt requests in flight each, " +
+	"acks=all, random records of 1,000 bytes; rate loads: kgo, 4 partitions"
 
-// payloads are values of so many bytes to send in turn.
+// payloads returns half-random values to cycle through.
 func payloads(bytes int) [][]byte {
 	rng := rand.NewChaCha8([32]byte{})
 	out := make([][]byte, 1024)
@@ -39,29 +41,30 @@ func payloads(bytes int) [][]byte {
 	return out
 }
 
-// driver is a client of one side.
+// driver is a client for one side.
 type driver interface {
-	// create makes an empty topic that is ready for use. It fails as long as the broker is not ready.
+	// create creates an empty topic that is ready for use. It fails until the broker is ready.
 	create(ctx context.Context, topic string, partitions int) error
 	// remove deletes a topic.
 	remove(ctx context.Context, topic string) error
-	// produce sends values as fast as they are acknowledged until the context ends, and gives how many were.
+	// produce sends values at full speed until ctx ends, and returns the number acknowledged.
 	produce(ctx context.Context, topic string, values [][]byte) (int, error)
 	// consume reads want records from the beginning.
 	consume(ctx context.Context, topic string, want int) error
-	// offer sends values, each when it is due, and reads them. It gives how long after that each was acknowledged and received.
+	// offer produces at a fixed rate while consuming. It returns each record's acknowledgement and end-to-end latency,
+	// measured from its scheduled time.
 	offer(ctx context.Context, topic string, o offered) (acks, received []time.Duration, err error)
 	close()
 }
 
-// offered is a load at a fixed rate.
+// offered is a fixed-rate load.
 type offered struct{ rate, bytes, records int }
 
 func offeredFor(d time.Duration, rate, bytes int) offered {
 	return offered{rate, bytes, max(int(float64(rate)*d.Seconds()), 1)}
 }
 
-// pace calls send for each value when it is due. The value begins with that time, in ns after begin.
+// pace calls send for each value at its scheduled time. The value starts with that time, in ns after begin.
 func (o offered) pace(begin time.Time, send func(value []byte, due time.Duration) error) error {
 	values := payloads(o.bytes)
 	s, err := newSchedule(time.Second / time.Duration(o.rate))
@@ -87,7 +90,7 @@ func age(begin time.Time, value []byte) time.Duration {
 	return time.Since(begin) - time.Duration(binary.BigEndian.Uint64(value))
 }
 
-// kafkaDriver drives anything that speaks Kafka's protocol.
+// kafkaDriver is the driver for Kafka-compatible brokers.
 type kafkaDriver struct{ addr string }
 
 func openKafka(addr string) driver { return &kafkaDriver{addr} }
@@ -111,7 +114,7 @@ func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int) 
 	if resp, err := admin.CreateTopic(ctx, int32(partitions), 1, nil, topic); err != nil || resp.Err != nil {
 		return errors.Join(err, resp.Err)
 	}
-	for { // Kafka responds before the partitions have their leader, and a client that meets one without it backs off
+	for { // Kafka responds before the partitions have leaders, and a client that sees none backs off
 		ends, err := admin.ListEndOffsets(ctx, topic)
 		if err == nil && ends.Error() == nil && len(ends[topic]) == partitions {
 			return nil
@@ -120,7 +123,7 @@ func (d *kafkaDriver) create(ctx context.Context, topic string, partitions int) 
 			return fmt.Errorf("topic %s has no leaders: %w", topic, errors.Join(ctx.Err(), err, ends.Error()))
 		}
 		time.Sleep(10 * time.Millisecond)
-		client.PurgeTopicsFromClient(topic) // and its cached metadata
+		client.PurgeTopicsFromClient(topic) // drops its cached metadata
 	}
 }
 
@@ -190,7 +193,8 @@ func (d *kafkaDriver) offer(ctx context.Context, topic string, o offered) (acks,
 	}()
 	var failed firstError
 	err = o.pace(begin, func(v []byte, due time.Duration) error {
-		producer.Produce(context.Background(), &kgo.Record{Value: v}, func(_ *kgo.Record, err error) { // one at a time
+		// callbacks are serialized
+		producer.Produce(context.Background(), &kgo.Record{Value: v}, func(_ *kgo.Record, err error) {
 			failed.set(err)
 			acks = append(acks, time.Since(begin)-due)
 		})
@@ -200,7 +204,7 @@ func (d *kafkaDriver) offer(ctx context.Context, topic string, o offered) (acks,
 	return acks, received, err
 }
 
-// natsDriver drives JetStream.
+// natsDriver is the driver for NATS JetStream.
 type natsDriver struct {
 	addr string
 	conn *nats.Conn
@@ -241,7 +245,7 @@ func (d *natsDriver) produce(ctx context.Context, topic string, values [][]byte)
 	go func() {
 		var first error
 		for f := range futures {
-			if err := answer(f); err != nil && first == nil {
+			if err := awaitAck(f); err != nil && first == nil {
 				first = err
 			}
 		}
@@ -249,7 +253,8 @@ func (d *natsDriver) produce(ctx context.Context, topic string, values [][]byte)
 	}()
 	for ; ctx.Err() == nil && err == nil; n++ {
 		var f jetstream.PubAckFuture
-		if f, err = d.js.PublishAsync(topic, values[n%len(values)], jetstream.WithStallWait(time.Minute)); err == nil { // waits while the window is full
+		// waits while the window is full
+		if f, err = d.js.PublishAsync(topic, values[n%len(values)], jetstream.WithStallWait(time.Minute)); err == nil {
 			futures <- f
 		}
 	}
@@ -257,7 +262,7 @@ func (d *natsDriver) produce(ctx context.Context, topic string, values [][]byte)
 	return n, errors.Join(err, <-failed)
 }
 
-func answer(f jetstream.PubAckFuture) error {
+func awaitAck(f jetstream.PubAckFuture) error {
 	select {
 	case <-f.Ok():
 		return nil
@@ -292,7 +297,7 @@ func (d *natsDriver) receive(ctx context.Context, topic string, want int, each f
 	case <-done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("of %d records not all were received: %w", want, ctx.Err())
+		return fmt.Errorf("fewer than %d records received: %w", want, ctx.Err())
 	}
 }
 
@@ -308,8 +313,8 @@ func (d *natsDriver) offer(ctx context.Context, topic string, o offered) (acks, 
 	}()
 	go func() {
 		var first error
-		for s := range all { // a stream answers in order
-			if err := answer(s.f); err != nil && first == nil {
+		for s := range all { // a stream acknowledges in order
+			if err := awaitAck(s.f); err != nil && first == nil {
 				first = err
 			}
 			acks = append(acks, time.Since(begin)-s.due)
@@ -331,7 +336,7 @@ func (d *natsDriver) offer(ctx context.Context, topic string, o offered) (acks, 
 	return acks, received, <-done
 }
 
-// firstError keeps the first of many.
+// firstError keeps the first error set. It is safe for concurrent use.
 type firstError struct{ err atomic.Pointer[error] }
 
 func (f *firstError) set(err error) {

@@ -38,13 +38,13 @@ func main() {
 	}
 }
 
-// plan is what the command line asks for.
+// plan is the parsed command line.
 type plan struct {
 	paths
 	peers         []string
 	round         time.Duration
 	count         int
-	bytes         int64 // of a sustained load
+	bytes         int64 // per sustained load
 	loads         []string
 	baselineLoads []string
 	fill          bool
@@ -74,18 +74,18 @@ func parse(args []string, errs io.Writer) (*plan, error) {
 	p.bytes, p.loads, p.baselineLoads, p.peers = *mib<<20, strings.Split(*loads, ","), strings.Split(*baselineLoads, ","), f.Args()
 	for _, name := range slices.Concat(p.loads, p.baselineLoads) {
 		if !slices.Contains(all, name) {
-			return nil, fmt.Errorf("%s: no such load; there are %s", name, strings.Join(all, ", "))
+			return nil, fmt.Errorf("%s: no such load; want one of %s", name, strings.Join(all, ", "))
 		}
 	}
 	for _, name := range p.peers {
 		if name != "kafka" && name != "nats" && name != "none" {
-			return nil, fmt.Errorf("%s: no such peer; there are kafka, nats and none", name)
+			return nil, fmt.Errorf("%s: no such peer; want kafka, nats or none", name)
 		}
 	}
 	p.streambus, p.loadscript = filepath.Join(*bin, "streambus"), filepath.Join(*bin, "loadscript")
 	p.jars = cmp.Or(os.Getenv("KAFKA_JARS"), filepath.Join(*bin, "peers-kafka"))
 	if err := p.kafkaMissing(); err != nil && len(p.peers) == 0 {
-		fmt.Fprintf(errs, "Kafka is left out: %v\n", err)
+		fmt.Fprintf(errs, "skipping Kafka: %v\n", err)
 		p.peers = []string{"nats"}
 	}
 	var err error
@@ -131,7 +131,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) (err error) {
 	return reportSustained(out, s.got)
 }
 
-// chosen gives the sides of the peers and loads that were asked for.
+// chosen returns the sides for the selected peers and loads.
 func (p *plan) chosen() []side {
 	return slices.DeleteFunc(p.sides(), func(s side) bool {
 		family, _, _ := strings.Cut(s.name, "-")
@@ -145,7 +145,7 @@ func (p *plan) chosen() []side {
 	})
 }
 
-// check says what is missing, before anything is measured.
+// check reports missing programs before anything is measured.
 func (p *paths) check(sides []side) error {
 	for _, name := range []string{p.streambus, p.loadscript, cmp.Or(p.baseline, p.streambus)} {
 		if _, err := os.Stat(name); err != nil {
@@ -158,7 +158,7 @@ func (p *paths) check(sides []side) error {
 	return nil
 }
 
-// kafkaMissing says what Kafka needs and is not there.
+// kafkaMissing returns an error if Java or Kafka's jars are missing.
 func (p *paths) kafkaMissing() error {
 	if _, err := exec.LookPath("java"); err != nil {
 		return fmt.Errorf("%w (install a JDK, or leave Kafka out: PEERS=nats)", err)
@@ -169,7 +169,7 @@ func (p *paths) kafkaMissing() error {
 	return nil
 }
 
-// describe prints settings and versions as configuration of the results.
+// describe prints settings and versions as configuration lines.
 func (p *plan) describe(out io.Writer, sides []side) {
 	fmt.Fprintf(out, "pkg: github.com/streambus/streambus/bench/peers\nsettings: %s\n", settings)
 	if p.fill {
@@ -180,11 +180,11 @@ func (p *plan) describe(out io.Writer, sides []side) {
 	for _, s := range sides {
 		fmt.Fprintf(out, "settings-%s: %s\n", s.name, s.settings)
 	}
-	if jars, _ := filepath.Glob(filepath.Join(p.jars, "kafka_2.13-*.jar")); len(jars) > 0 { // the pattern is good
+	if jars, _ := filepath.Glob(filepath.Join(p.jars, "kafka_2.13-*.jar")); len(jars) > 0 { // the pattern is valid
 		fmt.Fprintf(out, "version-kafka: %s\n", strings.TrimSuffix(filepath.Base(jars[0]), ".jar"))
 	}
 	if p.baseline != "" {
-		version, _ := exec.Command(p.baseline, "--version").Output() // a program that does not run fails when it is started
+		version, _ := exec.Command(p.baseline, "--version").Output() // a broken program fails later, at start
 		fmt.Fprintf(out, "version-baseline: %s (%s)\n", filepath.Base(p.baseline), strings.Join(strings.Fields(string(version)), " "))
 	}
 	if info, ok := debug.ReadBuildInfo(); ok {

@@ -28,7 +28,7 @@ func TestReportPairsRoundsAndGivesMedians(t *testing.T) {
 	}
 }
 
-// counter is a driver that takes so many values at a time, at once.
+// counter is a driver whose produce instantly accepts atOnce values.
 type counter struct {
 	driver
 	atOnce, bytes int
@@ -47,7 +47,7 @@ func (c *counter) offer(context.Context, string, offered) (_, _ []time.Duration,
 	return nil, nil, nil
 }
 
-// TestEachSideIsWarmedUp: StreamBus writes 1 GiB to new files of its commit log first, however slow or fast the side is that comes before it.
+// Warm-up must write over 1 GiB at any speed, because StreamBus writes its first GiB to new commit log files.
 func TestEachSideIsWarmedUp(t *testing.T) {
 	for _, atOnce := range []int{10_000, 30_000, 3_000_000} {
 		c := &counter{atOnce: atOnce}
@@ -65,7 +65,7 @@ func TestEachSideIsWarmedUp(t *testing.T) {
 	}
 }
 
-func TestToolsAreRead(t *testing.T) {
+func TestToolOutputIsParsed(t *testing.T) {
 	all := produced.FindAllStringSubmatch("5 records sent, 1.0 records/sec (9.00 MB/sec), 7.83 ms avg latency\n200000 records sent, 50890.585242 records/sec (49.70 MB/sec), 7.83 ms avg latency, 268.00 ms max latency.\n", -1)
 	if len(all) != 2 || all[1][1] != "200000" || all[1][3] != "49.70" {
 		t.Errorf("producer: %q", all)
@@ -79,12 +79,12 @@ func TestToolsAreRead(t *testing.T) {
 		t.Errorf("loadscript: %v, %v", line, err)
 	}
 	if _, err := benchLine("script: x\n"); err == nil {
-		t.Error("no line, and no error")
+		t.Error("no error for a missing result line")
 	}
 }
 
-// TestDriverAgainstItself runs all that a round asks of NATS against a server of this process, which needs nothing installed.
-func TestDriverAgainstItself(t *testing.T) {
+// TestNATSDriver runs all driver operations against an in-process NATS server.
+func TestNATSDriver(t *testing.T) {
 	addr, err := freeAddr()
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func TestDriverAgainstItself(t *testing.T) {
 	}
 }
 
-func TestWhatIsMissingIsSaid(t *testing.T) {
+func TestSetupErrors(t *testing.T) {
 	p := &paths{streambus: "/nowhere/streambus"}
 	if err := p.check(p.sides()); err == nil || !strings.Contains(err.Error(), "make build") {
 		t.Errorf("got %v", err)
@@ -145,7 +145,7 @@ func TestWhatIsMissingIsSaid(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	if err := run(t.Context(), []string{"nats", "rabbit"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "rabbit: no such peer") {
-		t.Errorf("a peer that is not known: %v", err)
+		t.Errorf("an unknown peer: %v", err)
 	}
 	if _, err := parse([]string{"-loads", "1MB,2MB"}, io.Discard); err == nil || !strings.Contains(err.Error(), "2MB: no such load") {
 		t.Errorf("an unknown load: %v", err)
@@ -198,7 +198,7 @@ func TestSustainedRatiosAreTakenWithinARound(t *testing.T) {
 	}
 }
 
-func TestSettingsAreSaid(t *testing.T) {
+func TestSettingsArePrinted(t *testing.T) {
 	p := &plan{paths: paths{jars: t.TempDir()}, fill: true}
 	var out bytes.Buffer
 	p.describe(&out, p.sides())

@@ -17,10 +17,10 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// The shape of a bulk load.
+// Parameters of a bulk load.
 const (
-	connections = 16 // each produces to a partition of its own
-	inFlight    = 5  // requests of a connection
+	connections = 16 // one partition each
+	inFlight    = 5  // requests per connection
 	valueBytes  = 1000
 	smallPeriod = 5 * time.Millisecond // between the requests of the small producer
 
@@ -28,24 +28,25 @@ const (
 	fetchVersion   = 11
 )
 
-// flood is one run of a bulk load: prebuilt produce requests with acks=all, and what runs beside them.
-type flood struct {
-	records   int   // in a batch
-	batches   int64 // in all
+// bulkLoad is one run of a bulk load: prebuilt Produce requests with acks=all, plus optional consumers and a small
+// producer.
+type bulkLoad struct {
+	records   int   // per batch
+	batches   int64 // in total
 	producers []*producer
-	small     *producer // nil: none
+	small     *producer // optional
 	consumers []*consumer
 	conns     []*conn
 
 	// Results of run.
 	elapsed         time.Duration // until the last acknowledgement
 	acks, smallAcks []time.Duration
-	lag             int64 // bytes that the slowest consumer had not read by then
+	lag             int64 // bytes that the slowest consumer had not yet read at that time
 }
 
-// newFlood creates the topics and connects.
-func newFlood(ctx context.Context, b *broker, l load, bytes int64) (_ *flood, err error) {
-	f := &flood{records: l.records, batches: max(bytes/int64(l.records*valueBytes), 1)}
+// newBulkLoad creates the topics and connects.
+func newBulkLoad(ctx context.Context, b *broker, l load, bytes int64) (_ *bulkLoad, err error) {
+	f := &bulkLoad{records: l.records, batches: max(bytes/int64(l.records*valueBytes), 1)}
 	defer func() {
 		if err != nil {
 			f.close()
@@ -77,7 +78,7 @@ func newFlood(ctx context.Context, b *broker, l load, bytes int64) (_ *flood, er
 	return f, err
 }
 
-func (f *flood) dial(addr string) (*conn, error) {
+func (f *bulkLoad) dial(addr string) (*conn, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func (f *flood) dial(addr string) (*conn, error) {
 	return f.conns[len(f.conns)-1], nil
 }
 
-func (f *flood) producer(addr, topic string, partition int32, records, bytes int) (*producer, error) {
+func (f *bulkLoad) producer(addr, topic string, partition int32, records, bytes int) (*producer, error) {
 	c, err := f.dial(addr)
 	if err != nil {
 		return nil, err
@@ -94,21 +95,21 @@ func (f *flood) producer(addr, topic string, partition int32, records, bytes int
 	return &producer{conn: c, request: produceRequest(topic, partition, records, bytes)}, nil
 }
 
-func (f *flood) close() {
+func (f *bulkLoad) close() {
 	for _, c := range f.conns {
 		_ = c.Close() // every response was read, or the run has failed
 	}
 }
 
-// bytes is how many bytes of values the bulk producers send.
-func (f *flood) bytes() int64 { return f.batches * int64(f.records) * valueBytes }
+// bytes returns the value bytes that the bulk producers send.
+func (f *bulkLoad) bytes() int64 { return f.batches * int64(f.records) * valueBytes }
 
 // run returns when every batch is acknowledged and consumed. The first error closes all connections.
-func (f *flood) run(ctx context.Context) error {
+func (f *bulkLoad) run(ctx context.Context) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	defer context.AfterFunc(ctx, f.close)()
-	var bulk, beside sync.WaitGroup
+	var bulk, extra sync.WaitGroup
 	start := func(wg *sync.WaitGroup, work func() error) {
 		wg.Go(func() {
 			if err := work(); err != nil {
@@ -125,10 +126,10 @@ func (f *flood) run(ctx context.Context) error {
 		start(&bulk, func() error { return p.closedLoop(&left) })
 	}
 	for _, c := range f.consumers {
-		start(&beside, func() error { return c.run(records) })
+		start(&extra, func() error { return c.run(records) })
 	}
 	if f.small != nil {
-		start(&beside, func() error { return f.small.openLoop(&over) })
+		start(&extra, func() error { return f.small.openLoop(&over) })
 	}
 	bulk.Wait()
 	f.elapsed = time.Since(begin)
@@ -136,7 +137,7 @@ func (f *flood) run(ctx context.Context) error {
 	for _, c := range f.consumers {
 		f.lag = max(f.lag, (records-c.records.Load())*valueBytes)
 	}
-	beside.Wait()
+	extra.Wait()
 	for _, p := range f.producers {
 		f.acks = append(f.acks, p.acks...)
 	}
@@ -146,13 +147,13 @@ func (f *flood) run(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// conn is a connection to a broker.
+// conn is a broker connection with a reusable read buffer.
 type conn struct {
 	net.Conn
 	buf []byte
 }
 
-// response reads the next response and gives what follows its header, valid until the next call.
+// response reads the next response and returns its body, which is valid until the next call.
 func (c *conn) response(key wire.Key, version int16) ([]byte, error) {
 	var prefix [4]byte
 	if _, err := io.ReadFull(c, prefix[:]); err != nil {
@@ -182,7 +183,7 @@ func produceRequest(topic string, partition int32, records, bytes int) []byte {
 		{Name: []byte(topic), Partitions: []wire.ProduceRequestPartition{{PartitionIndex: partition, Records: b.Batch()}}}}}, produceVersion)
 }
 
-// producer sends the same request again and again.
+// producer sends the same request repeatedly.
 type producer struct {
 	*conn
 	request []byte
@@ -205,7 +206,8 @@ func (p *producer) acknowledged() error {
 	return nil
 }
 
-// pipeline sends a request whenever next gives a time, from which its latency counts, with at most window requests in flight.
+// pipeline sends a request each time next returns, with at most window in flight. Latency counts from the time that
+// next returns.
 func (p *producer) pipeline(window int, next func() (from time.Time, ok bool)) error {
 	slots, sent, done := make(chan struct{}, window), make(chan time.Time, window), make(chan error, 1)
 	go func() {
@@ -213,7 +215,7 @@ func (p *producer) pipeline(window int, next func() (from time.Time, ok bool)) e
 		for from := range sent {
 			if err == nil {
 				if err = p.acknowledged(); err != nil {
-					_ = p.Close() // which stops the sender
+					_ = p.Close() // stops the sender
 				}
 				p.acks = append(p.acks, time.Since(from))
 			}
@@ -240,7 +242,8 @@ func (p *producer) closedLoop(left *atomic.Int64) error {
 	return p.pipeline(inFlight, func() (time.Time, bool) { return time.Now(), left.Add(-1) >= 0 })
 }
 
-// openLoop sends a request every smallPeriod, at least one, until over. Latency counts from the time a request was due.
+// openLoop sends a request every smallPeriod until over is set, and at least one. Latency counts from the scheduled
+// time.
 func (p *producer) openLoop(over *atomic.Bool) error {
 	s, err := newSchedule(smallPeriod)
 	if err != nil {
@@ -255,7 +258,8 @@ func (p *producer) openLoop(over *atomic.Bool) error {
 	return errors.Join(err, failed)
 }
 
-// consumer fetches all partitions of a bulk load, with the size limits of Kafka's clients. It reads only the batch headers.
+// consumer fetches all partitions of a bulk load, with the size limits of Kafka's clients. It reads only the batch
+// headers.
 type consumer struct {
 	*conn
 	topic   string
@@ -293,7 +297,8 @@ func (c *consumer) run(want int64) error {
 	return nil
 }
 
-// advance moves the fetch offsets past the whole batches of a response. Kafka ends a partition's records with a partial batch.
+// advance moves the fetch offsets past the whole batches of a response. Kafka ends a partition's records with a partial
+// batch.
 func (c *consumer) advance(partitions []wire.FetchRequestPartition, resp *wire.FetchResponse) error {
 	if resp.ErrorCode != wire.CodeNone {
 		return fmt.Errorf("%v", resp.ErrorCode)

@@ -8,10 +8,11 @@ import (
 	"strings"
 )
 
-// figures are what one side showed in one round, by "measure/driver" for short loads and "measure/load" for sustained ones.
+// figures holds one side's results for one round, keyed by "measure/driver" for short loads and "measure/load" for
+// sustained ones.
 type figures map[string]float64
 
-// results are the figures of each side, by round.
+// results holds each side's figures, by round.
 type results map[string][]figures
 
 func (r results) add(round int, side string, got figures) {
@@ -21,10 +22,11 @@ func (r results) add(round int, side string, got figures) {
 	maps.Copy(r[side][round], got)
 }
 
-// measure is a line of the output. better is "more" or "less".
+// measure is one metric of the output. better is "more" or "less".
 type measure struct{ name, unit, better string }
 
-// pairs are the sides that short loads compare: each peer with StreamBus's default, and with the setting of equal durability.
+// pairs are the sides that short loads compare: each peer with StreamBus's default, and with the setting of equal
+// durability.
 var pairs = []struct{ streambus, peer string }{
 	{streambus, "kafka"}, {"streambus-page-cache", "kafka"}, {streambus, "kafka-flush"},
 	{streambus, "nats"}, {"streambus-page-cache", "nats"}, {streambus, "nats-sync"},
@@ -32,7 +34,7 @@ var pairs = []struct{ streambus, peer string }{
 
 var latencies = []measure{{"ack-p50", "us", "less"}, {"ack-p99", "us", "less"}, {"e2e-p50", "us", "less"}, {"e2e-p99", "us", "less"}}
 
-// shortMeasures are by driver, in the order of the output.
+// shortMeasures lists the short loads' metrics by driver, in output order.
 var shortMeasures = []struct {
 	driver   string
 	measures []measure
@@ -46,7 +48,7 @@ var shortMeasures = []struct {
 	{"all", []measure{{"RSS", "MiB", "less"}, {"start", "s", "less"}, {"idle-CPU", "pct", "less"}}},
 }
 
-// sustainedMeasures are in the order of the output. No load has all of them.
+// sustainedMeasures lists the sustained loads' metrics in output order. Each load has a subset.
 var sustainedMeasures = []measure{
 	{"produce", "MB_s", "more"}, {"synced", "MB_s", "more"}, {"disk-written", "B_B", "less"}, {"CPU", "s_GB", "less"}, {"ack-p99", "us", "less"},
 	{"retained", "ratio", "more"}, {"disk-read", "MB", "less"}, {"lag", "MB", "less"},
@@ -72,7 +74,8 @@ func reportShort(out io.Writer, all results) error {
 	return err
 }
 
-// reportSustained prints a line for each measure of each load and each peer that has it, or with peer=none if no peer has.
+// reportSustained prints a line for each metric of each load and each peer that has it, or with peer=none if no peer
+// does.
 func reportSustained(out io.Writer, all results) error {
 	for _, rounds := range all {
 		for _, got := range rounds {
@@ -100,10 +103,10 @@ func reportSustained(out io.Writer, all results) error {
 	return err
 }
 
-// compare gives the number of rounds, the medians of both sides, and the median and extremes of their ratio within a round. The ratio is
-// left out if the peer's figure is ever 0. ok is false if no round has the figure for both.
-func compare(ours, theirs []figures, key string) (line string, ok bool) {
-	a, b := paired(ours, theirs, key)
+// compare formats the number of rounds, both sides' medians, and the median, minimum and maximum of their per-round
+// ratio. It omits the ratio if the peer's value is ever 0. ok is false if no round has the metric for both sides.
+func compare(ours, peer []figures, key string) (line string, ok bool) {
+	a, b := paired(ours, peer, key)
 	if len(a) == 0 {
 		return "", false
 	}
@@ -118,11 +121,11 @@ func compare(ours, theirs []figures, key string) (line string, ok bool) {
 	return line + fmt.Sprintf("\t%.4g x-peer\t%.4g x-peer:min\t%.4g x-peer:max", median(x), slices.Min(x), slices.Max(x)), true
 }
 
-// paired gives a figure of the rounds in which both sides have it.
-func paired(ours, theirs []figures, key string) (a, b []float64) {
-	for i := range min(len(ours), len(theirs)) {
+// paired returns a metric's values from the rounds in which both sides have it.
+func paired(ours, peer []figures, key string) (a, b []float64) {
+	for i := range min(len(ours), len(peer)) {
 		v, ok := ours[i][key]
-		if w, has := theirs[i][key]; ok && has {
+		if w, has := peer[i][key]; ok && has {
 			a, b = append(a, v), append(b, w)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// schedule gives the due times of an open loop. A caller that is late gets the missed ones at once.
+// schedule yields the scheduled times of an open loop. A late caller gets the missed ones immediately.
 type schedule struct {
 	ticker       *bare.Ticker
 	period       time.Duration
@@ -18,7 +18,7 @@ func newSchedule(period time.Duration) (*schedule, error) {
 	return &schedule{ticker: t, period: period}, err
 }
 
-// next waits until the next time is due, and gives it.
+// next waits for the next scheduled time and returns it.
 func (s *schedule) next() (time.Time, error) {
 	if s.taken == s.ticks {
 		n, err := s.ticker.Wait()
@@ -31,4 +31,4 @@ func (s *schedule) next() (time.Time, error) {
 	return s.ticker.Begin().Add(time.Duration(s.taken) * s.period), nil
 }
 
-func (s *schedule) close() { _ = s.ticker.Close() } // only read
+func (s *schedule) close() { _ = s.ticker.Close() } // read-only

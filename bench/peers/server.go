@@ -13,12 +13,12 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 )
 
-// serveNATS makes this program a NATS server: peers serve-nats DIR ADDR [always].
+// serveNATS is the subcommand that runs a NATS server: peers serve-nats DIR ADDR [always].
 const serveNATS = "serve-nats"
 
 func runNATS(args []string) error {
 	if len(args) < 2 {
-		return errors.New("want a folder and an address")
+		return errors.New("want a directory and an address")
 	}
 	s, err := newNATS(args[0], args[1], len(args) > 2 && args[2] == "always")
 	if err != nil {

@@ -39,7 +39,7 @@ func (s *suite) warmUp(ctx context.Context, b *broker) error {
 	return s.isolated(ctx, b, (&meter{plan: s.plan, b: b}).warm)
 }
 
-// idle measures the CPU time of brokers without clients, of all at once.
+// idle measures the CPU use of all brokers at once, without clients.
 func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err error) {
 	before, begin := make([]time.Duration, len(brokers)), time.Now()
 	for i, b := range brokers {
@@ -62,7 +62,7 @@ func (s *suite) idle(ctx context.Context, round int, brokers []*broker) (err err
 	return nil
 }
 
-// meter takes the figures of one side in one round.
+// meter measures one side in one round.
 type meter struct {
 	*plan
 	b   *broker
@@ -70,7 +70,7 @@ type meter struct {
 }
 
 func (m *meter) all(ctx context.Context) (err error) {
-	if err := m.full(ctx); err != nil {
+	if err := m.throughput(ctx); err != nil {
 		return err
 	}
 	if err := m.latency(ctx); err != nil {
@@ -82,11 +82,13 @@ func (m *meter) all(ctx context.Context) (err error) {
 	return m.programs(ctx)
 }
 
-// warmBytes are written before anything is measured: by default more than StreamBus's commit log holds, whose files are new until then.
+// warmBytes returns the warm-up volume. By default it exceeds StreamBus's commit log, whose files are new until it
+// wraps.
 func (p *plan) warmBytes() int64 { return p.bytes * 2 / 5 }
 
-// warm fills what is filled once: the JVM's compiled code, StreamBus's commit log, pools. It produces and consumes the records of the
-// measurement, at full speed and at a rate, and then larger ones up to warmBytes, which even a side that flushes each record gets through.
+// warm pays the one-time costs: JIT compilation, StreamBus's commit log files, pools. It produces and consumes the
+// measured kind of record, at full speed and at a fixed rate. It uses larger records to reach warmBytes, which is
+// feasible even for a side that flushes each record.
 func (m *meter) warm(ctx context.Context) error {
 	topic, n, err := m.produceFor(ctx, 2*m.round, recordBytes)
 	if err != nil {
@@ -95,7 +97,7 @@ func (m *meter) warm(ctx context.Context) error {
 	if err := m.b.d.consume(ctx, topic, n); err != nil {
 		return err
 	}
-	const large = 16 << 10 // JetStream refuses more than 128 MB of unanswered records
+	const large = 16 << 10 // JetStream rejects more than 128 MB of unacknowledged records
 	for written := int64(n) * recordBytes; written < m.warmBytes(); written += int64(n) * large {
 		if _, n, err = m.produceFor(ctx, m.round, large); err != nil {
 			return err
@@ -105,7 +107,7 @@ func (m *meter) warm(ctx context.Context) error {
 	return err
 }
 
-// produceFor produces to a new topic at full speed for so long.
+// produceFor produces to a new topic at full speed for d.
 func (m *meter) produceFor(ctx context.Context, d time.Duration, bytes int) (topic string, n int, err error) {
 	if topic, err = m.b.topic(ctx, 1); err != nil {
 		return "", 0, err
@@ -117,14 +119,14 @@ func (m *meter) produceFor(ctx context.Context, d time.Duration, bytes int) (top
 	return topic, n, err
 }
 
-// full is produce and consume at full speed.
-func (m *meter) full(ctx context.Context) error {
+// throughput measures produce and consume at full speed.
+func (m *meter) throughput(ctx context.Context) error {
 	topic, err := m.b.topic(ctx, 1)
 	if err != nil {
 		return err
 	}
 	values, n := payloads(recordBytes), 0
-	elapsed, cpu, err := m.b.took(func() (err error) {
+	elapsed, cpu, err := m.b.timed(func() (err error) {
 		until, cancel := context.WithTimeout(ctx, m.round)
 		defer cancel()
 		n, err = m.b.d.produce(until, topic, values)
@@ -134,7 +136,7 @@ func (m *meter) full(ctx context.Context) error {
 		return err
 	}
 	m.note("produce", n, elapsed, cpu)
-	elapsed, cpu, err = m.b.took(func() error { return m.b.d.consume(ctx, topic, n) })
+	elapsed, cpu, err = m.b.timed(func() error { return m.b.d.consume(ctx, topic, n) })
 	m.note("consume", n, elapsed, cpu)
 	return err
 }
@@ -144,7 +146,7 @@ func (m *meter) note(what string, n int, elapsed, cpu time.Duration) {
 	m.got[what+"-CPU/client"] = cpu.Seconds() / (float64(n) / 1e6)
 }
 
-// latency is measured at the same offered rate for all sides.
+// latency measures latencies at the same offered rate for all sides.
 func (m *meter) latency(ctx context.Context) error {
 	acks, received, cores, err := m.b.atRate(ctx, 1, offeredFor(m.round, rate, recordBytes))
 	if err != nil {
@@ -157,7 +159,7 @@ func (m *meter) latency(ctx context.Context) error {
 	return nil
 }
 
-// programs loads the broker by Kafka's perf tools and by loadscript.
+// programs measures the broker with Kafka's perf tools and with loadscript.
 func (m *meter) programs(ctx context.Context) error {
 	topic, err := m.b.topic(ctx, 10)
 	if err != nil {
@@ -169,14 +171,14 @@ func (m *meter) programs(ctx context.Context) error {
 		return err
 	}
 	m.got["produce/kafka-producer-perf-test"], m.got["consume/kafka-consumer-perf-test"] = produced, consumed
-	line, err := m.script(ctx, m.b.addr, m.b.dir, max(m.round, 2*time.Second)) // for a p99 that means something
+	line, err := m.script(ctx, m.b.addr, m.b.dir, max(m.round, 2*time.Second)) // enough samples for a p99
 	if err != nil {
 		return err
 	}
 	for name, unit := range map[string]string{"ack-p50": "p50-ns", "ack-p99": "p99-ns", "e2e-p50": "e2e-p50-ns", "e2e-p99": "e2e-p99-ns"} {
 		v, ok := line[unit]
 		if !ok {
-			return fmt.Errorf("loadscript has not measured %s: give it more time with BENCHTIME", unit)
+			return fmt.Errorf("loadscript did not measure %s: increase BENCHTIME", unit)
 		}
 		m.got[name+"/loadscript"] = v / 1e3
 	}

@@ -18,34 +18,35 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// side is a broker with one setting of durability.
+// side is a broker with one durability setting.
 type side struct {
 	name      string // streambus-fsync, kafka, …
-	settings  string // what differs from the broker's defaults, for the reader
+	settings  string // description of the non-default settings
 	command   func(dir, addr string) ([]string, error)
 	open      func(addr string) driver
-	kafka     bool // speaks Kafka's protocol: Kafka's tools and loadscript can load it
+	kafka     bool // Kafka-compatible, so Kafka's tools and loadscript can drive it
 	sustained bool // takes part in the sustained loads
 }
 
-// Names of sides that are treated specially. The device has figures, and no process.
+// Names of special sides. The device has results but no process.
 const (
 	streambus = "streambus-fsync"
 	baseline  = "baseline"
 	device    = "device"
 )
 
-// paths are where programs are, from the root of the project.
+// paths holds the locations of the programs, relative to the project root.
 type paths struct{ streambus, baseline, loadscript, jars, self string }
 
-// The heap and collector of Kafka's own start script (bin/kafka-server-start.sh, bin/kafka-run-class.sh of 4.x).
+// kafkaJVM has the heap and GC options of Kafka 4.x's start scripts (bin/kafka-server-start.sh,
+// bin/kafka-run-class.sh).
 var kafkaJVM = []string{"-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
 	"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"}
 
-// kafkaNoDelays have Kafka remove a deleted topic's files at once, and wait only as long as StreamBus before a new group's first rebalance.
+// kafkaNoDelays makes Kafka remove a deleted topic's files immediately, and use StreamBus's initial rebalance delay.
 var kafkaNoDelays = []string{"log.segment.delete.delay.ms=1", "log.initial.task.delay.ms=1", "group.initial.rebalance.delay.ms=500"}
 
-// maxLong is Kafka's "never" for flushes, its own default.
+// maxLong is Kafka's default flush interval: never.
 const maxLong = "9223372036854775807"
 
 func (p *paths) sides() []side {
@@ -62,14 +63,14 @@ func (p *paths) sides() []side {
 		{streambus, "defaults", ours(p.streambus), openKafka, true, true},
 		{"streambus-page-cache", "log.flush.interval.messages=" + maxLong, ours(p.streambus, "log.flush.interval.messages="+maxLong), openKafka, true, false},
 		{"kafka", "defaults, one node (KRaft), " + strings.Join(kafkaNoDelays, " ") + "; JVM " + strings.Join(kafkaJVM[:len(kafkaJVM)-2], " "), p.kafka(), openKafka, true, true},
-		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; else as kafka", p.kafka("log.flush.interval.messages=1"), openKafka, true, false},
+		{"kafka-flush", "log.flush.interval.messages=1, which is flush.messages=1 for all topics; otherwise as kafka", p.kafka("log.flush.interval.messages=1"), openKafka, true, false},
 		{"nats", "JetStream, file storage, defaults (a flush every 2 minutes)", p.nats(), openNATS, false, false},
 		{"nats-sync", "JetStream, file storage, sync_interval: always", p.nats("always"), openNATS, false, false},
 		{baseline, "another streambus program, defaults", ours(p.baseline), openKafka, true, true},
 	}
 }
 
-// kafka formats a folder and gives the command of one node that is broker and controller.
+// kafka returns a function that formats a log directory and returns the command of a combined broker and controller.
 func (p *paths) kafka(set ...string) func(dir, addr string) ([]string, error) {
 	return func(dir, addr string) ([]string, error) {
 		controller, err := freeAddr()
@@ -98,13 +99,13 @@ share.coordinator.state.topic.min.isr=1
 		java := append([]string{"java", "-cp", filepath.Join(p.jars, "*")}, kafkaJVM...)
 		format := append(append([]string{}, java...), "-XX:TieredStopAtLevel=1", "kafka.tools.StorageTool", "format", "-t", "U3RyZWFtQnVzUGVlcnMtMQ", "-c", config)
 		if out, err := exec.Command(format[0], format[1:]...).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("format Kafka's folder: %w: %s", err, out)
+			return nil, fmt.Errorf("format Kafka's log directory: %w: %s", err, out)
 		}
 		return append(java, "kafka.Kafka", config), nil
 	}
 }
 
-// nats gives this program as a server.
+// nats returns the command that runs this program as a NATS server.
 func (p *paths) nats(sync ...string) func(dir, addr string) ([]string, error) {
 	return func(dir, addr string) ([]string, error) {
 		return append([]string{p.self, serveNATS, dir, addr}, sync...), nil
@@ -116,11 +117,11 @@ func freeAddr() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = ln.Close() }() // it has done its work
+	defer func() { _ = ln.Close() }() // only needed to find a port
 	return ln.Addr().String(), nil
 }
 
-// process is a side that runs.
+// process is a running side.
 type process struct {
 	cmd    *exec.Cmd
 	addr   string
@@ -129,7 +130,7 @@ type process struct {
 	log    tail
 }
 
-// start runs a side's command on a new folder below root.
+// start runs a side's command in a new directory under root.
 func (s *side) start(root string) (*process, error) {
 	dir, err := os.MkdirTemp(root, s.name+"-")
 	if err != nil {
@@ -150,15 +151,15 @@ func (s *side) start(root string) (*process, error) {
 		return nil, err
 	}
 	go func() {
-		_ = p.cmd.Wait() // why it ended is in its log
+		_ = p.cmd.Wait() // its log shows why it exited
 		close(p.exited)
 	}()
 	return p, nil
 }
 
-// stop ends the process and removes what it wrote.
+// stop kills the process and removes its data.
 func (p *process) stop() error {
-	_ = p.cmd.Process.Kill() // its data is not needed again
+	_ = p.cmd.Process.Kill() // its data is disposable
 	<-p.exited
 	return os.RemoveAll(p.dir)
 }
@@ -176,14 +177,14 @@ func (p *process) await(ctx context.Context, try func() error) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-p.exited:
-			return fmt.Errorf("the broker ended: %s", p.log.String())
+			return fmt.Errorf("the broker exited: %s", p.log.String())
 		case <-limit:
 			return fmt.Errorf("still failing after three minutes: %w: %s", err, p.log.String())
 		}
 	}
 }
 
-// cpu is how long the process has been on a processor, by its clock (clock_getcpuclockid(3)).
+// cpu returns the process's CPU time (clock_getcpuclockid(3)).
 func (p *process) cpu() (time.Duration, error) {
 	const scheduled = 2 // CPUCLOCK_SCHED
 	var t unix.Timespec
@@ -191,13 +192,13 @@ func (p *process) cpu() (time.Duration, error) {
 	return time.Duration(t.Nano()), err
 }
 
-// memoryMiB is the resident memory of the process.
+// memoryMiB returns the process's RSS.
 func (p *process) memoryMiB() (float64, error) {
 	kib, err := p.procField("status", "VmRSS")
 	return float64(kib) / 1024, err
 }
 
-// diskRead is how many bytes the process has had read from the disk.
+// diskRead returns the bytes read from disk on behalf of the process.
 func (p *process) diskRead() (int64, error) { return p.procField("io", "read_bytes") }
 
 // procField reads a number from one of the process's files in /proc.
@@ -214,18 +215,18 @@ func (p *process) procField(file, name string) (int64, error) {
 	return 0, fmt.Errorf("%s has no %s", path, name)
 }
 
-// tail keeps the end of what a process says. Safe for concurrent use.
+// tail keeps the last 4 KiB of a process's output. It is safe for concurrent use.
 type tail struct {
 	mu sync.Mutex
 	b  []byte
 }
 
 func (t *tail) Write(p []byte) (int, error) {
-	const most = 4 << 10
+	const maxBytes = 4 << 10
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.b = append(t.b, p...); len(t.b) > most {
-		t.b = t.b[len(t.b)-most:]
+	if t.b = append(t.b, p...); len(t.b) > maxBytes {
+		t.b = t.b[len(t.b)-maxBytes:]
 	}
 	return len(p), nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// suite is a run: its brokers and what they have shown so far.
+// suite is one run: its brokers and their results so far.
 type suite struct {
 	*plan
 	root    string
@@ -23,7 +23,7 @@ type suite struct {
 	got     results
 }
 
-// broker is a side that runs, with its client.
+// broker is a running side with its client.
 type broker struct {
 	*side
 	*process
@@ -33,13 +33,13 @@ type broker struct {
 	warm   bool
 }
 
-// start starts a side and notes how long it takes to acknowledge its first record.
+// start starts a side and records the time until it acknowledges its first record.
 func (s *suite) start(ctx context.Context, x *side) error {
 	proc, err := x.start(s.root)
 	if err != nil {
 		return err
 	}
-	begin := time.Now() // the tool that formats Kafka's directory has run before
+	begin := time.Now() // excludes formatting Kafka's directory
 	b := &broker{side: x, process: proc, d: x.open(proc.addr)}
 	s.brokers = append(s.brokers, b)
 	if err := proc.await(ctx, func() error { return b.d.create(ctx, "first", 1) }); err != nil {
@@ -54,7 +54,7 @@ func (s *suite) start(ctx context.Context, x *side) error {
 	return nil
 }
 
-// stop ends the brokers that match and removes their data.
+// stop kills the matching brokers and removes their data.
 func (s *suite) stop(match func(*side) bool) (err error) {
 	s.brokers = slices.DeleteFunc(s.brokers, func(b *broker) bool {
 		if match(b.side) {
@@ -66,7 +66,7 @@ func (s *suite) stop(match func(*side) bool) (err error) {
 	return err
 }
 
-// interleaved gives the brokers in the order of a round: each round begins with another one.
+// interleaved returns the brokers in the order of a round. Each round starts with a different one.
 func interleaved(brokers []*broker, round int) []*broker {
 	first := round % len(brokers)
 	return slices.Concat(brokers[first:], brokers[:first])
@@ -78,7 +78,7 @@ func (s *suite) isolated(ctx context.Context, b *broker, work func(context.Conte
 	defer cancel()
 	err := bare.Flush(s.root)
 	if err == nil && s.fill {
-		_, err = bare.FillCache(s.root, bare.LeaveFree) // what the previous load deleted is free again
+		_, err = bare.FillCache(s.root, bare.LeaveFree) // refill the memory that the previous load freed
 	}
 	if err == nil {
 		err = work(ctx)
@@ -92,7 +92,7 @@ func (s *suite) isolated(ctx context.Context, b *broker, work func(context.Conte
 	return nil
 }
 
-// note keeps figures of a round, and prints them as progress.
+// note records a round's figures and prints them as progress.
 func (s *suite) note(round int, side string, got figures) {
 	s.got.add(round, side, got)
 	var line strings.Builder
@@ -110,7 +110,8 @@ func (b *broker) topic(ctx context.Context, partitions int) (string, error) {
 	return name, b.d.create(ctx, name, partitions)
 }
 
-// deleteTopics returns when the broker has removed their segments, so that the removal is not part of the next measurement.
+// deleteTopics returns when the broker has removed their segments, so that the removal is not part of the next
+// measurement.
 func (b *broker) deleteTopics(ctx context.Context) error {
 	for _, name := range b.topics {
 		if err := b.d.remove(ctx, name); err != nil {
@@ -127,8 +128,8 @@ func (b *broker) deleteTopics(ctx context.Context) error {
 	})
 }
 
-// took runs work and gives its duration and the broker's CPU time.
-func (b *broker) took(work func() error) (elapsed, cpu time.Duration, err error) {
+// timed runs work and returns its duration and the broker's CPU time.
+func (b *broker) timed(work func() error) (elapsed, cpu time.Duration, err error) {
 	before, err := b.cpu()
 	if err != nil {
 		return 0, 0, err
@@ -142,14 +143,14 @@ func (b *broker) took(work func() error) (elapsed, cpu time.Duration, err error)
 	return elapsed, after - before, err
 }
 
-// atRate offers records at a fixed rate to a new topic while a consumer reads them. It gives the latencies, without the first tenth, in
-// which the clients connect, and the cores that the broker used.
+// atRate produces at a fixed rate to a new topic while a consumer reads it. It returns the cores that the broker used
+// and the latencies, without the first tenth, during which the clients connect.
 func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, received []time.Duration, cores float64, err error) {
 	topic, err := b.topic(ctx, partitions)
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	elapsed, cpu, err := b.took(func() (err error) {
+	elapsed, cpu, err := b.timed(func() (err error) {
 		acks, received, err = b.d.offer(ctx, topic, o)
 		return err
 	})
@@ -159,7 +160,7 @@ func (b *broker) atRate(ctx context.Context, partitions int, o offered) (acks, r
 	return acks[len(acks)/10:], received[len(received)/10:], cpu.Seconds() / elapsed.Seconds(), nil
 }
 
-// percentile sorts the latencies and gives one of them, in µs.
+// percentile sorts the latencies and returns the p-th percentile in µs.
 func percentile(all []time.Duration, p int) float64 {
 	slices.Sort(all)
 	return float64(all[len(all)*p/100].Nanoseconds()) / 1e3

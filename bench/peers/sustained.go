@@ -14,15 +14,15 @@ import (
 type load struct {
 	name string
 
-	records   int  // in a batch of a bulk load; 0: the load has a fixed rate
-	consumers int  // that each read all partitions at the tail
-	small     bool // a producer of single records runs beside it; the load has half the size
+	records   int  // per batch of a bulk load; 0 for a fixed-rate load
+	consumers int  // each reads all partitions at the tail
+	small     bool // add a producer of single records, and halve the load's size
 
-	bytes int // of a record at the fixed rate
+	bytes int // record size of a fixed-rate load
 }
 
 const (
-	sustainedRate  = 10_000 // records a second
+	sustainedRate  = 10_000 // records/s
 	ratePartitions = 4
 	tailReference  = "1MB" // the load that "tail" is compared with
 )
@@ -43,7 +43,7 @@ func loadNames() (names []string) {
 	return names
 }
 
-// runs says whether a side takes part in a load.
+// runs reports whether a side takes part in a load.
 func (p *plan) runs(side string, l load) bool {
 	return slices.Contains(p.loads, l.name) && (side != baseline || slices.Contains(p.baselineLoads, l.name))
 }
@@ -91,7 +91,8 @@ func (s *suite) warmSustained(ctx context.Context) error {
 	return nil
 }
 
-// device measures the bare device, if a load is compared with it. A file system without O_DIRECT only leaves that comparison out.
+// device measures the raw device if a load is compared with it. On a file system without O_DIRECT it skips that
+// comparison.
 func (s *suite) device(round int) error {
 	if !slices.ContainsFunc(loads, func(l load) bool { return l.plain() && s.runs(device, l) }) {
 		return nil
@@ -101,7 +102,7 @@ func (s *suite) device(round int) error {
 	}
 	throughput, err := writeDirect(s.root, s.bytes)
 	if errors.Is(err, errors.ErrUnsupported) {
-		fmt.Fprintln(s.errs, "the device is left out:", err)
+		fmt.Fprintln(s.errs, "skipping the device:", err)
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("device: %w", err)
@@ -116,7 +117,7 @@ func (s *suite) device(round int) error {
 	return nil
 }
 
-// plain says that the load is bulk production and nothing else.
+// plain reports whether the load is only bulk production.
 func (l load) plain() bool { return l.records > 0 && l.consumers == 0 && !l.small }
 
 // measure runs a load on one side. The figures' keys end in the load's name.
@@ -152,7 +153,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 	if l.small {
 		bytes /= 2
 	}
-	f, err := newFlood(ctx, b, l, bytes)
+	f, err := newBulkLoad(ctx, b, l, bytes)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +164,7 @@ func (s *suite) bulk(ctx context.Context, b *broker, l load, bytes int64) (figur
 		return nil, err
 	}
 	begin := time.Now()
-	_, cpu, err := b.took(func() error { return f.run(ctx) })
+	_, cpu, err := b.timed(func() error { return f.run(ctx) })
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/internal/checks"
 )
 
-// configuration is the lines above the results, in order.
+// configuration holds the "key: value" lines above the results, in order.
 type configuration struct{ keys, values []string }
 
 func (c *configuration) set(key, value string) {
@@ -33,7 +33,8 @@ func (c *configuration) value(key string) string {
 	return ""
 }
 
-// String gives the lines of the Go benchmark format: a key begins with a lower-case letter and has no space.
+// String formats the lines for the Go benchmark format, in which a key starts with a lower-case letter and has no
+// spaces.
 func (c *configuration) String() string {
 	var b strings.Builder
 	for i, k := range c.keys {
@@ -42,7 +43,7 @@ func (c *configuration) String() string {
 	return b.String()
 }
 
-// describe says what the results depend on; what cannot be found out is "unknown". The disk is the one that holds dir.
+// describe returns the commit, the machine and the disk that holds dir. Undetermined values are "unknown".
 func describe(ctx context.Context, dir string) *configuration {
 	c := &configuration{}
 	c.set("commit", commit(ctx))
@@ -62,32 +63,32 @@ func describe(ctx context.Context, dir string) *configuration {
 	return c
 }
 
-// commit names the commit, and says when the tree differs from it.
+// commit returns the commit hash, with "-dirty" if the tree has changes.
 func commit(ctx context.Context) string {
 	id, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=12", "HEAD").Output()
 	if err != nil {
 		return "unknown"
 	}
 	name := strings.TrimSpace(string(id))
-	// What runs themselves write does not change what they measure.
+	// Ignore the files that benchmark runs write.
 	if changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":/", ":/!bench/results", ":/!docs").Output(); err != nil || len(changed) > 0 {
 		name += "-dirty"
 	}
 	return name
 }
 
-// preflight names what is not as a benchmark wants it.
+// preflight summarizes the failed checks.
 func preflight(all []checks.Result) string {
-	var not []string
+	var failed []string
 	for _, r := range all {
 		if !r.Passed {
-			not = append(not, fmt.Sprintf("%s is %s (%s)", r.Condition, r.Current, r.Required))
+			failed = append(failed, fmt.Sprintf("%s is %s (%s)", r.Condition, r.Current, r.Required))
 		}
 	}
-	if len(not) == 0 {
+	if len(failed) == 0 {
 		return "passed"
 	}
-	return strings.Join(not, "; ")
+	return strings.Join(failed, "; ")
 }
 
 func machine() string {
@@ -98,9 +99,9 @@ func machine() string {
 	return name + " " + runtime.GOOS + "/" + runtime.GOARCH
 }
 
-// governor is the frequency governor of the processors, all of them when they differ; "none" on a machine without.
+// governor returns the CPUs' frequency governors, or "none" without cpufreq.
 func governor(cpus string) string {
-	files, _ := filepath.Glob(filepath.Join(cpus, "cpu[0-9]*", "cpufreq", "scaling_governor")) // the pattern is good
+	files, _ := filepath.Glob(filepath.Join(cpus, "cpu[0-9]*", "cpufreq", "scaling_governor")) // the pattern is valid
 	var names []string
 	for _, f := range files {
 		if g := line(f); len(names) == 0 || names[len(names)-1] != g {
@@ -116,7 +117,7 @@ func governor(cpus string) string {
 // mount is one line of mountinfo.
 type mount struct{ device, point, options, fs, source string }
 
-// mountOf finds the mount that holds dir: the longest mount point that is dir or above it.
+// mountOf returns the mount with the longest mount point at or above dir.
 func mountOf(mountinfo, dir string) (best mount) {
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
@@ -129,10 +130,10 @@ func mountOf(mountinfo, dir string) (best mount) {
 		}
 		m := mount{device: a[2], point: a[4], options: a[5], fs: b[0], source: b[1]}
 		if len(b) > 2 {
-			m.options += "; " + b[2] // those of the file system itself, such as discard
+			m.options += "; " + b[2] // superblock options, such as discard
 		}
 		inside := m.point == "/" || dir == m.point || strings.HasPrefix(dir, m.point+"/")
-		if inside && len(m.point) >= len(best.point) { // a later mount on the same point hides the earlier
+		if inside && len(m.point) >= len(best.point) { // a later mount on the same point shadows an earlier one
 			best = m
 		}
 	}
@@ -146,7 +147,7 @@ func (m mount) describe() string {
 	return fmt.Sprintf("%s on %s (%s)", m.fs, m.point, m.options)
 }
 
-// disk names the device and what the kernel believes of it.
+// disk describes the block device and its queue settings.
 func (m mount) disk() string {
 	if m.source == "" {
 		return ""
@@ -156,7 +157,7 @@ func (m mount) disk() string {
 		return m.source
 	}
 	if _, err := os.Stat(filepath.Join(sys, "queue")); err != nil {
-		sys = filepath.Dir(sys) // a partition: the queue is its disk's
+		sys = filepath.Dir(sys) // a partition uses its disk's queue
 	}
 	out := m.source + " " + line(filepath.Join(sys, "device", "model"))
 	for _, what := range []string{"rotational", "write_cache", "scheduler"} {
@@ -167,7 +168,7 @@ func (m mount) disk() string {
 	return out
 }
 
-// read gives a small file, or nothing.
+// read returns a file's content, or "" on error.
 func read(name string) string {
 	b, err := os.ReadFile(name)
 	if err != nil {
@@ -181,7 +182,7 @@ func line(name string) string {
 	return strings.TrimSpace(first)
 }
 
-// field finds "key : value" in a file of /proc.
+// field returns the value of "key : value" in a /proc file.
 func field(name, key string) string {
 	for s := bufio.NewScanner(strings.NewReader(read(name))); s.Scan(); {
 		if k, v, ok := strings.Cut(s.Text(), ":"); ok && strings.TrimSpace(k) == key {

@@ -1,13 +1,12 @@
-// Record runs Go benchmarks with their configuration on top, as lines that benchstat understands ("key: value"), and on request
-// keeps the output in bench/results. It is the only program that writes there.
+// Record runs Go benchmarks, preceded by "key: value" configuration lines that benchstat understands. With -record it
+// saves the output in bench/results; no other program writes there.
 //
 //	go run ./bench/record -name storage [-record] [-durability fsync] -- <arguments of go test>
 //	go run ./bench/record -name load [-record] -exec -- <program and arguments>
 //
-// The last output of each suite stays in bin/benchmarks, recorded or not, for reports.
-//
-// The benchmarks get a temporary folder of their own (in $TMPDIR, so set that to the disk to measure), which is removed at the
-// end, however they end. It does not judge the figures: benchstat and tools/benchreport do.
+// The latest output of each suite is always saved in bin/benchmarks, for reports. The benchmarks get a temporary
+// directory under $TMPDIR, which is removed afterwards; set TMPDIR to choose the disk to measure. Use benchstat or
+// tools/benchreport to evaluate the results.
 package main
 
 import (
@@ -38,12 +37,12 @@ func main() {
 	}
 }
 
-// request is what the command line asks for.
+// request is the parsed command line.
 type request struct {
-	name       string // of the suite, part of the file name
+	name       string // suite name, used in the file name
 	durability string
-	dir        string // where results are kept; empty: nowhere
-	last       string // where the last output of each suite is
+	dir        string // where to record results; empty to not record
+	last       string // where to save the latest output of each suite
 	command    []string
 }
 
@@ -51,11 +50,11 @@ func parse(args []string, errs io.Writer) (q request, err error) {
 	f := flag.NewFlagSet("record", flag.ContinueOnError)
 	f.SetOutput(errs)
 	f.StringVar(&q.name, "name", "", "name of the suite, as in bench/results/DATE-NAME-COMMIT.txt")
-	f.StringVar(&q.durability, "durability", "see each benchmark's name", "what the configuration says of durability")
-	keep := f.Bool("record", false, "keep the output in -dir")
-	f.StringVar(&q.dir, "dir", "bench/results", "folder for results")
-	f.StringVar(&q.last, "last", "bin/benchmarks", "folder for the last output of each suite")
-	program := f.Bool("exec", false, "what follows is a program with its arguments, not those of go test")
+	f.StringVar(&q.durability, "durability", "see each benchmark's name", "value of the durability configuration line")
+	keep := f.Bool("record", false, "save the output in -dir")
+	f.StringVar(&q.dir, "dir", "bench/results", "directory for recorded results")
+	f.StringVar(&q.last, "last", "bin/benchmarks", "directory for the latest output of each suite")
+	program := f.Bool("exec", false, "the arguments are a program to run, not arguments of go test")
 	if err := f.Parse(args); err != nil {
 		return q, err
 	}
@@ -94,13 +93,13 @@ func run(ctx context.Context, args []string, out, errs io.Writer) error {
 		return err
 	}
 	if !bytes.Contains(kept.Bytes(), []byte("\nBenchmark")) {
-		return errors.New("no benchmark was run (go test -list . PACKAGE names them; each / in BENCH begins a level of its own); nothing is recorded")
+		return errors.New("no benchmark was run, so nothing is recorded; list them with go test -list . PACKAGE, and note that each / in BENCH starts a sub-benchmark pattern")
 	}
 	if err := errors.Join(os.MkdirAll(q.last, 0o755), os.WriteFile(filepath.Join(q.last, q.name+".txt"), kept.Bytes(), 0o644)); err != nil {
 		return err
 	}
 	if q.dir == "" {
-		fmt.Fprintln(errs, "not recorded (RECORD=1 keeps it in bench/results)")
+		fmt.Fprintln(errs, "not recorded (RECORD=1 saves it in bench/results)")
 		return nil
 	}
 	name, err := keep(q.dir, fmt.Sprintf("%s-%s-%s", time.Now().UTC().Format(time.DateOnly), q.name, c.value("commit")), kept.Bytes())
@@ -123,13 +122,13 @@ func execute(ctx context.Context, command []string, tmp string, out, errs io.Wri
 	return nil
 }
 
-// keep writes a new file: results on record are never overwritten.
+// keep writes b to a new file. It never overwrites a recorded result.
 func keep(dir, stem string, b []byte) (name string, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	const most = 1000
-	for n := 1; n <= most; n++ {
+	const maxFiles = 1000
+	for n := 1; n <= maxFiles; n++ {
 		name = filepath.Join(dir, stem+".txt")
 		if n > 1 {
 			name = filepath.Join(dir, fmt.Sprintf("%s-%d.txt", stem, n))
@@ -143,5 +142,5 @@ func keep(dir, stem string, b []byte) (name string, err error) {
 		_, err = f.Write(b)
 		return name, errors.Join(err, f.Close())
 	}
-	return "", fmt.Errorf("%s: %d results of this day and commit are there already; remove some", dir, most)
+	return "", fmt.Errorf("%s already has %d results for this day and commit; remove some", dir, maxFiles)
 }

@@ -17,7 +17,7 @@ func TestFailedBenchmarksAreNotRecorded(t *testing.T) {
 	var out, errs bytes.Buffer
 	err := run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "--", "-run", "^$", "./no-such-package"}, &out, &errs)
 	if err == nil {
-		t.Fatal("benchmarks of a missing package went well")
+		t.Fatal("no error for a missing package")
 	}
 	err = run(context.Background(), []string{"-name", "x", "-record", "-dir", dir, "-last", dir, "-exec", "--", "echo", "PASS"}, &out, &errs)
 	if err == nil || !strings.Contains(err.Error(), "no benchmark was run") {
@@ -28,7 +28,7 @@ func TestFailedBenchmarksAreNotRecorded(t *testing.T) {
 	}
 }
 
-func TestTheLastOutputStays(t *testing.T) {
+func TestLatestOutputIsSaved(t *testing.T) {
 	last := t.TempDir()
 	var out, errs bytes.Buffer
 	if err := run(context.Background(), []string{"-name", "x", "-last", last, "-exec", "--", "echo", "BenchmarkX 1 5 ns/op"}, &out, &errs); err != nil {
@@ -40,7 +40,7 @@ func TestTheLastOutputStays(t *testing.T) {
 	}
 }
 
-func TestConfigurationLinesAreOfTheBenchmarkFormat(t *testing.T) {
+func TestConfigurationFormat(t *testing.T) {
 	c := describe(context.Background(), t.TempDir())
 	form := regexp.MustCompile(`^[a-z][^\sA-Z]*: \S.*$`)
 	lines := strings.Split(strings.TrimSuffix(c.String(), "\n"), "\n")

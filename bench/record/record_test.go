@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/internal/checks"
 )
 
-func TestPreflightNamesWhatIsNotAsItShouldBe(t *testing.T) {
+func TestPreflightListsFailedChecks(t *testing.T) {
 	all := []checks.Result{{Condition: "swap", Required: "off", Current: "on"}, {Condition: "governor", Passed: true}}
 	if got := preflight(all); got != "swap is on (off)" {
 		t.Errorf("got %q", got)
@@ -29,7 +29,7 @@ nonsense
 `
 	for dir, want := range map[string]string{"/x": "/dev/sda1", "/data": "/dev/sdc", "/data/a": "/dev/sdc", "/data2/b": "tmpfs", "/data3": "/dev/sda1"} {
 		if m := mountOf(info, dir); m.source != want {
-			t.Errorf("%s lies on %q, want %q", dir, m.source, want)
+			t.Errorf("%s is on %q, want %q", dir, m.source, want)
 		}
 	}
 	if m := mountOf("", "/x"); m.describe() != "" || m.disk() != "" {

@@ -1,10 +1,10 @@
-// Versus runs a short choice of the benchmarks by the programs of two trees in turn (A B A B), so that what the machine does besides falls on
-// both. Benchmarks and broker are built beforehand and kept, the older side as a baseline.
+// Versus compares two source trees by interleaving a short selection of benchmarks (A B A B), so that background noise
+// affects both equally. It builds the broker and the benchmarks first, and keeps the older build as the baseline.
 //
-//	go run ./bench/versus -keep bin/baseline             builds this tree's programs there, runs them, and keeps the results beside them
-//	go run ./bench/versus -base bin/baseline -out DIR    alternates those programs with this tree's: DIR/base.txt, DIR/new.txt
+//	go run ./bench/versus -keep bin/baseline           build this tree there, run it and save the results
+//	go run ./bench/versus -base bin/baseline -out DIR  interleave that build with this tree: DIR/base.txt, DIR/new.txt
 //
-// Each line of the results is one round, so that benchstat and `benchreport compare` have as many values as there were rounds. It does not judge.
+// Each result line is one round, so benchstat and `benchreport compare` get one sample per round.
 package main
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// suite is what is run in each pass: about half a minute on two cores. Names match as those of go test -bench.
+// suite lists the benchmarks of one pass, about half a minute on two cores, as go test -bench patterns.
 var suite = []struct{ program, bench, benchtime string }{
 	{"wire", "^BenchmarkProtocol_", "20ms"},
 	{"engine", "^BenchmarkStorage_Write$/^durability=fsync$/^record=1KiB$/^writers=64x1$/^partitions=1$", "1x"},
@@ -54,18 +54,18 @@ func main() {
 func run(ctx context.Context, args []string, errs io.Writer) error {
 	f := flag.NewFlagSet("versus", flag.ContinueOnError)
 	f.SetOutput(errs)
-	keep := f.String("keep", "", "build this tree's programs into this folder, run them alone, and keep the results there")
-	base := f.String("base", "", "the folder of a baseline, to alternate with this tree")
-	out := f.String("out", "", "with -base: the folder for base.txt and new.txt")
-	count := f.Int("count", 8, "passes of each side; fewer than 6 can show little")
-	round := f.Duration("round", 300*time.Millisecond, "how long a side of a round is measured")
+	keep := f.String("keep", "", "build this tree's programs into this directory, run them and save the results there")
+	base := f.String("base", "", "directory of a baseline to interleave with this tree")
+	out := f.String("out", "", "with -base: output directory for base.txt and new.txt")
+	count := f.Int("count", 8, "passes per side; fewer than 6 detect little")
+	round := f.Duration("round", 300*time.Millisecond, "duration of each side's measurement in a round")
 	only := f.String("only", "", "run only the entries of this program: wire, engine or bench")
 	tags := f.String("tags", "iouring", "build tags")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if (*keep == "") == (*base == "") || *base != "" && *out == "" || *count < 1 {
-		return errors.New("give -keep DIR, or -base DIR with -out DIR, and a -count above 0")
+		return errors.New("want -keep DIR, or -base DIR with -out DIR, and a positive -count")
 	}
 	r := runner{round: *round, only: *only, errs: errs}
 	if *keep != "" {
@@ -75,7 +75,7 @@ func run(ctx context.Context, args []string, errs io.Writer) error {
 		return r.alternate(ctx, *count, []string{*keep}, []string{filepath.Join(*keep, resultsFile)})
 	}
 	if _, err := os.Stat(filepath.Join(*base, "bench.test")); err != nil {
-		return fmt.Errorf("no baseline: %w (make benchmark-baseline on the commit to compare with)", err)
+		return fmt.Errorf("no baseline: %w (run make benchmark-baseline on the commit to compare with)", err)
 	}
 	programs, err := os.MkdirTemp("", "streambus-versus-")
 	if err != nil {
@@ -91,7 +91,7 @@ func run(ctx context.Context, args []string, errs io.Writer) error {
 	return r.alternate(ctx, *count, []string{*base, programs}, []string{filepath.Join(*out, "base.txt"), filepath.Join(*out, "new.txt")})
 }
 
-// build makes the programs of this tree: the broker, and the benchmarks of three packages.
+// build builds this tree's broker and the benchmarks of three packages into dir.
 func build(ctx context.Context, dir, tags string, errs io.Writer) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -122,7 +122,7 @@ type runner struct {
 	errs  io.Writer
 }
 
-// alternate runs passes of the programs in dirs in turn, and writes what each said to its file, new.
+// alternate runs interleaved passes of the programs in dirs, and overwrites files with their output.
 func (r *runner) alternate(ctx context.Context, count int, dirs, files []string) error {
 	outs := make([]*os.File, len(dirs))
 	for i, name := range files {
@@ -130,7 +130,7 @@ func (r *runner) alternate(ctx context.Context, count int, dirs, files []string)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }() // closed below when all went well
+		defer func() { _ = f.Close() }() // on success it is closed and checked below
 		commit, err := os.ReadFile(filepath.Join(dirs[i], "commit"))
 		if err != nil {
 			return err
@@ -142,12 +142,12 @@ func (r *runner) alternate(ctx context.Context, count int, dirs, files []string)
 	}
 	for pass := range count {
 		for side := range dirs {
-			i := (side + pass) % len(dirs) // neither is always first
+			i := (side + pass) % len(dirs) // alternate which side goes first
 			filled, err := r.fill()
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(r.errs, "pass %d of %d: %s (%.1f GiB of free memory made page cache before)\n", pass+1, count, dirs[i], float64(filled)/(1<<30))
+			fmt.Fprintf(r.errs, "pass %d of %d: %s (filled %.1f GiB of page cache)\n", pass+1, count, dirs[i], float64(filled)/(1<<30))
 			if err := r.pass(ctx, dirs[i], outs[i]); err != nil {
 				return fmt.Errorf("%s: %w", dirs[i], err)
 			}
@@ -161,7 +161,8 @@ func (r *runner) alternate(ctx context.Context, count int, dirs, files []string)
 	return err
 }
 
-// fill makes free memory page cache here, and keeps it so. Each process of the benchmarks would fill all of it, and let it go at its end.
+// fill fills the page cache from this long-lived process. Otherwise each benchmark process would refill it and release
+// it on exit.
 func (r *runner) fill() (int64, error) {
 	if r.only == "wire" {
 		return 0, nil // writes no files

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// fake is a tree of programs that only say who they are.
+// fake returns a directory of programs that only print their name.
 func fake(t *testing.T, name string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), name)

@@ -13,10 +13,10 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// BenchmarkE2E_Latency offers records at a rate, each due at its own time, whatever happened to those before, and measures from that time until
-// a consumer has the record; ack-… until the producer has its answer, and late-… how late the generator itself was. Producer, consumer and
-// broker share the machine. The sink gets a frame of as many bytes at each of the same times; its latency ends with its answer. cores and
-// peak-RSS-MiB are what the broker needs at that rate.
+// BenchmarkE2E_Latency produces records at a fixed rate (open loop) and measures from each record's scheduled time
+// until a consumer receives it. ack-… ends at the producer's acknowledgement, and late-… is the generator's own delay.
+// Producer, consumer and broker share the machine. The sink receives frames of the same size on the same schedule; its
+// latency ends at the acknowledgement. cores and peak-RSS-MiB are the broker's resource use at that rate.
 func BenchmarkE2E_Latency(b *testing.B) {
 	for _, c := range []struct {
 		setup
@@ -52,17 +52,18 @@ func endToEnd(b *testing.B, s setup, record, rate int) {
 	}
 	_, sink := pumps(1, partitions, 1, record, 4096)
 	sink[0].rate = float64(rate)
-	measure(b, side{server, work}, "sink", side{bareSink, together(b, bareSink.addr, sink)}, nil)
+	measure(b, side{server, work}, "sink", side{bareSink, concurrently(b, bareSink.addr, sink)}, nil)
 	of := bare.Samples{}
 	of.Quantiles("ack-", &ack)
 	of.Quantiles("late-", &late)
 	of.Report(b.ReportMetric)
 }
 
-// offer sends want records at their times, and waits for all answers. A record's value begins with its time, in ns after base.
+// offer sends want records on schedule and waits for all acknowledgements. Each value starts with its scheduled time,
+// in ns after base.
 func offer(client *kgo.Client, base time.Time, rate, want, record int, ack, late *bare.Histogram) error {
 	var failed atomic.Pointer[error]
-	values := value(want * record) // each record its own memory: the client may hold all of them
+	values := value(want * record) // no sharing: the client may buffer all records
 	for i := range want {
 		due := time.Duration(float64(i) / float64(rate) * float64(time.Second))
 		time.Sleep(due - time.Since(base))
@@ -73,7 +74,7 @@ func offer(client *kgo.Client, base time.Time, rate, want, record int, ack, late
 			if err != nil {
 				failed.CompareAndSwap(nil, &err)
 			}
-			ack.Add(time.Since(base) - due) // the client calls one at a time
+			ack.Add(time.Since(base) - due) // the client serializes callbacks
 		})
 	}
 	err := client.Flush(context.Background())
@@ -83,7 +84,7 @@ func offer(client *kgo.Client, base time.Time, rate, want, record int, ack, late
 	return err
 }
 
-// receive takes want records and notes how old they are.
+// receive consumes want records and records their end-to-end latency.
 func receive(client *kgo.Client, base time.Time, want int, t *bare.Tally) error {
 	ctx, cancel := context.WithTimeout(context.Background(), *round+30*time.Second)
 	defer cancel()
