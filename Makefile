@@ -250,7 +250,7 @@ crash: LEADERS ?= 5000
 crash: CHAOS ?= 2000
 crash: export TEST_NIGHTLY := 1
 crash: build ## try to lose data, for hours; CRASH_STATES=1000000 LACKS=100000 KILLS=5000 POWERCUTS=100 FILLS=100 FAULTS=10 FLIPS=-1 LIES=2000 SEEDS=1000000 LEADERS=5000 CHAOS=2000
-	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Lack)Anywhere$$' -crash.states=$(CRASH_STATES) -lack.states=$(LACKS)
+	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine -run '^Test(Crash|Shortage)Anywhere$$' -crash.states=$(CRASH_STATES) -shortage.states=$(LACKS)
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./broker -run '^TestPowerCut' -broker.cuts=-1
 	$(GO) test -tags $(TAGS),e2e -count=1 -v -timeout 24h ./engine/proof -proof.kills=$(KILLS) -proof.powercuts=$(POWERCUTS) -proof.fills=$(FILLS) \
 		-proof.faults=$(FAULTS) -proof.flips=$(FLIPS) -proof.lies=$(LIES)

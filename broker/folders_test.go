@@ -29,7 +29,7 @@ func TestFolderInTheWay(t *testing.T) {
 	a := connect(t, b.addr)
 	refused := func(err error, folder string) {
 		t.Helper()
-		if !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), "the folder "+folder+" is none") || !strings.Contains(err.Error(), "move it out") {
+		if !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), "directory "+folder+" was not created") || !strings.Contains(err.Error(), "move it out") {
 			t.Errorf("%v", err)
 		}
 	}
@@ -58,7 +58,7 @@ func TestFolderInTheWay(t *testing.T) {
 	cl := b.client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	written := make(chan error, 1)
 	cl.Produce(within(t, patience), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
-	testenv.Eventually(t, "the log names the folder", func() bool { return strings.Contains(b.logs.String(), "the folder "+strange[2]+" is none") })
+	testenv.Eventually(t, "the log names the folder", func() bool { return strings.Contains(b.logs.String(), "directory "+strange[2]+" was not created") })
 	for _, name := range strange {
 		if err := os.Rename(name, filepath.Join(t.TempDir(), "away")); err != nil {
 			t.Fatal(err)

@@ -9,28 +9,28 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// How old segments are. Within one life of the program the monotonic clock tells: the wall clock may be wrong. Over a restart there are only
-// wall times: those of records and those of files. They are turned into moments of the monotonic clock, before its start, when a segment is
-// opened or first asked for, so that a jump of the wall clock afterwards makes nothing older.
+// Segment ages use the monotonic clock, because the wall clock may be wrong. Only wall times, of records and of files,
+// survive a restart. The engine converts them to monotonic times before the process start when a segment is opened or
+// first examined, so a later clock jump makes nothing older.
 
-// A record's time is the producer's word. One before this was not meant (0 and -1 are the usual ones), and must not have a
-// segment deleted at once.
-var leastTime = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
+// minTimestamp is the earliest plausible record timestamp. Producers send earlier ones by mistake (usually 0 or -1),
+// which must not get a segment deleted at once.
+var minTimestamp = time.Date(1980, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// since is how long ago a wall time was; 0 and false for one that tells nothing.
+// since returns the age of a wall time, or 0 and false if the time is implausible.
 func since(at, now time.Time) (ago time.Duration, ok bool) {
-	if at.Before(leastTime) || at.After(now) {
+	if at.Before(minTimestamp) || at.After(now) {
 		return 0, false
 	}
 	return now.Sub(at), true
 }
 
-// opened notes how old a segment is that was written before: by its file, until its first record is read (askFirst). Callers hold log.mu, or nobody
-// else knows the log yet.
-func (p *part) opened() {
+// initAge estimates the age of an existing segment from its file times, until readFirstTime refines it. The caller
+// holds log.mu, or the log is not published yet.
+func (p *logSegment) initAge() {
 	elapsed, now := p.log.e.vol.Elapsed(), p.log.e.vol.SteadyTime()
-	p.touched, p.first, p.older = elapsed, elapsed, true
-	if created, modified, err := p.seg.Times(); err == nil { // else it is as if it were new: it stays longer
+	p.touched, p.first, p.fromFileTime = elapsed, elapsed, true
+	if created, modified, err := p.seg.Times(); err == nil { // otherwise it counts as new and is kept longer
 		idle, _ := since(modified, now)
 		ago, _ := since(created, now)
 		p.touched -= idle
@@ -38,10 +38,10 @@ func (p *part) opened() {
 	}
 }
 
-// age is how old a segment's newest record is, for retention and compaction: as its timestamp says, but at least as old as the last write in this
-// life of the program. A timestamp that cannot be, as one in the year 9999, does not keep it for ever: then the file's time counts.
-// Callers hold log.mu.
-func (p *part) age(now time.Time, elapsed time.Duration) time.Duration {
+// age returns the age of the segment's newest record, for retention and compaction. It goes by the record's timestamp,
+// but is at least the time since the last write in this run. For an implausible timestamp, such as the year 9999, it
+// uses the file time. The caller holds log.mu.
+func (p *logSegment) age(now time.Time, elapsed time.Duration) time.Duration {
 	idle := elapsed - p.touched
 	if ago, ok := since(time.UnixMilli(p.seg.Newest().Time), now); ok {
 		return max(ago, min(idle, elapsed))
@@ -49,19 +49,19 @@ func (p *part) age(now time.Time, elapsed time.Duration) time.Duration {
 	return idle
 }
 
-// askFirst asks the first record of the last segment for its time, once, if an earlier life of the program has written it.
-func (t turn) askFirst(now time.Time, elapsed time.Duration) error {
+// readFirstTime dates the active segment by its first batch, once, if an earlier run wrote it.
+func (t segmentListLock) readFirstTime(now time.Time, elapsed time.Duration) error {
 	l := t.l
 	l.mu.Lock()
-	if l.core.Closed() || !l.shelf.parts[len(l.shelf.parts)-1].older {
+	if l.core.Closed() || !l.segments.list[len(l.segments.list)-1].fromFileTime {
 		l.mu.Unlock()
 		return nil
 	}
-	p := l.shelf.parts[len(l.shelf.parts)-1]
+	p := l.segments.list[len(l.segments.list)-1]
 	p.seg.Acquire()
 	l.mu.Unlock()
 	stamp, err := firstTime(p.seg)
-	_ = p.seg.Release() // only read
+	_ = p.seg.Release() // read-only
 	if err != nil {
 		return err
 	}
@@ -70,11 +70,11 @@ func (t turn) askFirst(now time.Time, elapsed time.Duration) error {
 	if ago, ok := since(stamp, now); ok {
 		p.first = elapsed - ago
 	}
-	p.older = false
+	p.fromFileTime = false
 	return nil
 }
 
-// firstTime is the largest timestamp of a segment's first batch.
+// firstTime returns the largest timestamp of a segment's first batch.
 func firstTime(seg *segment.Segment) (time.Time, error) {
 	var head [batch.HeaderSize]byte
 	if err := seg.ReadAt(head[:], 0); err != nil {
@@ -83,19 +83,19 @@ func firstTime(seg *segment.Segment) (time.Time, error) {
 	return time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()), nil
 }
 
-// rollOld begins a new segment when the last one was begun too long ago (SegmentAge), in whichever life of the program, so that its records can
-// be deleted or compacted. How long that is, is known to a TidyInterval.
-func (x *shelf) rollOld(now time.Time, elapsed time.Duration) error {
+// rollOld rolls the active segment once it is older than SegmentAge, across restarts, so that its records can be
+// deleted or compacted. The check is accurate to one TidyInterval.
+func (x *segmentList) rollOld(now time.Time, elapsed time.Duration) error {
 	l := x.l
 	if l.opts().SegmentAge == 0 {
 		return nil
 	}
-	t, ok := l.lanes.turn()
+	t, ok := l.locks.lockSegmentList()
 	if !ok {
 		return nil
 	}
-	defer t.leave()
-	if err := t.askFirst(now, elapsed); err != nil {
+	defer t.unlock()
+	if err := t.readFirstTime(now, elapsed); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -103,7 +103,7 @@ func (x *shelf) rollOld(now time.Time, elapsed time.Duration) error {
 		l.mu.Unlock()
 		return nil
 	}
-	p := x.parts[len(x.parts)-1]
+	p := x.list[len(x.list)-1]
 	if p.first == 0 {
 		p.first = elapsed
 	}
@@ -114,8 +114,8 @@ func (x *shelf) rollOld(now time.Time, elapsed time.Duration) error {
 	return t.roll()
 }
 
-// jitter is how much before SegmentAge a segment is ended: as good as random, and the same at every look.
-func (p *part) jitter() time.Duration {
+// jitter returns how long before SegmentAge the segment is rolled. It is pseudo-random and stable for a segment.
+func (p *logSegment) jitter() time.Duration {
 	l := p.log
 	most := min(l.opts().SegmentJitter, l.opts().SegmentAge)
 	if most <= 0 {

@@ -14,26 +14,26 @@ import (
 
 const day = 24 * time.Hour
 
-// daysPass skips a test under the race detector if its clock goes through many days: each of their seconds takes a hundred times as long there, and
-// what runs in them runs in other tests too.
-func daysPass(t *testing.T) {
+// skipDaysUnderRace skips a test that simulates many days if the race detector is on. Each simulated second is a
+// hundred times slower there, and other tests cover the same code.
+func skipDaysUnderRace(t *testing.T) {
 	t.Helper()
 	if testenv.Race {
-		t.Skip("it goes through days, and the race detector makes seconds long")
+		t.Skip("simulates days, which is too slow under the race detector")
 	}
 }
 
-// lives runs an engine again and again for a while each, as a broker that is restarted each night, and calls during in each life. The time is
-// synctest's.
-func lives(t *testing.T, n int, each time.Duration, o Options, logs map[string]LogOptions, during func(life int, logs map[string]*Log)) {
+// restartRepeatedly opens and closes an engine repeatedly, like a broker that restarts every night, and calls during in
+// each run. It uses synctest's clock.
+func restartRepeatedly(t *testing.T, n int, each time.Duration, o Options, logs map[string]LogOptions, during func(run int, logs map[string]*Log)) {
 	t.Helper()
-	for life := range n {
+	for run := range n {
 		e := mustOpen(t, o)
 		open := map[string]*Log{}
 		for name, lo := range logs {
 			open[name] = mustLog(t, e, name, lo)
 		}
-		during(life, open)
+		during(run, open)
 		time.Sleep(each)
 		if err := e.Close(); err != nil {
 			t.Fatal(err)
@@ -41,10 +41,10 @@ func lives(t *testing.T, n int, each time.Duration, o Options, logs map[string]L
 	}
 }
 
-// A segment ends, and is deleted, after the time that the settings say, however often the program is started meanwhile; also where records
-// say no time that can be.
-func TestAgesGoOnOverRestarts(t *testing.T) {
-	daysPass(t)
+// A segment is rolled and deleted at the configured times, across any number of restarts, even if its record timestamps
+// are implausible.
+func TestAgesSurviveRestarts(t *testing.T) {
+	skipDaysUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")
 		o.TidyInterval = time.Minute
@@ -56,17 +56,18 @@ func TestAgesGoOnOverRestarts(t *testing.T) {
 			"future":  func() int64 { return time.Now().AddDate(1000, 0, 0).UnixMilli() },
 		}
 		var written []time.Time // by offset, the same in each log
-		lives(t, 20, day/2, o, map[string]LogOptions{"stamped": lo, "zero": lo, "future": lo}, func(life int, logs map[string]*Log) {
+		restartRepeatedly(t, 20, day/2, o, map[string]LogOptions{"stamped": lo, "zero": lo, "future": lo}, func(run int, logs map[string]*Log) {
 			time.Sleep(day / 4)
 			for name, l := range logs {
 				start, end := l.StartOffset(), batch.Offset(len(written))
-				// A segment lasts three days, and its last record three more; half a day passes between looks.
+				// A segment is active for three days, and its last record is kept three more. Checks are half a day
+				// apart.
 				if start < end && time.Since(written[start]) > 7*day {
-					t.Errorf("life %d: %q begins with a record that is %v old", life, name, time.Since(written[start]))
+					t.Errorf("run %d: %q begins with a record that is %v old", run, name, time.Since(written[start]))
 				}
 				if kept := time.Duration(0); start > 0 {
 					if kept = time.Since(written[start-1]); kept < 3*day {
-						t.Errorf("life %d: %q has lost a record that is %v old", life, name, kept)
+						t.Errorf("run %d: %q has lost a record that is %v old", run, name, kept)
 					}
 				}
 				w.end = 0
@@ -77,27 +78,27 @@ func TestAgesGoOnOverRestarts(t *testing.T) {
 	})
 }
 
-// A log that is not written to any more ages all the same, and is empty in the end.
+// An idle log still ages, and ends up empty.
 func TestQuietLogAgesOverRestarts(t *testing.T) {
-	daysPass(t)
+	skipDaysUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")
 		o.TidyInterval = time.Minute
 		w := newWatcher()
-		lives(t, 8, day/2, o, map[string]LogOptions{"t-0": {Observer: w, RetentionTime: 3 * day}}, func(life int, logs map[string]*Log) {
+		restartRepeatedly(t, 8, day/2, o, map[string]LogOptions{"t-0": {Observer: w, RetentionTime: 3 * day}}, func(run int, logs map[string]*Log) {
 			l := logs["t-0"]
-			if life == 0 {
+			if run == 0 {
 				appendAll(t, l, w, makeBatch("v", 1, 0))
 			}
 			time.Sleep(time.Hour)
-			if gone := l.StartOffset() == 1; gone != (life >= 6) {
-				t.Errorf("after %d lives of half a day the record is gone: %t", life, gone)
+			if gone := l.StartOffset() == 1; gone != (run >= 6) {
+				t.Errorf("after %d runs of half a day, the record is gone: %t", run, gone)
 			}
 		})
 	})
 }
 
-// Files that were written under a wrong clock have no young record deleted whose time is right.
+// Wrong file times must not get a recent record with a correct timestamp deleted.
 func TestFileTimesYieldToRecordTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMem()
@@ -105,8 +106,8 @@ func TestFileTimesYieldToRecordTimes(t *testing.T) {
 		o.TidyInterval = time.Minute
 		w := newWatcher()
 		logs := map[string]LogOptions{"t-0": {Observer: w, RetentionTime: 3 * day}}
-		lives(t, 2, day, o, logs, func(life int, logs map[string]*Log) {
-			if life == 0 {
+		restartRepeatedly(t, 2, day, o, logs, func(run int, logs map[string]*Log) {
+			if run == 0 {
 				appendAll(t, logs["t-0"], w, makeBatch("v", 1, time.Now().UnixMilli()))
 				return
 			}
@@ -122,7 +123,7 @@ func TestFileTimesYieldToRecordTimes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lives(t, 1, time.Hour, o, logs, func(_ int, logs map[string]*Log) {
+		restartRepeatedly(t, 1, time.Hour, o, logs, func(_ int, logs map[string]*Log) {
 			time.Sleep(time.Hour)
 			if logs["t-0"].StartOffset() != 0 {
 				t.Error("a record of two days ago is gone, since its file seems to be a year old")
@@ -131,17 +132,17 @@ func TestFileTimesYieldToRecordTimes(t *testing.T) {
 	})
 }
 
-// A producer that writes no more is forgotten after a day, over restarts too; one that goes on, or has a transaction open, is not.
-func TestProducersAreForgotten(t *testing.T) {
+// An idle producer expires after a day, across restarts. An active producer, or one with an open transaction, does not.
+func TestProducersExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const quiet, busy, open = 1, 2, 3
 		o := smallOptions(disk.NewMem(), "/d")
 		o.TidyInterval = time.Minute
 		w := newWatcher()
 		n := batch.Sequence(0)
-		lives(t, 6, day/4, o, map[string]LogOptions{"t-0": {Observer: w}}, func(life int, logs map[string]*Log) {
+		restartRepeatedly(t, 6, day/4, o, map[string]LogOptions{"t-0": {Observer: w}}, func(run int, logs map[string]*Log) {
 			l := logs["t-0"]
-			if life == 0 {
+			if run == 0 {
 				appendAll(t, l, w, producedBy(quiet, 0, false), producedBy(open, 0, true))
 			}
 			appendAll(t, l, w, producedBy(busy, n, false))
@@ -152,23 +153,23 @@ func TestProducersAreForgotten(t *testing.T) {
 				known = append(known, p.ID)
 			}
 			want := []batch.ProducerID{quiet, busy, open}
-			if life >= 4 { // of seven hours each
+			if run >= 4 { // of seven hours each
 				want = want[1:]
 			}
 			if !slices.Equal(known, want) {
-				t.Errorf("life %d: producers %d are known, want %d", life, known, want)
+				t.Errorf("run %d: producers %d are known, want %d", run, known, want)
 			}
 		})
 	})
 }
 
-// Who brings old records into a new log is as young as anybody else.
+// A producer's age does not depend on its record timestamps.
 func TestProducersOfOldRecordsAreRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")
 		o.TidyInterval = time.Minute
 		w := newWatcher()
-		lives(t, 1, time.Hour, o, map[string]LogOptions{"t-0": {Observer: w}}, func(_ int, logs map[string]*Log) {
+		restartRepeatedly(t, 1, time.Hour, o, map[string]LogOptions{"t-0": {Observer: w}}, func(_ int, logs map[string]*Log) {
 			b := batch.Builder{ProducerID: 1, Sequenced: true}
 			b.Add(time.UnixMilli(1000), nil, []byte("v"))
 			appendAll(t, logs["t-0"], w, b.Batch())
@@ -180,7 +181,7 @@ func TestProducersOfOldRecordsAreRemembered(t *testing.T) {
 	})
 }
 
-// Many producers that write once each are forgotten earlier than they should be, the older ones first, so that memory has a bound.
+// Many producers that write once each expire early, oldest first, which bounds memory.
 func TestProducersAreBounded(t *testing.T) {
 	const most, logs, minutes = 1000, 10, 24 * 60
 	o := smallOptions(disk.NewMem(), "/d")
@@ -194,10 +195,10 @@ func TestProducersAreBounded(t *testing.T) {
 		known := 0
 		for _, l := range open {
 			l.mu.Lock()
-			l.memory.Producers.Update(producedBy(batch.ProducerID(minute), 0, false))
+			l.state.Producers.Update(producedBy(batch.ProducerID(minute), 0, false))
 			l.mu.Unlock()
 		}
-		e.tidier.forgetProducers(time.Duration(minute+1) * time.Minute)
+		e.housekeeper.expireProducers(time.Duration(minute+1) * time.Minute)
 		for _, l := range open {
 			all := l.Producers()
 			known += len(all)

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// counts is how often the engine used its disk.
+// counts counts the engine's disk operations.
 type counts struct {
 	reads, readBytes   atomic.Int64
 	coldReads          atomic.Int64 // of reads: not in the page cache, so they went to the disk
@@ -23,7 +23,7 @@ type counts struct {
 	segmentWrites bare.Histogram // how long each write of a segment took
 }
 
-// counted is inner, counting. What inner can do in batches it still can.
+// counted wraps inner to count operations, and preserves its batch interfaces.
 func counted(inner disk.FS, c *counts) disk.FS {
 	fs := countingFS{inner, c}
 	if r, ok := inner.(disk.BatchReader); ok {
@@ -63,7 +63,7 @@ func (f countingBatchFS) ReadBatch(ops []disk.ReadOp) {
 	}
 	f.inner.ReadBatch(ops)
 	f.c.reads.Add(int64(len(ops)))
-	f.c.coldReads.Add(int64(len(ops))) // who reads in batches has looked in the page cache before
+	f.c.coldReads.Add(int64(len(ops))) // a batch reader has already tried the page cache
 	for i := range ops {
 		ops[i].File = files[i]
 		f.c.readBytes.Add(int64(ops[i].N))
@@ -96,7 +96,7 @@ func (f countingFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// ReadCached counts as a read when it gives something: else the disk is asked by another one.
+// ReadCached counts as a read only if it returns data; otherwise another read follows.
 func (f countingFile) ReadCached(p []byte, off int64) (int, error) {
 	n, err := disk.ReadCached(f.File, p, off)
 	if n > 0 {
@@ -147,7 +147,7 @@ func (c *counts) note(h *bare.Histogram, begin time.Time) {
 	c.mu.Unlock()
 }
 
-// takeTimes gives how long syncs of the commit log and writes of segments took since the last call.
+// takeTimes returns the durations of commit-log syncs and segment writes since the last call.
 func (c *counts) takeTimes() (commitSyncs, segmentWrites bare.Histogram) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

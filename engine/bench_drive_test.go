@@ -21,9 +21,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/uring"
 )
 
-// In these benchmarks one iteration is one round: the engine for -storage.round, then each bare program for as long. So
-// -benchtime=5x means five alternating rounds, and each metric is the median of the rounds. A ratio x-… is the engine's figure
-// over the bare one of the same round (for latencies also: below 1 is better there); its extremes are x-…:min and x-…:max.
+// In these benchmarks one iteration is one round: the engine runs for -storage.round, then each baseline for as long.
+// So -benchtime=5x means five interleaved rounds, and each metric is their median. A ratio x-… is the engine's figure
+// divided by the baseline's in the same round (for latencies, below 1 is better). Its extremes are x-…:min and x-…:max.
 var (
 	roundTime = flag.Duration("storage.round", 300*time.Millisecond, "how long one side of one round of BenchmarkStorage_* runs")
 	dataGiB   = flag.Float64("storage.gib", gibFromEnv(), "GiB of data to read and to recover in BenchmarkStorage_*; STREAMBUS_BENCH_GIB")
@@ -41,8 +41,8 @@ func dataBytes() int64 { return int64(*dataGiB * (1 << 30)) }
 // crcAt is where a batch holds its CRC (engine/batch; frozen by Kafka's format).
 const crcAt = 17
 
-// slot is one batch that a writer sends again and again, each time with other bytes. Its memory is free when the engine has released it
-// and its writer has seen it acknowledged, in whichever order.
+// slot is one batch that a writer sends repeatedly, with different bytes each time. Its memory is free once the engine
+// has released it and its writer has seen the acknowledgement, in either order.
 type slot struct {
 	b       batch.Batch
 	stamps  []int // positions in the values of its records, at most 512 bytes apart
@@ -53,10 +53,10 @@ type slot struct {
 	*slots
 }
 
-// slots is where those of one writer come back.
+// slots receives one writer's returning slots.
 type slots struct {
-	acked chan *slot // has room for all
-	free  chan *slot // has room for all
+	acked chan *slot // buffered for all slots
+	free  chan *slot // buffered for all slots
 }
 
 func newSlots(n, records, valueBytes int) *slots {
@@ -87,7 +87,7 @@ func newSlot(records, valueBytes int, all *slots) *slot {
 	return s
 }
 
-// restamp makes the batch differ from all sent before, in each sector, and its CRC right again.
+// restamp makes every sector of the batch differ from all earlier ones, and fixes its CRC.
 func (s *slot) restamp() {
 	n := bare.Unique()
 	for _, at := range s.stamps {
@@ -97,16 +97,16 @@ func (s *slot) restamp() {
 }
 
 // Release implements engine.Owner.
-func (s *slot) Release() { s.letGo() }
+func (s *slot) Release() { s.release() }
 
-// letGo is called by the engine and by the writer, each when it is done with the bytes.
-func (s *slot) letGo() {
+// release is called by the engine and by the writer when each is done with the bytes.
+func (s *slot) release() {
 	if s.pending.Add(-1) == 0 {
 		s.free <- s
 	}
 }
 
-// partition is a log and who waits for it, as a broker has it.
+// partition is a log and its waiters, as in a broker.
 type partition struct {
 	log     *engine.Log
 	mu      sync.Mutex
@@ -156,9 +156,9 @@ func (p *partition) send(s *slot) error {
 	return nil
 }
 
-// load is so many writers, each with its own slots and one partition. A batch is in flight until it is acknowledged; its memory may be
-// the engine's for longer, until the segment is written, and meanwhile the writer goes on in another slot, as a broker reads the next
-// request into another buffer.
+// load is a set of writers, each with its own slots and one partition. A batch is in flight until it is acknowledged,
+// but the engine may hold its memory until the segment is written. The writer meanwhile uses another slot, as a broker
+// reads the next request into another buffer.
 type load struct {
 	parts    []*partition
 	slots    []*slots // by writer
@@ -167,7 +167,8 @@ type load struct {
 	bytes    int      // of a batch
 }
 
-// slotsPerFlight is how many slots a writer has for each batch in flight. With too few it would measure the segments' writes too.
+// slotsPerFlight is how many slots a writer has for each batch in flight. With too few, the benchmark would also
+// measure segment writes.
 const slotsPerFlight = 4
 
 func newLoad(parts []*partition, writers, inFlight, records, valueBytes int) *load {
@@ -178,14 +179,14 @@ func newLoad(parts []*partition, writers, inFlight, records, valueBytes int) *lo
 	return l
 }
 
-// round sends in a closed loop for d. An op is a record, a latency that of its batch.
+// round sends in a closed loop for d. An op is a record, and its latency is that of its batch.
 func (l *load) round(d time.Duration) (bare.Run, error) {
 	return bare.Round(d, len(l.slots), func(i int, t *bare.Tally, stop *atomic.Bool) error {
 		return l.write(i, t, stop.Load)
 	})
 }
 
-// fill sends so many bytes, evenly over the writers.
+// fill sends the given number of bytes, spread evenly over the writers.
 func (l *load) fill(total int64) (bare.Run, error) {
 	each := total / int64(len(l.slots))
 	return bare.Round(0, len(l.slots), func(i int, t *bare.Tally, stop *atomic.Bool) error {
@@ -215,7 +216,7 @@ func (l *load) write(i int, t *bare.Tally, stop func() bool) error {
 			return s.err
 		}
 		l.tally(t, s)
-		s.letGo()
+		s.release()
 		if stop() {
 			continue
 		}
@@ -232,10 +233,10 @@ func (l *load) tally(t *bare.Tally, s *slot) {
 	t.Bytes += int64(len(s.b))
 }
 
-// backEnd is a way to the disk: io=uring where this build and the kernel have it, io=sync.
+// backEnd is an I/O backend: io=uring if the build and the kernel support it, or io=sync.
 type backEnd string
 
-// backEnds lists those that can be had, the engine's own choice first.
+// backEnds lists the available backends, the default first.
 func backEnds() []backEnd {
 	if uring.Probe() != nil {
 		return []backEnd{"io=sync"}
@@ -243,7 +244,7 @@ func backEnds() []backEnd {
 	return []backEnd{"io=uring", "io=sync"}
 }
 
-// openEngine opens an engine on the real file system by the engine's own choice of back end, counting.
+// openEngine opens an engine on the real file system with the default backend, and counts its operations.
 func openEngine(tb testing.TB, dir string, c *counts) *engine.Engine {
 	tb.Helper()
 	return backEnds()[0].open(tb, dir, c)
@@ -314,7 +315,7 @@ type samples struct{ bare.Samples }
 
 func newSamples() samples { return samples{bare.Samples{}} }
 
-// run adds what the engine did in a round, of which syncs went to the disk.
+// run adds the engine's results for a round.
 func (s samples) run(r *bare.Run, syncs int64) {
 	s.Add("ns/op", float64(r.Elapsed.Nanoseconds())/float64(r.Ops))
 	s.Add("MB/s", r.MBPerSecond())

@@ -15,15 +15,15 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// The facts that the benchmarks rest on, as counts, so that they hold on any machine.
+// These tests check the assumptions behind the benchmarks as counts, so that they hold on any machine.
 
-// watched is a disk that notes the memory each write was given, and can hold up the syncs of the commit log.
+// watched is a disk that records the memory of each write, and can block commit-log syncs.
 type watched struct {
 	disk.FS
 	mu       sync.Mutex
 	writes   []seenWrite
 	syncs    []string
-	arrived  chan struct{} // a sync of the commit log waits; nil: none is held up
+	arrived  chan struct{} // blocks commit-log syncs; nil lets them run
 	released chan struct{}
 }
 
@@ -77,14 +77,14 @@ func (f *watchedFile) Sync() error {
 // commitLog says whether a file belongs to the commit log; files are opened under the name of a spare.
 func commitLog(name string) bool { return strings.Contains(name, "/commit/") }
 
-// forget drops what was noted so far.
+// forget clears the recorded writes.
 func (w *watched) forget() {
 	w.mu.Lock()
 	w.writes, w.syncs = nil, nil
 	w.mu.Unlock()
 }
 
-// hold makes syncs of the commit log wait, or go on.
+// hold blocks or unblocks commit-log syncs.
 func (w *watched) hold(on bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,7 +96,7 @@ func (w *watched) hold(on bool) {
 	close(w.released)
 }
 
-// with gives the writes that carry the batch, by the memory they took it from.
+// with returns the writes that carry the batch, by source memory.
 func (w *watched) with(s *slot) map[*byte][]string {
 	out := map[*byte][]string{}
 	for _, seen := range w.writes {
@@ -109,13 +109,13 @@ func (w *watched) with(s *slot) map[*byte][]string {
 	return out
 }
 
-// holds says whether b is the slot's batch, or a copy of it: the CRC covers what makes each batch unlike all others.
+// holds reports whether b is the slot's batch or a copy of it. The CRC identifies a batch.
 func (s *slot) holds(b []byte) bool {
 	return len(b) == len(s.b) && bytes.Equal(b[crcAt:], s.b[crcAt:])
 }
 
-// factBed is an engine on a watched disk, idle, with its files prepared.
-func factBed(t *testing.T, partitions int) (*watched, *engine.Engine, []*partition) {
+// idleEngine returns an idle engine on a watched disk, with its files prepared.
+func idleEngine(t *testing.T, partitions int) (*watched, *engine.Engine, []*partition) {
 	t.Helper()
 	w := &watched{FS: disk.OS{}}
 	o := engine.Options{Dir: filepath.Join(t.TempDir(), "data"), FS: w, CommitFileBytes: 16 << 20, CommitFiles: 2, ReserveBytes: -1}
@@ -159,7 +159,7 @@ func await(all []*slot) error {
 		if s.err != nil {
 			return s.err
 		}
-		s.letGo()
+		s.release()
 	}
 	for range all {
 		<-all[0].free
@@ -167,11 +167,11 @@ func await(all []*slot) error {
 	return nil
 }
 
-// TestAGroupIsOneWriteAndOneSync holds up one sync so that the next group is known: all that was appended meanwhile, to many
-// logs. It must cost one write and one sync of the commit log, and no sync of a segment.
+// TestAGroupIsOneWriteAndOneSync blocks one sync, so that everything appended meanwhile, to many logs, forms the next
+// group. That group must cost one write and one sync of the commit log, and no segment sync.
 func TestAGroupIsOneWriteAndOneSync(t *testing.T) {
 	const partitions, batches = 8, 64
-	w, _, parts := factBed(t, partitions)
+	w, _, parts := idleEngine(t, partitions)
 	first, group := takeSlots(1, 1), takeSlots(batches, 1)
 	w.forget()
 	w.hold(true)
@@ -219,7 +219,7 @@ func TestAGroupIsOneWriteAndOneSync(t *testing.T) {
 		if commits[name] > 0 {
 			syncs++
 		} else if !commitLog(name) {
-			t.Errorf("%s was synced on the way of an append", name)
+			t.Errorf("%s was synced on the append path", name)
 		}
 	}
 	if syncs != 2 {
@@ -227,10 +227,11 @@ func TestAGroupIsOneWriteAndOneSync(t *testing.T) {
 	}
 }
 
-// TestRecordsAreNotCopied counts the copies of each batch that the disk is given: a large one is written to the commit log and to
-// its segment from the memory given to Append, a small one from one copy, that of the cache. Each is written to each of them once.
+// TestRecordsAreNotCopied counts the copies of each batch that reach the disk. A large batch is written to the commit
+// log and its segment from the memory passed to Append, and a small one from its one copy in the cache. Each is written
+// once to each file.
 func TestRecordsAreNotCopied(t *testing.T) {
-	w, e, parts := factBed(t, 4)
+	w, e, parts := idleEngine(t, 4)
 	w.forget()
 	slots := append(takeSlots(32, 1), takeSlots(8, 64)...)
 	for _, some := range [][]*slot{slots[:32], slots[32:]} {
@@ -241,7 +242,7 @@ func TestRecordsAreNotCopied(t *testing.T) {
 			}
 		}
 	}
-	if err := e.Close(); err != nil { // nobody waits for it, but large batches are given back when they are in their segments
+	if err := e.Close(); err != nil { // large batches are released only when they are in their segments
 		t.Fatal(err)
 	}
 	for i, s := range slots {
@@ -270,12 +271,12 @@ func TestRecordsAreNotCopied(t *testing.T) {
 	}
 }
 
-// mostAllocs is the most that one batch may cost on the heap, from Append to the acknowledgement, on average over many: what
-// is left are the sparse index, which grows, and the runtime's own.
-const mostAllocs = 0.05
+// maxAllocs is the most heap allocations that a batch may average from Append to acknowledgement. It allows for the
+// growing sparse index and for the runtime.
+const maxAllocs = 0.05
 
-// TestAppendDoesNotAllocate counts the allocations of the whole process while batches go through the engine. Checkpoints allocate, too: how many there are
-// depends on how many batches come together in a group, so the least of some times counts.
+// TestAppendDoesNotAllocate counts the whole process's allocations while batches go through the engine. Checkpoints
+// also allocate, and their number depends on group sizes, so the test takes the minimum of several runs.
 func TestAppendDoesNotAllocate(t *testing.T) {
 	if testenv.Race {
 		t.Skip("the race detector makes allocations of its own")
@@ -291,7 +292,7 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 		}
 	}
 	least := math.Inf(1)
-	for try := 0; try < 5 && least > mostAllocs; try++ {
+	for try := 0; try < 5 && least > maxAllocs; try++ {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for range rounds {
@@ -302,16 +303,16 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		least = min(least, float64(after.Mallocs-before.Mallocs)/(rounds*inFlight))
 	}
-	if least > mostAllocs {
-		t.Errorf("%.3f allocations a batch, want at most %g; who: go test ./engine -run %s -memprofile mem.out -memprofilerate 1",
-			least, mostAllocs, t.Name())
+	if least > maxAllocs {
+		t.Errorf("%.3f allocations a batch, want at most %g; to find them: go test ./engine -run %s -memprofile mem.out -memprofilerate 1",
+			least, maxAllocs, t.Name())
 	} else {
 		t.Logf("%.4f allocations a batch", least)
 	}
 }
 
-// mostTailReads is what a read of a small last batch may ask of the disk: nothing, it is in memory.
-const mostTailReads = 0
+// maxTailReads is how many disk reads a small last batch may need: none, since it is in memory.
+const maxTailReads = 0
 
 // TestTailReadAsksNothingOfTheDisk counts the reads that a consumer at the tail of a log causes.
 func TestTailReadAsksNothingOfTheDisk(t *testing.T) {
@@ -329,8 +330,8 @@ func TestTailReadAsksNothingOfTheDisk(t *testing.T) {
 		if err != nil || len(got) != len(slots[0].b) {
 			t.Fatalf("read of the last batch: %d bytes, %v", len(got), err)
 		}
-		if n := c.reads.Load() - before; n > mostTailReads {
-			t.Fatalf("append %d: the read of the last batch asked the disk %d times, want at most %d", i, n, mostTailReads)
+		if n := c.reads.Load() - before; n > maxTailReads {
+			t.Fatalf("append %d: reading the last batch took %d disk reads, want at most %d", i, n, maxTailReads)
 		}
 	}
 }

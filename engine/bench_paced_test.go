@@ -7,13 +7,13 @@ import (
 	"github.com/streambus/streambus/bench/bare"
 )
 
-// pacedTick is the grain of the schedule: records that are due within it are due together at its end.
+// pacedTick is the schedule's granularity: records that are due within a tick are sent together at its end.
 const pacedTick = 100 * time.Microsecond
 
-// paced offers records at a rate that does not depend on how fast they are acknowledged.
+// paced offers records at a fixed rate, independent of acknowledgements (an open loop).
 type paced struct {
 	parts  []*partition
-	*slots // no more of them are under way; a late schedule waits for a free one, and the wait counts
+	*slots // bounds the records in flight; a wait for a free slot counts as latency
 }
 
 func newPaced(parts []*partition) *paced {
@@ -21,10 +21,10 @@ func newPaced(parts []*partition) *paced {
 	return &paced{parts: parts, slots: newSlots(most, 1, 1024)}
 }
 
-// round offers rate records a second for d. The latencies are from the time at which a record was due to when its owner knows;
-// late is from then to the Append.
+// round offers rate records a second for d. Latency runs from a record's scheduled time to its acknowledgement, and
+// late from that time to the Append.
 func (p *paced) round(rate float64, d time.Duration) (r bare.Run, late *bare.Histogram, err error) {
-	all := make(chan int64, 1) // how many were sent, when all are
+	all := make(chan int64, 1) // the total sent, once sending has ended
 	late = &bare.Histogram{}
 	r, err = bare.Round(d, 2, func(i int, t *bare.Tally, stop *atomic.Bool) error {
 		if i == 1 {
@@ -67,7 +67,7 @@ func (p *paced) offer(rate float64, late *bare.Histogram, stop *atomic.Bool) (se
 	return sent, nil
 }
 
-// collect notes acknowledgements until all that was sent has come back.
+// collect records acknowledgements until every record is acknowledged.
 func (p *paced) collect(t *bare.Tally, all <-chan int64) error {
 	for got, want := int64(0), int64(-1); got != want; {
 		select {
@@ -80,7 +80,7 @@ func (p *paced) collect(t *bare.Tally, all <-chan int64) error {
 			t.Latency.Add(time.Since(s.begin))
 			t.Ops++
 			t.Bytes += int64(len(s.b))
-			s.letGo()
+			s.release()
 		}
 	}
 	return nil

@@ -13,10 +13,10 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// readBlock is what a reader asks for at once, as a consumer that catches up does.
+// readBlock is the read size of a consumer that is catching up.
 const readBlock = 1 << 20
 
-// readSpan reads like a broker that sends a fetch response over TLS: the span is found, and its bytes are brought to memory.
+// readSpan reads like a broker that sends a fetch response over TLS: it finds the span and copies its bytes to memory.
 func readSpan(l *engine.Log, from, end batch.Offset, most int, buf []byte) (next batch.Offset, out []byte, err error) {
 	span, err := l.Read(from, end, most)
 	if err != nil {
@@ -30,7 +30,7 @@ func readSpan(l *engine.Log, from, end batch.Offset, most int, buf []byte) (next
 	return span.Next(), out, err
 }
 
-// fillLogs makes n logs with dataBytes in all, in batches of so many records of 1 KiB, closes the engine and opens it anew.
+// fillLogs creates n logs with dataBytes in total, in batches of 1 KiB records, and reopens the engine.
 func fillLogs(b *testing.B, way backEnd, dir string, n, records int, c *counts) (*engine.Engine, []*partition) {
 	b.Helper()
 	e := way.open(b, dir, c)
@@ -44,8 +44,9 @@ func fillLogs(b *testing.B, way backEnd, dir string, n, records int, c *counts) 
 	return e, openLogs(b, e, "bench", n, engine.LogOptions{})
 }
 
-// BenchmarkStorage_Read reads the last batch of a log just after it was flushed, as a consumer at the tail does. reads/op are the
-// reads asked of the disk interface; x-bare-pread is the time against one pread of as many cached bytes (below 1 is better).
+// BenchmarkStorage_Read reads the last batch of a log just after it was flushed, as a consumer at the tail does.
+// reads/op are the reads asked of the disk interface; x-bare-pread is the time against one pread of as many cached
+// bytes (below 1 is better).
 func BenchmarkStorage_Read(b *testing.B) {
 	for _, records := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("hot/batch=%dKiB", records), func(b *testing.B) { readTail(b, records) })
@@ -53,7 +54,7 @@ func BenchmarkStorage_Read(b *testing.B) {
 }
 
 func readTail(b *testing.B, records int) {
-	const rounds = 16 // appends in a round; after each, the tail is read so often:
+	const rounds = 16 // appends in a round; each is followed by this many tail reads:
 	const readsEach = 500
 	var n counts
 	dir := b.TempDir()
@@ -109,9 +110,9 @@ func readEnd(l *engine.Log, records, times int, t *bare.Tally) (err error) {
 	return nil
 }
 
-// BenchmarkStorage_Sequential lets 64 readers each read a log of their own from the beginning to the end, with nothing cached,
-// against as many goroutines that pread the same files 1 MiB at a time. An op is a span of up to 1 MiB.
-// threads/most is how many OS threads the process had at once.
+// BenchmarkStorage_Sequential has 64 readers each read their own log from start to end with cold caches. The baseline
+// is as many goroutines that pread the same files 1 MiB at a time. An op is a span of up to 1 MiB. threads/most is the
+// peak number of OS threads.
 func BenchmarkStorage_Sequential(b *testing.B) {
 	for _, way := range backEnds() {
 		sequential(b, way, 64)
@@ -170,9 +171,10 @@ func readAll(parts []*partition) (bare.Run, error) {
 	})
 }
 
-// BenchmarkStorage_Random reads single batches at random offsets of one large log of 4 KiB batches, the smallest that each get
-// an index entry, with nothing cached; and measures what opening that log adds to the heap. The bare program reads 4 KiB; the engine the
-// 64 KiB around them, since it checks what comes from the disk. disk-reads/op are those of reads/op that the page cache could not answer.
+// BenchmarkStorage_Random reads single batches at random offsets of one large log with cold caches, and measures what
+// opening that log adds to the heap. The batches are 4 KiB, the smallest size that gets an index entry each. The
+// baseline reads 4 KiB; the engine reads the surrounding 64 KiB, which it verifies. disk-reads/op is the part of
+// reads/op that missed the page cache.
 func BenchmarkStorage_Random(b *testing.B) {
 	for _, way := range backEnds() {
 		random(b, way)
@@ -180,7 +182,7 @@ func BenchmarkStorage_Random(b *testing.B) {
 }
 
 func random(b *testing.B, way backEnd) {
-	const readers, reads = 8, 256 // few enough that hardly any page is met twice
+	const readers, reads = 8, 256 // few enough that pages are rarely read twice
 	b.Run(fmt.Sprintf("cold/batch=4KiB/readers=%d/%s", readers, way), func(b *testing.B) {
 		var n counts
 		dir := b.TempDir()

@@ -13,11 +13,11 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// plug is a disk that can be pulled: from then on every operation fails and changes nothing, so that the directory stays as a
-// process that is killed at that moment leaves it, in the page cache and on the disk.
+// plug is a disk that can be unplugged. Every later operation fails and changes nothing, so the directory stays as a
+// killed process would leave it, in the page cache and on disk.
 type plug struct{ pulled atomic.Bool }
 
-// refillBytes is about what is written between two checkpoints: more would only make the data grow from round to round.
+// refillBytes is about what is written between two checkpoints. More would only grow the data from round to round.
 const refillBytes = zeroFileBytes
 
 var errPulled = errors.New("the disk was pulled")
@@ -29,8 +29,8 @@ func (p *plug) rule(disk.Op, string) error {
 	return nil
 }
 
-// BenchmarkStorage_Recovery measures Open and OpenLog of 1,000 logs after an unclean stop and after a clean one, with warm page
-// cache as after kill -9. An op is the unclean one.
+// BenchmarkStorage_Recovery measures Open and OpenLog of 1,000 logs after an unclean stop and after a clean one, with
+// warm page cache as after kill -9. An op is the unclean one.
 func BenchmarkStorage_Recovery(b *testing.B) {
 	const logs = 1000
 	b.Run(fmt.Sprintf("partitions=%d", logs), func(b *testing.B) {
@@ -40,7 +40,7 @@ func BenchmarkStorage_Recovery(b *testing.B) {
 		s := newSamples()
 		for first := true; b.Loop(); first = false {
 			b.StopTimer()
-			if !first { // after a clean stop: make it unclean again, with as much to replay as a checkpoint leaves
+			if !first { // after a clean stop, crash again with one checkpoint interval's data to replay
 				total += writeAndPull(b, dir, logs, min(dataBytes(), refillBytes))
 			}
 			b.StartTimer()
@@ -63,7 +63,7 @@ func BenchmarkStorage_Recovery(b *testing.B) {
 	})
 }
 
-// writeAndPull appends so many bytes, in batches of 16 KiB over all logs, and stops as kill -9 does.
+// writeAndPull appends the given bytes in 16 KiB batches over all logs, and stops like kill -9.
 func writeAndPull(b *testing.B, dir string, logs int, bytes int64) int64 {
 	b.Helper()
 	var p plug
@@ -74,14 +74,14 @@ func writeAndPull(b *testing.B, dir string, logs int, bytes int64) int64 {
 	l := newLoad(openLogs(b, e, "bench", logs, engine.LogOptions{}), logs, 1, 16, 1024)
 	r, err := l.fill(bytes)
 	p.pulled.Store(true)
-	_ = e.Close() // cannot but fail; that the stop was unclean, the next Open says
+	_ = e.Close() // always fails; the next Open confirms the unclean stop
 	if err != nil {
 		b.Fatal(err)
 	}
 	return r.Bytes
 }
 
-// openAll opens the directory, which was stopped cleanly or not, and all logs, and closes them, cleanly.
+// openAll opens the directory and all its logs, and closes them cleanly.
 func openAll(b *testing.B, dir string, logs int, clean bool) (took time.Duration, found engine.Summary) {
 	b.Helper()
 	begin := time.Now()
@@ -93,7 +93,7 @@ func openAll(b *testing.B, dir string, logs int, clean bool) (took time.Duration
 	took = time.Since(begin)
 	found = e.Summary()
 	if found.Clean != clean || found.Logs != logs || clean && found.Frames > 0 {
-		b.Fatalf("after a stop that was clean: %v, Open says %+v", clean, found)
+		b.Fatalf("clean stop: %v, but Open reports %+v", clean, found)
 	}
 	if err := e.Close(); err != nil {
 		b.Fatal(err)

@@ -9,40 +9,41 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// zeroFileBytes is the size of the file that bare programs overwrite: that of one commit-log file.
+// zeroFileBytes is the size of the file that baselines overwrite: that of one commit-log file.
 const zeroFileBytes = 256 << 20
 
-// rival is a bare program that a case is measured against.
-type rival struct {
+// baseline is a minimal program that a case is measured against.
+type baseline struct {
 	name  string // of the ratio: x-name
 	bytes bool   // compare MB/s, not records/s
 	run   func(f *bare.File, dir string, c *writeCase, batchBytes int) (bare.Run, error)
 }
 
 var (
-	perRecord = rival{"per-record-fsync", false, func(f *bare.File, _ string, c *writeCase, n int) (bare.Run, error) {
+	perRecord = baseline{"per-record-fsync", false, func(f *bare.File, _ string, c *writeCase, n int) (bare.Run, error) {
 		return bare.PerRecord(f, c.writers, n, *roundTime)
 	}}
-	bareGroup = rival{"bare-group", true, func(f *bare.File, _ string, c *writeCase, n int) (bare.Run, error) {
+	bareGroup = baseline{"bare-group", true, func(f *bare.File, _ string, c *writeCase, n int) (bare.Run, error) {
 		return bare.GroupCommit(f, c.writers, c.inFlight, n, *roundTime)
 	}}
-	device = rival{"device", true, func(f *bare.File, _ string, _ *writeCase, _ int) (bare.Run, error) {
+	device = baseline{"device", true, func(f *bare.File, _ string, _ *writeCase, _ int) (bare.Run, error) {
 		return bare.Device(f, *roundTime)
 	}}
-	bareAppend = rival{"bare-append", true, func(_ *bare.File, dir string, c *writeCase, n int) (bare.Run, error) {
+	bareAppend = baseline{"bare-append", true, func(_ *bare.File, dir string, c *writeCase, n int) (bare.Run, error) {
 		return bare.Append(dir, c.partitions, n, *roundTime)
 	}}
 )
 
-// writeCase is a closed loop of writers, each with so many batches in flight. All are measured against the device too.
+// writeCase is a closed loop of writers, each with a fixed number of batches in flight. Every case is also measured
+// against the raw device.
 type writeCase struct {
 	writers, inFlight, partitions int
 	records                       int     // in a batch
 	bytes                         int     // of a record; 0: 1 KiB
-	way                           backEnd // "": the engine's own choice
-	rivals                        []rival
+	way                           backEnd // "" selects the default
+	baselines                     []baseline
 	durability                    engine.Durability
-	fewer                         int  // also measured over so few partitions: x-N-partitions
+	fewer                         int  // also measure with this many partitions: x-N-partitions
 	cached                        bool // also measured in page-cache mode: x-page-cache
 }
 
@@ -62,26 +63,26 @@ func (c *writeCase) name() string {
 	return name
 }
 
-// BenchmarkStorage_Write measures appends from the call to the acknowledgement, against bare programs that do only the I/O.
-// An op is a record. MB are of whole batches, which the bare programs write too.
+// BenchmarkStorage_Write measures appends from the call to the acknowledgement, against baselines that do only the I/O.
+// An op is a record. MB count whole batches, which the baselines write too.
 func BenchmarkStorage_Write(b *testing.B) {
 	cases := []writeCase{
-		{writers: 64, inFlight: 1, partitions: 1, records: 1, rivals: []rival{perRecord, bareGroup}},
-		{writers: 64, inFlight: 1, partitions: 64, records: 1, rivals: []rival{perRecord, bareGroup}},
-		{writers: 64, inFlight: 5, partitions: 64, records: 1, rivals: []rival{bareGroup}, cached: true},
-		{writers: 1000, inFlight: 1, partitions: 1000, records: 1, rivals: []rival{bareGroup}, fewer: 10},
-		{writers: 8, inFlight: 5, partitions: 8, records: 64, rivals: []rival{bareGroup, bareAppend}, cached: true},
-		{writers: 64, inFlight: 5, partitions: 64, records: 1, durability: engine.Interval, rivals: []rival{bareAppend}},
-		{writers: 64, inFlight: 5, partitions: 64, records: 1, durability: engine.PageCache, rivals: []rival{bareAppend}},
-		{writers: 8, inFlight: 5, partitions: 8, records: 64, durability: engine.PageCache, rivals: []rival{bareAppend}},
-		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 100, rivals: []rival{bareGroup}},
-		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 10 << 10, rivals: []rival{bareGroup}},
+		{writers: 64, inFlight: 1, partitions: 1, records: 1, baselines: []baseline{perRecord, bareGroup}},
+		{writers: 64, inFlight: 1, partitions: 64, records: 1, baselines: []baseline{perRecord, bareGroup}},
+		{writers: 64, inFlight: 5, partitions: 64, records: 1, baselines: []baseline{bareGroup}, cached: true},
+		{writers: 1000, inFlight: 1, partitions: 1000, records: 1, baselines: []baseline{bareGroup}, fewer: 10},
+		{writers: 8, inFlight: 5, partitions: 8, records: 64, baselines: []baseline{bareGroup, bareAppend}, cached: true},
+		{writers: 64, inFlight: 5, partitions: 64, records: 1, durability: engine.Interval, baselines: []baseline{bareAppend}},
+		{writers: 64, inFlight: 5, partitions: 64, records: 1, durability: engine.PageCache, baselines: []baseline{bareAppend}},
+		{writers: 8, inFlight: 5, partitions: 8, records: 64, durability: engine.PageCache, baselines: []baseline{bareAppend}},
+		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 100, baselines: []baseline{bareGroup}},
+		{writers: 64, inFlight: 5, partitions: 64, records: 1, bytes: 10 << 10, baselines: []baseline{bareGroup}},
 	}
 	for _, way := range backEnds() {
-		cases = append(cases, writeCase{writers: 64, inFlight: 5, partitions: 64, records: 1, way: way, rivals: []rival{bareGroup}})
+		cases = append(cases, writeCase{writers: 64, inFlight: 5, partitions: 64, records: 1, way: way, baselines: []baseline{bareGroup}})
 	}
 	for _, c := range cases {
-		c.rivals = append(c.rivals, device)
+		c.baselines = append(c.baselines, device)
 		b.Run(c.name(), func(b *testing.B) { c.measure(b) })
 	}
 	b.Run("durability=fsync/record=1KiB/rate=half", halfRate)
@@ -127,7 +128,7 @@ func (c *writeCase) measure(b *testing.B) {
 		s.Add("commit-bytes/byte", float64(n.commitBytes.Load()-commit)/float64(r.Bytes))
 		s.Add("written-bytes/byte", float64(n.writeBytes.Load()-written)/float64(r.Bytes))
 		b.StopTimer()
-		for _, rival := range c.rivals {
+		for _, rival := range c.baselines {
 			rest(b, dir)
 			other := mustRun(b)(rival.run(f, scratch, c, l.bytes))
 			s.against(&rival, &r, &other)
@@ -135,7 +136,7 @@ func (c *writeCase) measure(b *testing.B) {
 		for _, o := range others {
 			rest(b, dir)
 			other := mustRun(b)(o.load.round(*roundTime))
-			s.against(&rival{name: o.name}, &r, &other)
+			s.against(&baseline{name: o.name}, &r, &other)
 		}
 		b.StartTimer()
 	}
@@ -167,7 +168,8 @@ func (c *writeCase) others(b *testing.B, e *engine.Engine, l *load) (out []varia
 	return out
 }
 
-// settle writes until all commit-log files exist: from then on they are recycled, and no round pays for filling one with zeros.
+// settle writes until all commit-log files exist. They are recycled from then on, so no round pays for zero-filling
+// one.
 func settle(b *testing.B, e *engine.Engine) {
 	b.Helper()
 	const name = "settle"
@@ -178,7 +180,8 @@ func settle(b *testing.B, e *engine.Engine) {
 	}
 }
 
-// fillCache lets new files find memory that is there; what benchmarks before this one removed is not, on a virtual machine.
+// fillCache faults in memory for new files. On a virtual machine, memory that earlier benchmarks freed may no longer be
+// resident.
 func fillCache(b *testing.B) {
 	b.Helper()
 	if _, err := bare.FillCache(b.TempDir(), bare.LeaveFree); err != nil {
@@ -186,7 +189,7 @@ func fillCache(b *testing.B) {
 	}
 }
 
-// rest lets what others left in the page cache reach the disk, so that a side does not pay for the one before it.
+// rest flushes the page cache, so that one side does not pay for the previous one.
 func rest(b *testing.B, dir string) {
 	b.Helper()
 	if err := bare.Flush(dir); err != nil {
@@ -203,7 +206,7 @@ func (s samples) times(n *counts) {
 	s.Quantiles("segment-write-", &writes)
 }
 
-func (s samples) against(v *rival, r, other *bare.Run) {
+func (s samples) against(v *baseline, r, other *bare.Run) {
 	if v.bytes {
 		s.Add(v.name+"-MB/s", other.MBPerSecond())
 		s.Add("x-"+v.name, r.MBPerSecond()/other.MBPerSecond())
@@ -224,16 +227,16 @@ func mustRun(b *testing.B) func(bare.Run, error) bare.Run {
 	}
 }
 
-// halfRate offers half of what the closed loop of 64 writers reached, on an absolute schedule, and compares the latency of an
-// acknowledgement, from the time at which the record was due, with that of one bare fdatasync of the same round. late-… is how
-// much of it the schedule itself lost: where its p99 is not well below fdatasync-p99, the machine was too busy for the ratio.
+// halfRate offers half the closed-loop rate of 64 writers on a fixed schedule. It compares the acknowledgement latency,
+// measured from the scheduled time, with a plain fdatasync in the same round. late-… is the schedule's own delay:
+// unless its p99 is well below fdatasync-p99, the machine was too busy for the ratio to be valid.
 func halfRate(b *testing.B) {
 	f := newZeroFile(b)
 	var n counts
 	dir := b.TempDir()
 	e := openEngine(b, dir, &n)
 	settle(b, e)
-	bare.EmptyCache() // 80 MB/s find their memory in time
+	bare.EmptyCache() // at 80 MB/s, page faults keep up
 	l := newLoad(openLogs(b, e, "bench", 64, engine.LogOptions{}), 64, 1, 1, 1024)
 	p := newPaced(l.parts)
 	mustRun(b)(l.round(*roundTime / 2)) // first segments are reserved, pools filled

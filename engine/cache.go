@@ -14,7 +14,7 @@ const (
 	maxLargeChunk = 8 << 20
 )
 
-// openCaches maps the caches of the newest batches, outside Go's heap. A page takes memory when it is first used.
+// openCaches maps the tail caches outside the Go heap. A page takes memory only when it is first used.
 func (e *Engine) openCaches() (err error) {
 	if e.cache, err = newCache(e.o.CacheBytes, min(e.o.CacheBytes/16, maxSmallChunk), false); err != nil {
 		return err
@@ -36,7 +36,7 @@ func newCache(bytes, chunkBytes int64, hugePages bool) (*tail.Cache, error) {
 	}
 	arena, err := disk.NewArena(int(bytes))
 	if err != nil {
-		return nil, fmt.Errorf("%d MiB for the newest batches: %w", bytes>>20, err)
+		return nil, fmt.Errorf("allocate %d MiB for the tail cache: %w", bytes>>20, err)
 	}
 	if hugePages {
 		arena.UseHugePages()

@@ -10,22 +10,22 @@ import (
 	"github.com/streambus/streambus/engine/internal/recovery"
 )
 
-// catalog is which logs there are. Its lock may be held when a log's is taken, and not the other way round.
+// catalog is the set of logs. Lock order: catalog.mu before Log.mu.
 type catalog struct {
-	mu        lock.Mutex
-	logs      map[string]*Log            // open ones, by name
-	known     map[uint64]commit.LogState // all logs that exist; of open ones only ID and Name count
-	ids       map[string]uint64          // of known, by name
-	damaged   map[uint64]error           // logs that recovery found damaged
-	strangers map[string]bool            // folders that are no log's
-	nextLog   uint64
-	drops     map[uint64]*drop // being removed
-	closed    bool
+	mu      lock.Mutex
+	logs    map[string]*Log            // open logs, by name
+	known   map[uint64]commit.LogState // all logs; for an open log only ID and Name are current
+	ids     map[string]uint64          // of known, by name
+	corrupt map[uint64]error           // logs that recovery found corrupt
+	orphans map[string]bool            // directories that belong to no log
+	nextLog uint64
+	drops   map[uint64]*drop // being removed
+	closed  bool
 }
 
 func newCatalog(r *recovery.Result) *catalog {
 	c := &catalog{
-		logs: map[string]*Log{}, known: r.Logs, ids: map[string]uint64{}, damaged: r.Corrupt, strangers: r.Orphans, nextLog: r.NextLog, drops: map[uint64]*drop{},
+		logs: map[string]*Log{}, known: r.Logs, ids: map[string]uint64{}, corrupt: r.Corrupt, orphans: r.Orphans, nextLog: r.NextLog, drops: map[uint64]*drop{},
 	}
 	for id, s := range c.known {
 		c.ids[s.Name] = id
@@ -39,7 +39,7 @@ func (c *catalog) names() []string {
 	defer c.mu.Unlock()
 	out := make([]string, 0, len(c.known))
 	for _, s := range c.known {
-		if s.Name != "" { // else it is lost with its folder (adopt)
+		if s.Name != "" { // otherwise the name was lost with the directory (adopt)
 			out = append(out, s.Name)
 		}
 	}
@@ -47,7 +47,7 @@ func (c *catalog) names() []string {
 	return out
 }
 
-// find looks a log up by its name. Callers hold mu.
+// find looks up a log by name. The caller holds mu.
 func (c *catalog) find(name string) (s commit.LogState, exists bool) {
 	id, exists := c.ids[name]
 	if !exists {
@@ -56,7 +56,8 @@ func (c *catalog) find(name string) (s commit.LogState, exists bool) {
 	return c.known[id], true
 }
 
-// lookUp finds a log that is to be opened. earlier: it was made in an earlier life, and may have lost its name with its folder.
+// lookUp finds a log that is about to be opened. earlier means that it existed in an earlier run, and may have lost its
+// name along with its directory.
 func (c *catalog) lookUp(name string, earlier bool) (s commit.LogState, exists, adopted bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,20 +65,20 @@ func (c *catalog) lookUp(name string, earlier bool) (s commit.LogState, exists, 
 		return s, false, false, ErrClosed
 	}
 	if c.logs[name] != nil {
-		return s, false, false, fmt.Errorf("log %s is open already", name)
+		return s, false, false, fmt.Errorf("log %s is already open", name)
 	}
 	if s, exists = c.find(name); !exists && earlier {
 		s, exists = c.adopt(name)
 		adopted = exists
 	}
 	if exists {
-		err = c.damaged[s.ID]
+		err = c.corrupt[s.ID]
 	}
 	return s, exists, adopted, err
 }
 
-// adopt gives a log that was made in an earlier life, and is not there, the identity of one whose name is lost with its folder. Which of
-// several it was cannot be told, nor need it be: none has a folder. Callers hold mu.
+// adopt assigns name to a log whose name was lost with its directory. If there are several, any will do, since none has
+// a directory. The caller holds mu.
 func (c *catalog) adopt(name string) (s commit.LogState, found bool) {
 	for id, s := range c.known {
 		if s.Name == "" {
@@ -89,15 +90,15 @@ func (c *catalog) adopt(name string) (s commit.LogState, found bool) {
 	return s, false
 }
 
-// know says that a log exists, and how it is while it is not open.
-func (c *catalog) know(s commit.LogState) {
+// put records that a log exists, with its state while it is not open.
+func (c *catalog) put(s commit.LogState) {
 	c.mu.Lock()
 	c.known[s.ID], c.ids[s.Name] = s, s.ID
 	c.mu.Unlock()
 }
 
-// fresh gives the id of a log that is made now.
-func (c *catalog) fresh() uint64 {
+// newID returns the ID for a new log.
+func (c *catalog) newID() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.nextLog++
@@ -111,7 +112,7 @@ func (c *catalog) open() []*Log {
 	return slices.Collect(maps.Values(c.logs))
 }
 
-// close keeps new logs out, and gives those that are open; not the second time.
+// close rejects new logs and returns the open ones. first is false on later calls.
 func (c *catalog) close() (logs []*Log, first bool) {
 	c.mu.Lock()
 	first, c.closed = !c.closed, true
@@ -119,8 +120,9 @@ func (c *catalog) close() (logs []*Log, first bool) {
 	return c.open(), first
 }
 
-// speak has all logs say for a checkpoint how they are, and what is due for that. None is dropped or opened meanwhile.
-func (c *catalog) speak(p *commit.Checkpoint, clean bool) (work []due) {
+// capture adds every log's state to a checkpoint, and returns the work that it requires. No log is dropped or opened
+// meanwhile.
+func (c *catalog) capture(p *commit.Checkpoint, clean bool) (work []checkpointWork) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p.NextLog = c.nextLog
@@ -129,8 +131,8 @@ func (c *catalog) speak(p *commit.Checkpoint, clean bool) (work []due) {
 	}
 	for id, s := range c.known {
 		if l := c.logs[s.Name]; l != nil && l.id == id {
-			var d due
-			s, d = l.account.speak(clean)
+			var d checkpointWork
+			s, d = l.ckpt.capture(clean)
 			work = append(work, d)
 		}
 		p.Logs = append(p.Logs, s)

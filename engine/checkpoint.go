@@ -14,37 +14,38 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// checkpoints makes segments durable and says so, so that commit-log files can be recycled. All that wait for one when it begins share it.
+// checkpoints syncs segments and records that, so that commit-log files can be recycled. All callers that are waiting
+// when a checkpoint starts share it.
 type checkpoints struct {
 	e    *Engine
-	turn *together
-	due  atomic.Bool   // something was flushed since the last one
-	wake chan struct{} // one would be good
+	runs *coalescer
+	due  atomic.Bool   // something changed since the last checkpoint
+	wake chan struct{} // requests a checkpoint
 }
 
 func newCheckpoints(e *Engine) *checkpoints {
-	return &checkpoints{e: e, turn: newTogether(), wake: make(chan struct{}, 1)}
+	return &checkpoints{e: e, runs: newCoalescer(), wake: make(chan struct{}, 1)}
 }
 
-// say waits for a checkpoint of the present state. The caller holds no lock, and of lanes all but the Pen and Notes. Errors: ErrFull, ErrScarce,
-// ErrFailed, ErrClosed.
-func (c *checkpoints) say() error {
-	err := c.turn.do(c.write)
+// await waits for a checkpoint of the current state. The caller must hold no mutex, and neither the write-back lock nor
+// the snapshot lock. Errors: ErrFull, ErrScarce, ErrFailed, ErrClosed.
+func (c *checkpoints) await() error {
+	err := c.runs.do(c.write)
 	if fault.Transient(err) {
-		c.soon() // what this one was to do is due
+		c.request() // retry in the background
 	}
 	return err
 }
 
-// soon asks for a checkpoint that nobody waits for.
-func (c *checkpoints) soon() {
+// request asks for a checkpoint without waiting.
+func (c *checkpoints) request() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
 	}
 }
 
-// run writes a checkpoint whenever one would be good, and now and then.
+// run writes checkpoints on request and periodically.
 func (c *checkpoints) run() {
 	tick := time.NewTicker(checkpointInterval)
 	defer tick.Stop()
@@ -60,7 +61,7 @@ func (c *checkpoints) run() {
 			}
 		case <-c.wake:
 		}
-		for fault.Transient(c.turn.do(c.write)) { // the commit log may wait for it
+		for fault.Transient(c.runs.do(c.write)) { // the commit log may be waiting for it
 			if !c.e.vol.Backoff() {
 				return
 			}
@@ -70,22 +71,22 @@ func (c *checkpoints) run() {
 
 func (c *checkpoints) write() error {
 	select {
-	case <-c.e.vol.Stopped(): // the last one is Close's
+	case <-c.e.vol.Stopped(): // Close writes the final one
 		return ErrClosed
 	default:
 	}
-	return c.e.vol.Classify(c.make(false))
+	return c.e.vol.Classify(c.take(false))
 }
 
-// last writes the one that says that the directory was closed.
-func (c *checkpoints) last() error {
-	return c.turn.alone(func() error { return c.e.vol.Classify(c.make(true)) })
+// writeFinal writes the checkpoint that records a clean shutdown.
+func (c *checkpoints) writeFinal() error {
+	return c.runs.exclusive(func() error { return c.e.vol.Classify(c.take(true)) })
 }
 
-// make makes all segments durable as far as they are readable now, says so durably, and lets commit-log files be
-// recycled. The order matters: the LSN is taken first, then each log's state, which covers at least that LSN. One goroutine
-// at a time may call it: what one call finds dirty, another must not believe clean before it is synced.
-func (c *checkpoints) make(clean bool) error {
+// take syncs everything that is readable in the segments, writes the checkpoint, and lets commit-log files be recycled.
+// It reads the LSN before each log's state, so that every state covers at least that LSN. Calls must not overlap, or
+// one could consider data clean that another has not yet synced.
+func (c *checkpoints) take(clean bool) error {
 	e := c.e
 	if err := e.Err(); err != nil {
 		return err
@@ -95,19 +96,20 @@ func (c *checkpoints) make(clean bool) error {
 	}
 	c.due.Store(false)
 	p := commit.Checkpoint{LSN: e.committer.Durable(), File: e.committer.File(), Clean: clean}
-	for _, l := range e.catalog.open() { // what is flushed below the LSN must be in the segments; logs opened later have nothing there
+	// everything flushed below the LSN must be in the segments; logs opened later have nothing below it
+	for _, l := range e.catalog.open() {
 		if err := l.writeOut(); err != nil {
 			return err
 		}
 	}
-	work := e.catalog.speak(&p, clean)
-	err := c.settle(work)
+	work := e.catalog.capture(&p, clean)
+	err := c.sync(work)
 	if err == nil {
 		err = commit.WriteCheckpoint(e.o.FS, path.Join(e.o.Dir, logdir.CheckpointFile), &p)
 	}
 	if err != nil {
 		for _, d := range work {
-			d.failed()
+			d.requeue()
 		}
 		c.due.Store(true)
 		return err
@@ -116,21 +118,21 @@ func (c *checkpoints) make(clean bool) error {
 	e.count.lastCheckpoint.Store(time.Now().UnixNano())
 	e.committer.Recycle(&p)
 	for _, d := range work {
-		if err := d.said(); err != nil {
+		if err := d.finish(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// settle makes everything durable that a checkpoint will say is. A sync that fails is the disk's end. Errors: that, and those of opening a
-// folder.
-func (c *checkpoints) settle(work []due) error {
+// sync makes durable everything that the checkpoint will record. A failed sync fails the volume. It also returns errors
+// from opening a directory.
+func (c *checkpoints) sync(work []checkpointWork) error {
 	var all []*segment.Segment
 	var err error
 	for _, d := range work {
 		for _, x := range d.dirty {
-			all = append(all, x.part.seg)
+			all = append(all, x.segment.seg)
 			if err == nil {
 				err = x.writeBack()
 			}
@@ -145,27 +147,27 @@ func (c *checkpoints) settle(work []due) error {
 		return c.e.vol.Fail(err)
 	}
 	for _, d := range work {
-		if err := d.writeFirst(); err != nil {
+		if err := d.writeStartSnapshot(); err != nil {
 			return err
 		}
-		if !d.newNames {
+		if !d.dirDirty {
 			continue
 		}
-		if err := d.log.folder.Sync(); err != nil && !errors.Is(err, fs.ErrNotExist) { // dropped meanwhile
+		if err := d.log.dir.Sync(); err != nil && !errors.Is(err, fs.ErrNotExist) { // dropped meanwhile
 			return err
 		}
 	}
 	return nil
 }
 
-// writeBackPiece is how much a checkpoint has the disk write at once, in bytes. A sync of all of it would be a burst of hundreds of MiB, in
-// which a flush of the commit log waits 60 to 110 ms; behind a piece it waits a quarter of one.
+// writeBackPiece is how many bytes a checkpoint writes back at once. Syncing everything together is a burst of hundreds
+// of MiB that delays a commit-log flush by 60 to 110 ms; one piece delays it by 0.25 ms.
 const writeBackPiece = 256 << 10
 
-// writeBack brings what was written to the disk in pieces, one at a time, so that little is left for the sync.
-func (x dirty) writeBack() error {
+// writeBack writes the range to disk one piece at a time, so that little is left for the sync.
+func (x dirtyRange) writeBack() error {
 	for lo := x.lo &^ (disk.PageSize - 1); lo < x.hi; lo += writeBackPiece {
-		if err := disk.WriteBack(x.part.seg.File(), lo, min(writeBackPiece, x.hi-lo)); err != nil {
+		if err := disk.WriteBack(x.segment.seg.File(), lo, min(writeBackPiece, x.hi-lo)); err != nil {
 			return err
 		}
 	}

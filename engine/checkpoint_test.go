@@ -10,9 +10,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// However many wait for a checkpoint while one is being written, the next one is for all of them. So logs that are cut side by side share
-// theirs.
-func TestWhoWaitsForACheckpointSharesIt(t *testing.T) {
+// All callers that wait while a checkpoint is being written share the next one, so concurrent truncations share theirs.
+func TestWaitersShareACheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const waiting = 64
 		var hold atomic.Bool
@@ -30,12 +29,12 @@ func TestWhoWaitsForACheckpointSharesIt(t *testing.T) {
 			appendAll(t, logs[i], w, makeBatch("stays", 1, 0), makeBatch("goes", 1, 0))
 		}
 		for name, wait := range map[string]func(l *Log) error{
-			"checkpoints": func(*Log) error { return e.checkpoints.say() },
+			"checkpoints": func(*Log) error { return e.checkpoints.await() },
 			"cuts":        func(l *Log) error { return l.Cut(1) },
 		} {
 			var all sync.WaitGroup
 			hold.Store(true)
-			all.Go(func() { _ = e.checkpoints.say() })
+			all.Go(func() { _ = e.checkpoints.await() })
 			synctest.Wait()
 			before := e.Stats().Checkpoints
 			for _, l := range logs {
@@ -49,7 +48,7 @@ func TestWhoWaitsForACheckpointSharesIt(t *testing.T) {
 			goOn <- struct{}{}
 			all.Wait()
 			if n := e.Stats().Checkpoints - before; n > 3 { // with the one that was held
-				t.Errorf("%s: %d checkpoints were written for %d who waited", name, n, waiting)
+				t.Errorf("%s: %d checkpoints were written for %d waiters", name, n, waiting)
 			}
 		}
 		for _, l := range logs {

@@ -14,27 +14,28 @@ import (
 	"github.com/streambus/streambus/engine/internal/txn"
 )
 
-// compaction is the caretaker's: one cleaner for all logs, made when the first one needs it. (internal/logdir says how its files take their place.)
+// compaction is the maintenance goroutine's compaction state. All logs share one cleaner, created on first use. Package
+// logdir describes how compacted files replace the originals.
 type compaction struct {
 	cleaner *compact.Cleaner
 	buf     []byte
 	out     []byte
 }
 
-// compact cleans a log if it is due. Errors end the attempt, and are the disk's end unless they pass.
-func (x care) compact(c *compaction) error {
+// compact compacts the log if it is due. An error ends the attempt, and fails the volume unless it is transient.
+func (x maintenanceLock) compact(c *compaction) error {
 	l, o := x.l, x.l.opts()
-	if !o.Compact || l.lanes.closed() {
+	if !o.Compact || l.locks.closed() {
 		return nil
 	}
 	steady := l.e.vol.SteadyTime()
-	parts, segs := x.cleanable(steady, l.e.vol.Elapsed())
-	defer release(parts)
+	list, segs := x.cleanable(steady, l.e.vol.Elapsed())
+	defer release(list)
 	now := steady.UnixMilli()
 	policy := compact.Policy{MinDirtyRatio: o.MinDirtyRatio, MinLagMs: o.MinCompactionLag.Milliseconds(), MaxLagMs: o.MaxCompactionLag.Milliseconds()}
 	cleaned, stable := x.bounds()
 	if o.MaxCompactionLag > 0 {
-		if err := date(parts, segs, cleaned); err != nil {
+		if err := readOldestTimes(list, segs, cleaned); err != nil {
 			return err
 		}
 	}
@@ -42,12 +43,13 @@ func (x care) compact(c *compaction) error {
 	if !due {
 		return nil
 	}
-	// Offsets may be missing between segments from now on, and everything below the last segment is durable.
+	// The checkpoint records that the log may have offset gaps, and makes everything below the active segment durable.
 	l.mu.Lock()
-	l.account.compacted = true
-	l.account.sinceRecap = max(l.account.sinceRecap, recapBytes) // the last one may end in a segment that is about to be replaced
+	l.ckpt.compacted = true
+	// the last snapshot may end in a segment that is about to be replaced
+	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, snapshotBytes)
 	l.mu.Unlock()
-	if err := l.e.checkpoints.say(); err != nil {
+	if err := l.e.checkpoints.await(); err != nil {
 		return err
 	}
 	if c.cleaner == nil {
@@ -58,83 +60,84 @@ func (x care) compact(c *compaction) error {
 	}
 	err := c.cleaner.Begin(compact.Round{
 		Start: plan.Start, End: plan.End, NowMs: now, DeleteRetentionMs: o.DeleteRetention.Milliseconds(), KeepEmpty: x.keepsProducer,
-		Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: l.rank.replicated && !l.rank.whole.Load(),
+		Aborted: x.aborted(), Levels: o.Levels, KeepDeletes: l.replica.replicated && !l.replica.fullISR.Load(),
 	})
 	if err == nil {
-		err = x.mapKeys(c, parts, plan)
+		err = x.mapKeys(c, list, plan)
 	}
 	if err != nil {
 		return err
 	}
 	for _, g := range compact.Group(segs, c.cleaner.Mapped(), o.SegmentBytes) {
-		i := slices.IndexFunc(parts, func(p *part) bool { return p.seg.Base == g[0].Base })
-		if err := x.cleanGroup(c, parts[i:i+len(g)]); err != nil {
+		i := slices.IndexFunc(list, func(p *logSegment) bool { return p.seg.Base == g[0].Base })
+		if err := x.cleanGroup(c, list[i:i+len(g)]); err != nil {
 			return err
 		}
 	}
 	l.mu.Lock()
-	l.account.cleaned = c.cleaner.Mapped()
+	l.ckpt.cleaned = c.cleaner.Mapped()
 	l.mu.Unlock()
 	l.e.count.compactions.Add(1)
 	l.e.checkpoints.due.Store(true)
 	return nil
 }
 
-// cleanable lists the parts, held, and what compact must know of them. The last one with records, which checkpoints name, and
-// those that are not sealed count as being appended to.
-func (x care) cleanable(now time.Time, elapsed time.Duration) (parts []*part, segs []compact.Segment) {
+// cleanable acquires and returns the segments, with their descriptions for package compact. Unsealed segments count as
+// active, and so does the last nonempty one, which checkpoints refer to.
+func (x maintenanceLock) cleanable(now time.Time, elapsed time.Duration) (list []*logSegment, segs []compact.Segment) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last := 0
-	for i, p := range l.shelf.parts {
+	for i, p := range l.segments.list {
 		if p.seg.Size() > 0 {
 			last = i
 		}
 	}
-	for i, p := range l.shelf.parts {
+	for i, p := range l.segments.list {
 		next := l.core.Written
-		if i+1 < len(l.shelf.parts) {
-			next = l.shelf.parts[i+1].seg.Base
+		if i+1 < len(l.segments.list) {
+			next = l.segments.list[i+1].seg.Base
 		}
 		p.seg.Acquire()
-		parts = append(parts, p)
+		list = append(list, p)
 		newest := now.Add(-p.age(now, elapsed)).UnixMilli()
 		segs = append(segs, compact.Segment{
 			Base: p.seg.Base, Next: next, SizeBytes: p.seg.Size(), OldestMs: newest, NewestMs: newest,
-			Active: i >= last || len(p.damage) > 0 || p.seg.Size() > 0 && !p.seg.Sealed(),
+			Active: i >= last || len(p.corrupt) > 0 || p.seg.Size() > 0 && !p.seg.Sealed(),
 		})
 	}
-	return parts, segs
+	return list, segs
 }
 
-// date finds out how old the first batch of each segment is that is not clean. (cleanable tells the age of the newest, which is at hand.)
-func date(parts []*part, segs []compact.Segment, cleaned batch.Offset) error {
+// readOldestTimes sets OldestMs of each dirty segment from its first batch. cleanable fills in only the newest time,
+// which needs no I/O.
+func readOldestTimes(list []*logSegment, segs []compact.Segment, cleaned batch.Offset) error {
 	var head [batch.HeaderSize]byte
-	for i, p := range parts {
+	for i, p := range list {
 		if s := &segs[i]; s.Active || s.Next <= cleaned || s.SizeBytes < batch.HeaderSize {
 			continue
 		}
 		if err := p.seg.ReadAt(head[:], 0); err != nil {
 			return err
 		}
-		if first := time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()); !first.Before(leastTime) {
+		if first := time.UnixMilli(batch.Batch(head[:]).MaxTimestamp()); !first.Before(minTimestamp) {
 			segs[i].OldestMs = min(segs[i].OldestMs, first.UnixMilli())
 		}
 	}
 	return nil
 }
 
-// bounds are where the last round ended, and the first offset that is not committed or whose transaction is not decided.
-func (x care) bounds() (cleaned, stable batch.Offset) {
+// bounds returns where the last compaction ended, and the first offset that is uncommitted or in an open transaction.
+func (x maintenanceLock) bounds() (cleaned, stable batch.Offset) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.account.cleaned, l.memory.Txns.Stable(min(l.core.Written, l.rank.ceiling(&l.core)))
+	return l.ckpt.cleaned, l.state.Txns.Stable(min(l.core.Written, l.replica.ceiling(&l.core)))
 }
 
-// aborted tells of transactional batches whether their transaction was aborted.
-func (x care) aborted() func(batch.Batch) bool {
+// aborted returns a function that reports whether a transactional batch was aborted.
+func (x maintenanceLock) aborted() func(batch.Batch) bool {
 	var all []txn.Aborted
 	for _, some := range x.abortedEntries() {
 		all = append(all, some...)
@@ -152,11 +155,11 @@ func (x care) aborted() func(batch.Batch) bool {
 	}
 }
 
-func (x care) abortedEntries() (all [][]txn.Aborted) {
+func (x maintenanceLock) abortedEntries() (all [][]txn.Aborted) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range l.shelf.parts {
+	for _, p := range l.segments.list {
 		if x := p.seg.Aborted(); x.Len() > 0 {
 			all = append(all, x.Entries())
 		}
@@ -164,54 +167,55 @@ func (x care) abortedEntries() (all [][]txn.Aborted) {
 	return all
 }
 
-func (x care) keepsProducer(id batch.ProducerID, last batch.Offset) bool {
+func (x maintenanceLock) keepsProducer(id batch.ProducerID, last batch.Offset) bool {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.memory.Producers.Needs(id, last, l.rank.ceiling(&l.core))
+	return l.state.Producers.Needs(id, last, l.replica.ceiling(&l.core))
 }
 
-// mapKeys enters the keys of [plan.Start, plan.End).
-func (x care) mapKeys(c *compaction, parts []*part, plan compact.Plan) error {
+// mapKeys adds the keys of [plan.Start, plan.End) to the cleaner's offset map.
+func (x maintenanceLock) mapKeys(c *compaction, list []*logSegment, plan compact.Plan) error {
 	l := x.l
-	for i, p := range parts {
-		if i+1 < len(parts) && parts[i+1].seg.Base <= plan.Start {
+	for i, p := range list {
+		if i+1 < len(list) && list[i+1].seg.Base <= plan.Start {
 			continue
 		}
 		more := true
-		err := c.batches(p, x.atWork(l.e.o.CleanBytesPerSecond), func(b batch.Batch) (bool, error) {
+		err := c.batches(p, x.limiter(l.e.o.CleanBytesPerSecond), func(b batch.Batch) (bool, error) {
 			var err error
 			if more, err = c.cleaner.Map(b); errors.Is(err, compact.ErrUnreadable) {
-				err = nil // it stays as it is
+				err = nil // the batch is kept unchanged
 			}
 			return more, err
 		})
 		if err != nil || !more {
-			return x.found(p, err)
+			return x.checkCorrupt(p, err)
 		}
 	}
 	return nil
 }
 
-// found quarantines what compaction finds damaged.
-func (x care) found(p *part, err error) error {
+// checkCorrupt quarantines the segment if err reports corruption.
+func (x maintenanceLock) checkCorrupt(p *logSegment, err error) error {
 	l := x.l
 	if errors.Is(err, batch.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt) {
 		l.mu.Lock()
 		next := p.seg.Next()
 		l.mu.Unlock()
 		p.quarantine(Damage{l.name, p.seg.Base, next, fmt.Errorf("%w: %s: %w", ErrCorrupt, p.seg.Path, err), 0})
-		return fmt.Errorf("%w: compaction of %s stops", ErrCorrupt, l.name)
+		return fmt.Errorf("%w: compaction of %s stopped", ErrCorrupt, l.name)
 	}
 	return err
 }
 
-// readAhead is how much is read of a segment at once.
+// readAhead is how many bytes of a segment are read at once.
 const readAhead = 1 << 20
 
-// batches calls f with every whole batch of a sealed segment, in order, until f says no. The batch is valid during the call.
-func (c *compaction) batches(p *part, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
-	size := p.seg.Size() // sealed: it does not change
+// batches calls f with each batch of a sealed segment, in order, until f returns false. The batch is valid only during
+// the call.
+func (c *compaction) batches(p *logSegment, limit func(n int) error, f func(batch.Batch) (bool, error)) error {
+	size := p.seg.Size() // constant, since the segment is sealed
 	for pos, need := int64(0), int64(0); pos < size; {
 		if need > size-pos {
 			return fmt.Errorf("%w: %s ends in the middle of the batch at byte %d", segment.ErrCorrupt, p.seg.Path, pos)
@@ -224,7 +228,7 @@ func (c *compaction) batches(p *part, limit func(n int) error, f func(batch.Batc
 		if err := p.seg.ReadAt(c.buf, pos); err != nil {
 			return err
 		}
-		used, more, err := each(c.buf, f)
+		used, more, err := eachBatch(c.buf, f)
 		if err != nil || !more {
 			return err
 		}
@@ -238,8 +242,8 @@ func (c *compaction) batches(p *part, limit func(n int) error, f func(batch.Batc
 	return nil
 }
 
-// each calls f with the whole batches that buf begins with, and gives how many bytes they are.
-func each(buf []byte, f func(batch.Batch) (bool, error)) (used int64, more bool, err error) {
+// eachBatch calls f with the complete batches at the start of buf, and returns their total size.
+func eachBatch(buf []byte, f func(batch.Batch) (bool, error)) (used int64, more bool, err error) {
 	for int64(len(buf))-used >= batch.HeaderSize {
 		size, err := batch.SizeOf(buf[used:])
 		if err != nil {
@@ -260,10 +264,10 @@ func each(buf []byte, f func(batch.Batch) (bool, error)) (used int64, more bool,
 	return used, true, nil
 }
 
-// cleanGroup makes one segment of a group of neighbours.
-func (x care) cleanGroup(c *compaction, group []*part) error {
+// cleanGroup compacts a group of adjacent segments into one.
+func (x maintenanceLock) cleanGroup(c *compaction, group []*logSegment) error {
 	l := x.l
-	if !l.shelf.has(group[0]) {
+	if !l.segments.has(group[0]) {
 		return x.trimmed(group)
 	}
 	if err := l.e.vol.CheckSpace(group[0].seg.Size(), l.opts().Reserve); err != nil {
@@ -277,31 +281,32 @@ func (x care) cleanGroup(c *compaction, group []*part) error {
 	l.e.count.cleanedOut.Add(w.stats.KeptBytes)
 	l.e.count.recordsCleaned.Add(w.stats.Records - w.stats.KeptRecords)
 	if len(group) == 1 && w.size == group[0].seg.Size() && w.stats.Rewritten == 0 {
-		return l.folder.DropCleaned(group[0].seg.Base) // nothing to gain
+		return l.dir.DropCleaned(group[0].seg.Base) // nothing to gain
 	}
 	return x.swap(group, &w)
 }
 
-// trimmed says how to go on when a group is not in the log any more, or its beginning is not: it was trimmed away, or the log is closed. What is left is
-// not clean: if the round went on, it would count as that, and the tombstones and markers behind it would go. Errors: errCalledOff.
-func (x care) trimmed(group []*part) error {
-	if x.l.lanes.closed() || x.l.shelf.has(group[len(group)-1]) {
-		return errCalledOff
+// trimmed handles a group whose first segment was trimmed away, or whose log is closed. It returns errInterrupted
+// unless the whole group was trimmed: if the round continued, the remainder would count as clean, and later tombstones
+// and markers would be removed.
+func (x maintenanceLock) trimmed(group []*logSegment) error {
+	if x.l.locks.closed() || x.l.segments.has(group[len(group)-1]) {
+		return errInterrupted
 	}
 	return nil
 }
 
-// cleaned is a file that takes the place of a group.
+// cleaned describes the compacted file that replaces a group.
 type cleaned struct {
 	stats   compact.Stats
 	size    int64
-	pieces  []int64        // where those end that it was written in
-	markers []batch.Offset // those that are not in it any more
+	pieces  []int64        // end position of each write
+	markers []batch.Offset // transaction markers that were removed
 }
 
-func (x care) writeCleaned(c *compaction, group []*part) (w cleaned, err error) {
+func (x maintenanceLock) writeCleaned(c *compaction, group []*logSegment) (w cleaned, err error) {
 	l := x.l
-	f, err := l.folder.CreateCleaned(group[0].seg.Base)
+	f, err := l.dir.CreateCleaned(group[0].seg.Base)
 	if err != nil {
 		return w, err
 	}
@@ -320,10 +325,10 @@ func (x care) writeCleaned(c *compaction, group []*part) (w cleaned, err error) 
 		if err != nil {
 			break
 		}
-		err = x.found(p, c.batches(p, x.atWork(l.e.o.CleanBytesPerSecond), func(b batch.Batch) (bool, error) {
+		err = x.checkCorrupt(p, c.batches(p, x.limiter(l.e.o.CleanBytesPerSecond), func(b batch.Batch) (bool, error) {
 			out, st, err := c.cleaner.Clean(c.out, b)
 			if errors.Is(err, compact.ErrUnreadable) {
-				err = nil // it is there unchanged
+				err = nil // the batch was copied unchanged
 			}
 			c.out = out
 			w.stats.Add(st)
@@ -341,59 +346,62 @@ func (x care) writeCleaned(c *compaction, group []*part) (w cleaned, err error) 
 	}
 	if err == nil {
 		if _, written, dated := group[len(group)-1].seg.Times(); dated == nil {
-			_ = disk.SetModified(f, written) // else records without a time seem younger to the next start, and stay longer
+			// otherwise records without timestamps look newer after a restart, and are kept longer
+			_ = disk.SetModified(f, written)
 		}
 		err = f.Sync()
 	}
 	return w, errors.Join(err, f.Close())
 }
 
-// swap puts a cleaned file in the place of a group.
-func (x care) swap(group []*part, w *cleaned) error {
+// swap replaces a group with its compacted file.
+func (x maintenanceLock) swap(group []*logSegment, w *cleaned) error {
 	l := x.l
 	p, err := x.openCleaned(group, w)
 	if err != nil {
 		return err
 	}
-	t, err := x.turn()
+	t, err := x.lockSegmentList()
 	if err != nil {
-		return errors.Join(err, p.seg.Release(), l.folder.DropCleaned(group[0].seg.Base))
+		return errors.Join(err, p.seg.Release(), l.dir.DropCleaned(group[0].seg.Base))
 	}
-	defer t.leave()
-	if !l.shelf.has(group[0]) { // trimmed away: the name that the cleaned file would get may be that of a file which is about to go
-		return cmp.Or(errors.Join(p.seg.Release(), l.folder.DropCleaned(group[0].seg.Base)), x.trimmed(group))
+	defer t.unlock()
+	// trimmed away: the compacted file's new name may belong to a file that is about to be deleted
+	if !l.segments.has(group[0]) {
+		return cmp.Or(errors.Join(p.seg.Release(), l.dir.DropCleaned(group[0].seg.Base)), x.trimmed(group))
 	}
 	var behind []batch.Offset
 	for _, old := range group[1:] {
 		behind = append(behind, old.seg.Base)
 	}
-	if counts, err := l.folder.Swap(l.e.vol, group[0].seg.Base, behind, l.lanes.closed); err != nil {
+	if counts, err := l.dir.Swap(l.e.vol, group[0].seg.Base, behind, l.locks.closed); err != nil {
 		l.mu.Lock()
-		l.shelf.stays = counts
+		l.segments.frozen = counts
 		l.mu.Unlock()
 		return errors.Join(err, p.seg.Release())
 	}
 	return t.replace(group, p)
 }
 
-// openCleaned opens the cleaned file of a group, before it counts: what may fail for want of a descriptor has not failed then.
-func (x care) openCleaned(group []*part, w *cleaned) (*part, error) {
+// openCleaned opens a group's compacted file before the swap, so that running out of file descriptors cannot fail the
+// swap halfway.
+func (x maintenanceLock) openCleaned(group []*logSegment, w *cleaned) (*logSegment, error) {
 	l := x.l
-	fresh, err := l.folder.OpenCleaned(group[0].seg.Base, l.opts().IndexIntervalBytes)
+	fresh, err := l.dir.OpenCleaned(group[0].seg.Base, l.opts().IndexIntervalBytes)
 	if err != nil {
 		return nil, err
 	}
-	p, goOn := newPart(l, fresh), x.atWork(noLimit)
+	p, limit := newLogSegment(l, fresh), x.limiter(noLimit)
 	for _, end := range w.pieces {
-		if err = goOn(0); err == nil {
-			_, err = fresh.Scan(end, p.note)
+		if err = limit(0); err == nil {
+			_, err = fresh.Scan(end, p.noteLast)
 		}
 		if err != nil {
 			return nil, errors.Join(err, fresh.Release())
 		}
 	}
 	fresh.SetAllocated(w.size)
-	for _, old := range group { // sealed: their entries do not change
+	for _, old := range group { // sealed, so their entries are constant
 		for _, a := range old.seg.Aborted().Entries() {
 			if _, gone := slices.BinarySearch(w.markers, a.Last); !gone {
 				fresh.Aborted().Carry(a)
@@ -403,18 +411,18 @@ func (x care) openCleaned(group []*part, w *cleaned) (*part, error) {
 	return p, nil
 }
 
-// replace makes a swapped segment part of the log. The list of segments is as it was when the Turn was taken.
-func (t turn) replace(group []*part, p *part) error {
+// replace puts a swapped segment into the segment list, which cannot have changed since the lock was taken.
+func (t segmentListLock) replace(group []*logSegment, p *logSegment) error {
 	l := t.l
 	l.mu.Lock()
-	i := slices.Index(l.shelf.parts, group[0])
+	i := slices.Index(l.segments.list, group[0])
 	p.touched = group[len(group)-1].touched
-	l.account.sinceRecap++ // until it is sealed, a recap is what knows its aborted transactions
-	l.shelf.parts = slices.Replace(slices.Clone(l.shelf.parts), i, i+len(group), p)
+	l.ckpt.sinceSnapshot++ // until it is sealed, only a snapshot records its aborted transactions
+	l.segments.list = slices.Replace(slices.Clone(l.segments.list), i, i+len(group), p)
 	l.recent.Clear()
 	l.mu.Unlock()
 	for _, old := range group[1:] {
-		l.account.retire(old.seg)
+		l.ckpt.retire(old.seg)
 	}
-	return group[0].seg.Release() // its file is gone with the last reader: another has taken its name
+	return group[0].seg.Release() // the swap took its name, so the file disappears with the last reader
 }

@@ -52,7 +52,7 @@ func latestOf(l *Log, records *int) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(b) == 0 && !l.opts().Compact || next <= at { // a compacted one may have been cut in a gap
+		if len(b) == 0 && !l.opts().Compact || next <= at { // a compacted log may have been truncated in a gap
 			return nil, fmt.Errorf("read at %d gives %d bytes up to %d", at, len(b), next)
 		}
 		for len(b) > 0 {
@@ -79,15 +79,15 @@ func latestOf(l *Log, records *int) (map[string]string, error) {
 	return values, nil
 }
 
-// compactNow has everything compacted that can be.
+// compactNow compacts everything that is eligible.
 func compactNow(t *testing.T, e *Engine, l *Log) {
 	t.Helper()
 	awaitSealed(t, l)
-	c, ok := l.lanes.care()
+	c, ok := l.locks.lockMaintenance()
 	if !ok {
 		t.Fatal("the log is gone")
 	}
-	defer c.leave()
+	defer c.unlock()
 	if err := c.compact(&compaction{}); err != nil {
 		t.Fatal(err)
 	}
@@ -96,13 +96,13 @@ func compactNow(t *testing.T, e *Engine, l *Log) {
 
 // compactOnce compacts a log, if it is due, and seals nothing.
 func compactOnce(l *Log) error {
-	c, _ := l.lanes.care()
-	defer c.leave()
+	c, _ := l.locks.lockMaintenance()
+	defer c.unlock()
 	return c.compact(&compaction{})
 }
 
 func TestCompaction(t *testing.T) {
-	var clock atomic.Int64 // ms; records are too young to be compacted until it is moved on
+	var clock atomic.Int64 // ms; records are too new to compact until it advances
 	clock.Store(1_900_000_000_000)
 	mem := disk.NewMem()
 	o := smallOptions(mem, "/d")
@@ -152,7 +152,7 @@ func TestCompaction(t *testing.T) {
 		compactNow(t, e, l)
 	}
 	check(l, "three times")
-	if n := segmentsOf(l); n > files/2 { // what became small is joined
+	if n := segmentsOf(l); n > files/2 { // small segments are merged
 		t.Errorf("%d segments are left, there were %d before the first time", n, files)
 	}
 	found, err := e.Verify(nil)
@@ -177,7 +177,7 @@ func TestCompaction(t *testing.T) {
 	}
 }
 
-// How old a segment is, is told by its first batch: by its last one, a record could wait for its compaction twice as long as it may.
+// The maximum compaction lag goes by a segment's first batch. Going by its last could double a record's wait.
 func TestCompactionIsOverdueByTheOldestRecord(t *testing.T) {
 	const begin, minute = int64(1_900_000_000_000), int64(60_000)
 	var clock atomic.Int64
@@ -201,10 +201,10 @@ func TestCompactionIsOverdueByTheOldestRecord(t *testing.T) {
 	}
 }
 
-// young is when records are made that are compacted half an hour later, in ms.
+// young is the timestamp, in ms, of records that are compacted half an hour later.
 const young = 1_900_000_000_000
 
-// A power cut at any operation of a compaction leaves the last value of every key, and a log that goes on.
+// A power cut at any operation of a compaction leaves the last value of every key, and a usable log.
 func TestCompactionCutAnywhere(t *testing.T) {
 	seed := testenv.Seed(*crashSeed)
 	t.Logf("repeat: go test ./engine -run '^%s$' -crash.seed=%d", t.Name(), seed)
@@ -237,12 +237,12 @@ func TestCompactionCutAnywhere(t *testing.T) {
 			appendAll(t, l, w, keyed(k, v, young))
 		}
 		awaitSealed(t, l)
-		c, _ := l.lanes.care() // the caretaker might be at it before the power is to go
+		c, _ := l.locks.lockMaintenance() // background compaction might start before the power cut is armed
 		late.Store(true)
 		cut.left.Store(n)
 		err := c.compact(&compaction{})
 		done := err == nil && !cut.off.Load()
-		c.leave()
+		c.unlock()
 		after := crashOptions(mem.Crash(rng, []float64{0, 0.3, 0.7, 1}[rng.IntN(4)]))
 		e2 := mustOpen(t, after)
 		l2 := mustLog(t, e2, "t-0", lo)
@@ -277,7 +277,8 @@ func TestCompactionCutAnywhere(t *testing.T) {
 	}
 }
 
-// A compacted log may have gaps between its segments, but none may be missing: each that is sealed says what followed it.
+// A compacted log may have gaps between segments, but a missing segment is detected, because each seal names its
+// successor.
 func TestLostSegmentOfACompactedLog(t *testing.T) {
 	mem := disk.NewMem()
 	o := smallOptions(mem, "/d")
@@ -289,7 +290,7 @@ func TestLostSegmentOfACompactedLog(t *testing.T) {
 		appendAll(t, l, w, keyed(fmt.Sprint("key", i%90), strings.Repeat("x", 60+i%80), int64(i)))
 	}
 	compactNow(t, e, l)
-	if !l.account.compacted {
+	if !l.ckpt.compacted {
 		t.Fatal("nothing was compacted")
 	}
 	var bases []batch.Offset
@@ -323,7 +324,7 @@ func TestLostSegmentOfACompactedLog(t *testing.T) {
 	}
 }
 
-// A compacted log that is cut where offsets are missing ends there, and goes on, also after a crash and after another one before it did.
+// A compacted log that is truncated inside an offset gap ends there and accepts appends, even after one or two crashes.
 func TestCutInAGapOfACompactedLog(t *testing.T) {
 	for _, durability := range []Durability{Fsync, PageCache} {
 		mem := disk.NewMem()
@@ -335,7 +336,7 @@ func TestCutInAGapOfACompactedLog(t *testing.T) {
 		lo.Observer = w
 		l := mustLog(t, e, "t-0", lo)
 		want := map[string]string{}
-		for i := range 40 { // the first segment keeps something, those behind it nothing
+		for i := range 40 { // only the first segment keeps records
 			key := "often"
 			if i == 0 {
 				key = "once"
@@ -344,7 +345,7 @@ func TestCutInAGapOfACompactedLog(t *testing.T) {
 			appendAll(t, l, w, keyed(key, strings.Repeat("x", 200), 1))
 		}
 		awaitSealed(t, l)
-		lo.Compact, lo.SegmentBytes = true, 250 // none are joined
+		lo.Compact, lo.SegmentBytes = true, 250 // none are merged
 		if err := l.SetOptions(lo); err != nil {
 			t.Fatal(err)
 		}
@@ -380,14 +381,15 @@ func TestCutInAGapOfACompactedLog(t *testing.T) {
 	}
 }
 
-// A checkpoint says what the headers of unsealed segments add up to. The first one may be empty, and unsealed for a lack, when a compaction puts
-// what follows in its place. A start that brings this swap to its end finds more there than the checkpoint knows of, and nothing is damaged.
+// A checkpoint records the prefix sums of unsealed segments. The first segment may be empty, and unsealed because of a
+// shortage, when compaction merges its successors into it. A start that finishes this swap finds more there than the
+// checkpoint knows, which is not corruption.
 func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 	mem := disk.NewMem()
 	first := segment.Name(0)
 	var noSeal, joins atomic.Bool
 	var cleaned atomic.Int64
-	var stopped atomic.Pointer[disk.Mem] // what a stop leaves when the swap counts and is not done
+	var stopped atomic.Pointer[disk.Mem] // the state after a stop between committing and finishing the swap
 	o := smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
 		switch {
 		case op == "create" && strings.HasSuffix(name, "/"+strings.TrimSuffix(first, segment.Suffix)+".seal.tmp") && noSeal.Load(),
@@ -405,7 +407,7 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 	l := mustLog(t, e, "t-0", lo)
 	want := map[string]string{}
 	for i := range 120 {
-		key := "old" // fills the first segment, and is there again in a later one
+		key := "old" // fills the first segment, and recurs in a later one
 		if i >= 30 && i != 60 {
 			key = fmt.Sprint("key", i)
 		}
@@ -414,15 +416,15 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 	}
 	awaitSealed(t, l)
 	noSeal.Store(true)
-	lo.MinCompactionLag = 0 // until now it kept the caretaker from cleaning
+	lo.MinCompactionLag = 0 // this has prevented background compaction so far
 	if err := l.SetOptions(lo); err != nil {
 		t.Fatal(err)
 	}
 	if err := compactOnce(l); !disk.IsResourceExhausted(err) {
-		t.Fatalf("the second segment was to find no descriptor: %v", err)
+		t.Fatalf("want the second segment to run out of descriptors: %v", err)
 	}
 	l.mu.Lock()
-	size, sealed := l.shelf.parts[0].seg.Size(), l.shelf.parts[0].seg.Sealed()
+	size, sealed := l.segments.list[0].seg.Size(), l.segments.list[0].seg.Sealed()
 	l.mu.Unlock()
 	if size > 0 || sealed {
 		t.Fatalf("the first segment has %d bytes, sealed: %v", size, sealed)
@@ -432,7 +434,7 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	if stopped.Load() == nil {
-		t.Fatal("nothing was put in the place of the first segment")
+		t.Fatal("the first segment was not replaced")
 	}
 	l = mustLog(t, mustOpen(t, smallOptions(stopped.Load(), "/d")), "t-0", LogOptions{Compact: true})
 	if got, _ := latest(t, l); !maps.Equal(got, want) {
@@ -440,8 +442,8 @@ func TestSwapInThePlaceOfAnEmptySegment(t *testing.T) {
 	}
 }
 
-// A log is trimmed and closed while its compaction finds no descriptor, at each operation that needs one. What the trim lets go may have the name
-// of a new file by then, which must stay.
+// A log is trimmed and closed while its compaction is out of descriptors, at each operation that needs one. A trimmed
+// segment's name may by then belong to a new file, which must survive.
 func TestTrimAndCloseWhileACompactionWaits(t *testing.T) {
 	n := int64(0)
 	for trimAndClose(t, n) {
@@ -452,7 +454,7 @@ func TestTrimAndCloseWhileACompactionWaits(t *testing.T) {
 	}
 }
 
-// trimAndClose says no when a compaction has fewer operations than n.
+// trimAndClose returns false if a compaction has fewer than n operations.
 func trimAndClose(t *testing.T, n int64) (more bool) {
 	mem := disk.NewMem()
 	var e *Engine
@@ -474,7 +476,7 @@ func trimAndClose(t *testing.T, n int64) (more bool) {
 			t.Error(err)
 		}
 		go func() { closed <- e.Close() }()
-		hang.Until(l.lanes.closed)
+		hang.Until(l.locks.closed)
 		return syscall.EMFILE
 	}), "/d")
 	o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<16, 1<<40, time.Hour
@@ -487,16 +489,16 @@ func trimAndClose(t *testing.T, n int64) (more bool) {
 	}
 	awaitSealed(t, l)
 	l.mu.Lock()
-	second = l.shelf.parts[1].seg.Base
+	second = l.segments.list[1].seg.Base
 	l.mu.Unlock()
-	lo.MinCompactionLag, lo.SegmentBytes = 0, 9000 // neighbours are joined
+	lo.MinCompactionLag, lo.SegmentBytes = 0, 9000 // neighbors are merged
 	if err := l.SetOptions(lo); err != nil {
 		t.Fatal(err)
 	}
 	due.Store(true)
-	l.todo.ask(wantCare)
-	hang.Until(func() bool { return e.count.compactions.Load() > 0 || l.lanes.closed() })
-	if count.Swap(1<<40) <= n { // no operation is the one from now on; the end of the test closes the engine
+	l.tasks.request(taskMaintain)
+	hang.Until(func() bool { return e.count.compactions.Load() > 0 || l.locks.closed() })
+	if count.Swap(1<<40) <= n { // disarm the fault; test cleanup closes the engine
 		return false
 	}
 	if err := <-closed; err != nil {

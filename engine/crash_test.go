@@ -22,32 +22,32 @@ import (
 )
 
 var (
-	crashSeed   = flag.Uint64("crash.seed", 0, "seed of the first crash history; 0: the tier's")
+	crashSeed   = flag.Uint64("crash.seed", 0, "seed of the first crash history; 0 uses the test tier's seed")
 	crashStates = flag.Int("crash.states", testenv.Rounds(200, 20_000), "how many crash states to try")
 )
 
 var errPowerCut = errors.New("power cut")
 
-// model is what a test knows of one log: every batch it appended, and how many of their records it was told are flushed.
+// model is the expected state of one log: every appended batch, and how many records were reported flushed.
 type model struct {
-	values []string // of every record, by offset; "" where a copy was given none
-	bases  []int    // where its batches begin
-	acked  int      // records that must be there
-	common int      // of a replicated log: what lies below is never cut off
-	epoch  batch.Epoch
-	start  int  // what Trim was asked for and returned
-	asked  int  // what Trim was asked for
-	gone   bool // Drop returned
-	going  bool // Drop was called
-	anew   bool // Restart was called and did not return: it may be empty
+	values     []string // of every record, by offset; "" in a follower's offset gap
+	bases      []int    // where its batches begin
+	acked      int      // records that must be there
+	common     int      // of a replicated log; nothing below it is truncated
+	epoch      batch.Epoch
+	start      int  // target of the last Trim that returned
+	asked      int  // target of the last Trim that was called
+	gone       bool // Drop returned
+	going      bool // Drop was called
+	restarting bool // Restart was called and did not return: it may be empty
 }
 
-// durability of the logs of a history, by name. What is not flushed before it is acknowledged may be lost by a power cut, but
-// not by the end of the process, and what is left has no gap.
+// durability gives each log's durability by name. Data that is acknowledged before it is flushed may be lost in a power
+// cut, but not in a process crash, and the remainder has no gap.
 var durabilities = map[string]Durability{"t-2": PageCache, "t-3": Interval}
 
-// compacted is the log of a history that is compacted beside everything else, as far as its replicas have it, and follower the one that is a copy of some
-// log, of which only that is known which it is given.
+// compacted is the log that is compacted in the background, up to its high watermark. follower is the log that receives
+// batches from an imaginary leader.
 const (
 	compacted = "t-1"
 	follower  = "t-4"
@@ -59,9 +59,9 @@ func keyOf(value string) string {
 	return key
 }
 
-// TestCrashAnywhere runs random histories on a disk in memory, cuts the power at a random operation (and sometimes again during
-// the recovery), and checks what comes back against the model (E6): all that was acknowledged, nothing that was not appended,
-// no dropped log.
+// TestCrashAnywhere runs random histories on an in-memory disk, cuts the power at a random operation (and sometimes
+// again during recovery), and compares the result with the model (E6): everything acknowledged is present, nothing is
+// invented, and no dropped log returns.
 func TestCrashAnywhere(t *testing.T) {
 	seed := testenv.Seed(*crashSeed)
 	n := *crashStates
@@ -81,7 +81,7 @@ type cutter struct {
 	left atomic.Int64
 	off  atomic.Bool
 
-	full  int64 // of so many attempts to write a checkpoint one finds room on the disk; 0: all
+	full  int64 // one in this many checkpoint attempts finds disk space; 0: all
 	tried atomic.Int64
 }
 
@@ -105,10 +105,11 @@ func (c *cutter) rule(op disk.Op, name string) error {
 func crashOptions(fs disk.FS) Options {
 	return Options{FS: fs, Dir: "/d", CommitFileBytes: 64 << 10, CommitFiles: 3, GroupBytes: 16 << 10, ReserveBytes: -1, CacheBytes: 64 << 10,
 		WriteOnceBytes: 2500, LargeCacheBytes: 256 << 10,
-		CleanerBytes: 16 << 10, CleanBytesPerSecond: 1 << 40, TidyInterval: 1000 * time.Hour, lackRetry: time.Millisecond}
+		CleanerBytes: 16 << 10, CleanBytesPerSecond: 1 << 40, TidyInterval: 1000 * time.Hour, retryBackoff: time.Millisecond}
 }
 
-// otherOptions are crashOptions with another write path, and another size and number of commit-log files: who starts an engine may have changed them.
+// otherOptions returns crashOptions with another write path and other commit-log file settings, as an operator may
+// change them between runs.
 func otherOptions(rng *rand.Rand, fs disk.FS) Options {
 	o := crashOptions(fs)
 	o.CommitFileBytes <<= rng.IntN(2)
@@ -121,7 +122,7 @@ func otherOptions(rng *rand.Rand, fs disk.FS) Options {
 func crashOnce(rng *rand.Rand) error {
 	mem := disk.NewMem()
 	logs := map[string]*model{}
-	rounds := 1 + rng.IntN(3) // lives of the process on this disk
+	rounds := 1 + rng.IntN(3) // process runs on this disk
 	for round := range rounds {
 		cut := &cutter{full: rng.Int64N(4)}
 		cut.left.Store(int64(rng.IntN(300)))
@@ -135,13 +136,13 @@ func crashOnce(rng *rand.Rand) error {
 				m.acked = 0
 			}
 		}
-		if rng.IntN(3) == 0 { // the power goes again, in the middle of recovery
+		if rng.IntN(3) == 0 { // a second power cut, during recovery
 			again := &cutter{}
 			again.left.Store(int64(rng.IntN(40)))
 			if e, err := Open(context.Background(), otherOptions(rng, disk.Inject(mem, again.rule))); err == nil {
 				_ = e.Close()
 			} else if !errors.Is(err, errPowerCut) {
-				return fmt.Errorf("round %d: recovery that was cut off: %w", round, err)
+				return fmt.Errorf("round %d: interrupted recovery: %w", round, err)
 			}
 			mem = mem.Crash(rng, rng.Float64())
 			for name, m := range logs {
@@ -157,14 +158,14 @@ func crashOnce(rng *rand.Rand) error {
 	return nil
 }
 
-// history appends, creates, drops and restarts at random until the power goes.
+// history appends, creates, drops and restarts at random until the power is cut.
 func history(rng *rand.Rand, fs disk.FS, logs map[string]*model) error {
 	for range 3 {
 		var e *Engine
-		if err := again(func() (err error) { e, err = Open(context.Background(), otherOptions(rng, fs)); return err }); err != nil {
+		if err := retry(func() (err error) { e, err = Open(context.Background(), otherOptions(rng, fs)); return err }); err != nil {
 			return nil
 		}
-		err := live(rng, e, logs)
+		err := runProcess(rng, e, logs)
 		e.catalog.mu.Lock()
 		closed := e.catalog.closed
 		e.catalog.mu.Unlock()
@@ -175,20 +176,20 @@ func history(rng *rand.Rand, fs disk.FS, logs map[string]*model) error {
 	return nil
 }
 
-// live is one life of the process. The error is a breach; that the power goes ends it without.
-func live(rng *rand.Rand, e *Engine, logs map[string]*model) error {
+// runProcess simulates one process run. It returns an error for a violated guarantee, and nil for a power cut.
+func runProcess(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 	open := map[string]*Log{}
 	watch := map[string]*watcher{}
 	if rng.IntN(2) == 0 {
-		defer beside(e, rng.Uint64())()
+		defer inBackground(e, rng.Uint64())()
 	}
-	var spans []Span // of slow readers, whatever becomes of the segments below them
+	var spans []Span // held by slow readers, whatever happens to their segments
 	defer func() {
 		for _, s := range spans {
 			s.Release()
 		}
 	}()
-	defer func() { // what was flushed though nobody waited for it
+	defer func() { // flushed, although the test did not wait for it
 		for name, w := range watch {
 			w.mu.Lock()
 			logs[name].acked = max(logs[name].acked, int(w.end))
@@ -201,7 +202,7 @@ func live(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 		case 0:
 			if m := logs[name]; m != nil && open[name] != nil {
 				m.going = true
-				if e.Drop(name) != nil { // also while something is lacking it is done
+				if e.Drop(name) != nil { // it must succeed even during a shortage
 					return nil
 				}
 				delete(open, name)
@@ -209,7 +210,7 @@ func live(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 				logs[name] = &model{gone: true}
 			}
 		case 1:
-			e.checkpoints.soon()
+			e.checkpoints.request()
 		case 2:
 			if m := logs[name]; m != nil && open[name] != nil && !trimOne(rng, open[name], m) {
 				return nil
@@ -228,7 +229,7 @@ func live(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 			}
 		case 5:
 			if found, _ := e.Verify(nil); len(found) > 0 {
-				return fmt.Errorf("damage is found where there is none: %v", found)
+				return fmt.Errorf("false corruption report: %v", found)
 			}
 		case 6:
 			if l := open[name]; l != nil {
@@ -253,7 +254,7 @@ func live(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 				var err error
 				o := LogOptions{Observer: w, SegmentBytes: 6000, IndexIntervalBytes: 500, Durability: durabilities[name], FlushInterval: time.Millisecond,
 					Compact: name == compacted, MinDirtyRatio: 0.01, Replicated: name == compacted}
-				if err = again(func() error { l, err = e.OpenLog(name, o); return err }); err != nil {
+				if err = retry(func() error { l, err = e.OpenLog(name, o); return err }); err != nil {
 					return nil
 				}
 				open[name], watch[name] = l, w
@@ -266,11 +267,11 @@ func live(rng *rand.Rand, e *Engine, logs map[string]*model) error {
 	return nil
 }
 
-// beside does what others do with the logs meanwhile, until the function is called that it gives.
-func beside(e *Engine, seed uint64) (stop func()) {
+// inBackground runs background work on the logs until the returned function is called.
+func inBackground(e *Engine, seed uint64) (stop func()) {
 	over := make(chan struct{})
 	var wg sync.WaitGroup
-	var tidying sync.Mutex // an engine has one goroutine for that
+	var tidying sync.Mutex // an engine has only one such goroutine
 	for i := range uint64(2) {
 		rng := rand.New(rand.NewPCG(seed, i))
 		wg.Go(func() {
@@ -289,14 +290,14 @@ func beside(e *Engine, seed uint64) (stop func()) {
 				switch rng.IntN(6) {
 				case 0:
 					tidying.Lock()
-					e.tidier.tidy(e.vol.SteadyTime(), e.vol.Elapsed()+time.Hour)
+					e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed()+time.Hour)
 					tidying.Unlock()
 				case 1:
-					_ = e.checkpoints.say()
+					_ = e.checkpoints.await()
 				case 2:
 					_, _ = e.Verify(nil)
 				case 3:
-					l.todo.ask(wantCare)
+					l.tasks.request(taskMaintain)
 				case 4:
 					o := *l.opts()
 					o.SegmentBytes, o.SegmentAge = 3000+rng.Int64N(6000), time.Duration(rng.IntN(2))*time.Minute
@@ -319,8 +320,8 @@ func beside(e *Engine, seed uint64) (stop func()) {
 	return func() { close(over); wg.Wait() }
 }
 
-// again does what was refused for a lack that has passed by now.
-func again(f func() error) (err error) {
+// retry repeats an operation that failed because of a temporary shortage.
+func retry(f func() error) (err error) {
 	for range 20 {
 		if err = f(); !disk.IsFull(err) && !disk.IsResourceExhausted(err) {
 			break
@@ -341,7 +342,7 @@ func appendOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 		b = keyed.Batch()
 	}
 	var at Appended
-	if again(func() (err error) { at, err = m.give(rng, l, b); return err }) != nil {
+	if retry(func() (err error) { at, err = m.give(rng, l, b); return err }) != nil {
 		return false
 	}
 	m.values = append(m.values[:at.Base], valuesOf(b)...)
@@ -363,13 +364,13 @@ func appendOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	return true
 }
 
-// give appends a batch or, to a copy, has it received, sometimes behind offsets that are missing.
+// give appends a batch, or makes a follower receive it, sometimes after an offset gap.
 func (m *model) give(rng *rand.Rand, l *Log, b batch.Batch) (at Appended, err error) {
 	if l.Name() != follower {
 		return l.Append(b, m.epoch, nil)
 	}
 	b.Stamp(l.EndOffset()+batch.Offset(max(rng.IntN(8)-4, 0)), 1)
-	for len(m.values) < int(b.BaseOffset()) { // it may end there, if it is given no more
+	for len(m.values) < int(b.BaseOffset()) { // it may end there if it receives nothing more
 		m.values = append(m.values, "")
 	}
 	return Appended{Base: b.BaseOffset(), Last: b.LastOffset()}, ReplicaOf(l).Receive(b, nil)
@@ -378,22 +379,22 @@ func (m *model) give(rng *rand.Rand, l *Log, b batch.Batch) (at Appended, err er
 func trimOne(rng *rand.Rand, l *Log, m *model) bool {
 	to := min(m.start+rng.IntN(12), int(l.FlushedEnd()))
 	m.asked = max(m.asked, to)
-	if again(func() error { return l.Trim(batch.Offset(to)) }) != nil {
+	if retry(func() error { return l.Trim(batch.Offset(to)) }) != nil {
 		return false
 	}
 	m.start = max(m.start, to)
 	return true
 }
 
-// restartOne has a copy begin anew, anywhere.
+// restartOne restarts a follower at a random offset.
 func restartOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	at := rng.IntN(int(l.EndOffset()) + 10)
 	if w.wait(l.EndOffset()) != nil {
 		return false
 	}
 	w.forget()
-	m.anew = true
-	if again(func() error { return ReplicaOf(l).Restart(batch.Offset(at)) }) != nil || int(l.StartOffset()) != at || int(l.EndOffset()) != at {
+	m.restarting = true
+	if retry(func() error { return ReplicaOf(l).Restart(batch.Offset(at)) }) != nil || int(l.StartOffset()) != at || int(l.EndOffset()) != at {
 		return false
 	}
 	w.Flushed(batch.Offset(at))
@@ -401,7 +402,7 @@ func restartOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	return true
 }
 
-// cutOne cuts before one of the newest batches, or has a copy begin anew.
+// cutOne truncates before one of the newest batches, or restarts a follower.
 func cutOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	if l.Name() == follower && rng.IntN(2) == 0 {
 		return restartOne(rng, l, w, m)
@@ -418,7 +419,7 @@ func cutOne(rng *rand.Rand, l *Log, w *watcher, m *model) bool {
 	}
 	m.acked = min(m.acked, to)
 	w.forget()
-	if again(func() error { return l.Cut(batch.Offset(to)) }) != nil || int(l.EndOffset()) != to {
+	if retry(func() error { return l.Cut(batch.Offset(to)) }) != nil || int(l.EndOffset()) != to {
 		return false
 	}
 	w.mu.Lock()
@@ -438,7 +439,7 @@ func valuesOf(b batch.Batch) (out []string) {
 	return out
 }
 
-// verify recovers and compares with the model, which it then brings up to date with what unacknowledged records survived.
+// verify recovers, compares with the model, and then adds the surviving unacknowledged records to the model.
 func verify(mem *disk.Mem, logs map[string]*model) error {
 	e, err := Open(context.Background(), crashOptions(mem))
 	if err != nil {
@@ -474,10 +475,10 @@ func compare(e *Engine, name string, m *model) error {
 		return err
 	}
 	start, end := int(l.StartOffset()), int(l.EndOffset())
-	if m.anew && start == end {
+	if m.restarting && start == end {
 		*m = model{values: make([]string, start), start: start, asked: start, acked: start, epoch: m.epoch}
 	}
-	m.anew = false
+	m.restarting = false
 	if start < m.start || start > max(m.asked, m.start) {
 		return fmt.Errorf("log %s begins at %d; trimmed to %d, asked for %d", name, start, m.start, m.asked)
 	}
@@ -489,14 +490,14 @@ func compare(e *Engine, name string, m *model) error {
 		return fmt.Errorf("log %s: %w", name, err)
 	}
 	if name == compacted {
-		err = m.isCleaned(got, start, end)
+		err = m.checkCompacted(got, start, end)
 	} else {
-		err = m.isWhole(got, start, end)
+		err = m.checkExact(got, start, end)
 	}
 	if err != nil {
 		return fmt.Errorf("log %s: %w", name, err)
 	}
-	for len(m.values) < end { // lost with what a trim left of an unlogged log; never read
+	for len(m.values) < end { // lost with the rest of a trimmed unlogged log; never read
 		m.values = append(m.values, "")
 	}
 	m.values, m.acked, m.start, m.asked, m.going = m.values[:end], end, start, start, false
@@ -506,8 +507,8 @@ func compare(e *Engine, name string, m *model) error {
 	return nil
 }
 
-// isWhole says whether got, from a log [start, end), is what was appended.
-func (m *model) isWhole(got []string, start, end int) error {
+// checkExact checks that got, read from a log [start, end), is what was appended.
+func (m *model) checkExact(got []string, start, end int) error {
 	var want []string
 	for at := start; at < end; at++ {
 		if m.values[at] != "" {
@@ -519,14 +520,14 @@ func (m *model) isWhole(got []string, start, end int) error {
 	}
 	for i, v := range got {
 		if v != want[i] {
-			return fmt.Errorf("a record is %.60q, appended was %.60q", v, want[i])
+			return fmt.Errorf("got record %.60q, want %.60q", v, want[i])
 		}
 	}
 	return nil
 }
 
-// isCleaned says whether got is some of what was appended, and the last record of each key among it.
-func (m *model) isCleaned(got []string, start, end int) error {
+// checkCompacted checks that got is a subset of what was appended that includes the last record of each key.
+func (m *model) checkCompacted(got []string, start, end int) error {
 	there := map[int]bool{}
 	for _, v := range got {
 		var at int

@@ -19,8 +19,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// openSide opens logs t-0 to t-(n-1) side by side and gives those that there are.
-func openSide(e *Engine, n int) map[string]*Log {
+// openConcurrently opens logs t-0 to t-(n-1) concurrently and returns those that opened.
+func openConcurrently(e *Engine, n int) map[string]*Log {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	out := map[string]*Log{}
@@ -37,8 +37,9 @@ func openSide(e *Engine, n int) map[string]*Log {
 	return out
 }
 
-// A log costs the disk one sync of a file and one of its folder; the data directory is synced for all that wait for it.
-func TestLogsMadeSideBySideShareASync(t *testing.T) {
+// Creating a log costs one file sync and one sync of its directory. Concurrent creations share the sync of the data
+// directory.
+func TestConcurrentCreationsShareASync(t *testing.T) {
 	const n = 100
 	synctest.Test(t, func(t *testing.T) {
 		var files, folders, all atomic.Int64
@@ -60,15 +61,15 @@ func TestLogsMadeSideBySideShareASync(t *testing.T) {
 		}), "/d"))
 		counting.Store(true)
 		done := make(chan int)
-		go func() { done <- len(openSide(e, n)) }()
-		synctest.Wait() // until one syncs the data directory, and all others wait for the next time
+		go func() { done <- len(openConcurrently(e, n)) }()
+		synctest.Wait() // until one syncs the data directory and all others wait for the next sync
 		close(first)
 		if got := <-done; got != n {
 			t.Fatalf("%d logs of %d were made", got, n)
 		}
 		counting.Store(false)
 		if files.Load() != n || folders.Load() != n || all.Load() != 2 {
-			t.Errorf("%d logs: %d syncs of files, %d of folders, %d of the data directory; want %d, %d and 2", n, files.Load(), folders.Load(), all.Load(), n, n)
+			t.Errorf("%d logs: %d syncs of files, %d of log directories, %d of the data directory; want %d, %d and 2", n, files.Load(), folders.Load(), all.Load(), n, n)
 		}
 		if err := e.Close(); err != nil {
 			t.Error(err)
@@ -76,8 +77,9 @@ func TestLogsMadeSideBySideShareASync(t *testing.T) {
 	})
 }
 
-// The power goes at each operation of making logs side by side: each is there whole or not at all, and it is there if that was said.
-func TestLogsMadeSideBySideCutAnywhere(t *testing.T) {
+// The power is cut at each operation of concurrent log creation. Each log is complete or absent, and present if OpenLog
+// returned it.
+func TestConcurrentCreationsCutAnywhere(t *testing.T) {
 	const logs = 5
 	for n := int64(0); ; n++ {
 		for _, keep := range []float64{0, 0.5, 1} {
@@ -86,7 +88,7 @@ func TestLogsMadeSideBySideCutAnywhere(t *testing.T) {
 			cut.left.Store(1 << 40)
 			e := mustOpen(t, crashOptions(disk.Inject(mem, cut.rule)))
 			cut.left.Store(n)
-			made := openSide(e, logs)
+			made := openConcurrently(e, logs)
 			whole := !cut.off.Load()
 			mem = mem.Crash(rand.New(rand.NewPCG(uint64(n), 3)), keep)
 			_ = e.Close()
@@ -102,7 +104,7 @@ func TestLogsMadeSideBySideCutAnywhere(t *testing.T) {
 	}
 }
 
-// checkMade opens what a power cut left.
+// checkMade checks the state after a power cut.
 func checkMade(t *testing.T, when string, mem *disk.Mem, made map[string]*Log, logs int) {
 	t.Helper()
 	e, err := Open(context.Background(), crashOptions(mem))
@@ -116,7 +118,7 @@ func checkMade(t *testing.T, when string, mem *disk.Mem, made map[string]*Log, l
 			t.Fatalf("%s: %s was made, and there are %s", when, name, there)
 		}
 	}
-	again := openSide(e, logs)
+	again := openConcurrently(e, logs)
 	if len(again) != logs {
 		t.Fatalf("%s: only %d of %d logs can be opened", when, len(again), logs)
 	}
@@ -136,7 +138,7 @@ func checkMade(t *testing.T, when string, mem *disk.Mem, made map[string]*Log, l
 	}
 }
 
-// What OpenLog and Drop do with one name happens one after the other.
+// OpenLog and Drop of one name are serialized.
 func TestOneNameAtATime(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	var opened, dropped atomic.Int64
@@ -163,8 +165,8 @@ func TestOneNameAtATime(t *testing.T) {
 	}
 }
 
-// What the end of the process left of a dropped log goes when the next one has begun, which does not wait for it.
-func TestDroppedFoldersGoAfterTheNextStart(t *testing.T) {
+// The next start deletes the remains of a dropped log in the background.
+func TestDroppedDirsAreDeletedAfterARestart(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
 		if op == "remove" && strings.Contains(name, ".deleted") {
@@ -172,7 +174,7 @@ func TestDroppedFoldersGoAfterTheNextStart(t *testing.T) {
 		}
 		return nil
 	}), "/d"))
-	openSide(e, 1)
+	openConcurrently(e, 1)
 	if err := errors.Join(e.Drop("t-0"), e.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -191,8 +193,8 @@ func TestDroppedFoldersGoAfterTheNextStart(t *testing.T) {
 	}
 }
 
-// While a log is dropped, checkpoints keep the commit log from where that began. It must not begin below what an earlier checkpoint has let go: the next
-// start would miss that.
+// During a drop, checkpoints keep the commit log from the drop's LSN. That LSN must not be below what an earlier
+// checkpoint has released, or the next start would miss frames.
 func TestADropBeginsAboveEveryCheckpoint(t *testing.T) {
 	var held atomic.Bool
 	e := mustOpen(t, smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
@@ -217,7 +219,7 @@ func TestADropBeginsAboveEveryCheckpoint(t *testing.T) {
 	}()
 	<-written
 	held.Store(true)
-	durable := e.committer.Durable() // a checkpoint could say so now
+	durable := e.committer.Durable() // a checkpoint could record this now
 	e.catalog.mu.Unlock()
 	var at commit.LSN
 	hang.Until(func() bool {
@@ -231,6 +233,6 @@ func TestADropBeginsAboveEveryCheckpoint(t *testing.T) {
 	held.Store(false)
 	must(t, <-dropped)
 	if at < durable {
-		t.Errorf("the commit log is kept from LSN %d on, and a checkpoint has let go what is below %d", at, durable)
+		t.Errorf("the commit log is kept from LSN %d, but a checkpoint has released everything below %d", at, durable)
 	}
 }

@@ -1,8 +1,9 @@
-// Package engine stores logs of record batches on one disk so that what was acknowledged survives a crash of the process or
-// a loss of power. It knows disks, files, offsets and batches; it knows no socket, topic, user, message or broker.
+// Package engine stores logs of record batches on one disk, so that acknowledged data survives a process crash or a
+// power loss. It deals in disks, files, offsets and batches, and knows nothing of sockets, topics, users or brokers.
 //
-// It does not compress or decompress, does not decide who may write (the caller passes the leader epoch) and gives no promise for a disk that
-// lies about a flush. It does not replicate either, but has what that needs of a log (below).
+// It does not compress, does not decide who may write (the caller passes the leader epoch), and guarantees nothing on a
+// disk that acknowledges flushes falsely. It does not replicate, but provides the operations that replication needs
+// (see Replicas).
 //
 //	e, err := engine.Open(ctx, engine.Options{Dir: "/var/lib/streambus"})
 //	l, err := e.OpenLog("orders-0", engine.LogOptions{Observer: partition})
@@ -10,80 +11,92 @@
 //	// … partition.Flushed(end): everything below end is durable and may be acknowledged and read
 //	span, err := l.Read(0, highWatermark, 1<<20)
 //
-// # Life of an append
+// # The write path
+//
+// All logs share one write-ahead log, the commit log. Each group commit appends one frame to it.
 //
 //	caller's goroutine            committing goroutine            segment goroutine
-//	 Append: a small batch is
-//	  copied to the cache;
-//	  sequence, room, stamp
-//	  offset, queue         ───▶   take a group, write large
+//	 Append: copy a small
+//	  batch to the cache;
+//	  check sequence and space,
+//	  stamp offsets, queue  ───▶   take a group, write large
 //	                                shares to their segments,
 //	                                write one frame, sync all
 //	                               make readable in memory,
-//	                                Observer.Flushed       ───▶   when there is much of a log, or much in all, or a second has
-//	                                      …                        passed: write all of it to its segment (page cache)
-//	checkpoint goroutine: write what is behind, fdatasync the segments written since the last time, write the checkpoint, recycle
-//	 commit-log files
-//	caretaker: seal segments that were rolled, compact logs that are due; retention; the scrubber
+//	                                Observer.Flushed       ───▶   when one log or all logs have enough
+//	                                      …                        pending, or after a second: write it
+//	                                                               to the segment (page cache)
 //
-// A log's large share of a group is placed (place.go): written once, straight to its segment, by direct I/O where that is available. The frame
-// holds only its batch headers. Every other batch is in the frame.
+// The checkpoint goroutine writes pending batches, syncs the segments written since the last checkpoint, writes the
+// checkpoint and recycles commit-log files. Other goroutines seal rolled segments and compact logs, apply retention,
+// and scrub.
 //
-// Between the flush and the write to its segment such a batch is behind (behind.go): the commit log has it, and memory. Who needs it in
-// the file (a reader of much, a checkpoint, Trim, Cut) has it written first. Only logs with something behind cost anything.
+// A log's batches in a group are its share. A large share is placed (place.go): written once, straight to its segment,
+// by direct I/O if available. The frame holds only its batch headers. Every other batch is in the frame.
 //
-// That is an Fsync log. One that is Interval or PageCache goes past the commit log: its batches are written to their segments by
-// a goroutine of their own and reported then. Recovery takes of it what the page cache saved, up to the first batch that is not whole.
+// Between the flush and the write to its segment, a batch in the frame is pending in the write-behind queue
+// (writebehind.go). Operations that need it in the file (a large read, a checkpoint, Trim, Cut) write it first. Logs
+// without pending batches cost nothing.
 //
-// The newest batches are kept in memory (internal/tail): small ones so that reading at the end of a log needs no system call, and those
-// that bypassed the page cache so that it needs no disk read. Group commits, cold reads and checkpoints use io_uring where it is granted
-// (Options.IO); nothing depends on it.
+// That describes an Fsync log. Interval and PageCache logs are unlogged: they bypass the commit log, and a second
+// committer writes their batches to the segments and then reports them. Recovery keeps what reached the disk, up to the
+// first incomplete batch.
 //
-// What a data directory holds stands in FORMAT.md.
+// The newest batches are cached in memory (internal/tail): small ones so that tail reads need no system call, and those
+// that bypassed the page cache so that they need no disk read. Group commits, cold reads and checkpoints use io_uring
+// if it is available (Options.IO), but nothing requires it.
+//
+// FORMAT.md describes the files in a data directory.
 //
 // # Replicas
 //
-// Replica is a log as the brokers of a cluster use it, of which each has a copy:
+// Replica is the view of a log that replication uses:
 //
-//	Fence      appends of older leaders are refused from now on
-//	Read       a follower reads what the leader is flushing, from memory (sendable.go)
-//	Receive    a follower takes batches as its leader has them. Offsets may be missing, which were compacted away there
-//	Log.Cut    what the new leader does not have goes
-//	Restart    the log is emptied and begins at an offset: where the leader's does, if that is above its end. RestartWith
-//	           also takes over the leader's ProducerSnapshot
-//	Committed  all below is on the replicas, and will never be cut off. Retention, compaction and recaps go no further. It is
+//	Fence      rejects appends from older leader epochs
+//	Read       lets a follower read, from memory, batches that the leader is still flushing (sendable.go)
+//	Receive    appends the leader's batches unchanged; compaction on the leader may have left offset gaps
+//	Log.Cut    truncates what the new leader does not have
+//	Restart    empties the log and starts it at an offset, such as a leader's start above its end.
+//	           RestartWith also adopts the leader's ProducerSnapshot
+//	Committed  sets the high watermark, which bounds retention, compaction and snapshots. It is
 //	           checkpointed, and HighWatermark is a lower bound after a restart (watermarks.go)
-//	Leads      only a leader lets records go by its own clock; a follower lets go what its leader has (Trim)
-//	Begin      a copy has nothing yet. With another leader than that which it began with it may lack tombstones for ever (half.go)
+//	Leads      enables retention, which only a leader applies; a follower copies the leader's start (Trim)
+//	Begin      starts the initial sync of an empty replica, which could miss tombstones permanently if
+//	           its leader changed (initialsync.go)
 //
 // # Invariants
 //
-//	E1  Observer.Flushed(end) is called only when the frame of every batch below end, and every batch that such a frame places, is flushed;
-//	    in a log that is not Fsync, when the batch is written to its segment. A segment of an Fsync log holds nothing unflushed, except
-//	    one group's share after the commit log has announced that the log places batches.
-//	E2  Offsets are given without gaps, in the order of the commit log. (A copy has those that it was given.)
+//	E1  Observer.Flushed(end) is called only after the frame of every batch below end, and every batch that
+//	    those frames place, is flushed; in an unlogged log, after the batches are written to their segment.
+//	    A segment of an Fsync log holds nothing unflushed, except one group's share after the commit log
+//	    has announced that the log places batches.
+//	E2  Offsets are assigned without gaps, in commit-log order. (A follower keeps the leader's offsets.)
 //	E3  Log.Read never returns anything at or above the flushed end. Only Replica.Read does.
-//	E4  The first failed write or sync is final: nothing is flushed, acknowledged or retried after it, until Open recovers.
-//	    Reads of what was flushed go on.
-//	E5  A full disk is not a failure: room is reserved before a batch is taken, so it is refused whole (ErrFull). Nor is a lack of
-//	    descriptors or memory (ErrScarce): what waits for some is refused whole, or tried again until it is done (internal/volume).
-//	E6  After Open, each Fsync log holds at least every batch for which Flushed was called, and no log anything that was not appended
-//	    or has a gap that compaction did not make, here or in the log that it is a copy of. (After the end of the process alone, the
-//	    others hold them too.)
-//	E7  Damage below the checkpoint is found before it is served (segment.Sums says what escapes), reported (ErrCorrupt), and never cut
-//	    off. Above it the commit log is the truth. A placed batch has no second copy there, so its damage is found and not repaired.
-//	    A log without its folder is damaged as a whole (internal/recovery): known, with its end, and never taken for an empty one.
-//	E8  What Trim, Cut and compaction take away stays away, and what they leave is as it was, whenever the power goes.
-//	E9  What Log.Stable and Log.Aborted say together shows a consumer of committed records all of them and no other (transactions.go),
-//	    also after a start that knows nothing but the segments.
+//	E4  The first failed write or sync is final: nothing is flushed, acknowledged or retried after it, until
+//	    Open recovers. Flushed data stays readable.
+//	E5  A full disk is not a failure: space is reserved before a batch is accepted, so the whole batch is
+//	    rejected (ErrFull). Nor is running out of file descriptors or memory (ErrScarce): the operation is
+//	    rejected whole, or retried until it succeeds (internal/volume).
+//	E6  After Open, each Fsync log holds at least every batch for which Flushed was called. (After a process
+//	    crash without power loss, so do the other logs.) No log holds anything that was not appended, or has
+//	    a gap that compaction did not make, here or on its leader.
+//	E7  Corruption below the checkpoint is detected before it is served (segment.Sums lists the exceptions),
+//	    reported (ErrCorrupt), and never truncated. Above the checkpoint the commit log is authoritative. A
+//	    placed batch has no copy there, so its corruption is detected but not repaired. A log whose directory
+//	    is missing is corrupt as a whole (internal/recovery): it keeps its end offset and never appears empty.
+//	E8  Whenever the power fails, data that Trim, Cut or compaction removed stays removed, and the rest is intact.
+//	E9  Log.Stable and Log.Aborted together show a read_committed consumer exactly the committed records
+//	    (transactions.go), even after a start from the segments alone.
 //
-// # Who waits for whom
+// # Lock order
 //
-// A mutex is held for a moment, never across I/O, and at most two at once: a log's, or the catalog's and a log's; under a log's one leaf (the
-// commit queue's, behind's, an agenda's, the volume's). Under the race detector a third one panics (internal/lock). Who works on a log for
-// longer has a lane (internal/core, lanes.go), and waits for others only to the right:
+// A mutex is held briefly and never across I/O. A goroutine holds at most two: the catalog's and a log's, or a log's
+// and one leaf (that of the commit queue, the write-behind queue, a work queue or the volume). Under the race detector
+// a third one panics (internal/lock). Longer work on a log takes an operation lock (internal/core, locks.go), and waits
+// only for things to its right:
 //
-//	OpenLog, Drop ─▶ Care ─▶ Turn ─▶ the committer ─▶ a checkpoint ─▶ Pen ─▶ the disk
+//	OpenLog, Drop ─▶ maintenance lock ─▶ segment-list lock ─▶ committer ─▶ checkpoint ─▶ write-back lock ─▶ disk
 //
-// An Append that finds room has no lane. Who wants a log alone (Cut, Drop, a change of the committer) calls off whoever has Care, and so does Close.
+// An Append that finds space takes no operation lock. Close, and any request for the exclusive lock (Cut, Drop, a
+// change of committer), interrupts the holder of the maintenance lock.
 package engine

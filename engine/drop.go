@@ -13,25 +13,25 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// drop is a log on its way out:
+// drop is a log that is being deleted:
 //
-//	entry in the commit log, flushed ─▶ nobody works in the folder any more, its files are closed ─▶ renamed to ID.deleted
-//	─▶ the data directory synced ─▶ the files removed
+//	Drop entry flushed ─▶ all work in the directory ended, files closed ─▶ renamed to ID.deleted
+//	─▶ data directory synced ─▶ files removed
 //
-// From the first step on it is gone, for a start ends what a crash interrupts. So a lack in the middle holds nobody up: the next
-// checkpoint, or whoever wants the name, goes on with it.
+// The log is gone after the first step, because recovery finishes an interrupted drop. Resource exhaustion in a later
+// step therefore blocks nothing: the next checkpoint, or the next user of the name, continues the drop.
 type drop struct {
 	name  string
-	at    commit.LSN // replay must begin at or below it until the folder is gone
-	left  bool       // nobody works in the folder
-	moved bool       // the folder has its new name; owned by drops.move
+	at    commit.LSN // replay must start at or below it until the directory is gone
+	idle  bool       // all work in the directory has ended
+	moved bool       // the directory is renamed; owned by drops.move
 }
 
-// Drop removes a log and its data, durably. Spans already given stay readable until released; batches still queued are
-// reported to the Observer as ever. Errors: those of OpenLog, ErrNoLog.
+// Drop durably deletes a log and its data. Existing Spans stay readable until released, and queued batches are still
+// reported to the Observer. Errors: those of OpenLog, ErrNoLog.
 func (e *Engine) Drop(name string) error {
-	e.names.take(name)
-	defer e.names.give(name)
+	e.names.lock(name)
+	defer e.names.unlock(name)
 	if err := e.Err(); err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (e *Engine) Drop(name string) error {
 	at := e.committer.Durable()
 	done := make(dropped)
 	if err := e.committer.Enqueue(commit.Entry{Kind: commit.Drop, Log: s.ID, Ref: done}); err != nil {
-		return e.refusal(err)
+		return e.commitError(err)
 	}
 	select {
 	case <-done:
@@ -50,18 +50,18 @@ func (e *Engine) Drop(name string) error {
 		return e.Err()
 	}
 	if l != nil {
-		l.lanes.giveAway()
+		l.locks.revoke()
 	}
-	e.catalog.forget(s)
-	if l != nil { // before the folder is opened to be synced: its descriptors may be the last
+	e.catalog.remove(s)
+	if l != nil { // first, because syncing the directory may need these descriptors
 		err = l.close()
 	}
-	lack := e.vol.Classify(e.drops.finish())
-	if !fault.Transient(lack) {
-		err = errors.Join(err, lack)
+	finishErr := e.vol.Classify(e.drops.finish())
+	if !fault.Transient(finishErr) {
+		err = errors.Join(err, finishErr)
 	}
-	if lack != nil || int64(e.committer.Durable()-at) >= e.o.CommitFileBytes/2 {
-		e.checkpoints.soon() // it goes on with this; or the commit log waits for a file that one could not give back meanwhile
+	if finishErr != nil || int64(e.committer.Durable()-at) >= e.o.CommitFileBytes/2 {
+		e.checkpoints.request() // to finish the drop, or to recycle a commit-log file that the drop kept in use
 	}
 	return err
 }
@@ -69,7 +69,7 @@ func (e *Engine) Drop(name string) error {
 // dropped is closed when a Drop entry is flushed.
 type dropped chan struct{}
 
-// beginDrop closes a log that is to be dropped; l is nil if it is not open.
+// beginDrop stops appends to a log that is about to be dropped. l is nil if the log is not open.
 func (c *catalog) beginDrop(name string, committer *commit.Committer) (s commit.LogState, l *Log, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,60 +83,63 @@ func (c *catalog) beginDrop(name string, committer *commit.Committer) (s commit.
 	if l = c.logs[name]; l != nil {
 		l.stop()
 	}
-	c.drops[s.ID] = &drop{name: name, at: committer.Durable()} // at or above the LSN of all checkpoints that have spoken without it
+	// at or above the LSN of every checkpoint captured before this drop
+	c.drops[s.ID] = &drop{name: name, at: committer.Durable()}
 	return s, l, nil
 }
 
-// forget says that a log is no more, and that nobody works in its folder.
-func (c *catalog) forget(s commit.LogState) {
+// remove deletes a log from the catalog, once all work in its directory has ended.
+func (c *catalog) remove(s commit.LogState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.known, s.ID)
 	delete(c.ids, s.Name)
-	delete(c.damaged, s.ID)
+	delete(c.corrupt, s.ID)
 	delete(c.logs, s.Name)
-	c.drops[s.ID].left = true
+	c.drops[s.ID].idle = true
 }
 
-// giveAway sees to it that nobody is at work in the folder of a log that was stopped, nor will be: who works by names there, may soon do so in
-// another log's.
-func (x *lanes) giveAway() {
+// revoke waits for all work in a stopped log's directory to end, and prevents more. Work by path name could otherwise
+// affect a new log of the same name.
+func (x *opLocks) revoke() {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.core.RequestExclusive(); !l.core.TryExclusive(); {
-		l.moved.Wait()
+		l.changed.Wait()
 	}
 	for !l.core.TryLock(core.SnapshotLock) {
-		l.moved.Wait()
+		l.changed.Wait()
 	}
 	l.core.Drop()
-	l.moved.Broadcast()
+	l.changed.Broadcast()
 }
 
-// drops is what is left to do of logs that were dropped.
+// drops finishes the deletion of dropped logs.
 type drops struct {
 	e                *Engine
-	moving, sweeping *together
+	moving, sweeping *coalescer
 }
 
-// finish moves the folders away that nobody works in, and has their files removed. After an error it can be called again.
-func (x *drops) finish() error { return x.moving.alone(x.move) }
+// finish renames the idle directories of dropped logs and starts deleting their files. It may be retried after an
+// error.
+func (x *drops) finish() error { return x.moving.exclusive(x.move) }
 
 func (x *drops) move() error {
 	e := x.e
-	todo := e.catalog.left()
-	if len(todo) == 0 {
+	idle := e.catalog.idleDrops()
+	if len(idle) == 0 {
 		return nil
 	}
 	var gone []logdir.Dir
-	for id, d := range todo {
+	for id, d := range idle {
 		away := logdir.Deleted(e.o.FS, e.o.Dir, id)
 		gone = append(gone, away)
 		if d.moved {
 			continue
 		}
-		if err := e.o.FS.Rename(path.Join(e.o.Dir, d.name), away.Path); err != nil && !errors.Is(err, fs.ErrNotExist) { // it was lost
+		// the directory may have been lost
+		if err := e.o.FS.Rename(path.Join(e.o.Dir, d.name), away.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("drop log %s: %w", d.name, err)
 		}
 		d.moved = true
@@ -145,7 +148,7 @@ func (x *drops) move() error {
 		return fmt.Errorf("drop logs: %w", err)
 	}
 	e.catalog.mu.Lock()
-	for id := range todo {
+	for id := range idle {
 		delete(e.catalog.drops, id)
 	}
 	e.catalog.mu.Unlock()
@@ -153,19 +156,19 @@ func (x *drops) move() error {
 	return nil
 }
 
-// left lists the dropped logs in whose folders nobody works.
-func (c *catalog) left() map[uint64]*drop {
+// idleDrops returns the dropped logs in whose directories all work has ended.
+func (c *catalog) idleDrops() map[uint64]*drop {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	todo := maps.Clone(c.drops)
-	maps.DeleteFunc(todo, func(_ uint64, d *drop) bool { return !d.left })
-	return todo
+	idle := maps.Clone(c.drops)
+	maps.DeleteFunc(idle, func(_ uint64, d *drop) bool { return !d.idle })
+	return idle
 }
 
-// vacate makes sure that no folder of a dropped log is in the way of a name. Errors: those of Volume.Sort.
+// vacate ensures that no dropped log's directory occupies a name. Errors: those of Volume.Classify.
 func (x *drops) vacate(name string) error {
 	e := x.e
-	for _, d := range e.catalog.left() {
+	for _, d := range e.catalog.idleDrops() {
 		if d.name == name {
 			return e.vol.Classify(e.drops.finish())
 		}
@@ -173,16 +176,16 @@ func (x *drops) vacate(name string) error {
 	return nil
 }
 
-// sweep has the folders of dropped logs removed beside everything else, one at a time: whoever syncs the disk waits for what is being removed,
-// too. What is left when the engine is closed, the next Open goes on with.
-func (x *drops) sweep(folders []logdir.Dir) {
+// sweep deletes the directories of dropped logs in the background, one at a time, because deletions delay every sync on
+// the disk. The next Open deletes whatever remains at Close.
+func (x *drops) sweep(dirs []logdir.Dir) {
 	e := x.e
-	if len(folders) == 0 {
+	if len(dirs) == 0 {
 		return
 	}
 	e.wg.Go(func() {
-		_ = x.sweeping.alone(func() error {
-			for _, f := range folders {
+		_ = x.sweeping.exclusive(func() error {
+			for _, f := range dirs {
 				select {
 				case <-e.vol.Stopped():
 					return nil

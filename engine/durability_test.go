@@ -20,7 +20,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// counting counts operations by kind and by the folder of their file.
+// counting counts operations by kind and directory.
 type counting struct{ syncs, commitWrites, segmentWrites atomic.Int64 }
 
 func (c *counting) fs(inner disk.FS) disk.FS {
@@ -38,7 +38,8 @@ func (c *counting) fs(inner disk.FS) disk.FS {
 	})
 }
 
-// AwaitFiles waits until the engine in dir has so many commit-log files prepared. It makes them ahead, with writes and syncs of their own.
+// AwaitFiles waits until the engine in dir has prepared the given number of commit-log files. It prepares them in the
+// background, with their own writes and syncs.
 func AwaitFiles(t *testing.T, fs disk.FS, dir string, n int) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
@@ -66,7 +67,7 @@ func TestUnloggedLogsSyncNothingBeforeTheyAnswer(t *testing.T) {
 			AwaitFiles(t, mem, "/d", o.CommitFiles)
 			w := newWatcher()
 			l := mustLog(t, e, "t-0", LogOptions{Observer: w, Durability: d, FlushInterval: time.Hour})
-			appendAll(t, l, w, makeBatch("first", 2, 0)) // makes room
+			appendAll(t, l, w, makeBatch("first", 2, 0)) // preallocates
 			syncs, commits := c.syncs.Load(), c.commitWrites.Load()
 			for i := range 20 {
 				appendAll(t, l, w, makeBatch(fmt.Sprint(i), 2, 0))
@@ -107,34 +108,34 @@ func TestIntervalSyncsWhenItsTimeHasCome(t *testing.T) {
 	}
 }
 
-// The end of the process loses nothing of any log; what way a log goes may be changed from one life to the next.
+// A process crash loses nothing at any durability, and a log's durability may change between runs.
 func TestDurabilityMayChange(t *testing.T) {
 	mem := disk.NewMem()
 	var want []string
 	n := 0
-	for life, d := range []Durability{Fsync, PageCache, Fsync, Interval, PageCache, Fsync} {
+	for run, d := range []Durability{Fsync, PageCache, Fsync, Interval, PageCache, Fsync} {
 		e := mustOpen(t, smallOptions(mem, "/d"))
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w, Durability: d, SegmentBytes: 500})
 		if got := values(t, l, 0, 1000); !slices.Equal(got, want) {
-			t.Fatalf("life %d (%v): %d records, want %d", life, d, len(got), len(want))
+			t.Fatalf("run %d (%v): %d records, want %d", run, d, len(got), len(want))
 		}
 		for range 10 {
-			appendAll(t, l, w, makeBatch(fmt.Sprint("life", life), 1, 0))
-			want = append(want, fmt.Sprintf("%d=life%d-0", n, life))
+			appendAll(t, l, w, makeBatch(fmt.Sprint("life", run), 1, 0))
+			want = append(want, fmt.Sprintf("%d=life%d-0", n, run))
 			n++
 		}
-		if life%2 == 0 {
+		if run%2 == 0 {
 			if err := e.Close(); err != nil {
 				t.Fatal(err)
 			}
-		} else { // killed: what was written is there, nothing is tidied up
+		} else { // killed: all writes remain, and nothing is cleaned up
 			mem = mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 		}
 	}
 }
 
-// A power cut may cost an unlogged log its newest records, but leaves no gap and no half batch.
+// A power cut may cost an unlogged log its newest records, but leaves no gap and no partial batch.
 func TestPageCacheLosesOnlyTheTail(t *testing.T) {
 	lost := false
 	for seed := range uint64(40) {
@@ -193,7 +194,7 @@ func TestTrim(t *testing.T) {
 	if err := l.Trim(60); err != nil { // all of it
 		t.Fatal(err)
 	}
-	if err := e.checkpoints.say(); err != nil {
+	if err := e.checkpoints.await(); err != nil {
 		t.Fatal(err)
 	}
 	appendAll(t, l, w, makeBatch("next", 1, 0))
@@ -233,7 +234,7 @@ func TestCut(t *testing.T) {
 				t.Errorf("the newest epoch is %d, ending at %d, %t", e, end, ok)
 			}
 			if at, err := l.Append(p, 7, nil); err != nil || at.Duplicate || at.Base != 30 {
-				t.Errorf("what was cut off is still known as sent: %+v, %v", at, err)
+				t.Errorf("a truncated batch still counts as a duplicate: %+v, %v", at, err)
 			}
 			for i := range 20 {
 				appendAll(t, l, w, makeBatch(fmt.Sprint("new", i), 3, int64(i)))
@@ -315,12 +316,12 @@ func TestRetention(t *testing.T) {
 		}
 		return out
 	}
-	e.tidier.tidy(now, e.vol.Elapsed())
+	e.housekeeper.check(now, e.vol.Elapsed())
 	if got := starts(); !slices.Equal(got, []int{6, 6, 0, 0, 0}) {
 		t.Errorf("starts %v", got)
 	}
 	now = now.Add(5 * day)
-	e.tidier.tidy(now, e.vol.Elapsed()+5*day)
+	e.housekeeper.check(now, e.vol.Elapsed()+5*day)
 	if got := starts(); !slices.Equal(got, []int{6, 10, 10, 10, 0}) {
 		t.Errorf("five days later %v", got)
 	}
@@ -329,8 +330,8 @@ func TestRetention(t *testing.T) {
 	}
 }
 
-// Without an option the clock is the machine's. A monotonic reading in it would hide every jump: Go takes the difference of two times by
-// that where both have one.
+// The default clock must have no monotonic reading, which would hide every jump: Go subtracts two times by their
+// monotonic readings if both have one.
 func TestClockHasNoMonotonicReading(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	for what, at := range map[string]time.Time{"Options.Now": e.o.Now(), "SteadyTime": e.vol.SteadyTime()} {
@@ -340,8 +341,8 @@ func TestClockHasNoMonotonicReading(t *testing.T) {
 	}
 }
 
-// A clock that is a year ahead, or behind, for a while has retention delete nothing that is young, nor keep for long what was written
-// meanwhile.
+// A clock that is temporarily a year ahead or behind must not make retention delete recent data, or keep data written
+// meanwhile for too long.
 func TestClockIsWrongForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const year = 365 * 24 * time.Hour
@@ -394,7 +395,7 @@ func TestClockIsWrongForAWhile(t *testing.T) {
 	})
 }
 
-// A dropped log's pending deletions must not strike a new log of the same name.
+// A dropped log's pending deletions must not affect a new log of the same name.
 func TestDropAndCreateBesideDeletions(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
@@ -407,7 +408,7 @@ func TestDropAndCreateBesideDeletions(t *testing.T) {
 		if err := l.Trim(l.FlushedEnd()); err != nil {
 			t.Fatal(err)
 		}
-		e.checkpoints.soon()
+		e.checkpoints.request()
 		if err := e.Drop("t-0"); err != nil {
 			t.Fatal(err)
 		}
@@ -423,16 +424,16 @@ func TestDropAndCreateBesideDeletions(t *testing.T) {
 	}
 }
 
-// A segment that was begun too long ago is ended, once it holds something, whatever the wall clock says.
+// A nonempty segment is rolled by age, regardless of the wall clock.
 func TestOldSegmentsAreRolled(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	w := newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentAge: time.Hour})
 	segments := func(hours int) int {
-		e.tidier.tidy(time.UnixMilli(0), time.Minute+time.Duration(hours)*time.Hour)
+		e.housekeeper.check(time.UnixMilli(0), time.Minute+time.Duration(hours)*time.Hour)
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return len(l.shelf.parts)
+		return len(l.segments.list)
 	}
 	for i, step := range []struct {
 		append bool
@@ -456,8 +457,8 @@ func TestOldSegmentsAreRolled(t *testing.T) {
 	}
 }
 
-// While there is no room for a checkpoint the commit log comes to its end and waits; with room again it goes on by itself.
-func TestCommitLogGoesOnWhenThereIsRoomAgain(t *testing.T) {
+// Without space for a checkpoint, the commit log fills up and waits. It resumes by itself when space is free.
+func TestCommitLogResumesWhenSpaceIsFreed(t *testing.T) {
 	var full atomic.Bool
 	refused := make(chan struct{}, 1)
 	o := smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -496,7 +497,8 @@ func TestCommitLogGoesOnWhenThereIsRoomAgain(t *testing.T) {
 	}
 }
 
-// TestALogThatCouldNotBeOpenedIsThereTheNextTime: what passes on the way from a new folder to an open log costs one try, not the disk.
+// TestALogThatCouldNotBeOpenedIsThereTheNextTime checks that a transient error between creating a log's directory and
+// opening the log fails only that call, not the disk.
 func TestALogThatCouldNotBeOpenedIsThereTheNextTime(t *testing.T) {
 	var few atomic.Bool
 	o := smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -508,7 +510,7 @@ func TestALogThatCouldNotBeOpenedIsThereTheNextTime(t *testing.T) {
 	e := mustOpen(t, o)
 	few.Store(true)
 	if l, err := e.OpenLog("t-0", LogOptions{}); err == nil || errors.Is(err, ErrFailed) {
-		t.Fatalf("%v, %v; want an error that passes", l, err)
+		t.Fatalf("%v, %v; want a transient error", l, err)
 	}
 	few.Store(false)
 	w := newWatcher()

@@ -23,49 +23,49 @@ import (
 
 // Engine is one data directory on one disk. It is safe for concurrent use.
 type Engine struct {
-	o         Options
-	vol       *volume.Volume
-	debts     volume.Waits // for room; the committer knows its own
-	lock      io.Closer
-	ring      io.Closer // of io_uring; does nothing where there is none
-	io        ioPath
-	direct    atomic.Bool       // placed batches bypass the page cache
-	committer *commit.Committer // of the logs that are Fsync, and of what happens to logs
-	unlogged  *commit.Committer // of the others
-	cache     *tail.Cache       // of the newest small batches
-	large     *tail.Cache       // of the newest large ones
-	behind    *behind
-	summary   Summary
+	o           Options
+	vol         *volume.Volume
+	allocWaits  volume.Waits // waits for disk space allocation; the committer tracks its own
+	lock        io.Closer
+	ring        io.Closer // the io_uring; a no-op without one
+	io          ioPath
+	direct      atomic.Bool       // placed batches bypass the page cache
+	committer   *commit.Committer // for Fsync logs, and for all trims and drops
+	unlogged    *commit.Committer // for the other logs
+	cache       *tail.Cache       // the newest small batches
+	large       *tail.Cache       // the newest large batches
+	writeBehind *writeBehind
+	summary     Summary
 
-	catalog  *catalog
-	names    *turns    // of OpenLog and Drop
-	named    *together // the sync of the data directory's names
-	drops    drops
-	tidier   tidier
-	scrubber scrubber
+	catalog     *catalog
+	names       *nameLocks // serializes OpenLog and Drop by name
+	dirSync     *coalescer // coalesces syncs of the data directory
+	drops       drops
+	housekeeper housekeeper
+	scrubber    scrubber
 
 	checkpoints *checkpoints
 	watermarks  watermarks
-	errands     *agenda  // short work beside appends
-	cares       *agenda  // logs of which segments may be ready to be sealed or cleaned
-	count       counters // for Stats
+	tasks       *workQueue // short background tasks
+	maintenance *workQueue // logs that may have segments to seal or compact
+	count       counters   // for Stats
 	wg          sync.WaitGroup
 }
 
-// Summary says what Open found and did.
+// Summary describes what Open found and did.
 type Summary struct {
 	Logs     int           // logs found
 	Frames   int           // group commits replayed over the segments
-	Clean    bool          // the last user of the directory closed it
+	Clean    bool          // the previous run shut down cleanly
 	Torn     bool          // the commit log ended in a write that was never acknowledged
 	Duration time.Duration // of Open
 }
 
-// checkpointInterval bounds what a restart must replay when little is written. time.Duration.
+// checkpointInterval bounds what a restart must replay when little is written.
 const checkpointInterval = time.Minute
 
-// Open opens or creates the data directory and recovers it: on return every log that was acknowledged is there. ctx ends it
-// early. Errors: ErrLocked, ErrCorrupt, or I/O errors, each naming the path.
+// Open opens or creates the data directory and recovers it, so that all acknowledged data is present on return. ctx
+// cancels it. Errors: ErrLocked, ErrCorrupt, or I/O errors, each naming the path.
 func Open(ctx context.Context, o Options) (*Engine, error) {
 	o.defaults()
 	if err := o.validate(); err != nil {
@@ -89,26 +89,26 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		return nil, errors.Join(err, ring.Close())
 	}
 	e := &Engine{
-		o: o, lock: lock, ring: ring, io: how, errands: newAgenda(), cares: newAgenda(),
-		names: newTurns(), named: newTogether(),
+		o: o, lock: lock, ring: ring, io: how, tasks: newWorkQueue(), maintenance: newWorkQueue(),
+		names: newNameLocks(), dirSync: newCoalescer(),
 	}
-	e.drops = drops{e, newTogether(), newTogether()}
-	e.tidier.e, e.tidier.forgot, e.scrubber.e = e, -forgetPause, e
+	e.drops = drops{e, newCoalescer(), newCoalescer()}
+	e.housekeeper.e, e.housekeeper.lastExpiry, e.scrubber.e = e, -expiryInterval, e
 	e.checkpoints, e.watermarks.e = newCheckpoints(e), e
 	e.vol = volume.New(volume.Options{
-		FS: o.FS, Dir: o.Dir, Reserve: o.ReserveBytes, Retry: o.lackRetry, Now: o.Now, Logger: o.Logger,
-		Filled: e.checkpoints.soon, // which deletes the segments that retention has given up
+		FS: o.FS, Dir: o.Dir, Reserve: o.ReserveBytes, Retry: o.retryBackoff, Now: o.Now, Logger: o.Logger,
+		Filled: e.checkpoints.request, // a checkpoint deletes the segments that retention has expired
 	})
 	e.RememberProducers(o.ProducerExpiration)
-	if err := e.begin(ctx); err != nil {
+	if err := e.start(ctx); err != nil {
 		return nil, errors.Join(err, lock.Close(), ring.Close())
 	}
 	e.summary.Duration = time.Since(begin)
 	return e, nil
 }
 
-// begin recovers, and starts the goroutines.
-func (e *Engine) begin(ctx context.Context) error {
+// start runs recovery and starts the goroutines.
+func (e *Engine) start(ctx context.Context) error {
 	r, err := recovery.Run(ctx, recovery.Options{FS: e.o.FS, Dir: e.o.Dir, Replayed: e.o.Replayed, Logger: e.o.Logger})
 	if err != nil {
 		if errors.Is(err, commit.ErrCorrupt) || errors.Is(err, segment.ErrCorrupt) {
@@ -119,7 +119,7 @@ func (e *Engine) begin(ctx context.Context) error {
 	e.catalog = newCatalog(r)
 	e.watermarks.load()
 	e.summary = Summary{Logs: len(r.Logs), Frames: r.Frames, Clean: r.Clean, Torn: r.Torn}
-	e.behind = newBehind(e.o.CacheBytes)
+	e.writeBehind = newWriteBehind(e.o.CacheBytes)
 	if err := e.openCaches(); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func (e *Engine) begin(ctx context.Context) error {
 	e.committer, err = commit.Start(commit.Options{
 		FS: e.o.FS, Dir: path.Join(e.o.Dir, logdir.CommitDir), FileBytes: e.o.CommitFileBytes, Files: e.o.CommitFiles,
 		GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Placing: e.o.WriteOnceBytes >= 0, Target: &publisher{e: e},
-		Direct: e.direct.Load(), DirectRefused: e.giveUpDirect,
+		Direct: e.direct.Load(), DirectRefused: e.disableDirect,
 	}, r.End)
 	if err != nil {
 		e.closeCaches()
@@ -136,86 +136,87 @@ func (e *Engine) begin(ctx context.Context) error {
 	e.unlogged = commit.StartUnlogged(commit.Options{GroupBytes: e.o.GroupBytes, QueueBytes: e.o.QueueBytes, Target: &publisher{e: e, unlogged: true}})
 	e.vol.OnFail(e.committer.Fail)
 	e.vol.OnFail(e.unlogged.Fail)
-	if err := e.nameFile(); err != nil {
+	if err := e.checkpointCommitFile(); err != nil {
 		err = errors.Join(err, e.committer.Close(), e.unlogged.Close())
 		e.closeCaches()
 		return err
 	}
-	e.wg.Go(func() { e.behind.run(e.vol) })
+	e.wg.Go(func() { e.writeBehind.run(e.vol) })
 	e.wg.Go(e.checkpoints.run)
 	e.wg.Go(e.watermarks.run)
-	e.wg.Go(func() { e.errands.run(e.vol.Stopped()) })
-	e.wg.Go(e.tidier.run)
-	e.wg.Go(e.tidier.takeCare)
+	e.wg.Go(func() { e.tasks.run(e.vol.Stopped()) })
+	e.wg.Go(e.housekeeper.run)
+	e.wg.Go(e.housekeeper.runMaintenance)
 	e.wg.Go(e.scrubber.run)
-	e.wg.Go(e.tellFailure)
+	e.wg.Go(e.notifyFailure)
 	e.wg.Go(e.vol.WatchShortages)
 	e.drops.sweep(r.Deleted)
 	return nil
 }
 
-// nameFile writes a checkpoint that names the commit-log file in use, before anything in it is acknowledged. Without room for one the
-// checkpoint that recovery wrote stands, and the next one names it.
-func (e *Engine) nameFile() error {
-	if err := e.checkpoints.say(); !fault.Transient(err) {
+// checkpointCommitFile writes a checkpoint that names the active commit-log file, before anything in that file is
+// acknowledged. If a resource is exhausted, recovery's checkpoint stays valid, and the next one names the file.
+func (e *Engine) checkpointCommitFile() error {
+	if err := e.checkpoints.await(); !fault.Transient(err) {
 		return err
 	}
 	return nil
 }
 
-// Summary says what Open found and did.
+// Summary describes what Open found and did.
 func (e *Engine) Summary() Summary { return e.summary }
 
 // Names lists the logs in the data directory, sorted.
 func (e *Engine) Names() []string { return e.catalog.names() }
 
-// OpenLog gives the log of that name (a folder name: letters, digits, '.', '_', '-'), created durably when missing. A log
-// may be opened once, until it is dropped. Logs that are opened at the same time share what the disk does for them: who wants many should
-// open them side by side. Errors: ErrCorrupt when the log is damaged, ErrFull (the log may be there, and can be opened later),
-// ErrFailed, ErrClosed.
+// OpenLog opens the named log, and creates it durably if it does not exist. The name is a directory name of letters,
+// digits, '.', '_' and '-'. A log can be opened only once until it is dropped. Concurrent calls share their disk syncs,
+// so open many logs concurrently. Errors: ErrCorrupt, ErrFull (the log may exist, and can be opened later), ErrFailed,
+// ErrClosed.
 func (e *Engine) OpenLog(name string, o LogOptions) (*Log, error) {
 	if err := logdir.CheckName(name); err != nil {
 		return nil, err
 	}
 	o.defaults(e.o.CommitFileBytes)
-	e.names.take(name)
-	defer e.names.give(name)
-	return (&opening{e: e, name: name, o: o}).run()
+	e.names.lock(name)
+	defer e.names.unlock(name)
+	return (&opener{e: e, name: name, o: o}).run()
 }
 
-// syncNames makes the names of the data directory durable.
-func (e *Engine) syncNames() error {
-	return e.named.do(func() error { return e.o.FS.SyncDir(e.o.Dir) })
+// syncDataDir makes the data directory's entries durable.
+func (e *Engine) syncDataDir() error {
+	return e.dirSync.do(func() error { return e.o.FS.SyncDir(e.o.Dir) })
 }
 
-// Err is nil, or the first disk error wrapped in ErrFailed.
+// Err returns nil, or the first disk error wrapped in ErrFailed.
 func (e *Engine) Err() error { return e.vol.Err() }
 
-// Failed is closed when the disk fails (Err says why).
+// Failed returns a channel that is closed when the disk fails. Err returns the cause.
 func (e *Engine) Failed() <-chan struct{} { return e.vol.Failed() }
 
-// Lack is something that the engine does without for now, while it goes on: ErrFull or ErrScarce, and since when.
+// Lack is a resource shortage that the engine is surviving, ErrFull or ErrScarce, and its start time.
 type Lack = volume.Shortage
 
-// Lacks says what is lacking just now, or was a few seconds ago. It does no I/O.
+// Lacks returns the shortages that are current or ended a few seconds ago. It does no I/O.
 func (e *Engine) Lacks() []Lack { return e.vol.Shortages() }
 
-// SteadyTime is the time by which old things are deleted: the wall clock's, until that jumps by more than an hour. Then, for a day or until
-// it is back, the earlier of the clock's time and what it would be without the jump. What is young by either of the two is kept.
+// SteadyTime returns the time that retention uses. It is the wall clock, unless that jumps by more than an hour. Then,
+// for a day or until the clock returns, it is the earlier of the times with and without the jump, so data that is
+// recent by either is kept.
 func (e *Engine) SteadyTime() time.Time { return e.vol.SteadyTime() }
 
-// tellFailure tells the observers when the disk fails. It is a goroutine of its own, since the failure may be found by an
-// Append whose caller holds the lock that its observer takes.
-func (e *Engine) tellFailure() {
+// notifyFailure notifies the observers when the disk fails. It runs in its own goroutine, because an Append may find
+// the failure while its caller holds a lock that the observer takes.
+func (e *Engine) notifyFailure() {
 	select {
 	case <-e.vol.Stopped():
 		return
 	case <-e.vol.Failed():
 	}
-	err := e.vol.Fail(e.Err()) // whoever noted it may have told only one committer
+	err := e.vol.Fail(e.Err()) // the first reporter may have stopped only one committer
 	for _, l := range e.catalog.open() {
 		l.mu.Lock()
-		l.moved.Broadcast()
+		l.changed.Broadcast()
 		l.mu.Unlock()
 		if l.opts().Observer != nil {
 			l.opts().Observer.Failed(err)
@@ -223,11 +224,11 @@ func (e *Engine) tellFailure() {
 	}
 }
 
-// never is when Patiently's work is over that must be done though nobody waits for it.
+// never is the cancel condition of a Volume.Retry that must run to completion.
 func never() bool { return false }
 
-// refusal turns what the commit log says into this package's errors.
-func (e *Engine) refusal(err error) error {
+// commitError converts a committer's error to this package's errors.
+func (e *Engine) commitError(err error) error {
 	switch {
 	case errors.Is(err, commit.ErrClosed):
 		return ErrClosed
@@ -238,18 +239,18 @@ func (e *Engine) refusal(err error) error {
 	return e.Err()
 }
 
-// Hurry ends the engine at the next lack of room, descriptors or memory, in place of waiting until it is over: who has no time to wait calls it
-// before, or beside, Close. What nobody was promised yet is refused with ErrClosed, then and later, and observers are told; what was
-// flushed stands in the commit log.
+// Hurry makes the engine stop, instead of waiting, the next time it runs out of disk space, file descriptors or memory.
+// Call it before or during Close for a fast shutdown. From then on, unacknowledged appends fail with ErrClosed, and
+// observers are notified. Flushed data remains in the commit log.
 func (e *Engine) Hurry() { e.vol.AbortWaits() }
 
-// Close flushes what was appended, writes a checkpoint so that the next Open replays nothing, and closes all files. Where there is no room
-// or descriptor for that it says so after a while (10 s, or Hurry), and the next Open replays. It returns the disk's error if it has
-// failed.
+// Close flushes all appends, writes a checkpoint so that the next Open replays nothing, and closes all files. If disk
+// space or file descriptors run out, it gives up after 10 s or on Hurry and logs a warning, and the next Open replays.
+// It returns the disk's error if the disk has failed.
 func (e *Engine) Close() error {
-	defer time.AfterFunc(e.o.closePatience, e.Hurry).Stop() // whoever has a name may wait for what is lacking, too
-	e.names.takeAll()
-	defer e.names.giveAll()
+	defer time.AfterFunc(e.o.closeTimeout, e.Hurry).Stop() // a holder of a name lock may also be waiting for a resource
+	e.names.lockAll()
+	defer e.names.unlockAll()
 	logs, first := e.catalog.close()
 	if !first {
 		return nil
@@ -257,10 +258,10 @@ func (e *Engine) Close() error {
 	for _, l := range logs {
 		l.stop()
 	}
-	for _, l := range logs { // a Cut, say, is its caller's: another engine may have the directory after this one
-		l.lanes.idle()
+	for _, l := range logs { // wait for calls such as Cut, because another engine may open the directory next
+		l.locks.awaitIdle()
 	}
-	// Checkpoints go on meanwhile: what is queued may need a recycled file.
+	// Checkpoints continue meanwhile, because queued entries may need a recycled file.
 	err := errors.Join(e.committer.Close(), e.unlogged.Close())
 	e.vol.Stop()
 	e.wg.Wait()
@@ -268,21 +269,21 @@ func (e *Engine) Close() error {
 		err = failed
 	}
 	if err == nil {
-		err = cmp.Or(e.checkpoints.last(), e.watermarks.write())
-		e.errands.finish()
-		e.wg.Wait() // for the folders of logs that were dropped
+		err = cmp.Or(e.checkpoints.writeFinal(), e.watermarks.write())
+		e.tasks.drain()
+		e.wg.Wait() // for the directories of dropped logs
 		if failed := e.Err(); errors.Is(failed, ErrFailed) {
 			err = failed
 		}
 	}
 	if fault.Transient(err) {
-		e.o.Logger.Warn("closed without a checkpoint: the next start takes longer, and loses nothing that was acknowledged", "dir", e.o.Dir, "err", err)
+		e.o.Logger.Warn("closed without a checkpoint; the next start will take longer, but no acknowledged data is lost", "dir", e.o.Dir, "err", err)
 		err = nil
 	}
-	e.errands.end()
+	e.tasks.close()
 	for _, l := range logs {
 		if err == nil {
-			err = l.shelf.giveBackRoom()
+			err = l.segments.releaseUnused()
 		}
 		err = errors.Join(err, l.close())
 	}

@@ -62,7 +62,7 @@ func (w *watcher) Failed(err error) {
 	w.cond.Broadcast()
 }
 
-// wait returns when everything below end is flushed, or with the error after which it never will be.
+// wait blocks until all offsets below end are flushed, or returns the error that prevents it.
 func (w *watcher) wait(end batch.Offset) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -79,7 +79,7 @@ type released struct{ n atomic.Int64 }
 
 func (r *released) Release() { r.n.Add(1) }
 
-// smallOptions have the engine take no look at all logs by itself: a test that needs one takes it, or says how often.
+// smallOptions turns the periodic retention check off. A test that needs it calls it or sets an interval.
 func smallOptions(fs disk.FS, dir string) Options {
 	return Options{FS: fs, Dir: dir, CommitFileBytes: 256 << 10, CommitFiles: 3, ReserveBytes: -1, CacheBytes: 1 << 20, TidyInterval: 1000 * time.Hour}
 }
@@ -103,7 +103,7 @@ func mustLog(t *testing.T, e *Engine, name string, o LogOptions) *Log {
 	return l
 }
 
-// makeBatch is n records "prefix-i" with one millisecond between them from ms on.
+// makeBatch returns n records "prefix-i" with timestamps from ms on, one millisecond apart.
 func makeBatch(prefix string, n int, ms int64) batch.Batch {
 	var b batch.Builder
 	for i := range n {
@@ -164,7 +164,7 @@ func stored(t *testing.T, l *Log, at batch.Offset) batch.Batch {
 func readValues(l *Log, from batch.Offset, maxBytes int) (out []string, err error) {
 	end := l.FlushedEnd()
 	l.mu.Lock()
-	gaps := l.opts().Compact || l.account.gaps
+	gaps := l.opts().Compact || l.ckpt.gaps
 	l.mu.Unlock()
 	for from < end {
 		s, err := l.Read(from, end, maxBytes)
@@ -332,7 +332,7 @@ func TestOffsetForTime(t *testing.T) {
 	}
 }
 
-// A consumer sent to an offset that was trimmed would be told that it is out of range, and might begin at the end.
+// A consumer sent to a trimmed offset would get an out-of-range error, and might reset to the end.
 func TestOffsetForTimeFindsNothingThatWasTrimmed(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	w := newWatcher()
@@ -461,7 +461,7 @@ func TestTooLarge(t *testing.T) {
 	if _, err := l.Append(makeBatch(strings.Repeat("x", 200), 1, 0), 0, nil); !errors.Is(err, ErrTooLarge) {
 		t.Fatal(err)
 	}
-	// A batch that no commit-log file could hold is refused whatever the option says.
+	// A batch that no commit-log file could hold is rejected regardless of MaxBatchBytes.
 	l = mustLog(t, e, "t-1", LogOptions{MaxBatchBytes: 1 << 30})
 	if _, err := l.Append(makeBatch(strings.Repeat("x", 256<<10), 1, 0), 0, nil); !errors.Is(err, ErrTooLarge) {
 		t.Fatal(err)
@@ -471,7 +471,8 @@ func TestTooLarge(t *testing.T) {
 	appendAll(t, l, w, makeBatch(strings.Repeat("x", 247<<10), 1, 0))
 }
 
-// A log is not moved away while one of its segments is being sealed: side files are made by name, and the name may soon be another log's.
+// A log's directory is not renamed while a segment is being sealed: side files are created by name, and the name may
+// soon belong to another log.
 func TestDropWaitsForASeal(t *testing.T) {
 	var sealing, early atomic.Bool
 	begun, goOn := make(chan struct{}), make(chan struct{})
@@ -481,7 +482,8 @@ func TestDropWaitsForASeal(t *testing.T) {
 			sealing.Store(true)
 			close(begun)
 			<-goOn
-		case op == "rename" && strings.HasSuffix(name, ".seal.tmp"), op == "remove" && strings.HasSuffix(name, ".index.tmp"): // done, or given up
+		// done, or given up
+		case op == "rename" && strings.HasSuffix(name, ".seal.tmp"), op == "remove" && strings.HasSuffix(name, ".index.tmp"):
 			sealing.Store(false)
 		case op == "rename" && name == "/d/t-0" && sealing.Load():
 			early.Store(true)
@@ -500,7 +502,7 @@ func TestDropWaitsForASeal(t *testing.T) {
 	<-begun
 	dropped := make(chan error, 1)
 	go func() { dropped <- e.Drop("t-0") }()
-	hang.Until(l.lanes.closed) // Drop has gone as far as it can
+	hang.Until(l.locks.closed) // Drop has gone as far as it can
 	close(goOn)
 	if err := <-dropped; err != nil || early.Load() {
 		t.Errorf("%v; moved away while it was sealed: %t", err, early.Load())
@@ -555,7 +557,7 @@ func TestSecondOpenerIsRefused(t *testing.T) {
 	}
 }
 
-// Files that are open take writes and syncs when they are deleted, and are gone with the process.
+// Deleted files that are still open accept writes and syncs, but disappear with the process.
 func TestNothingIsFlushedIntoADeletedDirectory(t *testing.T) {
 	dir, w := t.TempDir(), newWatcher()
 	e := mustOpen(t, smallOptions(disk.OS{}, dir))
@@ -576,7 +578,7 @@ func TestNamesAreChecked(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	for _, bad := range []string{"", ".", "..", "a/b", "commit", "checkpoint", "checkpoint.tmp", ".lock", ".scrub", "7.new", "7.deleted", strings.Repeat("x", 256), "a b", "é"} {
 		if _, err := e.OpenLog(bad, LogOptions{}); err == nil {
-			t.Errorf("%q was taken for a name", bad)
+			t.Errorf("%q was accepted as a name", bad)
 		}
 	}
 	mustLog(t, e, "a-0", LogOptions{})
@@ -608,7 +610,7 @@ func TestFullDisk(t *testing.T) {
 		n++
 	}
 	if !errors.Is(full, ErrFull) || e.Err() != nil {
-		t.Fatalf("want ErrFull and a disk in good health, got %v, %v", full, e.Err())
+		t.Fatalf("want ErrFull and a healthy disk, got %v, %v", full, e.Err())
 	}
 	if got := values(t, l, 0, 1<<20); len(got) != n {
 		t.Fatalf("%d of %d records can be read on a full disk", len(got), n)
@@ -664,7 +666,7 @@ func failAt(t *testing.T, mem *disk.Mem, n int) (hit bool) {
 		}
 		acked = at.Last + 1
 	}
-	armed.Store(false) // the disk is well again; the engine must not believe it
+	armed.Store(false) // the disk has recovered, but the engine must not trust it
 	if broken.Load() && e.Err() != nil {
 		if _, err := l.Append(makeBatch("late", 1, 0), 0, nil); !errors.Is(err, ErrFailed) {
 			t.Fatalf("n=%d: append after the failure: %v", n, err)
@@ -730,7 +732,7 @@ func TestManyWritersManyLogs(t *testing.T) {
 	}
 }
 
-func TestDamageIsReportedNotCut(t *testing.T) {
+func TestCorruptionIsReportedNotTruncated(t *testing.T) {
 	write := func(t *testing.T) string {
 		dir := t.TempDir()
 		e := mustOpen(t, smallOptions(disk.OS{}, dir))
@@ -748,7 +750,7 @@ func TestDamageIsReportedNotCut(t *testing.T) {
 	}
 	seg := "a-0/00000000000000000000.log"
 	for name, harm := range map[string]func(t *testing.T, dir string){
-		"a cut segment": func(t *testing.T, dir string) { must(t, os.Truncate(filepath.Join(dir, seg), 100)) },
+		"a truncated segment": func(t *testing.T, dir string) { must(t, os.Truncate(filepath.Join(dir, seg), 100)) },
 		"a lost segment": func(t *testing.T, dir string) {
 			list, err := filepath.Glob(filepath.Join(dir, "a-0", "*.log"))
 			must(t, err)
@@ -783,7 +785,7 @@ func TestDamageIsReportedNotCut(t *testing.T) {
 	}
 	for name, harm := range map[string]func(t *testing.T, dir string){
 		"no checkpoint":        func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, "checkpoint"))) },
-		"a damaged checkpoint": func(t *testing.T, dir string) { flip(t, filepath.Join(dir, "checkpoint"), 20) },
+		"a corrupt checkpoint": func(t *testing.T, dir string) { flip(t, filepath.Join(dir, "checkpoint"), 20) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := write(t)
@@ -838,7 +840,8 @@ func listing(t *testing.T, dir string) string {
 	return strings.Join(out, "\n")
 }
 
-// TestOpenThatFailsLeavesNothing: whichever operation of a start fails, no memory is held, no goroutine runs (TestMain) and the lock is free.
+// TestOpenThatFailsLeavesNothing fails each operation of a start, and checks that no memory, goroutine (TestMain) or
+// lock is left.
 func TestOpenThatFailsLeavesNothing(t *testing.T) {
 	mem := disk.NewMem()
 	maps, arenas := disk.Held()
@@ -877,31 +880,32 @@ func TestOpenThatFailsLeavesNothing(t *testing.T) {
 	mustOpen(t, smallOptions(mem, "/d"))
 }
 
-// Cut waits for a checkpoint while no file of the log may come, grow or go. The checkpoint before that one writes a recap of the log.
-func TestCutBesideACheckpointWithARecap(t *testing.T) {
+// Cut waits for a checkpoint while holding the log's exclusive lock. The preceding checkpoint writes a snapshot of the
+// log, and must not deadlock with it.
+func TestCutDuringACheckpointWithASnapshot(t *testing.T) {
 	var l atomic.Pointer[Log]
 	cut := make(chan error, 1)
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 		if cutting := l.Load(); op == "rename" && name == "/d/checkpoint.tmp" && cutting != nil && l.CompareAndSwap(cutting, nil) {
 			go func() { cut <- cutting.Cut(1) }()
-			hang.Until(func() bool { ends := cutting.ends(); return cutting.lanes.busy() && ends.Held(core.SegmentListLock) }) // Cut has it
+			// Cut has it
+			hang.Until(func() bool { ends := cutting.ends(); return cutting.locks.busy() && ends.Held(core.SegmentListLock) })
 		}
 		return nil
 	})
 	e := mustOpen(t, smallOptions(fs, "/d"))
 	w := newWatcher()
 	log := mustLog(t, e, "t-0", LogOptions{Observer: w})
-	for range recapBytes/(200<<10) + 1 {
+	for range snapshotBytes/(200<<10) + 1 {
 		appendAll(t, log, w, makeBatch(strings.Repeat("x", 200<<10), 1, 0))
 	}
 	l.Store(log)
-	if err := errors.Join(e.checkpoints.say(), <-cut); err != nil || log.EndOffset() != 1 {
+	if err := errors.Join(e.checkpoints.await(), <-cut); err != nil || log.EndOffset() != 1 {
 		t.Fatalf("%v; the log ends at %d, want 1", err, log.EndOffset())
 	}
 }
 
-// A trim that is on its way when the log's end is cut back below it either comes first, and then Cut is refused, or after it, and then
-// the trim is.
+// A trim races with a truncation below it. Whichever comes second is rejected.
 func TestTrimBesideCut(t *testing.T) {
 	for i := range 300 {
 		mem := disk.NewMem()
@@ -929,15 +933,15 @@ func TestTrimBesideCut(t *testing.T) {
 	}
 }
 
-// noDescriptor cannot open a folder to sync it, or a file, once.
+// noDescriptor fails one file open or directory sync for lack of a descriptor.
 type noDescriptor struct {
 	disk.FS
-	name string
-	lack *atomic.Bool
+	name     string
+	shortage *atomic.Bool
 }
 
 func (d noDescriptor) open(name string) error {
-	if name == d.name && d.lack.CompareAndSwap(true, false) {
+	if name == d.name && d.shortage.CompareAndSwap(true, false) {
 		return &fs.PathError{Op: "open", Path: name, Err: syscall.EMFILE}
 	}
 	return nil
@@ -957,14 +961,14 @@ func (d noDescriptor) Open(name string) (disk.File, error) {
 	return d.FS.Open(name)
 }
 
-// A log that could not be created, or opened as soon as it was, for want of a descriptor, can be later.
+// If creating or first opening a log runs out of descriptors, a retry succeeds.
 func TestCreateWithoutDescriptor(t *testing.T) {
 	for _, name := range []string{"/d/0.new", "/d", "/d/t-0/" + segment.Name(0)} {
-		var lack atomic.Bool
+		var shortage atomic.Bool
 		mem := disk.NewMem()
-		o := smallOptions(noDescriptor{mem, name, &lack}, "/d")
+		o := smallOptions(noDescriptor{mem, name, &shortage}, "/d")
 		e := mustOpen(t, o)
-		lack.Store(true)
+		shortage.Store(true)
 		if _, err := e.OpenLog("t-0", LogOptions{}); !errors.Is(err, ErrScarce) {
 			t.Fatalf("%s: %v, want ErrScarce", name, err)
 		}
@@ -978,7 +982,7 @@ func TestCreateWithoutDescriptor(t *testing.T) {
 	}
 }
 
-// While records come, the newest one is another at every moment; there is always one.
+// MaxTimestamp always finds a record during concurrent appends, although the newest keeps changing.
 func TestMaxTimestampBesideAppends(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	w := newWatcher()

@@ -17,17 +17,18 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-var fullSeed = flag.Uint64("full.seed", 0, "seed of TestFullNowAndThen; 0: the tier's")
+var fullSeed = flag.Uint64("full.seed", 0, "seed of TestFullNowAndThen; 0 uses the test tier's seed")
 
-// TestFullNowAndThen fills the disk to the last byte at any moment, also while the engine has only just begun, and gives the room back,
-// again and again, while logs are made and their durability changes: all of that is refused whole or done, the engine lives, everything that
-// was acknowledged is read, and after each time appends are taken again (E5). In the end it is closed, or killed on a full disk.
+// TestFullNowAndThen repeatedly fills the disk completely and frees it, at random times from the start on, while logs
+// are created and their durability changes. Each operation must succeed or be rejected whole, the engine must survive,
+// all acknowledged data must be readable, and appends must resume each time (E5). Finally the engine is closed, or
+// killed on a full disk.
 func TestFullNowAndThen(t *testing.T) {
 	seed := testenv.Seed(*fullSeed)
 	rounds := testenv.Size(15, 60)
 	refused := 0
 	for i := range uint64(rounds) {
-		synctest.Test(t, func(t *testing.T) { // a checkpoint for which there was no room is tried again a second later
+		synctest.Test(t, func(t *testing.T) { // a checkpoint that found no space is retried a second later
 			n, err := fullOnce(rand.New(rand.NewPCG(seed+i, 2)))
 			if err != nil {
 				t.Fatalf("%v\nrepeat: go test ./engine -run '^TestFullNowAndThen$' -full.seed=%d", err, seed+i)
@@ -54,7 +55,7 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 		*Log
 		w      *watcher
 		values []string
-		change chan error // of a SetOptions on its way; appends wait for it, and it may wait for room
+		change chan error // of a SetOptions in progress; appends wait for it, and it may wait for space
 	}
 	var logs []*log
 	options := func(w *watcher) LogOptions {
@@ -77,7 +78,7 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 	}
 	fill := func(full bool) { p.Set(disk.Fault{Full: full}) }
 	fill(rng.IntN(2) == 0)
-	// add takes a batch, or is refused for lack of room.
+	// add appends a batch, and tolerates ErrFull.
 	add := func(l *log, bytes int) error {
 		value := fmt.Sprintf("%d-%s", len(l.values), strings.Repeat("x", bytes))
 		var b batch.Builder
@@ -105,7 +106,7 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 			case n == 1:
 				fill(rng.IntN(2) == 0)
 			case n == 2:
-				if err := e.checkpoints.say(); err != nil && !errors.Is(err, ErrFull) {
+				if err := e.checkpoints.await(); err != nil && !errors.Is(err, ErrFull) {
 					return refused, fmt.Errorf("checkpoint: %w", err)
 				}
 			default:
@@ -134,9 +135,10 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 				return refused, err
 			}
 			if err := add(l, 20_000); err != nil {
-				return refused, fmt.Errorf("Append with room again: %w", err)
+				return refused, fmt.Errorf("Append after freeing space: %w", err)
 			}
-			if err := l.w.wait(batch.Offset(len(l.values))); err != nil { // while it is full, the commit log may have to wait for a checkpoint
+			// while it is full, the commit log may have to wait for a checkpoint
+			if err := l.w.wait(batch.Offset(len(l.values))); err != nil {
 				return refused, fmt.Errorf("flush: %w", err)
 			}
 			got, err := readValues(l.Log, 0, 1<<20)
@@ -153,7 +155,7 @@ func fullOnce(rng *rand.Rand) (refused int, err error) {
 			return refused, fmt.Errorf("Close: %w", err)
 		}
 	} else {
-		if err := e.checkpoints.say(); err != nil { // the commit log need not wait for one on the full disk
+		if err := e.checkpoints.await(); err != nil { // the commit log need not wait for one on the full disk
 			return refused, err
 		}
 		fill(true)

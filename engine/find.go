@@ -9,14 +9,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// maxPlainBytes bounds what a batch may be decompressed to.
+// maxPlainBytes bounds the decompressed size of a batch.
 const maxPlainBytes = 64 << 20
 
-// keepPlainBytes is how much memory stays for the next batch that is searched.
+// keepPlainBytes is how much buffer memory a reader keeps between searches.
 const keepPlainBytes = 1 << 20
 
-// searching holds a reader for each batch that may be opened at once to find a time: however many clients ask, it takes no more memory.
-var searching = func() chan *codec.Reader {
+// searchReaders is the pool of decompressors for timestamp searches. Its fixed size bounds their memory, however many
+// clients search.
+var searchReaders = func() chan *codec.Reader {
 	all := make(chan *codec.Reader, runtime.GOMAXPROCS(0))
 	for range cap(all) {
 		all <- new(codec.Reader)
@@ -24,12 +25,12 @@ var searching = func() chan *codec.Reader {
 	return all
 }()
 
-// findInBatch finds the first record from start on that is of ms or later.
+// findInBatch finds the first record at or after start whose timestamp is at least ms.
 func findInBatch(seg *segment.Segment, pos, size, ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
-	r := <-searching
+	r := <-searchReaders
 	defer func() {
 		r.Free(keepPlainBytes)
-		searching <- r
+		searchReaders <- r
 	}()
 	b := batch.Batch(make([]byte, size))
 	if err := seg.ReadAt(b, pos); err != nil {
@@ -45,7 +46,7 @@ func findInBatch(seg *segment.Segment, pos, size, ms int64, start batch.Offset) 
 		t, ok = firstOf(b, &s, ms, start)
 		err = s.Err()
 	}
-	if err != nil { // the batch is as a producer sent it who was trusted; it is all that can be said of when its records are from
+	if err != nil { // a trusted producer's batch was stored unchecked, so only its header's timestamp is known
 		return Timestamped{Offset: max(b.BaseOffset(), start), Timestamp: b.MaxTimestamp(), Epoch: b.LeaderEpoch()}, true, nil
 	}
 	return t, ok, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// hanging is a disk on which one operation does not answer.
+// hanging is a disk on which one operation hangs.
 type hanging struct {
 	disk.FS
 	left atomic.Int64 // operations until then
@@ -33,9 +33,9 @@ func hangingDisk(kind disk.Op) *hanging {
 	return d
 }
 
-// TestFlushingSaysThatTheDiskHangs has each operation of a kind in turn never answer, while batches are appended that need a flush, more room, and a
-// new segment. Whenever somebody waits, Flushing says for how long.
-func TestFlushingSaysThatTheDiskHangs(t *testing.T) {
+// TestFlushingReportsAHungDisk hangs each operation of a kind in turn, while appends need a flush, more space and a new
+// segment. Whenever an append waits, Flushing must report for how long.
+func TestFlushingReportsAHungDisk(t *testing.T) {
 	step := int64(1)
 	if testenv.Race {
 		step = 7
@@ -57,8 +57,9 @@ func TestFlushingSaysThatTheDiskHangs(t *testing.T) {
 	}
 }
 
-// hangOnce has the nth operation of a kind hang for a minute. waits says that somebody waits for it, there that there was such an operation.
-func hangOnce(t *testing.T, kind disk.Op, n int64) (waits, there bool) {
+// hangOnce hangs the nth operation of a kind for a minute. waits reports whether an append waited for it, and reached
+// whether there was such an operation.
+func hangOnce(t *testing.T, kind disk.Op, n int64) (waits, reached bool) {
 	d := hangingDisk(kind)
 	e := mustOpen(t, smallOptions(d, "/d"))
 	w := newWatcher()
@@ -95,8 +96,8 @@ func hangOnce(t *testing.T, kind disk.Op, n int64) (waits, there bool) {
 	return waits, d.hung.Load()
 }
 
-// TestAFencedLeaderWaitsForNoDisk has each operation of a kind in turn never answer, while appends fill the queue and need more room. Once their leader is
-// replaced, all return.
+// TestAFencedLeaderWaitsForNoDisk hangs each operation of a kind in turn, while appends fill the queue and need more
+// space. All must return once their leader is fenced.
 func TestAFencedLeaderWaitsForNoDisk(t *testing.T) {
 	step := int64(3)
 	if testenv.Race {
@@ -137,7 +138,7 @@ func TestAFencedLeaderWaitsForNoDisk(t *testing.T) {
 				select {
 				case <-returned:
 				case <-time.After(time.Minute):
-					t.Errorf("%s %d hangs, and appends of a leader that was replaced wait for it", kind, n)
+					t.Errorf("%s %d hangs, and a fenced leader's appends wait for it", kind, n)
 				}
 				if more && refused.Load() > 0 {
 					fenced++

@@ -12,7 +12,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// The newest batches are found, and small ones given, without a system call; what is older is read, and is the same.
+// The newest batches are located, and small ones returned, without a system call. Older ones are read from the file,
+// with the same result.
 func TestTailIsReadWithoutSystemCalls(t *testing.T) {
 	var calls atomic.Int64
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -80,7 +81,7 @@ func TestTailIsReadWithoutSystemCalls(t *testing.T) {
 	s.Release()
 }
 
-// A checkpoint brings what was written since the last one to the disk in pieces, before it syncs the file.
+// A checkpoint writes back new data in pieces before it syncs the file.
 func TestCheckpointsWriteBackInPieces(t *testing.T) {
 	var mu sync.Mutex
 	end, synced := int64(0), int64(0)
@@ -110,7 +111,7 @@ func TestCheckpointsWriteBackInPieces(t *testing.T) {
 			size += len(b)
 			appendAll(t, l, w, b)
 		}
-		if err := e.checkpoints.say(); err != nil {
+		if err := e.checkpoints.await(); err != nil {
 			t.Fatal(err)
 		}
 		mu.Lock()
@@ -121,7 +122,7 @@ func TestCheckpointsWriteBackInPieces(t *testing.T) {
 	}
 }
 
-// noteWriteBack is a disk that says what it is asked to write back, and with n = 0 that a file is synced.
+// noteWriteBack is a disk that reports each write-back request, and a sync as n = 0.
 type noteWriteBack struct {
 	disk.FS
 	note func(off, n int64)
@@ -150,8 +151,8 @@ func (f noteWriteBackFile) Sync() error {
 	return f.File.Sync()
 }
 
-// A read gives all that is flushed and fits, also when the segment has only the first of it yet: whether the rest is small enough to be served
-// from memory or not, and whether the beginning is still known there or not.
+// A read returns everything that is flushed and fits, even if the segment holds only the first part so far. That holds
+// whether or not the rest is small enough to serve from memory, and whether or not the start is still cached.
 func TestReadGoesOnBehindTheSegment(t *testing.T) {
 	for name, c := range map[string]struct {
 		size    int

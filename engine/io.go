@@ -14,14 +14,14 @@ import (
 // ringEntries is how many reads and syncs may be in the ring at once.
 const ringEntries = 256
 
-// ioPath is how an engine does its disk I/O.
+// ioPath describes how an engine does its disk I/O.
 type ioPath struct {
-	backEnd    string // in words
-	noDirect   error  // why placed batches are written through the page cache; nil: they are not
+	backEnd    string // for display
+	noDirect   error  // why placed batches go through the page cache; nil if they do not
 	failpoints bool
 }
 
-// IO says in words how the engine does its disk I/O, and why, if that is not the fastest way.
+// IO describes how the engine does its disk I/O and, if that is not the fastest way, why.
 func (e *Engine) IO() string {
 	how := e.io.backEnd + "; " + e.io.writes(e.o.WriteOnceBytes >= 0)
 	if e.io.failpoints {
@@ -42,22 +42,22 @@ func (p ioPath) writes(once bool) string {
 	return "buffered (no direct I/O: " + p.noDirect.Error() + "), large batches are written once"
 }
 
-// IO says in words how an engine opened with Options.IO = auto would do its disk I/O on this machine.
+// IO describes the I/O backend that Options.IO = auto would choose on this machine.
 func IO() string {
 	if err := uring.Probe(); err != nil {
-		return syncWords(err)
+		return syscallDescription(err)
 	}
-	return ringWords
+	return ringDescription
 }
 
-const ringWords = "io_uring"
+const ringDescription = "io_uring"
 
-func syncWords(why error) string { return "system calls (no io_uring: " + why.Error() + ")" }
+func syscallDescription(why error) string { return "system calls (no io_uring: " + why.Error() + ")" }
 
-// errNoRing is why system calls do not use direct I/O: the writes of a group would run one after another.
+// errNoRing is why the system call backend avoids direct I/O: a group's writes would run sequentially.
 var errNoRing = errors.New("no io_uring")
 
-// openIO chooses the back end, and lays the failpoints over it. ring is never nil.
+// openIO chooses the backend and wraps it with the failpoints. ring is never nil.
 func openIO(o *Options) (ring io.Closer, how ioPath, err error) {
 	ring, how, err = chooseIO(o)
 	if how.failpoints = err == nil && o.Failpoints != nil; how.failpoints {
@@ -72,23 +72,23 @@ func chooseIO(o *Options) (ring io.Closer, how ioPath, err error) {
 	}
 	switch {
 	case o.FS != nil:
-		how.backEnd = "a disk given by the program"
-		return nothing{}, how, nil
+		how.backEnd = "custom file system"
+		return nopCloser{}, how, nil
 	case o.IO == "sync":
-		o.FS, how.backEnd = disk.OS{}, "system calls, as asked for"
-		return nothing{}, how, nil
+		o.FS, how.backEnd = disk.OS{}, "system calls, as configured"
+		return nopCloser{}, how, nil
 	}
 	u, err := uring.Open(disk.OS{}, ringEntries)
 	switch {
 	case err == nil:
 		u.OnFailure(func(err error) { o.Logger.Warn("io_uring has failed; falling back to system calls", "err", err) })
 		o.FS = u
-		return ignoreError{u}, ioPath{backEnd: ringWords}, nil
+		return ignoreError{u}, ioPath{backEnd: ringDescription}, nil
 	case o.IO == "uring":
-		return nil, how, fmt.Errorf("io_uring is asked for, and not to be had: %w; `auto` goes on by system calls", err)
+		return nil, how, fmt.Errorf("io_uring was requested but is unavailable: %w; `auto` falls back to system calls", err)
 	}
 	o.FS = disk.OS{}
-	return nothing{}, ioPath{backEnd: syncWords(err), noDirect: errNoRing}, nil
+	return nopCloser{}, ioPath{backEnd: syscallDescription(err), noDirect: errNoRing}, nil
 }
 
 // probeDirect finds out whether placed batches can bypass the page cache.
@@ -97,7 +97,7 @@ func (e *Engine) probeDirect() {
 	case e.io.noDirect != nil, e.o.WriteOnceBytes < 0:
 		return
 	case e.large.ChunkBytes() == 0:
-		e.io.noDirect = errors.New("the cache of large batches is off")
+		e.io.noDirect = errors.New("the large-batch cache is off")
 		return
 	}
 	f, err := disk.OpenDirect(e.o.FS, path.Join(e.o.Dir, logdir.CheckpointFile))
@@ -110,19 +110,19 @@ func (e *Engine) probeDirect() {
 	e.direct.Store(true)
 }
 
-// giveUpDirect switches to buffered writes, because the file system has refused a direct one.
-func (e *Engine) giveUpDirect(err error) {
+// disableDirect switches to buffered writes after the file system has refused a direct one.
+func (e *Engine) disableDirect(err error) {
 	if e.direct.Swap(false) {
 		e.o.Logger.Warn("the file system refuses direct I/O; falling back to buffered writes", "dir", e.o.Dir, "err", err)
 	}
 }
 
-// nothing has nothing to close.
-type nothing struct{}
+// nopCloser has nothing to close.
+type nopCloser struct{}
 
-func (nothing) Close() error { return nil }
+func (nopCloser) Close() error { return nil }
 
-// ignoreError closes a ring: why it failed was told by OnFailure, and nothing was lost by it.
+// ignoreError closes a ring and ignores the error, which OnFailure has reported and which lost no data.
 type ignoreError struct{ io.Closer }
 
 func (c ignoreError) Close() error {

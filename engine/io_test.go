@@ -5,13 +5,13 @@ import (
 	"testing"
 )
 
-// TestRingAskedFor: an engine that is to use io_uring does, or says what to do instead; one that may choose opens either way.
+// TestRingAskedFor checks that IO "uring" either works or suggests an alternative, and that "auto" always opens.
 func TestRingAskedFor(t *testing.T) {
 	ring, how, err := chooseIO(&Options{IO: "uring"})
 	switch {
 	case err != nil && !strings.Contains(err.Error(), "`auto`"):
-		t.Errorf("it does not say what to do: %v", err)
-	case err == nil && how.backEnd != ringWords:
+		t.Errorf("the error suggests no alternative: %v", err)
+	case err == nil && how.backEnd != ringDescription:
 		t.Errorf("it is opened with %s", how.backEnd)
 	case err == nil:
 		if err := ring.Close(); err != nil {

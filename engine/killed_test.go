@@ -9,8 +9,8 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestWhatAStartServesIsOnTheDisk ends a process before a flush does, so that the next one finds records which only the system's cache has. It may serve
-// them, and others may count on it, so they must outlive a power cut from then on (KAFKA-10101).
+// TestWhatAStartServesIsOnTheDisk kills a process during a flush, so that the next run finds records that are only in
+// the page cache. It may serve them, so they must survive a power cut from then on (KAFKA-10101).
 func TestWhatAStartServesIsOnTheDisk(t *testing.T) {
 	found := 0
 	for seed := range uint64(60) {
@@ -34,7 +34,7 @@ func TestWhatAStartServesIsOnTheDisk(t *testing.T) {
 			}
 			_ = e.Close() // nothing reaches the disk any more
 		}
-		durable := open(t, mem.Crash(rng, 0)) // had the power gone, too
+		durable := open(t, mem.Crash(rng, 0)) // the state if the power had failed too
 		served := open(t, mem)
 		if served > durable {
 			found++
@@ -49,7 +49,7 @@ func TestWhatAStartServesIsOnTheDisk(t *testing.T) {
 	}
 }
 
-// open starts an engine, and says how many records it has. The engine is left as it is.
+// open starts an engine and returns its record count. It leaves the engine running.
 func open(t *testing.T, fs disk.FS) int64 {
 	t.Helper()
 	l := mustLog(t, mustOpen(t, crashOptions(fs)), "t-0", LogOptions{SegmentBytes: 2000})

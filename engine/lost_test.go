@@ -18,8 +18,8 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// lostDir is a data directory with three records in each of a-0 and b-0, closed, or copied from under a running engine. In the second case
-// the logs are younger than the checkpoint, or the checkpoint knows them, and nothing of their records.
+// lostDir returns a data directory with three records in each of a-0 and b-0, either closed or copied from a running
+// engine. In the copy, the checkpoint either predates the logs or knows the logs but not their records.
 func lostDir(t *testing.T, how string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -28,7 +28,7 @@ func lostDir(t *testing.T, how string) string {
 		w := newWatcher()
 		l := mustLog(t, e, name, LogOptions{Observer: w})
 		if how == "crashed, known" {
-			must(t, e.checkpoints.say())
+			must(t, e.checkpoints.await())
 		}
 		appendAll(t, l, w, makeBatch(name, 3, 0))
 	}
@@ -47,24 +47,24 @@ func lostDir(t *testing.T, how string) string {
 	}
 }
 
-// TestOneLostLogIsOffline harms the folder of a log in every way. That log is offline, over restarts too, and is not made anew under the
-// same name; the others are served; what its error says brings it back, and it can be dropped.
+// TestOneLostLogIsOffline damages a log's directory in every way. That log stays offline across restarts and is not
+// recreated, and the others are served. The remedy in its error restores it, and it can be dropped.
 func TestOneLostLogIsOffline(t *testing.T) {
 	move := func(t *testing.T, dir, from, to string) {
 		must(t, os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)))
 	}
 	for name, c := range map[string]struct {
-		harm, back func(t *testing.T, dir string) // back: nil: Mend brings it back
+		harm, back func(t *testing.T, dir string) // back is nil if Mend restores it
 		says       string
 		known      bool // only where the checkpoint knows the log
 	}{
-		"folder gone": {
+		"directory gone": {
 			harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "../"+filepath.Base(dir)+"-away") },
 			back: func(t *testing.T, dir string) { move(t, dir, "../"+filepath.Base(dir)+"-away", "a-0") }, says: "is missing",
 		},
-		"folder renamed":     {harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "a-0.old") }, says: "was renamed", known: true},
+		"directory renamed":  {harm: func(t *testing.T, dir string) { move(t, dir, "a-0", "a-0.old") }, says: "was renamed", known: true},
 		"log.meta gone":      {harm: func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, "a-0", "log.meta"))) }, says: "log repair", known: true},
-		"log.meta damaged":   {harm: func(t *testing.T, dir string) { flip(t, filepath.Join(dir, "a-0", "log.meta"), 17) }, says: "log repair", known: true},
+		"log.meta corrupt":   {harm: func(t *testing.T, dir string) { flip(t, filepath.Join(dir, "a-0", "log.meta"), 17) }, says: "log repair", known: true},
 		"log.meta too short": {harm: func(t *testing.T, dir string) { must(t, os.Truncate(filepath.Join(dir, "a-0", "log.meta"), 5)) }, says: "log repair", known: true},
 	} {
 		for _, how := range []string{"closed", "crashed", "crashed, known"} {
@@ -97,7 +97,7 @@ func TestOneLostLogIsOffline(t *testing.T) {
 				e := mustOpen(t, smallOptions(disk.OS{}, dir))
 				l, err := e.OpenLog("a-0", LogOptions{Earlier: true})
 				if c.back != nil && how != "closed" && errors.Is(err, ErrCorrupt) {
-					t.Log("the folder lacks what only the commit log had, which is said, and not served as if it were all:", err)
+					t.Log("the directory misses records that only the commit log had, which is reported:", err)
 				} else if err != nil {
 					t.Fatal(err)
 				} else if got := values(t, l, 0, 1000); len(got) != 3 {
@@ -121,14 +121,14 @@ func TestOneLostLogIsOffline(t *testing.T) {
 	}
 }
 
-// A log that is given up goes on, empty, where it ended, also after a crash that left its records in the commit log only.
+// After GiveUp, a log continues empty at its old end, even after a crash that left its records only in the commit log.
 func TestGivenUpLogGoesOn(t *testing.T) {
 	for _, how := range []string{"closed", "crashed, known"} {
 		dir := lostDir(t, how)
 		must(t, os.RemoveAll(filepath.Join(dir, "a-0")))
 		e := mustOpen(t, smallOptions(disk.OS{}, dir))
 		if err := e.GiveUp("b-0"); err == nil {
-			t.Error("a log that is there is given up")
+			t.Error("GiveUp succeeded on an intact log")
 		}
 		must(t, e.GiveUp("a-0"))
 		must(t, e.Close())
@@ -148,9 +148,9 @@ func TestGivenUpLogGoesOn(t *testing.T) {
 	}
 }
 
-// What somebody else keeps in the data directory is passed over with one line each, is left as it is, and is in the way of nobody but a log
-// of the same name, which is refused.
-func TestStrangersArePassedOver(t *testing.T) {
+// Foreign entries in the data directory are logged once each and left untouched. They block only a log of the same
+// name.
+func TestForeignEntriesAreIgnored(t *testing.T) {
 	dir := lostDir(t, "closed")
 	for _, name := range []string{".snapshot", ".Trash-0", "lost+found", "backup"} {
 		must(t, os.MkdirAll(filepath.Join(dir, name, "x"), 0o755))
@@ -178,14 +178,15 @@ func TestStrangersArePassedOver(t *testing.T) {
 	must(t, e.Err())
 }
 
-// lostLog is a disk on which the folder of a log with three records is missing, after a clean stop or after a power cut.
+// lostLog returns a disk on which the directory of a log with three records is missing, after a clean stop or a power
+// cut.
 func lostLog(t *testing.T, clean bool) *disk.Mem {
 	t.Helper()
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
 	w := newWatcher()
 	appendAll(t, mustLog(t, e, "a-0", LogOptions{Observer: w}), w, makeBatch("x", 3, 0))
-	must(t, e.checkpoints.say())
+	must(t, e.checkpoints.await())
 	if clean {
 		must(t, e.Close())
 	} else {
@@ -196,7 +197,7 @@ func lostLog(t *testing.T, clean bool) *disk.Mem {
 	return mem
 }
 
-// givenUp says that a log goes on, empty, where it ended.
+// givenUp checks that a log continues empty at its old end.
 func givenUp(e *Engine) error {
 	l, err := e.OpenLog("a-0", LogOptions{Earlier: true, Observer: newWatcher()})
 	if err == nil && (l.StartOffset() != 3 || l.EndOffset() != 3) {
@@ -208,7 +209,7 @@ func givenUp(e *Engine) error {
 	return err
 }
 
-// The power is cut at each operation with which a log is given up. It goes on, or can be given up again.
+// The power is cut at each operation of GiveUp. Afterwards the log is reset, or GiveUp can be repeated.
 func TestGiveUpCutAnywhere(t *testing.T) {
 	for n := int64(0); ; n++ {
 		cut := &cutter{}
@@ -235,8 +236,8 @@ func TestGiveUpCutAnywhere(t *testing.T) {
 	}
 }
 
-// Something is lacking for two operations in a row with which a log is given up. Once it is there, that can be done again.
-func TestGiveUpWithoutMeans(t *testing.T) {
+// Two consecutive operations of GiveUp run out of a resource. A later retry succeeds.
+func TestGiveUpDuringAShortage(t *testing.T) {
 	for n := int64(1); ; n++ {
 		var left atomic.Int64 // -2: no more
 		left.Store(-2)
@@ -250,7 +251,7 @@ func TestGiveUpWithoutMeans(t *testing.T) {
 			return nil
 		}), "/d"))
 		left.Store(n)
-		err := again(func() error { return e.GiveUp("a-0") })
+		err := retry(func() error { return e.GiveUp("a-0") })
 		over := left.Swap(0) > 0
 		left.Store(-2)
 		if err == nil {

@@ -10,23 +10,24 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// A log that goes past the commit log has begun a segment, and no checkpoint spoke of it before the process ended. The next start finds it and says
-// so in its checkpoint; from then on its name must survive a power cut, though nobody has opened the log.
+// An unlogged log has rolled a segment that no checkpoint recorded before the process ended. The next start records it
+// in its checkpoint, so its name must then survive a power cut, even if the log is never opened.
 func TestSegmentThatAStartFoundKeepsItsName(t *testing.T) {
 	mem := disk.NewMem()
-	var lack atomic.Bool
+	var shortage atomic.Bool
 	e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
-		if lack.Load() && (op == "create" && !strings.HasSuffix(name, ".log") || op == "syncdir") { // no checkpoint, no seal
+		// no checkpoint, no seal
+		if shortage.Load() && (op == "create" && !strings.HasSuffix(name, ".log") || op == "syncdir") {
 			return syscall.EMFILE
 		}
 		return nil
 	}), "/d"))
 	w := newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 3000, Durability: PageCache})
-	if err := e.checkpoints.say(); err != nil {
+	if err := e.checkpoints.await(); err != nil {
 		t.Fatal(err)
 	}
-	lack.Store(true)
+	shortage.Store(true)
 	for range 5 {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 2000), 1, 0))
 	}

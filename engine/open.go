@@ -10,15 +10,15 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// opening is an OpenLog under way. Nobody else works on a log of that name.
-type opening struct {
+// opener is an OpenLog in progress. It holds the lock on the log's name.
+type opener struct {
 	e    *Engine
 	name string
 	o    LogOptions
-	s    commit.LogState // what is known of the log
+	s    commit.LogState // from the catalog
 }
 
-func (x *opening) run() (*Log, error) {
+func (x *opener) run() (*Log, error) {
 	l, err := x.loadOrCreate()
 	if err != nil {
 		return nil, err
@@ -34,8 +34,8 @@ func (x *opening) run() (*Log, error) {
 	return l, nil
 }
 
-// loadOrCreate gives a log that nobody else knows yet.
-func (x *opening) loadOrCreate() (*Log, error) {
+// loadOrCreate returns a log that is not published yet.
+func (x *opener) loadOrCreate() (*Log, error) {
 	exists, err := x.lookUp()
 	if err != nil {
 		return nil, err
@@ -44,28 +44,29 @@ func (x *opening) loadOrCreate() (*Log, error) {
 		if err = x.e.Vacant(x.name); err == nil {
 			err = x.create()
 		} else {
-			err = fmt.Errorf("%w: %w", ErrCorrupt, err) // a log was to be there
+			err = fmt.Errorf("%w: %w", ErrCorrupt, err) // a log was expected there
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	l := newLog(x.e, x.s, x.o)
-	load := loading{l: l, s: x.s}
+	load := loader{l: l, s: x.s}
 	if exists {
-		err = x.e.names.atDisk(load.run)
+		err = x.e.names.withDiskSlot(load.loadExisting)
 	} else {
-		err = x.e.names.atDisk(load.begin)
+		err = x.e.names.withDiskSlot(load.loadNew)
 	}
 	if err != nil {
 		return nil, errors.Join(x.e.vol.ClassifyOpen(err), l.close())
 	}
-	l.memory.Producers.SetTime(x.e.vol.WallTime(x.e.vol.Elapsed())) // who writes from now on is as old as that, whatever the records say
+	// new producers age from now, whatever their record timestamps
+	l.state.Producers.SetTime(x.e.vol.WallTime(x.e.vol.Elapsed()))
 	x.e.watermarks.restore(l)
 	return l, nil
 }
 
-func (x *opening) lookUp() (exists bool, err error) {
+func (x *opener) lookUp() (exists bool, err error) {
 	if err := x.e.Err(); err != nil {
 		return false, err
 	}
@@ -76,43 +77,43 @@ func (x *opening) lookUp() (exists bool, err error) {
 	x.s, exists, adopted, err = x.e.catalog.lookUp(x.name, x.o.Earlier)
 	if adopted {
 		x.e.checkpoints.due.Store(true)
-		x.e.checkpoints.soon() // which knows the name then
+		x.e.checkpoints.request() // to record the name
 	}
 	return exists, err
 }
 
 // create makes a new log.
-func (x *opening) create() error {
+func (x *opener) create() error {
 	e := x.e
 	if err := e.vol.CheckSpace(minStep, x.o.Reserve); err != nil {
 		return err
 	}
-	x.s = commit.LogState{ID: e.catalog.fresh(), Name: x.name}
-	if err := x.makeFolder(); err != nil {
+	x.s = commit.LogState{ID: e.catalog.newID(), Name: x.name}
+	if err := x.makeDir(); err != nil {
 		return err
 	}
-	e.catalog.know(x.s) // though it may not be opened now
+	e.catalog.put(x.s) // even if opening it fails now
 	return nil
 }
 
-// makeFolder makes the folder of a log that is empty: built beside, then renamed, so that it is there whole or not at all.
-func (x *opening) makeFolder() error {
+// makeDir creates an empty log's directory atomically, by building it under a temporary name and renaming it.
+func (x *opener) makeDir() error {
 	e, s := x.e, x.s
 	tmp, to := logdir.New(e.o.FS, e.o.Dir, s.ID), path.Join(e.o.Dir, s.Name)
-	err := e.names.atDisk(func() error {
-		if err := tmp.Delete(); err != nil { // that of an earlier attempt, which lacked something
+	err := e.names.withDiskSlot(func() error {
+		if err := tmp.Delete(); err != nil { // left by an earlier attempt that ran out of a resource
 			return err
 		}
 		return tmp.Make(s.ID, s.End)
 	})
 	if err == nil {
-		if err = e.o.FS.Rename(tmp.Path, to); errors.Is(err, fs.ErrExist) { // since the start: the disk is well
+		if err = e.o.FS.Rename(tmp.Path, to); errors.Is(err, fs.ErrExist) { // created since the start; the disk is healthy
 			_ = tmp.Delete()
-			return fmt.Errorf("%w: %w", ErrCorrupt, strange(to))
+			return fmt.Errorf("%w: %w", ErrCorrupt, orphanError(to))
 		}
 	}
 	if err == nil {
-		if err = e.syncNames(); err != nil { // nobody knows the log, and the name must be free for another attempt
+		if err = e.syncDataDir(); err != nil { // the log is not in the catalog, so free the name for another attempt
 			back := func() error { return e.o.FS.Rename(to, tmp.Path) }
 			if back := e.vol.Retry(never, back); back != nil {
 				return e.vol.Fail(errors.Join(err, back))
@@ -120,29 +121,29 @@ func (x *opening) makeFolder() error {
 		}
 	}
 	if err != nil {
-		_ = tmp.Delete() // what is left, the next Open removes
+		_ = tmp.Delete() // the next Open removes any remains
 		return e.vol.Classify(fmt.Errorf("create log %s: %w", s.Name, err))
 	}
 	return nil
 }
 
-// unlog has a checkpoint say that the batches of a log go past the commit log: recovery must know before the first one does. (Of one that
-// does so no more it need not: reroute says why.)
-func (x *opening) unlog() error {
+// unlog checkpoints that the log bypasses the commit log, which recovery must know before the first batch does. The
+// opposite change needs no checkpoint; see reroute.
+func (x *opener) unlog() error {
 	x.s.Unlogged = true
-	x.e.catalog.know(x.s)
-	err := x.e.checkpoints.say()
+	x.e.catalog.put(x.s)
+	err := x.e.checkpoints.await()
 	if err != nil {
 		x.s.Unlogged = false
-		x.e.catalog.know(x.s)
+		x.e.catalog.put(x.s)
 	}
 	return err
 }
 
-func (x *opening) publish(l *Log) error {
+func (x *opener) publish(l *Log) error {
 	x.e.catalog.mu.Lock()
 	defer x.e.catalog.mu.Unlock()
-	if err := x.e.Err(); err != nil { // too late to be told by tellFailure
+	if err := x.e.Err(); err != nil { // notifyFailure may have missed this log
 		return err
 	}
 	x.e.catalog.logs[l.name] = l

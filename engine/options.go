@@ -12,40 +12,46 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// Options configure an Engine. Zero values mean the defaults given.
+// Options configure an Engine. Zero values select the defaults.
 type Options struct {
-	Dir                 string           // data directory; created when missing
-	IO                  string           // "auto": io_uring and direct I/O where they are granted; "uring": io_uring or an error; "sync": buffered system calls; default auto
-	FS                  disk.FS          // default: the real file system
-	Failpoints          *disk.Failpoints // laid over the disk, for tests of what a slow or full one does to the program above; default: none, at no cost
-	Logger              *slog.Logger     // default: discard
-	CommitFileBytes     int64            // size of one commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
-	CommitFiles         int              // how many of them circulate at most; default 4, minimum 2
-	GroupBytes          int              // the most that one group commit writes; default 32 MiB
-	WriteOnceBytes      int64            // a log's share of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
-	QueueBytes          int64            // the most that may wait for the committer; Append blocks beyond it; default 64 MiB
-	CacheBytes          int64            // memory for the newest small batches of all logs; default 64 MiB; -1 = none
-	LargeCacheBytes     int64            // memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
+	Dir string // data directory; created when missing
+	// "auto": io_uring and direct I/O if available; "uring": io_uring or an error; "sync": buffered system calls;
+	// default auto
+	IO              string
+	FS              disk.FS          // default: the real file system
+	Failpoints      *disk.Failpoints // wraps the disk, to test callers against a slow or full one; default none, at no cost
+	Logger          *slog.Logger     // default: discard
+	CommitFileBytes int64            // size of one commit-log file, a multiple of 4096, at least 64 KiB; default 256 MiB
+	CommitFiles     int              // maximum number of commit-log files; default 4, minimum 2
+	GroupBytes      int              // maximum size of one group commit; default 32 MiB
+	// a log's share of a group goes straight to its segment from this size on; default 256 KiB; -1 = never
+	WriteOnceBytes int64
+	QueueBytes     int64 // maximum queued for the committer, beyond which Append blocks; default 64 MiB
+	CacheBytes     int64 // memory for the newest small batches of all logs; default 64 MiB; -1 = none
+	// memory for the newest large batches, which bypass the page cache; default 1 GiB; -1 = none
+	LargeCacheBytes     int64
 	Now                 func() time.Time // the wall clock, for retention and compaction; default time.Now
-	TidyInterval        time.Duration    // between two looks for what retention allows to delete; default 30 s
-	WatermarkInterval   time.Duration    // between two checkpoints of the high watermarks of replicated logs; default 5 s
-	ScrubInterval       time.Duration    // between two verifications of everything; default 24 h; -1 = none
-	ScrubBytesPerSecond int64            // how fast it reads; default 16 MiB
-	CleanerBytes        int              // memory of the map of keys while a log is compacted; default 128 MiB
-	CleanBytesPerSecond int64            // how fast compaction reads; default 64 MiB
-	Replayed            func(frames int) // told by Open how many group commits it has replayed so far, now and then; may be nil
-	ProducerExpiration  time.Duration    // how long an idempotent producer is remembered that writes no more (RememberProducers); default 24 h
-	ReserveBytes        int64            // free space that appends leave alone (ErrFull), but for logs with LogOptions.Reserve; default 64 MiB; -1 = none
+	TidyInterval        time.Duration    // between retention checks; default 30 s
+	WatermarkInterval   time.Duration    // between checkpoints of the high watermarks of replicated logs; default 5 s
+	ScrubInterval       time.Duration    // between scrubber passes; default 24 h; -1 = none
+	ScrubBytesPerSecond int64            // the scrubber's read rate; default 16 MiB
+	CleanerBytes        int              // memory for compaction's offset map; default 128 MiB
+	CleanBytesPerSecond int64            // compaction's read rate; default 64 MiB
+	Replayed            func(frames int) // called periodically by Open with the number of group commits replayed; may be nil
+	// how long an idle idempotent producer's state is kept (RememberProducers); default 24 h
+	ProducerExpiration time.Duration
+	// free space that only logs with LogOptions.Reserve may use (ErrFull); default 64 MiB; -1 = none
+	ReserveBytes int64
 
-	maxProducers int           // how many producers are remembered over all logs; default 2 << 20; for tests
-	lackRetry    time.Duration // how long what must be done, and cannot be for a lack, waits before it is tried again; default 1 s
+	maxProducers int           // limit on producer states over all logs; default 2 << 20; for tests
+	retryBackoff time.Duration // backoff between retries while a resource is exhausted; default 1 s
 
-	closePatience time.Duration // how long Close waits for what is lacking; default 10 s
+	closeTimeout time.Duration // how long Close waits for an exhausted resource; default 10 s
 }
 
 func (o *Options) defaults() {
-	setDefault(&o.lackRetry, time.Second)
-	setDefault(&o.closePatience, 10*time.Second)
+	setDefault(&o.retryBackoff, time.Second)
+	setDefault(&o.closeTimeout, 10*time.Second)
 	if o.IO == "" {
 		o.IO = "auto"
 	}
@@ -72,7 +78,7 @@ func (o *Options) defaults() {
 	if wall == nil {
 		wall = time.Now
 	}
-	o.Now = func() time.Time { return wall().Round(0) } // two times with a monotonic reading differ by that, and never show a jump
+	o.Now = func() time.Time { return wall().Round(0) } // strip the monotonic reading, which would hide clock jumps
 	o.ReserveBytes = max(o.ReserveBytes, 0)
 }
 
@@ -85,9 +91,9 @@ func setDefault[T int | int64 | time.Duration](p *T, v T) {
 func (o *Options) validate() error {
 	switch {
 	case o.IO != "auto" && o.IO != "uring" && o.IO != "sync":
-		return fmt.Errorf("engine: I/O by %q: it must be auto, uring or sync", o.IO)
+		return fmt.Errorf("engine: invalid I/O mode %q: must be auto, uring or sync", o.IO)
 	case o.Dir == "":
-		return fmt.Errorf("engine: no data directory is given")
+		return fmt.Errorf("engine: no data directory specified")
 	case o.CommitFileBytes < 64<<10 || o.CommitFileBytes%disk.PageSize != 0:
 		return fmt.Errorf("engine: a commit-log file of %d bytes: must be a multiple of %d and at least 64 KiB", o.CommitFileBytes, disk.PageSize)
 	case o.CommitFiles < 2:
@@ -100,16 +106,16 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// Durability says what must have happened to a batch before Observer.Flushed is told of it.
+// Durability selects where a batch must be before Observer.Flushed reports it.
 type Durability uint8
 
-// The durabilities.
+// The durability levels.
 const (
-	// Fsync: it is on the disk, in the commit log. A power cut loses nothing that was told of.
+	// Fsync means synced to disk. A power cut loses nothing that was reported.
 	Fsync Durability = iota
-	// Interval: it is in the page cache, and on the disk at most LogOptions.FlushInterval later.
+	// Interval means in the page cache, and synced at most LogOptions.FlushInterval later.
 	Interval
-	// PageCache: it is in the page cache; the kernel writes it when it likes. Kafka's default.
+	// PageCache means in the page cache, and written whenever the kernel decides. This is Kafka's default.
 	PageCache
 )
 
@@ -120,27 +126,27 @@ func (d Durability) String() string {
 	return [...]string{"fsync", "interval", "page-cache"}[d]
 }
 
-// LogOptions configure one Log. Zero values mean the defaults given.
+// LogOptions configure one Log. Zero values select the defaults.
 type LogOptions struct {
 	Durability         Durability
 	FlushInterval      time.Duration // for Interval; default 1 s
-	RetentionBytes     int64         // the oldest segments go while the others hold this much; 0: no limit
-	RetentionTime      time.Duration // segments go when their newest record is older; 0: no limit
+	RetentionBytes     int64         // the oldest segments are deleted while the rest hold this much; 0: no limit
+	RetentionTime      time.Duration // a segment is deleted when its newest record is older; 0: no limit
 	SegmentBytes       int64         // a segment is rolled before it would grow past this; default 1 GiB, at most 2 GiB - 1
-	SegmentAge         time.Duration // and when it was begun so long ago, in whichever life of the program; 0: no limit
-	SegmentJitter      time.Duration // each segment is begun up to so much before SegmentAge, so that those of many logs do not all end at once
-	Preallocate        bool          // room for a whole segment is reserved when it is begun, not in steps
+	SegmentAge         time.Duration // a segment is rolled at this age, across restarts; 0: no limit
+	SegmentJitter      time.Duration // rolls up to this much before SegmentAge, so that many logs do not roll at once
+	Preallocate        bool          // reserve space for a whole segment at once instead of in steps
 	IndexIntervalBytes int           // bytes of log per sparse index entry; default 4096
-	MaxBatchBytes      int           // the largest batch taken (ErrTooLarge); default 1 MiB + 12
-	Compact            bool          // of each key, keep the last record (after which others may be deleted by retention, too)
-	MinDirtyRatio      float64       // compact when more than this part of the log was not; default 0.5
-	MinCompactionLag   time.Duration // records stay at least so long
-	MaxCompactionLag   time.Duration // and are compacted after so long, whatever the ratio; 0: no limit
-	DeleteRetention    time.Duration // how long a tombstone stays once it could go; default 24 h
-	Reserve            bool          // may use ReserveBytes: for the logs that deletes and commits need
-	Levels             codec.Levels  // how hard compaction compresses what it writes anew
-	Earlier            bool          // it was made in an earlier life of the program, so it is not made anew while records of logs are missing
-	Replicated         bool          // others have copies of it, or it is one: Replica.Committed and Replica.Leads say what may be done for good
+	MaxBatchBytes      int           // maximum batch size (ErrTooLarge); default 1 MiB + 12
+	Compact            bool          // keep the last record of each key; retention still applies
+	MinDirtyRatio      float64       // compact when more than this fraction of the log is dirty; default 0.5
+	MinCompactionLag   time.Duration // minimum age of a record before it is compacted
+	MaxCompactionLag   time.Duration // age at which a record is compacted whatever the ratio; 0: no limit
+	DeleteRetention    time.Duration // how long a tombstone is kept once it could be removed; default 24 h
+	Reserve            bool          // may use ReserveBytes; for the logs that deletions and commits depend on
+	Levels             codec.Levels  // compression levels for batches that compaction rewrites
+	Earlier            bool          // the log existed in an earlier run, so do not recreate it while any log is lost
+	Replicated         bool          // the log is a replica: Replica.Committed and Replica.Leads bound irreversible work
 	Observer           Observer      // may be nil
 }
 
@@ -157,17 +163,17 @@ func (o *LogOptions) defaults(commitFileBytes int64) {
 	o.MaxBatchBytes = int(min(int64(o.MaxBatchBytes), commit.MaxBatch(commitFileBytes)))
 }
 
-// Observer is told what happens to a log. Calls come from engine goroutines, in order for one log; they must not block and
-// must not call back into the engine.
+// Observer receives a log's events. Engine goroutines call it, in order for each log. Its methods must not block or
+// call back into the engine.
 type Observer interface {
-	// Flushed says that every record below end is durable and readable. end only grows.
+	// Flushed reports that every record below end is durable and readable. end only grows.
 	Flushed(end batch.Offset)
-	// Failed says that nothing more will ever be flushed (E4). Called once.
+	// Failed reports that nothing more will be flushed (E4). It is called once.
 	Failed(err error)
 }
 
-// Owner owns the memory that a batch given to Append lies in.
+// Owner owns the memory of a batch passed to Append.
 type Owner interface {
-	// Release says that the engine no longer needs the bytes.
+	// Release is called when the engine no longer needs the bytes.
 	Release()
 }

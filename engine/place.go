@@ -9,41 +9,42 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// A large share of a group is placed: the committer writes it straight to its segment, and the frame refers to it. So its bytes go to the
-// disk once. It costs a sync of the segment, which is why small shares go into the frame.
+// A large share of a group is placed: the committer writes it straight to its segment, and the frame refers to it, so
+// its bytes reach the disk only once. That costs a sync of the segment, which is why small shares go into the frame.
 //
-// Placing is only an optimization. Whatever prevents it (no descriptor, no space on a copy-on-write file system) sends the share through
-// the frame instead.
+// Placing is only an optimization. If anything prevents it (no file descriptor, no space on a copy-on-write file
+// system), the share goes into the frame instead.
 
-// worthPlacing reports whether a share is large, consists of large batches, and lies in one segment. Switching between the two ways costs
-// extra I/O on the segment's last page, so after a placed share a smaller one will do.
+// worthPlacing reports whether a share is large, consists of large batches, and lies in one segment. Switching between
+// the two ways costs extra I/O on the segment's last page, so after a placed share a smaller one will do.
 func (t *publisher) worthPlacing(s *share, group []commit.Entry) bool {
 	least, n := t.e.o.WriteOnceBytes, len(s.entries)
 	if least < 0 || s.bytes > commit.MaxPlaced || s.bytes/int64(n) < min(least/4, leastPlacedBatch) {
 		return false
 	}
 	first := &group[s.entries[0]]
-	if first.Position > 0 && first.Ref.(*part).placedEnd == first.Position {
+	if first.Position > 0 && first.Ref.(*logSegment).placedEnd == first.Position {
 		least /= 5
 	}
 	return s.bytes >= least && first.Ref == group[s.entries[n-1]].Ref
 }
 
-// leastPlacedBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in the seal's draft.
+// leastPlacedBatch is the smallest mean size of placed batches. Each takes 109 bytes in the frame and an index entry in
+// the seal's draft.
 const leastPlacedBatch = 8 << 10
 
-// place starts to write a share to its segment, if that is worthwhile. A log's first such share goes into the frame and announces the
-// later ones, so recovery knows in which logs to expect bytes that no frame refers to.
+// place starts to write a share to its segment, if that is worthwhile. A log's first such share goes into the frame and
+// announces the later ones, so recovery knows in which logs to expect bytes that no frame refers to.
 func (t *publisher) place(s *share, group []commit.Entry, q disk.Queue) error {
 	if !t.worthPlacing(s, group) {
 		return nil
 	}
 	l, first := s.log, &group[s.entries[0]]
-	if !l.account.placing.Load() {
+	if !l.ckpt.placing.Load() {
 		first.Announce = true
 		return nil
 	}
-	p := first.Ref.(*part)
+	p := first.Ref.(*logSegment)
 	if ok, err := p.readyToPlace(); !ok {
 		return err
 	}
@@ -74,13 +75,13 @@ func (t *publisher) place(s *share, group []commit.Entry, q disk.Queue) error {
 	return nil
 }
 
-// readyToPlace writes the log's write-behind queue, so that the segment ends where the share begins, and makes the segment's name durable.
-// It returns false and no error if a resource is exhausted.
-func (p *part) readyToPlace() (bool, error) {
+// readyToPlace writes the log's write-behind queue, so that the segment ends where the share begins, and makes the
+// segment's name durable. It returns false and no error if a resource is exhausted.
+func (p *logSegment) readyToPlace() (bool, error) {
 	l := p.log
 	err := l.writeOut()
 	if err == nil && !p.linked {
-		if err = l.folder.Sync(); err != nil && !disk.SyncFailed(err) {
+		if err = l.dir.Sync(); err != nil && !disk.SyncFailed(err) {
 			return false, nil
 		}
 		p.linked = err == nil
@@ -94,17 +95,17 @@ func (p *part) readyToPlace() (bool, error) {
 // maxPiece is how many bytes of batches one extent holds, unless a single batch is larger.
 const maxPiece = 1 << 20
 
-// stage copies a share into the cache of large batches, laid out for a direct write, and fills in s.write and s.extents. Readers at the
-// end of the log use the same copy. It returns false if the cache has no room.
+// stage copies a share into the cache of large batches, laid out for a direct write, and fills in s.write and
+// s.extents. Readers at the end of the log use the same copy. It returns false if the cache has no room.
 //
-// A direct write covers whole pages, so it begins with the bytes that the segment has in its last page, and ends in padding. Each piece
-// holds whole batches; the page that two pieces share is written from the second.
+// A direct write covers whole pages, so it begins with the bytes that the segment has in its last page, and ends in
+// padding. Each piece holds whole batches; the page that two pieces share is written from the second.
 //
 //	piece 1   | head  batch  batch  ba|tch |
 //	piece 2                           |tch  batch  batch  000|
 func (t *publisher) stage(s *share, group []commit.Entry) bool {
 	first := &group[s.entries[0]]
-	p := first.Ref.(*part)
+	p := first.Ref.(*logSegment)
 	head, ok := p.lastPage(first.Position)
 	s.write.Off = first.Position - int64(len(head))
 	most := min(maxPiece, t.e.large.ChunkBytes()-disk.PageSize)
@@ -142,7 +143,7 @@ func (t *publisher) stage(s *share, group []commit.Entry) bool {
 }
 
 // lastPage returns the bytes between the last page boundary and end, where the segment ends.
-func (p *part) lastPage(end int64) (b []byte, ok bool) {
+func (p *logSegment) lastPage(end int64) (b []byte, ok bool) {
 	if end == p.partialEnd {
 		return p.partial, true
 	}
@@ -150,12 +151,13 @@ func (p *part) lastPage(end int64) (b []byte, ok bool) {
 	return b, p.seg.ReadAt(b, end-int64(len(b))) == nil
 }
 
-// awaitPlaced waits for the writes of the placed shares, marks their entries, and returns the syncs that make them durable.
+// awaitPlaced waits for the writes of the placed shares, marks their entries, and returns the syncs that make them
+// durable.
 func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
 	for i := range t.shares { // while the disk works
 		if s := &t.shares[i]; s.placed && t.e.direct.Load() {
 			for _, i := range s.entries {
-				group[i].Ref.(*part).seg.Draft(group[i].Batch, group[i].Position)
+				group[i].Ref.(*logSegment).seg.Draft(group[i].Batch, group[i].Position)
 			}
 		}
 	}
@@ -172,7 +174,7 @@ func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.Sync
 			t.syncs = append(t.syncs, disk.SyncOp{File: s.write.File, Off: s.write.Off, Len: s.write.Len()})
 		case s.direct && disk.DirectRefused(err):
 			s.placed = false
-			t.e.giveUpDirect(err)
+			t.e.disableDirect(err)
 		case disk.IsFull(err), disk.IsResourceExhausted(err):
 			s.placed = false
 		default:
@@ -185,13 +187,14 @@ func (t *publisher) awaitPlaced(group []commit.Entry, q disk.Queue) ([]disk.Sync
 // draftedAnyway is how many bytes of a segment go into its seal's draft although the log does not place batches yet.
 const draftedAnyway = 1 << 20
 
-// draft adds a run from the write-behind queue to the segment's seal, if direct writes are likely to follow. The caller has the Pen.
-func (p *part) draft(run []pending) {
+// draft adds a run from the write-behind queue to the segment's seal, if direct writes are likely to follow. The caller
+// holds the write-back lock.
+func (p *logSegment) draft(run []pending) {
 	l, pos := p.log, p.seg.Size()
 	if !l.e.direct.Load() || l.opts().Durability != Fsync {
 		return
 	}
-	if pos >= draftedAnyway && !l.account.placing.Load() {
+	if pos >= draftedAnyway && !l.ckpt.placing.Load() {
 		p.seg.DropDraft()
 		return
 	}
@@ -203,15 +206,15 @@ func (p *part) draft(run []pending) {
 
 // publishPlaced makes a flushed share readable in its segment, and releases its batches.
 func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN) {
-	l, p := s.log, group[s.entries[0]].Ref.(*part)
+	l, p := s.log, group[s.entries[0]].Ref.(*logSegment)
 	l.mu.Lock()
-	w := l.lanes.pen()
+	w := l.locks.lockWriteBack()
 	l.flushing.reset()
 	for _, i := range s.entries {
 		e := &group[i]
 		t.run = append(t.run, pending{b: e.Batch, own: e.Owner, at: at})
 		e.Owner = nil
-		l.memory.Epochs.Add(e.Batch.LeaderEpoch(), e.Batch.BaseOffset())
+		l.state.Epochs.Add(e.Batch.LeaderEpoch(), e.Batch.BaseOffset())
 		if !s.direct {
 			l.recent.Add(recentEntry(e, tail.Ref{}))
 		}
@@ -228,7 +231,7 @@ func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN)
 		p.clean = p.seg.Size()
 	}
 	l.core.Unlock(core.WriteBackLock)
-	l.moved.Broadcast()
+	l.changed.Broadcast()
 	l.mu.Unlock()
 	for _, b := range t.run {
 		if b.own != nil {
@@ -239,12 +242,12 @@ func (t *publisher) publishPlaced(s *share, group []commit.Entry, at commit.LSN)
 	t.run = t.run[:0]
 }
 
-// unpadRolled removes the padding of each segment whose successor gets its first batch in this group. Recovery truncates only a log's last
-// segment, so the one before it must have its final size by then.
+// unpadRolled removes the padding of each segment whose successor gets its first batch in this group. Recovery
+// truncates only a log's last segment, so the one before it must have its final size by then.
 func (t *publisher) unpadRolled(group []commit.Entry) error {
 	for i := range group {
-		if next, ok := group[i].Ref.(*part); ok && group[i].Position == 0 {
-			if p, size := next.log.shelf.paddedBefore(next.seg.Base); p != nil {
+		if next, ok := group[i].Ref.(*logSegment); ok && group[i].Position == 0 {
+			if p, size := next.log.segments.paddedBefore(next.seg.Base); p != nil {
 				err := t.e.vol.Retry(never, func() error { return p.seg.Unpad(size) })
 				if _ = p.seg.Release(); err != nil { // the sync has reported any error
 					return err
@@ -256,11 +259,11 @@ func (t *publisher) unpadRolled(group []commit.Entry) error {
 }
 
 // paddedBefore returns the padded segment that precedes base, acquired, and its final size; nil if there is none.
-func (x *shelf) paddedBefore(base batch.Offset) (*part, int64) {
+func (x *segmentList) paddedBefore(base batch.Offset) (*logSegment, int64) {
 	x.l.mu.Lock()
 	defer x.l.mu.Unlock()
-	for i := len(x.parts) - 1; i >= 0; i-- {
-		if p := x.parts[i]; p.seg.Base < base && p.final > 0 {
+	for i := len(x.list) - 1; i >= 0; i-- {
+		if p := x.list[i]; p.seg.Base < base && p.final > 0 {
 			if !p.seg.Padded(p.final) {
 				break
 			}

@@ -210,7 +210,8 @@ func TestSlowReadersDoNotStopWrites(t *testing.T) {
 	}
 }
 
-// TestRefusedPlacement fails the first placed write or its open. The share then goes through the frame, unless the disk has failed.
+// TestRefusedPlacement fails the first placed write or its open. The share then goes through the frame, unless the disk
+// has failed.
 func TestRefusedPlacement(t *testing.T) {
 	for _, c := range []struct {
 		op            disk.Op
@@ -265,7 +266,8 @@ func TestFileSystemWithoutDirectIO(t *testing.T) {
 	}
 }
 
-// TestRefusedDirectFrame: a file system that opens files for direct I/O and then refuses the write gets buffered writes, and a log line.
+// TestRefusedDirectFrame: a file system that opens files for direct I/O and then refuses the write gets buffered
+// writes, and a log line.
 func TestRefusedDirectFrame(t *testing.T) {
 	var armed atomic.Bool
 	var logged strings.Builder
@@ -298,7 +300,8 @@ func overwrite(t *testing.T, fs disk.FS, name string, b []byte, at int64) {
 	}
 }
 
-// TestCorruptPlacedBatch damages an acknowledged batch above the checkpoint. That is no torn write: nothing is truncated.
+// TestCorruptPlacedBatch corrupts an acknowledged batch above the checkpoint. That is not a torn write, so nothing is
+// truncated.
 func TestCorruptPlacedBatch(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem := disk.NewMem()
@@ -328,7 +331,8 @@ func TestCorruptPlacedBatch(t *testing.T) {
 	})
 }
 
-// TestBatchesBeyondTheLastFrame: up to one group of them is a torn write. More means that the commit log has lost its end.
+// TestBatchesBeyondTheLastFrame: up to one group of them is a torn write. More means that the commit log has lost its
+// end.
 func TestBatchesBeyondTheLastFrame(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem := disk.NewMem()
@@ -348,8 +352,8 @@ func TestBatchesBeyondTheLastFrame(t *testing.T) {
 	})
 }
 
-// TestRecoveredPlacedBatchIsDurable ends the process between the writes of a group and its syncs. What the next start serves of it must
-// survive a power cut.
+// TestRecoveredPlacedBatchIsDurable ends the process between the writes of a group and its syncs. What the next start
+// serves of it must survive a power cut.
 func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		var killed atomic.Bool
@@ -377,7 +381,8 @@ func TestRecoveredPlacedBatchIsDurable(t *testing.T) {
 	})
 }
 
-// TestRecoveryOfATornShareCutAnywhere tears the first share of a new segment, and cuts the power at each operation of the recovery.
+// TestRecoveryOfATornShareCutAnywhere tears the first share of a new segment, and cuts the power at each operation of
+// the recovery.
 func TestRecoveryOfATornShareCutAnywhere(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		var doomed atomic.Bool
@@ -409,7 +414,8 @@ func TestRecoveryOfATornShareCutAnywhere(t *testing.T) {
 	})
 }
 
-// awaitNextCommitFile waits until the engine has synced its second commit-log file, so that a fault for syncs strikes a group.
+// awaitNextCommitFile waits until the engine has synced its second commit-log file, so that an injected sync fault hits
+// a group.
 func awaitNextCommitFile(t *testing.T, fs disk.FS) {
 	testenv.Eventually(t, "the second commit-log file is prepared", func() bool {
 		_, err := fs.Open("/d/commit/00000000000000000001.commit")
@@ -417,8 +423,8 @@ func awaitNextCommitFile(t *testing.T, fs disk.FS) {
 	})
 }
 
-// TestGoingBack: a start with placing switched off leaves only files that older releases read.
-func TestGoingBack(t *testing.T) {
+// TestDowngrade checks that a start with placing switched off leaves only files that older releases read.
+func TestDowngrade(t *testing.T) {
 	bothPaths(t, func(t *testing.T, options func(disk.FS) Options) {
 		mem := disk.NewMem()
 		w := newWatcher()

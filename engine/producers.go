@@ -10,24 +10,24 @@ import (
 	"github.com/streambus/streambus/engine/internal/producer"
 )
 
-// ProducerState is what a log remembers of a producer.
+// ProducerState is a log's state for one producer.
 type ProducerState struct {
 	ID           batch.ProducerID
 	Epoch        batch.ProducerEpoch
-	LastSequence batch.Sequence // NoSequence: nothing but a marker in this epoch
-	Last         batch.Offset   // where its newest batch begins, or the marker that began its epoch
-	TxnStart     batch.Offset   // of its open transaction; NoOffset when there is none
-	Coordinator  int32          // epoch of the transaction coordinator that ended its last one; NoCoordinatorEpoch: none is known
+	LastSequence batch.Sequence // NoSequence if this epoch has only a marker
+	Last         batch.Offset   // base offset of its newest batch, or of the marker that began its epoch
+	TxnStart     batch.Offset   // of its open transaction, or NoOffset
+	Coordinator  int32          // epoch of the coordinator that ended its last transaction, or NoCoordinatorEpoch
 }
 
-// Producers lists the producers that the log remembers, by id. It does no I/O.
+// Producers returns the log's producer states, sorted by ID. It does no I/O.
 func (l *Log) Producers() []ProducerState {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := make([]ProducerState, 0, l.memory.Producers.Len())
-	l.memory.Producers.Each(func(id batch.ProducerID, epoch batch.ProducerEpoch, last batch.Sequence, at batch.Offset) {
-		p := ProducerState{ID: id, Epoch: epoch, LastSequence: last, Last: at, TxnStart: batch.NoOffset, Coordinator: l.memory.Producers.Coordinator(id)}
-		if o, open := l.memory.Txns.Of(id); open {
+	out := make([]ProducerState, 0, l.state.Producers.Len())
+	l.state.Producers.Each(func(id batch.ProducerID, epoch batch.ProducerEpoch, last batch.Sequence, at batch.Offset) {
+		p := ProducerState{ID: id, Epoch: epoch, LastSequence: last, Last: at, TxnStart: batch.NoOffset, Coordinator: l.state.Producers.Coordinator(id)}
+		if o, open := l.state.Txns.Of(id); open {
 			p.TxnStart = o.First
 		}
 		out = append(out, p)
@@ -36,28 +36,28 @@ func (l *Log) Producers() []ProducerState {
 	return out
 }
 
-// OpenTxn says whether a producer has a transaction open, and gives the epoch in which it wrote last. It does no I/O.
+// OpenTxn reports whether a producer has an open transaction, and returns the epoch of its last write. It does no I/O.
 func (l *Log) OpenTxn(id batch.ProducerID) (epoch batch.ProducerEpoch, open bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, open = l.memory.Txns.Of(id); !open {
+	if _, open = l.state.Txns.Of(id); !open {
 		return 0, false
 	}
-	return l.memory.Producers.Epoch(id)
+	return l.state.Producers.Epoch(id)
 }
 
-// Numbered says whether the log knows which sequence a producer goes on with, and refuses any other. It does no I/O.
+// Numbered reports whether the log knows a producer's next sequence number, and so rejects any other. It does no I/O.
 func (r Replica) Numbered(id batch.ProducerID) bool {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
-	return r.l.memory.Producers.HasSequence(id)
+	return r.l.state.Producers.HasSequence(id)
 }
 
-// ProducerSnapshot encodes what the log knows of the batches that producers wrote below an offset, for a replica that
-// starts there (RestartWith). It returns nil if there is nothing. It does no I/O.
+// ProducerSnapshot encodes the producer state of the batches below an offset, for a replica that starts there
+// (RestartWith). It returns nil if there is none. It does no I/O.
 func (r Replica) ProducerSnapshot(below batch.Offset) []byte {
 	r.l.mu.Lock()
-	producers := r.l.memory.Producers.Below(below)
+	producers := r.l.state.Producers.Below(below)
 	r.l.mu.Unlock()
 	if producers.Len() == 0 {
 		return nil
@@ -80,48 +80,49 @@ func parseProducers(snapshot []byte) (producer.Table, error) {
 	return producers, nil
 }
 
-// Over all logs at most Options.maxProducers are remembered, which takes 140 MiB when each wrote once, and 300 MiB when each goes on. When there are
-// more, they are forgotten earlier, but not before clients have given up sending again: after two minutes by default (delivery.timeout.ms).
-const leastMemory = 5 * time.Minute
+// minProducerExpiration bounds early expiration. All logs together keep at most Options.maxProducers producers, which
+// take 140 MiB if each wrote once and 300 MiB if each keeps writing. Beyond that, producers expire early, but not
+// before clients stop retrying, which is after two minutes by default (delivery.timeout.ms).
+const minProducerExpiration = 5 * time.Minute
 
-// All are looked through every ten minutes, as in Kafka, or after a part of the time that they are remembered.
+// Expiration runs every ten minutes, as in Kafka, or after a fraction of the expiration time if that is shorter.
 const (
-	forgetPause   = 10 * time.Minute
-	forgetDivisor = 16
+	expiryInterval = 10 * time.Minute
+	expiryDivisor  = 16
 )
 
-// RememberProducers says how long each log remembers an idempotent producer that writes to it no more, so that it knows what is sent again. One
-// that has a transaction open is remembered until that ends, and so long.
-func (e *Engine) RememberProducers(d time.Duration) { e.tidier.remember.Store(int64(d)) }
+// RememberProducers sets how long each log keeps an idle idempotent producer's state, which it needs to recognize
+// retries. For a producer with an open transaction, the time starts when the transaction ends.
+func (e *Engine) RememberProducers(d time.Duration) { e.housekeeper.expiration.Store(int64(d)) }
 
-// forgetProducers tells all logs the time, and has them forget now and then. The time is that of the start and what has passed since, so that a
-// jump of the wall clock makes no producer older.
-func (x *tidier) forgetProducers(elapsed time.Duration) {
+// expireProducers updates every log's producer clock, and periodically expires producers. The clock is the start time
+// plus the monotonic time since, so a wall clock jump makes no producer older.
+func (x *housekeeper) expireProducers(elapsed time.Duration) {
 	e := x.e
-	logs, known, after := e.catalog.open(), 0, time.Duration(e.tidier.remember.Load())
+	logs, known, after := e.catalog.open(), 0, time.Duration(e.housekeeper.expiration.Load())
 	for _, l := range logs {
 		l.mu.Lock()
-		l.memory.Producers.SetTime(e.vol.WallTime(elapsed))
-		known += l.memory.Producers.Len()
+		l.state.Producers.SetTime(e.vol.WallTime(elapsed))
+		known += l.state.Producers.Len()
 		l.mu.Unlock()
 	}
-	if known <= e.o.maxProducers && elapsed-x.forgot < min(after/forgetDivisor, forgetPause) {
+	if known <= e.o.maxProducers && elapsed-x.lastExpiry < min(after/expiryDivisor, expiryInterval) {
 		return
 	}
-	x.forgot = elapsed
-	for asked := after; ; after = max(after/2, leastMemory) {
+	x.lastExpiry = elapsed
+	for asked := after; ; after = max(after/2, minProducerExpiration) {
 		known = 0
 		for _, l := range logs {
 			l.mu.Lock()
-			l.memory.ExpireProducers(after)
-			known += l.memory.Producers.Len()
+			l.state.ExpireProducers(after)
+			known += l.state.Producers.Len()
 			l.mu.Unlock()
 		}
-		if known > e.o.maxProducers && after > leastMemory {
+		if known > e.o.maxProducers && after > minProducerExpiration {
 			continue
 		}
 		if after < asked {
-			e.o.Logger.Warn("so many producers have written that they are forgotten earlier than they should be; let clients keep theirs, or lower producer.id.expiration.ms",
+			e.o.Logger.Warn("too many producer IDs; expiring them early. Reuse producers or lower producer.id.expiration.ms",
 				"remembered", known, "after", after)
 		}
 		return

@@ -8,10 +8,10 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// publisher is the engine as one of its two committers sees it. Its state belongs to that committer's goroutine.
+// publisher is the engine's commit.Target for one of its two committers. That committer's goroutine owns its state.
 type publisher struct {
 	e        *Engine
-	unlogged bool          // groups are written to their segments in the place of a flush
+	unlogged bool          // groups are written to their segments instead of being flushed
 	shares   []share       // of the current group
 	syncs    []disk.SyncOp // of the placed shares
 	run      []pending     // scratch
@@ -20,10 +20,10 @@ type publisher struct {
 
 var _ commit.Target = (*publisher)(nil)
 
-// Write does what precedes the flush of a group. It writes an unlogged group to its segments. Of a logged one it places the large
-// shares, and makes all sendable.
+// Write prepares a group for its flush. It writes an unlogged group to its segments. For a logged group it places the
+// large shares, and makes all shares sendable.
 func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, error) {
-	if err := t.e.Err(); err != nil { // found elsewhere on the same disk
+	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
 		return nil, err
 	}
 	t.split(group)
@@ -43,12 +43,12 @@ func (t *publisher) Write(group []commit.Entry, q disk.Queue) ([]disk.SyncOp, er
 	return syncs, cmp.Or(err, werr)
 }
 
-// writeUnlogged does one write for each run of batches that lie together.
+// writeUnlogged does one write for each run of adjacent batches.
 func (t *publisher) writeUnlogged(group []commit.Entry) error {
 	for i := range t.shares {
 		t.enlist(&t.shares[i], group, 0)
 	}
-	t.e.behind.add(t.shares)
+	t.e.writeBehind.add(t.shares)
 	for i := range t.shares {
 		if err := t.e.vol.Retry(never, t.shares[i].log.writeOut); err != nil {
 			return err
@@ -57,10 +57,10 @@ func (t *publisher) writeUnlogged(group []commit.Entry) error {
 	return nil
 }
 
-// Flushed makes a group readable and tells the observers (E1). Batches in the frame are behind from now on; placed and unlogged
-// ones are in their segments.
+// Flushed makes a group readable and notifies the observers (E1). Batches in the frame enter the write-behind queue;
+// placed and unlogged ones are already in their segments.
 func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
-	if err := t.e.Err(); err != nil { // found elsewhere on the same disk
+	if err := t.e.Err(); err != nil { // a failure elsewhere on the same disk
 		return err
 	}
 	t.e.checkpoints.due.Store(true)
@@ -77,36 +77,36 @@ func (t *publisher) Flushed(at commit.LSN, group []commit.Entry) error {
 		switch ref := group[i].Ref.(type) {
 		case dropped:
 			close(ref)
-		case *trimming:
-			ref.land(at)
+		case *trimOp:
+			ref.apply(at)
 		}
 	}
 	for i := range t.shares {
-		t.tell(t.shares[i].log)
+		t.notify(t.shares[i].log)
 	}
-	if !t.unlogged && t.e.behind.add(t.shares) {
-		t.e.behind.hurry()
+	if !t.unlogged && t.e.writeBehind.add(t.shares) {
+		t.e.writeBehind.signal()
 	}
 	t.finish()
-	t.e.behind.throttle()
+	t.e.writeBehind.throttle()
 	return nil
 }
 
-// enlist moves the batches of a share to its log's write-behind queue, where readers find them as soon as they are flushed. The queue
-// owns them from then on.
+// enlist moves the batches of a share to its log's write-behind queue, where readers find them as soon as they are
+// flushed. The queue owns them from then on.
 func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
 	l := s.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.flushing.reset()
-	closed := len(l.shelf.parts) == 0 // dropped meanwhile
+	closed := len(l.segments.list) == 0 // dropped meanwhile
 	for _, i := range s.entries {
 		entry := &group[i]
 		b, own := entry.Batch, entry.Owner
 		base, next := b.BaseOffset(), b.NextOffset()
 		entry.Owner = nil
 		if entry.Announce {
-			l.account.placing.Store(true)
+			l.ckpt.placing.Store(true)
 		}
 		if !t.unlogged || closed {
 			l.core.Flush(next)
@@ -122,8 +122,8 @@ func (t *publisher) enlist(s *share, group []commit.Entry, at commit.LSN) {
 			ref = chunk.Ref(b)
 		}
 		l.recent.Add(recentEntry(entry, ref))
-		l.memory.Epochs.Add(b.LeaderEpoch(), base)
-		l.behind = append(l.behind, pending{b: b, part: entry.Ref.(*part), own: own, at: at})
+		l.state.Epochs.Add(b.LeaderEpoch(), base)
+		l.unwritten = append(l.unwritten, pending{b: b, segment: entry.Ref.(*logSegment), own: own, at: at})
 	}
 }
 
@@ -132,9 +132,9 @@ func recentEntry(e *commit.Entry, ref tail.Ref) tail.Entry {
 	return tail.Entry{Base: b.BaseOffset(), Next: b.NextOffset(), Segment: e.Segment, Position: e.Position, Size: int32(len(b)), Ref: ref}
 }
 
-// tell tells the observer how far the log is flushed, and whoever waits for all to be told.
-func (t *publisher) tell(l *Log) {
-	end := l.FlushedEnd() // nobody but this goroutine moves it while not all is told
+// notify reports the flushed end to the observer, and wakes goroutines that wait for the log to become idle.
+func (t *publisher) notify(l *Log) {
+	end := l.FlushedEnd() // only this goroutine advances it while notifications are outstanding
 	if l.opts().Observer != nil {
 		l.opts().Observer.Flushed(end)
 	}
@@ -142,15 +142,15 @@ func (t *publisher) tell(l *Log) {
 	defer l.mu.Unlock()
 	l.core.Notify(end)
 	if l.core.Idle() {
-		l.moved.Broadcast()
+		l.changed.Broadcast()
 	}
-	l.todo.flushLater()
+	l.tasks.flushLater()
 }
 
-// Full asks for a checkpoint.
-func (t *publisher) Full() { t.e.checkpoints.soon() }
+// Full requests a checkpoint.
+func (t *publisher) Full() { t.e.checkpoints.request() }
 
-// Failed gives back batches that will never be flushed (E4).
+// Failed releases batches that will never be flushed (E4).
 func (t *publisher) Failed(err error, entries []commit.Entry) {
 	t.e.vol.MarkFailed(err)
 	for i := range t.shares {

@@ -12,18 +12,18 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// Span is a stretch of a log: whole batches, back to back. It keeps the segment file open, or its bytes in memory, until
-// Release. The zero Span is empty. A Span may be copied, but only one of the copies may be used and released.
+// Span is a range of consecutive whole batches of a log. It keeps the segment file open, or its bytes in memory, until
+// Release. The zero Span is empty. A Span may be copied, but only one copy may be used and released.
 type Span struct {
-	seg  *segment.Segment // nil: it is not in the file
+	seg  *segment.Segment // nil if the bytes are not in the file
 	pos  int64
 	size int
 	next batch.Offset
-	hot  *tail.Pinned // its bytes in memory; nil: they are in the file only
+	hot  *tail.Pinned // the bytes in memory; nil if they are only in the file
 }
 
-// hotBytes is the size up to which a read is served from memory although the page cache has it: above it sendfile costs less than
-// copying, as measured.
+// hotBytes is the largest read that is served from memory even if the page cache has it. Measurements show that
+// sendfile is cheaper than copying above this size.
 const hotBytes = 32 << 10
 
 var hots = sync.Pool{New: func() any { return new(tail.Pinned) }}
@@ -44,16 +44,16 @@ func spanOf(extents tail.Extents, from, end batch.Offset, maxBytes int) Span {
 	return Span{size: h.Size, next: next, hot: h}
 }
 
-// Size is the length in bytes.
+// Size returns the length in bytes.
 func (s Span) Size() int { return s.size }
 
-// Next is the offset after the span's last record; for an empty span, that up to which there is none: the one that was asked for, unless offsets
-// are missing behind it.
+// Next returns the offset after the span's last record. For an empty span it is the requested offset, or the end of the
+// offset gap that starts there.
 func (s Span) Next() batch.Offset { return s.next }
 
-// File gives the descriptor and the position of the span's first byte for sendfile; ok is false where the bytes come from memory,
-// or the disk has no descriptors, and Buffers or AppendTo must be used. The descriptor is valid until Release and must not be
-// closed or seeked.
+// File returns the descriptor and the position of the span's first byte, for sendfile. If the bytes are only in memory
+// or the disk has no descriptors, ok is false and the caller must use Buffers or AppendTo. The descriptor is valid
+// until Release and must not be closed or seeked.
 func (s Span) File() (fd uintptr, pos int64, ok bool) {
 	if s.seg == nil {
 		return 0, 0, false
@@ -70,7 +70,7 @@ func (s Span) Buffers() [][]byte {
 	return s.hot.Bufs
 }
 
-// AppendTo reads the span's bytes onto dst: from memory, without a system call, when they are few and new.
+// AppendTo appends the span's bytes to dst. Small, recent spans come from memory, without a system call.
 func (s Span) AppendTo(dst []byte) ([]byte, error) {
 	if s.hot != nil {
 		for _, b := range s.hot.Bufs {
@@ -89,28 +89,28 @@ func (s Span) AppendTo(dst []byte) ([]byte, error) {
 	return dst, nil
 }
 
-// Release lets go of the file. Safe to call on an empty Span, and more than once.
+// Release releases the file and the memory. It is safe on an empty Span, and more than once.
 func (s *Span) Release() {
 	if s.hot != nil {
 		releaseHot(s.hot)
 		s.hot = nil
 	}
 	if s.seg != nil {
-		_ = s.seg.Release() // closing a file that is only read loses nothing
+		_ = s.seg.Release() // closing a read-only file loses nothing
 		s.seg = nil
 	}
 }
 
-// Read gives the stored bytes of whole batches, beginning with the one that holds from, of at most maxBytes in all (but at
-// least one batch), and only batches that lie wholly below end (pass the high watermark; it is cut to FlushedEnd). A from at
-// or above end that has been given out gives an empty Span. A Span lies within one segment, so it may be shorter than what the log
-// holds. Errors: ErrOffsetOutOfRange, ErrClosed, ErrCorrupt, I/O errors. The caller must Release the Span.
+// Read returns whole stored batches, starting with the one that holds from. It returns at most maxBytes, but at least
+// one batch, and only batches entirely below end. Pass the high watermark as end; it is capped at FlushedEnd. If from
+// is at or above end but within the log, the Span is empty. A Span lies within one segment, so more may be available.
+// The caller must Release it. Errors: ErrOffsetOutOfRange, ErrClosed, ErrCorrupt, I/O errors.
 func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {
-	r := reading{l, from, end, maxBytes}
+	r := readOp{l, from, end, maxBytes}
 	s, ok, behind := r.recent()
 	if behind {
-		if err := l.writeOut(); err != nil && r.isBehind() { // still: another may have been about to write it
-			return r.copyBehind(err)
+		if err := l.writeOut(); err != nil && r.isPending() { // check again: another goroutine may have written it
+			return r.copyPending(err)
 		}
 		r.end = s.next
 		s, ok, _ = r.recent()
@@ -120,41 +120,41 @@ func (l *Log) Read(from, end batch.Offset, maxBytes int) (Span, error) {
 		return s, nil
 	}
 	s, err := r.file()
-	if err == nil && r.goesOn(&s) && l.writeOut() == nil {
+	if err == nil && r.hasPending(&s) && l.writeOut() == nil {
 		s.Release()
 		return r.file()
 	}
 	return s, err
 }
 
-// reading is a Read under way.
-type reading struct {
+// readOp is a Read in progress.
+type readOp struct {
 	l         *Log
 	from, end batch.Offset
 	maxBytes  int
 }
 
-// file answers from the segments.
-func (r *reading) file() (Span, error) {
+// file serves the read from the segments.
+func (r *readOp) file() (Span, error) {
 	for at := r.from; ; {
-		w, err := r.l.shelf.window(at, r.end)
+		w, err := r.l.segments.window(at, r.end)
 		if err != nil || w.seg == nil {
 			return Span{next: max(r.from, w.end)}, err
 		}
-		span, err := w.cut(at, r.maxBytes)
-		if err != nil && w.part.found(err) {
-			continue // what lies before it can be served
+		span, err := w.span(at, r.maxBytes)
+		if err != nil && w.segment.quarantineError(err) {
+			continue // the batches before the corruption can be served
 		}
 		if err != nil || span.size > 0 {
 			return span, err
 		}
-		at = w.next // nothing at or after it in this segment: offsets were skipped; w.next is above at
+		at = w.next // an offset gap extends to the end of this segment; w.next is above at
 	}
 }
 
-// goesOn says whether a span that was read from a segment ends where the segment did, though the next batch is flushed and belongs to it, or there is
-// no span, though a batch is flushed behind offsets that are missing.
-func (r *reading) goesOn(s *Span) bool {
+// hasPending reports whether writing the pending batches would extend a span read from a segment: the next batch is
+// flushed and belongs to the same segment, or the span is empty and a flushed batch follows an offset gap.
+func (r *readOp) hasPending(s *Span) bool {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,14 +169,14 @@ func (r *reading) goesOn(s *Span) bool {
 	return b.Next <= min(r.end, l.core.Flushed) && b.Segment == s.seg.Base && s.size+int(b.Size) <= r.maxBytes
 }
 
-// recent answers for the newest batches, without any I/O; ok is false when from is not among them. Where some of them are not in their
-// segment yet, and too large to be served from memory, behind says so, and s.next where they end.
-func (r *reading) recent() (s Span, ok, behind bool) {
+// recent serves the read from the newest batches, without I/O. ok is false if from is not among them. behind reports
+// that some are still pending and too large to serve from memory; s.next is then their end.
+func (r *readOp) recent() (s Span, ok, behind bool) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r.from < l.core.Start || l.core.Closed() {
-		return s, false, r.isAbove()
+		return s, false, r.isPendingLocked()
 	}
 	end := min(r.end, l.core.Flushed) // E3
 	first, ok := l.recent.Find(r.from)
@@ -184,7 +184,7 @@ func (r *reading) recent() (s Span, ok, behind bool) {
 		if len(l.recent.Direct) > 0 {
 			s = spanOf(l.recent.Direct, r.from, end, r.maxBytes)
 		}
-		return s, s.size > 0, r.isAbove()
+		return s, s.size > 0, r.isPendingLocked()
 	}
 	head := l.recent.Get(first)
 	last := first
@@ -197,9 +197,9 @@ func (r *reading) recent() (s Span, ok, behind bool) {
 		s.size += int(b.Size)
 		s.next, last = b.Next, i
 	}
-	for i := len(l.shelf.parts) - 1; i >= 0 && s.size > 0; i-- {
-		if p := l.shelf.parts[i]; p.seg.Base == head.Segment && len(p.damage) == 0 {
-			l.shelf.heat(&s, first, last)
+	for i := len(l.segments.list) - 1; i >= 0 && s.size > 0; i-- {
+		if p := l.segments.list[i]; p.seg.Base == head.Segment && len(p.corrupt) == 0 {
+			l.segments.pin(&s, first, last)
 			if behind {
 				return s, s.hot != nil, s.hot == nil
 			}
@@ -211,25 +211,28 @@ func (r *reading) recent() (s Span, ok, behind bool) {
 	return Span{next: s.next}, false, behind
 }
 
-// isAbove says whether the batch at from is flushed and not in its segment yet. Callers hold the log's lock.
-func (r *reading) isAbove() bool { return r.from >= r.l.core.Written && r.from < r.l.core.Flushed }
-
-func (r *reading) isBehind() bool {
-	r.l.mu.Lock()
-	defer r.l.mu.Unlock()
-	return r.isAbove()
+// isPendingLocked reports whether the batch at from is flushed but not yet in its segment. The caller holds the log's
+// lock.
+func (r *readOp) isPendingLocked() bool {
+	return r.from >= r.l.core.Written && r.from < r.l.core.Flushed
 }
 
-// copyBehind answers from what is behind, by a copy, when the disk has failed and it cannot be written any more (E4). why is returned
-// when from is not there.
-func (r *reading) copyBehind(why error) (s Span, err error) {
+func (r *readOp) isPending() bool {
+	r.l.mu.Lock()
+	defer r.l.mu.Unlock()
+	return r.isPendingLocked()
+}
+
+// copyPending serves the read by copying pending batches that can no longer be written because the disk has failed
+// (E4). It returns why if from is not among them.
+func (r *readOp) copyPending(why error) (s Span, err error) {
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	end := min(r.end, l.core.Flushed) // E3
 	var bytes []byte
-	for i := range l.behind {
-		b := l.behind[i].b
+	for i := range l.unwritten {
+		b := l.unwritten[i].b
 		if b.NextOffset() <= r.from {
 			continue
 		}
@@ -248,8 +251,8 @@ func (r *reading) copyBehind(why error) (s Span, err error) {
 	return s, nil
 }
 
-// heat gives a span its bytes in memory, if they are few and all there. Callers hold mu.
-func (x *shelf) heat(s *Span, first, last int) {
+// pin attaches a span's cached bytes, if the span is small and fully cached. The caller holds mu.
+func (x *segmentList) pin(s *Span, first, last int) {
 	l := x.l
 	if s.size > hotBytes {
 		return
@@ -264,24 +267,24 @@ func (x *shelf) heat(s *Span, first, last int) {
 	s.hot = h
 }
 
-// window is what a read may look at: [floor, limit) of one segment, read without the log's lock.
+// window is the byte range [floor, limit) of one segment that a read may examine without the log's lock.
 type window struct {
-	log   *Log
-	part  *part
-	seg   *segment.Segment // the part's, acquired; nil: nothing to read
-	sums  segment.Sums     // of what is readable
-	floor int64            // a batch at or before the one wanted
-	limit int64            // end of what is readable
-	next  batch.Offset     // offset after the last batch below limit
-	whole bool             // limit is wanted; otherwise batches must be cut at end
-	end   batch.Offset
+	log     *Log
+	segment *logSegment
+	seg     *segment.Segment // acquired; nil if there is nothing to read
+	sums    segment.Sums     // of the readable bytes
+	floor   int64            // position of a batch at or before the wanted one
+	limit   int64            // end of the readable bytes
+	next    batch.Offset     // offset after the last batch below limit
+	whole   bool             // every batch below limit is also below end
+	end     batch.Offset
 }
 
-func (x *shelf) window(from, end batch.Offset) (w window, err error) {
+func (x *segmentList) window(from, end batch.Offset) (w window, err error) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(x.parts) == 0 {
+	if len(x.list) == 0 {
 		return w, fmt.Errorf("%w: %s", ErrClosed, l.name)
 	}
 	if from < l.core.Start || from > l.core.Next {
@@ -291,65 +294,65 @@ func (x *shelf) window(from, end batch.Offset) (w window, err error) {
 	if w.end = end; from >= end {
 		return w, nil
 	}
-	i := sort.Search(len(x.parts), func(i int) bool { return x.parts[i].seg.Base > from }) - 1
+	i := sort.Search(len(x.list), func(i int) bool { return x.list[i].seg.Base > from }) - 1
 	i = max(i, 0)
-	p := x.parts[i]
+	p := x.list[i]
 	seg := p.seg
-	end, limit, err := p.sound(from, end, seg.Size())
+	end, limit, err := p.servable(from, end, seg.Size())
 	if err != nil {
 		return w, err
 	}
-	w = window{log: l, part: p, seg: seg, sums: seg.Sums(), floor: seg.FloorOffset(from), limit: limit, next: l.core.Written, whole: true, end: end}
-	if i+1 < len(x.parts) {
-		w.next = min(w.next, x.parts[i+1].seg.Base)
+	w = window{log: l, segment: p, seg: seg, sums: seg.Sums(), floor: seg.FloorOffset(from), limit: limit, next: l.core.Written, whole: true, end: end}
+	if i+1 < len(x.list) {
+		w.next = min(w.next, x.list[i+1].seg.Base)
 	}
 	w.whole = w.next <= end
 	seg.Acquire()
 	return w, nil
 }
 
-// cut finds the batches wanted. The window's hold on the segment goes to the span, or is released.
-func (w *window) cut(from batch.Offset, maxBytes int) (s Span, err error) {
+// span finds the wanted batches. It passes the window's segment reference to the span, or releases it.
+func (w *window) span(from batch.Offset, maxBytes int) (s Span, err error) {
 	defer func() {
 		if s.size == 0 {
-			_ = w.seg.Release() // only read
+			_ = w.seg.Release() // read-only
 		}
 	}()
-	err = w.sums.CheckCold(w.floor, w.floor+1) // before the pages come in without having been looked at
+	err = w.sums.CheckCold(w.floor, w.floor+1) // before Find brings unverified pages into the page cache
 	beside := w.beside(err, from, from+1)
 	if err != nil && !beside {
-		return Span{}, w.damage(err)
+		return Span{}, w.wrapCorrupt(err)
 	}
 	at, ok, err := w.seg.Find(from, w.floor, w.limit)
 	if err != nil || !ok {
-		return Span{}, w.damage(err)
+		return Span{}, w.wrapCorrupt(err)
 	}
 	if beside {
 		return w.single(at)
 	}
 	s = Span{seg: w.seg, pos: at.Pos}
 	switch {
-	case at.Size >= int64(maxBytes) && at.Next <= w.end: // one batch, and all is known of it
+	case at.Size >= int64(maxBytes) && at.Next <= w.end: // one batch, whose bounds are known
 		s.size, s.next = int(at.Size), at.Next
 	case w.whole && w.limit-at.Pos <= int64(maxBytes):
 		s.size, s.next = int(w.limit-at.Pos), w.next
 	default: // several, or none
 		stop, next, err := w.boundary(at.Pos, at.Pos+int64(maxBytes))
 		if err != nil || stop == at.Pos {
-			return Span{}, w.damage(err)
+			return Span{}, w.wrapCorrupt(err)
 		}
 		s.size, s.next = int(stop-at.Pos), next
 	}
 	if err := w.sums.CheckCold(s.pos, s.pos+int64(s.size)); w.beside(err, from, s.next) {
 		return w.single(at)
 	} else if err != nil {
-		return Span{}, w.damage(err)
+		return Span{}, w.wrapCorrupt(err)
 	}
 	return s, nil
 }
 
-// beside says that err is damage of other batches than those of [from, next), which lie beside them: their headers are as they were
-// written, so the way past them is known. In a sealed segment that is so only of damage that comes later.
+// beside reports whether err is corruption of neighboring batches outside [from, next) whose headers are intact, so
+// that the read can pass them. In a sealed segment that holds only for later batches.
 func (w *window) beside(err error, from, next batch.Offset) bool {
 	if err == nil {
 		return false
@@ -358,7 +361,8 @@ func (w *window) beside(err error, from, next batch.Offset) bool {
 	return errors.As(err, &d) && (d.First >= next || d.Next <= from && !w.seg.Sealed())
 }
 
-// single is the span of one batch beside a damaged one. It is looked at by itself: a check of more would only find the other again.
+// single returns the span of one batch next to a corrupt one. It checks the batch by itself, because a block check
+// would only find the neighbor again.
 func (w *window) single(at segment.Location) (Span, error) {
 	if at.Next > w.end {
 		return Span{}, nil
@@ -378,7 +382,7 @@ func (w *window) boundary(pos, want int64) (stop int64, next batch.Offset, err e
 	w.log.mu.Lock()
 	from := max(pos, w.seg.FloorPosition(min(want, w.limit)))
 	if !w.whole {
-		from = pos // the end offset may cut earlier than the bytes do
+		from = pos // the end offset may be reached before the byte limit
 		if f := w.seg.FloorOffset(w.end - 1); f > pos && f <= want {
 			from = f
 		}
@@ -390,43 +394,43 @@ func (w *window) boundary(pos, want int64) (stop int64, next batch.Offset, err e
 			return false
 		}
 		stop, next = p+size, h.NextOffset()
-		return p+size < want && next < w.end // what lies behind the end may not be a batch
+		return p+size < want && next < w.end // the bytes after the end may not be a batch
 	})
-	if stop == from && from > pos { // the floor itself was one too far: its base offset is where the span ends
+	if stop == from && from > pos { // the floor batch itself does not fit, so the span ends at its base offset
 		err = w.seg.Walk(from, w.limit, func(_ int64, h batch.Batch, _ int64) bool { next = h.BaseOffset(); return false })
 	}
 	return stop, next, err
 }
 
-func (w *window) damage(err error) error {
+func (w *window) wrapCorrupt(err error) error {
 	if errors.Is(err, segment.ErrCorrupt) {
 		return fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
 	return err
 }
 
-// Timestamped is a record's place and time.
+// Timestamped is a record's offset, timestamp and leader epoch.
 type Timestamped struct {
 	Offset    batch.Offset
 	Timestamp int64 // ms
 	Epoch     batch.Epoch
 }
 
-// OffsetForTime finds the first flushed record whose timestamp is at least ms; ok is false when there is none. What was trimmed is not
-// found, though the log's first segment may still hold it.
+// OffsetForTime finds the first flushed record whose timestamp is at least ms; ok is false if there is none. It ignores
+// trimmed records that are still in the first segment.
 func (l *Log) OffsetForTime(ms int64) (t Timestamped, ok bool, err error) {
 	if err := l.writeOut(); err != nil {
 		return t, false, err
 	}
 	start := l.StartOffset()
 	for from := batch.Offset(0); ; {
-		w := l.shelf.timeWindow(func(s *segment.Segment) (int64, bool) {
+		w := l.segments.timeWindow(func(s *segment.Segment) (int64, bool) {
 			return s.FloorTime(ms), s.Base >= from && s.Newest().Time >= ms
 		})
 		if w.seg == nil {
 			return t, false, nil
 		}
-		from = w.seg.Base + 1 // where what is new enough was trimmed, the next segment may have more
+		from = w.seg.Base + 1 // if the matches here were trimmed, the next segment may have more
 		if t, ok, err = w.findTime(ms, start); ok || err != nil {
 			return t, ok, err
 		}
@@ -440,11 +444,12 @@ func (l *Log) MaxTimestamp() (t Timestamped, ok bool, err error) {
 	}
 	newest := int64(-1)
 	l.mu.Lock()
-	for _, p := range l.shelf.parts {
+	for _, p := range l.segments.list {
 		newest = max(newest, p.seg.Newest().Time)
 	}
 	l.mu.Unlock()
-	for least, most, ms := int64(0), newest, newest; least <= most; ms = least + (most-least)/2 { // once, unless that one was trimmed or compacted away
+	// one iteration, unless that record was trimmed or compacted away
+	for least, most, ms := int64(0), newest, newest; least <= most; ms = least + (most-least)/2 {
 		at, found, err := l.OffsetForTime(ms)
 		switch {
 		case err != nil:
@@ -460,38 +465,38 @@ func (l *Log) MaxTimestamp() (t Timestamped, ok bool, err error) {
 	return t, ok, nil
 }
 
-// timeWindow is a window on the first segment that want accepts, from the position that it names.
-func (x *shelf) timeWindow(want func(*segment.Segment) (int64, bool)) (w window) {
+// timeWindow returns a window on the first segment that want accepts, from the position that want returns.
+func (x *segmentList) timeWindow(want func(*segment.Segment) (int64, bool)) (w window) {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, p := range x.parts {
-		if from, ok := want(p.seg); ok && len(p.damage) == 0 {
+	for _, p := range x.list {
+		if from, ok := want(p.seg); ok && len(p.corrupt) == 0 {
 			p.seg.Acquire()
-			return window{log: l, part: p, seg: p.seg, sums: p.seg.Sums(), floor: from, limit: p.seg.Size()}
+			return window{log: l, segment: p, seg: p.seg, sums: p.seg.Sums(), floor: from, limit: p.seg.Size()}
 		}
 	}
 	return w
 }
 
-// EpochEnd answers who is at a leader epoch: the largest epoch in the log that is not above it, and the offset at which that
-// one ends (for the newest: the end of the log). An epoch of which nothing is left, nor of an older one, ended where the log begins
-// to know epochs. ok is false only for NoEpoch (KIP-101, KIP-279).
+// EpochEnd returns the largest leader epoch in the log that is at most e, and its end offset, which for the newest
+// epoch is the end of the log. If the log has no such epoch, the end offset is the start of its oldest epoch. ok is
+// false only for NoEpoch (KIP-101, KIP-279).
 func (l *Log) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.memory.Epochs.EndOf(e, l.core.Flushed)
+	return l.state.Epochs.EndOf(e, l.core.Flushed)
 }
 
-// findTime looks for the first record as new as ms, not below start. Batches whose largest time is older are passed over by their headers; so are
-// those without records, which compaction leaves. The window's hold on the segment is released.
+// findTime finds the first record at or after start whose timestamp is at least ms. It skips older batches, and the
+// empty ones that compaction leaves, by their headers. It releases the window's segment reference.
 func (w *window) findTime(ms int64, start batch.Offset) (t Timestamped, ok bool, err error) {
 	if w.seg == nil {
 		return t, false, nil
 	}
-	defer func() { _ = w.seg.Release() }() // only read
+	defer func() { _ = w.seg.Release() }() // read-only
 	var bad error
-	checked := w.floor // how far headers can be believed
+	checked := w.floor // headers below this position are verified
 	if bad = w.sums.CheckCold(checked, checked+1); bad == nil {
 		err = w.seg.Walk(w.floor, w.limit, func(pos int64, h batch.Batch, size int64) bool {
 			if pos >= checked {
@@ -508,11 +513,11 @@ func (w *window) findTime(ms int64, start batch.Offset) (t Timestamped, ok bool,
 		})
 	}
 	if err = errors.Join(bad, err); err != nil {
-		w.part.found(err)
-		return t, false, w.damage(err)
+		w.segment.quarantineError(err)
+		return t, false, w.wrapCorrupt(err)
 	}
 	return t, ok, nil
 }
 
-// checkedStep is how far a look at headers goes on a check of one of them: about a unit of segment.Sums.
+// checkedStep is how many bytes a header scan advances between checks: about one block of segment.Sums.
 const checkedStep = 32 << 10

@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/hang"
 )
 
-// cleaning is a log with a clock, by which its records are dated.
+// cleaning is a log whose records are dated by a test clock.
 type cleaning struct {
 	t     *testing.T
 	clock atomic.Int64 // ms
@@ -26,7 +26,7 @@ type cleaning struct {
 	added int
 }
 
-// newCleaning makes one that is not compacted before clean is called.
+// newCleaning returns a log that is not compacted until clean is called.
 func newCleaning(t *testing.T, fs disk.FS, o LogOptions) *cleaning {
 	c := &cleaning{t: t, w: newWatcher(), o: o}
 	c.clock.Store(1_900_000_000_000)
@@ -51,7 +51,7 @@ func (c *cleaning) fill(n int) {
 	}
 }
 
-// clean compacts what can be compacted, after what the last time has left for consumers has had its time.
+// clean advances the clock past the delete retention and compacts everything that is eligible.
 func (c *cleaning) clean() {
 	c.t.Helper()
 	awaitSealed(c.t, c.l)
@@ -61,14 +61,14 @@ func (c *cleaning) clean() {
 	}
 	c.clock.Add(2000)
 	ReplicaOf(c.l).Committed(c.l.FlushedEnd())
-	if err := compactOnce(c.l); err != nil && !errors.Is(err, errCalledOff) {
+	if err := compactOnce(c.l); err != nil && !errors.Is(err, errInterrupted) {
 		c.t.Fatal(err)
 	}
 }
 
-// A replica that was away for longer than tombstones and markers are kept for consumers finds them all the same: else a key that was deleted would live
-// again there, and a transaction never end.
-func TestWhatDeletesWaitsForAReplicaThatIsAway(t *testing.T) {
+// A replica that was offline for longer than the delete retention still gets all tombstones and markers. Otherwise it
+// would resurrect a deleted key, or never end a transaction.
+func TestTombstonesWaitForALaggingReplica(t *testing.T) {
 	c := newCleaning(t, disk.NewMem(), LogOptions{Replicated: true})
 	w := newWatcher()
 	away := mustLog(t, c.e, "away", LogOptions{Observer: w})
@@ -91,10 +91,10 @@ func TestWhatDeletesWaitsForAReplicaThatIsAway(t *testing.T) {
 	}
 	follow()
 	if got, _ := latest(t, away); got["deleted"] != "" {
-		t.Error("the replica that was away has a key that was deleted")
+		t.Error("the lagging replica has a deleted key")
 	}
 	if stable, end := away.Stable(away.FlushedEnd()), away.FlushedEnd(); stable != end {
-		t.Errorf("the replica that was away is stable up to %d of %d: it has a transaction that never ends", stable, end)
+		t.Errorf("the lagging replica is stable up to %d of %d: it has a transaction that never ends", stable, end)
 	}
 	ReplicaOf(c.l).Whole(true)
 	c.fill(50)
@@ -104,7 +104,8 @@ func TestWhatDeletesWaitsForAReplicaThatIsAway(t *testing.T) {
 	}
 }
 
-// A log loses its first segment while that is compacted together with the next ones. These are not clean then, so what deletes their records must stay.
+// A log's first segment is trimmed while it is being compacted together with the next ones. Those are then not clean,
+// so the tombstones for their records must stay.
 func TestTrimBesideACompaction(t *testing.T) {
 	var c *cleaning
 	var second batch.Offset
@@ -122,12 +123,12 @@ func TestTrimBesideACompaction(t *testing.T) {
 	c.fill(40)
 	awaitSealed(t, c.l)
 	c.l.mu.Lock()
-	second = c.l.shelf.parts[1].seg.Base
+	second = c.l.segments.list[1].seg.Base
 	c.l.mu.Unlock()
 	if second > 20 {
 		t.Fatalf("the second segment begins at %d", second)
 	}
-	c.o.SegmentBytes = 9000 // neighbours are joined
+	c.o.SegmentBytes = 9000 // neighbors are merged
 	due.Store(true)
 	for range 4 {
 		c.clean()
@@ -141,7 +142,7 @@ func TestTrimBesideACompaction(t *testing.T) {
 	}
 }
 
-// Compaction may leave a segment without a record. Those behind it grow old all the same.
+// Compaction may leave an empty segment. Retention still applies to the segments after it.
 func TestRetentionPassesAnEmptySegment(t *testing.T) {
 	c := newCleaning(t, disk.NewMem(), LogOptions{RetentionTime: time.Minute})
 	for range 30 {
@@ -152,40 +153,42 @@ func TestRetentionPassesAnEmptySegment(t *testing.T) {
 	c.fill(50)
 	c.clean()
 	c.l.mu.Lock()
-	size := c.l.shelf.parts[0].seg.Size()
+	size := c.l.segments.list[0].seg.Size()
 	c.l.mu.Unlock()
 	if size > 0 {
 		t.Fatalf("the first segment has %d bytes", size)
 	}
-	c.e.tidier.tidy(c.e.vol.SteadyTime(), c.e.vol.Elapsed())
+	c.e.housekeeper.check(c.e.vol.SteadyTime(), c.e.vol.Elapsed())
 	if at := c.l.StartOffset(); at != 0 {
 		t.Errorf("nothing is old, and the log begins at %d", at)
 	}
 	c.clock.Add(10 * time.Minute.Milliseconds())
-	c.e.tidier.tidy(c.e.vol.SteadyTime(), c.e.vol.Elapsed())
+	c.e.housekeeper.check(c.e.vol.SteadyTime(), c.e.vol.Elapsed())
 	if at, end := c.l.StartOffset(), c.l.EndOffset(); at != end {
 		t.Errorf("all records are too old, and the log is [%d, %d)", at, end)
 	}
 }
 
-// A copy lets go what its leader does: its last segment, too, when that holds nothing any more. Where nobody writes, no other would ever follow it.
-func TestACopyLetsGoOfEverything(t *testing.T) {
+// A follower deletes what its leader has deleted, including a fully trimmed active segment, which an idle log would
+// otherwise never roll.
+func TestFollowerTrimsItsActiveSegment(t *testing.T) {
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
 	w := newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w, Replicated: true})
 	appendAll(t, l, w, makeBatch("x", 10, 1))
 	must(t, ReplicaOf(l).Trim(10))
 	hang.Until(func() bool { return l.StartOffset() >= 10 })
-	e.tidier.tidy(e.vol.SteadyTime(), e.vol.Elapsed())
+	e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 	if size := l.SizeBytes(); size > 0 {
 		t.Errorf("nothing can be read, and %d bytes are kept", size)
 	}
 }
 
-// A log is closed at each operation on names of its compaction. What the next start takes for clean must be so, or what deletes the rest would go.
+// A log is closed at each directory operation of its compaction. What the next start considers clean must be clean, or
+// tombstones would be removed too early.
 func TestCloseBesideACompaction(t *testing.T) {
 	n := int64(0)
-	for closeBeside(t, n) {
+	for closeDuringCompaction(t, n) {
 		n++
 	}
 	if n < 20 {
@@ -193,8 +196,8 @@ func TestCloseBesideACompaction(t *testing.T) {
 	}
 }
 
-// closeBeside says no when a compaction has fewer operations than n.
-func closeBeside(t *testing.T, n int64) (more bool) {
+// closeDuringCompaction returns false if a compaction has fewer than n operations.
+func closeDuringCompaction(t *testing.T, n int64) (more bool) {
 	mem := disk.NewMem()
 	var c *cleaning
 	var due atomic.Bool
@@ -205,7 +208,7 @@ func closeBeside(t *testing.T, n int64) (more bool) {
 		if names && due.Load() && count.Add(1) == n+1 {
 			due.Store(false)
 			go func() { closed <- c.e.Close() }()
-			hang.Until(c.l.lanes.closed)
+			hang.Until(c.l.locks.closed)
 		}
 		return nil
 	}), LogOptions{})
@@ -216,8 +219,8 @@ func closeBeside(t *testing.T, n int64) (more bool) {
 	c.o.MinCompactionLag = 0
 	must(t, c.l.SetOptions(c.o))
 	due.Store(true)
-	c.l.todo.ask(wantCare) // of the caretaker, for whom Close waits
-	hang.Until(func() bool { return c.e.count.compactions.Load() > 0 || c.l.lanes.closed() })
+	c.l.tasks.request(taskMaintain) // of the maintenance goroutine, which Close waits for
+	hang.Until(func() bool { return c.e.count.compactions.Load() > 0 || c.l.locks.closed() })
 	if due.Swap(false) {
 		return false
 	}
@@ -231,8 +234,9 @@ func closeBeside(t *testing.T, n int64) (more bool) {
 	return true
 }
 
-// A start reads little of a long log, also after a crash when compaction has replaced the segment in which the last recap ended.
-func TestARecapOutlivesACompaction(t *testing.T) {
+// A start reads little of a long log, even after a crash when compaction has replaced the segment in which the last
+// snapshot ended.
+func TestSnapshotOutlivesACompaction(t *testing.T) {
 	mem := disk.NewMem()
 	c := newCleaning(t, mem, LogOptions{})
 	c.o.SegmentBytes = 100_000
@@ -243,7 +247,7 @@ func TestARecapOutlivesACompaction(t *testing.T) {
 		}
 	}
 	put(0)
-	must(t, c.e.checkpoints.say())
+	must(t, c.e.checkpoints.await())
 	put(1050)
 	c.clean()
 	o := smallOptions(nil, "/d")

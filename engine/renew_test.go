@@ -12,9 +12,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestCheckpointIsMadeAnew loses or damages the checkpoint, after a clean end or a crash that left records in the commit log only: the start is
-// refused with the way out, RenewCheckpoint is it, and all records are there.
-func TestCheckpointIsMadeAnew(t *testing.T) {
+// TestCheckpointIsRebuilt deletes or corrupts the checkpoint, after a clean stop or a crash that left records only in
+// the commit log. The start fails and names the remedy, and after RenewCheckpoint all records are present.
+func TestCheckpointIsRebuilt(t *testing.T) {
 	for _, how := range []string{"closed", "crashed", "crashed, known"} {
 		for _, harm := range []string{"gone", "damaged"} {
 			t.Run(how+", "+harm, func(t *testing.T) {
@@ -27,7 +27,7 @@ func TestCheckpointIsMadeAnew(t *testing.T) {
 					l := mustLog(t, e, name, LogOptions{Observer: w, SegmentBytes: 2000})
 					for i := range 300 {
 						if i == 100 && how == "crashed, known" {
-							must(t, e.checkpoints.say())
+							must(t, e.checkpoints.await())
 						}
 						if name != "empty-0" {
 							appendAll(t, l, w, makeBatch(strings.Repeat(name, 40), 1, 0))
@@ -41,7 +41,7 @@ func TestCheckpointIsMadeAnew(t *testing.T) {
 				}
 				after := mem.Crash(rand.New(rand.NewPCG(1, 1)), 1)
 				if err := RenewCheckpoint(after, "/d"); err == nil {
-					t.Fatal("a checkpoint in good health is made anew")
+					t.Fatal("an intact checkpoint was rebuilt")
 				}
 				if harm == "gone" {
 					must(t, after.Remove("/d/checkpoint"))
@@ -51,7 +51,7 @@ func TestCheckpointIsMadeAnew(t *testing.T) {
 					must(t, f.Truncate(50))
 				}
 				if _, err := Open(context.Background(), smallOptions(after, "/d")); !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "log repair") {
-					t.Fatalf("%v; want ErrCorrupt that names the way out", err)
+					t.Fatalf("%v; want ErrCorrupt that names the remedy", err)
 				}
 				if err := RenewCheckpoint(after, "/d"); err != nil {
 					t.Fatal(err)
@@ -76,7 +76,7 @@ func TestCheckpointIsMadeAnew(t *testing.T) {
 	}
 }
 
-// The power is cut at each operation with which a checkpoint is made anew: that can be done again, and nothing is missing then.
+// The power is cut at each operation of rebuilding a checkpoint. The rebuild can be repeated, and loses nothing.
 func TestRenewalCutAnywhere(t *testing.T) {
 	for n := int64(0); ; n++ {
 		mem := disk.NewMem()

@@ -14,31 +14,32 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// Replica is a log of which others have copies, or that is a copy itself. It is a view of the Log, and may be used beside it.
+// Replica is the replication view of a Log, for a leader or a follower. It may be used alongside the Log.
 type Replica struct {
 	l     *Log
-	epoch batch.Epoch // of the leader that works on it; copyist: it is a copy
+	epoch batch.Epoch // the leader's epoch, or followerEpoch
 }
 
-// copyist is no leader's epoch: who copies a log is not fenced.
-const copyist = math.MaxInt32
+// followerEpoch is above every leader epoch, so a follower is never fenced.
+const followerEpoch = math.MaxInt32
 
-// ReplicaOf gives the log as a replica.
-func ReplicaOf(l *Log) Replica { return Replica{l, copyist} }
+// ReplicaOf returns the replication view of a log.
+func ReplicaOf(l *Log) Replica { return Replica{l, followerEpoch} }
 
-// By is the log for the leader of an epoch that takes batches as another log has them. Receive and Restart give ErrFencedLeader when it has been
-// replaced, and Restart gives ErrOffsetOutOfRange where there is anything.
+// By returns the view for the leader of an epoch that copies batches unchanged from another log. Its Receive and
+// Restart return ErrFencedLeader once that leader is replaced, and its Restart returns ErrOffsetOutOfRange unless the
+// log is empty.
 func (r Replica) By(epoch batch.Epoch) Replica { return Replica{r.l, epoch} }
 
-// Fence refuses all appends of leaders before an epoch from now on, those under way included that have no offset yet: they return at once, whatever the
-// disk does. A lower epoch than before changes nothing.
+// Fence rejects all appends from leader epochs below epoch. That includes waiting appends that have no offset yet,
+// which return at once even if the disk hangs. A lower epoch than before has no effect.
 func (r Replica) Fence(epoch batch.Epoch) {
 	l := r.l
 	l.mu.Lock()
-	higher := int32(epoch) > l.rank.fence.Load()
+	higher := int32(epoch) > l.replica.fence.Load()
 	if higher {
-		l.rank.fence.Store(int32(epoch))
-		l.moved.Broadcast()
+		l.replica.fence.Store(int32(epoch))
+		l.changed.Broadcast()
 	}
 	l.mu.Unlock()
 	if higher {
@@ -47,55 +48,57 @@ func (r Replica) Fence(epoch batch.Epoch) {
 	}
 }
 
-// refuses says whether a leader has been replaced. Who holds the log's lock knows it until he gives that back. Errors: ErrFencedLeader.
-func (x *rank) refuses(epoch batch.Epoch) error {
+// checkFence returns ErrFencedLeader if the leader of an epoch has been replaced. The result stays valid while the
+// caller holds the log's lock.
+func (x *replicaState) checkFence(epoch batch.Epoch) error {
 	if fence := batch.Epoch(x.fence.Load()); epoch < fence {
-		return fmt.Errorf("%w: epoch %d, by now it is %d", ErrFencedLeader, epoch, fence)
+		return fmt.Errorf("%w: epoch %d, current epoch %d", ErrFencedLeader, epoch, fence)
 	}
 	return nil
 }
 
-// rank is what a log is among its replicas.
-type rank struct {
+// replicaState is a log's replication state.
+type replicaState struct {
 	replicated bool         // never changes
-	fence      atomic.Int32 // a batch.Epoch: leaders of older ones may not append; stored under the log's lock
-	leads      atomic.Bool  // retention counts here
-	follows    atomic.Bool  // its last batch came from a leader
-	whole      atomic.Bool  // no replica lacks anything that is committed
-	high       atomic.Int64 // all below is committed, and will never be cut off
+	fence      atomic.Int32 // a batch.Epoch: older leaders may not append; stored under the log's lock
+	leads      atomic.Bool  // retention applies here
+	follows    atomic.Bool  // the last batch came from a leader
+	fullISR    atomic.Bool  // every replica has all committed records
+	high       atomic.Int64 // the high watermark: records below it are never truncated
 }
 
-// ceiling is up to where something may be done for good: let go, compacted, written down in a recap. Callers hold the log's lock.
-func (x *rank) ceiling(ends *core.State) batch.Offset {
+// ceiling returns the offset below which irreversible work is allowed: deletion, compaction and snapshots. The caller
+// holds the log's lock.
+func (x *replicaState) ceiling(ends *core.State) batch.Offset {
 	if !x.replicated {
 		return ends.Flushed
 	}
 	return min(batch.Offset(x.high.Load()), ends.Flushed)
 }
 
-// Committed says that the replicas have all below an offset, so that it will never be cut off. What lies above is neither deleted by retention nor
-// compacted. It only stores a number. Of a log without LogOptions.Replicated nobody need say so.
-func (r Replica) Committed(high batch.Offset) { r.l.rank.high.Store(int64(high)) }
+// Committed sets the high watermark, below which the log will never be truncated. Retention and compaction do not touch
+// records above it. It only stores a number, and is needed only with LogOptions.Replicated.
+func (r Replica) Committed(high batch.Offset) { r.l.replica.high.Store(int64(high)) }
 
-// Leads says whether retention may delete here what is old or too much. A log that is a copy lets go what its leader does (Trim), and nothing by its own
-// clock; so does any with LogOptions.Replicated until this is called.
-func (r Replica) Leads(on bool) { r.l.rank.leads.Store(on) }
+// Leads sets whether retention applies to this replica. A follower deletes only what its leader has deleted (Trim), and
+// nothing by its own clock. A log with LogOptions.Replicated starts as a follower.
+func (r Replica) Leads(on bool) { r.l.replica.leads.Store(on) }
 
-// Whole says whether all replicas are in sync. While one is not, compaction leaves tombstones and markers of transactions where they are, however old: that
-// one may not have them yet, and would have a deleted key live again, or a transaction that never ends. So it is until this is called. It may be said
-// late, as long as that is less than LogOptions.DeleteRetention.
-func (r Replica) Whole(on bool) { r.l.rank.whole.Store(on) }
+// Whole sets whether all replicas are in sync; initially they are not. While one is out of sync, compaction keeps all
+// tombstones and transaction markers, because a replica that missed them would resurrect a deleted key or never end a
+// transaction. The call may lag by less than LogOptions.DeleteRetention.
+func (r Replica) Whole(on bool) { r.l.replica.fullISR.Store(on) }
 
-// Cleaned is where the last compaction ended: records may have gone for the sake of any that lie below.
+// Cleaned returns where the last compaction ended. Any record below it may have caused older ones to be removed.
 func (r Replica) Cleaned() batch.Offset {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
-	return r.l.account.cleaned
+	return r.l.ckpt.cleaned
 }
 
-// Trim is Log.Trim for who does not wait until it is durable.
+// Trim is like Log.Trim, but does not wait until the trim is durable.
 func (r Replica) Trim(to batch.Offset) error {
-	t := &trimming{log: r.l, to: to, soon: true}
+	t := &trimOp{log: r.l, to: to, async: true}
 	for {
 		sent, written, err := t.send()
 		if err != nil || sent || written {
@@ -107,16 +110,16 @@ func (r Replica) Trim(to batch.Offset) error {
 	}
 }
 
-// Receive appends a batch as the leader's log has it: offsets, epoch and times stay, and nothing is asked of its producer. Offsets may be missing
-// before it, which the leader has compacted away; the first time it waits for a checkpoint that says so. The caller must have checked its CRC.
-// Ownership of b, and when it is durable, are as for Append.
-// Errors: ErrOffsetOutOfRange when it begins below the end of what there is, ErrTooLarge, ErrFull, ErrScarce, ErrFailed, ErrClosed.
+// Receive appends a batch as it is in the leader's log. It keeps the offsets, epoch and timestamps, and does no
+// producer checks. Compaction on the leader may have left an offset gap before the batch; the first gap waits for a
+// checkpoint. The caller must have checked the CRC. Ownership and durability are as for Append. Errors:
+// ErrOffsetOutOfRange if the batch starts below the log's end, ErrTooLarge, ErrFull, ErrScarce, ErrFailed, ErrClosed.
 func (r Replica) Receive(b batch.Batch, own Owner) error {
 	if most := commit.MaxBatch(r.l.e.o.CommitFileBytes); int64(len(b)) > most || b.Control() && len(b) > segment.MaxControl {
-		return fmt.Errorf("%w: %d bytes, %s takes %d of another log, and control batches of %d", ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
+		return fmt.Errorf("%w: %d bytes; the limit of %s is %d for a replicated batch, or %d for a control batch", ErrTooLarge, len(b), r.l.name, most, segment.MaxControl)
 	}
 	for {
-		switch _, err := (appending{r.l, r.l.via(), r.epoch, true}).run(b, own); {
+		switch _, err := (appendOp{r.l, r.l.via(), r.epoch, true}).run(b, own); {
 		case err == errRerouted:
 		case errors.Is(err, errGap):
 			if err := r.skip(b.BaseOffset()); err != nil {
@@ -128,42 +131,43 @@ func (r Replica) Receive(b batch.Batch, own Owner) error {
 	}
 }
 
-// errGap says that the log must be prepared for the offsets that are missing before a batch, and nothing was taken.
-var errGap = errors.New("offsets are missing")
+// errGap means that the log must first be prepared for an offset gap. Nothing was appended.
+var errGap = errors.New("offset gap")
 
-// follows says whether a received batch may be the next one. Callers hold mu. Errors: ErrOffsetOutOfRange, errGap.
-func (a appending) follows(b batch.Batch) error {
+// checkReceived checks that a received batch may come next. The caller holds mu. Errors: ErrOffsetOutOfRange, errGap.
+func (a appendOp) checkReceived(b batch.Batch) error {
 	l := a.l
 	base, next := b.BaseOffset(), b.NextOffset()
 	switch {
 	case base < l.core.Next || next <= base:
-		return fmt.Errorf("%w: a batch of offsets [%d, %d) is received where %d is next", ErrOffsetOutOfRange, base, next, l.core.Next)
-	case base > l.core.Next && (!l.account.gaps || int64(next-1-l.shelf.parts[len(l.shelf.parts)-1].seg.Base) > segment.MaxRelative):
+		return fmt.Errorf("%w: received offsets [%d, %d), but the next offset is %d", ErrOffsetOutOfRange, base, next, l.core.Next)
+	case base > l.core.Next && (!l.ckpt.gaps || int64(next-1-l.segments.list[len(l.segments.list)-1].seg.Base) > segment.MaxRelative):
 		return errGap
 	}
 	return nil
 }
 
-// skip prepares the log for a batch that begins above its end. The first time it has a checkpoint say that offsets may be missing. Where there is no room
-// for one, nothing has changed, and nobody waits. From then on only a batch that the last segment cannot name needs more: the log goes on at its offset, and
-// a checkpoint says so, since the next segment may begin there.
+// skip prepares the log for a batch that starts above its end. The first time, it checkpoints that the log may have
+// gaps; if that fails, nothing has changed and nothing is blocked. Later calls are only for a batch whose relative
+// offset does not fit the active segment. The log's end then moves to that offset, and a checkpoint records it, because
+// the next segment may start there.
 func (r Replica) skip(to batch.Offset) error {
 	l := r.l
 	l.mu.Lock()
-	first := !l.account.gaps
-	l.account.compacted = true
+	first := !l.ckpt.gaps
+	l.ckpt.compacted = true
 	l.mu.Unlock()
 	if first {
-		if err := l.e.checkpoints.say(); err != nil {
+		if err := l.e.checkpoints.await(); err != nil {
 			return err
 		}
 		l.mu.Lock()
-		l.account.gaps = true
+		l.ckpt.gaps = true
 		l.mu.Unlock()
 		return nil
 	}
-	a, err := l.lanes.alone()
-	defer a.leave()
+	a, err := l.locks.lockExclusive()
+	defer a.unlock()
 	if err == nil {
 		err = l.writeOut()
 	}
@@ -175,7 +179,7 @@ func (r Replica) skip(to batch.Offset) error {
 		l.core.Reset(l.core.Start, to)
 	}
 	l.mu.Unlock()
-	if err := l.e.vol.Retry(l.lanes.closed, l.e.checkpoints.say); err != nil {
+	if err := l.e.vol.Retry(l.locks.closed, l.e.checkpoints.await); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -188,9 +192,10 @@ func (r Replica) skip(to batch.Offset) error {
 	return nil
 }
 
-// Restart empties the log, durably, and has it begin at an offset: what a replica must do that is to begin in the middle, or whose leader's log
-// begins above its end by now. It waits for the appends under way, as Cut does, and for a checkpoint. After an error the log is as it was, or
-// empty. Errors: ErrOffsetOutOfRange below 0, ErrFull, ErrScarce, ErrFailed, ErrClosed.
+// Restart durably empties the log and starts it at an offset. A replica needs this to start in the middle of a log, or
+// when its leader's start is above its end. Like Cut, it waits for appends in progress and for a checkpoint. After an
+// error the log is either unchanged or empty. Errors: ErrOffsetOutOfRange below 0, ErrFull, ErrScarce, ErrFailed,
+// ErrClosed.
 func (r Replica) Restart(at batch.Offset) error { return r.RestartWith(at, nil) }
 
 // RestartWith is Restart for a log that takes over its leader's producer state: a ProducerSnapshot, or nil if there is
@@ -205,8 +210,8 @@ func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
 	if at < 0 {
 		return fmt.Errorf("%w: %s cannot begin at %d", ErrOffsetOutOfRange, l.name, at)
 	}
-	a, err := l.lanes.alone()
-	defer a.leave()
+	a, err := l.locks.lockExclusive()
+	defer a.unlock()
 	if err != nil {
 		return err
 	}
@@ -215,24 +220,24 @@ func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
 		return fmt.Errorf("%w: %s", ErrClosed, l.name)
 	case ends.Start == at && ends.Next == at:
 		return nil
-	case r.epoch != copyist && ends.Next > ends.Start:
+	case r.epoch != followerEpoch && ends.Next > ends.Start:
 		return fmt.Errorf("%w: %s has offsets [%d, %d) already", ErrOffsetOutOfRange, l.name, ends.Start, ends.Next)
 	}
-	if err := l.rank.refuses(r.epoch); err != nil {
+	if err := l.replica.checkFence(r.epoch); err != nil {
 		return err
 	}
 	if err := l.writeOut(); err != nil {
 		return err
 	}
-	first, last, err := l.shelf.ends()
+	first, last, err := l.segments.ends()
 	if err != nil {
 		return err
 	}
-	if at <= last.seg.Base { // a file may have the name that the new one would get
+	if at <= last.seg.Base { // an existing file may have the new segment's name
 		if err := a.empty(first, &producers); err != nil || at == first.seg.Base {
 			return err
 		}
-		if first, _, err = l.shelf.ends(); err != nil {
+		if first, _, err = l.segments.ends(); err != nil {
 			return err
 		}
 	}
@@ -240,23 +245,23 @@ func (r Replica) RestartWith(at batch.Offset, snapshot []byte) error {
 	if err != nil {
 		return err
 	}
-	return a.replaceAll(cut{l: l, part: first, fresh: newPart(l, seg), end: at, all: true}, &producers)
+	return a.replaceAll(truncation{l: l, segment: first, reopened: newLogSegment(l, seg), end: at, all: true}, &producers)
 }
 
-// ends are the first and the last segment. Errors: ErrClosed.
-func (x *shelf) ends() (first, last *part, err error) {
+// ends returns the first and the last segment. Errors: ErrClosed.
+func (x *segmentList) ends() (first, last *logSegment, err error) {
 	x.l.mu.Lock()
 	defer x.l.mu.Unlock()
-	if len(x.parts) == 0 {
+	if len(x.list) == 0 {
 		return nil, nil, fmt.Errorf("%w: %s", ErrClosed, x.l.name)
 	}
-	return x.parts[0], x.parts[len(x.parts)-1], nil
+	return x.list[0], x.list[len(x.list)-1], nil
 }
 
-// empty leaves nothing of the log but its first segment, which is empty, and no file that has left it.
-func (a alone) empty(first *part, producers *producer.Table) error {
+// empty reduces the log to an empty first segment, and deletes the files of all removed segments.
+func (a exclusiveLock) empty(first *logSegment, producers *producer.Table) error {
 	l := a.l
-	c := cut{l: l, part: first, end: first.seg.Base}
+	c := truncation{l: l, segment: first, end: first.seg.Base}
 	if err := c.reopen(); err != nil {
 		return err
 	}
@@ -264,23 +269,23 @@ func (a alone) empty(first *part, producers *producer.Table) error {
 		return err
 	}
 	l.mu.Lock()
-	gone := append(l.account.condemned, l.account.hidden...) // the checkpoint has spoken, and none that is under way has any of them
-	l.account.condemned, l.account.hidden = nil, nil
+	gone := append(l.ckpt.obsolete, l.ckpt.deletable...) // the checkpoint is done, and none in progress holds any of these
+	l.ckpt.obsolete, l.ckpt.deletable = nil, nil
 	l.mu.Unlock()
 	defer segment.ReleaseAll(gone)
-	return l.e.vol.Retry(l.lanes.closed, func() error {
+	return l.e.vol.Retry(l.locks.closed, func() error {
 		for _, seg := range gone {
-			if err := l.folder.Remove(seg.Base); err != nil {
+			if err := l.dir.Remove(seg.Base); err != nil {
 				return err
 			}
 		}
-		return l.folder.Sync()
+		return l.dir.Sync()
 	})
 }
 
-// replaceAll has an empty segment take the place of all. The log then knows what producers wrote below it.
-func (a alone) replaceAll(c cut, producers *producer.Table) error {
-	c.learnt, c.emptied = &logstate.State{Producers: producers.Below(c.end)}, true
+// replaceAll replaces all segments with an empty one, and sets the producer state below it.
+func (a exclusiveLock) replaceAll(c truncation, producers *producer.Table) error {
+	c.rebuilt, c.emptied = &logstate.State{Producers: producers.Below(c.end)}, true
 	c.switchOver()
-	return c.settle()
+	return c.persist()
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// bytesOf is all that can be read of a log from an offset on.
+// bytesOf returns everything readable in a log from an offset on.
 func bytesOf(l *Log, from batch.Offset) (all []byte, err error) {
 	for end := l.FlushedEnd(); from < end; {
 		s, err := l.Read(from, end, 4096)
@@ -36,8 +36,8 @@ func bytesOf(l *Log, from batch.Offset) (all []byte, err error) {
 	return all, nil
 }
 
-// copyLog has one log follow another until it has all that is flushed there, as brokers do. What was read of the other's first batch may begin below its
-// start.
+// copyLog replicates one log to another up to the flushed end, as brokers do. The leader's first batch may begin below
+// its start offset.
 func copyLog(from, to *Log) error {
 	r := ReplicaOf(to)
 	if start := from.StartOffset(); to.EndOffset() < start || to.EndOffset() > from.EndOffset() {
@@ -59,7 +59,7 @@ func copyLog(from, to *Log) error {
 			err = r.Restart(b.BaseOffset())
 		}
 		if err == nil {
-			err = again(func() error { return r.Receive(slices.Clone(b), nil) })
+			err = retry(func() error { return r.Receive(slices.Clone(b), nil) })
 		}
 	}
 	return err
@@ -79,11 +79,11 @@ func mustCopy(t *testing.T, from, to *Log, w *watcher) {
 		t.Fatal(err)
 	}
 	if got, err := bytesOf(to, to.StartOffset()); err != nil || !bytes.Equal(got, want) {
-		t.Fatalf("the copy has %d bytes, the log %d; %v", len(got), len(want), err)
+		t.Fatalf("the follower has %d bytes, the leader %d; %v", len(got), len(want), err)
 	}
 }
 
-// compactedLog is one in which many offsets are missing.
+// compactedLog returns a log with many offset gaps.
 func compactedLog(t *testing.T) *Log {
 	t.Helper()
 	o := smallOptions(disk.NewMem(), "/d")
@@ -94,7 +94,7 @@ func compactedLog(t *testing.T) *Log {
 		appendAll(t, l, w, keyed(fmt.Sprint("k", i%7), strings.Repeat("x", 100+i), int64(i)))
 	}
 	size := l.SizeBytes()
-	l.todo.ask(wantCare)
+	l.tasks.request(taskMaintain)
 	for deadline := time.Now().Add(time.Minute); e.Stats().Compactions == 0 || l.SizeBytes() > size/2; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("it was not compacted: %d of %d bytes are left", l.SizeBytes(), size)
@@ -106,7 +106,7 @@ func compactedLog(t *testing.T) *Log {
 	return mustLog(t, mustOpen(t, o), "leader", LogOptions{})
 }
 
-func TestACopyOfACompactedLog(t *testing.T) {
+func TestReplicaOfACompactedLog(t *testing.T) {
 	for _, d := range []Durability{Fsync, PageCache} {
 		t.Run(d.String(), func(t *testing.T) {
 			mem := disk.NewMem()
@@ -119,26 +119,26 @@ func TestACopyOfACompactedLog(t *testing.T) {
 			after := mustOpen(t, smallOptions(mem.Crash(rand.New(rand.NewPCG(1, 1)), 1), "/d"))
 			l := mustLog(t, after, "copy", LogOptions{Durability: d})
 			if got, err := bytesOf(l, 0); err != nil || !bytes.Equal(got, want) {
-				t.Errorf("after a crash the copy has %d of %d bytes, %v", len(got), len(want), err)
+				t.Errorf("after a crash the follower has %d of %d bytes, %v", len(got), len(want), err)
 			}
 			if err := e.Close(); err != nil {
 				t.Fatal(err)
 			}
 			l = mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "copy", LogOptions{Durability: d})
 			if got, err := bytesOf(l, 0); err != nil || !bytes.Equal(got, want) {
-				t.Errorf("after a restart the copy has %d of %d bytes, %v", len(got), len(want), err)
+				t.Errorf("after a restart the follower has %d of %d bytes, %v", len(got), len(want), err)
 			}
 		})
 	}
 }
 
-// at gives a batch the offsets that a leader gave it.
+// at stamps a batch with the offsets that a leader assigned.
 func at(base batch.Offset, b batch.Batch) batch.Batch {
 	b.Stamp(base, 3)
 	return b
 }
 
-// A segment names offsets by 31 bits, counted from its first one. More may be missing than that.
+// A segment stores 31-bit relative offsets, but an offset gap may be larger.
 func TestManyOffsetsAreMissing(t *testing.T) {
 	for _, d := range []Durability{Fsync, PageCache} {
 		t.Run(d.String(), func(t *testing.T) {
@@ -221,8 +221,9 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// What may still be cut off is neither deleted by retention, nor compacted, nor written down in a recap; a copy lets go only what it is told to.
-func TestNothingIsDoneForGoodBeforeItIsCommitted(t *testing.T) {
+// Uncommitted records are not deleted by retention, compacted or included in a snapshot. A follower deletes only what
+// it is told to.
+func TestNothingIrreversibleAboveTheHighWatermark(t *testing.T) {
 	var read atomic.Int64
 	mem := disk.NewMem()
 	o := smallOptions(countReads{mem, &read}, "/d")
@@ -262,12 +263,12 @@ func TestNothingIsDoneForGoodBeforeItIsCommitted(t *testing.T) {
 	}
 	tidy := func(least, most batch.Offset) {
 		t.Helper()
-		e.tidier.tidy(e.vol.SteadyTime(), e.vol.Elapsed())
+		e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
 		if at := l.StartOffset(); at < least || at > most {
 			t.Errorf("the log begins at %d, not in [%d, %d]", at, least, most)
 		}
 	}
-	tidy(0, 0) // it may be a copy
+	tidy(0, 0) // it may be a follower
 	r.Leads(true)
 	tidy(100, 150)
 	r.Leads(false)
@@ -279,7 +280,7 @@ func TestNothingIsDoneForGoodBeforeItIsCommitted(t *testing.T) {
 	hang.Until(func() bool { return l.StartOffset() >= 200 })
 }
 
-// However much of a log its replicas do not have yet, a cut reads what came since the last recap, and no more.
+// However much of a log is uncommitted, a truncation reads only what follows the last snapshot.
 func TestACutOfWhatIsNotCommittedReadsLittle(t *testing.T) {
 	var read atomic.Int64
 	o := smallOptions(countReads{disk.NewMem(), &read}, "/d")
@@ -290,7 +291,7 @@ func TestACutOfWhatIsNotCommittedReadsLittle(t *testing.T) {
 		for range n {
 			appendAll(t, l, w, makeBatch(strings.Repeat("x", 1000), 1, 0))
 		}
-		if err := errors.Join(l.writeOut(), e.checkpoints.say(), e.checkpoints.say()); err != nil {
+		if err := errors.Join(l.writeOut(), e.checkpoints.await(), e.checkpoints.await()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -298,7 +299,7 @@ func TestACutOfWhatIsNotCommittedReadsLittle(t *testing.T) {
 	ReplicaOf(l).Committed(l.EndOffset())
 	fill(2000)
 	transaction := batch.Builder{ProducerID: 7, Sequenced: true, Transactional: true}
-	transaction.Add(time.UnixMilli(0), nil, []byte("of which the log must learn anew what it knew before"))
+	transaction.Add(time.UnixMilli(0), nil, []byte("forces the producer state to be rebuilt"))
 	appendAll(t, l, w, transaction.Batch())
 	awaitSealed(t, l)
 	read.Store(0)
@@ -310,13 +311,13 @@ func TestACutOfWhatIsNotCommittedReadsLittle(t *testing.T) {
 	}
 }
 
-// TestACopyOverEveryPowerCut copies the logs that random histories leave, while the power goes again and again under the copy.
-func TestACopyOverEveryPowerCut(t *testing.T) {
+// TestReplicationOverEveryPowerCut replicates the logs of random histories while the follower loses power repeatedly.
+func TestReplicationOverEveryPowerCut(t *testing.T) {
 	seed := testenv.Seed(*crashSeed)
 	n := max((*crashStates+199)/200, 10)
 	for i := range uint64(n) {
 		if err := copyHistory(rand.New(rand.NewPCG(seed+i, 3))); err != nil {
-			t.Fatalf("%v\nrepeat: go test ./engine -run TestACopyOverEveryPowerCut -crash.seed=%d -crash.states=1", err, seed+i)
+			t.Fatalf("%v\nrepeat: go test ./engine -run TestReplicationOverEveryPowerCut -crash.seed=%d -crash.states=1", err, seed+i)
 		}
 	}
 }
@@ -332,7 +333,7 @@ func copyHistory(rng *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = e.Close() }() // only read
+	defer func() { _ = e.Close() }() // read-only
 	for _, name := range e.Names() {
 		l, err := e.OpenLog(name, LogOptions{})
 		if err == nil {
@@ -345,16 +346,16 @@ func copyHistory(rng *rand.Rand) error {
 	return nil
 }
 
-// copyThroughCuts copies a log until a power cut leaves all of it.
+// copyThroughCuts replicates a log until all of it survives a power cut.
 func copyThroughCuts(rng *rand.Rand, from *Log) error {
 	want, err := bytesOf(from, from.StartOffset())
 	if err != nil {
 		return err
 	}
 	mem, d := disk.NewMem(), Durability(rng.IntN(3))
-	for patience := 20; ; patience *= 2 {
+	for maxOps := 20; ; maxOps *= 2 {
 		cut := &cutter{}
-		cut.left.Store(int64(rng.IntN(patience)))
+		cut.left.Store(int64(rng.IntN(maxOps)))
 		e, err := Open(context.Background(), crashOptions(disk.Inject(mem, cut.rule)))
 		if err == nil {
 			o := LogOptions{SegmentBytes: 6000, IndexIntervalBytes: 500, Durability: d, FlushInterval: time.Millisecond, Replicated: true}
@@ -366,16 +367,16 @@ func copyThroughCuts(rng *rand.Rand, from *Log) error {
 			_ = e.Close()
 		}
 		if err != nil && !errors.Is(err, errPowerCut) {
-			return fmt.Errorf("%v: the copy cannot be opened: %w", d, err)
+			return fmt.Errorf("%v: cannot open the follower: %w", d, err)
 		}
-		if mem = mem.Crash(rng, rng.Float64()); cut.off.Load() && patience < 1<<20 {
+		if mem = mem.Crash(rng, rng.Float64()); cut.off.Load() && maxOps < 1<<20 {
 			continue
 		}
 		e, err = Open(context.Background(), crashOptions(mem))
 		if err != nil {
 			return err
 		}
-		defer func() { _ = e.Close() }() // only read
+		defer func() { _ = e.Close() }() // read-only
 		l, err := e.OpenLog("copy", LogOptions{Durability: d})
 		if err != nil {
 			return err
@@ -385,21 +386,22 @@ func copyThroughCuts(rng *rand.Rand, from *Log) error {
 			return err // the rest was acknowledged by the page cache
 		}
 		if err != nil || !bytes.Equal(got, want) {
-			return fmt.Errorf("%v: the copy [%d, %d) has %d bytes, the log [%d, %d) %d; %v", d, l.StartOffset(), l.EndOffset(), len(got), from.StartOffset(), from.EndOffset(), len(want), err)
+			return fmt.Errorf("%v: the follower [%d, %d) has %d bytes, the leader [%d, %d) %d; %v", d, l.StartOffset(), l.EndOffset(), len(got), from.StartOffset(), from.EndOffset(), len(want), err)
 		}
 		return nil
 	}
 }
 
-// Retention chooses an offset, and then trims. A copy that was made anew in between has other records there, on which its leader may count.
-func TestRetentionSparesALogThatBeganAnew(t *testing.T) {
+// Retention chooses an offset and then trims. A follower that was restarted in between has other records there, which
+// its leader may rely on.
+func TestRetentionSparesARestartedLog(t *testing.T) {
 	e, w := mustOpen(t, smallOptions(disk.NewMem(), "/d")), newWatcher()
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w})
 	appendAll(t, l, w, makeBatch("old", 3, 0))
 	if err := l.Trim(2); err != nil {
 		t.Fatal(err)
 	}
-	late := l.shelf.retention(e.vol.SteadyTime(), e.vol.Elapsed())
+	late := l.segments.retention(e.vol.SteadyTime(), e.vol.Elapsed())
 	w.forget()
 	if err := ReplicaOf(l).Restart(0); err != nil {
 		t.Fatal(err)

@@ -28,8 +28,8 @@ func awaitSealed(t *testing.T, l *Log) {
 	for deadline := time.Now().Add(time.Minute); ; runtime.Gosched() {
 		l.mu.Lock()
 		open := 0
-		for _, p := range l.shelf.parts {
-			if !p.seg.Sealed() && (p.seg.Size() > 0 || p == l.shelf.parts[len(l.shelf.parts)-1]) {
+		for _, p := range l.segments.list {
+			if !p.seg.Sealed() && (p.seg.Size() > 0 || p == l.segments.list[len(l.segments.list)-1]) {
 				open++
 			}
 		}
@@ -43,7 +43,8 @@ func awaitSealed(t *testing.T, l *Log) {
 	}
 }
 
-// A log that was closed opens by two pages of each segment, and reads, searches and refuses duplicates as before.
+// A cleanly closed log opens by reading two pages of each segment, and then reads, searches and detects duplicates as
+// before.
 func TestCleanStartReadsLittle(t *testing.T) {
 	mem := disk.NewMem()
 	o := smallOptions(mem, "/d")
@@ -75,7 +76,7 @@ func TestCleanStartReadsLittle(t *testing.T) {
 	})
 	again := mustOpen(t, o)
 	l2 := mustLog(t, again, "t-0", lo)
-	if n, segments := reads.Load(), segmentsOf(l2); n > 2*int64(segments)+1 { // one compares the last batch with the recap
+	if n, segments := reads.Load(), segmentsOf(l2); n > 2*int64(segments)+1 { // one compares the last batch with the snapshot
 		t.Errorf("%d reads of data to open %d segments", n, segments)
 	}
 	if got := values(t, l2, 0, 1000); !slices.Equal(got, want) {
@@ -89,8 +90,8 @@ func TestCleanStartReadsLittle(t *testing.T) {
 	}
 }
 
-// A recap that is missing, damaged or of another life of the log changes nothing but the time to open it.
-func TestRecapIsNeverTheTruth(t *testing.T) {
+// A missing, corrupt or stale snapshot affects only the time to open the log.
+func TestSnapshotIsOnlyACache(t *testing.T) {
 	for name, harm := range map[string]func(fs disk.FS) error{
 		"none":    func(fs disk.FS) error { return fs.Remove("/d/t-0/recap") },
 		"damaged": func(fs disk.FS) error { return poke(fs, "/d/t-0/recap", 70) },
@@ -120,10 +121,11 @@ func TestRecapIsNeverTheTruth(t *testing.T) {
 	}
 }
 
-// What no batch's CRC covers (an epoch, the CRC itself) is pinned by the checkpoint while a segment is appended to: with a recap and without.
+// The checkpoint protects the bytes of the active segment that no batch CRC covers (an epoch, the CRC itself), with and
+// without a snapshot.
 func TestCheckpointPinsThePrefixes(t *testing.T) {
 	for _, at := range []int64{0, 7, 10, 13, 17} {
-		for _, recap := range []bool{true, false} {
+		for _, withSnapshot := range []bool{true, false} {
 			mem := disk.NewMem()
 			e := mustOpen(t, smallOptions(mem, "/d"))
 			w := newWatcher()
@@ -132,7 +134,7 @@ func TestCheckpointPinsThePrefixes(t *testing.T) {
 			if err := e.Close(); err != nil {
 				t.Fatal(err)
 			}
-			if !recap {
+			if !withSnapshot {
 				if err := mem.Remove("/d/t-0/recap"); err != nil {
 					t.Fatal(err)
 				}
@@ -141,19 +143,19 @@ func TestCheckpointPinsThePrefixes(t *testing.T) {
 				t.Fatal(err)
 			}
 			e = mustOpen(t, smallOptions(mem, "/d"))
-			if l, err := e.OpenLog("t-0", LogOptions{}); err == nil { // by a recap that does not look there
-				if err := partsOf(l)[0].seg.Sums().Check(0, 1<<30); !errors.Is(err, segment.ErrCorrupt) || !recap {
-					t.Errorf("byte %d, recap %t: %v", at, recap, err)
+			if l, err := e.OpenLog("t-0", LogOptions{}); err == nil { // from a snapshot, which does not read there
+				if err := partsOf(l)[0].seg.Sums().Check(0, 1<<30); !errors.Is(err, segment.ErrCorrupt) || !withSnapshot {
+					t.Errorf("byte %d, snapshot %t: %v", at, withSnapshot, err)
 				}
 			} else if !errors.Is(err, ErrCorrupt) {
-				t.Errorf("byte %d, recap %t: %v", at, recap, err)
+				t.Errorf("byte %d, snapshot %t: %v", at, withSnapshot, err)
 			}
 		}
 	}
 }
 
-// A log that always has something on its way gets its recap too: of the moment at which what was on its way is written.
-func TestRecapOfABusyLog(t *testing.T) {
+// A log that always has batches in flight still gets a snapshot, as of the moment when those batches are written.
+func TestSnapshotOfABusyLog(t *testing.T) {
 	var hold atomic.Bool
 	arrived, goOn := make(chan struct{}), make(chan struct{})
 	mem := disk.NewMem()
@@ -178,13 +180,13 @@ func TestRecapOfABusyLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-arrived
-	if err := l.writeOut(); err != nil { // with it goes the recap that a checkpoint on the way may have drafted
+	if err := l.writeOut(); err != nil { // also discards a snapshot that an earlier checkpoint may have drafted
 		t.Fatal(err)
 	}
 	l.mu.Lock()
-	l.account.sinceRecap = max(l.account.sinceRecap, recapBytes)
+	l.ckpt.sinceSnapshot = max(l.ckpt.sinceSnapshot, snapshotBytes)
 	l.mu.Unlock()
-	if err := e.checkpoints.say(); err != nil { // producers know of p, which is not even flushed
+	if err := e.checkpoints.await(); err != nil { // the producer state includes p, which is not even flushed
 		t.Fatal(err)
 	}
 	close(goOn)
@@ -192,8 +194,8 @@ func TestRecapOfABusyLog(t *testing.T) {
 	if err := l.writeOut(); err != nil {
 		t.Fatal(err)
 	}
-	for { // a chore writes it after a checkpoint
-		if err := e.checkpoints.say(); err != nil {
+	for { // a background task writes it after a checkpoint
+		if err := e.checkpoints.await(); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := logstate.Read(mem, "/d/t-0/recap"); err == nil && r.Next >= 201 {
@@ -256,8 +258,8 @@ func cutTo(fs disk.FS, name string, n int64) error {
 	return f.Truncate(n)
 }
 
-// Damaged records are found by Verify and not served; those before and behind them are.
-func TestDamageIsQuarantined(t *testing.T) {
+// Verify finds corrupt records, and they are not served. Those before and after them are.
+func TestCorruptionIsQuarantined(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
 	w := newWatcher()
@@ -267,15 +269,15 @@ func TestDamageIsQuarantined(t *testing.T) {
 	}
 	awaitSealed(t, l)
 	if found, err := e.Verify(nil); err != nil || len(found) > 0 {
-		t.Fatalf("damage where there is none: %v, %v", found, err)
+		t.Fatalf("false corruption report: %v, %v", found, err)
 	}
 	parts := partsOf(l)
 	if len(parts) != 3 {
 		t.Fatalf("%d segments", len(parts))
 	}
-	// The second segment is sealed: a block of it cannot be believed. The last is not: one batch.
+	// The second segment is sealed, so a whole block is quarantined. In the unsealed last segment, only one batch is.
 	sealed, active := parts[1], parts[2]
-	for _, p := range []*part{sealed, active} {
+	for _, p := range []*logSegment{sealed, active} {
 		if err := poke(mem, p.seg.Path, 100_000); err != nil {
 			t.Fatal(err)
 		}
@@ -288,18 +290,18 @@ func TestDamageIsQuarantined(t *testing.T) {
 	if err != nil || len(found) != 2 {
 		t.Fatalf("%v, %v", found, err)
 	}
-	if most := 3 * l.SizeBytes(); read > most { // what may be damaged is looked at twice
+	if most := 3 * l.SizeBytes(); read > most { // suspect data is read twice
 		t.Errorf("%d bytes were to be read of %d", read, l.SizeBytes())
 	}
 	again, _ := e.Verify(nil)
 	if len(again) != 2 {
-		t.Errorf("the second look finds %v", again)
+		t.Errorf("the second Verify finds %v", again)
 	}
 	if d := found[0]; d.First <= sealed.seg.Base || d.Next >= active.seg.Base || d.Next-d.First > 12 {
-		t.Errorf("sealed [%d, %d): damaged are [%d, %d)", sealed.seg.Base, active.seg.Base, d.First, d.Next)
+		t.Errorf("sealed [%d, %d): corrupt range is [%d, %d)", sealed.seg.Base, active.seg.Base, d.First, d.Next)
 	}
 	if d := found[1]; d.First <= active.seg.Base || d.Next != d.First+1 {
-		t.Errorf("active [%d, 70): damaged are [%d, %d)", active.seg.Base, d.First, d.Next)
+		t.Errorf("active [%d, 70): corrupt range is [%d, %d)", active.seg.Base, d.First, d.Next)
 	}
 	served, refused := 0, 0
 	for o := batch.Offset(0); o < 70; o++ {
@@ -321,10 +323,10 @@ func TestDamageIsQuarantined(t *testing.T) {
 				}
 			}
 			if err != nil {
-				t.Fatalf("offset %d: a damaged batch is served: %v", o, err)
+				t.Fatalf("offset %d: a corrupt batch is served: %v", o, err)
 			}
 		default:
-			t.Fatalf("offset %d, damaged %t: %v", o, bad, err)
+			t.Fatalf("offset %d, corrupt %t: %v", o, bad, err)
 		}
 		s.Release()
 	}
@@ -333,8 +335,8 @@ func TestDamageIsQuarantined(t *testing.T) {
 	}
 }
 
-// The scrubber does by itself what Verify does.
-func TestScrubberFindsDamage(t *testing.T) {
+// The scrubber finds corruption without a call to Verify.
+func TestScrubberFindsCorruption(t *testing.T) {
 	mem := disk.NewMem()
 	o := smallOptions(mem, "/d")
 	o.ScrubInterval, o.ScrubBytesPerSecond = time.Millisecond, 1<<40
@@ -358,7 +360,8 @@ func TestScrubberFindsDamage(t *testing.T) {
 	}
 }
 
-// A segment that holds more than the commit log brings back says that the commit log has lost its end: nothing is cut off.
+// A segment that holds more than the commit log replays shows that the commit log has lost its end. Nothing is
+// truncated.
 func TestSegmentsProveWhatTheCommitLogLost(t *testing.T) {
 	t.Run("in the last segment", func(t *testing.T) { loseEndOfCommitLog(t, 0) })
 	t.Run("in others", func(t *testing.T) { loseEndOfCommitLog(t, 1) })
@@ -403,7 +406,7 @@ func loseEndOfCommitLog(t *testing.T, segmentBytes int64) {
 	}
 }
 
-// What Verify finds while a segment is replaced by a compacted one is no damage.
+// Verify reports no corruption while a segment is replaced by a compacted one.
 func TestVerifyBesideCompaction(t *testing.T) {
 	var verify atomic.Pointer[func()]
 	o := smallOptions(disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -438,16 +441,16 @@ func TestVerifyBesideCompaction(t *testing.T) {
 		verify.Store(&each)
 	}
 	verify.Store(&each)
-	c, _ := l.lanes.care()
+	c, _ := l.locks.lockMaintenance()
 	if err := c.compact(&compaction{}); err != nil {
 		t.Error(err)
 	}
-	c.leave()
+	c.unlock()
 	verify.Store(nil)
 	verified.Wait()
 }
 
-// A side file that is damaged is found once; what it belongs to is checked without it from then on.
+// A corrupt side file is found once. From then on, its segment is checked without it.
 func TestVerifyGoesOnWithoutASideFile(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
@@ -475,61 +478,61 @@ func TestVerifyGoesOnWithoutASideFile(t *testing.T) {
 	flip("00000000000000000000.index", 3)
 	for range 3 {
 		if found, err := e.Verify(nil); err != nil || len(found) > 0 {
-			t.Fatalf("a side file is harmed: %v, %v", found, err)
+			t.Fatalf("corrupt side file: %v, %v", found, err)
 		}
 	}
 	flip("00000000000000000000.log", 400)
 	if found, err := e.Verify(nil); err != nil || len(found) == 0 {
-		t.Fatalf("the segment is harmed: %v, %v", found, err)
+		t.Fatalf("corrupt segment: %v, %v", found, err)
 	}
 }
 
-// TestASealIsNotForgottenOverACut: a segment that was to be sealed while appends were kept out is sealed when they are let in again, not at
-// the next look at all logs.
+// TestASealIsNotForgottenOverACut checks that a seal that was due during the exclusive lock runs when the lock is
+// released, not at the next retention check.
 func TestASealIsNotForgottenOverACut(t *testing.T) {
 	o := smallOptions(disk.NewMem(), "/d")
 	o.TidyInterval = time.Hour
 	e := mustOpen(t, o)
 	w := newWatcher()
 	l, other := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 500}), mustLog(t, e, "t-1", LogOptions{})
-	looked := func() { // until whatever was asked for before has been looked at
-		other.todo.ask(wantCare)
+	looked := func() { // until all earlier requests are processed
+		other.tasks.request(taskMaintain)
 		hang.Until(func() bool {
 			other.mu.Lock()
 			defer other.mu.Unlock()
-			return other.todo.wants&wantCare == 0
+			return other.tasks.requested&taskMaintain == 0
 		})
 	}
-	c, _ := l.lanes.care() // nothing is sealed yet
+	c, _ := l.locks.lockMaintenance() // nothing is sealed yet
 	for range 2 {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 400), 1, 0))
 	}
 	if err := l.writeOut(); err != nil {
 		t.Fatal(err)
 	}
-	given := make(chan alone)
+	given := make(chan exclusiveLock)
 	go func() {
-		a, err := l.lanes.alone()
+		a, err := l.locks.lockExclusive()
 		if err != nil {
 			t.Error(err)
 		}
 		given <- a
 	}()
-	hang.Until(l.lanes.busy)
-	c.leave()
+	hang.Until(l.locks.busy)
+	c.unlock()
 	a := <-given
 	looked()
-	a.leave()
+	a.unlock()
 	looked()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.shelf.parts) != 2 || !l.shelf.parts[0].seg.Sealed() {
-		t.Errorf("the first of %d segments is not sealed", len(l.shelf.parts))
+	if len(l.segments.list) != 2 || !l.segments.list[0].seg.Sealed() {
+		t.Errorf("the first of %d segments is not sealed", len(l.segments.list))
 	}
 }
 
-// A log whose recap is lost is read once, and not at each start until it has grown.
-func TestALostRecapIsWrittenAnew(t *testing.T) {
+// A log whose snapshot is lost is scanned once, not at every start until it has grown.
+func TestLostSnapshotIsRewritten(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
 	w := newWatcher()
@@ -542,7 +545,7 @@ func TestALostRecapIsWrittenAnew(t *testing.T) {
 	must(t, mem.Remove("/d/t-0/"+logstate.SnapshotFile))
 	e = mustOpen(t, smallOptions(mem, "/d"))
 	mustLog(t, e, "t-0", LogOptions{})
-	must(t, e.checkpoints.say())
+	must(t, e.checkpoints.await())
 	o := smallOptions(nil, "/d")
 	var bytes atomic.Int64
 	o.FS = countReads{mem.Crash(rand.New(rand.NewPCG(1, 1)), 1), &bytes}
@@ -552,8 +555,8 @@ func TestALostRecapIsWrittenAnew(t *testing.T) {
 	}
 }
 
-// A quiet log ends in a segment that is begun and empty. A start after a crash leaves it there, or all below it would have to be read: the one before it is
-// sealed, and the recap speaks of both.
+// An idle log ends in an empty segment. Recovery keeps that segment, because the snapshot covers it and its sealed
+// predecessor; otherwise the whole log would have to be read.
 func TestACrashLeavesAnEmptySegment(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
@@ -563,8 +566,8 @@ func TestACrashLeavesAnEmptySegment(t *testing.T) {
 		appendAll(t, l, w, makeBatch(strings.Repeat("x", 1000), 1, 0))
 	}
 	must(t, l.writeOut())
-	for hours := range time.Duration(2) { // the first look notes how old it is
-		must(t, l.shelf.rollOld(e.vol.SteadyTime(), e.vol.Elapsed()+hours*time.Hour))
+	for hours := range time.Duration(2) { // the first check records its age
+		must(t, l.segments.rollOld(e.vol.SteadyTime(), e.vol.Elapsed()+hours*time.Hour))
 	}
 	awaitSealed(t, l)
 	segments := segmentsOf(l)
@@ -580,8 +583,8 @@ func TestACrashLeavesAnEmptySegment(t *testing.T) {
 	}
 }
 
-// After a Cut the recap speaks of what is gone. Another one is written also if nothing is appended any more.
-func TestACutIsFollowedByARecap(t *testing.T) {
+// After a Cut the snapshot covers removed batches. A new one is written even if nothing more is appended.
+func TestCutIsFollowedByASnapshot(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
 	w := newWatcher()
@@ -592,12 +595,12 @@ func TestACutIsFollowedByARecap(t *testing.T) {
 	awaitSealed(t, l)
 	must(t, l.Cut(1099))
 	due := false
-	must(t, e.checkpoints.turn.alone(func() error { // and not while one is written that was asked for before
+	must(t, e.checkpoints.runs.exclusive(func() error { // and not during a checkpoint that was requested earlier
 		due = e.checkpoints.due.Load()
 		return nil
 	}))
 	if due {
-		must(t, e.checkpoints.say())
+		must(t, e.checkpoints.await())
 	}
 	o := smallOptions(nil, "/d")
 	var bytes atomic.Int64

@@ -9,18 +9,19 @@ import (
 	"github.com/streambus/streambus/engine/internal/tail"
 )
 
-// A leader sends batches to its followers while it flushes them, so that the flushes of all replicas overlap. Those batches are in memory
-// only, and a crash or a failed flush loses them. Only the Replica view reads them (E3).
+// A leader sends batches to its followers while it flushes them, so that the flushes of all replicas overlap. Those
+// batches are in memory only, and a crash or a failed flush loses them. Only the Replica view reads them (E3).
 
-// SendableObserver is an Observer that also wants to know when followers can read more of a log with LogOptions.Replicated.
+// SendableObserver is an Observer that also wants to know when followers can read more of a log with
+// LogOptions.Replicated.
 type SendableObserver interface {
-	// Sendable reports that Replica.Read returns every record below end, although some are not flushed yet. It is called as the
-	// Observer's methods are. It is a hint that Flushed may overtake: the engine skips it for a log that is not Fsync, for batches
-	// that a follower receives, and when its cache has no room.
+	// Sendable reports that Replica.Read returns every record below end, although some are not flushed yet. It is
+	// called as the Observer's methods are. It is a hint that Flushed may overtake: the engine skips it for a log that
+	// is not Fsync, for batches that a follower receives, and when its cache has no room.
 	Sendable(end batch.Offset)
 }
 
-// flushing is the batches of a log that the committer is flushing. The log's lock guards it.
+// flushing holds the batches of a log that the committer is flushing. The log's lock guards it.
 type flushing struct {
 	extents tail.Extents
 	epochs  []epochs.Entry // of those batches
@@ -36,15 +37,16 @@ func (l *Log) sendableEnd() batch.Offset {
 	return l.core.Flushed
 }
 
-// SendableEnd is the offset after the last record that Read returns. It is at least FlushedEnd, and falls back to it if the disk fails.
+// SendableEnd is the offset after the last record that Read returns. It is at least FlushedEnd, and falls back to it if
+// the disk fails.
 func (r Replica) SendableEnd() batch.Offset {
 	r.l.mu.Lock()
 	defer r.l.mu.Unlock()
 	return r.l.sendableEnd()
 }
 
-// Read is Log.Read up to SendableEnd, for followers only. A Span holds either flushed batches or unflushed ones, so it may end at
-// FlushedEnd although more is sendable.
+// Read is Log.Read up to SendableEnd, for followers only. A Span holds either flushed batches or unflushed ones, so it
+// may end at FlushedEnd although more is sendable.
 func (r Replica) Read(from batch.Offset, maxBytes int) (Span, error) {
 	l := r.l
 	l.mu.Lock()
@@ -61,14 +63,14 @@ func (r Replica) EpochEnd(e batch.Epoch) (epoch batch.Epoch, end batch.Offset, o
 	l := r.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.memory.Epochs.With(l.flushing.epochs).EndOf(e, l.sendableEnd())
+	return l.state.Epochs.With(l.flushing.epochs).EndOf(e, l.sendableEnd())
 }
 
 // offer makes a share sendable, if its log is a leader's.
 func (t *publisher) offer(s *share, group []commit.Entry) {
 	l := s.log
 	observer, ok := l.opts().Observer.(SendableObserver)
-	if !ok || !l.rank.replicated || l.rank.follows.Load() {
+	if !ok || !l.replica.replicated || l.replica.follows.Load() {
 		return
 	}
 	if len(s.extents) == 0 {
@@ -91,8 +93,9 @@ func (t *publisher) offer(s *share, group []commit.Entry) {
 	observer.Sendable(end)
 }
 
-// cacheShare names the batches of a share in the caches. It copies borrowed ones there, because a slow follower must not hold the
-// producer's memory. It stops at the first batch that finds no room or does not follow the one before it.
+// cacheShare records where the caches hold a share's batches. It copies borrowed ones there, because a slow follower
+// must not hold the producer's memory. It stops at the first batch that does not fit or does not follow the previous
+// one.
 func (t *publisher) cacheShare(s *share, group []commit.Entry) {
 	for _, i := range s.entries {
 		b := group[i].Batch

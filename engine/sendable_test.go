@@ -21,7 +21,8 @@ type leaderWatcher struct {
 
 func (w leaderWatcher) Sendable(end batch.Offset) { w.sendable <- end }
 
-// TestFollowersReadDuringTheFlush stops the flush of a batch, and checks who sees it meanwhile and after either outcome (E3).
+// TestFollowersReadDuringTheFlush stops the flush of a batch, and checks who sees it meanwhile and after either outcome
+// (E3).
 func TestFollowersReadDuringTheFlush(t *testing.T) {
 	for name, c := range map[string]struct {
 		size    int

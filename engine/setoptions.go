@@ -2,27 +2,28 @@ package engine
 
 import "fmt"
 
-// SetOptions changes the options of an open log, beside appends and reads. All may change but Observer, Reserve and Replicated, which stay as
-// they were. A size, an age or a policy counts from the next append, or the next look that the engine takes at all logs; an index
-// interval from the next segment on. A batch is acknowledged by the durability that it was appended under. A change between Fsync
-// and the others flushes what there is, and writes a checkpoint: appends wait for that. After an error nothing has changed. Errors: ErrFull
-// (no room for the checkpoint), ErrFailed, ErrClosed.
+// SetOptions changes the options of an open log, concurrently with appends and reads. It ignores Observer, Reserve and
+// Replicated. A size, age or policy applies from the next append or retention check, and an index interval from the
+// next segment. A batch is acknowledged under the durability in effect when it was appended. A change between Fsync and
+// the other levels flushes the log and writes a checkpoint, and appends wait for that. After an error nothing has
+// changed. Errors: ErrFull (no space for the checkpoint), ErrFailed, ErrClosed.
 func (l *Log) SetOptions(o LogOptions) error {
 	if done, err := l.setOptions(&o, false); done || err != nil {
 		return err
 	}
-	if err := l.e.checkpoints.say(); err != nil { // without room for one, a Cut may have the log for as long
+	if err := l.e.checkpoints.await(); err != nil { // fail early on a full disk, where a Cut may hold the log indefinitely
 		return err
 	}
-	a, err := l.lanes.alone()
-	defer a.leave()
+	a, err := l.locks.lockExclusive()
+	defer a.unlock()
 	if err != nil {
 		return err
 	}
 	return a.reroute(&o)
 }
 
-// setOptions sets the options, unless they would change the committer and that must not be: then done is false.
+// setOptions sets the options. If they would change the committer and rerouted is false, it does nothing and returns
+// false.
 func (l *Log) setOptions(o *LogOptions, rerouted bool) (done bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,27 +37,27 @@ func (l *Log) setOptions(o *LogOptions, rerouted bool) (done bool, err error) {
 		return false, nil
 	}
 	l.o.Store(o)
-	if l.todo.timer != nil { // it runs at the old interval
-		l.todo.timer.Stop()
-		l.todo.timer = nil
+	if l.tasks.timer != nil { // it uses the old interval
+		l.tasks.timer.Stop()
+		l.tasks.timer = nil
 	}
-	l.todo.flushLater()
+	l.tasks.flushLater()
 	return true, nil
 }
 
-// reroute changes the committer. No batch is in either of them while it does: recovery must know by a checkpoint which way
-// batches went before the first one goes it, and the order of a log is that of one committer (E2).
+// reroute changes the log's committer while neither committer holds any of its batches. Recovery must learn the route
+// from a checkpoint before the first batch takes it, and only one committer may order a log (E2).
 //
-// The checkpoint comes before the change, both ways, and says that the log is one of those that go past the commit log. For what follows
-// that is right of a log of either kind: all of it so far is durable in the segments, and of an Fsync log they hold nothing that the commit
-// log does not know. So it does not matter whether a checkpoint that failed is on the disk.
-func (a alone) reroute(o *LogOptions) error {
+// In both directions the checkpoint precedes the change and marks the log as unlogged. That is safe for either kind of
+// log: everything so far is durable in the segments, and an Fsync log's segments hold nothing that the commit log does
+// not know. It therefore does not matter whether a failed checkpoint reached the disk.
+func (a exclusiveLock) reroute(o *LogOptions) error {
 	l := a.l
 	if err := l.writeOut(); err != nil {
 		return err
 	}
 	a.setUnlogging(true)
-	err := l.e.checkpoints.say()
+	err := l.e.checkpoints.await()
 	a.setUnlogging(false)
 	if err != nil {
 		return err
@@ -64,12 +65,12 @@ func (a alone) reroute(o *LogOptions) error {
 	if _, err := l.setOptions(o, true); err != nil {
 		return err
 	}
-	l.e.checkpoints.soon() // it says what the log is now
+	l.e.checkpoints.request() // to record the new route
 	return nil
 }
 
-func (a alone) setUnlogging(on bool) {
+func (a exclusiveLock) setUnlogging(on bool) {
 	a.l.mu.Lock()
-	a.l.account.unlogging = on
+	a.l.ckpt.unlogging = on
 	a.l.mu.Unlock()
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// set changes what change says of a log's options.
+// set applies change to a log's options.
 func set(t *testing.T, l *Log, change func(*LogOptions)) {
 	t.Helper()
 	o := *l.opts()
@@ -30,11 +30,11 @@ func set(t *testing.T, l *Log, change func(*LogOptions)) {
 
 func segmentsOf(l *Log) int { return len(partsOf(l)) }
 
-// partsOf lists the segments: who makes room, seals, cleans or trims may be at them.
-func partsOf(l *Log) []*part {
+// partsOf lists the segments under the lock, since background work may change them.
+func partsOf(l *Log) []*logSegment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.shelf.parts)
+	return slices.Clone(l.segments.list)
 }
 
 func TestSizesAgesAndRetentionMayChange(t *testing.T) {
@@ -61,20 +61,20 @@ func TestSizesAgesAndRetentionMayChange(t *testing.T) {
 	}
 	set(t, l, func(o *LogOptions) { o.MaxBatchBytes, o.RetentionTime = 0, 0 }) // 0: the default
 	now = now.Add(2 * time.Hour)
-	e.tidier.tidy(now, e.vol.Elapsed())
+	e.housekeeper.check(now, e.vol.Elapsed())
 	if got := l.StartOffset(); got != 0 {
 		t.Errorf("begins at %d: the old retention counts", got)
 	}
 	set(t, l, func(o *LogOptions) { o.RetentionBytes = 2000 })
-	e.tidier.tidy(now, e.vol.Elapsed())
+	e.housekeeper.check(now, e.vol.Elapsed())
 	if got := l.StartOffset(); got != 5 {
 		t.Errorf("begins at %d, want 5: three segments hold as much as 2000 bytes", got)
 	}
 	appendAll(t, l, w, big())
 	set(t, l, func(o *LogOptions) { o.SegmentAge, o.RetentionBytes = time.Minute, 0 })
-	e.tidier.tidy(now, e.vol.Elapsed())
+	e.housekeeper.check(now, e.vol.Elapsed())
 	before := segmentsOf(l)
-	e.tidier.tidy(now, e.vol.Elapsed()+2*time.Minute)
+	e.housekeeper.check(now, e.vol.Elapsed()+2*time.Minute)
 	if got := segmentsOf(l); got != before+1 {
 		t.Errorf("%d segments, want one more than %d: the last one is too old", got, before)
 	}
@@ -117,7 +117,7 @@ func TestPreallocate(t *testing.T) {
 	l := mustLog(t, e, "t-0", LogOptions{Observer: w, SegmentBytes: 2 << 20, Preallocate: true})
 	appendAll(t, l, w, makeBatch("x", 1, 0))
 	l.mu.Lock()
-	got := l.shelf.parts[0].seg.Allocated()
+	got := l.segments.list[0].seg.Allocated()
 	l.mu.Unlock()
 	if got != 2<<20 {
 		t.Errorf("%d bytes are reserved, want the whole segment", got)
@@ -145,7 +145,8 @@ func TestJitterIsBelowItsBoundAndDiffers(t *testing.T) {
 	}
 }
 
-// Appends go on while the durability changes to and fro: each is told to be flushed once, none is lost, none changes its place.
+// Appends continue while the durability changes back and forth. Each is reported flushed once, and none is lost or
+// reordered.
 func TestDurabilityMayChangeBesideAppends(t *testing.T) {
 	const writers, each = 4, 100
 	e := mustOpen(t, smallOptions(disk.NewMem(), "/d"))
@@ -202,8 +203,9 @@ func TestSetOptionsOfALogThatIsGone(t *testing.T) {
 	}
 }
 
-// TestDurabilityChangeCutAnywhere cuts the power at each operation of a history that changes the durability to and fro. What was
-// acknowledged under Fsync, or before a change that returned, is there; of the rest a beginning.
+// TestDurabilityChangeCutAnywhere cuts the power at each operation of a history that changes the durability back and
+// forth. Everything acknowledged under Fsync, or before a change that returned, survives, and so does a prefix of the
+// rest.
 func TestDurabilityChangeCutAnywhere(t *testing.T) {
 	for n := int64(0); ; n++ {
 		cut := &cutter{}
@@ -231,7 +233,7 @@ func TestDurabilityChangeCutAnywhere(t *testing.T) {
 	}
 }
 
-// changingHistory gives what was appended, how many of it must survive, and whether it came to its end.
+// changingHistory returns what was appended, how much of it must survive, and whether the history completed.
 func changingHistory(fs disk.FS) (appended []string, sure int, done bool) {
 	e, err := Open(context.Background(), crashOptions(fs))
 	if err != nil {
@@ -266,9 +268,9 @@ func changingHistory(fs disk.FS) (appended []string, sure int, done bool) {
 	return appended, sure, true
 }
 
-// TestDurabilityChangeWithoutRoom: a change of the durability for which no checkpoint could be written has not been made: batches go the way
-// that recovery knows of. The same holds for a log that is opened with another one.
-func TestDurabilityChangeWithoutRoom(t *testing.T) {
+// TestDurabilityChangeOnAFullDisk checks that a durability change whose checkpoint fails has no effect, so batches keep
+// the route that recovery knows. The same holds for opening a log with another durability.
+func TestDurabilityChangeOnAFullDisk(t *testing.T) {
 	for _, d := range []Durability{Fsync, PageCache} {
 		other := PageCache - d
 		var full atomic.Bool
@@ -304,8 +306,7 @@ func TestDurabilityChangeWithoutRoom(t *testing.T) {
 	}
 }
 
-// A trim that is on its way when the log is dropped is either before the Drop or refused: recovery finds no entry of a log that is
-// gone.
+// A trim that races with a Drop either precedes it or is rejected, so recovery finds no entry for a dropped log.
 func TestTrimBesideDrop(t *testing.T) {
 	for i := range 60 {
 		mem := disk.NewMem()

@@ -24,7 +24,7 @@ type share struct {
 // split divides a group into shares.
 func (t *publisher) split(group []commit.Entry) {
 	for i := range group {
-		p, ok := group[i].Ref.(*part)
+		p, ok := group[i].Ref.(*logSegment)
 		if !ok {
 			continue
 		}
@@ -45,7 +45,7 @@ func (t *publisher) split(group []commit.Entry) {
 	}
 }
 
-// finish forgets the group, and releases what the publisher has held in the cache for it.
+// finish resets the publisher after a group, and releases the cache chunks that it pinned.
 func (t *publisher) finish() {
 	for i := range t.shares {
 		s := &t.shares[i]

@@ -31,15 +31,15 @@ func TestStatsCountWhatHappened(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a, err := l.lanes.alone() // all is told
+	a, err := l.locks.lockExclusive() // all notifications are delivered
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.leave()
-	if err := e.checkpoints.say(); err != nil {
+	a.unlock()
+	if err := e.checkpoints.await(); err != nil {
 		t.Fatal(err)
 	}
-	hang.Until(func() bool { return e.Stats().Logged.QueuedBytes == 0 }) // they are given back when all is told
+	hang.Until(func() bool { return e.Stats().Logged.QueuedBytes == 0 }) // they are released after the notifications
 	s := e.Stats()
 	if got := s.Logged.Batches - before.Logged.Batches; got != 5 || s.Logged.Bytes-before.Logged.Bytes != bytes {
 		t.Errorf("%d batches, %d bytes; want 5, %d", got, s.Logged.Bytes-before.Logged.Bytes, bytes)
@@ -72,7 +72,7 @@ func statsEngine(t *testing.T, fs disk.FS) *Engine {
 	return e
 }
 
-// TestFullDiskIsCounted: an append that finds no room is one refusal.
+// TestFullDiskIsCounted checks that an append on a full disk counts as one rejection.
 func TestFullDiskIsCounted(t *testing.T) {
 	var full atomic.Bool
 	e := statsEngine(t, disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestTimes tells random histories of a log whose records come in any order of time, and compares what is found by time with a look at all.
+// TestTimes runs random histories of a log with unordered timestamps, and compares timestamp searches with a full scan.
 func TestTimes(t *testing.T) {
 	histories(t, func(rng *rand.Rand, told *strings.Builder) (err error) {
 		mem := disk.NewMem()
@@ -75,9 +75,9 @@ func TestTimes(t *testing.T) {
 				w.mu.Unlock()
 				fmt.Fprintln(told, "cut", to)
 			case n < 75:
-				c, _ := l.lanes.care()
+				c, _ := l.locks.lockMaintenance()
 				c.seal()
-				c.leave()
+				c.unlock()
 			case n < 80:
 				fmt.Fprintln(told, "restart")
 				if err := e.Close(); err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// committedValues is what a consumer of committed records makes of the log: the last value of each key.
+// committedValues returns the last value of each key, as a read_committed consumer sees it.
 func committedValues(t *testing.T, l *Log) map[string]string {
 	t.Helper()
 	got := map[string]string{}
@@ -33,16 +33,17 @@ func committedValues(t *testing.T, l *Log) map[string]string {
 	return got
 }
 
-// abortedKnown counts the entries that readers may be told of.
+// abortedKnown counts the aborted-transaction entries that readers can get.
 func abortedKnown(l *Log) (n int) {
-	for _, x := range (care{l}).abortedEntries() {
+	for _, x := range (maintenanceLock{l}).abortedEntries() {
 		n += len(x)
 	}
 	return n
 }
 
-// TestCompactionOfTransactions: what was committed stays as it is, what was aborted never shows, nothing at or above the last stable offset is
-// touched, and markers go when nothing needs them any more, with their entries. So it is after a start that knows nothing, too.
+// TestCompactionOfTransactions checks that committed data is unchanged, aborted data never appears, nothing at or above
+// the last stable offset is touched, and markers and their index entries are removed once unneeded. The same holds
+// after a start without a snapshot.
 func TestCompactionOfTransactions(t *testing.T) {
 	var clock atomic.Int64
 	clock.Store(10_000_000)
@@ -134,7 +135,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 	clock.Add(10_000)
 	compactNow(t, e, l)
 	if string(read()) != string(old) {
-		t.Error("what is not decided was compacted")
+		t.Error("an open transaction was compacted")
 	}
 	check("with an open transaction")
 	if err := e.Close(); err != nil {
@@ -149,7 +150,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 	if got := l.Stable(l.FlushedEnd()); got != stable {
 		t.Errorf("stable after a start is %d, want %d", got, stable)
 	}
-	check("started without a recap")
+	check("started without a snapshot")
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
 	}

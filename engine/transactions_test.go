@@ -19,7 +19,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// sent is what a test knows of a batch.
+// sent is the model of one batch.
 type sent struct {
 	base, next batch.Offset
 	id         batch.ProducerID // NoProducerID: none
@@ -28,7 +28,7 @@ type sent struct {
 	commit     bool // the marker does
 }
 
-// deciders gives for each batch the marker that decides it, by its place in all; -1: none, or there is nothing to decide.
+// deciders returns, for each batch, the index in all of the marker that ends its transaction, or -1.
 func deciders(all []sent) []int {
 	out := make([]int, len(all))
 	for i := range all {
@@ -56,7 +56,8 @@ func stableOf(all []sent, least, high batch.Offset) batch.Offset {
 	return max(stable, least)
 }
 
-// visibleOf is the records from an offset on, in batches wholly below stable, that a consumer of committed records is to get.
+// visibleOf returns the records that a read_committed consumer must get from an offset on, in batches entirely below
+// stable.
 func visibleOf(all []sent, from, stable batch.Offset) (out []batch.Offset) {
 	by := deciders(all)
 	for i, b := range all {
@@ -70,8 +71,8 @@ func visibleOf(all []sent, from, stable batch.Offset) (out []batch.Offset) {
 	return out
 }
 
-// readCommitted reads [from, stable) as a consumer of committed records does, in steps of limit() bytes (KIP-98, as the Java client does it), and
-// gives each record to f.
+// readCommitted reads [from, stable) like the Java client's read_committed consumer (KIP-98), in steps of limit()
+// bytes, and calls f with each record.
 func readCommitted(l *Log, from, stable batch.Offset, limit func() int, f func(batch.Record)) error {
 	for from < stable {
 		span, err := l.Read(from, stable, limit())
@@ -102,7 +103,7 @@ func readCommitted(l *Log, from, stable batch.Offset, limit func() int, f func(b
 	return nil
 }
 
-// filter is what a consumer does with one answer.
+// filter applies the consumer's filtering to one response.
 func filter(b []byte, from batch.Offset, aborted []AbortedTxn, f func(batch.Record)) error {
 	slices.SortFunc(aborted, func(a, b AbortedTxn) int { return int(a.First - b.First) })
 	drop := map[batch.ProducerID]bool{}
@@ -137,12 +138,12 @@ func filter(b []byte, from batch.Offset, aborted []AbortedTxn, f func(batch.Reco
 	return nil
 }
 
-// client is a producer of a test: what it would send next.
+// client is a test producer.
 type client struct {
 	epoch batch.ProducerEpoch
 	seq   batch.Sequence
 	open  bool // a transaction
-	maybe bool // all of it was trimmed, so that a start may not know of it
+	maybe bool // it was trimmed entirely, so a restart may not know it
 }
 
 // data makes its next batch.
@@ -170,18 +171,18 @@ func inTransaction(b batch.Batch) batch.Batch {
 	return b
 }
 
-// sentOf is what is to be known of a batch that was appended.
+// sentOf returns the model of an appended batch.
 func sentOf(b batch.Batch, at Appended) sent {
 	t, _, _ := b.ControlType()
 	return sent{base: at.Base, next: at.Last + 1, id: b.ProducerID(), txn: b.Transactional() && !b.Control(), marker: b.Control(), commit: b.Control() && t == batch.Commit}
 }
 
 var (
-	txnSeed      = flag.Uint64("txn.seed", 0, "seed of the first history of transactions; 0: the tier's")
-	txnHistories = flag.Int("txn.histories", testenv.Size(40, 300), "how many of them are told")
+	txnSeed      = flag.Uint64("txn.seed", 0, "seed of the first transaction history; 0 uses the test tier's seed")
+	txnHistories = flag.Int("txn.histories", testenv.Size(40, 300), "number of transaction histories")
 )
 
-// histories tells each history, and says how to repeat one that fails.
+// histories runs each history, and prints how to reproduce one that fails.
 func histories(t *testing.T, tell func(rng *rand.Rand, told *strings.Builder) error) {
 	seed := testenv.Seed(*txnSeed)
 	n := *txnHistories
@@ -194,8 +195,8 @@ func histories(t *testing.T, tell func(rng *rand.Rand, told *strings.Builder) er
 	}
 }
 
-// story is one log, and what it must hold.
-type story struct {
+// txnHistory is one log and its expected contents.
+type txnHistory struct {
 	rng     *rand.Rand
 	told    *strings.Builder
 	mem     *disk.Mem
@@ -204,19 +205,20 @@ type story struct {
 	w       *watcher
 	all     []sent // appended, in order
 	clients [5]client
-	settled batch.Offset // the highest high watermark that the log was told of since it was opened
-	ever    batch.Offset // and before, which the recap may have kept
+	settled batch.Offset // the highest high watermark passed to the log since it was opened
+	ever    batch.Offset // including earlier runs, which the snapshot may reflect
 	seen    int          // records that were compared
-	aborts  int          // aborted transactions that readers were told of
-	compact bool         // the log is one that has replicas, and is compacted
+	aborts  int          // aborted transactions returned to readers
+	compact bool         // the log is replicated and compacted
 }
 
-// TestReadCommitted tells random histories of one log: transactions of several producers, segments that roll and are sealed, trims, cuts,
-// restarts with and without a power cut, files that are lost. What a consumer of committed records sees must be what a naive model says.
+// TestReadCommitted runs random histories of one log: transactions of several producers, rolls, seals, trims,
+// truncations, restarts with and without a power cut, and lost files. A read_committed consumer must see what a naive
+// model predicts.
 func TestReadCommitted(t *testing.T) {
 	seen, aborts := 0, 0
 	histories(t, func(rng *rand.Rand, told *strings.Builder) error {
-		s := &story{rng: rng, told: told, mem: disk.NewMem()}
+		s := &txnHistory{rng: rng, told: told, mem: disk.NewMem()}
 		err := s.open()
 		for range 20 + rng.IntN(80) {
 			if err == nil {
@@ -232,15 +234,15 @@ func TestReadCommitted(t *testing.T) {
 		seen, aborts = seen+s.seen, aborts+s.aborts
 		return err
 	})
-	t.Logf("%d records were compared, and %d aborted transactions told of", seen, aborts)
+	t.Logf("compared %d records and %d aborted transactions", seen, aborts)
 	if *txnHistories >= 300 && (seen < 1000 || aborts < 100) {
-		t.Error("next to nothing was tried")
+		t.Error("the histories covered almost nothing")
 	}
 }
 
-func (s *story) tell(format string, args ...any) { fmt.Fprintf(s.told, format+"\n", args...) }
+func (s *txnHistory) run(format string, args ...any) { fmt.Fprintf(s.told, format+"\n", args...) }
 
-func (s *story) open() (err error) {
+func (s *txnHistory) open() (err error) {
 	o := crashOptions(s.mem)
 	o.TidyInterval, o.CleanerBytes = time.Hour, 1<<16
 	if s.e, err = Open(context.Background(), o); err != nil {
@@ -250,12 +252,12 @@ func (s *story) open() (err error) {
 	if s.l, err = s.e.OpenLog("t-0", LogOptions{Observer: s.w, SegmentBytes: 1200, IndexIntervalBytes: 300, Replicated: s.compact, Compact: s.compact, MinDirtyRatio: 0.01}); err != nil {
 		return err
 	}
-	s.settled, s.w.end = 0, s.l.FlushedEnd() // of which nobody is told
+	s.settled, s.w.end = 0, s.l.FlushedEnd() // not reported to the observer
 	return s.restarted()
 }
 
-// restarted brings the model up to date: what was not waited for may be lost, or not.
-func (s *story) restarted() error {
+// restarted updates the model, since unacknowledged batches may or may not have survived.
+func (s *txnHistory) restarted() error {
 	end := s.l.EndOffset()
 	s.all = slices.DeleteFunc(s.all, func(b sent) bool { return b.base >= end })
 	if n := len(s.all); n > 0 && s.all[n-1].next != end {
@@ -265,8 +267,8 @@ func (s *story) restarted() error {
 	return nil
 }
 
-// newEpochs has the producers begin anew, since nobody knows which of their batches are there.
-func (s *story) newEpochs() {
+// newEpochs bumps the producers' epochs, since they cannot know which of their batches survived.
+func (s *txnHistory) newEpochs() {
 	for i := range s.clients {
 		c := &s.clients[i]
 		c.epoch, c.seq, c.open, c.maybe = c.epoch+1, 0, false, false
@@ -279,17 +281,17 @@ func (s *story) newEpochs() {
 	}
 }
 
-func (s *story) step() error {
+func (s *txnHistory) step() error {
 	switch n := s.rng.IntN(100); {
 	case n < 70:
 		return s.append()
 	case n < 80:
 		return s.check()
 	case n < 84:
-		c, _ := s.l.lanes.care()
+		c, _ := s.l.locks.lockMaintenance()
 		c.seal()
-		c.leave()
-		s.tell("sealed what could be")
+		c.unlock()
+		s.run("sealed what could be")
 		return nil
 	case n < 88:
 		return s.cut()
@@ -301,8 +303,8 @@ func (s *story) step() error {
 	return s.crash()
 }
 
-// append appends any batch; one in three is waited for.
-func (s *story) append() error {
+// append appends a random batch, and waits for one in three.
+func (s *txnHistory) append() error {
 	id := batch.ProducerID(s.rng.IntN(len(s.clients)))
 	c := &s.clients[id]
 	var b batch.Batch
@@ -331,7 +333,7 @@ func (s *story) append() error {
 	}
 	c.maybe = c.maybe && b.ProducerID() != id
 	at, err := s.l.Append(b, 1, nil)
-	s.tell("append %+v: %v", sentOf(b, at), err)
+	s.run("append %+v: %v", sentOf(b, at), err)
 	if want != nil {
 		if !errors.Is(err, want) {
 			return fmt.Errorf("appended, and %v; want %v", err, want)
@@ -348,8 +350,8 @@ func (s *story) append() error {
 	return s.w.wait(at.Last + 1)
 }
 
-// cut takes the newest batches away.
-func (s *story) cut() error {
+// cut truncates the newest batches.
+func (s *txnHistory) cut() error {
 	if len(s.all) == 0 {
 		return nil
 	}
@@ -360,7 +362,7 @@ func (s *story) cut() error {
 	if err := s.l.Cut(to); err != nil {
 		return err
 	}
-	s.tell("cut at %d", to)
+	s.run("truncate at %d", to)
 	s.settled, s.ever = 0, 0
 	s.w.mu.Lock()
 	s.w.end = to
@@ -368,37 +370,37 @@ func (s *story) cut() error {
 	return s.restarted()
 }
 
-func (s *story) trim() error {
+func (s *txnHistory) trim() error {
 	start := s.l.StartOffset()
 	to := start + batch.Offset(s.rng.Int64N(int64(s.l.FlushedEnd()-start)/3+1))
-	s.tell("trim to %d", to)
+	s.run("trim to %d", to)
 	return s.l.Trim(to)
 }
 
-// restart stops and starts the engine; meanwhile files that only help may be lost.
-func (s *story) restart() error {
+// restart stops and starts the engine, and may lose rebuildable files in between.
+func (s *txnHistory) restart() error {
 	err := s.e.Close()
 	s.e = nil
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.harm(), s.open())
+	return errors.Join(s.corrupt(), s.open())
 }
 
-func (s *story) crash() error {
+func (s *txnHistory) crash() error {
 	keep := s.rng.Float64()
 	after := s.mem.Crash(s.rng, keep)
-	for range s.rng.IntN(2) { // what was acknowledged when the copy was made is at least what is there
+	for range s.rng.IntN(2) { // everything acknowledged before the disk is copied must survive
 		_ = s.w.wait(s.l.EndOffset())
 	}
 	err := s.e.Close()
 	s.e, s.mem = nil, after
-	s.tell("power cut, %.1f of what was not synced is kept", keep)
-	return errors.Join(err, s.harm(), s.open())
+	s.run("power cut, %.1f of what was not synced is kept", keep)
+	return errors.Join(err, s.corrupt(), s.open())
 }
 
-// harm removes or damages the recap, or the file of aborted transactions of some segments.
-func (s *story) harm() error {
+// corrupt removes or corrupts the snapshot, or some segments' aborted-transaction indexes.
+func (s *txnHistory) corrupt() error {
 	entries, err := s.mem.ReadDir("/d/t-0")
 	if err != nil {
 		return err
@@ -408,17 +410,17 @@ func (s *story) harm() error {
 		side := strings.HasSuffix(name, txn.Suffix)
 		if n := s.rng.IntN(8); n < 2 && e.Name == logstate.SnapshotFile || n == 0 && side {
 			err = errors.Join(err, s.mem.Remove(name))
-			s.tell("%s is lost", name)
+			s.run("%s is lost", name)
 		} else if n == 1 && side {
 			err = errors.Join(err, poke(s.mem, name, 20))
-			s.tell("%s is damaged", name)
+			s.run("%s is corrupt", name)
 		}
 	}
 	return err
 }
 
 // check compares what is stable, and what a consumer sees from random offsets on, at a random high watermark.
-func (s *story) check() error {
+func (s *txnHistory) check() error {
 	start, end := s.l.StartOffset(), s.l.FlushedEnd()
 	high := end
 	for _, b := range s.all {
@@ -428,9 +430,9 @@ func (s *story) check() error {
 		}
 	}
 	stable := s.l.Stable(high)
-	s.tell("stable at %d is %d", high, stable)
+	s.run("stable at %d is %d", high, stable)
 	s.settled, s.ever = max(s.settled, high), max(s.ever, high)
-	// A transaction whose first records were trimmed may be known to begin there, or where its other records do.
+	// A transaction whose first records were trimmed may be known to begin there or at its remaining records.
 	least := min(high, stableOf(s.all, 0, s.settled))
 	if most := max(start, min(high, stableOf(s.all, start, s.ever))); stable > most || stable < max(start, least) {
 		return fmt.Errorf("stable at high watermark %d is %d, want %d to %d", high, stable, least, most)

@@ -7,13 +7,13 @@ import (
 	"github.com/streambus/streambus/engine/internal/commit"
 )
 
-// Trim moves the log's start to an offset: what lies below cannot be read any more, durably, when it returns. Segments that are
-// wholly below go after the next checkpoint, which on a full disk follows at once. A start that is there already is no error. Errors: ErrOffsetOutOfRange when to
-// is above the flushed end, ErrFailed, ErrClosed.
-func (l *Log) Trim(to batch.Offset) error { return (&trimming{log: l, to: to}).run() }
+// Trim durably advances the log start offset to to, after which lower offsets cannot be read. Segments entirely below
+// it are deleted after the next checkpoint, which follows at once on a full disk. An offset at or below the current
+// start is not an error. Errors: ErrOffsetOutOfRange if to is above the flushed end, ErrFailed, ErrClosed.
+func (l *Log) Trim(to batch.Offset) error { return (&trimOp{log: l, to: to}).run() }
 
 // run returns when the trim is durable.
-func (t *trimming) run() error {
+func (t *trimOp) run() error {
 	l, to := t.log, t.to
 	for {
 		sent, written, err := t.send()
@@ -23,7 +23,7 @@ func (t *trimming) run() error {
 		if sent {
 			break
 		}
-		if err := l.writeOut(); err != nil { // segments go as a whole
+		if err := l.writeOut(); err != nil { // only fully written segments can be deleted
 			return err
 		}
 	}
@@ -35,29 +35,30 @@ func (t *trimming) run() error {
 	if to < l.FlushedEnd() {
 		return nil
 	}
-	return l.shelf.rollEmpty(to)
+	return l.segments.rollEmpty(to)
 }
 
-// trimming is a Trim on its way through the commit log.
-type trimming struct {
-	log   *Log
-	to    batch.Offset
-	soon  bool // one that is on its way will do
-	moves *int // core.State.Moves when the offset was chosen, for who does not keep Cut and Restart away meanwhile; nil: it holds anyway
-	done  chan struct{}
+// trimOp is a Trim on its way through the commit log.
+type trimOp struct {
+	log    *Log
+	to     batch.Offset
+	async  bool // a queued trim to this offset is sufficient
+	resets *int // core.State.Resets when to was chosen, so that a Cut or Restart voids the trim; nil skips the check
+	done   chan struct{}
 }
 
-// send queues a trim as appends are queued: none comes after a Drop, which recovery would take for an entry of a log that is lost, and who
-// wants the log quiet waits for it. It is not sent where the log begins there already, is another one by now, or is not written so far.
-func (t *trimming) send() (sent, written bool, err error) {
+// send queues the trim like an append. It therefore never follows a Drop, where recovery would take it for an entry of
+// a lost log, and the exclusive lock waits for it. send does nothing if the log already starts there, was reset
+// meanwhile, or is not yet written that far.
+func (t *trimOp) send() (sent, written bool, err error) {
 	l := t.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.lanes.open(copyist); err != nil {
+	if err := l.locks.awaitOpen(followerEpoch); err != nil {
 		return false, false, err
 	}
 	switch {
-	case t.moves != nil && *t.moves != l.core.Resets, t.to <= l.core.Start, t.soon && t.to <= l.account.begins:
+	case t.resets != nil && *t.resets != l.core.Resets, t.to <= l.core.Start, t.async && t.to <= l.ckpt.trimTarget:
 		return false, true, nil
 	case t.to > l.core.Flushed:
 		return false, false, fmt.Errorf("%w: %s ends at %d, it cannot begin at %d", ErrOffsetOutOfRange, l.name, l.core.Flushed, t.to)
@@ -66,24 +67,24 @@ func (t *trimming) send() (sent, written bool, err error) {
 	}
 	t.done = make(chan struct{})
 	if err := l.e.committer.Enqueue(commit.Entry{Kind: commit.Trim, Log: l.id, Offset: t.to, Ref: t}); err != nil {
-		return false, false, l.e.refusal(err)
+		return false, false, l.e.commitError(err)
 	}
 	l.core.Trim()
-	l.account.begins = t.to
+	l.ckpt.trimTarget = t.to
 	return true, true, nil
 }
 
-// land makes the new start visible, which is durable by the frame at an LSN.
-func (t *trimming) land(at commit.LSN) {
+// apply makes the new start visible, once the frame at an LSN has made it durable.
+func (t *trimOp) apply(at commit.LSN) {
 	l := t.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.account.trimmed = at
+	l.ckpt.trimLSN = at
 	l.core.Trimmed(t.to)
-	l.memory.Trim(l.core.Start)
-	l.shelf.tidy() // those below the start are written as a whole
+	l.state.Trim(l.core.Start)
+	l.segments.removeTrimmed() // the segments below the start are fully written
 	if l.core.Idle() {
-		l.moved.Broadcast()
+		l.changed.Broadcast()
 	}
 	close(t.done)
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/streambus/streambus/engine/internal/segment"
 )
 
-// Verify reads every segment of the open logs, checks all of their bytes, and keeps what is damaged from being served. It gives
-// all damage known. limit is asked before bytes are read and may wait (nil: no limit); its error ends the work and is returned.
+// Verify checks every byte of every segment of the open logs, quarantines corrupt ranges, and returns all known ones.
+// If limit is not nil, Verify calls it before each read; it may block, and its error ends the verification and is
+// returned.
 func (e *Engine) Verify(limit func(n int) error) ([]Damage, error) {
 	var all []Damage
 	for _, l := range e.catalog.open() {
@@ -25,28 +26,29 @@ func (e *Engine) Verify(limit func(n int) error) ([]Damage, error) {
 	return all, nil
 }
 
-// verifier reads the segments of a log.
+// verifier checks the segments of one log.
 type verifier struct {
 	l     *Log
 	limit func(n int) error // may be nil
 }
 
-// segments checks those that begin at or above an offset. done is told of each where the next one begins at the earliest.
+// segments checks the segments that start at or above from. After each, it calls done with the offset at which to
+// resume.
 func (v verifier) segments(from batch.Offset, done func(next batch.Offset)) error {
 	if err := v.l.writeOut(); err != nil {
 		return err
 	}
-	all := v.l.shelf.hold()
+	all := v.l.segments.acquireAll()
 	for i, p := range all {
 		var err error
 		if p.seg.Base >= from {
 			err = v.segment(p)
 		}
-		for errors.Is(err, errCalledOff) {
+		for errors.Is(err, errInterrupted) {
 			err = v.segment(p)
 		}
-		_ = p.seg.Release() // only read
-		if errors.Is(err, fault.ErrStopped) || err != nil && v.l.shelf.has(p) {
+		_ = p.seg.Release() // read-only
+		if errors.Is(err, fault.ErrStopped) || err != nil && v.l.segments.has(p) {
 			release(all[i+1:])
 			return err
 		}
@@ -55,25 +57,25 @@ func (v verifier) segments(from batch.Offset, done func(next batch.Offset)) erro
 	return nil
 }
 
-// hold lists the segments, acquired.
-func (x *shelf) hold() []*part {
+// acquireAll acquires and returns all segments.
+func (x *segmentList) acquireAll() []*logSegment {
 	l := x.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := slices.Clone(x.parts)
+	all := slices.Clone(x.list)
 	for _, p := range all {
 		p.seg.Acquire()
 	}
 	return all
 }
 
-func release(parts []*part) {
+func release(parts []*logSegment) {
 	for _, p := range parts {
-		_ = p.seg.Release() // only read
+		_ = p.seg.Release() // read-only
 	}
 }
 
-func (v verifier) segment(p *part) error {
+func (v verifier) segment(p *logSegment) error {
 	if p.seg.Sealed() {
 		if done, err := v.sealed(p); done || err != nil {
 			return err
@@ -82,14 +84,14 @@ func (v verifier) segment(p *part) error {
 	return v.batches(p)
 }
 
-// sealed checks the files of a sealed segment; done says whether there is a seal to check them by. One that spoke for a damaged side
-// file has been removed.
+// sealed checks a sealed segment's files; done is false if there is no seal to check against. If a side file is
+// corrupt, it removes the seal.
 //
-// Files are opened by name, and the name may be that of a segment which is replaced, cut or trimmed away just now. So what is found counts
-// when it is found again while nobody does that.
-func (v verifier) sealed(p *part) (done bool, err error) {
+// Files are opened by name, and the segment may be compacted, truncated or trimmed concurrently. A finding therefore
+// counts only if it recurs under the maintenance lock.
+func (v verifier) sealed(p *logSegment) (done bool, err error) {
 	l, stopped := v.l, false
-	found, err := v.look(p, func(n int) (err error) {
+	found, err := v.checkSeal(p, func(n int) (err error) {
 		if v.limit != nil {
 			err = v.limit(n)
 		}
@@ -99,46 +101,46 @@ func (v verifier) sealed(p *part) (done bool, err error) {
 	if stopped || err == nil && len(found) == 0 {
 		return true, err
 	}
-	c, ok := l.lanes.care()
+	c, ok := l.locks.lockMaintenance()
 	if !ok {
 		return true, nil
 	}
-	defer c.leave()
-	if !l.shelf.has(p) {
+	defer c.unlock()
+	if !l.segments.has(p) {
 		return true, nil
 	}
-	if _, err := seal.Read(l.folder.FS, l.folder.Path, p.seg.Base); errors.Is(err, fs.ErrNotExist) {
+	if _, err := seal.Read(l.dir.FS, l.dir.Path, p.seg.Base); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	found, err = v.look(p, c.atWork(noLimit))
-	if c.hasLet(p) { // trimmed away while it was read, and its names with it
+	found, err = v.checkSeal(p, c.limiter(noLimit))
+	if c.removed(p) { // trimmed away during the read, along with its files
 		return true, nil
 	}
 	sideFile := false
 	for _, d := range found {
 		if d.First == batch.NoOffset {
 			sideFile = true
-			l.e.o.Logger.Warn("a side file of a segment is damaged; it is made anew at the next start", "log", l.name, "path", d.Path, "err", d.Err)
+			l.e.o.Logger.Warn("segment side file is corrupt; it will be rebuilt at the next start", "log", l.name, "path", d.Path, "err", d.Err)
 			continue
 		}
 		p.quarantine(Damage{l.name, d.First, d.Next, fmt.Errorf("%w: %s, bytes [%d, %d): %w", ErrCorrupt, d.Path, d.Lo, d.Hi, d.Err), d.Lo})
 	}
-	if err == nil && sideFile && l.shelf.has(p) {
-		err = l.e.vol.ClassifyOpen(l.folder.Unseal(p.seg.Base))
+	if err == nil && sideFile && l.segments.has(p) {
+		err = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base))
 	}
 	return true, err
 }
 
-func (v verifier) look(p *part, limit func(n int) error) (found []seal.Corruption, err error) {
-	err = seal.Verify(v.l.folder.FS, v.l.folder.Path, p.seg.Base, limit, func(d seal.Corruption) { found = append(found, d) })
+func (v verifier) checkSeal(p *logSegment, limit func(n int) error) (found []seal.Corruption, err error) {
+	err = seal.Verify(v.l.dir.FS, v.l.dir.Path, p.seg.Base, limit, func(d seal.Corruption) { found = append(found, d) })
 	return found, err
 }
 
-// verifyStep is how much of a segment without a seal is checked at once.
+// verifyStep is how many bytes of an unsealed segment are checked at once.
 const verifyStep = 1 << 20
 
-// batches checks a segment that has no seal: each batch, and that its header is the one that was written.
-func (v verifier) batches(p *part) error {
+// batches checks each batch of an unsealed segment, including its header.
+func (v verifier) batches(p *logSegment) error {
 	v.l.mu.Lock()
 	size, sums := p.seg.Size(), p.seg.Sums()
 	v.l.mu.Unlock()
@@ -152,7 +154,7 @@ func (v verifier) batches(p *part) error {
 		err := sums.Check(pos, pos+step)
 		pos += step
 		if d := (*segment.Corruption)(nil); errors.As(err, &d) {
-			p.quarantine(p.damaged(d))
+			p.quarantine(p.damageOf(d))
 			pos, err = d.Resume, nil
 		}
 		if err != nil {

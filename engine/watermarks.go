@@ -17,7 +17,7 @@ import (
 )
 
 // HighWatermark is the last value given to Committed. Before the first call it is the lower bound that was checkpointed.
-func (r Replica) HighWatermark() batch.Offset { return batch.Offset(r.l.rank.high.Load()) }
+func (r Replica) HighWatermark() batch.Offset { return batch.Offset(r.l.replica.high.Load()) }
 
 // watermarks checkpoints the high watermarks of replicated logs, periodically and at Close.
 type watermarks struct {
@@ -47,14 +47,14 @@ func (w *watermarks) load() {
 // restore gives a log that is being opened its checkpointed high watermark. Records below the log start were committed
 // before they were deleted.
 func (w *watermarks) restore(l *Log) {
-	if !l.rank.replicated {
+	if !l.replica.replicated {
 		return
 	}
 	high := l.core.Start
 	if entry, ok := w.loaded[l.id]; ok {
-		high = max(high, entry.Committed(&l.memory.Epochs, l.core.Flushed))
+		high = max(high, entry.Committed(&l.state.Epochs, l.core.Flushed))
 	}
-	l.rank.high.Store(int64(high))
+	l.replica.high.Store(int64(high))
 }
 
 // run writes the checkpoint at every interval, until the engine stops.
@@ -94,11 +94,11 @@ func (w *watermarks) collect() []watermark.Entry {
 	c.mu.Unlock()
 	for _, l := range c.open() {
 		delete(entries, l.id)
-		if !l.rank.replicated {
+		if !l.replica.replicated {
 			continue
 		}
 		l.mu.Lock()
-		if entry, ok := watermark.Of(l.id, l.rank.ceiling(&l.core), &l.memory.Epochs); ok {
+		if entry, ok := watermark.Of(l.id, l.replica.ceiling(&l.core), &l.state.Epochs); ok {
 			entries[l.id] = entry
 		}
 		l.mu.Unlock()

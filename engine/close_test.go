@@ -12,9 +12,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// An engine whose commit log is full of what no checkpoint covers cannot flush anything more until there is room for one. Close does not wait
-// for that without end, whoever else waits, and loses nothing that was acknowledged.
-func TestCloseDoesNotWaitForRoomWithoutEnd(t *testing.T) {
+// If the commit log is full and there is no space for a checkpoint, the engine cannot flush. Close must not wait
+// indefinitely, regardless of other waiters, and must lose no acknowledged data.
+func TestCloseTimesOutOnAFullDisk(t *testing.T) {
 	for name, work := range map[string]func(e *Engine, l *Log, w *watcher) error{
 		"an append": func(_ *Engine, l *Log, w *watcher) error {
 			at, err := l.Append(makeBatch("late", 1, 0), 1, nil)
@@ -30,14 +30,14 @@ func TestCloseDoesNotWaitForRoomWithoutEnd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				mem := disk.NewMem()
-				var lack atomic.Bool
-				o := smallOptions(scarceCheckpoints(mem, &lack), "/d")
-				o.lackRetry, o.closePatience = time.Millisecond, 20*time.Millisecond
+				var shortage atomic.Bool
+				o := smallOptions(scarceCheckpoints(mem, &shortage), "/d")
+				o.retryBackoff, o.closeTimeout = time.Millisecond, 20*time.Millisecond
 				e := mustOpen(t, o)
 				w := newWatcher()
 				l := mustLog(t, e, "t-0", LogOptions{Observer: w})
 				mustLog(t, e, "t-1", LogOptions{})
-				lack.Store(true)
+				shortage.Store(true)
 				acked, ended := make(chan int, 1000), make(chan error, 2)
 				go func() {
 					for {
@@ -56,7 +56,7 @@ func TestCloseDoesNotWaitForRoomWithoutEnd(t *testing.T) {
 				for range fit {
 					<-acked
 				}
-				synctest.Wait() // the next one waits for room, so whoever comes now waits, too
+				synctest.Wait() // the next one waits for space, and so does every later call
 				go func() { ended <- work(e, l, w) }()
 				synctest.Wait()
 				if err := e.Close(); err != nil {
@@ -64,7 +64,7 @@ func TestCloseDoesNotWaitForRoomWithoutEnd(t *testing.T) {
 				}
 				for range 2 {
 					if err := <-ended; !errors.Is(err, ErrClosed) {
-						t.Errorf("who waited is told %v", err)
+						t.Errorf("the waiting call returned %v", err)
 					}
 				}
 				if len(acked) > 0 {

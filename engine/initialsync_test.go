@@ -11,8 +11,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// Wherever the power goes while a copy begins, it has nothing after that, or it is known with which leader it began.
-func TestHalfACopyIsKnownForOne(t *testing.T) {
+// After a power cut at any point of starting an initial sync, the replica is either empty or knows the leader epoch in
+// which it began.
+func TestInitialSyncSurvivesAPowerCut(t *testing.T) {
 	for n, over := int64(0), false; !over; n++ {
 		mem, cut := disk.NewMem(), &cutter{}
 		cut.left.Store(never64)
@@ -29,14 +30,14 @@ func TestHalfACopyIsKnownForOne(t *testing.T) {
 		l = mustLog(t, e, "t-0", LogOptions{Compact: true})
 		half, with := ReplicaOf(l).Half(5)
 		if _, other := ReplicaOf(l).Half(6); other || l.EndOffset() > 0 && !(half && with) || err == nil && l.EndOffset() != 5 {
-			t.Errorf("cut at operation %d (%v): it ends at %d, and is half a copy: %t, of that leader: %t, of the next one: %t", n, err, l.EndOffset(), half, with, other)
+			t.Errorf("power cut at operation %d (%v): it ends at %d; in initial sync: %t, with that leader: %t, with the next one: %t", n, err, l.EndOffset(), half, with, other)
 		}
 		_ = e.Close()
 	}
 }
 
-// A copy begins when the disk has said so, and is a whole one from then on that it was in sync.
-func TestHalfACopyUntilItIsWhole(t *testing.T) {
+// An initial sync begins once it is checkpointed, and ends when the replica joins the ISR.
+func TestInitialSyncLastsUntilComplete(t *testing.T) {
 	var full atomic.Bool
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(disk.Inject(mem, func(op disk.Op, name string) error {
@@ -50,22 +51,22 @@ func TestHalfACopyUntilItIsWhole(t *testing.T) {
 	said := e.Stats().Checkpoints
 	must(t, received(3)(e, first))
 	if n := e.Stats().Checkpoints - said; n > 0 {
-		t.Errorf("offsets are missing, and it waits for %d more checkpoints", n)
+		t.Errorf("an offset gap took %d more checkpoints", n)
 	}
 	r := ReplicaOf(mustLog(t, e, "t-0", LogOptions{Compact: true, Observer: newWatcher()}))
 	full.Store(true)
 	if err := r.Begin(5); !errors.Is(err, ErrFull) || !r.Begins(5) {
-		t.Errorf("there is no room for a checkpoint: %v, and it is to begin still: %t", err, r.Begins(5))
+		t.Errorf("without space for a checkpoint: %v; Begins: %t", err, r.Begins(5))
 	}
 	full.Store(false)
 	must(t, r.Begin(5))
 	if r.Begins(5) || !r.Begins(6) {
-		t.Errorf("it is to begin with the same leader: %t, with the next one: %t", r.Begins(5), r.Begins(6))
+		t.Errorf("Begins with the same leader: %t, with the next one: %t", r.Begins(5), r.Begins(6))
 	}
 	must(t, received(3)(e, r.l))
 	r.Complete()
 	must(t, e.Close())
 	if half, _ := ReplicaOf(mustLog(t, mustOpen(t, smallOptions(mem, "/d")), "t-0", LogOptions{})).Half(5); half {
-		t.Error("it was in sync, and is half a copy")
+		t.Error("still in initial sync after Complete")
 	}
 }

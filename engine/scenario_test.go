@@ -19,13 +19,13 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// deed is something that is done with a log, in steps. Whatever ends the process in the middle, the next one finds the log as the last step that was done
-// has left it, or the one after it.
-type deed struct {
+// scenario is a sequence of steps on a log. If the process ends during a step, the next run must find the log as it was
+// before or after that step.
+type scenario struct {
 	name  string
 	o     func(*LogOptions)
 	steps []step
-	empty bool // it may also be found empty, anywhere
+	empty bool // the log may also be found empty, at any offset
 }
 
 type step = func(*Engine, *Log) error
@@ -52,11 +52,11 @@ func appended(n int) step {
 }
 
 func cutAt(to batch.Offset) step {
-	return func(_ *Engine, l *Log) error { return ends(l, l.Cut(to)) }
+	return func(_ *Engine, l *Log) error { return syncWatcher(l, l.Cut(to)) }
 }
 
-// ends has the observer know where the log ends now.
-func ends(l *Log, err error) error {
+// syncWatcher tells the observer where the log ends now.
+func syncWatcher(l *Log, err error) error {
 	w := l.opts().Observer.(*watcher)
 	w.mu.Lock()
 	w.end = l.EndOffset()
@@ -69,7 +69,7 @@ func trimTo(to batch.Offset) step {
 }
 
 func restartAt(at batch.Offset) step {
-	return func(_ *Engine, l *Log) error { return ends(l, ReplicaOf(l).Restart(at)) }
+	return func(_ *Engine, l *Log) error { return syncWatcher(l, ReplicaOf(l).Restart(at)) }
 }
 
 func optioned(change func(*LogOptions)) step {
@@ -81,31 +81,31 @@ func optioned(change func(*LogOptions)) step {
 }
 
 func tidied(e *Engine, l *Log) error {
-	e.tidier.tidy(e.vol.SteadyTime(), e.vol.Elapsed()+time.Hour)
-	if l.lanes.closed() {
+	e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed()+time.Hour)
+	if l.locks.closed() {
 		return ErrClosed
 	}
 	return e.Err()
 }
 
-var deeds = []deed{
+var scenarios = []scenario{
 	{name: "append", steps: []step{appended(500), appended(500), appended(900), appended(3000)}},
 	{name: "trim", steps: []step{trimTo(3), trimTo(7), trimTo(12)}},
-	{name: "cut the last segment", steps: []step{cutAt(11), appended(100), cutAt(10), appended(100)}},
-	{name: "cut segments", steps: []step{cutAt(5), appended(100)}},
-	{name: "cut all", steps: []step{cutAt(0), appended(100)}},
+	{name: "truncate the last segment", steps: []step{cutAt(11), appended(100), cutAt(10), appended(100)}},
+	{name: "truncate segments", steps: []step{cutAt(5), appended(100)}},
+	{name: "truncate all", steps: []step{cutAt(0), appended(100)}},
 	{name: "drop", steps: []step{func(e *Engine, _ *Log) error { return e.Drop("t-0") }}},
 	{name: "restart above", empty: true, steps: []step{restartAt(100), received(100)}},
 	{name: "restart below", empty: true, steps: []step{restartAt(5), received(5)}},
 	{name: "restart at its end", empty: true, steps: []step{restartAt(12), received(12)}},
 	{name: "restart after a trim", empty: true, steps: []step{trimTo(7), restartAt(2), received(2)}},
-	{name: "begin a copy", empty: true, steps: []step{restartAt(100), func(_ *Engine, l *Log) error { return ReplicaOf(l).Begin(1) }, received(105)}},
+	{name: "begin initial sync", empty: true, steps: []step{restartAt(100), func(_ *Engine, l *Log) error { return ReplicaOf(l).Begin(1) }, received(105)}},
 	{name: "receive", steps: []step{received(12), received(20), received(1000)}},
 	{name: "unlogged", steps: []step{optioned(func(o *LogOptions) { o.Durability = PageCache }), optioned(func(o *LogOptions) { o.Durability = Fsync }), appended(100)}},
 	{name: "retention", o: func(o *LogOptions) { o.RetentionBytes = 1000 }, steps: []step{tidied, appended(10)}},
 	{name: "old segments", o: func(o *LogOptions) { o.SegmentAge = time.Minute }, steps: []step{tidied, appended(10)}},
 	{name: "verify", steps: []step{func(e *Engine, _ *Log) error { _, err := e.Verify(nil); return err }}},
-	{name: "checkpoint", steps: []step{func(e *Engine, _ *Log) error { return e.checkpoints.say() }, appended(100)}},
+	{name: "checkpoint", steps: []step{func(e *Engine, _ *Log) error { return e.checkpoints.await() }, appended(100)}},
 	{name: "make", steps: []step{func(e *Engine, _ *Log) error { _, err := e.OpenLog("t-1", LogOptions{}); return err }}},
 	{name: "make unlogged", steps: []step{func(e *Engine, _ *Log) error {
 		_, err := e.OpenLog("t-1", LogOptions{Durability: PageCache})
@@ -113,8 +113,8 @@ var deeds = []deed{
 	}}},
 }
 
-// world is a disk with a log of 12 records in several segments.
-func (d *deed) world(t *testing.T, fs disk.FS, logger *slog.Logger) (*Engine, *Log) {
+// world returns a disk with a log of 12 records in several segments.
+func (d *scenario) world(t *testing.T, fs disk.FS, logger *slog.Logger) (*Engine, *Log) {
 	t.Helper()
 	o := crashOptions(fs)
 	o.TidyInterval, o.ScrubInterval = 100*time.Hour, -1
@@ -144,8 +144,8 @@ func openedLog(e *Engine, name string) *Log {
 	return e.catalog.logs[name]
 }
 
-// found says what there is.
-func found(e *Engine) (string, error) {
+// describe summarizes the contents.
+func describe(e *Engine) (string, error) {
 	var out strings.Builder
 	for _, name := range e.Names() {
 		l := openedLog(e, name)
@@ -167,11 +167,11 @@ func found(e *Engine) (string, error) {
 	return out.String(), nil
 }
 
-// outcomes are what there is before, and after each step.
-func (d *deed) outcomes(t *testing.T) (out []string) {
+// outcomes returns the state before the first step and after each step.
+func (d *scenario) outcomes(t *testing.T) (out []string) {
 	e, l := d.world(t, disk.NewMem(), nil)
 	see := func() {
-		s, err := found(e)
+		s, err := describe(e)
 		must(t, err)
 		out = append(out, s)
 	}
@@ -186,28 +186,29 @@ func (d *deed) outcomes(t *testing.T) (out []string) {
 	return out
 }
 
-// check opens what is left, and looks whether it is what one of the steps from done on has left, and whether the log goes on.
-func (d *deed) check(mem disk.FS, outcomes []string, done int) error {
+// check opens the disk, and checks that its state is the outcome of a step from done on and that the log accepts
+// appends.
+func (d *scenario) check(mem disk.FS, outcomes []string, done int) error {
 	e, err := Open(context.Background(), crashOptions(mem))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = e.Close() }()
-	got, err := found(e)
+	got, err := describe(e)
 	if err != nil {
 		return err
 	}
 	wanted := outcomes[done:min(done+2, len(outcomes))]
 	l := openedLog(e, "t-0")
 	if empty := d.empty && l != nil && l.StartOffset() == l.EndOffset(); !empty && !slices.Contains(wanted, got) {
-		return fmt.Errorf("after %d steps there is\n%s\nwant one of\n%s", done, got, strings.Join(wanted, "\n"))
+		return fmt.Errorf("after %d steps, got\n%s\nwant one of\n%s", done, got, strings.Join(wanted, "\n"))
 	}
 	for n := 0; l != nil && n < 3; n++ {
 		if err := appended(400)(e, l); err != nil {
 			return fmt.Errorf("append: %w", err)
 		}
 	}
-	want, err := found(e)
+	want, err := describe(e)
 	if err != nil {
 		return err
 	}
@@ -219,13 +220,13 @@ func (d *deed) check(mem disk.FS, outcomes []string, done int) error {
 		return fmt.Errorf("second start: %w", err)
 	}
 	defer func() { _ = e.Close() }()
-	if got, err := found(e); err != nil || got != want {
+	if got, err := describe(e); err != nil || got != want {
 		return fmt.Errorf("second start: %s, want %s: %v", got, want, err)
 	}
 	return nil
 }
 
-func (d *deed) do(e *Engine, l *Log) (done int, err error) {
+func (d *scenario) do(e *Engine, l *Log) (done int, err error) {
 	for i, f := range d.steps {
 		if err = f(e, l); err != nil {
 			return i, err
@@ -234,13 +235,13 @@ func (d *deed) do(e *Engine, l *Log) (done int, err error) {
 	return len(d.steps), nil
 }
 
-// anywhere calls f for each deed with 1, 2, …, until it says that the deed has fewer operations.
-func anywhere(t *testing.T, f func(t *testing.T, d *deed, outcomes []string, n int64) (more bool)) {
+// atEachOperation calls f for each scenario with 1, 2, …, until f reports that the scenario has fewer operations.
+func atEachOperation(t *testing.T, f func(t *testing.T, d *scenario, outcomes []string, n int64) (more bool)) {
 	step := int64(1)
 	if testenv.Race || !testenv.Nightly() {
 		step = 7
 	}
-	for _, d := range deeds {
+	for _, d := range scenarios {
 		t.Run(d.name, func(t *testing.T) {
 			outcomes, n := d.outcomes(t), int64(1)
 			for f(t, &d, outcomes, n) {
@@ -250,9 +251,9 @@ func anywhere(t *testing.T, f func(t *testing.T, d *deed, outcomes []string, n i
 	}
 }
 
-// The power is cut, or the process killed, at each operation of each deed.
-func TestADeedCutAnywhere(t *testing.T) {
-	anywhere(t, func(t *testing.T, d *deed, outcomes []string, n int64) bool {
+// The power is cut, or the process killed, at each operation of each scenario.
+func TestScenarioCutAnywhere(t *testing.T) {
+	atEachOperation(t, func(t *testing.T, d *scenario, outcomes []string, n int64) bool {
 		rng := rand.New(rand.NewPCG(uint64(n), 7))
 		for _, keep := range []float64{0, 0.5, 1} {
 			mem, cut := disk.NewMem(), &cutter{}
@@ -266,7 +267,7 @@ func TestADeedCutAnywhere(t *testing.T) {
 				mem = mem.Crash(rng, keep)
 			}
 			if bad := d.check(mem, outcomes, done); bad != nil {
-				t.Errorf("cut at operation %d, of what was not flushed %.0f %% are there (%v): %v", n, 100*keep, err, bad)
+				t.Errorf("power cut at operation %d, keeping %.0f %% of unflushed data (%v): %v", n, 100*keep, err, bad)
 			}
 			if over {
 				return false
@@ -278,13 +279,14 @@ func TestADeedCutAnywhere(t *testing.T) {
 
 const never64 = 1 << 40
 
-// The engine is closed at each operation of each deed. Whatever the deed needs comes before Close returns: the next engine has the disk for itself.
-func TestADeedClosedAnywhere(t *testing.T) {
-	anywhere(t, func(t *testing.T, d *deed, outcomes []string, n int64) bool {
+// The engine is closed at each operation of each scenario. The scenario must not touch the disk after Close returns,
+// because another engine may own it.
+func TestScenarioClosedAnywhere(t *testing.T) {
+	atEachOperation(t, func(t *testing.T, d *scenario, outcomes []string, n int64) bool {
 		var left atomic.Int64
 		left.Store(never64)
 		var over atomic.Bool
-		var late atomic.Value // what has changed the disk after that
+		var late atomic.Value // operations that changed the disk after Close
 		var said strings.Builder
 		var e *Engine
 		var l *Log
@@ -321,17 +323,17 @@ func TestADeedClosedAnywhere(t *testing.T) {
 	})
 }
 
-// closing says that Close has begun: the log is closed, or Close waits for whoever opens or drops one.
+// closing reports whether Close has begun: the log is closed, or Close is waiting for an OpenLog or Drop.
 func closing(e *Engine, l *Log) bool {
 	e.names.mu.Lock()
 	waits := e.names.all && len(e.names.busy) > 0
 	e.names.mu.Unlock()
-	return waits || l.lanes.closed()
+	return waits || l.locks.closed()
 }
 
-// A sync that failed is the end, whoever has asked for it: the next one of the same file or folder may say that all is well.
+// Any failed sync is final, because the next sync of the same file or directory may falsely succeed.
 func TestAFailedSyncIsFinal(t *testing.T) {
-	anywhere(t, func(t *testing.T, d *deed, _ []string, n int64) bool {
+	atEachOperation(t, func(t *testing.T, d *scenario, _ []string, n int64) bool {
 		var left atomic.Int64
 		left.Store(never64)
 		var failed atomic.Value
@@ -345,19 +347,19 @@ func TestAFailedSyncIsFinal(t *testing.T) {
 		left.Store(n)
 		_, _ = d.do(e, l)
 		if n%2 == 0 {
-			_ = e.checkpoints.say()
+			_ = e.checkpoints.await()
 		}
 		err := e.Close()
 		if failed.Load() != nil && err == nil {
-			t.Errorf("%v fails, number %d, and the engine is closed as if nothing were", failed.Load(), n)
+			t.Errorf("%v number %d failed, but Close succeeded", failed.Load(), n)
 		}
 		return failed.Load() != nil
 	})
 }
 
-// Whatever an operation lacks once, the deed can be done when it is there.
-func TestADeedLacksOnce(t *testing.T) {
-	anywhere(t, func(t *testing.T, d *deed, outcomes []string, n int64) bool {
+// After any one operation runs out of a resource, the scenario succeeds on retry.
+func TestScenarioSurvivesAShortage(t *testing.T) {
+	atEachOperation(t, func(t *testing.T, d *scenario, outcomes []string, n int64) bool {
 		var left atomic.Int64
 		left.Store(never64)
 		mem := disk.NewMem()
@@ -376,14 +378,14 @@ func TestADeedLacksOnce(t *testing.T) {
 		}), nil)
 		left.Store(n)
 		for i, f := range d.steps {
-			if err := again(func() error { return f(e, l) }); err != nil {
-				t.Errorf("lack %d, step %d: %v", n, i, err)
+			if err := retry(func() error { return f(e, l) }); err != nil {
+				t.Errorf("shortage %d, step %d: %v", n, i, err)
 			}
 		}
 		more := left.Load() <= 0
 		must(t, e.Close())
 		if err := d.check(mem, outcomes, len(d.steps)); err != nil {
-			t.Errorf("lack %d: %v", n, err)
+			t.Errorf("shortage %d: %v", n, err)
 		}
 		return more
 	})

@@ -12,25 +12,26 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// was is a batch that was acknowledged, or would have been.
-type was struct {
+// sentBatch is a batch that was acknowledged, or would have been.
+type sentBatch struct {
 	first batch.Sequence
 	n     int
 	base  batch.Offset
 }
 
-// repeating is a log whose producers never hear an answer, so that any of them may send its last batches again.
-type repeating struct {
-	story
-	sent  [3][]was // of each producer
-	heard [3]int   // how many of them had their answer: a client has five in flight
+// retryingLog is a log whose producers never get a response, so each may retry its last batches.
+type retryingLog struct {
+	txnHistory
+	sent  [3][]sentBatch // of each producer
+	heard [3]int         // how many of them were acknowledged; a client has five in flight
 	high  batch.Offset
 }
 
-// TestSentAgain tells random histories of one log. Whatever became of it, and of the records themselves, a batch that is sent again is known.
-func TestSentAgain(t *testing.T) {
+// TestRetriesAreRecognized runs random histories of one log. A retried batch must be recognized, whatever has happened
+// to the log and its records.
+func TestRetriesAreRecognized(t *testing.T) {
 	histories(t, func(rng *rand.Rand, told *strings.Builder) error {
-		s := &repeating{story: story{rng: rng, told: told, mem: disk.NewMem(), compact: rng.IntN(2) == 0}}
+		s := &retryingLog{txnHistory: txnHistory{rng: rng, told: told, mem: disk.NewMem(), compact: rng.IntN(2) == 0}}
 		err := s.open()
 		for range 20 + rng.IntN(60) {
 			if err == nil {
@@ -44,13 +45,13 @@ func TestSentAgain(t *testing.T) {
 	})
 }
 
-func (s *repeating) step() error {
+func (s *retryingLog) step() error {
 	ReplicaOf(s.l).Committed(s.high)
 	switch n := s.rng.IntN(100); {
 	case n < 50:
 		return s.send()
 	case n < 70:
-		return s.again()
+		return s.retry()
 	case n < 75:
 		return s.cut()
 	case n < 80:
@@ -59,25 +60,25 @@ func (s *repeating) step() error {
 				s.high = x.base
 			}
 		}
-		s.tell("committed up to %d", s.high)
+		s.run("committed up to %d", s.high)
 		return nil
 	case n < 84:
 		if s.rng.IntN(2) == 0 {
 			s.high = s.l.FlushedEnd()
 		}
-		s.tell("trim to %d", s.high)
+		s.run("trim to %d", s.high)
 		return s.l.Trim(s.high)
 	case n < 87 && s.compact:
-		s.tell("compact")
-		c, _ := s.l.lanes.care()
-		defer c.leave()
+		s.run("compact")
+		c, _ := s.l.locks.lockMaintenance()
+		defer c.unlock()
 		c.seal()
 		return c.compact(&compaction{})
 	case n < 89:
-		s.tell("checkpoint")
-		return s.e.checkpoints.say()
+		s.run("checkpoint")
+		return s.e.checkpoints.await()
 	case n < 93:
-		s.tell("restart")
+		s.run("restart")
 		err := s.e.Close()
 		s.e = nil
 		return errors.Join(err, s.open())
@@ -85,14 +86,14 @@ func (s *repeating) step() error {
 	return s.crash()
 }
 
-func (s *repeating) send() error {
+func (s *retryingLog) send() error {
 	id := s.rng.IntN(len(s.sent))
-	x := was{n: 1 + s.rng.IntN(3)}
+	x := sentBatch{n: 1 + s.rng.IntN(3)}
 	if n := len(s.sent[id]); n > 0 {
 		x.first = s.sent[id][n-1].first.Add(int32(s.sent[id][n-1].n))
 	}
 	at, err := s.l.Append(s.batch(id, x), 1, nil)
-	s.tell("producer %d sends %+v: %+v, %v", id, x, at, err)
+	s.run("producer %d sends %+v: %+v, %v", id, x, at, err)
 	if err != nil || at.Duplicate {
 		return fmt.Errorf("producer %d sends %+v: %+v, %v", id, x, at, err)
 	}
@@ -102,7 +103,7 @@ func (s *repeating) send() error {
 	return s.w.wait(at.Last + 1)
 }
 
-func (s *repeating) batch(id int, x was) batch.Batch {
+func (s *retryingLog) batch(id int, x sentBatch) batch.Batch {
 	b := batch.Builder{ProducerID: batch.ProducerID(id), BaseSequence: x.first, Sequenced: true}
 	for range x.n {
 		b.Add(time.UnixMilli(1000), []byte("k"), []byte(strings.Repeat("v", 100)))
@@ -110,8 +111,8 @@ func (s *repeating) batch(id int, x was) batch.Batch {
 	return b.Batch()
 }
 
-// again sends one of the last batches again.
-func (s *repeating) again() error {
+// retry resends one of the last batches.
+func (s *retryingLog) retry() error {
 	id := s.rng.IntN(len(s.sent))
 	open := s.sent[id][min(s.heard[id], len(s.sent[id])):]
 	if len(open) == 0 {
@@ -120,7 +121,8 @@ func (s *repeating) again() error {
 	i := s.rng.IntN(len(open))
 	x := open[i]
 	at, err := s.l.Append(s.batch(id, x), 1, nil)
-	if s.compact && i < len(open)-1 && errors.Is(err, ErrOutOfOrderSequence) { // compaction keeps the last one of each producer, and a start may know no more
+	// compaction keeps only each producer's last batch, so a restart may know no others
+	if s.compact && i < len(open)-1 && errors.Is(err, ErrOutOfOrderSequence) {
 		return nil
 	}
 	if err != nil || !at.Duplicate || at.Base != x.base {
@@ -129,9 +131,9 @@ func (s *repeating) again() error {
 	return nil
 }
 
-func (s *repeating) cut() error {
+func (s *retryingLog) cut() error {
 	to := max(s.high, s.l.EndOffset()-batch.Offset(s.rng.IntN(10)))
-	s.tell("cut at %d", to)
+	s.run("truncate at %d", to)
 	if err := s.l.Cut(to); err != nil {
 		return err
 	}

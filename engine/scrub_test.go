@@ -9,9 +9,10 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// A program that is started anew each night reads everything once a day all the same; and what takes longer than a life goes on in the next.
-func TestScrubberGoesOnOverRestarts(t *testing.T) {
-	daysPass(t)
+// A process that restarts every night still scrubs everything once a day, and a pass that outlasts a run continues in
+// the next.
+func TestScrubberResumesAfterARestart(t *testing.T) {
+	skipDaysUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")
 		o.TidyInterval, o.ScrubInterval = time.Hour, day
@@ -23,7 +24,7 @@ func TestScrubberGoesOnOverRestarts(t *testing.T) {
 		rounds, bytes, size := int64(0), int64(0), int64(0)
 		run := func(n int, each time.Duration) {
 			t.Helper()
-			lives(t, n, 0, o, logs, func(life int, logs map[string]*Log) {
+			restartRepeatedly(t, n, 0, o, logs, func(run int, logs map[string]*Log) {
 				if size == 0 {
 					for _, l := range logs {
 						w.end = 0
@@ -40,23 +41,23 @@ func TestScrubberGoesOnOverRestarts(t *testing.T) {
 		}
 		run(20, day/2)
 		if rounds < 8 || rounds > 10 {
-			t.Errorf("%d rounds in ten days", rounds)
+			t.Errorf("%d passes in ten days", rounds)
 		}
-		o.ScrubBytesPerSecond = 2 // a round takes two days
+		o.ScrubBytesPerSecond = 2 // a pass takes two days
 		rounds, bytes = 0, 0
 		run(40, day/2)
 		if rounds < 5 || bytes > (rounds+2)*size {
-			t.Errorf("%d rounds of about two days in twenty, for which %d times all was read", rounds, bytes/size)
+			t.Errorf("%d passes of about two days in twenty days, reading everything %d times", rounds, bytes/size)
 		}
 	})
 }
 
-func FuzzRounds(f *testing.F) {
+func FuzzScrubPosition(f *testing.F) {
 	f.Add([]byte("1797615967378 12 4711\n"))
 	f.Add([]byte("-1 18446744073709551615 0\n"))
 	f.Add([]byte("1 2"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r, ok := parseRounds(b); ok && string(r.line()) != string(b) {
+		if r, ok := parseScrubPosition(b); ok && string(r.line()) != string(b) {
 			t.Errorf("%q says %+v", b, r)
 		}
 	})

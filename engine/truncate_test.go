@@ -18,62 +18,63 @@ import (
 	"github.com/streambus/streambus/engine/internal/logdir"
 )
 
-// scarceCheckpoints is a disk on which no checkpoint can be written while lack is set.
-func scarceCheckpoints(fs disk.FS, lack *atomic.Bool) disk.FS {
+// scarceCheckpoints returns a disk on which checkpoints fail while shortage is set.
+func scarceCheckpoints(fs disk.FS, shortage *atomic.Bool) disk.FS {
 	return disk.Inject(fs, func(op disk.Op, name string) error {
-		if lack.Load() && op == "create" && strings.HasSuffix(name, logdir.CheckpointFile+disk.TmpSuffix) {
+		if shortage.Load() && op == "create" && strings.HasSuffix(name, logdir.CheckpointFile+disk.TmpSuffix) {
 			return syscall.EMFILE
 		}
 		return nil
 	})
 }
 
-// cutLog is a log of ten records, known to a checkpoint, that is cut to five while no further checkpoint can be written.
-func cutLog(t *testing.T, mem *disk.Mem, lack *atomic.Bool) (e *Engine, l *Log, w *watcher, cut chan error) {
+// cutLog checkpoints a log of ten records, and starts truncating it to five while checkpoints fail.
+func cutLog(t *testing.T, mem *disk.Mem, shortage *atomic.Bool) (e *Engine, l *Log, w *watcher, cut chan error) {
 	t.Helper()
-	e = mustOpen(t, smallOptions(scarceCheckpoints(mem, lack), "/d"))
+	e = mustOpen(t, smallOptions(scarceCheckpoints(mem, shortage), "/d"))
 	w = newWatcher()
 	l = mustLog(t, e, "t-0", LogOptions{Observer: w})
 	for range 10 {
 		appendAll(t, l, w, makeBatch("old", 1, 0))
 	}
-	if err := e.checkpoints.say(); err != nil {
+	if err := e.checkpoints.await(); err != nil {
 		t.Fatal(err)
 	}
-	lack.Store(true)
+	shortage.Store(true)
 	cut = make(chan error, 1)
 	go func() { cut <- l.Cut(5) }()
 	synctest.Wait()
 	if len(cut) > 0 {
-		t.Fatalf("Cut returned %v before a checkpoint spoke of it", <-cut)
+		t.Fatalf("Cut returned %v before its checkpoint", <-cut)
 	}
 	w.forget()
 	return e, l, w, cut
 }
 
-// forget lets a watcher begin anew: what it was told before a Cut is not so any more.
+// forget resets a watcher, whose flushed end is stale after a Cut.
 func (w *watcher) forget() {
 	w.mu.Lock()
 	w.end = 0
 	w.mu.Unlock()
 }
 
-// Until a checkpoint speaks of a cut, a start would bring back what was cut off, and pass over what was appended behind it. So nothing is.
+// Until a checkpoint records a truncation, recovery would restore the removed batches and skip any appended after them.
+// Appends must therefore wait.
 func TestNothingIsAppendedBeforeACutIsDurable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMem()
-		var lack atomic.Bool
-		e, l, w, cut := cutLog(t, mem, &lack)
+		var shortage atomic.Bool
+		e, l, w, cut := cutLog(t, mem, &shortage)
 		appended := make(chan error, 1)
 		go func() {
 			_, err := l.Append(makeBatch("new", 3, 0), 3, nil)
 			appended <- err
 		}()
-		time.Sleep(10 * e.o.lackRetry) // of false time
+		time.Sleep(10 * e.o.retryBackoff) // simulated time
 		if len(cut)+len(appended) > 0 {
 			t.Fatal("Cut or Append went on without a checkpoint")
 		}
-		lack.Store(false)
+		shortage.Store(false)
 		if err := errors.Join(<-cut, <-appended, w.wait(8)); err != nil {
 			t.Fatal(err)
 		}
@@ -88,20 +89,21 @@ func TestNothingIsAppendedBeforeACutIsDurable(t *testing.T) {
 	})
 }
 
-// An engine that is closed while a Cut waits says in its last checkpoint where the log ends, and the next start removes the rest.
+// If the engine is closed while a Cut waits, the final checkpoint records the new end, and the next start removes the
+// rest.
 func TestACutThatWaitsWhenTheEngineIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMem()
-		var lack atomic.Bool
-		e, _, _, cut := cutLog(t, mem, &lack)
-		room, closed := make(chan struct{}), make(chan error, 1)
-		e.errands.do(func() { <-room }) // Close waits for this before its last checkpoint
+		var shortage atomic.Bool
+		e, _, _, cut := cutLog(t, mem, &shortage)
+		resume, closed := make(chan struct{}), make(chan error, 1)
+		e.tasks.do(func() { <-resume }) // Close waits for this before its last checkpoint
 		go func() { closed <- e.Close() }()
 		if err := <-cut; err == nil {
-			t.Error("Cut says that it is done, though the bytes are there")
+			t.Error("Cut succeeded, but the bytes are still there")
 		}
-		lack.Store(false)
-		close(room)
+		shortage.Store(false)
+		close(resume)
 		must(t, <-closed)
 		e = mustOpen(t, smallOptions(mem, "/d"))
 		w := newWatcher()
@@ -119,8 +121,9 @@ func TestACutThatWaitsWhenTheEngineIsClosed(t *testing.T) {
 	})
 }
 
-// The file of a segment that a compaction joined to its neighbour goes when its last reader is done. By then another segment may have its name.
-func TestWhatIsReplacedTakesNoNameAlong(t *testing.T) {
+// The file of a segment that compaction merged into its neighbor is deleted when its last reader is done. By then
+// another segment may have its name.
+func TestRetiredSegmentSparesItsSuccessor(t *testing.T) {
 	mem := disk.NewMem()
 	o := smallOptions(mem, "/d")
 	o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<16, 1<<40, time.Hour
@@ -143,13 +146,13 @@ func TestWhatIsReplacedTakesNoNameAlong(t *testing.T) {
 	appendAll(t, l, w, keyed("first", "stays", 0))
 	fill()
 	l.mu.Lock()
-	second := l.shelf.parts[1].seg.Base
+	second := l.segments.list[1].seg.Base
 	l.mu.Unlock()
 	span, err := l.Read(second, l.FlushedEnd(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	resize(9000) // neighbours are joined
+	resize(9000) // neighbors are merged
 	fill()
 	compactNow(t, e, l)
 	w.forget()
@@ -159,15 +162,15 @@ func TestWhatIsReplacedTakesNoNameAlong(t *testing.T) {
 	resize(100)
 	appendAll(t, l, w, keyed("new", "value", 1))
 	l.mu.Lock()
-	last := l.shelf.parts[len(l.shelf.parts)-1].seg.Base
+	last := l.segments.list[len(l.segments.list)-1].seg.Base
 	l.mu.Unlock()
 	if last != second {
 		t.Fatalf("the new segment begins at %d, and should at %d", last, second)
 	}
 	span.Release()
 	swept := make(chan struct{})
-	if !e.errands.do(func() { close(swept) }) {
-		t.Fatal("no room for a chore")
+	if !e.tasks.do(func() { close(swept) }) {
+		t.Fatal("the task queue is closed")
 	}
 	<-swept
 	if err := e.Close(); err != nil {
@@ -188,8 +191,8 @@ func TestWhatIsReplacedTakesNoNameAlong(t *testing.T) {
 	}
 }
 
-// A compaction of a large log takes minutes. A Cut ends it within a piece.
-func TestACutCallsACompactionOff(t *testing.T) {
+// Compacting a large log takes minutes. A Cut interrupts it within one read.
+func TestCutInterruptsCompaction(t *testing.T) {
 	o := smallOptions(disk.NewMem(), "/d")
 	o.CleanerBytes, o.CleanBytesPerSecond, o.TidyInterval = 1<<16, 1, time.Hour // an hour for each segment
 	e := mustOpen(t, o)
@@ -201,7 +204,7 @@ func TestACutCallsACompactionOff(t *testing.T) {
 	hang.Until(func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return l.account.compacted
+		return l.ckpt.compacted
 	})
 	cut := make(chan error, 1)
 	go func() { cut <- l.Cut(l.EndOffset() - 1) }()
@@ -213,13 +216,13 @@ func TestACutCallsACompactionOff(t *testing.T) {
 	case <-time.After(time.Minute): // only a failure waits for it
 		t.Fatal("Cut waits for the compaction")
 	}
-	if err := (care{l}).atWork(noLimit)(1 << 20); err != nil { // the caretaker may be at it again
+	if err := (maintenanceLock{l}).limiter(noLimit)(1 << 20); err != nil { // background compaction may have resumed
 		t.Errorf("after the Cut nothing can be done with the log: %v", err)
 	}
 }
 
-// Nor does Close wait for a compaction, however slow that is to be.
-func TestCloseCallsACompactionOff(t *testing.T) {
+// Close does not wait for a compaction either, however low its rate limit.
+func TestCloseInterruptsCompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := smallOptions(disk.NewMem(), "/d")
 		o.CleanerBytes, o.CleanBytesPerSecond = 1<<16, 1 // an hour for each segment
@@ -232,9 +235,9 @@ func TestCloseCallsACompactionOff(t *testing.T) {
 		must(t, l.writeOut())
 		synctest.Wait()
 		if ends := l.ends(); !ends.Held(core.MaintenanceLock) {
-			t.Fatal("nobody compacts the log")
+			t.Fatal("compaction did not start")
 		}
-		begun := time.Now() // of false time
+		begun := time.Now() // simulated time
 		must(t, e.Close())
 		if took := time.Since(begun); took > 0 {
 			t.Errorf("Close has waited for %v", took)
@@ -242,7 +245,7 @@ func TestCloseCallsACompactionOff(t *testing.T) {
 	})
 }
 
-// To cut off its last batch little of a log is read, however long it is, and whoever sent to it. The start after that reads little, too.
+// Truncating the last batches reads little of a log, whatever its length and producers. So does the next start.
 func TestCutReadsLittle(t *testing.T) {
 	for name, producer := range map[string]func(i int) batch.Batch{
 		"plain":      func(int) batch.Batch { return makeBatch(strings.Repeat("x", 1000), 1, 0) },
@@ -283,8 +286,8 @@ func TestCutReadsLittle(t *testing.T) {
 	}
 }
 
-// A log may begin within a batch. Cut there, it loses that batch, and what is appended next is the first that it holds: also after a crash, whose
-// replay meets the old trim.
+// A log may start inside a batch. Truncating there removes that batch, and the next append becomes the first batch,
+// even after a crash whose replay meets the old trim.
 func TestACutBelowTheStart(t *testing.T) {
 	mem := disk.NewMem()
 	e := mustOpen(t, smallOptions(mem, "/d"))
@@ -307,19 +310,19 @@ func TestACutBelowTheStart(t *testing.T) {
 	}
 }
 
-// TestNobodyWaitsWithoutACheckpoint: while none can be written, a copy refuses a batch before which offsets are missing, and a change of the durability does not
-// wait for a Cut that waits for one.
-func TestNobodyWaitsWithoutACheckpoint(t *testing.T) {
+// TestNothingBlocksWithoutACheckpoint checks two calls while checkpoints fail: a follower rejects a batch after an
+// offset gap, and a durability change does not wait for a blocked Cut.
+func TestNothingBlocksWithoutACheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var lack atomic.Bool
-		e := mustOpen(t, smallOptions(scarceCheckpoints(disk.NewMem(), &lack), "/d"))
+		var shortage atomic.Bool
+		e := mustOpen(t, smallOptions(scarceCheckpoints(disk.NewMem(), &shortage), "/d"))
 		w := newWatcher()
 		l := mustLog(t, e, "t-0", LogOptions{Observer: w})
 		appendAll(t, l, w, makeBatch("a", 1, 0), makeBatch("b", 1, 0))
-		lack.Store(true)
+		shortage.Store(true)
 		gap := func() error { return ReplicaOf(l).Receive(at(5, makeBatch("r", 1, 0)), nil) }
 		if err := gap(); !errors.Is(err, ErrScarce) {
-			t.Errorf("a batch before which offsets are missing: %v", err)
+			t.Errorf("batch after an offset gap: %v", err)
 		}
 		cut := make(chan error, 1)
 		go func() { cut <- l.Cut(1) }()
@@ -327,7 +330,7 @@ func TestNobodyWaitsWithoutACheckpoint(t *testing.T) {
 		if err := l.SetOptions(LogOptions{Durability: PageCache}); !errors.Is(err, ErrScarce) {
 			t.Errorf("another durability: %v", err)
 		}
-		lack.Store(false)
+		shortage.Store(false)
 		if err := <-cut; err != nil {
 			t.Error(err)
 		}

@@ -21,12 +21,11 @@ import (
 )
 
 var (
-	lackSeed   = flag.Uint64("lack.seed", 0, "seed of the first history of TestLackAnywhere; 0: the tier's")
-	lackStates = flag.Int("lack.states", testenv.Size(50, 400), "how many histories it goes through")
+	shortageSeed   = flag.Uint64("shortage.seed", 0, "seed of the first history of TestShortageAnywhere; 0 uses the test tier's seed")
+	shortageStates = flag.Int("shortage.states", testenv.Size(50, 400), "number of histories that TestShortageAnywhere runs")
 )
 
-// scarce is a process that has no descriptor left, no memory, or no room on its disk now and then: one in so many of the operations that need
-// some fails.
+// scarce fails a random fraction of the operations that need descriptors, memory or disk space.
 type scarce struct {
 	one int
 
@@ -44,7 +43,7 @@ func (s *scarce) rule(op disk.Op, _ string) error {
 	case "allocate":
 		lacks = lacks[3:]
 	case "syncdir":
-		lacks = lacks[:2] // of opening the folder; the sync itself would be one that failed
+		lacks = lacks[:2] // from opening the directory; a failure of the sync itself would be final
 	default:
 		return nil
 	}
@@ -57,34 +56,34 @@ func (s *scarce) rule(op disk.Op, _ string) error {
 	return lacks[s.rng.IntN(len(lacks))]
 }
 
-// relieve makes lacks rarer: a start needs all that it does to succeed.
+// relieve makes shortages rarer, because a start needs all its operations to succeed.
 func (s *scarce) relieve() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.one += s.one / 5
 }
 
-// TestLackAnywhere runs the histories of TestCrashAnywhere in a process that runs out of descriptors, memory and room now and then, wherever it
-// needs some. That is never the disk's end: what is refused can be asked for again, what must be done is tried again, and nothing is
-// forgotten meanwhile: after a restart, with or without a power cut, the model is what is there.
-func TestLackAnywhere(t *testing.T) {
-	seed := testenv.Seed(*lackSeed)
-	n := *lackStates
+// TestShortageAnywhere runs the histories of TestCrashAnywhere in a process that randomly runs out of descriptors,
+// memory and disk space. That must never fail the disk: rejected calls can be repeated, mandatory work is retried, and
+// the state after a restart, with or without a power cut, matches the model.
+func TestShortageAnywhere(t *testing.T) {
+	seed := testenv.Seed(*shortageSeed)
+	n := *shortageStates
 	struck := map[disk.Op]int{}
 	for i := range uint64(n) {
-		if err := lackOnce(rand.New(rand.NewPCG(seed+i, 3)), struck); err != nil {
-			t.Fatalf("%v\nrepeat: go test ./engine -run '^TestLackAnywhere$' -lack.seed=%d -lack.states=1", err, seed+i)
+		if err := shortageOnce(rand.New(rand.NewPCG(seed+i, 3)), struck); err != nil {
+			t.Fatalf("%v\nrepeat: go test ./engine -run '^TestShortageAnywhere$' -shortage.seed=%d -shortage.states=1", err, seed+i)
 		}
 	}
-	t.Logf("struck: %v, first seed %d", struck, seed)
+	t.Logf("injected: %v, first seed %d", struck, seed)
 	for _, op := range []disk.Op{"create", "open", "readdir", "syncdir", "rename", "remove", "allocate"} {
-		if struck[op] == 0 && n >= 50 { // fewer are for who repeats one
+		if struck[op] == 0 && n >= 50 { // fewer histories are only for reproducing one
 			t.Errorf("no %s has failed in %d histories", op, n)
 		}
 	}
 }
 
-func lackOnce(rng *rand.Rand, struck map[disk.Op]int) error {
+func shortageOnce(rng *rand.Rand, struck map[disk.Op]int) error {
 	mem, logs := disk.NewMem(), map[string]*model{}
 	s := &scarce{one: 30 + rng.IntN(300), rng: rand.New(rand.NewPCG(rng.Uint64(), 0)), struck: struck}
 	fs := disk.Inject(mem, s.rule)
@@ -93,12 +92,12 @@ func lackOnce(rng *rand.Rand, struck map[disk.Op]int) error {
 		var said strings.Builder
 		o := crashOptions(fs)
 		o.Logger = slog.New(slog.NewTextHandler(&said, &slog.HandlerOptions{Level: slog.LevelError}))
-		if err := again(func() (err error) { s.relieve(); e, err = Open(context.Background(), o); return err }); err != nil {
+		if err := retry(func() (err error) { s.relieve(); e, err = Open(context.Background(), o); return err }); err != nil {
 			return fmt.Errorf("round %d: Open: %w", round, err)
 		}
-		err := live(rng, e, logs)
+		err := runProcess(rng, e, logs)
 		if failed := e.Err(); failed != nil {
-			err = errors.Join(err, fmt.Errorf("a lack that passes has ended the engine: %w", failed))
+			err = errors.Join(err, fmt.Errorf("a temporary shortage failed the engine: %w", failed))
 		}
 		if err = errors.Join(err, e.Close()); err != nil {
 			return fmt.Errorf("round %d: %w", round, err)
@@ -125,8 +124,9 @@ func lackOnce(rng *rand.Rand, struck map[disk.Op]int) error {
 	return nil
 }
 
-// A lack is told once when it begins and once when it ends, however often it is met, and Lacks has it meanwhile.
-func TestLackIsToldOnceAndWhenItEnds(t *testing.T) {
+// A shortage is logged once when it begins and once when it ends, however often it occurs, and Lacks lists it
+// meanwhile.
+func TestShortageIsLoggedOnce(t *testing.T) {
 	for _, c := range []struct {
 		errno, kind error
 		begin, over string

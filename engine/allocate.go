@@ -1,0 +1,280 @@
+package engine
+
+import (
+	"errors"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/segment"
+	"github.com/streambus/streambus/engine/internal/volume"
+)
+
+// segmentListLock is a held core.SegmentListLock: the right to change a log's files and its segment list.
+type segmentListLock struct{ l *Log }
+
+func (t segmentListLock) unlock() { t.l.locks.unlock(core.SegmentListLock) }
+
+// lockSegmentList waits for the segment-list lock. It returns false if the log is dropped.
+func (x *opLocks) lockSegmentList() (t segmentListLock, ok bool) {
+	return segmentListLock{x.l}, x.lock(core.SegmentListLock)
+}
+
+// need is the bytes and offsets that a batch needs in a segment.
+type need struct{ bytes, offsets int64 }
+
+func needOf(b batch.Batch) need { return need{int64(len(b)), int64(b.LastOffsetDelta())} }
+
+// hasSpace reports whether the active segment can take a batch now. The caller holds mu.
+func (x *segmentList) hasSpace(n need) bool {
+	return !x.mustRoll(n) && x.tail+n.bytes <= x.list[len(x.list)-1].seg.Allocated()
+}
+
+// mustRoll reports whether a batch needs a new segment. An empty segment takes a batch of any size. The caller holds
+// mu.
+func (x *segmentList) mustRoll(n need) bool {
+	l := x.l
+	seg := x.list[len(x.list)-1].seg
+	return x.tail > 0 && (x.tail+n.bytes > l.opts().SegmentBytes || seg.Aborted().Full()) ||
+		int64(l.core.Next-seg.Base)+n.offsets > segment.MaxRelative
+}
+
+// growth is a roll or preallocation in progress. The log's lock guards it.
+type growth struct {
+	done bool
+	err  error
+}
+
+// awaitSpace waits until there may be space for a batch. One separate goroutine allocates for all waiters, so that they
+// can return when their leader is fenced even if the disk hangs. The caller holds mu, and checks again afterwards.
+// Errors: ErrFencedLeader, those of makeSpace.
+func (a appendOp) awaitSpace(n need) error {
+	l := a.l
+	g, mine := l.segments.growth, false
+	if g == nil {
+		g, mine = new(growth), true
+		l.segments.growth = g
+		l.e.wg.Go(func() { // the log is open, so Close has not yet waited on wg
+			err := l.segments.makeSpace(n)
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			g.done, g.err, l.segments.growth = true, err, nil
+			l.changed.Broadcast()
+		})
+	}
+	for !g.done {
+		if err := l.replica.checkFence(a.epoch); err != nil {
+			return err
+		}
+		l.changed.Wait()
+	}
+	if !mine { // the result is for another batch
+		return nil
+	}
+	return g.err
+}
+
+// makeSpace rolls or extends the active segment for a batch (E5).
+func (x *segmentList) makeSpace(n need) error {
+	l := x.l
+	t, ok := l.locks.lockSegmentList()
+	if !ok {
+		return nil // Append checks again
+	}
+	defer t.unlock()
+	l.mu.Lock()
+	if l.core.Closed() || x.hasSpace(n) { // another goroutine was faster
+		l.mu.Unlock()
+		return nil
+	}
+	if x.mustRoll(n) {
+		return t.roll()
+	}
+	seg, end := x.list[len(x.list)-1].seg, x.tail+n.bytes
+	l.mu.Unlock()
+	return t.reserve(seg, end)
+}
+
+// roll starts a new segment. Appends are paused meanwhile, so it starts at the next offset. The caller holds mu, and
+// roll releases it.
+func (t segmentListLock) roll() error {
+	l := t.l
+	l.core.Pause()
+	base, empty := l.core.Next, l.core.Start == l.core.Next
+	l.mu.Unlock()
+	seg, err := t.create(base, empty)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	l.segments.list[len(l.segments.list)-1].final = l.segments.tail
+	l.segments.list = append(l.segments.list, newLogSegment(l, seg))
+	l.segments.tail = 0
+	l.ckpt.dirDirty = true
+	if l.core.Written == base {
+		l.tasks.requestLocked(taskMaintain) // otherwise when its last batch is written
+	}
+	return nil
+}
+
+// create creates an empty segment. One that replaces all others may use the reserve, since it lets their space be
+// freed.
+func (t segmentListLock) create(base batch.Offset, replaces bool) (*segment.Segment, error) {
+	l := t.l
+	defer l.e.allocWaits.Begin()()
+	if err := l.e.vol.CheckSpace(minStep, l.opts().Reserve || replaces); err != nil {
+		return nil, err
+	}
+	seg, err := l.dir.Create(base, l.opts().IndexIntervalBytes)
+	if err != nil {
+		return nil, l.e.vol.Classify(err)
+	}
+	return seg, nil
+}
+
+// rollEmpty rolls at to if all records are trimmed, so that the active segment can be deleted too.
+func (x *segmentList) rollEmpty(to batch.Offset) error {
+	l := x.l
+	t, ok := l.locks.lockSegmentList()
+	if !ok {
+		return nil
+	}
+	defer t.unlock()
+	l.mu.Lock()
+	if l.core.Closed() || l.core.Next != to || x.tail == 0 {
+		l.mu.Unlock()
+		return nil
+	}
+	return t.roll()
+}
+
+// runsShort reports whether to preallocate now, so that Append need not wait later. The caller holds mu.
+func (x *segmentList) runsShort() bool {
+	l := x.l
+	had := x.list[len(x.list)-1].seg.Allocated()
+	return had < l.opts().SegmentBytes && had-x.tail <= growStep(had)/2
+}
+
+// growAhead preallocates in the background. If the segment-list lock is held, which may last long, the next batch
+// requests it again.
+func (x *pendingTasks) growAhead() {
+	l := x.l
+	if !l.locks.tryLock(core.SegmentListLock, 0) {
+		return
+	}
+	t := segmentListLock{l}
+	defer t.unlock()
+	l.mu.Lock()
+	if l.core.Closed() || !l.segments.runsShort() {
+		l.mu.Unlock()
+		return
+	}
+	seg := l.segments.list[len(l.segments.list)-1].seg
+	l.mu.Unlock()
+	_ = t.reserve(seg, seg.Allocated()+1) // an append that finds no space gets the error
+}
+
+func growStep(had int64) int64 { return min(max(had/4, minStep), maxStep) }
+
+// Space is preallocated in steps that grow with the segment, so that a thousand small logs do not hold gigabytes and a
+// busy log does not allocate for every batch. A large segment's unused space is at most a third of its contents.
+const (
+	minStep = volume.MinAllocation
+	maxStep = 16 << 20
+)
+
+// reserve preallocates the segment to at least need bytes.
+func (t segmentListLock) reserve(seg *segment.Segment, need int64) error {
+	l := t.l
+	had := seg.Allocated() // only the holder of this lock changes it
+	target := max(need, min(had+growStep(had), l.opts().SegmentBytes))
+	if l.opts().Preallocate {
+		target = max(need, l.opts().SegmentBytes)
+	}
+	defer l.e.allocWaits.Begin()()
+	if err := l.e.vol.CheckSpace(target-had, l.opts().Reserve); err != nil {
+		return err
+	}
+	if err := seg.Allocate(target); err != nil {
+		return l.e.vol.Classify(err)
+	}
+	l.mu.Lock()
+	seg.SetAllocated(target)
+	l.mu.Unlock()
+	return nil
+}
+
+// removeTrimmed removes the segments that lie entirely below the log start from the list, unless the segment-list lock
+// is held. The caller holds mu.
+func (x *segmentList) removeTrimmed() {
+	l := x.l
+	if l.core.Held(core.SegmentListLock) || x.frozen {
+		return
+	}
+	n := 0
+	for n+1 < len(x.list) && x.list[n+1].seg.Base <= l.core.Start {
+		l.ckpt.obsolete = append(l.ckpt.obsolete, x.list[n].seg)
+		n++
+	}
+	x.list = x.list[n:]
+	if n > 0 {
+		l.ckpt.startStale = l.ckpt.startStale || l.state.Producers.Len() > 0
+		l.e.checkpoints.due.Store(true)
+		if l.e.vol.Full() { // the files are deleted only after a checkpoint
+			l.e.checkpoints.request()
+		}
+	}
+}
+
+// deleteSegments deletes removed segments: their names at once, and their contents when the last reader is done. A
+// dropped log's segments are deleted with its directory.
+func (x *pendingTasks) deleteSegments() {
+	l := x.l
+	if !l.locks.tryLock(core.SegmentListLock, taskDelete) {
+		return
+	}
+	defer segmentListLock{l}.unlock()
+	l.mu.Lock()
+	segs := l.ckpt.deletable
+	l.ckpt.deletable = nil
+	l.mu.Unlock()
+	for _, seg := range segs {
+		if err := l.e.vol.ClassifyOpen(l.dir.Hide(seg.Base)); err != nil {
+			l.e.o.Logger.Warn("cannot remove a deleted segment; retrying after the next checkpoint", "log", l.name, "segment", int64(seg.Base), "err", err)
+			l.ckpt.markObsolete([]*segment.Segment{seg})
+			continue
+		}
+		l.ckpt.retire(seg)
+	}
+}
+
+// markObsolete schedules the segments' files for deletion after the next checkpoint.
+func (x *checkpointState) markObsolete(segs []*segment.Segment) {
+	l := x.l
+	l.mu.Lock()
+	open := !l.core.Dropped() && len(l.segments.list) > 0
+	if open {
+		x.obsolete = append(x.obsolete, segs...)
+	}
+	l.mu.Unlock()
+	if !open { // they are deleted with the directory, or when the log is next opened
+		segment.ReleaseAll(segs)
+	}
+}
+
+// retire releases a segment whose name is gone. Its last reader queues the file for deletion, and the next Open deletes
+// any that remain.
+func (x *checkpointState) retire(seg *segment.Segment) {
+	l := x.l
+	warn := func(err error) {
+		if err != nil {
+			l.e.o.Logger.Warn("cannot free a deleted segment's space until the log is reopened", "log", l.name, "segment", int64(seg.Base), "err", err)
+		}
+	}
+	warn(seg.Retire(func(f disk.File) {
+		if !l.e.tasks.do(func() { warn(l.dir.Sweep(seg.Base, f)) }) {
+			warn(errors.Join(errQueueClosed, f.Close()))
+		}
+	}))
+}

@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/segment"
+)
+
+// Damage is an offset range of a log that is corrupt or unreadable. The engine neither serves nor repairs it; repair
+// needs a replica or a backup.
+type Damage struct {
+	Log         string
+	First, Next batch.Offset // records [First, Next); both NoOffset if only a side file is corrupt, which is rebuilt
+	Err         error        // the cause, with file and byte range
+
+	lo int64 // first untrusted byte of the segment, up to Next; records below First may start before it
+}
+
+// Damage returns the log's known corrupt ranges.
+func (l *Log) Damage() []Damage {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var all []Damage
+	for _, p := range l.segments.list {
+		all = append(all, p.corrupt...)
+	}
+	return all
+}
+
+// quarantineError quarantines the range in a segment's corruption error, and reports whether it was new.
+func (p *logSegment) quarantineError(err error) (fresh bool) {
+	var d *segment.Corruption
+	return errors.As(err, &d) && p.quarantine(p.damageOf(d))
+}
+
+// damageOf converts a segment's corruption error to a Damage.
+func (p *logSegment) damageOf(d *segment.Corruption) Damage {
+	return Damage{p.log.name, d.First, d.Next, fmt.Errorf("%w: %w", ErrCorrupt, d), d.Lo}
+}
+
+// quarantine stops serving a range, and reports whether it was new. It truncates and deletes nothing (E7).
+func (p *logSegment) quarantine(d Damage) (fresh bool) {
+	l := p.log
+	l.mu.Lock()
+	known := !slices.Contains(l.segments.list, p) || slices.ContainsFunc(p.corrupt, func(have Damage) bool { return have.First == d.First && have.Next == d.Next })
+	if !known {
+		p.corrupt = append(p.corrupt, d)
+		slices.SortFunc(p.corrupt, func(a, b Damage) int { return int(a.First - b.First) })
+		l.recent.Clear()
+	}
+	l.mu.Unlock()
+	if !known {
+		l.e.count.corrupt.Add(1)
+		l.e.o.Logger.Error("corrupt records are no longer served; restore the file from a backup, or delete the records",
+			"log", l.name, "from", int64(d.First), "below", int64(d.Next), "err", d.Err)
+	}
+	return !known
+}
+
+// servable clips the offsets [from, end) and the byte limit to the first corrupt range. It returns that range's error
+// if from lies in it. The caller holds log.mu.
+func (p *logSegment) servable(from, end batch.Offset, limit int64) (batch.Offset, int64, error) {
+	for _, d := range p.corrupt {
+		switch {
+		case d.Next <= from:
+		case d.First <= from:
+			return from, 0, d.Err
+		default:
+			return min(end, d.First), min(limit, d.lo), nil
+		}
+	}
+	return end, limit, nil
+}

@@ -1,0 +1,225 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/fault"
+)
+
+// Work that takes too long for the log's mutex holds an operation lock (internal/core), represented by a value of type
+// segmentListLock, maintenanceLock, writeBackLock or exclusiveLock. Waiters block on Log.changed and hold no mutex, so
+// tests can simulate a slow disk with testing/synctest.
+
+// opLocks acquires and releases a log's operation locks. Their state is in Log.core.
+type opLocks struct {
+	l *Log
+	// closed while the exclusive lock is requested or held, and once the log is closed; guarded by the log's lock
+	interrupted chan struct{}
+}
+
+// lock waits for the given locks and takes them. It returns false if the log is dropped.
+func (x *opLocks) lock(locks core.Locks) bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for !l.core.TryLock(locks) {
+		if l.core.Dropped() {
+			return false
+		}
+		l.changed.Wait()
+	}
+	return true
+}
+
+// tryLock takes the given locks if they are free. Otherwise the wanted tasks are requested again when a lock is
+// released.
+func (x *opLocks) tryLock(locks core.Locks, wanted task) bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.core.TryLock(locks) {
+		return true
+	}
+	if !l.core.Dropped() {
+		l.tasks.missed |= wanted
+	}
+	return false
+}
+
+func (x *opLocks) unlock(locks core.Locks) {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.core.Unlock(locks)
+	if locks&core.SegmentListLock != 0 {
+		l.segments.removeTrimmed()
+	}
+	if locks != core.WriteBackLock {
+		l.tasks.requestLocked(l.tasks.missed)
+		l.tasks.missed = 0
+	}
+	l.changed.Broadcast()
+}
+
+// exclusiveLock is exclusive access to a log: nothing else works on its files, and nothing is appended.
+type exclusiveLock struct {
+	segmentListLock
+}
+
+// lockExclusive interrupts maintenance, blocks appends, and waits until the log has nothing queued in a committer. The
+// caller must unlock the result even after an error. Errors: ErrClosed, ErrFailed.
+func (x *opLocks) lockExclusive() (exclusiveLock, error) {
+	l := x.l
+	a := exclusiveLock{segmentListLock{l}}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.core.RequestExclusive()
+	x.interrupt()
+	for !l.core.TryExclusive() {
+		if l.core.Dropped() {
+			x.endExclusive()
+			return exclusiveLock{}, fmt.Errorf("%w: %s", ErrClosed, l.name)
+		}
+		l.changed.Wait()
+	}
+	for !l.core.Idle() && l.e.Err() == nil {
+		l.changed.Wait()
+	}
+	return a, l.e.Err()
+}
+
+// unlock releases the log, and requests maintenance, which could not run meanwhile.
+func (a exclusiveLock) unlock() {
+	if a.l == nil {
+		return
+	}
+	a.l.mu.Lock()
+	a.l.locks.endExclusive()
+	a.l.tasks.missed |= taskMaintain
+	a.l.mu.Unlock()
+	a.l.locks.unlock(core.MaintenanceLock | core.SegmentListLock)
+}
+
+// endExclusive undoes core.RequestExclusive. The caller holds mu.
+func (x *opLocks) endExclusive() {
+	l := x.l
+	l.core.EndExclusive()
+	if !l.core.ExclusiveRequested() {
+		x.interrupted = make(chan struct{})
+	}
+}
+
+// interrupt stops the holder of the maintenance lock. The caller holds mu.
+func (x *opLocks) interrupt() {
+	if !x.isInterrupted() {
+		close(x.interrupted)
+		x.l.changed.Broadcast() // it may be waiting for the segment-list lock
+	}
+}
+
+// isInterrupted reports whether the exclusive lock is requested or held. The caller holds mu.
+func (x *opLocks) isInterrupted() bool {
+	select {
+	case <-x.interrupted:
+		return true
+	default:
+		return false
+	}
+}
+
+// busy reports whether the exclusive lock is requested or held, which may last long.
+func (x *opLocks) busy() bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return x.isInterrupted()
+}
+
+// awaitIdle waits until nothing changes the files of a stopped log any more. Work in progress ends soon, but may need a
+// checkpoint to do so.
+func (x *opLocks) awaitIdle() {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.core.Held(core.MaintenanceLock|core.SegmentListLock) || l.core.ExclusiveRequested() {
+		l.changed.Wait()
+	}
+}
+
+func (x *opLocks) closed() bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.core.Closed()
+}
+
+// maintenanceLock is a held core.MaintenanceLock: the right to work on a log's rolled segments. A request for the
+// exclusive lock interrupts its holder.
+type maintenanceLock struct{ l *Log }
+
+// errInterrupted ends maintenance when the exclusive lock is requested. Maintenance resumes afterwards.
+var errInterrupted = errors.New("maintenance interrupted")
+
+// noLimit is the unlimited rate for limiter.
+const noLimit = math.MaxInt64
+
+// limiter returns a rate limiter for long work. It fails when the engine or the log is closed, or the exclusive lock is
+// requested, because those wait for the work to end.
+func (c maintenanceLock) limiter(bytesPerSecond int64) func(n int) error {
+	l := c.l
+	timer := time.NewTimer(time.Hour)
+	timer.Stop()
+	return func(n int) error {
+		l.mu.Lock()
+		closed, asked := l.core.Closed(), l.locks.interrupted
+		l.mu.Unlock()
+		if closed {
+			return fmt.Errorf("%w: %s", ErrClosed, l.name)
+		}
+		timer.Reset(time.Duration(float64(n) / float64(bytesPerSecond) * float64(time.Second)))
+		select {
+		case <-timer.C:
+			return nil
+		case <-asked:
+			return errInterrupted
+		case <-l.e.vol.Stopped():
+			return fault.ErrStopped
+		case <-l.e.vol.Failed():
+			return fault.ErrStopped
+		}
+	}
+}
+
+// lockSegmentList waits for the segment-list lock, for the last step of the work. Errors: errInterrupted, ErrClosed.
+func (c maintenanceLock) lockSegmentList() (segmentListLock, error) {
+	l := c.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for {
+		switch {
+		case l.core.Closed():
+			return segmentListLock{}, fmt.Errorf("%w: %s", ErrClosed, l.name)
+		case l.core.Interrupted():
+			return segmentListLock{}, errInterrupted
+		case l.core.TryLock(core.SegmentListLock):
+			return segmentListLock{l}, nil
+		}
+		l.changed.Wait()
+	}
+}
+
+func (c maintenanceLock) unlock() { c.l.locks.unlock(core.MaintenanceLock) }
+
+// has reports whether the log is open and still contains p. Findings in a segment that was truncated, compacted or
+// trimmed away meanwhile are void.
+func (x *segmentList) has(p *logSegment) bool {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.core.Closed() && slices.Contains(x.list, p)
+}

@@ -1,0 +1,122 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/core"
+	"github.com/streambus/streambus/engine/internal/fault"
+	"github.com/streambus/streambus/engine/internal/segment"
+)
+
+// runMaintenance is the maintenance goroutine. It seals segments and compacts logs, one log at a time.
+func (x *housekeeper) runMaintenance() {
+	e := x.e
+	var c compaction
+	for {
+		if l, _ := e.maintenance.next(); l != nil {
+			l.tasks.maintain(&c)
+			continue
+		}
+		select {
+		case <-e.maintenance.wake:
+		case <-e.vol.Stopped():
+			return
+		case <-e.vol.Failed():
+			return
+		}
+	}
+}
+
+// maintain seals and compacts the log's rolled segments. If the maintenance lock is held, the task is requeued on
+// release.
+func (x *pendingTasks) maintain(c *compaction) {
+	l := x.l
+	if x.take(taskMaintain); !l.locks.tryLock(core.MaintenanceLock, taskMaintain) {
+		return
+	}
+	now := maintenanceLock{l}
+	defer now.unlock()
+	now.seal()
+	now.reportCompaction(now.compact(c))
+	now.seal() // the segments that compaction wrote
+}
+
+// lockMaintenance waits for the maintenance lock. It returns false if the log is dropped.
+func (x *opLocks) lockMaintenance() (c maintenanceLock, ok bool) {
+	return maintenanceLock{x.l}, x.lock(core.MaintenanceLock)
+}
+
+// seal seals the log's rolled, fully written segments.
+func (c maintenanceLock) seal() {
+	l := c.l
+	for {
+		p, next, end := c.nextUnsealed()
+		if p == nil {
+			return
+		}
+		err := p.seg.Seal(l.e.o.FS, &l.mu, l.id, end, c.limiter(noLimit))
+		_ = p.seg.Release() // the log or a reader still holds it, or it is deleted
+		switch {
+		case disk.SyncFailed(err): // even for a closed log: the final checkpoint must not record it as durable
+			_ = l.e.vol.Fail(fmt.Errorf("seal: %w", err))
+			return
+		case c.removed(p): // deleted meanwhile, possibly before some side files were created
+			_ = l.e.vol.ClassifyOpen(l.dir.Unseal(p.seg.Base)) // leftover files are harmless
+		case err == nil:
+		case errors.Is(err, segment.ErrCorrupt):
+			d := Damage{l.name, p.seg.Base, next, fmt.Errorf("%w: %w", ErrCorrupt, err), 0}
+			if found := (*segment.Corruption)(nil); errors.As(err, &found) {
+				d = p.damageOf(found)
+			}
+			p.quarantine(d)
+		case errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted):
+			return
+		case l.locks.closed(): // the directory is being removed
+			return
+		default:
+			_ = l.e.vol.Classify(fmt.Errorf("seal: %w", err)) // after a transient error, the next retention check retries
+			return
+		}
+	}
+}
+
+// nextUnsealed acquires and returns a segment to seal, with its end offset and its successor's base offset. It returns
+// nil if there is none.
+func (c maintenanceLock) nextUnsealed() (p *logSegment, next, end batch.Offset) {
+	l := c.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i, p := range l.segments.list {
+		if i+1 < len(l.segments.list) && !l.core.Closed() && !p.seg.Sealed() && len(p.corrupt) == 0 && l.core.Written >= l.segments.list[i+1].seg.Base {
+			p.seg.Acquire()
+			return p, p.seg.Next(), l.segments.list[i+1].seg.Base
+		}
+	}
+	return nil, 0, 0
+}
+
+// removed reports whether the log is open and no longer contains p.
+func (c maintenanceLock) removed(p *logSegment) bool {
+	c.l.mu.Lock()
+	defer c.l.mu.Unlock()
+	return !c.l.core.Closed() && !slices.Contains(c.l.segments.list, p)
+}
+
+// reportCompaction handles the result of a compaction.
+func (c maintenanceLock) reportCompaction(err error) {
+	l := c.l
+	switch {
+	case disk.SyncFailed(err):
+		_ = l.e.vol.Fail(fmt.Errorf("compaction of %s: %w", l.name, err))
+	case err == nil, errors.Is(err, fault.ErrStopped), errors.Is(err, errInterrupted), l.locks.closed():
+	case errors.Is(err, ErrCorrupt), errors.Is(err, ErrClosed):
+		l.e.o.Logger.Warn("compaction stopped", "log", l.name, "err", err)
+	default:
+		// after a transient error, the next retention check retries
+		_ = l.e.vol.Classify(fmt.Errorf("compaction of %s: %w", l.name, err))
+	}
+}

@@ -1,0 +1,112 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/engine/internal/logdir"
+	"github.com/streambus/streambus/engine/internal/recovery"
+)
+
+// Mended is one repair step of Mend.
+type Mended = recovery.RepairStep
+
+// Mend repairs the identity of the log directories in an unused data directory, as far as the checkpoint records it. It
+// rewrites a missing or corrupt log.meta, keeping the old file, and renames a renamed directory back. If dry is set, it
+// only lists the steps. It does not touch records, which are checked when the log is opened. Errors: those of reading
+// the checkpoint, and I/O errors.
+func Mend(fsys disk.FS, dir string, dry bool) (steps []Mended, err error) {
+	return recovery.RepairDirs(fsys, dir, dry)
+}
+
+// RenewCheckpoint rebuilds a missing or corrupt checkpoint from the logs and the commit log, and keeps the old file.
+// The data directory must be unused. Facts that only the checkpoint held are lost: a log whose start was inside a
+// segment starts at that segment again, and a log whose directory is also missing is no longer reported. It fails if
+// the checkpoint is intact, and on log and I/O errors.
+func RenewCheckpoint(fsys disk.FS, dir string) error { return recovery.RebuildCheckpoint(fsys, dir) }
+
+// CheckpointWhole reports whether a data directory's checkpoint is intact and, if not, why. A checkpoint that is
+// unreadable for other reasons counts as intact.
+func CheckpointWhole(fsys disk.FS, dir string) (whole bool, why error) {
+	return recovery.CheckpointIntact(fsys, dir)
+}
+
+// GiveUp resets a log whose directory is missing. The log continues empty at its previous end offset, so that committed
+// consumer offsets stay valid. It fails if the directory is not missing, and with the errors of OpenLog.
+func (e *Engine) GiveUp(name string) error {
+	e.names.lock(name)
+	defer e.names.unlock(name)
+	e.catalog.mu.Lock()
+	s, exists := e.catalog.find(name)
+	corruption := e.catalog.corrupt[s.ID]
+	e.catalog.mu.Unlock()
+	f := logdir.In(e.o.FS, e.o.Dir, name)
+	if !exists {
+		return fmt.Errorf("give up %s: no such log", name)
+	}
+	_, err := e.o.FS.ReadDir(f.Path)
+	switch {
+	case corruption == nil, err == nil:
+		return fmt.Errorf("give up %s: its directory exists, so nothing was changed", name)
+	case !errors.Is(err, fs.ErrNotExist):
+		return e.vol.ClassifyOpen(fmt.Errorf("give up %s: %w", name, err))
+	}
+	empty := s
+	empty.Start, empty.Segment, empty.Position, empty.Prefix, empty.Rolled = s.End, s.End, 0, 0, nil
+	e.catalog.put(empty)
+	// before creating the directory; otherwise a restart would find records missing, and GiveUp could not be repeated
+	err = e.checkpoints.await()
+	if err == nil {
+		err = (&opener{e: e, s: empty}).makeDir()
+	}
+	if err != nil {
+		e.catalog.put(s)
+		return fmt.Errorf("give up %s: %w", name, err)
+	}
+	e.catalog.mu.Lock()
+	delete(e.catalog.corrupt, s.ID)
+	e.catalog.mu.Unlock()
+	return nil
+}
+
+// CommitFileBytes returns the size of the commit-log files in a data directory, or 0 if there are none. It serves tools
+// that open the directory without the broker's settings.
+func CommitFileBytes(fsys disk.FS, dir string) (size int64) {
+	entries, _ := fsys.ReadDir(path.Join(dir, logdir.CommitDir))
+	for _, x := range entries {
+		if f, err := fsys.Open(path.Join(dir, logdir.CommitDir, x.Name)); err == nil {
+			n, _ := f.Size()
+			size = max(size, n)
+			_ = f.Close() // read-only
+		}
+	}
+	return size
+}
+
+// Vacant returns nil if a log of that name could be created, and otherwise an error that names the obstacle. It does
+// I/O only if recovery found an orphan directory of that name.
+func (e *Engine) Vacant(name string) error {
+	e.catalog.mu.Lock()
+	_, exists := e.catalog.find(name)
+	orphan := e.catalog.orphans[name]
+	e.catalog.mu.Unlock()
+	dir := path.Join(e.o.Dir, name)
+	if exists {
+		return fmt.Errorf("directory %s holds a log from an earlier run; stop the broker, move it out of the data directory, and start again", dir)
+	}
+	if !orphan {
+		return nil
+	}
+	if _, err := e.o.FS.ReadDir(dir); errors.Is(err, fs.ErrNotExist) { // moved away since the start
+		return nil
+	}
+	return orphanError(dir)
+}
+
+// orphanError is the error for a foreign directory that has a log's name.
+func orphanError(dir string) error {
+	return fmt.Errorf("directory %s was not created by this program; move it out of the data directory, and try again", dir)
+}

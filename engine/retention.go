@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/engine/batch"
+	"github.com/streambus/streambus/engine/internal/fault"
+)
+
+// housekeeper runs the periodic retention check on all logs.
+type housekeeper struct {
+	e          *Engine
+	expiration atomic.Int64  // set by RememberProducers, in ns
+	lastExpiry time.Duration // time of the last producer expiration, by Volume.Elapsed
+}
+
+// run applies retention periodically until the engine stops.
+func (x *housekeeper) run() {
+	e := x.e
+	tick := time.NewTicker(e.o.TidyInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-e.vol.Stopped():
+			return
+		case <-e.vol.Failed():
+			return
+		case <-tick.C:
+			e.housekeeper.check(e.vol.SteadyTime(), e.vol.Elapsed())
+			e.housekeeper.recountCorruption()
+		}
+	}
+}
+
+// check applies retention as of now, and rolls segments that are old enough. elapsed is the same time by the monotonic
+// clock.
+func (x *housekeeper) check(now time.Time, elapsed time.Duration) {
+	e := x.e
+	for _, l := range e.catalog.open() {
+		if l.locks.busy() { // its lock holder may be waiting for the space that other logs free here
+			continue
+		}
+		l.tasks.request(taskMaintain)
+		err := l.writeOut() // retention counts only written bytes
+		trim := l.segments.retention(now, elapsed)
+		start := trim.to
+		if err == nil {
+			err = trim.run()
+		}
+		if err == nil && start == l.EndOffset() { // Replica.Trim does not wait to do this
+			err = l.segments.rollEmpty(start)
+		}
+		if err == nil {
+			err = l.segments.rollOld(now, elapsed)
+		}
+		// a shortage is logged once elsewhere, and the next check retries
+		if err != nil && e.Err() == nil && !fault.Transient(err) && !l.locks.closed() {
+			e.o.Logger.Warn("retention or segment roll failed", "log", l.name, "below", int64(start), "err", err)
+		}
+	}
+	e.housekeeper.expireProducers(elapsed)
+}
+
+// retention returns the trim that retention calls for. The trim has no effect if the log is truncated or restarted
+// before it runs.
+func (x *segmentList) retention(now time.Time, elapsed time.Duration) *trimOp {
+	l := x.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return &trimOp{log: l, to: x.retained(now, elapsed), resets: new(l.core.Resets)}
+}
+
+// retained returns the log start offset after retention. Retention deletes only whole, committed segments, and the
+// active segment only by time. The caller holds mu.
+func (x *segmentList) retained(now time.Time, elapsed time.Duration) batch.Offset {
+	l := x.l
+	start, ceiling := l.core.Start, l.replica.ceiling(&l.core)
+	if l.core.Closed() || len(x.list) == 0 || l.replica.replicated && !l.replica.leads.Load() {
+		return start
+	}
+	var total int64
+	for _, p := range x.list {
+		total += p.seg.Size()
+	}
+	for i, p := range x.list {
+		next := l.core.Flushed
+		if i+1 < len(x.list) {
+			next = min(next, x.list[i+1].seg.Base)
+		}
+		size := p.seg.Size()
+		if size == 0 && i+1 < len(x.list) {
+			continue // emptied by compaction; it is deleted together with its successor
+		}
+		bySize := l.opts().RetentionBytes > 0 && total-size >= l.opts().RetentionBytes && i+1 < len(x.list)
+		byTime := l.opts().RetentionTime > 0 && size > 0 && p.age(now, elapsed) > l.opts().RetentionTime
+		if !bySize && !byTime || next > ceiling {
+			break
+		}
+		total -= size
+		start = max(start, next)
+	}
+	return start
+}
