@@ -13,14 +13,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// openRules has access rules count where the settings say so; nil: everybody may do everything. The metadata that holds them is recovered, and no door
-// is open yet: there is no moment at which a lost or late rule lets somebody in.
+// openAuthorizer returns the ACL authorizer, or nil if the settings leave authorization off. It runs after metadata
+// recovery and before any client is served, so no request is checked against incomplete ACLs.
 func openRules(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules {
 	rules := store.Image().ACLs.Index()
 	there := rules.Len()
 	if !c.Guarded() {
 		if there > 0 {
-			log.Warn("access rules do not count: no listener asks clients who they are, so everybody may do everything", "rules", there)
+			log.Warn("ACLs are not enforced: no listener authenticates clients, so every operation is allowed", "rules", there)
 		}
 		return nil
 	}
@@ -28,28 +28,28 @@ func openRules(c *config.Config, store *meta.Store, log *slog.Logger) *api.Rules
 		api.WarnUnmatchable(log, rules.All())
 	}
 	if there == 0 && !c.Bool("allow.everyone.if.no.acl.found") {
-		log.Warn("there are no access rules yet: only super users may do anything; to let somebody in: streambus acl create --allow NAME --topic TOPIC --produce")
+		log.Warn("no ACLs exist yet, so only super users have access; to grant it: streambus acl create --allow NAME --topic TOPIC --produce")
 	}
 	return followRules(c, store)
 }
 
-// followRules gives the rules that the metadata has, now and later.
+// newAuthorizer returns an authorizer that follows the ACLs in the metadata.
 func followRules(c *config.Config, store *meta.Store) *api.Rules {
 	rules := api.NewRules(acl.Options{Super: c.SuperUsers(), AllowIfNoACL: c.Bool("allow.everyone.if.no.acl.found")})
 	store.Watch(rules.Follow)
 	return rules
 }
 
-// watchers are the owners of certificates who may read metrics.
+// httpAuthorizer decides which client certificates may read metrics.
 type watchers struct {
 	config *config.Config
-	names  *certs.Rules // by which certificates make users
-	health *health      // has the access rules, once they are known
+	names  *certs.Rules // maps certificates to users
+	health *health      // holds the authorizer once the ACLs are recovered
 	audit  *audit.Log
 }
 
-// may says whether one may. Metrics have the names of all topics and groups, and requests tell these to whoever may describe the cluster. Before the
-// rules are known they let nobody in.
+// allows reports whether a request's certificate may describe the cluster. That permission already reveals the topic
+// and group names that metrics contain. Until the ACLs are recovered, it denies every request.
 func (w *watchers) may(r *http.Request) bool {
 	user, err := w.names.User(r.TLS)
 	if err != nil || user == "" {
@@ -62,7 +62,7 @@ func (w *watchers) may(r *http.Request) bool {
 	if rules == nil {
 		return false
 	}
-	host, _ := netip.ParseAddrPort(r.RemoteAddr) // a client of TCP has one
+	host, _ := netip.ParseAddrPort(r.RemoteAddr) // always valid for TCP
 	principal, address := "User:"+user, host.Addr().Unmap()
 	if rules.Set().View(principal, address).Allows(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return true

@@ -26,43 +26,43 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// DrainTimeout is how long responses under way may take to go out when the broker goes down.
+// DrainTimeout is how long shutdown waits for responses in flight.
 const DrainTimeout = 10 * time.Second
 
-// failTimeout is the same after the disk has failed: clients are better off looking for another broker.
+// failTimeout replaces DrainTimeout after a disk failure, so that clients fail over sooner.
 const failTimeout = 2 * time.Second
 
 var (
-	// ErrPlaintext: clients without authentication would be let in from other machines.
+	// ErrPlaintext reports a listener that other machines could use without TLS or authentication.
 	ErrPlaintext = errors.New("refused to listen without TLS or authentication")
-	// ErrListen: the address cannot be had.
+	// ErrListen reports an address that cannot be bound.
 	ErrListen = errors.New("cannot listen")
 )
 
 // Options configure a Broker.
 type Options struct {
 	Config   *config.Config // required, with a data directory
-	Insecure bool           // listen in the clear on addresses that other machines reach
+	Insecure bool           // allow plaintext listeners on non-loopback addresses
 	Logger   *slog.Logger   // required
 	FS       disk.FS        // default: the real file system
-	// Failpoints is the connection to a program that may make the disk slow and full and the clock wrong (internal/failpoint), the broker's
-	// own from then on; nil: nobody may.
+	// Failpoints is a connection to a program that may inject disk and clock faults (internal/failpoint). The broker
+	// takes ownership of it. Nil disables fault injection.
 	Failpoints net.Conn
 }
 
 // Broker is a running broker.
 type Broker struct {
 	o       Options
-	now     func() time.Time // the wall clock: what is stamped, shown, and compared with stamps. Durations are measured by time.Now
+	now     func() time.Time // the wall clock, for timestamps; durations use time.Now
 	memory  memory.Plan
 	health  *health
 	stats   *metrics.Gatherer
-	console *httpd.Server     // nil: off
-	points  *failpoint.Points // nil: off
+	console *httpd.Server     // nil if disabled
+	points  *failpoint.Points // nil if disabled
 
 	engine       *engine.Engine
-	journal      *partition.Partition // of the metadata
-	others       *others              // nil: this broker is alone
+	journal      *partition.Partition
+	others       *others // nil on a standalone broker
 	topics       *topics.Keeper
 	coordinators coordination
 
@@ -70,15 +70,15 @@ type Broker struct {
 	server *listen.Server
 	quotas *quota.Manager
 	logins logins
-	rules  *api.Rules // nil: everybody may do everything
+	rules  *api.Rules // nil if authorization is off
 	audit  *audit.Log
 
 	rounds rounds
-	ended  func() error // closes, once
+	ended  func() error
 }
 
-// New opens the data directory, recovers it, and starts to serve. The caller must call Close. Errors: ErrPlaintext, ErrListen,
-// engine.ErrLocked, engine.ErrCorrupt, or I/O errors, each saying what to do.
+// New opens and recovers the data directory and starts serving. The caller must call Close. Errors: ErrPlaintext,
+// ErrListen, engine.ErrLocked, engine.ErrCorrupt, or I/O errors, each with advice for the operator.
 func New(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{o: o, now: time.Now, audit: audit.New(o.Logger, o.Config.Bool("audit.allowed")), rounds: rounds{draining: make(chan struct{})}, health: newHealth("")}
 	if err := b.doors.check(o.Config, o.Insecure, time.Now); err != nil {
@@ -101,8 +101,8 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 		}
 		b.now = b.points.Now
 	}
-	for _, x := range b.doors.certificates { // before others are waited for, who may not take one
-		x.introduce(b.o.Logger, "TLS is spoken")
+	for _, x := range b.doors.certificates { // before waiting for peers, which may reject the certificate
+		x.introduce(b.o.Logger, "TLS certificate loaded")
 		x.warn(b.o.Logger, b.now())
 	}
 	if err := b.open(ctx); err != nil {
@@ -113,7 +113,7 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 			return nil, errors.Join(err, b.Close())
 		}
 	}
-	if o.FS == nil { // else the directory is not there
+	if o.FS == nil { // otherwise the directory is not on the real file system
 		b.doors.bindSocket(ctx, o.Config.DataDir(), o.Logger)
 	}
 	if err := b.serve(ctx); err != nil {
@@ -122,12 +122,12 @@ func New(ctx context.Context, o Options) (*Broker, error) {
 	return b, nil
 }
 
-// open brings up everything behind the socket.
+// open starts the storage engine, metadata, topics and coordinators.
 func (b *Broker) open(ctx context.Context) (err error) {
 	c := b.o.Config
 	reserve := c.Long("log.reserve.bytes")
 	if reserve == 0 {
-		reserve = -1 // the engine's word for none
+		reserve = -1 // the engine's value for no reserve
 	}
 	b.health.enter(metrics.Recovering)
 	b.engine, err = engine.Open(ctx, engine.Options{
@@ -169,7 +169,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	return b.coordinators.open(ctx)
 }
 
-// openTopics opens the metadata and the topics: this broker's own, or those that a cluster has put here.
+// openTopics opens the metadata and the local partitions, standalone or as a member of a cluster.
 func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) {
 	c, live := b.o.Config, config.NewLive(b.o.Config)
 	if l, there := c.BrokersListener(); there {
@@ -189,7 +189,8 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 	return store, err
 }
 
-// millis is a time of the settings. Kafka's files say never by the largest number, or by one below 0: that is a century here.
+// millis returns a duration setting. Kafka configurations express "never" as a negative or huge value, which becomes a
+// century.
 func millis(c *config.Config, key string) time.Duration { return durationOf(c.Long(key)) }
 
 func durationOf(ms int64) time.Duration {
@@ -200,7 +201,7 @@ func durationOf(ms int64) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// serve opens the doors.
+// serve starts the client listeners and periodic tasks, and waits until the broker is ready.
 func (b *Broker) serve(ctx context.Context) error {
 	c := b.o.Config
 	b.logins = logins{config: c, logger: b.o.Logger, now: b.now, store: b.topics.Store(), users: b.users()}
@@ -277,12 +278,12 @@ func (b *Broker) serve(ctx context.Context) error {
 	return nil
 }
 
-// quorum is the state of the metadata's log.
+// quorum returns the state of the metadata log.
 func (b *Broker) quorum() api.Quorum {
 	return api.Quorum{Epoch: int64(b.journal.Epoch()), End: int64(b.journal.Log().EndOffset()), High: int64(b.journal.HighWatermark())}
 }
 
-// users are those whom clients log in as.
+// users returns the store of SCRAM credentials.
 func (b *Broker) users() users {
 	if b.others != nil {
 		return b.others.cluster.Peers
@@ -290,21 +291,21 @@ func (b *Broker) users() users {
 	return b.topics.Store().Users()
 }
 
-// durability says what an acknowledgement means, for topics that say nothing else.
+// durability describes what an acknowledgement guarantees under the default topic settings.
 func durability(c *config.Config) string {
 	if c.Long("log.flush.interval.messages") > 1 {
-		return "acknowledged records are in the page cache: a power cut may lose them (log.flush.interval.messages is not 1)"
+		return "acknowledged records are in the page cache and may be lost on power failure (log.flush.interval.messages is not 1)"
 	}
-	return "every acknowledged record is flushed to the disk first"
+	return "every record is flushed to disk before it is acknowledged"
 }
 
-// Addr is where the broker listens; with several listeners, the first of them.
+// Addr returns the address of the first listener.
 func (b *Broker) Addr() net.Addr { return b.server.Addr() }
 
-// Address is where a listener is, by its name; nil: there is none of that name.
+// Address returns the address of the named listener, or nil if there is none.
 func (b *Broker) Address(listener string) net.Addr { return b.doors.address(listener) }
 
-// HTTPAddr is where health and metrics are served; nil: nowhere.
+// HTTPAddr returns the address of the HTTP listener, or nil if it is disabled.
 func (b *Broker) HTTPAddr() net.Addr {
 	if b.console == nil {
 		return nil
@@ -312,8 +313,8 @@ func (b *Broker) HTTPAddr() net.Addr {
 	return b.console.Addr()
 }
 
-// Run waits until ctx ends, which is no error, the disk fails, or another broker has taken this one's place in its cluster. The requests under way are
-// answered either way by Close.
+// Run blocks until ctx ends, the disk fails, or another broker registers with this broker's ID. It returns nil in the
+// first case. The caller must still call Close, which drains the requests in flight.
 func (b *Broker) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -325,22 +326,22 @@ func (b *Broker) Run(ctx context.Context) error {
 	}
 }
 
-// Reload has the files of certificates read again now. Other settings are changed by `streambus config set`.
+// Reload reloads the TLS certificates now. Other settings are changed with `streambus config set`.
 func (b *Broker) Reload() {
 	if len(b.doors.certificates) == 0 {
-		b.o.Logger.Info("nothing is read again: settings that change while the broker runs are changed by `streambus config set`")
+		b.o.Logger.Info("nothing to reload: there are no TLS certificates; change dynamic settings with `streambus config set`")
 	}
 	b.doors.look(b.o.Logger, b.now, true)
 }
 
-// Close drains and stops everything, in the order of the package comment. It may be called again.
+// Close drains and stops the broker, in the order given in the package comment. It is idempotent.
 func (b *Broker) Close() error {
 	return b.ended()
 }
 
 func (b *Broker) close() (err error) {
 	b.health.enter(metrics.Draining)
-	if b.engine != nil { // requests, groups and transactions may wait for room on the disk
+	if b.engine != nil { // requests, groups and transactions may be waiting for disk space
 		defer time.AfterFunc(DrainTimeout, b.engine.Hurry).Stop()
 	}
 	b.others.leave(b.engine)

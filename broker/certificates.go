@@ -14,22 +14,23 @@ import (
 	"github.com/streambus/streambus/broker/internal/metrics"
 )
 
-// certificatesInterval is how often the files are looked at. Kubernetes swaps folders and network mounts say nothing, so nobody could tell.
+// certificatesInterval is how often certificate files are polled. File notifications would miss Kubernetes' directory
+// swaps and changes on network mounts.
 const certificatesInterval = 10 * time.Second
 
-// certificate is that of one listener.
+// certificate is the TLS identity of one listener.
 type certificate struct {
 	listener string
 	keeper   *certs.Reloader
-	rules    *certs.Rules // by which clients' certificates make users; nil: they do not
+	rules    *certs.Rules // maps client certificates to users; nil if they do not authenticate
 
-	mu      sync.Mutex // held by look
-	urgency int        // of the last warning of its end
+	mu      sync.Mutex // held by reload
+	urgency int        // of the last expiry warning
 }
 
 var clientAuth = map[string]tls.ClientAuthType{"none": tls.NoClientCert, "requested": tls.VerifyClientCertIfGiven, "required": tls.RequireAndVerifyClientCert}
 
-// loadCertificate reads what the settings name for a listener, whose clients are told to connect to host; "": they are told nothing.
+// loadCertificate loads a listener's configured certificate. host is its advertised host, or "" if it has none.
 func loadCertificate(c *config.Config, l config.Listener, host string, now func() time.Time) (*certificate, error) {
 	f := certs.Files{
 		Identity: sources(c.Together(l.Name, config.IdentityKeys...), config.IdentityKeys), Format: c.For(l.Name, "ssl.keystore.type").Raw,
@@ -43,11 +44,12 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 		Versions: c.For(l.Name, "ssl.enabled.protocols").Items, Suites: c.For(l.Name, "ssl.cipher.suites").Items, Auth: clientAuth[c.ClientAuth(l)],
 	}
 	if l.Name == httpName && c.Bool("http.client.certificates.enable") {
-		s.Auth = tls.VerifyClientCertIfGiven // probes have none
+		s.Auth = tls.VerifyClientCertIfGiven // probes have no certificate
 	}
-	if s.Auth != tls.NoClientCert { // Kafka's files often name a trust store for the broker as a client, too
+	// otherwise ignore the trust store: Kafka configurations often set one for outgoing connections
+	if s.Auth != tls.NoClientCert {
 		f.Trust = sources(c.Together(l.Name, config.TrustKeys...), config.TrustKeys)
-		if l.Protocol == config.SSL || l.Name == httpName { // clients of SASL_SSL are who they log in as, whatever they show
+		if l.Protocol == config.SSL || l.Name == httpName { // on SASL_SSL, the principal comes from SASL
 			s.Rules = mappingOf(c, l)
 		}
 		f.TrustFormat, f.TrustSecret = c.For(l.Name, "ssl.truststore.type").Raw, c.For(l.Name, "ssl.truststore.password").Raw
@@ -59,16 +61,16 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 	return &certificate{listener: l.Name, keeper: k, rules: s.Rules}, nil
 }
 
-// mappingOf gives the rules by which a certificate makes a user.
+// mappingOf returns a listener's principal mapping rules.
 func mappingOf(c *config.Config, l config.Listener) *certs.Rules {
 	rules, err := certs.ParseRules(c.For(l.Name, "ssl.principal.mapping.rules").Raw)
 	if err != nil {
-		panic("broker: rules that were checked do not parse: " + err.Error())
+		panic("broker: validated principal mapping rules do not parse: " + err.Error())
 	}
 	return &rules
 }
 
-// trusts names who signs clients' certificates.
+// trustedIssuers returns the subjects of the CAs for client certificates.
 func (c *certificate) trusts() (names []string) {
 	for _, x := range c.keeper.Identity().Trusted {
 		name, err := certs.Name(x.RawSubject)
@@ -80,7 +82,7 @@ func (c *certificate) trusts() (names []string) {
 	return names
 }
 
-// forPeers is how this broker shows itself to others, and whom it believes to be one: the same certificates count both ways.
+// forPeers returns the TLS configuration for dialing other brokers. It uses the listener's certificate and trusted CAs.
 func (x *certificate) forPeers(peers *certs.Peers) *tls.Config {
 	id := x.keeper.Identity()
 	roots := x509.NewCertPool()
@@ -96,7 +98,7 @@ func (x *certificate) forPeers(peers *certs.Peers) *tls.Config {
 	}
 }
 
-// sources are the values given, in the order of keys. Those that are no files have PEM in them.
+// sources converts the given settings, in the order of keys. A setting that is not a path holds inline PEM.
 func sources(given map[string]config.Value, keys []string) (out []certs.Source) {
 	for _, key := range keys {
 		v, ok := given[key]
@@ -111,24 +113,24 @@ func sources(given map[string]config.Value, keys []string) (out []certs.Source) 
 	return out
 }
 
-// look reads the files again where they have changed, or always if insist says so, and says what there is to say.
+// reload reloads the files if they have changed or force is set, and logs the outcome.
 func (c *certificate) look(log *slog.Logger, now time.Time, insist bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	renewed, err := c.keeper.Reload(insist)
 	switch {
 	case err != nil:
-		log.Error("the certificate's files have changed and cannot be used; the one from before stays in use", "listener", c.listener, "err", err)
+		log.Error("TLS certificate reload failed; keeping the previous certificate", "listener", c.listener, "err", err)
 	case renewed:
 		c.urgency = 0
-		c.introduce(log, "new certificate: connections get it from now on")
+		c.introduce(log, "TLS certificate reloaded; new connections use it")
 	case insist:
-		log.Info("the certificate's files were read again: nothing has changed", "listener", c.listener)
+		log.Info("TLS certificate files are unchanged", "listener", c.listener)
 	}
 	c.warn(log, now)
 }
 
-// introduce says what clients are shown.
+// logIdentity logs the certificate in use and its warnings.
 func (c *certificate) introduce(log *slog.Logger, what string) {
 	id := c.keeper.Identity()
 	leaf := id.Certificate.Leaf
@@ -142,29 +144,29 @@ func (c *certificate) introduce(log *slog.Logger, what string) {
 	}
 }
 
-// warn says 30, 7 and 1 day before a certificate ends that it does, and daily from then on.
+// warnExpiry warns 30, 7 and 1 days before a certificate expires, and daily from then on.
 func (c *certificate) warn(log *slog.Logger, now time.Time) {
 	server, ca := c.keeper.Identity().Expiry()
-	end, whose := server, "the broker's own"
+	end, whose := server, "server"
 	if !ca.IsZero() && ca.Before(server) {
-		end, whose = ca, "one above it, or of those that sign clients'"
+		end, whose = ca, "ca"
 	}
 	u := certs.Urgency(end, now)
 	if u > c.urgency {
-		log.Warn("a certificate ends soon, and then no client can connect: put a new one in its place, which is taken without a restart",
+		log.Warn("TLS certificate expires soon, after which clients cannot connect; replace it (no restart is needed)",
 			"listener", c.listener, "certificate", whose, "until", end.UTC().Format(time.RFC3339))
 	}
 	c.urgency = u
 }
 
-// look looks at the files of all certificates, as certificate.look does.
+// reloadCertificates calls reload on every certificate.
 func (d *doors) look(log *slog.Logger, now func() time.Time, insist bool) {
 	for _, c := range d.certificates {
 		c.look(log, now(), insist)
 	}
 }
 
-// ends are the certificates as metrics show them.
+// certificateMetrics returns the expiry and reload state of every certificate.
 func (d *doors) ends() []metrics.Certificate {
 	out := make([]metrics.Certificate, len(d.certificates))
 	for i, c := range d.certificates {

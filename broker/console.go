@@ -18,8 +18,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/metrics"
 )
 
-// openConsole starts the HTTP listener; nil: there is to be none. An address that nobody has chosen is not worth refusing to start for. x is its
-// certificate, where it has one.
+// openHTTP starts the HTTP listener, or returns nil if it is disabled. x is its certificate, if any. If the default
+// address is in use, the broker starts without it.
 func openConsole(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audit.Log) (*httpd.Server, error) {
 	e, on, chosen := o.Config.HTTP()
 	if !on {
@@ -33,13 +33,14 @@ func openConsole(o Options, h *health, s *metrics.Gatherer, x *certificate, a *a
 	}
 	certified := o.Config.Bool("http.client.certificates.enable")
 	if !e.Loopback() && !o.Insecure && (token == "" && !certified || e.Name != "HTTPS") {
-		return nil, fmt.Errorf("%w on %s://%s, which other machines can reach: anybody there could read the names of topics and groups; "+
-			"serve it on loopback (--set http.listeners=http://127.0.0.1:%d), with TLS and a token (https://…, http.token.file) or clients' certificates (http.client.certificates.enable), or not at all (--set http.listeners=), "+
-			"or say --insecure if the network is closed", ErrPlaintext, strings.ToLower(e.Name), e.Addr(), e.Port)
+		return nil, fmt.Errorf("%w on %s://%s, which other machines can reach: it would expose topic and group names; "+
+			"serve it on loopback (--set http.listeners=http://127.0.0.1:%d), use TLS with a token (https://…, http.token.file) "+
+			"or client certificates (http.client.certificates.enable), disable it (--set http.listeners=), "+
+			"or pass --insecure on a private network", ErrPlaintext, strings.ToLower(e.Name), e.Addr(), e.Port)
 	}
 	ln, err := net.Listen("tcp", e.Addr())
 	if errors.Is(err, syscall.EADDRINUSE) && !chosen {
-		o.Logger.Warn("no health and no metrics are served: the port is in use by another program; choose another with --set http.listeners=http://127.0.0.1:PORT", "http", e.Addr())
+		o.Logger.Warn("HTTP port is in use, so health probes and metrics are disabled; choose another with --set http.listeners=http://127.0.0.1:PORT", "http", e.Addr())
 		return nil, nil
 	}
 	if err != nil {
@@ -78,7 +79,7 @@ func checkHTTPToken(c *config.Config) (warning string, err error) {
 	return "", nil
 }
 
-// consoleTimeout is how long a scrape under way may take when the broker is down.
+// httpShutdownTimeout is how long shutdown waits for a scrape in flight.
 const consoleTimeout = 2 * time.Second
 
 func closeConsole(s *httpd.Server) error {
@@ -90,7 +91,7 @@ func closeConsole(s *httpd.Server) error {
 	return s.Close(ctx)
 }
 
-// buildVersion names the program for streambus_build_info.
+// buildVersion returns the labels of streambus_build_info.
 func buildVersion() (version, goVersion string) {
 	version = "unknown"
 	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {

@@ -13,13 +13,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/txn"
 )
 
-// coordination has the coordinators of groups and of transactions: one of each or, among other brokers, one for each partition of their topics that
-// this broker leads.
+// coordination holds the group and transaction coordinators. A standalone broker has one of each; a cluster member has
+// one for each partition of the internal topics that it leads.
 type coordination struct {
 	config *config.Config
 	logger *slog.Logger
 	topics *topics.Keeper
-	others *others          // nil: this broker is alone
+	others *others          // nil on a standalone broker
 	now    func() time.Time // the wall clock
 	steady func() time.Time // engine.Engine.SteadyTime
 
@@ -28,7 +28,7 @@ type coordination struct {
 	markers *markers
 }
 
-// open opens those of transactions last: they write markers at once, so topics and groups must be open.
+// open opens the transaction coordinators last, because they immediately write markers to topics and groups.
 func (c *coordination) open(ctx context.Context) error {
 	openGroups, openTransactions := c.openGroups, c.openTransactions
 	if c.others != nil {
@@ -41,7 +41,7 @@ func (c *coordination) open(ctx context.Context) error {
 	return openTransactions(ctx)
 }
 
-// close answers who waits for a coordinator, and returns when no marker is being written any more.
+// close fails the requests that wait for a coordinator, and returns when no marker is being written.
 func (c *coordination) close() {
 	if c.groups != nil {
 		c.groups.Close()
@@ -56,7 +56,7 @@ func (c *coordination) leaders() leaders {
 	return leaders{c.topics.Store(), int32(c.config.Int("node.id"))}
 }
 
-// assign has a directory follow the partitions of its topic.
+// assign updates a coordinator directory after an event on its internal topic.
 func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic string, e topics.Event) {
 	if e.Topic.Name != topic {
 		return
@@ -72,15 +72,15 @@ func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic stri
 	}
 	for i := first; i < end; i++ {
 		p, err := e.Topic.Partition(i)
-		if err != nil || e.Kind == topics.Deleted { // it is on others, or offline
+		if err != nil || e.Kind == topics.Deleted { // the partition is on other brokers, or offline
 			p = nil
 		}
 		d.Update(i, p)
 	}
 }
 
-// logsOf gives the partitions of one of the broker's own topics, as the logs that a package asks for; none when there is no such topic and it is not
-// to be made.
+// logsOf returns a function that gives an internal topic's partitions as logs of type L. That function returns none if
+// the topic does not exist and create is false.
 func logsOf[L any](k *topics.Keeper, name string) func(ctx context.Context, create bool) ([]L, error) {
 	return func(ctx context.Context, create bool) (logs []L, err error) {
 		t := k.Topic(name)

@@ -15,12 +15,12 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 )
 
-// Describe says in a line for each listener of a configuration where it is, what is spoken there, how clients show who they are, and what they
-// are told. It reads the files that the settings name and opens no port. Warnings are those that a start would log; the error is a
-// file that would stop the start.
+// Describe returns one line for each listener of a configuration: its address, encryption, authentication and
+// advertised address. It reads the files that the settings name, but opens no port. The warnings are those that startup
+// would log; the error is one that would prevent startup.
 func Describe(c *config.Config) (lines, warnings []string, err error) {
 	for _, l := range c.Listeners() {
-		spoken := "in the clear"
+		spoken := "plaintext"
 		if l.Protocol.TLS() {
 			x, err := loadCertificate(c, l, hostTold(l), time.Now)
 			if err != nil {
@@ -43,7 +43,7 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 		if l.Brokers {
 			told = "other brokers"
 		}
-		lines = append(lines, fmt.Sprintf("listener %s: %s, %s; %s; %s are told %s",
+		lines = append(lines, fmt.Sprintf("listener %s: %s, %s; %s; advertised to %s as %s",
 			l.Name, l.Bind.Addr(), spoken, knows(c, l), told, net.JoinHostPort(hostTold(l), strconv.Itoa(port))))
 	}
 	more, err := checkFiles(c)
@@ -53,7 +53,7 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 	return lines, append(warnings, more...), nil
 }
 
-// checkFiles reads the files that a start reads, other than the certificates of the Kafka listeners.
+// checkFiles reads the files that startup reads, other than the certificates of the Kafka listeners.
 func checkFiles(c *config.Config) (warnings []string, err error) {
 	checks := []func(*config.Config) (string, error){checkBootstrapUsers}
 	if e, on, _ := c.HTTP(); on {
@@ -78,34 +78,34 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 	return warnings, err
 }
 
-// knows says how a listener's clients show who they are.
+// authentication describes how a listener authenticates its clients.
 func knows(c *config.Config, l config.Listener) string {
 	switch {
 	case l.Brokers && l.Protocol.TLS():
 		hosts := append(brokerHosts(c, c.Value(allowedHostsKey), nil), hostTold(l))
 		slices.Sort(hosts)
-		return "for brokers, whose certificates must have this one's subject, belong to a super user, or be valid for " +
+		return "inter-broker: certificates must have this one's subject, belong to a super user, or be valid for " +
 			"a registered broker or for " + strings.Join(slices.Compact(hosts), ", ")
 	case l.Brokers:
-		return "for brokers, and whoever comes there is taken for one"
+		return "inter-broker, without authentication: every connection is trusted as a broker"
 	case l.Protocol.SASL():
-		return "clients log in by " + strings.Join(c.For(l.Name, "sasl.enabled.mechanisms").Items, ", ")
+		return "SASL authentication with " + strings.Join(c.For(l.Name, "sasl.enabled.mechanisms").Items, ", ")
 	case l.Protocol.TLS() && c.ClientAuth(l) == "required":
-		return "clients show a certificate"
+		return "client certificate required"
 	case l.Protocol.TLS() && c.ClientAuth(l) == "requested":
-		return "clients may show a certificate"
+		return "client certificate optional"
 	}
-	return "nobody is asked who he is"
+	return "no authentication"
 }
 
-// AdminCertificate is the name of the certificate whose owner may do everything by SecureConfig.
+// AdminCertificate is the common name of the client certificate that SecureConfig makes a super user.
 const AdminCertificate = "admin"
 
-// SecureConfig is a configuration with the certificates that `streambus tls init` has put into dir, an absolute path, for clients that reach the
-// broker by hosts. They log in, or show certificates.
+// SecureConfig returns a configuration that uses the certificates from `streambus tls init` in dir, an absolute path,
+// and advertises the first of hosts. Clients authenticate with mTLS if certificates is set, and otherwise with SASL.
 func SecureConfig(dir string, hosts []string, certificates bool) string {
 	var out strings.Builder
-	out.WriteString("# `streambus config check` says what this means, `streambus config docs` explains each setting.\n")
+	out.WriteString("# `streambus config check` validates this file; `streambus config docs` explains each setting.\n")
 	protocol := config.SASLSSL
 	if certificates {
 		protocol = config.SSL
@@ -117,8 +117,8 @@ func SecureConfig(dir string, hosts []string, certificates bool) string {
 	}
 	fmt.Fprintf(&out, "tls.cert.file: %q\ntls.key.file: %q\n", filepath.Join(dir, certs.ServerFile), filepath.Join(dir, certs.ServerKeyFile))
 	if certificates {
-		fmt.Fprintf(&out, "ssl.client.auth: required # `streambus tls client NAME` makes a client's certificate\ntls.ca.file: %q\n", filepath.Join(dir, certs.CAFile))
-		fmt.Fprintf(&out, "super.users: User:CN=%s # may do everything; the others what `streambus acl create` allows\n", AdminCertificate)
+		fmt.Fprintf(&out, "ssl.client.auth: required # `streambus tls client NAME` issues a client certificate\ntls.ca.file: %q\n", filepath.Join(dir, certs.CAFile))
+		fmt.Fprintf(&out, "super.users: User:CN=%s # other principals need ACLs: `streambus acl create`\n", AdminCertificate)
 	}
 	return out.String()
 }

@@ -16,21 +16,23 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// doors are the listeners as the settings have them, in their order, and, once they are bound, their sockets.
+// listeners holds the configured listeners, in order, and their sockets once they are bound.
 type doors struct {
 	listeners    []config.Listener
-	certificates []*certificate // of those with TLS, and of the HTTP listener
+	certificates []*certificate // of the TLS listeners, including HTTPS
 	bound        []net.Listener
-	socket       *socket // of the data directory; nil: there is none
+	socket       *socket // in the data directory; may be nil
 }
 
-// check refuses what may not face the network, and what cannot be had, before a recovery that may be long. It loads the certificates.
+// check rejects insecure or unavailable addresses and loads the certificates, so that these errors come before a
+// possibly long recovery.
 func (d *doors) check(c *config.Config, insecure bool, now func() time.Time) error {
 	d.listeners = c.Listeners()
 	for _, l := range d.listeners {
 		if lacks := c.Reachable(l); lacks != "" && !insecure {
 			return fmt.Errorf("%w on %q, which other machines can reach: listener %s has %s; "+
-				"listen on loopback (--set listeners=%s://127.0.0.1:%d), have clients log in over TLS (`streambus tls init` makes all that takes), or say --insecure if the network is closed", ErrPlaintext, l.Bind.Addr(), l.Name, lacks, l.Name, l.Bind.Port)
+				"listen on loopback (--set listeners=%s://127.0.0.1:%d), authenticate clients over TLS (`streambus tls init` sets that up), "+
+				"or pass --insecure on a private network", ErrPlaintext, l.Bind.Addr(), l.Name, lacks, l.Name, l.Bind.Port)
 		}
 		if !l.Protocol.TLS() {
 			continue
@@ -42,7 +44,8 @@ func (d *doors) check(c *config.Config, insecure bool, now func() time.Time) err
 		d.certificates = append(d.certificates, x)
 	}
 	if e, on, _ := c.HTTP(); on && e.Name == "HTTPS" {
-		// As where clients log in, ssl.client.auth does not count: who asks has a token, or http.client.certificates.enable says otherwise.
+		// As on SASL_SSL, ssl.client.auth does not apply. Clients use the token, or a certificate if
+		// http.client.certificates.enable is set.
 		x, err := loadCertificate(c, config.Listener{Name: httpName, Protocol: config.SASLSSL}, "", now)
 		if err != nil {
 			return err
@@ -52,10 +55,10 @@ func (d *doors) check(c *config.Config, insecure bool, now func() time.Time) err
 	return errors.Join(d.bind(), d.close())
 }
 
-// httpName is the HTTP listener among the certificates. The others have names in capitals.
+// httpName is the HTTP listener's name. Kafka listeners have upper-case names, so it cannot collide.
 const httpName = "http"
 
-// certificate is that of a listener, or nil.
+// certificate returns a listener's certificate, or nil.
 func (d *doors) certificate(listener string) *certificate {
 	for _, c := range d.certificates {
 		if c.listener == listener {
@@ -65,7 +68,7 @@ func (d *doors) certificate(listener string) *certificate {
 	return nil
 }
 
-// bind opens all of them, or none.
+// bind binds all listeners, or none.
 func (d *doors) bind() error {
 	for _, l := range d.listeners {
 		ln, err := d.listen(l)
@@ -79,7 +82,7 @@ func (d *doors) bind() error {
 
 func (d *doors) close() (err error) {
 	for _, ln := range d.bound {
-		if e := ln.Close(); !errors.Is(e, net.ErrClosed) { // that for brokers may have been served already
+		if e := ln.Close(); !errors.Is(e, net.ErrClosed) { // the inter-broker server may have closed its socket
 			err = errors.Join(err, e)
 		}
 	}
@@ -98,13 +101,13 @@ func (d *doors) listen(l config.Listener) (net.Listener, error) {
 	case err == nil:
 		return ln, nil
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, fmt.Errorf("%w on %s: port %d is in use by another program (another broker?); stop that, or choose another port: %s",
+		return nil, fmt.Errorf("%w on %s: port %d is in use by another program (another broker?); stop it, or choose another port: %s",
 			ErrListen, addr.Addr(), addr.Port, d.elsewhere(l, addr.Host+":PORT"))
 	}
 	return nil, fmt.Errorf("%w on %s: %w; choose another address: %s", ErrListen, addr.Addr(), err, d.elsewhere(l, "HOST:PORT"))
 }
 
-// elsewhere is the flag that has one listener at another address, and the others where they are.
+// flagWith returns the --set flag that moves one listener to another address and keeps the others.
 func (d *doors) elsewhere(moved config.Listener, address string) string {
 	all := make([]string, len(d.listeners))
 	for i, l := range d.listeners {
@@ -115,8 +118,8 @@ func (d *doors) elsewhere(moved config.Listener, address string) string {
 	return "--set listeners=" + strings.Join(all, ",")
 }
 
-// endpoints are what the clients of each listener are told: the address that is set, else the one listened on, else, when that is all
-// addresses, this machine's name.
+// endpoints returns each listener's advertised endpoint: the configured one, else the bound one, with this machine's
+// host name in place of a wildcard address.
 func (d *doors) endpoints() map[string]api.Endpoint {
 	out := make(map[string]api.Endpoint, len(d.listeners))
 	for i, l := range d.listeners {
@@ -127,11 +130,11 @@ func (d *doors) endpoints() map[string]api.Endpoint {
 		}
 		out[l.Name] = e
 	}
-	out[socketDoor] = out[d.listeners[0].Name] // who comes by it goes on by it, whatever he is told
+	out[socketDoor] = out[d.listeners[0].Name] // socket clients ignore it and keep using the socket
 	return out
 }
 
-// registered are the listeners as other brokers and their clients are told of them.
+// registered returns the endpoints for this broker's registration.
 func (d *doors) registered() (out []meta.Endpoint) {
 	told := d.endpoints()
 	for _, l := range d.listeners {
@@ -140,7 +143,7 @@ func (d *doors) registered() (out []meta.Endpoint) {
 	return out
 }
 
-// hostTold is the host that a listener's clients are told.
+// advertisedHost returns the host that a listener advertises.
 func hostTold(l config.Listener) string {
 	switch {
 	case l.Advertised.Host != "":
@@ -151,7 +154,7 @@ func hostTold(l config.Listener) string {
 	return l.Bind.Host
 }
 
-// forListen gives them to the server, which owns their sockets from then on.
+// forClients returns the client listeners. The server that they are passed to takes ownership of their sockets.
 func (d *doors) forListen(session func(listen.Peer) listen.Session) []listen.Listener {
 	out := make([]listen.Listener, 0, len(d.listeners)+1)
 	for i, l := range d.listeners {
@@ -171,7 +174,7 @@ func (d *doors) forBrokers(plain bool, peers *certs.Peers, session func(listen.P
 	out := d.door(len(d.listeners)-1, session)
 	out.AllowPlaintext, out.SendsAlerts = plain, true
 	if config := out.TLS; config != nil {
-		out.User = brokerName // rules of names are for clients, and may fit none of the brokers
+		out.User = brokerName // mapping rules are for clients and may not match a broker
 		out.TLS = func() *tls.Config {
 			c := config().Clone()
 			// The listener requires a client certificate, and crypto/tls has verified its chain by now.
@@ -182,7 +185,7 @@ func (d *doors) forBrokers(plain bool, peers *certs.Peers, session func(listen.P
 	return out
 }
 
-// brokerName is a broker as the audit log has it. Its certificate may have nothing but hosts.
+// brokerName returns a broker's name for the audit log. Its certificate may have hosts but no subject.
 func brokerName(s *tls.ConnectionState) (string, error) {
 	c := s.PeerCertificates[0] // the listener requires one
 	name, err := certs.Name(c.RawSubject)
@@ -204,7 +207,7 @@ func (d *doors) door(i int, session func(listen.Peer) listen.Session) listen.Lis
 	return out
 }
 
-// addresses are where the sockets are, and what clients are told, for the log.
+// addresses formats the bound and advertised addresses for the log.
 func (d *doors) addresses(told map[string]api.Endpoint) (bound, advertised string) {
 	var at, say []string
 	for i, l := range d.listeners {
@@ -214,7 +217,7 @@ func (d *doors) addresses(told map[string]api.Endpoint) (bound, advertised strin
 	return strings.Join(at, ","), strings.Join(say, ",")
 }
 
-// address is where a listener is, by its name; nil: there is none of that name.
+// address returns the address of the named listener, or nil.
 func (d *doors) address(listener string) net.Addr {
 	for i, l := range d.listeners {
 		if l.Name == listener {

@@ -12,51 +12,51 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connections has the door keep to the settings as they are now, and sees to it that connections leave descriptors for the logs: a log that finds none
-// cannot begin a segment. The soft limit of open files is at the hard one already, for Go's runtime raises it when the program starts.
+// connections applies the current connection limits to the server. It leaves file descriptors for the logs, which
+// cannot roll a segment without one. The Go runtime has already raised the soft open-file limit to the hard one.
 type connections struct {
 	live   *config.Live
 	server *listen.Server
 	quotas *quota.Manager
 	logger *slog.Logger
-	most   int // that the memory limit allows
+	most   int // allowed by the memory limit
 
 	setting sync.Mutex // held by limit
-	cut     bool       // and said so
-	capped  bool       // by most, and said so
+	cut     bool       // already logged
+	capped  bool       // already logged
 }
 
-// leastFiles is what connections leave free at least, for segments that begin, folders that are synced, and probes.
+// minFreeFiles is the minimum of descriptors kept for new segments, directory syncs and probes.
 const leastFiles = 64
 
-// connectionRoom is how many connections there may be where open files, conns of them connections, are open and at most limit can be. A
-// quarter of what the logs have not taken is left to them.
+// allowedConnections returns how many connections fit under the open-file limit, given open descriptors of which conns
+// are connections. It keeps a quarter of the remainder for the logs.
 func connectionRoom(limit uint64, open, conns int) int {
 	room := int(min(limit, 1<<30)) - (open - conns)
 	return max(room-max(room/4, leastFiles), 1)
 }
 
-// room cuts the setting max.connections to what the limit of open files leaves room for, and says so. Callers hold setting.
+// capByFiles lowers max.connections to what the open-file limit allows, and logs that. The caller holds mu.
 func (c *connections) room(setting, conns int) int {
 	var limit unix.Rlimit
 	list, err := os.ReadDir("/proc/self/fd")
 	if err != nil || unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
-		return setting // it is not known
+		return setting // the limit is unknown
 	}
-	room := connectionRoom(limit.Cur, len(list)-1, conns) // the list itself was one
+	room := connectionRoom(limit.Cur, len(list)-1, conns) // ReadDir used one
 	if room >= setting {
 		c.cut = false
 		return setting
 	}
 	if !c.cut {
-		c.logger.Warn("the limit of open files leaves room for fewer connections than max.connections; raise it (ulimit -n, LimitNOFILE=)",
+		c.logger.Warn("the open-file limit allows fewer connections than max.connections; raise it (ulimit -n, LimitNOFILE=)",
 			"open_files", limit.Cur, "max.connections", setting, "taken", room)
 	}
 	c.cut = true
 	return room
 }
 
-// affordable cuts the setting max.connections to what the memory limit allows, and says so. Callers hold setting.
+// capByMemory lowers max.connections to what the memory limit allows, and logs that. The caller holds mu.
 func (c *connections) affordable(setting int) int {
 	if setting > c.most && !c.capped {
 		c.logger.Info("the memory limit allows fewer connections than max.connections", "max.connections", setting, "allowed", c.most)
@@ -65,17 +65,17 @@ func (c *connections) affordable(setting int) int {
 	return min(setting, c.most)
 }
 
-// limit works out the limits anew.
+// limit recomputes and applies the limits.
 func (c *connections) limit() {
 	c.setting.Lock()
 	defer c.setting.Unlock()
 	v := c.live.View()
-	perIP, _ := config.PerIP(v.Value("max.connections.per.ip.overrides").Items) // checked before it was set
+	perIP, _ := config.PerIP(v.Value("max.connections.per.ip.overrides").Items) // validated when it was set
 	c.server.SetLimits(listen.Limits{
 		Conns: c.room(c.affordable(v.Int("max.connections")), c.server.Conns()) + socketPlaces, ConnsPerIP: v.Int("max.connections.per.ip"), PerIP: perIP,
 		Delay: func(ip string) time.Duration { return c.quotas.Connect(time.Now(), ip) },
 	})
 }
 
-// filesInterval is how often the room for connections is worked out anew: logs take files as they grow.
+// filesInterval is how often the connection limit is recomputed, because logs open more files as they grow.
 const filesInterval = 30 * time.Second

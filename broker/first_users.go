@@ -45,8 +45,8 @@ func checkBootstrapUsers(c *config.Config) (warning string, err error) {
 	return fmt.Sprintf("the broker starts only if users exist already: %v", err), nil
 }
 
-// makeFirst makes the users of bootstrap.user.file where nobody can log in yet. A file that is not needed is not opened: a secret that was mounted for the
-// first start may be gone.
+// bootstrapUsers creates the users in bootstrap.user.file if no user exists yet. Otherwise it does not open the file,
+// because a secret that was mounted for the first start may be gone.
 func (l *logins) makeFirst(ctx context.Context) error {
 	const key = bootstrapUsersKey
 	name := l.config.Value(key).Raw
@@ -54,7 +54,7 @@ func (l *logins) makeFirst(ctx context.Context) error {
 		return nil
 	}
 	if len(l.store.Image().Scram) > 0 {
-		l.logger.Info("there are users already: "+key+" is not read", "file", name)
+		l.logger.Info("users already exist: "+key+" is not read", "file", name)
 		return nil
 	}
 	all, names, err := readBootstrapUsers(name)
@@ -66,9 +66,9 @@ func (l *logins) makeFirst(ctx context.Context) error {
 	case err != nil:
 		return fmt.Errorf("%s: %w", key, err)
 	case made:
-		l.logger.Info("the first users are made, of "+key, "users", strings.Join(names, ","), "file", name)
+		l.logger.Info("created the initial users from "+key, "users", strings.Join(names, ","), "file", name)
 	default: // another broker was faster
-		l.logger.Info("there are users already: "+key+" does not count", "file", name)
+		l.logger.Info("users already exist: "+key+" is ignored", "file", name)
 	}
 	return nil
 }

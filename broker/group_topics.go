@@ -11,20 +11,21 @@ import (
 	"github.com/streambus/streambus/broker/internal/topics"
 )
 
-// topicView is the topics as groups see them.
+// topicView is the group coordinator's view of the topics on a standalone broker.
 type topicView struct {
 	image   atomic.Pointer[consumer.Image]
 	version int64 // of image
 }
 
-// newTopicView begins at the time: the versions of Images are written down with regular expressions, and must differ after a restart.
+// newTopicView seeds the version from the clock, because versions are persisted with resolved regular expressions and
+// must differ after a restart.
 func newTopicView() *topicView {
 	v := &topicView{version: time.Now().UnixMicro()}
 	v.image.Store(consumer.NewImage(v.version, nil))
 	return v
 }
 
-// follow takes in what happened to a topic. The catalog calls it for one event at a time.
+// follow applies a topic event. The catalog delivers one event at a time.
 func (v *topicView) follow(e topics.Event) {
 	v.version++
 	switch e.Kind { // assignments do not depend on settings
@@ -35,15 +36,15 @@ func (v *topicView) follow(e topics.Event) {
 	}
 }
 
-// current is the topics that there are now.
 func (v *topicView) current() *consumer.Image { return v.image.Load() }
 
 func groupTopic(t *meta.Topic) consumer.Topic {
 	return consumer.Topic{ID: t.ID, Partitions: int32(t.Partitions)}
 }
 
-// sharedTopics gives the topics of a cluster as its groups see them. The versions of Images are written down and read by other brokers, so they are
-// those of the metadata. What is given is as new as the metadata here: a coordinator that begins takes out offsets of topics that it does not find.
+// clusterTopics returns the group coordinators' view of a cluster's topics. Its versions are metadata indexes, because
+// other brokers read the persisted ones. The view is never older than the local metadata, because a loading coordinator
+// deletes the offsets of topics that it cannot find.
 func sharedTopics(s *meta.Store) func() *consumer.Image {
 	var mu sync.Mutex
 	from, last := new(meta.Image), consumer.NewImage(1, nil)
@@ -55,7 +56,7 @@ func sharedTopics(s *meta.Store) func() *consumer.Image {
 			t := now.Topics.Get(name)
 			if t == nil {
 				last = last.Without(int64(now.Index()), name)
-			} else if was, _ := last.Topic(name); was != groupTopic(t) { // most of what changes concerns no group
+			} else if was, _ := last.Topic(name); was != groupTopic(t) { // most changes do not affect groups
 				last = last.With(int64(now.Index()), name, groupTopic(t))
 			}
 		}

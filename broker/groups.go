@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/topics"
 )
 
-// openGroups opens the coordinator over what it finds in __consumer_offsets, and has it follow the topics.
+// openGroups loads a standalone broker's group coordinator from __consumer_offsets and subscribes it to topic events.
 func (c *coordination) openGroups(ctx context.Context) error {
 	offsets, err := group.OpenOffsets(ctx, logsOf[group.Log](c.topics, topics.OffsetsTopic), c.now)
 	if err != nil {
@@ -26,15 +26,15 @@ func (c *coordination) openGroups(ctx context.Context) error {
 	c.groups = coordinators.Standalone(all)
 	_, err = c.topics.Watch(ctx, func(e topics.Event) {
 		if e.Kind == topics.Deleted {
-			// Here, and not by the by: the tombstones come before whatever is committed for a new topic of that name. It makes no topic: where
-			// there are offsets, there is __consumer_offsets.
+			// This is synchronous, so that the tombstones precede any commit for a new topic of the same name. It
+			// creates no topic: if there are offsets, __consumer_offsets exists.
 			all.TopicsDeleted(e.Topic.Name)
 		}
 	})
 	return err
 }
 
-// shareGroups has a coordinator for each partition of __consumer_offsets that this broker leads.
+// openClusterGroups runs a coordinator for each partition of __consumer_offsets that this broker leads.
 func (c *coordination) shareGroups(ctx context.Context) error {
 	limits := c.groupLimits(sharedTopics(c.topics.Store()))
 	limits.CommitTimeout = group.DefaultCommitTimeout
@@ -48,14 +48,15 @@ func (c *coordination) shareGroups(ctx context.Context) error {
 	_, err := c.topics.Watch(ctx, func(e topics.Event) {
 		assign(c.groups, topics.OffsetsTopic, e)
 		if e.Kind == topics.Deleted {
-			// There may be a new topic of that name when one has loaded.
+			// A coordinator that is still loading may later find a new topic of the same name.
 			c.groups.Each(func(one *group.Coordinator) { one.TopicsDeleted(e.Topic.Name) })
 		}
 	})
 	return err
 }
 
-// groupLimits are the settings of groups. Those of single groups are looked up each time, the others count from the start on.
+// groupLimits returns the group settings. Per-group settings are looked up on each use; the others are fixed at
+// startup.
 func (c *coordination) groupLimits(seen func() *consumer.Image) group.Limits {
 	s := c.config
 	return group.Limits{

@@ -2,7 +2,7 @@ package broker
 
 import "os"
 
-// hostName is what other machines are told to connect to when the broker listens on all addresses, as Kafka does it.
+// hostName returns the host to advertise for a wildcard listener, as in Kafka.
 func hostName() string {
 	name, err := os.Hostname()
 	if err != nil {

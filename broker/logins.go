@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// logins says how clients log in.
+// authentication sets up SASL for the listeners.
 type logins struct {
 	config *config.Config
 	logger *slog.Logger
@@ -28,13 +28,13 @@ type logins struct {
 	keys   []*jwks.Cache // one for each listener that accepts OAUTHBEARER
 }
 
-// users are where credentials are made: in this broker's metadata or, among other brokers, by the controller.
+// users stores credentials: in the local metadata or, in a cluster, through the controller.
 type users interface {
 	FirstUsers(ctx context.Context, all []meta.ScramUpsert) (made bool, err error)
 	LoginSecret(ctx context.Context) (meta.UUID, error)
 }
 
-// byListener gives how the clients of each listener log in; those of a listener that is not among them do not.
+// byListener returns the SASL configuration of each listener that requires SASL.
 func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) {
 	c, out := l.config, map[string]*api.Login{}
 	var desk *authn.Authenticator
@@ -42,7 +42,7 @@ func (l *logins) byListener(ctx context.Context) (map[string]*api.Login, error) 
 		if !door.Protocol.SASL() {
 			continue
 		}
-		if desk == nil { // a broker without logins keeps nothing that an older one does not know
+		if desk == nil { // create the secret only for SASL, because older releases cannot read its record
 			secret, err := l.users.LoginSecret(ctx)
 			if err != nil {
 				return nil, err
@@ -90,7 +90,7 @@ func (l *logins) tokens(ctx context.Context, listener config.Listener) (*authn.T
 	}, nil
 }
 
-// jwksOptions says where a listener's token keys come from. It reads the CA file, if one is set.
+// jwksOptions returns the source of a listener's token keys. It reads the CA file, if one is set.
 func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, error) {
 	o := jwks.Options{
 		URL:     c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.url").Raw,
@@ -113,7 +113,7 @@ func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, erro
 	return o, nil
 }
 
-// close ends that the keys of tokens are followed.
+// close stops the JWKS refreshes.
 func (l *logins) close() {
 	for _, keys := range l.keys {
 		keys.Close()

@@ -16,30 +16,30 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// markers is the txn.Sink: it writes markers into partitions, and tells package group of those in __consumer_offsets. An append may wait
-// for room in the log, so goroutines of their own make them.
+// markers implements txn.Sink. It writes transaction markers to partitions, through the group coordinator for
+// __consumer_offsets. An append may wait for space in the log, so worker goroutines make them.
 type markers struct {
 	topics *topics.Catalog
 	groups *coordinators.Directory[*group.Coordinator]
-	shared bool             // each coordinator has one partition
+	shared bool             // in a cluster, each coordinator has one partition
 	now    func() time.Time // the wall clock
-	under  sync.WaitGroup   // the goroutines
+	under  sync.WaitGroup
 
 	mu      sync.Mutex
 	waiting []asked
-	busy    int // goroutines
+	busy    int // running workers
 }
 
-// asked is a marker that is to be written.
+// pendingMarker is a marker that waits to be written.
 type asked struct {
 	txn.Marker
 	done func(error)
 }
 
-// appendedAtOnce bounds the goroutines. What they have appended and is not committed yet takes none.
+// maxMarkerWorkers bounds the workers. A marker that is appended but not yet committed holds none.
 const appendedAtOnce = 1000
 
-// told is a partition.Waiter.
+// waiterFunc adapts a function to partition.Waiter.
 type told func(error)
 
 // Done implements partition.Waiter.
@@ -55,7 +55,7 @@ func (m *markers) WriteMarker(x txn.Marker, done func(error)) {
 	}
 }
 
-// work writes what waits, until nothing does.
+// work writes pending markers until none is left.
 func (m *markers) work() {
 	for {
 		m.mu.Lock()
@@ -81,14 +81,14 @@ func (m *markers) work() {
 	}
 }
 
-// write has w told, unless it fails at once.
+// write appends a marker. Unless it returns an error, it notifies w of the outcome.
 func (m *markers) write(x txn.Marker, w told) error {
 	t := m.topics.Topic(x.Topic)
 	if t == nil || x.Partition < 0 || int(x.Partition) >= t.Partitions {
 		if m.shared {
-			return partition.ErrNotLeader // that it is to be here may not be known here yet
+			return partition.ErrNotLeader // the local metadata may be stale
 		}
-		w(nil) // deleted, and perhaps made again
+		w(nil) // the topic was deleted, and perhaps re-created
 		return nil
 	}
 	p, err := t.Partition(x.Partition)
@@ -113,7 +113,7 @@ func (m *markers) append(x txn.Marker, p *partition.Partition, w told) error {
 		}
 		index := int(x.Partition)
 		if m.shared {
-			index = 0 // it has no other
+			index = 0 // the coordinator's only partition
 		}
 		return c.Offsets.Marker(context.Background(), index, group.Producer{ID: x.ID, Epoch: x.Epoch}, int32(x.CoordinatorEpoch), x.Number, x.Commit, w)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/topics/admit"
 )
 
-// What the engine takes where there is enough: its own defaults.
+// The engine's defaults, used if memory allows.
 const (
 	cacheBytes   = 64 << 20
 	cleanerBytes = 128 << 20
@@ -29,18 +29,19 @@ func replicationBytes(c *config.Config) int64 {
 	return 128 << 20
 }
 
-// requestBytes is how many bytes of requests are to be in work at most, as the settings have it.
+// requestBytes returns the configured limit on the bytes of requests in flight.
 func requestBytes(c *config.Config) int64 {
 	if n := c.Long("queued.max.request.bytes"); n > 0 {
 		return max(n, 1<<20)
 	}
-	return 512 << 20 // its default: there is no "no limit"
+	return 512 << 20 // the default; Kafka's "unlimited" is not supported
 }
 
-// goLimit is what Go's heap may have when the process starts: GOMEMLIMIT, or math.MaxInt64. It is asked once, before a broker lowers it.
+// goLimit returns the Go memory limit at process start: GOMEMLIMIT, or math.MaxInt64. It is read once, before a broker
+// lowers it.
 var goLimit = sync.OnceValue(func() int64 { return debug.SetMemoryLimit(-1) })
 
-// divideMemory deals out what the machine, the container and GOMEMLIMIT leave. It concerns the whole process.
+// divideMemory divides the memory that the machine, the container and GOMEMLIMIT allow. It affects the whole process.
 func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	bound := memory.Limit(os.DirFS("/"))
 	if n := goLimit(); n < bound.Bytes {
@@ -57,7 +58,7 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 		debug.SetMemoryLimit(plan.Heap)
 	}
 	if plan.Requests < asked {
-		log.Info("requests in work may have half of the memory that there is, which is less than queued.max.request.bytes",
+		log.Info("queued.max.request.bytes is capped at half of the memory limit",
 			"limit", bound, "requests_bytes", plan.Requests)
 	}
 	if plan.LargeCache < wish.LargeCache && c.Value("large.batch.cache.bytes").Source != "default" {
@@ -66,8 +67,8 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	return plan
 }
 
-// largestRequest is the largest that is taken, in bytes. One that is larger than what all may have is let in alone, but not where there is no
-// more memory.
+// largestRequest returns the maximum request size in bytes. A request larger than the whole request budget is admitted
+// alone, unless the memory limit has lowered that budget.
 func largestRequest(c *config.Config, plan memory.Plan) int {
 	n := c.Int("socket.request.max.bytes")
 	if plan.Requests < requestBytes(c) {
@@ -76,9 +77,9 @@ func largestRequest(c *config.Config, plan memory.Plan) int {
 	return n
 }
 
-// peerBytes is how many bytes of requests other brokers may have in work here.
+// peerBytes returns the budget for inter-broker requests in flight.
 func peerBytes(plan memory.Plan) int64 { return plan.Requests / 4 }
 
-// forwardBytes is how many bytes of clients' requests this broker may have in work at the controller. Those of several brokers must leave room there for
-// what brokers say to each other.
+// forwardBytes returns the budget for client requests that this broker forwards to the controller. It is small, so that
+// several forwarding brokers leave memory there for inter-broker requests.
 func forwardBytes(plan memory.Plan) int64 { return max(peerBytes(plan)/8, 1<<20) }

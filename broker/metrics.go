@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// counted is what metrics say of the others; nil: there are none.
+// metricsSource returns the source of cluster metrics, or nil on a standalone broker.
 func (o *others) counted() *metrics.Cluster {
 	if o == nil {
 		return nil
@@ -23,10 +23,10 @@ func (o *others) counted() *metrics.Cluster {
 	}
 }
 
-// endsVersion is the version of ListOffsets that brokers speak to each other.
+// listOffsetsVersion is the version of ListOffsets that brokers send to each other.
 const endsVersion = 7
 
-// ends is metrics.Cluster.Ends. What the leader does not say for whatever reason is not known.
+// highWatermarks implements metrics.Cluster.HighWatermarks. Any error makes a watermark unknown.
 func (o *others) ends(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
 	target := peer.TargetOf(o.topics.Store().Image().Registered[leader])
 	var answer wire.ListOffsetsResponse
@@ -51,7 +51,7 @@ func (o *others) ends(ctx context.Context, leader int32, of []group.TopicPartiti
 	return all
 }
 
-// askEnds asks for the high watermarks of partitions, which are sorted by topic.
+// highWatermarksRequest builds the request for partitions that are sorted by topic.
 func askEnds(of []group.TopicPartition) *wire.ListOffsetsRequest {
 	r := &wire.ListOffsetsRequest{ReplicaID: -1}
 	for _, at := range of {

@@ -38,7 +38,7 @@ func brokerHosts(c *config.Config, allowed config.Value, image *meta.Image) []st
 	return hosts
 }
 
-// admissionWarning says what to do if brokers with the same settings and metadata as this one might reject its
+// admissionWarning returns advice if brokers with the same settings and metadata as this one might reject its
 // certificate. Otherwise it returns "".
 func admissionWarning(c *config.Config, l config.Listener, x *certificate, allowed config.Value, image *meta.Image) string {
 	peers := newPeers(c, l, x, func() []string { return brokerHosts(c, allowed, image) })

@@ -20,34 +20,34 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// journalName is the log of the metadata.
+// metadataLogName is the engine's name for the metadata log.
 const journalName = topics.MetadataTopic + "-0"
 
-// lostMetadata says what can be done without the metadata, which is what says which topics there are.
+// lostMetadata returns the error for a missing or corrupt metadata log, with the ways to recover.
 func lostMetadata(dir string, err error) error {
 	folder := filepath.Join(dir, journalName)
 	what := fmt.Sprintf("%s is missing", folder)
 	if _, missing := os.Stat(folder); missing == nil {
 		what = fmt.Sprintf("%v; try `streambus log repair %s`", err, dir)
 	}
-	return fmt.Errorf("%w: the broker's own metadata is lost: %s; put the folder back from a copy, or have the topics found by their folders: `streambus log repair --new-metadata %s`",
+	return fmt.Errorf("%w: the broker's metadata is lost: %s; restore that directory from a backup, or rebuild the metadata from the partition directories: `streambus log repair --new-metadata %s`",
 		engine.ErrCorrupt, what, dir)
 }
 
-// openStopped opens the engine of a broker that does not run, with files of the size that there are.
+// openStopped opens the engine of a stopped broker, keeping the size of its commit log files.
 func openStopped(ctx context.Context, dir string) (*engine.Engine, error) {
 	return engine.Open(ctx, engine.Options{Dir: dir, IO: "sync", CommitFileBytes: engine.CommitFileBytes(disk.OS{}, dir), ReserveBytes: -1})
 }
 
-// FoundTopic is a topic that RenewMetadata has found.
+// FoundTopic is a topic that RebuildMetadata has found.
 type FoundTopic struct {
 	Topic      string `json:"topic"`
 	Partitions int    `json:"partitions"`
 }
 
-// RenewMetadata makes the metadata of a data directory anew that is lost or damaged, from the folders of the topics. Their settings are lost
-// with it, so retention deletes nothing until somebody sets it. Nobody may use the directory. Errors: that there is metadata,
-// engine.ErrLocked, those of the disk.
+// RebuildMetadata rebuilds a data directory's lost or corrupt metadata from its partition directories. Topic settings
+// cannot be recovered, so it disables retention until the operator sets it again. The broker must be stopped. It fails
+// if the metadata is intact, with engine.ErrLocked, or with a disk error.
 func RenewMetadata(ctx context.Context, dir string) (found []FoundTopic, err error) {
 	e, err := openStopped(ctx, dir)
 	if err != nil {
@@ -69,7 +69,7 @@ func RenewMetadata(ctx context.Context, dir string) (found []FoundTopic, err err
 		return nil, err
 	}
 	if n := store.Image().Topics.Len(); n > 0 {
-		return nil, fmt.Errorf("%s/%s is whole and knows %d topics: it is not made anew", dir, journalName, n)
+		return nil, fmt.Errorf("%s/%s is intact and has %d topics; refusing to rebuild it", dir, journalName, n)
 	}
 	found, newest := foundTopics(e)
 	for _, t := range found {
@@ -77,11 +77,12 @@ func RenewMetadata(ctx context.Context, dir string) (found []FoundTopic, err err
 			return nil, err
 		}
 	}
-	// Ids that were given out are not known. They grow by far less than one in a millisecond, so the time is above all of them.
+	// The allocated producer IDs are unknown. They grow by far less than one per millisecond, so the Unix time exceeds
+	// them all.
 	return found, store.Resume(ctx, int(newest)+1, time.Now().UnixMilli())
 }
 
-// keepAll are settings by which nothing is deleted.
+// keepAll returns topic settings under which retention deletes nothing.
 func keepAll(topic string) map[string]string {
 	if strings.HasPrefix(topic, "__") {
 		return map[string]string{"cleanup.policy": "compact", "compression.type": "producer"}
@@ -89,7 +90,7 @@ func keepAll(topic string) map[string]string {
 	return map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}
 }
 
-// foundTopics are the topics whose logs there are, and the newest leader epoch in them.
+// foundTopics returns the topics that have logs, and the highest leader epoch in those logs.
 func foundTopics(e *engine.Engine) (found []FoundTopic, newest batch.Epoch) {
 	partitions := map[string]int{}
 	for _, name := range e.Names() {
@@ -99,8 +100,9 @@ func foundTopics(e *engine.Engine) (found []FoundTopic, newest batch.Epoch) {
 			continue
 		}
 		partitions[name[:at]] = max(partitions[name[:at]], i+1)
-		if l, err := e.OpenLog(name, engine.LogOptions{}); err == nil { // else it is offline
-			if epoch, _, ok := l.EpochEnd(math.MaxInt32); ok && epoch < math.MaxInt32 { // which an empty log gives back
+		if l, err := e.OpenLog(name, engine.LogOptions{}); err == nil { // otherwise it is offline
+			// an empty log returns the epoch asked for
+			if epoch, _, ok := l.EpochEnd(math.MaxInt32); ok && epoch < math.MaxInt32 {
 				newest = max(newest, epoch)
 			}
 		}

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// rounds are what is done again and again until the broker drains.
+// periodicTasks runs functions at intervals until the broker drains.
 type rounds struct {
 	draining chan struct{}
 	under    sync.WaitGroup
 }
 
-// every has f called at intervals.
+// every calls f at the given interval, in its own goroutine.
 func (r *rounds) every(interval time.Duration, f func()) {
 	r.under.Go(func() {
 		tick := time.NewTicker(interval)
@@ -27,7 +27,7 @@ func (r *rounds) every(interval time.Duration, f func()) {
 	})
 }
 
-// end says that the broker drains, and returns when nothing is done any more.
+// stop signals that the broker is draining and waits for the tasks to exit.
 func (r *rounds) end() {
 	close(r.draining)
 	r.under.Wait()

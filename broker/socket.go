@@ -14,20 +14,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SocketName is the unix socket in the data directory. Who can open it could as well read every byte there, so it needs no login and may do
-// everything: that is how the first user is made.
+// SocketName is the Unix socket in the data directory. A user who can open it can already read all the data, so it
+// requires no authentication and bypasses ACLs. Operators use it to create the first user.
 const SocketName = "broker.sock"
 
-// socketDoor is the socket's listener by name. Those of the settings are in capitals.
+// socketListener is the socket's listener name. Configured listeners have upper-case names, so it cannot collide.
 const socketDoor = "unix"
 
-// socketPlaces are kept for it: a flood of clients must not lock the operator out.
+// socketConns connections are reserved for the socket, so that a flood of clients cannot lock the operator out.
 const socketPlaces = 16
 
-// longestPath is what fits in a socket's address (sockaddr_un).
+// maxSocketPath is the longest path that fits in sockaddr_un.
 const longestPath = 107
 
-// SocketPath gives a path to the socket of a data directory that an address has room for. release is to be called when it has been used.
+// SocketPath returns a path to a data directory's socket that fits in a socket address. The caller must call release
+// after using the path.
 func SocketPath(dir string) (path string, release func(), err error) {
 	path = filepath.Join(dir, SocketName)
 	if len(path) <= longestPath {
@@ -37,16 +38,18 @@ func SocketPath(dir string) (path string, release func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	return fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), SocketName), func() { _ = d.Close() }, nil // it was only named
+	return fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), SocketName), func() { _ = d.Close() }, nil // nothing was written
 }
 
-// socket is an open one. Its listener does not remove it: the path may be one of a descriptor that is closed by then.
+// socket is the listening Unix socket. It unlinks the file itself, because the bound path may go through a descriptor
+// that is closed by then.
 type socket struct {
 	net.Listener
 	path string
 }
 
-// openSocket begins to listen on the socket of a data directory that nobody else uses. What a killed broker has left is removed.
+// openSocket listens on the socket of a data directory that this broker has locked. It removes a stale socket file
+// first.
 func openSocket(ctx context.Context, dir string) (*socket, error) {
 	name := filepath.Join(dir, SocketName)
 	if old, err := os.Lstat(name); err == nil && old.Mode().Type() == fs.ModeSocket {
@@ -59,7 +62,7 @@ func openSocket(ctx context.Context, dir string) (*socket, error) {
 		return nil, err
 	}
 	defer release()
-	// The socket's mode is the file's, so nobody else can connect for a moment either.
+	// The file inherits the socket's mode, so there is no moment at which other users can connect.
 	private := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (err error) {
 		return errors.Join(raw.Control(func(fd uintptr) { err = unix.Fchmod(int(fd), 0o600) }), err)
 	}}
@@ -75,7 +78,7 @@ func openSocket(ctx context.Context, dir string) (*socket, error) {
 func (s *socket) Close() error {
 	err := s.Listener.Close()
 	if errors.Is(err, net.ErrClosed) {
-		return err // it may be another broker's by now
+		return err // the file may belong to another broker by now
 	}
 	if left := os.Remove(s.path); !errors.Is(left, fs.ErrNotExist) {
 		return errors.Join(err, left)
@@ -83,11 +86,12 @@ func (s *socket) Close() error {
 	return err
 }
 
-// bindSocket opens the data directory's socket. There are file systems that have none, and a broker does without.
+// bindSocket opens the data directory's socket. Some file systems do not support sockets; the broker then runs without
+// one.
 func (d *doors) bindSocket(ctx context.Context, dir string, log *slog.Logger) {
 	s, err := openSocket(ctx, dir)
 	if err != nil {
-		log.Warn("there is no socket in the data directory: commands on this machine need a listener, and a login where it wants one", "err", err)
+		log.Warn("cannot create the Unix socket in the data directory; local commands must connect to a listener and authenticate as it requires", "err", err)
 		return
 	}
 	d.socket = s

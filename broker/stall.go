@@ -6,50 +6,50 @@ import (
 )
 
 const (
-	// hangsAfter is how long the disk may owe a flush before somebody should know.
+	// stallThreshold is how long a flush may be pending before the disk is reported as stalled.
 	hangsAfter = 5 * time.Second
-	// calmAfter is how long it must have answered then: one that hangs now and then is one matter for the log.
+	// stallClearAfter is how long the disk must then be responsive, so that intermittent stalls are logged once.
 	calmAfter = 5 * time.Second
 )
 
-// stall tells the log of a broker that is alone that its disk hangs, which its clients notice only by waiting. In a cluster others have to take
-// over, too, so internal/cluster sees to both. One goroutine may use it.
+// stallMonitor logs disk stalls on a standalone broker, whose clients see only latency. In a cluster, internal/cluster
+// logs them and also moves leadership. It is not safe for concurrent use.
 type stall struct {
 	log  *slog.Logger
-	last time.Time // that the disk hung; zero: it does not
+	last time.Time // when the disk was last stalled; zero if it has recovered
 }
 
-// look takes for how long the disk has owed a flush by now.
+// observe takes the age of the pending flush.
 func (s *stall) look(owed time.Duration, now time.Time) {
 	switch {
 	case owed > hangsAfter:
 		if s.last.IsZero() {
-			s.log.Warn("the disk does not answer: clients that write wait until it does; see dmesg and iostat -x 1", "since", owed.Round(time.Second))
+			s.log.Warn("disk is stalled; producers are blocked until it responds. Check dmesg and iostat -x 1", "since", owed.Round(time.Second))
 		}
 		s.last = now
 	case !s.last.IsZero() && now.Sub(s.last) > calmAfter:
-		s.log.Info("the disk answers again")
+		s.log.Info("disk is responsive again")
 		s.last = time.Time{}
 	}
 }
 
-// directoryInterval is how often the data directory is looked for.
+// directoryInterval is how often the data directory is checked.
 const directoryInterval = 10 * time.Second
 
-// directory tells the log that the data directory is gone, or cannot be written to: files that are open go on for a while as if nothing were wrong.
-// One goroutine may use it.
+// directoryMonitor logs when the data directory is missing or not writable, which writes to open files do not reveal.
+// It is not safe for concurrent use.
 type directory struct {
 	log  *slog.Logger
 	gone bool
 }
 
-// look takes what is wrong with it; nil: nothing.
+// observe takes the result of a check.
 func (d *directory) look(err error) {
 	switch {
 	case err != nil && !d.gone:
-		d.log.Error("what is written now may be gone at the next start", "err", err)
+		d.log.Error("data directory is not writable; new writes may be lost on restart", "err", err)
 	case err == nil && d.gone:
-		d.log.Info("the data directory can be written to again")
+		d.log.Info("data directory is writable again")
 	}
 	d.gone = err != nil
 }

@@ -14,17 +14,17 @@ import (
 	"github.com/streambus/streambus/broker/internal/quorum"
 )
 
-// StalePartition is one whose newest records only other brokers have.
+// StalePartition is a partition whose latest records are only on other brokers.
 type StalePartition struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
-	Whole     []int32 `json:"whole"` // the brokers that have everything
-	Here      bool    `json:"here"`  // this broker has a copy that lacks some
+	Whole     []int32 `json:"whole"` // the brokers with all committed records: the ISR and the eligible leaders
+	Here      bool    `json:"here"`  // this broker has an out-of-sync replica
 }
 
-// DecideAlone has the broker of a data directory decide about its cluster alone, now that most of those that voted are lost for good. It says which
-// partitions nobody can lead without loss but brokers that may be lost. Nobody may use the directory. Errors: that it is in no cluster,
-// engine.ErrLocked, those of the disk.
+// ForceNewQuorum makes the broker of a data directory the only voter of its cluster's metadata quorum, after a majority
+// of the voters is permanently lost. It returns the partitions that this broker cannot lead without data loss. The
+// broker must be stopped. It fails if the directory belongs to no cluster, with engine.ErrLocked, or with a disk error.
 func DecideAlone(ctx context.Context, dir string) (stale []StalePartition, err error) {
 	e, err := openStopped(ctx, dir)
 	if err != nil {

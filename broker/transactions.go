@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/txn/remote"
 )
 
-// openTransactions opens the coordinator over what it finds in __transaction_state.
+// openTransactions loads a standalone broker's transaction coordinator from __transaction_state.
 func (c *coordination) openTransactions(ctx context.Context) error {
 	all, err := txn.Open(ctx, c.txnOptions(logsOf[txn.Log](c.topics, topics.TransactionsTopic), c.markers))
 	if err != nil {
@@ -21,18 +21,19 @@ func (c *coordination) openTransactions(ctx context.Context) error {
 	return nil
 }
 
-// markersTake is how long the first records of a transaction wait for the markers of the last one, on their way to other brokers. A producer that is
-// told to try again does so at once (Java), or after a look at the metadata, which may take 5 s (franz-go).
+// markerWait is how long a transaction's first records wait for the previous transaction's markers to reach other
+// brokers. Waiting beats a retriable error: Java retries at once, but franz-go first refreshes its metadata, which may
+// take 5 s.
 const markersTake = 3 * time.Second
 
-// shareTransactions has a coordinator for each partition of __transaction_state that this broker leads.
+// openClusterTransactions runs a coordinator for each partition of __transaction_state that this broker leads.
 func (c *coordination) shareTransactions(ctx context.Context) error {
 	o, leaders := c.others, c.leaders()
 	o.markers = remote.NewMarkers(&o.calls, leaders.of, c.markers)
 	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger, IsCoordinator: leaders.due(topics.TransactionsTopic), LedPartitions: leaders.led(topics.TransactionsTopic), Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
 		t := c.txnOptions(func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, o.markers)
 		t.AdmitWait = markersTake
-		t.FeatureLevel = c.txnVersion // clients hear of it from all brokers at once
+		t.FeatureLevel = c.txnVersion // dynamic, because all brokers advertise a new level at once
 		return txn.Open(ctx, t)
 	}})
 	_, err := c.topics.Watch(ctx, func(e topics.Event) { assign(c.txns, topics.TransactionsTopic, e) })
@@ -56,7 +57,8 @@ func (c *coordination) txnVersion() int16 {
 	return c.topics.Store().Image().Level("transaction.version")
 }
 
-// levels are api.Options.Levels: of a broker that is alone, the coordinator keeps the transaction.version that it has begun with.
+// levels returns api.Options.Levels. A standalone broker's coordinator keeps the transaction.version that it started
+// with.
 func (c *coordination) levels() map[string]int16 {
 	if c.others != nil {
 		return nil
@@ -64,7 +66,7 @@ func (c *coordination) levels() map[string]int16 {
 	return map[string]int16{"transaction.version": c.txnVersion()}
 }
 
-// askers asks the coordinators of transactions; nil: all are here.
+// remoteCoordinators returns the client for other brokers' transaction coordinators, or nil on a standalone broker.
 func (c *coordination) askers() *remote.Coordinators {
 	if c.others == nil {
 		return nil
@@ -73,7 +75,7 @@ func (c *coordination) askers() *remote.Coordinators {
 	return &remote.Coordinators{Calls: &c.others.calls, Here: c.txns, Where: func(id string) remote.Place { return leaders.coordinator(topics.TransactionsTopic, id) }}
 }
 
-// offsetsOf is where a group's offsets lie, which it makes if need be.
+// offsetsOf returns a group's partition of __consumer_offsets, creating the topic if necessary.
 func (c *coordination) offsetsOf(ctx context.Context, id string) (at txn.TopicPartition, err error) {
 	t := c.topics.Topic(topics.OffsetsTopic)
 	if t == nil {
