@@ -23,7 +23,7 @@ func TestNoFileIsReadForTheNetwork(t *testing.T) {
 	}
 	t.Parallel()
 	b := start(t, memDir(t))
-	adm, ctx := b.admin(), within(t, patience)
+	adm, ctx := b.admin(), within(t, testTimeout)
 	if _, err := adm.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -87,14 +87,14 @@ func TestNobodyIsWhoHeSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	record := &kgo.Record{Key: []byte(says), Value: []byte(says), Headers: []kgo.RecordHeader{{Key: "principal", Value: []byte(says)}}}
-	if err := c.ProduceSync(within(t, patience), record).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+	if err := c.ProduceSync(within(t, testTimeout), record).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("produce: %v", err)
 	}
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Group, join.MemberID, join.InstanceID, join.ProtocolType = "g", says, kmsg.StringPtr(says), "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: says}}
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 10_000, 10_000
-	resp, err := join.RequestWith(within(t, patience), c.Broker(1))
+	resp, err := join.RequestWith(within(t, testTimeout), c.Broker(1))
 	if err != nil || !errors.Is(kerr.ErrorForCode(resp.ErrorCode), kerr.GroupAuthorizationFailed) {
 		t.Errorf("join: %+v, %v", resp, err)
 	}

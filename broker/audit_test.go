@@ -11,7 +11,7 @@ import (
 func TestDestructiveRequestsAreAudited(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
-	ctx, client := within(t, patience), b.client(kgo.ClientID("tool"), kgo.DefaultProduceTopic("orders"))
+	ctx, client := within(t, testTimeout), b.client(kgo.ClientID("tool"), kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(client)
 	must := func(_ any, err error) {
 		t.Helper()

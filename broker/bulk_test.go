@@ -45,7 +45,7 @@ func startBulk(tb testing.TB, mode string) (b bulkBroker, stop func()) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(server.Addr().String()), kgo.RequestTimeoutOverhead(patience))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(server.Addr().String()), kgo.RequestTimeoutOverhead(testTimeout))
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -21,7 +21,7 @@ const certificatesInterval = 10 * time.Second
 // certificate is the TLS identity of one listener.
 type certificate struct {
 	listener string
-	keeper   *certs.Reloader
+	reloader *certs.Reloader
 	rules    *certs.Rules // maps client certificates to users; nil if they do not authenticate
 
 	mu      sync.Mutex // held by reload
@@ -58,7 +58,7 @@ func loadCertificate(c *config.Config, l config.Listener, host string, now func(
 	if err != nil {
 		return nil, fmt.Errorf("%w: the certificate of listener %s: %w", config.ErrInvalid, l.Name, err)
 	}
-	return &certificate{listener: l.Name, keeper: k, rules: s.Rules}, nil
+	return &certificate{listener: l.Name, reloader: k, rules: s.Rules}, nil
 }
 
 // mappingOf returns a listener's principal mapping rules.
@@ -71,8 +71,8 @@ func mappingOf(c *config.Config, l config.Listener) *certs.Rules {
 }
 
 // trustedIssuers returns the subjects of the CAs for client certificates.
-func (c *certificate) trusts() (names []string) {
-	for _, x := range c.keeper.Identity().Trusted {
+func (c *certificate) trustedIssuers() (names []string) {
+	for _, x := range c.reloader.Identity().Trusted {
 		name, err := certs.Name(x.RawSubject)
 		if err != nil {
 			name = x.Subject.String()
@@ -84,7 +84,7 @@ func (c *certificate) trusts() (names []string) {
 
 // forPeers returns the TLS configuration for dialing other brokers. It uses the listener's certificate and trusted CAs.
 func (x *certificate) forPeers(peers *certs.Peers) *tls.Config {
-	id := x.keeper.Identity()
+	id := x.reloader.Identity()
 	roots := x509.NewCertPool()
 	for _, c := range id.Trusted {
 		roots.AddCert(c)
@@ -114,25 +114,25 @@ func sources(given map[string]config.Value, keys []string) (out []certs.Source) 
 }
 
 // reload reloads the files if they have changed or force is set, and logs the outcome.
-func (c *certificate) look(log *slog.Logger, now time.Time, insist bool) {
+func (c *certificate) reload(log *slog.Logger, now time.Time, force bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	renewed, err := c.keeper.Reload(insist)
+	renewed, err := c.reloader.Reload(force)
 	switch {
 	case err != nil:
 		log.Error("TLS certificate reload failed; keeping the previous certificate", "listener", c.listener, "err", err)
 	case renewed:
 		c.urgency = 0
-		c.introduce(log, "TLS certificate reloaded; new connections use it")
-	case insist:
+		c.logIdentity(log, "TLS certificate reloaded; new connections use it")
+	case force:
 		log.Info("TLS certificate files are unchanged", "listener", c.listener)
 	}
-	c.warn(log, now)
+	c.warnExpiry(log, now)
 }
 
 // logIdentity logs the certificate in use and its warnings.
-func (c *certificate) introduce(log *slog.Logger, what string) {
-	id := c.keeper.Identity()
+func (c *certificate) logIdentity(log *slog.Logger, what string) {
+	id := c.reloader.Identity()
 	leaf := id.Certificate.Leaf
 	name, err := certs.Name(leaf.RawSubject)
 	if err != nil {
@@ -145,33 +145,33 @@ func (c *certificate) introduce(log *slog.Logger, what string) {
 }
 
 // warnExpiry warns 30, 7 and 1 days before a certificate expires, and daily from then on.
-func (c *certificate) warn(log *slog.Logger, now time.Time) {
-	server, ca := c.keeper.Identity().Expiry()
-	end, whose := server, "server"
+func (c *certificate) warnExpiry(log *slog.Logger, now time.Time) {
+	server, ca := c.reloader.Identity().Expiry()
+	end, role := server, "server"
 	if !ca.IsZero() && ca.Before(server) {
-		end, whose = ca, "ca"
+		end, role = ca, "ca"
 	}
 	u := certs.Urgency(end, now)
 	if u > c.urgency {
 		log.Warn("TLS certificate expires soon, after which clients cannot connect; replace it (no restart is needed)",
-			"listener", c.listener, "certificate", whose, "until", end.UTC().Format(time.RFC3339))
+			"listener", c.listener, "certificate", role, "until", end.UTC().Format(time.RFC3339))
 	}
 	c.urgency = u
 }
 
 // reloadCertificates calls reload on every certificate.
-func (d *doors) look(log *slog.Logger, now func() time.Time, insist bool) {
+func (d *listeners) reloadCertificates(log *slog.Logger, now func() time.Time, force bool) {
 	for _, c := range d.certificates {
-		c.look(log, now(), insist)
+		c.reload(log, now(), force)
 	}
 }
 
 // certificateMetrics returns the expiry and reload state of every certificate.
-func (d *doors) ends() []metrics.Certificate {
+func (d *listeners) certificateMetrics() []metrics.Certificate {
 	out := make([]metrics.Certificate, len(d.certificates))
 	for i, c := range d.certificates {
-		out[i] = metrics.Certificate{Listener: c.listener, ReloadFailed: c.keeper.Failed()}
-		out[i].Server, out[i].CA = c.keeper.Identity().Expiry()
+		out[i] = metrics.Certificate{Listener: c.listener, ReloadFailed: c.reloader.Failed()}
+		out[i].Server, out[i].CA = c.reloader.Identity().Expiry()
 	}
 	return out
 }

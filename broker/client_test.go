@@ -35,7 +35,7 @@ func TestProduceAndConsume(t *testing.T) {
 					}
 				})
 			}
-			if err := c.Flush(within(t, patience)); err != nil {
+			if err := c.Flush(within(t, testTimeout)); err != nil {
 				t.Fatal(err)
 			}
 			if got := values(t, c, len(want)); !slices.Equal(got, want) {
@@ -48,7 +48,7 @@ func TestProduceAndConsume(t *testing.T) {
 // values reads n records.
 func values(t *testing.T, c *kgo.Client, n int) (out []string) {
 	t.Helper()
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	for len(out) < n {
 		f := c.PollFetches(ctx)
 		if err := f.Err(); err != nil {
@@ -77,7 +77,7 @@ func TestTopicsByAdmin(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	compact := "compact"
 	created, err := adm.CreateTopic(ctx, 3, -1, map[string]*string{"cleanup.policy": &compact}, "a.b")
@@ -142,7 +142,7 @@ func TestTopicsByAdmin(t *testing.T) {
 func TestCompactedTopic(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), "log.retention.check.interval.ms=10")
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	configs := map[string]*string{"segment.bytes": ptr("65536"), "cleanup.policy": ptr("compact"), "min.cleanable.dirty.ratio": ptr("0.01")}
 	if _, err := adm.CreateTopic(ctx, 1, 1, configs, "t"); err != nil {
@@ -193,7 +193,7 @@ func TestRetentionDeletes(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir, "log.retention.check.interval.ms=10")
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	for _, flush := range []string{"1", "9223372036854775807"} {
 		topic := "t-" + flush
@@ -236,7 +236,7 @@ func ptr[T any](v T) *T { return &v }
 func TestOffsetsByTimeAndEnd(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	c := b.client(kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
 	for i := range 10 {
 		r := &kgo.Record{Value: []byte("v"), Timestamp: time.UnixMilli(int64(1000 + 100*i))}
@@ -274,7 +274,7 @@ func TestGroupSharesPartitionsAndKeepsOffsets(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	if _, err := b.admin().CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 	}
 	assigned := make(chan int, 10)
 	opts := func(name string) []kgo.Opt {
-		return []kgo.Opt{kgo.InstanceID(name), kgo.SessionTimeout(ages), kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { assigned <- len(m["t"]) })}
+		return []kgo.Opt{kgo.InstanceID(name), kgo.SessionTimeout(forever), kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, m map[string][]int32) { assigned <- len(m["t"]) })}
 	}
 	one := b.member("x", opts("one")...)
 	select {
@@ -335,7 +335,7 @@ func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 		if n != 2 {
 			t.Fatalf("one member has %d of 2 partitions", n)
 		}
-	case <-within(t, patience).Done():
+	case <-within(t, testTimeout).Done():
 		t.Fatal("the first member gets nothing")
 	}
 	one.Close() // a static member does not leave
@@ -345,7 +345,7 @@ func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 		if n != 2 {
 			t.Errorf("after its restart it has %d of 2 partitions", n)
 		}
-	case <-within(t, patience).Done():
+	case <-within(t, testTimeout).Done():
 		t.Error("the restarted member waits for its old self")
 	}
 }

@@ -51,7 +51,7 @@ func (b *inProcess) topic(name string, settings ...string) {
 		k, v, _ := strings.Cut(s, "=")
 		set[k] = &v
 	}
-	if _, err := b.admin().CreateTopic(within(b.t, patience), 1, 1, set, name); err != nil {
+	if _, err := b.admin().CreateTopic(within(b.t, testTimeout), 1, 1, set, name); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -66,7 +66,7 @@ func TestClockJumps(t *testing.T) {
 	br.topic("sent", "retention.ms=7200000", "message.timestamp.after.max.ms=9223372036854775807")
 	br.topic("appended", "retention.ms=7200000", "message.timestamp.type=LogAppendTime")
 	br.topic("aside", "message.timestamp.after.max.ms=9223372036854775807")
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := br.admin()
 	var simple kadm.Offsets
 	simple.Add(kadm.Offset{Topic: "aside", Partition: 0, At: 7, LeaderEpoch: -1})
@@ -169,7 +169,7 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	br.topic("t")
 	c := br.client()
 	produce := func() error {
-		return c.ProduceSync(within(t, patience), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
+		return c.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "t", Value: []byte("x")}).FirstErr()
 	}
 	b.skew(-50 * time.Minute)
 	if err := produce(); err != nil {

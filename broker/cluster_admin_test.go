@@ -59,8 +59,8 @@ func brokersOf(ctx context.Context, t *testing.T, cl *kgo.Client, fenced bool) [
 // TestAdminOfThree has Kafka's requests of administrators do with three brokers what they do with Kafka's, whichever broker is asked.
 func TestAdminOfThree(t *testing.T) {
 	t.Parallel()
-	c := startThree(t)
-	ctx := within(t, 2*patience)
+	c := startCluster(t)
+	ctx := within(t, 2*testTimeout)
 	cl := c.client()
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 2, 3, nil, "orders"); err != nil {
@@ -146,8 +146,8 @@ func TestAdminOfThree(t *testing.T) {
 // TestBrokerGoesForGood takes all from a broker, stops it, and has the cluster forget it. Its vote goes to another.
 func TestBrokerGoesForGood(t *testing.T) {
 	t.Parallel()
-	c := startThree(t)
-	ctx := within(t, 2*patience)
+	c := startCluster(t)
+	ctx := within(t, 2*testTimeout)
 	cl := c.client()
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
@@ -197,7 +197,7 @@ func TestWrongClusters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := broker.New(within(t, patience), broker.Options{Config: c, FS: diskOf(dir), Logger: slog.New(slog.DiscardHandler)})
+		b, err := broker.New(within(t, testTimeout), broker.Options{Config: c, FS: diskOf(dir), Logger: slog.New(slog.DiscardHandler)})
 		if err == nil {
 			t.Error("it serves", b.Close())
 		} else if !strings.Contains(err.Error(), want) || errors.Is(err, net.ErrClosed) {

@@ -30,8 +30,8 @@ func TestExhaustedLeaderHandsOver(t *testing.T) {
 				}
 				return nil
 			}), disk.NewMem(), disk.NewMem()}
-			c := startThreeOn(t, disks, "leader.imbalance.check.interval.seconds=1", "log.segment.bytes=1048576")
-			ctx := within(t, patience)
+			c := startClusterOn(t, disks, "leader.imbalance.check.interval.seconds=1", "log.segment.bytes=1048576")
+			ctx := within(t, testTimeout)
 			cl := c.client(kgo.DefaultProduceTopic("busy"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 			adm := kadm.NewClient(cl)
 			ledByFirst := func(what string, want bool) {

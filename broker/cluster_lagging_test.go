@@ -12,8 +12,8 @@ import (
 // again is told that the name is taken.
 func TestChangeByABrokerThatLags(t *testing.T) {
 	t.Parallel()
-	c := startThree(t, hurried...)
-	ctx := within(t, patience)
+	c := startCluster(t, defaultTimeouts...)
+	ctx := within(t, testTimeout)
 	cl := c.client()
 	i := int(awaitController(t, cl)) % 3 // the next one
 	disk, own := failpoints(t, healthy)

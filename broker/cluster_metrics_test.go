@@ -20,7 +20,7 @@ type scraped struct {
 
 var sample = regexp.MustCompile(`(?m)^([a-z_]+(?:\{.*\})?) (\S+)$`)
 
-func (c *three) scrape(running ...int) scraped {
+func (c *testCluster) scrape(running ...int) scraped {
 	c.t.Helper()
 	s := scraped{map[string]float64{}, map[string]int{}}
 	for _, i := range running {
@@ -42,7 +42,7 @@ func (c *three) scrape(running ...int) scraped {
 // wrong lists what is not as it should be.
 func (s scraped) wrong(want map[string]float64) (all []string) {
 	for name, v := range want {
-		if got, there := s.sum[name]; got != v || !there {
+		if got, count := s.sum[name]; got != v || !count {
 			all = append(all, fmt.Sprintf("%s is %v (from %d brokers), want %v", name, got, s.times[name], v))
 		}
 	}
@@ -50,9 +50,9 @@ func (s scraped) wrong(want map[string]float64) (all []string) {
 }
 
 // eventually scrapes until the sums are right: the brokers hear of a change one after another.
-func (c *three) eventually(when string, want map[string]float64, running ...int) scraped {
+func (c *testCluster) eventually(when string, want map[string]float64, running ...int) scraped {
 	c.t.Helper()
-	ctx := within(c.t, patience)
+	ctx := within(c.t, testTimeout)
 	for {
 		s := c.scrape(running...)
 		wrong := s.wrong(want)
@@ -69,8 +69,8 @@ func (c *three) eventually(when string, want map[string]float64, running ...int)
 // TestMetricsOfACluster adds up what three brokers say, and what two say when they have lost the third.
 func TestMetricsOfACluster(t *testing.T) {
 	t.Parallel()
-	c := startThree(t, anyHTTP)
-	ctx := within(t, patience)
+	c := startCluster(t, anyHTTP)
+	ctx := within(t, testTimeout)
 	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	adm := kadm.NewClient(cl)
 	for topic, copies := range map[string]int16{"single": 1, "orders": 3} {

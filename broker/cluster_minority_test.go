@@ -12,7 +12,7 @@ import (
 // TestMinority leaves one of three brokers alone: nobody controls the cluster, and whoever asks is told so, and who is missing.
 func TestMinority(t *testing.T) {
 	t.Parallel()
-	c := startThree(t, append(hurried, anyHTTP)...)
+	c := startCluster(t, append(defaultTimeouts, anyHTTP)...)
 	awaitController(t, c.client())
 	c.brokers[0].stop()
 	c.brokers[1].stop()
@@ -21,7 +21,7 @@ func TestMinority(t *testing.T) {
 	var o admin.Overview
 	testenv.Eventually(t, "told that nobody controls the cluster", func() bool {
 		var err error
-		o, err = a.Overview(within(t, patience))
+		o, err = a.Overview(within(t, testTimeout))
 		return err == nil && len(o.Remarks) > 0 && strings.Contains(o.Remarks[0], "no active controller") && o.Brokers[1].Votes &&
 			o.Brokers[0].State != "here" && o.Brokers[1].State != "here" // it counts as here for a moment longer
 	})
@@ -43,7 +43,7 @@ func TestMinority(t *testing.T) {
 	}
 	defer hasty.Close()
 	testenv.Eventually(t, "told so by who makes a topic", func() bool { // unless its time is up before
-		_, err := hasty.CreateTopics(within(t, patience), admin.NewTopic{Partitions: 1, Replication: 1}, "new")
+		_, err := hasty.CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, "new")
 		if err == nil {
 			t.Fatal("there is a new topic")
 		}
@@ -52,7 +52,7 @@ func TestMinority(t *testing.T) {
 
 	c.start(1)
 	testenv.Eventually(t, "well again", func() bool {
-		o, err := a.Overview(within(t, patience))
+		o, err := a.Overview(within(t, testTimeout))
 		code, body := get(t, last.HTTPAddr(), "/readyz")
 		return err == nil && len(o.Remarks) == 2 && strings.Contains(o.Remarks[0], "Broker 1 is down") &&
 			strings.Contains(o.Remarks[1], "Quorum voter 1 is down") && code == 200 && !strings.Contains(body, "no_controller")

@@ -16,9 +16,9 @@ import (
 // all records that were acknowledged, and go on with them. A controller that went by its file, which says 1, would have nobody lead.
 func TestSettingsCountFromTheFirstDecision(t *testing.T) {
 	t.Parallel()
-	c := startThree(t, append(hurried, "min.insync.replicas=1")...)
+	c := startCluster(t, append(defaultTimeouts, "min.insync.replicas=1")...)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
-	adm, ctx := kadm.NewClient(cl), within(t, patience)
+	adm, ctx := kadm.NewClient(cl), within(t, testTimeout)
 	two := "2"
 	if r, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "min.insync.replicas", Value: &two}}); err != nil || r[0].Err != nil {
 		t.Fatal(r, err)
@@ -50,8 +50,8 @@ func TestSettingsCountFromTheFirstDecision(t *testing.T) {
 // is set for that broker while it is away.
 func TestSettingsOfAnotherBroker(t *testing.T) {
 	t.Parallel()
-	c := startThree(t)
-	m, err := kadm.NewClient(c.client()).Metadata(within(t, patience))
+	c := startCluster(t)
+	m, err := kadm.NewClient(c.client()).Metadata(within(t, testTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,22 +63,22 @@ func TestSettingsOfAnotherBroker(t *testing.T) {
 	id, more := fmt.Sprint(i+1), "127.0.0.3:30"
 	adm := kadm.NewClient(c.client())
 	testenv.Eventually(t, "taken by a broker that clients know again", func() bool {
-		r, err := adm.AlterBrokerConfigs(within(t, patience), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}}, int32(i+1))
+		r, err := adm.AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}}, int32(i+1))
 		return err == nil && r[0].Err == nil
 	})
 	has := func(want string) func() bool {
 		return func() bool {
-			s, err := connect(t, c.brokers[i].addr).Settings(within(t, patience), admin.Resource{Broker: id}, false, key)
+			s, err := connect(t, c.brokers[i].addr).Settings(within(t, testTimeout), admin.Resource{Broker: id}, false, key)
 			return err == nil && len(s) == 1 && s[0].Value == want
 		}
 	}
 	testenv.Eventually(t, "appended to its own list", has("127.0.0.2:20,127.0.0.5:50,127.0.0.3:30"))
 	c.brokers[i].stop()
 	other := connect(t, c.brokers[(i+1)%3].addr)
-	if _, err := other.AlterSettings(within(t, patience), admin.Resource{Broker: id}, map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
+	if _, err := other.AlterSettings(within(t, testTimeout), admin.Resource{Broker: id}, map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
 		t.Errorf("change what is set for a broker that is away: %v", err)
 	}
-	r, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).AlterBrokerConfigs(within(t, patience), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}})
+	r, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}})
 	if err != nil || r[0].Err != nil {
 		t.Error("append to what is set for all: ", r, err)
 	}

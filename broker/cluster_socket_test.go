@@ -17,8 +17,8 @@ import (
 func TestSocketLeadsToAll(t *testing.T) {
 	t.Parallel()
 	const silent = 300_000 // records with acks=0
-	c := startThreeOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
-	ctx := within(t, ages) // it writes much
+	c := startClusterOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
+	ctx := within(t, forever) // it writes much
 	cl := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
@@ -39,7 +39,7 @@ func TestSocketLeadsToAll(t *testing.T) {
 	}
 	run := func(by int, args ...string) string {
 		t.Helper()
-		command := exec.CommandContext(within(t, patience), testenv.Program(t, "streambus"), append(args, "--data-dir", c.dirs[by])...)
+		command := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), append(args, "--data-dir", c.dirs[by])...)
 		command.Stdin = strings.NewReader(strings.Repeat("a record\n", silent))
 		out, err := command.CombinedOutput()
 		if err != nil {

@@ -21,8 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// three are brokers of one cluster in this process.
-type three struct {
+// testCluster are brokers of one cluster in this process.
+type testCluster struct {
 	t       *testing.T
 	brokers []*inProcess
 	dirs    []string
@@ -36,8 +36,8 @@ type three struct {
 // machine, so a test can count on who leads. Failover tests are hurried: they run with the timeouts that ship, and must
 // tolerate that any broker is fenced at any time.
 var (
-	unhurried = []string{"broker.session.timeout.ms=30000", "controller.quorum.election.timeout.ms=5000"}
-	hurried   = defaults("broker.session.timeout.ms", "controller.quorum.election.timeout.ms")
+	longTimeouts    = []string{"broker.session.timeout.ms=30000", "controller.quorum.election.timeout.ms=5000"}
+	defaultTimeouts = defaults("broker.session.timeout.ms", "controller.quorum.election.timeout.ms")
 )
 
 // defaults returns the default of each setting, as key=value.
@@ -52,24 +52,24 @@ func defaults(keys ...string) (set []string) {
 	return slices.Clip(set)
 }
 
-// startThree starts a cluster on in-memory disks.
-func startThree(t *testing.T, set ...string) *three {
+// startCluster starts a cluster on in-memory disks.
+func startCluster(t *testing.T, set ...string) *testCluster {
 	t.Helper()
-	return startThreeOn(t, make([]disk.FS, 3), set...)
+	return startClusterOn(t, make([]disk.FS, 3), set...)
 }
 
-// startThreeOn starts a cluster on the given disks.
-func startThreeOn(t *testing.T, disks []disk.FS, set ...string) *three {
+// startClusterOn starts a cluster on the given disks.
+func startClusterOn(t *testing.T, disks []disk.FS, set ...string) *testCluster {
 	t.Helper()
-	c := newThree(t, memDir, set...)
+	c := newCluster(t, memDir, set...)
 	c.disks = disks
 	return c.startAll()
 }
 
-// newThree configures a cluster in the data directories that newDir returns, and starts nothing.
-func newThree(t *testing.T, newDir func(*testing.T) string, set ...string) *three {
+// newCluster configures a cluster in the data directories that newDir returns, and starts nothing.
+func newCluster(t *testing.T, newDir func(*testing.T) string, set ...string) *testCluster {
 	t.Helper()
-	c := &three{t: t, brokers: make([]*inProcess, 3), disks: make([]disk.FS, 3), failpoints: make([]net.Conn, 3)}
+	c := &testCluster{t: t, brokers: make([]*inProcess, 3), disks: make([]disk.FS, 3), failpoints: make([]net.Conn, 3)}
 	var servers []string
 	ports := freeport.Find(t, 6)
 	for i := range 3 {
@@ -82,13 +82,13 @@ func newThree(t *testing.T, newDir func(*testing.T) string, set ...string) *thre
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 			"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
 			"default.replication.factor=3", "min.insync.replicas=2", fmt.Sprint("broker.rack=rack-", i+1),
-		}, append(slices.Clone(unhurried), set...)...))
+		}, append(slices.Clone(longTimeouts), set...)...))
 	}
 	return c
 }
 
 // startAll starts the brokers together, as each waits for the others.
-func (c *three) startAll() *three {
+func (c *testCluster) startAll() *testCluster {
 	t := c.t
 	t.Helper()
 	t.Cleanup(func() {
@@ -112,12 +112,12 @@ func (c *three) startAll() *three {
 	return c
 }
 
-func (c *three) start(i int) {
+func (c *testCluster) start(i int) {
 	c.brokers[i] = startWith(c.t, broker.Options{FS: c.disks[i], Failpoints: c.failpoints[i]}, c.dirs[i], c.sets[i]...)
 	c.failpoints[i] = nil
 }
 
-func (c *three) client(opts ...kgo.Opt) *kgo.Client {
+func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	var seeds []string
 	for _, b := range c.brokers {
@@ -125,8 +125,8 @@ func (c *three) client(opts ...kgo.Opt) *kgo.Client {
 	}
 	cl, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.WithContext(c.t.Context()), kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond), // its default would have each failover take 5 s
-		kgo.RequestTimeoutOverhead(patience), // by default it asks again after 10 s, and a topic that it has made is there already
-		kgo.UnknownTopicRetries(-1),          // by default it gives up when it was told five times, which takes no time here, that a broker has not heard of a topic
+		kgo.RequestTimeoutOverhead(testTimeout), // by default it asks again after 10 s, and a topic that it has made is there already
+		kgo.UnknownTopicRetries(-1),             // by default it gives up when it was told five times, which takes no time here, that a broker has not heard of a topic
 	}, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -138,8 +138,8 @@ func (c *three) client(opts ...kgo.Opt) *kgo.Client {
 // TestThreeBrokers has three brokers found a cluster, keep three copies of each record, and lose one of them without losing a record.
 func TestThreeBrokers(t *testing.T) {
 	t.Parallel()
-	c := startThree(t, append(hurried, "leader.imbalance.check.interval.seconds=1")...)
-	ctx := within(t, 2*patience)
+	c := startCluster(t, append(defaultTimeouts, "leader.imbalance.check.interval.seconds=1")...)
+	ctx := within(t, 2*testTimeout)
 	cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(cl)
 	createReplicated(t, adm, 3, "orders")
@@ -184,8 +184,8 @@ func TestThreeBrokers(t *testing.T) {
 // TestWhoLeads asks brokers for a partition that another one leads: they say who (KIP-951), by the listener that the client came by.
 func TestWhoLeads(t *testing.T) {
 	t.Parallel()
-	c := startThree(t)
-	ctx := within(t, patience)
+	c := startCluster(t)
+	ctx := within(t, testTimeout)
 	cl := c.client()
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
@@ -240,8 +240,8 @@ func oneRecord() []byte {
 // TestRecordsAreDeletedEverywhere deletes records of a partition on which nothing else happens: when that is answered, all replicas have done it.
 func TestRecordsAreDeletedEverywhere(t *testing.T) {
 	t.Parallel()
-	c := startThree(t)
-	ctx := within(t, patience)
+	c := startCluster(t)
+	ctx := within(t, testTimeout)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {

@@ -18,13 +18,13 @@ import (
 func TestBrokersOverTLS(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
-	c := startThree(t, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL", "tls.cert.file="+filepath.Join(dir, certs.ServerFile),
+	c := startCluster(t, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:SSL", "tls.cert.file="+filepath.Join(dir, certs.ServerFile),
 		"tls.key.file="+filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file="+filepath.Join(dir, certs.CAFile))
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
-	if _, err := kadm.NewClient(cl).CreateTopic(within(t, patience), 3, 3, nil, "orders"); err != nil {
+	if _, err := kadm.NewClient(cl).CreateTopic(within(t, testTimeout), 3, 3, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	if err := cl.ProduceSync(within(t, patience), kgo.StringRecord("over TLS")).FirstErr(); err != nil {
+	if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("over TLS")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 
@@ -48,7 +48,7 @@ func TestBrokersOverTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(testTimeout))
 		if config != nil {
 			config.ServerName = "localhost"
 			conn = tls.Client(conn, config)

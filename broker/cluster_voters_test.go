@@ -14,14 +14,14 @@ import (
 )
 
 // startFour starts four brokers, of which three vote, and gives their controller and the voters.
-func startFour(t *testing.T) (c *three, leader int32, voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+func startFour(t *testing.T) (c *testCluster, leader int32, voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
-	c = startThree(t, hurried...)
+	c = startCluster(t, defaultTimeouts...)
 	ports := freeport.Find(t, 2)
 	startWith(t, broker.Options{}, memDir(t), append([]string{
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",
 	}, c.sets[0][2:]...)...)
-	ctx, cl := within(t, patience), c.client()
+	ctx, cl := within(t, testTimeout), c.client()
 	testenv.Eventually(t, "three vote, and one learns", func() bool {
 		var learners map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 		leader, voters, learners = quorumOf(ctx, t, cl)
@@ -35,7 +35,7 @@ func startFour(t *testing.T) (c *three, leader int32, voters map[int32]kmsg.Desc
 func TestVotesTakenAtOnce(t *testing.T) {
 	t.Parallel()
 	c, leader, voters := startFour(t)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	var all sync.WaitGroup
 	for id, v := range voters {
 		if id == leader {

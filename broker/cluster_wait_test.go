@@ -18,7 +18,7 @@ func createReplicated(t *testing.T, adm *kadm.Client, partitions int32, topics .
 	t.Helper()
 	for _, topic := range topics {
 		testenv.Eventually(t, topic+" is created", func() bool {
-			_, err := adm.CreateTopic(within(t, patience), partitions, 3, nil, topic)
+			_, err := adm.CreateTopic(within(t, testTimeout), partitions, 3, nil, topic)
 			if kerr.IsRetriable(err) || errors.Is(err, kerr.InvalidReplicationFactor) { // a broker is fenced
 				t.Logf("create %s: %v", topic, err)
 				return false
@@ -36,7 +36,7 @@ func createReplicated(t *testing.T, adm *kadm.Client, partitions int32, topics .
 func awaitFullISR(t *testing.T, adm *kadm.Client, topic string) (partitions []kadm.PartitionDetail) {
 	t.Helper()
 	testenv.Eventually(t, "each partition of "+topic+" has a full ISR", func() bool {
-		m, err := adm.Metadata(within(t, patience), topic)
+		m, err := adm.Metadata(within(t, testTimeout), topic)
 		partitions = m.Topics[topic].Partitions.Sorted()
 		return err == nil && len(m.Brokers) == 3 && len(partitions) > 0 &&
 			!slices.ContainsFunc(partitions, func(p kadm.PartitionDetail) bool { return p.Leader < 0 || len(p.ISR) != 3 })
@@ -48,7 +48,7 @@ func awaitFullISR(t *testing.T, adm *kadm.Client, topic string) (partitions []ka
 func awaitController(t *testing.T, cl *kgo.Client) (id int32) {
 	t.Helper()
 	testenv.Eventually(t, "the quorum has three voters and a leader", func() bool {
-		leader, voters, _ := quorumOf(within(t, patience), t, cl)
+		leader, voters, _ := quorumOf(within(t, testTimeout), t, cl)
 		id = leader
 		return id > 0 && len(voters) == 3
 	})

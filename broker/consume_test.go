@@ -15,7 +15,7 @@ import (
 func TestConsumeInGroup(t *testing.T) {
 	t.Parallel()
 	addr := start(t, memDir(t), "group.initial.rebalance.delay.ms=0").addr
-	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: patience})
+	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: testTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

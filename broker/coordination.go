@@ -16,12 +16,12 @@ import (
 // coordination holds the group and transaction coordinators. A standalone broker has one of each; a cluster member has
 // one for each partition of the internal topics that it leads.
 type coordination struct {
-	config *config.Config
-	logger *slog.Logger
-	topics *topics.Keeper
-	others *others          // nil on a standalone broker
-	now    func() time.Time // the wall clock
-	steady func() time.Time // engine.Engine.SteadyTime
+	config     *config.Config
+	logger     *slog.Logger
+	topics     *topics.Keeper
+	membership *membership      // nil on a standalone broker
+	now        func() time.Time // the wall clock
+	steady     func() time.Time // engine.Engine.SteadyTime
 
 	groups  *coordinators.Directory[*group.Coordinator]
 	txns    *coordinators.Directory[*txn.Coordinator]
@@ -31,13 +31,13 @@ type coordination struct {
 // open opens the transaction coordinators last, because they immediately write markers to topics and groups.
 func (c *coordination) open(ctx context.Context) error {
 	openGroups, openTransactions := c.openGroups, c.openTransactions
-	if c.others != nil {
-		openGroups, openTransactions = c.shareGroups, c.shareTransactions
+	if c.membership != nil {
+		openGroups, openTransactions = c.openClusterGroups, c.openClusterTransactions
 	}
 	if err := openGroups(ctx); err != nil {
 		return err
 	}
-	c.markers = &markers{topics: c.topics.Catalog, groups: c.groups, shared: c.others != nil, now: c.now}
+	c.markers = &markers{topics: c.topics.Catalog, groups: c.groups, clustered: c.membership != nil, now: c.now}
 	return openTransactions(ctx)
 }
 
@@ -48,7 +48,7 @@ func (c *coordination) close() {
 	}
 	if c.txns != nil {
 		c.txns.Close()
-		c.markers.under.Wait()
+		c.markers.workers.Wait()
 	}
 }
 

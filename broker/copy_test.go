@@ -91,7 +91,7 @@ func TestCopy(t *testing.T) {
 		// A client that knows none of this package sees the same keys, values and headers.
 		other := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(8<<20))
 		var seen []kept
-		for ctx := within(t, patience); len(seen) < len(want); {
+		for ctx := within(t, testTimeout); len(seen) < len(want); {
 			fetches := other.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
 				t.Fatal(err)

@@ -20,14 +20,14 @@ import (
 // would log; the error is one that would prevent startup.
 func Describe(c *config.Config) (lines, warnings []string, err error) {
 	for _, l := range c.Listeners() {
-		spoken := "plaintext"
+		encryption := "plaintext"
 		if l.Protocol.TLS() {
-			x, err := loadCertificate(c, l, hostTold(l), time.Now)
+			x, err := loadCertificate(c, l, advertisedHost(l), time.Now)
 			if err != nil {
 				return nil, nil, err
 			}
-			id := x.keeper.Identity()
-			spoken = fmt.Sprintf("TLS, with a certificate for %s until %s", strings.Join(certs.Hosts(id.Certificate.Leaf), ", "), id.Certificate.Leaf.NotAfter.UTC().Format(time.DateOnly))
+			id := x.reloader.Identity()
+			encryption = fmt.Sprintf("TLS, with a certificate for %s until %s", strings.Join(certs.Hosts(id.Certificate.Leaf), ", "), id.Certificate.Leaf.NotAfter.UTC().Format(time.DateOnly))
 			warnings = append(warnings, id.Warnings...)
 			if l.Brokers {
 				if warning := admissionWarning(c, l, x, c.Value(allowedHostsKey), nil); warning != "" {
@@ -39,12 +39,12 @@ func Describe(c *config.Config) (lines, warnings []string, err error) {
 		if port == 0 {
 			port = l.Bind.Port
 		}
-		told := "clients"
+		audience := "clients"
 		if l.Brokers {
-			told = "other brokers"
+			audience = "other brokers"
 		}
 		lines = append(lines, fmt.Sprintf("listener %s: %s, %s; %s; advertised to %s as %s",
-			l.Name, l.Bind.Addr(), spoken, knows(c, l), told, net.JoinHostPort(hostTold(l), strconv.Itoa(port))))
+			l.Name, l.Bind.Addr(), encryption, describeAuthentication(c, l), audience, net.JoinHostPort(advertisedHost(l), strconv.Itoa(port))))
 	}
 	more, err := checkFiles(c)
 	if err != nil {
@@ -78,11 +78,11 @@ func checkFiles(c *config.Config) (warnings []string, err error) {
 	return warnings, err
 }
 
-// authentication describes how a listener authenticates its clients.
-func knows(c *config.Config, l config.Listener) string {
+// describeAuthentication describes how a listener authenticates its clients.
+func describeAuthentication(c *config.Config, l config.Listener) string {
 	switch {
 	case l.Brokers && l.Protocol.TLS():
-		hosts := append(brokerHosts(c, c.Value(allowedHostsKey), nil), hostTold(l))
+		hosts := append(brokerHosts(c, c.Value(allowedHostsKey), nil), advertisedHost(l))
 		slices.Sort(hosts)
 		return "inter-broker: certificates must have this one's subject, belong to a super user, or be valid for " +
 			"a registered broker or for " + strings.Join(slices.Compact(hosts), ", ")

@@ -15,10 +15,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startThreeOnDisk starts a cluster in this process on the real file system.
-func startThreeOnDisk(t *testing.T, set ...string) *three {
+// startClusterOnDisk starts a cluster in this process on the real file system.
+func startClusterOnDisk(t *testing.T, set ...string) *testCluster {
 	t.Helper()
-	return newThree(t, (*testing.T).TempDir, set...).startAll()
+	return newCluster(t, (*testing.T).TempDir, set...).startAll()
 }
 
 // tmpfs mounts a small file system.

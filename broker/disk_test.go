@@ -72,7 +72,7 @@ func TestFailedDisk(t *testing.T) {
 	if waiting.recv(11, poll, &fetched); fetched.Topics[0].Partitions[0].ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("the long poll: %+v", fetched.Topics[0].Partitions[0])
 	}
-	if err := b.Run(within(t, patience)); !errors.Is(err, engine.ErrFailed) || !errors.Is(err, errExpected) {
+	if err := b.Run(within(t, testTimeout)); !errors.Is(err, engine.ErrFailed) || !errors.Is(err, errExpected) {
 		t.Errorf("Run = %v, want ErrFailed and its cause", err)
 	}
 	b.stop()

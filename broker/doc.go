@@ -1,44 +1,91 @@
-// Package broker puts the packages of a StreamBus broker together, runs them and takes them down in order. It decides nothing.
+// Package broker assembles a StreamBus broker from its components, starts them, and shuts them down in order. The
+// protocol, replication and storage logic is in the components.
 //
-//	                 listen  ── Session ──▶  api  ──▶ topics ──▶ partition ──▶ engine
-//	                                          │  └──▶ group ───────▲
-//	                                          └─────▶ meta ────────▲
+//	client ──▶ listen ──▶ api ──▶ topics, group, txn, meta ──▶ partition ──▶ engine
+//	                       │                                       ▲
+//	                       └────▶ cluster ──▶ quorum             follow ◀── other brokers' partitions
 //
-//	cmd/streambus      the program: flags, signals, exit codes
-//	admin              the other side: the Kafka protocol as a client, for the program's commands
-//	internal/config    settings: names, sources, checks
-//	internal/listen    connections: frames in, responses out in order, limits
-//	internal/api       requests: one file per API key
-//	internal/topics    which topics there are, and their open partitions; what may be configured, brought into effect
-//	internal/topics/admit  what a topic asks of a producer's batch
-//	internal/partition what is committed, and who waits for it
-//	internal/group     consumer groups and their offsets
-//	internal/txn       transactions: who owns an id, what it is part of, how it ends
-//	internal/meta      the metadata, as a log of records
-//	internal/quota     how long a client is held up that uses more than it was granted
-//	internal/metrics      the numbers of all packages, as Prometheus metrics
-//	internal/httpd   HTTP: health, readiness, metrics; open before recovery begins
-//	internal/failpoint a slow or full disk, or a wrong clock, at the word of whoever started the broker to break it; off otherwise
+// # Packages
 //
-// Broker itself has the order of things. What needs more than a few lines of its own to be put together is a type here:
+// The program and its client side:
 //
-//	coordination  the coordinators of groups and transactions; leaders says where others are, markers writes the ends of transactions
-//	others        the other brokers of a cluster: what they ask for, and what this broker needs of them
-//	doors         the listeners, their certificates, and the socket of the data directory
-//	logins        how clients of each listener log in, and the first users
-//	health        what the HTTP listener says of the broker; it is there before anything else
-//	connections   how many there may be
-//	rounds        what is done again and again until the broker drains
+//	cmd/streambus          the command line: flags, signals, exit codes
+//	admin                  the Kafka admin client behind the commands, including mirroring
 //
-// # Order of going down
+// Serving clients, under internal/:
 //
-//	1 no new connections, no new requests      listen stops reading
-//	2 long polls and parked joins are answered api.Draining, group.Close, txn.Close
-//	3 responses under way go out               listen.Shutdown, bounded by DrainTimeout
-//	4 who still waits on a partition is told   topics.Close
-//	5 flush, checkpoint, close                 engine.Close
-//	6 failpoints, where there are any          failpoint.Close
-//	7 health and metrics                       console.Close
+//	config                 settings: definitions, sources, validation, dynamic values
+//	listen                 connections: framing, response order, limits
+//	api                    request handlers, one file per API key
+//	certs                  TLS certificates: loading, reloading, issuing, principal mapping
+//	authn, authn/jwks      SASL authentication; the signing keys of an OAuth provider
+//	acl                    authorization by ACLs
+//	audit                  the audit log
+//	quota                  client quotas and throttle times
+//	memory                 the memory limit and its budgets
+//	metrics                Prometheus metrics
+//	httpd                  the HTTP server for health, readiness and metrics
 //
-// Any of 2 to 5 may wait for room on a full disk. After DrainTimeout that ends: engine.Hurry.
+// Data and coordinators, under internal/:
+//
+//	meta                   cluster metadata: its log, records and immutable images
+//	topics                 reconciles the open partitions and their settings with the metadata
+//	topics/admit           validates and converts produced batches for a topic
+//	partition              one replica: high watermark, ISR proposals, waiting requests
+//	coordinators           loads and unloads coordinators as partition leadership moves
+//	group                  the group coordinator and committed offsets
+//	group/consumer         the KIP-848 consumer group state machine
+//	group/assign           server-side assignors
+//	group/record           the record formats of __consumer_offsets
+//	txn                    the transaction coordinator
+//	txn/remote             transaction markers and verification across brokers
+//	statelog               logs partition state changes
+//	immutable              persistent collections for metadata images
+//
+// Clustering, under internal/:
+//
+//	cluster                cluster membership: opens the quorum and routes inter-broker calls
+//	cluster/controller     the active controller
+//	cluster/lifecycle      this broker's bootstrap, registration, ISR updates and controlled shutdown
+//	cluster/peers          calls to the controller and other brokers, and failure detection
+//	control                the controller's decisions as pure functions: elections, placement, fencing, voters
+//	quorum                 Raft for the metadata log
+//	follow                 follower replication
+//	peer, peer/rpc         inter-broker connections; their messages
+//
+// Testing:
+//
+//	internal/failpoint     disk and clock fault injection, off unless Options.Failpoints is set
+//	internal/freeport      reserves ports for tests
+//	internal/overdue       ends tests that hang
+//	internal/mirrortest    mirroring scenarios shared by the test suites
+//	sim                    deterministic simulation of whole clusters
+//	clients                compatibility tests with real Kafka clients
+//
+// # Types in this package
+//
+// Broker owns the startup and shutdown order. These types hold the rest of the wiring:
+//
+//	listeners       the Kafka listeners, their certificates, and the data directory's Unix socket
+//	authentication  each listener's SASL configuration, and the bootstrap users
+//	connections     the connection limits
+//	coordination    the group and transaction coordinators; leaders locates remote ones, markers writes markers
+//	membership      the link to the other brokers of a cluster
+//	health          the state that the HTTP listener reports; it exists before everything else
+//	periodicTasks   background checks that run until the broker drains
+//
+// ForceNewQuorum and RebuildMetadata repair the data directory of a stopped broker.
+//
+// # Shutdown order
+//
+//	1 move leadership to other brokers           membership.controlledShutdown
+//	2 stop accepting connections and requests    listen.Server.Drain
+//	3 complete long polls and parked joins       api.Options.Draining, coordination.close
+//	4 send the responses in flight               listen.Server.Shutdown, bounded by DrainTimeout
+//	5 fail requests that wait on a partition     closing the topics
+//	6 stop replication and Raft                  membership.close
+//	7 flush, checkpoint and close the logs       engine.Engine.Close
+//	8 stop failpoints, then health and metrics   failpoint.Points.Close, httpd.Server.Close
+//
+// Any of steps 3 to 7 may wait for space on a full disk. The engine aborts those waits after DrainTimeout.
 package broker

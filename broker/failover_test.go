@@ -41,7 +41,7 @@ func loseLeaders(t *testing.T, end func(*process)) {
 	if n, err := strconv.Atoi(os.Getenv("LEADERS_LOST")); err == nil {
 		times, settled = n, 11*time.Second // franz-go looks at the metadata no more than once in 5 s, and twice after a change
 	}
-	c := spawnThree(t)
+	c := spawnCluster(t)
 	seeds := kgo.SeedBrokers(c.seeds()...)
 	cl, err := kgo.NewClient(seeds, kgo.DefaultProduceTopic("orders"))
 	if err != nil {
@@ -56,13 +56,13 @@ func loseLeaders(t *testing.T, end func(*process)) {
 	running.Go(func() { w.run(ctx) })
 	var gaps []time.Duration
 	for range times {
-		c.whole(adm, "orders")
+		c.awaitFullISR(adm, "orders")
 		time.Sleep(settled)
-		w.acknowledged(within(t, patience), 300)
-		leader := c.whole(adm, "orders")
+		w.acknowledged(within(t, testTimeout), 300)
+		leader := c.awaitFullISR(adm, "orders")
 		w.longest()
 		end(c.procs[leader-1])
-		w.acknowledged(within(t, patience), 500)
+		w.acknowledged(within(t, testTimeout), 500)
 		gaps = append(gaps, w.longest())
 		c.start(int(leader - 1))
 		c.procs[leader-1].waitReady()
@@ -106,7 +106,7 @@ func (w *steadyWriter) run(ctx context.Context) {
 			w.last = now
 		})
 	}
-	if err := w.cl.Flush(within(w.t, patience)); err != nil {
+	if err := w.cl.Flush(within(w.t, testTimeout)); err != nil {
 		w.t.Error(err)
 	}
 }
@@ -146,7 +146,7 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 		w.t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx := within(w.t, patience)
+	ctx := within(w.t, testTimeout)
 	for n := 0; n < w.sent; {
 		fetches := cl.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -166,11 +166,11 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 func TestProduceWithoutFollowers(t *testing.T) {
 	t.Parallel()
 	// The leader must still lead when its followers are gone, so no broker may be fenced before that.
-	c := spawnThree(t, unhurried...)
+	c := spawnCluster(t, longTimeouts...)
 	cl := client(t, c.seeds()[0], kgo.SeedBrokers(c.seeds()...))
 	adm := kadm.NewClient(cl)
 	createReplicated(t, adm, 1, "orders")
-	leader := c.whole(adm, "orders")
+	leader := c.awaitFullISR(adm, "orders")
 	m, err := adm.Metadata(t.Context(), "orders")
 	if err != nil {
 		t.Fatal(err)
@@ -181,7 +181,7 @@ func TestProduceWithoutFollowers(t *testing.T) {
 		r := kmsg.NewPtrProduceRequest()
 		r.Acks, r.TimeoutMillis = acks, 300
 		r.Topics = []kmsg.ProduceRequestTopic{{Topic: "orders", TopicID: m.Topics["orders"].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecord()}}}}
-		resp, err := r.RequestWith(within(t, patience), cl.Broker(int(leader)))
+		resp, err := r.RequestWith(within(t, testTimeout), cl.Broker(int(leader)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -204,7 +204,7 @@ func TestProduceWithoutFollowers(t *testing.T) {
 		}
 	}
 	consumer := client(t, c.seeds()[leader-1], kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	for n, ctx := 0, within(t, patience); n < 2; {
+	for n, ctx := 0, within(t, testTimeout); n < 2; {
 		fetches := consumer.PollFetches(ctx)
 		if ctx.Err() != nil {
 			t.Fatalf("%d of 2 records are there: %v", n, fetches.Err())

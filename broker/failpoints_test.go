@@ -57,7 +57,7 @@ func (b *breaker) say(fault string) {
 // hear gives the answer, which comes when the fault is in force.
 func (b *breaker) hear() string {
 	b.t.Helper()
-	_ = b.conn.SetReadDeadline(time.Now().Add(patience)) // an error shows at the read
+	_ = b.conn.SetReadDeadline(time.Now().Add(testTimeout)) // an error shows at the read
 	line, err := b.answers.ReadString('\n')
 	if err != nil {
 		b.t.Fatal(err)
@@ -90,16 +90,16 @@ func TestDiskWithoutAByte(t *testing.T) {
 	b.say("delay=0s full=true skew=0s")
 	b.hear()
 	taken := c.fillsUp("t", produce, 1000) // into room that was reserved before
-	if resp, err := br.admin().DeleteTopics(within(t, patience), "old"); err != nil || resp.Error() != nil {
+	if resp, err := br.admin().DeleteTopics(within(t, testTimeout), "old"); err != nil || resp.Error() != nil {
 		t.Errorf("a topic cannot be deleted: %v, %v", err, resp.Error())
 	}
-	resp, err := br.admin().CreateTopics(within(t, patience), 1, 1, nil, "new")
+	resp, err := br.admin().CreateTopics(within(t, testTimeout), 1, 1, nil, "new")
 	if code := resp["new"].Err; err != nil || code != kerr.KafkaStorageError {
 		t.Errorf("creating a topic: %v, %v; want KAFKA_STORAGE_ERROR", err, code)
 	}
 	client := br.client()
 	waits := make(chan error, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	go func() {
 		waits <- client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}).FirstErr()

@@ -45,7 +45,7 @@ func groupTopic(t *meta.Topic) consumer.Topic {
 // clusterTopics returns the group coordinators' view of a cluster's topics. Its versions are metadata indexes, because
 // other brokers read the persisted ones. The view is never older than the local metadata, because a loading coordinator
 // deletes the offsets of topics that it cannot find.
-func sharedTopics(s *meta.Store) func() *consumer.Image {
+func clusterTopics(s *meta.Store) func() *consumer.Image {
 	var mu sync.Mutex
 	from, last := new(meta.Image), consumer.NewImage(1, nil)
 	return func() *consumer.Image {

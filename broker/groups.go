@@ -35,8 +35,8 @@ func (c *coordination) openGroups(ctx context.Context) error {
 }
 
 // openClusterGroups runs a coordinator for each partition of __consumer_offsets that this broker leads.
-func (c *coordination) shareGroups(ctx context.Context) error {
-	limits := c.groupLimits(sharedTopics(c.topics.Store()))
+func (c *coordination) openClusterGroups(ctx context.Context) error {
+	limits := c.groupLimits(clusterTopics(c.topics.Store()))
 	limits.CommitTimeout = group.DefaultCommitTimeout
 	c.groups = coordinators.New(coordinators.Options[*group.Coordinator]{Logger: c.logger, BelowMinISR: true, IsCoordinator: c.leaders().due(topics.OffsetsTopic), LedPartitions: c.leaders().led(topics.OffsetsTopic), Open: func(ctx context.Context, log partition.Leadership) (*group.Coordinator, error) {
 		offsets, err := group.OpenOffsets(ctx, func(context.Context, bool) ([]group.Log, error) { return []group.Log{log}, nil }, c.now)

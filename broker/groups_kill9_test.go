@@ -86,7 +86,7 @@ func TestConsumersOfTheNewProtocolSurviveKill9(t *testing.T) {
 	p.waitReady()
 	fillT(t, p.addr, 4)
 	for got := 0; got < 4; {
-		f := m.PollFetches(within(t, patience))
+		f := m.PollFetches(within(t, testTimeout))
 		got += len(f.Records())
 		if err := f.Err(); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.UnknownMemberID) {
 			t.Fatalf("after %d of 4 records: %v", got, err)
@@ -123,7 +123,7 @@ func TestMembersOutliveABrokerRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	for { // it is a member still, in its generation
-		f := m.PollFetches(within(t, patience))
+		f := m.PollFetches(within(t, testTimeout))
 		if recs := f.Records(); len(recs) > 0 {
 			if len(recs) > 1 || string(recs[0].Value) != "two" {
 				t.Errorf("%d records, the first %q; want two and nothing again", len(recs), recs[0].Value)

@@ -28,7 +28,7 @@ func fillT(t *testing.T, addr string, n int) {
 	t.Helper()
 	p := client(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range n {
-		if err := p.ProduceSync(within(t, patience), &kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
+		if err := p.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "t", Partition: int32(i % 4), Value: fmt.Append(nil, i)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -39,7 +39,7 @@ func settled(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGroup) {
 	t.Helper()
 	adm := kadm.NewClient(client(t, addr))
 	testenv.Eventually(t, fmt.Sprintf("stable with %d members", n), func() bool {
-		all, err := adm.DescribeConsumerGroups(within(t, patience), "g")
+		all, err := adm.DescribeConsumerGroups(within(t, testTimeout), "g")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,11 +57,11 @@ func share(t *testing.T, addr string, each int64, members ...*kgo.Client) {
 	testenv.Eventually(t, "read and committed", func() bool {
 		for _, m := range members {
 			m.PollFetches(within(t, 50*time.Millisecond)).EachRecord(func(r *kgo.Record) { seen[fmt.Sprint(r.Partition, r.Offset)] = true })
-			if err := m.CommitUncommittedOffsets(within(t, patience)); err != nil {
+			if err := m.CommitUncommittedOffsets(within(t, testTimeout)); err != nil {
 				t.Log("commit:", err)
 			}
 		}
-		got, err := adm.FetchOffsets(within(t, patience), "g")
+		got, err := adm.FetchOffsets(within(t, testTimeout), "g")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +80,7 @@ func share(t *testing.T, addr string, each int64, members ...*kgo.Client) {
 func TestConsumerGroupOfTheNewProtocol(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), append(modern, anyHTTP)...)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
@@ -149,7 +149,7 @@ func TestGroupsByAdmin(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir, modern...)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopics(ctx, 2, 1, nil, "t", "u"); err != nil {
 		t.Fatal(err)
@@ -225,7 +225,7 @@ func TestOffsetsGoWithTheTopic(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	offsets := kadm.Offsets{}
 	offsets.AddOffset("t", 0, 3, -1)
 	offsets.AddOffset("kept", 0, 4, -1)
@@ -295,7 +295,7 @@ func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 func TestBothProtocolsInOneGroup(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), modern...)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
@@ -343,7 +343,7 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 func TestConsumersSeeNewTopics(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), modern...)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopics(ctx, 2, 1, nil, "ta", "other"); err != nil {
 		t.Fatal(err)

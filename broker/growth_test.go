@@ -62,7 +62,7 @@ func released(t *testing.T, commit string) (dir string) {
 // sumsOf sums up all records of topics, by partition. Of compacted ones only the newest of each key is promised, so they are left out.
 func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 	t.Helper()
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := kadm.NewClient(client(t, addr))
 	ends, err := adm.ListEndOffsets(ctx)
 	starts, serr := adm.ListStartOffsets(ctx)
@@ -111,7 +111,7 @@ func TestGrowth(t *testing.T) {
 	set := func(i int) []string {
 		return append([]string{fmt.Sprint("node.id=", i+1), forEver,
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
-			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, unhurried...)
+			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, longTimeouts...)
 	}
 	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]), forEver)
 	addr := first.addr
@@ -120,11 +120,11 @@ func TestGrowth(t *testing.T) {
 		t.Fatalf("the release has written to 12 partitions, and these have records: %v", want)
 	}
 	adm := kadm.NewClient(client(t, addr))
-	if _, err := adm.CreateTopic(within(t, patience), 3, 1, nil, "going"); err != nil {
+	if _, err := adm.CreateTopic(within(t, testTimeout), 3, 1, nil, "going"); err != nil {
 		t.Fatal(err)
 	}
 
-	ctx, stop := context.WithCancel(within(t, ages))
+	ctx, stop := context.WithCancel(within(t, forever))
 	defer stop()
 	var clients sync.WaitGroup
 	sent := 0
@@ -140,7 +140,7 @@ func TestGrowth(t *testing.T) {
 	})
 	seen := map[string]int{}
 	var reading sync.WaitGroup
-	done, finish := context.WithCancel(within(t, ages)) // the last record comes when the cluster has grown
+	done, finish := context.WithCancel(within(t, forever)) // the last record comes when the cluster has grown
 	defer finish()
 	reading.Go(func() {
 		c := client(t, addr, kgo.ConsumeTopics("going"), kgo.ConsumerGroup("readers-of-going"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -160,19 +160,19 @@ func TestGrowth(t *testing.T) {
 	start(t, memDir(t), append(set(2), found)...)
 	a := connect(t, addr)
 	left := 0
-	if _, err := a.SetReplicationFactor(within(t, patience), 3, admin.ReassignOptions{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
+	if _, err := a.SetReplicationFactor(within(t, testTimeout), 3, admin.ReassignOptions{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
 		t.Fatalf("%v, and the last word is that %d partitions are not in sync", err, left)
 	}
-	if _, err := a.AlterSettings(within(t, patience), admin.Resource{}, map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
+	if _, err := a.AlterSettings(within(t, testTimeout), admin.Resource{}, map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "in sync everywhere, the cluster's own topics too", func() bool {
-		o, err := a.Overview(within(t, patience))
+		o, err := a.Overview(within(t, testTimeout))
 		return err == nil && len(o.Remarks) == 0 && o.Moving == 0
 	})
 	stop()
 	clients.Wait()
-	if err := client(t, addr).ProduceSync(within(t, patience), &kgo.Record{Topic: "going", Value: []byte("last")}).FirstErr(); err != nil {
+	if err := client(t, addr).ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "going", Value: []byte("last")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	reading.Wait()

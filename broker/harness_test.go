@@ -82,7 +82,7 @@ func (b *inProcess) stop() {
 	if err := b.Close(); err != nil && !errors.Is(err, errExpected) {
 		b.t.Errorf("close: %v", err)
 	}
-	noBugs(b.t, b.logs.String())
+	checkNoBugsLogged(b.t, b.logs.String())
 }
 
 // wantLog waits for a line of the log that has all these words.
@@ -110,8 +110,8 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	opts = append([]kgo.Opt{
 		kgo.SeedBrokers(addr), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.MetadataMinAge(20 * time.Millisecond),
-		kgo.RequestTimeoutOverhead(patience), // by default it gives up whom it has waited for for 10 s
-		kgo.WithContext(t.Context()),         // at the end it takes leave of no group whose broker may be gone
+		kgo.RequestTimeoutOverhead(testTimeout), // by default it gives up whom it has waited for for 10 s
+		kgo.WithContext(t.Context()),            // at the end it takes leave of no group whose broker may be gone
 	}, opts...)
 	c, err := kgo.NewClient(opts...)
 	if err != nil {
@@ -123,11 +123,11 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 
 func (b *inProcess) admin() *kadm.Client { return kadm.NewClient(b.client()) }
 
-// patience is how long a test waits for what must come. It ends a hang and judges no speed: a busy machine takes its time. Where the test is that
+// testTimeout is how long a test waits for what must come. It ends a hang and judges no speed: a busy machine takes its time. Where the test is that
 // something does not wait for a time to be up, that time is ages.
 const (
-	patience = 2 * time.Minute
-	ages     = 5 * patience
+	testTimeout = 2 * time.Minute
+	forever     = 5 * testTimeout
 )
 
 // within bounds what a test waits for.
@@ -138,11 +138,11 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// noBugs looks for what a broker says if it is wrong inside, though it goes on.
-func noBugs(t *testing.T, said string) {
+// checkNoBugsLogged looks for what a broker says if it is wrong inside, though it goes on.
+func checkNoBugsLogged(t *testing.T, said string) {
 	t.Helper()
-	for _, confession := range []string{"BUG:", "unforeseen", "WARNING: DATA RACE"} {
-		if at := strings.Index(said, confession); at >= 0 {
+	for _, marker := range []string{"BUG:", "unforeseen", "WARNING: DATA RACE"} {
+		if at := strings.Index(said, marker); at >= 0 {
 			at = strings.LastIndexByte(said[:at], '\n') + 1
 			t.Errorf("a broker has found a bug in itself:\n%s", said[at:min(at+4000, len(said))])
 		}
@@ -173,7 +173,7 @@ var errExpected = errors.New("the test broke the disk")
 // connect is a client of the commands' until the test ends. It waits longer than they do by default.
 func connect(t *testing.T, addr string) *admin.Client {
 	t.Helper()
-	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: patience / 4})
+	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: testTimeout / 4})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,17 +17,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// health says what the broker is at, to the HTTP listener. It is there before anything else and takes no lock.
+// health reports the broker's state to the HTTP listener. It is created first and takes no lock.
 type health struct {
-	dir      string // "": not a directory of the operating system
-	stage    atomic.Pointer[metrics.State]
-	engine   atomic.Pointer[engine.Engine]
-	topics   atomic.Pointer[topics.Catalog]
-	cluster  atomic.Pointer[cluster.Cluster] // nil for a standalone broker
-	replayed atomic.Int64                    // group commits
-	waits    atomic.Pointer[func() string]   // for which other brokers this one waits; nil: it is alone
-	rules    atomic.Pointer[api.Rules]       // by which the owners of certificates may read metrics; nil: they are not known yet, or do not count
-	behind   atomic.Pointer[func() int]      // partitions that this broker has yet to catch up with since it started; nil: none, or it is alone
+	dir        string // "" if not on the real file system
+	stage      atomic.Pointer[metrics.State]
+	engine     atomic.Pointer[engine.Engine]
+	topics     atomic.Pointer[topics.Catalog]
+	cluster    atomic.Pointer[cluster.Cluster] // nil for a standalone broker
+	replayed   atomic.Int64                    // group commits
+	waits      atomic.Pointer[func() string]   // describes the brokers that this one waits for; nil if standalone
+	authorizer atomic.Pointer[api.Rules]       // for HTTP client certificates; nil before recovery or without ACLs
+	outOfSync  atomic.Pointer[func() int]      // counts replicas still catching up after startup; nil once there are none
 }
 
 func newHealth(dir string) *health {
@@ -38,7 +38,7 @@ func newHealth(dir string) *health {
 
 func (h *health) enter(s metrics.State) { h.stage.Store(&s) }
 
-// state is what counts of the stage and the disk.
+// state returns the lifecycle stage, or Failed after a disk failure.
 func (h *health) state() metrics.State {
 	if e := h.engine.Load(); e != nil && e.Err() != nil {
 		return metrics.Failed
@@ -46,25 +46,27 @@ func (h *health) state() metrics.State {
 	return *h.stage.Load()
 }
 
-// Alive implements httpd.Source. The directory is asked for, not written to: a probe must not wait for a disk that is busy.
+// Alive implements httpd.Source. It checks the directory's permissions instead of writing, because a probe must not
+// wait for a busy disk.
 func (h *health) Alive() error {
 	e := h.engine.Load()
 	if e == nil {
-		return nil // recovering is being alive
+		return nil // a recovering broker is alive
 	}
 	if err := e.Err(); err != nil {
-		return fmt.Errorf("%w; restart the broker, so that it recovers", err)
+		return fmt.Errorf("%w; restart the broker to recover", err)
 	}
 	return h.writable()
 }
 
-// writable says whether the data directory is there, and this broker's to write to. Files that are open may go on without it, and be gone at the next start.
+// writable checks that the data directory exists and is writable. Without it, writes to open files may succeed and be
+// lost on restart.
 func (h *health) writable() error {
 	if h.dir == "" {
 		return nil
 	}
 	if err := unix.Access(h.dir, unix.W_OK); err != nil {
-		return fmt.Errorf("the data directory %s cannot be written: %w; look at the mount and its owner", h.dir, err)
+		return fmt.Errorf("data directory %s is not writable: %w; check its mount and owner", h.dir, err)
 	}
 	return nil
 }
@@ -75,39 +77,39 @@ func (h *health) Ready() httpd.Readiness {
 	r := httpd.Readiness{State: string(s)}
 	switch s {
 	case metrics.Starting:
-		r.Reasons = []httpd.Reason{{Code: "starting", Message: "the data directory is being opened"}}
+		r.Reasons = []httpd.Reason{{Code: "starting", Message: "opening the data directory"}}
 	case metrics.Recovering:
-		r.Reasons = []httpd.Reason{{Code: "recovering", Message: "what was acknowledged before is being brought back; this takes as long as there is to read"}}
+		r.Reasons = []httpd.Reason{{Code: "recovering", Message: "recovering acknowledged records; the time depends on the amount of data to replay"}}
 		r.Progress = map[string]any{"group_commits_replayed": h.replayed.Load()}
 		if e := h.engine.Load(); e != nil {
 			r.Progress["logs_open"], r.Progress["logs"] = e.Opened()
 		}
 		if why := h.waiting(); why != "" {
-			r.Reasons = []httpd.Reason{{Code: "waiting_for_brokers", Message: "this broker waits: " + why}}
+			r.Reasons = []httpd.Reason{{Code: "waiting_for_brokers", Message: "waiting for other brokers: " + why}}
 		}
 	case metrics.Draining:
-		r.Reasons = []httpd.Reason{{Code: "draining", Message: "the broker is going down: requests under way are answered, new ones are not taken"}}
+		r.Reasons = []httpd.Reason{{Code: "draining", Message: "shutting down: completing requests in flight and rejecting new ones"}}
 	case metrics.Failed:
-		r.Reasons = []httpd.Reason{{Code: "disk_failed", Message: h.engine.Load().Err().Error() + "; restart the broker, so that it recovers"}}
+		r.Reasons = []httpd.Reason{{Code: "disk_failed", Message: h.engine.Load().Err().Error() + "; restart the broker to recover"}}
 	}
 	if err := h.Alive(); err != nil && s != metrics.Failed {
 		r.Reasons = append(r.Reasons, httpd.Reason{Code: "disk_unwritable", Message: err.Error()})
 	}
 	if n := h.catchingUp(); s == metrics.Ready && n > 0 {
-		r.Reasons = append(r.Reasons, httpd.Reason{Code: "catching_up", Message: fmt.Sprintf("%d partitions lack records that were written while this broker was away; do not stop another broker yet", n)})
+		r.Reasons = append(r.Reasons, httpd.Reason{Code: "catching_up", Message: fmt.Sprintf("%d replicas are still catching up and not in the ISR; do not stop another broker yet", n)})
 	}
 	if i := h.cluster.Load().Isolation(); i != nil {
-		r.Reasons = append(r.Reasons, httpd.Reason{Code: "isolated", Message: i.Reason + "; other brokers may lead its partitions, so it rejects writes and sends clients away"})
+		r.Reasons = append(r.Reasons, httpd.Reason{Code: "isolated", Message: i.Reason + "; other brokers may lead its partitions, so it rejects writes and redirects clients"})
 	}
 	r.Ready = len(r.Reasons) == 0
 	if why := h.waiting(); s == metrics.Ready && why != "" {
 		r.Reasons = append(r.Reasons, httpd.Reason{Code: "no_controller", Message: why})
 	}
-	r.Reasons = append(r.Reasons, h.ailments()...)
+	r.Reasons = append(r.Reasons, h.degradations()...)
 	return r
 }
 
-// waiting says for which other brokers this one waits; "": for none.
+// waiting describes the brokers that this one is waiting for, or returns "".
 func (h *health) waiting() string {
 	if f := h.waits.Load(); f != nil {
 		return (*f)()
@@ -115,28 +117,29 @@ func (h *health) waiting() string {
 	return ""
 }
 
-// catchingUp counts the partitions of which this broker's copy is still behind after a start. Once there are none it stays ready: whoever replaces
-// brokers one after another waits for this, and a follower that falls behind later is no reason to send its clients away.
+// catchingUp counts the replicas that are still out of sync after startup; rolling restarts wait for them. Once it
+// reaches 0 it stays there, because a follower that lags later is no reason to turn the broker's clients away.
 func (h *health) catchingUp() int {
-	f := h.behind.Load()
+	f := h.outOfSync.Load()
 	if f == nil {
 		return 0
 	}
 	n := (*f)()
 	if n == 0 {
-		h.behind.Store(nil)
+		h.outOfSync.Store(nil)
 	}
 	return n
 }
 
-// ailments are what is wrong though the broker serves: whoever sent it no traffic for that would take away the rest, and the way to mend it.
-func (h *health) ailments() (all []httpd.Reason) {
+// degradations lists the problems that leave the broker ready. Taking it out of service for them would also cut off its
+// healthy partitions and the requests that fix the problem.
+func (h *health) degradations() (all []httpd.Reason) {
 	e := h.engine.Load()
 	if e == nil {
 		return nil
 	}
-	if owed := e.Flushing(); owed > hangsAfter {
-		all = append(all, httpd.Reason{Code: "disk_hangs", Message: fmt.Sprintf("the disk has not answered for %v: clients that write wait until it does; see dmesg and iostat -x 1", owed.Round(time.Second))})
+	if pending := e.Flushing(); pending > stallThreshold {
+		all = append(all, httpd.Reason{Code: "disk_hangs", Message: fmt.Sprintf("disk has been stalled for %v and producers are blocked; check dmesg and iostat -x 1", pending.Round(time.Second))})
 	}
 	for _, l := range e.Lacks() {
 		code := "disk_full"
@@ -147,23 +150,23 @@ func (h *health) ailments() (all []httpd.Reason) {
 	}
 	if t := h.topics.Load(); t != nil {
 		if n := t.Offline(); n > 0 {
-			all = append(all, httpd.Reason{Code: "partitions_offline", Message: fmt.Sprintf("%d damaged partitions are not served; the log of the start names them, and says what to do", n)})
+			all = append(all, httpd.Reason{Code: "partitions_offline", Message: fmt.Sprintf("%d corrupt partitions are offline; the startup log names them and the fix", n)})
 		}
 	}
 	if n := e.Damaged(); n > 0 {
-		all = append(all, httpd.Reason{Code: "records_damaged", Message: fmt.Sprintf("%d stretches of records are damaged and not served; the log names them, and says what to do", n)})
+		all = append(all, httpd.Reason{Code: "records_damaged", Message: fmt.Sprintf("%d offset ranges are corrupt and not served; the broker's log names them and the fix", n)})
 	}
 	return all
 }
 
-// usage is the size of the data directory's file system, and how much of it this process may still fill; -1 where that is not known. Once there was no room
-// for what clients write nothing is usable, whatever is kept in reserve.
+// usage returns the total and usable bytes of the data directory's file system, or -1 if unknown. While appends are
+// rejected for lack of space, usable is 0 regardless of the reserve.
 func (h *health) usage() (total, usable int64) {
 	var st unix.Statfs_t
 	if h.dir == "" || unix.Statfs(h.dir, &st) != nil {
 		return -1, -1
 	}
-	unit := cmp.Or(st.Frsize, st.Bsize) // blocks are counted in the former, where the kernel says it
+	unit := cmp.Or(st.Frsize, st.Bsize) // the unit of the block counts
 	total, usable = int64(st.Blocks)*unit, int64(st.Bavail)*unit
 	if e := h.engine.Load(); e != nil && slices.ContainsFunc(e.Lacks(), func(l engine.Lack) bool { return errors.Is(l.Err, engine.ErrFull) }) {
 		usable = 0

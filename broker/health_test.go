@@ -95,7 +95,7 @@ func TestAFullDiskIsAReason(t *testing.T) {
 func TestReadyWhenCaughtUp(t *testing.T) {
 	h, missing := newHealth(""), 2
 	count := func() int { return missing }
-	h.behind.Store(&count)
+	h.outOfSync.Store(&count)
 	h.enter(metrics.Ready)
 	if r := h.Ready(); r.Ready || len(r.Reasons) != 1 || r.Reasons[0].Code != "catching_up" {
 		t.Errorf("%+v", r)
@@ -116,7 +116,7 @@ func TestBehind(t *testing.T) {
 	elsewhere.Brokers = []int32{1, 3}
 	orders := &meta.Topic{Replicas: []meta.Replicas{at(1, 1, 2, 3), at(3, 3, 1), at(meta.NoBroker, 1), elsewhere}}
 	i := &meta.Image{Topics: immutable.Map[string, *meta.Topic]{}.With("orders", orders)}
-	if n := behind(i, 2); n != 1 {
+	if n := outOfSyncReplicas(i, 2); n != 1 {
 		t.Errorf("%d partitions, want 1", n)
 	}
 }

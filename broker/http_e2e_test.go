@@ -31,7 +31,7 @@ func TestMetricsSayWhatHappened(t *testing.T) {
 		}
 	}
 	consumer := b.client(kgo.ConsumeTopics("a"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if n := len(consumer.PollFetches(within(t, patience)).Records()); n == 0 {
+	if n := len(consumer.PollFetches(within(t, testTimeout)).Records()); n == 0 {
 		t.Fatal("nothing was consumed")
 	}
 	adm := b.admin()
@@ -178,7 +178,7 @@ func TestDefaultPortTaken(t *testing.T) {
 	} // else it is taken already
 	p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
 	p.waitReady()
-	if !strings.Contains(p.stderr.String(), "no health and no metrics are served") {
+	if !strings.Contains(p.stderr.String(), "health probes and metrics are disabled") {
 		t.Errorf("it says nothing of that:\n%s", p.stderr)
 	}
 }

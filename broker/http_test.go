@@ -25,7 +25,7 @@ const anyHTTP = "http.listeners=http://127.0.0.1:0"
 // get asks the broker's HTTP listener.
 func get(t *testing.T, addr net.Addr, path string) (code int, body string) {
 	t.Helper()
-	c := &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	c := &http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := c.Get("http://" + addr.String() + path)
 	if err != nil {
 		t.Fatal(err)

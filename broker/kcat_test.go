@@ -29,7 +29,7 @@ func kcat(t *testing.T, stdin string, args ...string) string {
 	if err != nil {
 		t.Skip("kcat is not installed: apt-get install kcat")
 	}
-	cmd := exec.CommandContext(within(t, patience), path, args...)
+	cmd := exec.CommandContext(within(t, testTimeout), path, args...)
 	cmd.Stdin = strings.NewReader(stdin)
 	var errs bytes.Buffer
 	cmd.Stderr = &errs

@@ -150,7 +150,7 @@ func (w *killWriter) run(ctx context.Context) {
 			}
 		})
 	}
-	if err := w.client.Flush(within(w.t, patience)); err != nil {
+	if err := w.client.Flush(within(w.t, testTimeout)); err != nil {
 		w.t.Errorf("producer %d: %d records are never answered: %v", w.id, w.client.BufferedProduceRecords(), err)
 	}
 }
@@ -190,7 +190,7 @@ func (r *killRun) check(addr string) (acked int) {
 }
 
 func (r *killRun) read(addr string, f func(*kgo.Record)) {
-	ctx := within(r.t, patience)
+	ctx := within(r.t, testTimeout)
 	ends, err := kadm.NewClient(client(r.t, addr)).ListEndOffsets(ctx, killTopic)
 	if err != nil || ends.Error() != nil {
 		r.t.Fatal(err, ends.Error())

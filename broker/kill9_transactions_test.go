@@ -148,7 +148,7 @@ func (w *teller) heir() {
 	if err := c.BeginTransaction(); err != nil {
 		w.t.Fatal(err)
 	}
-	if _, _, err := c.ProducerID(within(w.t, patience)); err != nil {
+	if _, _, err := c.ProducerID(within(w.t, testTimeout)); err != nil {
 		w.t.Fatal(err)
 	}
 }

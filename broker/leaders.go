@@ -8,13 +8,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/txn/remote"
 )
 
-// leaders says where partitions are led, as this broker's metadata has it.
+// leaders looks up partition leaders in the local metadata.
 type leaders struct {
 	store *meta.Store
 	node  int32 // this broker
 }
 
-// of is where markers for a partition go.
+// of locates a partition's leader, which writes its markers.
 func (l leaders) of(p txn.TopicPartition) remote.Place {
 	i := l.store.Image()
 	t := i.Topics.Get(p.Topic)
@@ -25,7 +25,7 @@ func (l leaders) of(p txn.TopicPartition) remote.Place {
 	return remote.Place{Exists: true, Here: leader == l.node, Leader: peer.TargetOf(i.Registered[leader])}
 }
 
-// coordinator is where the state of an id is led, in one of the brokers' own topics.
+// coordinator locates the leader of an ID's partition in an internal topic.
 func (l leaders) coordinator(topic, id string) remote.Place {
 	t := l.store.Image().Topics.Get(topic)
 	if t == nil {
@@ -34,12 +34,12 @@ func (l leaders) coordinator(topic, id string) remote.Place {
 	return l.of(txn.TopicPartition{Topic: topic, Partition: int32(partition.ForKey(id, t.Partitions))})
 }
 
-// due is coordinators.Options.Due.
+// due returns coordinators.Options.Due.
 func (l leaders) due(topic string) func(id string) bool {
 	return func(id string) bool { return l.coordinator(topic, id).Here }
 }
 
-// led is coordinators.Options.Led.
+// led returns coordinators.Options.Led.
 func (l leaders) led(topic string) func() []int32 {
 	return func() (all []int32) {
 		if t := l.store.Image().Topics.Get(topic); t != nil {

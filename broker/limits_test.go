@@ -73,7 +73,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	answer := make([]byte, 4)
 	ask := func(all []net.Conn) {
 		for i, c := range all {
-			_ = c.SetDeadline(time.Now().Add(patience))
+			_ = c.SetDeadline(time.Now().Add(testTimeout))
 			if _, err := c.Write(hello); err != nil {
 				t.Fatal(i, err)
 			}
@@ -293,7 +293,7 @@ func TestManyStrangers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	end := time.Now().Add(patience)
+	end := time.Now().Add(testTimeout)
 	for i, c := range all {
 		_ = c.SetReadDeadline(end)
 		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {

@@ -20,7 +20,7 @@ func TestEachListenerHasItsAddress(t *testing.T) {
 			at := b.Address(name).String()
 			_, port, _ := net.SplitHostPort(at)
 			c := client(t, at)
-			ctx := within(t, patience)
+			ctx := within(t, testTimeout)
 			told := map[string]string{}
 			add := func(key, host string, n int32) { told[key] = kgoAddr(host, n) }
 

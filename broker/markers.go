@@ -19,39 +19,39 @@ import (
 // markers implements txn.Sink. It writes transaction markers to partitions, through the group coordinator for
 // __consumer_offsets. An append may wait for space in the log, so worker goroutines make them.
 type markers struct {
-	topics *topics.Catalog
-	groups *coordinators.Directory[*group.Coordinator]
-	shared bool             // in a cluster, each coordinator has one partition
-	now    func() time.Time // the wall clock
-	under  sync.WaitGroup
+	topics    *topics.Catalog
+	groups    *coordinators.Directory[*group.Coordinator]
+	clustered bool             // in a cluster, each coordinator has one partition
+	now       func() time.Time // the wall clock
+	workers   sync.WaitGroup
 
 	mu      sync.Mutex
-	waiting []asked
+	waiting []pendingMarker
 	busy    int // running workers
 }
 
 // pendingMarker is a marker that waits to be written.
-type asked struct {
+type pendingMarker struct {
 	txn.Marker
 	done func(error)
 }
 
 // maxMarkerWorkers bounds the workers. A marker that is appended but not yet committed holds none.
-const appendedAtOnce = 1000
+const maxMarkerWorkers = 1000
 
 // waiterFunc adapts a function to partition.Waiter.
-type told func(error)
+type waiterFunc func(error)
 
 // Done implements partition.Waiter.
-func (t told) Done(err error) { t(err) }
+func (t waiterFunc) Done(err error) { t(err) }
 
 // WriteMarker implements txn.Sink.
 func (m *markers) WriteMarker(x txn.Marker, done func(error)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.waiting = append(m.waiting, asked{x, done}); m.busy < appendedAtOnce {
+	if m.waiting = append(m.waiting, pendingMarker{x, done}); m.busy < maxMarkerWorkers {
 		m.busy++
-		m.under.Go(m.work)
+		m.workers.Go(m.work)
 	}
 }
 
@@ -66,26 +66,26 @@ func (m *markers) work() {
 			return
 		}
 		next := m.waiting[0]
-		m.waiting[0] = asked{}
+		m.waiting[0] = pendingMarker{}
 		m.waiting = m.waiting[1:]
 		m.mu.Unlock()
-		answer := func(err error) {
+		finish := func(err error) {
 			if errors.Is(err, engine.ErrFencedProducer) || errors.Is(err, engine.ErrFencedCoordinator) {
 				err = fmt.Errorf("%w: %w", txn.ErrMarkerFenced, err)
 			}
 			next.done(err)
 		}
-		if err := m.write(next.Marker, told(answer)); err != nil {
-			answer(err)
+		if err := m.write(next.Marker, waiterFunc(finish)); err != nil {
+			finish(err)
 		}
 	}
 }
 
 // write appends a marker. Unless it returns an error, it notifies w of the outcome.
-func (m *markers) write(x txn.Marker, w told) error {
+func (m *markers) write(x txn.Marker, w waiterFunc) error {
 	t := m.topics.Topic(x.Topic)
 	if t == nil || x.Partition < 0 || int(x.Partition) >= t.Partitions {
-		if m.shared {
+		if m.clustered {
 			return partition.ErrNotLeader // the local metadata may be stale
 		}
 		w(nil) // the topic was deleted, and perhaps re-created
@@ -95,7 +95,7 @@ func (m *markers) write(x txn.Marker, w told) error {
 	if err != nil {
 		return err
 	}
-	if !m.shared {
+	if !m.clustered {
 		return m.append(x, p, w)
 	}
 	again, err := partition.Leader{Partition: p}.AppendMarker(x.ID, x.Epoch, x.EpochBumped, func() error { return m.append(x, p, w) })
@@ -105,14 +105,14 @@ func (m *markers) write(x txn.Marker, w told) error {
 	return err
 }
 
-func (m *markers) append(x txn.Marker, p *partition.Partition, w told) error {
+func (m *markers) append(x txn.Marker, p *partition.Partition, w waiterFunc) error {
 	if x.Topic == topics.OffsetsTopic {
 		c, err := m.groups.TryGetPartition(x.Partition)
 		if err != nil {
 			return err
 		}
 		index := int(x.Partition)
-		if m.shared {
+		if m.clustered {
 			index = 0 // the coordinator's only partition
 		}
 		return c.Offsets.Marker(context.Background(), index, group.Producer{ID: x.ID, Epoch: x.Epoch}, int32(x.CoordinatorEpoch), x.Number, x.Commit, w)

@@ -47,21 +47,21 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	if n := goLimit(); n < bound.Bytes {
 		bound = memory.Bound{Bytes: n, Source: "GOMEMLIMIT"}
 	}
-	asked := requestBytes(c)
-	wish := memory.Sizes{
-		Requests: asked, Responses: responseBytes, Decompression: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
+	configured := requestBytes(c)
+	wanted := memory.Sizes{
+		Requests: configured, Responses: responseBytes, Decompression: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
 		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"),
 	}
-	plan := memory.Divide(bound.Bytes, wish)
+	plan := memory.Divide(bound.Bytes, wanted)
 	admit.SetMemory(plan.Decompression)
 	if plan.Heap != math.MaxInt64 {
 		debug.SetMemoryLimit(plan.Heap)
 	}
-	if plan.Requests < asked {
+	if plan.Requests < configured {
 		log.Info("queued.max.request.bytes is capped at half of the memory limit",
 			"limit", bound, "requests_bytes", plan.Requests)
 	}
-	if plan.LargeCache < wish.LargeCache && c.Value("large.batch.cache.bytes").Source != "default" {
+	if plan.LargeCache < wanted.LargeCache && c.Value("large.batch.cache.bytes").Source != "default" {
 		log.Info("large.batch.cache.bytes is capped at a sixteenth of the memory limit", "limit", bound, "cache_bytes", plan.LargeCache)
 	}
 	return plan

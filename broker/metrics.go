@@ -12,29 +12,29 @@ import (
 )
 
 // metricsSource returns the source of cluster metrics, or nil on a standalone broker.
-func (o *others) counted() *metrics.Cluster {
+func (o *membership) metricsSource() *metrics.Cluster {
 	if o == nil {
 		return nil
 	}
 	s := o.topics.Store()
 	return &metrics.Cluster{
-		Image: s.Image, IsController: s.Decides, Received: o.copies.Received, HighWatermarks: o.ends,
+		Image: s.Image, IsController: s.Decides, Received: o.followers.Received, HighWatermarks: o.highWatermarks,
 		HasController: func() bool { return o.cluster.Peers.ControllerID() != meta.NoBroker },
 	}
 }
 
 // listOffsetsVersion is the version of ListOffsets that brokers send to each other.
-const endsVersion = 7
+const listOffsetsVersion = 7
 
 // highWatermarks implements metrics.Cluster.HighWatermarks. Any error makes a watermark unknown.
-func (o *others) ends(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
+func (o *membership) highWatermarks(ctx context.Context, leader int32, of []group.TopicPartition) []batch.Offset {
 	target := peer.TargetOf(o.topics.Store().Image().Registered[leader])
-	var answer wire.ListOffsetsResponse
-	if target.Address == "" || o.calls.RoundTrip(ctx, target, askEnds(of), endsVersion, &answer) != nil {
+	var resp wire.ListOffsetsResponse
+	if target.Address == "" || o.calls.RoundTrip(ctx, target, highWatermarksRequest(of), listOffsetsVersion, &resp) != nil {
 		return nil
 	}
 	found := make(map[group.TopicPartition]batch.Offset, len(of))
-	for _, t := range answer.Topics {
+	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == wire.CodeNone {
 				found[group.TopicPartition{Topic: t.Name, Partition: p.PartitionIndex}] = batch.Offset(p.Offset)
@@ -52,7 +52,7 @@ func (o *others) ends(ctx context.Context, leader int32, of []group.TopicPartiti
 }
 
 // highWatermarksRequest builds the request for partitions that are sorted by topic.
-func askEnds(of []group.TopicPartition) *wire.ListOffsetsRequest {
+func highWatermarksRequest(of []group.TopicPartition) *wire.ListOffsetsRequest {
 	r := &wire.ListOffsetsRequest{ReplicaID: -1}
 	for _, at := range of {
 		if n := len(r.Topics); n == 0 || r.Topics[n-1].Name != at.Topic {

@@ -21,7 +21,7 @@ func TestMetricsByCertificate(t *testing.T) {
 	_, port, _ := net.SplitHostPort(b.HTTPAddr().String())
 	ask := func(c *tls.Config, path string) int {
 		t.Helper()
-		web := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: c, DisableKeepAlives: true}}
+		web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: c, DisableKeepAlives: true}}
 		resp, err := web.Get("https://localhost:" + port + path)
 		if err != nil {
 			t.Fatal(err)
@@ -62,7 +62,7 @@ func TestMetricsByCertificate(t *testing.T) {
 	}
 	stranger := pairOf(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))
 	nobody.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &stranger, nil }
-	web := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: nobody, DisableKeepAlives: true}}
+	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: nobody, DisableKeepAlives: true}}
 	if resp, err := web.Get("https://localhost:" + port + "/metrics"); err == nil {
 		resp.Body.Close()
 		t.Errorf("an admin of another authority is answered with %d", resp.StatusCode)

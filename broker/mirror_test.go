@@ -28,7 +28,7 @@ func TestMirrorIntoCluster(t *testing.T) {
 	t.Parallel()
 	source := start(t, memDir(t), mirrortest.SourceSettings...)
 	mirrortest.Run(t, mirrortest.Source{Addr: source.addr}, func(t *testing.T, _ ...string) string {
-		return startThree(t, "default.replication.factor=3", "min.insync.replicas=3").brokers[0].addr
+		return startCluster(t, "default.replication.factor=3", "min.insync.replicas=3").brokers[0].addr
 	}, "emptied", "compacted", "transactions")
 }
 
@@ -41,7 +41,7 @@ func TestMirrorCompactedTail(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(source.Close)
-	ctx, b := within(t, patience), start(t, memDir(t))
+	ctx, b := within(t, testTimeout), start(t, memDir(t))
 	from, to := connect(t, source.ListenAddrs()[0]), connect(t, b.addr)
 	if _, err := from.CreateTopics(ctx, admin.NewTopic{Partitions: 1, Replication: 1, Settings: map[string]string{"cleanup.policy": "compact"}}, "t"); err != nil {
 		t.Fatal(err)

@@ -81,7 +81,7 @@ func TestMixedVersions(t *testing.T) {
 
 // mixedCluster is three broker processes, each of its own program.
 type mixedCluster struct {
-	threeProcesses
+	processCluster
 	ctx       context.Context
 	programs  [3]string
 	admin     *kadm.Client
@@ -90,15 +90,15 @@ type mixedCluster struct {
 
 func startMixed(t *testing.T, program string) *mixedCluster {
 	ports := freeport.Find(t, 6)
-	c := &mixedCluster{threeProcesses: threeProcesses{t: t, procs: make([]*process, 3)}, ctx: within(t, ages)}
-	c.sets = slices.Concat(small, unhurried, []string{
+	c := &mixedCluster{processCluster: processCluster{t: t, procs: make([]*process, 3)}, ctx: within(t, forever)}
+	c.sets = slices.Concat(small, longTimeouts, []string{
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 		fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d", ports[3], ports[4], ports[5]),
 		"default.replication.factor=3", "min.insync.replicas=2", "commit.log.file.bytes=16777216",
 	})
 	for i := range 3 {
 		c.dirs = append(c.dirs, t.TempDir())
-		c.doors = append(c.doors, fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]))
+		c.listeners = append(c.listeners, fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]))
 		c.spawn(i, program)
 	}
 	for _, p := range c.procs {
@@ -109,7 +109,7 @@ func startMixed(t *testing.T, program string) *mixedCluster {
 }
 
 func (c *mixedCluster) spawn(i int, program string) {
-	args := []string{"broker", "--data-dir", c.dirs[i], "--set", "listeners=" + c.doors[i], "--set", fmt.Sprint("node.id=", i+1)}
+	args := []string{"broker", "--data-dir", c.dirs[i], "--set", "listeners=" + c.listeners[i], "--set", fmt.Sprint("node.id=", i+1)}
 	for _, s := range c.sets {
 		args = append(args, "--set", s)
 	}

@@ -17,7 +17,7 @@ const allowedHostsKey = "inter.broker.allowed.hosts"
 // newPeers returns the admission policy of the inter-broker listener l, whose certificate is x.
 func newPeers(c *config.Config, l config.Listener, x *certificate, hosts func() []string) *certs.Peers {
 	return &certs.Peers{
-		Own:   func() *x509.Certificate { return x.keeper.Identity().Certificate.Leaf },
+		Own:   func() *x509.Certificate { return x.reloader.Identity().Certificate.Leaf },
 		Hosts: hosts, SuperUsers: c.SuperUsers(), Mapping: *mappingOf(c, l),
 	}
 }
@@ -48,5 +48,5 @@ func admissionWarning(c *config.Config, l config.Listener, x *certificate, allow
 	}
 	return fmt.Sprintf("this broker's certificate is valid for none of the bootstrap servers or allowed hosts; unless the broker "+
 		"is registered already or the others have the same subject (%s), they reject it until you run "+
-		"`streambus config set --all-brokers %s=%s`", own.Subject, allowedHostsKey, hostTold(l))
+		"`streambus config set --all-brokers %s=%s`", own.Subject, allowedHostsKey, advertisedHost(l))
 }

@@ -67,7 +67,7 @@ func admits(t *testing.T, b *inProcess, host, path string, roots *x509.CertPool)
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	_ = raw.SetDeadline(time.Now().Add(patience))
+	_ = raw.SetDeadline(time.Now().Add(testTimeout))
 	conn := tls.Client(raw, &tls.Config{ServerName: host, RootCAs: roots, Certificates: []tls.Certificate{pair}})
 	if _, err = conn.Write(wire.AppendRequestFrame(nil, wire.RequestHeader{}, &wire.APIVersionsRequest{})); err == nil {
 		_, err = wire.ReadFrame(conn, 1<<20, nil)
@@ -80,7 +80,7 @@ func admits(t *testing.T, b *inProcess, host, path string, roots *x509.CertPool)
 func TestBrokersWithOwnCertificates(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
-	c := newThree(t, memDir)
+	c := newCluster(t, memDir)
 	var addresses, overrides, files []string
 	for i, set := range c.sets {
 		_, port, _ := strings.Cut(set[0], "BROKERS://127.0.0.1:")

@@ -43,8 +43,8 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 		disks[i] = &cutDisk{inner: disk.NewMem(), rng: rand.New(rand.NewPCG(seed, uint64(i)))}
 		fs[i] = victim.Around(disks[i].inner, disks[i].around)
 	}
-	c := startThreeOn(t, fs, hurried...)
-	ctx := within(t, 2*patience)
+	c := startClusterOn(t, fs, defaultTimeouts...)
+	ctx := within(t, 2*testTimeout)
 	createReplicated(t, kadm.NewClient(c.client()), 3, cutTopic)
 	first := disks[rng.IntN(3)]
 	first.off = func() {
@@ -159,7 +159,7 @@ type writer struct {
 }
 
 // write writes batches of ten until enough says so, and one more. It waits for all of them.
-func (w *writer) write(c *three, enough func() bool) {
+func (w *writer) write(c *testCluster, enough func() bool) {
 	cl := c.client(kgo.DefaultProduceTopic(cutTopic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	defer cl.Close()
 	defer context.AfterFunc(w.ctx, cl.Close)() // an idempotent client gives up nothing that may have arrived, but for this

@@ -129,7 +129,7 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 
 // runCut plays once, cuts at the operation at (0: never), and checks what is left. It gives the number of operations.
 func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	d := &cutDisk{inner: disk.NewMem(), off: cancel, rng: rand.New(rand.NewPCG(seed, 1))}
 	b := startWith(t, broker.Options{FS: victim.Around(d.inner, d.around)}, "/data", modern...)
@@ -276,7 +276,7 @@ func afterCut(t *testing.T, left *disk.Mem, told promises) {
 	t.Helper()
 	b := startWith(t, broker.Options{FS: left}, "/data", modern...)
 	defer b.stop()
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	heir := b.client(kgo.TransactionalID("cut"))
 	if err := heir.BeginTransaction(); err != nil {
 		t.Fatal(err)

@@ -14,30 +14,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// threeProcesses are brokers of one cluster, each a process that can be killed.
-type threeProcesses struct {
-	t     *testing.T
-	dirs  []string
-	doors []string // for clients
-	sets  []string
-	procs []*process
+// processCluster are brokers of one cluster, each a process that can be killed.
+type processCluster struct {
+	t         *testing.T
+	dirs      []string
+	listeners []string // for clients
+	sets      []string
+	procs     []*process
 }
 
-func spawnThree(t *testing.T, set ...string) *threeProcesses {
+func spawnCluster(t *testing.T, set ...string) *processCluster {
 	t.Helper()
 	ports := freeport.Find(t, 6)
 	var servers []string
 	for _, p := range ports[3:] {
 		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", p))
 	}
-	c := &threeProcesses{t: t, procs: make([]*process, 3), sets: append([]string{
+	c := &processCluster{t: t, procs: make([]*process, 3), sets: append([]string{
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 		"controller.quorum.bootstrap.servers=" + strings.Join(servers, ","),
 		"default.replication.factor=3", "min.insync.replicas=2",
 	}, set...)}
 	for i := range 3 {
 		c.dirs = append(c.dirs, t.TempDir())
-		c.doors = append(c.doors, fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]))
+		c.listeners = append(c.listeners, fmt.Sprintf("PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[i], ports[3+i]))
 		c.start(i)
 	}
 	for _, p := range c.procs {
@@ -47,24 +47,24 @@ func spawnThree(t *testing.T, set ...string) *threeProcesses {
 }
 
 // start starts one, and does not wait for it.
-func (c *threeProcesses) start(i int) {
-	c.procs[i] = spawnBroker(c.t, c.dirs[i], c.doors[i], append(slices.Clone(c.sets), fmt.Sprint("node.id=", i+1))...)
+func (c *processCluster) start(i int) {
+	c.procs[i] = spawnBroker(c.t, c.dirs[i], c.listeners[i], append(slices.Clone(c.sets), fmt.Sprint("node.id=", i+1))...)
 }
 
-func (c *threeProcesses) seeds() (out []string) {
+func (c *processCluster) seeds() (out []string) {
 	for _, p := range c.procs {
 		out = append(out, strings.Split(p.addr, ",")[0])
 	}
 	return out
 }
 
-// whole waits until a topic has a full ISR, and gives the leader of its first partition.
-func (c *threeProcesses) whole(adm *kadm.Client, topic string) int32 {
+// awaitFullISR waits until a topic has a full ISR, and gives the leader of its first partition.
+func (c *processCluster) awaitFullISR(adm *kadm.Client, topic string) int32 {
 	c.t.Helper()
 	return awaitFullISR(c.t, adm, topic)[0].Leader
 }
 
-func (c *threeProcesses) client(opts ...kgo.Opt) *kgo.Client {
+func (c *processCluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	// A paused broker answers nothing, and its connections stand: by default a client waits for each of them for 10 s, one after another, and for 20 s
 	// if it has sent records.

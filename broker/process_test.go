@@ -54,7 +54,7 @@ func spawnProgram(t *testing.T, program string, args ...string) *process {
 	}()
 	t.Cleanup(func() {
 		p.kill()
-		noBugs(t, p.stderr.String())
+		checkNoBugsLogged(t, p.stderr.String())
 	})
 	return p
 }
@@ -86,7 +86,7 @@ func (p *process) waitReady() {
 	case <-p.ready:
 	case <-p.exited:
 		p.t.Fatalf("the broker did not start:\n%s", p.stderr)
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		p.t.Fatalf("the broker is not ready:\n%s", p.stderr)
 	}
 }
@@ -97,7 +97,7 @@ func (p *process) wait() int {
 	select {
 	case <-p.exited:
 		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		p.t.Fatalf("the program does not end:\n%s", p.stderr)
 		return -1
 	}

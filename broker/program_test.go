@@ -21,7 +21,7 @@ import (
 // output runs the program to its end.
 func output(t *testing.T, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	cmd := exec.CommandContext(within(t, patience), testenv.Program(t, "streambus"), args...)
+	cmd := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), args...)
 	cmd.Env = append(os.Environ(), env...)
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -165,7 +165,7 @@ func TestTermDrainsAndKeepsEverything(t *testing.T) {
 	if !strings.Contains(again.stderr.String(), "recovery=clean") {
 		t.Errorf("the restart had to replay:\n%s", again.stderr)
 	}
-	got := client(t, again.addr, kgo.ConsumeTopics("a")).PollFetches(within(t, patience))
+	got := client(t, again.addr, kgo.ConsumeTopics("a")).PollFetches(within(t, testTimeout))
 	if recs := got.Records(); len(recs) != 1 || string(recs[0].Value) != "kept" {
 		t.Errorf("%d records, %v", len(recs), got.Err())
 	}

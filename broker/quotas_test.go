@@ -182,7 +182,7 @@ func (h *throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bo
 // TestAQuotaHoldsAProducerBack is an operator who sets a quota and removes it again, and a producer of franz-go's that is told so.
 func TestAQuotaHoldsAProducerBack(t *testing.T) {
 	t.Parallel()
-	b, ctx := start(t, memDir(t)), within(t, patience)
+	b, ctx := start(t, memDir(t)), within(t, testTimeout)
 	dial(t, b.addr).create("t", 1)
 	a := connect(t, b.addr)
 	produce := func(client string) int32 {

@@ -34,12 +34,12 @@ func dial(t *testing.T, addr string) *rawConn {
 
 // Read and Write have patience, each time anew: a test may have thousands of requests.
 func (c *rawConn) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(patience)) // an error shows at the read
+	_ = c.SetReadDeadline(time.Now().Add(testTimeout)) // an error shows at the read
 	return c.Conn.Read(b)
 }
 
 func (c *rawConn) Write(b []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(patience))
+	_ = c.SetWriteDeadline(time.Now().Add(testTimeout))
 	return c.Conn.Write(b)
 }
 
@@ -106,7 +106,7 @@ func produceRequest(topic string, partition int32, records []byte) *wire.Produce
 func fetchRequest(topic string, partition int32, offset int64) *wire.FetchRequest {
 	r := new(wire.FetchRequest)
 	r.Default()
-	r.MinBytes, r.MaxWaitMs = 1, int32(ages.Milliseconds())
+	r.MinBytes, r.MaxWaitMs = 1, int32(forever.Milliseconds())
 	p := wire.FetchRequestPartition{}
 	p.Default()
 	p.PartitionIndex, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
@@ -364,7 +364,7 @@ func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 
 func TestParkedRequestsAreAnsweredWhenTheBrokerGoesDown(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), fmt.Sprint("group.initial.rebalance.delay.ms=", ages.Milliseconds()))
+	b := start(t, memDir(t), fmt.Sprint("group.initial.rebalance.delay.ms=", forever.Milliseconds()))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	f := c.send(11, fetchRequest("t", 0, 0))

@@ -27,8 +27,8 @@ type throttleFixture struct {
 }
 
 func newThrottleFixture(t *testing.T) throttleFixture {
-	c := startThree(t)
-	f, ctx := throttleFixture{t, connect(t, c.brokers[0].addr)}, within(t, patience)
+	c := startCluster(t)
+	f, ctx := throttleFixture{t, connect(t, c.brokers[0].addr)}, within(t, testTimeout)
 	if _, err := f.a.CreateTopics(ctx, admin.NewTopic{Partitions: 2, Replication: 1}, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func (f throttleFixture) await(rate, replicas string) {
 
 // start runs a throttled reassignment of one partition to broker 2. end interrupts it or waits for it.
 func (f throttleFixture) start(partition int32, rate int64) (end func(interrupt bool)) {
-	ctx, cancel := context.WithCancel(within(f.T, patience))
+	ctx, cancel := context.WithCancel(within(f.T, testTimeout))
 	started, result := make(chan struct{}, 1), make(chan error, 1)
 	go func() {
 		_, err := f.a.Reassign(ctx, admin.ReassignOptions{Throttle: rate, Progress: func(int, int) {

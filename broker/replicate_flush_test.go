@@ -58,7 +58,7 @@ func (d *gatedDisk) around(c *victim.Call, do func() error) error {
 // followerAhead is a cluster whose broker 1 leads a partition that broker 2 follows. Offset 0 is committed. The follower
 // has flushed offset 1, while the leader's flush of it is held.
 type followerAhead struct {
-	*three
+	*testCluster
 	gates    [3]*gatedDisk
 	producer *rawConn
 	pending  int32 // the correlation ID of the produce request for offset 1
@@ -70,7 +70,7 @@ func startFollowerAhead(t *testing.T) *followerAhead {
 		c.gates[i] = newGatedDisk()
 		disks[i] = victim.Around(c.gates[i].mem, c.gates[i].around)
 	}
-	c.three = startThreeOn(t, disks, "controlled.shutdown.enable=false", "auto.leader.rebalance.enable=false",
+	c.testCluster = startClusterOn(t, disks, "controlled.shutdown.enable=false", "auto.leader.rebalance.enable=false",
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	t.Cleanup(c.gates[0].release)
 	cl := c.client()
@@ -108,7 +108,7 @@ func produceValue(value string) *wire.ProduceRequest {
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte(value))
 	r := produceRequest("t", 0, b.Batch())
-	r.Acks, r.TimeoutMs = -1, int32(ages.Milliseconds())
+	r.Acks, r.TimeoutMs = -1, int32(forever.Milliseconds())
 	return r
 }
 

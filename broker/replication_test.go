@@ -18,11 +18,11 @@ func reassign(t *testing.T, adm *kadm.Client, topic string, to ...int32) {
 	t.Helper()
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign(topic, 0, to)
-	if resp, err := adm.AlterPartitionAssignments(within(t, patience), req); err != nil || resp.Error() != nil {
+	if resp, err := adm.AlterPartitionAssignments(within(t, testTimeout), req); err != nil || resp.Error() != nil {
 		t.Fatal(err, resp.Error())
 	}
 	testenv.Eventually(t, fmt.Sprint("the partition is on ", to), func() bool {
-		m, err := adm.Metadata(within(t, patience), topic)
+		m, err := adm.Metadata(within(t, testTimeout), topic)
 		p := m.Topics[topic].Partitions[0]
 		return err == nil && slices.Equal(p.Replicas, to) && len(p.ISR) == len(to)
 	})
@@ -44,9 +44,9 @@ func produceTo(t *testing.T, b *inProcess, topic string, records []byte) int64 {
 // committed offsets stay readable.
 func TestRestartBelowMinISR(t *testing.T) {
 	t.Parallel()
-	c := startThree(t, append(hurried, "min.insync.replicas=3", "offsets.topic.num.partitions=1", "replica.fetch.wait.max.ms=20",
+	c := startCluster(t, append(defaultTimeouts, "min.insync.replicas=3", "offsets.topic.num.partitions=1", "replica.fetch.wait.max.ms=20",
 		"replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")...)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
 	adm := kadm.NewClient(cl)
 	awaitController(t, cl)
@@ -83,7 +83,7 @@ func TestRestartBelowMinISR(t *testing.T) {
 }
 
 // startSome starts brokers together, as each waits for a quorum.
-func (c *three) startSome(brokers ...int) {
+func (c *testCluster) startSome(brokers ...int) {
 	var wg sync.WaitGroup
 	for _, i := range brokers {
 		wg.Go(func() { c.start(i) })
@@ -97,9 +97,9 @@ func TestNewReplicaKnowsTheProducers(t *testing.T) {
 	for name, start := range map[string]int64{"the log starts at a batch": 1, "the log starts inside a batch": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startThree(t)
+			c := startCluster(t)
 			adm := kadm.NewClient(c.client())
-			if _, err := connect(t, c.brokers[0].addr).CreateTopics(within(t, patience), admin.NewTopic{Partitions: 1, Replication: 1}, "orders"); err != nil {
+			if _, err := connect(t, c.brokers[0].addr).CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, "orders"); err != nil {
 				t.Fatal(err)
 			}
 			reassign(t, adm, "orders", 1)
@@ -107,7 +107,7 @@ func TestNewReplicaKnowsTheProducers(t *testing.T) {
 			produceTo(t, c.brokers[0], "orders", built(8, 0, 0, "b", "c"))
 			var below kadm.Offsets
 			below.AddOffset("orders", 0, start, -1)
-			if deleted, err := adm.DeleteRecords(within(t, patience), below); err != nil || deleted.Error() != nil {
+			if deleted, err := adm.DeleteRecords(within(t, testTimeout), below); err != nil || deleted.Error() != nil {
 				t.Fatal(err, deleted.Error())
 			}
 			for _, to := range []int32{2, 3} { // the second replica has the state at second hand
@@ -124,7 +124,7 @@ func TestNewReplicaKnowsTheProducers(t *testing.T) {
 // TestReplicaChangesAreLogged restarts a follower and then reassigns the partition.
 func TestReplicaChangesAreLogged(t *testing.T) {
 	t.Parallel()
-	c := startThree(t, "auto.leader.rebalance.enable=false")
+	c := startCluster(t, "auto.leader.rebalance.enable=false")
 	cl := c.client()
 	adm := kadm.NewClient(cl)
 	controller := awaitController(t, cl)

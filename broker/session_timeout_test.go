@@ -23,7 +23,7 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 	for name, controls := range map[string]bool{"a broker": false, "the controller": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newThree(t, memDir, append(hurried, "controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")...)
+			c := newCluster(t, memDir, append(defaultTimeouts, "controlled.shutdown.enable=false", "leader.imbalance.check.interval.seconds=1")...)
 			links := make([]*link, 3)
 			var servers []string
 			for i := range links {
@@ -36,7 +36,7 @@ func TestSessionTimeoutFailsOver(t *testing.T) {
 					"controller.quorum.bootstrap.servers="+strings.Join(servers, ","))
 			}
 			c.startAll()
-			ctx := within(t, patience)
+			ctx := within(t, testTimeout)
 			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 			adm := kadm.NewClient(cl)
 			createReplicated(t, adm, 3, "orders")

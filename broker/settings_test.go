@@ -14,7 +14,7 @@ import (
 func TestProduceIsHeldToTheTopicsSettings(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	for name, configs := range map[string]map[string]*string{
 		"keys":     {"cleanup.policy": ptr("compact")},

@@ -20,12 +20,12 @@ func TestShrinkToOne(t *testing.T) {
 		return start(t, memDir(t), append([]string{
 			fmt.Sprint("node.id=", i+1), fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[2+i]),
 			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT",
-		}, slices.Concat(unhurried, more)...)...)
+		}, slices.Concat(longTimeouts, more)...)...)
 	}
 	first := join(0)
 	second := join(1, fmt.Sprintf("controller.quorum.bootstrap.servers=127.0.0.1:%d", ports[2]))
 	c := connect(t, second.addr)
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	if _, err := c.CreateTopics(ctx, admin.NewTopic{Partitions: 3, Replication: 1}, "before"); err != nil {
 		t.Fatal(err)
 	}

@@ -19,19 +19,19 @@ import (
 const SocketName = "broker.sock"
 
 // socketListener is the socket's listener name. Configured listeners have upper-case names, so it cannot collide.
-const socketDoor = "unix"
+const socketListener = "unix"
 
 // socketConns connections are reserved for the socket, so that a flood of clients cannot lock the operator out.
-const socketPlaces = 16
+const socketConns = 16
 
 // maxSocketPath is the longest path that fits in sockaddr_un.
-const longestPath = 107
+const maxSocketPath = 107
 
 // SocketPath returns a path to a data directory's socket that fits in a socket address. The caller must call release
 // after using the path.
 func SocketPath(dir string) (path string, release func(), err error) {
 	path = filepath.Join(dir, SocketName)
-	if len(path) <= longestPath {
+	if len(path) <= maxSocketPath {
 		return path, func() {}, nil
 	}
 	d, err := os.Open(dir)
@@ -88,7 +88,7 @@ func (s *socket) Close() error {
 
 // bindSocket opens the data directory's socket. Some file systems do not support sockets; the broker then runs without
 // one.
-func (d *doors) bindSocket(ctx context.Context, dir string, log *slog.Logger) {
+func (d *listeners) bindSocket(ctx context.Context, dir string, log *slog.Logger) {
 	s, err := openSocket(ctx, dir)
 	if err != nil {
 		log.Warn("cannot create the Unix socket in the data directory; local commands must connect to a listener and authenticate as it requires", "err", err)

@@ -40,7 +40,7 @@ func TestSocket(t *testing.T) {
 				t.Fatalf("%v, %v", s.Mode(), err)
 			}
 			through := bySocket(dir)
-			ctx := within(t, patience)
+			ctx := within(t, testTimeout)
 			adm := kadm.NewClient(b.client(through))
 			if _, err := adm.CreateTopic(ctx, 1, 1, nil, "t"); err != nil {
 				t.Error(err)
@@ -90,7 +90,7 @@ func TestKilledBrokersSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	b = start(t, dir)
-	if text, err := os.ReadFile(socket); string(text) != "mine" || !strings.Contains(b.logs.String(), "there is no socket in the data directory") {
+	if text, err := os.ReadFile(socket); string(text) != "mine" || !strings.Contains(b.logs.String(), "cannot create the Unix socket") {
 		t.Errorf("%q, %v; log:\n%s", text, err, b.logs)
 	}
 }

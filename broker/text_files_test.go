@@ -40,7 +40,7 @@ func TestFilesWithByteOrderMarks(t *testing.T) {
 		"http.listeners=http://127.0.0.1:0", "http.token.file="+save("token", "abc\n"))
 
 	c, err := admin.Connect(admin.Options{
-		Brokers: []string{b.addr}, Timeout: patience, CAFile: ca, CertFile: resave("alice.pem"), KeyFile: resave("alice.key"),
+		Brokers: []string{b.addr}, Timeout: testTimeout, CAFile: ca, CertFile: resave("alice.pem"), KeyFile: resave("alice.key"),
 		User: "alice", PasswordFile: save("password", "secret\n"),
 	})
 	if err != nil {

@@ -57,12 +57,12 @@ func TestTLS(t *testing.T) {
 	c := b.client(kgo.DialTLSConfig(trusting), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	value := bytes.Repeat([]byte("0123456789abcdef"), 50_000)
 	for range 5 {
-		if err := c.ProduceSync(within(t, patience), &kgo.Record{Value: value}).FirstErr(); err != nil {
+		if err := c.ProduceSync(within(t, testTimeout), &kgo.Record{Value: value}).FirstErr(); err != nil {
 			t.Fatalf("%v\n%s", err, b.logs)
 		}
 	}
 	for n := 0; n < 5; {
-		fetched := c.PollFetches(within(t, patience))
+		fetched := c.PollFetches(within(t, testTimeout))
 		if err := fetched.Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +85,7 @@ func TestTLS(t *testing.T) {
 		}
 	}
 	b.Reload()
-	if !strings.Contains(b.logs.String(), "new certificate") {
+	if !strings.Contains(b.logs.String(), "TLS certificate reloaded") {
 		t.Errorf("nothing is said of a new certificate:\n%s", b.logs)
 	}
 	if _, err := tls.Dial("tcp", b.addr, trusting); err == nil {
@@ -153,7 +153,7 @@ func TestWrongWays(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		_ = c.SetDeadline(time.Now().Add(patience))
+		_ = c.SetDeadline(time.Now().Add(testTimeout))
 		if _, err := c.Write([]byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 255, 255}); err != nil {
 			t.Fatal(err)
 		}
@@ -185,7 +185,7 @@ func TestWrongWays(t *testing.T) {
 		b.wantLog("a host name that the certificate lists")
 	})
 	t.Run("a browser", func(t *testing.T) {
-		web := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: trusting.Clone(), DisableKeepAlives: true}}
+		web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: trusting.Clone(), DisableKeepAlives: true}}
 		resp, err := web.Get("https://" + b.addr)
 		if err != nil {
 			t.Fatal(err)
@@ -222,7 +222,7 @@ func TestMetricsOverTLS(t *testing.T) {
 		t.Errorf("without a token others are let in: %v", err)
 	}
 	b := start(t, memDir(t), append(set, "http.token.file="+token)...)
-	web := &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
+	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
 	_, port, _ := net.SplitHostPort(b.HTTPAddr().String())
 	ask := func(path, authorization string) (int, string) {
 		r, err := http.NewRequestWithContext(t.Context(), "GET", "https://localhost:"+port+path, nil)
@@ -301,7 +301,7 @@ func pairOf(t *testing.T, cert, key string) tls.Certificate {
 // mayCreate says what becomes of a topic that a client creates.
 func mayCreate(t *testing.T, b *inProcess, as *tls.Config, topic string) error {
 	t.Helper()
-	_, err := kadm.NewClient(b.client(kgo.DialTLSConfig(as), kgo.RetryTimeout(5*time.Second))).CreateTopic(within(t, patience), 1, 1, nil, topic)
+	_, err := kadm.NewClient(b.client(kgo.DialTLSConfig(as), kgo.RetryTimeout(5*time.Second))).CreateTopic(within(t, testTimeout), 1, 1, nil, topic)
 	return err
 }
 
@@ -405,20 +405,20 @@ func TestNobodyGetsAnothersBytes(t *testing.T) {
 			if listener == "SSL" {
 				return kgo.DialTLSConfig(trusting)
 			}
-			return kgo.DialTimeout(patience)
+			return kgo.DialTimeout(testTimeout)
 		}
 		producer := client(t, b.Address(listener).String(), way(), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation())
 		for range records {
 			producer.Produce(t.Context(), &kgo.Record{Value: value}, nil)
 		}
-		if err := producer.Flush(within(t, patience)); err != nil {
+		if err := producer.Flush(within(t, testTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		readers.Go(func() {
 			for range 3 { // from the beginning
 				c := client(t, b.Address(listener).String(), way(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(300_000))
 				for n := 0; n < records; {
-					fetched := c.PollFetches(within(t, patience))
+					fetched := c.PollFetches(within(t, testTimeout))
 					if err := fetched.Err(); err != nil {
 						t.Error(err)
 						return
@@ -451,7 +451,7 @@ func TestFromPlaintextToTLS(t *testing.T) {
 	write := func(b *inProcess, listener string, o ...kgo.Opt) {
 		t.Helper()
 		c := client(t, b.Address(listener).String(), append(o, kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())...)
-		if err := c.ProduceSync(within(t, patience), kgo.StringRecord("x")).FirstErr(); err != nil {
+		if err := c.ProduceSync(within(t, testTimeout), kgo.StringRecord("x")).FirstErr(); err != nil {
 			t.Fatalf("%s: %v", listener, err)
 		}
 		c.Close()
@@ -467,7 +467,7 @@ func TestFromPlaintextToTLS(t *testing.T) {
 	write(b, "SSL", kgo.DialTLSConfig(trusting))
 	c := b.client(kgo.DialTLSConfig(trusting), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	for n := 0; n < 4; {
-		fetched := c.PollFetches(within(t, patience))
+		fetched := c.PollFetches(within(t, testTimeout))
 		if err := fetched.Err(); err != nil {
 			t.Fatal(err)
 		}

@@ -24,15 +24,15 @@ func (c *coordination) openTransactions(ctx context.Context) error {
 // markerWait is how long a transaction's first records wait for the previous transaction's markers to reach other
 // brokers. Waiting beats a retriable error: Java retries at once, but franz-go first refreshes its metadata, which may
 // take 5 s.
-const markersTake = 3 * time.Second
+const markerWait = 3 * time.Second
 
 // openClusterTransactions runs a coordinator for each partition of __transaction_state that this broker leads.
-func (c *coordination) shareTransactions(ctx context.Context) error {
-	o, leaders := c.others, c.leaders()
+func (c *coordination) openClusterTransactions(ctx context.Context) error {
+	o, leaders := c.membership, c.leaders()
 	o.markers = remote.NewMarkers(&o.calls, leaders.of, c.markers)
 	c.txns = coordinators.New(coordinators.Options[*txn.Coordinator]{Logger: c.logger, IsCoordinator: leaders.due(topics.TransactionsTopic), LedPartitions: leaders.led(topics.TransactionsTopic), Open: func(ctx context.Context, log partition.Leadership) (*txn.Coordinator, error) {
 		t := c.txnOptions(func(context.Context, bool) ([]txn.Log, error) { return []txn.Log{log}, nil }, o.markers)
-		t.AdmitWait = markersTake
+		t.AdmitWait = markerWait
 		t.FeatureLevel = c.txnVersion // dynamic, because all brokers advertise a new level at once
 		return txn.Open(ctx, t)
 	}})
@@ -60,19 +60,19 @@ func (c *coordination) txnVersion() int16 {
 // levels returns api.Options.Levels. A standalone broker's coordinator keeps the transaction.version that it started
 // with.
 func (c *coordination) levels() map[string]int16 {
-	if c.others != nil {
+	if c.membership != nil {
 		return nil
 	}
 	return map[string]int16{"transaction.version": c.txnVersion()}
 }
 
 // remoteCoordinators returns the client for other brokers' transaction coordinators, or nil on a standalone broker.
-func (c *coordination) askers() *remote.Coordinators {
-	if c.others == nil {
+func (c *coordination) remoteCoordinators() *remote.Coordinators {
+	if c.membership == nil {
 		return nil
 	}
 	leaders := c.leaders()
-	return &remote.Coordinators{Calls: &c.others.calls, Here: c.txns, Where: func(id string) remote.Place { return leaders.coordinator(topics.TransactionsTopic, id) }}
+	return &remote.Coordinators{Calls: &c.membership.calls, Here: c.txns, Where: func(id string) remote.Place { return leaders.coordinator(topics.TransactionsTopic, id) }}
 }
 
 // offsetsOf returns a group's partition of __consumer_offsets, creating the topic if necessary.

@@ -16,8 +16,8 @@ import (
 // each record is processed once.
 func TestTransactionsOutliveTheirCoordinators(t *testing.T) {
 	t.Parallel()
-	c := spawnThree(t)
-	ctx := within(t, ages)
+	c := spawnCluster(t)
+	ctx := within(t, forever)
 	producer := c.client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(producer)
 	createReplicated(t, adm, 3, "in", "out")
@@ -35,7 +35,7 @@ func TestTransactionsOutliveTheirCoordinators(t *testing.T) {
 			c.start(round - 1)
 			c.procs[round-1].waitReady()
 			for _, topic := range []string{"in", "out", "__consumer_offsets", "__transaction_state"} {
-				c.whole(adm, topic)
+				c.awaitFullISR(adm, topic)
 			}
 		}
 		if round < 3 {
@@ -61,7 +61,7 @@ const workers = "workers" // a group
 
 // worker reads "in" and writes what it read to "out", in transactions.
 type worker struct {
-	c       *threeProcesses
+	c       *processCluster
 	session *kgo.GroupTransactSession
 	done    int // records whose transactions were committed
 }

@@ -28,10 +28,10 @@ func transact(t *testing.T, c *kgo.Client, topic, value string, n int, end kgo.T
 			}
 		})
 	}
-	if err := c.Flush(within(t, patience)); err != nil {
+	if err := c.Flush(within(t, testTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.EndTransaction(within(t, patience), end); err != nil {
+	if err := c.EndTransaction(within(t, testTimeout), end); err != nil {
 		t.Fatal(value, err)
 	}
 }
@@ -39,7 +39,7 @@ func transact(t *testing.T, c *kgo.Client, topic, value string, n int, end kgo.T
 // readAll reads each partition from its start to the end that a consumer of that isolation sees.
 func readAll(t *testing.T, b *inProcess, topic string, level kgo.IsolationLevel) (out []string) {
 	t.Helper()
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	adm := b.admin()
 	ends, err := adm.ListEndOffsets(ctx, topic)
 	for err == nil && level == kgo.ReadCommitted() { // markers come after the answer
@@ -82,7 +82,7 @@ func TestTransactions(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir)
-	if _, err := b.admin().CreateTopic(within(t, patience), 3, 1, nil, "ledger"); err != nil {
+	if _, err := b.admin().CreateTopic(within(t, testTimeout), 3, 1, nil, "ledger"); err != nil {
 		t.Fatal(err)
 	}
 	c := b.client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -121,15 +121,15 @@ func TestTransactions(t *testing.T) {
 		t.Fatal(err)
 	}
 	adm := b.admin()
-	described, err := adm.DescribeTransactions(within(t, patience), "teller")
+	described, err := adm.DescribeTransactions(within(t, testTimeout), "teller")
 	if err != nil || described["teller"].State != "Ongoing" || len(described["teller"].Topics["ledger"]) != 1 {
 		t.Errorf("described as %+v, %v", described, err)
 	}
-	listed, err := adm.ListTransactions(within(t, patience), nil, []string{"Ongoing"})
+	listed, err := adm.ListTransactions(within(t, testTimeout), nil, []string{"Ongoing"})
 	if err != nil || len(listed) != 1 || listed["teller"].ProducerID != described["teller"].ProducerID {
 		t.Errorf("listed as %+v, %v", listed, err)
 	}
-	writers, err := adm.DescribeProducers(within(t, patience), kadm.TopicsSet{"ledger": {0: {}}})
+	writers, err := adm.DescribeProducers(within(t, testTimeout), kadm.TopicsSet{"ledger": {0: {}}})
 	if err != nil || len(writers.SortedProducers()) != 1 {
 		t.Fatalf("producers are %+v, %v", writers, err)
 	}
@@ -140,7 +140,7 @@ func TestTransactions(t *testing.T) {
 	transact(t, heir, "ledger", "kept 99", 1, kgo.TryCommit)
 	err = c.ProduceSync(t.Context(), &kgo.Record{Topic: "ledger", Value: []byte("never")}).FirstErr()
 	if err == nil {
-		err = c.EndTransaction(within(t, patience), kgo.TryCommit)
+		err = c.EndTransaction(within(t, testTimeout), kgo.TryCommit)
 	}
 	if !errors.Is(err, kerr.ProducerFenced) && !errors.Is(err, kerr.InvalidProducerEpoch) {
 		t.Errorf("the first producer goes on: %v", err)
@@ -158,7 +158,7 @@ func TestTransactions(t *testing.T) {
 func TestExactlyOnce(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
-	ctx := within(t, patience)
+	ctx := within(t, testTimeout)
 	if _, err := b.admin().CreateTopics(ctx, 3, 1, nil, "in", "out"); err != nil {
 		t.Fatal(err)
 	}

@@ -73,7 +73,7 @@ func (w *world) outlive() {
 	w.expect(60*time.Second, "V30: all are with the one that decided alone", func() string { return w.unfenced(w.newest) })
 }
 
-// decideAlone is broker.DecideAlone. It gives what the broker knows then, which may be more than was committed.
+// decideAlone is broker.ForceNewQuorum. It gives what the broker knows then, which may be more than was committed.
 func (n *node) decideAlone() *meta.Image {
 	w, ctx := n.w, context.Background()
 	fail := func(err error) { w.broken("broker %d cannot decide alone: %v", n.id, err) }

@@ -132,14 +132,14 @@ The broker must be stopped. Exit codes: 0 no corruption remains, 1 corruption re
 				return fmt.Errorf("%w: --give-up, --new-metadata and --new-quorum do not support --dry-run", errUsage)
 			}
 			if newQuorum {
-				if err := runRecovery(c, args[0], f, broker.DecideAlone); err != nil {
+				if err := runRecovery(c, args[0], f, broker.ForceNewQuorum); err != nil {
 					return failure{err}
 				}
 				fmt.Fprintln(c.ErrOrStderr(), "this broker is the only quorum voter from its next start; the listed partitions stay offline until a broker with a complete replica (column WHOLE) returns, or until `streambus cluster elect --unclean`")
 				return nil
 			}
 			if newMetadata {
-				if err := runRecovery(c, args[0], f, broker.RenewMetadata); err != nil {
+				if err := runRecovery(c, args[0], f, broker.RebuildMetadata); err != nil {
 					return failure{err}
 				}
 				return nil

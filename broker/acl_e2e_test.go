@@ -1,0 +1,47 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TestRulesOutliveAKill: 10,000 rules, made in one request, are there after kill -9.
+func TestRulesOutliveAKill(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	list := func(b *process) int {
+		filter := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations().Allow().Deny().AllowHosts().DenyHosts()
+		found, err := kadm.NewClient(client(t, b.addr)).DescribeACLs(within(t, testTimeout), filter)
+		if err != nil || len(found) == 0 {
+			t.Fatal(found, err)
+		}
+		n := 0
+		for _, f := range found {
+			n += len(f.Described)
+		}
+		return n
+	}
+	b := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", guarded, "super.users=User:ANONYMOUS")
+	b.waitReady()
+	req := kmsg.NewPtrCreateACLsRequest()
+	for i := range 10_000 {
+		one := kmsg.NewCreateACLsRequestCreation()
+		one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceTypeTopic, fmt.Sprint("topic-", i), kmsg.ACLResourcePatternTypeLiteral
+		one.Principal, one.Host, one.Operation, one.PermissionType = fmt.Sprint("User:", i%100), "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+		req.Creations = append(req.Creations, one)
+	}
+	if resp, err := req.RequestWith(within(t, testTimeout), client(t, b.addr)); err != nil || len(resp.Results) != len(req.Creations) || resp.Results[0].ErrorCode != 0 {
+		t.Fatal(err)
+	}
+	b.kill()
+	b = spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", guarded, "super.users=User:ANONYMOUS")
+	b.waitReady()
+	if n := list(b); n != len(req.Creations) {
+		t.Errorf("%d rules are left", n)
+	}
+}

@@ -1,0 +1,137 @@
+package broker_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+)
+
+// guarded has access rules count for clients without a login.
+const guarded = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+func (b *inProcess) rule(allow bool, op kmsg.ACLOperation, topic string) {
+	b.t.Helper()
+	rule := kadm.NewACLs().Topics(topic).Operations(op).ResourcePatternType(kadm.ACLPatternLiteral)
+	if allow {
+		rule = rule.Allow("User:ANONYMOUS").AllowHosts()
+	} else {
+		rule = rule.Deny("User:ANONYMOUS").DenyHosts()
+	}
+	made, err := b.admin().CreateACLs(within(b.t, testTimeout), rule)
+	if err != nil || len(made) != 1 || made[0].Err != nil {
+		b.t.Fatal(err, made)
+	}
+}
+
+// TestRulesLetClientsIn: with rules that count, a client may what a rule allows, across restarts, and nothing else.
+func TestRulesLetClientsIn(t *testing.T) {
+	t.Parallel()
+	dir := memDir(t)
+	b := start(t, dir, guarded, "super.users=User:ANONYMOUS")
+	b.rule(true, kmsg.ACLOperationWrite, "orders")
+	for _, topic := range []string{"orders", "secrets"} {
+		if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, topic); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.stop()
+
+	b = start(t, dir, guarded)
+	topics, err := b.admin().ListTopics(t.Context())
+	if err != nil || len(topics) != 1 || !topics.Has("orders") {
+		t.Errorf("seen are %v, %v", topics.Names(), err)
+	}
+	c := b.client()
+	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
+		t.Error(err)
+	}
+	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "secrets", Value: []byte("x")}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Error(err)
+	}
+	if logs := b.logs.String(); !strings.Contains(logs, `audit.allow_it="streambus acl create --allow User:ANONYMOUS --operation describe --topic secrets"`) {
+		t.Errorf("the log does not say what would let the client in:\n%s", logs)
+	}
+	made, err := b.admin().CreateACLs(t.Context(), kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationAll).Allow("User:ANONYMOUS").AllowHosts())
+	if err != nil || len(made) != 1 || !errors.Is(made[0].Err, kerr.ClusterAuthorizationFailed) {
+		t.Errorf("who has no right to make rules made one: %v, %v", made, err)
+	}
+	b.stop()
+
+	if b = start(t, dir); !strings.Contains(b.logs.String(), "ACLs are not enforced") {
+		t.Error("nobody is told that the rules count no more")
+	}
+}
+
+// TestUsersHaveRightsAndQuotas: both go by who has logged in, not by what a client calls itself.
+func TestUsersHaveRightsAndQuotas(t *testing.T) {
+	t.Parallel()
+	l := startLocked(t, memDir(t))
+	if _, err := l.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	users := []string{"alice", "bob", "mallory"}
+	for _, name := range users {
+		l.user(name, "secret")
+	}
+	rule := kadm.NewACLs().Topics("t").Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice", "User:bob").AllowHosts()
+	if _, err := l.admin().CreateACLs(t.Context(), rule); err != nil {
+		t.Fatal(err)
+	}
+	a := connect(t, l.addr)
+	if _, err := a.AlterQuotas(t.Context(), admin.Entity{"user": "alice"}, map[string]float64{"producer_byte_rate": 5000}, nil, false); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range users {
+		h := &throttles{}
+		c := client(t, l.door, kgo.SASL(scram.Auth{User: name, Pass: "secret"}.AsSha512Mechanism()), kgo.ClientID("alice"), kgo.WithHooks(h), kgo.DefaultProduceTopic("t"))
+		err := c.ProduceSync(within(t, testTimeout), kgo.SliceRecord([]byte(strings.Repeat("x", 100_000)))).FirstErr()
+		if name == "mallory" != errors.Is(err, kerr.TopicAuthorizationFailed) || name != "mallory" && err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if held := h.n.Load() > 0; held != (name == "alice") {
+			t.Errorf("%s, who calls himself alice, is held up: %t", name, held)
+		}
+	}
+	l.wantLog("access denied", "audit.principal=User:mallory", "audit.mechanism=SCRAM-SHA-512", "audit.listener=SASL_PLAINTEXT", "audit.client=alice")
+}
+
+// TestCIDRRules checks that a range is enforced after a restart, and that a rule with a host name is reported.
+func TestCIDRRules(t *testing.T) {
+	t.Parallel()
+	dir := memDir(t)
+	b := start(t, dir, guarded, "super.users=User:ANONYMOUS")
+	create := func(rule *kadm.ACLBuilder, topic string) error {
+		made, err := b.admin().CreateACLs(t.Context(), rule.Topics(topic).Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return made[0].Err
+	}
+	allow := func(host string) *kadm.ACLBuilder { return kadm.NewACLs().Allow("User:*").AllowHosts(host) }
+	deny := func(host string) *kadm.ACLBuilder { return kadm.NewACLs().Deny("User:*").DenyHosts(host) }
+	_, err := b.admin().CreateTopics(t.Context(), 1, 1, nil, "open", "closed")
+	if err := errors.Join(err, create(allow("127.0.0.0/8"), "*"), create(deny("127.0.0.0/24"), "closed"),
+		create(deny("10.0.0.0/8"), "open"), create(deny("localhost"), "open")); err != nil {
+		t.Fatal(err)
+	}
+	if err := create(deny("127.0.0.0/33"), "open"); !errors.Is(err, kerr.InvalidRequest) {
+		t.Errorf("a malformed range: %v", err)
+	}
+	b.wantLog("ACL matches no request", "from localhost")
+	b.stop()
+
+	b = start(t, dir, guarded)
+	b.wantLog("ACL matches no request", "from localhost")
+	for topic, want := range map[string]error{"open": nil, "closed": kerr.TopicAuthorizationFailed} {
+		if err := b.client().ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr(); !errors.Is(err, want) {
+			t.Errorf("produce to %s: %v, want %v", topic, err, want)
+		}
+	}
+}

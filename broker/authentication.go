@@ -1,0 +1,121 @@
+package broker
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"runtime"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/authn"
+	"github.com/streambus/streambus/broker/internal/authn/jwks"
+	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/meta"
+)
+
+// authentication sets up SASL for the listeners.
+type authentication struct {
+	config *config.Config
+	logger *slog.Logger
+	now    func() time.Time // the wall clock
+	store  *meta.Store
+	users  users
+	keys   []*jwks.Cache // one for each listener that accepts OAUTHBEARER
+}
+
+// users stores credentials: in the local metadata or, in a cluster, through the controller.
+type users interface {
+	FirstUsers(ctx context.Context, all []meta.ScramUpsert) (made bool, err error)
+	LoginSecret(ctx context.Context) (meta.UUID, error)
+}
+
+// byListener returns the SASL configuration of each listener that requires SASL.
+func (l *authentication) byListener(ctx context.Context) (map[string]*api.Login, error) {
+	c, out := l.config, map[string]*api.Login{}
+	var authenticator *authn.Authenticator
+	for _, listener := range c.Listeners() {
+		if !listener.Protocol.SASL() {
+			continue
+		}
+		if authenticator == nil { // create the secret only for SASL, because older releases cannot read its record
+			secret, err := l.users.LoginSecret(ctx)
+			if err != nil {
+				return nil, err
+			}
+			authenticator = authn.New(authn.Options{Verifiers: l.store, Secret: secret[:], MaxHashing: max(runtime.GOMAXPROCS(0)/2, 1)})
+		}
+		x := &api.Login{
+			Desk: authenticator, Protocol: string(listener.Protocol), Mechanisms: c.For(listener.Name, "sasl.enabled.mechanisms").Items,
+			MaxLife: map[string]time.Duration{}, MessageBytes: c.Int("sasl.server.max.receive.size"),
+			Delay: millis(c, "connection.failed.authentication.delay.ms"),
+		}
+		for _, mechanism := range x.Mechanisms {
+			x.MaxLife[mechanism] = durationOf(c.ForMechanism(listener.Name, mechanism, "connections.max.reauth.ms").Num)
+		}
+		if c.UsesOAuth(listener) {
+			tokens, err := l.tokens(ctx, listener)
+			if err != nil {
+				return nil, err
+			}
+			x.Desk = authenticator.WithTokens(tokens)
+		}
+		out[listener.Name] = x
+	}
+	return out, nil
+}
+
+// tokens returns a listener's OAUTHBEARER validator. Its keys are refreshed until the broker closes.
+func (l *authentication) tokens(ctx context.Context, listener config.Listener) (*authn.Tokens, error) {
+	o, err := jwksOptions(l.config, listener)
+	if err != nil {
+		return nil, err
+	}
+	o.Logger = l.logger.With("listener", listener.Name)
+	keys, err := jwks.Open(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	l.keys = append(l.keys, keys)
+	get := func(key string) config.Value { return l.config.OAuth(listener, key) }
+	return &authn.Tokens{
+		Keys: keys, Issuer: get("sasl.oauthbearer.expected.issuer").Raw, Audiences: get("sasl.oauthbearer.expected.audience").Items,
+		AnyIssuer: get("sasl.oauthbearer.allow.unverified.issuer").On, AnyAudience: get("sasl.oauthbearer.allow.unverified.audience").On,
+		Subject: get("sasl.oauthbearer.sub.claim.name").Raw, Prefix: get("sasl.oauthbearer.principal.prefix").Raw,
+		Skew: time.Duration(get("sasl.oauthbearer.clock.skew.seconds").Num) * time.Second, Now: l.now,
+	}, nil
+}
+
+// jwksOptions returns the source of a listener's token keys. It reads the CA file, if one is set.
+func jwksOptions(c *config.Config, listener config.Listener) (jwks.Options, error) {
+	o := jwks.Options{
+		URL:     c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.url").Raw,
+		Refresh: durationOf(c.OAuth(listener, "sasl.oauthbearer.jwks.endpoint.refresh.ms").Num),
+	}
+	const key = "sasl.oauthbearer.jwks.ca.file"
+	path := c.OAuth(listener, key).Raw
+	if path == "" {
+		return o, nil
+	}
+	trusted, err := certs.Read(path, "")
+	if err != nil {
+		return o, fmt.Errorf("%w: %s: %w", config.ErrInvalid, key, err)
+	}
+	roots := x509.NewCertPool()
+	for _, ca := range trusted {
+		roots.AddCert(ca)
+	}
+	o.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}}
+	return o, nil
+}
+
+// close stops the JWKS refreshes.
+func (l *authentication) close() {
+	for _, keys := range l.keys {
+		keys.Close()
+	}
+}

@@ -1,0 +1,67 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestAFullFollowerHoldsNobodyUp fills the disk of a broker that follows. Who writes goes on with the others, long before the follower would count as
+// late, whoever asks how the cluster does is told whose disk is full, and with room again the broker is in sync again.
+func TestAFullFollowerHoldsNobodyUp(t *testing.T) {
+	t.Parallel()
+	c := startClusterOnDisk(t, "replica.lag.time.max.ms=3600000")
+	cl := c.client(kgo.DefaultProduceTopic("orders"))
+	adm := kadm.NewClient(cl)
+	if _, err := adm.CreateTopic(within(t, testTimeout), 1, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	sync := func() []int32 {
+		m, err := adm.Metadata(within(t, testTimeout), "orders")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return m.Topics["orders"].Partitions[0].ISR
+	}
+	m, err := adm.Metadata(within(t, testTimeout), "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := int(m.Topics["orders"].Partitions[0].Leader) % 3 // another one
+	disk, own := failpoints(t, healthy)
+	c.brokers[i].stop()
+	c.brokers[i] = startWith(t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)
+	disk.hear()
+	testenv.Eventually(t, "in sync", func() bool { return len(sync()) == 3 })
+	disk.say("delay=0s full=true skew=0s")
+	disk.hear()
+	large := kgo.SliceRecord(make([]byte, 900_000))
+	testenv.Eventually(t, "out of sync with a full disk", func() bool { // it has some room from before
+		if err := cl.ProduceSync(within(t, testTimeout), large).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		return !slices.Contains(sync(), int32(i+1))
+	})
+	remarks := func() string {
+		o, err := connect(t, c.brokers[(i+1)%3].addr).Overview(within(t, testTimeout))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Join(o.Remarks, "\n")
+	}
+	if text, want := remarks(), fmt.Sprintf("The disk of broker %d is full", i+1); !strings.Contains(text, want) {
+		t.Errorf("not told that %q: %s", want, text)
+	}
+	disk.say(healthy)
+	disk.hear()
+	testenv.Eventually(t, "in sync again", func() bool { return len(sync()) == 3 })
+	testenv.Eventually(t, "told that there is room again", func() bool { return !strings.Contains(remarks(), "full") })
+}

@@ -1,0 +1,61 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
+)
+
+// TestOverviewOfBrokersThatHang stops the processes of two of three brokers: they take connections still. The one that answers says what it knows,
+// whichever of them is asked first.
+func TestOverviewOfBrokersThatHang(t *testing.T) {
+	t.Parallel()
+	ports := freeport.Find(t, 6)
+	var servers, clients []string
+	for i := range 3 {
+		clients = append(clients, fmt.Sprintf("127.0.0.1:%d", ports[i]))
+		servers = append(servers, fmt.Sprintf("127.0.0.1:%d", ports[3+i]))
+	}
+	var all []*process
+	for i := range 3 {
+		all = append(all, spawnBroker(t, t.TempDir(), fmt.Sprintf("PLAINTEXT://%s,BROKERS://%s", clients[i], servers[i]), fmt.Sprint("node.id=", i+1),
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
+			"controller.quorum.bootstrap.servers="+strings.Join(servers, ",")))
+	}
+	for _, p := range all {
+		p.waitReady()
+	}
+	a, err := admin.Connect(admin.Options{Brokers: clients, Timeout: testTimeout})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Close()
+	testenv.Eventually(t, "all vote", func() bool {
+		o, err := a.Overview(t.Context())
+		return err == nil && len(o.Brokers) == 3 && !slices.ContainsFunc(o.Brokers, func(b admin.Node) bool { return !b.Votes })
+	})
+	for _, p := range all[1:] {
+		p.freeze()
+	}
+	if rows, err := a.Brokers(t.Context()); err != nil || len(rows) == 0 {
+		t.Errorf("list the brokers: %v, %v", rows, err)
+	}
+	testenv.Eventually(t, "told who does not answer", func() bool {
+		o, err := a.Overview(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := strings.Join(o.Remarks, "\n")
+		if o.Brokers[1].State == "here" && !strings.Contains(text, "Broker 2 did not respond at "+clients[1]) {
+			t.Errorf("broker 2 counts as here, and nobody says that it does not answer: %s", text)
+		}
+		return strings.Contains(text, "The cluster has no active controller") && strings.Contains(text, "Restart broker 2 and broker 3")
+	})
+}

@@ -1,0 +1,52 @@
+package broker_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/streambus/streambus/engine/disk"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// TestAChangeIsTriedAgain has a topic get a setting while one broker's disk has no room for what it changes there. It is carried out when there is,
+// without another change.
+func TestAChangeIsTriedAgain(t *testing.T) {
+	t.Parallel()
+	var full atomic.Bool
+	var refused atomic.Int64
+	disks := make([]disk.FS, 3)
+	for i := range disks {
+		disks[i] = disk.NewMem()
+	}
+	disks[1] = disk.Inject(disks[1], func(op disk.Op, name string) error {
+		if full.Load() && op == "write" && strings.Contains(name, "checkpoint") {
+			refused.Add(1)
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	c := startClusterOn(t, disks)
+	adm := kadm.NewClient(c.client())
+	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	full.Store(true)
+	some := "1000"
+	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
+		{ResourceType: 2, ResourceName: "orders", Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "flush.messages", Value: &some}}}}}
+	var done wire.IncrementalAlterConfigsResponse
+	dial(t, c.brokers[0].addr).call(1, &set, &done) // the one with the full disk answers when it has carried the change out
+	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {
+		t.Fatal(code)
+	}
+	testenv.Eventually(t, "the change is retried", func() bool { return refused.Load() >= 2 })
+	full.Store(false)
+	dial(t, c.brokers[1].addr).call(1, &set, &done) // the same again is no change
+	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {
+		t.Error(code)
+	}
+}

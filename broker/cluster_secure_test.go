@@ -1,0 +1,121 @@
+package broker_test
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/freeport"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TestClusterIsLocked goes from a cluster in the clear to one with TLS, logins and rules, broker by broker, as docs/operations/tls.md says it, while clients
+// write: all that they wrote is there, and nobody gets in any more who has no login.
+func TestClusterIsLocked(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	dir, trusting := newCerts(t)
+	ctx := within(t, forever)
+	clear := c.client(kgo.DefaultProduceTopic("orders"))
+	adm := kadm.NewClient(clear)
+	createReplicated(t, adm, 3, "orders")
+	const each = 50
+	// write writes until it is told to stop, and at least so many records. It says how many were acknowledged.
+	write := func(cl *kgo.Client, who string) (stop func() int) {
+		ctx, cancel := context.WithCancel(ctx)
+		var wg sync.WaitGroup
+		n := 0
+		wg.Go(func() {
+			for ; ctx.Err() == nil || n < each; n++ {
+				if err := cl.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint(who, n))).FirstErr(); err != nil {
+					t.Errorf("%s, record %d: %v", who, n, err)
+					return
+				}
+				time.Sleep(time.Millisecond)
+			}
+		})
+		return func() int { cancel(); wg.Wait(); return n }
+	}
+	roll := func(client *kadm.Client, change func(i int) []string) {
+		t.Helper()
+		for i, b := range c.brokers {
+			b.stop()
+			c.sets[i] = append(c.sets[i], change(i)...)
+			c.start(i)
+			testenv.Eventually(t, fmt.Sprintf("broker %d in sync again", i+1), func() bool {
+				m, err := client.Metadata(ctx, "orders")
+				if err != nil {
+					return false
+				}
+				for _, p := range m.Topics["orders"].Partitions {
+					if len(p.ISR) != 3 {
+						return false
+					}
+				}
+				return len(m.Topics["orders"].Partitions) == 3
+			})
+		}
+	}
+
+	// One by one, each gets a listener where clients log in over TLS, and speaks TLS with the brokers that do.
+	stop := write(clear, "clear")
+	locked, open := freeport.Find(t, 3), make([]string, 3)
+	for i, set := range c.sets {
+		open[i] = strings.TrimPrefix(set[0], "listeners=")
+	}
+	roll(adm, func(i int) []string {
+		return []string{
+			fmt.Sprintf("listeners=%s,SASL_SSL://127.0.0.1:%d", open[i], locked[i]), "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,BROKERS:SSL",
+			"inter.broker.tls.optional=true", "super.users=User:ANONYMOUS", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile),
+			"tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile), "tls.ca.file=" + filepath.Join(dir, certs.CAFile),
+		}
+	})
+
+	// The clients get users, rules and new addresses.
+	if _, err := adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "wonder"}}); err != nil {
+		t.Fatal(err)
+	}
+	rules := kadm.NewACLs().Topics("orders").Operations(kmsg.ACLOperationAll).ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:alice").AllowHosts()
+	if made, err := adm.CreateACLs(ctx, rules); err != nil || len(made) != 1 || made[0].Err != nil {
+		t.Fatal(err, made)
+	}
+	var seeds []string
+	for _, port := range locked {
+		seeds = append(seeds, fmt.Sprint("127.0.0.1:", port))
+	}
+	alice := c.client(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic("orders"), kgo.DialTLSConfig(trusting), kgo.SASL(mechanisms("", "alice", "wonder")[0]))
+	stopAlice := write(alice, "alice")
+	written := stop()
+
+	// One by one, what is in the clear is taken away.
+	roll(kadm.NewClient(alice), func(i int) []string {
+		_, brokers, _ := strings.Cut(open[i], ",")
+		return []string{fmt.Sprintf("listeners=SASL_SSL://127.0.0.1:%d,%s", locked[i], brokers), "inter.broker.tls.optional=false", "super.users="}
+	})
+	written += stopAlice()
+
+	got := map[string]int{}
+	reader := c.client(kgo.SeedBrokers(seeds...), kgo.ConsumeTopics("orders"), kgo.DialTLSConfig(trusting), kgo.SASL(mechanisms("", "alice", "wonder")[0]))
+	for n := 0; n < written && ctx.Err() == nil; {
+		reader.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			got[string(r.Value)]++
+			n++
+		})
+	}
+	if len(got) != written || written < 2*each {
+		t.Errorf("%d of %d records are there", len(got), written)
+	}
+	for i, b := range c.brokers {
+		if logs := b.logs.String(); !strings.Contains(logs, "mechanism=SSL") || strings.Contains(logs, "inter.broker.tls.optional") {
+			t.Errorf("broker %d takes others without TLS", i+1)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package broker
+
+import (
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/quota"
+	"golang.org/x/sys/unix"
+)
+
+// connections applies the current connection limits to the server. It leaves file descriptors for the logs, which
+// cannot roll a segment without one. The Go runtime has already raised the soft open-file limit to the hard one.
+type connections struct {
+	live        *config.Live
+	server      *listen.Server
+	quotas      *quota.Manager
+	logger      *slog.Logger
+	memoryLimit int // allowed by the memory limit
+
+	mu             sync.Mutex // held by limit
+	cappedByFiles  bool       // already logged
+	cappedByMemory bool       // already logged
+}
+
+// minFreeFiles is the minimum of descriptors kept for new segments, directory syncs and probes.
+const minFreeFiles = 64
+
+// allowedConnections returns how many connections fit under the open-file limit, given open descriptors of which conns
+// are connections. It keeps a quarter of the remainder for the logs.
+func allowedConnections(limit uint64, open, conns int) int {
+	allowed := int(min(limit, 1<<30)) - (open - conns)
+	return max(allowed-max(allowed/4, minFreeFiles), 1)
+}
+
+// capByFiles lowers max.connections to what the open-file limit allows, and logs that. The caller holds mu.
+func (c *connections) capByFiles(setting, conns int) int {
+	var limit unix.Rlimit
+	list, err := os.ReadDir("/proc/self/fd")
+	if err != nil || unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return setting // the limit is unknown
+	}
+	allowed := allowedConnections(limit.Cur, len(list)-1, conns) // ReadDir used one
+	if allowed >= setting {
+		c.cappedByFiles = false
+		return setting
+	}
+	if !c.cappedByFiles {
+		c.logger.Warn("the open-file limit allows fewer connections than max.connections; raise it (ulimit -n, LimitNOFILE=)",
+			"open_files", limit.Cur, "max.connections", setting, "taken", allowed)
+	}
+	c.cappedByFiles = true
+	return allowed
+}
+
+// capByMemory lowers max.connections to what the memory limit allows, and logs that. The caller holds mu.
+func (c *connections) capByMemory(setting int) int {
+	if setting > c.memoryLimit && !c.cappedByMemory {
+		c.logger.Info("the memory limit allows fewer connections than max.connections", "max.connections", setting, "allowed", c.memoryLimit)
+	}
+	c.cappedByMemory = setting > c.memoryLimit
+	return min(setting, c.memoryLimit)
+}
+
+// limit recomputes and applies the limits.
+func (c *connections) limit() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v := c.live.View()
+	perIP, _ := config.PerIP(v.Value("max.connections.per.ip.overrides").Items) // validated when it was set
+	c.server.SetLimits(listen.Limits{
+		Conns: c.capByFiles(c.capByMemory(v.Int("max.connections")), c.server.Conns()) + socketConns, ConnsPerIP: v.Int("max.connections.per.ip"), PerIP: perIP,
+		Delay: func(ip string) time.Duration { return c.quotas.Connect(time.Now(), ip) },
+	})
+}
+
+// filesInterval is how often the connection limit is recomputed, because logs open more files as they grow.
+const filesInterval = 30 * time.Second

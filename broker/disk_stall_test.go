@@ -1,0 +1,143 @@
+package broker_test
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TestDiskHangs: when the disk of a broker does not answer any more, others lead what it led, and producers go on. It comes back when the disk does.
+func TestDiskHangs(t *testing.T) {
+	t.Parallel()
+	for name, controls := range map[string]bool{"a follower of the controller": false, "the controller": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, memDir, append(defaultTimeouts, "leader.imbalance.check.interval.seconds=1")...)
+			disks := make([]*breaker, 3)
+			for i := range disks {
+				disks[i], c.failpoints[i] = failpoints(t, healthy)
+			}
+			c.startAll()
+			ctx := within(t, 2*testTimeout)
+			hasty := kgo.RequestTimeoutOverhead(10 * time.Second) // for a broker that hangs
+			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), hasty)
+			adm := kadm.NewClient(cl)
+			createReplicated(t, adm, 3, "orders")
+			var i int
+			leads := func() (n int) {
+				m, err := adm.Metadata(ctx, "orders")
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, p := range m.Topics["orders"].Partitions {
+					if p.Leader == int32(i+1) {
+						n++
+					}
+				}
+				return n
+			}
+			testenv.Eventually(t, "the broker leads a partition", func() bool {
+				awaitFullISR(t, adm, "orders")
+				if i = int(awaitController(t, cl)) - 1; !controls {
+					i = (i + 1) % 3
+				}
+				return leads() > 0
+			})
+			disk := disks[i]
+			disk.hear()
+			disk.say("delay=10m full=false skew=0s")
+			disk.hear()
+			created := make(chan error, 1)
+			if controls { // and has begun with this when it finds out that it cannot write
+				go func() {
+					topic := kmsg.NewCreateTopicsRequestTopic()
+					topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "late", 1, 3
+					req := kmsg.NewPtrCreateTopicsRequest()
+					req.Topics = append(req.Topics, topic)
+					_, err := cl.SeedBrokers()[i].Request(ctx, req)
+					created <- err
+				}()
+			} else {
+				created <- nil
+			}
+			for leads() > 0 { // what it is asked to write hangs
+				if err := cl.ProduceSync(ctx, kgo.StringRecord("x"), kgo.StringRecord("y"), kgo.StringRecord("z")).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := cl.ProduceSync(ctx, kgo.StringRecord("x"), kgo.StringRecord("y"), kgo.StringRecord("z")).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+			testenv.Eventually(t, "told how the cluster does by others, though this broker is asked", func() bool {
+				o, err := connect(t, c.brokers[i].addr).Overview(ctx)
+				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is down", i+1))
+			})
+			// Its own metadata waits for the disk, too. It hears from the controller that others lead, a moment after they do.
+			testenv.Eventually(t, "the broker whose disk hangs sends nobody to itself", func() bool {
+				said, err := cl.SeedBrokers()[i].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+				return err == nil && ledIn(said, i+1) == 0
+			})
+			if err := <-created; err != nil {
+				t.Errorf("who wants a topic of the controller is not answered: %v", err)
+			}
+			disk.say(healthy)
+			disk.hear()
+			testenv.Eventually(t, "the broker leads again", func() bool { return leads() > 0 })
+		})
+	}
+}
+
+// hangs finds a disk that has not answered for 5 s or more.
+var hangs = regexp.MustCompile(`(?m)^streambus_disk_unanswered_seconds ([5-9]|\d\d)`)
+
+// TestDiskHangsAlone: nobody takes over from a broker that is alone, so its log, /readyz and a metric say why its clients wait.
+func TestDiskHangsAlone(t *testing.T) {
+	t.Parallel()
+	disk, own := failpoints(t, healthy)
+	b := startWith(t, broker.Options{Failpoints: own}, memDir(t), anyHTTP)
+	disk.hear()
+	cl := b.client(kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation())
+	if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("x")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	disk.say("delay=10m full=false skew=0s")
+	disk.hear()
+	written := make(chan error, 1)
+	cl.Produce(within(t, forever), kgo.StringRecord("y"), func(_ *kgo.Record, err error) { written <- err })
+	testenv.Eventually(t, "told that the disk hangs", func() bool {
+		code, body := get(t, b.HTTPAddr(), "/readyz")
+		return code == 200 && strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "disk is stalled")
+	})
+	if _, text := get(t, b.HTTPAddr(), "/metrics"); !hangs.MatchString(text) {
+		t.Error("streambus_disk_unanswered_seconds does not say that the disk hangs")
+	}
+	disk.say(healthy)
+	disk.hear()
+	if err := <-written; err != nil {
+		t.Error(err)
+	}
+	testenv.Eventually(t, "told that it is over", func() bool {
+		_, body := get(t, b.HTTPAddr(), "/readyz")
+		return !strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "disk is responsive again")
+	})
+}
+
+// ledIn counts the partitions that a broker leads, by an answer to a question for metadata.
+func ledIn(m kmsg.Response, broker int) (n int) {
+	for _, t := range m.(*kmsg.MetadataResponse).Topics {
+		for _, p := range t.Partitions {
+			if p.Leader == int32(broker) {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,91 @@
+//go:build e2e && clients
+
+package broker_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestJavaOutlivesItsCoordinators has Kafka's own clients copy records in transactions, by both group protocols, while each broker in turn is killed:
+// every record is copied once, and nobody sees an error.
+func TestJavaOutlivesItsCoordinators(t *testing.T) {
+	t.Parallel()
+	jars := filepath.Join("..", "bin", "clients", "kafka-4")
+	if _, err := os.Stat(jars); err != nil {
+		t.Fatal("Kafka's clients are not here: broker/clients/install.sh fetches them")
+	}
+	classes := t.TempDir()
+	path := filepath.Join(jars, "*") + ":" + classes
+	if out, err := exec.Command("javac", "-nowarn", "-d", classes, "-cp", path, filepath.Join("clients", "java", "Exactly.java")).CombinedOutput(); err != nil {
+		t.Fatalf("javac: %v\n%s", err, out)
+	}
+	c := spawnCluster(t)
+	ctx := within(t, forever)
+	producer := c.client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	adm := kadm.NewClient(producer)
+	copies := []string{"classic", "consumer"}
+	if _, err := adm.CreateTopics(ctx, 3, 3, nil, append(copies, "in")...); err != nil {
+		t.Fatal(err)
+	}
+	said := map[string]*safeBuffer{}
+	for _, protocol := range copies {
+		said[protocol] = &safeBuffer{}
+		java := exec.CommandContext(ctx, "java", "-cp", path, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "Exactly", strings.Join(c.seeds(), ","), "in", protocol, protocol)
+		java.Stdout, java.Stderr = said[protocol], said[protocol]
+		if err := java.Start(); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = java.Process.Kill(); _ = java.Wait() })
+	}
+	const each = 100
+	for round := range 4 {
+		if round > 0 {
+			for _, topic := range append(copies, "in", "__consumer_offsets", "__transaction_state") {
+				c.awaitFullISR(adm, topic)
+			}
+			c.procs[round-1].kill()
+		}
+		for i := range each {
+			if err := producer.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(round*each+i))).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, protocol := range copies {
+			began := time.Now()
+			for !strings.Contains(said[protocol].String(), fmt.Sprintf("copied %d\n", (round+1)*each)) {
+				if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
+					t.Fatalf("%s has not copied all:\n%s", protocol, said[protocol])
+				}
+			}
+			t.Logf("round %d: %s goes on after %v", round, protocol, time.Since(began).Round(time.Millisecond))
+		}
+		if round > 0 {
+			c.start(round - 1)
+			c.procs[round-1].waitReady()
+		}
+	}
+	for _, protocol := range copies {
+		seen := map[string]int{}
+		consumer := c.client(kgo.ConsumeTopics(protocol), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		for n := 0; n < 4*each && ctx.Err() == nil; {
+			consumer.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++; n++ })
+		}
+		for i := range 4 * each {
+			if n := seen[fmt.Sprint(i)]; n != 1 {
+				t.Errorf("%s: record %d came %d times", protocol, i, n)
+			}
+		}
+		if text := said[protocol].String(); strings.Contains(text, "aborted") || strings.Contains(text, "Exception") {
+			t.Errorf("%s saw errors:\n%s", protocol, text)
+		}
+	}
+}

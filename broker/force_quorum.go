@@ -1,0 +1,74 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/quorum"
+)
+
+// StalePartition is a partition whose latest records are only on other brokers.
+type StalePartition struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Whole     []int32 `json:"whole"` // the brokers with all committed records: the ISR and the eligible leaders
+	Here      bool    `json:"here"`  // this broker has an out-of-sync replica
+}
+
+// ForceNewQuorum makes the broker of a data directory the only voter of its cluster's metadata quorum, after a majority
+// of the voters is permanently lost. It returns the partitions that this broker cannot lead without data loss. The
+// broker must be stopped. It fails if the directory belongs to no cluster, with engine.ErrLocked, or with a disk error.
+func ForceNewQuorum(ctx context.Context, dir string) (stale []StalePartition, err error) {
+	e, err := openStopped(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, e.Close()) }()
+	if !slices.Contains(e.Names(), metadataLogName) {
+		return nil, lostMetadata(dir, nil)
+	}
+	metadataLog, err := partition.Open(e, metadataLogName, 0, meta.LogOptions())
+	if err != nil {
+		return nil, err
+	}
+	var applyErr error
+	store, err := meta.OpenMember(ctx, metadataLog, func(err error) { applyErr = errors.Join(applyErr, err) })
+	if err != nil {
+		return nil, err
+	}
+	self, m := peer.MemberOf(store.Member().Directory()), store.Member().Machine()
+	index, parts, err := quorum.Alone(self, store.Member().Kept(), m.Apply)
+	if err = errors.Join(err, applyErr); err != nil {
+		return nil, err
+	}
+	i, node := store.Image(), meta.NoBroker
+	if b := peer.BrokerOf(i, self); b != nil {
+		node = b.ID
+	}
+	rules := control.Rules{MinISR: func(*meta.Topic) int { return 1 }, Unclean: func(*meta.Topic) bool { return false }}
+	if i, err = i.With(index, rules.Survive(i, node)...); err != nil {
+		return nil, err
+	}
+	return stalePartitions(i, node), m.Restore(index, i.State(), parts)
+}
+
+func stalePartitions(i *meta.Image, node int32) (all []StalePartition) {
+	for t := range i.Topics.Values() {
+		for p, at := range t.Replicas {
+			if whole := append(slices.Clone(at.ISR), at.Eligible...); !slices.Contains(whole, node) {
+				all = append(all, StalePartition{t.Name, int32(p), whole, slices.Contains(at.Brokers, node)})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b StalePartition) int {
+		return strings.Compare(fmt.Sprintf("%s-%09d", a.Topic, a.Partition), fmt.Sprintf("%s-%09d", b.Topic, b.Partition))
+	})
+	return all
+}

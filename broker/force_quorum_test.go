@@ -1,0 +1,147 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestMostVotersAreLost has two of three brokers lose their disks at once. The third goes on with all records, and the others join it with empty ones.
+func TestMostVotersAreLost(t *testing.T) {
+	t.Parallel()
+	c := startClusterOnDisk(t, defaultTimeouts...)
+	ctx := within(t, forever)
+	cl := c.client(kgo.DefaultProduceTopic("orders"))
+	adm := kadm.NewClient(cl)
+	createReplicated(t, adm, 3, "orders")
+	if _, err := adm.CreateTopic(ctx, 1, 2, nil, "elsewhere"); err != nil {
+		t.Fatal(err)
+	}
+	var count kadm.AlterPartitionAssignmentsReq
+	count.Assign("elsewhere", 0, []int32{2, 3})
+	if r, err := adm.AlterPartitionAssignments(ctx, count); err != nil || r.Error() != nil {
+		t.Fatal(r, err)
+	}
+	testenv.Eventually(t, "elsewhere has moved", func() bool {
+		r, err := adm.ListPartitionReassignments(ctx, kadm.TopicsSet{"elsewhere": {0: {}}})
+		return err == nil && len(r) == 0
+	})
+	write := func(cl *kgo.Client, from, to int) {
+		t.Helper()
+		for i := from; i < to; i++ {
+			if err := cl.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i))).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	write(cl, 0, 100)
+	testenv.Eventually(t, "all in sync", func() bool { // or the survivor could not know that it has all
+		m, err := adm.Metadata(ctx, "orders")
+		return err == nil && !slices.ContainsFunc(m.Topics["orders"].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 3 })
+	})
+	cl.Close()
+	for _, i := range []int{1, 2, 0} { // the survivor ran last
+		c.brokers[i].stop()
+	}
+	stale, err := broker.ForceNewQuorum(ctx, c.dirs[0])
+	if err != nil || len(stale) != 1 || stale[0].Topic != "elsewhere" || stale[0].Here {
+		t.Fatalf("%+v, %v", stale, err)
+	}
+	for i := range 2 {
+		if err := os.RemoveAll(c.dirs[1+i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var together sync.WaitGroup
+	for i := range 3 {
+		together.Go(func() { c.start(i) })
+	}
+	together.Wait()
+	if t.Failed() {
+		return
+	}
+	cl = c.client(kgo.DefaultProduceTopic("orders"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	write(cl, 100, 200)
+	seen := map[string]int{}
+	for len(seen) < 200 && ctx.Err() == nil {
+		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { seen[string(r.Value)]++ })
+	}
+	for i := range 200 {
+		if n := seen[fmt.Sprint(i)]; n != 1 {
+			t.Errorf("record %d is there %d times", i, n)
+		}
+	}
+	testenv.Eventually(t, "three vote", func() bool {
+		_, voters, _ := quorumOf(ctx, t, cl)
+		return len(voters) == 3
+	})
+}
+
+// TestGivenUpBrokersComeBack: one of three was told to decide alone, and the two others are back with their disks. Without it they go on by themselves, and it
+// does not start beside them. Beside it they join.
+func TestGivenUpBrokersComeBack(t *testing.T) {
+	t.Parallel()
+	c := startClusterOnDisk(t, "controller.quorum.election.timeout.ms=3000") // two of them have to elect a leader, and keep it
+	ctx := within(t, forever)
+	cl := c.client()
+	testenv.Eventually(t, "three vote", func() bool {
+		_, voters, _ := quorumOf(ctx, t, cl)
+		return len(voters) == 3
+	})
+	cl.Close()
+	for _, i := range []int{1, 2, 0} {
+		c.brokers[i].stop()
+	}
+	if _, err := broker.ForceNewQuorum(ctx, c.dirs[0]); err != nil {
+		t.Fatal(err)
+	}
+	others := func() {
+		t.Helper()
+		var together sync.WaitGroup
+		for i := range 2 {
+			together.Go(func() { c.start(1 + i) })
+		}
+		if together.Wait(); t.Failed() {
+			t.FailNow()
+		}
+	}
+	others()
+	settings, err := config.Load(config.Sources{DataDir: c.dirs[0], Set: slices.Concat(small, c.sets[0])})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b, err := broker.New(ctx, broker.Options{Config: settings, Logger: slog.New(slog.DiscardHandler)}); err == nil || !strings.Contains(err.Error(), "--new-quorum") {
+		t.Errorf("it starts beside those that go on without it: %v", err)
+		if err == nil {
+			_ = b.Close()
+		}
+	}
+	c.brokers[1].stop()
+	c.brokers[2].stop()
+
+	c.start(0)
+	if _, err := kadm.NewClient(c.brokers[0].client()).CreateTopic(ctx, 1, 1, nil, "new"); err != nil {
+		t.Fatal(err)
+	}
+	others()
+	for _, b := range c.brokers {
+		cl := b.client()
+		testenv.Eventually(t, "three vote, and all know what the one has decided", func() bool {
+			_, voters, _ := quorumOf(ctx, t, cl)
+			all, err := kadm.NewClient(cl).ListTopics(ctx, "new")
+			return len(voters) == 3 && err == nil && all["new"].Err == nil
+		})
+	}
+}

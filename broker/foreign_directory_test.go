@@ -1,0 +1,70 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/admin"
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestFolderInTheWay: a topic for which there is a folder of Kafka's does not exist. Who creates it, or adds partitions, is told which folder is in the way.
+func TestFolderInTheWay(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	strange := []string{filepath.Join(dir, "orders-0"), filepath.Join(dir, "grows-1"), filepath.Join(dir, "auto-0")}
+	for _, name := range strange {
+		if err := errors.Join(os.Mkdir(name, 0o700), os.WriteFile(filepath.Join(name, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := start(t, dir)
+	a := connect(t, b.addr)
+	refused := func(err error, path string) {
+		t.Helper()
+		if !errors.Is(err, kerr.KafkaStorageError) || !strings.Contains(err.Error(), "directory "+path+" was not created") || !strings.Contains(err.Error(), "move it out") {
+			t.Errorf("%v", err)
+		}
+	}
+	create := func(name string) error {
+		_, err := a.CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, name)
+		return err
+	}
+	refused(create("orders"), strange[0])
+	if err := create("grows"); err != nil {
+		t.Fatal(err)
+	}
+	all, err := b.admin().UpdatePartitions(within(t, testTimeout), 2, "grows")
+	if err != nil || !errors.Is(all["grows"].Err, kerr.KafkaStorageError) {
+		t.Errorf("add a partition: %v, %+v", err, all)
+	}
+
+	late := filepath.Join(dir, "late-0") // it comes while the broker runs, which must not take it for a failure of the disk
+	if err := errors.Join(os.Mkdir(late, 0o700), os.WriteFile(filepath.Join(late, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	refused(create("late"), late)
+	if err := errors.Join(os.RemoveAll(late), create("late")); err != nil {
+		t.Errorf("without the folder: %v", err)
+	}
+
+	cl := b.client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
+	written := make(chan error, 1)
+	cl.Produce(within(t, testTimeout), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
+	testenv.Eventually(t, "the log names the folder", func() bool { return strings.Contains(b.logs.String(), "directory "+strange[2]+" was not created") })
+	for _, name := range strange {
+		if err := os.Rename(name, filepath.Join(t.TempDir(), "away")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(create("orders"), <-written); err != nil {
+		t.Errorf("without the folders: %v", err)
+	}
+}

@@ -1,0 +1,304 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/tools/testenv"
+	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// member is a consumer that commits what it has read, and counts what happens to it.
+type member struct {
+	*kgo.Client
+	group string
+	mu    sync.Mutex
+	got   map[string]int
+	moved int // how often partitions came or went
+}
+
+func (c *processCluster) member(ctx context.Context, group string, opts ...kgo.Opt) *member {
+	m := &member{group: group, got: map[string]int{}}
+	count := func(_ context.Context, _ *kgo.Client, which map[string][]int32) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.moved += len(which)
+	}
+	m.Client = c.client(append([]kgo.Opt{
+		kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit(),
+		kgo.FetchMaxWait(time.Second),
+		kgo.OnPartitionsAssigned(count), kgo.OnPartitionsRevoked(count), kgo.OnPartitionsLost(count),
+	}, opts...)...)
+	var wg sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	c.t.Cleanup(func() { cancel(); wg.Wait() })
+	wg.Go(func() {
+		for ctx.Err() == nil {
+			fetches := m.PollFetches(ctx)
+			if fetches.IsClientClosed() { // its context may end before this one
+				return
+			}
+			if err := fetches.Err(); err != nil && ctx.Err() == nil {
+				c.trouble(group, err)
+			}
+			m.mu.Lock()
+			fetches.EachRecord(func(r *kgo.Record) { m.got[string(r.Value)]++ })
+			m.mu.Unlock()
+			for err := m.CommitUncommittedOffsets(ctx); err != nil && ctx.Err() == nil; err = m.CommitUncommittedOffsets(ctx) {
+				c.trouble(group, fmt.Errorf("commit: %w", err))
+				time.Sleep(50 * time.Millisecond)
+			}
+		}
+	})
+	return m
+}
+
+// trouble takes an error that a client gave to its user. None may be a broker's answer, or speak of lost records. A broker that does not answer is another matter: franz-go tries
+// for 30 s, which three requests to a paused broker can use up, and then leaves it to its user to try again.
+func (c *processCluster) trouble(who string, err error) {
+	c.t.Helper()
+	answer, loss := (*kerr.Error)(nil), (*kgo.ErrDataLoss)(nil)
+	if errors.As(err, &answer) || errors.As(err, &loss) {
+		c.t.Errorf("%s: %v", who, err)
+		return
+	}
+	c.t.Logf("%s: %v", who, err)
+}
+
+func (m *member) state() (records, twice, moved int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, n := range m.got {
+		if n > 1 {
+			twice++
+		}
+	}
+	return len(m.got), twice, m.moved
+}
+
+// TestGroupsOutliveTheirCoordinators takes each broker away in turn, and with it the coordinators of some groups. No member is given other partitions, and
+// nothing is read twice.
+func TestGroupsOutliveTheirCoordinators(t *testing.T) {
+	t.Parallel()
+	c := spawnCluster(t)
+	ctx := within(t, forever)
+	producer := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+	adm := kadm.NewClient(producer)
+	createReplicated(t, adm, 6, "orders")
+	//lint:ignore SA1029 it is franz-go's own key
+	modern := context.WithValue(ctx, "opt_in_kafka_next_gen_balancer_beta", true)
+	var all []*member
+	for i := range 3 { // in partitions of different brokers, most likely
+		all = append(all, c.member(ctx, fmt.Sprint("classic-", i)), c.member(ctx, fmt.Sprint("static-", i), kgo.InstanceID("one")),
+			c.member(ctx, fmt.Sprint("modern-", i), kgo.WithContext(modern)))
+	}
+	sent := 0
+	produce := func(n int) {
+		t.Helper()
+		began := time.Now()
+		for range n {
+			if err := producer.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(sent))).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+			sent++
+		}
+		t.Logf("%d records are there after %v", sent, time.Since(began).Round(time.Millisecond))
+		for _, m := range all {
+			for got, _, _ := m.state(); got < sent; got, _, _ = m.state() {
+				if ctx.Err() != nil {
+					t.Fatalf("%s has read %d of %d records", m.group, got, sent)
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		t.Logf("and all groups have read them after %v", time.Since(began).Round(time.Millisecond))
+	}
+	produce(50)
+	before := make([]int, len(all))
+	for i, m := range all {
+		_, _, before[i] = m.state()
+	}
+	for i, fate := range []string{"killed", "asked to stop", "paused"} {
+		t.Logf("broker %d is %s", i+1, fate)
+		switch p := c.procs[i]; fate {
+		case "killed":
+			p.kill()
+		case "asked to stop": // it hands over what it coordinates
+			p.signal(syscall.SIGTERM)
+			p.wait()
+		case "paused": // it will believe for a moment that it coordinates them yet
+			p.freeze()
+		}
+		produce(50)
+		if fate == "paused" {
+			c.procs[i].signal(syscall.SIGCONT)
+		} else {
+			c.start(i)
+			c.procs[i].waitReady()
+		}
+		c.awaitFullISR(adm, "orders")
+		c.awaitFullISR(adm, "__consumer_offsets")
+	}
+	produce(50)
+	adm = kadm.NewClient(c.client()) // one that has asked before keeps asking a killed coordinator for offsets
+	for i, m := range all {
+		if _, twice, moved := m.state(); twice > 0 || moved != before[i] {
+			t.Errorf("%s: %d records came twice; partitions moved %d times", m.group, twice, moved-before[i])
+		}
+		testenv.Eventually(t, m.group+" has committed all records", func() bool { // the last commit follows the records
+			offsets, err := adm.FetchOffsets(ctx, m.group)
+			committed := int64(0)
+			offsets.Each(func(o kadm.OffsetResponse) { committed += o.At })
+			if err != nil && !kerr.IsRetriable(err) || committed > int64(sent) {
+				t.Fatalf("%s has committed %d of %d: %v", m.group, committed, sent, err)
+			}
+			return committed == int64(sent)
+		})
+	}
+}
+
+// TestCoordinatorThatIsCutOff: a broker that does not hear of the others does not say what a group has committed. One of them may know better by now, and a
+// consumer would begin where it was long ago.
+func TestCoordinatorThatIsCutOff(t *testing.T) {
+	t.Parallel()
+	c := spawnCluster(t)
+	ctx := within(t, 2*testTimeout)
+	adm := kadm.NewClient(c.client())
+	createReplicated(t, adm, 1, "orders")
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 7, -1)
+	testenv.Eventually(t, "the offset is committed", func() bool { return adm.CommitAllOffsets(ctx, "g", offsets) == nil })
+	var here kadm.FindCoordinatorResponse
+	var conn *rawConn
+	committed := func() (int64, wire.ErrorCode) {
+		var resp wire.OffsetFetchResponse
+		conn.call(8, &wire.OffsetFetchRequest{Groups: []wire.OffsetFetchRequestGroup{{GroupID: "g", Topics: []wire.OffsetFetchRequestTopic{{Name: "orders", PartitionIndexes: []int32{0}}}}}}, &resp)
+		if g := resp.Groups[0]; g.ErrorCode != wire.CodeNone {
+			return -1, g.ErrorCode
+		}
+		return resp.Groups[0].Topics[0].Partitions[0].CommittedOffset, wire.CodeNone
+	}
+	testenv.Eventually(t, "told while all are there", func() bool { // others that are slow to answer are as good as away
+		c.awaitFullISR(adm, "__consumer_offsets")
+		if here = adm.FindGroupCoordinators(ctx, "g")["g"]; here.Err != nil {
+			return false
+		}
+		conn = dial(t, fmt.Sprintf("%s:%d", here.Host, here.Port))
+		at, code := committed()
+		if code == wire.CodeNone && at != 7 {
+			t.Errorf("offset %d", at)
+		}
+		return code == wire.CodeNone
+	})
+	for i, p := range c.procs {
+		if int32(i+1) != here.NodeID {
+			p.freeze()
+		}
+	}
+	testenv.Eventually(t, "silent, though it hears nothing of the others", func() bool { // who is stopped may answer for a moment, where many processes want the processor
+		_, code := committed()
+		return code == wire.CodeNotCoordinator
+	})
+	for _, p := range c.procs {
+		p.signal(syscall.SIGCONT)
+	}
+	testenv.Eventually(t, "told when they are back", func() bool {
+		offsets, err := adm.FetchOffsets(ctx, "g")
+		o, ok := offsets.Lookup("orders", 0)
+		return err == nil && ok && o.At == 7
+	})
+}
+
+// TestMembersOfACoordinatorThatIsCutOff: members can reach their coordinator, but the others cannot, and one of them may coordinate the group by now. They are
+// sent there, also who waits for a rebalance, and are members still when they come.
+func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
+	t.Parallel()
+	c := spawnCluster(t)
+	ctx := within(t, 2*testTimeout)
+	adm := kadm.NewClient(c.client())
+	createReplicated(t, adm, 1, "orders")
+	var (
+		here        kadm.FindCoordinatorResponse
+		calm        string // a stable group
+		conn, waits *rawConn
+		stable      wire.JoinGroupResponse
+		corr        int32
+		attempt     int
+	)
+	join := func(group string) *wire.JoinGroupRequest {
+		return &wire.JoinGroupRequest{GroupID: group, SessionTimeoutMs: 300_000, RebalanceTimeoutMs: 300_000, ProtocolType: "any",
+			Protocols: []wire.JoinGroupRequestProtocol{{Name: "any"}}}
+	}
+	beat := func(conn *rawConn) wire.ErrorCode {
+		var resp wire.HeartbeatResponse
+		conn.call(3, &wire.HeartbeatRequest{GroupID: calm, GenerationID: stable.GenerationID, MemberID: stable.MemberID}, &resp)
+		return resp.ErrorCode
+	}
+	// ok is false if the coordinator has moved: the setup then starts over with new groups.
+	ok := func(code wire.ErrorCode) bool {
+		t.Helper()
+		moved := []wire.ErrorCode{wire.CodeNotCoordinator, wire.CodeCoordinatorLoadInProgress, wire.CodeCoordinatorNotAvailable}
+		if code != wire.CodeNone && !slices.Contains(moved, code) {
+			t.Fatal(code)
+		}
+		return code == wire.CodeNone
+	}
+	form := func(group string, joined *wire.JoinGroupResponse) bool {
+		if conn.call(3, join(group), joined); !ok(joined.ErrorCode) {
+			return false
+		}
+		var synced wire.SyncGroupResponse
+		conn.call(3, &wire.SyncGroupRequest{GroupID: group, GenerationID: joined.GenerationID, MemberID: joined.MemberID}, &synced)
+		return ok(synced.ErrorCode)
+	}
+	testenv.Eventually(t, "one coordinator has a stable group and a rebalancing one", func() bool {
+		attempt++
+		var names []string
+		for i := range 20 {
+			names = append(names, fmt.Sprint("group", i, "-", attempt))
+		}
+		adm.FindGroupCoordinators(ctx, names...) // which makes their topic
+		c.awaitFullISR(adm, "__consumer_offsets")
+		found := adm.FindGroupCoordinators(ctx, names...)
+		calm, here = names[0], found[names[0]]
+		at := slices.IndexFunc(names[1:], func(name string) bool { return found[name].NodeID == here.NodeID })
+		if here.Err != nil || at < 0 {
+			return false
+		}
+		busy, address := names[1+at], fmt.Sprintf("%s:%d", here.Host, here.Port)
+		conn, waits = dial(t, address), dial(t, address)
+		if !form(calm, &stable) || !form(busy, new(wire.JoinGroupResponse)) {
+			return false
+		}
+		corr = waits.send(3, join(busy))
+		return ok(beat(conn))
+	})
+	for i, p := range c.procs {
+		if int32(i+1) != here.NodeID {
+			p.freeze()
+		}
+	}
+	testenv.Eventually(t, "sent to another broker", func() bool { return beat(conn) == wire.CodeNotCoordinator })
+	var resp wire.JoinGroupResponse
+	if waits.recv(3, corr, &resp); resp.ErrorCode != wire.CodeNotCoordinator {
+		t.Errorf("who waits for a rebalance is told %v", resp.ErrorCode)
+	}
+	for _, p := range c.procs {
+		p.signal(syscall.SIGCONT)
+	}
+	testenv.Eventually(t, "a member, wherever the group is", func() bool {
+		at := adm.FindGroupCoordinators(ctx, calm)[calm]
+		return at.Err == nil && beat(dial(t, fmt.Sprintf("%s:%d", at.Host, at.Port))) == wire.CodeNone
+	})
+}

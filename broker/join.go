@@ -1,0 +1,174 @@
+package broker
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/cluster"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/follow"
+	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/topics"
+)
+
+// joinCluster opens a cluster member's metadata, bootstraps or joins the cluster, and returns once the broker is
+// registered.
+func (b *Broker) joinCluster(ctx context.Context, l config.Listener, live *config.Live) (*meta.Store, error) {
+	store, err := meta.OpenMember(ctx, b.metadataLog, func(err error) {
+		b.o.Logger.Error("cannot apply cluster metadata written by a newer release; upgrade this broker", "err", err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := b.listeners.bind(); err != nil {
+		return nil, err
+	}
+	o := &membership{config: b.o.Config, logger: b.o.Logger, listener: l}
+	b.membership = o
+	settings, x := controllerSettings(b.o.Config, store), b.listeners.certificate(l.Name)
+	var peers *certs.Peers // nil without TLS
+	if x != nil {
+		peers = newPeers(b.o.Config, l, x, func() []string {
+			return append(brokerHosts(b.o.Config, settings.View().Value(allowedHostsKey), store.Image()), advertisedHost(l))
+		})
+		if warning := admissionWarning(b.o.Config, l, x, settings.View().Value(allowedHostsKey), store.Image()); warning != "" {
+			b.o.Logger.Warn(warning, "listener", l.Name)
+		}
+	}
+	o.calls.Dialer = dialer(b.o, l, x, peers)
+	membership := o.clusterOptions(store, settings)
+	membership.Endpoints, membership.Flushing, membership.Now = b.listeners.registered(), b.engine.Flushing, b.now
+	membership.Exhausted = func() bool { return len(b.engine.Lacks()) > 0 }
+	membership.OnIsolated = func() { b.server.Disconnect() } // only after Ready; fails the requests that wait for the ISR
+	o.cluster = cluster.New(membership)
+	early := api.New(api.Options{NodeID: o.node(), Store: store, Cluster: o.cluster, Brokers: l.Name, Logger: b.o.Logger, Draining: b.tasks.draining})
+	o.server = listen.Serve([]listen.Listener{b.listeners.forBrokers(o.calls.Dialer.AllowPlaintext, peers, func(p listen.Peer) listen.Session {
+		if s := o.handlers.Load(); s != nil {
+			return s.Session(p)
+		}
+		return early.Session(p)
+	})}, listen.Options{Logger: b.o.Logger, IdleTimeout: time.Hour, BudgetBytes: peerBytes(b.memory)})
+	o.followers = follow.New(o.followerOptions(store, live, b.memory.Replication))
+	waits := o.cluster.Lifecycle.Waiting
+	b.health.waits.Store(&waits)
+	b.health.cluster.Store(o.cluster)
+	if err := o.cluster.Open(ctx); err != nil {
+		return nil, err
+	}
+	store.IDsFrom(o.cluster.Peers.ProducerIDs)
+	return store, nil
+}
+
+// dialer returns the dialer for inter-broker connections. x is the certificate of the inter-broker listener l, or nil.
+func dialer(o Options, l config.Listener, x *certificate, peers *certs.Peers) *peer.Dialer {
+	c := o.Config
+	d := &peer.Dialer{Timeout: 2 * time.Second, ClientID: "broker-" + strconv.Itoa(c.Int("node.id")), Overrides: c.Overrides()}
+	if x != nil {
+		d.TLS = func() *tls.Config { return x.forPeers(peers) }
+		d.AllowPlaintext = c.Value("inter.broker.tls.optional").On
+	}
+	if d.AllowPlaintext {
+		o.Logger.Warn("the inter-broker listener also accepts unauthenticated plaintext connections; once all brokers use TLS, restart them without inter.broker.tls.optional", "listener", l.Name)
+	}
+	return d
+}
+
+// controllerSettings returns broker settings that follow the metadata directly. The controller needs them, because the
+// broker's own view is updated later: at startup, only after the first leader elections.
+func controllerSettings(c *config.Config, store *meta.Store) *config.Live {
+	live, node := config.NewLive(c), int32(c.Int("node.id"))
+	// invalid values are logged when the broker applies them
+	store.Watch(func(i *meta.Image) { live.Set(i.Brokers[node], i.Brokers[meta.EveryBroker]) })
+	return live
+}
+
+// clusterOptions returns the cluster's options, except those that depend on the listeners and the engine.
+func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluster.Options {
+	c := o.config
+	return cluster.Options{
+		Node: o.node(), Rack: c.Value("broker.rack").Raw, Listener: o.listener.Name, Store: store, Servers: c.Servers(), Dialer: o.calls.Dialer,
+		Election: millis(c, "controller.quorum.election.timeout.ms"), Session: millis(c, "broker.session.timeout.ms"),
+		Rebalance: rebalanceInterval(c), Logger: o.logger,
+		Rules: control.Rules{
+			MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
+			Unclean: func(t *meta.Topic) bool { return live.View().Topic(t.Settings, "unclean.leader.election.enable").On },
+		},
+		Factor:     func(t *meta.Topic) int { return topics.Factor(live.View(), t) },
+		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await,
+	}
+}
+
+// followerOptions returns the options for replicating from leaders.
+func (o *membership) followerOptions(store *meta.Store, live *config.Live, bufferBytes int64) follow.Options {
+	c, node := o.config, o.node()
+	return follow.Options{
+		Node: node, Dialer: o.calls.Dialer, Logger: o.logger,
+		Target: func(id int32) peer.Target { return peer.TargetOf(store.Image().Registered[id]) },
+		Epoch: func() int64 {
+			if x := store.Image().Registered[node]; x != nil {
+				return x.Epoch
+			}
+			return -1
+		},
+		Lost: o.cluster.Detector.Failed, Met: o.cluster.Detector.Reached,
+		MaxWait: millis(c, "replica.fetch.wait.max.ms"), Backoff: millis(c, "replica.fetch.backoff.ms"),
+		Rate: func(at control.Partition) int64 {
+			return throttleRate(live.View(), store.Image().ByID.Get(at.Topic), node, at.Index)
+		},
+		MaxBytes: c.Int("replica.fetch.response.max.bytes"), Partition: c.Int("replica.fetch.max.bytes"),
+		BufferBytes: bufferBytes,
+	}
+}
+
+// throttleRate returns a follower's replication limit for a partition in bytes per second, or -1 if it is not
+// throttled. It is called often and the list may name thousands of replicas, so it scans the list instead of parsing
+// it.
+func throttleRate(v *config.View, t *meta.Topic, node, partition int32) int64 {
+	rate := v.Long("follower.replication.throttled.rate")
+	if t == nil || rate == math.MaxInt64 {
+		return -1
+	}
+	one := fmt.Sprintf("%d:%d", partition, node)
+	for item := range strings.SplitSeq(t.Settings["follower.replication.throttled.replicas"], ",") {
+		if item = strings.TrimSpace(item); item == one || item == "*" {
+			return rate
+		}
+	}
+	return -1
+}
+
+// rebalanceInterval returns the interval of automatic preferred leader elections, or 0 if they are disabled.
+func rebalanceInterval(c *config.Config) time.Duration {
+	if !c.Bool("auto.leader.rebalance.enable") {
+		return 0
+	}
+	return time.Duration(c.Long("leader.imbalance.check.interval.seconds")) * time.Second
+}
+
+// outOfSyncReplicas counts a broker's replicas that have a leader and are not in the ISR.
+func outOfSyncReplicas(i *meta.Image, node int32) (n int) {
+	for t := range i.Topics.Values() {
+		for _, at := range t.Replicas {
+			if at.Leader != meta.NoBroker && slices.Contains(at.Brokers, node) && !slices.Contains(at.ISR, node) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// errStandalone explains that a cluster member's data directory was opened without cluster settings.
+func errStandalone(c *config.Config, err error) error {
+	return fmt.Errorf("%s: %w: restore the settings controller.quorum.bootstrap.servers and inter.broker.listener.name", c.DataDir(), err)
+}

@@ -1,0 +1,238 @@
+package broker
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/certs"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/meta"
+)
+
+// listeners holds the configured listeners, in order, and their sockets once they are bound.
+type listeners struct {
+	configured   []config.Listener
+	certificates []*certificate // of the TLS listeners, including HTTPS
+	bound        []net.Listener
+	socket       *socket // in the data directory; may be nil
+}
+
+// check rejects insecure or unavailable addresses and loads the certificates, so that these errors come before a
+// possibly long recovery.
+func (d *listeners) check(c *config.Config, insecure bool, now func() time.Time) error {
+	d.configured = c.Listeners()
+	for _, l := range d.configured {
+		if missing := c.Reachable(l); missing != "" && !insecure {
+			return fmt.Errorf("%w on %q, which other machines can reach: listener %s has %s; "+
+				"listen on loopback (--set listeners=%s://127.0.0.1:%d), authenticate clients over TLS (`streambus tls init` sets that up), "+
+				"or pass --insecure on a private network", ErrPlaintext, l.Bind.Addr(), l.Name, missing, l.Name, l.Bind.Port)
+		}
+		if !l.Protocol.TLS() {
+			continue
+		}
+		x, err := loadCertificate(c, l, advertisedHost(l), now)
+		if err != nil {
+			return err
+		}
+		d.certificates = append(d.certificates, x)
+	}
+	if e, on, _ := c.HTTP(); on && e.Name == "HTTPS" {
+		// As on SASL_SSL, ssl.client.auth does not apply. Clients use the token, or a certificate if
+		// http.client.certificates.enable is set.
+		x, err := loadCertificate(c, config.Listener{Name: httpName, Protocol: config.SASLSSL}, "", now)
+		if err != nil {
+			return err
+		}
+		d.certificates = append(d.certificates, x)
+	}
+	return errors.Join(d.bind(), d.close())
+}
+
+// httpName is the HTTP listener's name. Kafka listeners have upper-case names, so it cannot collide.
+const httpName = "http"
+
+// certificate returns a listener's certificate, or nil.
+func (d *listeners) certificate(listener string) *certificate {
+	for _, c := range d.certificates {
+		if c.listener == listener {
+			return c
+		}
+	}
+	return nil
+}
+
+// bind binds all listeners, or none.
+func (d *listeners) bind() error {
+	for _, l := range d.configured {
+		ln, err := d.listen(l)
+		if err != nil {
+			return errors.Join(err, d.close())
+		}
+		d.bound = append(d.bound, ln)
+	}
+	return nil
+}
+
+func (d *listeners) close() (err error) {
+	for _, ln := range d.bound {
+		if e := ln.Close(); !errors.Is(e, net.ErrClosed) { // the inter-broker server may have closed its socket
+			err = errors.Join(err, e)
+		}
+	}
+	d.bound = nil
+	if d.socket != nil {
+		err = errors.Join(err, d.socket.Close())
+		d.socket = nil
+	}
+	return err
+}
+
+func (d *listeners) listen(l config.Listener) (net.Listener, error) {
+	addr := l.Bind
+	ln, err := net.Listen("tcp", addr.Addr())
+	switch {
+	case err == nil:
+		return ln, nil
+	case errors.Is(err, syscall.EADDRINUSE):
+		return nil, fmt.Errorf("%w on %s: port %d is in use by another program (another broker?); stop it, or choose another port: %s",
+			ErrListen, addr.Addr(), addr.Port, d.flagWith(l, addr.Host+":PORT"))
+	}
+	return nil, fmt.Errorf("%w on %s: %w; choose another address: %s", ErrListen, addr.Addr(), err, d.flagWith(l, "HOST:PORT"))
+}
+
+// flagWith returns the --set flag that moves one listener to another address and keeps the others.
+func (d *listeners) flagWith(moved config.Listener, address string) string {
+	all := make([]string, len(d.configured))
+	for i, l := range d.configured {
+		if all[i] = l.Name + "://" + l.Bind.Addr(); l.Name == moved.Name {
+			all[i] = l.Name + "://" + address
+		}
+	}
+	return "--set listeners=" + strings.Join(all, ",")
+}
+
+// endpoints returns each listener's advertised endpoint: the configured one, else the bound one, with this machine's
+// host name in place of a wildcard address.
+func (d *listeners) endpoints() map[string]api.Endpoint {
+	out := make(map[string]api.Endpoint, len(d.configured))
+	for i, l := range d.configured {
+		bound := d.bound[i].Addr().(*net.TCPAddr)
+		e := api.Endpoint{Host: advertisedHost(l), Port: int32(l.Advertised.Port)}
+		if e.Port == 0 {
+			e.Port = int32(bound.Port)
+		}
+		out[l.Name] = e
+	}
+	out[socketListener] = out[d.configured[0].Name] // socket clients ignore it and keep using the socket
+	return out
+}
+
+// registered returns the endpoints for this broker's registration.
+func (d *listeners) registered() (out []meta.Endpoint) {
+	advertisedEndpoints := d.endpoints()
+	for _, l := range d.configured {
+		out = append(out, meta.Endpoint{Listener: l.Name, Host: advertisedEndpoints[l.Name].Host, Port: uint16(advertisedEndpoints[l.Name].Port), Protocol: string(l.Protocol)})
+	}
+	return out
+}
+
+// advertisedHost returns the host that a listener advertises.
+func advertisedHost(l config.Listener) string {
+	switch {
+	case l.Advertised.Host != "":
+		return l.Advertised.Host
+	case l.Bind.Everywhere():
+		return hostName()
+	}
+	return l.Bind.Host
+}
+
+// forClients returns the client listeners. The server that they are passed to takes ownership of their sockets.
+func (d *listeners) forClients(session func(listen.Peer) listen.Session) []listen.Listener {
+	out := make([]listen.Listener, 0, len(d.configured)+1)
+	for i, l := range d.configured {
+		if !l.Brokers {
+			out = append(out, d.listenerAt(i, session))
+		}
+	}
+	if d.socket != nil {
+		out = append(out, listen.Listener{Socket: d.socket, Name: socketListener, Protocol: string(config.Plaintext), NewSession: session, Reserve: socketConns})
+	}
+	return out
+}
+
+// forBrokers returns the inter-broker listener. Its connections bypass ACLs, so with TLS it admits only the certificates
+// that peers accepts. If plain is set, it also admits connections without TLS.
+func (d *listeners) forBrokers(plain bool, peers *certs.Peers, session func(listen.Peer) listen.Session) listen.Listener {
+	out := d.listenerAt(len(d.configured)-1, session)
+	out.AllowPlaintext, out.SendsAlerts = plain, true
+	if config := out.TLS; config != nil {
+		out.User = brokerName // mapping rules are for clients and may not match a broker
+		out.TLS = func() *tls.Config {
+			c := config().Clone()
+			// The listener requires a client certificate, and crypto/tls has verified its chain by now.
+			c.VerifyConnection = func(s tls.ConnectionState) error { return peers.Admit(s.PeerCertificates[0]) }
+			return c
+		}
+	}
+	return out
+}
+
+// brokerName returns a broker's name for the audit log. Its certificate may have hosts but no subject.
+func brokerName(s *tls.ConnectionState) (string, error) {
+	c := s.PeerCertificates[0] // the listener requires one
+	name, err := certs.Name(c.RawSubject)
+	if err != nil || name == "" {
+		name = strings.Join(certs.Hosts(c), ",")
+	}
+	return name, nil
+}
+
+func (d *listeners) listenerAt(i int, session func(listen.Peer) listen.Session) listen.Listener {
+	l := d.configured[i]
+	out := listen.Listener{Socket: d.bound[i], Name: l.Name, Protocol: string(l.Protocol), NewSession: session, RequiresAuth: l.Protocol.SASL()}
+	if c := d.certificate(l.Name); c != nil {
+		out.TLS, out.TrustedIssuers = c.reloader.Config, c.trustedIssuers
+		if c.rules != nil {
+			out.User = c.rules.User
+		}
+	}
+	return out
+}
+
+// addresses formats the bound and advertised addresses for the log.
+func (d *listeners) addresses(advertisedEndpoints map[string]api.Endpoint) (bound, advertised string) {
+	var at, advertisedAddrs []string
+	for i, l := range d.configured {
+		at = append(at, d.bound[i].Addr().String())
+		advertisedAddrs = append(advertisedAddrs, advertisedEndpoints[l.Name].String())
+	}
+	return strings.Join(at, ","), strings.Join(advertisedAddrs, ",")
+}
+
+// address returns the address of the named listener, or nil.
+func (d *listeners) address(listener string) net.Addr {
+	for i, l := range d.configured {
+		if l.Name == listener {
+			return d.bound[i].Addr()
+		}
+	}
+	return nil
+}
+
+// hostName returns the host to advertise for a wildcard listener, as in Kafka.
+func hostName() string {
+	name, err := os.Hostname()
+	if err != nil {
+		return "localhost"
+	}
+	return name
+}

@@ -1,0 +1,201 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/streambus/streambus/broker/internal/api"
+	"github.com/streambus/streambus/broker/internal/cluster"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/control"
+	"github.com/streambus/streambus/broker/internal/follow"
+	"github.com/streambus/streambus/broker/internal/listen"
+	"github.com/streambus/streambus/broker/internal/meta"
+	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/peer"
+	"github.com/streambus/streambus/broker/internal/peer/rpc"
+	"github.com/streambus/streambus/broker/internal/topics"
+	"github.com/streambus/streambus/broker/internal/txn/remote"
+	"github.com/streambus/streambus/engine"
+)
+
+// controlledShutdownTimeout is how long shutdown waits for leadership to move to other brokers.
+const controlledShutdownTimeout = 30 * time.Second
+
+// redirectPeriod is how long a broker keeps serving after it has given up all leadership. Its responses name the new
+// leaders, whereas a client that finds it gone may take seconds to discover them.
+const redirectPeriod = 500 * time.Millisecond
+
+// membership connects this broker to the rest of its cluster. It is nil on a standalone broker.
+type membership struct {
+	config    *config.Config
+	logger    *slog.Logger
+	topics    *topics.Keeper // set before handlers
+	cluster   *cluster.Cluster
+	followers *follow.Followers
+	server    *listen.Server             // of the inter-broker listener
+	handlers  atomic.Pointer[api.Server] // nil until the topics are open; until then only cluster calls are served
+	listener  config.Listener
+	calls     peer.Pool // for transactions and metrics
+	markers   *remote.Markers
+}
+
+// node returns this broker's ID.
+func (o *membership) node() int32 { return int32(o.config.Int("node.id")) }
+
+// clusterOrNil returns the cluster, or nil on a standalone broker.
+func (o *membership) clusterOrNil() *cluster.Cluster {
+	if o == nil {
+		return nil
+	}
+	return o.cluster
+}
+
+// evicted returns a channel that receives the reason if this broker loses its place in the cluster.
+func (o *membership) evicted() <-chan error {
+	if o == nil {
+		return nil
+	}
+	return o.cluster.Lifecycle.Evicted()
+}
+
+// listenerName returns the name of the inter-broker listener, or "" on a standalone broker.
+func (o *membership) listenerName() string {
+	if o == nil {
+		return ""
+	}
+	return o.listener.Name
+}
+
+// authorizer returns the authorizer for requests forwarded by brokers that enforce ACLs, or nil on a standalone broker.
+func (o *membership) authorizer(store *meta.Store) *api.Rules {
+	if o == nil {
+		return nil
+	}
+	return newAuthorizer(o.config, store)
+}
+
+// member returns the cluster operations that package topics needs.
+func (o *membership) member() topics.Member {
+	return topics.Member{
+		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
+		Propose: o.cluster.Lifecycle.ProposeISR,
+		Follow: func(p *partition.Partition, of topics.Copied) {
+			o.followers.Follow(p, of.Partition, of.Leader, of.Anew)
+		},
+		Leave:     o.followers.Leave,
+		Surrender: o.cluster.Lifecycle.LeaveISR, Shut: o.cluster.Lifecycle.ReportOffline, Resign: o.cluster.Lifecycle.Resign,
+		Create: func(ctx context.Context, s topics.Spec) error {
+			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)), o.topics.Await(ctx, o.topics.Store().Image().Index()))
+		},
+	}
+}
+
+// createTopic creates a topic on behalf of another broker. It is not an error if the topic exists.
+func (o *membership) createTopic(ctx context.Context, spec rpc.TopicSpec) error {
+	if o.handlers.Load() == nil {
+		return meta.ErrNotController
+	}
+	if _, err := o.topics.Create(ctx, topics.Spec(spec)); err != nil && !errors.Is(err, topics.ErrExists) {
+		return err
+	}
+	return nil
+}
+
+// serveForwarded handles a client request that another broker has forwarded.
+func (o *membership) serveForwarded(ctx context.Context, who rpc.Caller, request []byte) ([]byte, error) {
+	if s := o.handlers.Load(); s != nil {
+		return s.Forwarded(ctx, who, request)
+	}
+	return nil, meta.ErrNotController
+}
+
+// await returns when the topics reflect a metadata index, or at once if they are not open yet and so serve no client.
+func (o *membership) await(ctx context.Context, index uint64) error {
+	if o.handlers.Load() == nil {
+		return nil
+	}
+	return o.topics.Await(ctx, index)
+}
+
+// Yield implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are open.
+func (o *membership) Yield(ctx context.Context, all []control.Term) []bool {
+	if o.handlers.Load() == nil {
+		return make([]bool, len(all))
+	}
+	return o.topics.Yield(ctx, all)
+}
+
+// Takes implements lifecycle.Partitions.
+func (o *membership) Takes(p control.Partition) bool {
+	return o.handlers.Load() != nil && o.topics.Takes(p)
+}
+
+// Resume implements lifecycle.Partitions.
+func (o *membership) Resume(all []control.Term) {
+	if o.handlers.Load() != nil {
+		o.topics.Resume(all)
+	}
+}
+
+// Depose implements lifecycle.Partitions.
+func (o *membership) Depose() {
+	if o.handlers.Load() != nil {
+		o.topics.Depose()
+	}
+}
+
+// controlledShutdown moves this broker's leaderships to other brokers where possible.
+func (o *membership) controlledShutdown(e *engine.Engine) {
+	if o == nil || o.handlers.Load() == nil || e.Err() != nil || !o.config.Bool("controlled.shutdown.enable") {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), controlledShutdownTimeout)
+	defer cancel()
+	if err := o.cluster.Lifecycle.Shutdown(ctx); err != nil {
+		o.logger.Warn("controlled shutdown failed; this broker's partitions are unavailable until the controller detects that it is gone", "err", err)
+		return
+	}
+	i := o.topics.Store().Image()
+	if !hasActivePeer(i, o.node()) || o.topics.Await(ctx, i.Index()) != nil {
+		return
+	}
+	select {
+	case <-time.After(redirectPeriod):
+	case <-ctx.Done():
+	}
+}
+
+// hasActivePeer reports whether clients have another broker to go to.
+func hasActivePeer(i *meta.Image, node int32) bool {
+	for id, b := range i.Registered {
+		if id != node && !b.Fenced && !b.Leaving {
+			return true
+		}
+	}
+	return false
+}
+
+// close stops all inter-broker activity.
+func (o *membership) close() error {
+	if o == nil {
+		return nil
+	}
+	if o.followers != nil {
+		o.followers.Close()
+	}
+	if o.markers != nil {
+		o.markers.Close() // the next coordinator resends pending markers
+	}
+	o.calls.Close()
+	o.cluster.Close()
+	if o.server == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	return o.server.Shutdown(ctx)
+}

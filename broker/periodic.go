@@ -1,0 +1,34 @@
+package broker
+
+import (
+	"sync"
+	"time"
+)
+
+// periodicTasks runs functions at intervals until the broker drains.
+type periodicTasks struct {
+	draining chan struct{}
+	running  sync.WaitGroup
+}
+
+// every calls f at the given interval, in its own goroutine.
+func (r *periodicTasks) every(interval time.Duration, f func()) {
+	r.running.Go(func() {
+		tick := time.NewTicker(interval)
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				f()
+			case <-r.draining:
+				return
+			}
+		}
+	})
+}
+
+// stop signals that the broker is draining and waits for the tasks to exit.
+func (r *periodicTasks) stop() {
+	close(r.draining)
+	r.running.Wait()
+}

@@ -1,0 +1,58 @@
+//go:build e2e
+
+package broker_test
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker"
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/engine"
+	"github.com/streambus/streambus/wire"
+)
+
+// TestMetadataIsMadeAnew: a broker without its metadata does not start, says what to do, and that brings the topics and their records back;
+// leader epochs go on, so that consumers do.
+func TestMetadataIsMadeAnew(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "data")
+	for i := range 3 {
+		b := start(t, dir)
+		c := dial(t, b.addr)
+		if i == 0 {
+			c.create("t", 2)
+		}
+		c.put("t")
+		b.stop()
+	}
+	if _, err := broker.RebuildMetadata(t.Context(), dir); err == nil {
+		t.Error("metadata in good health is made anew")
+	}
+	if err := os.RemoveAll(filepath.Join(dir, "__cluster_metadata-0")); err != nil {
+		t.Fatal(err)
+	}
+	c, err := config.Load(config.Sources{DataDir: dir, Set: append([]string{"listeners=PLAINTEXT://127.0.0.1:0"}, small...)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := broker.New(t.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, engine.ErrCorrupt) || !strings.Contains(err.Error(), "--new-metadata "+dir) {
+		t.Fatalf("%v; want ErrCorrupt and the way out", err)
+	}
+	found, err := broker.RebuildMetadata(t.Context(), dir)
+	if err != nil || len(found) != 1 || found[0] != (broker.FoundTopic{Topic: "t", Partitions: 2}) {
+		t.Fatalf("%v, %v", found, err)
+	}
+	b := start(t, dir)
+	raw := dial(t, b.addr)
+	if p := raw.put("t"); p.ErrorCode != wire.CodeNone || p.BaseOffset != 3 {
+		t.Errorf("%+v, want offset 3", p)
+	}
+	if _, epoch := raw.latest("t"); epoch < 3 {
+		t.Errorf("leader epoch %d was given before", epoch)
+	}
+}

@@ -1,0 +1,48 @@
+package broker_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// TestAFollowerIsRefusedAtOnce has a follower ask for what the leader has to refuse while an earlier fetch of it waits for records. After a change of
+// leaders it may ask too early, and producers wait until it knows that it has to ask again.
+func TestAFollowerIsRefusedAtOnce(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	cl := c.client()
+	adm := kadm.NewClient(cl)
+	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil { // then all brokers have it
+		t.Fatal(err)
+	}
+	m, err := adm.Metadata(within(t, testTimeout), "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic := m.Topics["orders"]
+	leader := topic.Partitions[0].Leader
+	_, address, _ := strings.Cut(c.sets[leader-1][0], "BROKERS://")
+	conn := dial(t, address)
+	fetch := func(session, epoch int32) int32 {
+		return conn.send(17, &wire.FetchRequest{
+			ReplicaID: leader%3 + 1, MaxWaitMs: 3_600_000, MinBytes: 1, MaxBytes: 1000, SessionEpoch: session, Topics: []wire.FetchRequestTopic{
+				{TopicID: wire.UUID(topic.ID), Partitions: []wire.FetchRequestPartition{{CurrentLeaderEpoch: epoch, FetchOffset: 1, LastFetchedEpoch: topic.Partitions[0].LeaderEpoch, PartitionMaxBytes: 1000}}}},
+		})
+	}
+	waits := fetch(0, topic.Partitions[0].LeaderEpoch)
+	time.Sleep(200 * time.Millisecond) // so that it does
+	fetch(1, topic.Partitions[0].LeaderEpoch+1)
+	var got wire.FetchResponse
+	conn.recv(17, waits, &got)
+	if len(got.Topics) != 1 || got.Topics[0].Partitions[0].ErrorCode != wire.CodeUnknownLeaderEpoch {
+		t.Errorf("%+v", got)
+	}
+}

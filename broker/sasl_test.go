@@ -1,0 +1,315 @@
+package broker_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/streambus/streambus/wire"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+)
+
+// locked is a broker with a listener where clients log in, and one for whoever sets it up.
+type locked struct {
+	*inProcess
+	door string
+}
+
+func startLocked(t *testing.T, dir string, set ...string) *locked {
+	t.Helper()
+	b := start(t, dir, append([]string{"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
+		"connection.failed.authentication.delay.ms=1", "super.users=User:ANONYMOUS"}, set...)...)
+	return &locked{b, b.Address("SASL_PLAINTEXT").String()}
+}
+
+// user makes one, as kafka-configs does.
+func (l *locked) user(name, password string, ms ...kadm.ScramMechanism) {
+	l.t.Helper()
+	if len(ms) == 0 {
+		ms = []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512}
+	}
+	var set []kadm.UpsertSCRAM
+	for _, m := range ms {
+		set = append(set, kadm.UpsertSCRAM{User: name, Mechanism: m, Iterations: 4096, Password: password})
+	}
+	done, err := l.admin().AlterUserSCRAMs(l.t.Context(), nil, set)
+	if err = errors.Join(err, done.Error()); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *locked) deleteUser(name string) {
+	l.t.Helper()
+	var del []kadm.DeleteSCRAM
+	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
+		del = append(del, kadm.DeleteSCRAM{User: name, Mechanism: m})
+	}
+	done, err := l.admin().AlterUserSCRAMs(l.t.Context(), del, nil)
+	if err = errors.Join(err, done.Error()); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func mechanisms(zid, user, password string) []sasl.Mechanism {
+	a := scram.Auth{Zid: zid, User: user, Pass: password}
+	return []sasl.Mechanism{a.AsSha512Mechanism(), a.AsSha256Mechanism(), plain.Auth{Zid: zid, User: user, Pass: password}.AsMechanism()}
+}
+
+// logIn asks for something that needs a login.
+func (l *locked) logIn(m sasl.Mechanism) error {
+	l.t.Helper()
+	c := client(l.t, l.door, kgo.SASL(m), kgo.RequestRetries(0))
+	defer c.Close()
+	_, err := kadm.NewClient(c).Metadata(within(l.t, testTimeout))
+	return err
+}
+
+// TestLogins: who knows a user's password gets in, and nobody else; the client hears the same words whatever was wrong, and the log what it was.
+func TestLogins(t *testing.T) {
+	t.Parallel()
+	dir := memDir(t)
+	b := startLocked(t, dir)
+	b.user("alice", "wonder-alice")
+	b.user("bob", "wonder-bob")
+	b.user("half", "wonder-half", kadm.ScramSha256)
+	for range 2 { // before and after a restart
+		for _, m := range mechanisms("", "alice", "wonder-alice") {
+			if err := b.logIn(m); err != nil {
+				t.Errorf("%s: %v", m.Name(), err)
+			}
+		}
+		words := map[string]bool{}
+		for _, x := range []struct{ zid, user, password, log string }{
+			{"", "alice", "wonder-bob", "wrong password"},
+			{"", "carol", "wonder-carol", "unknown user"},
+			{"bob", "alice", "wonder-alice", "differs from the authenticated user"}, // CVE-2017-12610
+		} {
+			for _, m := range mechanisms(x.zid, x.user, x.password) {
+				err := b.logIn(m)
+				if !errors.Is(err, kerr.SaslAuthenticationFailed) {
+					t.Errorf("%s as %+v: %v", m.Name(), x, err)
+					continue
+				}
+				_, text, _ := strings.Cut(err.Error(), "SASL_AUTHENTICATION_FAILED")
+				words[text] = true
+				b.wantLog("login refused", x.log, "user="+x.user, "listener=SASL_PLAINTEXT")
+			}
+		}
+		if len(words) != 1 {
+			t.Errorf("clients can tell what was wrong: %q", slices.Collect(maps.Keys(words)))
+		}
+		if err := b.logIn(mechanisms("", "half", "wonder-half")[0]); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			t.Error(err)
+		}
+		b.wantLog("the user has credentials for SCRAM-SHA-256 only", "user=half")
+		if strings.Contains(b.logs.String(), "wonder") {
+			t.Errorf("a password is in the log:\n%s", b.logs)
+		}
+		b.stop()
+		b = startLocked(t, dir)
+	}
+}
+
+// TestOldLogin is the way of clients before Kafka 1.0 and of kafka-python 2.0: after version 0 of the handshake messages have no header.
+func TestOldLogin(t *testing.T) {
+	t.Parallel()
+	b := startLocked(t, memDir(t))
+	b.user("alice", "wonder")
+	for _, m := range mechanisms("", "alice", "wonder") {
+		c := dial(t, b.door)
+		var shake wire.SASLHandshakeResponse
+		if c.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte(m.Name())}, &shake); shake.ErrorCode != 0 {
+			t.Fatalf("%s: %+v", m.Name(), shake)
+		}
+		talk, out, err := m.Authenticate(t.Context(), "")
+		for done := false; !done; {
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.message(out)
+			in, readErr := wire.ReadFrame(c, 1<<20, nil)
+			if readErr != nil {
+				t.Fatalf("%s: %v", m.Name(), readErr)
+			}
+			done, out, err = talk.Challenge(in)
+		}
+		var metadata wire.MetadataResponse
+		if c.call(1, &wire.MetadataRequest{}, &metadata); len(metadata.Brokers) != 1 {
+			t.Errorf("%s: %+v", m.Name(), metadata)
+		}
+	}
+	c := dial(t, b.door)
+	c.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
+	c.message([]byte("\x00alice\x00wrong"))
+	c.closed()
+	b.wantLog("wrong password", "user=alice")
+}
+
+// message sends bytes that have a size and no header.
+func (c *rawConn) message(b []byte) {
+	c.t.Helper()
+	c.bytes(append([]byte{byte(len(b) >> 24), byte(len(b) >> 16), byte(len(b) >> 8), byte(len(b))}, b...))
+}
+
+// TestBeforeLogin: nothing but what a login needs is answered, and the log says what the client lacks.
+func TestBeforeLogin(t *testing.T) {
+	t.Parallel()
+	b := startLocked(t, memDir(t))
+	b.user("alice", "wonder")
+	var shake wire.SASLHandshakeResponse
+	choose := func(c *rawConn, mechanism string) wire.ErrorCode {
+		c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &shake)
+		return shake.ErrorCode
+	}
+	c := dial(t, b.door)
+	for v := int16(0); v <= 4; v++ {
+		var versions wire.APIVersionsResponse
+		if c.call(v, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")}, &versions); versions.ErrorCode != 0 || len(versions.APIKeys) < 50 {
+			t.Errorf("ApiVersions %d: %+v", v, versions)
+		}
+	}
+	if code := choose(c, "GSSAPI"); code != wire.CodeUnsupportedSaslMechanism || strings.Join(shake.Mechanisms, ",") != "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN" {
+		t.Errorf("%v, %q", code, shake.Mechanisms)
+	}
+	b.wantLog(`GSSAPI`, "served are SCRAM-SHA-512, SCRAM-SHA-256, PLAIN")
+	if code := choose(c, "PLAIN"); code != 0 { // it takes one of those that it was told
+		t.Error(code)
+	}
+	c.send(1, &wire.MetadataRequest{})
+	c.closed()
+	b.wantLog("in the middle of its login")
+
+	c = dial(t, b.door)
+	c.send(1, &wire.MetadataRequest{})
+	c.closed()
+	b.wantLog("sent Metadata before a login: it needs security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512")
+
+	c = dial(t, b.door)
+	var auth wire.SASLAuthenticateResponse
+	if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")}, &auth); auth.ErrorCode != wire.CodeIllegalSaslState {
+		t.Errorf("%+v", auth)
+	}
+	c.closed()
+
+	c = dial(t, b.door)
+	c.bytes([]byte{0x06, 0, 0, 0}) // 100 MB
+	c.closed()
+
+	c = dial(t, b.addr) // the listener in the clear
+	if code := choose(c, "PLAIN"); code != wire.CodeIllegalSaslState {
+		t.Error(code)
+	}
+	b.wantLog("this listener has no login", "listener=PLAINTEXT")
+}
+
+// TestLoginEnds: a login that has a limit ends with it, whichever way the client came (KAFKA-9241), unless it logs in again.
+func TestLoginEnds(t *testing.T) {
+	t.Parallel()
+	const life = 4 * time.Second // on a busy machine a request can take long to come
+	b := startLocked(t, memDir(t), fmt.Sprint("connections.max.reauth.ms=", life.Milliseconds()))
+	b.user("alice", "wonder")
+	b.user("bob", "builder")
+	logIn := func(c *rawConn, mechanism, message string) (resp wire.SASLAuthenticateResponse) {
+		t.Helper()
+		var shake wire.SASLHandshakeResponse
+		if c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &shake); shake.ErrorCode != 0 {
+			resp.ErrorCode = shake.ErrorCode
+			return resp
+		}
+		c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(message)}, &resp)
+		return resp
+	}
+	metadata := func(c *rawConn) { t.Helper(); c.call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{}) }
+	c := dial(t, b.door)
+	for range 2 {
+		if r := logIn(c, "PLAIN", "\x00alice\x00wonder"); r.ErrorCode != 0 || r.SessionLifetimeMs != life.Milliseconds() {
+			t.Fatalf("%+v", r)
+		}
+		metadata(c)
+		time.Sleep(life + 10*time.Millisecond) // it has ended, and the next may be late
+	}
+	c.send(1, &wire.MetadataRequest{})
+	c.closed()
+	b.wantLog("sent Metadata after its login had ended")
+
+	old := dial(t, b.door) // version 0 of the handshake knows no end of a login
+	old.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
+	old.message([]byte("alice\x00alice\x00wonder"))
+	if answer, err := wire.ReadFrame(old, 100, nil); err != nil || len(answer) != 0 {
+		t.Fatalf("%q, %v", answer, err)
+	}
+	metadata(old)
+	time.Sleep(life + 10*time.Millisecond)
+	old.send(1, &wire.MetadataRequest{})
+	old.closed()
+
+	for what, second := range map[string][2]string{"another user": {"PLAIN", "\x00bob\x00builder"}, "a wrong password": {"PLAIN", "\x00alice\x00wrong"}, "another mechanism": {"SCRAM-SHA-512", "n,,n=alice,r=x"}} {
+		c := dial(t, b.door)
+		logIn(c, "PLAIN", "\x00alice\x00wonder")
+		if r := logIn(c, second[0], second[1]); r.ErrorCode == 0 {
+			t.Errorf("%s: %+v", what, r)
+		}
+		c.closed()
+	}
+}
+
+// TestDeletedUsers: their connections end though nothing is asked on them, and a changed password leaves them.
+func TestDeletedUsers(t *testing.T) {
+	t.Parallel()
+	b := startLocked(t, memDir(t))
+	b.user("alice", "wonder")
+	b.user("bob", "builder")
+	in := func(message string) *rawConn {
+		c := dial(t, b.door)
+		var auth wire.SASLAuthenticateResponse
+		c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
+		if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(message)}, &auth); auth.ErrorCode != 0 {
+			t.Fatalf("%+v", auth)
+		}
+		return c
+	}
+	alice, bob := in("\x00alice\x00wonder"), in("\x00bob\x00builder")
+	b.user("alice", "other")
+	alice.call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{})
+	b.deleteUser("alice")
+	if _, err := io.ReadFull(alice, make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("alice's connection: %v", err)
+	}
+	bob.call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{})
+}
+
+// TestNoCodeByTheNetwork: what Kafka reads users from cannot be set, and who tries hears what to do instead (CVE-2023-25194).
+func TestNoCodeByTheNetwork(t *testing.T) {
+	t.Parallel()
+	b := startLocked(t, memDir(t))
+	value := "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=wonder;"
+	for _, key := range []string{"sasl.jaas.config", "listener.name.sasl_plaintext.plain.sasl.jaas.config"} {
+		done, err := b.admin().AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)
+		if err != nil || len(done) != 1 || done[0].Err == nil || strings.Contains(done[0].ErrMessage, "wonder") || !strings.Contains(done[0].ErrMessage, "streambus user create NAME") {
+			t.Errorf("%s: %+v, %v", key, done, err)
+		}
+	}
+}
+
+// TestReleasedUsersLogIn: who had a password when no release took logins yet has it still.
+func TestReleasedUsersLogIn(t *testing.T) {
+	t.Parallel()
+	b := startLocked(t, released(t, "0054844"))
+	alice := scram.Auth{User: "alice", Pass: "wonderland"}
+	if err := b.logIn(alice.AsSha512Mechanism()); err != nil {
+		t.Error(err)
+	}
+	if err := b.logIn(alice.AsSha256Mechanism()); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		t.Errorf("by a mechanism that she has no password for: %v", err)
+	}
+}

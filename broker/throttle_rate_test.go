@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/streambus/streambus/broker/internal/config"
+	"github.com/streambus/streambus/broker/internal/meta"
+)
+
+func TestThrottled(t *testing.T) {
+	view := func(set ...string) *config.View {
+		c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: set})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return config.NewLive(c).View()
+	}
+	slow := view("follower.replication.throttled.rate=1000")
+	topic := func(list string) *meta.Topic {
+		return &meta.Topic{Settings: map[string]string{"follower.replication.throttled.replicas": list}}
+	}
+	for _, x := range []struct {
+		view *config.View
+		of   *meta.Topic
+		want int64
+	}{
+		{slow, topic("1:2,3:1, 7:1"), 1000}, {slow, topic("*"), 1000},
+		{slow, topic("7:11,17:1,1:7"), -1}, {slow, topic(""), -1}, {slow, new(meta.Topic), -1}, {slow, nil, -1}, {view(), topic("*"), -1},
+	} {
+		if got := throttleRate(x.view, x.of, 1, 7); got != x.want {
+			t.Errorf("%+v: partition 7 is copied to broker 1 at %d, want %d", x.of, got, x.want)
+		}
+	}
+	var list strings.Builder
+	for p := range 8000 {
+		fmt.Fprintf(&list, "%d:1,", p)
+	}
+	many := topic(list.String())
+	if n := testing.AllocsPerRun(10, func() { throttleRate(slow, many, 1, 7999) }); n > 5 { // thousands of partitions are asked about every second
+		t.Errorf("a list of thousands is read for each partition, with %v allocations", n)
+	}
+}
