@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestRulesOutliveAKill: 10,000 rules, made in one request, are there after kill -9.
-func TestRulesOutliveAKill(t *testing.T) {
+// 10,000 ACLs created in one request survive kill -9.
+func TestACLsSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	list := func(b *process) int {
@@ -26,7 +26,7 @@ func TestRulesOutliveAKill(t *testing.T) {
 		}
 		return n
 	}
-	b := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", guarded, "super.users=User:ANONYMOUS")
+	b := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", enforceACLs, "super.users=User:ANONYMOUS")
 	b.waitReady()
 	req := kmsg.NewPtrCreateACLsRequest()
 	for i := range 10_000 {
@@ -39,9 +39,9 @@ func TestRulesOutliveAKill(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.kill()
-	b = spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", guarded, "super.users=User:ANONYMOUS")
+	b = spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0", enforceACLs, "super.users=User:ANONYMOUS")
 	b.waitReady()
 	if n := list(b); n != len(req.Creations) {
-		t.Errorf("%d rules are left", n)
+		t.Errorf("%d ACLs are left", n)
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// guarded has access rules count for clients without a login.
-const guarded = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+// enforceACLs enables authorization for unauthenticated clients.
+const enforceACLs = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 
-func (b *inProcess) rule(allow bool, op kmsg.ACLOperation, topic string) {
+func (b *inProcess) createACL(allow bool, op kmsg.ACLOperation, topic string) {
 	b.t.Helper()
 	rule := kadm.NewACLs().Topics(topic).Operations(op).ResourcePatternType(kadm.ACLPatternLiteral)
 	if allow {
@@ -30,12 +30,12 @@ func (b *inProcess) rule(allow bool, op kmsg.ACLOperation, topic string) {
 	}
 }
 
-// TestRulesLetClientsIn: with rules that count, a client may what a rule allows, across restarts, and nothing else.
-func TestRulesLetClientsIn(t *testing.T) {
+// A client may do exactly what ACLs allow, also after a restart.
+func TestACLsAuthorizeClients(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
-	b := start(t, dir, guarded, "super.users=User:ANONYMOUS")
-	b.rule(true, kmsg.ACLOperationWrite, "orders")
+	b := start(t, dir, enforceACLs, "super.users=User:ANONYMOUS")
+	b.createACL(true, kmsg.ACLOperationWrite, "orders")
 	for _, topic := range []string{"orders", "secrets"} {
 		if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, topic); err != nil {
 			t.Fatal(err)
@@ -43,10 +43,10 @@ func TestRulesLetClientsIn(t *testing.T) {
 	}
 	b.stop()
 
-	b = start(t, dir, guarded)
+	b = start(t, dir, enforceACLs)
 	topics, err := b.admin().ListTopics(t.Context())
 	if err != nil || len(topics) != 1 || !topics.Has("orders") {
-		t.Errorf("seen are %v, %v", topics.Names(), err)
+		t.Errorf("visible topics: %v, %v", topics.Names(), err)
 	}
 	c := b.client()
 	if err := c.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("x")}).FirstErr(); err != nil {
@@ -56,23 +56,23 @@ func TestRulesLetClientsIn(t *testing.T) {
 		t.Error(err)
 	}
 	if logs := b.logs.String(); !strings.Contains(logs, `audit.allow_it="streambus acl create --allow User:ANONYMOUS --operation describe --topic secrets"`) {
-		t.Errorf("the log does not say what would let the client in:\n%s", logs)
+		t.Errorf("the log does not suggest the missing ACL:\n%s", logs)
 	}
 	made, err := b.admin().CreateACLs(t.Context(), kadm.NewACLs().Clusters().Operations(kmsg.ACLOperationAll).Allow("User:ANONYMOUS").AllowHosts())
 	if err != nil || len(made) != 1 || !errors.Is(made[0].Err, kerr.ClusterAuthorizationFailed) {
-		t.Errorf("who has no right to make rules made one: %v, %v", made, err)
+		t.Errorf("an unauthorized client created an ACL: %v, %v", made, err)
 	}
 	b.stop()
 
 	if b = start(t, dir); !strings.Contains(b.logs.String(), "ACLs are not enforced") {
-		t.Error("nobody is told that the rules count no more")
+		t.Error("no warning that ACLs are no longer enforced")
 	}
 }
 
-// TestUsersHaveRightsAndQuotas: both go by who has logged in, not by what a client calls itself.
-func TestUsersHaveRightsAndQuotas(t *testing.T) {
+// ACLs and quotas apply to the authenticated principal, not to the client ID.
+func TestACLsAndQuotasApplyToPrincipal(t *testing.T) {
 	t.Parallel()
-	l := startLocked(t, memDir(t))
+	l := startSASL(t, memDir(t))
 	if _, err := l.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
@@ -96,17 +96,17 @@ func TestUsersHaveRightsAndQuotas(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if held := h.n.Load() > 0; held != (name == "alice") {
-			t.Errorf("%s, who calls himself alice, is held up: %t", name, held)
+			t.Errorf("%s with client ID alice: throttled is %t", name, held)
 		}
 	}
 	l.wantLog("access denied", "audit.principal=User:mallory", "audit.mechanism=SCRAM-SHA-512", "audit.listener=SASL_PLAINTEXT", "audit.client=alice")
 }
 
-// TestCIDRRules checks that a range is enforced after a restart, and that a rule with a host name is reported.
-func TestCIDRRules(t *testing.T) {
+// A CIDR range is enforced after a restart, and an ACL with a host name is reported.
+func TestCIDRACLs(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
-	b := start(t, dir, guarded, "super.users=User:ANONYMOUS")
+	b := start(t, dir, enforceACLs, "super.users=User:ANONYMOUS")
 	create := func(rule *kadm.ACLBuilder, topic string) error {
 		made, err := b.admin().CreateACLs(t.Context(), rule.Topics(topic).Operations(kmsg.ACLOperationWrite).ResourcePatternType(kadm.ACLPatternLiteral))
 		if err != nil {
@@ -127,7 +127,7 @@ func TestCIDRRules(t *testing.T) {
 	b.wantLog("ACL matches no request", "from localhost")
 	b.stop()
 
-	b = start(t, dir, guarded)
+	b = start(t, dir, enforceACLs)
 	b.wantLog("ACL matches no request", "from localhost")
 	for topic, want := range map[string]error{"open": nil, "closed": kerr.TopicAuthorizationFailed} {
 		if err := b.client().ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr(); !errors.Is(err, want) {

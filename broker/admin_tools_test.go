@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// TestAdministratorsTools is what tools do by another codec than this project's: franz-go's.
-func TestAdministratorsTools(t *testing.T) {
+// TestAdminAPIs exercises the admin APIs with an independent codec, franz-go's.
+func TestAdminAPIs(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	adm, ctx := b.admin(), within(t, testTimeout)

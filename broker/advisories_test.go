@@ -14,12 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What went wrong in other brokers, as behaviour, seen by clients: each test names the advisory. Those of single requests are in internal/api.
+// These tests check, as a client, for vulnerabilities that other brokers have had. Each names its advisory. Those that
+// concern a single request are in internal/api.
 
-// TestNoFileIsReadForTheNetwork: a value that asks for a file's contents is refused, or stays the text that it is (CVE-2024-31141, CVE-2025-27817).
-func TestNoFileIsReadForTheNetwork(t *testing.T) {
+// A config value that refers to a file is rejected or kept as literal text (CVE-2024-31141, CVE-2025-27817).
+func TestConfigValuesReadNoFiles(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it sends a thousand requests one at a time, in which the race detector has nothing to find")
+		t.Skip("a thousand sequential requests give the race detector nothing to find")
 	}
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -65,21 +66,22 @@ func TestNoFileIsReadForTheNetwork(t *testing.T) {
 			}
 			for _, c := range told[0].Configs {
 				if strings.Contains(c.MaybeValue(), "hunter2") {
-					t.Errorf("%s = %s shows what is in a file", c.Key, value)
+					t.Errorf("%s = %s exposes a file's contents", c.Key, value)
 				}
 			}
 		}
 	}
 	t.Logf("%d values were kept as text", kept)
 	if strings.Contains(b.logs.String(), "hunter2") {
-		t.Error("the log has what is in a file")
+		t.Error("the log exposes a file's contents")
 	}
 }
 
-// TestNobodyIsWhoHeSays: names that a client fills in itself give it no rights, and the audit log has the one that it has proved (CVE-2026-33246 of NATS).
-func TestNobodyIsWhoHeSays(t *testing.T) {
+// Client-supplied names grant no permissions, and the audit log has the authenticated principal (CVE-2026-33246 of
+// NATS).
+func TestClientSuppliedNamesGrantNothing(t *testing.T) {
 	t.Parallel()
-	b := startLocked(t, memDir(t), "super.users=User:ANONYMOUS;User:admin")
+	b := startSASL(t, memDir(t), "super.users=User:ANONYMOUS;User:admin")
 	b.user("mallory", "secret")
 	const says = "User:admin"
 	c := client(t, b.door, kgo.SASL(mechanisms("", "mallory", "secret")[0]), kgo.ClientID(says), kgo.DefaultProduceTopic("t"), kgo.RequestRetries(0))

@@ -10,8 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestFirstUsersOfAFile: the users of bootstrap.user.file can log in after the first start. Later the file counts for nothing, and need not be there.
-func TestFirstUsersOfAFile(t *testing.T) {
+// The users in bootstrap.user.file can authenticate after the first start. Later starts ignore the file, which may be
+// missing.
+func TestBootstrapUsers(t *testing.T) {
 	t.Parallel()
 	dir, file := memDir(t), filepath.Join(t.TempDir(), "users")
 	set := "bootstrap.user.file=" + file
@@ -21,9 +22,9 @@ func TestFirstUsersOfAFile(t *testing.T) {
 		}
 	}
 	write("admin:secret-1\n")
-	b := startLocked(t, dir, set, "super.users=User:admin")
+	b := startSASL(t, dir, set, "super.users=User:admin")
 	for _, m := range mechanisms("", "admin", "secret-1") {
-		if err := b.logIn(m); err != nil {
+		if err := b.authenticate(m); err != nil {
 			t.Errorf("%s: %v", m.Name(), err)
 		}
 	}
@@ -34,27 +35,27 @@ func TestFirstUsersOfAFile(t *testing.T) {
 	b.stop()
 
 	write("admin:secret-2\nmallory:secret-2\n")
-	b = startLocked(t, dir, set, "super.users=User:admin")
+	b = startSASL(t, dir, set, "super.users=User:admin")
 	b.wantLog("users already exist")
-	if err := b.logIn(mechanisms("", "admin", "secret-1")[0]); err != nil {
+	if err := b.authenticate(mechanisms("", "admin", "secret-1")[0]); err != nil {
 		t.Error(err)
 	}
-	if b.logIn(mechanisms("", "mallory", "secret-2")[0]) == nil {
-		t.Error("the file counts again")
+	if b.authenticate(mechanisms("", "mallory", "secret-2")[0]) == nil {
+		t.Error("the file was applied again")
 	}
 	b.stop()
 
 	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	b = startLocked(t, dir, set)
+	b = startSASL(t, dir, set)
 	if done, err := b.admin().DescribeUserSCRAMs(t.Context()); err != nil || len(done) != 1 || len(done["admin"].CredInfos) != 2 {
 		t.Errorf("%+v, %v", done, err)
 	}
 }
 
-// TestFirstUsersOfACluster: three brokers that start together with the same file make its users once, and all of them let these in.
-func TestFirstUsersOfACluster(t *testing.T) {
+// Three brokers that start together with the same file create its users once, and all accept them.
+func TestBootstrapUsersInCluster(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "users")
 	if err := os.WriteFile(file, []byte("admin:secret\n"), 0o600); err != nil {
@@ -70,6 +71,6 @@ func TestFirstUsersOfACluster(t *testing.T) {
 		}
 	}
 	if made != 1 {
-		t.Errorf("the users were made %d times", made)
+		t.Errorf("the users were created %d times", made)
 	}
 }

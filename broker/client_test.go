@@ -92,18 +92,18 @@ func TestTopicsByAdmin(t *testing.T) {
 		configs    map[string]*string
 		want       error
 	}{
-		"again":           {"a.b", 1, 1, nil, kerr.TopicAlreadyExists},
-		"same in metrics": {"a_b", 1, 1, nil, kerr.InvalidTopicException},
-		"bad name":        {"a b", 1, 1, nil, kerr.InvalidTopicException},
-		"long name":       {strings.Repeat("x", 250), 1, 1, nil, kerr.InvalidTopicException},
-		"the broker's":    {"__consumer_offsets", 1, 1, nil, kerr.InvalidTopicException},
-		"three replicas":  {"c", 1, 3, nil, kerr.InvalidReplicationFactor},
-		"no partitions":   {"c", 0, 1, nil, kerr.InvalidPartitions},
-		"too many":        {"c", 10001, 1, nil, kerr.InvalidPartitions},
-		"unknown setting": {"c", 1, 1, map[string]*string{"segment.byte": &unknown}, kerr.InvalidConfig},
-		"bad setting":     {"c", 1, 1, map[string]*string{"segment.bytes": &unknown}, kerr.InvalidConfig},
-		"null setting":    {"c", 1, 1, map[string]*string{"segment.bytes": nil}, kerr.InvalidConfig},
-		"not to be done":  {"c", 1, 1, map[string]*string{"remote.storage.enable": ptr("true")}, kerr.InvalidConfig},
+		"again":               {"a.b", 1, 1, nil, kerr.TopicAlreadyExists},
+		"same in metrics":     {"a_b", 1, 1, nil, kerr.InvalidTopicException},
+		"bad name":            {"a b", 1, 1, nil, kerr.InvalidTopicException},
+		"long name":           {strings.Repeat("x", 250), 1, 1, nil, kerr.InvalidTopicException},
+		"internal topic":      {"__consumer_offsets", 1, 1, nil, kerr.InvalidTopicException},
+		"three replicas":      {"c", 1, 3, nil, kerr.InvalidReplicationFactor},
+		"no partitions":       {"c", 0, 1, nil, kerr.InvalidPartitions},
+		"too many":            {"c", 10001, 1, nil, kerr.InvalidPartitions},
+		"unknown setting":     {"c", 1, 1, map[string]*string{"segment.byte": &unknown}, kerr.InvalidConfig},
+		"bad setting":         {"c", 1, 1, map[string]*string{"segment.bytes": &unknown}, kerr.InvalidConfig},
+		"null setting":        {"c", 1, 1, map[string]*string{"segment.bytes": nil}, kerr.InvalidConfig},
+		"unsupported setting": {"c", 1, 1, map[string]*string{"remote.storage.enable": ptr("true")}, kerr.InvalidConfig},
 	} {
 		if _, err := adm.CreateTopic(ctx, c.partitions, c.replicas, c.configs, c.topic); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -128,7 +128,7 @@ func TestTopicsByAdmin(t *testing.T) {
 	}
 	again, err := adm.CreateTopic(ctx, 1, 1, nil, "a.b")
 	if err != nil || again.ID == created.ID {
-		t.Errorf("created anew: %+v, %v", again, err)
+		t.Errorf("re-created: %+v, %v", again, err)
 	}
 	deleteByID := kmsg.NewPtrDeleteTopicsRequest()
 	deleteByID.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: again.ID}, {TopicID: [16]byte{9}}}
@@ -188,7 +188,7 @@ func TestCompactedTopic(t *testing.T) {
 	}
 }
 
-// Retention deletes the oldest segments, in all durabilities, and what it deleted stays deleted.
+// Retention deletes the oldest segments in every durability mode, and they stay deleted after a restart.
 func TestRetentionDeletes(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
@@ -288,7 +288,7 @@ func TestGroupSharesPartitionsAndKeepsOffsets(t *testing.T) {
 	}
 	produce(40)
 	members := []*kgo.Client{b.member("a"), b.member("b")}
-	share(t, b.addr, 10, members...)
+	consumeAndCommit(t, b.addr, 10, members...)
 	for _, m := range members {
 		m.Close()
 	}
@@ -310,7 +310,7 @@ func TestGroupSharesPartitionsAndKeepsOffsets(t *testing.T) {
 	p = b.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	produce(4)
 	if got := values(t, m, 4); len(got) != 4 {
-		t.Errorf("the group goes on with %d records, want the 4 new ones", len(got))
+		t.Errorf("the group resumed with %d records, want the 4 new ones", len(got))
 	}
 }
 
@@ -346,7 +346,7 @@ func TestStaticMemberRestartsWithoutRebalance(t *testing.T) {
 			t.Errorf("after its restart it has %d of 2 partitions", n)
 		}
 	case <-within(t, testTimeout).Done():
-		t.Error("the restarted member waits for its old self")
+		t.Error("the restarted member waits for its previous session")
 	}
 }
 
@@ -407,10 +407,10 @@ func TestIdempotence(t *testing.T) {
 	b = start(t, dir)
 	c = b.client(kgo.MaxVersions(maxProduce(9)))
 	check("duplicate over a restart", produceRaw(t, c, "t", built(id, 1, 0, "d")), nil, 3)
-	check("goes on over a restart", produceRaw(t, c, "t", built(id, 1, 1, "e")), nil, 4)
+	check("continues after a restart", produceRaw(t, c, "t", built(id, 1, 1, "e")), nil, 4)
 	init, err = kmsg.NewPtrInitProducerIDRequest().RequestWith(t.Context(), c)
 	if err != nil || init.ProducerID < 1000 {
-		t.Errorf("producer id %d after a restart, %v: the block before was not all given out, but must not be given twice", init.ProducerID, err)
+		t.Errorf("producer ID %d after a restart, %v: the rest of the previous block must be skipped", init.ProducerID, err)
 	}
 	got := values(t, b.client(kgo.ConsumeTopics("t")), 5)
 	if want := []string{"a", "b", "c", "d", "e"}; !slices.Equal(got, want) {
@@ -438,7 +438,7 @@ func TestProduceErrors(t *testing.T) {
 	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.admin().FindGroupCoordinators(t.Context(), "g").Error(); err != nil { // makes __consumer_offsets
+	if err := b.admin().FindGroupCoordinators(t.Context(), "g").Error(); err != nil { // creates __consumer_offsets
 		t.Fatal(err)
 	}
 	c := b.client(kgo.MaxVersions(maxProduce(9)))
@@ -456,18 +456,18 @@ func TestProduceErrors(t *testing.T) {
 		records []byte
 		want    *kerr.Error
 	}{
-		"damaged record": {"t", damaged(len(good) - 2), kerr.CorruptMessage},
-		"damaged header": {"t", damaged(30), kerr.CorruptMessage},
+		"corrupt record": {"t", damaged(len(good) - 2), kerr.CorruptMessage},
+		"corrupt header": {"t", damaged(30), kerr.CorruptMessage},
 		"magic 1":        {"t", damaged(16), kerr.InvalidRecord},
 		"no batch":       {"t", []byte{}, kerr.InvalidRecord},
-		"cut off":        {"t", good[:len(good)-1], kerr.InvalidRecord},
+		"truncated":      {"t", good[:len(good)-1], kerr.InvalidRecord},
 		"two batches":    {"t", append(slices.Clone(good), good...), kerr.InvalidRecord},
 		"wrong count":    {"t", with(60, 2), kerr.InvalidRecord},
 		"control batch":  {"t", with(22, 0x20), kerr.InvalidRecord},
 		"transactional":  {"t", with(22, 0x10), kerr.TransactionalIDAuthorizationFailed},
 		"too large":      {"t", built(-1, 0, 0, strings.Repeat("x", 2000)), kerr.MessageTooLarge},
 		"unknown topic":  {"u", good, kerr.UnknownTopicOrPartition},
-		"the broker's":   {"__consumer_offsets", good, kerr.InvalidTopicException},
+		"internal topic": {"__consumer_offsets", good, kerr.InvalidTopicException},
 	} {
 		got := produceRaw(t, c, c2.topic, c2.records)
 		if got.ErrorCode != c2.want.Code || got.BaseOffset != -1 {
@@ -475,7 +475,7 @@ func TestProduceErrors(t *testing.T) {
 		}
 	}
 	if got := produceRaw(t, c, "t", good); got.ErrorCode != 0 || got.BaseOffset != 0 {
-		t.Errorf("a good one after all that: %+v; want offset 0", got)
+		t.Errorf("a valid batch after the errors: %+v; want offset 0", got)
 	}
 }
 

@@ -16,14 +16,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// skew moves the broker's clock and waits until the broker has looked at it often: retention and the expiry of offsets have done their
-// work by the new time then.
-func (b *breaker) skew(d time.Duration) {
+// skew moves the broker's clock and waits until the broker has read it many times, so that retention and offset expiry
+// have run at the new time.
+func (b *faultInjector) skew(d time.Duration) {
 	b.t.Helper()
 	misled := func() (n int) {
 		b.t.Helper()
-		b.say(fmt.Sprintf("delay=0s full=false skew=%s", d))
-		answer := b.hear()
+		b.send(fmt.Sprintf("delay=0s full=false skew=%s", d))
+		answer := b.recv()
 		if _, err := fmt.Sscanf(answer, "1 ok slowed=0 refused=0 misled=%d", &n); err != nil {
 			b.t.Fatalf("%q: %v", answer, err)
 		}
@@ -35,15 +35,15 @@ func (b *breaker) skew(d time.Duration) {
 
 const year = 365 * 24 * time.Hour
 
-// clocked starts a broker that looks often for what is too old.
-func clocked(t *testing.T, dir string) (*breaker, *inProcess) {
+// startWithClock starts a broker whose clock can be skewed and which checks retention frequently.
+func startWithClock(t *testing.T, dir string) (*faultInjector, *inProcess) {
 	b, own := failpoints(t, healthy)
 	br := startWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10", "offsets.retention.check.interval.ms=10")
-	b.hear()
+	b.recv()
 	return b, br
 }
 
-// topic makes a topic of one partition.
+// topic creates a topic with one partition.
 func (b *inProcess) topic(name string, settings ...string) {
 	b.t.Helper()
 	set := map[string]*string{}
@@ -56,13 +56,13 @@ func (b *inProcess) topic(name string, settings ...string) {
 	}
 }
 
-// TestClockJumps: a broker whose clock jumps by seconds to a year, there and back, loses nothing: offsets go on in order, retention and the
-// expiry of offsets take nothing that is young, members stay in their group, a transaction that was under way commits, and records have
-// the times that Kafka would give them: the producer's, or what the broker's clock says, even if it has gone back.
+// Clock jumps of seconds to a year, forward and back, lose nothing: offsets stay in order, retention and offset expiry
+// delete nothing recent, members stay in their group, and an open transaction commits. As in Kafka, records get the
+// producer's timestamp or the broker's current time, even if that has gone backwards.
 func TestClockJumps(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
-	b, br := clocked(t, dir)
+	b, br := startWithClock(t, dir)
 	br.topic("sent", "retention.ms=7200000", "message.timestamp.after.max.ms=9223372036854775807")
 	br.topic("appended", "retention.ms=7200000", "message.timestamp.type=LogAppendTime")
 	br.topic("aside", "message.timestamp.after.max.ms=9223372036854775807")
@@ -80,7 +80,7 @@ func TestClockJumps(t *testing.T) {
 	writer := br.client(kgo.TransactionalID("t"), kgo.DefaultProduceTopic("aside"), kgo.TransactionTimeout(time.Minute))
 	plain := br.client(kgo.ConsumeTopics("sent", "appended"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 
-	var want []time.Time // by the broker's clock, when a record was appended
+	var want []time.Time // the broker's time at each append
 	write := func(skew time.Duration) {
 		t.Helper()
 		for _, topic := range []string{"sent", "appended"} {
@@ -112,12 +112,12 @@ func TestClockJumps(t *testing.T) {
 		if err := writer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 			t.Errorf("with the clock %v ahead the transaction does not commit: %v", skew, err)
 		}
-		b.skew(skew) // looks at what was written meanwhile
+		b.skew(skew) // wait for another retention check
 		b.skew(0)
 		write(0)
 		offsets, err := adm.FetchOffsets(ctx, "simple")
 		if o, ok := offsets.Lookup("aside", 0); err != nil || !ok || o.At != 7 {
-			t.Errorf("after the clock was %v ahead: what was committed is %+v, %v", skew, o, err)
+			t.Errorf("after the clock was %v ahead: committed offsets are %+v, %v", skew, o, err)
 		}
 	}
 	if n := lost.Load(); n > 0 {
@@ -145,7 +145,7 @@ func TestClockJumps(t *testing.T) {
 			}
 		})
 	}
-	// By time the first record is found that is not older, however the times go up and down.
+	// A timestamp lookup finds the first record that is not older, even if timestamps are out of order.
 	for _, ago := range []time.Duration{2 * year, 4 * time.Hour, time.Hour, -time.Hour, -4 * time.Hour, -2 * year} {
 		at := time.Now().Add(-ago)
 		first := int64(slices.IndexFunc(want, func(w time.Time) bool { return !w.Before(at) }))
@@ -160,12 +160,12 @@ func TestClockJumps(t *testing.T) {
 	}
 }
 
-// TestClockIsBehindAProducer: by more than the topic lets records come from the future they are refused, as Kafka does, and are taken when
-// the clock is right. A clock that was wrong when the broker was started is nothing that it can know; what is young by it stays all the same.
+// As in Kafka, records too far in the future are rejected until the clock is right. The broker cannot detect a clock
+// that was wrong at startup, but it keeps the records that look recent by it.
 func TestClockIsBehindAProducer(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
-	b, br := clocked(t, dir)
+	b, br := startWithClock(t, dir)
 	br.topic("t")
 	c := br.client()
 	produce := func() error {
@@ -186,13 +186,13 @@ func TestClockIsBehindAProducer(t *testing.T) {
 	br.stop()
 	b, own := failpoints(t, fmt.Sprintf("delay=0s full=false skew=-%s", year))
 	br = startWith(t, broker.Options{Failpoints: own}, dir, "log.retention.check.interval.ms=10")
-	b.hear()
+	b.recv()
 	b.skew(-year)
 	if got := readAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
 		t.Errorf("%d records after a start with the clock a year behind, want 2", len(got))
 	}
 	b.skew(0)
 	if got := readAll(t, br, "t", kgo.ReadUncommitted()); len(got) != 2 {
-		t.Errorf("%d records when the clock was put right, want 2", len(got))
+		t.Errorf("%d records after the clock was corrected, want 2", len(got))
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// quorumOf asks a cluster who votes in it, and who learns. During an election it may return nobody.
+// quorumOf returns the quorum's voters and observers. They may be empty during an election.
 func quorumOf(ctx context.Context, t *testing.T, cl *kgo.Client) (leader int32, voters, observers map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
 	req := kmsg.NewPtrDescribeQuorumRequest()
@@ -44,7 +44,7 @@ func quorumOf(ctx context.Context, t *testing.T, cl *kgo.Client) (leader int32, 
 	return p.LeaderID, by(p.CurrentVoters), by(p.Observers)
 }
 
-// brokersOf asks a cluster for its brokers. (kadm would remember them.)
+// brokersOf requests the cluster's brokers, bypassing kadm's cache.
 func brokersOf(ctx context.Context, t *testing.T, cl *kgo.Client, fenced bool) []kmsg.DescribeClusterResponseBroker {
 	t.Helper()
 	req := kmsg.NewPtrDescribeClusterRequest()
@@ -56,8 +56,8 @@ func brokersOf(ctx context.Context, t *testing.T, cl *kgo.Client, fenced bool) [
 	return r.Brokers
 }
 
-// TestAdminOfThree has Kafka's requests of administrators do with three brokers what they do with Kafka's, whichever broker is asked.
-func TestAdminOfThree(t *testing.T) {
+// Admin requests behave as in Kafka, whichever of the three brokers receives them.
+func TestClusterAdminAPIs(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	ctx := within(t, 2*testTimeout)
@@ -75,15 +75,15 @@ func TestAdminOfThree(t *testing.T) {
 	}
 
 	if dry, err := adm.ValidateCreateTopics(ctx, 1, -1, nil, "dry"); err != nil || dry["dry"].Err != nil || dry["dry"].ReplicationFactor != 3 {
-		t.Errorf("a topic that could be: %+v, %v", dry, err)
+		t.Errorf("a valid topic: %+v, %v", dry, err)
 	}
 	if dry, err := adm.ValidateCreateTopics(ctx, 1, 4, nil, "dry"); err != nil || !errors.Is(dry["dry"].Err, kerr.InvalidReplicationFactor) {
-		t.Errorf("a topic on more brokers than there are: %+v, %v", dry, err)
+		t.Errorf("replication factor above the broker count: %+v, %v", dry, err)
 	}
 
 	var leader int32
 	var voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState
-	testenv.Eventually(t, "three vote", func() bool {
+	testenv.Eventually(t, "the quorum has three voters", func() bool {
 		leader, voters, _ = quorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
@@ -106,15 +106,15 @@ func TestAdminOfThree(t *testing.T) {
 		err   error
 	}{{"orders", 0, nil}, {"orders", 1, kerr.InvalidReplicaAssignment}, {"nothing", 0, kerr.UnknownTopicOrPartition}} {
 		if got := moved[want.topic][want.p]; !errors.Is(got.Err, want.err) {
-			t.Errorf("move of %s-%d: %v, %s; want %v", want.topic, want.p, got.Err, got.ErrMessage, want.err)
+			t.Errorf("reassignment of %s-%d: %v, %s; want %v", want.topic, want.p, got.Err, got.ErrMessage, want.err)
 		}
 	}
 	said := c.brokers[0].logs.String() + c.brokers[1].logs.String() + c.brokers[2].logs.String()
 	if _, what, _ := strings.Cut(said, "partitions are moved"); !strings.Contains(strings.SplitN(what, "\n", 2)[0], "partitions=1") {
-		t.Errorf("one partition is moved, and written down is %q", strings.SplitN(what, "\n", 2)[0])
+		t.Errorf("one partition is reassigned, and the recorded ones are %q", strings.SplitN(what, "\n", 2)[0])
 	}
 	testenv.Eventually(t, "orders-0 is on brokers 3 and 1", func() bool { return slices.Equal(replicas(0).Replicas, []int32{3, 1}) })
-	testenv.Eventually(t, "nothing is under way", func() bool { // another broker may have heard of the end before the one that is asked now
+	testenv.Eventually(t, "no reassignment is in progress", func() bool { // this broker's metadata may lag behind another's
 		under, err := adm.ListPartitionReassignments(ctx, kadm.TopicsSet{"orders": {0: {}, 1: {}}})
 		return err == nil && len(under) == 0
 	})
@@ -128,7 +128,7 @@ func TestAdminOfThree(t *testing.T) {
 		return err == nil && errors.Is(again["orders"][0].Err, kerr.ElectionNotNeeded)
 	})
 
-	for _, id := range []int32{1, 2, 3} { // by one broker, of another
+	for _, id := range []int32{1, 2, 3} { // one broker describes another
 		r, err := adm.DescribeBrokerConfigs(ctx, id)
 		if err != nil || len(r) != 1 || !slices.ContainsFunc(r[0].Configs, func(c kadm.Config) bool { return c.Key == "node.id" && c.MaybeValue() == string(rune('0'+id)) }) {
 			t.Errorf("settings of broker %d: %+v, %v", id, r, err)
@@ -138,13 +138,13 @@ func TestAdminOfThree(t *testing.T) {
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = id
 		if r, e := req.RequestWith(ctx, cl); e != nil || !errors.Is(kerr.ErrorForCode(r.ErrorCode), err) {
-			t.Errorf("forget broker %d: %+v, %v", id, r, e)
+			t.Errorf("unregister broker %d: %+v, %v", id, r, e)
 		}
 	}
 }
 
-// TestBrokerGoesForGood takes all from a broker, stops it, and has the cluster forget it. Its vote goes to another.
-func TestBrokerGoesForGood(t *testing.T) {
+// A broker is drained, stopped and unregistered, and another broker takes its place as a voter.
+func TestDecommissionBroker(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	ctx := within(t, 2*testTimeout)
@@ -169,7 +169,7 @@ func TestBrokerGoesForGood(t *testing.T) {
 	c.brokers[2].stop()
 	testenv.Eventually(t, "missed", func() bool { return len(brokersOf(ctx, t, cl, false)) == 2 })
 	if text, err := forget(3); !errors.Is(err, kerr.PolicyViolation) {
-		t.Errorf("forget a broker with partitions: %v, %s", err, text)
+		t.Errorf("unregister a broker with partitions: %v, %s", err, text)
 	}
 	var to kadm.AlterPartitionAssignmentsReq
 	to.Assign("orders", 0, []int32{1, 2})
@@ -177,13 +177,14 @@ func TestBrokerGoesForGood(t *testing.T) {
 		t.Fatal(r, err)
 	}
 	if text, err := forget(3); err != nil {
-		t.Errorf("forget broker 3: %v, %s", err, text)
+		t.Errorf("unregister broker 3: %v, %s", err, text)
 	}
-	testenv.Eventually(t, "forgotten by all", func() bool { return len(brokersOf(ctx, t, cl, true)) == 2 }) // whoever is asked may hear of it a moment later
+	// the metadata may take a moment to propagate
+	testenv.Eventually(t, "no broker lists it", func() bool { return len(brokersOf(ctx, t, cl, true)) == 2 })
 }
 
-// TestWrongClusters has brokers that cannot be meant: they are told so, with the way out, and serve nothing.
-func TestWrongClusters(t *testing.T) {
+// Misconfigured brokers refuse to start, with an error that says how to fix them.
+func TestMisconfiguredClusters(t *testing.T) {
 	t.Parallel()
 	ports := freeport.Find(t, 6)
 	set := func(i int, more ...string) []string {
@@ -199,9 +200,9 @@ func TestWrongClusters(t *testing.T) {
 		}
 		b, err := broker.New(within(t, testTimeout), broker.Options{Config: c, FS: diskOf(dir), Logger: slog.New(slog.DiscardHandler)})
 		if err == nil {
-			t.Error("it serves", b.Close())
+			t.Error("the broker started", b.Close())
 		} else if !strings.Contains(err.Error(), want) || errors.Is(err, net.ErrClosed) {
-			t.Errorf("%v\nwant %s, and nothing about what was closed then", err, want)
+			t.Errorf("%v\nwant %s, without secondary errors from shutdown", err, want)
 		}
 	}
 	other := memDir(t)
@@ -218,7 +219,7 @@ func TestWrongClusters(t *testing.T) {
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "nobody-has-decided", 1, 1
 	asked.Topics = append(asked.Topics, topic)
 	if r, err := asked.RequestWith(ctx, second.client()); err == nil && r.Topics[0].ErrorCode == 0 {
-		t.Error("a broker that does not vote has made a topic by itself")
+		t.Error("an observer created a topic without the quorum")
 	}
-	start(t, first.dir, set(0)...) // or the second waits for somebody to take over
+	start(t, first.dir, set(0)...) // otherwise the second broker waits for a leadership transfer
 }

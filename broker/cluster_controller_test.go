@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestControllerIsReplaced takes the vote from the controller, which lives on, while clients make topics by way of it and of another broker. No client is
-// told to ask another controller, nor that a topic is there which it has made itself.
+// The controller is removed from the voters but keeps running, while clients create topics through it and through
+// another broker. No client gets NOT_CONTROLLER, or TOPIC_ALREADY_EXISTS for its own topic.
 func TestControllerIsReplaced(t *testing.T) {
 	t.Parallel()
 	c, old, voters := startFour(t)
@@ -36,13 +36,14 @@ func TestControllerIsReplaced(t *testing.T) {
 				}
 				began := time.Now()
 				resp, err := seed.Request(ctx, req)
-				if err != nil || time.Since(began) > 10*time.Second { // on a busy machine nobody may be elected for as long as brokers look for a controller
-					t.Logf("by way of %s, after %v: %v", by, time.Since(began), err)
+				// on a busy machine, the election may outlast the search for a controller
+				if err != nil || time.Since(began) > 10*time.Second {
+					t.Logf("through %s, after %v: %v", by, time.Since(began), err)
 					continue
 				}
 				for _, one := range resp.(*kmsg.CreateTopicsResponse).Topics {
 					if one.ErrorCode == kerr.NotController.Code || one.ErrorCode == kerr.TopicAlreadyExists.Code {
-						t.Errorf("by way of %s, topic %s: %v", by, one.Topic, kerr.ErrorForCode(one.ErrorCode))
+						t.Errorf("through %s, topic %s: %v", by, one.Topic, kerr.ErrorForCode(one.ErrorCode))
 					}
 				}
 			}
@@ -50,8 +51,8 @@ func TestControllerIsReplaced(t *testing.T) {
 	}
 	req := kmsg.NewPtrRemoveRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID = old, voters[old].ReplicaDirectoryID
-	testenv.Eventually(t, "another one is the controller", func() bool {
-		_, _ = req.RequestWith(ctx, cl) // another change of the voters may have come first; who does not vote any more is not found
+	testenv.Eventually(t, "another broker is the controller", func() bool {
+		_, _ = req.RequestWith(ctx, cl) // another voter change may be in progress; a removed voter is not found
 		m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 		return err == nil && m.ControllerID > 0 && m.ControllerID != old
 	})

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestAFullFollowerHoldsNobodyUp fills the disk of a broker that follows. Who writes goes on with the others, long before the follower would count as
-// late, whoever asks how the cluster does is told whose disk is full, and with room again the broker is in sync again.
-func TestAFullFollowerHoldsNobodyUp(t *testing.T) {
+// A follower with a full disk leaves the ISR long before replica.lag.time.max.ms, so producers continue. The cluster
+// overview names the broker, which rejoins the ISR once it has space.
+func TestFullFollowerLeavesISR(t *testing.T) {
 	t.Parallel()
 	c := startClusterOnDisk(t, "replica.lag.time.max.ms=3600000")
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
@@ -35,16 +35,16 @@ func TestAFullFollowerHoldsNobodyUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := int(m.Topics["orders"].Partitions[0].Leader) % 3 // another one
+	i := int(m.Topics["orders"].Partitions[0].Leader) % 3 // a follower
 	disk, own := failpoints(t, healthy)
 	c.brokers[i].stop()
 	c.brokers[i] = startWith(t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)
-	disk.hear()
+	disk.recv()
 	testenv.Eventually(t, "in sync", func() bool { return len(sync()) == 3 })
-	disk.say("delay=0s full=true skew=0s")
-	disk.hear()
+	disk.send("delay=0s full=true skew=0s")
+	disk.recv()
 	large := kgo.SliceRecord(make([]byte, 900_000))
-	testenv.Eventually(t, "out of sync with a full disk", func() bool { // it has some room from before
+	testenv.Eventually(t, "out of sync with a full disk", func() bool { // it still has some preallocated space
 		if err := cl.ProduceSync(within(t, testTimeout), large).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -58,10 +58,10 @@ func TestAFullFollowerHoldsNobodyUp(t *testing.T) {
 		return strings.Join(o.Remarks, "\n")
 	}
 	if text, want := remarks(), fmt.Sprintf("The disk of broker %d is full", i+1); !strings.Contains(text, want) {
-		t.Errorf("not told that %q: %s", want, text)
+		t.Errorf("the overview lacks %q: %s", want, text)
 	}
-	disk.say(healthy)
-	disk.hear()
+	disk.send(healthy)
+	disk.recv()
 	testenv.Eventually(t, "in sync again", func() bool { return len(sync()) == 3 })
-	testenv.Eventually(t, "told that there is room again", func() bool { return !strings.Contains(remarks(), "full") })
+	testenv.Eventually(t, "the overview no longer reports a full disk", func() bool { return !strings.Contains(remarks(), "full") })
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestExhaustedLeaderHandsOver leaves a leader unable to create segments. Its partitions move to healthy replicas, also
-// an idle one, and return only when the broker has recovered.
+// A leader cannot create segments. Its partitions, including an idle one, move to healthy replicas and return only when
+// the broker has recovered.
 func TestExhaustedLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	for name, errno := range map[string]syscall.Errno{"disk full": syscall.ENOSPC, "out of descriptors": syscall.EMFILE} {

@@ -8,23 +8,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestChangeByABrokerThatLags has a client make a topic by way of a broker that hears of it too late. It is told that there is one: who has to ask
-// again is told that the name is taken.
-func TestChangeByABrokerThatLags(t *testing.T) {
+// A client creates a topic through a broker whose metadata lags. It must get a success, because a retry would fail with
+// TOPIC_ALREADY_EXISTS.
+func TestChangeThroughLaggingBroker(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, defaultTimeouts...)
 	ctx := within(t, testTimeout)
 	cl := c.client()
-	i := int(awaitController(t, cl)) % 3 // the next one
+	i := int(awaitController(t, cl)) % 3 // the broker after the controller
 	disk, own := failpoints(t, healthy)
 	c.brokers[i].stop()
 	c.brokers[i] = startWith(t, broker.Options{Failpoints: own}, c.dirs[i], c.sets[i]...)
-	disk.hear()
-	disk.say("delay=10m full=false skew=0s")
-	disk.hear()
+	disk.recv()
+	disk.send("delay=10m full=false skew=0s")
+	disk.recv()
 	defer func() {
-		disk.say(healthy)
-		disk.hear()
+		disk.send(healthy)
+		disk.recv()
 	}()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	one := kmsg.NewCreateTopicsRequestTopic()

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// scraped are the samples of all brokers that run, added up by name and labels, and how many brokers have each.
+// scraped holds the running brokers' samples, summed by name and labels, and the number of brokers that report each.
 type scraped struct {
 	sum   map[string]float64
 	times map[string]int
@@ -39,7 +39,7 @@ func (c *testCluster) scrape(running ...int) scraped {
 	return s
 }
 
-// wrong lists what is not as it should be.
+// wrong lists the samples that differ from those wanted.
 func (s scraped) wrong(want map[string]float64) (all []string) {
 	for name, v := range want {
 		if got, count := s.sum[name]; got != v || !count {
@@ -49,7 +49,7 @@ func (s scraped) wrong(want map[string]float64) (all []string) {
 	return all
 }
 
-// eventually scrapes until the sums are right: the brokers hear of a change one after another.
+// eventually scrapes until the sums are right, because changes propagate asynchronously.
 func (c *testCluster) eventually(when string, want map[string]float64, running ...int) scraped {
 	c.t.Helper()
 	ctx := within(c.t, testTimeout)
@@ -66,8 +66,8 @@ func (c *testCluster) eventually(when string, want map[string]float64, running .
 	}
 }
 
-// TestMetricsOfACluster adds up what three brokers say, and what two say when they have lost the third.
-func TestMetricsOfACluster(t *testing.T) {
+// TestClusterMetrics checks the summed metrics of three brokers, and of two after the third has stopped.
+func TestClusterMetrics(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, anyHTTP)
 	ctx := within(t, testTimeout)
@@ -124,9 +124,9 @@ func TestMetricsOfACluster(t *testing.T) {
 	}
 	const times = `kafka_network_requestmetrics_totaltimems{quantile="0.5",request="Fetch%s"}`
 	if all.times[fmt.Sprintf(times, "Follower")] == 0 || all.times[fmt.Sprintf(times, "Consumer")] != 0 {
-		t.Error("what followers fetch is taken for a consumer's, of which there is none")
+		t.Error("follower fetches are counted as consumer fetches")
 	}
-	var move kadm.AlterPartitionAssignmentsReq // each copy of the topic with one goes to the next broker
+	var move kadm.AlterPartitionAssignmentsReq // move each partition of the single-replica topic to the next broker
 	moved := map[string]float64{`streambus_produced_records_total{topic="single"}`: 9, `streambus_partitions_led`: whole}
 	for p := range int32(3) {
 		leader := fmt.Sprintf(`kafka_topic_partition_leader{partition="%d",topic="single"}`, p)
@@ -142,7 +142,8 @@ func TestMetricsOfACluster(t *testing.T) {
 	lost := c.eventually("without the third broker", map[string]float64{
 		`kafka_brokers`: 4, `streambus_controller`: 1, `streambus_fenced`: 0,
 		`streambus_brokers{state="active"}`: 2, `streambus_brokers{state="fenced"}`: 1,
-		`streambus_partitions_leaderless`: 1, `kafka_controller_kafkacontroller_offlinepartitionscount`: 1, // of the topic with one copy
+		// of the single-replica topic
+		`streambus_partitions_leaderless`: 1, `kafka_controller_kafkacontroller_offlinepartitionscount`: 1,
 		`streambus_partitions_offline`: 0, `streambus_partitions_under_min_isr`: 0,
 		`streambus_partitions_led`: whole - 1, `streambus_partitions_under_replicated`: whole - 3, // all but that topic's
 		`kafka_topic_partition_in_sync_replica{partition="0",topic="orders"}`:            2,
@@ -150,7 +151,7 @@ func TestMetricsOfACluster(t *testing.T) {
 		`kafka_consumergroup_lag_sum{consumergroup="g",topic="orders"}`:                  6,
 	}, 0, 1)
 	if n := lost.times[`kafka_consumergroup_lag_sum{consumergroup="g",topic="single"}`]; n != 0 {
-		t.Error("there is a sum of lag for a topic with a partition that nobody knows the end of")
+		t.Error("lag is summed for a topic with an unknown high watermark")
 	}
 	if lost.sum["streambus_isr_shrinks_total"] == 0 {
 		t.Error("no ISR has shrunk")

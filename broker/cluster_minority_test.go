@@ -9,7 +9,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestMinority leaves one of three brokers alone: nobody controls the cluster, and whoever asks is told so, and who is missing.
+// With two of three brokers down there is no controller. The overview, /readyz and errors say so and name the missing
+// brokers.
 func TestMinority(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, append(defaultTimeouts, anyHTTP)...)
@@ -19,11 +20,11 @@ func TestMinority(t *testing.T) {
 	last := c.brokers[2]
 	a := connect(t, last.addr)
 	var o admin.Overview
-	testenv.Eventually(t, "told that nobody controls the cluster", func() bool {
+	testenv.Eventually(t, "the overview reports that there is no controller", func() bool {
 		var err error
 		o, err = a.Overview(within(t, testTimeout))
 		return err == nil && len(o.Remarks) > 0 && strings.Contains(o.Remarks[0], "no active controller") && o.Brokers[1].Votes &&
-			o.Brokers[0].State != "here" && o.Brokers[1].State != "here" // it counts as here for a moment longer
+			o.Brokers[0].State != "here" && o.Brokers[1].State != "here" // it may be listed as up for a moment longer
 	})
 	for i, b := range o.Brokers {
 		if state := []string{"away", "away", "here"}[i]; b.State != state || !b.Votes || b.Controller {
@@ -42,7 +43,7 @@ func TestMinority(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer hasty.Close()
-	testenv.Eventually(t, "told so by who makes a topic", func() bool { // unless its time is up before
+	testenv.Eventually(t, "CreateTopics reports it too", func() bool { // unless the request times out first
 		_, err := hasty.CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, "new")
 		if err == nil {
 			t.Fatal("there is a new topic")
@@ -51,7 +52,7 @@ func TestMinority(t *testing.T) {
 	})
 
 	c.start(1)
-	testenv.Eventually(t, "well again", func() bool {
+	testenv.Eventually(t, "healthy again", func() bool {
 		o, err := a.Overview(within(t, testTimeout))
 		code, body := get(t, last.HTTPAddr(), "/readyz")
 		return err == nil && len(o.Remarks) == 2 && strings.Contains(o.Remarks[0], "Broker 1 is down") &&

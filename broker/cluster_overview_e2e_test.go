@@ -13,9 +13,9 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestOverviewOfBrokersThatHang stops the processes of two of three brokers: they take connections still. The one that answers says what it knows,
-// whichever of them is asked first.
-func TestOverviewOfBrokersThatHang(t *testing.T) {
+// Two of three broker processes are stopped but still accept connections. The overview comes from the remaining one,
+// whichever broker the client tries first.
+func TestOverviewWithUnresponsiveBrokers(t *testing.T) {
 	t.Parallel()
 	ports := freeport.Find(t, 6)
 	var servers, clients []string
@@ -37,7 +37,7 @@ func TestOverviewOfBrokersThatHang(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	testenv.Eventually(t, "all vote", func() bool {
+	testenv.Eventually(t, "all brokers are voters", func() bool {
 		o, err := a.Overview(t.Context())
 		return err == nil && len(o.Brokers) == 3 && !slices.ContainsFunc(o.Brokers, func(b admin.Node) bool { return !b.Votes })
 	})
@@ -47,14 +47,14 @@ func TestOverviewOfBrokersThatHang(t *testing.T) {
 	if rows, err := a.Brokers(t.Context()); err != nil || len(rows) == 0 {
 		t.Errorf("list the brokers: %v, %v", rows, err)
 	}
-	testenv.Eventually(t, "told who does not answer", func() bool {
+	testenv.Eventually(t, "the overview names the unresponsive brokers", func() bool {
 		o, err := a.Overview(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		text := strings.Join(o.Remarks, "\n")
 		if o.Brokers[1].State == "here" && !strings.Contains(text, "Broker 2 did not respond at "+clients[1]) {
-			t.Errorf("broker 2 counts as here, and nobody says that it does not answer: %s", text)
+			t.Errorf("broker 2 is listed as up without a warning: %s", text)
 		}
 		return strings.Contains(text, "The cluster has no active controller") && strings.Contains(text, "Restart broker 2 and broker 3")
 	})

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestOverviewOfALostFolder takes away the only copy of a partition. Clients, whichever broker they ask, and whoever asks how the cluster does, are told
-// that it is offline.
-func TestOverviewOfALostFolder(t *testing.T) {
+// The only replica of a partition loses its directory. Every broker's metadata and the cluster overview report the
+// partition as offline.
+func TestOverviewWithLostDirectory(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	cl := c.client(kgo.DefaultProduceTopic("lone"))
@@ -34,15 +34,15 @@ func TestOverviewOfALostFolder(t *testing.T) {
 	removeLog(t, c.dirs[i], "lone-0")
 	c.start(i)
 	other := connect(t, c.brokers[(i+1)%3].addr)
-	testenv.Eventually(t, "told of the partition by another broker", func() bool {
+	testenv.Eventually(t, "another broker reports the offline partition", func() bool {
 		o, err := other.Overview(within(t, testTimeout))
 		return err == nil && strings.Contains(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Partition lone-0 (broker %d) cannot be read or written", id))
 	})
-	testenv.Eventually(t, "sent nowhere by another broker", func() bool {
+	testenv.Eventually(t, "another broker reports no leader", func() bool {
 		m, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).Metadata(within(t, testTimeout), "lone")
 		return err == nil && m.Topics["lone"].Partitions[0].Leader == -1
 	})
-	testenv.Eventually(t, "told by its broker", func() bool {
+	testenv.Eventually(t, "its own broker reports it", func() bool {
 		m, err := kadm.NewClient(client(t, c.brokers[i].addr)).Metadata(within(t, testTimeout), "lone")
 		p := m.Topics["lone"].Partitions[0]
 		return err == nil && p.Leader == -1 && p.Err != nil && slices.Equal(p.OfflineReplicas, []int32{id})

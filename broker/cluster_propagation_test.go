@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// TestChangesAreSeenEverywhere: what was changed by way of one broker, any other one describes at once.
+// A change made through one broker is immediately visible on every other.
 func TestChangesAreSeenEverywhere(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -49,9 +49,9 @@ func TestChangesAreSeenEverywhere(t *testing.T) {
 	}
 }
 
-// TestSlowBrokerHasFollowed: the others agree on a change long before a broker with a slow disk has it. A command returns when that one has, too, so the
-// next command may go there.
-func TestSlowBrokerHasFollowed(t *testing.T) {
+// The quorum commits a change long before a broker with a slow disk applies it. The request returns only once that
+// broker has it too, so the next request may go there.
+func TestChangeWaitsForSlowBroker(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	ctx := within(t, 2*testTimeout)
@@ -69,19 +69,20 @@ func TestSlowBrokerHasFollowed(t *testing.T) {
 	disk, own := failpoints(t, healthy)
 	c.brokers[slow].stop()
 	c.brokers[slow] = startWith(t, broker.Options{Failpoints: own}, c.dirs[slow], c.sets[slow]...)
-	disk.hear()
+	disk.recv()
 	boss := controller()
-	disk.say("delay=200ms full=false skew=0s")
-	disk.hear()
+	disk.send("delay=200ms full=false skew=0s")
+	disk.recv()
 	defer func() {
-		disk.say(healthy)
-		disk.hear()
+		disk.send(healthy)
+		disk.recv()
 	}()
 	a, count := connect(t, c.brokers[boss].addr), dial(t, c.brokers[slow].addr)
 	shows := func(after string, want ...int32) {
 		t.Helper()
 		var m wire.MetadataResponse
-		count.call(12, &wire.MetadataRequest{}, &m) // of all topics: one that is named and not known has a broker ask the controller
+		// of all topics, because naming an unknown one makes the broker ask the controller
+		count.call(12, &wire.MetadataRequest{}, &m)
 		var got []int32
 		if at := slices.IndexFunc(m.Topics, func(t wire.MetadataResponseTopic) bool { return *t.Name == "t" }); at >= 0 {
 			got = m.Topics[at].Partitions[0].ReplicaNodes
@@ -97,13 +98,13 @@ func TestSlowBrokerHasFollowed(t *testing.T) {
 	if dial(t, c.brokers[boss].addr).call(7, &create, &made); made.Topics[0].ErrorCode != wire.CodeNone {
 		t.Fatal(made.Topics[0].ErrorCode)
 	}
-	shows("it was made", from)
+	shows("creation", from)
 	if _, err := a.Reassign(ctx, admin.ReassignOptions{}, "t", nil, []int32{to}); err != nil {
 		t.Fatal(err)
 	}
-	shows("it was moved", to)
+	shows("reassignment", to)
 	if _, err := kadm.NewClient(c.client()).DeleteTopic(ctx, "t"); err != nil {
 		t.Fatal(err)
 	}
-	shows("it was deleted")
+	shows("deletion")
 }

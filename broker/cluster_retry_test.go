@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// TestAChangeIsTriedAgain has a topic get a setting while one broker's disk has no room for what it changes there. It is carried out when there is,
-// without another change.
-func TestAChangeIsTriedAgain(t *testing.T) {
+// A topic setting changes while one broker's disk is too full to apply it. The broker retries and applies it once there
+// is space.
+func TestConfigChangeIsRetried(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
 	var refused atomic.Int64
@@ -39,13 +39,14 @@ func TestAChangeIsTriedAgain(t *testing.T) {
 	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{
 		{ResourceType: 2, ResourceName: "orders", Configs: []wire.IncrementalAlterConfigsRequestConfig{{Name: "flush.messages", Value: &some}}}}}
 	var done wire.IncrementalAlterConfigsResponse
-	dial(t, c.brokers[0].addr).call(1, &set, &done) // the one with the full disk answers when it has carried the change out
+	// the broker with the full disk responds after it has tried to apply the change
+	dial(t, c.brokers[0].addr).call(1, &set, &done)
 	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {
 		t.Fatal(code)
 	}
 	testenv.Eventually(t, "the change is retried", func() bool { return refused.Load() >= 2 })
 	full.Store(false)
-	dial(t, c.brokers[1].addr).call(1, &set, &done) // the same again is no change
+	dial(t, c.brokers[1].addr).call(1, &set, &done) // repeating the value changes nothing
 	if code := done.Responses[0].ErrorCode; code != wire.CodeNone {
 		t.Error(code)
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestClusterIsLocked goes from a cluster in the clear to one with TLS, logins and rules, broker by broker, as docs/operations/tls.md says it, while clients
-// write: all that they wrote is there, and nobody gets in any more who has no login.
-func TestClusterIsLocked(t *testing.T) {
+// A plaintext cluster moves to TLS, SASL and ACLs by rolling restarts under load, as docs/operations/tls.md describes.
+// No record is lost, and unauthenticated clients are then rejected.
+func TestRollingSecurityMigration(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	dir, trusting := newCerts(t)
@@ -28,7 +28,7 @@ func TestClusterIsLocked(t *testing.T) {
 	adm := kadm.NewClient(clear)
 	createReplicated(t, adm, 3, "orders")
 	const each = 50
-	// write writes until it is told to stop, and at least so many records. It says how many were acknowledged.
+	// write produces a minimum of records and continues until it is stopped. It returns the number acknowledged.
 	write := func(cl *kgo.Client, who string) (stop func() int) {
 		ctx, cancel := context.WithCancel(ctx)
 		var wg sync.WaitGroup
@@ -65,7 +65,7 @@ func TestClusterIsLocked(t *testing.T) {
 		}
 	}
 
-	// One by one, each gets a listener where clients log in over TLS, and speaks TLS with the brokers that do.
+	// In a rolling restart, each broker gets a SASL_SSL listener and uses TLS with the peers that support it.
 	stop := write(clear, "clear")
 	locked, open := freeport.Find(t, 3), make([]string, 3)
 	for i, set := range c.sets {
@@ -79,7 +79,7 @@ func TestClusterIsLocked(t *testing.T) {
 		}
 	})
 
-	// The clients get users, rules and new addresses.
+	// The clients get users, ACLs and new addresses.
 	if _, err := adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "wonder"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +95,7 @@ func TestClusterIsLocked(t *testing.T) {
 	stopAlice := write(alice, "alice")
 	written := stop()
 
-	// One by one, what is in the clear is taken away.
+	// A second rolling restart removes plaintext.
 	roll(kadm.NewClient(alice), func(i int) []string {
 		_, brokers, _ := strings.Cut(open[i], ",")
 		return []string{fmt.Sprintf("listeners=SASL_SSL://127.0.0.1:%d,%s", locked[i], brokers), "inter.broker.tls.optional=false", "super.users="}
@@ -115,7 +115,7 @@ func TestClusterIsLocked(t *testing.T) {
 	}
 	for i, b := range c.brokers {
 		if logs := b.logs.String(); !strings.Contains(logs, "mechanism=SSL") || strings.Contains(logs, "inter.broker.tls.optional") {
-			t.Errorf("broker %d takes others without TLS", i+1)
+			t.Errorf("broker %d accepts peers without TLS", i+1)
 		}
 	}
 }

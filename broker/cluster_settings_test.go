@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestSettingsCountFromTheFirstDecision has all brokers stop, and the last one stay away. min.insync.replicas is 2 over the wire, so the other two have
-// all records that were acknowledged, and go on with them. A controller that went by its file, which says 1, would have nobody lead.
-func TestSettingsCountFromTheFirstDecision(t *testing.T) {
+// All brokers stop, and the last to stop stays down. With the dynamic min.insync.replicas=2, the other two have every
+// acknowledged record and may lead. A controller that used the static value, 1, would elect no leader.
+func TestDynamicSettingsApplyToFirstElection(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, append(defaultTimeouts, "min.insync.replicas=1")...)
 	cl := c.client(kgo.DefaultProduceTopic("orders"))
@@ -31,7 +31,7 @@ func TestSettingsCountFromTheFirstDecision(t *testing.T) {
 	for _, b := range c.brokers {
 		b.stop()
 	}
-	silent, err := net.Listen("tcp", away) // as a machine without power: nobody says that the broker has ended
+	silent, err := net.Listen("tcp", away) // like a power failure, without controlled shutdown
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,13 +42,13 @@ func TestSettingsCountFromTheFirstDecision(t *testing.T) {
 	}
 	wg.Wait()
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("after")).FirstErr(); err != nil {
-		t.Error("two of three brokers are back, and nobody can write: ", err)
+		t.Error("two of three brokers are back, and produce fails: ", err)
 	}
 }
 
-// TestSettingsOfAnotherBroker appends to a list that stands, as people write it, in the file of a broker that does not control the cluster, and changes what
-// is set for that broker while it is away.
-func TestSettingsOfAnotherBroker(t *testing.T) {
+// TestAlterOtherBrokerSettings appends to a list from the configuration file of a broker that is not the controller,
+// and alters that broker's settings while it is down.
+func TestAlterOtherBrokerSettings(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	m, err := kadm.NewClient(c.client()).Metadata(within(t, testTimeout))
@@ -56,13 +56,13 @@ func TestSettingsOfAnotherBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	const key = "max.connections.per.ip.overrides"
-	i := int(m.Controller) % 3 // another one
+	i := int(m.Controller) % 3 // not the controller
 	c.sets[i] = append(c.sets[i], key+"=127.0.0.2:20, 127.0.0.5:50")
 	c.brokers[i].stop()
 	c.start(i)
 	id, more := fmt.Sprint(i+1), "127.0.0.3:30"
 	adm := kadm.NewClient(c.client())
-	testenv.Eventually(t, "taken by a broker that clients know again", func() bool {
+	testenv.Eventually(t, "accepted by the restarted broker", func() bool {
 		r, err := adm.AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}}, int32(i+1))
 		return err == nil && r[0].Err == nil
 	})
@@ -76,12 +76,12 @@ func TestSettingsOfAnotherBroker(t *testing.T) {
 	c.brokers[i].stop()
 	other := connect(t, c.brokers[(i+1)%3].addr)
 	if _, err := other.AlterSettings(within(t, testTimeout), admin.Resource{Broker: id}, map[string]string{key: "127.0.0.4:40"}, nil, false); err != nil {
-		t.Errorf("change what is set for a broker that is away: %v", err)
+		t.Errorf("alter the settings of a broker that is down: %v", err)
 	}
 	r, err := kadm.NewClient(client(t, c.brokers[(i+1)%3].addr)).AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.AppendConfig, Name: key, Value: &more}})
 	if err != nil || r[0].Err != nil {
-		t.Error("append to what is set for all: ", r, err)
+		t.Error("append to a cluster-wide setting: ", r, err)
 	}
 	c.start(i)
-	testenv.Eventually(t, "changed while it was away", has("127.0.0.4:40"))
+	testenv.Eventually(t, "changed while it was down", has("127.0.0.4:40"))
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestSocketLeadsToAll: commands that come by the data directory of one broker find what others lead, and the groups that others coordinate.
-func TestSocketLeadsToAll(t *testing.T) {
+// Commands that connect through one broker's socket reach partitions and groups on other brokers.
+func TestSocketReachesOtherBrokers(t *testing.T) {
 	t.Parallel()
 	const silent = 300_000 // records with acks=0
 	c := startClusterOnDisk(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")
-	ctx := within(t, forever) // it writes much
+	ctx := within(t, forever) // its output is large
 	cl := c.client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
 	if _, err := adm.CreateTopic(ctx, 3, 3, nil, "orders"); err != nil {
@@ -43,22 +43,22 @@ func TestSocketLeadsToAll(t *testing.T) {
 		command.Stdin = strings.NewReader(strings.Repeat("a record\n", silent))
 		out, err := command.CombinedOutput()
 		if err != nil {
-			t.Errorf("by broker %d: %v: %v, %.500s", by+1, args, err, out)
+			t.Errorf("through broker %d: %v: %v, %.500s", by+1, args, err, out)
 		}
 		return string(out)
 	}
 	for i := range c.dirs {
 		if all := run(i, "topic", "consume", "orders", "--from", "start", "--exit-at-end"); strings.Count(all, "x") < 300_000 {
-			t.Errorf("by broker %d come %d bytes", i+1, len(all))
+			t.Errorf("through broker %d: got %d bytes", i+1, len(all))
 		}
 		if all := run(i, "group", "list", "--format", "json"); strings.Count(all, `"group"`) != len(groups) {
-			t.Errorf("by broker %d these are all groups: %s", i+1, all)
+			t.Errorf("through broker %d: groups are %s", i+1, all)
 		}
 	}
 	for p := range 3 {
 		run(0, "topic", "produce", "orders", "--acks", "none", "--partition", strconv.Itoa(p))
 	}
-	testenv.Eventually(t, "written, all that nobody has waited for", func() bool {
+	testenv.Eventually(t, "all acks=0 records are written", func() bool {
 		ends, err := adm.ListEndOffsets(ctx, "orders")
 		total := int64(0)
 		ends.Each(func(o kadm.ListedOffset) { total += o.Offset })

@@ -32,9 +32,8 @@ type testCluster struct {
 	failpoints []net.Conn // each is given to the next start of its broker; nil: none
 }
 
-// Clusters are unhurried unless a test says otherwise: no broker is fenced and no controller replaced on a busy
-// machine, so a test can count on who leads. Failover tests are hurried: they run with the timeouts that ship, and must
-// tolerate that any broker is fenced at any time.
+// Clusters use longTimeouts by default, so that a busy machine causes no fencing or controller change and a test can
+// rely on leadership. Failover tests use defaultTimeouts, and must tolerate that any broker is fenced at any time.
 var (
 	longTimeouts    = []string{"broker.session.timeout.ms=30000", "controller.quorum.election.timeout.ms=5000"}
 	defaultTimeouts = defaults("broker.session.timeout.ms", "controller.quorum.election.timeout.ms")
@@ -97,7 +96,7 @@ func (c *testCluster) startAll() *testCluster {
 				continue
 			}
 			if text := b.logs.String(); t.Failed() {
-				t.Logf("broker %d has said last:\n%s", i+1, text[max(0, len(text)-4000):])
+				t.Logf("end of broker %d's log:\n%s", i+1, text[max(0, len(text)-4000):])
 			}
 		}
 	})
@@ -124,9 +123,10 @@ func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 		seeds = append(seeds, b.addr)
 	}
 	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.WithContext(c.t.Context()), kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond), // its default would have each failover take 5 s
-		kgo.RequestTimeoutOverhead(testTimeout), // by default it asks again after 10 s, and a topic that it has made is there already
-		kgo.UnknownTopicRetries(-1),             // by default it gives up when it was told five times, which takes no time here, that a broker has not heard of a topic
+		// with the default, each failover would take 5 s
+		kgo.WithContext(c.t.Context()), kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.RequestTimeoutOverhead(testTimeout), // the default retries after 10 s, and would find its topic already created
+		kgo.UnknownTopicRetries(-1),             // the default's five retries can be used up before the metadata propagates
 	}, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -135,7 +135,8 @@ func (c *testCluster) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// TestThreeBrokers has three brokers found a cluster, keep three copies of each record, and lose one of them without losing a record.
+// Three brokers bootstrap a cluster, replicate every record, and survive the loss of one broker without losing a
+// record.
 func TestThreeBrokers(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, append(defaultTimeouts, "leader.imbalance.check.interval.seconds=1")...)
@@ -174,15 +175,15 @@ func TestThreeBrokers(t *testing.T) {
 	}
 	for i := range 2000 {
 		if n := seen[fmt.Sprint(i)]; n != 1 {
-			t.Errorf("record %d is there %d times", i, n)
+			t.Errorf("record %d was consumed %d times", i, n)
 		}
 	}
 	c.start(1)
 	awaitFullISR(t, adm, "orders")
 }
 
-// TestWhoLeads asks brokers for a partition that another one leads: they say who (KIP-951), by the listener that the client came by.
-func TestWhoLeads(t *testing.T) {
+// A broker that does not lead a partition returns the leader's endpoint on the client's listener (KIP-951).
+func TestNotLeaderResponsesNameLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	ctx := within(t, testTimeout)
@@ -230,14 +231,14 @@ func TestWhoLeads(t *testing.T) {
 	}
 }
 
-// oneRecord is a batch of one record.
+// oneRecord returns a batch of one record.
 func oneRecord() []byte {
 	var b batch.Builder
 	b.Add(time.Now(), nil, []byte("x"))
 	return b.Batch()
 }
 
-// TestRecordsAreDeletedEverywhere deletes records of a partition on which nothing else happens: when that is answered, all replicas have done it.
+// DeleteRecords on an idle partition responds only after all replicas have moved their start offsets.
 func TestRecordsAreDeletedEverywhere(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
@@ -248,7 +249,7 @@ func TestRecordsAreDeletedEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	const last = 30
-	for end := range int64(last) { // at once, while the followers still ask for what comes next
+	for end := range int64(last) { // immediately, while the followers' fetches are still pending
 		if err := cl.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +265,7 @@ func TestRecordsAreDeletedEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.brokers[m.Topics["orders"].Partitions[0].Leader-1].stop()
-	for { // the client finds out who leads now
+	for { // until the client finds the new leader
 		starts, err := adm.ListStartOffsets(ctx, "orders")
 		if ctx.Err() != nil {
 			t.Fatal(err, starts.Error())

@@ -13,8 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestBrokersOverTLS has three brokers know each other by certificates of `streambus tls init`. Nobody else gets anything at their listener: neither
-// in the clear, nor without a certificate, nor with a client's of the same authority, nor with a broker's of another one.
+// Three brokers authenticate each other with certificates from `streambus tls init`. Their inter-broker listener
+// rejects plaintext, TLS without a certificate, a client certificate from the same CA, and a broker certificate from
+// another CA.
 func TestBrokersOverTLS(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
@@ -61,14 +62,14 @@ func TestBrokersOverTLS(t *testing.T) {
 	}
 	with := func(c []tls.Certificate) *tls.Config { return &tls.Config{RootCAs: trusting.RootCAs, Certificates: c} }
 	for who, config := range map[string]*tls.Config{
-		"in the clear": nil, "without a certificate": with(nil), "with a client's": with(pair(dir, files[0], files[1])),
-		"with another authority's": with(pair(other, certs.ServerFile, certs.ServerKeyFile)),
+		"in plaintext": nil, "without a certificate": with(nil), "with a client certificate": with(pair(dir, files[0], files[1])),
+		"with another CA's certificate": with(pair(other, certs.ServerFile, certs.ServerKeyFile)),
 	} {
 		if answers(config) {
-			t.Errorf("%s somebody gets an answer at the brokers' listener", who)
+			t.Errorf("the inter-broker listener responds to a connection %s", who)
 		}
 	}
 	if !answers(with(pair(dir, certs.ServerFile, certs.ServerKeyFile))) {
-		t.Error("a broker gets none")
+		t.Error("a broker gets no response")
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// startFour starts four brokers, of which three vote, and gives their controller and the voters.
+// startFour starts four brokers, three of them voters, and returns the controller and the voters.
 func startFour(t *testing.T) (c *testCluster, leader int32, voters map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	t.Helper()
 	c = startCluster(t, defaultTimeouts...)
@@ -22,7 +22,7 @@ func startFour(t *testing.T) (c *testCluster, leader int32, voters map[int32]kms
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,BROKERS://127.0.0.1:%d", ports[0], ports[1]), "node.id=4",
 	}, c.sets[0][2:]...)...)
 	ctx, cl := within(t, testTimeout), c.client()
-	testenv.Eventually(t, "three vote, and one learns", func() bool {
+	testenv.Eventually(t, "three voters and one observer", func() bool {
 		var learners map[int32]kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 		leader, voters, learners = quorumOf(ctx, t, cl)
 		return len(voters) == 3 && len(learners) == 1 && learners[4].LastFetchTimestamp > 0
@@ -30,9 +30,8 @@ func startFour(t *testing.T) (c *testCluster, leader int32, voters map[int32]kms
 	return c, leader, voters
 }
 
-// TestVotesTakenAtOnce takes the vote from two brokers at the same time: only one change of the quorum can be under way, and who
-// comes second is told so.
-func TestVotesTakenAtOnce(t *testing.T) {
+// Two voters are removed concurrently. Only one quorum change can be in progress, and the second request is told so.
+func TestConcurrentVoterRemovals(t *testing.T) {
 	t.Parallel()
 	c, leader, voters := startFour(t)
 	ctx := within(t, testTimeout)

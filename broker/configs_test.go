@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// describe asks for one resource's settings, by name.
+// describe requests one resource's settings, by name.
 func (c *rawConn) describe(version int16, req wire.DescribeConfigsRequest) (map[string]wire.DescribeConfigsResponseConfig, wire.DescribeConfigsResponseResult) {
 	c.t.Helper()
 	var resp wire.DescribeConfigsResponse
@@ -70,8 +70,8 @@ func TestDescribeConfigsVersions(t *testing.T) {
 	}
 }
 
-// TestSettingsLast: what is altered shows, counts, and is there after a restart.
-func TestSettingsLast(t *testing.T) {
+// Altered settings are described, take effect and survive a restart.
+func TestAlteredSettingsPersist(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir)
@@ -111,7 +111,7 @@ func TestSettingsLast(t *testing.T) {
 		b = start(t, dir)
 		c = dial(t, b.addr)
 	}
-	// AlterConfigs takes back what it does not name.
+	// AlterConfigs resets the settings that it omits.
 	for v := int16(0); v <= 2; v++ {
 		var resp wire.AlterConfigsResponse
 		c.call(v, &wire.AlterConfigsRequest{Resources: []wire.AlterConfigsRequestResource{{ResourceType: wire.ConfigResourceTopic, ResourceName: "t",
@@ -212,7 +212,7 @@ func TestListConfigResources(t *testing.T) {
 	}
 }
 
-// TestAdminClientAltersSettings: as franz-go's tools do it.
+// TestAdminClientAltersSettings uses franz-go's admin client.
 func TestAdminClientAltersSettings(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))

@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// TestConsumeInGroup: readers that come to a group and go share its records, and each is shown once.
+// Consumers that join and leave a group share its records, and each record is printed once.
 func TestConsumeInGroup(t *testing.T) {
 	t.Parallel()
 	addr := start(t, memDir(t), "group.initial.rebalance.delay.ms=0").addr
@@ -62,17 +62,17 @@ func TestConsumeInGroup(t *testing.T) {
 	}
 	first := join(0)
 	more()
-	testenv.Eventually(t, "all shown by the first", func() bool { n, _ := count(); return n == sent })
+	testenv.Eventually(t, "the first consumer prints all records", func() bool { n, _ := count(); return n == sent })
 	join(1)
-	testenv.Eventually(t, "the second has a share", func() bool { more(); _, each := count(); return each[1] > 0 })
+	testenv.Eventually(t, "the second consumer has partitions", func() bool { more(); _, each := count(); return each[1] > 0 })
 	first()
 	more()
-	testenv.Eventually(t, "all shown", func() bool { n, _ := count(); return n == sent })
+	testenv.Eventually(t, "all records are printed", func() bool { n, _ := count(); return n == sent })
 	mu.Lock()
 	defer mu.Unlock()
 	for v, n := range shown {
 		if n != 1 {
-			t.Errorf("%s was shown %d times", v, n)
+			t.Errorf("%s was printed %d times", v, n)
 		}
 	}
 }

@@ -15,15 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// kept is all of a record that a copy must keep.
-type kept struct {
+// recordFields is what a copy of a record must preserve.
+type recordFields struct {
 	Partition  int32
 	Time       int64
-	Key, Value []byte // nil is null, which empty is not
+	Key, Value []byte // nil is null, which differs from empty
 	Headers    []kgo.RecordHeader
 }
 
-func equal(t *testing.T, what string, want, got []kept) {
+func equal(t *testing.T, what string, want, got []recordFields) {
 	t.Helper()
 	if len(got) != len(want) {
 		t.Fatalf("%s: %d records, want %d", what, len(got), len(want))
@@ -35,23 +35,22 @@ func equal(t *testing.T, what string, want, got []kept) {
 	}
 }
 
-// TestCopy: records that a text format likes to lose go from topic to topic through the commands' recommended layout, there and back, and
-// are what they were.
+// Records that text formats tend to mangle survive a round trip between topics in the commands' recommended format.
 func TestCopy(t *testing.T) {
 	t.Parallel()
 	addr := start(t, memDir(t), largeBatches).addr
 	c := connect(t, addr)
 	odd := [][]byte{nil, {}, []byte("null"), []byte("a\nb\r\n"), []byte(`"\x00`), {0, 0xff, 0xc3}, []byte("\u202e\ufffd ä"), []byte(": %k {}"), bytes.Repeat([]byte("long"), 300_000)}
 	times := []int64{0, 1, 1_700_000_000_000, time.Now().UnixMilli(), time.Now().UnixMicro(), time.Now().UnixNano(), math.MaxInt64}
-	var want []kept
+	var want []recordFields
 	for i := range 4 * len(odd) {
-		r := kept{Partition: int32(i % 3), Time: times[i%len(times)], Key: odd[i%(len(odd)-1)], Value: odd[(i/2)%len(odd)]}
-		for n := range i % 4 { // the same key again and again
+		r := recordFields{Partition: int32(i % 3), Time: times[i%len(times)], Key: odd[i%(len(odd)-1)], Value: odd[(i/2)%len(odd)]}
+		for n := range i % 4 { // a repeated key
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: []string{"h", "", "h", "\xff\n"}[n], Value: odd[(i+n)%(len(odd)-1)]})
 		}
 		want = append(want, r)
 	}
-	slices.SortStableFunc(want, func(a, b kept) int { return int(a.Partition - b.Partition) })
+	slices.SortStableFunc(want, func(a, b recordFields) int { return int(a.Partition - b.Partition) })
 
 	settings := map[string]string{"message.timestamp.after.max.ms": "9223372036854775807", "max.message.bytes": "2000000", "retention.ms": "-1"}
 	if _, err := c.CreateTopics(t.Context(), admin.NewTopic{Partitions: 3, Replication: 1, Settings: settings}, "from", "to", "back"); err != nil {
@@ -78,31 +77,31 @@ func TestCopy(t *testing.T) {
 	}
 	same := func(topic string) {
 		t.Helper()
-		var got []kept
+		var got []recordFields
 		all := admin.ConsumeOptions{Topic: topic, From: admin.Position{Kind: admin.AtStart}, ToEnd: true}
 		if _, err := c.Consume(t.Context(), all, func(r *admin.Record) error {
-			got = append(got, kept{r.Partition, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers})
+			got = append(got, recordFields{r.Partition, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers})
 			return nil
 		}); err != nil {
 			t.Fatal(err)
 		}
-		slices.SortStableFunc(got, func(a, b kept) int { return int(a.Partition - b.Partition) })
+		slices.SortStableFunc(got, func(a, b recordFields) int { return int(a.Partition - b.Partition) })
 		equal(t, topic, want, got)
-		// A client that knows none of this package sees the same keys, values and headers.
+		// An independent client sees the same keys, values and headers.
 		other := client(t, addr, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(8<<20))
-		var seen []kept
+		var seen []recordFields
 		for ctx := within(t, testTimeout); len(seen) < len(want); {
 			fetches := other.PollFetches(ctx)
 			if err := fetches.Err(); err != nil {
 				t.Fatal(err)
 			}
 			fetches.EachRecord(func(r *kgo.Record) {
-				seen = append(seen, kept{Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
+				seen = append(seen, recordFields{Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: r.Headers})
 			})
 		}
-		slices.SortStableFunc(seen, func(a, b kept) int { return int(a.Partition - b.Partition) })
+		slices.SortStableFunc(seen, func(a, b recordFields) int { return int(a.Partition - b.Partition) })
 		for i := range seen {
-			seen[i].Time = want[i].Time // franz-go's end in 2262
+			seen[i].Time = want[i].Time // franz-go's timestamps end in 2262
 		}
 		equal(t, topic+" by franz-go", want, seen)
 	}

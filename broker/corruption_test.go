@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestDamageIsMended: where a broker's copy of a partition is damaged, it gets the records from another broker. Consumers notice nothing.
-func TestDamageIsMended(t *testing.T) {
+// A corrupt replica is re-replicated from another broker, and consumers notice nothing.
+func TestCorruptReplicaIsRepaired(t *testing.T) {
 	t.Parallel()
-	for name, place := range map[string]struct{ segment, at int }{"a sealed segment": {0, 50_000}, "what a start needs": {100, 9}} {
+	for name, place := range map[string]struct{ segment, at int }{"a sealed segment": {0, 50_000}, "data that startup reads": {100, 9}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := startCluster(t, "leader.imbalance.check.interval.seconds=1")
@@ -65,14 +65,14 @@ func TestDamageIsMended(t *testing.T) {
 			}
 			testenv.Eventually(t, "the broker leads again", leads)
 			anew := func() bool { return strings.Contains(c.brokers[i].logs.String(), "a damaged copy is made anew") }
-			for !anew() && ctx.Err() == nil { // at first the last leader may be asked
+			for !anew() && ctx.Err() == nil { // the client may try the previous leader first
 				read()
 			}
 			testenv.Eventually(t, "the broker leads again", leads)
 			found := strings.Count(c.brokers[i].logs.String(), "level=ERROR")
 			read()
 			if again := strings.Count(c.brokers[i].logs.String(), "level=ERROR"); again != found {
-				t.Error("records are still damaged")
+				t.Error("records are still corrupt")
 			}
 		})
 	}

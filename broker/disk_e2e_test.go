@@ -59,7 +59,7 @@ func TestFullDisk(t *testing.T) {
 	commit.Default()
 	commit.GroupID, commit.Topics = "g", []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: 1}}}}
 	if c.call(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != wire.CodeNone {
-		t.Errorf("offsets cannot be committed, in spite of the reserve: %v", committed.Topics[0].Partitions[0].ErrorCode)
+		t.Errorf("offset commit failed despite the reserve: %v", committed.Topics[0].Partitions[0].ErrorCode)
 	}
 	if err := os.Remove(ballast); err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// fill leaves about so many bytes free.
+// fill fills the file system until about the given number of bytes is free.
 func fill(t *testing.T, path, dir string, leave int64) {
 	t.Helper()
 	var st unix.Statfs_t
@@ -95,7 +95,7 @@ func TestDescribeLogDirs(t *testing.T) {
 	if err := b.client(kgo.RecordPartitioner(kgo.ManualPartitioner())).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Partition: 1, Value: make([]byte, 1000)}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "counted", func() bool { // that comes a moment after the acknowledgement
+	testenv.Eventually(t, "counted", func() bool { // the size is updated just after the acknowledgement
 		var resp wire.DescribeLogDirsResponse
 		c.call(1, &wire.DescribeLogDirsRequest{}, &resp)
 		return resp.Results[0].Topics[0].Partitions[1].PartitionSize > 0

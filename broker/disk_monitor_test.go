@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestStallIsToldOnce: a disk that hangs, answers for a moment and hangs again is one matter.
-func TestStallIsToldOnce(t *testing.T) {
+// An intermittent stall is logged once.
+func TestStallIsLoggedOnce(t *testing.T) {
 	var said bytes.Buffer
 	s, now := stallMonitor{log: slog.New(slog.NewTextHandler(&said, nil))}, time.Now()
 	for _, x := range []struct {
@@ -29,7 +29,7 @@ func TestStallIsToldOnce(t *testing.T) {
 	}
 }
 
-// TestDirectoryIsGone: the log says once that the data directory is gone, and once that it is back.
+// The loss and the return of the data directory are each logged once.
 func TestDirectoryIsGone(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	var said strings.Builder

@@ -14,20 +14,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestDiskHangs: when the disk of a broker does not answer any more, others lead what it led, and producers go on. It comes back when the disk does.
-func TestDiskHangs(t *testing.T) {
+// When a broker's disk stalls, its partitions fail over and producers continue. The broker rejoins when the disk
+// recovers.
+func TestDiskStallFailsOver(t *testing.T) {
 	t.Parallel()
 	for name, controls := range map[string]bool{"a follower of the controller": false, "the controller": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, memDir, append(defaultTimeouts, "leader.imbalance.check.interval.seconds=1")...)
-			disks := make([]*breaker, 3)
+			disks := make([]*faultInjector, 3)
 			for i := range disks {
 				disks[i], c.failpoints[i] = failpoints(t, healthy)
 			}
 			c.startAll()
 			ctx := within(t, 2*testTimeout)
-			hasty := kgo.RequestTimeoutOverhead(10 * time.Second) // for a broker that hangs
+			hasty := kgo.RequestTimeoutOverhead(10 * time.Second) // to detect the stall
 			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), hasty)
 			adm := kadm.NewClient(cl)
 			createReplicated(t, adm, 3, "orders")
@@ -52,11 +53,11 @@ func TestDiskHangs(t *testing.T) {
 				return leads() > 0
 			})
 			disk := disks[i]
-			disk.hear()
-			disk.say("delay=10m full=false skew=0s")
-			disk.hear()
+			disk.recv()
+			disk.send("delay=10m full=false skew=0s")
+			disk.recv()
 			created := make(chan error, 1)
-			if controls { // and has begun with this when it finds out that it cannot write
+			if controls { // the broker starts applying this before it notices the stall
 				go func() {
 					topic := kmsg.NewCreateTopicsRequestTopic()
 					topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "late", 1, 3
@@ -68,7 +69,7 @@ func TestDiskHangs(t *testing.T) {
 			} else {
 				created <- nil
 			}
-			for leads() > 0 { // what it is asked to write hangs
+			for leads() > 0 { // its next write stalls
 				if err := cl.ProduceSync(ctx, kgo.StringRecord("x"), kgo.StringRecord("y"), kgo.StringRecord("z")).FirstErr(); err != nil {
 					t.Fatal(err)
 				}
@@ -76,61 +77,62 @@ func TestDiskHangs(t *testing.T) {
 			if err := cl.ProduceSync(ctx, kgo.StringRecord("x"), kgo.StringRecord("y"), kgo.StringRecord("z")).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
-			testenv.Eventually(t, "told how the cluster does by others, though this broker is asked", func() bool {
+			testenv.Eventually(t, "the overview through the stalled broker is current", func() bool {
 				o, err := connect(t, c.brokers[i].addr).Overview(ctx)
 				return err == nil && strings.HasPrefix(strings.Join(o.Remarks, "\n"), fmt.Sprintf("Broker %d is down", i+1))
 			})
-			// Its own metadata waits for the disk, too. It hears from the controller that others lead, a moment after they do.
-			testenv.Eventually(t, "the broker whose disk hangs sends nobody to itself", func() bool {
+			// The broker's own metadata also waits for the disk. The controller tells it of the new leaders shortly
+			// after the election.
+			testenv.Eventually(t, "the stalled broker no longer names itself as a leader", func() bool {
 				said, err := cl.SeedBrokers()[i].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
 				return err == nil && ledIn(said, i+1) == 0
 			})
 			if err := <-created; err != nil {
-				t.Errorf("who wants a topic of the controller is not answered: %v", err)
+				t.Errorf("CreateTopics gets no response: %v", err)
 			}
-			disk.say(healthy)
-			disk.hear()
+			disk.send(healthy)
+			disk.recv()
 			testenv.Eventually(t, "the broker leads again", func() bool { return leads() > 0 })
 		})
 	}
 }
 
-// hangs finds a disk that has not answered for 5 s or more.
-var hangs = regexp.MustCompile(`(?m)^streambus_disk_unanswered_seconds ([5-9]|\d\d)`)
+// stalledMetric matches a stall of 5 s or more.
+var stalledMetric = regexp.MustCompile(`(?m)^streambus_disk_unanswered_seconds ([5-9]|\d\d)`)
 
-// TestDiskHangsAlone: nobody takes over from a broker that is alone, so its log, /readyz and a metric say why its clients wait.
-func TestDiskHangsAlone(t *testing.T) {
+// A standalone broker cannot fail over, so its log, /readyz and a metric explain why clients wait.
+func TestDiskStallOnStandaloneBroker(t *testing.T) {
 	t.Parallel()
 	disk, own := failpoints(t, healthy)
 	b := startWith(t, broker.Options{Failpoints: own}, memDir(t), anyHTTP)
-	disk.hear()
+	disk.recv()
 	cl := b.client(kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation())
 	if err := cl.ProduceSync(within(t, testTimeout), kgo.StringRecord("x")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	disk.say("delay=10m full=false skew=0s")
-	disk.hear()
+	disk.send("delay=10m full=false skew=0s")
+	disk.recv()
 	written := make(chan error, 1)
 	cl.Produce(within(t, forever), kgo.StringRecord("y"), func(_ *kgo.Record, err error) { written <- err })
-	testenv.Eventually(t, "told that the disk hangs", func() bool {
+	testenv.Eventually(t, "the stall is reported", func() bool {
 		code, body := get(t, b.HTTPAddr(), "/readyz")
 		return code == 200 && strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "disk is stalled")
 	})
-	if _, text := get(t, b.HTTPAddr(), "/metrics"); !hangs.MatchString(text) {
-		t.Error("streambus_disk_unanswered_seconds does not say that the disk hangs")
+	if _, text := get(t, b.HTTPAddr(), "/metrics"); !stalledMetric.MatchString(text) {
+		t.Error("streambus_disk_unanswered_seconds does not show the stall")
 	}
-	disk.say(healthy)
-	disk.hear()
+	disk.send(healthy)
+	disk.recv()
 	if err := <-written; err != nil {
 		t.Error(err)
 	}
-	testenv.Eventually(t, "told that it is over", func() bool {
+	testenv.Eventually(t, "the recovery is reported", func() bool {
 		_, body := get(t, b.HTTPAddr(), "/readyz")
 		return !strings.Contains(body, "disk_hangs") && strings.Contains(b.logs.String(), "disk is responsive again")
 	})
 }
 
-// ledIn counts the partitions that a broker leads, by an answer to a question for metadata.
+// ledIn counts the partitions that a broker leads in a Metadata response.
 func ledIn(m kmsg.Response, broker int) (n int) {
 	for _, t := range m.(*kmsg.MetadataResponse).Topics {
 		for _, p := range t.Partitions {

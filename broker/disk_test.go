@@ -15,8 +15,8 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// fillsUp produces to a topic that has one record until the disk is full, with at most so many records, and wants the error that says so,
-// and reads that go on. taken is how many records the topic has.
+// fillsUp produces a bounded number of records to a topic with one record until the disk is full. It checks the error
+// and that reads still work, and returns the topic's record count.
 func (c *rawConn) fillsUp(topic string, produce func() wire.ProduceResponsePartition, most int64) (taken int64) {
 	c.t.Helper()
 	taken = 1
@@ -31,7 +31,7 @@ func (c *rawConn) fillsUp(topic string, produce func() wire.ProduceResponseParti
 	}
 	var fetched wire.FetchResponse
 	if c.call(11, fetchRequest(topic, 0, 0), &fetched); fetched.Topics[0].Partitions[0].HighWatermark != taken || len(fetched.Topics[0].Partitions[0].Records) == 0 {
-		c.t.Errorf("reads do not go on: %+v", fetched.Topics[0].Partitions[0].ErrorCode)
+		c.t.Errorf("reads fail: %+v", fetched.Topics[0].Partitions[0].ErrorCode)
 	}
 	return taken
 }
@@ -61,9 +61,9 @@ func TestFailedDisk(t *testing.T) {
 	broken.Store(true)
 	c.call(9, produceRequest("t", 0, built(-1, 0, 0, "lost")), &resp)
 	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeKafkaStorageError || p.BaseOffset != -1 {
-		t.Errorf("the request under way when the disk failed: %+v", p)
+		t.Errorf("the request in flight when the disk failed: %+v", p)
 	}
-	broken.Store(false) // fsync says yes again, as it does on Linux; nobody may believe it
+	broken.Store(false) // fsync succeeds again, as on Linux; the broker must not trust that
 	c.call(9, produceRequest("t", 0, built(-1, 0, 0, "lost")), &resp)
 	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeKafkaStorageError {
 		t.Errorf("after the disk failed: %+v", p)
@@ -83,8 +83,8 @@ func TestFailedDisk(t *testing.T) {
 	}
 }
 
-// A damaged partition is offline; the others are served.
-func TestDamagedPartitionIsOffline(t *testing.T) {
+// A corrupt partition is offline; the others are served.
+func TestCorruptPartitionIsOffline(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir)
@@ -106,7 +106,7 @@ func TestDamagedPartitionIsOffline(t *testing.T) {
 	}
 	c.call(9, produceRequest("t", 0, built(-1, 0, 0, "value")), &resp)
 	if e := resp.Topics[0].Partitions[0].ErrorCode; e != wire.CodeKafkaStorageError {
-		t.Errorf("produce to the damaged one: %v", e)
+		t.Errorf("produce to the corrupt partition: %v", e)
 	}
 	var fetched wire.FetchResponse
 	c.call(11, fetchRequest("t", 1, 0), &fetched)
@@ -117,13 +117,13 @@ func TestDamagedPartitionIsOffline(t *testing.T) {
 		var elected wire.ElectLeadersResponse
 		c.call(2, &wire.ElectLeadersRequest{ElectionType: kind}, &elected)
 		if len(elected.Topics) != 1 || len(elected.Topics[0].Partitions) != 1 || elected.Topics[0].Partitions[0].ErrorCode != want {
-			t.Errorf("election %d: %+v, want %v for partition 0 alone", kind, elected, want)
+			t.Errorf("election %d: %+v, want %v for partition 0 only", kind, elected, want)
 		}
 	}
 	var trimmed wire.DeleteRecordsResponse
 	c.call(2, &wire.DeleteRecordsRequest{Topics: []wire.DeleteRecordsRequestTopic{{Name: "t", Partitions: []wire.DeleteRecordsRequestPartition{{Offset: -1}}}}}, &trimmed)
 	if p := trimmed.Topics[0].Partitions[0]; p.ErrorCode != wire.CodeKafkaStorageError || p.LowWatermark != -1 {
-		t.Errorf("delete records of the damaged one: %+v", p)
+		t.Errorf("delete records of the corrupt partition: %+v", p)
 	}
 	var pages wire.DescribeTopicPartitionsResponse
 	c.call(0, &wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 10}, &pages)

@@ -7,14 +7,14 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Who has read everything of a leader epoch asks after a restart where that epoch ended. An answer below the offset that it has reached, or
-// none, tells it that records were lost, and it begins elsewhere. So what retention or DeleteRecords removed must not look like that.
+// After a restart, a consumer asks where its last leader epoch ended. A missing or lower offset means truncation and
+// makes it reset its position, so retention and DeleteRecords must not look like that.
 func TestEndOfAnEpochWhoseRecordsAreGone(t *testing.T) {
 	t.Parallel()
 	const topic = "t"
 	for _, c := range []struct {
 		name            string
-		before, between int // records of the first life, and of the second before the deletion
+		before, between int // records before the restart, and after it but before the deletion
 		after           int // and after it
 		restart         bool
 	}{
@@ -84,7 +84,7 @@ func TestProducersExpire(t *testing.T) {
 	testenv.Eventually(t, "the idle producer has expired", func() bool { return known() == 0 })
 }
 
-// latest is the end of a partition 0 and its leader epoch.
+// latest returns the end offset and leader epoch of partition 0.
 func (c *rawConn) latest(topic string) (end int64, epoch int32) {
 	c.t.Helper()
 	req := &wire.ListOffsetsRequest{ReplicaID: -1, Topics: []wire.ListOffsetsRequestTopic{{Name: topic, Partitions: []wire.ListOffsetsRequestPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}}

@@ -15,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestJavaOutlivesItsCoordinators has Kafka's own clients copy records in transactions, by both group protocols, while each broker in turn is killed:
-// every record is copied once, and nobody sees an error.
-func TestJavaOutlivesItsCoordinators(t *testing.T) {
+// Kafka's Java clients copy records in transactions, with both group protocols, while each broker in turn is killed.
+// Every record is copied once, and no client sees an error.
+func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	t.Parallel()
 	jars := filepath.Join("..", "bin", "clients", "kafka-4")
 	if _, err := os.Stat(jars); err != nil {
-		t.Fatal("Kafka's clients are not here: broker/clients/install.sh fetches them")
+		t.Fatal("Kafka's clients are not installed: run broker/clients/install.sh")
 	}
 	classes := t.TempDir()
 	path := filepath.Join(jars, "*") + ":" + classes
@@ -66,7 +66,7 @@ func TestJavaOutlivesItsCoordinators(t *testing.T) {
 					t.Fatalf("%s has not copied all:\n%s", protocol, said[protocol])
 				}
 			}
-			t.Logf("round %d: %s goes on after %v", round, protocol, time.Since(began).Round(time.Millisecond))
+			t.Logf("round %d: %s resumes after %v", round, protocol, time.Since(began).Round(time.Millisecond))
 		}
 		if round > 0 {
 			c.start(round - 1)

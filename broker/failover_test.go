@@ -18,14 +18,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestKillLeaders kills the leader of a partition again and again while a producer with its default settings goes on. It may not see an error, and
-// each record is there once and in order. It logs how long writing stood still.
+// TestKillLeaders repeatedly kills a partition's leader under a producer with default settings. The producer must see
+// no error, and each record must be stored once and in order. The test logs the pauses.
 func TestKillLeaders(t *testing.T) {
 	t.Parallel()
 	loseLeaders(t, (*process).kill)
 }
 
-// TestStopLeaders is TestKillLeaders with brokers that are asked to stop, as in an upgrade.
+// TestStopLeaders is TestKillLeaders with controlled shutdowns, as in an upgrade.
 func TestStopLeaders(t *testing.T) {
 	t.Parallel()
 	loseLeaders(t, func(p *process) {
@@ -39,7 +39,8 @@ func TestStopLeaders(t *testing.T) {
 func loseLeaders(t *testing.T, end func(*process)) {
 	times, settled := testenv.Size(3, 10), time.Duration(0)
 	if n, err := strconv.Atoi(os.Getenv("LEADERS_LOST")); err == nil {
-		times, settled = n, 11*time.Second // franz-go looks at the metadata no more than once in 5 s, and twice after a change
+		// franz-go refreshes metadata at most every 5 s, and needs two refreshes after a change
+		times, settled = n, 11*time.Second
 	}
 	c := spawnCluster(t)
 	seeds := kgo.SeedBrokers(c.seeds()...)
@@ -70,7 +71,7 @@ func loseLeaders(t *testing.T, end func(*process)) {
 	stop()
 	running.Wait()
 	slices.Sort(gaps)
-	t.Logf("%d leaders lost: writing stood still for %v at most, half the time for %v at most: %v", times, gaps[len(gaps)-1], gaps[len(gaps)/2], gaps)
+	t.Logf("%d leaders lost: longest pause %v, median %v: %v", times, gaps[len(gaps)-1], gaps[len(gaps)/2], gaps)
 	w.readAll(seeds)
 }
 
@@ -82,8 +83,8 @@ type steadyWriter struct {
 
 	mu    sync.Mutex
 	acked int
-	last  time.Time     // something was acknowledged
-	gap   time.Duration // the longest between two acknowledgements
+	last  time.Time     // signals an acknowledgement
+	gap   time.Duration // the longest gap between acknowledgements
 }
 
 func (w *steadyWriter) run(ctx context.Context) {
@@ -111,7 +112,7 @@ func (w *steadyWriter) run(ctx context.Context) {
 	}
 }
 
-// longest gives the longest gap since it was last asked.
+// longest returns the longest gap since the previous call.
 func (w *steadyWriter) longest() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -120,7 +121,7 @@ func (w *steadyWriter) longest() time.Duration {
 	return gap
 }
 
-// acknowledged waits for so many more records.
+// acknowledged waits for a number of further acknowledgements.
 func (w *steadyWriter) acknowledged(ctx context.Context, more int) {
 	w.t.Helper()
 	w.mu.Lock()
@@ -134,7 +135,7 @@ func (w *steadyWriter) acknowledged(ctx context.Context, more int) {
 			return
 		}
 		if ctx.Err() != nil {
-			w.t.Fatalf("nothing is acknowledged any more: %d records are", acked)
+			w.t.Fatalf("acknowledgements stopped after %d records", acked)
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -161,8 +162,8 @@ func (w *steadyWriter) readAll(seeds kgo.Opt) {
 	}
 }
 
-// TestProduceWithoutFollowers asks for acknowledgements that cannot come, since both followers have ended: the request's own time ends the wait, and
-// the records are there when the followers are.
+// With both followers down, an acks=all request ends at its own timeout. Its records are committed when the followers
+// return.
 func TestProduceWithoutFollowers(t *testing.T) {
 	t.Parallel()
 	// The leader must still lead when its followers are gone, so no broker may be fenced before that.
@@ -176,7 +177,7 @@ func TestProduceWithoutFollowers(t *testing.T) {
 		t.Fatal(err)
 	}
 	leaderOnly := client(t, c.seeds()[leader-1], kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
-	produce := func(cl *kgo.Client, acks int16) int16 { // which must be those of the client
+	produce := func(cl *kgo.Client, acks int16) int16 { // must match the client's
 		t.Helper()
 		r := kmsg.NewPtrProduceRequest()
 		r.Acks, r.TimeoutMillis = acks, 300

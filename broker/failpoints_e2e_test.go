@@ -12,8 +12,8 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// A broker that is started on a disk without a byte says what to do.
-func TestStartWithoutAByte(t *testing.T) {
+// A broker that starts on a completely full disk says what to do.
+func TestStartOnFullDisk(t *testing.T) {
 	t.Parallel()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -32,18 +32,18 @@ func TestStartWithoutAByte(t *testing.T) {
 	}
 }
 
-// Without the variable there are no failpoints; with a wrong one there is no broker.
+// Without the variable there are no failpoints; with an invalid value the broker does not start.
 func TestFailpointsVariable(t *testing.T) {
 	t.Parallel()
 	br := start(t, t.TempDir())
 	if logs := br.logs.String(); strings.Contains(logs, "FAILPOINT") || strings.Contains(logs, "with failpoints") {
-		t.Errorf("nobody asked for failpoints:\n%s", logs)
+		t.Errorf("failpoints are on without the variable:\n%s", logs)
 	}
 	_, stderr, code := output(t, []string{"STREAMBUS_FAILPOINTS=/tmp/control"}, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=")
 	if code != 78 || !strings.Contains(stderr, "STREAMBUS_FAILPOINTS=/tmp/control") || !strings.Contains(stderr, "unset it") {
 		t.Errorf("exit code %d\n%s", code, stderr)
 	}
 	if _, stderr, code := output(t, []string{"STREAMBUS_FAILPOINTS=3"}, "config", "check"); code != 0 {
-		t.Errorf("it is no setting, and config check says %d\n%s", code, stderr)
+		t.Errorf("the variable is not a setting, but config check exits with %d\n%s", code, stderr)
 	}
 }

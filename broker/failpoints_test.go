@@ -19,15 +19,15 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// breaker is who may break the disk of a broker.
-type breaker struct {
+// faultInjector is the test's end of a broker's failpoint connection.
+type faultInjector struct {
 	t       *testing.T
 	conn    net.Conn
 	answers *bufio.Reader
 }
 
-// failpoints gives the broker's end of the connection, on which the first word is said.
-func failpoints(t *testing.T, fault string) (*breaker, net.Conn) {
+// failpoints returns both ends of a failpoint connection, with the first command already sent.
+func failpoints(t *testing.T, fault string) (*faultInjector, net.Conn) {
 	t.Helper()
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -39,25 +39,25 @@ func failpoints(t *testing.T, fault string) (*breaker, net.Conn) {
 		if ends[i], err = net.FileConn(f); err != nil {
 			t.Fatal(err)
 		}
-		_ = f.Close() // a copy was made
+		_ = f.Close() // the descriptor was duplicated
 	}
-	b := &breaker{t, ends[0], bufio.NewReader(ends[0])}
+	b := &faultInjector{t, ends[0], bufio.NewReader(ends[0])}
 	t.Cleanup(func() { _ = b.conn.Close() })
-	b.say(fault)
+	b.send(fault)
 	return b, ends[1]
 }
 
-func (b *breaker) say(fault string) {
+func (b *faultInjector) send(fault string) {
 	b.t.Helper()
 	if _, err := fmt.Fprintf(b.conn, "1 %s\n", fault); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-// hear gives the answer, which comes when the fault is in force.
-func (b *breaker) hear() string {
+// recv returns the response, which arrives once the fault is in effect.
+func (b *faultInjector) recv() string {
 	b.t.Helper()
-	_ = b.conn.SetReadDeadline(time.Now().Add(testTimeout)) // an error shows at the read
+	_ = b.conn.SetReadDeadline(time.Now().Add(testTimeout)) // the read reports any error
 	line, err := b.answers.ReadString('\n')
 	if err != nil {
 		b.t.Fatal(err)
@@ -67,14 +67,14 @@ func (b *breaker) hear() string {
 
 const healthy = "delay=0s full=false skew=0s"
 
-// On a disk without a free byte records are refused with an error that clients retry, what was acknowledged is read, topics are
-// deleted; with room again records are taken, by the same broker, and by one that is started anew.
-func TestDiskWithoutAByte(t *testing.T) {
+// On a completely full disk, produce fails with a retriable error, acknowledged records can be read, and topics can be
+// deleted. Once there is space, produce works again, with and without a restart.
+func TestCompletelyFullDisk(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b, own := failpoints(t, healthy)
 	br := startWith(t, broker.Options{Failpoints: own}, dir)
-	b.hear()
+	b.recv()
 	c := dial(t, br.addr)
 	c.create("t", 1)
 	c.create("old", 1)
@@ -87,9 +87,9 @@ func TestDiskWithoutAByte(t *testing.T) {
 	if p := produce(); p.ErrorCode != wire.CodeNone {
 		t.Fatal(p)
 	}
-	b.say("delay=0s full=true skew=0s")
-	b.hear()
-	taken := c.fillsUp("t", produce, 1000) // into room that was reserved before
+	b.send("delay=0s full=true skew=0s")
+	b.recv()
+	taken := c.fillsUp("t", produce, 1000) // into preallocated space
 	if resp, err := br.admin().DeleteTopics(within(t, testTimeout), "old"); err != nil || resp.Error() != nil {
 		t.Errorf("a topic cannot be deleted: %v, %v", err, resp.Error())
 	}
@@ -104,20 +104,20 @@ func TestDiskWithoutAByte(t *testing.T) {
 	go func() {
 		waits <- client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}).FirstErr()
 	}()
-	b.say(healthy)
-	if answer := b.hear(); strings.Contains(answer, "refused=0 ") {
+	b.send(healthy)
+	if answer := b.recv(); strings.Contains(answer, "refused=0 ") {
 		t.Errorf("%q: nothing was refused", answer)
 	}
 	if err := <-waits; err != nil {
-		t.Errorf("a client that had to wait for room: %v", err)
+		t.Errorf("a client that had to wait for space: %v", err)
 	}
 	if p := produce(); p.ErrorCode != wire.CodeNone || p.BaseOffset != taken+1 {
-		t.Errorf("with room again: %+v, want offset %d", p, taken+1)
+		t.Errorf("with space again: %+v, want offset %d", p, taken+1)
 	}
 	c.create("new", 1)
 	br.stop()
 	if _, err := b.answers.ReadByte(); err != io.EOF {
-		t.Errorf("the broker is down, and its failpoints are not: %v", err)
+		t.Errorf("the failpoint connection outlives the broker: %v", err)
 	}
 	br = start(t, dir)
 	if c = dial(t, br.addr); produce().BaseOffset != taken+2 {
@@ -125,17 +125,17 @@ func TestDiskWithoutAByte(t *testing.T) {
 	}
 }
 
-// A fault that is in force when the broker starts is so from its first look at the disk on.
+// A fault that is set before startup applies from the first disk operation.
 func TestFaultFromTheStart(t *testing.T) {
 	t.Parallel()
 	b, own := failpoints(t, "delay=1ms full=false skew=0s")
 	br := startWith(t, broker.Options{Failpoints: own}, memDir(t))
-	b.hear()
-	b.say(healthy)
-	if answer := b.hear(); strings.Contains(answer, "slowed=0 ") {
-		t.Errorf("%q: it has opened its directory, and nothing was slow", answer)
+	b.recv()
+	b.send(healthy)
+	if answer := b.recv(); strings.Contains(answer, "slowed=0 ") {
+		t.Errorf("%q: startup was not slowed", answer)
 	}
 	if logs := br.logs.String(); !strings.Contains(logs, "FAILPOINTS ARE ON") || !strings.Contains(logs, `with failpoints"`) {
-		t.Errorf("the log does not say loudly that failpoints are on:\n%s", logs)
+		t.Errorf("the log does not warn that failpoints are on:\n%s", logs)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// featuresOf is what ApiVersions says of features.
+// featuresOf returns the features in an ApiVersions response.
 func (c *rawConn) featuresOf(version int16) (supported, finalized string, epoch int64) {
 	c.t.Helper()
 	var resp wire.APIVersionsResponse
@@ -26,7 +26,7 @@ func (c *rawConn) featuresOf(version int16) (supported, finalized string, epoch 
 	return s.String(), f.String(), resp.FinalizedFeaturesEpoch
 }
 
-// groups is what is said of group.version, which is there when the requests that it promises are.
+// groups returns the expected entry for group.version, which is advertised only with the APIs that it implies.
 func (c *rawConn) groups(supported, finalized string) (string, string) {
 	var resp wire.APIVersionsResponse
 	c.call(0, &wire.APIVersionsRequest{}, &resp)
@@ -38,7 +38,8 @@ func (c *rawConn) groups(supported, finalized string) (string, string) {
 	return supported, finalized
 }
 
-// TestFeatures: what a level is set to shows, and is there after a restart; what a level promises is never above what the broker began with.
+// A finalized level is advertised and survives a restart. The advertised level never exceeds the one that the broker
+// started with.
 func TestFeatures(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
@@ -54,7 +55,7 @@ func TestFeatures(t *testing.T) {
 	const supported, fresh = "metadata.version 7-25 transaction.version 0-2 ", "metadata.version 25-25 transaction.version 2-2 "
 	is(4, supported, fresh)
 	is(3, "", fresh)
-	if s, _, _ := c.featuresOf(3); s != "metadata.version 7-25 " { // older clients take a least level of 0 for a fault, KAFKA-17011
+	if s, _, _ := c.featuresOf(3); s != "metadata.version 7-25 " { // older clients reject a minimum level of 0 (KAFKA-17011)
 		t.Errorf("version 3: %q", s)
 	}
 	if s, f, epoch := c.featuresOf(2); s != "" || f != "" || epoch != -1 {
@@ -74,14 +75,14 @@ func TestFeatures(t *testing.T) {
 		updates []update
 		want    wire.ErrorCode
 	}{
-		"unknown":      {1, []update{{Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
-		"too high":     {1, []update{{Feature: "transaction.version", MaxVersionLevel: 3, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
-		"too low":      {1, []update{{Feature: "metadata.version", MaxVersionLevel: 6, UpgradeType: 2}}, wire.CodeInvalidUpdateVersion},
-		"down unasked": {1, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
-		"down, v0":     {0, []update{{Feature: "transaction.version", MaxVersionLevel: 1}}, wire.CodeInvalidUpdateVersion},
-		"unknown way":  {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 9}}, wire.CodeInvalidUpdateVersion},
-		"twice":        {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}, {Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}}, wire.CodeInvalidRequest},
-		"one is wrong": {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}, {Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
+		"unknown":                    {1, []update{{Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
+		"too high":                   {1, []update{{Feature: "transaction.version", MaxVersionLevel: 3, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
+		"too low":                    {1, []update{{Feature: "metadata.version", MaxVersionLevel: 6, UpgradeType: 2}}, wire.CodeInvalidUpdateVersion},
+		"downgrade without the flag": {1, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
+		"downgrade, v0":              {0, []update{{Feature: "transaction.version", MaxVersionLevel: 1}}, wire.CodeInvalidUpdateVersion},
+		"unknown upgrade type":       {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 9}}, wire.CodeInvalidUpdateVersion},
+		"twice":                      {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}, {Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}}, wire.CodeInvalidRequest},
+		"one is wrong":               {2, []update{{Feature: "transaction.version", MaxVersionLevel: 1, UpgradeType: 2}, {Feature: "no.such", MaxVersionLevel: 1, UpgradeType: 1}}, wire.CodeInvalidUpdateVersion},
 	} {
 		if resp := ask(bad.version, false, bad.updates...); resp.ErrorCode != bad.want {
 			t.Errorf("%s: %v, want %v", what, resp.ErrorCode, bad.want)
@@ -104,7 +105,7 @@ func TestFeatures(t *testing.T) {
 	if resp := ask(2, false, update{Feature: "transaction.version", MaxVersionLevel: 2, UpgradeType: 1}); resp.ErrorCode != wire.CodeNone || len(resp.Results) != 0 {
 		t.Errorf("%+v", resp)
 	}
-	is(4, supported, down) // the coordinator began with 1
+	is(4, supported, down) // the coordinator started with 1
 	if _, _, after := c.featuresOf(4); before <= 0 || after != before+1 {
 		t.Errorf("the epoch goes from %d to %d", before, after)
 	}

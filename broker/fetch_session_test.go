@@ -17,15 +17,16 @@ type partKey struct {
 	index int32
 }
 
-// consumerOf is a consumer with a fetch session: it sends what changes, and believes what it was told last.
-type consumerOf struct {
+// sessionConsumer is a consumer with a fetch session. It sends only changes, and remembers the last response for each
+// partition.
+type sessionConsumer struct {
 	id, epoch int32
-	at        map[partKey]int64 // what it wants of each partition
-	sent      map[partKey]int64 // what the session knows
-	high      map[partKey]int64 // what it was told
+	at        map[partKey]int64 // the desired fetch state
+	sent      map[partKey]int64 // the session's state
+	high      map[partKey]int64 // the last responses
 }
 
-func (c *consumerOf) request(byID bool, ids map[string]wire.UUID) *wire.FetchRequest {
+func (c *sessionConsumer) request(byID bool, ids map[string]wire.UUID) *wire.FetchRequest {
 	r := &wire.FetchRequest{ReplicaID: -1, MaxBytes: 1 << 20, SessionID: c.id, SessionEpoch: c.epoch}
 	name := func(k partKey) []byte {
 		if byID {
@@ -50,8 +51,8 @@ func (c *consumerOf) request(byID bool, ids map[string]wire.UUID) *wire.FetchReq
 	return r
 }
 
-// TestFetchSessions: whatever is appended, asked for and forgotten, a consumer that believes its session knows as much as one that asks for
-// everything.
+// Under random appends, additions and removals, a consumer with a fetch session knows as much as one that sends full
+// fetches.
 func TestFetchSessions(t *testing.T) {
 	t.Parallel()
 	seed := testenv.Seed(0)
@@ -81,7 +82,7 @@ func TestFetchSessions(t *testing.T) {
 			}
 			return partKey{}
 		}
-		c := &consumerOf{at: map[partKey]int64{keys[0]: 0}, sent: map[partKey]int64{}, high: map[partKey]int64{}}
+		c := &sessionConsumer{at: map[partKey]int64{keys[0]: 0}, sent: map[partKey]int64{}, high: map[partKey]int64{}}
 		answered, left := 0, 0
 		for step := range 400 {
 			k := keys[rng.IntN(len(keys))]
@@ -93,7 +94,7 @@ func TestFetchSessions(t *testing.T) {
 			case 1:
 				if _, wanted := c.at[k]; !wanted {
 					c.at[k] = 0
-				} else if len(c.at) > 1 { // a session of nothing is not begun
+				} else if len(c.at) > 1 { // an empty fetch creates no session
 					delete(c.at, k)
 					delete(c.high, k)
 				}
@@ -119,12 +120,12 @@ func TestFetchSessions(t *testing.T) {
 					t.Fatalf("version %d, step %d: the consumer believes that %v ends at %d, it does at %d", version, step, k, c.high[k], logs[k])
 				}
 				if rng.IntN(2) == 0 {
-					c.at[k] = logs[k] // it has read
+					c.at[k] = logs[k] // consumed
 				}
 			}
 			left += len(c.at)
 		}
-		second := &consumerOf{at: map[partKey]int64{keys[0]: 0}}
+		second := &sessionConsumer{at: map[partKey]int64{keys[0]: 0}}
 		var other wire.FetchResponse
 		if conn.call(version, second.request(version >= 13, ids), &other); other.SessionID != 0 || other.ErrorCode != wire.CodeNone {
 			t.Errorf("version %d: there is one slot, and a second session: %v", version, other.ErrorCode)
@@ -137,7 +138,7 @@ func TestFetchSessions(t *testing.T) {
 			{"another's", c.id ^ 1, c.epoch, wire.CodeFetchSessionIDNotFound},
 			{"an old epoch", c.id, c.epoch - 1, wire.CodeInvalidFetchSessionEpoch},
 			{"ended", c.id, -1, wire.CodeNone},
-			{"after its end", c.id, c.epoch, wire.CodeFetchSessionIDNotFound},
+			{"after it is closed", c.id, c.epoch, wire.CodeFetchSessionIDNotFound},
 		} {
 			var resp wire.FetchResponse
 			conn.call(version, &wire.FetchRequest{ReplicaID: -1, SessionID: x.id, SessionEpoch: x.epoch}, &resp)
@@ -146,14 +147,14 @@ func TestFetchSessions(t *testing.T) {
 			}
 		}
 		if answered >= left {
-			t.Errorf("version %d: %d partitions were told of, of %d asked for: nothing was left out", version, answered, left)
+			t.Errorf("version %d: responses had %d of %d requested partitions: none was omitted", version, answered, left)
 		}
 	}
 }
 
-// TestAnErrorIsNotRepeatedAtOnce: a consumer that goes on asking without a change of its own, since it cannot learn at the moment who leads, does not
-// keep a core of the broker busy. What else the session asks for is answered meanwhile.
-func TestAnErrorIsNotRepeatedAtOnce(t *testing.T) {
+// A consumer that repeats an unchanged fetch, because it cannot find the leader yet, does not make the broker spin. The
+// session's other partitions are still served.
+func TestRepeatedFetchErrorIsDelayed(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	conn := dial(t, b.addr)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestNearestReplica has consumers read from the follower in their rack (KIP-392), and go on elsewhere when it stops.
+// Consumers fetch from the follower in their rack (KIP-392), and fall back to another replica when it stops.
 func TestNearestReplica(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
@@ -33,7 +33,7 @@ func TestNearestReplica(t *testing.T) {
 		t.Helper()
 		r := kmsg.NewPtrFetchRequest()
 		r.MaxBytes, r.ReplicaID, r.Rack, r.MinBytes = 1<<20, -1, rack, 1
-		if offset == 0 { // a follower hears a little later that the record counts
+		if offset == 0 { // the follower learns the high watermark slightly later
 			r.MaxWaitMillis = int32(testTimeout.Milliseconds())
 		}
 		asked := kmsg.NewFetchRequestTopicPartition()
@@ -53,7 +53,7 @@ func TestNearestReplica(t *testing.T) {
 		t.Errorf("the follower gives %d bytes, %v", len(p.RecordBatches), kerr.ErrorForCode(p.ErrorCode))
 	}
 	if p := fetch(near, rack, 5); p.ErrorCode != 0 || p.PreferredReadReplica != leader {
-		t.Errorf("who wants more than the follower has is sent to broker %d, %v", p.PreferredReadReplica, kerr.ErrorForCode(p.ErrorCode))
+		t.Errorf("a fetch beyond the follower's end is redirected to broker %d, %v", p.PreferredReadReplica, kerr.ErrorForCode(p.ErrorCode))
 	}
 	if p := fetch(leader, fmt.Sprint("rack-", leader), 0); p.PreferredReadReplica != -1 || len(p.RecordBatches) == 0 {
 		t.Errorf("the leader sends a consumer in its own rack to broker %d", p.PreferredReadReplica)

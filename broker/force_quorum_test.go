@@ -18,8 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestMostVotersAreLost has two of three brokers lose their disks at once. The third goes on with all records, and the others join it with empty ones.
-func TestMostVotersAreLost(t *testing.T) {
+// Two of three brokers lose their disks at once. The third forces a new quorum with all records, and the others rejoin
+// with empty disks.
+func TestForceNewQuorum(t *testing.T) {
 	t.Parallel()
 	c := startClusterOnDisk(t, defaultTimeouts...)
 	ctx := within(t, forever)
@@ -47,7 +48,7 @@ func TestMostVotersAreLost(t *testing.T) {
 		}
 	}
 	write(cl, 0, 100)
-	testenv.Eventually(t, "all in sync", func() bool { // or the survivor could not know that it has all
+	testenv.Eventually(t, "all in sync", func() bool { // otherwise the survivor could not know that it has all records
 		m, err := adm.Metadata(ctx, "orders")
 		return err == nil && !slices.ContainsFunc(m.Topics["orders"].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < 3 })
 	})
@@ -80,23 +81,23 @@ func TestMostVotersAreLost(t *testing.T) {
 	}
 	for i := range 200 {
 		if n := seen[fmt.Sprint(i)]; n != 1 {
-			t.Errorf("record %d is there %d times", i, n)
+			t.Errorf("record %d was consumed %d times", i, n)
 		}
 	}
-	testenv.Eventually(t, "three vote", func() bool {
+	testenv.Eventually(t, "the quorum has three voters", func() bool {
 		_, voters, _ := quorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
 }
 
-// TestGivenUpBrokersComeBack: one of three was told to decide alone, and the two others are back with their disks. Without it they go on by themselves, and it
-// does not start beside them. Beside it they join.
-func TestGivenUpBrokersComeBack(t *testing.T) {
+// One of three brokers forces a new quorum, and the other two return with their disks. If they start first, they form
+// their own quorum and it refuses to start. If it runs first, they join it.
+func TestLostVotersReturn(t *testing.T) {
 	t.Parallel()
 	c := startClusterOnDisk(t, "controller.quorum.election.timeout.ms=3000") // two of them have to elect a leader, and keep it
 	ctx := within(t, forever)
 	cl := c.client()
-	testenv.Eventually(t, "three vote", func() bool {
+	testenv.Eventually(t, "the quorum has three voters", func() bool {
 		_, voters, _ := quorumOf(ctx, t, cl)
 		return len(voters) == 3
 	})
@@ -123,7 +124,7 @@ func TestGivenUpBrokersComeBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b, err := broker.New(ctx, broker.Options{Config: settings, Logger: slog.New(slog.DiscardHandler)}); err == nil || !strings.Contains(err.Error(), "--new-quorum") {
-		t.Errorf("it starts beside those that go on without it: %v", err)
+		t.Errorf("it starts although the old quorum is running: %v", err)
 		if err == nil {
 			_ = b.Close()
 		}
@@ -138,7 +139,7 @@ func TestGivenUpBrokersComeBack(t *testing.T) {
 	others()
 	for _, b := range c.brokers {
 		cl := b.client()
-		testenv.Eventually(t, "three vote, and all know what the one has decided", func() bool {
+		testenv.Eventually(t, "three voters, all with the new quorum's metadata", func() bool {
 			_, voters, _ := quorumOf(ctx, t, cl)
 			all, err := kadm.NewClient(cl).ListTopics(ctx, "new")
 			return len(voters) == 3 && err == nil && all["new"].Err == nil

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestFolderInTheWay: a topic for which there is a folder of Kafka's does not exist. Who creates it, or adds partitions, is told which folder is in the way.
-func TestFolderInTheWay(t *testing.T) {
+// A directory left by Kafka blocks creating the topic or partition of that name, and the error names the directory.
+func TestForeignDirectoryBlocksCreation(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	strange := []string{filepath.Join(dir, "orders-0"), filepath.Join(dir, "grows-1"), filepath.Join(dir, "auto-0")}
@@ -46,25 +46,25 @@ func TestFolderInTheWay(t *testing.T) {
 		t.Errorf("add a partition: %v, %+v", err, all)
 	}
 
-	late := filepath.Join(dir, "late-0") // it comes while the broker runs, which must not take it for a failure of the disk
+	late := filepath.Join(dir, "late-0") // it appears while the broker runs, which must not treat it as a disk failure
 	if err := errors.Join(os.Mkdir(late, 0o700), os.WriteFile(filepath.Join(late, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	refused(create("late"), late)
 	if err := errors.Join(os.RemoveAll(late), create("late")); err != nil {
-		t.Errorf("without the folder: %v", err)
+		t.Errorf("without the directory: %v", err)
 	}
 
 	cl := b.client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	written := make(chan error, 1)
 	cl.Produce(within(t, testTimeout), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
-	testenv.Eventually(t, "the log names the folder", func() bool { return strings.Contains(b.logs.String(), "directory "+strange[2]+" was not created") })
+	testenv.Eventually(t, "the log names the directory", func() bool { return strings.Contains(b.logs.String(), "directory "+strange[2]+" was not created") })
 	for _, name := range strange {
 		if err := os.Rename(name, filepath.Join(t.TempDir(), "away")); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := errors.Join(create("orders"), <-written); err != nil {
-		t.Errorf("without the folders: %v", err)
+		t.Errorf("without the directories: %v", err)
 	}
 }

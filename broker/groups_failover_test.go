@@ -19,13 +19,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// member is a consumer that commits what it has read, and counts what happens to it.
+// member is a consumer that commits what it has read, and counts duplicates and rebalances.
 type member struct {
 	*kgo.Client
 	group string
 	mu    sync.Mutex
 	got   map[string]int
-	moved int // how often partitions came or went
+	moved int // assignments and revocations
 }
 
 func (c *processCluster) member(ctx context.Context, group string, opts ...kgo.Opt) *member {
@@ -64,8 +64,8 @@ func (c *processCluster) member(ctx context.Context, group string, opts ...kgo.O
 	return m
 }
 
-// trouble takes an error that a client gave to its user. None may be a broker's answer, or speak of lost records. A broker that does not answer is another matter: franz-go tries
-// for 30 s, which three requests to a paused broker can use up, and then leaves it to its user to try again.
+// trouble checks an error that a client returned to the application. It must not be a broker's error code or report
+// data loss. Timeouts are tolerated: franz-go retries for 30 s, which three requests to a paused broker can use up.
 func (c *processCluster) trouble(who string, err error) {
 	c.t.Helper()
 	answer, loss := (*kerr.Error)(nil), (*kgo.ErrDataLoss)(nil)
@@ -87,9 +87,9 @@ func (m *member) state() (records, twice, moved int) {
 	return len(m.got), twice, m.moved
 }
 
-// TestGroupsOutliveTheirCoordinators takes each broker away in turn, and with it the coordinators of some groups. No member is given other partitions, and
-// nothing is read twice.
-func TestGroupsOutliveTheirCoordinators(t *testing.T) {
+// Each broker in turn goes down with the coordinators of some groups. No member's assignment changes, and no record is
+// consumed twice.
+func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 	t.Parallel()
 	c := spawnCluster(t)
 	ctx := within(t, forever)
@@ -99,7 +99,7 @@ func TestGroupsOutliveTheirCoordinators(t *testing.T) {
 	//lint:ignore SA1029 it is franz-go's own key
 	modern := context.WithValue(ctx, "opt_in_kafka_next_gen_balancer_beta", true)
 	var all []*member
-	for i := range 3 { // in partitions of different brokers, most likely
+	for i := range 3 { // most likely on different coordinators
 		all = append(all, c.member(ctx, fmt.Sprint("classic-", i)), c.member(ctx, fmt.Sprint("static-", i), kgo.InstanceID("one")),
 			c.member(ctx, fmt.Sprint("modern-", i), kgo.WithContext(modern)))
 	}
@@ -129,15 +129,15 @@ func TestGroupsOutliveTheirCoordinators(t *testing.T) {
 	for i, m := range all {
 		_, _, before[i] = m.state()
 	}
-	for i, fate := range []string{"killed", "asked to stop", "paused"} {
+	for i, fate := range []string{"killed", "shut down", "paused"} {
 		t.Logf("broker %d is %s", i+1, fate)
 		switch p := c.procs[i]; fate {
 		case "killed":
 			p.kill()
-		case "asked to stop": // it hands over what it coordinates
+		case "shut down": // it transfers its coordinators
 			p.signal(syscall.SIGTERM)
 			p.wait()
-		case "paused": // it will believe for a moment that it coordinates them yet
+		case "paused": // it briefly believes that it is still their coordinator
 			p.freeze()
 		}
 		produce(50)
@@ -151,7 +151,7 @@ func TestGroupsOutliveTheirCoordinators(t *testing.T) {
 		c.awaitFullISR(adm, "__consumer_offsets")
 	}
 	produce(50)
-	adm = kadm.NewClient(c.client()) // one that has asked before keeps asking a killed coordinator for offsets
+	adm = kadm.NewClient(c.client()) // a client with a cached coordinator would keep asking the killed one
 	for i, m := range all {
 		if _, twice, moved := m.state(); twice > 0 || moved != before[i] {
 			t.Errorf("%s: %d records came twice; partitions moved %d times", m.group, twice, moved-before[i])
@@ -168,9 +168,9 @@ func TestGroupsOutliveTheirCoordinators(t *testing.T) {
 	}
 }
 
-// TestCoordinatorThatIsCutOff: a broker that does not hear of the others does not say what a group has committed. One of them may know better by now, and a
-// consumer would begin where it was long ago.
-func TestCoordinatorThatIsCutOff(t *testing.T) {
+// An isolated coordinator does not return committed offsets. Another broker may have newer ones, and a consumer would
+// resume from a stale position.
+func TestIsolatedCoordinator(t *testing.T) {
 	t.Parallel()
 	c := spawnCluster(t)
 	ctx := within(t, 2*testTimeout)
@@ -189,7 +189,7 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 		}
 		return resp.Groups[0].Topics[0].Partitions[0].CommittedOffset, wire.CodeNone
 	}
-	testenv.Eventually(t, "told while all are there", func() bool { // others that are slow to answer are as good as away
+	testenv.Eventually(t, "offsets are returned while all brokers are up", func() bool { // slow peers look like failed ones
 		c.awaitFullISR(adm, "__consumer_offsets")
 		if here = adm.FindGroupCoordinators(ctx, "g")["g"]; here.Err != nil {
 			return false
@@ -206,23 +206,24 @@ func TestCoordinatorThatIsCutOff(t *testing.T) {
 			p.freeze()
 		}
 	}
-	testenv.Eventually(t, "silent, though it hears nothing of the others", func() bool { // who is stopped may answer for a moment, where many processes want the processor
+	// a stopped process may respond for a moment on a busy machine
+	testenv.Eventually(t, "the isolated coordinator stops returning offsets", func() bool {
 		_, code := committed()
 		return code == wire.CodeNotCoordinator
 	})
 	for _, p := range c.procs {
 		p.signal(syscall.SIGCONT)
 	}
-	testenv.Eventually(t, "told when they are back", func() bool {
+	testenv.Eventually(t, "offsets are returned after the peers are back", func() bool {
 		offsets, err := adm.FetchOffsets(ctx, "g")
 		o, ok := offsets.Lookup("orders", 0)
 		return err == nil && ok && o.At == 7
 	})
 }
 
-// TestMembersOfACoordinatorThatIsCutOff: members can reach their coordinator, but the others cannot, and one of them may coordinate the group by now. They are
-// sent there, also who waits for a rebalance, and are members still when they come.
-func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
+// Members can reach their coordinator but its peers cannot, so another broker may have taken over. The members are
+// redirected, including those waiting for a rebalance, and keep their membership.
+func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 	t.Parallel()
 	c := spawnCluster(t)
 	ctx := within(t, 2*testTimeout)
@@ -268,7 +269,7 @@ func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
 		for i := range 20 {
 			names = append(names, fmt.Sprint("group", i, "-", attempt))
 		}
-		adm.FindGroupCoordinators(ctx, names...) // which makes their topic
+		adm.FindGroupCoordinators(ctx, names...) // creates __consumer_offsets
 		c.awaitFullISR(adm, "__consumer_offsets")
 		found := adm.FindGroupCoordinators(ctx, names...)
 		calm, here = names[0], found[names[0]]
@@ -289,15 +290,15 @@ func TestMembersOfACoordinatorThatIsCutOff(t *testing.T) {
 			p.freeze()
 		}
 	}
-	testenv.Eventually(t, "sent to another broker", func() bool { return beat(conn) == wire.CodeNotCoordinator })
+	testenv.Eventually(t, "the member is redirected", func() bool { return beat(conn) == wire.CodeNotCoordinator })
 	var resp wire.JoinGroupResponse
 	if waits.recv(3, corr, &resp); resp.ErrorCode != wire.CodeNotCoordinator {
-		t.Errorf("who waits for a rebalance is told %v", resp.ErrorCode)
+		t.Errorf("the member waiting for a rebalance got %v", resp.ErrorCode)
 	}
 	for _, p := range c.procs {
 		p.signal(syscall.SIGCONT)
 	}
-	testenv.Eventually(t, "a member, wherever the group is", func() bool {
+	testenv.Eventually(t, "still a member at the current coordinator", func() bool {
 		at := adm.FindGroupCoordinators(ctx, calm)[calm]
 		return at.Err == nil && beat(dial(t, fmt.Sprintf("%s:%d", at.Host, at.Port))) == wire.CodeNone
 	})

@@ -15,11 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestGroupsSurviveKill9: members of both protocols go on after a kill with what they had, and the offsets that were answered are there.
+// After a kill, members of both protocols keep their assignments, and acknowledged offset commits survive.
 func TestGroupsSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir, listener := t.TempDir(), fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", freeport.Find(t, 1)[0])
-	p := spawnBroker(t, dir, listener, modern...)
+	p := spawnBroker(t, dir, listener, fastHeartbeats...)
 	p.waitReady()
 	c := dial(t, p.addr)
 	c.create("t", 2)
@@ -39,7 +39,7 @@ func TestGroupsSurviveKill9(t *testing.T) {
 	}
 	for range 3 {
 		p.kill()
-		p = spawnBroker(t, dir, listener, modern...)
+		p = spawnBroker(t, dir, listener, fastHeartbeats...)
 		p.waitReady()
 		c = dial(t, p.addr)
 		var hb wire.HeartbeatResponse
@@ -63,26 +63,26 @@ func TestGroupsSurviveKill9(t *testing.T) {
 	}
 }
 
-// TestConsumersOfTheNewProtocolSurviveKill9 is that with a real client.
-func TestConsumersOfTheNewProtocolSurviveKill9(t *testing.T) {
+// TestKIP848ConsumersSurviveKill9 checks the same with a real client.
+func TestKIP848ConsumersSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir, listener := t.TempDir(), fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", freeport.Find(t, 1)[0])
-	p := spawnBroker(t, dir, listener, modern...)
+	p := spawnBroker(t, dir, listener, fastHeartbeats...)
 	p.waitReady()
 	if _, err := kadm.NewClient(client(t, p.addr)).CreateTopic(t.Context(), 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	fillT(t, p.addr, 8)
-	m := modernMember(t, p.addr, "one")
+	m := kip848Member(t, p.addr, "one")
 	if got := values(t, m, 8); len(got) != 8 {
 		t.Fatal(got)
 	}
 	if err := m.CommitUncommittedOffsets(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	before := settled(t, p.addr, 1)
+	before := awaitStable(t, p.addr, 1)
 	p.kill()
-	p = spawnBroker(t, dir, listener, modern...)
+	p = spawnBroker(t, dir, listener, fastHeartbeats...)
 	p.waitReady()
 	fillT(t, p.addr, 4)
 	for got := 0; got < 4; {
@@ -92,13 +92,13 @@ func TestConsumersOfTheNewProtocolSurviveKill9(t *testing.T) {
 			t.Fatalf("after %d of 4 records: %v", got, err)
 		}
 	}
-	after := settled(t, p.addr, 1)
+	after := awaitStable(t, p.addr, 1)
 	if after.Members[0].MemberID != before.Members[0].MemberID || after.Epoch != before.Epoch {
 		t.Errorf("before %+v, after %+v", before, after)
 	}
 }
 
-func TestMembersOutliveABrokerRestart(t *testing.T) {
+func TestMembersSurviveBrokerRestart(t *testing.T) {
 	t.Parallel()
 	dir, port := t.TempDir(), freeport.Find(t, 1)[0]
 	listener := fmt.Sprintf("PLAINTEXT://127.0.0.1:%d", port)
@@ -122,16 +122,16 @@ func TestMembersOutliveABrokerRestart(t *testing.T) {
 	if err := producer.ProduceSync(t.Context(), kgo.StringRecord("two")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	for { // it is a member still, in its generation
+	for { // still a member, in the same generation
 		f := m.PollFetches(within(t, testTimeout))
 		if recs := f.Records(); len(recs) > 0 {
 			if len(recs) > 1 || string(recs[0].Value) != "two" {
-				t.Errorf("%d records, the first %q; want two and nothing again", len(recs), recs[0].Value)
+				t.Errorf("%d records, the first %q; want two and no duplicates", len(recs), recs[0].Value)
 			}
 			return
 		}
 		if err := f.Err(); errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
-			t.Fatalf("nothing more comes: %v", err)
+			t.Fatalf("no more records arrive: %v", err)
 		}
 	}
 }

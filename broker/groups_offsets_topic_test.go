@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestFirstGroupsOfThree has the first groups of a cluster come to all brokers at once, each of which finds that there is no place for their offsets. One
-// such topic is made, and nothing is committed to another one that vanishes (crabka 364).
-func TestFirstGroupsOfThree(t *testing.T) {
+// A cluster's first groups reach all brokers at once, and each broker tries to create __consumer_offsets. Only one
+// topic is created, so no commit goes to one that then vanishes (crabka 364).
+func TestConcurrentOffsetsTopicCreation(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	admins := make([]*kadm.Client, 3)
@@ -43,7 +43,7 @@ func TestFirstGroupsOfThree(t *testing.T) {
 				var at kadm.Offsets
 				at.Add(kadm.Offset{Topic: "t", Partition: int32(i), At: int64(100 + g), LeaderEpoch: int32(g)})
 				if err := adm.CommitAllOffsets(within(t, testTimeout), fmt.Sprint("group ", g), at); err != nil {
-					t.Errorf("by broker %d: %v", i+1, err)
+					t.Errorf("through broker %d: %v", i+1, err)
 				}
 			})
 		}
@@ -73,12 +73,11 @@ func TestFirstGroupsOfThree(t *testing.T) {
 		}
 	}
 	if len(ids) != 1 {
-		t.Errorf("the brokers know %d topics for offsets", len(ids))
+		t.Errorf("the brokers know %d different offsets topics", len(ids))
 	}
 }
 
-// TestNoCoordinatorWithoutALeader: FindCoordinator names no broker for a group whose partition of __consumer_offsets
-// is offline.
+// FindCoordinator names no broker for a group whose partition of __consumer_offsets is offline.
 func TestNoCoordinatorWithoutALeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "offsets.topic.replication.factor=1", "offsets.topic.num.partitions=3")

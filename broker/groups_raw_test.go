@@ -19,7 +19,7 @@ func (c *rawConn) topicID(name string) wire.UUID {
 	return resp.Topics[0].TopicID
 }
 
-// classicMember makes a group of one member, which has the assignment "all", in generation 1.
+// classicMember creates a group in generation 1 with one member, whose assignment is "all".
 func (c *rawConn) classicMember(group, protocol string, topics ...string) string {
 	c.t.Helper()
 	subscription := []byte{0, 0, 0, 0, 0, byte(len(topics))}
@@ -48,7 +48,7 @@ func joinRequest(group, member string, topics ...string) *wire.ConsumerGroupHear
 		Topics: []wire.ConsumerGroupHeartbeatRequestTopic{}}
 }
 
-// commit commits one offset for partition 0 of topic t, which has that id, and gives the partition's code.
+// commit commits an offset for partition 0 of topic t, which has the given ID, and returns the partition's error code.
 func (c *rawConn) commit(version int16, req *wire.OffsetCommitRequest, id wire.UUID, offset int64) wire.ErrorCode {
 	c.t.Helper()
 	req.Topics = []wire.OffsetCommitRequestTopic{{Name: "t", TopicID: id, Partitions: []wire.OffsetCommitRequestPartition{{CommittedOffset: offset, CommittedLeaderEpoch: -1}}}}
@@ -58,12 +58,12 @@ func (c *rawConn) commit(version int16, req *wire.OffsetCommitRequest, id wire.U
 	var resp wire.OffsetCommitResponse
 	c.call(version, req, &resp)
 	if version >= 10 && resp.Topics[0].TopicID != id {
-		c.t.Errorf("the answer is for the topic %v, not %v", resp.Topics[0].TopicID, id)
+		c.t.Errorf("the response is for topic %v, want %v", resp.Topics[0].TopicID, id)
 	}
 	return resp.Topics[0].Partitions[0].ErrorCode
 }
 
-// fetched asks for one group, by version 8 or later.
+// fetched fetches one group's offsets with version 8 or later.
 func (c *rawConn) fetched(version int16, g wire.OffsetFetchRequestGroup) wire.OffsetFetchResponseGroup {
 	c.t.Helper()
 	if version < 10 && g.MemberID == nil {
@@ -158,18 +158,18 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 		change  func(*wire.ConsumerGroupHeartbeatRequest)
 		want    wire.ErrorCode
 	}{
-		"no group":               {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID = "" }, wire.CodeInvalidRequest},
-		"no member":              {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }, wire.CodeInvalidRequest},
-		"no such epoch":          {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 }, wire.CodeInvalidRequest},
-		"nothing subscribed":     {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }, wire.CodeInvalidRequest},
-		"a regular expression":   {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &bad }, wire.CodeInvalidRegularExpression},
-		"assignor not on offer":  {0, func(r *wire.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = &uniform }, wire.CodeUnsupportedAssignor},
-		"stranger":               {0, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "x", 1 }, wire.CodeUnknownMemberID},
-		"epoch of the future":    {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", 9 }, wire.CodeFencedMemberEpoch},
-		"another's instance":     {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID = &instance }, wire.CodeUnreleasedInstanceID},
-		"another's, with epoch":  {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID, r.MemberEpoch = &instance, 1 }, wire.CodeFencedInstanceID},
-		"leaves no such group":   {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID, r.MemberEpoch = "none", -1 }, wire.CodeGroupIDNotFound},
-		"leaves without a place": {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", -2 }, wire.CodeInvalidRequest},
+		"no group":                            {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID = "" }, wire.CodeInvalidRequest},
+		"no member":                           {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID = "" }, wire.CodeInvalidRequest},
+		"no such epoch":                       {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberEpoch = -3 }, wire.CodeInvalidRequest},
+		"nothing subscribed":                  {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicNames = nil }, wire.CodeInvalidRequest},
+		"a regular expression":                {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &bad }, wire.CodeInvalidRegularExpression},
+		"unsupported assignor":                {0, func(r *wire.ConsumerGroupHeartbeatRequest) { r.ServerAssignor = &uniform }, wire.CodeUnsupportedAssignor},
+		"stranger":                            {0, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "x", 1 }, wire.CodeUnknownMemberID},
+		"future epoch":                        {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", 9 }, wire.CodeFencedMemberEpoch},
+		"another's instance":                  {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID = &instance }, wire.CodeUnreleasedInstanceID},
+		"unknown member with an epoch":        {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.InstanceID, r.MemberEpoch = &instance, 1 }, wire.CodeFencedInstanceID},
+		"leave an unknown group":              {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.GroupID, r.MemberEpoch = "none", -1 }, wire.CodeGroupIDNotFound},
+		"static leave without an instance ID": {1, func(r *wire.ConsumerGroupHeartbeatRequest) { r.MemberID, r.MemberEpoch = "m1", -2 }, wire.CodeInvalidRequest},
 	} {
 		req := joinRequest("g", "m9", "t")
 		one.change(req)
@@ -180,14 +180,14 @@ func TestConsumerGroupHeartbeatErrors(t *testing.T) {
 	}
 	var made, refused wire.ConsumerGroupHeartbeatResponse
 	if c.call(0, joinRequest("g", "", "t"), &made); made.ErrorCode != 0 || made.MemberID == nil || *made.MemberID == "" {
-		t.Errorf("version 0 makes no id: %+v", made)
+		t.Errorf("version 0 generates no member ID: %+v", made)
 	}
 	if c.call(1, joinRequest("g", "m3", "t"), &refused); refused.ErrorCode != wire.CodeGroupMaxSizeReached {
 		t.Errorf("one too many: %+v", refused)
 	}
 	var hb wire.HeartbeatResponse
 	if c.call(4, &wire.HeartbeatRequest{GroupID: "g", MemberID: "m1", GenerationID: 1}, &hb); hb.ErrorCode != wire.CodeUnknownMemberID {
-		t.Errorf("a classic heartbeat of one who does not speak that: %v", hb.ErrorCode)
+		t.Errorf("a classic heartbeat from a KIP-848 member: %v", hb.ErrorCode)
 	}
 	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: *made.MemberID, MemberEpoch: -1, RebalanceTimeoutMs: -1}
 	var left wire.ConsumerGroupHeartbeatResponse
@@ -246,12 +246,12 @@ func TestDeleteGroupsByVersion(t *testing.T) {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 		if all := c.fetched(8, wire.OffsetFetchRequestGroup{GroupID: "simple"}); len(all.Topics) != 0 {
-			t.Errorf("version %d: left are %+v", v, all)
+			t.Errorf("version %d: remaining groups are %+v", v, all)
 		}
 	}
 }
 
-// TestOtherCoordinators: share groups are not served, which is an invalid request, as of a type that is none.
+// FindCoordinator for share groups is an invalid request, like an unknown key type.
 func TestOtherCoordinators(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -265,9 +265,9 @@ func TestOtherCoordinators(t *testing.T) {
 	}
 }
 
-// TestGroupsDoNotHoldUpTheConnection: while the disk is busy, what members and those who commit send is begun all the same, and nothing is
-// answered that is not durable. (Who deletes waits for what his own connection has begun, so each has one here.)
-func TestGroupsDoNotHoldUpTheConnection(t *testing.T) {
+// While the disk is busy, pipelined group requests and commits are still started, and none is acknowledged before it is
+// durable. A deletion waits for earlier requests on its connection, so each gets its own.
+func TestGroupRequestsArePipelined(t *testing.T) {
 	t.Parallel()
 	var gate sync.RWMutex // held by the test while the disk is busy
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
@@ -341,9 +341,9 @@ func TestGroupsDoNotHoldUpTheConnection(t *testing.T) {
 	}
 }
 
-// TestStaticConsumerComesBack: a static member that leaves for a while (epoch -2) finds its place under another member id, and the group
-// epoch is what it was. As long as it has not left nobody takes its place.
-func TestStaticConsumerComesBack(t *testing.T) {
+// A static member that leaves temporarily (epoch -2) regains its assignment under a new member ID, without a change of
+// group epoch. Until it leaves, its instance ID cannot be taken.
+func TestStaticConsumerRejoins(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	c := dial(t, b.addr)
@@ -360,7 +360,7 @@ func TestStaticConsumerComesBack(t *testing.T) {
 		t.Fatalf("%+v", first)
 	}
 	if got := join("m2"); got.ErrorCode != wire.CodeUnreleasedInstanceID {
-		t.Errorf("beside it: %+v", got)
+		t.Errorf("while it is active: %+v", got)
 	}
 	leave := &wire.ConsumerGroupHeartbeatRequest{GroupID: "g", MemberID: "m1", InstanceID: &instance, MemberEpoch: wire.MemberEpochLeaveStatic, RebalanceTimeoutMs: -1}
 	var left wire.ConsumerGroupHeartbeatResponse
@@ -378,7 +378,7 @@ func TestStaticConsumerComesBack(t *testing.T) {
 	}
 }
 
-// TestALargeGroup: what a thousand members say of themselves is written down in one piece, and takes more than a producer may write at once.
+// The metadata of a thousand members is written as one record, larger than a producer may write.
 func TestALargeGroup(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), largeBatches)

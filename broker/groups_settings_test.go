@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestGroupSettings: every setting of groups is one that package group has.
+// Every group setting reaches package group.
 func TestGroupSettings(t *testing.T) {
 	c, err := config.Load(config.Sources{DataDir: "/data", Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "http.listeners=", "commit.log.file.bytes=2097152", "commit.log.files=2", "log.reserve.bytes=0",
@@ -64,7 +64,7 @@ func TestGroupSettings(t *testing.T) {
 
 func ptrTo(s string) *string { return &s }
 
-// TestTopicView: an image stays as it is, is not made anew for what groups do not see, and every other one has another version.
+// Images are immutable, are not rebuilt for changes that groups do not see, and have distinct versions.
 func TestTopicView(t *testing.T) {
 	v := newTopicView()
 	event := func(kind topics.Kind, name string, id byte, partitions int) {

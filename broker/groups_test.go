@@ -15,15 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// modern has members of consumer groups send heartbeats as often as a test wants to wait.
-var modern = []string{"group.consumer.min.heartbeat.interval.ms=20", "group.consumer.heartbeat.interval.ms=20"}
+// fastHeartbeats shortens the heartbeat interval of KIP-848 groups.
+var fastHeartbeats = []string{"group.consumer.min.heartbeat.interval.ms=20", "group.consumer.heartbeat.interval.ms=20"}
 
-// modernMember is a member of the group g by KIP-848.
-func modernMember(t *testing.T, addr, id string, opts ...kgo.Opt) *kgo.Client {
+// kip848Member returns a KIP-848 member of group g.
+func kip848Member(t *testing.T, addr, id string, opts ...kgo.Opt) *kgo.Client {
 	return (&inProcess{t: t, addr: addr}).member(id, append([]kgo.Opt{kgo.ServerSideBalancer(), kgo.Balancers(kgo.CooperativeStickyBalancer())}, opts...)...)
 }
 
-// fillT writes n records to topic t of four partitions, in turn.
+// fillT writes n records round-robin to the four partitions of topic t.
 func fillT(t *testing.T, addr string, n int) {
 	t.Helper()
 	p := client(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -34,8 +34,8 @@ func fillT(t *testing.T, addr string, n int) {
 	}
 }
 
-// settled waits until the consumer group g has n members that all have what they are to have.
-func settled(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGroup) {
+// awaitStable waits until group g has n members that all have their target assignments.
+func awaitStable(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGroup) {
 	t.Helper()
 	adm := kadm.NewClient(client(t, addr))
 	testenv.Eventually(t, fmt.Sprintf("stable with %d members", n), func() bool {
@@ -49,9 +49,9 @@ func settled(t *testing.T, addr string, n int) (d kadm.DescribedConsumerGroup) {
 	return d
 }
 
-// share has members of the group g read topic t, until so many records of each of its four partitions are read and committed. A commit that comes while the
-// group is sharing anew is refused, and the next one has its place.
-func share(t *testing.T, addr string, each int64, members ...*kgo.Client) {
+// consumeAndCommit has members of group g consume topic t until a given number of records of each partition is
+// committed. A commit during a rebalance may fail; the next one replaces it.
+func consumeAndCommit(t *testing.T, addr string, each int64, members ...*kgo.Client) {
 	t.Helper()
 	adm, seen := kadm.NewClient(client(t, addr)), map[string]bool{}
 	testenv.Eventually(t, "read and committed", func() bool {
@@ -77,23 +77,23 @@ func share(t *testing.T, addr string, each int64, members ...*kgo.Client) {
 	}
 }
 
-func TestConsumerGroupOfTheNewProtocol(t *testing.T) {
+func TestKIP848ConsumerGroup(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), append(modern, anyHTTP)...)
+	b := start(t, memDir(t), append(fastHeartbeats, anyHTTP)...)
 	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	one := modernMember(t, b.addr, "one", kgo.InstanceID("first"), kgo.Rack("r1"))
-	if d := settled(t, b.addr, 1); len(d.Members[0].Assignment["t"]) != 4 || d.AssignorName != "uniform" || d.Epoch != d.AssignmentEpoch {
+	one := kip848Member(t, b.addr, "one", kgo.InstanceID("first"), kgo.Rack("r1"))
+	if d := awaitStable(t, b.addr, 1); len(d.Members[0].Assignment["t"]) != 4 || d.AssignorName != "uniform" || d.Epoch != d.AssignmentEpoch {
 		t.Errorf("one member: %+v", d)
 	}
-	two := modernMember(t, b.addr, "two")
-	settled(t, b.addr, 2)
+	two := kip848Member(t, b.addr, "two")
+	awaitStable(t, b.addr, 2)
 	fillT(t, b.addr, 40)
-	share(t, b.addr, 10, one, two)
-	d := settled(t, b.addr, 2)
+	consumeAndCommit(t, b.addr, 10, one, two)
+	d := awaitStable(t, b.addr, 2)
 	all := d.AssignedPartitions()
 	if len(all["t"]) != 4 || !slices.ContainsFunc(d.Members, func(m kadm.ConsumerGroupMember) bool {
 		return m.InstanceID != nil && *m.InstanceID == "first" && m.RackID != nil && *m.RackID == "r1" && m.ClientID == "one" && m.ClientHost == "/127.0.0.1" &&
@@ -105,13 +105,13 @@ func TestConsumerGroupOfTheNewProtocol(t *testing.T) {
 		t.Errorf("may do %v with the group", d.AuthorizedOperations)
 	}
 	if old, err := adm.DescribeGroups(ctx, "g"); err != nil || !errors.Is(old["g"].Err, kerr.GroupIDNotFound) {
-		t.Errorf("by DescribeGroups: %+v, %v", old, err)
+		t.Errorf("DescribeGroups: %+v, %v", old, err)
 	}
 	listed, err := adm.ListGroupsByType(ctx, []string{"Consumer"}, "stable")
 	if err != nil || len(listed) != 1 || listed["g"].State != "Stable" || listed["g"].ProtocolType != "consumer" {
 		t.Errorf("listed: %+v, %v", listed, err)
 	}
-	theCommandsSeeIt(t, b.addr)
+	checkAdminView(t, b.addr)
 	_, own := get(t, b.HTTPAddr(), "/metrics")
 	if states, members := value(t, own, `streambus_groups{state="Stable"}`), value(t, own, `streambus_group_members`); states != "1" || members != "2" {
 		t.Errorf("metrics: %s stable groups, %s members", states, members)
@@ -120,11 +120,11 @@ func TestConsumerGroupOfTheNewProtocol(t *testing.T) {
 		t.Errorf("deleted with its members: %+v, %v", resp, err)
 	}
 	two.Close()
-	settled(t, b.addr, 1)
+	awaitStable(t, b.addr, 1)
 }
 
-// theCommandsSeeIt: what the program says of a consumer group with two members that have read all of t.
-func theCommandsSeeIt(t *testing.T, addr string) {
+// checkAdminView checks the admin client's description of a two-member group that has consumed all of t.
+func checkAdminView(t *testing.T, addr string) {
 	t.Helper()
 	c := connect(t, addr)
 	lags, err := c.Lags(t.Context(), "g")
@@ -148,7 +148,7 @@ func theCommandsSeeIt(t *testing.T, addr string) {
 func TestGroupsByAdmin(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
-	b := start(t, dir, modern...)
+	b := start(t, dir, fastHeartbeats...)
 	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopics(ctx, 2, 1, nil, "t", "u"); err != nil {
@@ -179,7 +179,7 @@ func TestGroupsByAdmin(t *testing.T) {
 	}
 	if resp, err := adm.DeleteOffsets(ctx, "g", kadm.TopicsSet{"t": {0: {}}, "u": {1: {}}}); err != nil ||
 		!errors.Is(resp["t"][0], kerr.GroupSubscribedToTopic) || resp["u"][1] != nil {
-		t.Errorf("offsets of what is read, and of what is not: %+v, %v", resp, err)
+		t.Errorf("offsets of subscribed and unsubscribed topics: %+v, %v", resp, err)
 	}
 	if resp, err := adm.DeleteOffsets(ctx, "simple", kadm.TopicsSet{"t": {0: {}, 9: {}}, "no": {0: {}}}); err != nil ||
 		resp["t"][0] != nil || !errors.Is(resp["t"][9], kerr.UnknownTopicOrPartition) || !errors.Is(resp["no"][0], kerr.UnknownTopicOrPartition) {
@@ -205,7 +205,7 @@ func TestGroupsByAdmin(t *testing.T) {
 		t.Errorf("leave: %+v, %v", resp, err)
 	}
 	m.Close()
-	testenv.Eventually(t, "deleted", func() bool { // the member may have come back before it closed
+	testenv.Eventually(t, "deleted", func() bool { // the member may have rejoined before it closed
 		_, err := adm.DeleteGroup(ctx, "g")
 		if errors.Is(err, kerr.NonEmptyGroup) {
 			_, err = adm.LeaveGroup(ctx, kadm.LeaveGroup("g").InstanceIDs("static"))
@@ -214,14 +214,15 @@ func TestGroupsByAdmin(t *testing.T) {
 		return err == nil
 	})
 	b.stop()
-	b = start(t, dir, modern...)
+	b = start(t, dir, fastHeartbeats...)
 	if listed, err := b.admin().ListGroups(ctx); err != nil || len(listed) != 0 {
 		t.Errorf("after a restart: %+v, %v", listed, err)
 	}
 }
 
-// TestOffsetsGoWithTheTopic: with the topic's deletion, and for good: not for the next topic of that name, and not by a restart.
-func TestOffsetsGoWithTheTopic(t *testing.T) {
+// Deleting a topic deletes its committed offsets permanently: neither a new topic of that name nor a restart brings
+// them back.
+func TestTopicDeletionDeletesOffsets(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
 	b := start(t, dir)
@@ -251,7 +252,7 @@ func TestOffsetsGoWithTheTopic(t *testing.T) {
 	}
 }
 
-// TestOffsetsExpireOnTime: offsets with a retention of their own are taken out by the check, which the settings say how often comes.
+// Offsets with their own retention time expire at the configured check interval.
 func TestOffsetsExpireOnTime(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), "offsets.retention.check.interval.ms=10")
@@ -291,10 +292,10 @@ func TestOffsetMetadataLimitIsASetting(t *testing.T) {
 	}
 }
 
-// TestBothProtocolsInOneGroup: a group of consumers moves to the new protocol member by member, and back, while it reads.
+// A group migrates to the KIP-848 protocol member by member, and back, while it consumes.
 func TestBothProtocolsInOneGroup(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), modern...)
+	b := start(t, memDir(t), fastHeartbeats...)
 	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopic(ctx, 4, 1, nil, "t"); err != nil {
@@ -318,9 +319,9 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 	if d, err := adm.DescribeConsumerGroups(ctx, "g"); err != nil || !errors.Is(d["g"].Err, kerr.GroupIDNotFound) {
 		t.Errorf("a classic group: %+v, %v", d, err)
 	}
-	fresh := modernMember(t, b.addr, "fresh")
+	fresh := kip848Member(t, b.addr, "fresh")
 	read(16, old, fresh)
-	d := settled(t, b.addr, 2)
+	d := awaitStable(t, b.addr, 2)
 	types := map[string]int8{}
 	for _, m := range d.Members {
 		types[m.ClientID] = m.MemberType
@@ -339,10 +340,10 @@ func TestBothProtocolsInOneGroup(t *testing.T) {
 	read(24, old)
 }
 
-// TestConsumersSeeNewTopics: who subscribes by a regular expression is given the partitions of topics that come, and rid of those that go.
+// A regular-expression subscriber gains the partitions of new topics and loses those of deleted ones.
 func TestConsumersSeeNewTopics(t *testing.T) {
 	t.Parallel()
-	b := start(t, memDir(t), modern...)
+	b := start(t, memDir(t), fastHeartbeats...)
 	ctx := within(t, testTimeout)
 	adm := b.admin()
 	if _, err := adm.CreateTopics(ctx, 2, 1, nil, "ta", "other"); err != nil {
@@ -354,7 +355,7 @@ func TestConsumersSeeNewTopics(t *testing.T) {
 	assigned := func(want string) {
 		t.Helper()
 		testenv.Eventually(t, "given "+want, func() bool {
-			d := settled(t, b.addr, 1)
+			d := awaitStable(t, b.addr, 1)
 			got := []string{}
 			for topic, partitions := range d.Members[0].Assignment {
 				got = append(got, fmt.Sprint(topic, len(partitions)))

@@ -21,10 +21,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// forEver keeps the records of a released directory. They are older than their topics' retention, and a broker that runs for 30 s would delete them.
-const forEver = "log.retention.check.interval.ms=86400000"
+// keepForever keeps the records of a released data directory. They are past their retention, and a broker would delete
+// them within 30 s.
+const keepForever = "log.retention.check.interval.ms=86400000"
 
-// released unpacks a data directory that a released commit has written, and was killed in.
+// released unpacks a data directory that a released version wrote before it was killed.
 func released(t *testing.T, commit string) (dir string) {
 	t.Helper()
 	f, err := os.Open(filepath.Join("testdata", "released", commit+".tar.gz"))
@@ -59,7 +60,8 @@ func released(t *testing.T, commit string) (dir string) {
 	}
 }
 
-// sumsOf sums up all records of topics, by partition. Of compacted ones only the newest of each key is promised, so they are left out.
+// sumsOf checksums the records of topics, by partition. It skips compacted topics, which only guarantee the latest
+// record of each key.
 func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 	t.Helper()
 	ctx := within(t, testTimeout)
@@ -102,18 +104,18 @@ func sumsOf(t *testing.T, addr string, but ...string) map[string]string {
 	return out
 }
 
-// TestGrowth has a broker that was alone, with a directory of a release, become one of three while clients go on. Then it is taken away, and
-// the others have everything.
+// A standalone broker with a released data directory grows into a cluster of three under load. It is then removed, and
+// the other two have all the data.
 func TestGrowth(t *testing.T) {
 	t.Parallel()
 	dir := released(t, "0054844")
 	ports := freeport.Find(t, 6)
 	set := func(i int) []string {
-		return append([]string{fmt.Sprint("node.id=", i+1), forEver,
+		return append([]string{fmt.Sprint("node.id=", i+1), keepForever,
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d,INTERNAL://127.0.0.1:%d", ports[i], ports[3+i]),
 			"inter.broker.listener.name=INTERNAL", "listener.security.protocol.map=INTERNAL:PLAINTEXT,PLAINTEXT:PLAINTEXT"}, longTimeouts...)
 	}
-	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]), forEver)
+	first := start(t, dir, fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", ports[0]), keepForever)
 	addr := first.addr
 	want := sumsOf(t, addr, "compacted", "going")
 	if len(want) != 12 {
@@ -140,7 +142,7 @@ func TestGrowth(t *testing.T) {
 	})
 	seen := map[string]int{}
 	var reading sync.WaitGroup
-	done, finish := context.WithCancel(within(t, forever)) // the last record comes when the cluster has grown
+	done, finish := context.WithCancel(within(t, forever)) // the last record follows the expansion
 	defer finish()
 	reading.Go(func() {
 		c := client(t, addr, kgo.ConsumeTopics("going"), kgo.ConsumerGroup("readers-of-going"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -154,19 +156,19 @@ func TestGrowth(t *testing.T) {
 	})
 
 	first.stop()
-	first = start(t, dir, set(0)...) // two lines more in its file
+	first = start(t, dir, set(0)...) // two more settings
 	found := "controller.quorum.bootstrap.servers=" + fmt.Sprintf("127.0.0.1:%d", ports[3])
 	second := start(t, memDir(t), append(set(1), found)...)
 	start(t, memDir(t), append(set(2), found)...)
 	a := connect(t, addr)
 	left := 0
 	if _, err := a.SetReplicationFactor(within(t, testTimeout), 3, admin.ReassignOptions{Progress: func(now, _ int) { left = now }}); err != nil || left > 0 {
-		t.Fatalf("%v, and the last word is that %d partitions are not in sync", err, left)
+		t.Fatalf("%v; %d partitions were last out of sync", err, left)
 	}
 	if _, err := a.AlterSettings(within(t, testTimeout), admin.Resource{}, map[string]string{"default.replication.factor": "3", "min.insync.replicas": "2"}, nil, false); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "in sync everywhere, the cluster's own topics too", func() bool {
+	testenv.Eventually(t, "all replicas are in sync, including internal topics", func() bool {
 		o, err := a.Overview(within(t, testTimeout))
 		return err == nil && len(o.Remarks) == 0 && o.Moving == 0
 	})
@@ -178,7 +180,7 @@ func TestGrowth(t *testing.T) {
 	reading.Wait()
 	for i := range sent {
 		if seen[fmt.Sprint(i)] == 0 {
-			t.Errorf("record %d of %d was acknowledged, and nobody has read it", i, sent)
+			t.Errorf("record %d of %d was acknowledged but not consumed", i, sent)
 		}
 	}
 

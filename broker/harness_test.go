@@ -24,7 +24,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if testenv.Race { // the tests are then bound by CPU, and would starve each other
+	if testenv.Race { // the tests are then CPU-bound and would starve each other
 		testenv.SetParallel(6)
 	} else {
 		testenv.SetParallel(16)
@@ -32,8 +32,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// small keeps data directories small and quick to make. A commit log file just holds a batch of message.max.bytes: zeroing
-// these files is most of what a start costs.
+// small keeps data directories small and quick to make. A commit log file just holds a batch of message.max.bytes:
+// zeroing these files is most of what a start costs.
 var small = []string{"commit.log.file.bytes=1179648", "commit.log.files=2", "group.initial.rebalance.delay.ms=50", "log.reserve.bytes=0", "http.listeners="}
 
 // largeBatches is for tests that write more than message.max.bytes at once.
@@ -76,7 +76,7 @@ func startWith(t *testing.T, o broker.Options, dir string, set ...string) *inPro
 	return b
 }
 
-// stop closes the broker; a contained panic anywhere fails the test.
+// stop closes the broker and fails the test if it logged a bug.
 func (b *inProcess) stop() {
 	b.t.Helper()
 	if err := b.Close(); err != nil && !errors.Is(err, errExpected) {
@@ -85,7 +85,7 @@ func (b *inProcess) stop() {
 	checkNoBugsLogged(b.t, b.logs.String())
 }
 
-// wantLog waits for a line of the log that has all these words.
+// wantLog waits for a log line that contains all the words.
 func (b *inProcess) wantLog(words ...string) {
 	b.t.Helper()
 	found := false
@@ -102,7 +102,7 @@ func (b *inProcess) wantLog(words ...string) {
 	})
 }
 
-// client gives a franz-go client that is closed with the test.
+// client returns a franz-go client that is closed with the test.
 func (b *inProcess) client(opts ...kgo.Opt) *kgo.Client { return client(b.t, b.addr, opts...) }
 
 func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
@@ -110,8 +110,8 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	opts = append([]kgo.Opt{
 		kgo.SeedBrokers(addr), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }), kgo.MetadataMinAge(20 * time.Millisecond),
-		kgo.RequestTimeoutOverhead(testTimeout), // by default it gives up whom it has waited for for 10 s
-		kgo.WithContext(t.Context()),            // at the end it takes leave of no group whose broker may be gone
+		kgo.RequestTimeoutOverhead(testTimeout), // the default is only 10 s
+		kgo.WithContext(t.Context()),            // so that Close does not try to leave groups on a stopped broker
 	}, opts...)
 	c, err := kgo.NewClient(opts...)
 	if err != nil {
@@ -123,14 +123,14 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 
 func (b *inProcess) admin() *kadm.Client { return kadm.NewClient(b.client()) }
 
-// testTimeout is how long a test waits for what must come. It ends a hang and judges no speed: a busy machine takes its time. Where the test is that
-// something does not wait for a time to be up, that time is ages.
+// testTimeout is how long a test waits for what must come. It ends a hang and judges no speed: a busy machine takes its
+// time. Where the test is that something does not wait for a time to be up, that time is ages.
 const (
 	testTimeout = 2 * time.Minute
 	forever     = 5 * testTimeout
 )
 
-// within bounds what a test waits for.
+// within returns a context that ends after d or with the test.
 func within(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -144,12 +144,12 @@ func checkNoBugsLogged(t *testing.T, said string) {
 	for _, marker := range []string{"BUG:", "unforeseen", "WARNING: DATA RACE"} {
 		if at := strings.Index(said, marker); at >= 0 {
 			at = strings.LastIndexByte(said[:at], '\n') + 1
-			t.Errorf("a broker has found a bug in itself:\n%s", said[at:min(at+4000, len(said))])
+			t.Errorf("a broker logged a bug:\n%s", said[at:min(at+4000, len(said))])
 		}
 	}
 }
 
-// safeBuffer is a bytes.Buffer for several goroutines.
+// safeBuffer is a bytes.Buffer that is safe for concurrent use.
 type safeBuffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -167,10 +167,10 @@ func (b *safeBuffer) String() string {
 	return b.buf.String()
 }
 
-// errExpected marks disk errors that a test has made.
+// errExpected marks disk errors that a test has injected.
 var errExpected = errors.New("the test broke the disk")
 
-// connect is a client of the commands' until the test ends. It waits longer than they do by default.
+// connect returns an admin client with a generous timeout, which is closed with the test.
 func connect(t *testing.T, addr string) *admin.Client {
 	t.Helper()
 	c, err := admin.Connect(admin.Options{Brokers: []string{addr}, Timeout: testTimeout / 4})

@@ -35,8 +35,8 @@ func TestEveryStageHasItsReason(t *testing.T) {
 	}
 }
 
-// TestUnwritableDirectoryIsTold: a data directory that is gone, or was mounted read-only, is neither healthy nor ready.
-func TestUnwritableDirectoryIsTold(t *testing.T) {
+// A broker whose data directory is missing or read-only is neither healthy nor ready.
+func TestUnwritableDirectoryIsReported(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	h := newHealth(dir)
 	h.enter(metrics.Ready)
@@ -60,7 +60,7 @@ func TestUnwritableDirectoryIsTold(t *testing.T) {
 	}
 }
 
-// TestAFullDiskIsAReason: who serves and lacks something is ready, alive, and says what it lacks.
+// A broker that has exhausted a resource stays alive and ready, and reports the resource.
 func TestAFullDiskIsAReason(t *testing.T) {
 	for errno, code := range map[error]string{syscall.ENOSPC: "disk_full", syscall.EMFILE: "files_exhausted"} {
 		h := newHealth("")
@@ -86,12 +86,12 @@ func TestAFullDiskIsAReason(t *testing.T) {
 			t.Errorf("%v: %+v", errno, r)
 		}
 		if err := h.Alive(); err != nil {
-			t.Errorf("%v: a restart would not mend it: %v", errno, err)
+			t.Errorf("%v: a restart would not fix it: %v", errno, err)
 		}
 	}
 }
 
-// TestReadyWhenCaughtUp: a broker that comes back to its cluster is ready when it has what was written meanwhile, and stays so.
+// A restarted broker becomes ready once its replicas have caught up, and stays ready.
 func TestReadyWhenCaughtUp(t *testing.T) {
 	h, missing := newHealth(""), 2
 	count := func() int { return missing }
@@ -107,8 +107,8 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 	}
 }
 
-// TestBehind: what counts is what another broker leads, and this one has a copy of that is not in sync.
-func TestBehind(t *testing.T) {
+// Only local replicas that have a leader and are outside the ISR count.
+func TestOutOfSyncReplicas(t *testing.T) {
 	at := func(leader int32, isr ...int32) meta.Replicas {
 		return meta.Replicas{Brokers: []int32{1, 2, 3}, Leader: leader, ISR: isr}
 	}

@@ -19,11 +19,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestMetricsSayWhatHappened(t *testing.T) {
+func TestMetricsReflectTraffic(t *testing.T) {
 	t.Parallel()
 	dir, _ := newCerts(t)
-	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", guarded, "allow.everyone.if.no.acl.found=true")...)
-	b.rule(false, kmsg.ACLOperationDescribe, "secrets")
+	b := start(t, t.TempDir(), append(overTLS(dir), anyHTTP, "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", enforceACLs, "allow.everyone.if.no.acl.found=true")...)
+	b.createACL(false, kmsg.ACLOperationDescribe, "secrets")
 	c := b.client(kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	for range 3 {
 		if err := c.ProduceSync(t.Context(), kgo.StringRecord("0123456789")).FirstErr(); err != nil {
@@ -43,7 +43,7 @@ func TestMetricsSayWhatHappened(t *testing.T) {
 	if _, err := adm.DeleteTopics(t.Context(), "none"); err != nil {
 		t.Fatal(err)
 	}
-	if err := adm.CommitAllOffsets(t.Context(), "bad \xff", offsets); err != nil { // no name for a label
+	if err := adm.CommitAllOffsets(t.Context(), "bad \xff", offsets); err != nil { // not a valid label value
 		t.Fatal(err)
 	}
 	if _, err := adm.ListEndOffsets(t.Context(), "secrets"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -102,7 +102,8 @@ func TestMetricsSayWhatHappened(t *testing.T) {
 	everyNameIsDocumented(t, own+kafka)
 }
 
-// everyNameIsDocumented: what is served stands in docs/reference/metrics.md with its type, and what stands there without depending on luck is served.
+// everyNameIsDocumented checks that each served metric is in docs/reference/metrics.md with its type, and that each
+// unconditional documented metric is served.
 func everyNameIsDocumented(t *testing.T, metrics string) {
 	t.Helper()
 	docs, err := os.ReadFile("../docs/reference/metrics.md")
@@ -126,7 +127,7 @@ func everyNameIsDocumented(t *testing.T, metrics string) {
 	}
 }
 
-// TestHTTPOnOtherAddresses: an address that was chosen must be had, and must be loopback or be said to be safe.
+// A configured HTTP address must be available, and must be loopback unless --insecure is given.
 func TestHTTPOnOtherAddresses(t *testing.T) {
 	t.Parallel()
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
@@ -148,14 +149,14 @@ func TestHTTPOnOtherAddresses(t *testing.T) {
 	}
 }
 
-// TestProcessDrainsWithHTTP: the listener of a real process is there until the end and goes with it.
+// A broker process serves HTTP until it exits.
 func TestProcessDrainsWithHTTP(t *testing.T) {
 	t.Parallel()
 	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", anyHTTP)
 	p.waitReady()
 	m := regexp.MustCompile(`health and metrics are served.* http=(\S+)`).FindStringSubmatch(p.stderr.String())
 	if m == nil {
-		t.Fatalf("it does not say where:\n%s", p.stderr)
+		t.Fatalf("the HTTP address is not logged:\n%s", p.stderr)
 	}
 	addr, err := net.ResolveTCPAddr("tcp", m[1])
 	if err != nil {
@@ -170,15 +171,15 @@ func TestProcessDrainsWithHTTP(t *testing.T) {
 	}
 }
 
-// TestDefaultPortTaken: a port that nobody chose keeps no broker from starting.
+// A busy default HTTP port does not prevent startup.
 func TestDefaultPortTaken(t *testing.T) {
 	t.Parallel()
 	if ln, err := net.Listen("tcp", "127.0.0.1:9644"); err == nil {
 		defer ln.Close()
-	} // else it is taken already
+	} // on error the port is already taken
 	p := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
 	p.waitReady()
 	if !strings.Contains(p.stderr.String(), "health probes and metrics are disabled") {
-		t.Errorf("it says nothing of that:\n%s", p.stderr)
+		t.Errorf("no warning is logged:\n%s", p.stderr)
 	}
 }

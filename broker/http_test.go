@@ -22,7 +22,7 @@ import (
 
 const anyHTTP = "http.listeners=http://127.0.0.1:0"
 
-// get asks the broker's HTTP listener.
+// get sends a request to the broker's HTTP listener.
 func get(t *testing.T, addr net.Addr, path string) (code int, body string) {
 	t.Helper()
 	c := &http.Client{Timeout: testTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -65,15 +65,15 @@ func TestHealthAndReadiness(t *testing.T) {
 		t.Errorf("readyz: %d %s, %v", code, body, err)
 	}
 	if code, _ := get(t, b.HTTPAddr(), "/debug/pprof/"); code != 404 {
-		t.Errorf("pprof is off, and answered with %d", code)
+		t.Errorf("pprof is off: status %d", code)
 	}
 	if code, _ := get(t, start(t, memDir(t), anyHTTP, "http.pprof.enable=true").HTTPAddr(), "/debug/pprof/heap"); code != 200 {
-		t.Errorf("pprof is on, and answered with %d", code)
+		t.Errorf("pprof is on: status %d", code)
 	}
 }
 
-// TestFailedDiskIsTold: neither healthy nor ready once a write has failed.
-func TestFailedDiskIsTold(t *testing.T) {
+// After a failed write, the broker is neither healthy nor ready.
+func TestFailedDiskIsReported(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, _ string) error {
@@ -101,7 +101,7 @@ func TestFailedDiskIsTold(t *testing.T) {
 	}
 }
 
-// TestReadyOnlyAfterRecovery: the listener is there before the data directory is looked at, and says so.
+// The HTTP listener starts before the data directory is opened, and reports the recovery.
 func TestReadyOnlyAfterRecovery(t *testing.T) {
 	t.Parallel()
 	hold, held := make(chan struct{}), make(chan struct{}, 1000)
@@ -132,7 +132,7 @@ func TestReadyOnlyAfterRecovery(t *testing.T) {
 	select {
 	case <-held:
 	case <-started:
-		t.Fatal("it has started, and has not looked at its directory")
+		t.Fatal("the broker started without reading its directory")
 	}
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}
 	code, body := get(t, addr, "/readyz")
@@ -162,7 +162,7 @@ func TestReadyOnlyAfterRecovery(t *testing.T) {
 	}
 }
 
-// TestScrapesDuringClose: whoever scrapes while the broker goes down gets whole answers or none, and disturbs nobody.
+// Scrapes during shutdown get complete responses or none, and do not disturb the shutdown.
 func TestScrapesDuringClose(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), anyHTTP)

@@ -74,7 +74,7 @@ func TestKcatSkipsMarkerNumbers(t *testing.T) {
 	}
 }
 
-// The kernel must send what is fetched: seen from outside, by its system calls.
+// strace shows that large fetches are sent with sendfile.
 func TestLargeFetchesGoBySendfile(t *testing.T) {
 	t.Parallel()
 	strace, err := exec.LookPath("strace")
@@ -96,7 +96,7 @@ func TestLargeFetchesGoBySendfile(t *testing.T) {
 	var fetched wire.FetchResponse
 	c.call(11, fetchRequest("t", 0, 0), &fetched)
 	if !bytes.Equal(fetched.Topics[0].Partitions[0].Records[61:], large[61:]) {
-		t.Error("what came is not what was sent")
+		t.Error("the consumed records differ from those produced")
 	}
 	traced, err := os.ReadFile(filepath.Join("/proc", itoa(p.cmd.Process.Pid), "task", itoa(p.cmd.Process.Pid), "children"))
 	if err != nil {

@@ -21,15 +21,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestKill9 kills the broker with SIGKILL again and again while producers write, and reads everything at the end. No
-// acknowledged record may be lost or be elsewhere than the producer was told; what idempotent producers wrote is there once
-// and in order.
+// TestKill9 repeatedly kills the broker with SIGKILL under load, then reads everything. Every acknowledged record must
+// be at its acknowledged offset, and idempotent producers' records must appear once and in order.
 func TestKill9(t *testing.T) {
 	t.Parallel()
 	newKillRun(t).run(testenv.Size(8, 50))
 }
 
-// newKillRun draws the moments of the kills. (The variable does not begin with STREAMBUS_, which the broker would take for a setting.)
+// newKillRun seeds the kill times. The variable does not start with STREAMBUS_, which the broker would read as a
+// setting.
 func newKillRun(t *testing.T) *killRun {
 	asked, _ := strconv.ParseUint(os.Getenv("KILL9_SEED"), 10, 64) // 0 if it is not set
 	seed := testenv.Seed(asked)
@@ -88,8 +88,8 @@ func (r *killRun) run(kills int) {
 	}
 }
 
-// kill kills the broker at random moments, and starts it again. It says how often that was in the middle of recovery. worked returns when a broker
-// that is ready has done enough.
+// kill kills and restarts the broker at random times, and returns how many kills hit recovery. worked returns when a
+// ready broker has done enough work.
 func (r *killRun) kill(times int, worked func()) (recovering int) {
 	for n := range times {
 		if r.rng.IntN(8) == 0 || n == times/2 { // at least once, whatever the seed
@@ -107,7 +107,7 @@ func (r *killRun) kill(times int, worked func()) (recovering int) {
 	return recovering
 }
 
-// wait lets the broker work for a while; how long is what the test varies, nothing is expected of it.
+// wait lets the broker run for a while. The duration is a test input; nothing is asserted about it.
 func wait(ms int) { <-time.After(time.Duration(ms) * time.Millisecond) }
 
 // killWriter writes numbers from 0 on to one partition.
@@ -151,18 +151,18 @@ func (w *killWriter) run(ctx context.Context) {
 		})
 	}
 	if err := w.client.Flush(within(w.t, testTimeout)); err != nil {
-		w.t.Errorf("producer %d: %d records are never answered: %v", w.id, w.client.BufferedProduceRecords(), err)
+		w.t.Errorf("producer %d: %d records got no response: %v", w.id, w.client.BufferedProduceRecords(), err)
 	}
 }
 
-// check reads everything and holds it against what was acknowledged.
+// check reads everything and compares it with the acknowledgements.
 func (r *killRun) check(addr string) (acked int) {
 	last := map[int]int{}  // of each producer, the highest number seen
 	count := map[int]int{} // of each producer, the records seen for the first time
 	r.read(addr, func(rec *kgo.Record) {
 		var id, n int
 		if _, err := fmt.Sscanf(string(rec.Value), "%d %d", &id, &n); err != nil || id >= len(r.writers) || int32(id%killPartitions) != rec.Partition {
-			r.t.Fatalf("partition %d offset %d holds %.40q, which nobody wrote there", rec.Partition, rec.Offset, rec.Value)
+			r.t.Fatalf("partition %d offset %d holds %.40q, which no producer wrote there", rec.Partition, rec.Offset, rec.Value)
 		}
 		w := r.writers[id]
 		switch want := count[id]; {
@@ -183,7 +183,7 @@ func (r *killRun) check(addr string) (acked int) {
 	for _, w := range r.writers {
 		for n, at := range w.acked {
 			r.t.Errorf("producer %d was told that record %d is at offset %d of partition %d; it is not there (highest seen: %d)", w.id, n, at, w.partition(), last[w.id])
-			break // one per producer says enough
+			break // one error per producer is enough
 		}
 	}
 	return acked

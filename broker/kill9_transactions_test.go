@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestKill9Transactions kills the broker again and again while transactions run. What was told to be committed is seen whole and once by a
-// consumer of committed records, what was told to be aborted never, and what nobody was told of whole or not at all.
+// TestKill9Transactions repeatedly kills the broker while transactions run. A read_committed consumer sees each
+// committed transaction completely and once, no aborted one, and one with an unknown outcome completely or not at all.
 func TestKill9Transactions(t *testing.T) {
 	t.Parallel()
 	kills := testenv.Size(5, 25)
@@ -30,11 +30,11 @@ func TestKill9Transactions(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	tellers := make([]*teller, 4)
-	var ends ends
-	for i := range tellers {
-		tellers[i] = &teller{t: t, addr: addr, id: i, ends: &ends}
-		running.Go(func() { tellers[i].run(ctx) })
+	producers := make([]*txnProducer, 4)
+	var ends outcomeCounts
+	for i := range producers {
+		producers[i] = &txnProducer{t: t, addr: addr, id: i, ends: &ends}
+		running.Go(func() { producers[i].run(ctx) })
 	}
 	recovering := r.kill(kills, func() {
 		before := ends.committed.Load()
@@ -43,37 +43,37 @@ func TestKill9Transactions(t *testing.T) {
 	testenv.Eventually(t, "enough is committed, and something aborted", func() bool { return int(ends.committed.Load()) >= kills && ends.aborted.Load() > 0 })
 	stop()
 	running.Wait()
-	for _, w := range tellers { // each begins once more, which ends what was left open
-		w.heir()
+	for _, w := range producers { // each producer initializes again, which aborts its open transaction
+		w.takeOver()
 	}
-	seen := map[account]int{}
+	seen := map[txnID]int{}
 	for _, v := range readAll(t, &inProcess{t: t, addr: addr}, killTopic, kgo.ReadCommitted()) {
-		var a account
+		var a txnID
 		var j int
-		if _, err := fmt.Sscanf(v, "%d %d %d", &a.teller, &a.n, &j); err != nil {
-			t.Fatalf("a record %.40q, which nobody wrote", v)
+		if _, err := fmt.Sscanf(v, "%d %d %d", &a.producer, &a.n, &j); err != nil {
+			t.Fatalf("unexpected record %.40q", v)
 		}
 		if j != seen[a] { // they are sorted
-			t.Fatalf("transaction %d of %d: record %d where %d was due", a.n, a.teller, j, seen[a])
+			t.Fatalf("transaction %d of %d: record %d where %d was due", a.n, a.producer, j, seen[a])
 		}
 		seen[a]++
 	}
 	count := map[outcome]int{}
-	for _, w := range tellers {
+	for _, w := range producers {
 		for n, was := range w.told {
-			got := seen[account{w.id, n}]
+			got := seen[txnID{w.id, n}]
 			count[was]++
 			if was == committed && got != perTransaction || was == aborted && got != 0 || was == unknown && got != 0 && got != perTransaction {
 				t.Errorf("transaction %d of %d was %s, and %d of its %d records are seen", n, w.id, was, got, perTransaction)
 			}
-			delete(seen, account{w.id, n})
+			delete(seen, txnID{w.id, n})
 		}
 	}
 	if len(seen) > 0 {
-		t.Errorf("%d transactions are seen that nobody wrote", len(seen))
+		t.Errorf("%d unexpected transactions are visible", len(seen))
 	}
 	if count[committed] < kills || count[aborted] == 0 {
-		t.Errorf("%v: next to nothing was tried", count)
+		t.Errorf("%v: too few transactions ran", count)
 	}
 	t.Logf("%d kills, %d of them during recovery; transactions: %v", kills, recovering, count)
 	r.proc.signal(os.Interrupt)
@@ -84,15 +84,15 @@ func TestKill9Transactions(t *testing.T) {
 
 const perTransaction = 7
 
-// account is a transaction.
-type account struct{ teller, n int }
+// txnID identifies a transaction.
+type txnID struct{ producer, n int }
 
-// ends counts the transactions whose end was told.
-type ends struct{ committed, aborted atomic.Int64 }
+// outcomeCounts counts the transactions with a known outcome.
+type outcomeCounts struct{ committed, aborted atomic.Int64 }
 
-// teller runs one transaction after the other under one transactional id.
-type teller struct {
-	ends *ends
+// txnProducer runs consecutive transactions under one transactional ID.
+type txnProducer struct {
+	ends *outcomeCounts
 	t    *testing.T
 	addr string
 	id   int
@@ -100,7 +100,7 @@ type teller struct {
 	told []outcome // of each transaction
 }
 
-func (w *teller) run(ctx context.Context) {
+func (w *txnProducer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if w.c == nil {
 			w.c = client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1))
@@ -112,14 +112,14 @@ func (w *teller) run(ctx context.Context) {
 			w.ends.committed.Add(1)
 		case aborted:
 			w.ends.aborted.Add(1)
-		case unknown: // who does not know begins anew
+		case unknown: // after an unknown outcome, start a new producer
 			w.c.Close()
 			w.c = nil
 		}
 	}
 }
 
-func (w *teller) one(ctx context.Context, n int) outcome {
+func (w *txnProducer) one(ctx context.Context, n int) outcome {
 	if err := w.c.BeginTransaction(); err != nil {
 		return unknown
 	}
@@ -142,8 +142,8 @@ func (w *teller) one(ctx context.Context, n int) outcome {
 	return aborted
 }
 
-// heir takes the transactional id over, so that what was open is aborted.
-func (w *teller) heir() {
+// takeOver takes over the transactional ID, which aborts any open transaction.
+func (w *txnProducer) takeOver() {
 	c := client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)))
 	if err := c.BeginTransaction(); err != nil {
 		w.t.Fatal(err)

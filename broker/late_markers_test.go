@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestLateMarkersEndNothingNew: a coordinator that gets no answer sends a marker again, and the first one may come when the producer has begun its next
-// transaction. By protocol 1 that has the same epoch.
-func TestLateMarkersEndNothingNew(t *testing.T) {
+// A coordinator that gets no response resends a marker, and the original may arrive after the producer has begun its
+// next transaction. Under transaction version 1, that transaction has the same epoch.
+func TestLateMarkersDoNotEndNextTransaction(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), "offsets.topic.num.partitions=1")
 	writeLateMarkers(t, b)
@@ -37,7 +37,7 @@ func writeLateMarkers(t *testing.T, b *inProcess) {
 		t.Fatalf("%+v %+v %+v", who, added, addedOffsets)
 	}
 	sequence := batch.Sequence(0)
-	begin := func() { // the coordinator does not hear of the markers, and takes it for the same transaction
+	begin := func() { // the coordinator does not see the markers, and treats this as the same transaction
 		t.Helper()
 		record := batch.Builder{ProducerID: batch.ProducerID(who.ProducerID), ProducerEpoch: batch.ProducerEpoch(who.ProducerEpoch), BaseSequence: sequence, Sequenced: true, Transactional: true}
 		record.Add(time.UnixMilli(1000), nil, []byte("x"))
@@ -68,7 +68,7 @@ func writeLateMarkers(t *testing.T, b *inProcess) {
 	}
 	begin()
 	end(12, wire.CodeNone) // the second one
-	end(11, wire.CodeNone) // the first one, while there is nothing to end
+	end(11, wire.CodeNone) // the first one, while no transaction is open
 	begin()
 	end(11, wire.CodeTransactionCoordinatorFenced)
 	end(12, wire.CodeTransactionCoordinatorFenced)

@@ -13,19 +13,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// waited is the longest time that anybody has waited.
-type waited struct{ ns atomic.Int64 }
+// maxLatency tracks the longest wait of any producer.
+type maxLatency struct{ ns atomic.Int64 }
 
-func (w *waited) note(d time.Duration) {
+func (w *maxLatency) note(d time.Duration) {
 	for old := w.ns.Load(); int64(d) > old && !w.ns.CompareAndSwap(old, int64(d)); old = w.ns.Load() {
 	}
 }
 
-func (w *waited) take() time.Duration { return time.Duration(w.ns.Swap(0)) }
+func (w *maxLatency) take() time.Duration { return time.Duration(w.ns.Swap(0)) }
 
-// TestPlannedMoves has leaders change while producers wait for one broker only: nothing that they were told is lost, not even there. The log says
-// how long the longest of them waited.
-func TestPlannedMoves(t *testing.T) {
+// Planned leader changes lose no acknowledged record, even with acks=1. The test logs the producers' longest wait.
+func TestPlannedLeaderChanges(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "auto.leader.rebalance.enable=false", "num.partitions=6")
 	adm := kadm.NewClient(c.client())
@@ -35,7 +34,7 @@ func TestPlannedMoves(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var producers sync.WaitGroup
-	sent, longest := make([]atomic.Int64, 6), waited{}
+	sent, longest := make([]atomic.Int64, 6), maxLatency{}
 	for p := range 6 {
 		producers.Go(func() {
 			cl := c.client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
@@ -63,7 +62,7 @@ func TestPlannedMoves(t *testing.T) {
 	}
 	progress()
 	for round := range 4 {
-		var to kadm.AlterPartitionAssignmentsReq // the same brokers, another one preferred
+		var to kadm.AlterPartitionAssignmentsReq // the same replicas, with another preferred leader
 		for p := range int32(6) {
 			first := (p + int32(round)) % 3
 			to.Assign("orders", p, []int32{first + 1, (first+1)%3 + 1, (first+2)%3 + 1})
@@ -87,7 +86,8 @@ func TestPlannedMoves(t *testing.T) {
 		})
 	}
 	t.Logf("elections: producers waited at most %v", longest.take())
-	for n, to := range [][3][]int32{{{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, {{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}} { // leaders go for good, and come back
+	// the leaders' replicas are removed and added back
+	for n, to := range [][3][]int32{{{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}, {{2, 3}, {3, 1}, {1, 2}}, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}}} {
 		var all kadm.AlterPartitionAssignmentsReq
 		for p := range int32(6) {
 			all.Assign("orders", p, to[p%3])
@@ -95,7 +95,7 @@ func TestPlannedMoves(t *testing.T) {
 		if r, err := adm.AlterPartitionAssignments(within(t, testTimeout), all); err != nil || r.Error() != nil {
 			t.Fatal(r, err)
 		}
-		if n == 2 { // the next move comes between
+		if n == 2 { // the next reassignment may overlap
 			continue
 		}
 		testenv.Eventually(t, "the partitions have moved", func() bool {
@@ -103,7 +103,7 @@ func TestPlannedMoves(t *testing.T) {
 			return err == nil && len(r) == 0
 		})
 	}
-	t.Logf("leaders that let go of their partitions: %v", longest.take())
+	t.Logf("reassignments away from the leaders: %v", longest.take())
 	c.brokers[1].stop()
 	progress()
 	stop()

@@ -25,7 +25,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// resident is the memory of a process that is in RAM, in bytes; peak is the most that was.
+// resident returns a process's resident memory in bytes; peak returns its maximum.
 func (p *process) resident() int64 { return p.status("VmRSS:") }
 func (p *process) peak() int64     { return p.status("VmHWM:") }
 
@@ -44,8 +44,8 @@ func (p *process) status(name string) int64 {
 	return kib << 10
 }
 
-// crowd is n connections to a broker.
-func crowd(t *testing.T, addr string, n int) []net.Conn {
+// dialMany opens n connections to a broker.
+func dialMany(t *testing.T, addr string, n int) []net.Conn {
 	t.Helper()
 	all := make([]net.Conn, n)
 	for i := range all {
@@ -59,11 +59,11 @@ func crowd(t *testing.T, addr string, n int) []net.Conn {
 	return all
 }
 
-// TestIdleConnectionsAreSmall: thousands that have said who they are, and wait.
+// Thousands of idle connections use little memory.
 func TestIdleConnectionsAreSmall(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
-		t.Skip("the race detector has memory of its own")
+		t.Skip("the race detector adds memory overhead")
 	}
 	const n = 5000
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
@@ -85,9 +85,9 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 			}
 		}
 	}
-	ask(crowd(t, b.addr, 50))
+	ask(dialMany(t, b.addr, 50))
 	before := b.resident()
-	ask(crowd(t, b.addr, n))
+	ask(dialMany(t, b.addr, n))
 	each := (b.resident() - before) / n
 	t.Logf("%d bytes for each of %d idle connections", each, n)
 	if each > 17_000 {
@@ -95,15 +95,15 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	}
 }
 
-// TestClaimedFramesTakeNoMemory: a thousand connections that each announce a frame of 100 MiB, and send its first bytes.
+// A thousand connections each announce a 100 MiB frame and send only its first bytes.
 func TestClaimedFramesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
-		t.Skip("the race detector has memory of its own")
+		t.Skip("the race detector adds memory overhead")
 	}
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
 	b.waitReady()
-	all := crowd(t, b.addr, 1000)
+	all := dialMany(t, b.addr, 1000)
 	before := b.resident()
 	for _, c := range all {
 		frame := binary.BigEndian.AppendUint32(nil, 100<<20)
@@ -111,7 +111,7 @@ func TestClaimedFramesTakeNoMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Another client is served meanwhile, so all that was sent before it has been read.
+	// Once another client is served, the broker has read everything sent before.
 	conn := dial(t, b.addr)
 	var resp wire.MetadataResponse
 	conn.call(9, &wire.MetadataRequest{}, &resp)
@@ -122,9 +122,9 @@ func TestClaimedFramesTakeNoMemory(t *testing.T) {
 	}
 }
 
-// TestSlowConnectionsHoldNobodyUp: thousands of connections that send a byte a second of a request each, while another client works. How long
-// it waits with and without them is logged, not judged: a test has no clock to trust. That it is served, and what the crowd costs, is.
-func TestSlowConnectionsHoldNobodyUp(t *testing.T) {
+// Thousands of connections each send one byte per second while another client works. The test asserts that the client
+// is served and that memory is bounded; it only logs the latency.
+func TestSlowConnectionsDoNotBlockOthers(t *testing.T) {
 	t.Parallel()
 	n := testenv.Size(500, 5000)
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
@@ -146,11 +146,11 @@ func TestSlowConnectionsHoldNobodyUp(t *testing.T) {
 		t.Logf("%s: p50 %v, p99 %v", what, took[len(took)/2], took[len(took)*99/100])
 	}
 	p99("alone")
-	slow := crowd(t, b.addr, n)
+	slow := dialMany(t, b.addr, n)
 	frame := binary.BigEndian.AppendUint32(nil, 1<<20)
 	stop, sent := make(chan struct{}), make(chan int)
 	go func() {
-		beat := time.NewTicker(time.Second / 20) // a twentieth of them at each beat
+		beat := time.NewTicker(time.Second / 20) // a twentieth of them on each tick
 		defer beat.Stop()
 		for turn := 0; ; turn++ {
 			select {
@@ -173,18 +173,18 @@ func TestSlowConnectionsHoldNobodyUp(t *testing.T) {
 		p99(fmt.Sprintf("beside %d slow ones", n))
 	}
 	close(stop)
-	t.Logf("%d bytes a second were sent by each of %d for %d beats; the broker grew by %d KiB", 1, n, <-sent, (b.resident()-before)>>10)
-	if grown := b.resident() - before; !testenv.Race && grown > int64(n)*20_000 { // the race detector has memory of its own
+	t.Logf("%d bytes a second were sent by each of %d for %d ticks; the broker grew by %d KiB", 1, n, <-sent, (b.resident()-before)>>10)
+	if grown := b.resident() - before; !testenv.Race && grown > int64(n)*20_000 { // the race detector adds memory overhead
 		t.Errorf("the broker grew by %d KiB, want at most 20,000 bytes for each slow connection", grown>>10)
 	}
 }
 
-// TestBombs sends a megabyte that claims to hold much more, of each codec, to a topic whose records are compressed anew, so that it has to be
-// opened: it is refused as too large, and takes little memory.
-func TestBombs(t *testing.T) {
+// TestDecompressionBombs sends, for each codec, a megabyte that expands enormously to a topic that recompresses
+// records. The batch is rejected as too large and uses little memory.
+func TestDecompressionBombs(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
-		t.Skip("the race detector has memory of its own")
+		t.Skip("the race detector adds memory overhead")
 	}
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
 	b.waitReady()
@@ -206,7 +206,7 @@ func TestBombs(t *testing.T) {
 		}
 		bomb := plain.Recoded(packed, kind)
 		if len(bomb) > 1<<20 {
-			bomb = shorter(t, kind) // snappy does not get so far in a megabyte
+			bomb = shorter(t, kind) // snappy cannot reach that ratio
 		}
 		before := b.resident()
 		var took []time.Duration
@@ -222,25 +222,24 @@ func TestBombs(t *testing.T) {
 		slices.Sort(took)
 		grown := b.resident() - before
 		t.Logf("codec %v: %d KiB are refused in %v (median of 20); the broker grew by %d KiB", kind, len(bomb)>>10, took[10], grown>>10)
-		if grown > 48<<20 { // 16 MiB and a little at a time, on each of two processors, and what the garbage collector has not taken back
+		if grown > 48<<20 { // just over 16 MiB on each of two processors, plus uncollected garbage
 			t.Errorf("codec %v: the broker grew by %d MiB", kind, grown>>20)
 		}
 	}
 }
 
-// TestRequestsStayWithinTheirMemory sends requests that are together many times what requests may have: all are read, and the broker has at no
-// time much more than that.
+// Requests that total many times the request budget are all read, and the broker never uses much more than the budget.
 func TestRequestsStayWithinTheirMemory(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
-		t.Skip("the race detector has memory of its own")
+		t.Skip("the race detector adds memory overhead")
 	}
 	const limit, size, clients = 64 << 20, 20 << 20, 16
 	b := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0", fmt.Sprint("queued.max.request.bytes=", limit))
 	b.waitReady()
 	before := b.peak()
 	frame := binary.BigEndian.AppendUint32(nil, size)
-	frame = append(frame, 0, 0, 0, 8, 0, 0, 0, 1, 0xff, 0xff) // Produce 8, and then no request
+	frame = append(frame, 0, 0, 0, 8, 0, 0, 0, 1, 0xff, 0xff) // Produce v8 with an invalid body
 	frame = append(frame, bytes.Repeat([]byte{0xff}, size+4-len(frame))...)
 	var wg sync.WaitGroup
 	for range clients {
@@ -250,7 +249,7 @@ func TestRequestsStayWithinTheirMemory(t *testing.T) {
 				t.Error(err)
 			}
 			if got, err := io.ReadAll(c); len(got) > 0 || err != nil && !errors.Is(err, syscall.ECONNRESET) {
-				t.Errorf("%d bytes of an answer, %v", len(got), err)
+				t.Errorf("%d bytes of a response, %v", len(got), err)
 			}
 		})
 	}
@@ -260,7 +259,7 @@ func TestRequestsStayWithinTheirMemory(t *testing.T) {
 	}
 }
 
-// shorter is a bomb of less than a megabyte that is just beyond what is opened.
+// shorter returns a bomb of under a megabyte that just exceeds the decompression limit.
 func shorter(t *testing.T, kind batch.Codec) batch.Batch {
 	t.Helper()
 	var one batch.Builder
@@ -273,21 +272,22 @@ func shorter(t *testing.T, kind batch.Codec) batch.Batch {
 	return plain.Recoded(packed, kind)
 }
 
-// TestManyStrangers: a connection that has not logged in costs little, whatever it announces, and not for long (CVE-2022-34917 and the like).
-func TestManyStrangers(t *testing.T) {
+// An unauthenticated connection costs little memory, whatever size it announces, and is soon closed (CVE-2022-34917 and
+// similar).
+func TestManyUnauthenticatedConnections(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
-		t.Skip("the race detector has memory of its own")
+		t.Skip("the race detector adds memory overhead")
 	}
 	b := spawn(t, "broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", "http.listeners=",
 		"--set", "commit.log.file.bytes=2097152", "--set", "commit.log.files=2")
 	b.waitReady()
 	before := b.resident()
-	all := crowd(t, b.addr, 1000)
+	all := dialMany(t, b.addr, 1000)
 	for i, c := range all {
 		announced := uint32(100 << 20)
 		if i%2 == 0 {
-			announced = 60_000 // as much as is taken
+			announced = 60_000 // the maximum size
 		}
 		if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, announced), 0, 18, 0, 3, 0, 0)); err != nil && !errors.Is(err, syscall.EPIPE) && !errors.Is(err, syscall.ECONNRESET) {
 			t.Fatal(err)
@@ -301,11 +301,11 @@ func TestManyStrangers(t *testing.T) {
 		}
 	}
 	if grown := b.peak() - before; grown > 50<<20 {
-		t.Errorf("1,000 strangers cost %d MiB", grown>>20)
+		t.Errorf("1,000 unauthenticated connections cost %d MiB", grown>>20)
 	}
 }
 
-// A thousand connections that claim a hundred mebibytes each must not be believed.
+// The broker must not allocate the 100 MiB that each of a thousand connections announces.
 func TestClaimedSizesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
@@ -335,11 +335,11 @@ func rssOf(t *testing.T, pid int) int {
 	return atoi(strings.Fields(string(b))[1]) * os.Getpagesize()
 }
 
-// TestTLSConnectionsThatWait: a thousand clients that have said who they are and announced a frame of 100 MiB, and send no more of it.
-func TestTLSConnectionsThatWait(t *testing.T) {
+// A thousand TLS clients each announce a 100 MiB frame and send no more of it.
+func TestStalledTLSConnections(t *testing.T) {
 	t.Parallel()
 	if testenv.Race {
-		t.Skip("the race detector has memory of its own")
+		t.Skip("the race detector adds memory overhead")
 	}
 	dir, trusting := newCerts(t)
 	b := spawnBroker(t, t.TempDir(), "SSL://127.0.0.1:0", overTLS(dir)[1:]...)
@@ -361,7 +361,7 @@ func TestTLSConnectionsThatWait(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := apiVersions(connect()); err != nil { // what came before has been read
+	if err := apiVersions(connect()); err != nil { // everything sent before has now been read
 		t.Fatal(err)
 	}
 	grown := b.resident() - before

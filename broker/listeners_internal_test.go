@@ -13,8 +13,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 )
 
-// TestBrokersNeedNoName: rules that make users of clients' certificates keep no broker out, nor does a certificate that names nothing but hosts.
-func TestBrokersNeedNoName(t *testing.T) {
+// Neither principal mapping rules nor a certificate without a subject keep a broker out.
+func TestBrokersBypassPrincipalMapping(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := certs.Init(dir, nil, time.Now()); err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestBrokersNeedNoName(t *testing.T) {
 	}
 }
 
-// TestBusyPortAmongSeveral: the advice leaves the other listeners where they are.
+// The suggested flag keeps the other listeners' addresses.
 func TestBusyPortAmongSeveral(t *testing.T) {
 	busy, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -61,8 +61,8 @@ func TestBusyPortAmongSeveral(t *testing.T) {
 	}
 }
 
-// TestDescribeTellsBrokersApart: no client is told of the listener for brokers.
-func TestDescribeTellsBrokersApart(t *testing.T) {
+// The inter-broker listener is described as advertised to brokers, not to clients.
+func TestDescribeInterBrokerListener(t *testing.T) {
 	c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: []string{
 		"listeners=PLAINTEXT://127.0.0.1:1,BROKERS://127.0.0.1:2", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BROKERS:PLAINTEXT", "inter.broker.listener.name=BROKERS",
 	}})

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestEachListenerHasItsAddress: whoever comes by one listener is told that one's address, whatever he asks for, and can go on there.
+// Every response advertises the address of the listener that the client used, and that address works.
 func TestEachListenerHasItsAddress(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), "listeners=INSIDE://127.0.0.1:0,OUTSIDE://127.0.0.1:0", "listener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT",
@@ -53,7 +53,7 @@ func TestEachListenerHasItsAddress(t *testing.T) {
 
 			for key, addr := range told {
 				if addr != net.JoinHostPort(host, port) {
-					t.Errorf("%s tells %s, want %s:%s", key, addr, host, port)
+					t.Errorf("%s advertises %s, want %s:%s", key, addr, host, port)
 				}
 			}
 			if _, err := kadm.NewClient(c).CreateTopic(ctx, 1, 1, nil, name); err != nil {

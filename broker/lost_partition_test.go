@@ -15,7 +15,7 @@ func (c *rawConn) put(topic string) wire.ProduceResponsePartition {
 	return resp.Topics[0].Partitions[0]
 }
 
-// TestLostPartitionIsOffline: the topic can be deleted and made again, and the others are served.
+// A topic with a lost partition can be deleted and re-created, and other topics are served.
 func TestLostPartitionIsOffline(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
@@ -43,6 +43,6 @@ func TestLostPartitionIsOffline(t *testing.T) {
 	c = dial(t, b.addr)
 	c.create("lost", 1)
 	if p := c.put("lost"); p.ErrorCode != wire.CodeNone || p.BaseOffset != 0 {
-		t.Errorf("made again: %+v", p)
+		t.Errorf("re-created: %+v", p)
 	}
 }

@@ -27,7 +27,7 @@ func memDir(t *testing.T) string {
 	return dir
 }
 
-// diskOf returns the disk of a memDir. For any other directory it returns nil, which Options.FS takes for the real one.
+// diskOf returns the disk of a memDir. For any other directory it returns nil, which selects the real file system.
 func diskOf(dir string) disk.FS {
 	if mem, ok := memDisks.Load(dir); ok {
 		return mem.(*disk.Mem)

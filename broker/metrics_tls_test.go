@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestMetricsByCertificate: in place of a token a client's certificate does, if its owner may describe the cluster; probes have neither.
+// A client certificate can replace the token if its principal may describe the cluster. Probes need neither.
 func TestMetricsByCertificate(t *testing.T) {
 	t.Parallel()
-	b, _, as := certified(t, "http.listeners=https://:0", "http.client.certificates.enable=true")
+	b, _, as := startMTLS(t, "http.listeners=https://:0", "http.client.certificates.enable=true")
 	_, port, _ := net.SplitHostPort(b.HTTPAddr().String())
 	ask := func(c *tls.Config, path string) int {
 		t.Helper()
@@ -39,7 +39,7 @@ func TestMetricsByCertificate(t *testing.T) {
 		want int
 	}{
 		{"nobody", nobody, "/readyz", 200}, {"nobody", nobody, "/metrics", 403}, {"a super user", admin, "/metrics", 200},
-		{"somebody without a right", prometheus, "/metrics", 403},
+		{"a user without permission", prometheus, "/metrics", 403},
 	} {
 		if got := ask(x.c, x.path); got != x.want {
 			t.Errorf("%s, %s: %d, want %d", x.who, x.path, got, x.want)
@@ -52,7 +52,7 @@ func TestMetricsByCertificate(t *testing.T) {
 		t.Fatal(made, err)
 	}
 	if got := ask(prometheus, "/metrics/kafka"); got != 200 {
-		t.Errorf("with the right: %d", got)
+		t.Errorf("with the ACL: %d", got)
 	}
 
 	other, _ := newCerts(t)
@@ -65,6 +65,6 @@ func TestMetricsByCertificate(t *testing.T) {
 	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: nobody, DisableKeepAlives: true}}
 	if resp, err := web.Get("https://localhost:" + port + "/metrics"); err == nil {
 		resp.Body.Close()
-		t.Errorf("an admin of another authority is answered with %d", resp.StatusCode)
+		t.Errorf("an admin certificate from another CA gets status %d", resp.StatusCode)
 	}
 }

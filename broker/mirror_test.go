@@ -18,12 +18,12 @@ import (
 // TestMirror runs the mirror's scenarios with StreamBus as the source. broker/clients runs them with Apache Kafka.
 func TestMirror(t *testing.T) {
 	t.Parallel()
-	source := startLocked(t, memDir(t), mirrortest.SourceSettings...)
+	source := startSASL(t, memDir(t), mirrortest.SourceSettings...)
 	mirrortest.Run(t, mirrortest.Source{Addr: source.addr, SASLAddr: source.Address("SASL_PLAINTEXT").String()},
 		func(t *testing.T, settings ...string) string { return start(t, memDir(t), settings...).addr })
 }
 
-// TestMirrorIntoCluster: followers take placeholders, gaps and markers too. Every write needs all three replicas.
+// Followers replicate placeholders, gaps and markers too. Every write needs all three replicas.
 func TestMirrorIntoCluster(t *testing.T) {
 	t.Parallel()
 	source := start(t, memDir(t), mirrortest.SourceSettings...)
@@ -32,8 +32,7 @@ func TestMirrorIntoCluster(t *testing.T) {
 	}, "emptied", "compacted", "transactions")
 }
 
-// TestMirrorCompactedTail: the end offset is mirrored although compaction has removed the last batch, as older versions of
-// Kafka may do.
+// The end offset is mirrored even if compaction has removed the last batch, as older versions of Kafka may do.
 func TestMirrorCompactedTail(t *testing.T) {
 	t.Parallel()
 	source, err := kfake.NewCluster(kfake.NumBrokers(1))
@@ -72,7 +71,7 @@ func TestMirrorCompactedTail(t *testing.T) {
 	}
 }
 
-// TestMirrorBatchesRequests: the number of round trips to the source does not grow with the number of topics.
+// The number of round trips to the source does not grow with the number of topics.
 func TestMirrorBatchesRequests(t *testing.T) {
 	t.Parallel()
 	names := make([]string, 150)
@@ -103,7 +102,7 @@ func TestMirrorBatchesRequests(t *testing.T) {
 	}
 }
 
-// TestMirrorPrecondition: a log that has lost mirrored batches refuses the following ones, instead of leaving a gap.
+// A log that has lost mirrored batches refuses the following ones, instead of leaving a gap.
 func TestMirrorPrecondition(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -130,7 +129,7 @@ func TestMirrorPrecondition(t *testing.T) {
 	}
 }
 
-// TestMirrorWritesOnlyToMirrorTopics: the broker refuses another cluster's batches for a topic without mirror.enable.
+// The broker refuses another cluster's batches for a topic without mirror.enable.
 func TestMirrorWritesOnlyToMirrorTopics(t *testing.T) {
 	t.Parallel()
 	c := dial(t, start(t, memDir(t)).addr)

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
 
-// issuer signs tokens, and gives the settings of a broker that takes them.
+// issuer signs tokens, and returns the settings of a broker that accepts them.
 func issuer(t *testing.T) (settings []string, token func(audience string, life time.Duration) string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -62,19 +62,20 @@ func issuer(t *testing.T) (settings []string, token func(audience string, life t
 	}
 }
 
-// TestTokenLogins: a good token lets in, and the client hears for how long. Of a bad one the log says at once what is wrong, and once: there are clients that go away
-// when they hear of it, and others that ask again.
-func TestTokenLogins(t *testing.T) {
+// A valid token authenticates, and the client learns the session lifetime. An invalid one is logged immediately and
+// once, because some clients disconnect on the error and others send another message.
+func TestOAuthAuthentication(t *testing.T) {
 	t.Parallel()
 	settings, token := issuer(t)
-	b := startLocked(t, memDir(t), settings...)
-	in := func(token string) error { return b.logIn(oauth.Auth{Token: token}.AsMechanism()) }
+	b := startSASL(t, memDir(t), settings...)
+	in := func(token string) error { return b.authenticate(oauth.Auth{Token: token}.AsMechanism()) }
 	if err := in(token("streambus", time.Hour)); err != nil {
 		t.Error(err)
 	}
-	for audience, why := range map[string]string{"another": `the token's audience is [\"another\"]`, "streambus": "the token expired"} { // on arrival: KAFKA-13848
+	// on arrival: KAFKA-13848
+	for audience, why := range map[string]string{"another": `the token's audience is [\"another\"]`, "streambus": "the token expired"} {
 		if in(token(audience, -30*time.Second)) == nil {
-			t.Errorf("a token for %s lets in that should not", audience)
+			t.Errorf("a token for %s is wrongly accepted", audience)
 		}
 		b.wantLog("login refused", why, "user=", "listener=SASL_PLAINTEXT")
 	}
@@ -117,8 +118,8 @@ func TestUnverifiedClaims(t *testing.T) {
 		{own + "allow.unverified.issuer=true " + own + "expected.issuer=another", "streambus", false},
 		{own + "allow.unverified.issuer=true " + own + "expected.issuer=", "streambus", true},
 	} {
-		b := startLocked(t, memDir(t), append(strings.Fields(x.set), settings...)...)
-		if err := b.logIn(oauth.Auth{Token: token(x.audience, time.Hour)}.AsMechanism()); (err == nil) != x.admitted {
+		b := startSASL(t, memDir(t), append(strings.Fields(x.set), settings...)...)
+		if err := b.authenticate(oauth.Auth{Token: token(x.audience, time.Hour)}.AsMechanism()); (err == nil) != x.admitted {
 			t.Errorf("%s, audience %q: %v", x.set, x.audience, err)
 		}
 	}
@@ -135,9 +136,9 @@ func TestJWKSWithPrivateCA(t *testing.T) {
 		t.Fatal(err)
 	}
 	settings = append(settings, "sasl.oauthbearer.jwks.endpoint.url="+provider.URL)
-	startLocked(t, memDir(t), settings...).wantLog("set sasl.oauthbearer.jwks.ca.file")
-	b := startLocked(t, memDir(t), append(settings, "sasl.oauthbearer.jwks.ca.file="+ca)...)
-	if err := b.logIn(oauth.Auth{Token: token("streambus", time.Hour)}.AsMechanism()); err != nil {
+	startSASL(t, memDir(t), settings...).wantLog("set sasl.oauthbearer.jwks.ca.file")
+	b := startSASL(t, memDir(t), append(settings, "sasl.oauthbearer.jwks.ca.file="+ca)...)
+	if err := b.authenticate(oauth.Auth{Token: token("streambus", time.Hour)}.AsMechanism()); err != nil {
 		t.Error(err)
 	}
 }
@@ -145,7 +146,7 @@ func TestJWKSWithPrivateCA(t *testing.T) {
 func TestReauthenticationPerMechanism(t *testing.T) {
 	t.Parallel()
 	settings, token := issuer(t)
-	b := startLocked(t, memDir(t), append(settings, "sasl.enabled.mechanisms=OAUTHBEARER,PLAIN", "connections.max.reauth.ms=70000",
+	b := startSASL(t, memDir(t), append(settings, "sasl.enabled.mechanisms=OAUTHBEARER,PLAIN", "connections.max.reauth.ms=70000",
 		"listener.name.sasl_plaintext.oauthbearer.connections.max.reauth.ms=60000")...)
 	b.user("alice", "secret")
 	for _, x := range []struct {

@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestOffsetsByTopicIDAndEpoch: OffsetCommit and OffsetFetch 9 (member epochs) and 10 (topic ids).
+// OffsetCommit and OffsetFetch support member epochs from version 9 and topic IDs from version 10.
 func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -22,14 +22,14 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 		id      wire.UUID
 		want    wire.ErrorCode
 	}{
-		"by a member":              {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
-		"by topic id":              {10, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
-		"by an unknown id":         {10, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, unknown, wire.CodeUnknownTopicID},
-		"of a stale epoch":         {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 0}, id, wire.CodeStaleMemberEpoch},
-		"by a stranger":            {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "x", GenerationID: 1}, id, wire.CodeUnknownMemberID},
-		"without epochs":           {8, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeUnsupportedVersion},
-		"to no group":              {9, wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeGroupIDNotFound},
-		"to no group, generations": {8, wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeIllegalGeneration},
+		"by a member":                           {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
+		"by topic id":                           {10, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeNone},
+		"by an unknown id":                      {10, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, unknown, wire.CodeUnknownTopicID},
+		"of a stale epoch":                      {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 0}, id, wire.CodeStaleMemberEpoch},
+		"by a non-member":                       {9, wire.OffsetCommitRequest{GroupID: "g", MemberID: "x", GenerationID: 1}, id, wire.CodeUnknownMemberID},
+		"without epochs":                        {8, wire.OffsetCommitRequest{GroupID: "g", MemberID: "m", GenerationID: 1}, id, wire.CodeUnsupportedVersion},
+		"to an unknown group":                   {9, wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeGroupIDNotFound},
+		"to an unknown group, with generations": {8, wire.OffsetCommitRequest{GroupID: "none", MemberID: "m", GenerationID: 1}, id, wire.CodeIllegalGeneration},
 	} {
 		if got := c.commit(one.version, &one.req, one.id, 7); got != one.want {
 			t.Errorf("%s: %v, want %v", name, got, one.want)
@@ -42,19 +42,19 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 		req     wire.OffsetFetchRequestGroup
 		want    wire.ErrorCode
 	}{
-		"of all":           {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1}, wire.CodeNone},
-		"of all, by id":    {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1}, wire.CodeNone},
-		"by a member":      {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 1, Topics: asked}, wire.CodeNone},
-		"by id":            {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 1, Topics: asked}, wire.CodeNone},
-		"of a stale epoch": {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 0, Topics: asked}, wire.CodeStaleMemberEpoch},
-		"by a stranger":    {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &x, MemberEpoch: 1}, wire.CodeUnknownMemberID},
+		"all topics":        {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1}, wire.CodeNone},
+		"all topics, by id": {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberEpoch: -1}, wire.CodeNone},
+		"by a member":       {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 1, Topics: asked}, wire.CodeNone},
+		"by id":             {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 1, Topics: asked}, wire.CodeNone},
+		"of a stale epoch":  {9, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &m, MemberEpoch: 0, Topics: asked}, wire.CodeStaleMemberEpoch},
+		"by a non-member":   {10, wire.OffsetFetchRequestGroup{GroupID: "g", MemberID: &x, MemberEpoch: 1}, wire.CodeUnknownMemberID},
 	} {
 		got := c.fetched(one.version, one.req)
 		switch {
 		case got.ErrorCode != one.want:
 			t.Errorf("%s: %+v, want %v", name, got, one.want)
 		case one.want != 0 && len(got.Topics) != 0:
-			t.Errorf("%s: topics beside an error: %+v", name, got)
+			t.Errorf("%s: topics returned with an error: %+v", name, got)
 		case one.want == 0 && (len(got.Topics) != 1 || got.Topics[0].Partitions[0].CommittedOffset != 7 || (got.Topics[0].TopicID == id) != (one.version >= 10)):
 			t.Errorf("%s: %+v", name, got)
 		}
@@ -66,8 +66,8 @@ func TestOffsetsByTopicIDAndEpoch(t *testing.T) {
 	}
 }
 
-// TestUndecidedOffsetsAreUnstable: require_stable (KIP-447) is of OffsetFetch 7 and later.
-func TestUndecidedOffsetsAreUnstable(t *testing.T) {
+// OffsetFetch supports require_stable (KIP-447) from version 7.
+func TestPendingOffsetsAreUnstable(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	c := dial(t, b.addr)

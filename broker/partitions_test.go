@@ -109,10 +109,10 @@ func TestCreatePartitions(t *testing.T) {
 	}
 }
 
-// TestDescribeTopicPartitionsPages: every page has as much as was asked for, and all of them together have each partition once.
+// Every page is filled to the limit, and together the pages have each partition once.
 func TestDescribeTopicPartitionsPages(t *testing.T) {
 	t.Parallel()
-	const most = 9 // whatever is asked for
+	const most = 9 // the broker's cap on the requested limit
 	b := start(t, memDir(t), fmt.Sprint("max.request.partition.size.limit=", most))
 	c := dial(t, b.addr)
 	for i, name := range []string{"c", "a", "b", "d"} {
@@ -162,11 +162,11 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 	ask := func(limit int32, at *wire.DescribeTopicPartitionsCursor) {
 		c.call(0, &wire.DescribeTopicPartitionsRequest{ResponsePartitionLimit: limit, Cursor: at}, &resp)
 	}
-	ask(0, nil) // at least one, or nobody gets on
+	ask(0, nil) // at least one, or paging would not advance
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		t.Errorf("%+v", resp)
 	}
-	ask(100, &wire.DescribeTopicPartitionsCursor{TopicName: "bb", PartitionIndex: 1}) // a topic that has gone
+	ask(100, &wire.DescribeTopicPartitionsCursor{TopicName: "bb", PartitionIndex: 1}) // a deleted topic
 	if len(resp.Topics) != 2 || *resp.Topics[0].Name != "c" || len(resp.Topics[0].Partitions) != 1 {
 		t.Errorf("%+v", resp)
 	}
@@ -175,7 +175,7 @@ func TestDescribeTopicPartitionsPages(t *testing.T) {
 		t.Errorf("%+v", resp)
 	}
 	ask(100, &wire.DescribeTopicPartitionsCursor{TopicName: "d", PartitionIndex: -1})
-	if len(resp.Topics) != 0 { // the error stands with the topics that the request names, as Kafka's does: here with none
+	if len(resp.Topics) != 0 { // as in Kafka, the error is reported per named topic, and there is none here
 		t.Errorf("%+v", resp)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestPowerCutsOfACluster has one of three brokers, or all of them, lose power at some operation of a disk while records are written. What was
-// acknowledged is there afterwards, once, and the cluster takes more.
+// One or all of three brokers lose power at some disk operation under load. Afterwards every acknowledged record is
+// there once, and the cluster accepts writes.
 func TestPowerCutsOfACluster(t *testing.T) {
 	t.Parallel()
 	seed, n := testenv.Seed(*cutSeed), testenv.Size(1, 2)
@@ -69,11 +69,11 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 			case <-off:
 			case <-cut.Done():
 			}
-			time.AfterFunc(100*time.Millisecond, cancel) // some requests are told that the disk is gone
+			time.AfterFunc(100*time.Millisecond, cancel) // let some requests see the disk error
 		}()
 	}
 	var down sync.WaitGroup
-	down.Go(func() { // as the program does when its disk fails: the others notice by that
+	down.Go(func() { // the program exits on a disk failure, which is how its peers notice
 		select {
 		case <-off:
 		case <-ctx.Done():
@@ -88,7 +88,7 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 	down.Wait()
 	w.ctx = ctx
 	if !all {
-		w.write(c, func() bool { return true }) // two go on
+		w.write(c, func() bool { return true }) // the other two continue
 	}
 	var wg sync.WaitGroup
 	for i, d := range disks {
@@ -150,7 +150,7 @@ func over(c chan struct{}) bool {
 	}
 }
 
-// writer writes numbers, and notes which were acknowledged.
+// writer produces numbers and records which were acknowledged.
 type writer struct {
 	ctx   context.Context
 	next  int
@@ -158,11 +158,11 @@ type writer struct {
 	acked map[string]bool // guarded by mu
 }
 
-// write writes batches of ten until enough says so, and one more. It waits for all of them.
+// write produces batches of ten until enough returns true, then one more, and waits for all of them.
 func (w *writer) write(c *testCluster, enough func() bool) {
 	cl := c.client(kgo.DefaultProduceTopic(cutTopic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	defer cl.Close()
-	defer context.AfterFunc(w.ctx, cl.Close)() // an idempotent client gives up nothing that may have arrived, but for this
+	defer context.AfterFunc(w.ctx, cl.Close)() // otherwise an idempotent client never abandons a record in flight
 	for last := false; !last && w.ctx.Err() == nil; {
 		last = enough()
 		var wg sync.WaitGroup

@@ -22,26 +22,26 @@ import (
 )
 
 var (
-	cutSeed = flag.Uint64("broker.cutseed", 0, "seed of what a power cut leaves; 0: fixed, or fresh in a nightly run")
+	cutSeed = flag.Uint64("broker.cutseed", 0, "seed for the data that survives a power cut; 0: fixed, or fresh in a nightly run")
 	cutStep = flag.Int("broker.cutstep", 0, "cut the power at this operation only; 0: see broker.cuts")
-	cuts    = flag.Int("broker.cuts", testenv.Size(5, 15), "cut the power at so many operations of each protocol, spread evenly; -1: at each of about 500")
+	cuts    = flag.Int("broker.cuts", testenv.Size(5, 15), "number of evenly spread power cuts for each protocol; -1: at each of about 500 operations")
 )
 
-// cutDisk is a disk in memory whose power goes at its nth operation that changes something: nothing after it works, and left is what there
-// is then. What was promised before must be in it.
+// cutDisk is an in-memory disk that loses power at its nth mutating operation. Later operations fail, and left holds
+// the surviving state, which must contain everything acknowledged.
 type cutDisk struct {
 	inner *disk.Mem
 	at    int
 	off   context.CancelFunc // called when the power goes
 
-	mu    sync.RWMutex // held for writing while left is made, so that no operation is under way
+	mu    sync.RWMutex // write-locked while left is captured, so that no operation is in flight
 	count int          // guarded by step
 	step  sync.Mutex
 	left  *disk.Mem // guarded by mu
 	rng   *rand.Rand
 }
 
-// around is asked about each operation.
+// around intercepts each operation.
 func (d *cutDisk) around(c *victim.Call, do func() error) error {
 	switch c.Op {
 	case "read", "size", "readdir", "open", "free", "lock", "map", "close":
@@ -58,7 +58,7 @@ func (d *cutDisk) around(c *victim.Call, do func() error) error {
 	return d.alive(do)
 }
 
-// cut takes the power away.
+// cut cuts the power.
 func (d *cutDisk) cut() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -76,11 +76,11 @@ func (d *cutDisk) alive(do func() error) error {
 	return do()
 }
 
-// promises is what clients were told.
+// promises records what the broker acknowledged.
 type promises struct {
 	ended  []outcome // of each transaction, in order
 	plain  int64     // offset of in/0 that the group "plain" has committed
-	asked  int64     // the same, as last asked for
+	asked  int64     // the last offset that it tried to commit
 	member string    // of the group "modern"
 	epoch  int32
 }
@@ -90,9 +90,9 @@ const (
 	cutTopic        = "ledger"
 )
 
-// TestPowerCutAtEveryStep cuts the power at each operation of the disk while a producer runs transactions over a topic and a group's offsets,
-// another group commits, and a third one of the new protocol has a member; then it starts the broker on what is left. Both protocols of
-// transactions are tried.
+// TestPowerCutAtEveryStep cuts the power at each disk operation and restarts the broker on the surviving data.
+// Meanwhile a producer runs transactions over a topic and a group's offsets, a second group commits, and a KIP-848
+// group has a member. It covers both transaction protocols.
 func TestPowerCutAtEveryStep(t *testing.T) {
 	t.Parallel()
 	seed, cuts := testenv.Seed(*cutSeed), *cuts
@@ -103,7 +103,7 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 		t.Run(fmt.Sprintf("transaction.version=%d", protocol), func(t *testing.T) {
 			steps := runCut(t, seed, protocol, 0)
 			if steps < 20 {
-				t.Fatalf("%d operations in all: the test looks at nothing", steps)
+				t.Fatalf("only %d operations: the test covers too little", steps)
 			}
 			stride := 1
 			if cuts > 0 && *cutStep == 0 {
@@ -127,12 +127,13 @@ func TestPowerCutAtEveryStep(t *testing.T) {
 	}
 }
 
-// runCut plays once, cuts at the operation at (0: never), and checks what is left. It gives the number of operations.
+// runCut runs the workload once, cuts the power at operation at (0: never), and checks the result. It returns the
+// number of operations.
 func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	d := &cutDisk{inner: disk.NewMem(), off: cancel, rng: rand.New(rand.NewPCG(seed, 1))}
-	b := startWith(t, broker.Options{FS: victim.Around(d.inner, d.around)}, "/data", modern...)
+	b := startWith(t, broker.Options{FS: victim.Around(d.inner, d.around)}, "/data", fastHeartbeats...)
 	adm := b.admin()
 	for topic, partitions := range map[string]int32{cutTopic: 2, "in": 1} {
 		if _, err := adm.CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
@@ -140,7 +141,7 @@ func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 		}
 	}
 	d.step.Lock()
-	d.count, d.at = 0, at // what came before is not what this test is about
+	d.count, d.at = 0, at // exclude the setup
 	d.step.Unlock()
 	var told promises
 	opts := []kgo.Opt{kgo.TransactionalID("cut"), kgo.RecordPartitioner(kgo.ManualPartitioner())}
@@ -157,28 +158,28 @@ func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 			break
 		}
 		told.plain = n + 1
-		if resp, err := joinModern(ctx, b.client(), told.member, told.epoch); err == nil {
+		if resp, err := heartbeatKIP848(ctx, b.client(), told.member, told.epoch); err == nil {
 			told.member, told.epoch = *resp.MemberID, resp.MemberEpoch
 		} else {
 			break
 		}
 	}
 	if at == 0 && (len(told.ended) != cutTransactions || slices.Contains(told.ended, unknown) || told.plain != cutTransactions || told.member == "") {
-		t.Fatalf("nothing is cut, and yet %+v", told)
+		t.Fatalf("no power cut, but %+v", told)
 	}
 	c.Close()
 	b.stop()
 	d.mu.Lock()
 	left := d.left
 	d.mu.Unlock()
-	if left == nil { // it ended before
+	if left == nil { // the workload finished first
 		left = d.inner
 	}
 	afterCut(t, left, told)
 	return d.count
 }
 
-// cutTransaction runs the nth transaction; each third one is aborted.
+// cutTransaction runs the nth transaction; every third is aborted.
 func cutTransaction(ctx context.Context, t *testing.T, c *kgo.Client, n int64) outcome {
 	if err := c.BeginTransaction(); err != nil {
 		return unknown
@@ -192,7 +193,7 @@ func cutTransaction(ctx context.Context, t *testing.T, c *kgo.Client, n int64) o
 		if err != nil {
 			return unknown
 		}
-	case <-ctx.Done(): // the client would ask a broker without a disk for ever whether the transaction may have these partitions
+	case <-ctx.Done(): // otherwise the client retries AddPartitionsToTxn forever after the power cut
 		return unknown
 	}
 	id, epoch, err := c.ProducerID(ctx)
@@ -237,7 +238,7 @@ func cutTransaction(ctx context.Context, t *testing.T, c *kgo.Client, n int64) o
 	return aborted
 }
 
-// stopping says that an answer may come from a broker whose disk is gone.
+// stopping reports whether a response may come from a broker whose disk has failed.
 func stopping(code int16) bool {
 	err := kerr.ErrorForCode(code)
 	return kerr.IsRetriable(err) || errors.Is(err, kerr.UnknownServerError) || errors.Is(err, kerr.KafkaStorageError)
@@ -253,8 +254,8 @@ func commitPlain(ctx context.Context, adm *kadm.Client, at int64) error {
 	return resp.Error()
 }
 
-// joinModern is the first heartbeat of a member, or a further one.
-func joinModern(ctx context.Context, c *kgo.Client, member string, epoch int32) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+// heartbeatKIP848 sends a member's first or a later heartbeat.
+func heartbeatKIP848(ctx context.Context, c *kgo.Client, member string, epoch int32) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	r := kmsg.NewConsumerGroupHeartbeatRequest()
 	r.Group, r.MemberID, r.MemberEpoch = "modern", member, epoch
 	if member == "" {
@@ -271,10 +272,11 @@ func joinModern(ctx context.Context, c *kgo.Client, member string, epoch int32) 
 	return resp, nil
 }
 
-// afterCut starts a broker on what is left, ends what is open, and holds what is there to what was told.
+// afterCut starts a broker on the surviving data, ends open transactions, and compares the state with the
+// acknowledgements.
 func afterCut(t *testing.T, left *disk.Mem, told promises) {
 	t.Helper()
-	b := startWith(t, broker.Options{FS: left}, "/data", modern...)
+	b := startWith(t, broker.Options{FS: left}, "/data", fastHeartbeats...)
 	defer b.stop()
 	ctx := within(t, testTimeout)
 	heir := b.client(kgo.TransactionalID("cut"))
@@ -288,7 +290,7 @@ func afterCut(t *testing.T, left *disk.Mem, told promises) {
 	for _, v := range readAll(t, b, cutTopic, kgo.ReadCommitted()) {
 		seen[v]++
 	}
-	offset := int64(-1) // where the group "copy" must be
+	offset := int64(-1) // the expected offset of the group "copy"
 	for n, was := range told.ended {
 		got := seen[fmt.Sprint(n)]
 		delete(seen, fmt.Sprint(n))
@@ -296,21 +298,21 @@ func afterCut(t *testing.T, left *disk.Mem, told promises) {
 		case was == committed && got != 2, was == aborted && got != 0, was == unknown && got != 0 && got != 2:
 			t.Errorf("transaction %d was %s, and %d of its 2 records are seen", n, was, got)
 		}
-		if got == 2 { // whole means: with its offsets
+		if got == 2 { // atomicity includes its offsets
 			offset = int64(n) + 1
 		}
 	}
 	if len(seen) > 0 {
-		t.Errorf("seen are also %v", slices.Collect(maps.Keys(seen)))
+		t.Errorf("also visible: %v", slices.Collect(maps.Keys(seen)))
 	}
 	if at := offsetOf(ctx, t, b, "copy"); at != offset {
 		t.Errorf("the group \"copy\" is at %d, the transactions that are seen say %d; %v", at, offset, told.ended)
 	}
 	if at := offsetOf(ctx, t, b, "plain"); at < told.plain && told.plain > 0 || at > told.asked {
-		t.Errorf("the group \"plain\" is at %d, told was %d, asked for %d", at, told.plain, told.asked)
+		t.Errorf("the group \"plain\" is at %d; acknowledged %d, requested %d", at, told.plain, told.asked)
 	}
 	if told.member != "" {
-		resp, err := joinModern(ctx, b.client(), told.member, told.epoch)
+		resp, err := heartbeatKIP848(ctx, b.client(), told.member, told.epoch)
 		if err != nil || resp.MemberEpoch < told.epoch {
 			t.Errorf("the member %s of epoch %d is not known any more: %v %+v", told.member, told.epoch, err, resp)
 		}
@@ -320,7 +322,7 @@ func afterCut(t *testing.T, left *disk.Mem, told promises) {
 	}
 }
 
-// offsetOf is where a group is in in/0; -1: nowhere.
+// offsetOf returns a group's committed offset for in/0, or -1.
 func offsetOf(ctx context.Context, t *testing.T, b *inProcess, group string) int64 {
 	t.Helper()
 	offsets, err := b.admin().FetchOffsets(ctx, group)

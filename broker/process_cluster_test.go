@@ -18,7 +18,7 @@ import (
 type processCluster struct {
 	t         *testing.T
 	dirs      []string
-	listeners []string // for clients
+	listeners []string // each broker's listeners setting
 	sets      []string
 	procs     []*process
 }
@@ -46,7 +46,7 @@ func spawnCluster(t *testing.T, set ...string) *processCluster {
 	return c
 }
 
-// start starts one, and does not wait for it.
+// start starts a broker without waiting for it.
 func (c *processCluster) start(i int) {
 	c.procs[i] = spawnBroker(c.t, c.dirs[i], c.listeners[i], append(slices.Clone(c.sets), fmt.Sprint("node.id=", i+1))...)
 }
@@ -66,12 +66,13 @@ func (c *processCluster) awaitFullISR(adm *kadm.Client, topic string) int32 {
 
 func (c *processCluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	// A paused broker answers nothing, and its connections stand: by default a client waits for each of them for 10 s, one after another, and for 20 s
-	// if it has sent records.
+	// A paused broker keeps its connections open and never responds. By default a client waits 10 s on each connection
+	// in sequence, and 20 s for a produce request.
 	limit := 3 * time.Second
 	cl, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(c.seeds()...), kgo.RequestTimeoutOverhead(limit), kgo.ProduceRequestTimeout(limit), kgo.MetadataMinAge(50 * time.Millisecond),
-		kgo.UnknownTopicRetries(-1), kgo.WithContext(c.t.Context()), // at the end members take leave of nobody: brokers that were started again end before them
+		// so that Close does not try to leave groups: restarted brokers stop first
+		kgo.UnknownTopicRetries(-1), kgo.WithContext(c.t.Context()),
 	}, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)

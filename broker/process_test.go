@@ -18,7 +18,7 @@ import (
 	"github.com/streambus/streambus/tools/testenv"
 )
 
-// process is a broker as a program.
+// process is a broker that runs as a subprocess.
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
@@ -28,7 +28,7 @@ type process struct {
 	ready  chan struct{}
 }
 
-// spawn starts streambus; ready is closed when it says so.
+// spawn starts streambus. The ready channel is closed when it logs that it is ready.
 func spawn(t *testing.T, args ...string) *process {
 	t.Helper()
 	return spawnProgram(t, testenv.Program(t, "streambus"), args...)
@@ -91,21 +91,22 @@ func (p *process) waitReady() {
 	}
 }
 
-// wait gives the exit code.
+// wait returns the exit code.
 func (p *process) wait() int {
 	p.t.Helper()
 	select {
 	case <-p.exited:
 		return p.cmd.ProcessState.ExitCode()
 	case <-time.After(testTimeout):
-		p.t.Fatalf("the program does not end:\n%s", p.stderr)
+		p.t.Fatalf("the program did not exit:\n%s", p.stderr)
 		return -1
 	}
 }
 
 func (p *process) signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// freeze stops the process where it is, until the test ends. The signal alone takes its time on a busy machine: other threads may still answer.
+// freeze stops the process until the test ends. It waits for the stop, because other threads may keep responding for a
+// while after the signal.
 func (p *process) freeze() {
 	p.t.Helper()
 	p.signal(syscall.SIGSTOP)

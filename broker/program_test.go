@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// output runs the program to its end.
+// output runs the program to completion.
 func output(t *testing.T, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	cmd := exec.CommandContext(within(t, testTimeout), testenv.Program(t, "streambus"), args...)
@@ -60,13 +60,13 @@ func TestExitCodes(t *testing.T) {
 		{"no command", nil, nil, 0, nil},
 		{"unknown flag", []string{"broker", "--colour"}, nil, 2, []string{"unknown flag: --colour"}},
 		{"unknown command", []string{"brokr"}, nil, 2, []string{`unknown command "brokr"`, "broker"}},
-		{"argument too many", []string{"broker", "x"}, nil, 2, []string{"x"}},
+		{"extra argument", []string{"broker", "x"}, nil, 2, []string{"x"}},
 		{"no data dir", []string{"broker"}, nil, 2, []string{"--data-dir ./data"}},
 		{"bad file", []string{"broker", "--data-dir", dir, "--config", bad}, nil, 78, []string{bad + ":2", "log.segment.bytes"}},
 		{"bad environment", []string{"config", "check"}, []string{"STREAMBUS_NUM_PARTITIONS=x"}, 78, []string{"STREAMBUS_NUM_PARTITIONS", "num.partitions"}},
 		{"good", []string{"config", "check"}, nil, 0, nil},
-		{"in the clear for all", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://0.0.0.0:0"}, nil, 78, []string{"--insecure"}},
-		{"no file of first users", []string{"broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+		{"public plaintext listener", []string{"broker", "--data-dir", dir, "--set", "listeners=PLAINTEXT://0.0.0.0:0"}, nil, 78, []string{"--insecure"}},
+		{"missing bootstrap user file", []string{"broker", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
 			"--set", "commit.log.file.bytes=2097152", "--set", "bootstrap.user.file=" + filepath.Join(dir, "users")}, nil, 78, []string{"no such file"}},
 		{"busy port", []string{"broker", "--data-dir", dir, "--set", fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", port)}, nil, 1,
 			[]string{fmt.Sprint("port ", port), "in use", "--set listeners="}},
@@ -149,12 +149,12 @@ func TestTermDrainsAndKeepsEverything(t *testing.T) {
 	dir := t.TempDir()
 	p := spawnBroker(t, dir, "PLAINTEXT://127.0.0.1:0")
 	p.waitReady()
-	p.signal(syscall.SIGHUP) // ends nothing
+	p.signal(syscall.SIGHUP) // must not stop the broker
 	c := client(t, p.addr, kgo.DefaultProduceTopic("a"), kgo.AllowAutoTopicCreation())
 	if err := c.ProduceSync(t.Context(), kgo.StringRecord("kept")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	consumer := client(t, p.addr, kgo.ConsumeTopics("a")) // a long poll is under way
+	consumer := client(t, p.addr, kgo.ConsumeTopics("a")) // starts a long poll
 	consumer.PollFetches(within(t, 0))
 	p.signal(syscall.SIGTERM)
 	if code := p.wait(); code != 0 {

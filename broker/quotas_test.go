@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestMutationsHaveAQuota is KIP-599: what exceeds it is refused in versions that know the error, and only held up in older ones. Each
-// request has a connection of its own, for one that is held up is not read from.
+// KIP-599: mutations over the quota are rejected in versions that know the error, and only throttled in older ones.
+// Each request uses its own connection, because a throttled connection is muted.
 func TestMutationsHaveAQuota(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -33,7 +33,7 @@ func TestMutationsHaveAQuota(t *testing.T) {
 		return resp
 	}
 	if r := create(7, "checked", true); r.Topics[0].ErrorCode != wire.CodeNone || r.ThrottleTimeMs != 0 {
-		t.Errorf("only checked: %+v", r)
+		t.Errorf("validate only: %+v", r)
 	}
 	if r := create(7, "first", false); r.Topics[0].ErrorCode != wire.CodeNone || r.ThrottleTimeMs <= 0 {
 		t.Errorf("the first: %v, %d ms", r.Topics[0].ErrorCode, r.ThrottleTimeMs)
@@ -79,7 +79,7 @@ func TestMutationsHaveAQuota(t *testing.T) {
 	all = wire.MetadataResponse{}
 	dial(t, b.addr).call(12, &wire.MetadataRequest{AllowAutoTopicCreation: true, Topics: []wire.MetadataRequestTopic{{Name: ptr("needed")}}}, &all)
 	if all.Topics[0].ErrorCode != wire.CodeNone || all.ThrottleTimeMs <= 0 {
-		t.Errorf("a topic that is made on demand: %v, %d ms", all.Topics[0].ErrorCode, all.ThrottleTimeMs)
+		t.Errorf("an auto-created topic: %v, %d ms", all.Topics[0].ErrorCode, all.ThrottleTimeMs)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestDeleteTopicsRules(t *testing.T) {
 	for _, x := range resp.Topics {
 		got = append(got, x.ErrorCode)
 	}
-	// The topic that is named by its name and by its ID is answered once, and stays.
+	// A topic named by both name and ID gets one result and is not deleted.
 	if want := []wire.ErrorCode{wire.CodeInvalidRequest, wire.CodeInvalidRequest, wire.CodeInvalidRequest, wire.CodeUnknownTopicID, wire.CodeNone}; !slices.Equal(got, want) {
 		t.Fatalf("%v, want %v", got, want)
 	}
@@ -118,8 +118,8 @@ func TestDeleteTopicsRules(t *testing.T) {
 	}
 }
 
-// TestBytesHaveAQuota is KIP-13: what was produced or fetched is answered as ever, and the response says how long the client is to wait. What it
-// fetches before is empty, on whatever connection.
+// KIP-13: a request over the quota succeeds, and its response has the throttle time. Until that has passed, the
+// client's fetches are empty on every connection.
 func TestBytesHaveAQuota(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -141,16 +141,16 @@ func TestBytesHaveAQuota(t *testing.T) {
 	var fetched wire.FetchResponse
 	dial(t, b.addr).call(11, fetchRequest("t", 0, 0), &fetched)
 	if fetched.ThrottleTimeMs <= 0 || len(fetched.Topics[0].Partitions[0].Records) != len(records) {
-		t.Errorf("fetched: held up for %d ms, %d topics", fetched.ThrottleTimeMs, len(fetched.Topics))
+		t.Errorf("fetched: throttled for %d ms, %d topics", fetched.ThrottleTimeMs, len(fetched.Topics))
 	}
 	fetched.Reset()
 	dial(t, b.addr).call(11, fetchRequest("t", 0, 0), &fetched)
 	if fetched.ThrottleTimeMs <= 0 || len(fetched.Topics) != 0 {
-		t.Errorf("fetched again: held up for %d ms, %d topics", fetched.ThrottleTimeMs, len(fetched.Topics))
+		t.Errorf("fetched again: throttled for %d ms, %d topics", fetched.ThrottleTimeMs, len(fetched.Topics))
 	}
 }
 
-// TestFetchIsLimitedToTheQuotaWindow: at 1,000 bytes/s a response holds the ten seconds of the default window, however much is asked for.
+// At 1,000 bytes/s, a response holds at most the default window's ten seconds of data.
 func TestFetchIsLimitedToTheQuotaWindow(t *testing.T) {
 	t.Parallel()
 	c := dial(t, start(t, memDir(t)).addr)
@@ -170,7 +170,7 @@ func TestFetchIsLimitedToTheQuotaWindow(t *testing.T) {
 	}
 }
 
-// throttles counts how often a client of franz-go's is held up.
+// throttles counts how often a franz-go client is throttled.
 type throttles struct{ n atomic.Int32 }
 
 func (h *throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bool) {
@@ -179,8 +179,8 @@ func (h *throttles) OnBrokerThrottle(_ kgo.BrokerMetadata, d time.Duration, _ bo
 	}
 }
 
-// TestAQuotaHoldsAProducerBack is an operator who sets a quota and removes it again, and a producer of franz-go's that is told so.
-func TestAQuotaHoldsAProducerBack(t *testing.T) {
+// An operator sets and removes a quota, and a franz-go producer is throttled in between.
+func TestQuotaThrottlesProducer(t *testing.T) {
 	t.Parallel()
 	b, ctx := start(t, memDir(t)), within(t, testTimeout)
 	dial(t, b.addr).create("t", 1)
@@ -195,21 +195,21 @@ func TestAQuotaHoldsAProducerBack(t *testing.T) {
 	}
 	backfill := admin.Entity{"client-id": "backfill"}
 	if rows, err := a.AlterQuotas(ctx, backfill, map[string]float64{"producer_byte_rate": 5000}, nil, true); err != nil || rows[0].Done != "could_be_set" || produce("backfill") != 0 {
-		t.Errorf("only asked: %+v, %v, or it held", rows, err)
+		t.Errorf("validate only: %+v, %v, or the quota took effect", rows, err)
 	}
 	if _, err := a.AlterQuotas(ctx, backfill, map[string]float64{"producer_byte_rate": 5000}, nil, false); err != nil {
 		t.Fatal(err)
 	}
 	if produce("backfill") == 0 {
-		t.Error("twenty seconds' worth at once, and it was not held up")
+		t.Error("twenty seconds' worth of data at once was not throttled")
 	}
 	if produce("other") != 0 {
-		t.Error("another client was held up")
+		t.Error("another client was throttled")
 	}
 	if rows, err := a.AlterQuotas(ctx, backfill, nil, []string{"producer_byte_rate"}, false); err != nil || rows[0].Done != "removed" || rows[0].Value != 5000 {
 		t.Errorf("%+v, %v", rows, err)
 	}
 	if produce("backfill") != 0 {
-		t.Error("it is held up without a quota")
+		t.Error("throttled without a quota")
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// rawConn is a bare connection that speaks frames.
+// rawConn is a connection that sends and receives raw protocol frames.
 type rawConn struct {
 	net.Conn
 	t    *testing.T
@@ -32,9 +32,9 @@ func dial(t *testing.T, addr string) *rawConn {
 	return &rawConn{Conn: c, t: t}
 }
 
-// Read and Write have patience, each time anew: a test may have thousands of requests.
+// Read and Write renew the deadline on each call, because a test may send thousands of requests.
 func (c *rawConn) Read(b []byte) (int, error) {
-	_ = c.SetReadDeadline(time.Now().Add(testTimeout)) // an error shows at the read
+	_ = c.SetReadDeadline(time.Now().Add(testTimeout)) // the read reports any error
 	return c.Conn.Read(b)
 }
 
@@ -43,7 +43,7 @@ func (c *rawConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// send writes a request and gives its correlation id.
+// send writes a request and returns its correlation ID.
 func (c *rawConn) send(version int16, m wire.Message) int32 {
 	c.t.Helper()
 	c.next++
@@ -80,12 +80,12 @@ func (c *rawConn) call(version int16, req, resp wire.Message) {
 	c.recv(version, c.send(version, req), resp)
 }
 
-// closed waits for the broker to hang up without a word.
+// closed waits for the broker to close the connection without a response.
 func (c *rawConn) closed() {
 	c.t.Helper()
 	b, err := io.ReadAll(c)
 	if err != nil && !errors.Is(err, syscall.ECONNRESET) || len(b) > 0 {
-		c.t.Errorf("the broker answers %x, %v; want it to close", b, err)
+		c.t.Errorf("the broker responded with %x, %v; want it to close", b, err)
 	}
 }
 
@@ -123,27 +123,28 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 	header := []byte{0, 3, 0, 1, 0, 0, 0, 9, 0, 1, 'c'} // Metadata 1
 	cases := map[string]struct {
 		send []byte
-		half bool   // the client hangs up in the middle
+		half bool   // the client disconnects mid-frame
 		says string // in the broker's log
 	}{
-		"no header at all":       {hex(0), false, "malformed"},
-		"half a header":          {hex(4, 0, 3, 0, 1), false, "malformed"},
-		"negative size":          {hex(-1), false, "invalid frame"},
-		"size above the limit":   {hex(1048589), false, "invalid frame"},
-		"another protocol":       {[]byte("SSH-2.0-OpenSSH_9.2\r\n"), false, "an SSH client"},
-		"unknown key":            {hex(10, 0, 99, 0, 0, 0, 0, 0, 1, 0, 0), false, "unknown API key"},
-		"negative key":           {hex(10, 255, 255, 0, 0, 0, 0, 0, 1, 0, 0), false, "unknown API key"},
-		"unknown version":        {hex(10, 0, 3, 0, 99, 0, 0, 0, 1, 0, 0), false, "unsupported version"},
-		"produce 0":              {hex(10, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0), false, "unsupported version"},
-		"client id too long":     {hex(10, 0, 3, 0, 1, 0, 0, 0, 1, 127, 255), false, "malformed"},
-		"lying array length":     {hex(15, append(bytes.Clone(header), 127, 255, 255, 255)...), false, "Metadata 1"},
-		"empty body":             {hex(11, header...), false, "Metadata 1"},
-		"half a prefix and gone": {[]byte{0, 0}, true, ""},
-		"half a frame and gone":  {hex(1000, header...), true, ""},
+		"no header at all":               {hex(0), false, "malformed"},
+		"half a header":                  {hex(4, 0, 3, 0, 1), false, "malformed"},
+		"negative size":                  {hex(-1), false, "invalid frame"},
+		"size above the limit":           {hex(1048589), false, "invalid frame"},
+		"another protocol":               {[]byte("SSH-2.0-OpenSSH_9.2\r\n"), false, "an SSH client"},
+		"unknown key":                    {hex(10, 0, 99, 0, 0, 0, 0, 0, 1, 0, 0), false, "unknown API key"},
+		"negative key":                   {hex(10, 255, 255, 0, 0, 0, 0, 0, 1, 0, 0), false, "unknown API key"},
+		"unknown version":                {hex(10, 0, 3, 0, 99, 0, 0, 0, 1, 0, 0), false, "unsupported version"},
+		"produce 0":                      {hex(10, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0), false, "unsupported version"},
+		"client id too long":             {hex(10, 0, 3, 0, 1, 0, 0, 0, 1, 127, 255), false, "malformed"},
+		"lying array length":             {hex(15, append(bytes.Clone(header), 127, 255, 255, 255)...), false, "Metadata 1"},
+		"empty body":                     {hex(11, header...), false, "Metadata 1"},
+		"half a prefix, then disconnect": {[]byte{0, 0}, true, ""},
+		"half a frame, then disconnect":  {hex(1000, header...), true, ""},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			b := start(t, memDir(t), "socket.request.max.bytes=1048588") // one each: such lines are rationed
+			// one broker each, because these log lines are rate-limited
+			b := start(t, memDir(t), "socket.request.max.bytes=1048588")
 			good := dial(t, b.addr)
 			good.create("t", 1)
 			before := len(b.logs.String())
@@ -156,12 +157,13 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 			}
 			bad.closed()
 			logged := b.logs.String()[before:]
-			if !strings.Contains(logged, c.says) || c.says != "" && strings.Count(logged, " remote=") != 1 { // it may have something else to say meanwhile
+			// other lines may be logged meanwhile
+			if !strings.Contains(logged, c.says) || c.says != "" && strings.Count(logged, " remote=") != 1 {
 				t.Errorf("logged, want one line about the client with %q:\n%s", c.says, logged)
 			}
 			var resp wire.MetadataResponse
 			if good.call(1, &wire.MetadataRequest{}, &resp); len(resp.Topics) == 0 {
-				t.Error("another connection gets an empty answer")
+				t.Error("another connection gets an empty response")
 			}
 		})
 	}
@@ -177,7 +179,8 @@ func TestAPIVersionsOfAnUnknownVersion(t *testing.T) {
 	if resp.ErrorCode != wire.CodeUnsupportedVersion || len(resp.APIKeys) != 1 || resp.APIKeys[0] != (wire.Range{Key: wire.KeyAPIVersions, Max: 5}) {
 		t.Errorf("%+v", resp)
 	}
-	c.call(3, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1.0")}, &resp) // the connection goes on
+	// the connection stays usable
+	c.call(3, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1.0")}, &resp)
 	levels := map[string]int16{}
 	for _, f := range resp.FinalizedFeatures {
 		levels[string(f.Name)] = f.MaxVersionLevel
@@ -202,7 +205,7 @@ func TestResponsesInOrderAndNoneWaitsForAnother(t *testing.T) {
 	b := start(t, memDir(t))
 	c := dial(t, b.addr)
 	c.create("t", 1)
-	f := c.send(11, fetchRequest("t", 0, 0)) // has nothing yet, and waits for ages if the produce behind it is not begun
+	f := c.send(11, fetchRequest("t", 0, 0)) // blocks forever unless the produce request behind it is started
 	p := c.send(9, produceRequest("t", 0, built(-1, 0, 0, "v")))
 	var sent []int32
 	for range 40 {
@@ -221,7 +224,7 @@ func TestResponsesInOrderAndNoneWaitsForAnother(t *testing.T) {
 	}
 }
 
-func TestAcksThatAreNone(t *testing.T) {
+func TestInvalidAcks(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	c := dial(t, b.addr)
@@ -233,7 +236,7 @@ func TestAcksThatAreNone(t *testing.T) {
 		t.Errorf("acks 2: %+v", resp)
 	}
 	req.Acks = 0
-	c.send(9, req) // no answer
+	c.send(9, req) // no response
 	var m wire.MetadataResponse
 	c.call(1, &wire.MetadataRequest{}, &m)
 	bad := produceRequest("nowhere", 0, built(-1, 0, 0, "v"))
@@ -287,7 +290,7 @@ func TestFetchRules(t *testing.T) {
 	if waited := time.Since(began); waited < 150*time.Millisecond || len(part(0).Records) == 0 {
 		t.Errorf("min bytes never reached: %v, %d bytes", waited, len(part(0).Records))
 	}
-	// Errors are told at once, though there is less than the least that is asked for.
+	// Errors are returned immediately, even below min bytes.
 	for name, c := range map[string]struct {
 		change func(p *wire.FetchRequestPartition)
 		want   wire.ErrorCode
@@ -318,7 +321,7 @@ func TestFencedLeaderEpoch(t *testing.T) {
 	b := start(t, dir)
 	dial(t, b.addr).create("t", 1)
 	b.stop()
-	b = start(t, dir) // a start is a new epoch
+	b = start(t, dir) // a restart bumps the epoch
 	r := fetchRequest("t", 0, 0)
 	r.Topics[0].Partitions[0].CurrentLeaderEpoch = 0
 	var resp wire.FetchResponse
@@ -355,21 +358,21 @@ func TestJoinNeedsAMemberIDSinceVersion4(t *testing.T) {
 	}
 	var left wire.LeaveGroupResponse
 	if c.call(1, &wire.LeaveGroupRequest{GroupID: "g", MemberID: "x"}, &left); left.ErrorCode != wire.CodeUnknownMemberID {
-		t.Errorf("leave 1 of a stranger: %+v", left)
+		t.Errorf("LeaveGroup v1 of a non-member: %+v", left)
 	}
 	if c.call(4, &wire.LeaveGroupRequest{GroupID: "g", Members: []wire.LeaveGroupRequestMember{{MemberID: "x"}}}, &left); left.ErrorCode != wire.CodeNone || left.Members[0].ErrorCode != wire.CodeUnknownMemberID {
-		t.Errorf("leave 4 of a stranger: %+v", left)
+		t.Errorf("LeaveGroup v4 of a non-member: %+v", left)
 	}
 }
 
-func TestParkedRequestsAreAnsweredWhenTheBrokerGoesDown(t *testing.T) {
+func TestShutdownCompletesParkedRequests(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t), fmt.Sprint("group.initial.rebalance.delay.ms=", forever.Milliseconds()))
 	c := dial(t, b.addr)
 	c.create("t", 1)
 	f := c.send(11, fetchRequest("t", 0, 0))
 	j := c.send(0, &wire.JoinGroupRequest{GroupID: "g", SessionTimeoutMs: 60_000, ProtocolType: "x", Protocols: []wire.JoinGroupRequestProtocol{{Name: "p"}}})
-	simple := dial(t, b.addr) // may commit until the join is begun, and with it the fetch before it
+	simple := dial(t, b.addr) // commits succeed until the join has started, and with it the fetch before it
 	commit := new(wire.OffsetCommitRequest)
 	commit.Default()
 	commit.GroupID, commit.Topics = "g", []wire.OffsetCommitRequestTopic{{Name: "t", Partitions: []wire.OffsetCommitRequestPartition{{}}}}
@@ -378,7 +381,7 @@ func TestParkedRequestsAreAnsweredWhenTheBrokerGoesDown(t *testing.T) {
 			break
 		}
 	}
-	b.stop() // which closes connections that are not answered in time
+	b.stop() // closes connections whose requests do not complete in time
 	var fetched wire.FetchResponse
 	c.recv(11, f, &fetched)
 	var joined wire.JoinGroupResponse
@@ -428,10 +431,10 @@ func TestOffsetCommitRules(t *testing.T) {
 		t.Errorf("g: %+v", got)
 	}
 	if len(got.Groups[1].Topics) != 0 || got.Groups[1].ErrorCode != 0 {
-		t.Errorf("all of nobody: %+v", got.Groups[1])
+		t.Errorf("all offsets of an unknown group: %+v", got.Groups[1])
 	}
 	if p := got.Groups[2].Topics[0].Partitions[0]; p.CommittedOffset != -1 || p.ErrorCode != 0 || p.Metadata == nil || *p.Metadata != "" {
-		t.Errorf("one of nobody: %+v", p)
+		t.Errorf("one offset of an unknown group: %+v", p)
 	}
 }
 
@@ -471,13 +474,13 @@ func TestMetadataVersions(t *testing.T) {
 	}
 	got = ask(13, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{TopicID: id, Name: name("")}, {TopicID: wire.UUID{1}, Name: name("new")}}, AllowAutoTopicCreation: true})
 	if *got[0].Name != "t" || got[1].ErrorCode != wire.CodeUnknownTopicID || got[1].Name != nil {
-		t.Errorf("by id, next to a name that counts for nothing: %+v", got)
+		t.Errorf("by id, with a name that is ignored: %+v", got)
 	}
 	if got := ask(4, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("new")}}, AllowAutoTopicCreation: false}); got[0].ErrorCode != wire.CodeUnknownTopicOrPartition {
-		t.Errorf("new, not to be made: %+v", got)
+		t.Errorf("new, without auto-creation: %+v", got)
 	}
 	if got := ask(4, &wire.MetadataRequest{Topics: []wire.MetadataRequestTopic{{Name: name("new")}}, AllowAutoTopicCreation: true}); got[0].ErrorCode != 0 || len(got[0].Partitions) != 1 {
-		t.Errorf("new, to be made: %+v", got)
+		t.Errorf("new, with auto-creation: %+v", got)
 	}
 }
 
@@ -497,8 +500,8 @@ func TestFindCoordinatorVersions(t *testing.T) {
 	}
 }
 
-// librdkafka 2.16 asks for the metadata of all topics with a null of four bytes in place of one.
-func TestBytesBehindARequestAreIgnored(t *testing.T) {
+// librdkafka 2.16 requests metadata for all topics with a four-byte null instead of a one-byte one.
+func TestTrailingRequestBytesAreIgnored(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	c := dial(t, b.addr)

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestMovesAgain gives commands that move partitions while others are still on their way.
-func TestMovesAgain(t *testing.T) {
+// TestOverlappingReassignments starts reassignments while others are in progress.
+func TestOverlappingReassignments(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	ctx := within(t, 2*testTimeout)
@@ -37,14 +37,14 @@ func TestMovesAgain(t *testing.T) {
 	if _, err := a.Reassign(ctx, admin.ReassignOptions{Throttle: 1, NoWait: true}, "slow", nil, to); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "it is on its way", func() bool { return len(replicas()) == 2 })
+	testenv.Eventually(t, "the reassignment is in progress", func() bool { return len(replicas()) == 2 })
 
-	// The copy that goes when the move is over is none to count on.
+	// A replica that the reassignment is removing must not be counted.
 	plan, err := a.SetReplicationFactor(ctx, 2, admin.ReassignOptions{DryRun: true}, "slow")
 	if err != nil || len(plan) != 1 || !slices.Equal(plan[0].Before, to) || len(plan[0].Replicas) != 2 || !slices.Contains(plan[0].Replicas, to[0]) {
-		t.Errorf("two copies of what moves to %v: %+v, %v", to, plan, err)
+		t.Errorf("two replicas of a partition moving to %v: %+v, %v", to, plan, err)
 	}
-	// Who says the same again waits, too.
+	// Repeating the same command waits too.
 	again := make(chan error)
 	go func() {
 		_, err := a.Reassign(ctx, admin.ReassignOptions{}, "slow", nil, to)

@@ -107,8 +107,8 @@ func (f throttleFixture) start(partition int32, rate int64) (end func(interrupt 
 	}
 }
 
-// TestThrottleIsRestored: whichever of two concurrent commands ends first, and however, the other stays throttled, and the
-// operator's settings come back.
+// Whichever of two concurrent commands ends first, and however it ends, the other stays throttled and the operator's
+// settings are restored.
 func TestThrottleIsRestored(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(f throttleFixture, first, second func(interrupt bool)){
@@ -153,7 +153,7 @@ func TestThrottleIsRestored(t *testing.T) {
 	}
 }
 
-// TestThrottleOfKilledCommand: running a command again removes the throttle that a killed one left behind.
+// Rerunning a command removes the throttle that a killed one left behind.
 func TestThrottleOfKilledCommand(t *testing.T) {
 	t.Parallel()
 	f := newThrottleFixture(t)

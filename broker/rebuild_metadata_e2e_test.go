@@ -16,9 +16,9 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// TestMetadataIsMadeAnew: a broker without its metadata does not start, says what to do, and that brings the topics and their records back;
-// leader epochs go on, so that consumers do.
-func TestMetadataIsMadeAnew(t *testing.T) {
+// A broker without its metadata refuses to start and names the repair, which restores the topics and records. Leader
+// epochs keep increasing, so consumers can resume.
+func TestRebuildMetadata(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	for i := range 3 {
@@ -31,7 +31,7 @@ func TestMetadataIsMadeAnew(t *testing.T) {
 		b.stop()
 	}
 	if _, err := broker.RebuildMetadata(t.Context(), dir); err == nil {
-		t.Error("metadata in good health is made anew")
+		t.Error("intact metadata was rebuilt")
 	}
 	if err := os.RemoveAll(filepath.Join(dir, "__cluster_metadata-0")); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestMetadataIsMadeAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := broker.New(t.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, engine.ErrCorrupt) || !strings.Contains(err.Error(), "--new-metadata "+dir) {
-		t.Fatalf("%v; want ErrCorrupt and the way out", err)
+		t.Fatalf("%v; want ErrCorrupt and the repair command", err)
 	}
 	found, err := broker.RebuildMetadata(t.Context(), dir)
 	if err != nil || len(found) != 1 || found[0] != (broker.FoundTopic{Topic: "t", Partitions: 2}) {
@@ -53,6 +53,6 @@ func TestMetadataIsMadeAnew(t *testing.T) {
 		t.Errorf("%+v, want offset 3", p)
 	}
 	if _, epoch := raw.latest("t"); epoch < 3 {
-		t.Errorf("leader epoch %d was given before", epoch)
+		t.Errorf("leader epoch %d is reused", epoch)
 	}
 }

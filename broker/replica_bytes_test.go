@@ -17,9 +17,9 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestCopiesAreTheSameBytes has a follower come back when its leader's logs do not hold any more what comes next in its own: one was trimmed to
-// the middle of a batch, of the other most was compacted away.
-func TestCopiesAreTheSameBytes(t *testing.T) {
+// A follower returns when its leader no longer has its next offset: one log was trimmed to the middle of a batch, and
+// the other was mostly compacted away.
+func TestReplicasAreByteIdentical(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	ctx := within(t, 2*testTimeout)
@@ -77,13 +77,13 @@ func TestCopiesAreTheSameBytes(t *testing.T) {
 		size = p.Size
 	}
 	c.start(away - 1)
-	for topic, leader := range lead { // which knows: the one that was away may still have to learn that it was
+	for topic, leader := range lead { // ask the leader: the returning broker's metadata may be stale
 		for isr := 0; isr < 3; time.Sleep(20 * time.Millisecond) {
 			r := kmsg.NewPtrMetadataRequest()
 			r.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
 			m, err := r.RequestWith(ctx, cl.Broker(int(leader)))
 			if err != nil {
-				t.Fatalf("the broker that was away is not in sync again: %v", err)
+				t.Fatalf("the restarted broker did not rejoin the ISR: %v", err)
 			}
 			isr = len(m.Topics[0].Partitions[0].ISR)
 		}
@@ -93,15 +93,15 @@ func TestCopiesAreTheSameBytes(t *testing.T) {
 	}
 	want, got := stored(t, c.dirs[lead["trimmed"]-1], "trimmed-0"), stored(t, c.dirs[away-1], "trimmed-0")
 	if !bytes.Equal(got, want) || len(got) == 0 {
-		t.Errorf("the copy has %d bytes, the leader %d", len(got), len(want))
+		t.Errorf("the follower has %d bytes, the leader %d", len(got), len(want))
 	}
 	want, got = stored(t, c.dirs[lead["compacted"]-1], "compacted-0"), stored(t, c.dirs[away-1], "compacted-0")
-	if w, g := newest(t, want), newest(t, got); len(g) != 7 || !maps.Equal(g, w) || len(got) > 30_000 { // both go on compacting
-		t.Errorf("the compacted copy has %d bytes and %v, the leader %d and %v", len(got), g, len(want), w)
+	if w, g := newest(t, want), newest(t, got); len(g) != 7 || !maps.Equal(g, w) || len(got) > 30_000 { // both keep compacting
+		t.Errorf("the compacted follower has %d bytes and %v, the leader %d and %v", len(got), g, len(want), w)
 	}
 }
 
-// newest is the last record of each key.
+// newest returns the last record of each key.
 func newest(t *testing.T, all []byte) map[string]string {
 	t.Helper()
 	last := map[string]string{}
@@ -121,7 +121,7 @@ func newest(t *testing.T, all []byte) map[string]string {
 	return last
 }
 
-// stored is the bytes of a log in the data directory of a broker that was stopped.
+// stored returns the bytes of a log in a stopped broker's data directory.
 func stored(t *testing.T, dir, log string) (all []byte) {
 	t.Helper()
 	e, err := engine.Open(t.Context(), engine.Options{Dir: dir, FS: diskOf(dir), CommitFileBytes: 16 << 20})

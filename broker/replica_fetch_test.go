@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestAFollowerIsRefusedAtOnce has a follower ask for what the leader has to refuse while an earlier fetch of it waits for records. After a change of
-// leaders it may ask too early, and producers wait until it knows that it has to ask again.
-func TestAFollowerIsRefusedAtOnce(t *testing.T) {
+// A follower's invalid fetch is rejected immediately, even while its earlier fetch is waiting for records. After a
+// leader change it may fetch too early, and producers wait until it retries.
+func TestInvalidFollowerFetchFailsImmediately(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	cl := c.client()
@@ -20,7 +20,8 @@ func TestAFollowerIsRefusedAtOnce(t *testing.T) {
 	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	if err := cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil { // then all brokers have it
+	// so that all brokers have the topic
+	if err := cl.ProduceSync(within(t, testTimeout), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	m, err := adm.Metadata(within(t, testTimeout), "orders")
@@ -38,7 +39,7 @@ func TestAFollowerIsRefusedAtOnce(t *testing.T) {
 		})
 	}
 	waits := fetch(0, topic.Partitions[0].LeaderEpoch)
-	time.Sleep(200 * time.Millisecond) // so that it does
+	time.Sleep(200 * time.Millisecond) // let the first fetch start waiting
 	fetch(1, topic.Partitions[0].LeaderEpoch+1)
 	var got wire.FetchResponse
 	conn.recv(17, waits, &got)

@@ -110,7 +110,7 @@ func TestNewReplicaKnowsTheProducers(t *testing.T) {
 			if deleted, err := adm.DeleteRecords(within(t, testTimeout), below); err != nil || deleted.Error() != nil {
 				t.Fatal(err, deleted.Error())
 			}
-			for _, to := range []int32{2, 3} { // the second replica has the state at second hand
+			for _, to := range []int32{2, 3} { // the second replica gets the state from the first
 				reassign(t, adm, "orders", to)
 				if offset := produceTo(t, c.brokers[to-1], "orders", built(7, 0, 0, "a")); offset != 0 {
 					t.Errorf("broker %d stored the retry again, at offset %d", to, offset)

@@ -19,21 +19,21 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// locked is a broker with a listener where clients log in, and one for whoever sets it up.
-type locked struct {
+// saslBroker is a broker with a SASL listener, and a plaintext one for setup.
+type saslBroker struct {
 	*inProcess
 	door string
 }
 
-func startLocked(t *testing.T, dir string, set ...string) *locked {
+func startSASL(t *testing.T, dir string, set ...string) *saslBroker {
 	t.Helper()
 	b := start(t, dir, append([]string{"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256,PLAIN",
 		"connection.failed.authentication.delay.ms=1", "super.users=User:ANONYMOUS"}, set...)...)
-	return &locked{b, b.Address("SASL_PLAINTEXT").String()}
+	return &saslBroker{b, b.Address("SASL_PLAINTEXT").String()}
 }
 
-// user makes one, as kafka-configs does.
-func (l *locked) user(name, password string, ms ...kadm.ScramMechanism) {
+// user creates a user as kafka-configs does.
+func (l *saslBroker) user(name, password string, ms ...kadm.ScramMechanism) {
 	l.t.Helper()
 	if len(ms) == 0 {
 		ms = []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512}
@@ -48,7 +48,7 @@ func (l *locked) user(name, password string, ms ...kadm.ScramMechanism) {
 	}
 }
 
-func (l *locked) deleteUser(name string) {
+func (l *saslBroker) deleteUser(name string) {
 	l.t.Helper()
 	var del []kadm.DeleteSCRAM
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
@@ -65,8 +65,8 @@ func mechanisms(zid, user, password string) []sasl.Mechanism {
 	return []sasl.Mechanism{a.AsSha512Mechanism(), a.AsSha256Mechanism(), plain.Auth{Zid: zid, User: user, Pass: password}.AsMechanism()}
 }
 
-// logIn asks for something that needs a login.
-func (l *locked) logIn(m sasl.Mechanism) error {
+// authenticate sends a request that requires authentication.
+func (l *saslBroker) authenticate(m sasl.Mechanism) error {
 	l.t.Helper()
 	c := client(l.t, l.door, kgo.SASL(m), kgo.RequestRetries(0))
 	defer c.Close()
@@ -74,17 +74,17 @@ func (l *locked) logIn(m sasl.Mechanism) error {
 	return err
 }
 
-// TestLogins: who knows a user's password gets in, and nobody else; the client hears the same words whatever was wrong, and the log what it was.
-func TestLogins(t *testing.T) {
+// Only the right password authenticates. The client gets the same error for every failure; the log has the reason.
+func TestSASLAuthentication(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
-	b := startLocked(t, dir)
+	b := startSASL(t, dir)
 	b.user("alice", "wonder-alice")
 	b.user("bob", "wonder-bob")
 	b.user("half", "wonder-half", kadm.ScramSha256)
 	for range 2 { // before and after a restart
 		for _, m := range mechanisms("", "alice", "wonder-alice") {
-			if err := b.logIn(m); err != nil {
+			if err := b.authenticate(m); err != nil {
 				t.Errorf("%s: %v", m.Name(), err)
 			}
 		}
@@ -95,7 +95,7 @@ func TestLogins(t *testing.T) {
 			{"bob", "alice", "wonder-alice", "differs from the authenticated user"}, // CVE-2017-12610
 		} {
 			for _, m := range mechanisms(x.zid, x.user, x.password) {
-				err := b.logIn(m)
+				err := b.authenticate(m)
 				if !errors.Is(err, kerr.SaslAuthenticationFailed) {
 					t.Errorf("%s as %+v: %v", m.Name(), x, err)
 					continue
@@ -106,9 +106,9 @@ func TestLogins(t *testing.T) {
 			}
 		}
 		if len(words) != 1 {
-			t.Errorf("clients can tell what was wrong: %q", slices.Collect(maps.Keys(words)))
+			t.Errorf("clients can distinguish the failures: %q", slices.Collect(maps.Keys(words)))
 		}
-		if err := b.logIn(mechanisms("", "half", "wonder-half")[0]); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		if err := b.authenticate(mechanisms("", "half", "wonder-half")[0]); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 			t.Error(err)
 		}
 		b.wantLog("the user has credentials for SCRAM-SHA-256 only", "user=half")
@@ -116,14 +116,15 @@ func TestLogins(t *testing.T) {
 			t.Errorf("a password is in the log:\n%s", b.logs)
 		}
 		b.stop()
-		b = startLocked(t, dir)
+		b = startSASL(t, dir)
 	}
 }
 
-// TestOldLogin is the way of clients before Kafka 1.0 and of kafka-python 2.0: after version 0 of the handshake messages have no header.
-func TestOldLogin(t *testing.T) {
+// Clients before Kafka 1.0, and kafka-python 2.0, use handshake version 0, after which SASL messages have no Kafka
+// header.
+func TestSASLHandshakeV0(t *testing.T) {
 	t.Parallel()
-	b := startLocked(t, memDir(t))
+	b := startSASL(t, memDir(t))
 	b.user("alice", "wonder")
 	for _, m := range mechanisms("", "alice", "wonder") {
 		c := dial(t, b.door)
@@ -155,16 +156,16 @@ func TestOldLogin(t *testing.T) {
 	b.wantLog("wrong password", "user=alice")
 }
 
-// message sends bytes that have a size and no header.
+// message sends size-prefixed bytes without a header.
 func (c *rawConn) message(b []byte) {
 	c.t.Helper()
 	c.bytes(append([]byte{byte(len(b) >> 24), byte(len(b) >> 16), byte(len(b) >> 8), byte(len(b))}, b...))
 }
 
-// TestBeforeLogin: nothing but what a login needs is answered, and the log says what the client lacks.
-func TestBeforeLogin(t *testing.T) {
+// Before authentication, only the requests that it needs are served, and the log says how to configure the client.
+func TestRequestsBeforeAuthentication(t *testing.T) {
 	t.Parallel()
-	b := startLocked(t, memDir(t))
+	b := startSASL(t, memDir(t))
 	b.user("alice", "wonder")
 	var shake wire.SASLHandshakeResponse
 	choose := func(c *rawConn, mechanism string) wire.ErrorCode {
@@ -182,7 +183,7 @@ func TestBeforeLogin(t *testing.T) {
 		t.Errorf("%v, %q", code, shake.Mechanisms)
 	}
 	b.wantLog(`GSSAPI`, "served are SCRAM-SHA-512, SCRAM-SHA-256, PLAIN")
-	if code := choose(c, "PLAIN"); code != 0 { // it takes one of those that it was told
+	if code := choose(c, "PLAIN"); code != 0 { // the client retries with an advertised mechanism
 		t.Error(code)
 	}
 	c.send(1, &wire.MetadataRequest{})
@@ -205,18 +206,18 @@ func TestBeforeLogin(t *testing.T) {
 	c.bytes([]byte{0x06, 0, 0, 0}) // 100 MB
 	c.closed()
 
-	c = dial(t, b.addr) // the listener in the clear
+	c = dial(t, b.addr) // the plaintext listener
 	if code := choose(c, "PLAIN"); code != wire.CodeIllegalSaslState {
 		t.Error(code)
 	}
 	b.wantLog("this listener has no login", "listener=PLAINTEXT")
 }
 
-// TestLoginEnds: a login that has a limit ends with it, whichever way the client came (KAFKA-9241), unless it logs in again.
-func TestLoginEnds(t *testing.T) {
+// A session with a lifetime ends unless the client reauthenticates, with either handshake version (KAFKA-9241).
+func TestSessionLifetime(t *testing.T) {
 	t.Parallel()
-	const life = 4 * time.Second // on a busy machine a request can take long to come
-	b := startLocked(t, memDir(t), fmt.Sprint("connections.max.reauth.ms=", life.Milliseconds()))
+	const life = 4 * time.Second // a request can be slow on a busy machine
+	b := startSASL(t, memDir(t), fmt.Sprint("connections.max.reauth.ms=", life.Milliseconds()))
 	b.user("alice", "wonder")
 	b.user("bob", "builder")
 	logIn := func(c *rawConn, mechanism, message string) (resp wire.SASLAuthenticateResponse) {
@@ -236,13 +237,13 @@ func TestLoginEnds(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		metadata(c)
-		time.Sleep(life + 10*time.Millisecond) // it has ended, and the next may be late
+		time.Sleep(life + 10*time.Millisecond) // the session has expired, and the next may expire too
 	}
 	c.send(1, &wire.MetadataRequest{})
 	c.closed()
 	b.wantLog("sent Metadata after its login had ended")
 
-	old := dial(t, b.door) // version 0 of the handshake knows no end of a login
+	old := dial(t, b.door) // handshake version 0 has no session lifetime
 	old.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
 	old.message([]byte("alice\x00alice\x00wonder"))
 	if answer, err := wire.ReadFrame(old, 100, nil); err != nil || len(answer) != 0 {
@@ -263,10 +264,10 @@ func TestLoginEnds(t *testing.T) {
 	}
 }
 
-// TestDeletedUsers: their connections end though nothing is asked on them, and a changed password leaves them.
+// Deleting a user closes its idle connections; changing the password does not.
 func TestDeletedUsers(t *testing.T) {
 	t.Parallel()
-	b := startLocked(t, memDir(t))
+	b := startSASL(t, memDir(t))
 	b.user("alice", "wonder")
 	b.user("bob", "builder")
 	in := func(message string) *rawConn {
@@ -288,10 +289,10 @@ func TestDeletedUsers(t *testing.T) {
 	bob.call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{})
 }
 
-// TestNoCodeByTheNetwork: what Kafka reads users from cannot be set, and who tries hears what to do instead (CVE-2023-25194).
-func TestNoCodeByTheNetwork(t *testing.T) {
+// JAAS configurations cannot be set dynamically, and the error says what to do instead (CVE-2023-25194).
+func TestJAASConfigIsRejected(t *testing.T) {
 	t.Parallel()
-	b := startLocked(t, memDir(t))
+	b := startSASL(t, memDir(t))
 	value := "org.apache.kafka.common.security.plain.PlainLoginModule required user_alice=wonder;"
 	for _, key := range []string{"sasl.jaas.config", "listener.name.sasl_plaintext.plain.sasl.jaas.config"} {
 		done, err := b.admin().AlterBrokerConfigs(within(t, testTimeout), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)
@@ -301,15 +302,15 @@ func TestNoCodeByTheNetwork(t *testing.T) {
 	}
 }
 
-// TestReleasedUsersLogIn: who had a password when no release took logins yet has it still.
-func TestReleasedUsersLogIn(t *testing.T) {
+// Credentials stored by a release without SASL support still work.
+func TestReleasedCredentialsWork(t *testing.T) {
 	t.Parallel()
-	b := startLocked(t, released(t, "0054844"))
+	b := startSASL(t, released(t, "0054844"))
 	alice := scram.Auth{User: "alice", Pass: "wonderland"}
-	if err := b.logIn(alice.AsSha512Mechanism()); err != nil {
+	if err := b.authenticate(alice.AsSha512Mechanism()); err != nil {
 		t.Error(err)
 	}
-	if err := b.logIn(alice.AsSha256Mechanism()); !errors.Is(err, kerr.SaslAuthenticationFailed) {
-		t.Errorf("by a mechanism that she has no password for: %v", err)
+	if err := b.authenticate(alice.AsSha256Mechanism()); !errors.Is(err, kerr.SaslAuthenticationFailed) {
+		t.Errorf("with a mechanism for which the user has no credentials: %v", err)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// What a topic is set to counts for what clients send: keys, times, replicas, the broker's own time, its compression.
-func TestProduceIsHeldToTheTopicsSettings(t *testing.T) {
+// Produce enforces the topic's settings: keys, timestamps, min ISR, log append time and compression.
+func TestProduceEnforcesTopicSettings(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
 	ctx := within(t, testTimeout)
@@ -34,7 +34,7 @@ func TestProduceIsHeldToTheTopicsSettings(t *testing.T) {
 	}{
 		{kgo.Record{Topic: "keys", Value: []byte("v")}, kgo.AllISRAcks(), kerr.InvalidRecord},
 		{kgo.Record{Topic: "keys", Key: []byte("k"), Value: []byte("v")}, kgo.AllISRAcks(), nil},
-		{kgo.Record{Topic: "replicas", Value: []byte("v")}, kgo.AllISRAcks(), nil}, // there is one, and it has the record (KIP-966)
+		{kgo.Record{Topic: "replicas", Value: []byte("v")}, kgo.AllISRAcks(), nil}, // the only replica has the record (KIP-966)
 		{kgo.Record{Topic: "times", Value: []byte("v"), Timestamp: old}, kgo.AllISRAcks(), kerr.InvalidTimestamp},
 		{kgo.Record{Topic: "times", Value: []byte("v")}, kgo.AllISRAcks(), nil},
 		{kgo.Record{Topic: "stamped", Value: []byte(strings.Repeat("v", 10_000)), Timestamp: old}, kgo.AllISRAcks(), nil},

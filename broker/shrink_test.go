@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestShrinkToOne takes the first of two brokers out, as the manual says: the only one that votes. The second one has everything then, and can be changed.
+// TestShrinkToOne removes the first of two brokers, the only voter, as the manual describes. The second then has all
+// the data and accepts metadata changes.
 func TestShrinkToOne(t *testing.T) {
 	t.Parallel()
 	ports := freeport.Find(t, 4)
@@ -29,7 +30,8 @@ func TestShrinkToOne(t *testing.T) {
 	if _, err := c.CreateTopics(ctx, admin.NewTopic{Partitions: 3, Replication: 1}, "before"); err != nil {
 		t.Fatal(err)
 	}
-	// The cluster gives its own topics as many copies as it can: the first broker gets its copy back as soon as it is drained.
+	// The cluster raises the replication factor of internal topics when it can, so the first broker regains a replica
+	// as soon as it is drained.
 	group := kadm.NewClient(client(t, second.addr))
 	testenv.Eventually(t, "a group has an offset", func() bool {
 		return group.CommitAllOffsets(ctx, "readers", kadm.OffsetsFromRecords(kgo.Record{Topic: "before"})) == nil
@@ -37,12 +39,12 @@ func TestShrinkToOne(t *testing.T) {
 	if _, err := c.Drain(ctx, 1, admin.ReassignOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "the cluster's own topic is on both brokers", func() bool {
+	testenv.Eventually(t, "the internal topic is on both brokers", func() bool {
 		topics, err := group.ListTopicsWithInternal(ctx, "__consumer_offsets")
 		return err == nil && topics["__consumer_offsets"].Partitions.NumReplicas() == 2
 	})
 	first.stop()
-	testenv.Eventually(t, "the broker is forgotten", func() bool {
+	testenv.Eventually(t, "the broker is unregistered", func() bool {
 		_, err := c.Unregister(ctx, 1)
 		return err == nil
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// bySocket has a client of a broker in this process come by the socket in its data directory.
+// bySocket makes a client connect through an in-process broker's Unix socket.
 func bySocket(dir string) kgo.Opt {
 	return kgo.Dialer(func(context.Context, string, string) (net.Conn, error) {
 		path, release, err := broker.SocketPath(dir)
@@ -29,7 +29,8 @@ func bySocket(dir string) kgo.Opt {
 	})
 }
 
-// TestSocket: whoever may open the data directory's socket may do everything, without a login; nobody else can open it, however long its path.
+// The data directory's socket grants full access without authentication. Only its owner can open it, and long paths
+// work.
 func TestSocket(t *testing.T) {
 	t.Parallel()
 	for name, dir := range map[string]string{"short": t.TempDir(), "long": filepath.Join(t.TempDir(), strings.Repeat("long", 40))} {
@@ -54,10 +55,10 @@ func TestSocket(t *testing.T) {
 			}
 			alice := b.client(kgo.SASL(mechanisms("", "alice", "wonder")[0]), kgo.RequestRetries(0))
 			if _, err := kadm.NewClient(alice).CreateTopic(ctx, 1, 1, nil, "u"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
-				t.Errorf("alice, who has no rule, makes a topic: %v", err)
+				t.Errorf("alice, who has no ACL, creates a topic: %v", err)
 			}
 			if !strings.Contains(b.logs.String(), `audit.principal=Unix:`) || !strings.Contains(b.logs.String(), "audit.principal=User:alice") {
-				t.Errorf("the log does not say who came:\n%s", b.logs)
+				t.Errorf("the log does not identify the socket's client:\n%s", b.logs)
 			}
 			b.stop()
 			if _, err := os.Lstat(socket); !errors.Is(err, os.ErrNotExist) {
@@ -67,7 +68,7 @@ func TestSocket(t *testing.T) {
 	}
 }
 
-// TestKilledBrokersSocket: what a killed broker leaves is in nobody's way, and a file of that name that is no socket is left alone.
+// A killed broker's socket is replaced, but a regular file of that name is left alone.
 func TestKilledBrokersSocket(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

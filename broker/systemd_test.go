@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestSystemd: a unit of Type=notify hears when the broker serves, which is after recovery, and when it begins to go down.
+// A Type=notify unit is notified when the broker is ready, after recovery, and when shutdown begins.
 func TestSystemd(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

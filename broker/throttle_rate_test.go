@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-func TestThrottled(t *testing.T) {
+func TestThrottleRate(t *testing.T) {
 	view := func(set ...string) *config.View {
 		c, err := config.Load(config.Sources{DataDir: t.TempDir(), Set: set})
 		if err != nil {
@@ -30,7 +30,7 @@ func TestThrottled(t *testing.T) {
 		{slow, topic("7:11,17:1,1:7"), -1}, {slow, topic(""), -1}, {slow, new(meta.Topic), -1}, {slow, nil, -1}, {view(), topic("*"), -1},
 	} {
 		if got := throttleRate(x.view, x.of, 1, 7); got != x.want {
-			t.Errorf("%+v: partition 7 is copied to broker 1 at %d, want %d", x.of, got, x.want)
+			t.Errorf("%+v: partition 7 replicates to broker 1 at %d, want %d", x.of, got, x.want)
 		}
 	}
 	var list strings.Builder
@@ -38,7 +38,8 @@ func TestThrottled(t *testing.T) {
 		fmt.Fprintf(&list, "%d:1,", p)
 	}
 	many := topic(list.String())
-	if n := testing.AllocsPerRun(10, func() { throttleRate(slow, many, 1, 7999) }); n > 5 { // thousands of partitions are asked about every second
+	// it is called for thousands of partitions every second
+	if n := testing.AllocsPerRun(10, func() { throttleRate(slow, many, 1, 7999) }); n > 5 {
 		t.Errorf("a list of thousands is read for each partition, with %v allocations", n)
 	}
 }

@@ -28,7 +28,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// newCerts makes certificates as `streambus tls init` does, and a client's settings that trust them.
+// newCerts creates certificates as `streambus tls init` does, and a client configuration that trusts them.
 func newCerts(t *testing.T) (dir string, trusting *tls.Config) {
 	t.Helper()
 	dir = t.TempDir()
@@ -44,12 +44,12 @@ func newCerts(t *testing.T) (dir string, trusting *tls.Config) {
 	return dir, trusting
 }
 
-// overTLS are the settings of a broker that speaks TLS.
+// overTLS returns the settings of a broker with a TLS listener.
 func overTLS(dir string) []string {
 	return []string{"listeners=SSL://127.0.0.1:0", "tls.cert.file=" + filepath.Join(dir, certs.ServerFile), "tls.key.file=" + filepath.Join(dir, certs.ServerKeyFile)}
 }
 
-// TestTLS: records go there and back, and a new certificate counts from the next connection on, while those that are open live on.
+// Records make a round trip over TLS. A new certificate applies to new connections, and open ones stay up.
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
@@ -86,7 +86,7 @@ func TestTLS(t *testing.T) {
 	}
 	b.Reload()
 	if !strings.Contains(b.logs.String(), "TLS certificate reloaded") {
-		t.Errorf("nothing is said of a new certificate:\n%s", b.logs)
+		t.Errorf("the reload is not logged:\n%s", b.logs)
 	}
 	if _, err := tls.Dial("tcp", b.addr, trusting); err == nil {
 		t.Error("a new connection got the old certificate")
@@ -103,7 +103,7 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// apiVersions asks the shortest question that there is.
+// apiVersions sends the smallest possible request.
 func apiVersions(c net.Conn) error {
 	if _, err := c.Write([]byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 255, 255}); err != nil {
 		return err
@@ -116,8 +116,8 @@ func apiVersions(c net.Conn) error {
 	return err
 }
 
-// TestFilesAreFollowed: nobody has to say that a certificate is new.
-func TestFilesAreFollowed(t *testing.T) {
+// The broker picks up a new certificate without a signal.
+func TestCertificateFilesAreReloaded(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
 	b := start(t, memDir(t), overTLS(dir)...)
@@ -139,15 +139,15 @@ func TestFilesAreFollowed(t *testing.T) {
 	}
 }
 
-// TestWrongWays: who comes in the wrong way hears it soon, and the broker's log says what he needs.
-func TestWrongWays(t *testing.T) {
+// A misconfigured client fails quickly, and the broker's log says how to fix it.
+func TestMisconfiguredTLSClients(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
 	_, stranger := newCerts(t)
 	b := start(t, memDir(t), append(overTLS(dir), "listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0")...)
 	clear := b.Address("PLAINTEXT").String()
 
-	t.Run("in the clear at the TLS port", func(t *testing.T) {
+	t.Run("plaintext on the TLS port", func(t *testing.T) {
 		c, err := net.Dial("tcp", b.addr)
 		if err != nil {
 			t.Fatal(err)
@@ -157,25 +157,26 @@ func TestWrongWays(t *testing.T) {
 		if _, err := c.Write([]byte{0, 0, 0, 10, 0, 18, 0, 0, 0, 0, 0, 1, 255, 255}); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := io.ReadAll(c); len(got) > 0 || err != nil { // old Java clients take a TLS alert for a size, and run out of memory
-			t.Errorf("answered with %x, %v; want an end without a byte", got, err)
+		// old Java clients read a TLS alert as a size, and run out of memory
+		if got, err := io.ReadAll(c); len(got) > 0 || err != nil {
+			t.Errorf("response %x, %v; want a close without any bytes", got, err)
 		}
 		b.wantLog("set security.protocol=SSL")
 	})
-	t.Run("TLS at a port in the clear", func(t *testing.T) {
+	t.Run("TLS on a plaintext port", func(t *testing.T) {
 		if _, err := tls.Dial("tcp", clear, trusting); err == nil {
-			t.Error("there is TLS")
+			t.Error("the handshake succeeded")
 		}
 		b.wantLog("set security.protocol=PLAINTEXT")
 	})
-	t.Run("the authority is unknown", func(t *testing.T) {
+	t.Run("unknown CA", func(t *testing.T) {
 		var unknown x509.UnknownAuthorityError
 		if _, err := tls.Dial("tcp", b.addr, stranger); !errors.As(err, &unknown) {
 			t.Errorf("%v", err)
 		}
 		b.wantLog("give it the CA's certificate")
 	})
-	t.Run("another host's name", func(t *testing.T) {
+	t.Run("wrong host name", func(t *testing.T) {
 		other := trusting.Clone()
 		other.ServerName = "kafka.example"
 		var name x509.HostnameError
@@ -199,13 +200,13 @@ func TestWrongWays(t *testing.T) {
 		old := trusting.Clone()
 		old.MinVersion, old.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
 		if _, err := tls.Dial("tcp", b.addr, old); err == nil {
-			t.Error("TLS 1.1 is spoken")
+			t.Error("TLS 1.1 is accepted")
 		}
 		b.wantLog("TLS handshake: tls: client offered only unsupported versions")
 	})
 }
 
-// TestMetricsOverTLS: others may read metrics who have the token, over TLS; the certificate's end is among them.
+// Remote clients can read metrics over TLS with the token. The metrics include the certificate's expiry.
 func TestMetricsOverTLS(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
@@ -219,7 +220,7 @@ func TestMetricsOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := broker.New(t.Context(), broker.Options{Config: c, Logger: slog.New(slog.DiscardHandler)}); !errors.Is(err, broker.ErrPlaintext) || !strings.Contains(err.Error(), "http.token.file") {
-		t.Errorf("without a token others are let in: %v", err)
+		t.Errorf("a public listener starts without a token: %v", err)
 	}
 	b := start(t, memDir(t), append(set, "http.token.file="+token)...)
 	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: trusting, DisableKeepAlives: true}}
@@ -251,7 +252,7 @@ func TestMetricsOverTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	var metrics string
-	testenv.Eventually(t, "told of the handshake", func() bool { // the client may be done with it before the broker
+	testenv.Eventually(t, "the handshake is counted", func() bool { // the client may finish the handshake before the broker
 		code, body := ask("/metrics", "Bearer let me in")
 		if code != 200 {
 			t.Fatalf("/metrics: %d %s", code, body)
@@ -261,7 +262,7 @@ func TestMetricsOverTLS(t *testing.T) {
 	})
 	end, err := strconv.ParseFloat(value(t, metrics, `streambus_tls_certificate_expiry_timestamp_seconds{listener="SSL",role="server"}`), 64)
 	if days := time.Until(time.Unix(int64(end), 0)).Hours() / 24; err != nil || days < 824 || days > 826 {
-		t.Errorf("the certificate ends in %v days, %v", days, err)
+		t.Errorf("the certificate expires in %v days, %v", days, err)
 	}
 	for sample, want := range map[string]string{
 		`streambus_tls_handshakes_total{listener="SSL",result="done"}`: "1", `streambus_tls_handshakes_total{listener="SSL",result="failed"}`: "0",
@@ -273,8 +274,9 @@ func TestMetricsOverTLS(t *testing.T) {
 	}
 }
 
-// certified starts a broker that only lets in who shows a certificate, and gives the settings of a client that has NAME's.
-func certified(t *testing.T, set ...string) (b *inProcess, dir string, as func(name string) *tls.Config) {
+// startMTLS starts a broker that requires client certificates, and returns a function that configures a client with a
+// named one.
+func startMTLS(t *testing.T, set ...string) (b *inProcess, dir string, as func(name string) *tls.Config) {
 	t.Helper()
 	dir, trusting := newCerts(t)
 	b = start(t, memDir(t), append(append(overTLS(dir), "ssl.client.auth=required", "tls.ca.file="+filepath.Join(dir, certs.CAFile), "super.users=User:CN=admin"), set...)...)
@@ -298,17 +300,18 @@ func pairOf(t *testing.T, cert, key string) tls.Certificate {
 	return pair
 }
 
-// mayCreate says what becomes of a topic that a client creates.
+// mayCreate returns the result of a client's attempt to create a topic.
 func mayCreate(t *testing.T, b *inProcess, as *tls.Config, topic string) error {
 	t.Helper()
 	_, err := kadm.NewClient(b.client(kgo.DialTLSConfig(as), kgo.RetryTimeout(5*time.Second))).CreateTopic(within(t, testTimeout), 1, 1, nil, topic)
 	return err
 }
 
-// TestClientsAreWhoTheirCertificatesSay: the whole name counts, part by part; rules go by it; and who shows none, or one of another authority, hears so.
-func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
+// The principal is the certificate's full subject, and ACLs match it exactly. A client without a certificate, or with
+// one from another CA, is rejected.
+func TestMutualTLSPrincipals(t *testing.T) {
 	t.Parallel()
-	b, _, as := certified(t)
+	b, _, as := startMTLS(t)
 	if err := mayCreate(t, b, as("admin"), "t"); err != nil {
 		t.Errorf("a super user may not create a topic: %v", err)
 	}
@@ -319,10 +322,10 @@ func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
 	}
 	b.wantLog(`User:CN=admin2`)
 	_, trusting := newCerts(t)
-	trusting.InsecureSkipVerify = true // this is about the broker's judgement
+	trusting.InsecureSkipVerify = true // the broker's check is under test
 	if c, err := tls.Dial("tcp", b.addr, trusting); err == nil {
 		if err = apiVersions(c); err == nil {
-			t.Error("somebody without a certificate is served")
+			t.Error("a client without a certificate is served")
 		}
 		c.Close()
 	}
@@ -333,38 +336,38 @@ func TestClientsAreWhoTheirCertificatesSay(t *testing.T) {
 		t.Fatal(err)
 	}
 	trusting.Certificates = []tls.Certificate{pairOf(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))}
-	// Go's client shows no certificate that the broker does not ask for; others do.
+	// Go's client only sends a certificate from a CA that the broker requests; other clients send any.
 	trusting.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &trusting.Certificates[0], nil }
 	if c, err := tls.Dial("tcp", b.addr, trusting); err == nil {
 		if err = apiVersions(c); err == nil {
-			t.Error("an admin of another authority is served")
+			t.Error("an admin certificate from another CA is accepted")
 		}
 		c.Close()
 	}
 	b.wantLog("is not trusted (trusted issuers: CN=StreamBus-CA-")
 }
 
-// TestMappedNames: rules make users of certificates, and whose name fits none is not let in.
+// Mapping rules turn subjects into users, and a subject that matches no rule is rejected.
 func TestMappedNames(t *testing.T) {
 	t.Parallel()
-	b, _, as := certified(t, "ssl.principal.mapping.rules=RULE:CN=([a-z]+)/$1/U", "super.users=User:ALICE")
+	b, _, as := startMTLS(t, "ssl.principal.mapping.rules=RULE:CN=([a-z]+)/$1/U", "super.users=User:ALICE")
 	if err := mayCreate(t, b, as("alice"), "t"); err != nil {
 		t.Errorf("CN=alice is not ALICE: %v", err)
 	}
 	c, err := tls.Dial("tcp", b.addr, as("bob2"))
 	if err == nil {
 		if err = apiVersions(c); err == nil {
-			t.Error("a client whose name fits no rule is served")
+			t.Error("a client whose subject matches no rule is served")
 		}
 		c.Close()
 	}
 	b.wantLog("no rule in ssl.principal.mapping.rules maps the client certificate")
 }
 
-// TestTrustIsNotResumed: who is no longer trusted is refused at the next connection, whatever the client remembers of the last one.
+// A client whose CA is no longer trusted is rejected on its next connection, despite its session cache.
 func TestTrustIsNotResumed(t *testing.T) {
 	t.Parallel()
-	b, dir, as := certified(t)
+	b, dir, as := startMTLS(t)
 	client := as("admin")
 	client.ClientSessionCache = tls.NewLRUClientSessionCache(10)
 	connect := func() error {
@@ -386,13 +389,13 @@ func TestTrustIsNotResumed(t *testing.T) {
 	}
 	b.Reload()
 	if err := connect(); err == nil {
-		t.Error("a client is served whose authority is no longer trusted")
+		t.Error("a client of an untrusted CA is served")
 	}
 }
 
-// TestNobodyGetsAnothersBytes: clients with TLS and without read different topics at the same time, over buffers that connections share, and each
-// gets what is its topic's.
-func TestNobodyGetsAnothersBytes(t *testing.T) {
+// TLS and plaintext clients concurrently read different topics through shared buffers, and each gets only its own
+// topic's bytes.
+func TestConnectionsDoNotLeakBytes(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
 	b := start(t, memDir(t), append(overTLS(dir), "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0")...)
@@ -425,7 +428,7 @@ func TestNobodyGetsAnothersBytes(t *testing.T) {
 					}
 					for _, r := range fetched.Records() {
 						if n++; !bytes.Equal(r.Value, value) {
-							t.Errorf("%s at %s: record %d has %d bytes of another topic, or others", topic, listener, r.Offset, len(r.Value))
+							t.Errorf("%s at %s: record %d has %d wrong bytes", topic, listener, r.Offset, len(r.Value))
 							return
 						}
 					}
@@ -436,8 +439,8 @@ func TestNobodyGetsAnothersBytes(t *testing.T) {
 	readers.Wait()
 }
 
-// TestFromPlaintextToTLS: the guide's way from a broker that asks nobody who he is to one that does. Clients go on at each step, and keep what they
-// have written.
+// TestFromPlaintextToTLS follows the guide's migration to an authenticated listener. Clients keep working at each step,
+// and no record is lost.
 func TestFromPlaintextToTLS(t *testing.T) {
 	t.Parallel()
 	data := memDir(t)
@@ -475,8 +478,9 @@ func TestFromPlaintextToTLS(t *testing.T) {
 	}
 }
 
-// TestSecretsStayWhereTheyAre: a password that was given in the settings is in no log line, metric or answer, and no client says which files are read.
-func TestSecretsStayWhereTheyAre(t *testing.T) {
+// A password in the settings appears in no log line, metric or response, and clients cannot choose which files the
+// broker reads.
+func TestSecretsAreNotExposed(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
 	b := start(t, memDir(t), append(overTLS(dir), anyHTTP, "ssl.keystore.password=hunter2", "ssl.key.password=hunter2", "listener.name.ssl.ssl.truststore.password=hunter2")...)
@@ -489,7 +493,7 @@ func TestSecretsStayWhereTheyAre(t *testing.T) {
 	b.Reload()
 	for what, text := range map[string]string{"the log": b.logs.String(), "DescribeConfigs": fmt.Sprintf("%+v", told), "/metrics": metrics} {
 		if strings.Contains(text, "hunter2") || len(text) < 100 {
-			t.Errorf("%s has the password, or nothing:\n%s", what, text)
+			t.Errorf("%s is empty or contains the password:\n%s", what, text)
 		}
 	}
 	for _, key := range []string{"ssl.keystore.location", "listener.name.ssl.ssl.keystore.location", "tls.cert.file"} {

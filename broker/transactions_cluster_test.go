@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestTransactionsOutliveTheirCoordinators has a group read, process and write in transactions while each broker in turn is killed and comes back:
-// each record is processed once.
-func TestTransactionsOutliveTheirCoordinators(t *testing.T) {
+// A group consumes, transforms and produces in transactions while each broker in turn is killed and restarted. Each
+// record is processed once.
+func TestTransactionsSurviveCoordinatorFailover(t *testing.T) {
 	t.Parallel()
 	c := spawnCluster(t)
 	ctx := within(t, forever)
@@ -57,7 +57,7 @@ func TestTransactionsOutliveTheirCoordinators(t *testing.T) {
 	}
 }
 
-const workers = "workers" // a group
+const workers = "workers" // per group
 
 // worker reads "in" and writes what it read to "out", in transactions.
 type worker struct {
@@ -66,7 +66,8 @@ type worker struct {
 	done    int // records whose transactions were committed
 }
 
-// open opens a session, the first one or the next. The new one ends what its predecessor left open, then the group's offsets say how far that got.
+// open starts a new session. It ends the previous session's open transaction, and the group's offsets then show how far
+// that got.
 func (w *worker) open(ctx context.Context) {
 	t := w.c.t
 	t.Helper()
@@ -84,7 +85,7 @@ func (w *worker) open(ctx context.Context) {
 			t.Logf("no producer id yet: %v", err)
 			continue
 		}
-		cl := w.c.client() // one that has asked before keeps asking a killed coordinator for offsets
+		cl := w.c.client() // a client with a cached coordinator would keep asking the killed one
 		offsets, err := kadm.NewClient(cl).FetchOffsets(ctx, workers)
 		cl.Close()
 		if err == nil {
@@ -100,12 +101,12 @@ func (w *worker) open(ctx context.Context) {
 	}
 }
 
-// work processes what one poll brings.
+// work processes the records of one poll.
 func (w *worker) work(ctx context.Context) {
 	t := w.c.t
 	t.Helper()
 	fetches := w.session.PollRecords(ctx, 20)
-	if err := fetches.Err(); err != nil { // the client says it and goes on; there may be records beside it
+	if err := fetches.Err(); err != nil { // not fatal; the poll may also have records
 		t.Log(err)
 	}
 	if err := w.session.Begin(); err != nil {
@@ -122,8 +123,8 @@ func (w *worker) work(ctx context.Context) {
 	})
 	switch committed, err := w.session.End(ctx, kgo.TryCommit); {
 	case err != nil:
-		// franz-go gives up if it asks the killed broker twice for the coordinator. Nobody knows then how the transaction ended, and franz-go's
-		// documentation wants a new session.
+		// franz-go gives up if it asks the killed broker twice for the coordinator. The transaction's outcome is then
+		// unknown, and franz-go's documentation requires a new session.
 		t.Logf("a transaction of %d records ended with: %v", n, err)
 		w.session.Close()
 		w.open(ctx)

@@ -36,13 +36,13 @@ func transact(t *testing.T, c *kgo.Client, topic, value string, n int, end kgo.T
 	}
 }
 
-// readAll reads each partition from its start to the end that a consumer of that isolation sees.
+// readAll reads each partition to the end that is visible at the given isolation level.
 func readAll(t *testing.T, b *inProcess, topic string, level kgo.IsolationLevel) (out []string) {
 	t.Helper()
 	ctx := within(t, testTimeout)
 	adm := b.admin()
 	ends, err := adm.ListEndOffsets(ctx, topic)
-	for err == nil && level == kgo.ReadCommitted() { // markers come after the answer
+	for err == nil && level == kgo.ReadCommitted() { // markers are written after the response
 		var stable kadm.ListedOffsets
 		if stable, err = adm.ListCommittedOffsets(ctx, topic); err != nil || reflect.DeepEqual(stable, ends) {
 			break
@@ -53,7 +53,8 @@ func readAll(t *testing.T, b *inProcess, topic string, level kgo.IsolationLevel)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Positions move past markers and aborted records without a record, so that what is read ends with the next one that is there.
+	// The position passes markers and aborted records without returning one, so reading ends at the next visible
+	// record.
 	c := b.client(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords())
 	at := map[int32]int64{}
 	done := func() bool {
@@ -77,7 +78,7 @@ func readAll(t *testing.T, b *inProcess, topic string, level kgo.IsolationLevel)
 	return out
 }
 
-// TestTransactions: what commits is seen whole, what aborts never by a consumer of committed records, and so it is after a restart.
+// A read_committed consumer sees committed transactions completely and aborted ones never, also after a restart.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	dir := memDir(t)
@@ -105,10 +106,10 @@ func TestTransactions(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		if got := readAll(t, b, "ledger", kgo.ReadCommitted()); !slices.Equal(got, want) {
-			t.Errorf("%s: a consumer of committed records sees %d of %d: %v", when, len(got), len(want), got)
+			t.Errorf("%s: a read_committed consumer sees %d of %d: %v", when, len(got), len(want), got)
 		}
 		if got := readAll(t, b, "ledger", kgo.ReadUncommitted()); !slices.Equal(got, all) {
-			t.Errorf("%s: a consumer of all records sees %d of %d", when, len(got), len(all))
+			t.Errorf("%s: a read_uncommitted consumer sees %d of %d", when, len(got), len(all))
 		}
 	}
 	check("at once")
@@ -143,7 +144,7 @@ func TestTransactions(t *testing.T) {
 		err = c.EndTransaction(within(t, testTimeout), kgo.TryCommit)
 	}
 	if !errors.Is(err, kerr.ProducerFenced) && !errors.Is(err, kerr.InvalidProducerEpoch) {
-		t.Errorf("the first producer goes on: %v", err)
+		t.Errorf("the first producer is not fenced: %v", err)
 	}
 	want, all = append(want, "kept 99 0"), append(all, "gone 98", "kept 99 0")
 	slices.Sort(want)
@@ -154,7 +155,7 @@ func TestTransactions(t *testing.T) {
 	check("after a restart")
 }
 
-// TestExactlyOnce: a group's offsets and its records commit together, while members come and go in the middle.
+// A group's offsets and its output commit atomically while members join and leave.
 func TestExactlyOnce(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -182,7 +183,7 @@ func TestExactlyOnce(t *testing.T) {
 		}
 		defer s.Close()
 		for round := 0; copied.Load() < int64(least) && ctx.Err() == nil; round++ {
-			poll, cancel := context.WithTimeout(ctx, time.Second) // it may be that all is done
+			poll, cancel := context.WithTimeout(ctx, time.Second) // the work may already be finished
 			f := s.PollRecords(poll, 40)
 			cancel()
 			if err := s.Begin(); err != nil {
@@ -200,7 +201,7 @@ func TestExactlyOnce(t *testing.T) {
 			}
 		}
 	}
-	work("a", n/3) // alone, and gone
+	work("a", n/3) // runs alone, then leaves
 	both := make(chan bool)
 	for _, id := range []string{"b", "c"} {
 		go func() { work(id, n); both <- true }()

@@ -174,7 +174,7 @@ func TestScramUsers(t *testing.T) {
 	}
 }
 
-// TestWithoutSecurity: requests about it are answered, with what tools take for "there is none".
+// Without security, the security APIs return the responses that tools recognize as disabled.
 func TestWithoutSecurity(t *testing.T) {
 	t.Parallel()
 	b := start(t, memDir(t))
@@ -207,5 +207,5 @@ func TestWithoutSecurity(t *testing.T) {
 			t.Errorf("version %d: %+v", v, resp)
 		}
 	}
-	c.create("t", 1) // the connection goes on
+	c.create("t", 1) // the connection stays usable
 }
