@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/group/consumer"
+	"github.com/streambus/streambus/broker/internal/timerqueue"
 )
 
 // Coordinator is the group coordinator for the groups stored in its Logs (all groups, on a standalone broker). It is
@@ -21,7 +22,7 @@ type Coordinator struct {
 
 	limits  Limits
 	groups  *table
-	clock   *clock
+	timers  *timerqueue.Queue[*entry]
 	expirer expirer
 	tickets atomic.Uint64
 	ctx     context.Context // canceled by Close
@@ -33,12 +34,12 @@ type Coordinator struct {
 // must call Close.
 func Start(l Limits, o *Offsets) *Coordinator {
 	l.defaults()
-	c := &Coordinator{Offsets: o, limits: l}
+	c := &Coordinator{Offsets: o, limits: l, timers: timerqueue.New[*entry]()}
 	o.topics = c.Image
 	c.groups = &table{limits: &c.limits, byID: map[string]*entry{}}
 	c.Admin, c.expirer = Admin{c.groups, o}, expirer{c.groups, o, &c.limits}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.clock = startClock(c.tick)
+	c.wg.Go(func() { c.timers.Run(c.ctx, c.tick) })
 	c.restore()
 	c.wg.Go(func() { c.expirer.run(c.ctx) })
 	return c
@@ -48,7 +49,6 @@ func Start(l Limits, o *Offsets) *Coordinator {
 func (c *Coordinator) Close() {
 	all := c.groups.close()
 	c.cancel()
-	c.clock.close()
 	c.wg.Wait()
 	for _, e := range all {
 		e.close()
@@ -86,28 +86,29 @@ func (c *Coordinator) finishStep(e *entry) {
 	for _, t := range e.group.transitions(now) { // under the lock, so that a group's lines are in order
 		c.limits.Log.record(now, t)
 	}
-	at, arm := e.arm()
-	unused := e.group.unused() && !arm && e.armed.IsZero()
+	c.arm(e)
+	unused := e.group.unused() && e.armed.IsZero()
 	e.mu.Unlock()
-	if arm {
-		c.clock.set(at, e)
-	}
 	if unused {
 		c.groups.discard(e)
 	}
 }
 
-func (c *Coordinator) tick(a alarm) {
-	e := a.e
+// arm moves the group's timer if its deadline is now earlier. A later deadline, as after every heartbeat, leaves the
+// shared queue alone: the timer fires early and is set again. The caller holds e.mu.
+func (c *Coordinator) arm(e *entry) {
+	if at, ok := e.group.deadline(); ok && (e.armed.IsZero() || at.Before(e.armed)) {
+		e.armed = at
+		c.timers.Set(e, at)
+	}
+}
+
+// tick handles a group's timer. A Tick before the deadline has no effect.
+func (c *Coordinator) tick(e *entry) {
 	e.mu.Lock()
-	stale := !e.armed.Equal(a.at)
-	if !stale {
-		e.armed = time.Time{}
-	}
+	e.armed = time.Time{}
 	e.mu.Unlock()
-	if !stale {
-		c.step(e, Tick{}, 0, nil)
-	}
+	c.step(e, Tick{}, 0, nil)
 }
 
 // maxIDPrefix limits the client ID prefix of a generated member ID.
@@ -214,9 +215,9 @@ func (c *Coordinator) restore() {
 		}
 		e := newEntry(g)
 		c.groups.add(e)
-		if at, arm := e.arm(); arm {
-			c.clock.set(at, e)
-		}
+		e.mu.Lock()
+		c.arm(e)
+		e.mu.Unlock()
 	}
 	c.Offsets.loaded = nil
 }

@@ -141,8 +141,8 @@ func TestCoordinatorTimers(t *testing.T) {
 		if len(c.groups.byID) != 0 {
 			t.Error("a group of nobody, with nothing committed, is kept after the check for such")
 		}
-		if n := len(c.clock.due); n > 3 {
-			t.Errorf("%d alarms are left over", n)
+		if n := c.timers.Len(); n > 1 {
+			t.Errorf("%d timers are left over", n)
 		}
 	})
 }
@@ -157,8 +157,8 @@ func TestUnusedGroupsAreDiscarded(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if len(c.groups.byID) != 0 || len(c.clock.due) != 0 {
-			t.Errorf("%d groups, %d alarms are kept", len(c.groups.byID), len(c.clock.due))
+		if len(c.groups.byID) != 0 || c.timers.Len() != 0 {
+			t.Errorf("%d groups, %d timers are kept", len(c.groups.byID), c.timers.Len())
 		}
 	})
 }

@@ -18,7 +18,7 @@ type entry struct {
 	parked    map[Ticket]func(answer any) // must not block; a nil result means that the coordinator is unavailable
 	closed    bool                        // no further requests may be parked
 	deleted   bool                        // removed from the table; the caller must look the ID up again
-	armed     time.Time                   // the alarm that counts, zero when none; others of this entry are stale
+	armed     time.Time                   // when the group's timer fires; zero if it is not set
 	unsaved   []keyValue                  // records that the log rejected, to be written with the next ones (G7)
 	responses queue                       // responses that wait for earlier records to become durable
 }
@@ -48,16 +48,6 @@ func (e *entry) close() {
 	for _, f := range parked {
 		f(nil)
 	}
-}
-
-// arm says whether an alarm must be set: the deadline is sooner than what is set already. Callers hold mu.
-func (e *entry) arm() (at time.Time, set bool) {
-	at, ok := e.group.deadline()
-	if !ok || !e.armed.IsZero() && !at.Before(e.armed) {
-		return at, false
-	}
-	e.armed = at
-	return at, true
 }
 
 // execute writes a step's records and then delivers its responses. The caller holds mu.

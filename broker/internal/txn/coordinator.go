@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/streambus/streambus/broker/internal/partition"
+	"github.com/streambus/streambus/broker/internal/timerqueue"
 	"github.com/streambus/streambus/engine"
 	"github.com/streambus/streambus/engine/batch"
 )
@@ -74,7 +75,7 @@ type Options struct {
 type Coordinator struct {
 	opts    Options
 	tickets atomic.Uint64
-	clock   clock
+	timers  *timerqueue.Queue[*entry]
 	inbox   inbox
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
@@ -89,9 +90,8 @@ type Coordinator struct {
 
 // entry holds one transactional ID's state machine, lock and pending requests.
 type entry struct {
-	id    string
-	log   Log
-	alarm alarm
+	id  string
+	log Log
 
 	mu      sync.Mutex
 	t       *Txn
@@ -116,7 +116,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &Coordinator{opts: o, txns: map[string]*entry{}, warnings: map[string]warning{}}
-	c.inbox.wake, c.clock.wake = make(chan struct{}, 1), make(chan struct{}, 1)
+	c.inbox.wake, c.timers = make(chan struct{}, 1), timerqueue.New[*entry]()
 	if err := c.load(ctx); err != nil {
 		return nil, err
 	}
@@ -126,6 +126,7 @@ func Open(ctx context.Context, o Options) (*Coordinator, error) {
 		c.step(e, Resume{}, 0, nil)
 	}
 	c.wg.Go(c.run)
+	c.wg.Go(func() { c.timers.Run(c.ctx, func(e *entry) { c.step(e, Tick{}, 0, nil) }) })
 	return c, nil
 }
 
@@ -220,8 +221,11 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 			delete(e.waiting, a.Ticket)
 		}
 	}
-	at, ok := e.t.Deadline()
-	c.clock.set(e, at, ok)
+	if at, ok := e.t.Deadline(); ok { // under e.mu, so that the latest step sets the timer
+		c.timers.Set(e, at)
+	} else {
+		c.timers.Cancel(e)
+	}
 	dead := e.t.Dead()
 	e.mu.Unlock()
 	if dead {

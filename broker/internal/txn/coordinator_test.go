@@ -237,8 +237,8 @@ func TestExpiredIDsAreRemoved(t *testing.T) {
 		synctest.Wait()
 		_, err := c.Describe("id")
 		checkErr(t, "describe", err, ErrNotFound)
-		if r.stateLogs[0].count() != 2 || len(c.txns) != 0 || len(c.clock.due) != 0 {
-			t.Errorf("%d records, %d ids, %d timers", r.stateLogs[0].count(), len(c.txns), len(c.clock.due))
+		if r.stateLogs[0].count() != 2 || len(c.txns) != 0 || c.timers.Len() != 0 {
+			t.Errorf("%d records, %d ids, %d timers", r.stateLogs[0].count(), len(c.txns), c.timers.Len())
 		}
 		c.Close()
 		c = r.start(t)

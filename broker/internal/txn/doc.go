@@ -8,7 +8,7 @@
 //
 //	core.go init.go add.go end.go   Txn, the pure state machine of one ID: Step(now, event) -> effects. It has no
 //	                                clock, goroutine or lock; Deadline tells the shell when to send a Tick.
-//	coordinator.go loop.go          Coordinator: the IDs, a lock for each, and one goroutine for completions and timers.
+//	coordinator.go inbox.go         Coordinator: the IDs, a lock and a timer for each, and the queue of completions.
 //	requests.go describe.go         the request methods that package api calls.
 //	record.go load.go               __transaction_state, in Kafka's record format.
 //	versions.go                     the errors that each request version understands.
