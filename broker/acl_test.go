@@ -90,7 +90,7 @@ func TestACLsAndQuotasApplyToPrincipal(t *testing.T) {
 	}
 	for _, name := range users {
 		h := &throttles{}
-		c := client(t, l.door, kgo.SASL(scram.Auth{User: name, Pass: "secret"}.AsSha512Mechanism()), kgo.ClientID("alice"), kgo.WithHooks(h), kgo.DefaultProduceTopic("t"))
+		c := client(t, l.saslAddr, kgo.SASL(scram.Auth{User: name, Pass: "secret"}.AsSha512Mechanism()), kgo.ClientID("alice"), kgo.WithHooks(h), kgo.DefaultProduceTopic("t"))
 		err := c.ProduceSync(within(t, testTimeout), kgo.SliceRecord([]byte(strings.Repeat("x", 100_000)))).FirstErr()
 		if name == "mallory" != errors.Is(err, kerr.TopicAuthorizationFailed) || name != "mallory" && err != nil {
 			t.Errorf("%s: %v", name, err)

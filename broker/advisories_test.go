@@ -60,11 +60,11 @@ func TestConfigValuesReadNoFiles(t *testing.T) {
 					kept++
 				}
 			}
-			told, err := x.describe()
+			described, err := x.describe()
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, c := range told[0].Configs {
+			for _, c := range described[0].Configs {
 				if strings.Contains(c.MaybeValue(), "hunter2") {
 					t.Errorf("%s = %s exposes a file's contents", c.Key, value)
 				}
@@ -83,24 +83,24 @@ func TestClientSuppliedNamesGrantNothing(t *testing.T) {
 	t.Parallel()
 	b := startSASL(t, memDir(t), "super.users=User:ANONYMOUS;User:admin")
 	b.user("mallory", "secret")
-	const says = "User:admin"
-	c := client(t, b.door, kgo.SASL(mechanisms("", "mallory", "secret")[0]), kgo.ClientID(says), kgo.DefaultProduceTopic("t"), kgo.RequestRetries(0))
+	const wantText = "User:admin"
+	c := client(t, b.saslAddr, kgo.SASL(mechanisms("", "mallory", "secret")[0]), kgo.ClientID(wantText), kgo.DefaultProduceTopic("t"), kgo.RequestRetries(0))
 	if _, err := b.admin().CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	record := &kgo.Record{Key: []byte(says), Value: []byte(says), Headers: []kgo.RecordHeader{{Key: "principal", Value: []byte(says)}}}
+	record := &kgo.Record{Key: []byte(wantText), Value: []byte(wantText), Headers: []kgo.RecordHeader{{Key: "principal", Value: []byte(wantText)}}}
 	if err := c.ProduceSync(within(t, testTimeout), record).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("produce: %v", err)
 	}
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Group, join.MemberID, join.InstanceID, join.ProtocolType = "g", says, kmsg.StringPtr(says), "consumer"
-	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: says}}
+	join.Group, join.MemberID, join.InstanceID, join.ProtocolType = "g", wantText, kmsg.StringPtr(wantText), "consumer"
+	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: wantText}}
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 10_000, 10_000
 	resp, err := join.RequestWith(within(t, testTimeout), c.Broker(1))
 	if err != nil || !errors.Is(kerr.ErrorForCode(resp.ErrorCode), kerr.GroupAuthorizationFailed) {
 		t.Errorf("join: %+v, %v", resp, err)
 	}
 	for _, what := range []string{"Metadata", "JoinGroup"} {
-		b.wantLog("access denied", "audit.principal=User:mallory", "audit.request="+what, fmt.Sprintf("audit.client=%s", says))
+		b.wantLog("access denied", "audit.principal=User:mallory", "audit.request="+what, fmt.Sprintf("audit.client=%s", wantText))
 	}
 }

@@ -146,7 +146,7 @@ func runBulk(tb testing.TB, mode string, n int) (costs []bulkCost) {
 	return costs
 }
 
-// TestBulkChangesScale: the bytes allocated per topic or ACL hardly depend on how many there are. One copy of all of them
+// The bytes allocated per topic or ACL hardly depend on how many there are. One copy of all of them
 // per change would break the limit. The test is not parallel, because it counts the allocations of the whole process.
 func TestBulkChangesScale(t *testing.T) {
 	const limit = 2.5 // an update copies a path of a trie, which is up to twice as large at 1,000 keys as at 100

@@ -442,7 +442,7 @@ func TestProduceErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := b.client(kgo.MaxVersions(maxProduce(9)))
-	damaged := func(at int) batch.Batch { v := built(-1, 0, 0, "value"); v[at] ^= 1; return v }
+	corrupted := func(at int) batch.Batch { v := built(-1, 0, 0, "value"); v[at] ^= 1; return v }
 	with := func(at int, x byte) batch.Batch {
 		v := built(-1, 0, 0, "value")
 		v[at] = x
@@ -456,9 +456,9 @@ func TestProduceErrors(t *testing.T) {
 		records []byte
 		want    *kerr.Error
 	}{
-		"corrupt record": {"t", damaged(len(good) - 2), kerr.CorruptMessage},
-		"corrupt header": {"t", damaged(30), kerr.CorruptMessage},
-		"magic 1":        {"t", damaged(16), kerr.InvalidRecord},
+		"corrupt record": {"t", corrupted(len(good) - 2), kerr.CorruptMessage},
+		"corrupt header": {"t", corrupted(30), kerr.CorruptMessage},
+		"magic 1":        {"t", corrupted(16), kerr.InvalidRecord},
 		"no batch":       {"t", []byte{}, kerr.InvalidRecord},
 		"truncated":      {"t", good[:len(good)-1], kerr.InvalidRecord},
 		"two batches":    {"t", append(slices.Clone(good), good...), kerr.InvalidRecord},

@@ -23,9 +23,9 @@ func (b *faultInjector) skew(d time.Duration) {
 	misled := func() (n int) {
 		b.t.Helper()
 		b.send(fmt.Sprintf("delay=0s full=false skew=%s", d))
-		answer := b.recv()
-		if _, err := fmt.Sscanf(answer, "1 ok slowed=0 refused=0 misled=%d", &n); err != nil {
-			b.t.Fatalf("%q: %v", answer, err)
+		resp := b.recv()
+		if _, err := fmt.Sscanf(resp, "1 ok slowed=0 refused=0 misled=%d", &n); err != nil {
+			b.t.Fatalf("%q: %v", resp, err)
 		}
 		return n
 	}

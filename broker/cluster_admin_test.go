@@ -109,8 +109,8 @@ func TestClusterAdminAPIs(t *testing.T) {
 			t.Errorf("reassignment of %s-%d: %v, %s; want %v", want.topic, want.p, got.Err, got.ErrMessage, want.err)
 		}
 	}
-	said := c.brokers[0].logs.String() + c.brokers[1].logs.String() + c.brokers[2].logs.String()
-	if _, what, _ := strings.Cut(said, "partitions are moved"); !strings.Contains(strings.SplitN(what, "\n", 2)[0], "partitions=1") {
+	output := c.brokers[0].logs.String() + c.brokers[1].logs.String() + c.brokers[2].logs.String()
+	if _, what, _ := strings.Cut(output, "partitions are moved"); !strings.Contains(strings.SplitN(what, "\n", 2)[0], "partitions=1") {
 		t.Errorf("one partition is reassigned, and the recorded ones are %q", strings.SplitN(what, "\n", 2)[0])
 	}
 	testenv.Eventually(t, "orders-0 is on brokers 3 and 1", func() bool { return slices.Equal(replicas(0).Replicas, []int32{3, 1}) })
@@ -153,7 +153,7 @@ func TestDecommissionBroker(t *testing.T) {
 	if _, err := adm.CreateTopic(ctx, 1, 3, nil, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	forget := func(id int32) (string, error) {
+	unregister := func(id int32) (string, error) {
 		req := kmsg.NewPtrUnregisterBrokerRequest()
 		req.BrokerID = id
 		r, err := req.RequestWith(ctx, cl)
@@ -168,7 +168,7 @@ func TestDecommissionBroker(t *testing.T) {
 	}
 	c.brokers[2].stop()
 	testenv.Eventually(t, "missed", func() bool { return len(brokersOf(ctx, t, cl, false)) == 2 })
-	if text, err := forget(3); !errors.Is(err, kerr.PolicyViolation) {
+	if text, err := unregister(3); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("unregister a broker with partitions: %v, %s", err, text)
 	}
 	var to kadm.AlterPartitionAssignmentsReq
@@ -176,7 +176,7 @@ func TestDecommissionBroker(t *testing.T) {
 	if r, err := adm.AlterPartitionAssignments(ctx, to); err != nil || r.Error() != nil {
 		t.Fatal(r, err)
 	}
-	if text, err := forget(3); err != nil {
+	if text, err := unregister(3); err != nil {
 		t.Errorf("unregister broker 3: %v, %s", err, text)
 	}
 	// the metadata may take a moment to propagate

@@ -73,8 +73,8 @@ func TestClusterMetrics(t *testing.T) {
 	ctx := within(t, testTimeout)
 	cl := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	adm := kadm.NewClient(cl)
-	for topic, copies := range map[string]int16{"single": 1, "orders": 3} {
-		if _, err := adm.CreateTopic(ctx, 3, copies, nil, topic); err != nil {
+	for topic, factor := range map[string]int16{"single": 1, "orders": 3} {
+		if _, err := adm.CreateTopic(ctx, 3, factor, nil, topic); err != nil {
 			t.Fatal(err)
 		}
 		var committed kadm.Offsets

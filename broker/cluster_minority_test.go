@@ -38,13 +38,13 @@ func TestMinority(t *testing.T) {
 		code, body := get(t, last.HTTPAddr(), "/readyz")
 		return code == 200 && strings.Contains(body, "no_controller") && strings.Contains(body, "no answer from broker 1 at")
 	})
-	hasty, err := admin.Connect(admin.Options{Brokers: []string{last.addr}, Timeout: 3 * time.Second})
+	shortTimeout, err := admin.Connect(admin.Options{Brokers: []string{last.addr}, Timeout: 3 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer hasty.Close()
+	defer shortTimeout.Close()
 	testenv.Eventually(t, "CreateTopics reports it too", func() bool { // unless the request times out first
-		_, err := hasty.CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, "new")
+		_, err := shortTimeout.CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, "new")
 		if err == nil {
 			t.Fatal("there is a new topic")
 		}

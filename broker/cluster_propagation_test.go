@@ -70,14 +70,14 @@ func TestChangeWaitsForSlowBroker(t *testing.T) {
 	c.brokers[slow].stop()
 	c.brokers[slow] = startWith(t, broker.Options{Failpoints: own}, c.dirs[slow], c.sets[slow]...)
 	disk.recv()
-	boss := controller()
+	controllerIndex := controller()
 	disk.send("delay=200ms full=false skew=0s")
 	disk.recv()
 	defer func() {
 		disk.send(healthy)
 		disk.recv()
 	}()
-	a, count := connect(t, c.brokers[boss].addr), dial(t, c.brokers[slow].addr)
+	a, count := connect(t, c.brokers[controllerIndex].addr), dial(t, c.brokers[slow].addr)
 	shows := func(after string, want ...int32) {
 		t.Helper()
 		var m wire.MetadataResponse
@@ -87,15 +87,15 @@ func TestChangeWaitsForSlowBroker(t *testing.T) {
 		if at := slices.IndexFunc(m.Topics, func(t wire.MetadataResponseTopic) bool { return *t.Name == "t" }); at >= 0 {
 			got = m.Topics[at].Partitions[0].ReplicaNodes
 		}
-		if late := strings.Contains(c.brokers[boss].logs.String(), "slow to follow"); !slices.Equal(got, want) && !late {
+		if late := strings.Contains(c.brokers[controllerIndex].logs.String(), "slow to follow"); !slices.Equal(got, want) && !late {
 			t.Errorf("after %s the slow broker has the topic on %v, not on %v", after, got, want)
 		}
 	}
-	from, to := int32(boss+1), int32(3-boss-slow+1)
+	from, to := int32(controllerIndex+1), int32(3-controllerIndex-slow+1)
 	create := wire.CreateTopicsRequest{TimeoutMs: 60_000, Topics: []wire.CreateTopicsRequestTopic{{Name: "t", NumPartitions: -1, ReplicationFactor: -1,
 		Assignments: []wire.CreateTopicsRequestAssignment{{BrokerIDs: []int32{from}}}}}}
 	var made wire.CreateTopicsResponse
-	if dial(t, c.brokers[boss].addr).call(7, &create, &made); made.Topics[0].ErrorCode != wire.CodeNone {
+	if dial(t, c.brokers[controllerIndex].addr).call(7, &create, &made); made.Topics[0].ErrorCode != wire.CodeNone {
 		t.Fatal(made.Topics[0].ErrorCode)
 	}
 	shows("creation", from)

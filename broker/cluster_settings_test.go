@@ -27,11 +27,11 @@ func TestDynamicSettingsApplyToFirstElection(t *testing.T) {
 	if err := cl.ProduceSync(ctx, kgo.StringRecord("before")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	away := c.brokers[2].Address("BROKERS").String()
+	stopped := c.brokers[2].Address("BROKERS").String()
 	for _, b := range c.brokers {
 		b.stop()
 	}
-	silent, err := net.Listen("tcp", away) // like a power failure, without controlled shutdown
+	silent, err := net.Listen("tcp", stopped) // like a power failure, without controlled shutdown
 	if err != nil {
 		t.Fatal(err)
 	}

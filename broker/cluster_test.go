@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// testCluster are brokers of one cluster in this process.
+// testCluster is a cluster of three brokers in this process.
 type testCluster struct {
 	t       *testing.T
 	brokers []*inProcess

@@ -42,9 +42,9 @@ func TestBrokersOverTLS(t *testing.T) {
 		return []tls.Certificate{p}
 	}
 	other, _ := newCerts(t)
-	door := c.brokers[0].Address("BROKERS").String()
-	answers := func(config *tls.Config) bool {
-		conn, err := net.Dial("tcp", door)
+	addr := c.brokers[0].Address("BROKERS").String()
+	responds := func(config *tls.Config) bool {
+		conn, err := net.Dial("tcp", addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,11 +65,11 @@ func TestBrokersOverTLS(t *testing.T) {
 		"in plaintext": nil, "without a certificate": with(nil), "with a client certificate": with(pair(dir, files[0], files[1])),
 		"with another CA's certificate": with(pair(other, certs.ServerFile, certs.ServerKeyFile)),
 	} {
-		if answers(config) {
+		if responds(config) {
 			t.Errorf("the inter-broker listener responds to a connection %s", who)
 		}
 	}
-	if !answers(with(pair(dir, certs.ServerFile, certs.ServerKeyFile))) {
+	if !responds(with(pair(dir, certs.ServerFile, certs.ServerKeyFile))) {
 		t.Error("a broker gets no response")
 	}
 }

@@ -64,8 +64,8 @@ func TestCorruptReplicaIsRepaired(t *testing.T) {
 				}
 			}
 			testenv.Eventually(t, "the broker leads again", leads)
-			anew := func() bool { return strings.Contains(c.brokers[i].logs.String(), "a damaged copy is made anew") }
-			for !anew() && ctx.Err() == nil { // the client may try the previous leader first
+			reReplicated := func() bool { return strings.Contains(c.brokers[i].logs.String(), "a damaged copy is made anew") }
+			for !reReplicated() && ctx.Err() == nil { // the client may try the previous leader first
 				read()
 			}
 			testenv.Eventually(t, "the broker leads again", leads)

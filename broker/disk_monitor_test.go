@@ -12,8 +12,8 @@ import (
 
 // An intermittent stall is logged once.
 func TestStallIsLoggedOnce(t *testing.T) {
-	var said bytes.Buffer
-	s, now := stallMonitor{log: slog.New(slog.NewTextHandler(&said, nil))}, time.Now()
+	var output bytes.Buffer
+	s, now := stallMonitor{log: slog.New(slog.NewTextHandler(&output, nil))}, time.Now()
 	for _, x := range []struct {
 		pending      time.Duration
 		warned, over int
@@ -23,7 +23,7 @@ func TestStallIsLoggedOnce(t *testing.T) {
 	} {
 		now = now.Add(stallClearAfter/3 + 1)
 		s.observe(x.pending, now)
-		if w, o := strings.Count(said.String(), "level=WARN"), strings.Count(said.String(), "level=INFO"); w != x.warned || o != x.over {
+		if w, o := strings.Count(output.String(), "level=WARN"), strings.Count(output.String(), "level=INFO"); w != x.warned || o != x.over {
 			t.Fatalf("after %v: %d warnings and %d all-clears, want %d and %d", x.pending, w, o, x.warned, x.over)
 		}
 	}
@@ -32,11 +32,11 @@ func TestStallIsLoggedOnce(t *testing.T) {
 // The loss and the return of the data directory are each logged once.
 func TestDirectoryIsGone(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	var said strings.Builder
-	d, h := directoryMonitor{log: slog.New(slog.NewTextHandler(&said, nil))}, newHealth(dir)
+	var output strings.Builder
+	d, h := directoryMonitor{log: slog.New(slog.NewTextHandler(&output, nil))}, newHealth(dir)
 	d.observe(h.writable())
 	d.observe(h.writable())
-	if got := said.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "level=ERROR") || !strings.Contains(got, dir) {
+	if got := output.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "level=ERROR") || !strings.Contains(got, dir) {
 		t.Errorf("while it is gone: %q", got)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -44,7 +44,7 @@ func TestDirectoryIsGone(t *testing.T) {
 	}
 	d.observe(h.writable())
 	d.observe(h.writable())
-	if got := said.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "level=INFO") {
+	if got := output.String(); strings.Count(got, "\n") != 2 || !strings.Contains(got, "level=INFO") {
 		t.Errorf("when it is back: %q", got)
 	}
 }

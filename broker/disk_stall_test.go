@@ -28,8 +28,8 @@ func TestDiskStallFailsOver(t *testing.T) {
 			}
 			c.startAll()
 			ctx := within(t, 2*testTimeout)
-			hasty := kgo.RequestTimeoutOverhead(10 * time.Second) // to detect the stall
-			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), hasty)
+			shortTimeout := kgo.RequestTimeoutOverhead(10 * time.Second) // to detect the stall
+			cl := c.client(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), shortTimeout)
 			adm := kadm.NewClient(cl)
 			createReplicated(t, adm, 3, "orders")
 			var i int
@@ -84,8 +84,8 @@ func TestDiskStallFailsOver(t *testing.T) {
 			// The broker's own metadata also waits for the disk. The controller tells it of the new leaders shortly
 			// after the election.
 			testenv.Eventually(t, "the stalled broker no longer names itself as a leader", func() bool {
-				said, err := cl.SeedBrokers()[i].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
-				return err == nil && ledIn(said, i+1) == 0
+				output, err := cl.SeedBrokers()[i].RetriableRequest(ctx, kmsg.NewPtrMetadataRequest())
+				return err == nil && ledIn(output, i+1) == 0
 			})
 			if err := <-created; err != nil {
 				t.Errorf("CreateTopics gets no response: %v", err)

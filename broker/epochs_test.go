@@ -77,9 +77,9 @@ func TestProducersExpire(t *testing.T) {
 	}
 	set := wire.IncrementalAlterConfigsRequest{Resources: []wire.IncrementalAlterConfigsRequestResource{{ResourceType: 4, Configs: []wire.IncrementalAlterConfigsRequestConfig{
 		{Name: "producer.id.expiration.ms", Value: new("1")}}}}}
-	var answer wire.IncrementalAlterConfigsResponse
-	if conn.call(1, &set, &answer); answer.Responses[0].ErrorCode != wire.CodeNone {
-		t.Fatal(answer.Responses[0].ErrorCode)
+	var resp wire.IncrementalAlterConfigsResponse
+	if conn.call(1, &set, &resp); resp.Responses[0].ErrorCode != wire.CodeNone {
+		t.Fatal(resp.Responses[0].ErrorCode)
 	}
 	testenv.Eventually(t, "the idle producer has expired", func() bool { return known() == 0 })
 }

@@ -32,15 +32,15 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	ctx := within(t, forever)
 	producer := c.client(kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(producer)
-	copies := []string{"classic", "consumer"}
-	if _, err := adm.CreateTopics(ctx, 3, 3, nil, append(copies, "in")...); err != nil {
+	protocols := []string{"classic", "consumer"}
+	if _, err := adm.CreateTopics(ctx, 3, 3, nil, append(protocols, "in")...); err != nil {
 		t.Fatal(err)
 	}
-	said := map[string]*safeBuffer{}
-	for _, protocol := range copies {
-		said[protocol] = &safeBuffer{}
+	output := map[string]*safeBuffer{}
+	for _, protocol := range protocols {
+		output[protocol] = &safeBuffer{}
 		java := exec.CommandContext(ctx, "java", "-cp", path, "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "Exactly", strings.Join(c.seeds(), ","), "in", protocol, protocol)
-		java.Stdout, java.Stderr = said[protocol], said[protocol]
+		java.Stdout, java.Stderr = output[protocol], output[protocol]
 		if err := java.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +49,7 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 	const each = 100
 	for round := range 4 {
 		if round > 0 {
-			for _, topic := range append(copies, "in", "__consumer_offsets", "__transaction_state") {
+			for _, topic := range append(protocols, "in", "__consumer_offsets", "__transaction_state") {
 				c.awaitFullISR(adm, topic)
 			}
 			c.procs[round-1].kill()
@@ -59,11 +59,11 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for _, protocol := range copies {
+		for _, protocol := range protocols {
 			began := time.Now()
-			for !strings.Contains(said[protocol].String(), fmt.Sprintf("copied %d\n", (round+1)*each)) {
+			for !strings.Contains(output[protocol].String(), fmt.Sprintf("copied %d\n", (round+1)*each)) {
 				if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
-					t.Fatalf("%s has not copied all:\n%s", protocol, said[protocol])
+					t.Fatalf("%s has not copied all:\n%s", protocol, output[protocol])
 				}
 			}
 			t.Logf("round %d: %s resumes after %v", round, protocol, time.Since(began).Round(time.Millisecond))
@@ -73,7 +73,7 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 			c.procs[round-1].waitReady()
 		}
 	}
-	for _, protocol := range copies {
+	for _, protocol := range protocols {
 		seen := map[string]int{}
 		consumer := c.client(kgo.ConsumeTopics(protocol), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		for n := 0; n < 4*each && ctx.Err() == nil; {
@@ -84,7 +84,7 @@ func TestJavaSurvivesCoordinatorFailover(t *testing.T) {
 				t.Errorf("%s: record %d came %d times", protocol, i, n)
 			}
 		}
-		if text := said[protocol].String(); strings.Contains(text, "aborted") || strings.Contains(text, "Exception") {
+		if text := output[protocol].String(); strings.Contains(text, "aborted") || strings.Contains(text, "Exception") {
 			t.Errorf("%s saw errors:\n%s", protocol, text)
 		}
 	}

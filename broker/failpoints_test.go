@@ -21,9 +21,9 @@ import (
 
 // faultInjector is the test's end of a broker's failpoint connection.
 type faultInjector struct {
-	t       *testing.T
-	conn    net.Conn
-	answers *bufio.Reader
+	t         *testing.T
+	conn      net.Conn
+	responses *bufio.Reader
 }
 
 // failpoints returns both ends of a failpoint connection, with the first command already sent.
@@ -58,7 +58,7 @@ func (b *faultInjector) send(fault string) {
 func (b *faultInjector) recv() string {
 	b.t.Helper()
 	_ = b.conn.SetReadDeadline(time.Now().Add(testTimeout)) // the read reports any error
-	line, err := b.answers.ReadString('\n')
+	line, err := b.responses.ReadString('\n')
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -105,8 +105,8 @@ func TestCompletelyFullDisk(t *testing.T) {
 		waits <- client.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: make([]byte, 100_000)}).FirstErr()
 	}()
 	b.send(healthy)
-	if answer := b.recv(); strings.Contains(answer, "refused=0 ") {
-		t.Errorf("%q: nothing was refused", answer)
+	if resp := b.recv(); strings.Contains(resp, "refused=0 ") {
+		t.Errorf("%q: nothing was refused", resp)
 	}
 	if err := <-waits; err != nil {
 		t.Errorf("a client that had to wait for space: %v", err)
@@ -116,7 +116,7 @@ func TestCompletelyFullDisk(t *testing.T) {
 	}
 	c.create("new", 1)
 	br.stop()
-	if _, err := b.answers.ReadByte(); err != io.EOF {
+	if _, err := b.responses.ReadByte(); err != io.EOF {
 		t.Errorf("the failpoint connection outlives the broker: %v", err)
 	}
 	br = start(t, dir)
@@ -132,8 +132,8 @@ func TestFaultFromTheStart(t *testing.T) {
 	br := startWith(t, broker.Options{Failpoints: own}, memDir(t))
 	b.recv()
 	b.send(healthy)
-	if answer := b.recv(); strings.Contains(answer, "slowed=0 ") {
-		t.Errorf("%q: startup was not slowed", answer)
+	if resp := b.recv(); strings.Contains(resp, "slowed=0 ") {
+		t.Errorf("%q: startup was not slowed", resp)
 	}
 	if logs := br.logs.String(); !strings.Contains(logs, "FAILPOINTS ARE ON") || !strings.Contains(logs, `with failpoints"`) {
 		t.Errorf("the log does not warn that failpoints are on:\n%s", logs)

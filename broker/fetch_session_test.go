@@ -83,7 +83,7 @@ func TestFetchSessions(t *testing.T) {
 			return partKey{}
 		}
 		c := &sessionConsumer{at: map[partKey]int64{keys[0]: 0}, sent: map[partKey]int64{}, high: map[partKey]int64{}}
-		answered, left := 0, 0
+		returned, left := 0, 0
 		for step := range 400 {
 			k := keys[rng.IntN(len(keys))]
 			switch rng.IntN(4) {
@@ -112,7 +112,7 @@ func TestFetchSessions(t *testing.T) {
 				for _, p := range resp.Topics[i].Partitions {
 					k := named(&resp.Topics[i], p.PartitionIndex)
 					c.high[k] = p.HighWatermark
-					answered++
+					returned++
 				}
 			}
 			for k := range c.at {
@@ -146,8 +146,8 @@ func TestFetchSessions(t *testing.T) {
 				t.Errorf("version %d: %s: %v", version, x.name, resp.ErrorCode)
 			}
 		}
-		if answered >= left {
-			t.Errorf("version %d: responses had %d of %d requested partitions: none was omitted", version, answered, left)
+		if returned >= left {
+			t.Errorf("version %d: responses had %d of %d requested partitions: none was omitted", version, returned, left)
 		}
 	}
 }

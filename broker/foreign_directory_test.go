@@ -19,8 +19,8 @@ import (
 func TestForeignDirectoryBlocksCreation(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	strange := []string{filepath.Join(dir, "orders-0"), filepath.Join(dir, "grows-1"), filepath.Join(dir, "auto-0")}
-	for _, name := range strange {
+	foreign := []string{filepath.Join(dir, "orders-0"), filepath.Join(dir, "grows-1"), filepath.Join(dir, "auto-0")}
+	for _, name := range foreign {
 		if err := errors.Join(os.Mkdir(name, 0o700), os.WriteFile(filepath.Join(name, "00000000000000000000.log"), []byte("Kafka's"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -37,7 +37,7 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 		_, err := a.CreateTopics(within(t, testTimeout), admin.NewTopic{Partitions: 1, Replication: 1}, name)
 		return err
 	}
-	refused(create("orders"), strange[0])
+	refused(create("orders"), foreign[0])
 	if err := create("grows"); err != nil {
 		t.Fatal(err)
 	}
@@ -58,8 +58,8 @@ func TestForeignDirectoryBlocksCreation(t *testing.T) {
 	cl := b.client(kgo.DefaultProduceTopic("auto"), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1))
 	written := make(chan error, 1)
 	cl.Produce(within(t, testTimeout), kgo.StringRecord("x"), func(_ *kgo.Record, err error) { written <- err })
-	testenv.Eventually(t, "the log names the directory", func() bool { return strings.Contains(b.logs.String(), "directory "+strange[2]+" was not created") })
-	for _, name := range strange {
+	testenv.Eventually(t, "the log names the directory", func() bool { return strings.Contains(b.logs.String(), "directory "+foreign[2]+" was not created") })
+	for _, name := range foreign {
 		if err := os.Rename(name, filepath.Join(t.TempDir(), "away")); err != nil {
 			t.Fatal(err)
 		}

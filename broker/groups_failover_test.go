@@ -68,8 +68,8 @@ func (c *processCluster) member(ctx context.Context, group string, opts ...kgo.O
 // data loss. Timeouts are tolerated: franz-go retries for 30 s, which three requests to a paused broker can use up.
 func (c *processCluster) trouble(who string, err error) {
 	c.t.Helper()
-	answer, loss := (*kerr.Error)(nil), (*kgo.ErrDataLoss)(nil)
-	if errors.As(err, &answer) || errors.As(err, &loss) {
+	resp, loss := (*kerr.Error)(nil), (*kgo.ErrDataLoss)(nil)
+	if errors.As(err, &resp) || errors.As(err, &loss) {
 		c.t.Errorf("%s: %v", who, err)
 		return
 	}
@@ -97,11 +97,11 @@ func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 	adm := kadm.NewClient(producer)
 	createReplicated(t, adm, 6, "orders")
 	//lint:ignore SA1029 it is franz-go's own key
-	modern := context.WithValue(ctx, "opt_in_kafka_next_gen_balancer_beta", true)
+	kip848 := context.WithValue(ctx, "opt_in_kafka_next_gen_balancer_beta", true)
 	var all []*member
 	for i := range 3 { // most likely on different coordinators
 		all = append(all, c.member(ctx, fmt.Sprint("classic-", i)), c.member(ctx, fmt.Sprint("static-", i), kgo.InstanceID("one")),
-			c.member(ctx, fmt.Sprint("modern-", i), kgo.WithContext(modern)))
+			c.member(ctx, fmt.Sprint("modern-", i), kgo.WithContext(kip848)))
 	}
 	sent := 0
 	produce := func(n int) {
@@ -129,9 +129,9 @@ func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 	for i, m := range all {
 		_, _, before[i] = m.state()
 	}
-	for i, fate := range []string{"killed", "shut down", "paused"} {
-		t.Logf("broker %d is %s", i+1, fate)
-		switch p := c.procs[i]; fate {
+	for i, failure := range []string{"killed", "shut down", "paused"} {
+		t.Logf("broker %d is %s", i+1, failure)
+		switch p := c.procs[i]; failure {
 		case "killed":
 			p.kill()
 		case "shut down": // it transfers its coordinators
@@ -141,7 +141,7 @@ func TestGroupsSurviveCoordinatorFailover(t *testing.T) {
 			p.freeze()
 		}
 		produce(50)
-		if fate == "paused" {
+		if failure == "paused" {
 			c.procs[i].signal(syscall.SIGCONT)
 		} else {
 			c.start(i)
@@ -231,7 +231,7 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 	createReplicated(t, adm, 1, "orders")
 	var (
 		here        kadm.FindCoordinatorResponse
-		calm        string // a stable group
+		stableGroup string // a stable group
 		conn, waits *rawConn
 		stable      wire.JoinGroupResponse
 		corr        int32
@@ -243,7 +243,7 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 	}
 	beat := func(conn *rawConn) wire.ErrorCode {
 		var resp wire.HeartbeatResponse
-		conn.call(3, &wire.HeartbeatRequest{GroupID: calm, GenerationID: stable.GenerationID, MemberID: stable.MemberID}, &resp)
+		conn.call(3, &wire.HeartbeatRequest{GroupID: stableGroup, GenerationID: stable.GenerationID, MemberID: stable.MemberID}, &resp)
 		return resp.ErrorCode
 	}
 	// ok is false if the coordinator has moved: the setup then starts over with new groups.
@@ -272,14 +272,14 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 		adm.FindGroupCoordinators(ctx, names...) // creates __consumer_offsets
 		c.awaitFullISR(adm, "__consumer_offsets")
 		found := adm.FindGroupCoordinators(ctx, names...)
-		calm, here = names[0], found[names[0]]
+		stableGroup, here = names[0], found[names[0]]
 		at := slices.IndexFunc(names[1:], func(name string) bool { return found[name].NodeID == here.NodeID })
 		if here.Err != nil || at < 0 {
 			return false
 		}
 		busy, address := names[1+at], fmt.Sprintf("%s:%d", here.Host, here.Port)
 		conn, waits = dial(t, address), dial(t, address)
-		if !form(calm, &stable) || !form(busy, new(wire.JoinGroupResponse)) {
+		if !form(stableGroup, &stable) || !form(busy, new(wire.JoinGroupResponse)) {
 			return false
 		}
 		corr = waits.send(3, join(busy))
@@ -299,7 +299,7 @@ func TestIsolatedCoordinatorRedirectsMembers(t *testing.T) {
 		p.signal(syscall.SIGCONT)
 	}
 	testenv.Eventually(t, "still a member at the current coordinator", func() bool {
-		at := adm.FindGroupCoordinators(ctx, calm)[calm]
+		at := adm.FindGroupCoordinators(ctx, stableGroup)[stableGroup]
 		return at.Err == nil && beat(dial(t, fmt.Sprintf("%s:%d", at.Host, at.Port))) == wire.CodeNone
 	})
 }

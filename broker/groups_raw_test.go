@@ -330,9 +330,9 @@ func TestGroupRequestsArePipelined(t *testing.T) {
 	if c.recv(8, commit, &committed); committed.Topics[0].Partitions[0].ErrorCode != 0 {
 		t.Errorf("%+v", committed)
 	}
-	var modern wire.ConsumerGroupHeartbeatResponse
-	if c.recv(1, joined, &modern); modern.ErrorCode != 0 || modern.MemberEpoch != 1 {
-		t.Errorf("%+v", modern)
+	var kip848 wire.ConsumerGroupHeartbeatResponse
+	if c.recv(1, joined, &kip848); kip848.ErrorCode != 0 || kip848.MemberEpoch != 1 {
+		t.Errorf("%+v", kip848)
 	}
 	for group, want := range map[string]int{"deleted": 0, "emptied": 0, "new": 1} {
 		if got := other.fetched(8, wire.OffsetFetchRequestGroup{GroupID: group}); len(got.Topics) != want {

@@ -123,8 +123,8 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 
 func (b *inProcess) admin() *kadm.Client { return kadm.NewClient(b.client()) }
 
-// testTimeout is how long a test waits for what must come. It ends a hang and judges no speed: a busy machine takes its
-// time. Where the test is that something does not wait for a time to be up, that time is ages.
+// testTimeout bounds the wait for something that must happen. It only ends hangs, and is generous for busy machines.
+// Tests set a timeout to forever to show that an operation does not wait for it.
 const (
 	testTimeout = 2 * time.Minute
 	forever     = 5 * testTimeout
@@ -138,13 +138,13 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// checkNoBugsLogged looks for what a broker says if it is wrong inside, though it goes on.
-func checkNoBugsLogged(t *testing.T, said string) {
+// checkNoBugsLogged fails the test if a broker's output reports an internal error that the broker survived.
+func checkNoBugsLogged(t *testing.T, output string) {
 	t.Helper()
 	for _, marker := range []string{"BUG:", "unforeseen", "WARNING: DATA RACE"} {
-		if at := strings.Index(said, marker); at >= 0 {
-			at = strings.LastIndexByte(said[:at], '\n') + 1
-			t.Errorf("a broker logged a bug:\n%s", said[at:min(at+4000, len(said))])
+		if at := strings.Index(output, marker); at >= 0 {
+			at = strings.LastIndexByte(output[:at], '\n') + 1
+			t.Errorf("a broker logged a bug:\n%s", output[at:min(at+4000, len(output))])
 		}
 	}
 }

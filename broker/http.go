@@ -31,8 +31,8 @@ func openHTTP(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audi
 	} else if warning != "" {
 		o.Logger.Warn(warning)
 	}
-	certified := o.Config.Bool("http.client.certificates.enable")
-	if !e.Loopback() && !o.Insecure && (token == "" && !certified || e.Name != "HTTPS") {
+	acceptsCerts := o.Config.Bool("http.client.certificates.enable")
+	if !e.Loopback() && !o.Insecure && (token == "" && !acceptsCerts || e.Name != "HTTPS") {
 		return nil, fmt.Errorf("%w on %s://%s, which other machines can reach: it would expose topic and group names; "+
 			"serve it on loopback (--set http.listeners=http://127.0.0.1:%d), use TLS with a token (https://…, http.token.file) "+
 			"or client certificates (http.client.certificates.enable), disable it (--set http.listeners=), "+
@@ -53,7 +53,7 @@ func openHTTP(o Options, h *health, s *metrics.Gatherer, x *certificate, a *audi
 	}
 	if x != nil {
 		c.TLS = x.reloader.Config
-		if certified {
+		if acceptsCerts {
 			c.CertAuthorized = (&httpAuthorizer{o.Config, x.rules, h, a}).allows
 		}
 		c.Hosts = func(name string) bool {

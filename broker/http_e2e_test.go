@@ -136,14 +136,14 @@ func TestHTTPOnOtherAddresses(t *testing.T) {
 	}
 	defer busy.Close()
 	for _, c := range []struct {
-		set, says string
-		code      int
+		set, wantText string
+		code          int
 	}{
 		{"http.listeners=http://" + busy.Addr().String(), "--set http.listeners=", 1},
 		{"http.listeners=http://0.0.0.0:0", "--insecure", 78},
 	} {
 		_, stderr, code := output(t, nil, "broker", "--data-dir", t.TempDir(), "--set", "listeners=PLAINTEXT://127.0.0.1:0", "--set", c.set)
-		if code != c.code || !strings.Contains(stderr, c.says) {
+		if code != c.code || !strings.Contains(stderr, c.wantText) {
 			t.Errorf("%s: exit code %d, want %d:\n%s", c.set, code, c.code, stderr)
 		}
 	}

@@ -60,7 +60,7 @@ func TestKill9Transactions(t *testing.T) {
 	}
 	count := map[outcome]int{}
 	for _, w := range producers {
-		for n, was := range w.told {
+		for n, was := range w.outcomes {
 			got := seen[txnID{w.id, n}]
 			count[was]++
 			if was == committed && got != perTransaction || was == aborted && got != 0 || was == unknown && got != 0 && got != perTransaction {
@@ -92,12 +92,12 @@ type outcomeCounts struct{ committed, aborted atomic.Int64 }
 
 // txnProducer runs consecutive transactions under one transactional ID.
 type txnProducer struct {
-	ends *outcomeCounts
-	t    *testing.T
-	addr string
-	id   int
-	c    *kgo.Client
-	told []outcome // of each transaction
+	ends     *outcomeCounts
+	t        *testing.T
+	addr     string
+	id       int
+	c        *kgo.Client
+	outcomes []outcome // of each transaction
 }
 
 func (w *txnProducer) run(ctx context.Context) {
@@ -105,8 +105,8 @@ func (w *txnProducer) run(ctx context.Context) {
 		if w.c == nil {
 			w.c = client(w.t, w.addr, kgo.TransactionalID(fmt.Sprint("teller-", w.id)), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1))
 		}
-		was := w.one(ctx, len(w.told))
-		w.told = append(w.told, was)
+		was := w.one(ctx, len(w.outcomes))
+		w.outcomes = append(w.outcomes, was)
 		switch was {
 		case committed:
 			w.ends.committed.Add(1)

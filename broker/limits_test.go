@@ -70,17 +70,17 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 	b.waitReady()
 	hello := wire.AppendRequestFrame(nil, wire.RequestHeader{Key: wire.KeyAPIVersions, Version: 3, CorrelationID: 1, ClientID: "crowd", HasClientID: true},
 		&wire.APIVersionsRequest{ClientSoftwareName: []byte("crowd"), ClientSoftwareVersion: []byte("1")})
-	answer := make([]byte, 4)
+	resp := make([]byte, 4)
 	ask := func(all []net.Conn) {
 		for i, c := range all {
 			_ = c.SetDeadline(time.Now().Add(testTimeout))
 			if _, err := c.Write(hello); err != nil {
 				t.Fatal(i, err)
 			}
-			if _, err := c.Read(answer); err != nil {
+			if _, err := c.Read(resp); err != nil {
 				t.Fatal(i, err)
 			}
-			if _, err := c.Read(make([]byte, binary.BigEndian.Uint32(answer))); err != nil {
+			if _, err := c.Read(make([]byte, binary.BigEndian.Uint32(resp))); err != nil {
 				t.Fatal(i, err)
 			}
 		}

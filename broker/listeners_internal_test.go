@@ -35,11 +35,11 @@ func TestBrokersBypassPrincipalMapping(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.close()
-	door, server := d.forBrokers(false, nil, nil), d.certificate("BROKERS").reloader.Identity().Certificate.Leaf
+	addr, server := d.forBrokers(false, nil, nil), d.certificate("BROKERS").reloader.Identity().Certificate.Leaf
 	for want, x := range map[string]*x509.Certificate{
 		"CN=" + server.Subject.CommonName: server, "kafka-1": {RawSubject: []byte{0x30, 0}, DNSNames: []string{"kafka-1"}},
 	} {
-		if name, err := door.User(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{x}}); err != nil || name != want {
+		if name, err := addr.User(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{x}}); err != nil || name != want {
 			t.Errorf("a broker whose certificate is of %s: %q, %v", want, name, err)
 		}
 	}

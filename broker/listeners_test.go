@@ -21,8 +21,8 @@ func TestEachListenerHasItsAddress(t *testing.T) {
 			_, port, _ := net.SplitHostPort(at)
 			c := client(t, at)
 			ctx := within(t, testTimeout)
-			told := map[string]string{}
-			add := func(key, host string, n int32) { told[key] = kgoAddr(host, n) }
+			advertised := map[string]string{}
+			add := func(key, host string, n int32) { advertised[key] = kgoAddr(host, n) }
 
 			m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c)
 			if err != nil || len(m.Brokers) != 1 {
@@ -51,7 +51,7 @@ func TestEachListenerHasItsAddress(t *testing.T) {
 			}
 			add("DescribeQuorum", q.Nodes[0].Listeners[0].Host, int32(q.Nodes[0].Listeners[0].Port))
 
-			for key, addr := range told {
+			for key, addr := range advertised {
 				if addr != net.JoinHostPort(host, port) {
 					t.Errorf("%s advertises %s, want %s:%s", key, addr, host, port)
 				}

@@ -11,8 +11,8 @@ import (
 func TestForwardedRequestsLeaveMemory(t *testing.T) {
 	for _, container := range []int64{128 << 20, 512 << 20, 8 << 30} {
 		plan := memory.Divide(container, memory.Sizes{Requests: 512 << 20})
-		if theirs, all := 2*forwardBytes(plan), peerBytes(plan); theirs > all/2 {
-			t.Errorf("in %d MiB, clients may have %d bytes of %d", container>>20, theirs, all)
+		if forwarded, all := 2*forwardBytes(plan), peerBytes(plan); forwarded > all/2 {
+			t.Errorf("in %d MiB, clients may have %d bytes of %d", container>>20, forwarded, all)
 		}
 	}
 }

@@ -30,15 +30,15 @@ func TestMetricsByCertificate(t *testing.T) {
 		return resp.StatusCode
 	}
 	admin, prometheus := as("admin"), as("prometheus")
-	nobody := admin.Clone()
-	nobody.Certificates = nil
+	anonymous := admin.Clone()
+	anonymous.Certificates = nil
 	for _, x := range []struct {
 		who  string
 		c    *tls.Config
 		path string
 		want int
 	}{
-		{"nobody", nobody, "/readyz", 200}, {"nobody", nobody, "/metrics", 403}, {"a super user", admin, "/metrics", 200},
+		{"nobody", anonymous, "/readyz", 200}, {"nobody", anonymous, "/metrics", 403}, {"a super user", admin, "/metrics", 200},
 		{"a user without permission", prometheus, "/metrics", 403},
 	} {
 		if got := ask(x.c, x.path); got != x.want {
@@ -60,9 +60,9 @@ func TestMetricsByCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stranger := pairOf(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))
-	nobody.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &stranger, nil }
-	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: nobody, DisableKeepAlives: true}}
+	untrusted := pairOf(t, filepath.Join(other, made[0]), filepath.Join(other, made[1]))
+	anonymous.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &untrusted, nil }
+	web := &http.Client{Timeout: testTimeout, Transport: &http.Transport{TLSClientConfig: anonymous, DisableKeepAlives: true}}
 	if resp, err := web.Get("https://localhost:" + port + "/metrics"); err == nil {
 		resp.Body.Close()
 		t.Errorf("an admin certificate from another CA gets status %d", resp.StatusCode)

@@ -80,7 +80,7 @@ func TestOAuthAuthentication(t *testing.T) {
 		b.wantLog("login refused", why, "user=", "listener=SASL_PLAINTEXT")
 	}
 
-	c := dial(t, b.door)
+	c := dial(t, b.saslAddr)
 	c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("OAUTHBEARER")}, &wire.SASLHandshakeResponse{})
 	var resp wire.SASLAuthenticateResponse
 	c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("n,,\x01auth=Bearer " + token("a third", time.Hour) + "\x01\x01")}, &resp)
@@ -95,7 +95,7 @@ func TestOAuthAuthentication(t *testing.T) {
 		t.Errorf("the log has it %d times:\n%s", n, b.logs)
 	}
 
-	c = dial(t, b.door)
+	c = dial(t, b.saslAddr)
 	c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("OAUTHBEARER")}, &wire.SASLHandshakeResponse{})
 	c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("n,,\x01auth=Bearer " + token("streambus", time.Hour) + "\x01\x01")}, &resp)
 	if resp.ErrorCode != 0 || resp.SessionLifetimeMs <= 0 || resp.SessionLifetimeMs > time.Hour.Milliseconds() {
@@ -156,7 +156,7 @@ func TestReauthenticationPerMechanism(t *testing.T) {
 		{"OAUTHBEARER", "n,,\x01auth=Bearer " + token("streambus", time.Hour) + "\x01\x01", 60000},
 		{"PLAIN", "\x00alice\x00secret", 70000},
 	} {
-		c := dial(t, b.door)
+		c := dial(t, b.saslAddr)
 		c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(x.mechanism)}, &wire.SASLHandshakeResponse{})
 		var resp wire.SASLAuthenticateResponse
 		if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(x.message)}, &resp); resp.SessionLifetimeMs != x.lifetime {

@@ -107,14 +107,14 @@ func cutCluster(t *testing.T, seed uint64, all bool) {
 
 	seen := map[string]int{}
 	reader := c.client(kgo.ConsumeTopics(cutTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	for lacks := len(w.acked); lacks > 0; {
+	for exhausted := len(w.acked); exhausted > 0; {
 		fetches := reader.PollFetches(ctx)
 		if ctx.Err() != nil {
 			break
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
 			if seen[string(r.Value)]++; w.acked[string(r.Value)] && seen[string(r.Value)] == 1 {
-				lacks--
+				exhausted--
 			}
 		})
 	}

@@ -143,29 +143,29 @@ func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 	d.step.Lock()
 	d.count, d.at = 0, at // exclude the setup
 	d.step.Unlock()
-	var told promises
+	var acked promises
 	opts := []kgo.Opt{kgo.TransactionalID("cut"), kgo.RecordPartitioner(kgo.ManualPartitioner())}
 	if protocol < 2 {
 		opts = append(opts, kgo.MaxVersions(maxProduce(11)))
 	}
 	c := b.client(opts...)
 	for n := range int64(cutTransactions) {
-		if told.ended = append(told.ended, cutTransaction(ctx, t, c, n)); told.ended[n] == unknown {
+		if acked.ended = append(acked.ended, cutTransaction(ctx, t, c, n)); acked.ended[n] == unknown {
 			break
 		}
-		told.asked = n + 1
+		acked.asked = n + 1
 		if err := commitPlain(ctx, adm, n+1); err != nil {
 			break
 		}
-		told.plain = n + 1
-		if resp, err := heartbeatKIP848(ctx, b.client(), told.member, told.epoch); err == nil {
-			told.member, told.epoch = *resp.MemberID, resp.MemberEpoch
+		acked.plain = n + 1
+		if resp, err := heartbeatKIP848(ctx, b.client(), acked.member, acked.epoch); err == nil {
+			acked.member, acked.epoch = *resp.MemberID, resp.MemberEpoch
 		} else {
 			break
 		}
 	}
-	if at == 0 && (len(told.ended) != cutTransactions || slices.Contains(told.ended, unknown) || told.plain != cutTransactions || told.member == "") {
-		t.Fatalf("no power cut, but %+v", told)
+	if at == 0 && (len(acked.ended) != cutTransactions || slices.Contains(acked.ended, unknown) || acked.plain != cutTransactions || acked.member == "") {
+		t.Fatalf("no power cut, but %+v", acked)
 	}
 	c.Close()
 	b.stop()
@@ -175,7 +175,7 @@ func runCut(t *testing.T, seed uint64, protocol int16, at int) (steps int) {
 	if left == nil { // the workload finished first
 		left = d.inner
 	}
-	afterCut(t, left, told)
+	afterCut(t, left, acked)
 	return d.count
 }
 
@@ -274,16 +274,16 @@ func heartbeatKIP848(ctx context.Context, c *kgo.Client, member string, epoch in
 
 // afterCut starts a broker on the surviving data, ends open transactions, and compares the state with the
 // acknowledgements.
-func afterCut(t *testing.T, left *disk.Mem, told promises) {
+func afterCut(t *testing.T, left *disk.Mem, acked promises) {
 	t.Helper()
 	b := startWith(t, broker.Options{FS: left}, "/data", fastHeartbeats...)
 	defer b.stop()
 	ctx := within(t, testTimeout)
-	heir := b.client(kgo.TransactionalID("cut"))
-	if err := heir.BeginTransaction(); err != nil {
+	successor := b.client(kgo.TransactionalID("cut"))
+	if err := successor.BeginTransaction(); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := heir.ProducerID(ctx); err != nil {
+	if _, _, err := successor.ProducerID(ctx); err != nil {
 		t.Fatalf("the transactional id cannot be taken over: %v", err)
 	}
 	seen := map[string]int{}
@@ -291,7 +291,7 @@ func afterCut(t *testing.T, left *disk.Mem, told promises) {
 		seen[v]++
 	}
 	offset := int64(-1) // the expected offset of the group "copy"
-	for n, was := range told.ended {
+	for n, was := range acked.ended {
 		got := seen[fmt.Sprint(n)]
 		delete(seen, fmt.Sprint(n))
 		switch {
@@ -306,15 +306,15 @@ func afterCut(t *testing.T, left *disk.Mem, told promises) {
 		t.Errorf("also visible: %v", slices.Collect(maps.Keys(seen)))
 	}
 	if at := offsetOf(ctx, t, b, "copy"); at != offset {
-		t.Errorf("the group \"copy\" is at %d, the transactions that are seen say %d; %v", at, offset, told.ended)
+		t.Errorf("the group \"copy\" is at %d, the transactions that are seen say %d; %v", at, offset, acked.ended)
 	}
-	if at := offsetOf(ctx, t, b, "plain"); at < told.plain && told.plain > 0 || at > told.asked {
-		t.Errorf("the group \"plain\" is at %d; acknowledged %d, requested %d", at, told.plain, told.asked)
+	if at := offsetOf(ctx, t, b, "plain"); at < acked.plain && acked.plain > 0 || at > acked.asked {
+		t.Errorf("the group \"plain\" is at %d; acknowledged %d, requested %d", at, acked.plain, acked.asked)
 	}
-	if told.member != "" {
-		resp, err := heartbeatKIP848(ctx, b.client(), told.member, told.epoch)
-		if err != nil || resp.MemberEpoch < told.epoch {
-			t.Errorf("the member %s of epoch %d is not known any more: %v %+v", told.member, told.epoch, err, resp)
+	if acked.member != "" {
+		resp, err := heartbeatKIP848(ctx, b.client(), acked.member, acked.epoch)
+		if err != nil || resp.MemberEpoch < acked.epoch {
+			t.Errorf("the member %s of epoch %d is not known any more: %v %+v", acked.member, acked.epoch, err, resp)
 		}
 	}
 	if err := commitPlain(ctx, b.admin(), 100); err != nil { // the broker works

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// processCluster are brokers of one cluster, each a process that can be killed.
+// processCluster is a cluster of three broker processes, which can be killed.
 type processCluster struct {
 	t         *testing.T
 	dirs      []string
@@ -58,7 +58,7 @@ func (c *processCluster) seeds() (out []string) {
 	return out
 }
 
-// awaitFullISR waits until a topic has a full ISR, and gives the leader of its first partition.
+// awaitFullISR waits until a topic has a full ISR, and returns the leader of its first partition.
 func (c *processCluster) awaitFullISR(adm *kadm.Client, topic string) int32 {
 	c.t.Helper()
 	return awaitFullISR(c.t, adm, topic)[0].Leader

@@ -50,11 +50,11 @@ func TestExitCodes(t *testing.T) {
 	defer busy.Close()
 	port := busy.Addr().(*net.TCPAddr).Port
 	cases := []struct {
-		name string
-		args []string
-		env  []string
-		code int
-		says []string
+		name     string
+		args     []string
+		env      []string
+		code     int
+		wantText []string
 	}{
 		{"help", []string{"--help"}, nil, 0, nil},
 		{"no command", nil, nil, 0, nil},
@@ -82,7 +82,7 @@ func TestExitCodes(t *testing.T) {
 			if code != c.code {
 				t.Errorf("exit code %d, want %d; stderr:\n%s", code, c.code, stderr)
 			}
-			for _, want := range c.says {
+			for _, want := range c.wantText {
 				if !strings.Contains(stderr, want) {
 					t.Errorf("stderr does not say %q:\n%s", want, stderr)
 				}

@@ -122,9 +122,9 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 	t.Parallel()
 	header := []byte{0, 3, 0, 1, 0, 0, 0, 9, 0, 1, 'c'} // Metadata 1
 	cases := map[string]struct {
-		send []byte
-		half bool   // the client disconnects mid-frame
-		says string // in the broker's log
+		send     []byte
+		half     bool   // the client disconnects mid-frame
+		wantText string // in the broker's log
 	}{
 		"no header at all":               {hex(0), false, "malformed"},
 		"half a header":                  {hex(4, 0, 3, 0, 1), false, "malformed"},
@@ -158,8 +158,8 @@ func TestBadInputClosesThatConnectionOnly(t *testing.T) {
 			bad.closed()
 			logged := b.logs.String()[before:]
 			// other lines may be logged meanwhile
-			if !strings.Contains(logged, c.says) || c.says != "" && strings.Count(logged, " remote=") != 1 {
-				t.Errorf("logged, want one line about the client with %q:\n%s", c.says, logged)
+			if !strings.Contains(logged, c.wantText) || c.wantText != "" && strings.Count(logged, " remote=") != 1 {
+				t.Errorf("logged, want one line about the client with %q:\n%s", c.wantText, logged)
 			}
 			var resp wire.MetadataResponse
 			if good.call(1, &wire.MetadataRequest{}, &resp); len(resp.Topics) == 0 {

@@ -58,8 +58,8 @@ func TestReplicasAreByteIdentical(t *testing.T) {
 	for topic, d := range m.Topics {
 		lead[topic] = d.Partitions[0].Leader
 	}
-	away := 1 + slices.IndexFunc([]int32{1, 2, 3}, func(b int32) bool { return b != lead["trimmed"] && b != lead["compacted"] })
-	c.brokers[away-1].stop()
+	stopped := 1 + slices.IndexFunc([]int32{1, 2, 3}, func(b int32) bool { return b != lead["trimmed"] && b != lead["compacted"] })
+	c.brokers[stopped-1].stop()
 	for topic := range settings {
 		produce(topic, 50, 1000)
 	}
@@ -76,7 +76,7 @@ func TestReplicasAreByteIdentical(t *testing.T) {
 		p, _ := dirs.Lookup(c.dirs[lead["compacted"]-1], "compacted", 0)
 		size = p.Size
 	}
-	c.start(away - 1)
+	c.start(stopped - 1)
 	for topic, leader := range lead { // ask the leader: the returning broker's metadata may be stale
 		for isr := 0; isr < 3; time.Sleep(20 * time.Millisecond) {
 			r := kmsg.NewPtrMetadataRequest()
@@ -91,11 +91,11 @@ func TestReplicasAreByteIdentical(t *testing.T) {
 	for _, b := range c.brokers {
 		b.stop()
 	}
-	want, got := stored(t, c.dirs[lead["trimmed"]-1], "trimmed-0"), stored(t, c.dirs[away-1], "trimmed-0")
+	want, got := stored(t, c.dirs[lead["trimmed"]-1], "trimmed-0"), stored(t, c.dirs[stopped-1], "trimmed-0")
 	if !bytes.Equal(got, want) || len(got) == 0 {
 		t.Errorf("the follower has %d bytes, the leader %d", len(got), len(want))
 	}
-	want, got = stored(t, c.dirs[lead["compacted"]-1], "compacted-0"), stored(t, c.dirs[away-1], "compacted-0")
+	want, got = stored(t, c.dirs[lead["compacted"]-1], "compacted-0"), stored(t, c.dirs[stopped-1], "compacted-0")
 	if w, g := newest(t, want), newest(t, got); len(g) != 7 || !maps.Equal(g, w) || len(got) > 30_000 { // both keep compacting
 		t.Errorf("the compacted follower has %d bytes and %v, the leader %d and %v", len(got), g, len(want), w)
 	}

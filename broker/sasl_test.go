@@ -22,7 +22,7 @@ import (
 // saslBroker is a broker with a SASL listener, and a plaintext one for setup.
 type saslBroker struct {
 	*inProcess
-	door string
+	saslAddr string
 }
 
 func startSASL(t *testing.T, dir string, set ...string) *saslBroker {
@@ -68,7 +68,7 @@ func mechanisms(zid, user, password string) []sasl.Mechanism {
 // authenticate sends a request that requires authentication.
 func (l *saslBroker) authenticate(m sasl.Mechanism) error {
 	l.t.Helper()
-	c := client(l.t, l.door, kgo.SASL(m), kgo.RequestRetries(0))
+	c := client(l.t, l.saslAddr, kgo.SASL(m), kgo.RequestRetries(0))
 	defer c.Close()
 	_, err := kadm.NewClient(c).Metadata(within(l.t, testTimeout))
 	return err
@@ -127,12 +127,12 @@ func TestSASLHandshakeV0(t *testing.T) {
 	b := startSASL(t, memDir(t))
 	b.user("alice", "wonder")
 	for _, m := range mechanisms("", "alice", "wonder") {
-		c := dial(t, b.door)
-		var shake wire.SASLHandshakeResponse
-		if c.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte(m.Name())}, &shake); shake.ErrorCode != 0 {
-			t.Fatalf("%s: %+v", m.Name(), shake)
+		c := dial(t, b.saslAddr)
+		var handshake wire.SASLHandshakeResponse
+		if c.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte(m.Name())}, &handshake); handshake.ErrorCode != 0 {
+			t.Fatalf("%s: %+v", m.Name(), handshake)
 		}
-		talk, out, err := m.Authenticate(t.Context(), "")
+		session, out, err := m.Authenticate(t.Context(), "")
 		for done := false; !done; {
 			if err != nil {
 				t.Fatal(err)
@@ -142,14 +142,14 @@ func TestSASLHandshakeV0(t *testing.T) {
 			if readErr != nil {
 				t.Fatalf("%s: %v", m.Name(), readErr)
 			}
-			done, out, err = talk.Challenge(in)
+			done, out, err = session.Challenge(in)
 		}
 		var metadata wire.MetadataResponse
 		if c.call(1, &wire.MetadataRequest{}, &metadata); len(metadata.Brokers) != 1 {
 			t.Errorf("%s: %+v", m.Name(), metadata)
 		}
 	}
-	c := dial(t, b.door)
+	c := dial(t, b.saslAddr)
 	c.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
 	c.message([]byte("\x00alice\x00wrong"))
 	c.closed()
@@ -167,20 +167,20 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 	t.Parallel()
 	b := startSASL(t, memDir(t))
 	b.user("alice", "wonder")
-	var shake wire.SASLHandshakeResponse
+	var handshake wire.SASLHandshakeResponse
 	choose := func(c *rawConn, mechanism string) wire.ErrorCode {
-		c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &shake)
-		return shake.ErrorCode
+		c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &handshake)
+		return handshake.ErrorCode
 	}
-	c := dial(t, b.door)
+	c := dial(t, b.saslAddr)
 	for v := int16(0); v <= 4; v++ {
 		var versions wire.APIVersionsResponse
 		if c.call(v, &wire.APIVersionsRequest{ClientSoftwareName: []byte("raw"), ClientSoftwareVersion: []byte("1")}, &versions); versions.ErrorCode != 0 || len(versions.APIKeys) < 50 {
 			t.Errorf("ApiVersions %d: %+v", v, versions)
 		}
 	}
-	if code := choose(c, "GSSAPI"); code != wire.CodeUnsupportedSaslMechanism || strings.Join(shake.Mechanisms, ",") != "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN" {
-		t.Errorf("%v, %q", code, shake.Mechanisms)
+	if code := choose(c, "GSSAPI"); code != wire.CodeUnsupportedSaslMechanism || strings.Join(handshake.Mechanisms, ",") != "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN" {
+		t.Errorf("%v, %q", code, handshake.Mechanisms)
 	}
 	b.wantLog(`GSSAPI`, "served are SCRAM-SHA-512, SCRAM-SHA-256, PLAIN")
 	if code := choose(c, "PLAIN"); code != 0 { // the client retries with an advertised mechanism
@@ -190,19 +190,19 @@ func TestRequestsBeforeAuthentication(t *testing.T) {
 	c.closed()
 	b.wantLog("in the middle of its login")
 
-	c = dial(t, b.door)
+	c = dial(t, b.saslAddr)
 	c.send(1, &wire.MetadataRequest{})
 	c.closed()
 	b.wantLog("sent Metadata before a login: it needs security.protocol=SASL_PLAINTEXT and sasl.mechanism=SCRAM-SHA-512")
 
-	c = dial(t, b.door)
+	c = dial(t, b.saslAddr)
 	var auth wire.SASLAuthenticateResponse
 	if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte("\x00alice\x00wonder")}, &auth); auth.ErrorCode != wire.CodeIllegalSaslState {
 		t.Errorf("%+v", auth)
 	}
 	c.closed()
 
-	c = dial(t, b.door)
+	c = dial(t, b.saslAddr)
 	c.bytes([]byte{0x06, 0, 0, 0}) // 100 MB
 	c.closed()
 
@@ -220,20 +220,20 @@ func TestSessionLifetime(t *testing.T) {
 	b := startSASL(t, memDir(t), fmt.Sprint("connections.max.reauth.ms=", life.Milliseconds()))
 	b.user("alice", "wonder")
 	b.user("bob", "builder")
-	logIn := func(c *rawConn, mechanism, message string) (resp wire.SASLAuthenticateResponse) {
+	authenticate := func(c *rawConn, mechanism, message string) (resp wire.SASLAuthenticateResponse) {
 		t.Helper()
-		var shake wire.SASLHandshakeResponse
-		if c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &shake); shake.ErrorCode != 0 {
-			resp.ErrorCode = shake.ErrorCode
+		var handshake wire.SASLHandshakeResponse
+		if c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte(mechanism)}, &handshake); handshake.ErrorCode != 0 {
+			resp.ErrorCode = handshake.ErrorCode
 			return resp
 		}
 		c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(message)}, &resp)
 		return resp
 	}
 	metadata := func(c *rawConn) { t.Helper(); c.call(1, &wire.MetadataRequest{}, &wire.MetadataResponse{}) }
-	c := dial(t, b.door)
+	c := dial(t, b.saslAddr)
 	for range 2 {
-		if r := logIn(c, "PLAIN", "\x00alice\x00wonder"); r.ErrorCode != 0 || r.SessionLifetimeMs != life.Milliseconds() {
+		if r := authenticate(c, "PLAIN", "\x00alice\x00wonder"); r.ErrorCode != 0 || r.SessionLifetimeMs != life.Milliseconds() {
 			t.Fatalf("%+v", r)
 		}
 		metadata(c)
@@ -243,11 +243,11 @@ func TestSessionLifetime(t *testing.T) {
 	c.closed()
 	b.wantLog("sent Metadata after its login had ended")
 
-	old := dial(t, b.door) // handshake version 0 has no session lifetime
+	old := dial(t, b.saslAddr) // handshake version 0 has no session lifetime
 	old.call(0, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
 	old.message([]byte("alice\x00alice\x00wonder"))
-	if answer, err := wire.ReadFrame(old, 100, nil); err != nil || len(answer) != 0 {
-		t.Fatalf("%q, %v", answer, err)
+	if resp, err := wire.ReadFrame(old, 100, nil); err != nil || len(resp) != 0 {
+		t.Fatalf("%q, %v", resp, err)
 	}
 	metadata(old)
 	time.Sleep(life + 10*time.Millisecond)
@@ -255,9 +255,9 @@ func TestSessionLifetime(t *testing.T) {
 	old.closed()
 
 	for what, second := range map[string][2]string{"another user": {"PLAIN", "\x00bob\x00builder"}, "a wrong password": {"PLAIN", "\x00alice\x00wrong"}, "another mechanism": {"SCRAM-SHA-512", "n,,n=alice,r=x"}} {
-		c := dial(t, b.door)
-		logIn(c, "PLAIN", "\x00alice\x00wonder")
-		if r := logIn(c, second[0], second[1]); r.ErrorCode == 0 {
+		c := dial(t, b.saslAddr)
+		authenticate(c, "PLAIN", "\x00alice\x00wonder")
+		if r := authenticate(c, second[0], second[1]); r.ErrorCode == 0 {
 			t.Errorf("%s: %+v", what, r)
 		}
 		c.closed()
@@ -271,7 +271,7 @@ func TestDeletedUsers(t *testing.T) {
 	b.user("alice", "wonder")
 	b.user("bob", "builder")
 	in := func(message string) *rawConn {
-		c := dial(t, b.door)
+		c := dial(t, b.saslAddr)
 		var auth wire.SASLAuthenticateResponse
 		c.call(1, &wire.SASLHandshakeRequest{Mechanism: []byte("PLAIN")}, &wire.SASLHandshakeResponse{})
 		if c.call(2, &wire.SASLAuthenticateRequest{AuthBytes: []byte(message)}, &auth); auth.ErrorCode != 0 {

@@ -21,7 +21,7 @@ func TestSystemd(t *testing.T) {
 	if err := c.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
-	heard := func() string {
+	receive := func() string {
 		t.Helper()
 		b := make([]byte, 100)
 		n, err := c.Read(b)
@@ -32,12 +32,12 @@ func TestSystemd(t *testing.T) {
 	}
 	t.Setenv("NOTIFY_SOCKET", socket)
 	p := spawnBroker(t, t.TempDir(), "PLAINTEXT://127.0.0.1:0")
-	if s := heard(); s != "READY=1" {
+	if s := receive(); s != "READY=1" {
 		t.Errorf("first %q", s)
 	}
 	p.waitReady()
 	p.signal(syscall.SIGTERM)
-	if s := heard(); s != "STOPPING=1" {
+	if s := receive(); s != "STOPPING=1" {
 		t.Errorf("then %q", s)
 	}
 	if code := p.wait(); code != 0 {

@@ -143,7 +143,7 @@ func TestCertificateFilesAreReloaded(t *testing.T) {
 func TestMisconfiguredTLSClients(t *testing.T) {
 	t.Parallel()
 	dir, trusting := newCerts(t)
-	_, stranger := newCerts(t)
+	_, untrusted := newCerts(t)
 	b := start(t, memDir(t), append(overTLS(dir), "listeners=SSL://127.0.0.1:0,PLAINTEXT://127.0.0.1:0")...)
 	clear := b.Address("PLAINTEXT").String()
 
@@ -171,7 +171,7 @@ func TestMisconfiguredTLSClients(t *testing.T) {
 	})
 	t.Run("unknown CA", func(t *testing.T) {
 		var unknown x509.UnknownAuthorityError
-		if _, err := tls.Dial("tcp", b.addr, stranger); !errors.As(err, &unknown) {
+		if _, err := tls.Dial("tcp", b.addr, untrusted); !errors.As(err, &unknown) {
 			t.Errorf("%v", err)
 		}
 		b.wantLog("give it the CA's certificate")
@@ -404,13 +404,13 @@ func TestConnectionsDoNotLeakBytes(t *testing.T) {
 	for i, listener := range []string{"SSL", "PLAINTEXT", "SSL", "PLAINTEXT", "SSL"} {
 		topic := fmt.Sprint("t", i)
 		value := bytes.Repeat([]byte{byte('a' + i)}, 100_000)
-		way := func() kgo.Opt {
+		transport := func() kgo.Opt {
 			if listener == "SSL" {
 				return kgo.DialTLSConfig(trusting)
 			}
 			return kgo.DialTimeout(testTimeout)
 		}
-		producer := client(t, b.Address(listener).String(), way(), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation())
+		producer := client(t, b.Address(listener).String(), transport(), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation())
 		for range records {
 			producer.Produce(t.Context(), &kgo.Record{Value: value}, nil)
 		}
@@ -419,7 +419,7 @@ func TestConnectionsDoNotLeakBytes(t *testing.T) {
 		}
 		readers.Go(func() {
 			for range 3 { // from the beginning
-				c := client(t, b.Address(listener).String(), way(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(300_000))
+				c := client(t, b.Address(listener).String(), transport(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxPartitionBytes(300_000))
 				for n := 0; n < records; {
 					fetched := c.PollFetches(within(t, testTimeout))
 					if err := fetched.Err(); err != nil {
@@ -485,13 +485,13 @@ func TestSecretsAreNotExposed(t *testing.T) {
 	dir, trusting := newCerts(t)
 	b := start(t, memDir(t), append(overTLS(dir), anyHTTP, "ssl.keystore.password=hunter2", "ssl.key.password=hunter2", "listener.name.ssl.ssl.truststore.password=hunter2")...)
 	adm := kadm.NewClient(b.client(kgo.DialTLSConfig(trusting)))
-	told, err := adm.DescribeBrokerConfigs(t.Context(), 1)
+	described, err := adm.DescribeBrokerConfigs(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, metrics := get(t, b.HTTPAddr(), "/metrics")
 	b.Reload()
-	for what, text := range map[string]string{"the log": b.logs.String(), "DescribeConfigs": fmt.Sprintf("%+v", told), "/metrics": metrics} {
+	for what, text := range map[string]string{"the log": b.logs.String(), "DescribeConfigs": fmt.Sprintf("%+v", described), "/metrics": metrics} {
 		if strings.Contains(text, "hunter2") || len(text) < 100 {
 			t.Errorf("%s is empty or contains the password:\n%s", what, text)
 		}

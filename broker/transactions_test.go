@@ -137,8 +137,8 @@ func TestTransactions(t *testing.T) {
 	if p := writers.SortedProducers()[0]; p.ProducerID != described["teller"].ProducerID || p.CurrentTxnStartOffset < 0 || p.LastTimestamp < time.Now().Add(-time.Minute).UnixMilli() {
 		t.Errorf("the producer is %+v", p)
 	}
-	heir := b.client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	transact(t, heir, "ledger", "kept 99", 1, kgo.TryCommit)
+	successor := b.client(kgo.TransactionalID("teller"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	transact(t, successor, "ledger", "kept 99", 1, kgo.TryCommit)
 	err = c.ProduceSync(t.Context(), &kgo.Record{Topic: "ledger", Value: []byte("never")}).FirstErr()
 	if err == nil {
 		err = c.EndTransaction(within(t, testTimeout), kgo.TryCommit)

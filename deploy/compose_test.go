@@ -56,11 +56,11 @@ func TestCompose(t *testing.T) {
 				t.Helper()
 				cmd := exec.CommandContext(ctx, program, args...)
 				cmd.Stdin = strings.NewReader(stdin)
-				var said strings.Builder
-				cmd.Stderr = &said
+				var stderr strings.Builder
+				cmd.Stderr = &stderr
 				out, err := cmd.Output()
 				if err != nil {
-					t.Fatalf("streambus %v: %v\n%s", args, err, said.String())
+					t.Fatalf("streambus %v: %v\n%s", args, err, stderr.String())
 				}
 				return string(out)
 			}

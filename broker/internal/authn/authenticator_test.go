@@ -218,11 +218,11 @@ func TestHashedOnce(t *testing.T) {
 	u := users{}
 	u.add(t, "alice", "wonder", "salt", meta.ScramSHA512)
 	d := newAuthenticator(u)
-	logIn := func(ctx context.Context, password string) error {
+	tryPassword := func(ctx context.Context, password string) error {
 		_, _, err := authenticate(ctx, d, franzplain.Auth{User: "alice", Pass: password}.AsMechanism())
 		return err
 	}
-	if err := logIn(t.Context(), "wonder"); err != nil {
+	if err := tryPassword(t.Context(), "wonder"); err != nil {
 		t.Fatal(err)
 	}
 	d.passwords.slots <- struct{}{} // occupy the only slot
@@ -231,21 +231,21 @@ func TestHashedOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 10 {
 		wg.Go(func() {
-			if err := logIn(ended, "wonder"); err != nil {
+			if err := tryPassword(ended, "wonder"); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
-	if err := logIn(ended, "wrong"); !errors.Is(err, context.Canceled) {
+	if err := tryPassword(ended, "wrong"); !errors.Is(err, context.Canceled) {
 		t.Errorf("a wrong password did not wait for a hashing slot: %v", err)
 	}
 	<-d.passwords.slots
 	u.add(t, "alice", "other", "salt", meta.ScramSHA512)
-	if err := logIn(t.Context(), "wonder"); err == nil {
+	if err := tryPassword(t.Context(), "wonder"); err == nil {
 		t.Error("the old password is still accepted")
 	}
-	if err := logIn(t.Context(), "other"); err != nil {
+	if err := tryPassword(t.Context(), "other"); err != nil {
 		t.Error(err)
 	}
 }

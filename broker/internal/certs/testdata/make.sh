@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes the files here again, as people's tools write them: OpenSSL 3 and keytool. All passwords are "secret". Nobody trusts any of them.
+# Regenerates these files with OpenSSL 3 and keytool. All passwords are "secret". The keys are for tests only.
 set -eu
 cd "$(dirname "$0")"
 rm -f ./*.pem ./*.key ./*.p12 ./*.jks ./*.jceks ./*.der names.txt
@@ -22,7 +22,7 @@ openssl genrsa -traditional -out rsa.key 2048
 signed rsa "/C=XX/O=Example/CN=broker.example" middle "subjectAltName=DNS:broker.example,DNS:localhost,IP:127.0.0.1
 extendedKeyUsage=serverAuth"
 
-# The same key in the forms that there are.
+# The same key in each format.
 openssl pkcs8 -topk8 -nocrypt -in rsa.key -out pkcs8.key
 openssl pkcs8 -topk8 -in rsa.key -passout pass:secret -out encrypted.key
 openssl pkcs8 -topk8 -v2 aes-128-cbc -v2prf hmacWithSHA512 -in rsa.key -passout pass:secret -out encrypted-sha512.key
@@ -39,7 +39,7 @@ openssl pkcs12 -export -legacy -inkey rsa.key -in rsa.pem -certfile chain.pem -p
 openssl pkcs12 -in openssl.p12 -passin pass:secret -nodes -out bag.pem # with "Bag Attributes" between the blocks
 openssl pkcs12 -export -nokeys -in ca.pem -passout pass:secret -out certs-only.p12
 
-# keytool calls its PKCS#12 .jks, as people do.
+# A PKCS#12 store from keytool, with the common extension .jks.
 keytool -importkeystore -srckeystore openssl.p12 -srcstorepass secret -destkeystore keytool.jks -deststorepass secret
 keytool -importkeystore -srckeystore openssl.p12 -srcstorepass secret -destkeystore real.jks -deststoretype JKS -deststorepass secret
 keytool -importkeystore -srckeystore openssl.p12 -srcstorepass secret -destkeystore real.jceks -deststoretype JCEKS -deststorepass secret
