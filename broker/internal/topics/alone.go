@@ -13,7 +13,7 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// alone is the maker of a broker that has no others beside it: what it records it carries out itself, before it answers.
+// standaloneBackend is the backend of a single broker. It records each change and applies it before it returns.
 type alone struct {
 	catalog *Catalog
 	engine  *engine.Engine
@@ -23,8 +23,8 @@ type alone struct {
 	log     *slog.Logger
 }
 
-// Open sets live to what was set over the wire, finishes the deletions that were under way, opens the partitions of all topics, and
-// creates those that a crash left uncreated. From then on live is the Keeper's to set.
+// Open returns the Registry of a standalone broker. It loads the dynamic settings into live, completes deletions and
+// creations that a crash interrupted, and opens all partitions. From then on only the Registry may set live.
 func Open(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger) (*Keeper, error) {
 	k := newKeeper(newCatalog(nil), s, live, log)
 	a := &alone{catalog: k.Catalog, engine: e, store: s, live: live, notes: k.notes, log: log}
@@ -36,13 +36,13 @@ func Open(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Liv
 	return k, nil
 }
 
-// begin makes so what a crash has left, and shows all topics.
+// load completes interrupted changes and publishes all topics.
 func (a *alone) begin(ctx context.Context) error {
 	for _, t := range a.store.Image().Deleted {
 		if err := a.drop(ctx, t); err != nil {
 			return err
 		}
-		a.log.Info("finished the deletion of a topic", "topic", t.Name, "id", t.ID)
+		a.log.Info("completed an interrupted topic deletion", "topic", t.Name, "id", t.ID)
 	}
 	all := slices.Collect(a.store.Image().Topics.Values())
 	opened := make([]*Topic, len(all))
@@ -57,7 +57,7 @@ func (a *alone) begin(ctx context.Context) error {
 	return nil
 }
 
-// open opens the partitions of a topic that are not open yet. After an error it has closed them again.
+// open opens the partitions of a topic that are not open yet. On error it closes them again.
 func (a *alone) open(t *meta.Topic, open []slot) (*Topic, error) {
 	topic := describe(a.live.View(), t, append(slices.Clone(open), make([]slot, t.Partitions-len(open))...))
 	rest := topic.slots[len(open):]
@@ -71,18 +71,18 @@ func (a *alone) open(t *meta.Topic, open []slot) (*Topic, error) {
 	return topic, err
 }
 
-// openSlot opens one partition. A damaged one is offline (T4); any other error is the disk's or ours, and final. A new one cannot be damaged: there a
-// folder has come in the way since the start.
+// openSlot opens one partition. A corrupt one goes offline (T4); other errors are returned. A new partition cannot be
+// corrupt, so there ErrCorrupt means that a conflicting directory has appeared since startup.
 func (a *alone) openSlot(t *Topic, i int) (slot, error) {
 	name := logName(t.Name, i)
 	o := t.options
-	o.Earlier = a.catalog.view.Load() == nil // the start opens what there was before
+	o.Earlier = a.catalog.view.Load() == nil // during startup
 	p, err := partition.Open(a.engine, name, a.store.Image().Epoch(t.Topic), o)
 	if errors.Is(err, engine.ErrCorrupt) && !o.Earlier {
 		return slot{}, fmt.Errorf("%w: %w", ErrInTheWay, err)
 	}
 	if errors.Is(err, engine.ErrCorrupt) {
-		a.log.Error("partition is damaged and offline; the others go on", "partition", name, "err", err)
+		a.log.Error("partition is corrupt and offline; other partitions are unaffected", "partition", name, "err", err)
 		return slot{err: err}, nil
 	}
 	return slot{p: p}, err
@@ -107,7 +107,7 @@ func (a *alone) create(ctx context.Context, s Spec) (*Topic, error) {
 	return topic, nil
 }
 
-// show makes a topic visible whose logs were made just now, as its settings and the broker's are by then.
+// publish makes a topic visible after its logs were created, with the settings that are current by then.
 func (a *alone) show(made *Topic, kind Kind) (*Topic, error) {
 	<-a.catalog.turn
 	defer a.catalog.give()
@@ -122,8 +122,8 @@ func (a *alone) show(made *Topic, kind Kind) (*Topic, error) {
 	return t, nil
 }
 
-// undo takes back a topic that could not be opened (no room for its logs, as a rule). What it cannot take back, the next
-// start completes.
+// undoCreate rolls back a topic that could not be opened, typically because the disk is full. If the rollback fails,
+// the next start completes the creation or the deletion.
 func (a *alone) undo(t *meta.Topic) error {
 	ctx := context.Background()
 	if err := a.store.Topics().Delete(ctx, t.ID); err != nil {
@@ -140,7 +140,7 @@ func (a *alone) delete(ctx context.Context, id meta.UUID) error {
 	return a.drop(context.Background(), topic.Topic)
 }
 
-// hide ends a topic for all who look for it, or wait on it. Its logs are still there.
+// unpublish records a topic's deletion, removes it from the view and closes its partitions. Its logs remain.
 func (a *alone) hide(ctx context.Context, id meta.UUID) (*Topic, error) {
 	if err := a.catalog.take(ctx); err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (a *alone) hide(ctx context.Context, id meta.UUID) (*Topic, error) {
 	return topic, nil
 }
 
-// drop drops the logs of a deleted topic, as far as they are there, and records it.
+// drop deletes the remaining logs of a deleted topic, and records that.
 func (a *alone) drop(ctx context.Context, t *meta.Topic) error {
 	if err := dropLogs(a.engine, t.Name, 0, t.Partitions); err != nil {
 		return fmt.Errorf("delete topic %s: %w", t.Name, err)
@@ -184,8 +184,8 @@ func (a *alone) grow(ctx context.Context, old *Topic, total int, _ [][]int32) (*
 	return topic, nil
 }
 
-// ungrow takes back partitions that could not all be opened (no room for their logs, as a rule). Nobody has seen them. What it cannot
-// take back, the next start completes.
+// undoGrow rolls back new partitions that could not all be opened, typically because the disk is full. They were never
+// visible. If the rollback fails, the next start creates them.
 func (a *alone) ungrow(old *Topic, total int) error {
 	if err := dropLogs(a.engine, old.Name, old.Partitions, total); err != nil {
 		return err
@@ -193,12 +193,12 @@ func (a *alone) ungrow(old *Topic, total int) error {
 	return a.store.Topics().SetPartitions(context.Background(), old.ID, old.Partitions)
 }
 
-// checkAssignments takes partitions that are on this broker, and nowhere else. Errors: ErrAssignment.
+// checkAssignments accepts only partitions assigned to this broker alone. Errors: ErrAssignment.
 func (a *alone) checkAssignments(first int, assignments [][]int32) error {
 	node := int32(a.live.View().Int("node.id"))
 	for i, brokers := range assignments {
 		if !slices.Equal(brokers, []int32{node}) {
-			return fmt.Errorf("%w: partition %d on brokers %v; there is only broker %d", ErrAssignment, first+i, brokers, node)
+			return fmt.Errorf("%w: partition %d is assigned to brokers %v, but the only broker is %d", ErrAssignment, first+i, brokers, node)
 		}
 	}
 	return nil

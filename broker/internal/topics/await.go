@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// progress is how far the topics here have followed the metadata of a cluster.
+// progress tracks how much of the cluster metadata this broker has applied to its topics.
 type progress struct {
 	mu    sync.Mutex
-	made  uint64        // the index of the metadata that topics are as new as
-	newer chan struct{} // closed when made grows, or some of the topics are newer
+	made  uint64        // the metadata index that all topics reflect
+	newer chan struct{} // closed when applied grows or any topic changes
 }
 
-// turned wakes who waits for newer topics. made is the index that all of them are as new as; 0: only some are.
+// advance wakes the waiters. applied is the index that all topics now reflect, or 0 if only some topics changed.
 func (p *progress) turned(made uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -23,21 +23,21 @@ func (p *progress) turned(made uint64) {
 	p.newer = make(chan struct{})
 }
 
-// reached says whether all topics are as an entry of the metadata has them.
+// reached reports whether all topics reflect the metadata up to index.
 func (p *progress) reached(index uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.made >= index
 }
 
-// next is closed when topics are newer than now.
+// next returns a channel that is closed at the next change.
 func (p *progress) next() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.newer
 }
 
-// Await returns when the topics here are as an entry of the metadata has them. Errors: the context's.
+// Await waits until this broker's topics reflect the metadata up to index. Errors: the context's.
 func (c *Catalog) Await(ctx context.Context, index uint64) error {
 	if !c.clustered() {
 		return nil
@@ -45,10 +45,11 @@ func (c *Catalog) Await(ctx context.Context, index uint64) error {
 	return c.Until(ctx, func() bool { return c.progress.reached(index) })
 }
 
-// changeTime is how long whoever has changed something waits until this broker has carried it out, for which its disk may lack room. Clients have 30 seconds.
+// applyTimeout limits how long a request waits for this broker to apply its change, which a full disk can delay.
+// Clients time out after 30 seconds.
 const changeTime = 15 * time.Second
 
-// carriedOut is Await for who has changed something himself. Errors: ErrNotYet, also if the caller's time is up first.
+// awaitApplied is Await for a change that the caller has just made. Errors: ErrNotApplied, also if ctx ends first.
 func (c *Catalog) carriedOut(ctx context.Context, index uint64) error {
 	soon, cancel := context.WithTimeout(ctx, changeTime)
 	defer cancel()
@@ -58,7 +59,7 @@ func (c *Catalog) carriedOut(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// Until returns when the topics of a cluster are here as f wants them. Errors: the context's.
+// Until evaluates f after each change to a cluster's topics, until it is true. Errors: the context's.
 func (c *Catalog) Until(ctx context.Context, f func() bool) error {
 	for {
 		newer := c.progress.next()

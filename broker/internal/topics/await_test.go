@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// TestCarriedOut: who changes something is answered, also if this broker cannot carry it out.
+// TestAwaitApplied checks that a request returns even if this broker cannot apply its change.
 func TestCarriedOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCatalog(&progress{newer: make(chan struct{})})
@@ -19,7 +19,7 @@ func TestCarriedOut(t *testing.T) {
 		hurried, cancel := context.WithTimeout(t.Context(), changeTime/2)
 		defer cancel()
 		if err := c.carriedOut(hurried, 7); !errors.Is(err, ErrNotYet) {
-			t.Errorf("who has less time is told: %v", err)
+			t.Errorf("with a shorter deadline: %v", err)
 		}
 		time.AfterFunc(changeTime/2, func() { c.progress.turned(7) })
 		if err := c.carriedOut(t.Context(), 7); err != nil {

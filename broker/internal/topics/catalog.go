@@ -12,12 +12,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// Catalog is the topics that are visible. Its methods may be called by any goroutine.
+// Catalog holds the visible topics. It is safe for concurrent use.
 type Catalog struct {
-	turn chan struct{}        // one token: who has it changes what is visible, or settings
-	view atomic.Pointer[view] // replaced by who has the turn
+	// the catalog lock, held to change the view or settings; a channel, so that waiting can be canceled
+	turn chan struct{}
+	view atomic.Pointer[view] // replaced under the catalog lock
 
-	progress *progress // nil: there are no other brokers
+	progress *progress // nil on a standalone broker
 	Changes  Changes
 
 	watching sync.Mutex
@@ -53,7 +54,8 @@ func newCatalog(p *progress) *Catalog {
 	return c
 }
 
-// clustered says whether the topics follow the metadata of a cluster. Those of a broker that is alone change together with it.
+// clustered reports whether topics follow a cluster's metadata asynchronously. On a standalone broker they change
+// together with the metadata.
 func (c *Catalog) clustered() bool { return c.progress != nil }
 
 func (c *Catalog) take(ctx context.Context) error {
@@ -67,7 +69,7 @@ func (c *Catalog) take(ctx context.Context) error {
 
 func (c *Catalog) give() { c.turn <- struct{}{} }
 
-// publish makes a new set of topics visible. Callers have the turn.
+// publish makes a new view visible. The caller holds the catalog lock.
 func (c *Catalog) publish(v view) {
 	c.view.Store(&v)
 	if c.clustered() {
@@ -75,29 +77,29 @@ func (c *Catalog) publish(v view) {
 	}
 }
 
-// replace makes a topic visible, in the place of what had its name. Callers have the turn.
+// replace publishes a topic in place of any other of that name. The caller holds the catalog lock.
 func (c *Catalog) replace(t *Topic) { c.publish(c.view.Load().with(t)) }
 
-// remove takes a topic out of what is visible. Callers have the turn.
+// remove unpublishes a topic. The caller holds the catalog lock.
 func (c *Catalog) remove(t *Topic) { c.publish(c.view.Load().without(t)) }
 
-// Topic finds a topic by name, nil when there is none.
+// Topic returns the topic of that name, or nil.
 func (c *Catalog) Topic(name string) *Topic { return c.view.Load().byName.Get(name) }
 
-// TopicBytes is Topic without making a string.
+// TopicBytes is Topic without allocating a string.
 func (c *Catalog) TopicBytes(name []byte) *Topic {
 	return immutable.GetBytes(c.view.Load().byName, name)
 }
 
-// ByID finds a topic by id, nil when there is none.
+// ByID returns the topic with that ID, or nil.
 func (c *Catalog) ByID(id meta.UUID) *Topic { return c.view.Load().byID.Get(id) }
 
-// All lists the topics by name.
+// All returns the topics, sorted by name.
 func (c *Catalog) All() []*Topic {
 	return slices.SortedFunc(c.view.Load().byName.Values(), func(a, b *Topic) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// Offline is how many partitions are offline. It takes no lock.
+// Offline counts the offline partitions. It takes no lock.
 func (c *Catalog) Offline() (n int) {
 	for t := range c.view.Load().byName.Values() {
 		for i := range t.slots {

@@ -7,15 +7,15 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// Changes counts changes of leaders and of ISRs since the broker started. Each is counted by one broker of a cluster, who leads the partition after it, so
-// the brokers' numbers can be added up.
+// Changes counts leader and ISR changes since the broker started. Only the partition's leader after the change counts
+// it, so the brokers' counts can be summed.
 type Changes struct {
-	Leaders atomic.Uint64 // this broker has begun to lead, or does so anew
-	Shrinks atomic.Uint64 // replicas have left an ISR
-	Expands atomic.Uint64 // replicas have come back to one, or are new in it
+	Leaders atomic.Uint64 // this broker became leader, or started a new leader epoch
+	Shrinks atomic.Uint64 // replicas left an ISR
+	Expands atomic.Uint64 // replicas joined an ISR
 }
 
-// note counts what a new role changes.
+// record counts the changes between two roles.
 func (c *Changes) note(was, now *partition.Role) {
 	if !now.Leads() {
 		return
@@ -31,7 +31,7 @@ func (c *Changes) note(was, now *partition.Role) {
 	}
 }
 
-// misses says whether any of some is not in all.
+// lacksAny reports whether some has an element that all lacks.
 func misses(all, some []int32) bool {
 	return slices.ContainsFunc(some, func(id int32) bool { return !slices.Contains(all, id) })
 }

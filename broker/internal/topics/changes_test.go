@@ -7,7 +7,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestChangesAreCountedByWhoLeads plays a partition that loses a leader and gets it back, as each of its brokers sees it.
+// TestOnlyTheLeaderCountsChanges plays a failover and a failback on each replica of a partition.
 func TestChangesAreCountedByWhoLeads(t *testing.T) {
 	type state struct {
 		leader int32
@@ -16,11 +16,11 @@ func TestChangesAreCountedByWhoLeads(t *testing.T) {
 	}
 	story := []state{
 		{1, 1, []int32{1, 2, 3}},
-		{2, 2, []int32{2, 3}},    // broker 1 is lost
-		{2, 2, []int32{2, 3, 1}}, // and comes back
-		{2, 2, []int32{2, 3, 1}}, // only what the topic wants in sync has changed
+		{2, 2, []int32{2, 3}},    // broker 1 fails
+		{2, 2, []int32{2, 3, 1}}, // and rejoins
+		{2, 2, []int32{2, 3, 1}}, // only min ISR changed
 		{1, 3, []int32{2, 3, 1}}, // it leads again
-		{1, 3, []int32{1, 4}},    // the partition moves
+		{1, 3, []int32{1, 4}},    // a reassignment
 	}
 	want := map[int32][3]uint64{1: {1, 1, 1}, 2: {1, 1, 1}, 3: {}}
 	for self, want := range want {

@@ -15,10 +15,10 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// ResourceKind is what can be configured, with Kafka's numbers.
+// ResourceKind is a config resource type, with Kafka's numbering.
 type ResourceKind int8
 
-// The kinds. Kafka's 8 (the levels of a broker's loggers) and 16 (client metrics) are not served.
+// The supported kinds. Kafka's 8 (broker loggers) and 16 (client metrics) are not supported.
 const (
 	TopicResource  ResourceKind = 2
 	BrokerResource ResourceKind = 4
@@ -42,24 +42,25 @@ func (k ResourceKind) String() string {
 	return fmt.Sprint("type ", int8(k))
 }
 
-// Resource is what is configured: a topic, a group, a broker by its id, or all brokers, whose name is empty.
+// Resource is a config resource: a topic, a group, a broker by its ID, or the cluster-wide broker default, whose name
+// is empty.
 type Resource struct {
 	Kind ResourceKind
 	Name string
 }
 
-// target is a resource that was found: its own settings, how they are described, checked and made durable.
+// target is a resolved Resource: its overrides, and functions that describe, validate and persist them.
 type target struct {
 	table []config.Def
 	own   map[string]string
 	now   func(name string) config.Value
 	check func(next map[string]string) (fault string)
-	class error // of what check finds, as in Kafka
+	class error // wraps what check reports, to get Kafka's error code
 	set   func(ctx context.Context, next map[string]string) error
 	tell  func(names []string) []config.Entry
 }
 
-// Configs is what may be configured: it describes settings, takes changes, and brings them into effect. Its methods may be called by any goroutine.
+// Configs describes, validates and applies dynamic settings. It is safe for concurrent use.
 type Configs struct {
 	catalog *Catalog
 	store   *meta.Store
@@ -67,10 +68,10 @@ type Configs struct {
 	notes   *notes
 	log     *slog.Logger
 
-	owed atomic.Bool // logs lack options that are in effect for all else; who has the turn sets it
+	owed atomic.Bool // some logs have not received their new options; set under the catalog lock
 }
 
-// find looks a resource up. Errors: ErrNoTopic, ErrName, ErrResource.
+// find resolves a resource. Errors: ErrNoTopic, ErrName, ErrResource.
 func (c *Configs) find(r Resource) (*target, error) {
 	switch r.Kind {
 	case TopicResource:
@@ -80,7 +81,7 @@ func (c *Configs) find(r Resource) (*target, error) {
 	case GroupResource:
 		return c.findGroup(r.Name)
 	}
-	return nil, fmt.Errorf("%w: settings of kind %v are not served", ErrResource, r.Kind)
+	return nil, fmt.Errorf("%w: resource type %v is not supported", ErrResource, r.Kind)
 }
 
 func (c *Configs) findTopic(name string) (*target, error) {
@@ -98,7 +99,7 @@ func (c *Configs) findTopic(name string) (*target, error) {
 		check: func(next map[string]string) string {
 			fault := v.CheckTopic(next)
 			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
-				fault = "the broker's own topics are compacted, and never deleted from"
+				fault = "the cleanup.policy of an internal topic must be compact"
 			}
 			return fault
 		},
@@ -114,7 +115,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	if name != "" {
 		n, err := strconv.Atoi(name)
 		if err != nil || n != self && c.store.Image().Registered[int32(n)] == nil {
-			return nil, fmt.Errorf("%w: broker %q; there is %s, and all brokers by the empty name", ErrResource, name, c.brokers())
+			return nil, fmt.Errorf("%w: broker %q; use %s, or an empty name for the cluster-wide default", ErrResource, name, c.brokers())
 		}
 		node = int32(n)
 	}
@@ -140,7 +141,7 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	return t, nil
 }
 
-// brokerIDs are the brokers that there are, in order.
+// brokerIDs returns the IDs of all brokers, sorted.
 func (c *Configs) brokerIDs() []int32 {
 	if all := c.store.Image().Registered; len(all) > 0 {
 		return slices.Sorted(maps.Keys(all))
@@ -151,14 +152,14 @@ func (c *Configs) brokerIDs() []int32 {
 func (c *Configs) brokers() string {
 	ids := c.brokerIDs()
 	if len(ids) == 1 {
-		return fmt.Sprintf("only broker %d", ids[0])
+		return fmt.Sprintf("broker %d", ids[0])
 	}
 	return "brokers " + strings.Trim(fmt.Sprint(ids), "[]")
 }
 
 func (c *Configs) findGroup(name string) (*target, error) {
 	if name == "" {
-		return nil, fmt.Errorf("%w: the group's name is empty", ErrResource)
+		return nil, fmt.Errorf("%w: the group ID is empty", ErrResource)
 	}
 	v, own := c.live.View(), c.store.Image().Groups[name]
 	return &target{
@@ -170,8 +171,8 @@ func (c *Configs) findGroup(name string) (*target, error) {
 	}, nil
 }
 
-// Describe lists the settings of a resource, by name; only those of names, where there are any. Errors: ErrNoTopic, ErrName,
-// ErrResource.
+// Describe returns a resource's settings, sorted by name, and limited to names unless that is empty. Errors:
+// ErrNoTopic, ErrName, ErrResource.
 func (c *Configs) Describe(r Resource, names []string) ([]config.Entry, error) {
 	t, err := c.find(r)
 	if err != nil {
@@ -180,14 +181,14 @@ func (c *Configs) Describe(r Resource, names []string) ([]config.Entry, error) {
 	return t.tell(names), nil
 }
 
-// Effective lists the settings that a topic would have with settings of its own.
+// Effective returns the settings that a topic with these overrides would have.
 func (c *Configs) Effective(own map[string]string) []config.Entry {
 	return c.live.View().DescribeTopic(own, nil)
 }
 
-// Alter sets all of a resource's own settings: those that are not among next are taken back. A nil value is refused. With
-// validateOnly it only says whether it could be done. What was changed has taken effect when it returns. Errors: ErrNoTopic, ErrName,
-// ErrResource, ErrSetting, ErrChange, meta.ErrTooLong, engine.ErrFull and the disk's.
+// Alter replaces all overrides of a resource with next, in which a nil value is an error. The change is in effect when
+// it returns. With validateOnly it changes nothing. Errors: ErrNoTopic, ErrName, ErrResource, ErrSetting, ErrChange,
+// meta.ErrTooLong, engine.ErrFull and the disk's.
 func (c *Configs) Alter(ctx context.Context, r Resource, next map[string]*string, validateOnly bool) error {
 	return c.alter(ctx, r, validateOnly, func(t *target) (map[string]string, error) {
 		changes := make([]config.Change, 0, len(next))
@@ -203,13 +204,14 @@ func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, changes []co
 	return c.IncrementalAlterOther(ctx, r, nil, changes, validateOnly)
 }
 
-// IncrementalAlterOther is IncrementalAlter for another broker. lists are those that are appended to or subtracted from, as they are there: its file is not
-// known here.
+// IncrementalAlter applies changes to a resource's overrides atomically, and is otherwise like Alter. If the resource
+// is another broker, whose configuration file is unknown here, lists has its current values of the list settings that
+// changes append to or subtract from. Otherwise lists is nil.
 func (c *Configs) IncrementalAlterOther(ctx context.Context, r Resource, lists map[string]string, changes []config.Change, validateOnly bool) error {
 	return c.alter(ctx, r, validateOnly, func(t *target) (map[string]string, error) {
 		own := map[string]string{}
 		maps.Copy(own, lists)
-		maps.Copy(own, t.own) // which may have been set since
+		maps.Copy(own, t.own) // an override may have been set since lists was read
 		return config.Apply(t.table, own, t.now, c.notes.current(changes))
 	})
 }
@@ -227,7 +229,7 @@ func (c *Configs) alterOne(ctx context.Context, r Resource, validateOnly bool, d
 	}
 	defer c.catalog.give()
 	if r == (Resource{Kind: TopicResource}) {
-		return fmt.Errorf("%w: there are no settings of all topics; set the broker's, which they follow", ErrChange)
+		return fmt.Errorf("%w: topics have no default resource; change the broker's defaults instead", ErrChange)
 	}
 	t, err := c.find(r)
 	if err != nil {
@@ -253,8 +255,8 @@ func (c *Configs) alterOne(ctx context.Context, r Resource, validateOnly bool, d
 	return nil
 }
 
-// Resources lists what could be configured or has settings: topics, brokers, groups that have some; only of kinds, where there are
-// any. In order of kind and name.
+// Resources returns all topics, all brokers, and the groups that have overrides, sorted by kind and name, and limited
+// to kinds unless that is empty.
 func (c *Configs) Resources(kinds []ResourceKind) []Resource {
 	var out []Resource
 	for _, t := range c.catalog.All() {

@@ -26,7 +26,7 @@ import (
 
 func ptr(s string) *string { return &s }
 
-// set makes changes KEY=VALUE to a resource; KEY alone takes it back.
+// set applies KEY=VALUE changes to a resource; a bare KEY deletes the override.
 func (r *room) set(res Resource, changes ...string) error {
 	var out []config.Change
 	for _, c := range changes {
@@ -46,7 +46,7 @@ func (r *room) mustSet(res Resource, changes ...string) {
 	}
 }
 
-// value is how a setting is described, and where it comes from.
+// value returns a setting's described value and origin.
 func (r *room) value(res Resource, name string) string {
 	r.t.Helper()
 	e, err := r.Configs.Describe(res, []string{name})
@@ -86,10 +86,10 @@ func TestSettingsOfATopicChangeWhileItIsOpen(t *testing.T) {
 		t.Errorf("%+v, want %+v; and the old Topic must stay as it was", a.Rules, want)
 	}
 	if err := put(t, first, big(1000)); !errors.Is(err, engine.ErrTooLarge) {
-		t.Errorf("%v: the open log takes what is too large", err)
+		t.Errorf("%v: the open log accepted an oversized batch", err)
 	}
 	if r.ByID(a.ID) != a || a.slots[1].p != first.slots[1].p {
-		t.Error("the topic has other partitions, or is another by its id")
+		t.Error("the new Topic has different partitions, or ByID returns another")
 	}
 	r.mustSet(res, "max.message.bytes", "cleanup.policy=delete")
 	if err := put(t, r.Topic("a"), big(1000)); err != nil {
@@ -112,7 +112,7 @@ func TestAlterConfigsReplacesAll(t *testing.T) {
 	r.mustSet(res, "retention.ms=5", "segment.ms=6")
 	next := map[string]*string{"segment.ms": ptr("7"), "flush.ms": ptr("8")}
 	if err := r.Configs.Alter(t.Context(), res, next, true); err != nil || r.value(res, "segment.ms") != "6@1" {
-		t.Errorf("only asked: %v, %s", err, r.value(res, "segment.ms"))
+		t.Errorf("validate only: %v, %s", err, r.value(res, "segment.ms"))
 	}
 	if err := r.Configs.Alter(t.Context(), res, next, false); err != nil {
 		t.Fatal(err)
@@ -135,24 +135,24 @@ func TestRefusedChangesChangeNothing(t *testing.T) {
 		changes []string
 		want    error
 	}{
-		"no such topic":         {Resource{TopicResource, "b"}, []string{"segment.ms=1"}, ErrNoTopic},
-		"no name":               {Resource{TopicResource, ""}, []string{"segment.ms=1"}, ErrChange},
-		"unknown key":           {topic, []string{"segment.ms=1", "x=1"}, ErrSetting},
-		"bad value":             {topic, []string{"segment.ms=0"}, ErrSetting},
-		"cannot be honoured":    {topic, []string{"remote.storage.enable=true"}, ErrSetting},
-		"two that contradict":   {topic, []string{"min.compaction.lag.ms=2", "max.compaction.lag.ms=1"}, ErrSetting},
-		"offsets would go":      {Resource{TopicResource, OffsetsTopic}, []string{"cleanup.policy=compact,delete"}, ErrSetting},
-		"another broker":        {Resource{BrokerResource, "2"}, []string{"max.connections=5"}, ErrResource},
-		"a broker of words":     {Resource{BrokerResource, "x"}, []string{"max.connections=5"}, ErrResource},
-		"needs a restart":       {Resource{BrokerResource, "1"}, []string{"num.partitions=5"}, ErrChange},
-		"needs a restart, all":  {Resource{BrokerResource, ""}, []string{"listeners=PLAINTEXT://:1"}, ErrChange},
-		"not for all":           {Resource{BrokerResource, ""}, []string{"ssl.keystore.location=x"}, ErrChange},
-		"a password":            {Resource{BrokerResource, "1"}, []string{"ssl.keystore.password=secret"}, ErrChange},
-		"a broker's bad value":  {Resource{BrokerResource, "1"}, []string{"num.io.threads=0"}, ErrChange},
-		"no group":              {Resource{GroupResource, ""}, []string{"consumer.session.timeout.ms=45000"}, ErrResource},
-		"beyond the broker's":   {Resource{GroupResource, "g"}, []string{"consumer.session.timeout.ms=99999"}, ErrSetting},
-		"loggers":               {Resource{8, "1"}, []string{"x=DEBUG"}, ErrResource},
-		"topic key of a broker": {Resource{BrokerResource, "1"}, []string{"retention.ms=5"}, ErrSetting},
+		"no such topic":                 {Resource{TopicResource, "b"}, []string{"segment.ms=1"}, ErrNoTopic},
+		"no name":                       {Resource{TopicResource, ""}, []string{"segment.ms=1"}, ErrChange},
+		"unknown key":                   {topic, []string{"segment.ms=1", "x=1"}, ErrSetting},
+		"bad value":                     {topic, []string{"segment.ms=0"}, ErrSetting},
+		"unsupported value":             {topic, []string{"remote.storage.enable=true"}, ErrSetting},
+		"contradictory values":          {topic, []string{"min.compaction.lag.ms=2", "max.compaction.lag.ms=1"}, ErrSetting},
+		"retention on offsets":          {Resource{TopicResource, OffsetsTopic}, []string{"cleanup.policy=compact,delete"}, ErrSetting},
+		"another broker":                {Resource{BrokerResource, "2"}, []string{"max.connections=5"}, ErrResource},
+		"non-numeric broker":            {Resource{BrokerResource, "x"}, []string{"max.connections=5"}, ErrResource},
+		"needs a restart":               {Resource{BrokerResource, "1"}, []string{"num.partitions=5"}, ErrChange},
+		"needs a restart, cluster-wide": {Resource{BrokerResource, ""}, []string{"listeners=PLAINTEXT://:1"}, ErrChange},
+		"per-broker only":               {Resource{BrokerResource, ""}, []string{"ssl.keystore.location=x"}, ErrChange},
+		"a password":                    {Resource{BrokerResource, "1"}, []string{"ssl.keystore.password=secret"}, ErrChange},
+		"bad broker value":              {Resource{BrokerResource, "1"}, []string{"num.io.threads=0"}, ErrChange},
+		"no group":                      {Resource{GroupResource, ""}, []string{"consumer.session.timeout.ms=45000"}, ErrResource},
+		"beyond the broker's limit":     {Resource{GroupResource, "g"}, []string{"consumer.session.timeout.ms=99999"}, ErrSetting},
+		"loggers":                       {Resource{8, "1"}, []string{"x=DEBUG"}, ErrResource},
+		"topic key of a broker":         {Resource{BrokerResource, "1"}, []string{"retention.ms=5"}, ErrSetting},
 	} {
 		if err := r.set(c.res, c.changes...); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -162,10 +162,10 @@ func TestRefusedChangesChangeNothing(t *testing.T) {
 		t.Errorf("nil: %v", err)
 	}
 	if r.store.Image() != before {
-		t.Error("a refused change was written")
+		t.Error("a rejected change was written")
 	}
 	if err := r.set(Resource{8, "1"}, "x=DEBUG"); !strings.Contains(fmt.Sprint(err), "broker-logger") {
-		t.Errorf("%v does not say what is not served", err)
+		t.Errorf("%v does not name the unsupported resource type", err)
 	}
 	for _, res := range []Resource{{TopicResource, "b"}, {BrokerResource, "2"}, {8, "1"}} {
 		if _, err := r.Configs.Describe(res, nil); err == nil {
@@ -186,10 +186,10 @@ func TestBrokerSettingsReachAllTopicsThatFollow(t *testing.T) {
 	r.mustSet(Resource{BrokerResource, ""}, "message.max.bytes=1000", "log.cleanup.policy=compact")
 	r.mustSet(Resource{BrokerResource, "1"}, "message.max.bytes=2000")
 	if err := put(t, r.Topic("follows"), big(2000)); !errors.Is(err, engine.ErrTooLarge) || !r.Topic("follows").Rules.RequiresKey {
-		t.Errorf("%v: the broker's setting does not count", err)
+		t.Errorf("%v: the broker's setting is not in effect", err)
 	}
 	if err := put(t, r.Topic("own"), big(2000)); err != nil {
-		t.Errorf("%v: the topic's own does not count", err)
+		t.Errorf("%v: the topic's override is not in effect", err)
 	}
 	if got := r.value(Resource{TopicResource, "follows"}, "max.message.bytes"); got != "2000@2" {
 		t.Error(got)
@@ -249,7 +249,7 @@ func TestDurabilityChangesWithTheSetting(t *testing.T) {
 	write(t, r.Topic("a"))
 	r.mustSet(Resource{TopicResource, "a"}, "flush.messages=1")
 	write(t, r.Topic("a"))
-	after := open(t, fs.Crash(rand.New(rand.NewPCG(1, 1)), 0)) // all that was not flushed is gone
+	after := open(t, fs.Crash(rand.New(rand.NewPCG(1, 1)), 0)) // loses all unflushed data
 	if p, err := after.Topic("a").Partition(0); err != nil || p.HighWatermark() != 2 {
 		t.Errorf("%v: ends at %d, want both records: the second change has flushed the first", err, p.HighWatermark())
 	}
@@ -270,11 +270,11 @@ func TestAddPartitions(t *testing.T) {
 		want        error
 	}{
 		"no such topic":    {"b", 3, nil, ErrNoTopic},
-		"as many":          {"a", 2, nil, ErrPartitions},
+		"unchanged":        {"a", 2, nil, ErrPartitions},
 		"fewer":            {"a", 1, nil, ErrPartitions},
 		"negative":         {"a", -1, nil, ErrPartitions},
 		"too many":         {"a", meta.MaxPartitions + 1, nil, ErrPartitions},
-		"the broker's":     {TransactionsTopic, 100, nil, ErrInternal},
+		"internal topic":   {TransactionsTopic, 100, nil, ErrInternal},
 		"too few assigned": {"a", 4, [][]int32{{1}}, ErrAssignment},
 		"another broker":   {"a", 3, [][]int32{{2}}, ErrAssignment},
 		"two replicas":     {"a", 3, [][]int32{{1, 2}}, ErrAssignment},
@@ -353,7 +353,7 @@ func TestWatch(t *testing.T) {
 	cancel, err := r.Watch(t.Context(), func(e Event) {
 		seen = append(seen, fmt.Sprint(e.Topic.Name, " ", []string{"created", "deleted", "grown", "changed"}[e.Kind], " ", e.Topic.Partitions))
 		if visible := r.Topic(e.Topic.Name); (visible == nil) != (e.Kind == Deleted) {
-			t.Errorf("%s is told of before it is visible", e.Topic.Name)
+			t.Errorf("%s: the event preceded the change to the view", e.Topic.Name)
 		}
 	})
 	if err != nil {
@@ -386,20 +386,20 @@ func TestInternalTopicsAreMadeAsTheBrokerSays(t *testing.T) {
 			t.Errorf("again: %v", err)
 		}
 		if _, err := r.Create(t.Context(), Spec{Name: name}); !errors.Is(err, ErrName) {
-			t.Errorf("a client made %s: %v", name, err)
+			t.Errorf("a client created %s: %v", name, err)
 		}
 	}
 }
 
-// TestChangesCutAnywhere cuts the power at each operation of a history of changes: what returned is there after recovery, what was not
-// asked for is not, and every topic has its partitions.
+// TestChangesSurviveCrashAnywhere cuts the power at each disk operation of a sequence of changes. After recovery every
+// completed change is present, no unrequested one is, and every topic has its partitions.
 func TestChangesCutAnywhere(t *testing.T) {
 	stride := 1
-	if testing.Short() { // under the race detector, where each cut costs ten times as much
+	if testing.Short() { // under the race detector each crash costs ten times as much
 		stride = 7
 	}
 	for n := 0; ; n += stride {
-		var left atomic.Int64 // asked by the engine's own goroutines too
+		var left atomic.Int64 // also read by the engine's goroutines
 		left.Store(int64(n))
 		var cut atomic.Bool
 		mem := disk.NewMem()
@@ -421,17 +421,17 @@ func TestChangesCutAnywhere(t *testing.T) {
 		r := open(t, mem.Crash(rng, []float64{0, 0.5, 1}[n%3]))
 		got := stateOf(r)
 		if got != states[returned] && got != states[begun] {
-			t.Fatalf("cut at operation %d: %q; returned had %q, begun %q", n, got, states[returned], states[begun])
+			t.Fatalf("crash at operation %d: state %q; last completed %q, last started %q", n, got, states[returned], states[begun])
 		}
 		for _, topic := range r.All() {
 			for i := range topic.Partitions {
 				if _, err := topic.Partition(int32(i)); err != nil {
-					t.Fatalf("cut at operation %d: %s-%d: %v", n, topic.Name, i, err)
+					t.Fatalf("crash at operation %d: %s-%d: %v", n, topic.Name, i, err)
 				}
 			}
 		}
 		if strings.Contains(r.logs.String(), "belongs to no topic") {
-			t.Fatalf("cut at operation %d: %s", n, r.logs)
+			t.Fatalf("crash at operation %d: %s", n, r.logs)
 		}
 		r.close()
 		if !cut.Load() {
@@ -443,7 +443,7 @@ func TestChangesCutAnywhere(t *testing.T) {
 
 var errCut = errors.New("power cut")
 
-// states are what there is after each step of changes.
+// states lists the state after each step of changes.
 var states = []string{"", "a 1", "a 3", "a 3 segment.ms=5", "a 3 segment.ms=5 broker", "broker"}
 
 func stateOf(r *room) string {
@@ -460,7 +460,7 @@ func stateOf(r *room) string {
 	return strings.Join(out, " ")
 }
 
-// changes goes through states until the power goes, and gives the last that was reached, and the last that was begun.
+// changes steps through states until the power is cut, and returns the last state reached and the last one started.
 func changes(fs disk.FS) (returned, begun int) {
 	c, close := openQuietly(fs)
 	if c == nil {
@@ -489,7 +489,7 @@ func changes(fs disk.FS) (returned, begun int) {
 }
 
 func TestPartitionsThatCannotBeOpenedAreTakenBack(t *testing.T) {
-	var full atomic.Bool // asked by the engine's own goroutines too
+	var full atomic.Bool // also read by the engine's goroutines
 	var made atomic.Int64
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 		if full.Load() && strings.HasSuffix(name, ".log") && op == "create" && made.Add(1) > 1 {
@@ -506,16 +506,16 @@ func TestPartitionsThatCannotBeOpenedAreTakenBack(t *testing.T) {
 		t.Fatalf("%v, want ErrFull", err)
 	}
 	if r.Topic("a") != a || r.store.Image().Topics.Get("a").Partitions != 1 {
-		t.Error("half of the partitions are left")
+		t.Error("the new partitions were not rolled back")
 	}
 	r.wantNames("a-0")
 	if _, err := r.AddPartitions(t.Context(), "a", 4, nil); err != nil {
-		t.Errorf("with room again: %v", err)
+		t.Errorf("with free space: %v", err)
 	}
 }
 
-// The metadata's log is begun anew by a snapshot while the broker runs; what is left of it is read by the next start, after a crash
-// too.
+// TestMetadataLogStaysShort checks that snapshots trim the metadata log at run time, and that it recovers after a
+// crash.
 func TestMetadataLogStaysShort(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
@@ -544,7 +544,7 @@ func TestMetadataLogStaysShort(t *testing.T) {
 	}
 }
 
-// TestSettingsWithoutEffectAreKept: they are taken with all others, shown, still there after a restart, and named once in the log.
+// TestSettingsWithoutEffectAreKept checks that they are accepted, described, persisted, and logged once.
 func TestSettingsWithoutEffectAreKept(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
@@ -566,14 +566,15 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 	r.mustSet(Resource{TopicResource, "a"}, "file.delete.delay.ms=2000", "message.downconversion.enable=false", "unclean.leader.election.enable=true")
 	for _, name := range []string{"file.delete.delay.ms", "local.retention.ms", "remote.log.copy.disable", "leader.replication.throttled.rate", "log.cleaner.threads", "num.io.threads", "num.network.threads"} {
 		if got := strings.Count(r.logs.String(), "setting="+name+" "); got != 1 {
-			t.Errorf("%s is named %d times", name, got)
+			t.Errorf("%s is logged %d times", name, got)
 		}
 	}
 	if got := strings.Count(r.logs.String(), "no effect"); got != 7 {
-		t.Errorf("%d settings are named, want those 7:\n%s", got, r.logs.String())
+		t.Errorf("%d settings are logged, want those 7:\n%s", got, r.logs.String())
 	}
-	if got := strings.Count(r.logs.String(), "Kafka 4 has dropped it"); got != 2 || len(r.Topic("a").Settings) != len(set) { // one less, one more
-		t.Errorf("%d settings are passed over, want 2; %v is set", got, r.Topic("a").Settings)
+	// one removed, one added
+	if got := strings.Count(r.logs.String(), "Kafka 4 has removed"); got != 2 || len(r.Topic("a").Settings) != len(set) {
+		t.Errorf("%d settings are ignored, want 2; the overrides are %v", got, r.Topic("a").Settings)
 	}
 	r.close()
 	r = open(t, fs)
@@ -593,7 +594,8 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 	}
 }
 
-// TestDurabilityThatWasRefused: what a full disk has kept from the logs is made up for when it is asked for again, and not only said.
+// TestFailedDurabilityChangeIsReapplied checks that repeating a change that failed on a full disk applies it to the
+// logs, although the metadata already has it.
 func TestDurabilityThatWasRefused(t *testing.T) {
 	var full atomic.Bool
 	mem := disk.NewMem()
@@ -613,7 +615,7 @@ func TestDurabilityThatWasRefused(t *testing.T) {
 	full.Store(false)
 	r.mustSet(a, "flush.messages=1")
 	write(t, r.Topic("a"))
-	after := open(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)) // all that was not flushed is gone
+	after := open(t, mem.Crash(rand.New(rand.NewPCG(1, 1)), 0)) // loses all unflushed data
 	if p, err := after.Topic("a").Partition(0); err != nil || p.HighWatermark() != 1 {
 		t.Errorf("%v: ends at %d, and a record was acknowledged", err, p.HighWatermark())
 	}

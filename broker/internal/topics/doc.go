@@ -1,42 +1,42 @@
-// Package topics is the topics of this broker, made so: what the metadata says exists, and the open partitions behind it; and what may
-// be configured, brought into effect.
+// Package topics reconciles this broker's open partitions with the metadata, and applies dynamic configuration.
 //
-// It decides which names, partition counts and settings are taken, in what order a topic comes, changes and goes, and what its
-// settings mean to its logs (settings.go) and to producers (admit). It is not the metadata (meta), not the partitions (partition) and
-// not the definitions of settings (config); it knows no wire message.
+// It validates names, partition counts and settings, orders the steps of creating, changing and deleting a topic, and
+// translates topic settings into log options (settings.go) and validation rules for producers (package admit). The
+// metadata is in package meta, replicas are in partition, and setting definitions are in config. It knows no protocol
+// message.
 //
-// # Changes, and a crash in between
+// # Changes and crash recovery
 //
-//	create: record topicCreated, durable ──▶ create the logs ──▶ publish        crash: the next Open creates the logs
-//	delete: record topicDeleted, durable ──▶ drop the logs ──▶ record dropped   crash: the next Open drops the logs
-//	grow:   record partitionsSet, durable ──▶ create the logs ──▶ publish       crash: the next Open creates the logs
-//	alter:  record of all settings, durable ──▶ publish ──▶ the open logs follow ──▶ tell who watches
+//	create: persist topicCreated  ──▶ create the logs ──▶ publish          crash: the next Open creates the logs
+//	delete: persist topicDeleted  ──▶ delete the logs ──▶ persist dropped  crash: the next Open deletes the logs
+//	grow:   persist partitionsSet ──▶ create the logs ──▶ publish          crash: the next Open creates the logs
+//	alter:  persist all settings  ──▶ publish ──▶ update the open logs ──▶ notify watchers
 //
 // # Invariants
 //
-//	T1  A topic, or a partition of it, is visible only when its record is durable and its logs exist.
-//	T2  A log is dropped only when a durable record says that its topic was deleted, or that others have its partition, or when it was
-//	    made a moment ago for a partition that could not be. A log that no record mentions is left alone, and named in the log:
-//	    metadata that is lost must not take the data with it.
-//	T3  A new topic, or partition, never begins with the data of an old one.
-//	T4  A damaged partition is offline; the others, and the broker, go on.
-//	T5  A Topic does not change: whoever holds one while its settings do sees the old ones, and the same partitions.
-//	T6  What an alteration said has taken effect, in the rules for producers and in the logs, when it returns.
+//	T1  A topic or partition is visible only when its metadata record is durable and its logs exist.
+//	T2  A log is deleted only when a durable record says that its topic was deleted or its partition reassigned, or
+//	    to roll back a failed creation. An orphan log, which no record mentions, is kept and reported: losing
+//	    metadata must not lose the data too.
+//	T3  A new topic or partition never starts with the data of an old one.
+//	T4  A corrupt partition goes offline; the broker and the other partitions keep running.
+//	T5  A Topic is immutable. After a change its holder still sees the old settings, and the same partitions.
+//	T6  When an alter call returns, the new settings are in effect in the validation rules and in the logs.
 //
-// # Who does what
+// # Types
 //
-//	Keeper     decides what is taken, and has its maker make it so
-//	alone      the maker of a broker without others: it records a change, and carries it out at once
-//	placement  the maker of a cluster: it has the metadata say which topics there are and where, and waits until they are so here
-//	upkeep     has the topics of a cluster follow its metadata here
-//	replicas   this broker's copies of a cluster's partitions, each in its role
-//	Configs    what may be configured, and brought into effect
-//	Catalog    the topics that are visible, for all who look or wait
+//	Registry           validates changes to topics and passes them to its backend
+//	standaloneBackend  on a single broker, records a change and applies it immediately
+//	clusterBackend     in a cluster, writes a change to the metadata log and waits for the reconciler
+//	reconciler         applies each new metadata image to this broker's topics
+//	replicaManager     opens and deletes this broker's replicas, and sets their roles
+//	Configs            describes, validates and applies dynamic settings
+//	Catalog            the visible topics, for lookups and watchers
 //
 // # Locks
 //
-// Who creates, deletes or grows a topic holds its name (Keeper.busy) until its logs are made or gone, side by side (side.go), and nobody
-// else waits for that. Catalog.turn (a token) is taken after it, to change what is visible, and is held over alter, I/O included; lookups
-// take no lock. Under it, in this order: Catalog.watching and config.Live's own lock, each while those who watch are called. progress.mu
-// is taken for a moment, under the turn or alone, and nothing is taken under it.
+// Creating, deleting or growing a topic locks its name (Registry.names) until the logs are created or deleted; other
+// topics do not wait for that. The catalog lock (Catalog.token) comes next. It is held to change the view, and for a
+// whole alter call, I/O included. Lookups take no lock. Under it come, in this order, Catalog.watchMu and config.Live's
+// lock, each held while its watchers are called. progress.mu is a leaf lock.
 package topics

@@ -11,16 +11,16 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// setLive brings what was set over the wire into effect for whoever asks live. Callers have the turn.
+// setLive loads the dynamic broker settings from the metadata into live. The caller holds the catalog lock.
 func (c *Configs) setLive() {
 	i := c.store.Image()
 	node := int32(c.live.View().Int("node.id"))
 	for _, what := range c.live.Set(maps.Clone(i.Brokers[node]), maps.Clone(i.Brokers[meta.EveryBroker])) {
-		c.log.Warn("a setting of the broker in the metadata does not count", "setting", what)
+		c.log.Warn("ignoring a dynamic broker setting in the metadata", "setting", what)
 	}
 }
 
-// changeTopic makes new settings of a topic durable, and then true. Callers have the turn.
+// changeTopic persists and applies a topic's new settings. The caller holds the catalog lock.
 func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]string) error {
 	if err := c.store.Topics().Change(ctx, t.ID, next); err != nil {
 		return err
@@ -36,7 +36,8 @@ func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]str
 	return c.follow([]*Topic{t})
 }
 
-// changeBroker makes new settings of a broker durable, and then true, for all topics too. Callers have the turn.
+// changeBroker persists a broker's new settings and applies them, also to all topics. The caller holds the catalog
+// lock.
 func (c *Configs) changeBroker(ctx context.Context, node int32, next map[string]string) error {
 	if err := c.store.SetBroker(ctx, node, next); err != nil || c.catalog.clustered() {
 		return err
@@ -45,13 +46,13 @@ func (c *Configs) changeBroker(ctx context.Context, node int32, next map[string]
 	return c.follow(c.catalog.All())
 }
 
-// follow brings topics to what the metadata and the broker's settings say. The rules for producers come first, so that no batch is
-// taken by an old one once a log has changed. Callers have the turn. Errors: the disk's.
+// refresh applies the current topic and broker settings to topics. It publishes the validation rules first, so that no
+// batch is accepted under old rules once a log has changed. The caller holds the catalog lock. Errors: the disk's.
 func (c *Configs) follow(old []*Topic) error {
 	view := *c.catalog.view.Load()
 	var changed []*Topic
 	for _, o := range old {
-		now := o.Topic // in a cluster what else has changed of it is upkeep's to carry out
+		now := o.Topic // in a cluster the reconciler applies changes to the topic itself
 		if !c.catalog.clustered() {
 			now = c.store.Image().ByID.Get(o.ID)
 		}
@@ -73,7 +74,8 @@ func (c *Configs) follow(old []*Topic) error {
 	return err
 }
 
-// makeUp gives logs the options that they could not get before, as a change of their durability needs room on the disk. Callers have the turn.
+// retryOptions sets log options that failed earlier; changing a log's durability needs disk space. The caller holds the
+// catalog lock.
 func (c *Configs) makeUp() error {
 	if !c.owed.Load() {
 		return nil
@@ -83,7 +85,8 @@ func (c *Configs) makeUp() error {
 	return err
 }
 
-// setOptions gives the logs of topics their options. A log that is closed is going with the engine: it is opened with the new ones.
+// setOptions applies the topics' options to all their logs and returns the first error. It skips closed logs, which get
+// the new options when they are reopened.
 func setOptions(topics []*Topic) error {
 	var mu sync.Mutex
 	var failed error

@@ -7,29 +7,29 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// CheckPartitions says whether a topic could have so many partitions, and the new ones assignments, where they are given (nil: they are
-// not). Errors: ErrNoTopic, ErrInternal, ErrPartitions, ErrAssignment.
+// CheckPartitions validates growing a topic to total partitions. assignments, unless nil, has the replicas of the new
+// ones. Errors: ErrNoTopic, ErrInternal, ErrPartitions, ErrAssignment.
 func (k *Keeper) CheckPartitions(name string, total int, assignments [][]int32) error {
 	t := k.Topic(name)
 	switch {
 	case t == nil:
 		return fmt.Errorf("%w: %q", ErrNoTopic, name)
 	case t.Internal:
-		return fmt.Errorf("%w: %q: what is in it is found by its number of partitions", ErrInternal, name)
+		return fmt.Errorf("%w: %q maps keys to partitions by its partition count", ErrInternal, name)
 	case total == t.Partitions:
-		return fmt.Errorf("%w: topic %q has %d already", ErrPartitions, name, total)
+		return fmt.Errorf("%w: topic %q already has %d", ErrPartitions, name, total)
 	case total < t.Partitions:
-		return fmt.Errorf("%w: topic %q has %d, and %d would be fewer; partitions cannot be taken away", ErrPartitions, name, t.Partitions, total)
+		return fmt.Errorf("%w: topic %q has %d, which cannot be reduced to %d", ErrPartitions, name, t.Partitions, total)
 	case total > meta.MaxPartitions:
 		return fmt.Errorf("%w: %d; a topic has at most %d", ErrPartitions, total, meta.MaxPartitions)
 	case assignments != nil && len(assignments) != total-t.Partitions:
-		return fmt.Errorf("%w: %d partitions are added, and %d assigned", ErrAssignment, total-t.Partitions, len(assignments))
+		return fmt.Errorf("%w: %d new partitions, but %d assignments", ErrAssignment, total-t.Partitions, len(assignments))
 	}
 	return k.maker.checkAssignments(t.Partitions, assignments)
 }
 
-// AddPartitions gives a topic more partitions, durably, until it has total. Records with keys go elsewhere from then on, which is the
-// clients' to know. Errors: those of CheckPartitions, ErrInTheWay, engine.ErrFull and the disk's.
+// AddPartitions durably grows a topic to total partitions. Clients then map keys to different partitions. Errors: those
+// of CheckPartitions, ErrDirConflict, engine.ErrFull and the disk's.
 func (k *Keeper) AddPartitions(ctx context.Context, name string, total int, assignments [][]int32) (*Topic, error) {
 	release, err := k.busy.hold(ctx, name)
 	if err != nil {

@@ -8,13 +8,14 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// internalTopics are the broker's own, beside the metadata: how they are made is said by keys of the broker.
+// internalTopics maps the internal topics, other than the metadata log, to the broker settings that configure them.
 var internalTopics = map[string]struct{ partitions, segmentBytes, replicas string }{
 	OffsetsTopic:      {"offsets.topic.num.partitions", "offsets.topic.segment.bytes", "offsets.topic.replication.factor"},
 	TransactionsTopic: {"transaction.state.log.num.partitions", "transaction.state.log.segment.bytes", "transaction.state.log.replication.factor"},
 }
 
-// Factor is how many replicas one of the brokers' own topics should have, as soon as there are so many brokers; 0: another topic.
+// InternalReplicationFactor returns the configured replication factor of an internal topic, which it gets once there
+// are enough brokers. For other topics it returns 0.
 func Factor(v *config.View, t *meta.Topic) int {
 	if keys, own := internalTopics[t.Name]; own {
 		return v.Int(keys.replicas)
@@ -64,18 +65,18 @@ var fixedForInternal = map[string]string{
 	"compression.type": "coordinators write uncompressed records",
 }
 
-// Internal says whether a topic is one of the broker's own.
+// Internal reports whether name is an internal topic.
 func Internal(name string) bool {
 	_, ok := internalTopics[name]
 	return ok
 }
 
-// EnsureInternal gives one of the broker's own topics, made when it is missing; another name is a bug and panics. Errors: those of
+// EnsureInternal returns an internal topic, creating it if necessary. It panics for any other name. Errors: those of
 // Create.
 func (k *Keeper) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
 	keys, ok := internalTopics[name]
 	if !ok {
-		panic("topics: not one of the broker's own: " + name)
+		panic("topics: not an internal topic: " + name + name)
 	}
 	if t := k.Topic(name); t != nil {
 		return t, nil
@@ -84,7 +85,7 @@ func (k *Keeper) EnsureInternal(ctx context.Context, name string) (*Topic, error
 	t, err := k.Create(ctx, Spec{Name: name, Internal: true, Partitions: v.Int(keys.partitions), Settings: map[string]string{
 		"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.Value(keys.segmentBytes).Raw,
 	}})
-	if other := k.Topic(name); other != nil && err != nil { // another connection was faster
+	if other := k.Topic(name); other != nil && err != nil { // a concurrent request created it
 		return other, nil
 	}
 	return t, err

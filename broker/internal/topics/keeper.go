@@ -10,31 +10,32 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// Keeper has topics come, grow and go: it decides what is taken, and has it made so. Its methods may be called by any goroutine.
+// Registry creates, grows and deletes topics. It is safe for concurrent use.
 type Keeper struct {
-	*Catalog          // for who only looks
+	*Catalog          // lookups
 	Configs  *Configs // of topics, brokers and groups
 
 	store  *meta.Store
 	live   *config.Live
 	notes  *notes
-	busy   names // of topics whose logs come or go; taken before the turn
+	busy   names // taken before the catalog lock
 	maker  maker
-	upkeep *upkeep // nil: there are no other brokers
+	upkeep *upkeep // nil on a standalone broker
 
-	elsewhere func(ctx context.Context, s Spec) error // Member.Create, where there are other brokers
+	elsewhere func(ctx context.Context, s Spec) error // Cluster.Create; nil on a standalone broker
 }
 
-// maker makes true what a Keeper takes. It is alone, or placement among other brokers. The name of the topic is held meanwhile.
+// backend carries out the changes that a Registry has validated. For create, grow and delete the caller has locked the
+// topic's name.
 type maker interface {
 	create(ctx context.Context, s Spec) (*Topic, error)
 	grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error)
 	delete(ctx context.Context, id meta.UUID) error
-	checkAssignments(first int, assignments [][]int32) error // needs no name
-	replicas(s Spec) (int, error)                            // that each partition would get; it needs no name either
+	checkAssignments(first int, assignments [][]int32) error
+	replicas(s Spec) (int, error) // the replication factor that the topic would get
 }
 
-// newKeeper brings the settings in the metadata into effect. Who calls it gives the Keeper its maker.
+// newRegistry applies the dynamic settings in the metadata. The caller sets the backend.
 func newKeeper(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) *Keeper {
 	n := &notes{log: log}
 	k := &Keeper{
@@ -45,39 +46,40 @@ func newKeeper(c *Catalog, s *meta.Store, live *config.Live, log *slog.Logger) *
 	return k
 }
 
-// Live is the broker's settings as they are now, for packages that follow them.
+// Live returns the broker's current settings, for packages that watch them.
 func (k *Keeper) Live() *config.Live { return k.live }
 
-// Store is the metadata that is made so.
+// Store returns the metadata store.
 func (k *Keeper) Store() *meta.Store { return k.store }
 
-// Spec is a topic to be made. Partitions and Replicas 0 mean the default.
+// Spec describes a topic to create. Zero Partitions or Replicas selects the default. Its fields must match
+// rpc.TopicSpec's, to which it is converted.
 type Spec struct {
 	Name       string
 	Partitions int
-	Replicas   int // of each partition; in a cluster
+	Replicas   int // replication factor; used only in a cluster
 	Settings   map[string]string
-	Internal   bool      // by the broker itself
-	Assigned   [][]int32 // the brokers of each partition, instead of Partitions and Replicas; nil: anywhere
+	Internal   bool      // requested by the broker itself
+	Assigned   [][]int32 // explicit replica assignment, instead of Partitions and Replicas; may be nil
 }
 
-// AlikeError is an ErrName that names another topic, which not everybody may know of.
+// CollisionError is an ErrName that names another topic, which the client may not be authorized to know about.
 type AlikeError struct{ Name, Other string }
 
 func (e *AlikeError) Error() string {
-	return fmt.Sprintf("%v: %q would be the same as %q in metrics, where '.' and '_' are one", ErrName, e.Name, e.Other)
+	return fmt.Sprintf("%v: %q collides with %q in metrics, which do not distinguish '.' and '_'", ErrName, e.Name, e.Other)
 }
 
-// Unwrap makes it an ErrName.
+// Unwrap returns ErrName.
 func (e *AlikeError) Unwrap() error { return ErrName }
 
-// Check says whether the topic could be made now, and fills in the defaults. Errors: ErrName, ErrPartitions, ErrSetting, ErrExists.
+// Check validates a topic to create and fills in the defaults. Errors: ErrName, ErrPartitions, ErrSetting, ErrExists.
 func (k *Keeper) Check(s *Spec) error {
 	if err := CheckName(s.Name); err != nil {
 		return err
 	}
 	if Internal(s.Name) && !s.Internal {
-		return fmt.Errorf("%w: %q is the broker's own; it is made when it is first needed", ErrName, s.Name)
+		return fmt.Errorf("%w: %q is an internal topic, which the broker creates on first use", ErrName, s.Name)
 	}
 	if s.Partitions == 0 {
 		s.Partitions = k.live.View().Int("num.partitions")
@@ -100,10 +102,11 @@ func (k *Keeper) Check(s *Spec) error {
 	return nil
 }
 
-// Replicas says how many replicas the partitions of a topic would get that Check has taken. Errors: control.ErrFactor.
+// Replicas returns the replication factor that a checked Spec would get. Errors: control.ErrFactor.
 func (k *Keeper) Replicas(s Spec) (int, error) { return k.maker.replicas(s) }
 
-// Create makes a topic, durably. Who creates or deletes others does not wait for it. Errors: those of Check, ErrInTheWay, engine.ErrFull and the disk's.
+// Create durably creates a topic. It does not block changes to other topics. Errors: those of Check, ErrDirConflict,
+// engine.ErrFull and the disk's.
 func (k *Keeper) Create(ctx context.Context, s Spec) (*Topic, error) {
 	if k.elsewhere != nil && !k.store.Decides() {
 		return k.createElsewhere(ctx, s)
@@ -119,7 +122,8 @@ func (k *Keeper) Create(ctx context.Context, s Spec) (*Topic, error) {
 	return k.maker.create(ctx, s)
 }
 
-// createElsewhere has the controller create a topic. The name is not held meanwhile: this broker may be the controller before it has answered.
+// forwardCreate asks the controller to create a topic. It does not lock the name, because this broker may become the
+// controller before the request is served.
 func (k *Keeper) createElsewhere(ctx context.Context, s Spec) (*Topic, error) {
 	if err := k.elsewhere(ctx, s); err != nil {
 		return nil, err
@@ -130,7 +134,7 @@ func (k *Keeper) createElsewhere(ctx context.Context, s Spec) (*Topic, error) {
 	return nil, fmt.Errorf("%w: %q", ErrNoTopic, s.Name)
 }
 
-// Delete ends a topic, durably. Who waits on its partitions is told. Errors: ErrNoTopic and the disk's.
+// Delete durably deletes a topic and fails the waiters on its partitions. Errors: ErrNoTopic and the disk's.
 func (k *Keeper) Delete(ctx context.Context, id meta.UUID) error {
 	topic := k.ByID(id)
 	if topic == nil {
@@ -144,7 +148,7 @@ func (k *Keeper) Delete(ctx context.Context, id meta.UUID) error {
 	return k.maker.delete(ctx, id)
 }
 
-// Close tells all who wait on any partition that they wait in vain.
+// Close stops following the metadata and fails the waiters on all partitions.
 func (k *Keeper) Close() {
 	if k.upkeep != nil {
 		k.upkeep.stop()

@@ -5,33 +5,33 @@ import (
 	"slices"
 )
 
-// lateness tells the operator which brokers keep producers waiting, once, and when that is over.
+// stallReporter logs which brokers hold back acknowledgements whenever that set changes.
 type lateness struct {
-	said []int32 // the brokers that were last named
+	said []int32 // the brokers last logged
 
-	// Of the look that is under way:
+	// The scan in progress:
 	by         []int32
 	partitions int
 	one        string
 }
 
-// add notes the brokers that are late with a partition.
+// add records the brokers that stall a partition.
 func (l *lateness) add(partition string, by []int32) {
 	l.partitions++
 	l.by, l.one = append(l.by, by...), partition
 }
 
-// tell ends a look.
+// report ends a scan.
 func (l *lateness) tell(log *slog.Logger) {
 	slices.Sort(l.by)
 	by := slices.Compact(l.by)
 	switch {
 	case slices.Equal(by, l.said):
 	case len(by) > 0:
-		log.Warn("producers wait: brokers have not confirmed records for seconds; see what holds them up, or take them out of the cluster", "brokers", by,
+		log.Warn("replication is stalled and producers are waiting; check these brokers or remove them from the cluster", "brokers", by,
 			"partitions", l.partitions, "one", l.one)
 	default:
-		log.Info("producers do not wait for brokers any more")
+		log.Info("replication is no longer stalled")
 	}
 	*l = lateness{said: by}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestLateness: who is late is named once, and again only if others are.
+// TestStallReporter checks that it logs only when the set of stalling brokers changes.
 func TestLateness(t *testing.T) {
 	var l lateness
 	for _, look := range []struct {
@@ -17,7 +17,7 @@ func TestLateness(t *testing.T) {
 		{map[string][]int32{"orders-0": {3}, "orders-1": {3, 2}}, "brokers=\"[2 3]\" partitions=2 one=orders-"},
 		{map[string][]int32{"orders-1": {2, 3}}, ""},
 		{map[string][]int32{"orders-1": {2}}, "brokers=[2] partitions=1 one=orders-1"},
-		{nil, "do not wait for brokers any more"},
+		{nil, "no longer stalled"},
 		{nil, ""},
 	} {
 		var out strings.Builder

@@ -14,7 +14,7 @@ import (
 
 func logName(topic string, partition int) string { return fmt.Sprintf("%s-%d", topic, partition) }
 
-// reportStrangers names the logs that no topic has (T2).
+// reportOrphans warns about logs that belong to no topic (T2).
 func reportStrangers(e *engine.Engine, i *meta.Image, log *slog.Logger) {
 	known := map[string]bool{logName(MetadataTopic, 0): true}
 	for t := range i.Topics.Values() {
@@ -24,12 +24,13 @@ func reportStrangers(e *engine.Engine, i *meta.Image, log *slog.Logger) {
 	}
 	for _, name := range e.Names() {
 		if !known[name] {
-			log.Warn("a log in the data directory belongs to no topic; it is left alone", "log", name)
+			log.Warn("orphan log belongs to no topic; leaving it in the data directory", "log", name)
 		}
 	}
 }
 
-// vacant makes sure that no log of an earlier life, nor a folder of somebody else's, is in the way of the partitions [lo, hi) (T3). Errors: ErrInTheWay.
+// checkLogsFree checks that no stale log or foreign directory has the name of a partition in [lo, hi) (T3). Errors:
+// ErrDirConflict.
 func vacant(e *engine.Engine, topic string, lo, hi int) error {
 	for i := lo; i < hi; i++ {
 		if err := e.Vacant(logName(topic, i)); err != nil {
@@ -39,7 +40,7 @@ func vacant(e *engine.Engine, topic string, lo, hi int) error {
 	return nil
 }
 
-// dropLogs drops the logs of the partitions [lo, hi), as far as they are there.
+// dropLogs deletes those logs of the partitions [lo, hi) that exist.
 func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
 	return each(hi-lo, atOnce, func(i int) error {
 		if err := e.Drop(logName(topic, lo+i)); !errors.Is(err, engine.ErrNoLog) {
@@ -49,7 +50,7 @@ func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
 	})
 }
 
-// dropAll drops the logs for which f says so.
+// dropMatching deletes the logs for which f returns true.
 func dropAll(e *engine.Engine, f func(topic string, partition int) bool) error {
 	logs := slices.DeleteFunc(e.Names(), func(name string) bool {
 		dash := strings.LastIndexByte(name, '-')

@@ -13,32 +13,35 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// Member is what a Keeper needs of the other brokers.
+// Cluster connects a Registry to the controller and to replication.
 type Member struct {
 	Node    int32
-	Lag     time.Duration                            // partition.Peers
-	Propose func(p control.Proposal, refused func()) // asks the controller for an ISR
-	Follow  func(p *partition.Partition, of Copied)  // copies a partition from its leader from now on, or from another one
-	Create  func(ctx context.Context, s Spec) error  // has the controller create a topic that a client or this broker needs
-	// Leave copies a partition no more; it returns when nothing more comes. left is false if its log is still being cut: free is called when it is not.
+	Lag     time.Duration                            // see partition.Peers
+	Propose func(p control.Proposal, refused func()) // sends an ISR proposal to the controller
+	Follow  func(p *partition.Partition, of Copied)  // starts replicating a partition, or switches its leader
+	Create  func(ctx context.Context, s Spec) error  // forwards a topic creation to the controller
+	// StopFetching stops replicating a partition, and returns when no more responses will be applied. It returns false
+	// while the log is still being truncated, and calls free when that is done.
 	Leave func(p *partition.Partition, free func()) (left bool)
-	// Surrender has this broker neither lead partitions nor be in sync with them, if enough others have all of them.
+	// LeaveISR gives up the leadership and ISR membership of partitions, provided that enough other replicas are in
+	// sync.
 	Surrender func(ctx context.Context, all []control.Term) error
-	// Shut has it not lead partitions whose copies it cannot open, also if nobody else can.
+	// ReportOffline gives up the leadership of replicas that cannot be opened, even if no other replica can lead.
 	Shut func(ctx context.Context, all []control.Term) error
-	// Resign has others go on without this broker, as far as they can, with partitions that it has not begun to lead.
+	// Resign lets the other replicas continue without this broker where they can, for partitions that are not open here
+	// yet.
 	Resign func(ctx context.Context, all []control.Term) error
 }
 
-// Copied says which partition is copied, and from whom.
+// FetchTarget identifies a partition to replicate, and its leader.
 type Copied struct {
 	control.Partition
 	Leader int32
-	Anew   bool // what is here of it goes first
+	Anew   bool // discard the local log first
 }
 
-// OpenMember is Open for a broker that has others beside it. It opens what the metadata puts here, in the role that it says, and follows it until
-// Close.
+// OpenClustered is Open for a broker in a cluster. It opens the replicas that the metadata assigns to this broker, and
+// follows the metadata until Close.
 func OpenMember(ctx context.Context, e *engine.Engine, s *meta.Store, live *config.Live, log *slog.Logger, m Member) (*Keeper, error) {
 	c := newCatalog(&progress{newer: make(chan struct{})})
 	k := newKeeper(c, s, live, log)

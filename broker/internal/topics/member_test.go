@@ -19,7 +19,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// agreed is the quorum of a broker that controls a cluster without others.
+// soloQuorum is a metadata quorum with one voter, which commits every proposal at once.
 type agreed struct {
 	machine *meta.Machine
 	index   uint64
@@ -33,13 +33,14 @@ func (a *agreed) Propose(_ context.Context, _ uint64, data []byte) (uint64, erro
 	return a.index, nil
 }
 
-// openMember is open for a cluster of one broker.
+// openClustered is open for a cluster of one broker.
 func openMember(t *testing.T, fs disk.FS, leave func(*partition.Partition, func()) bool) *room {
 	t.Helper()
 	return startMember(t, fs, Member{Leave: leave}, func(*meta.Image) []meta.Change { return nil })
 }
 
-// startMember starts broker 1 of a cluster, which it founds the first time. away is what was decided since it stopped.
+// startClustered starts broker 1 of a cluster, and bootstraps the cluster the first time. missed returns the metadata
+// changes made while the broker was down.
 func startMember(t *testing.T, fs disk.FS, m Member, away func(*meta.Image) []meta.Change) *room {
 	t.Helper()
 	overdue.Watch(t)
@@ -75,7 +76,8 @@ func startMember(t *testing.T, fs disk.FS, m Member, away func(*meta.Image) []me
 	return r
 }
 
-// TestDurabilityOfAMember: a broker whose disk was full when all were told to flush before they acknowledge does so when there is room.
+// TestDurabilityChangeIsRetried checks that a broker whose disk was full when flush-before-acknowledge was enabled
+// applies the setting once it has space.
 func TestDurabilityOfAMember(t *testing.T) {
 	var full atomic.Bool
 	mem := disk.NewMem()
@@ -115,12 +117,13 @@ func TestDurabilityOfAMember(t *testing.T) {
 			return
 		}
 		if time.Now().After(until) {
-			t.Fatal("records are acknowledged that are not on the disk")
+			t.Fatal("acknowledged records are not on disk")
 		}
 	}
 }
 
-// TestACopyThatIsCutHoldsUpNobody: a partition whose log is still being cut keeps its role, other topics come meanwhile, and it gets its new one after that.
+// TestTruncationDoesNotBlockOtherTopics checks that a replica keeps its old role until its truncation is done, and that
+// other topics are created meanwhile.
 func TestACopyThatIsCutHoldsUpNobody(t *testing.T) {
 	var cut atomic.Pointer[func()]
 	var over atomic.Bool
@@ -151,15 +154,15 @@ func TestACopyThatIsCutHoldsUpNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := r.Topic("a").Partition(0); !errors.Is(err, ErrOffline) || p.Epoch() == next.Epoch {
-		t.Errorf("while it is cut it is in epoch %d: %v", p.Epoch(), err)
+		t.Errorf("during the truncation: epoch %d, %v", p.Epoch(), err)
 	}
 	r.upkeep.giveUp(r.upkeep.giveUp(nil))
 	if all := <-resigned; len(all) != 1 || all[0].Topic != a.ID || all[0].Epoch != next.Epoch {
-		t.Errorf("others are to lead it, as that takes long, and it gives up %v", all)
+		t.Errorf("resigned from %v, want the truncating partition", all)
 	}
 	over.Store(true)
 	(*cut.Load())()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only a failure waits for it
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // reached only if the test fails
 	defer cancel()
 	if err := r.Until(ctx, func() bool {
 		now, err := r.Topic("a").Partition(0)

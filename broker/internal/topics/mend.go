@@ -12,13 +12,14 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// Damage that is found in a copy is mended from the others: this broker gives the copy up, so that it may not lead with less than it had, and begins
-// it anew when the metadata says so. Of one that cannot be opened, and that nobody else has, it says that it does not lead.
+// A corrupt replica is repaired by re-replication. This broker first leaves the ISR, so that it cannot be elected with
+// fewer records than it acknowledged, and rebuilds the replica once the metadata confirms that. If it should lead a
+// replica that it cannot open, it reports the replica offline, even if there is no other.
 //
-// Others go on without it, if they can, where it lacks something: it may take long until there is room on the disk to open a log, or to cut one to where it
-// parted from its last leader's.
+// It also resigns from partitions that it cannot open or truncate for lack of disk space or file descriptors, so that
+// the other replicas can continue.
 
-// mendEvery is how often this broker looks whether records of it are damaged.
+// repairInterval is how often the broker checks for corrupt and offline replicas.
 const mendEvery = time.Second
 
 func (u *upkeep) mend() {
@@ -37,17 +38,18 @@ func (u *upkeep) mend() {
 	}
 }
 
-// giveUp has others do what this broker cannot. stuck are the partitions that it lacked something for at the last look: as a rule that takes a moment.
+// reportUnhealthy asks the controller to move on without this broker's unhealthy replicas. stuck holds those that
+// lacked a resource at the previous check; a replica is reported only at the second, because most shortages are brief.
 func (u *upkeep) giveUp(stuck map[control.Term]bool) (now map[control.Term]bool) {
 	harmed, shut, now := u.damaged()
 	if len(harmed) > 0 {
 		if err := u.replicas.Surrender(u.ctx, harmed); err != nil && u.ctx.Err() == nil {
-			u.log.Warn("damaged copies cannot be made anew now; trying again", "partitions", len(harmed), "err", err)
+			u.log.Warn("cannot leave the ISR to rebuild corrupt replicas; retrying", "partitions", len(harmed), "err", err)
 		}
 	}
 	if len(shut) > 0 {
 		if err := u.replicas.Shut(u.ctx, shut); err != nil && u.ctx.Err() == nil {
-			u.log.Warn("clients are sent here for partitions that are offline, as the controller cannot be told; trying again", "partitions", len(shut), "err", err)
+			u.log.Warn("cannot report offline replicas to the controller, so clients are still sent here; retrying", "partitions", len(shut), "err", err)
 		}
 	}
 	var late []control.Term
@@ -58,14 +60,14 @@ func (u *upkeep) giveUp(stuck map[control.Term]bool) (now map[control.Term]bool)
 	}
 	if len(late) > 0 {
 		if err := u.replicas.Resign(u.ctx, late); err != nil && u.ctx.Err() == nil {
-			u.log.Warn("clients wait for partitions that are not open here yet, as the controller cannot be told; trying again", "partitions", len(late), "err", err)
+			u.log.Warn("cannot resign from partitions that are not open yet, so their clients wait; retrying", "partitions", len(late), "err", err)
 		}
 	}
 	return now
 }
 
-// damaged are the partitions of which this broker's copies are damaged, and could be made anew, and those that it is to lead and cannot open, and those that
-// it is in sync with and lacks something for.
+// unhealthy returns the corrupt replicas that could be rebuilt, the corrupt ones that this broker should lead but
+// cannot open, and the ISR members that lack a resource.
 func (u *upkeep) damaged() (copies, shut []control.Term, stuck map[control.Term]bool) {
 	stuck = map[control.Term]bool{}
 	for _, t := range u.catalog.All() {
@@ -76,9 +78,10 @@ func (u *upkeep) damaged() (copies, shut []control.Term, stuck map[control.Term]
 				copies = append(copies, control.Term{Partition: at, Epoch: s.p.Epoch()})
 			case errors.Is(s.err, engine.ErrCorrupt) && t.Replicas[n].Leader == u.replicas.Node:
 				shut = append(shut, control.Term{Partition: at, Epoch: t.Replicas[n].Epoch})
-			case errors.Is(s.err, engine.ErrCorrupt) && u.replicas.counts(t.Replicas[n]): // it is kept as long as it counts
+			case errors.Is(s.err, engine.ErrCorrupt) && u.replicas.counts(t.Replicas[n]): // kept while it is electable
 				copies = append(copies, control.Term{Partition: at, Epoch: t.Replicas[n].Epoch})
-			case s.err != nil && slices.Contains(t.Replicas[n].ISR, u.replicas.Node): // producers wait for it, also if another one leads
+			// producers wait for it even if another broker leads
+			case s.err != nil && slices.Contains(t.Replicas[n].ISR, u.replicas.Node):
 				stuck[control.Term{Partition: at, Epoch: t.Replicas[n].Epoch}] = true
 			}
 		}
@@ -86,12 +89,12 @@ func (u *upkeep) damaged() (copies, shut []control.Term, stuck map[control.Term]
 	return copies, shut, stuck
 }
 
-// harmed says whether records of a partition are damaged here. Side files are made anew without others.
+// hasCorruptRecords ignores corrupt index files, which the engine rebuilds locally.
 func harmed(p *partition.Partition) bool {
 	return slices.ContainsFunc(p.Log().Damage(), func(d engine.Damage) bool { return d.First != batch.NoOffset })
 }
 
-// counts says whether this broker's copy is one that may have to lead.
+// electable reports whether this broker is in the ISR or among the eligible leader replicas.
 func (r *replicas) counts(at meta.Replicas) bool {
 	return slices.Contains(at.ISR, r.Node) || slices.Contains(at.Eligible, r.Node)
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/streambus/streambus/broker/internal/config"
 )
 
-// notes tell the operator of settings that are taken and do nothing here, each once.
+// notices logs each setting that is accepted but has no effect, once.
 type notes struct {
 	log   *slog.Logger
-	named sync.Map // by the setting's name
+	named sync.Map // setting names already logged
 }
 
-// current leaves out settings that Kafka dropped, and says so once.
+// withoutRemoved filters out changes to settings that Kafka has removed, and logs each such setting once.
 func (n *notes) current(changes []config.Change) []config.Change {
 	return slices.DeleteFunc(slices.Clone(changes), func(x config.Change) bool { return n.dropped(x.Name) })
 }
@@ -24,16 +24,16 @@ func (n *notes) dropped(name string) bool {
 		return false
 	}
 	if _, said := n.named.LoadOrStore(name, true); !said {
-		n.log.Info("a topic setting is passed over: Kafka 4 has dropped it", "setting", name)
+		n.log.Info("ignoring a topic setting that Kafka 4 has removed", "setting", name)
 	}
 	return true
 }
 
-// mention logs, once for each setting, that it was taken and has no effect here.
+// logNoEffect logs the settings in set that have no effect, each once.
 func (n *notes) mention(table []config.Def, set map[string]string) {
 	for _, d := range config.WithoutEffect(table, set) {
 		if _, said := n.named.LoadOrStore(d.Name, true); !said {
-			n.log.Info("a setting is kept and shown, but has no effect here", "setting", d.Name, "why", d.NoEffect)
+			n.log.Info("setting is stored but has no effect", "setting", d.Name, "why", d.NoEffect)
 		}
 	}
 }

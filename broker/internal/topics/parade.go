@@ -6,23 +6,23 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// placed is a topic whose partitions are open here, each in its role, and which is to be shown.
+// pendingTopic is a topic whose local replicas are open and have their roles, and that waits to be published.
 type placed struct {
 	*meta.Topic
 	slots []slot
-	moved []bool // partitions in which this broker has another role than before
-	old   *Topic // nil: there was none
+	moved []bool // partitions whose leader or leader epoch changed
+	old   *Topic // nil for a new topic
 	shown bool
 	err   error
 }
 
-// parade has topics shown together that are ready at about the same time. After a failover all may have changed.
+// publishBatcher publishes topics that become ready at about the same time in one view. A failover may change them all.
 type parade struct {
 	mu      sync.Mutex
 	waiting []*placed
 }
 
-// show returns when a topic is shown. Errors: the disk's.
+// publish returns once the topic is visible. Errors: the disk's.
 func (x *parade) show(u *upkeep, p *placed) error {
 	x.mu.Lock()
 	x.waiting = append(x.waiting, p)
@@ -38,7 +38,7 @@ func (x *parade) show(u *upkeep, p *placed) error {
 	x.mu.Unlock()
 	view := *u.catalog.view.Load()
 	for _, p := range all {
-		next := describe(u.live.View(), p.Topic, p.slots) // the settings may be others by now
+		next := describe(u.live.View(), p.Topic, p.slots) // the settings may have changed since
 		if p.shown, p.err = true, setOptions([]*Topic{next}); p.err == nil {
 			view = view.with(next)
 		}
@@ -52,7 +52,7 @@ func (x *parade) show(u *upkeep, p *placed) error {
 	return p.err
 }
 
-// tell tells who watches what has become of the topic. Callers have the turn.
+// notify sends the topic's events to the watchers. The caller holds the catalog lock.
 func (p *placed) tell(c *Catalog, next *Topic) {
 	switch {
 	case p.old == nil:

@@ -11,7 +11,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestTopicsChangeTogether: after a failover all topics change, and to show one costs as much as there are; so does to take one away.
+// TestTopicsChangeTogether checks that the topics that one failover or deletion changes are published in one view.
 func TestTopicsChangeTogether(t *testing.T) {
 	const topics = 20
 	var ids []meta.UUID
@@ -20,7 +20,7 @@ func TestTopicsChangeTogether(t *testing.T) {
 	r = startMember(t, disk.NewMem(), Member{
 		Follow: func(*partition.Partition, Copied) {},
 		Leave: func(*partition.Partition, func()) bool {
-			first.Do(func() { <-r.turn }) // so that they have to wait for each other
+			first.Do(func() { <-r.turn }) // hold the catalog lock, so that the topics queue up
 			return true
 		},
 	}, func(*meta.Image) (all []meta.Change) {
@@ -66,12 +66,12 @@ func TestTopicsChangeTogether(t *testing.T) {
 	}
 	for until := time.Now().Add(time.Minute); waiting() < topics; time.Sleep(time.Millisecond) {
 		if time.Now().After(until) {
-			t.Fatalf("%d topics wait to be shown", waiting())
+			t.Fatalf("%d topics wait to be published", waiting())
 		}
 	}
 	r.give()
 	if n := <-seen; n != topics {
-		t.Errorf("with the first topic %d are shown, of %d", n, topics)
+		t.Errorf("at the first event %d of %d topics were published", n, topics)
 	}
 	if err := r.Store().Decide(t.Context(), func(*meta.Image) (all []meta.Change, err error) {
 		for _, id := range ids {
@@ -82,7 +82,7 @@ func TestTopicsChangeTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := <-left; n != 0 {
-		t.Errorf("with the first topic that is no more %d are still shown", n)
+		t.Errorf("at the first deletion event %d topics were still visible", n)
 	}
 	if err := r.Await(t.Context(), r.Store().Image().Index()); err != nil {
 		t.Fatal(err)

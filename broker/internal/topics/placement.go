@@ -10,7 +10,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/meta"
 )
 
-// placement is the maker of a cluster: it has the metadata say which topics there are, and where, and waits until this broker has followed.
+// clusterBackend is the backend of a broker in a cluster. It writes each change, with its replica assignment, to the
+// metadata log, and waits until this broker has applied it.
 type placement struct {
 	catalog *Catalog
 	store   *meta.Store
@@ -18,7 +19,7 @@ type placement struct {
 	notes   *notes
 }
 
-// create has the controller's metadata say that there is a topic, and where. Without a controller here, whoever asked is told.
+// create assigns replicas and records the topic. It fails unless this broker is the active controller.
 func (p *placement) create(ctx context.Context, s Spec) (*Topic, error) {
 	t, err := p.store.Topics().CreatePlaced(ctx, s.Name, s.Partitions, s.Settings, func(i *meta.Image) ([]meta.Placed, error) {
 		if s.Assigned != nil {
@@ -36,10 +37,10 @@ func (p *placement) create(ctx context.Context, s Spec) (*Topic, error) {
 	if topic := p.catalog.ByID(t.ID); topic != nil {
 		return topic, nil
 	}
-	return nil, fmt.Errorf("%w: %q was deleted at once", ErrNoTopic, s.Name)
+	return nil, fmt.Errorf("%w: %q was deleted immediately after its creation", ErrNoTopic, s.Name)
 }
 
-// factor is how many replicas a new topic gets. The brokers' own topics make do with as many brokers as there are.
+// factor returns a new topic's replication factor. For internal topics it is capped at the number of usable brokers.
 func (p *placement) factor(i *meta.Image, s Spec) int {
 	if s.Replicas > 0 {
 		return s.Replicas
@@ -60,8 +61,8 @@ func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placed) {
 func (p *placement) grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error) {
 	err := p.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placed, error) {
 		now := i.ByID.Get(old.ID)
-		if len(now.Replicas) != old.Partitions { // it grew by way of the last controller
-			return nil, fmt.Errorf("%w: %s has %d by now", ErrPartitions, old.Name, len(now.Replicas))
+		if len(now.Replicas) != old.Partitions { // the previous controller added partitions
+			return nil, fmt.Errorf("%w: topic %s now has %d", ErrPartitions, old.Name, len(now.Replicas))
 		}
 		if assignments != nil {
 			return assigned(i, old.Partitions, assignments), nil
@@ -88,7 +89,7 @@ func (p *placement) delete(ctx context.Context, id meta.UUID) error {
 	return p.catalog.carriedOut(ctx, p.store.Image().Index())
 }
 
-// checkAssignments takes partitions that are on brokers of the cluster. Errors: ErrAssignment.
+// checkAssignments accepts only assignments to brokers of the cluster. Errors: ErrAssignment.
 func (p *placement) checkAssignments(first int, assignments [][]int32) error {
 	for i, brokers := range assignments {
 		if err := control.CheckReplicas(p.store.Image(), brokers); err != nil {
@@ -98,7 +99,7 @@ func (p *placement) checkAssignments(first int, assignments [][]int32) error {
 	return nil
 }
 
-// replicas places one partition, which is as hard as many.
+// replicas checks the replication factor by placing one partition, which succeeds whenever placing many would.
 func (p *placement) replicas(s Spec) (int, error) {
 	if len(s.Assigned) > 0 {
 		return len(s.Assigned[0]), nil

@@ -10,17 +10,18 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// ToHighWatermark is the offset that stands for all records there are, in DeleteRecords.
+// ToHighWatermark is the offset that makes DeleteRecords delete all committed records.
 const ToHighWatermark = -1
 
-// deletable says whether clients may delete records under a cleanup.policy: all but one that only compacts lets them.
+// deletable reports whether a cleanup.policy allows DeleteRecords. Only "compact" without "delete" does not.
 func deletable(policy []string) bool {
 	return slices.Contains(policy, "delete") || !slices.Contains(policy, "compact")
 }
 
-// DeleteRecords cuts off what lies below an offset of a partition, durably and on all replicas that are there, and gives the first offset that is left.
-// Errors: ErrNoTopic, ErrPartition, ErrOffline, ErrInternal, ErrPolicy, ErrOffset, partition.ErrNotLeader, partition.ErrTooFew, ErrLate when
-// ctx ends first, engine.ErrFailed, engine.ErrClosed.
+// DeleteRecords durably deletes a partition's records below an offset on all live replicas, and returns the low
+// watermark.
+// Errors: ErrNoTopic, ErrPartition, ErrOffline, ErrInternal, ErrPolicy, ErrOffset, partition.ErrNotLeader,
+// partition.ErrNotEnoughReplicas, ErrReplicaTimeout if ctx ends first, engine.ErrFailed, engine.ErrClosed.
 func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int32, before int64) (low int64, err error) {
 	t := k.Topic(topic)
 	if t == nil {
@@ -33,7 +34,7 @@ func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int3
 	case err != nil:
 		return -1, err
 	case !t.deletes && !t.Copy: // a mirror topic follows the log start offset of its source
-		return -1, fmt.Errorf("%w: the records of a topic that is only compacted are not deleted; its cleanup.policy must have delete, too", ErrPolicy)
+		return -1, fmt.Errorf("%w: cannot delete records of a compacted topic unless its cleanup.policy includes delete", ErrPolicy)
 	}
 	if !p.Role().Leads() {
 		return -1, fmt.Errorf("%w: %s-%d", partitions.ErrNotLeader, topic, partition)
@@ -44,7 +45,7 @@ func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int3
 		to = batch.Offset(before)
 	}
 	if before < ToHighWatermark || to > high {
-		return -1, fmt.Errorf("%w: %d; the partition ends at %d", ErrOffset, before, high)
+		return -1, fmt.Errorf("%w: %d; the high watermark is %d", ErrOffset, before, high)
 	}
 	if err := (partitions.Leader{Partition: p}).Trim(to); err != nil {
 		return -1, err
@@ -52,7 +53,7 @@ func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int3
 	return k.trimmed(ctx, p, to)
 }
 
-// trimmed waits until the replicas that are there have followed, and gives the first offset that any of them has.
+// awaitLowWatermark waits until the low watermark reaches to, and returns it.
 func (k *Keeper) trimmed(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
 	if !k.clustered() {
 		return int64(p.Start()), nil

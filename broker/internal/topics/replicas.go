@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// replicas are this broker's copies of a cluster's partitions: each is opened, gets the role that the metadata says, and is dropped.
+// replicaManager opens and deletes this broker's replicas, and gives them their roles from the metadata.
 type replicas struct {
 	Member
 	catalog *Catalog
@@ -23,18 +23,19 @@ type replicas struct {
 	store   *meta.Store
 	log     *slog.Logger
 	states  *statelog.Logger
-	free    func() // a copy that could not be left may be
+	free    func() // called when a truncation that blocked StopFetching is done
 }
 
-// errBeingCut: a copy keeps its old role while its log is cut.
-var errBeingCut = errors.New("its log is still being cut to where it parted from its last leader's; that may wait for room on the disk")
+// errTruncating marks a replica that keeps its old role until its truncation is done.
+var errBeingCut = errors.New("the log is still being truncated, which may be waiting for disk space")
 
-// has says whether any partition of a topic is to be here.
+// hosts reports whether this broker is a replica of any partition of a topic.
 func (r *replicas) has(t *meta.Topic) bool {
 	return slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return slices.Contains(at.Brokers, r.Node) })
 }
 
-// place gives one partition its place. moved says that this broker has another role in it than before.
+// apply opens, updates or deletes the local replica of one partition. changed reports that it was added or removed, or
+// that its leader or leader epoch changed.
 func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err error) {
 	to := t.Replicas[n]
 	if !slices.Contains(to.Brokers, r.Node) {
@@ -53,7 +54,7 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 		MinISR: control.Least(to, MinISR(r.live.View(), t.Topic)),
 	}
 	if to.Leader == meta.NoBroker && errors.Is(was.err, engine.ErrCorrupt) {
-		return was, false, nil // as the controller was told: who opened it now would have nobody lead it until this broker starts again
+		return was, false, nil // It was reported offline. If it opened now, it would have no leader until this broker restarts.
 	}
 	if was.p == nil {
 		past := was.past
@@ -64,7 +65,8 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 		moved = true
 		r.logRole(was.p, &unopened, &role)
 	} else {
-		if moved = role.LeaderChanged(was.p.Role()); moved && !r.Leave(was.p, r.free) { // whoever it was copied from: nothing of an older epoch may come now
+		// no response of an older epoch may be applied after this
+		if moved = role.LeaderChanged(was.p.Role()); moved && !r.Leave(was.p, r.free) {
 			was.err = errBeingCut
 			return was, false, nil
 		}
@@ -79,15 +81,19 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 	return was, moved, nil
 }
 
-// anew says whether a copy is to begin anew with a leader. One of a compacted log must if it was never whole, or is from before the partition was moved away
-// and back: until the others knew that there is somebody to wait for, each of them let go of tombstones and markers of transactions in its own time. So this
-// one may lack what the last leader had yet to send, and the next one has not. With the leader that it began with it goes on, also after a restart.
+// mustRebuild reports whether a follower must discard its log before it fetches from a new leader.
+//
+// Besides a corrupt log, that applies to a compacted log that never finished its initial sync, or that predates a
+// reassignment away from this broker and back. Until the other replicas knew that they had to wait for this one, each
+// removed tombstones and transaction markers on its own schedule. So this replica may lack a tombstone that the
+// previous leader had yet to send and the next leader has removed. Under the leader that it started with, it continues,
+// even after a restart.
 func (r *replicas) anew(t *Topic, p *partition.Partition, to meta.Replicas) bool {
 	switch log := p.Log(); {
 	case r.counts(to):
 		return false
 	case harmed(p):
-		r.log.Warn("a damaged copy is made anew from its leader", "partition", log.Name(), "leader", to.Leader)
+		r.log.Warn("replica is corrupt; re-replicating from the leader", "partition", log.Name(), "leader", to.Leader)
 		return true
 	case !t.options.Compact || log.StartOffset() == log.EndOffset():
 		return false
@@ -97,20 +103,20 @@ func (r *replicas) anew(t *Topic, p *partition.Partition, to meta.Replicas) bool
 	}
 }
 
-// clear drops the logs of partitions that others have by now: they were moved there while this broker was away, or it stopped before it had dropped them.
-// held are the topics of which it had any then. No log may be open.
+// dropReassigned deletes the logs of partitions that were reassigned while this broker was down, or just before it
+// stopped. held has the topics of which it had replicas then. No log may be open.
 func (r *replicas) clear(i *meta.Image, held immutable.Map[meta.UUID, string]) error {
 	return dropAll(r.engine, func(topic string, n int) bool {
 		t := i.Topics.Get(topic)
 		gone := t != nil && held.Get(t.ID) != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
 		if gone {
-			r.log.Info("what is here of a partition goes: others have it by now", "partition", logName(topic, n), "brokers", t.Replicas[n].Brokers)
+			r.log.Info("deleting stale replica: the partition was reassigned", "partition", logName(topic, n), "brokers", t.Replicas[n].Brokers)
 		}
 		return gone
 	})
 }
 
-// open opens a partition for its role. One that is damaged, or for which something is lacking, is offline.
+// open opens a replica. One that is corrupt or lacks a resource goes offline.
 func (r *replicas) open(t *Topic, n int, at control.Partition, role partition.Role) (slot, error) {
 	o := t.options
 	o.Earlier = r.catalog.view.Load().byName.Len() == 0
@@ -120,7 +126,7 @@ func (r *replicas) open(t *Topic, n int, at control.Partition, role partition.Ro
 	}}
 	p, err := partition.OpenAs(r.engine, name, role, o, peers)
 	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && !r.counts(t.Replicas[n]) {
-		r.log.Warn("a damaged copy is made anew from its leader", "partition", name, "leader", role.Leader, "err", err)
+		r.log.Warn("replica is corrupt; re-replicating from the leader", "partition", name, "leader", role.Leader, "err", err)
 		if err = dropLogs(r.engine, t.Name, n, n+1); err == nil {
 			p, err = partition.OpenAs(r.engine, name, role, o, peers)
 		}
@@ -131,6 +137,6 @@ func (r *replicas) open(t *Topic, n int, at control.Partition, role partition.Ro
 	case errors.Is(err, engine.ErrFailed), errors.Is(err, engine.ErrClosed):
 		return slot{}, err
 	}
-	r.log.Error("this broker's copy of a partition is offline", "partition", name, "err", err)
+	r.log.Error("replica is offline", "partition", name, "err", err)
 	return slot{err: err}, nil
 }

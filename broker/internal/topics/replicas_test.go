@@ -11,8 +11,9 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestCopiesThatWereMovedAway: what a broker has of partitions that were moved to others while it was away goes, and of one that was moved back begins
-// anew: compaction on the others did not wait for it, and may have let go of tombstones that it lacks.
+// TestReassignedWhileDown checks that a restarted broker deletes replicas that were reassigned away, and rebuilds one
+// that was reassigned back: compaction on the others did not wait for it, and may have removed tombstones that it
+// lacks.
 func TestCopiesThatWereMovedAway(t *testing.T) {
 	fs := disk.NewMem()
 	first := openMember(t, fs, nil)
@@ -45,7 +46,7 @@ func TestCopiesThatWereMovedAway(t *testing.T) {
 	for range 2 {
 		of := <-anew
 		if name := r.ByID(of.Topic).Name; of.Anew != (name == "back") {
-			t.Errorf("%s begins anew: %t", name, of.Anew)
+			t.Errorf("%s: rebuild is %t", name, of.Anew)
 		}
 	}
 }
@@ -67,8 +68,8 @@ func keyed() batch.Batch {
 	return b.Batch()
 }
 
-// TestHalfACopyEndsWithItsLeader: of what was compacted, the next leader may have let go of tombstones before there was a copy to wait for, which the last
-// one had yet to send. So a copy goes on with another leader only if it was in sync once.
+// TestInitialSyncEndsWithItsLeader checks that a compacted replica continues under another leader only if it has been
+// in the ISR. The next leader may have removed tombstones that the previous one had yet to send.
 func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 	follows := make(chan Copied, 10)
 	r := startMember(t, disk.NewMem(), Member{
@@ -93,7 +94,7 @@ func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		if of := <-follows; of.Anew != wantAnew {
-			t.Errorf("%s: it begins anew: %t", when, of.Anew)
+			t.Errorf("%s: rebuild is %t", when, of.Anew)
 		}
 		p, err := r.ByID(id).Partition(0)
 		if err != nil {
@@ -101,35 +102,35 @@ func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 		}
 		return p
 	}
-	p := next("there is nothing yet", false, meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placed{Replicas: at})...)
+	p := next("new replica", false, meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placed{Replicas: at})...)
 	if err := (partition.Follower{Partition: p}).Receive(0, keyed(), nil); err != nil {
 		t.Fatal(err)
 	}
-	next("another one leads", true) // and nothing does so here
+	next("new leader during the initial sync", true) // the test does not rebuild it
 	at.ISR = both
-	next("it is in sync", false)
+	next("in the ISR", false)
 	at.ISR = other
-	next("it was", false)
+	next("formerly in the ISR", false)
 	if err := (partition.Follower{Partition: p}).Restart(at.Epoch, 5, nil); err != nil {
 		t.Fatal(err)
 	}
-	next("it is empty", false)
+	next("empty", false)
 }
 
-// TestHalfACopyOverARestart: a broker that stops while it copies what is compacted goes on with the same leader. With another one the copy begins anew, also
-// if that has taken the lead meanwhile, unless it was in sync once.
+// TestInitialSyncAcrossRestart checks that a broker resumes the initial sync of a compacted replica under the same
+// leader. If the leader changed while it was down, it rebuilds the replica, unless that has been in the ISR.
 func TestHalfACopyOverARestart(t *testing.T) {
 	both, other := []int32{2, 1}, []int32{2}
 	for _, x := range []struct {
 		name           string
 		adding         []int32
-		synced, passed bool // it was in sync before the broker stopped; another one leads after that
+		synced, passed bool // it joined the ISR before the restart; the leader changed during the restart
 		anew           bool
 	}{
 		{name: "the same leader"},
-		{name: "the same leader, of a partition that is moved here", adding: []int32{1}},
+		{name: "the same leader, during a reassignment", adding: []int32{1}},
 		{name: "another leader", passed: true, anew: true},
-		{name: "another leader, of a copy that was in sync", synced: true, passed: true},
+		{name: "another leader, after joining the ISR", synced: true, passed: true},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			fs, id, follows := disk.NewMem(), meta.NewUUID(), make(chan Copied, 10)
@@ -175,7 +176,7 @@ func TestHalfACopyOverARestart(t *testing.T) {
 				return meta.Place(id, meta.Placed{Replicas: at})
 			})
 			if of := <-follows; of.Anew != x.anew {
-				t.Errorf("it begins anew: %t", of.Anew)
+				t.Errorf("rebuild is %t", of.Anew)
 			}
 		})
 	}

@@ -54,7 +54,7 @@ func (r *replicas) logRole(p *partition.Partition, was, now *partition.Role) {
 // unopened is the role of a replica before it is opened.
 var unopened = partition.Role{Leader: meta.NoBroker, Epoch: -1}
 
-// removalReason says why a broker left an ISR. b is nil if the broker is not registered.
+// removalReason describes why a broker left an ISR. b is nil if the broker is not registered.
 func removalReason(b *meta.Broker, proposed partition.RemovalReason, assigned bool) string {
 	switch {
 	case !assigned:

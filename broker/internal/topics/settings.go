@@ -13,8 +13,8 @@ import (
 	"github.com/streambus/streambus/engine/codec"
 )
 
-// logOptions is what a topic's settings mean to the engine. The broker's own topics keep everything, durably, and take what
-// groups need whatever producers may send.
+// logOptions translates a topic's settings for the engine. Internal topics have no retention, are always flushed, and
+// accept the batches that coordinators need regardless of max.message.bytes.
 func logOptions(v *config.View, set map[string]string, internal bool) engine.LogOptions {
 	num := func(name string) int64 { return v.Topic(set, name).Num }
 	interval := max(num("index.interval.bytes"), leastInterval)
@@ -24,17 +24,17 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 		SegmentAge:         duration(num("segment.ms")),
 		SegmentJitter:      duration(num("segment.jitter.ms")),
 		IndexIntervalBytes: int(interval),
-		MaxBatchBytes:      int(max(num("max.message.bytes"), 1)), // 0, which takes nothing, is the engine's word for its default
+		MaxBatchBytes:      int(max(num("max.message.bytes"), 1)), // the engine reads 0 as its default
 		Levels:             levelsOf(v, set),
 		Preallocate:        v.Topic(set, "preallocate").On,
 		Reserve:            internal,
 	}
 	if o.Compact = slices.Contains(policy, "compact"); o.Compact {
-		o.MinDirtyRatio = max(v.Topic(set, "min.cleanable.dirty.ratio").Real, 1e-9) // 0 is the engine's word for its default
+		o.MinDirtyRatio = max(v.Topic(set, "min.cleanable.dirty.ratio").Real, 1e-9) // the engine reads 0 as its default
 		o.MinCompactionLag = duration(num("min.compaction.lag.ms"))
 		o.MaxCompactionLag = duration(num("max.compaction.lag.ms"))
 		if lag := o.MaxCompactionLag; lag > 0 && (o.SegmentAge == 0 || lag < o.SegmentAge) {
-			o.SegmentAge = lag // only what is in a segment that has ended can be compacted (as in Kafka: KIP-354)
+			o.SegmentAge = lag // only rolled segments are compacted (KIP-354)
 		}
 		const most = int64(math.MaxInt64 / time.Millisecond)
 		o.DeleteRetention = time.Duration(max(min(num("delete.retention.ms"), most), 1)) * time.Millisecond
@@ -50,28 +50,31 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 		o.RetentionBytes = max(num("retention.bytes"), 0)
 		ms := num("retention.ms")
 		if o.RetentionTime = duration(ms); ms == 0 {
-			o.RetentionTime = time.Millisecond // 0 is the engine's word for no limit
+			o.RetentionTime = time.Millisecond // the engine reads 0 as unlimited
 		}
 	}
 	return o
 }
 
-// MinISR is how many replicas of a topic must be in sync, or all where it has fewer.
+// MinISR returns a topic's min.insync.replicas, not yet capped at its replication factor.
 func MinISR(v *config.View, t *meta.Topic) int {
 	return int(v.Topic(withDefaults(v, t), minISRKey).Num)
 }
 
-// leastInternalBatch is what the broker's own records may need: a group goes into one batch, and a thousand members with many topics take some MiB.
+// minInternalBatch is the lowest batch size limit of an internal topic. A group's metadata is one batch, and a thousand
+// members with many topics take several MiB.
 const leastInternalBatch = 16 << 20
 
-// Kafka takes smaller values, which would make a file or an index entry of each batch. They are kept and shown, and count as these.
+// Lower bounds. Kafka accepts smaller values, which would create a segment or an index entry for every batch. They are
+// stored and described as given, but the log uses these.
 const (
 	leastSegment  = 64 << 10
 	leastInterval = 64
 	leastIndexed  = 4 << 10
 )
 
-// indexed is how large a segment is when its index is full: an entry of 8 bytes stands for at least an interval of it.
+// segmentBytesForIndex returns the segment size at which its index is full: each 8-byte entry covers at least one
+// interval.
 func indexed(indexBytes, interval int64) int64 { return max(indexBytes/8*interval, leastIndexed) }
 
 func levelsOf(v *config.View, set map[string]string) codec.Levels {
@@ -79,7 +82,7 @@ func levelsOf(v *config.View, set map[string]string) codec.Levels {
 	return codec.Levels{Gzip: level("compression.gzip.level"), LZ4: level("compression.lz4.level"), Zstd: level("compression.zstd.level")}
 }
 
-// rulesOf is what a topic's settings ask of a batch.
+// rulesOf translates a topic's settings into validation rules for produced batches.
 func rulesOf(v *config.View, set map[string]string) admit.Rules {
 	r := admit.Rules{
 		RequiresKey: slices.Contains(v.Topic(set, "cleanup.policy").Items, "compact"),
@@ -97,11 +100,11 @@ func rulesOf(v *config.View, set map[string]string) admit.Rules {
 	return r
 }
 
-// codecs are the values of compression.type, but for producer, which changes nothing.
+// codecs are the values of compression.type other than "producer", which keeps the batch's codec.
 var codecs = map[string]batch.Codec{"uncompressed": batch.None, "gzip": batch.Gzip, "snappy": batch.Snappy, "lz4": batch.LZ4, "zstd": batch.Zstd}
 
-// durability maps Kafka's flush settings: one record at a time is before the acknowledgement; more is left to the time, and
-// without a time to the kernel.
+// durability maps flush.messages and flush.ms. A flush for every record happens before the acknowledgement. Otherwise
+// flush.ms sets the interval, and without one the kernel decides.
 func durability(messages, ms int64) (engine.Durability, time.Duration) {
 	switch {
 	case messages <= 1 || ms == 0:
@@ -112,7 +115,7 @@ func durability(messages, ms int64) (engine.Durability, time.Duration) {
 	return engine.PageCache, 0
 }
 
-// duration is so many milliseconds; 0, no limit, for negative ones and those beyond what a Duration holds.
+// duration converts milliseconds. Negative and overflowing values become 0, which means unlimited.
 func duration(ms int64) time.Duration {
 	if ms < 0 || ms > int64(math.MaxInt64/time.Millisecond) {
 		return 0

@@ -9,15 +9,15 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// atOnce bounds the logs of a topic that are opened or dropped at once, so that those of another one have their turn soon. What they wait for,
-// a sync of the data directory, serves all that wait. A log that is to go past the commit log, or change its way, waits for a checkpoint, which
-// serves all, too, but costs as much as there are logs: then more of them wait together.
+// maxParallel limits how many logs of a topic are opened or deleted concurrently, so that other topics are not starved.
+// They share one fsync of the data directory. A log that bypasses the commit log, or changes its durability, waits for
+// a checkpoint instead. That is shared too, but its cost grows with the number of logs, so more of them wait together.
 const (
 	atOnce             = 64
 	atOnceCheckpointed = 1024
 )
 
-// side is how many logs with these options are opened at once.
+// parallelism returns how many logs with these options are opened concurrently.
 func side(o *engine.LogOptions) int {
 	if o.Durability != engine.Fsync {
 		return atOnceCheckpointed
@@ -25,7 +25,8 @@ func side(o *engine.LogOptions) int {
 	return atOnce
 }
 
-// each calls f with the numbers from 0 to n-1, so many of them side by side. After an error it begins no more, and gives the first one.
+// forEach calls f for 0 to n-1, with at most limit calls running concurrently. After an error it starts no more calls,
+// and returns the first error.
 func each(n, side int, f func(i int) error) error {
 	var begun atomic.Int64
 	var failed atomic.Pointer[error]
@@ -50,13 +51,14 @@ func each(n, side int, f func(i int) error) error {
 	return nil
 }
 
-// names are those of topics that are being created, grown or deleted. Names that are one in metrics count as one.
+// nameLocks locks the names of topics that are being created, grown or deleted. Names that collide in metrics share a
+// lock.
 type names struct {
 	mu   sync.Mutex
-	held map[string]chan struct{} // closed when it is given back
+	held map[string]chan struct{} // closed on release
 }
 
-// hold waits until nobody else is at work on a topic of that name, and keeps others from it until release.
+// acquire locks a topic name until release is called.
 func (n *names) hold(ctx context.Context, topic string) (release func(), err error) {
 	key := metricName(topic)
 	for {

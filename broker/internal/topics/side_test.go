@@ -12,12 +12,12 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// slowDisk makes one log slowly.
+// slowDisk blocks the creation of one log.
 type slowDisk struct {
 	disk.FS
 	next  atomic.Bool
-	begun chan struct{} // the log's folder is to be made,
-	goOn  chan struct{} // and may be
+	begun chan struct{} // signals that the mkdir has started
+	goOn  chan struct{} // lets it continue
 }
 
 func newSlowDisk() *slowDisk {
@@ -32,7 +32,7 @@ func newSlowDisk() *slowDisk {
 	return d
 }
 
-// while does something while the logs of a topic are made, and gives the topic.
+// while runs meanwhile while change is blocked creating a log, and returns change's topic.
 func (d *slowDisk) while(t *testing.T, change func() (*Topic, error), meanwhile func()) *Topic {
 	t.Helper()
 	var topic *Topic
@@ -46,10 +46,10 @@ func (d *slowDisk) while(t *testing.T, change func() (*Topic, error), meanwhile 
 	select {
 	case <-d.begun:
 	case <-changed:
-		t.Fatalf("it is over, and no log was made: %v", err)
+		t.Fatalf("the change finished without creating a log: %v", err)
 	}
 	goOn := sync.OnceFunc(func() { d.goOn <- struct{}{} })
-	defer goOn() // also where the test has failed: its end waits for the disk
+	defer goOn() // also after a failure, because the cleanup waits for the disk
 	meanwhile()
 	goOn()
 	if <-changed; err != nil {
@@ -58,12 +58,12 @@ func (d *slowDisk) while(t *testing.T, change func() (*Topic, error), meanwhile 
 	return topic
 }
 
-// While the partitions of one topic are made, others come and go, the first group gets its coordinator, and settings change. What is made is
-// not seen until it is whole, and then it is as the settings are by then.
+// TestCreationDoesNotBlockOthers creates and deletes topics and changes settings while another topic's logs are being
+// created. That topic becomes visible only when complete, and with the settings current by then.
 func TestATopicThatIsMadeHoldsUpNobody(t *testing.T) {
 	fs := newSlowDisk()
 	r := open(t, fs)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only a failure waits for it
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // reached only if the test fails
 	defer cancel()
 	others := func(name, maxBytes string) {
 		t.Helper()
@@ -84,7 +84,7 @@ func TestATopicThatIsMadeHoldsUpNobody(t *testing.T) {
 	whole := func(topic *Topic, partitions, maxBytes int) {
 		t.Helper()
 		if topic != r.Topic("big") || topic.Partitions != partitions || len(topic.slots) != partitions || topic.options.MaxBatchBytes != maxBytes {
-			t.Errorf("%d partitions, %d of them open, taking %d bytes; want %d and %d", topic.Partitions, len(topic.slots), topic.options.MaxBatchBytes, partitions, maxBytes)
+			t.Errorf("%d partitions, %d of them open, batch limit %d; want %d and %d", topic.Partitions, len(topic.slots), topic.options.MaxBatchBytes, partitions, maxBytes)
 		}
 		for i := range topic.Partitions {
 			if _, err := topic.Partition(int32(i)); err != nil {
@@ -95,7 +95,7 @@ func TestATopicThatIsMadeHoldsUpNobody(t *testing.T) {
 	whole(fs.while(t, func() (*Topic, error) { return r.Create(ctx, Spec{Name: "big", Partitions: 100}) }, func() {
 		others("first", "70000")
 		if r.Topic("big") != nil {
-			t.Error("T1: a topic is seen before it is made")
+			t.Error("T1: a topic is visible before its logs exist")
 		}
 	}), 100, 70000)
 	whole(fs.while(t, func() (*Topic, error) { return r.AddPartitions(ctx, "big", 200, nil) }, func() {
@@ -104,7 +104,8 @@ func TestATopicThatIsMadeHoldsUpNobody(t *testing.T) {
 	}), 200, 80000)
 }
 
-// Of those who make a topic at the same time one does; the others wait until it is there, or until their patience ends.
+// TestConcurrentCreation checks that one of several concurrent creations of a topic succeeds, and that the others wait
+// for it or for their context.
 func TestOneOfManyMakesATopic(t *testing.T) {
 	fs := newSlowDisk()
 	r := open(t, fs)
@@ -120,12 +121,12 @@ func TestOneOfManyMakesATopic(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := r.Create(ctx, Spec{Name: "a_b"}); !errors.Is(err, context.Canceled) { // the same in metrics
+		if _, err := r.Create(ctx, Spec{Name: "a_b"}); !errors.Is(err, context.Canceled) { // collides in metrics
 			t.Errorf("%v, want context.Canceled", err)
 		}
 	})
 	if wg.Wait(); exists.Load() != 10 {
-		t.Errorf("%d of 10 were told that the topic exists", exists.Load())
+		t.Errorf("%d of 10 got ErrExists", exists.Load())
 	}
 }
 

@@ -13,25 +13,25 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// Topic is a topic that exists and is open, at one moment: when it is changed, another Topic takes its place, with the same partitions.
+// Topic is an immutable snapshot of an open topic. A change replaces it with a new Topic that shares its partitions.
 type Topic struct {
 	*meta.Topic
-	Internal bool        // the broker's own
-	Rules    admit.Rules // what producers' batches are held to
-	Copy     bool        // of another cluster's topic: producers are refused
-	deletes  bool        // for clients: DeleteRecords
+	Internal bool
+	Rules    admit.Rules // validation of produced batches
+	Copy     bool        // it mirrors another cluster's topic and rejects producers
+	deletes  bool        // DeleteRecords is allowed
 	options  engine.LogOptions
 	slots    []slot
 }
 
-// slot is a partition, or why it is offline; neither, if only other brokers have it.
+// slot holds the local replica of a partition, or why it is offline. It has neither if this broker is not a replica.
 type slot struct {
 	p    *partition.Partition
 	err  error
-	past *partition.Totals // of copies that this broker has given up since it started; nil: none
+	past *partition.Totals // traffic of replicas deleted since the broker started, or nil
 }
 
-// traffic is what was counted here, also before the partition moved away: a counter must not go down.
+// traffic includes replicas that were reassigned away, because a counter must not decrease.
 func (s slot) traffic() (sum partition.Totals) {
 	if s.past != nil {
 		sum = *s.past
@@ -42,23 +42,23 @@ func (s slot) traffic() (sum partition.Totals) {
 	return sum
 }
 
-// Partition gives the i-th partition. Errors: ErrPartition, ErrOffline.
+// Partition returns the local replica of partition i. Errors: ErrPartition, ErrOffline, partition.ErrNotLeader.
 func (t *Topic) Partition(i int32) (*partition.Partition, error) {
 	if i < 0 || int(i) >= len(t.slots) {
-		return nil, fmt.Errorf("%w: %s has %d, not %d", ErrPartition, t.Name, len(t.slots), i)
+		return nil, fmt.Errorf("%w: topic %s has %d partitions, requested partition %d", ErrPartition, t.Name, len(t.slots), i)
 	}
 	switch s := t.slots[i]; {
 	case s.err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrOffline, s.err)
-	case s.p == nil: // other brokers have it
-		return nil, fmt.Errorf("%w: %s-%d is on others", partition.ErrNotLeader, t.Name, i)
+	case s.p == nil:
+		return nil, fmt.Errorf("%w: it has no replica of %s-%d", partition.ErrNotLeader, t.Name, i)
 	default:
 		return s.p, nil
 	}
 }
 
-// Here gives this broker's copy of the i-th partition; nil: it has none, or is damaged and offline. Who looks at all partitions of a cluster pays for no
-// error for each that others have.
+// Local returns the local replica of partition i, or nil if there is none or it is offline. Unlike Partition it
+// allocates no error, which matters to callers that scan all partitions of a cluster.
 func (t *Topic) Here(i int) (p *partition.Partition, offline bool) {
 	if i < 0 || i >= len(t.slots) {
 		return nil, false
@@ -69,7 +69,7 @@ func (t *Topic) Here(i int) (p *partition.Partition, offline bool) {
 	return t.slots[i].p, false
 }
 
-// Traffic is what clients have put into the topic and taken out of it on this broker, since it started.
+// Traffic returns the topic's client traffic on this broker since it started.
 func (t *Topic) Traffic() (sum partition.Totals) {
 	for _, s := range t.slots {
 		sum.Add(s.traffic())
@@ -77,7 +77,8 @@ func (t *Topic) Traffic() (sum partition.Totals) {
 	return sum
 }
 
-// describe is a topic as its settings make it, with partitions that are open. While it grows, the metadata says more.
+// newTopic builds a Topic from its metadata and open partitions. While the topic grows, the metadata has more
+// partitions than slots, and the Topic shows only the open ones.
 func describe(v *config.View, t *meta.Topic, slots []slot) *Topic {
 	if len(slots) < t.Partitions {
 		fewer := *t
@@ -91,12 +92,12 @@ func describe(v *config.View, t *meta.Topic, slots []slot) *Topic {
 	}
 }
 
-// lacks says that a partition could not be opened, for a reason that may be gone by now.
+// needsRetry reports whether a partition is offline for a reason that may be transient.
 func (t *Topic) lacks() bool {
 	return slices.ContainsFunc(t.slots, func(s slot) bool { return s.err != nil && !errors.Is(s.err, engine.ErrCorrupt) })
 }
 
-// staleMinISR says whether an open partition has another min ISR than the settings give it now.
+// staleMinISR reports whether an open partition's min ISR differs from the current settings.
 func (t *Topic) staleMinISR(v *config.View) bool {
 	minISR := MinISR(v, t.Topic)
 	for n, s := range t.slots {

@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// live is the settings of a test's broker.
+// live returns the test broker's settings.
 func live(t *testing.T) *config.Live {
 	t.Helper()
 	c, err := config.Load(config.Sources{Set: []string{"num.partitions=2", "log.segment.bytes=1048576", "message.max.bytes=65536"}})
@@ -37,7 +37,7 @@ func live(t *testing.T) *config.Live {
 	return config.NewLive(c)
 }
 
-// room is a Keeper and all under it.
+// fixture is a Registry with its engine and log output.
 type room struct {
 	*Keeper
 	t      *testing.T
@@ -57,7 +57,7 @@ func open(t *testing.T, fs disk.FS) *room {
 	return r
 }
 
-// load opens a Keeper and all under it. On an error all is closed.
+// load opens a Registry and its engine. On error it closes both.
 func load(fs disk.FS, logs io.Writer) (*Keeper, *engine.Engine, error) {
 	ctx := context.Background()
 	e, err := engine.Open(ctx, engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
@@ -87,7 +87,7 @@ func loadOn(ctx context.Context, e *engine.Engine, logs io.Writer) (*Keeper, err
 	return Open(ctx, e, store, config.NewLive(cfg), slog.New(slog.NewTextHandler(logs, nil)))
 }
 
-// openQuietly is load for who expects it to fail.
+// tryOpen is load for callers that expect failures.
 func openQuietly(fs disk.FS) (k *Keeper, done func()) {
 	k, e, err := load(fs, io.Discard)
 	if err != nil {
@@ -115,7 +115,7 @@ func (r *room) create(name string, partitions int) *Topic {
 	return topic
 }
 
-// names are the logs that there are, but for the metadata's.
+// logNames returns the engine's logs, except the metadata log.
 func (r *room) names() []string {
 	return slices.DeleteFunc(r.engine.Names(), func(n string) bool { return n == "__cluster_metadata-0" })
 }
@@ -168,7 +168,7 @@ func TestLifeOfATopic(t *testing.T) {
 	}
 	again := r.create("a", 1)
 	if p, _ := again.Partition(0); p.HighWatermark() != 0 || again.ID == a.ID {
-		t.Error("T3: the new topic begins with the old one's data")
+		t.Error("T3: the new topic has the old one's data")
 	}
 	write(t, again)
 	r.close()
@@ -178,26 +178,26 @@ func TestLifeOfATopic(t *testing.T) {
 	}
 }
 
-// A change stops after its record is durable, as a crash would stop it.
+// TestRestartCompletesInterruptedChanges stops changes after their metadata record is durable, as a crash would.
 func TestCrashInTheMiddleIsCompletedByTheNextStart(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
 	gone := r.create("gone", 2)
 	ctx := context.Background()
-	if _, err := r.store.Topics().Create(ctx, "begun", 2, nil); err != nil { // and no logs
+	if _, err := r.store.Topics().Create(ctx, "begun", 2, nil); err != nil { // without its logs
 		t.Fatal(err)
 	}
-	if err := r.store.Topics().Delete(ctx, gone.ID); err != nil { // and the logs are still there
+	if err := r.store.Topics().Delete(ctx, gone.ID); err != nil { // its logs remain
 		t.Fatal(err)
 	}
-	if err := r.engine.Drop("gone-0"); err != nil { // but for one
+	if err := r.engine.Drop("gone-0"); err != nil { // except one
 		t.Fatal(err)
 	}
 	r.close()
 	r = open(t, fs)
 	r.wantNames("begun-0", "begun-1")
 	if r.Topic("begun") == nil || r.Topic("gone") != nil || len(r.store.Image().Deleted) != 0 {
-		t.Error("a half change is still half")
+		t.Error("an interrupted change was not completed")
 	}
 	r.close()
 	r = open(t, fs)
@@ -214,7 +214,7 @@ func TestStrangersAreLeftAlone(t *testing.T) {
 	r = open(t, fs)
 	r.wantNames("stranger-0")
 	if !strings.Contains(r.logs.String(), "stranger-0") {
-		t.Errorf("T2: nobody is told:\n%s", r.logs)
+		t.Errorf("T2: the orphan log is not reported:\n%s", r.logs)
 	}
 	if _, err := r.Create(t.Context(), Spec{Name: "stranger", Partitions: 1}); !errors.Is(err, ErrInTheWay) || !strings.Contains(err.Error(), "stranger-0") {
 		t.Errorf("T3: %v", err)
@@ -238,7 +238,7 @@ func TestTopicThatCannotBeOpenedIsTakenBack(t *testing.T) {
 		t.Fatalf("%v, want ErrFull", err)
 	}
 	if r.Topic("a") != nil || r.store.Image().Topics.Len() != 0 || len(r.store.Image().Deleted) != 0 {
-		t.Error("half a topic is left")
+		t.Error("the creation was not rolled back")
 	}
 	r.wantNames()
 	r.create("a", 1)
@@ -252,29 +252,29 @@ func TestNamesAndSettings(t *testing.T) {
 		spec Spec
 		want error
 	}{
-		"fine":              {Spec{Name: "A-z.0_9"}, nil},
-		"longest":           {Spec{Name: strings.Repeat("x", 249)}, nil},
-		"empty":             {Spec{}, ErrName},
-		"dot":               {Spec{Name: "."}, ErrName},
-		"dots":              {Spec{Name: ".."}, ErrName},
-		"slash":             {Spec{Name: "a/b"}, ErrName},
-		"umlaut":            {Spec{Name: "ä"}, ErrName},
-		"zero byte":         {Spec{Name: "a\x00"}, ErrName},
-		"too long":          {Spec{Name: strings.Repeat("x", 250)}, ErrName},
-		"metadata":          {Spec{Name: MetadataTopic}, ErrName},
-		"offsets":           {Spec{Name: OffsetsTopic}, ErrName},
-		"offsets, by us":    {Spec{Name: OffsetsTopic, Internal: true}, nil},
-		"metrics":           {Spec{Name: "with_dot"}, ErrName},
-		"exists":            {Spec{Name: "plain"}, ErrExists},
-		"negative":          {Spec{Name: "x", Partitions: -1}, ErrPartitions},
-		"too many":          {Spec{Name: "x", Partitions: meta.MaxPartitions + 1}, ErrPartitions},
-		"good settings":     {Spec{Name: "x", Settings: map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "-1", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.1", "preallocate": "true"}}, nil},
-		"policy":            {Spec{Name: "x", Settings: map[string]string{"cleanup.policy": "shred"}}, ErrSetting},
-		"number":            {Spec{Name: "x", Settings: map[string]string{"retention.ms": "-2"}}, ErrSetting},
-		"ratio":             {Spec{Name: "x", Settings: map[string]string{"min.cleanable.dirty.ratio": "2"}}, ErrSetting},
-		"switch":            {Spec{Name: "x", Settings: map[string]string{"preallocate": "yes"}}, ErrSetting},
-		"what is not done":  {Spec{Name: "x", Settings: map[string]string{"remote.storage.enable": "true"}}, ErrSetting},
-		"unknown to anyone": {Spec{Name: "x", Settings: map[string]string{"a.b": "1"}}, ErrSetting},
+		"fine":                   {Spec{Name: "A-z.0_9"}, nil},
+		"longest":                {Spec{Name: strings.Repeat("x", 249)}, nil},
+		"empty":                  {Spec{}, ErrName},
+		"dot":                    {Spec{Name: "."}, ErrName},
+		"dots":                   {Spec{Name: ".."}, ErrName},
+		"slash":                  {Spec{Name: "a/b"}, ErrName},
+		"umlaut":                 {Spec{Name: "ä"}, ErrName},
+		"zero byte":              {Spec{Name: "a\x00"}, ErrName},
+		"too long":               {Spec{Name: strings.Repeat("x", 250)}, ErrName},
+		"metadata":               {Spec{Name: MetadataTopic}, ErrName},
+		"offsets":                {Spec{Name: OffsetsTopic}, ErrName},
+		"offsets, by the broker": {Spec{Name: OffsetsTopic, Internal: true}, nil},
+		"metrics":                {Spec{Name: "with_dot"}, ErrName},
+		"exists":                 {Spec{Name: "plain"}, ErrExists},
+		"negative":               {Spec{Name: "x", Partitions: -1}, ErrPartitions},
+		"too many":               {Spec{Name: "x", Partitions: meta.MaxPartitions + 1}, ErrPartitions},
+		"good settings":          {Spec{Name: "x", Settings: map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "-1", "segment.bytes": "65536", "min.cleanable.dirty.ratio": "0.1", "preallocate": "true"}}, nil},
+		"policy":                 {Spec{Name: "x", Settings: map[string]string{"cleanup.policy": "shred"}}, ErrSetting},
+		"number":                 {Spec{Name: "x", Settings: map[string]string{"retention.ms": "-2"}}, ErrSetting},
+		"ratio":                  {Spec{Name: "x", Settings: map[string]string{"min.cleanable.dirty.ratio": "2"}}, ErrSetting},
+		"switch":                 {Spec{Name: "x", Settings: map[string]string{"preallocate": "yes"}}, ErrSetting},
+		"unsupported setting":    {Spec{Name: "x", Settings: map[string]string{"remote.storage.enable": "true"}}, ErrSetting},
+		"unknown setting":        {Spec{Name: "x", Settings: map[string]string{"a.b": "1"}}, ErrSetting},
 	}
 	for name, c := range cases {
 		if err := r.Check(&c.spec); !errors.Is(err, c.want) || c.want == nil && err != nil {
@@ -308,33 +308,33 @@ func TestSettingsReachTheEngine(t *testing.T) {
 	for name, c := range map[string]struct {
 		given    map[string]string
 		internal bool
-		want     engine.LogOptions // beside the sizes
+		want     engine.LogOptions // apart from the default sizes
 	}{
-		"nothing set":          {nil, false, engine.LogOptions{RetentionTime: week}},
-		"flushed now and then": {map[string]string{"flush.messages": "1000", "flush.ms": "50"}, false, engine.LogOptions{Durability: engine.Interval, FlushInterval: 50 * time.Millisecond, RetentionTime: week}},
-		"never flushed":        {map[string]string{"flush.messages": "9223372036854775807"}, false, engine.LogOptions{Durability: engine.PageCache, RetentionTime: week}},
-		"each flushed":         {map[string]string{"flush.messages": "1", "flush.ms": "50"}, false, engine.LogOptions{RetentionTime: week}},
-		"at once is each":      {map[string]string{"flush.messages": "1000", "flush.ms": "0"}, false, engine.LogOptions{RetentionTime: week}},
-		"kept for ever":        {map[string]string{"retention.ms": "-1"}, false, engine.LogOptions{}},
-		"hardly kept":          {map[string]string{"retention.ms": "0", "retention.bytes": "77"}, false, engine.LogOptions{RetentionTime: time.Millisecond, RetentionBytes: 77}},
-		"compacted":            {map[string]string{"cleanup.policy": "compact", "retention.bytes": "77"}, false, engine.LogOptions{Compact: true, MinDirtyRatio: 0.5, DeleteRetention: 24 * time.Hour}},
-		"both":                 {map[string]string{"cleanup.policy": "compact,delete", "retention.bytes": "77"}, false, engine.LogOptions{Compact: true, MinDirtyRatio: 0.5, DeleteRetention: 24 * time.Hour, RetentionTime: week, RetentionBytes: 77}},
-		"compacted its way": {map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "min.compaction.lag.ms": "1000", "max.compaction.lag.ms": "2000", "delete.retention.ms": "5"}, false,
+		"nothing set":         {nil, false, engine.LogOptions{RetentionTime: week}},
+		"flush interval":      {map[string]string{"flush.messages": "1000", "flush.ms": "50"}, false, engine.LogOptions{Durability: engine.Interval, FlushInterval: 50 * time.Millisecond, RetentionTime: week}},
+		"never flushed":       {map[string]string{"flush.messages": "9223372036854775807"}, false, engine.LogOptions{Durability: engine.PageCache, RetentionTime: week}},
+		"flush every record":  {map[string]string{"flush.messages": "1", "flush.ms": "50"}, false, engine.LogOptions{RetentionTime: week}},
+		"zero flush interval": {map[string]string{"flush.messages": "1000", "flush.ms": "0"}, false, engine.LogOptions{RetentionTime: week}},
+		"unlimited retention": {map[string]string{"retention.ms": "-1"}, false, engine.LogOptions{}},
+		"zero retention":      {map[string]string{"retention.ms": "0", "retention.bytes": "77"}, false, engine.LogOptions{RetentionTime: time.Millisecond, RetentionBytes: 77}},
+		"compacted":           {map[string]string{"cleanup.policy": "compact", "retention.bytes": "77"}, false, engine.LogOptions{Compact: true, MinDirtyRatio: 0.5, DeleteRetention: 24 * time.Hour}},
+		"both":                {map[string]string{"cleanup.policy": "compact,delete", "retention.bytes": "77"}, false, engine.LogOptions{Compact: true, MinDirtyRatio: 0.5, DeleteRetention: 24 * time.Hour, RetentionTime: week, RetentionBytes: 77}},
+		"compaction settings": {map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "min.compaction.lag.ms": "1000", "max.compaction.lag.ms": "2000", "delete.retention.ms": "5"}, false,
 			engine.LogOptions{Compact: true, MinDirtyRatio: 1e-9, MinCompactionLag: time.Second, MaxCompactionLag: 2 * time.Second, SegmentAge: 2 * time.Second, DeleteRetention: 5 * time.Millisecond}},
-		"compacted late":     {map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "7200000", "segment.ms": "3600000"}, false, engine.LogOptions{Compact: true, MinDirtyRatio: 0.5, MaxCompactionLag: 2 * time.Hour, SegmentAge: time.Hour, DeleteRetention: 24 * time.Hour}},
-		"not compacted":      {map[string]string{"max.compaction.lag.ms": "1000", "segment.ms": "3600000"}, false, engine.LogOptions{RetentionTime: week, SegmentAge: time.Hour}},
-		"rolled every hour":  {map[string]string{"segment.ms": "3600000"}, false, engine.LogOptions{RetentionTime: week, SegmentAge: time.Hour}},
-		"small index":        {map[string]string{"segment.index.bytes": "80"}, false, engine.LogOptions{RetentionTime: week, SegmentBytes: 40960}},
-		"preallocated":       {map[string]string{"preallocate": "true", "segment.jitter.ms": "5"}, false, engine.LogOptions{RetentionTime: week, Preallocate: true, SegmentJitter: 5 * time.Millisecond}},
-		"keeps everything":   {map[string]string{"cleanup.policy": ""}, false, engine.LogOptions{}},
-		"tiny segments":      {map[string]string{"segment.bytes": "14"}, false, engine.LogOptions{RetentionTime: week, SegmentBytes: 64 << 10}},
-		"a tiny index":       {map[string]string{"segment.index.bytes": "4"}, false, engine.LogOptions{RetentionTime: week, SegmentBytes: 4 << 10}},
-		"each batch indexed": {map[string]string{"index.interval.bytes": "0"}, false, engine.LogOptions{RetentionTime: week, IndexIntervalBytes: 64}},
-		"below no limit":     {map[string]string{"retention.bytes": "-2"}, false, engine.LogOptions{RetentionTime: week}},
-		"takes nothing":      {map[string]string{"max.message.bytes": "0"}, false, engine.LogOptions{RetentionTime: week, MaxBatchBytes: 1}},
-		"compresses well": {map[string]string{"compression.gzip.level": "9", "compression.lz4.level": "17", "compression.zstd.level": "19"}, false,
+		"compaction lag above segment age": {map[string]string{"cleanup.policy": "compact", "max.compaction.lag.ms": "7200000", "segment.ms": "3600000"}, false, engine.LogOptions{Compact: true, MinDirtyRatio: 0.5, MaxCompactionLag: 2 * time.Hour, SegmentAge: time.Hour, DeleteRetention: 24 * time.Hour}},
+		"not compacted":                    {map[string]string{"max.compaction.lag.ms": "1000", "segment.ms": "3600000"}, false, engine.LogOptions{RetentionTime: week, SegmentAge: time.Hour}},
+		"rolled every hour":                {map[string]string{"segment.ms": "3600000"}, false, engine.LogOptions{RetentionTime: week, SegmentAge: time.Hour}},
+		"small index":                      {map[string]string{"segment.index.bytes": "80"}, false, engine.LogOptions{RetentionTime: week, SegmentBytes: 40960}},
+		"preallocated":                     {map[string]string{"preallocate": "true", "segment.jitter.ms": "5"}, false, engine.LogOptions{RetentionTime: week, Preallocate: true, SegmentJitter: 5 * time.Millisecond}},
+		"empty cleanup policy":             {map[string]string{"cleanup.policy": ""}, false, engine.LogOptions{}},
+		"tiny segments":                    {map[string]string{"segment.bytes": "14"}, false, engine.LogOptions{RetentionTime: week, SegmentBytes: 64 << 10}},
+		"a tiny index":                     {map[string]string{"segment.index.bytes": "4"}, false, engine.LogOptions{RetentionTime: week, SegmentBytes: 4 << 10}},
+		"each batch indexed":               {map[string]string{"index.interval.bytes": "0"}, false, engine.LogOptions{RetentionTime: week, IndexIntervalBytes: 64}},
+		"negative retention bytes":         {map[string]string{"retention.bytes": "-2"}, false, engine.LogOptions{RetentionTime: week}},
+		"zero max message bytes":           {map[string]string{"max.message.bytes": "0"}, false, engine.LogOptions{RetentionTime: week, MaxBatchBytes: 1}},
+		"compression levels": {map[string]string{"compression.gzip.level": "9", "compression.lz4.level": "17", "compression.zstd.level": "19"}, false,
 			engine.LogOptions{RetentionTime: week, Levels: codec.Levels{Gzip: 9, LZ4: 17, Zstd: 19}}},
-		"the broker's own": {map[string]string{"flush.messages": "1000"}, true, engine.LogOptions{Reserve: true}},
+		"internal topic": {map[string]string{"flush.messages": "1000"}, true, engine.LogOptions{Reserve: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := logOptions(live(t).View(), c.given, c.internal)

@@ -17,7 +17,7 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// upkeep has the topics of a cluster follow its metadata: what is decided is decided by the controller, and made so here, by one goroutine.
+// reconciler applies the cluster metadata to this broker's topics. The controller decides; one goroutine here applies.
 type upkeep struct {
 	catalog  *Catalog
 	configs  *Configs
@@ -28,22 +28,22 @@ type upkeep struct {
 	log      *slog.Logger
 
 	wake   chan struct{}
-	ctx    context.Context // ends with stop
+	ctx    context.Context // canceled by stop
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	settings map[int32]map[string]string // of brokers, as they are in effect; guarded by the catalog's turn
-	late     lateness                    // keepUp's
-	applied  *meta.Image                 // what make has carried out completely; nil: it must look at every topic
+	settings map[int32]map[string]string // broker settings in effect; guarded by the catalog lock
+	late     lateness                    // used only by run
+	applied  *meta.Image                 // the last fully applied image; nil makes apply check every topic
 	placed   parade
 
-	staleRoles bool // broker settings have changed, so the min ISR of any partition may have; only make uses it
+	staleRoles bool // broker settings have changed, so the min ISR of any partition may have; used only by apply
 }
 
-// again is how long a partition rests that could not be opened for want of something.
+// tickInterval is how often the reconciler ticks leaders and retries partitions that failed to open.
 const again = time.Second
 
-// slow is how long a change of the metadata may take to be carried out before somebody should know.
+// slowApply is how long applying an image may take before a warning is logged.
 const slow = 5 * time.Second
 
 func (u *upkeep) start() {
@@ -58,7 +58,7 @@ func (u *upkeep) stop() {
 	u.replicas.states.Flush()
 }
 
-// keepUp makes what the metadata says so, each time that it says something else.
+// run applies each new metadata image.
 func (u *upkeep) keepUp() {
 	cancel := u.store.Watch(func(*meta.Image) { u.hurry() })
 	defer cancel()
@@ -77,20 +77,20 @@ func (u *upkeep) keepUp() {
 			return
 		}
 		if len(u.wake) == 0 && !u.store.Image().RolesUnchanged(u.applied) {
-			u.tick(time.Now()) // a broker may be fit now that was not
+			u.tick(time.Now()) // a broker may have become eligible for the ISR
 		}
 		hint := time.AfterFunc(slow, func() {
-			u.log.Warn("a change of the cluster's metadata takes long to be carried out here; what this broker leads since then waits for it", "for", slow)
+			u.log.Warn("applying cluster metadata is slow; partitions newly led by this broker are unavailable until it completes", "for", slow)
 		})
 		err := u.make(u.ctx, u.store.Image())
 		hint.Stop()
 		if err != nil && u.ctx.Err() == nil && !errors.Is(err, engine.ErrFailed) {
-			u.log.Error("a change of the cluster's metadata could not be carried out here; it is tried again", "err", err)
+			u.log.Error("cannot apply cluster metadata; retrying", "err", err)
 		}
 	}
 }
 
-// hurry has keepUp look again.
+// trigger wakes run.
 func (u *upkeep) hurry() {
 	select {
 	case u.wake <- struct{}{}:
@@ -98,10 +98,10 @@ func (u *upkeep) hurry() {
 	}
 }
 
-// behind says that topics are not what the metadata wants: for want of something, the last attempt may have failed.
+// behind reports whether the newest image is not applied yet, for example because the last attempt failed.
 func (u *upkeep) behind() bool { return !u.catalog.progress.reached(u.store.Image().Index()) }
 
-// tick has the leaders here look for followers that are behind. Only keepUp calls it.
+// tick lets the local leaders check for lagging followers, and logs stalls. Only run calls it.
 func (u *upkeep) tick(now time.Time) {
 	fit, late := u.store.Image().Fit, &u.late
 	for t := range u.catalog.view.Load().byName.Values() {
@@ -121,7 +121,7 @@ func (u *upkeep) tick(now time.Time) {
 	late.tell(u.log)
 }
 
-// make makes the topics here what the metadata says. What goes, goes first: a new topic may have the name of an old one.
+// apply brings the local topics in line with an image. Deletions come first, because a new topic may reuse a name.
 func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 	before := u.applied
 	u.applied = nil
@@ -153,7 +153,8 @@ func (u *upkeep) make(ctx context.Context, i *meta.Image) error {
 			hold[t.ID] = t.Name
 		}
 	}
-	if err := u.store.Member().Hold(ctx, hold); err != nil { // before a log is made: its name will not say whose it is
+	// before any log is created, because a log's name does not identify its topic ID
+	if err := u.store.Member().Hold(ctx, hold); err != nil {
 		return err
 	}
 	if err := each(len(changed), atOnce, func(n int) error { return u.place(changed[n]) }); err != nil {
@@ -175,7 +176,7 @@ func changedOr(all iter.Seq[meta.UUID], before, after *meta.Image) iter.Seq[meta
 	return immutable.Changed(before.ByID, after.ByID)
 }
 
-// takeSettings brings the brokers' settings into effect, if they have changed.
+// applySettings applies changed broker settings.
 func (u *upkeep) takeSettings(ctx context.Context) error {
 	if err := u.catalog.take(ctx); err != nil {
 		return err
@@ -183,7 +184,7 @@ func (u *upkeep) takeSettings(ctx context.Context) error {
 	defer u.catalog.give()
 	now := u.store.Image().Brokers
 	if maps.EqualFunc(now, u.settings, maps.Equal) {
-		_ = u.configs.makeUp() // for want of something still: nothing else waits for that
+		_ = u.configs.makeUp() // if it fails again, that must not block the image
 		return nil
 	}
 	u.settings, u.staleRoles = now, true
@@ -191,7 +192,7 @@ func (u *upkeep) takeSettings(ctx context.Context) error {
 	return u.configs.follow(u.catalog.All())
 }
 
-// end ends the topics that are no more, and drops their logs; also those that were deleted while this broker was away.
+// deleteTopics removes deleted topics and their logs, including topics deleted while this broker was down.
 func (u *upkeep) end(ctx context.Context, before, i *meta.Image) error {
 	if err := u.forget(ctx, before, i); err != nil {
 		return err
@@ -210,7 +211,7 @@ func (u *upkeep) end(ctx context.Context, before, i *meta.Image) error {
 	if len(gone) == 0 {
 		return nil
 	}
-	if before == nil { // their numbers of partitions are unknown
+	if before == nil { // their partition counts are unknown
 		err = dropAll(u.engine, func(topic string, _ int) bool { return names[topic] })
 	} else {
 		err = each(len(gone), atOnce, func(n int) error {
@@ -224,7 +225,7 @@ func (u *upkeep) end(ctx context.Context, before, i *meta.Image) error {
 	return u.store.Member().Release(ctx, gone...)
 }
 
-// forget takes the topics out of the view that are no more, and tells who waits on their partitions.
+// unpublishDeleted removes deleted topics from the view and closes their partitions.
 func (u *upkeep) forget(ctx context.Context, before, i *meta.Image) error {
 	if err := u.catalog.take(ctx); err != nil {
 		return err
@@ -254,7 +255,7 @@ func (u *upkeep) forget(ctx context.Context, before, i *meta.Image) error {
 	return nil
 }
 
-// place opens, closes and gives roles to the partitions of a topic, and shows it.
+// applyTopic opens, closes and updates a topic's local replicas, and publishes it.
 func (u *upkeep) place(t *meta.Topic) error {
 	old := u.catalog.ByID(t.ID)
 	slots, moved := make([]slot, t.Partitions), make([]bool, t.Partitions)

@@ -2,29 +2,29 @@ package topics
 
 import "context"
 
-// Kind is what happened to a topic.
+// Kind is the type of an Event.
 type Kind uint8
 
-// The kinds.
+// The kinds of events.
 const (
 	Created Kind = iota
 	Deleted
-	Grown   // it has more partitions
-	Changed // its settings are others
-	Moved   // this broker has another role in a partition of it
+	Grown   // partitions were added
+	Changed // its settings or other metadata changed
+	Moved   // a local replica was added or removed, or its leader or leader epoch changed
 )
 
-// Event says what happened to a topic. Topic is as it is from then on; of a deleted one, as it was.
+// Event describes a change to a topic. Topic is the new state, or the last state of a deleted topic.
 type Event struct {
 	Kind      Kind
 	Topic     *Topic
-	Partition int32 // that Moved
+	Partition int32 // only for RoleChanged
 }
 
 type watch struct{ f func(Event) }
 
-// Watch has f called for each topic that there is, as Created, and then for each change, in order, after it became visible, until
-// cancel is called. f must be quick and must not call a method that changes topics, Watch or cancel. Errors: the context's.
+// Watch calls f with Created for each existing topic, and then for each change, in order and after it became visible,
+// until cancel is called. f must be quick and must not change topics or call Watch or cancel. Errors: the context's.
 func (c *Catalog) Watch(ctx context.Context, f func(Event)) (cancel func(), err error) {
 	if err := c.take(ctx); err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (c *Catalog) Watch(ctx context.Context, f func(Event)) (cancel func(), err 
 	}, nil
 }
 
-// tell tells who watches. Callers have the turn, or are alone.
+// notify calls the watchers. The caller holds the catalog lock or has exclusive access.
 func (c *Catalog) tell(e Event) {
 	c.watching.Lock()
 	defer c.watching.Unlock()

@@ -8,30 +8,32 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// yieldTime is how long the replicas of a partition may take to have everything. If they take longer, it is handed over another time.
+// transferTimeout is how long the ISR may take to catch up for a leadership transfer. If it takes longer, the transfer
+// is retried later.
 const yieldTime = 200 * time.Millisecond
 
-// Yield keeps producers from partitions that this broker leads, so that others may lead them, and says of which the replicas have everything.
-// Those go on with another leader, or after a second.
+// PrepareTransfer pauses producers on partitions that this broker leads, and reports for each whether its ISR has
+// caught up. Those stay paused until the new leader is known, for at most a second.
 func (c *Catalog) Yield(ctx context.Context, all []control.Term) []bool {
 	ctx, cancel := context.WithTimeout(ctx, yieldTime)
 	defer cancel()
 	ready := make([]bool, len(all))
 	_ = each(len(all), len(all), func(i int) error {
 		t, p := c.find(all[i].Partition)
-		ready[i] = p != nil && (t.Internal || partition.Leader{Partition: p}.PrepareTransfer(ctx, all[i].Epoch, all[i].Until) == nil) // the brokers wait for all replicas of their own topics anyway
+		// writes to internal topics always wait for the whole ISR
+		ready[i] = p != nil && (t.Internal || partition.Leader{Partition: p}.PrepareTransfer(ctx, all[i].Epoch, all[i].Until) == nil)
 		return nil
 	})
 	return ready
 }
 
-// Takes says whether records may be written to a partition that this broker leads by the metadata, if not now, then in a moment.
+// Writable reports whether a partition that the metadata assigns to this leader accepts appends, now or after a pause.
 func (c *Catalog) Takes(at control.Partition) bool {
 	_, p := c.find(at)
 	return p != nil && !p.Role().Deposed
 }
 
-// Resume takes Yield back.
+// AbortTransfer undoes PrepareTransfer.
 func (c *Catalog) Resume(all []control.Term) {
 	for _, at := range all {
 		if _, p := c.find(at.Partition); p != nil && p.Epoch() == at.Epoch {
@@ -40,7 +42,7 @@ func (c *Catalog) Resume(all []control.Term) {
 	}
 }
 
-// Depose has this broker lead none of the partitions any more that it leads now. Who leads them instead it does not say.
+// Depose makes this broker resign from all its leaderships, without knowing the successors.
 func (c *Catalog) Depose() {
 	for _, t := range c.All() {
 		for _, s := range t.slots {
@@ -51,7 +53,8 @@ func (c *Catalog) Depose() {
 	}
 }
 
-// find gives a partition that is open here, with its topic, by one look: topics come and go meanwhile. p is nil if there is none.
+// find returns a local replica and its topic from one view, since topics may be deleted concurrently. p is nil if there
+// is none.
 func (c *Catalog) find(at control.Partition) (t *Topic, p *partition.Partition) {
 	if t = c.ByID(at.Topic); t != nil {
 		p, _ = t.Here(int(at.Index))

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/engine/disk"
 )
 
-// TestYieldWhileTopicsComeAndGo: the controller may ask for a partition whose topic is only just being shown here, or is on its way out.
+// TestTransferDuringCreationAndDeletion covers a transfer request for a topic that is just being published or removed.
 func TestYieldWhileTopicsComeAndGo(t *testing.T) {
 	r := open(t, disk.NewMem())
 	topic, err := r.Create(t.Context(), Spec{Name: "t", Partitions: 1})
@@ -29,7 +29,7 @@ func TestYieldWhileTopicsComeAndGo(t *testing.T) {
 	asked := []control.Term{{Partition: control.Partition{Topic: topic.ID}, Epoch: 1}}
 	for range 20_000 {
 		if r.Yield(t.Context(), asked)[0] {
-			t.Fatal("others may lead a partition that only this broker has")
+			t.Fatal("a partition with one replica is ready for a transfer")
 		}
 		r.Resume(asked)
 	}
@@ -37,7 +37,7 @@ func TestYieldWhileTopicsComeAndGo(t *testing.T) {
 	wg.Wait()
 }
 
-// TestTakes: who goes down waits for no partition to which nobody can write.
+// TestWritable covers the check that keeps controlled shutdown from waiting for partitions that accept no writes.
 func TestTakes(t *testing.T) {
 	r := open(t, disk.NewMem())
 	topic, err := r.Create(t.Context(), Spec{Name: "t", Partitions: 1})
@@ -46,15 +46,15 @@ func TestTakes(t *testing.T) {
 	}
 	at := control.Partition{Topic: topic.ID}
 	if !r.Takes(at) {
-		t.Error("records may be written to it")
+		t.Error("a leader is not writable")
 	}
 	if r.Depose(); r.Takes(at) {
-		t.Error("this broker does not lead it any more")
+		t.Error("a deposed leader is writable")
 	}
 	offline := *topic
 	offline.slots = []slot{{err: engine.ErrCorrupt}}
 	if r.publish(view{}.with(&offline)); r.Takes(at) {
-		t.Error("it is offline")
+		t.Error("an offline replica is writable")
 	}
-	r.publish(view{}.with(topic)) // which is closed in the end
+	r.publish(view{}.with(topic)) // so that the cleanup closes it
 }

@@ -10,44 +10,44 @@ import (
 )
 
 var (
-	// ErrRecord: a record is not what the topic takes (Kafka: INVALID_RECORD).
-	ErrRecord = errors.New("record is not what the topic takes")
-	// ErrTimestamp: a record's time is not within the topic's limits (Kafka: INVALID_TIMESTAMP).
+	// ErrRecord reports a record that is malformed or breaks the topic's rules (Kafka: INVALID_RECORD).
+	ErrRecord = errors.New("invalid record")
+	// ErrTimestamp reports a timestamp outside the topic's limits (Kafka: INVALID_TIMESTAMP).
 	ErrTimestamp = errors.New("record timestamp is out of range")
-	// ErrPlain: the records are too large when decompressed (Kafka: MESSAGE_TOO_LARGE).
+	// ErrDecompressedSize reports records that are too large when decompressed (Kafka: MESSAGE_TOO_LARGE).
 	ErrPlain = errors.New("records are too large when decompressed")
 )
 
-// PlainBytes is the most that the records of a batch may have decompressed, where the topic's largest batch has not more. A Java producer
-// that is refused for its size splits the batch and sends the parts.
+// MaxDecompressedBytes limits a batch's decompressed records, unless max.message.bytes is larger. A Java producer
+// splits a batch that is rejected for its size, and resends the parts.
 const PlainBytes = 16 << 20
 
-// Rules are what a topic asks. They do not change. The zero value takes only records of this very millisecond; use Any for a topic without
-// limits.
+// Rules are a topic's validation rules. They are immutable. The zero value accepts only records with the current
+// millisecond as their timestamp; use Any for no limits.
 type Rules struct {
-	RequiresKey bool        // compacted
-	AppendTime  bool        // the broker's time counts
-	BeforeMs    int64       // how old a record may be; math.MaxInt64: as old as it likes
+	RequiresKey bool        // the topic is compacted
+	AppendTime  bool        // message.timestamp.type=LogAppendTime
+	BeforeMs    int64       // how far in the past a timestamp may be; math.MaxInt64 for no limit
 	AfterMs     int64       // how far in the future
-	Recode      bool        // records are kept in Codec, whatever they come in
-	Codec       batch.Codec // where Recode
+	Recode      bool        // recompress batches that do not use Codec
+	Codec       batch.Codec // used only with Recode
 	Levels      codec.Levels
-	Trust       bool // compressed batches are not opened for nothing but to see whether they are right
-	MaxBytes    int  // of a batch, compressed; it may hold as many, or PlainBytes where that is more
+	Trust       bool // do not decompress a batch merely to validate it
+	MaxBytes    int  // of a batch, compressed; also the decompressed limit if above MaxDecompressedBytes
 
 	MaxRecordBytes int64 // of one record of a compressed batch, decompressed; 0: no limit
 }
 
-// Any takes all batches as they are.
+// Any accepts every well-formed batch.
 var Any = Rules{BeforeMs: math.MaxInt64, AfterMs: math.MaxInt64}
 
-// Admit holds a batch that has passed CheckFreshHeader to the rules, and gives what is to be appended: b, which it may have stamped in
-// place, or another in memory of its own. nowMs is the broker's time. Errors: *Refusal (ErrRecord, ErrTimestamp), ErrRecord for records that
-// are none or cannot be decompressed, ErrPlain.
+// Admit validates a batch that has passed CheckFreshHeader. It returns the batch to append: b, possibly modified in
+// place, or a newly allocated one. nowMs is the broker's time. Errors: *Rejection (ErrRecord, ErrTimestamp), ErrRecord
+// for malformed or undecompressable records, ErrDecompressedSize.
 func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
 	switch {
 	case b.BaseOffset() != 0:
-		return nil, fmt.Errorf("%w: the batch begins at offset %d; the broker gives the offsets, so send 0", ErrRecord, b.BaseOffset())
+		return nil, fmt.Errorf("%w: base offset is %d, but must be 0 because the broker assigns offsets", ErrRecord, b.BaseOffset())
 	case b.LogAppendTime() && r.AppendTime:
 		return nil, &Refusal{ErrTimestamp, []Fault{{0, "a producer must not set the timestamp type to LogAppendTime"}}, 1}
 	}
@@ -67,8 +67,8 @@ func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
 	return b, nil
 }
 
-// looks says whether the records must be looked at. Of a producer that is trusted they need not be, if nothing is asked of each one and
-// the times in the header can be right: the first record's is never above the largest.
+// mustScan reports whether the records must be scanned. A trusted producer's need not be if no rule applies to each
+// record and the header's timestamps are plausible: the first is never above the max.
 func (r *Rules) looks(b batch.Batch, now int64) bool {
 	if !r.Trust || b.Codec() == batch.None || r.RequiresKey || r.MaxRecordBytes > 0 || r.Recode && b.Codec() != r.Codec {
 		return true
@@ -77,7 +77,7 @@ func (r *Rules) looks(b batch.Batch, now int64) bool {
 	return !r.AppendTime && (r.BeforeMs != math.MaxInt64 || newest < b.BaseTimestamp() || b.LogAppendTime() || r.late(newest, now))
 }
 
-// noTime is what a producer sends that has no clock.
+// noTimestamp is the timestamp of a record that has none.
 const noTime = -1
 
 func (r *Rules) late(ms, now int64) bool {

@@ -45,7 +45,7 @@ func build(t *testing.T, c batch.Codec, recs ...rec) batch.Batch {
 	return out.Recoded(packed, c)
 }
 
-// text is all records of a batch in words.
+// text formats all records of a batch.
 func text(t *testing.T, b batch.Batch) string {
 	t.Helper()
 	if b.Codec() != batch.None {
@@ -87,18 +87,18 @@ func TestRefusals(t *testing.T) {
 		want    error
 		indexes string
 	}{
-		"all keys":            {keys, []rec{fine, fine}, nil, ""},
-		"keys are missing":    {keys, []rec{fine, {now, ""}, fine, {now, ""}}, ErrRecord, "1 3"},
-		"no keys are needed":  {rules(nil), []rec{{now, ""}}, nil, ""},
-		"limits of time":      {times, []rec{{now - 1000, ""}, {now + 100, ""}}, nil, ""},
-		"too old and too new": {times, []rec{fine, old, late}, ErrTimestamp, "1 2"},
-		"only the late one":   {after, []rec{fine, late, fine}, ErrTimestamp, "1"},
-		"old is fine":         {after, []rec{old, fine}, nil, ""},
-		"no clock":            {times, []rec{{-1, ""}}, nil, ""},
-		"time is not looked at where the broker stamps": {stamped, []rec{old, late}, nil, ""},
-		"both":         {both, []rec{{now, ""}, old}, ErrTimestamp, "0 1"},
-		"far future":   {rules(nil), []rec{{math.MaxInt64 / 2, ""}}, nil, ""},
-		"distant past": {rules(func(r *Rules) { r.BeforeMs = math.MaxInt64 - 1 }), []rec{{0, ""}}, nil, ""},
+		"all keys":                           {keys, []rec{fine, fine}, nil, ""},
+		"keys are missing":                   {keys, []rec{fine, {now, ""}, fine, {now, ""}}, ErrRecord, "1 3"},
+		"no keys are needed":                 {rules(nil), []rec{{now, ""}}, nil, ""},
+		"timestamps at the limits":           {times, []rec{{now - 1000, ""}, {now + 100, ""}}, nil, ""},
+		"too old and too new":                {times, []rec{fine, old, late}, ErrTimestamp, "1 2"},
+		"only the late one":                  {after, []rec{fine, late, fine}, ErrTimestamp, "1"},
+		"old is fine":                        {after, []rec{old, fine}, nil, ""},
+		"no timestamp":                       {times, []rec{{-1, ""}}, nil, ""},
+		"log append time ignores timestamps": {stamped, []rec{old, late}, nil, ""},
+		"both":                               {both, []rec{{now, ""}, old}, ErrTimestamp, "0 1"},
+		"far future":                         {rules(nil), []rec{{math.MaxInt64 / 2, ""}}, nil, ""},
+		"distant past":                       {rules(func(r *Rules) { r.BeforeMs = math.MaxInt64 - 1 }), []rec{{0, ""}}, nil, ""},
 	} {
 		for _, codec := range all {
 			b := build(t, codec, c.recs...)
@@ -173,11 +173,11 @@ func TestHostileRecords(t *testing.T) {
 		b    batch.Batch
 		want error
 	}{
-		"a bomb":          {pack(batch.Zstd, make([]byte, PlainBytes+1)), ErrPlain},
-		"not zstd":        {good.Recoded(append(make([]byte, batch.HeaderSize), "junk"...), batch.Zstd), ErrRecord},
-		"no records":      {pack(batch.Gzip, nil), ErrRecord},
-		"junk in it":      {pack(batch.Gzip, []byte("junk")), ErrRecord},
-		"one byte behind": {pack(batch.Gzip, append(bytes.Clone(good.Records()), 0)), ErrRecord},
+		"a bomb":        {pack(batch.Zstd, make([]byte, PlainBytes+1)), ErrPlain},
+		"not zstd":      {good.Recoded(append(make([]byte, batch.HeaderSize), "junk"...), batch.Zstd), ErrRecord},
+		"no records":    {pack(batch.Gzip, nil), ErrRecord},
+		"junk in it":    {pack(batch.Gzip, []byte("junk")), ErrRecord},
+		"trailing byte": {pack(batch.Gzip, append(bytes.Clone(good.Records()), 0)), ErrRecord},
 	} {
 		if _, err := r.Admit(c.b, now); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -194,14 +194,15 @@ func TestFaultsAreBounded(t *testing.T) {
 	}
 }
 
-// claim has a batch say of its largest timestamp what is not so, with a right CRC.
+// claim gives a batch a false max timestamp and a valid CRC.
 func claim(b batch.Batch, ms int64) batch.Batch {
 	b = bytes.Clone(b)
 	b.SetMaxTimestamp(ms)
 	return b
 }
 
-// TestLargestTimestampIsTheRecords: Sarama before 1.45.1 writes -1; others take the last record's, or any.
+// TestMaxTimestampIsRecomputed covers wrong headers: Sarama before 1.45.1 writes -1, and other clients write the last
+// record's timestamp or an arbitrary one.
 func TestLargestTimestampIsTheRecords(t *testing.T) {
 	for _, c := range all {
 		honest := build(t, c, rec{now - 5000, "a"}, rec{now - 10, "b"}, rec{now - 4000, "c"})
@@ -214,22 +215,22 @@ func TestLargestTimestampIsTheRecords(t *testing.T) {
 		stamped := bytes.Clone(honest)
 		batch.Batch(stamped).StampTime(now + 9_000_000)
 		if out, err := rules(func(r *Rules) { r.AfterMs = 3_600_000 }).Admit(stamped, now); err != nil || !bytes.Equal(out, honest) {
-			t.Errorf("codec %d, a producer that stamps as a broker does: %v", c, err)
+			t.Errorf("codec %d, batch marked as LogAppendTime: %v", c, err)
 		}
 		late := build(t, c, rec{now, "a"}, rec{now + 200, "b"}, rec{now, "c"})
 		_, err := rules(func(r *Rules) { r.AfterMs = 100 }).Admit(claim(late, now), now)
 		if bad := (*Refusal)(nil); !errors.As(err, &bad) || bad.Faults[0].Index != 1 || bad.Total != 1 {
-			t.Errorf("codec %d, too late, and the header says it is not: %v", c, err)
+			t.Errorf("codec %d, future timestamp hidden by the header: %v", c, err)
 		}
 		if out, err := rules(nil).Admit(build(t, c, rec{-1, "a"}, rec{-1, "b"}), now); err != nil || out.MaxTimestamp() != -1 {
-			t.Errorf("codec %d, no clock: %v", c, err)
+			t.Errorf("codec %d, no timestamp: %v", c, err)
 		}
 	}
 }
 
 var all = []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd}
 
-// TestUnreadableBatchesAreRefused: what a consumer would stand before for ever.
+// TestUnreadableBatchesAreRejected covers batches that would block a consumer forever.
 func TestUnreadableBatchesAreRefused(t *testing.T) {
 	good := build(t, batch.None, rec{now, "a"}, rec{now, "b"}, rec{now, "c"})
 	pack := func(c batch.Codec, records []byte) []byte {
@@ -260,7 +261,7 @@ func TestUnreadableBatchesAreRefused(t *testing.T) {
 			"offset deltas are all 0":      counted(3, pack(c, deltas(0, 0, 0)), c),
 			"offset deltas have a gap":     counted(3, pack(c, deltas(0, 2, 3)), c),
 			"offset deltas begin at 1":     counted(3, pack(c, deltas(1, 2, 3)), c),
-			"a record is cut off":          counted(3, pack(c, good.Records()[:len(good.Records())-1]), c),
+			"truncated record":             counted(3, pack(c, good.Records()[:len(good.Records())-1]), c),
 			"no bytes":                     counted(3, nil, c),
 			"garbage":                      counted(3, []byte("garbage"), c),
 			"the end is missing":           counted(3, packed[:len(packed)-1], c),
@@ -276,22 +277,22 @@ func TestUnreadableBatchesAreRefused(t *testing.T) {
 			}
 		}
 		if _, err := rules(nil).Admit(counted(3, pack(c, deltas(0, 1, 2)), c), now); err != nil {
-			t.Errorf("codec %d, nothing is wrong: %v", c, err)
+			t.Errorf("codec %d, valid batch: %v", c, err)
 		}
 		b := build(t, c, rec{now, "k"})
 		if b.Stamp(17, batch.NoEpoch); !errors.Is(func() error { _, err := rules(nil).Admit(b, now); return err }(), ErrRecord) {
-			t.Errorf("codec %d: base offset 17 was taken", c)
+			t.Errorf("codec %d: base offset 17 was accepted", c)
 		}
 	}
 }
 
-// TestTrust: who is trusted is believed where it can be true, and asked where it cannot.
+// TestTrust checks that a trusted producer's batch is scanned only if its header is implausible or a rule requires it.
 func TestTrust(t *testing.T) {
 	trusting := rules(func(r *Rules) { r.Trust, r.AfterMs = true, 100 })
 	good := build(t, batch.LZ4, rec{now - 50, "a"}, rec{now, ""})
 	garbage := good.Recoded(append(make([]byte, batch.HeaderSize), "garbage"...), batch.LZ4)
 	if _, err := trusting.Admit(garbage, now); err != nil {
-		t.Errorf("a trusted producer's batch was opened: %v", err)
+		t.Errorf("a trusted producer's batch was decompressed: %v", err)
 	}
 	for name, ms := range map[string]int64{"none": -1, "below the first": now - 51, "too late": now + 101} {
 		if out, err := trusting.Admit(claim(good, ms), now); err != nil || out.MaxTimestamp() != now {
@@ -305,7 +306,7 @@ func TestTrust(t *testing.T) {
 		"keys": rules(func(r *Rules) { r.Trust, r.RequiresKey = true, true }), "times": rules(func(r *Rules) { r.Trust, r.BeforeMs = true, 20 }),
 	} {
 		if _, err := r.Admit(good, now); err == nil {
-			t.Errorf("%s are not looked at", name)
+			t.Errorf("%s are not checked", name)
 		}
 	}
 	if _, err := trusting.Admit(build(t, batch.None, rec{now + 101, "k"}), now); !errors.Is(err, ErrTimestamp) {
@@ -313,7 +314,7 @@ func TestTrust(t *testing.T) {
 	}
 }
 
-// TestLargestBatchMayHoldAsMuch: a topic that takes large records takes them whatever they are compressed to.
+// TestMaxBytesRaisesDecompressedLimit checks that a topic that accepts large records accepts them compressed too.
 func TestLargestBatchMayHoldAsMuch(t *testing.T) {
 	good := build(t, batch.None, rec{now, "k"})
 	for _, c := range all[1:] {
@@ -337,7 +338,7 @@ func TestLargestBatchMayHoldAsMuch(t *testing.T) {
 	}
 }
 
-// TestSteadyStateAllocatesNothing: A1, also for batches that have to be opened, and have their time put right.
+// TestSteadyStateAllocatesNothing checks A1, including batches that are decompressed and get their max timestamp fixed.
 func TestSteadyStateAllocatesNothing(t *testing.T) {
 	recs := slices.Repeat([]rec{{now, "k"}}, 2000)
 	r := rules(func(r *Rules) { r.AfterMs = 1000 })
@@ -358,7 +359,7 @@ func TestSteadyStateAllocatesNothing(t *testing.T) {
 	}
 }
 
-// FuzzAdmit: whatever a compressed batch holds, Admit ends, and what it takes is a batch that CheckFresh takes.
+// FuzzAdmit checks that Admit terminates on any compressed data, and that every batch it accepts is valid.
 func FuzzAdmit(f *testing.F) {
 	var b batch.Builder
 	b.Add(time.UnixMilli(now), []byte("k"), []byte("v"))
@@ -391,7 +392,7 @@ func FuzzAdmit(f *testing.F) {
 	})
 }
 
-// TestLevelOfTheTopic: a batch that is compressed anew is compressed as hard as the topic says.
+// TestCompressionLevel checks that recompression uses the topic's level.
 func TestLevelOfTheTopic(t *testing.T) {
 	var records []rec
 	for i := range 500 {

@@ -1,23 +1,25 @@
-// Package admit holds a producer's batch to what its topic asks: keys where the topic is compacted, timestamps, the broker's own
-// time, the topic's compression. It gives the batch that is to be appended.
+// Package admit validates a produced batch against its topic's rules (keys for a compacted topic, timestamp limits),
+// applies the log append time and the topic's compression, and returns the batch to append. It corresponds to Kafka's
+// LogValidator.
 //
-// It knows no topic, log or request: package topics makes Rules of a topic's settings, and the api asks them between the checks of
-// the header (batch.CheckFreshHeader) and partition.Append.
+// It knows no topic, log or request. Package topics derives Rules from a topic's settings, and package api applies them
+// between batch.CheckFreshHeader and partition.Append:
 //
 //	b, err := topic.Rules.Admit(b, now)
 //
-// What a producer says of its own batch is not believed: each record is walked, also where the batch is compressed (Kafka's LogValidator).
-// What no consumer could read is refused while somebody is there who can mend it, and the largest timestamp is what the records have:
-// retention, compaction and searches by time go by it. A topic may trust its producers (compressed.records.check=false).
+// The batch header is not trusted: every record is scanned, even in a compressed batch. A batch that no consumer could
+// read is rejected while its producer can still react. The max timestamp is recomputed from the records, because
+// retention, compaction and timestamp lookups depend on it. A topic may opt to trust its producers
+// (compressed.records.check=false).
 //
-// # Order, which is Kafka's
+// # Order of checks, as in Kafka
 //
-//	timestamp type ──▶ records: whole, counted, timestamps, keys ──▶ compression ──▶ largest timestamp, or the broker's time
+//	timestamp type ──▶ records: framing, count, timestamps, keys ──▶ compression ──▶ max timestamp or log append time
 //
 // # Invariants
 //
-//	A1  A batch is walked, not kept: its records are decompressed piece by piece (codec.Reader), into memory that is used again. Nothing
-//	    is copied or allocated for, but where the topic compresses anew.
-//	A2  All batches that are being opened have at most SetMemory's bytes together, or one of them more; the others wait.
-//	A3  An error changes nothing: the batch is as it was.
+//	A1  Records are decompressed in chunks (codec.Reader) into reused memory. Nothing is copied or allocated, unless
+//	    the topic recompresses.
+//	A2  Concurrent decompressions use at most SetMemory's bytes together, except for a single larger one. Others wait.
+//	A3  An error leaves the batch unchanged.
 package admit

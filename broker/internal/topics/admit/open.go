@@ -15,43 +15,44 @@ import (
 	"github.com/streambus/streambus/engine/codec"
 )
 
-// opener is the memory to open a batch in.
+// decompressor holds reusable decompression buffers.
 type opener struct {
 	reader codec.Reader
-	plain  []byte // all records, where they are compressed anew
+	plain  []byte // all records of a batch that is recompressed
 }
 
 var openers = sync.Pool{New: func() any { return new(opener) }}
 
-// opening is the memory to open batches in, of the whole process (A2).
+// budget limits the decompression memory of the whole process (A2).
 var opening atomic.Pointer[memory.Budget]
 
 func init() { SetMemory(MostMemory()) }
 
-// MostMemory is what opening batches can make use of, in bytes: the usual limit for each processor.
+// MaxUsefulMemory returns the most bytes that decompression can use: the default batch limit for each CPU.
 func MostMemory() int64 { return int64(runtime.GOMAXPROCS(0)) * (PlainBytes + tables) }
 
-// SetMemory says how many bytes all batches that are being opened may take together. One that needs more is opened alone.
+// SetMemory sets how many bytes concurrent decompressions may use together. One that needs more runs alone.
 func SetMemory(bytes int64) { opening.Store(memory.NewBudget(bytes)) }
 
-// tables is about what a decoder has beside the records.
+// decoderOverhead is a decoder's approximate memory use in addition to the records.
 const tables = 256 << 10
 
-// borrow waits for memory; the caller must give it back by calling Release on what it returns. Who has some waits for nothing but a processor.
+// reserve waits for memory, which the caller must Release on the returned budget. A holder waits only for the CPU, so
+// this cannot deadlock.
 func borrow(bytes int) *memory.Budget {
 	b := opening.Load()
 	if err := b.Acquire(context.Background(), int64(bytes)+tables); err != nil {
-		panic(err) // the context never ends
+		panic(err) // the context is never canceled
 	}
 	return b
 }
 
-// keepBytes is how much memory an opener keeps of each kind for the next batch, until a garbage collection: what a bomb made it take, so that
-// the next one is refused within milliseconds.
+// keepBytes is the largest buffer that a pooled decompressor keeps until the next garbage collection. It covers a
+// decompression bomb, so that the next one is rejected within milliseconds.
 const keepBytes = PlainBytes + 256<<10
 
-// largePacked is from what size on a batch that is compressed anew gets the largest buffer at once: growing to it step by step would take as
-// much again, and longer.
+// largeCompressed is the batch size above which recompression allocates the largest buffer at once. Growing to it would
+// take twice the memory, and longer.
 const largePacked = 64 << 10
 
 func (o *opener) free() {
@@ -61,7 +62,7 @@ func (o *opener) free() {
 	openers.Put(o)
 }
 
-// open looks at each record, and compresses them anew where that is asked for. newest is the largest timestamp.
+// process validates each record, and recompresses the batch if the rules require it. newest is the max timestamp.
 func (r *Rules) open(b batch.Batch, now int64) (out batch.Batch, newest int64, err error) {
 	recode := r.Recode && b.Codec() != r.Codec
 	if b.Codec() == batch.None && !recode {
@@ -96,12 +97,12 @@ func (r *Rules) open(b batch.Batch, now int64) (out batch.Batch, newest int64, e
 	}
 	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(o.plain)/2), r.Codec, o.plain)
 	if err != nil || len(packed) > math.MaxInt32 {
-		return nil, 0, fmt.Errorf("%w: %d bytes of records do not fit a batch again", ErrPlain, len(o.plain))
+		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrPlain, len(o.plain))
 	}
 	return b.Recoded(packed, r.Codec), newest, nil
 }
 
-// whole is batch.Pieces of one piece.
+// singlePiece implements batch.Pieces for one buffer.
 type whole struct{ p []byte }
 
 func (w *whole) Next() ([]byte, error) {
@@ -112,8 +113,8 @@ func (w *whole) Next() ([]byte, error) {
 	return p, nil
 }
 
-// look holds the records to the rules, and to maxRecord bytes unless that is 0.
-// Errors: *Refusal; ErrRecord for bytes that are no records; ErrPlain.
+// validate checks each record against the rules, and against maxRecord bytes unless that is 0.
+// Errors: *Rejection, ErrRecord for malformed records, ErrDecompressedSize.
 func (r *Rules) look(s batch.Scanner, maxRecord, now int64) (newest int64, err error) {
 	var bad *Refusal
 	newest = noTime
@@ -133,7 +134,7 @@ func (r *Rules) look(s batch.Scanner, maxRecord, now int64) (newest int64, err e
 		}
 		var f *Fault
 		if bad, f = bad.add(class); f != nil {
-			if *f = (Fault{s.Index, "a compacted topic takes no record without a key"}); wrongTime {
+			if *f = (Fault{s.Index, "a compacted topic requires a key"}); wrongTime {
 				f.Reason = r.reason(s.Timestamp, now)
 			}
 		}

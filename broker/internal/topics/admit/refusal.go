@@ -2,31 +2,32 @@ package admit
 
 import "fmt"
 
-// maxFaults bounds the list of bad records: one message is enough for the rest.
+// maxRecordErrors bounds the list of invalid records in a Rejection.
 const maxFaults = 100
 
-// Fault is one record that is refused: its index in the batch, and why.
+// RecordError is one invalid record: its index in the batch, and the reason.
 type Fault struct {
 	Index  int32
 	Reason string
 }
 
-// Refusal is an error that names records. It unwraps to ErrRecord or ErrTimestamp. Nothing of the batch was taken.
+// Rejection is an error that lists invalid records. It unwraps to ErrRecord or ErrTimestamp. The whole batch is
+// rejected.
 type Refusal struct {
 	Err    error
-	Faults []Fault // the first hundred
+	Faults []Fault // at most maxRecordErrors
 	Total  int
 }
 
 func (r *Refusal) Error() string {
-	return fmt.Sprintf("%v: %d of the batch, the first is record %d: %s", r.Err, r.Total, r.Faults[0].Index, r.Faults[0].Reason)
+	return fmt.Sprintf("%v: %d in the batch, starting with record %d: %s", r.Err, r.Total, r.Faults[0].Index, r.Faults[0].Reason)
 }
 
-// Unwrap gives the class.
+// Unwrap returns ErrRecord or ErrTimestamp.
 func (r *Refusal) Unwrap() error { return r.Err }
 
-// add counts a fault, and gives the place for it while there is one. A timestamp that is wrong gives the class, whatever else is, as in
-// Kafka.
+// add counts an invalid record and returns its list entry, or nil if the list is full. As in Kafka, ErrTimestamp takes
+// precedence over ErrRecord.
 func (r *Refusal) add(class error) (*Refusal, *Fault) {
 	if r == nil {
 		r = &Refusal{Err: class}
