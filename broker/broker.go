@@ -63,7 +63,7 @@ type Broker struct {
 	engine       *engine.Engine
 	metadataLog  *partition.Partition
 	membership   *membership // nil on a standalone broker
-	topics       *topics.Keeper
+	topics       *topics.Registry
 	coordinators coordination
 
 	listeners  listeners
@@ -176,7 +176,7 @@ func (b *Broker) openTopics(ctx context.Context) (store *meta.Store, err error) 
 		if store, err = b.joinCluster(ctx, l, live); err != nil {
 			return nil, err
 		}
-		b.topics, err = topics.OpenMember(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
+		b.topics, err = topics.OpenClustered(ctx, b.engine, store, live, b.o.Logger, b.membership.member())
 		b.membership.topics = b.topics
 		return store, err
 	}

@@ -18,7 +18,7 @@ import (
 type coordination struct {
 	config     *config.Config
 	logger     *slog.Logger
-	topics     *topics.Keeper
+	topics     *topics.Registry
 	membership *membership      // nil on a standalone broker
 	now        func() time.Time // the wall clock
 	steady     func() time.Time // engine.Engine.SteadyTime
@@ -65,7 +65,7 @@ func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic stri
 	switch e.Kind {
 	case topics.Deleted:
 		d.SetPartitionCount(0)
-	case topics.Moved:
+	case topics.RoleChanged:
 		first, end = e.Partition, e.Partition+1
 	default:
 		d.SetPartitionCount(e.Topic.Partitions)
@@ -81,7 +81,7 @@ func assign[C coordinators.Coordinator](d *coordinators.Directory[C], topic stri
 
 // logsOf returns a function that gives an internal topic's partitions as logs of type L. That function returns none if
 // the topic does not exist and create is false.
-func logsOf[L any](k *topics.Keeper, name string) func(ctx context.Context, create bool) ([]L, error) {
+func logsOf[L any](k *topics.Registry, name string) func(ctx context.Context, create bool) ([]L, error) {
 	return func(ctx context.Context, create bool) (logs []L, err error) {
 		t := k.Topic(name)
 		if t == nil && create {

@@ -64,7 +64,7 @@ func TestCorruptReplicaIsRepaired(t *testing.T) {
 				}
 			}
 			testenv.Eventually(t, "the broker leads again", leads)
-			reReplicated := func() bool { return strings.Contains(c.brokers[i].logs.String(), "a damaged copy is made anew") }
+			reReplicated := func() bool { return strings.Contains(c.brokers[i].logs.String(), "replica is corrupt; re-replicating") }
 			for !reReplicated() && ctx.Err() == nil { // the client may try the previous leader first
 				read()
 			}

@@ -39,7 +39,7 @@ func TestGroupSettings(t *testing.T) {
 		t.Errorf("a group that sets nothing: %+v", s)
 	}
 	change := []config.Change{{Name: "consumer.session.timeout.ms", Value: ptrTo("300")}}
-	if err := b.topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.GroupResource, Name: "g"}, change, false); err != nil {
+	if err := b.topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.GroupResource, Name: "g"}, nil, change, false); err != nil {
 		t.Fatal(err)
 	}
 	if s := got.Settings("g"); s != (group.Settings{Session: 300 * time.Millisecond, Heartbeat: 7 * time.Millisecond}) {

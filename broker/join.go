@@ -104,7 +104,7 @@ func (o *membership) clusterOptions(store *meta.Store, live *config.Live) cluste
 			MinISR:  func(t *meta.Topic) int { return topics.MinISR(live.View(), t) },
 			Unclean: func(t *meta.Topic) bool { return live.View().Topic(t.Settings, "unclean.leader.election.enable").On },
 		},
-		Factor:     func(t *meta.Topic) int { return topics.Factor(live.View(), t) },
+		Factor:     func(t *meta.Topic) int { return topics.InternalReplicationFactor(live.View(), t) },
 		Partitions: o, Serve: o.serveForwarded, CreateTopic: o.createTopic, Await: o.await,
 	}
 }

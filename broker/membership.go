@@ -33,7 +33,7 @@ const redirectPeriod = 500 * time.Millisecond
 type membership struct {
 	config    *config.Config
 	logger    *slog.Logger
-	topics    *topics.Keeper // set before handlers
+	topics    *topics.Registry // set before handlers
 	cluster   *cluster.Cluster
 	followers *follow.Followers
 	server    *listen.Server             // of the inter-broker listener
@@ -79,15 +79,15 @@ func (o *membership) authorizer(store *meta.Store) *api.Rules {
 }
 
 // member returns the cluster operations that package topics needs.
-func (o *membership) member() topics.Member {
-	return topics.Member{
+func (o *membership) member() topics.Cluster {
+	return topics.Cluster{
 		Node: o.node(), Lag: millis(o.config, "replica.lag.time.max.ms"),
-		Propose: o.cluster.Lifecycle.ProposeISR,
-		Follow: func(p *partition.Partition, of topics.Copied) {
-			o.followers.Follow(p, of.Partition, of.Leader, of.Anew)
+		ProposeISR: o.cluster.Lifecycle.ProposeISR,
+		StartFetching: func(p *partition.Partition, of topics.FetchTarget) {
+			o.followers.Follow(p, of.Partition, of.Leader, of.Rebuild)
 		},
-		Leave:     o.followers.Leave,
-		Surrender: o.cluster.Lifecycle.LeaveISR, Shut: o.cluster.Lifecycle.ReportOffline, Resign: o.cluster.Lifecycle.Resign,
+		StopFetching: o.followers.Leave,
+		LeaveISR:     o.cluster.Lifecycle.LeaveISR, ReportOffline: o.cluster.Lifecycle.ReportOffline, Resign: o.cluster.Lifecycle.Resign,
 		Create: func(ctx context.Context, s topics.Spec) error {
 			return errors.Join(o.cluster.Peers.Change(ctx, rpc.CallCreateTopic, rpc.TopicSpec(s)), o.topics.Await(ctx, o.topics.Store().Image().Index()))
 		},
@@ -121,23 +121,23 @@ func (o *membership) await(ctx context.Context, index uint64) error {
 	return o.topics.Await(ctx, index)
 }
 
-// Yield implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are open.
-func (o *membership) Yield(ctx context.Context, all []control.Term) []bool {
+// PrepareTransfer implements lifecycle.Partitions. It prepares partitions for a leadership transfer, if the topics are open.
+func (o *membership) PrepareTransfer(ctx context.Context, all []control.Term) []bool {
 	if o.handlers.Load() == nil {
 		return make([]bool, len(all))
 	}
-	return o.topics.Yield(ctx, all)
+	return o.topics.PrepareTransfer(ctx, all)
 }
 
-// Takes implements lifecycle.Partitions.
-func (o *membership) Takes(p control.Partition) bool {
-	return o.handlers.Load() != nil && o.topics.Takes(p)
+// Writable implements lifecycle.Partitions.
+func (o *membership) Writable(p control.Partition) bool {
+	return o.handlers.Load() != nil && o.topics.Writable(p)
 }
 
-// Resume implements lifecycle.Partitions.
-func (o *membership) Resume(all []control.Term) {
+// AbortTransfer implements lifecycle.Partitions.
+func (o *membership) AbortTransfer(all []control.Term) {
 	if o.handlers.Load() != nil {
-		o.topics.Resume(all)
+		o.topics.AbortTransfer(all)
 	}
 }
 

@@ -49,7 +49,7 @@ func divideMemory(c *config.Config, log *slog.Logger) memory.Plan {
 	}
 	configured := requestBytes(c)
 	wanted := memory.Sizes{
-		Requests: configured, Responses: responseBytes, Decompression: admit.MostMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
+		Requests: configured, Responses: responseBytes, Decompression: admit.MaxUsefulMemory(), Cache: cacheBytes, Cleaner: cleanerBytes,
 		Replication: replicationBytes(c), LargeCache: c.Long("large.batch.cache.bytes"),
 	}
 	plan := memory.Divide(bound.Bytes, wanted)

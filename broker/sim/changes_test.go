@@ -14,7 +14,7 @@ func (w *world) change() {
 	all[w.rng.IntN(len(all))]()
 }
 
-// remove has a client delete records, as topics.Keeper.DeleteRecords does.
+// remove has a client delete records, as topics.Registry.DeleteRecords does.
 func (w *world) remove() {
 	at := control.Partition{Topic: w.topic, Index: int32(w.rng.IntN(w.limits.partitions))}
 	p := w.leader(w.newest, at.Topic, at.Index)

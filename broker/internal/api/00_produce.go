@@ -201,9 +201,9 @@ const mostRoom = 10_000
 func refuseBatch(s *Server, part *wire.ProduceResponsePartition, err error) {
 	part.BaseOffset, part.LogStartOffset, part.LogAppendTimeMs = -1, -1, -1
 	part.ErrorCode, part.ErrorMessage = produceCode(s, err), message(err)
-	if bad := (*admit.Refusal)(nil); errors.As(err, &bad) {
-		part.RecordErrors = make([]wire.ProduceResponseRecordError, 0, len(bad.Faults))
-		for _, f := range bad.Faults {
+	if bad := (*admit.Rejection)(nil); errors.As(err, &bad) {
+		part.RecordErrors = make([]wire.ProduceResponseRecordError, 0, len(bad.Records))
+		for _, f := range bad.Records {
 			part.RecordErrors = append(part.RecordErrors, wire.ProduceResponseRecordError{BatchIndex: f.Index, BatchIndexErrorMessage: &f.Reason})
 		}
 	}
@@ -239,7 +239,7 @@ func produceCode(s *Server, err error) wire.ErrorCode {
 		return wire.CodeInvalidTimestamp
 	case errors.Is(err, admit.ErrRecord):
 		return wire.CodeInvalidRecord
-	case errors.Is(err, admit.ErrPlain):
+	case errors.Is(err, admit.ErrDecompressedSize):
 		return wire.CodeMessageTooLarge
 	}
 	return s.codeOf(err)
@@ -412,7 +412,7 @@ func appendBatch(r *request, req *wire.ProduceRequest, t *wire.ProduceRequestTop
 	if err != nil {
 		return err
 	}
-	if topic.Copy {
+	if topic.Mirror {
 		return errMirrored
 	}
 	b, err := checked(part.Records, r.version)

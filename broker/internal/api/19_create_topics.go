@@ -43,7 +43,7 @@ func createTopics(r *request) (listen.Pending, error) {
 		if times[t.Name] == 1 {
 			err = createOne(r, t, req.ValidateOnly, &out)
 		}
-		if alike := (*topics.AlikeError)(nil); errors.As(err, &alike) && !r.sees(acl.Describe, acl.Topic, alike.Other) {
+		if alike := (*topics.CollisionError)(nil); errors.As(err, &alike) && !r.sees(acl.Describe, acl.Topic, alike.Other) {
 			err = fmt.Errorf("%w: %q would be the same as another one in metrics, where '.' and '_' are one", topics.ErrName, t.Name)
 		}
 		if err != nil {

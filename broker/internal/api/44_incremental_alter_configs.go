@@ -39,7 +39,7 @@ func incrementalAlterConfigs(r *request) (listen.Pending, error) {
 			var lists map[string]string
 			if lists, err = listsOf(r, to, changes); err == nil {
 				err = altering(r, to, req.ValidateOnly, func() error {
-					return r.s.Topics.Configs.IncrementalAlterOther(r.ctx, to, lists, changes, req.ValidateOnly)
+					return r.s.Topics.Configs.IncrementalAlter(r.ctx, to, lists, changes, req.ValidateOnly)
 				})
 			}
 		}

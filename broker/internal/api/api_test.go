@@ -130,7 +130,7 @@ func imagesOf(c *topics.Catalog) func() *consumer.Image {
 	}
 }
 
-func offsetLogs(k *topics.Keeper) group.Logs {
+func offsetLogs(k *topics.Registry) group.Logs {
 	return func(ctx context.Context, create bool) ([]group.Log, error) {
 		if k.Topic(topics.OffsetsTopic) == nil && create {
 			if _, err := k.Create(ctx, topics.Spec{Name: topics.OffsetsTopic, Internal: true, Partitions: 1}); err != nil {
@@ -146,7 +146,7 @@ func offsetLogs(k *topics.Keeper) group.Logs {
 	}
 }
 
-func transactionLogs(k *topics.Keeper) txn.Logs {
+func transactionLogs(k *topics.Registry) txn.Logs {
 	return func(ctx context.Context, create bool) ([]txn.Log, error) {
 		if k.Topic(topics.TransactionsTopic) == nil && create {
 			if _, err := k.EnsureInternal(ctx, topics.TransactionsTopic); err != nil {

@@ -37,7 +37,7 @@ var codes = []struct {
 	{engine.ErrScarce, wire.CodeKafkaStorageError},
 	{engine.ErrCorrupt, wire.CodeKafkaStorageError},
 	{topics.ErrOffline, wire.CodeKafkaStorageError},
-	{topics.ErrInTheWay, wire.CodeKafkaStorageError}, // what all producers retry: their topic is made when the folder is gone
+	{topics.ErrDirConflict, wire.CodeKafkaStorageError}, // what all producers retry: their topic is made when the folder is gone
 	{engine.ErrOffsetOutOfRange, wire.CodeOffsetOutOfRange},
 	{engine.ErrTooLarge, wire.CodeMessageTooLarge},
 	{engine.ErrOutOfOrderSequence, wire.CodeOutOfOrderSequenceNumber},
@@ -120,8 +120,8 @@ var codes = []struct {
 	{topics.ErrResource, wire.CodeInvalidRequest},
 	{topics.ErrInternal, wire.CodeInvalidTopicException},
 	{topics.ErrPolicy, wire.CodePolicyViolation},
-	{topics.ErrLate, wire.CodeRequestTimedOut},
-	{topics.ErrNotYet, wire.CodeRequestTimedOut},
+	{topics.ErrReplicaTimeout, wire.CodeRequestTimedOut},
+	{topics.ErrNotApplied, wire.CodeRequestTimedOut},
 	{errList, wire.CodeRequestTimedOut},
 	{topics.ErrOffset, wire.CodeOffsetOutOfRange},
 	{quota.ErrRequest, wire.CodeInvalidRequest},

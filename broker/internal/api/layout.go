@@ -17,7 +17,7 @@ type layout struct {
 	node      int32               // this broker
 	endpoints map[string]Endpoint // of this broker, by listener
 	store     *meta.Store
-	topics    *topics.Keeper
+	topics    *topics.Registry
 	cluster   *members.Cluster // the other brokers; nil: there are none
 }
 
@@ -75,7 +75,7 @@ func (l *layout) replicas(t *topics.Topic, index int32) (meta.Replicas, bool) {
 		return meta.Replicas{}, false
 	}
 	at := newest.Replicas[index]
-	p, offline := t.Here(int(index))
+	p, offline := t.Local(int(index))
 	if at.Leader == l.node && (offline || p != nil && p.Role().Deposed && p.Epoch() == at.Epoch) {
 		at.Leader = meta.NoBroker // the metadata says who is to lead, and this broker cannot
 	}
@@ -174,7 +174,7 @@ type placed struct {
 func (l *layout) placed(t *topics.Topic, index int32) placed {
 	if at, ok := l.replicas(t, index); ok {
 		p := placed{Replicas: at}
-		_, offline := t.Here(int(index))
+		_, offline := t.Local(int(index))
 		for _, id := range p.Brokers {
 			if b := l.store.Image().Registered[id]; b == nil || b.Fenced || id == l.node && offline {
 				p.offline = append(p.offline, id)

@@ -195,7 +195,7 @@ func inRebalance[T any](ctx context.Context, r *request, id string, reply *group
 // moving says that this broker's part in a partition is not yet what its metadata says.
 func (l *layout) moving(t *topics.Topic, index int32) bool {
 	at, known := l.replicas(t, index)
-	p, _ := t.Here(int(index))
+	p, _ := t.Local(int(index))
 	return known && p != nil && p.Epoch() != at.Epoch
 }
 

@@ -47,7 +47,7 @@ func TestListsStayTellable(t *testing.T) {
 	}
 	long := part(0) + "," + part(10)
 	set := []config.Change{{Name: name, Op: config.OpSet, Value: &long}}
-	if err := f.Topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.TopicResource, Name: "t"}, set, false); err != nil {
+	if err := f.Topics.Configs.IncrementalAlter(t.Context(), topics.Resource{Kind: topics.TopicResource, Name: "t"}, nil, set, false); err != nil {
 		t.Fatal(err)
 	}
 	if got := told(); got != nil {

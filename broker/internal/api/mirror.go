@@ -52,7 +52,7 @@ func adopt(r *request, t *wire.ProduceRequestTopic, part *wire.ProduceRequestPar
 	if err != nil {
 		return err
 	}
-	if !topic.Copy {
+	if !topic.Mirror {
 		return errNoMirror
 	}
 	for rest := part.Records; len(rest) > 0; {

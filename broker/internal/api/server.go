@@ -31,7 +31,7 @@ type Options struct {
 	Limits     Limits
 	Memory     *memory.Pool // for decoded requests and their responses; nil: unbounded
 	Store      *meta.Store
-	Topics     *topics.Keeper
+	Topics     *topics.Registry
 	Groups     *coordinators.Directory[*group.Coordinator]
 	Txns       Txns
 	Quotas     *quota.Manager // of clients; nil: nobody is held up

@@ -37,11 +37,11 @@ func (c *Cluster) Handle(ctx context.Context, r *wire.PeerRequest) ([]byte, erro
 		return c.Controller.Serve(ctx, r.Body)
 	case rpc.CallYield:
 		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
-			return rpc.YieldResult{Ready: c.o.Partitions.Yield(ctx, terms.Control())}, nil
+			return rpc.YieldResult{Ready: c.o.Partitions.PrepareTransfer(ctx, terms.Control())}, nil
 		})
 	case rpc.CallResume:
 		return controller.Decoded(r.Body, func(terms rpc.Terms) (rpc.Message, error) {
-			c.o.Partitions.Resume(terms.Control())
+			c.o.Partitions.AbortTransfer(terms.Control())
 			return rpc.Empty{}, nil
 		})
 	case rpc.CallAwaitIndex:

@@ -16,10 +16,12 @@ import (
 // idle is a Partitions that leads nothing.
 type idle struct{}
 
-func (idle) Yield(_ context.Context, all []control.Term) []bool { return make([]bool, len(all)) }
-func (idle) Takes(control.Partition) bool                       { return false }
-func (idle) Resume([]control.Term)                              {}
-func (idle) Depose()                                            {}
+func (idle) PrepareTransfer(_ context.Context, all []control.Term) []bool {
+	return make([]bool, len(all))
+}
+func (idle) Writable(control.Partition) bool { return false }
+func (idle) AbortTransfer([]control.Term)    {}
+func (idle) Depose()                         {}
 
 // FuzzAnswer has a controller answer whatever another broker may say, a newer release or a broken one: it is refused in words, or what it wants done does
 // no harm.

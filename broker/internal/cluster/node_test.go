@@ -239,7 +239,9 @@ func (n *node) voters() []quorum.Member { return n.c.Peers.Quorum().State().Vote
 func allVote(nodes []*node) {
 	nodes[0].t.Helper()
 	for _, n := range nodes {
-		testenv.Eventually(n.t, "all vote", func() bool { return len(n.voters()) == 3 && !n.c.Peers.Quorum().State().Joint && n.c.Peers.ControllerID() != meta.NoBroker })
+		testenv.Eventually(n.t, "all vote", func() bool {
+			return len(n.voters()) == 3 && !n.c.Peers.Quorum().State().Joint && n.c.Peers.ControllerID() != meta.NoBroker
+		})
 	}
 }
 

@@ -42,7 +42,7 @@ type leader struct {
 	resumed []control.Term
 }
 
-func (l *leader) Yield(_ context.Context, all []control.Term) []bool {
+func (l *leader) PrepareTransfer(_ context.Context, all []control.Term) []bool {
 	l.asked, l.until = l.asked+1, all[0].Until
 	l.then()
 	ready := make([]bool, len(all))
@@ -52,9 +52,9 @@ func (l *leader) Yield(_ context.Context, all []control.Term) []bool {
 	return ready
 }
 
-func (l *leader) Takes(control.Partition) bool { return !l.offline }
-func (l *leader) Resume(all []control.Term)    { l.resumed = all }
-func (l *leader) Depose()                      {}
+func (l *leader) Writable(control.Partition) bool  { return !l.offline }
+func (l *leader) AbortTransfer(all []control.Term) { l.resumed = all }
+func (l *leader) Depose()                          {}
 
 // controls gives a broker that controls itself and one more, and leads the one partition there is, which the other one should lead.
 func controls(t testing.TB, l lifecycle.Partitions, tune ...func(*Options)) (c *Cluster, at func() meta.Replicas) {

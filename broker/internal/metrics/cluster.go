@@ -32,7 +32,7 @@ type replicaStats struct {
 
 // count adds the i-th partition of a topic and returns its local replica, or nil if none is served.
 func (c *replicaStats) count(t *topics.Topic, i int) *partition.Partition {
-	p, offline := t.Here(i)
+	p, offline := t.Local(i)
 	switch {
 	case offline:
 		c.total++

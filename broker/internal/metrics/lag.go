@@ -43,7 +43,7 @@ func commits(r *Sources) (all []lag, omitted int) {
 			for _, c := range committed {
 				if t := r.Topics.Topic(c.Topic); t == nil || int(c.Partition) >= t.Partitions {
 					continue
-				} else if _, offline := t.Here(int(c.Partition)); offline && r.Cluster == nil {
+				} else if _, offline := t.Local(int(c.Partition)); offline && r.Cluster == nil {
 					continue
 				}
 				all = append(all, lag{g, c.TopicPartition, c.Offset, batch.NoOffset})
@@ -75,7 +75,7 @@ func localHighWatermark(r *Sources, at group.TopicPartition) (end batch.Offset, 
 	if t == nil {
 		return batch.NoOffset, meta.NoBroker
 	}
-	if p, _ := t.Here(int(at.Partition)); p != nil && p.Role().Leads() {
+	if p, _ := t.Local(int(at.Partition)); p != nil && p.Role().Leads() {
 		if r.Cluster != nil && !(partition.Leader{Partition: p}).Settled() { // a new leader's high watermark may be stale
 			return batch.NoOffset, meta.NoBroker
 		}

@@ -9,32 +9,32 @@ import (
 
 // progress tracks how much of the cluster metadata this broker has applied to its topics.
 type progress struct {
-	mu    sync.Mutex
-	made  uint64        // the metadata index that all topics reflect
-	newer chan struct{} // closed when applied grows or any topic changes
+	mu      sync.Mutex
+	applied uint64        // the metadata index that all topics reflect
+	changed chan struct{} // closed when applied grows or any topic changes
 }
 
 // advance wakes the waiters. applied is the index that all topics now reflect, or 0 if only some topics changed.
-func (p *progress) turned(made uint64) {
+func (p *progress) advance(applied uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.made = max(p.made, made)
-	close(p.newer)
-	p.newer = make(chan struct{})
+	p.applied = max(p.applied, applied)
+	close(p.changed)
+	p.changed = make(chan struct{})
 }
 
 // reached reports whether all topics reflect the metadata up to index.
 func (p *progress) reached(index uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.made >= index
+	return p.applied >= index
 }
 
 // next returns a channel that is closed at the next change.
 func (p *progress) next() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.newer
+	return p.changed
 }
 
 // Await waits until this broker's topics reflect the metadata up to index. Errors: the context's.
@@ -47,14 +47,14 @@ func (c *Catalog) Await(ctx context.Context, index uint64) error {
 
 // applyTimeout limits how long a request waits for this broker to apply its change, which a full disk can delay.
 // Clients time out after 30 seconds.
-const changeTime = 15 * time.Second
+const applyTimeout = 15 * time.Second
 
 // awaitApplied is Await for a change that the caller has just made. Errors: ErrNotApplied, also if ctx ends first.
-func (c *Catalog) carriedOut(ctx context.Context, index uint64) error {
-	soon, cancel := context.WithTimeout(ctx, changeTime)
+func (c *Catalog) awaitApplied(ctx context.Context, index uint64) error {
+	limited, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
-	if err := c.Await(soon, index); err != nil {
-		return fmt.Errorf("%w: %w", ErrNotYet, err)
+	if err := c.Await(limited, index); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotApplied, err)
 	}
 	return nil
 }

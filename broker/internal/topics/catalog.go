@@ -15,14 +15,14 @@ import (
 // Catalog holds the visible topics. It is safe for concurrent use.
 type Catalog struct {
 	// the catalog lock, held to change the view or settings; a channel, so that waiting can be canceled
-	turn chan struct{}
-	view atomic.Pointer[view] // replaced under the catalog lock
+	token chan struct{}
+	view  atomic.Pointer[view] // replaced under the catalog lock
 
 	progress *progress // nil on a standalone broker
 	Changes  Changes
 
-	watching sync.Mutex
-	watches  map[*watch]struct{}
+	watchMu sync.Mutex
+	watches map[*watch]struct{}
 }
 
 // view is an immutable snapshot of the visible topics.
@@ -32,8 +32,8 @@ type view struct {
 	byMetric immutable.Map[string, string] // topic names that contain '.' or '_', by their names in metrics
 }
 
-// with adds a topic, or replaces the one of that name.
-func (v view) with(t *Topic) view {
+// sameLeader adds a topic, or replaces the one of that name.
+func (v view) sameLeader(t *Topic) view {
 	if old := v.byName.Get(t.Name); old != nil && old.ID != t.ID {
 		v = v.without(old)
 	}
@@ -49,8 +49,8 @@ func (v view) without(t *Topic) view {
 }
 
 func newCatalog(p *progress) *Catalog {
-	c := &Catalog{turn: make(chan struct{}, 1), progress: p, watches: map[*watch]struct{}{}}
-	c.turn <- struct{}{}
+	c := &Catalog{token: make(chan struct{}, 1), progress: p, watches: map[*watch]struct{}{}}
+	c.token <- struct{}{}
 	return c
 }
 
@@ -58,27 +58,27 @@ func newCatalog(p *progress) *Catalog {
 // together with the metadata.
 func (c *Catalog) clustered() bool { return c.progress != nil }
 
-func (c *Catalog) take(ctx context.Context) error {
+func (c *Catalog) lock(ctx context.Context) error {
 	select {
-	case <-c.turn:
+	case <-c.token:
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("topics: %w", context.Cause(ctx))
 	}
 }
 
-func (c *Catalog) give() { c.turn <- struct{}{} }
+func (c *Catalog) unlock() { c.token <- struct{}{} }
 
 // publish makes a new view visible. The caller holds the catalog lock.
 func (c *Catalog) publish(v view) {
 	c.view.Store(&v)
 	if c.clustered() {
-		c.progress.turned(0)
+		c.progress.advance(0)
 	}
 }
 
 // replace publishes a topic in place of any other of that name. The caller holds the catalog lock.
-func (c *Catalog) replace(t *Topic) { c.publish(c.view.Load().with(t)) }
+func (c *Catalog) replace(t *Topic) { c.publish(c.view.Load().sameLeader(t)) }
 
 // remove unpublishes a topic. The caller holds the catalog lock.
 func (c *Catalog) remove(t *Topic) { c.publish(c.view.Load().without(t)) }

@@ -16,22 +16,22 @@ type Changes struct {
 }
 
 // record counts the changes between two roles.
-func (c *Changes) note(was, now *partition.Role) {
+func (c *Changes) record(was, now *partition.Role) {
 	if !now.Leads() {
 		return
 	}
 	if now.Epoch > was.Epoch {
 		c.Leaders.Add(1)
 	}
-	if misses(now.ISR, was.ISR) {
+	if lacksAny(now.ISR, was.ISR) {
 		c.Shrinks.Add(1)
 	}
-	if misses(was.ISR, now.ISR) {
+	if lacksAny(was.ISR, now.ISR) {
 		c.Expands.Add(1)
 	}
 }
 
 // lacksAny reports whether some has an element that all lacks.
-func misses(all, some []int32) bool {
+func lacksAny(all, some []int32) bool {
 	return slices.ContainsFunc(some, func(id int32) bool { return !slices.Contains(all, id) })
 }

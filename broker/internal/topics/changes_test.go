@@ -8,13 +8,13 @@ import (
 )
 
 // TestOnlyTheLeaderCountsChanges plays a failover and a failback on each replica of a partition.
-func TestChangesAreCountedByWhoLeads(t *testing.T) {
+func TestOnlyTheLeaderCountsChanges(t *testing.T) {
 	type state struct {
 		leader int32
 		epoch  batch.Epoch
 		isr    []int32
 	}
-	story := []state{
+	history := []state{
 		{1, 1, []int32{1, 2, 3}},
 		{2, 2, []int32{2, 3}},    // broker 1 fails
 		{2, 2, []int32{2, 3, 1}}, // and rejoins
@@ -28,8 +28,8 @@ func TestChangesAreCountedByWhoLeads(t *testing.T) {
 		role := func(s state) *partition.Role {
 			return &partition.Role{Self: self, Leader: s.leader, Epoch: s.epoch, ISR: s.isr}
 		}
-		for i := range story[1:] {
-			c.note(role(story[i]), role(story[i+1]))
+		for i := range history[1:] {
+			c.record(role(history[i]), role(history[i+1]))
 		}
 		if got := [3]uint64{c.Leaders.Load(), c.Shrinks.Load(), c.Expands.Load()}; got != want {
 			t.Errorf("broker %d counts %v (leaders, shrinks, expands), want %v", self, got, want)

@@ -51,13 +51,13 @@ type Resource struct {
 
 // target is a resolved Resource: its overrides, and functions that describe, validate and persist them.
 type target struct {
-	table []config.Def
-	own   map[string]string
-	now   func(name string) config.Value
-	check func(next map[string]string) (fault string)
-	class error // wraps what check reports, to get Kafka's error code
-	set   func(ctx context.Context, next map[string]string) error
-	tell  func(names []string) []config.Entry
+	table     []config.Def
+	overrides map[string]string
+	current   func(name string) config.Value
+	check     func(next map[string]string) (fault string)
+	class     error // wraps what check reports, to get Kafka's error code
+	set       func(ctx context.Context, next map[string]string) error
+	describe  func(names []string) []config.Entry
 }
 
 // Configs describes, validates and applies dynamic settings. It is safe for concurrent use.
@@ -65,10 +65,10 @@ type Configs struct {
 	catalog *Catalog
 	store   *meta.Store
 	live    *config.Live
-	notes   *notes
+	notices *notices
 	log     *slog.Logger
 
-	owed atomic.Bool // some logs have not received their new options; set under the catalog lock
+	optionsPending atomic.Bool // some logs have not received their new options; set under the catalog lock
 }
 
 // find resolves a resource. Errors: ErrNoTopic, ErrName, ErrResource.
@@ -94,8 +94,8 @@ func (c *Configs) findTopic(name string) (*target, error) {
 	}
 	v := c.live.View()
 	return &target{
-		table: config.TopicDefs, own: t.Settings, class: ErrSetting,
-		now: func(name string) config.Value { return v.Topic(withDefaults(v, t.Topic), name) },
+		table: config.TopicDefs, overrides: t.Settings, class: ErrSetting,
+		current: func(name string) config.Value { return v.Topic(withDefaults(v, t.Topic), name) },
 		check: func(next map[string]string) string {
 			fault := v.CheckTopic(next)
 			if fault == "" && t.Internal && !slices.Equal(v.Topic(next, "cleanup.policy").Items, []string{"compact"}) {
@@ -103,8 +103,8 @@ func (c *Configs) findTopic(name string) (*target, error) {
 			}
 			return fault
 		},
-		set:  func(ctx context.Context, next map[string]string) error { return c.changeTopic(ctx, t, next) },
-		tell: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },
+		set:      func(ctx context.Context, next map[string]string) error { return c.changeTopic(ctx, t, next) },
+		describe: func(names []string) []config.Entry { return describeSettings(v, t.Topic, names) },
 	}, nil
 }
 
@@ -121,22 +121,22 @@ func (c *Configs) findBroker(name string) (*target, error) {
 	}
 	i := c.store.Image()
 	t := &target{
-		table: config.Defs, own: i.Brokers[node], now: v.Value, class: ErrChange,
+		table: config.Defs, overrides: i.Brokers[node], current: v.Value, class: ErrChange,
 		check: func(next map[string]string) string {
 			if node == meta.EveryBroker {
 				return v.CheckBroker(i.Brokers[int32(self)], next)
 			}
 			return v.CheckBroker(next, i.Brokers[meta.EveryBroker])
 		},
-		set:  func(ctx context.Context, next map[string]string) error { return c.changeBroker(ctx, node, next) },
-		tell: v.Describe,
+		set:      func(ctx context.Context, next map[string]string) error { return c.changeBroker(ctx, node, next) },
+		describe: v.Describe,
 	}
 	switch node {
 	case int32(self):
 	case meta.EveryBroker:
-		t.tell = v.DescribeCluster
+		t.describe = v.DescribeCluster
 	default:
-		t.tell = func(names []string) []config.Entry { return v.DescribeOther(i.Brokers[node], names) }
+		t.describe = func(names []string) []config.Entry { return v.DescribeOther(i.Brokers[node], names) }
 	}
 	return t, nil
 }
@@ -163,11 +163,11 @@ func (c *Configs) findGroup(name string) (*target, error) {
 	}
 	v, own := c.live.View(), c.store.Image().Groups[name]
 	return &target{
-		table: config.GroupDefs, own: own, class: ErrSetting,
-		now:   func(key string) config.Value { return v.Group(own, key) },
-		check: v.CheckGroup,
-		set:   func(ctx context.Context, next map[string]string) error { return c.store.SetGroup(ctx, name, next) },
-		tell:  func(names []string) []config.Entry { return v.DescribeGroup(own, names) },
+		table: config.GroupDefs, overrides: own, class: ErrSetting,
+		current:  func(key string) config.Value { return v.Group(own, key) },
+		check:    v.CheckGroup,
+		set:      func(ctx context.Context, next map[string]string) error { return c.store.SetGroup(ctx, name, next) },
+		describe: func(names []string) []config.Entry { return v.DescribeGroup(own, names) },
 	}, nil
 }
 
@@ -178,7 +178,7 @@ func (c *Configs) Describe(r Resource, names []string) ([]config.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return t.tell(names), nil
+	return t.describe(names), nil
 }
 
 // Effective returns the settings that a topic with these overrides would have.
@@ -195,24 +195,19 @@ func (c *Configs) Alter(ctx context.Context, r Resource, next map[string]*string
 		for _, name := range slices.Sorted(maps.Keys(next)) {
 			changes = append(changes, config.Change{Name: name, Op: config.OpSet, Value: next[name]})
 		}
-		return config.Apply(t.table, nil, t.now, c.notes.current(changes))
+		return config.Apply(t.table, nil, t.current, c.notices.withoutRemoved(changes))
 	})
-}
-
-// IncrementalAlter makes changes to a resource's own settings: all of them or none. Otherwise it is as Alter.
-func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, changes []config.Change, validateOnly bool) error {
-	return c.IncrementalAlterOther(ctx, r, nil, changes, validateOnly)
 }
 
 // IncrementalAlter applies changes to a resource's overrides atomically, and is otherwise like Alter. If the resource
 // is another broker, whose configuration file is unknown here, lists has its current values of the list settings that
 // changes append to or subtract from. Otherwise lists is nil.
-func (c *Configs) IncrementalAlterOther(ctx context.Context, r Resource, lists map[string]string, changes []config.Change, validateOnly bool) error {
+func (c *Configs) IncrementalAlter(ctx context.Context, r Resource, lists map[string]string, changes []config.Change, validateOnly bool) error {
 	return c.alter(ctx, r, validateOnly, func(t *target) (map[string]string, error) {
 		own := map[string]string{}
 		maps.Copy(own, lists)
-		maps.Copy(own, t.own) // an override may have been set since lists was read
-		return config.Apply(t.table, own, t.now, c.notes.current(changes))
+		maps.Copy(own, t.overrides) // an override may have been set since lists was read
+		return config.Apply(t.table, own, t.current, c.notices.withoutRemoved(changes))
 	})
 }
 
@@ -220,14 +215,14 @@ func (c *Configs) alter(ctx context.Context, r Resource, validateOnly bool, deci
 	if err := c.alterOne(ctx, r, validateOnly, decide); err != nil {
 		return err
 	}
-	return c.catalog.carriedOut(ctx, c.store.Image().Index())
+	return c.catalog.awaitApplied(ctx, c.store.Image().Index())
 }
 
 func (c *Configs) alterOne(ctx context.Context, r Resource, validateOnly bool, decide func(*target) (map[string]string, error)) error {
-	if err := c.catalog.take(ctx); err != nil {
+	if err := c.catalog.lock(ctx); err != nil {
 		return err
 	}
-	defer c.catalog.give()
+	defer c.catalog.unlock()
 	if r == (Resource{Kind: TopicResource}) {
 		return fmt.Errorf("%w: topics have no default resource; change the broker's defaults instead", ErrChange)
 	}
@@ -245,13 +240,13 @@ func (c *Configs) alterOne(ctx context.Context, r Resource, validateOnly bool, d
 	if validateOnly {
 		return nil
 	}
-	if maps.Equal(next, t.own) {
-		return c.makeUp()
+	if maps.Equal(next, t.overrides) {
+		return c.retryOptions()
 	}
 	if err := t.set(ctx, next); err != nil {
 		return err
 	}
-	c.notes.mention(t.table, next)
+	c.notices.logNoEffect(t.table, next)
 	return nil
 }
 

@@ -27,7 +27,7 @@ import (
 func ptr(s string) *string { return &s }
 
 // set applies KEY=VALUE changes to a resource; a bare KEY deletes the override.
-func (r *room) set(res Resource, changes ...string) error {
+func (r *fixture) set(res Resource, changes ...string) error {
 	var out []config.Change
 	for _, c := range changes {
 		if key, value, ok := strings.Cut(c, "="); ok {
@@ -36,10 +36,10 @@ func (r *room) set(res Resource, changes ...string) error {
 			out = append(out, config.Change{Name: key, Op: config.OpDelete})
 		}
 	}
-	return r.Configs.IncrementalAlter(r.t.Context(), res, out, false)
+	return r.Configs.IncrementalAlter(r.t.Context(), res, nil, out, false)
 }
 
-func (r *room) mustSet(res Resource, changes ...string) {
+func (r *fixture) mustSet(res Resource, changes ...string) {
 	r.t.Helper()
 	if err := r.set(res, changes...); err != nil {
 		r.t.Fatal(err)
@@ -47,7 +47,7 @@ func (r *room) mustSet(res Resource, changes ...string) {
 }
 
 // value returns a setting's described value and origin.
-func (r *room) value(res Resource, name string) string {
+func (r *fixture) value(res Resource, name string) string {
 	r.t.Helper()
 	e, err := r.Configs.Describe(res, []string{name})
 	if err != nil {
@@ -122,7 +122,7 @@ func TestAlterConfigsReplacesAll(t *testing.T) {
 	}
 }
 
-func TestRefusedChangesChangeNothing(t *testing.T) {
+func TestRejectedChangesChangeNothing(t *testing.T) {
 	r := open(t, disk.NewMem())
 	r.create("a", 1)
 	if _, err := r.EnsureInternal(t.Context(), OffsetsTopic); err != nil {
@@ -174,7 +174,7 @@ func TestRefusedChangesChangeNothing(t *testing.T) {
 	}
 }
 
-func TestBrokerSettingsReachAllTopicsThatFollow(t *testing.T) {
+func TestTopicsInheritBrokerSettings(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
 	r.create("follows", 1)
@@ -298,18 +298,18 @@ func TestAddPartitions(t *testing.T) {
 	if err := r.Delete(t.Context(), grown.ID); err != nil {
 		t.Fatal(err)
 	}
-	if slices.ContainsFunc(r.names(), func(n string) bool { return strings.HasPrefix(n, "a-") }) {
-		t.Errorf("logs are left: %q", r.names())
+	if slices.ContainsFunc(r.logNames(), func(n string) bool { return strings.HasPrefix(n, "a-") }) {
+		t.Errorf("logs are left: %q", r.logNames())
 	}
 }
 
-func TestAddPartitionsIsNotInTheWayOfAStranger(t *testing.T) {
+func TestAddPartitionsRejectsOrphanLog(t *testing.T) {
 	r := open(t, disk.NewMem())
 	r.create("a", 1)
 	if _, err := r.engine.OpenLog("a-1", engine.LogOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.AddPartitions(t.Context(), "a", 2, nil); !errors.Is(err, ErrInTheWay) || r.store.Image().Topics.Get("a").Partitions != 1 {
+	if _, err := r.AddPartitions(t.Context(), "a", 2, nil); !errors.Is(err, ErrDirConflict) || r.store.Image().Topics.Get("a").Partitions != 1 {
 		t.Errorf("T3: %v", err)
 	}
 }
@@ -375,7 +375,7 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-func TestInternalTopicsAreMadeAsTheBrokerSays(t *testing.T) {
+func TestInternalTopicsUseBrokerSettings(t *testing.T) {
 	r := open(t, disk.NewMem())
 	for name, segment := range map[string]string{OffsetsTopic: "104857600", TransactionsTopic: "104857600"} {
 		topic, err := r.EnsureInternal(t.Context(), name)
@@ -393,7 +393,7 @@ func TestInternalTopicsAreMadeAsTheBrokerSays(t *testing.T) {
 
 // TestChangesSurviveCrashAnywhere cuts the power at each disk operation of a sequence of changes. After recovery every
 // completed change is present, no unrequested one is, and every topic has its partitions.
-func TestChangesCutAnywhere(t *testing.T) {
+func TestChangesSurviveCrashAnywhere(t *testing.T) {
 	stride := 1
 	if testing.Short() { // under the race detector each crash costs ten times as much
 		stride = 7
@@ -446,7 +446,7 @@ var errCut = errors.New("power cut")
 // states lists the state after each step of changes.
 var states = []string{"", "a 1", "a 3", "a 3 segment.ms=5", "a 3 segment.ms=5 broker", "broker"}
 
-func stateOf(r *room) string {
+func stateOf(r *fixture) string {
 	var out []string
 	if t := r.Topic("a"); t != nil {
 		out = append(out, fmt.Sprint("a ", t.Partitions))
@@ -462,7 +462,7 @@ func stateOf(r *room) string {
 
 // changes steps through states until the power is cut, and returns the last state reached and the last one started.
 func changes(fs disk.FS) (returned, begun int) {
-	c, close := openQuietly(fs)
+	c, close := tryOpen(fs)
 	if c == nil {
 		return 0, 0
 	}
@@ -488,7 +488,7 @@ func changes(fs disk.FS) (returned, begun int) {
 	return returned, begun
 }
 
-func TestPartitionsThatCannotBeOpenedAreTakenBack(t *testing.T) {
+func TestFailedGrowthIsRolledBack(t *testing.T) {
 	var full atomic.Bool // also read by the engine's goroutines
 	var made atomic.Int64
 	fs := disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
@@ -508,7 +508,7 @@ func TestPartitionsThatCannotBeOpenedAreTakenBack(t *testing.T) {
 	if r.Topic("a") != a || r.store.Image().Topics.Get("a").Partitions != 1 {
 		t.Error("the new partitions were not rolled back")
 	}
-	r.wantNames("a-0")
+	r.wantLogs("a-0")
 	if _, err := r.AddPartitions(t.Context(), "a", 4, nil); err != nil {
 		t.Errorf("with free space: %v", err)
 	}
@@ -596,7 +596,7 @@ func TestSettingsWithoutEffectAreKept(t *testing.T) {
 
 // TestFailedDurabilityChangeIsReapplied checks that repeating a change that failed on a full disk applies it to the
 // logs, although the metadata already has it.
-func TestDurabilityThatWasRefused(t *testing.T) {
+func TestFailedDurabilityChangeIsReapplied(t *testing.T) {
 	var full atomic.Bool
 	mem := disk.NewMem()
 	r := open(t, disk.Inject(mem, func(op disk.Op, name string) error {

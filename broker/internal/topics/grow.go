@@ -9,8 +9,8 @@ import (
 
 // CheckPartitions validates growing a topic to total partitions. assignments, unless nil, has the replicas of the new
 // ones. Errors: ErrNoTopic, ErrInternal, ErrPartitions, ErrAssignment.
-func (k *Keeper) CheckPartitions(name string, total int, assignments [][]int32) error {
-	t := k.Topic(name)
+func (r *Registry) CheckPartitions(name string, total int, assignments [][]int32) error {
+	t := r.Topic(name)
 	switch {
 	case t == nil:
 		return fmt.Errorf("%w: %q", ErrNoTopic, name)
@@ -25,19 +25,19 @@ func (k *Keeper) CheckPartitions(name string, total int, assignments [][]int32) 
 	case assignments != nil && len(assignments) != total-t.Partitions:
 		return fmt.Errorf("%w: %d new partitions, but %d assignments", ErrAssignment, total-t.Partitions, len(assignments))
 	}
-	return k.maker.checkAssignments(t.Partitions, assignments)
+	return r.backend.checkAssignments(t.Partitions, assignments)
 }
 
 // AddPartitions durably grows a topic to total partitions. Clients then map keys to different partitions. Errors: those
 // of CheckPartitions, ErrDirConflict, engine.ErrFull and the disk's.
-func (k *Keeper) AddPartitions(ctx context.Context, name string, total int, assignments [][]int32) (*Topic, error) {
-	release, err := k.busy.hold(ctx, name)
+func (r *Registry) AddPartitions(ctx context.Context, name string, total int, assignments [][]int32) (*Topic, error) {
+	release, err := r.names.acquire(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	if err := k.CheckPartitions(name, total, assignments); err != nil {
+	if err := r.CheckPartitions(name, total, assignments); err != nil {
 		return nil, err
 	}
-	return k.maker.grow(ctx, k.Topic(name), total, assignments)
+	return r.backend.grow(ctx, r.Topic(name), total, assignments)
 }

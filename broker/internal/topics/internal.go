@@ -16,7 +16,7 @@ var internalTopics = map[string]struct{ partitions, segmentBytes, replicas strin
 
 // InternalReplicationFactor returns the configured replication factor of an internal topic, which it gets once there
 // are enough brokers. For other topics it returns 0.
-func Factor(v *config.View, t *meta.Topic) int {
+func InternalReplicationFactor(v *config.View, t *meta.Topic) int {
 	if keys, own := internalTopics[t.Name]; own {
 		return v.Int(keys.replicas)
 	}
@@ -73,19 +73,19 @@ func Internal(name string) bool {
 
 // EnsureInternal returns an internal topic, creating it if necessary. It panics for any other name. Errors: those of
 // Create.
-func (k *Keeper) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
+func (r *Registry) EnsureInternal(ctx context.Context, name string) (*Topic, error) {
 	keys, ok := internalTopics[name]
 	if !ok {
 		panic("topics: not an internal topic: " + name + name)
 	}
-	if t := k.Topic(name); t != nil {
+	if t := r.Topic(name); t != nil {
 		return t, nil
 	}
-	v := k.live.View()
-	t, err := k.Create(ctx, Spec{Name: name, Internal: true, Partitions: v.Int(keys.partitions), Settings: map[string]string{
+	v := r.live.View()
+	t, err := r.Create(ctx, Spec{Name: name, Internal: true, Partitions: v.Int(keys.partitions), Settings: map[string]string{
 		"cleanup.policy": "compact", "compression.type": "producer", "segment.bytes": v.Value(keys.segmentBytes).Raw,
 	}})
-	if other := k.Topic(name); other != nil && err != nil { // a concurrent request created it
+	if other := r.Topic(name); other != nil && err != nil { // a concurrent request created it
 		return other, nil
 	}
 	return t, err

@@ -15,7 +15,7 @@ import (
 func logName(topic string, partition int) string { return fmt.Sprintf("%s-%d", topic, partition) }
 
 // reportOrphans warns about logs that belong to no topic (T2).
-func reportStrangers(e *engine.Engine, i *meta.Image, log *slog.Logger) {
+func reportOrphans(e *engine.Engine, i *meta.Image, log *slog.Logger) {
 	known := map[string]bool{logName(MetadataTopic, 0): true}
 	for t := range i.Topics.Values() {
 		for n := range t.Partitions {
@@ -31,10 +31,10 @@ func reportStrangers(e *engine.Engine, i *meta.Image, log *slog.Logger) {
 
 // checkLogsFree checks that no stale log or foreign directory has the name of a partition in [lo, hi) (T3). Errors:
 // ErrDirConflict.
-func vacant(e *engine.Engine, topic string, lo, hi int) error {
+func checkLogsFree(e *engine.Engine, topic string, lo, hi int) error {
 	for i := lo; i < hi; i++ {
 		if err := e.Vacant(logName(topic, i)); err != nil {
-			return fmt.Errorf("%w: %w", ErrInTheWay, err)
+			return fmt.Errorf("%w: %w", ErrDirConflict, err)
 		}
 	}
 	return nil
@@ -42,7 +42,7 @@ func vacant(e *engine.Engine, topic string, lo, hi int) error {
 
 // dropLogs deletes those logs of the partitions [lo, hi) that exist.
 func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
-	return each(hi-lo, atOnce, func(i int) error {
+	return forEach(hi-lo, maxParallel, func(i int) error {
 		if err := e.Drop(logName(topic, lo+i)); !errors.Is(err, engine.ErrNoLog) {
 			return err
 		}
@@ -51,11 +51,11 @@ func dropLogs(e *engine.Engine, topic string, lo, hi int) error {
 }
 
 // dropMatching deletes the logs for which f returns true.
-func dropAll(e *engine.Engine, f func(topic string, partition int) bool) error {
+func dropMatching(e *engine.Engine, f func(topic string, partition int) bool) error {
 	logs := slices.DeleteFunc(e.Names(), func(name string) bool {
 		dash := strings.LastIndexByte(name, '-')
 		n, err := strconv.Atoi(name[dash+1:])
 		return dash < 0 || err != nil || logName(name[:dash], n) != name || !f(name[:dash], n)
 	})
-	return each(len(logs), atOnce, func(i int) error { return e.Drop(logs[i]) })
+	return forEach(len(logs), maxParallel, func(i int) error { return e.Drop(logs[i]) })
 }

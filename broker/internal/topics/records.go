@@ -22,8 +22,8 @@ func deletable(policy []string) bool {
 // watermark.
 // Errors: ErrNoTopic, ErrPartition, ErrOffline, ErrInternal, ErrPolicy, ErrOffset, partition.ErrNotLeader,
 // partition.ErrNotEnoughReplicas, ErrReplicaTimeout if ctx ends first, engine.ErrFailed, engine.ErrClosed.
-func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int32, before int64) (low int64, err error) {
-	t := k.Topic(topic)
+func (r *Registry) DeleteRecords(ctx context.Context, topic string, partition int32, before int64) (low int64, err error) {
+	t := r.Topic(topic)
 	if t == nil {
 		return -1, fmt.Errorf("%w: %q", ErrNoTopic, topic)
 	}
@@ -33,7 +33,7 @@ func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int3
 		return -1, fmt.Errorf("%w: %q", ErrInternal, topic)
 	case err != nil:
 		return -1, err
-	case !t.deletes && !t.Copy: // a mirror topic follows the log start offset of its source
+	case !t.deletable && !t.Mirror: // a mirror topic follows the log start offset of its source
 		return -1, fmt.Errorf("%w: cannot delete records of a compacted topic unless its cleanup.policy includes delete", ErrPolicy)
 	}
 	if !p.Role().Leads() {
@@ -50,27 +50,27 @@ func (k *Keeper) DeleteRecords(ctx context.Context, topic string, partition int3
 	if err := (partitions.Leader{Partition: p}).Trim(to); err != nil {
 		return -1, err
 	}
-	return k.trimmed(ctx, p, to)
+	return r.awaitLowWatermark(ctx, p, to)
 }
 
 // awaitLowWatermark waits until the low watermark reaches to, and returns it.
-func (k *Keeper) trimmed(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
-	if !k.clustered() {
+func (r *Registry) awaitLowWatermark(ctx context.Context, p *partitions.Partition, to batch.Offset) (low int64, err error) {
+	if !r.clustered() {
 		return int64(p.Start()), nil
 	}
-	clock := time.NewTicker(5 * time.Millisecond)
-	defer clock.Stop()
+	ticker := time.NewTicker(5 * time.Millisecond)
+	defer ticker.Stop()
 	for {
-		if low := (partitions.Leader{Partition: p}).LowWatermark(k.store.Image().Fit); low >= to {
+		if low := (partitions.Leader{Partition: p}).LowWatermark(r.store.Image().Fit); low >= to {
 			return int64(low), nil
 		}
 		if !p.Role().Leads() {
 			return -1, partitions.ErrNotLeader
 		}
 		select {
-		case <-clock.C:
+		case <-ticker.C:
 		case <-ctx.Done():
-			return -1, fmt.Errorf("%w: %w", ErrLate, context.Cause(ctx))
+			return -1, fmt.Errorf("%w: %w", ErrReplicaTimeout, context.Cause(ctx))
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 )
 
 // replicaManager opens and deletes this broker's replicas, and gives them their roles from the metadata.
-type replicas struct {
-	Member
+type replicaManager struct {
+	Cluster
 	catalog *Catalog
 	engine  *engine.Engine
 	live    *config.Live
@@ -27,20 +27,20 @@ type replicas struct {
 }
 
 // errTruncating marks a replica that keeps its old role until its truncation is done.
-var errBeingCut = errors.New("the log is still being truncated, which may be waiting for disk space")
+var errTruncating = errors.New("the log is still being truncated, which may be waiting for disk space")
 
 // hosts reports whether this broker is a replica of any partition of a topic.
-func (r *replicas) has(t *meta.Topic) bool {
+func (r *replicaManager) hosts(t *meta.Topic) bool {
 	return slices.ContainsFunc(t.Replicas, func(at meta.Replicas) bool { return slices.Contains(at.Brokers, r.Node) })
 }
 
 // apply opens, updates or deletes the local replica of one partition. changed reports that it was added or removed, or
 // that its leader or leader epoch changed.
-func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err error) {
+func (r *replicaManager) apply(t *Topic, n int, was slot) (now slot, changed bool, err error) {
 	to := t.Replicas[n]
 	if !slices.Contains(to.Brokers, r.Node) {
 		if was.p != nil {
-			r.Leave(was.p, nil)
+			r.StopFetching(was.p, nil)
 			was.p.Close()
 			r.states.Change("deleting replica", logName(t.Name, n), "the partition was reassigned", "epoch", to.Epoch, "replicas", to.Brokers)
 			past := was.traffic()
@@ -62,23 +62,23 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 		if was.past = past; was.p == nil {
 			return was, false, err
 		}
-		moved = true
+		changed = true
 		r.logRole(was.p, &unopened, &role)
 	} else {
 		// no response of an older epoch may be applied after this
-		if moved = role.LeaderChanged(was.p.Role()); moved && !r.Leave(was.p, r.free) {
-			was.err = errBeingCut
+		if changed = role.LeaderChanged(was.p.Role()); changed && !r.StopFetching(was.p, r.free) {
+			was.err = errTruncating
 			return was, false, nil
 		}
 		was.err = nil
-		r.catalog.Changes.note(was.p.Role(), &role)
+		r.catalog.Changes.record(was.p.Role(), &role)
 		r.logRole(was.p, was.p.Role(), &role)
 		was.p.SetRole(role)
 	}
-	if moved && role.Follows() {
-		r.Follow(was.p, Copied{at, to.Leader, r.anew(t, was.p, to)})
+	if changed && role.Follows() {
+		r.StartFetching(was.p, FetchTarget{at, to.Leader, r.mustRebuild(t, was.p, to)})
 	}
-	return was, moved, nil
+	return was, changed, nil
 }
 
 // mustRebuild reports whether a follower must discard its log before it fetches from a new leader.
@@ -88,25 +88,25 @@ func (r *replicas) place(t *Topic, n int, was slot) (now slot, moved bool, err e
 // removed tombstones and transaction markers on its own schedule. So this replica may lack a tombstone that the
 // previous leader had yet to send and the next leader has removed. Under the leader that it started with, it continues,
 // even after a restart.
-func (r *replicas) anew(t *Topic, p *partition.Partition, to meta.Replicas) bool {
+func (r *replicaManager) mustRebuild(t *Topic, p *partition.Partition, to meta.Replicas) bool {
 	switch log := p.Log(); {
-	case r.counts(to):
+	case r.electable(to):
 		return false
-	case harmed(p):
+	case hasCorruptRecords(p):
 		r.log.Warn("replica is corrupt; re-replicating from the leader", "partition", log.Name(), "leader", to.Leader)
 		return true
 	case !t.options.Compact || log.StartOffset() == log.EndOffset():
 		return false
 	default:
-		half, with := partition.Follower{Partition: p}.InitialSync()
-		return !with && (half || slices.Contains(to.Adding, r.Node))
+		syncing, sameLeader := partition.Follower{Partition: p}.InitialSync()
+		return !sameLeader && (syncing || slices.Contains(to.Adding, r.Node))
 	}
 }
 
 // dropReassigned deletes the logs of partitions that were reassigned while this broker was down, or just before it
 // stopped. held has the topics of which it had replicas then. No log may be open.
-func (r *replicas) clear(i *meta.Image, held immutable.Map[meta.UUID, string]) error {
-	return dropAll(r.engine, func(topic string, n int) bool {
+func (r *replicaManager) dropReassigned(i *meta.Image, held immutable.Map[meta.UUID, string]) error {
+	return dropMatching(r.engine, func(topic string, n int) bool {
 		t := i.Topics.Get(topic)
 		gone := t != nil && held.Get(t.ID) != "" && n < len(t.Replicas) && !slices.Contains(t.Replicas[n].Brokers, r.Node)
 		if gone {
@@ -117,15 +117,15 @@ func (r *replicas) clear(i *meta.Image, held immutable.Map[meta.UUID, string]) e
 }
 
 // open opens a replica. One that is corrupt or lacks a resource goes offline.
-func (r *replicas) open(t *Topic, n int, at control.Partition, role partition.Role) (slot, error) {
+func (r *replicaManager) open(t *Topic, n int, at control.Partition, role partition.Role) (slot, error) {
 	o := t.options
 	o.Earlier = r.catalog.view.Load().byName.Len() == 0
 	name := logName(t.Name, n)
 	peers := &partition.Peers{Lag: r.Lag, ProposeISR: func(p *partition.Partition, was partition.Role, isr []int32) {
-		r.Propose(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.PartitionEpoch, ISR: isr}, partition.Leader{Partition: p}.ProposalFailed)
+		r.ProposeISR(control.Proposal{Partition: at, Epoch: was.Epoch, Version: was.PartitionEpoch, ISR: isr}, partition.Leader{Partition: p}.ProposalFailed)
 	}}
 	p, err := partition.OpenAs(r.engine, name, role, o, peers)
-	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && !r.counts(t.Replicas[n]) {
+	if errors.Is(err, engine.ErrCorrupt) && role.Follows() && !r.electable(t.Replicas[n]) {
 		r.log.Warn("replica is corrupt; re-replicating from the leader", "partition", name, "leader", role.Leader, "err", err)
 		if err = dropLogs(r.engine, t.Name, n, n+1); err == nil {
 			p, err = partition.OpenAs(r.engine, name, role, o, peers)

@@ -14,9 +14,9 @@ import (
 // TestReassignedWhileDown checks that a restarted broker deletes replicas that were reassigned away, and rebuilds one
 // that was reassigned back: compaction on the others did not wait for it, and may have removed tombstones that it
 // lacks.
-func TestCopiesThatWereMovedAway(t *testing.T) {
+func TestReassignedWhileDown(t *testing.T) {
 	fs := disk.NewMem()
-	first := openMember(t, fs, nil)
+	first := openClustered(t, fs, nil)
 	for _, name := range []string{"gone", "back", "stays"} {
 		topic, err := first.Create(t.Context(), Spec{Name: name, Partitions: 1, Settings: map[string]string{"cleanup.policy": "compact"}})
 		if err != nil {
@@ -28,10 +28,10 @@ func TestCopiesThatWereMovedAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	first.close()
-	anew := make(chan Copied, 10)
-	r := startMember(t, fs, Member{
-		Follow: func(_ *partition.Partition, of Copied) { anew <- of },
-		Leave:  func(*partition.Partition, func()) bool { return true },
+	rebuild := make(chan FetchTarget, 10)
+	r := startClustered(t, fs, Cluster{
+		StartFetching: func(_ *partition.Partition, target FetchTarget) { rebuild <- target },
+		StopFetching:  func(*partition.Partition, func()) bool { return true },
 	}, func(i *meta.Image) (all []meta.Change) {
 		for name, at := range map[string]meta.Replicas{
 			"gone":  {Brokers: []int32{2}, ISR: []int32{2}, Leader: 2, Epoch: 3, Version: 3},
@@ -42,11 +42,11 @@ func TestCopiesThatWereMovedAway(t *testing.T) {
 		}
 		return all
 	})
-	r.wantNames("back-0", "stays-0")
+	r.wantLogs("back-0", "stays-0")
 	for range 2 {
-		of := <-anew
-		if name := r.ByID(of.Topic).Name; of.Anew != (name == "back") {
-			t.Errorf("%s: rebuild is %t", name, of.Anew)
+		target := <-rebuild
+		if name := r.ByID(target.Topic).Name; target.Rebuild != (name == "back") {
+			t.Errorf("%s: rebuild is %t", name, target.Rebuild)
 		}
 	}
 }
@@ -70,16 +70,16 @@ func keyed() batch.Batch {
 
 // TestInitialSyncEndsWithItsLeader checks that a compacted replica continues under another leader only if it has been
 // in the ISR. The next leader may have removed tombstones that the previous one had yet to send.
-func TestHalfACopyEndsWithItsLeader(t *testing.T) {
-	follows := make(chan Copied, 10)
-	r := startMember(t, disk.NewMem(), Member{
-		Follow: func(_ *partition.Partition, of Copied) { follows <- of },
-		Leave:  func(*partition.Partition, func()) bool { return true },
+func TestInitialSyncEndsWithItsLeader(t *testing.T) {
+	follows := make(chan FetchTarget, 10)
+	r := startClustered(t, disk.NewMem(), Cluster{
+		StartFetching: func(_ *partition.Partition, target FetchTarget) { follows <- target },
+		StopFetching:  func(*partition.Partition, func()) bool { return true },
 	}, func(*meta.Image) []meta.Change { return nil })
 	both, other := []int32{2, 1}, []int32{2}
 	at := meta.Replicas{Brokers: both, ISR: other, Leader: 2}
 	id := meta.NewUUID()
-	next := func(when string, wantAnew bool, change ...meta.Change) *partition.Partition {
+	next := func(when string, wantRebuild bool, change ...meta.Change) *partition.Partition {
 		t.Helper()
 		if change == nil {
 			at.Epoch, at.Version = at.Epoch+1, at.Version+1
@@ -93,8 +93,8 @@ func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 		if err := r.Await(ctx, r.Store().Image().Index()); err != nil {
 			t.Fatal(err)
 		}
-		if of := <-follows; of.Anew != wantAnew {
-			t.Errorf("%s: rebuild is %t", when, of.Anew)
+		if target := <-follows; target.Rebuild != wantRebuild {
+			t.Errorf("%s: rebuild is %t", when, target.Rebuild)
 		}
 		p, err := r.ByID(id).Partition(0)
 		if err != nil {
@@ -119,27 +119,27 @@ func TestHalfACopyEndsWithItsLeader(t *testing.T) {
 
 // TestInitialSyncAcrossRestart checks that a broker resumes the initial sync of a compacted replica under the same
 // leader. If the leader changed while it was down, it rebuilds the replica, unless that has been in the ISR.
-func TestHalfACopyOverARestart(t *testing.T) {
+func TestInitialSyncAcrossRestart(t *testing.T) {
 	both, other := []int32{2, 1}, []int32{2}
 	for _, x := range []struct {
-		name           string
-		adding         []int32
-		synced, passed bool // it joined the ISR before the restart; the leader changed during the restart
-		anew           bool
+		name                  string
+		adding                []int32
+		synced, leaderChanged bool // it joined the ISR before the restart; the leader changed during the restart
+		rebuild               bool
 	}{
 		{name: "the same leader"},
 		{name: "the same leader, during a reassignment", adding: []int32{1}},
-		{name: "another leader", passed: true, anew: true},
-		{name: "another leader, after joining the ISR", synced: true, passed: true},
+		{name: "another leader", leaderChanged: true, rebuild: true},
+		{name: "another leader, after joining the ISR", synced: true, leaderChanged: true},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			fs, id, follows := disk.NewMem(), meta.NewUUID(), make(chan Copied, 10)
-			m := Member{
-				Follow: func(_ *partition.Partition, of Copied) { follows <- of },
-				Leave:  func(*partition.Partition, func()) bool { return true },
+			fs, id, follows := disk.NewMem(), meta.NewUUID(), make(chan FetchTarget, 10)
+			m := Cluster{
+				StartFetching: func(_ *partition.Partition, target FetchTarget) { follows <- target },
+				StopFetching:  func(*partition.Partition, func()) bool { return true },
 			}
 			at := meta.Replicas{Brokers: both, ISR: other, Adding: x.adding, Leader: 2}
-			first := startMember(t, fs, m, func(*meta.Image) []meta.Change {
+			first := startClustered(t, fs, m, func(*meta.Image) []meta.Change {
 				return meta.NewTopic(id, "a", map[string]string{"cleanup.policy": "compact"}, meta.Placed{Replicas: at})
 			})
 			<-follows
@@ -168,15 +168,15 @@ func TestHalfACopyOverARestart(t *testing.T) {
 				t.Fatal(err)
 			}
 			first.close()
-			startMember(t, fs, m, func(*meta.Image) []meta.Change {
-				if !x.passed {
+			startClustered(t, fs, m, func(*meta.Image) []meta.Change {
+				if !x.leaderChanged {
 					return nil
 				}
 				at.Epoch, at.Version = at.Epoch+1, at.Version+1
 				return meta.Place(id, meta.Placed{Replicas: at})
 			})
-			if of := <-follows; of.Anew != x.anew {
-				t.Errorf("rebuild is %t", of.Anew)
+			if target := <-follows; target.Rebuild != x.rebuild {
+				t.Errorf("rebuild is %t", target.Rebuild)
 			}
 		})
 	}

@@ -11,7 +11,7 @@ import (
 
 // logRole logs the change from a replica's role to the next one, before the replica takes it. Each replica logs its own
 // leader changes. Only the leader logs ISR changes, so a cluster's logs have each of them once.
-func (r *replicas) logRole(p *partition.Partition, was, now *partition.Role) {
+func (r *replicaManager) logRole(p *partition.Partition, was, now *partition.Role) {
 	name := p.Log().Name()
 	if now.LeaderChanged(was) && (now.Epoch > was.Epoch || !was.Deposed) {
 		message := "became follower"

@@ -17,10 +17,10 @@ import (
 // accept the batches that coordinators need regardless of max.message.bytes.
 func logOptions(v *config.View, set map[string]string, internal bool) engine.LogOptions {
 	num := func(name string) int64 { return v.Topic(set, name).Num }
-	interval := max(num("index.interval.bytes"), leastInterval)
+	interval := max(num("index.interval.bytes"), minIndexInterval)
 	policy := v.Topic(set, "cleanup.policy").Items
 	o := engine.LogOptions{
-		SegmentBytes:       min(max(num("segment.bytes"), leastSegment), indexed(num("segment.index.bytes"), interval)),
+		SegmentBytes:       min(max(num("segment.bytes"), minSegmentBytes), segmentBytesForIndex(num("segment.index.bytes"), interval)),
 		SegmentAge:         duration(num("segment.ms")),
 		SegmentJitter:      duration(num("segment.jitter.ms")),
 		IndexIntervalBytes: int(interval),
@@ -40,7 +40,7 @@ func logOptions(v *config.View, set map[string]string, internal bool) engine.Log
 		o.DeleteRetention = time.Duration(max(min(num("delete.retention.ms"), most), 1)) * time.Millisecond
 	}
 	if internal {
-		o.MaxBatchBytes = max(o.MaxBatchBytes, leastInternalBatch)
+		o.MaxBatchBytes = max(o.MaxBatchBytes, minInternalBatch)
 		return o
 	}
 	o.Durability, o.FlushInterval = durability(num("flush.messages"), num("flush.ms"))
@@ -63,19 +63,21 @@ func MinISR(v *config.View, t *meta.Topic) int {
 
 // minInternalBatch is the lowest batch size limit of an internal topic. A group's metadata is one batch, and a thousand
 // members with many topics take several MiB.
-const leastInternalBatch = 16 << 20
+const minInternalBatch = 16 << 20
 
 // Lower bounds. Kafka accepts smaller values, which would create a segment or an index entry for every batch. They are
 // stored and described as given, but the log uses these.
 const (
-	leastSegment  = 64 << 10
-	leastInterval = 64
-	leastIndexed  = 4 << 10
+	minSegmentBytes  = 64 << 10
+	minIndexInterval = 64
+	minIndexedBytes  = 4 << 10
 )
 
 // segmentBytesForIndex returns the segment size at which its index is full: each 8-byte entry covers at least one
 // interval.
-func indexed(indexBytes, interval int64) int64 { return max(indexBytes/8*interval, leastIndexed) }
+func segmentBytesForIndex(indexBytes, interval int64) int64 {
+	return max(indexBytes/8*interval, minIndexedBytes)
+}
 
 func levelsOf(v *config.View, set map[string]string) codec.Levels {
 	level := func(name string) int { return int(v.Topic(set, name).Num) }

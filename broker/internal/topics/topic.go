@@ -16,12 +16,12 @@ import (
 // Topic is an immutable snapshot of an open topic. A change replaces it with a new Topic that shares its partitions.
 type Topic struct {
 	*meta.Topic
-	Internal bool
-	Rules    admit.Rules // validation of produced batches
-	Copy     bool        // it mirrors another cluster's topic and rejects producers
-	deletes  bool        // DeleteRecords is allowed
-	options  engine.LogOptions
-	slots    []slot
+	Internal  bool
+	Rules     admit.Rules // validation of produced batches
+	Mirror    bool        // it mirrors another cluster's topic and rejects producers
+	deletable bool        // DeleteRecords is allowed
+	options   engine.LogOptions
+	slots     []slot
 }
 
 // slot holds the local replica of a partition, or why it is offline. It has neither if this broker is not a replica.
@@ -59,7 +59,7 @@ func (t *Topic) Partition(i int32) (*partition.Partition, error) {
 
 // Local returns the local replica of partition i, or nil if there is none or it is offline. Unlike Partition it
 // allocates no error, which matters to callers that scan all partitions of a cluster.
-func (t *Topic) Here(i int) (p *partition.Partition, offline bool) {
+func (t *Topic) Local(i int) (p *partition.Partition, offline bool) {
 	if i < 0 || i >= len(t.slots) {
 		return nil, false
 	}
@@ -79,7 +79,7 @@ func (t *Topic) Traffic() (sum partition.Totals) {
 
 // newTopic builds a Topic from its metadata and open partitions. While the topic grows, the metadata has more
 // partitions than slots, and the Topic shows only the open ones.
-func describe(v *config.View, t *meta.Topic, slots []slot) *Topic {
+func newTopic(v *config.View, t *meta.Topic, slots []slot) *Topic {
 	if len(slots) < t.Partitions {
 		fewer := *t
 		fewer.Partitions = len(slots)
@@ -88,12 +88,12 @@ func describe(v *config.View, t *meta.Topic, slots []slot) *Topic {
 	internal := Internal(t.Name)
 	return &Topic{
 		Topic: t, Internal: internal, Rules: rulesOf(v, t.Settings), options: logOptions(v, t.Settings, internal), slots: slots,
-		deletes: deletable(v.Topic(t.Settings, "cleanup.policy").Items), Copy: v.Topic(t.Settings, "mirror.enable").On,
+		deletable: deletable(v.Topic(t.Settings, "cleanup.policy").Items), Mirror: v.Topic(t.Settings, "mirror.enable").On,
 	}
 }
 
 // needsRetry reports whether a partition is offline for a reason that may be transient.
-func (t *Topic) lacks() bool {
+func (t *Topic) needsRetry() bool {
 	return slices.ContainsFunc(t.slots, func(s slot) bool { return s.err != nil && !errors.Is(s.err, engine.ErrCorrupt) })
 }
 

@@ -38,19 +38,19 @@ func live(t *testing.T) *config.Live {
 }
 
 // fixture is a Registry with its engine and log output.
-type room struct {
-	*Keeper
+type fixture struct {
+	*Registry
 	t      *testing.T
 	engine *engine.Engine
 	logs   *bytes.Buffer
 }
 
-func open(t *testing.T, fs disk.FS) *room {
+func open(t *testing.T, fs disk.FS) *fixture {
 	t.Helper()
 	overdue.Watch(t)
-	r := &room{t: t, logs: new(bytes.Buffer)}
+	r := &fixture{t: t, logs: new(bytes.Buffer)}
 	var err error
-	if r.Keeper, r.engine, err = load(fs, r.logs); err != nil {
+	if r.Registry, r.engine, err = load(fs, r.logs); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.close)
@@ -58,7 +58,7 @@ func open(t *testing.T, fs disk.FS) *room {
 }
 
 // load opens a Registry and its engine. On error it closes both.
-func load(fs disk.FS, logs io.Writer) (*Keeper, *engine.Engine, error) {
+func load(fs disk.FS, logs io.Writer) (*Registry, *engine.Engine, error) {
 	ctx := context.Background()
 	e, err := engine.Open(ctx, engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
 	if err != nil {
@@ -71,7 +71,7 @@ func load(fs disk.FS, logs io.Writer) (*Keeper, *engine.Engine, error) {
 	return k, e, nil
 }
 
-func loadOn(ctx context.Context, e *engine.Engine, logs io.Writer) (*Keeper, error) {
+func loadOn(ctx context.Context, e *engine.Engine, logs io.Writer) (*Registry, error) {
 	journal, err := partition.Open(e, MetadataTopic+"-0", 0, meta.LogOptions())
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func loadOn(ctx context.Context, e *engine.Engine, logs io.Writer) (*Keeper, err
 }
 
 // tryOpen is load for callers that expect failures.
-func openQuietly(fs disk.FS) (k *Keeper, done func()) {
+func tryOpen(fs disk.FS) (k *Registry, done func()) {
 	k, e, err := load(fs, io.Discard)
 	if err != nil {
 		return nil, func() {}
@@ -99,14 +99,14 @@ func openQuietly(fs disk.FS) (k *Keeper, done func()) {
 	}
 }
 
-func (r *room) close() {
+func (r *fixture) close() {
 	r.Close()
 	if err := r.engine.Close(); err != nil {
 		r.t.Error(err)
 	}
 }
 
-func (r *room) create(name string, partitions int) *Topic {
+func (r *fixture) create(name string, partitions int) *Topic {
 	r.t.Helper()
 	topic, err := r.Create(r.t.Context(), Spec{Name: name, Partitions: partitions})
 	if err != nil {
@@ -116,13 +116,13 @@ func (r *room) create(name string, partitions int) *Topic {
 }
 
 // logNames returns the engine's logs, except the metadata log.
-func (r *room) names() []string {
+func (r *fixture) logNames() []string {
 	return slices.DeleteFunc(r.engine.Names(), func(n string) bool { return n == "__cluster_metadata-0" })
 }
 
-func (r *room) wantNames(want ...string) {
+func (r *fixture) wantLogs(want ...string) {
 	r.t.Helper()
-	if got := r.names(); !slices.Equal(got, want) {
+	if got := r.logNames(); !slices.Equal(got, want) {
 		r.t.Errorf("logs %q, want %q", got, want)
 	}
 }
@@ -140,12 +140,12 @@ func write(t *testing.T, topic *Topic) {
 	}
 }
 
-func TestLifeOfATopic(t *testing.T) {
+func TestTopicLifecycle(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
 	a := r.create("a", 0)
 	r.create("b", 1)
-	r.wantNames("a-0", "a-1", "b-0")
+	r.wantLogs("a-0", "a-1", "b-0")
 	write(t, a)
 	if _, err := r.Create(t.Context(), Spec{Name: "a"}); !errors.Is(err, ErrExists) {
 		t.Error(err)
@@ -162,7 +162,7 @@ func TestLifeOfATopic(t *testing.T) {
 	if r.Topic("a") != nil || r.ByID(a.ID) != nil || !errors.Is(p.Err(), partition.ErrClosed) {
 		t.Error("the topic is still there")
 	}
-	r.wantNames("b-0")
+	r.wantLogs("b-0")
 	if err := r.Delete(t.Context(), a.ID); !errors.Is(err, ErrNoTopic) {
 		t.Error(err)
 	}
@@ -179,7 +179,7 @@ func TestLifeOfATopic(t *testing.T) {
 }
 
 // TestRestartCompletesInterruptedChanges stops changes after their metadata record is durable, as a crash would.
-func TestCrashInTheMiddleIsCompletedByTheNextStart(t *testing.T) {
+func TestRestartCompletesInterruptedChanges(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
 	gone := r.create("gone", 2)
@@ -195,16 +195,16 @@ func TestCrashInTheMiddleIsCompletedByTheNextStart(t *testing.T) {
 	}
 	r.close()
 	r = open(t, fs)
-	r.wantNames("begun-0", "begun-1")
+	r.wantLogs("begun-0", "begun-1")
 	if r.Topic("begun") == nil || r.Topic("gone") != nil || len(r.store.Image().Deleted) != 0 {
 		t.Error("an interrupted change was not completed")
 	}
 	r.close()
 	r = open(t, fs)
-	r.wantNames("begun-0", "begun-1")
+	r.wantLogs("begun-0", "begun-1")
 }
 
-func TestStrangersAreLeftAlone(t *testing.T) {
+func TestOrphanLogsAreKept(t *testing.T) {
 	fs := disk.NewMem()
 	r := open(t, fs)
 	if _, err := r.engine.OpenLog("stranger-0", engine.LogOptions{}); err != nil {
@@ -212,16 +212,16 @@ func TestStrangersAreLeftAlone(t *testing.T) {
 	}
 	r.close()
 	r = open(t, fs)
-	r.wantNames("stranger-0")
+	r.wantLogs("stranger-0")
 	if !strings.Contains(r.logs.String(), "stranger-0") {
 		t.Errorf("T2: the orphan log is not reported:\n%s", r.logs)
 	}
-	if _, err := r.Create(t.Context(), Spec{Name: "stranger", Partitions: 1}); !errors.Is(err, ErrInTheWay) || !strings.Contains(err.Error(), "stranger-0") {
+	if _, err := r.Create(t.Context(), Spec{Name: "stranger", Partitions: 1}); !errors.Is(err, ErrDirConflict) || !strings.Contains(err.Error(), "stranger-0") {
 		t.Errorf("T3: %v", err)
 	}
 }
 
-func TestTopicThatCannotBeOpenedIsTakenBack(t *testing.T) {
+func TestFailedCreationIsRolledBack(t *testing.T) {
 	var full atomic.Bool // asked by the engine's own goroutines too
 	mem := disk.NewMem()
 	fs := disk.Inject(mem, func(op disk.Op, name string) error {
@@ -240,7 +240,7 @@ func TestTopicThatCannotBeOpenedIsTakenBack(t *testing.T) {
 	if r.Topic("a") != nil || r.store.Image().Topics.Len() != 0 || len(r.store.Image().Deleted) != 0 {
 		t.Error("the creation was not rolled back")
 	}
-	r.wantNames()
+	r.wantLogs()
 	r.create("a", 1)
 }
 
@@ -346,7 +346,7 @@ func TestSettingsReachTheEngine(t *testing.T) {
 			want.MaxBatchBytes = cmp.Or(want.MaxBatchBytes, 1<<16)
 			want.Levels = cmp.Or(want.Levels, codec.Levels{Gzip: -1, LZ4: 9, Zstd: 3})
 			if c.internal {
-				want.MaxBatchBytes = leastInternalBatch
+				want.MaxBatchBytes = minInternalBatch
 			}
 			if want.SegmentAge == 0 {
 				want.SegmentAge = week

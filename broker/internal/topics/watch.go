@@ -9,9 +9,9 @@ type Kind uint8
 const (
 	Created Kind = iota
 	Deleted
-	Grown   // partitions were added
-	Changed // its settings or other metadata changed
-	Moved   // a local replica was added or removed, or its leader or leader epoch changed
+	Grown       // partitions were added
+	Changed     // its settings or other metadata changed
+	RoleChanged // a local replica was added or removed, or its leader or leader epoch changed
 )
 
 // Event describes a change to a topic. Topic is the new state, or the last state of a deleted topic.
@@ -26,28 +26,28 @@ type watch struct{ f func(Event) }
 // Watch calls f with Created for each existing topic, and then for each change, in order and after it became visible,
 // until cancel is called. f must be quick and must not change topics or call Watch or cancel. Errors: the context's.
 func (c *Catalog) Watch(ctx context.Context, f func(Event)) (cancel func(), err error) {
-	if err := c.take(ctx); err != nil {
+	if err := c.lock(ctx); err != nil {
 		return nil, err
 	}
-	defer c.give()
+	defer c.unlock()
 	w := &watch{f}
-	c.watching.Lock()
-	defer c.watching.Unlock()
+	c.watchMu.Lock()
+	defer c.watchMu.Unlock()
 	c.watches[w] = struct{}{}
 	for _, t := range c.All() {
 		f(Event{Kind: Created, Topic: t})
 	}
 	return func() {
-		c.watching.Lock()
-		defer c.watching.Unlock()
+		c.watchMu.Lock()
+		defer c.watchMu.Unlock()
 		delete(c.watches, w)
 	}, nil
 }
 
 // notify calls the watchers. The caller holds the catalog lock or has exclusive access.
-func (c *Catalog) tell(e Event) {
-	c.watching.Lock()
-	defer c.watching.Unlock()
+func (c *Catalog) notify(e Event) {
+	c.watchMu.Lock()
+	defer c.watchMu.Unlock()
 	for w := range c.watches {
 		w.f(e)
 	}

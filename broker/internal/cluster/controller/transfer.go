@@ -31,8 +31,8 @@ const (
 
 // Partitions are the controller's own replicas; see lifecycle.Partitions.
 type Partitions interface {
-	Yield(ctx context.Context, all []control.Term) []bool
-	Resume(all []control.Term)
+	PrepareTransfer(ctx context.Context, all []control.Term) []bool
+	AbortTransfer(all []control.Term)
 }
 
 // transfer moves leadership to the preferred replicas, and backs off if that fails for any of them.
@@ -129,7 +129,7 @@ func (c *Controller) drain(ctx context.Context, i *meta.Image, terms []control.T
 
 func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, terms []control.Term) []bool {
 	if leader == c.peers.Node {
-		return c.o.Partitions.Yield(ctx, terms)
+		return c.o.Partitions.PrepareTransfer(ctx, terms)
 	}
 	b := i.Registered[leader]
 	if b == nil || b.Fenced {
@@ -147,7 +147,7 @@ func (c *Controller) drainOn(ctx context.Context, i *meta.Image, leader int32, t
 func (c *Controller) resume(ctx context.Context, i *meta.Image, terms []control.Term) {
 	forEachLeader(i, terms, func(leader int32, led []control.Term) {
 		if leader == c.peers.Node {
-			c.o.Partitions.Resume(led)
+			c.o.Partitions.AbortTransfer(led)
 		} else if b := i.Registered[leader]; b != nil && !b.Fenced {
 			_, _ = c.peers.Call(ctx, b, rpc.CallResume, rpc.FromTerms(led))
 		}

@@ -50,12 +50,12 @@ type Options struct {
 
 // Partitions are the local replicas; topics.Catalog implements it.
 type Partitions interface {
-	// Yield pauses appends, and reports for each partition whether all of its ISR has caught up.
-	Yield(ctx context.Context, all []control.Term) []bool
-	// Resume undoes Yield.
-	Resume(all []control.Term)
-	// Takes reports whether a partition that this broker leads accepts appends. An offline one does not.
-	Takes(p control.Partition) bool
+	// PrepareTransfer pauses appends, and reports for each partition whether all of its ISR has caught up.
+	PrepareTransfer(ctx context.Context, all []control.Term) []bool
+	// AbortTransfer undoes PrepareTransfer.
+	AbortTransfer(all []control.Term)
+	// Writable reports whether a partition that this broker leads accepts appends. An offline one does not.
+	Writable(p control.Partition) bool
 	// Depose ends all leadership of this broker before its metadata does.
 	Depose()
 }

@@ -114,7 +114,7 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
 				continue
 			}
 			if err := l.resign(ctx, rpc.CallResign, rpc.Resignation{All: rpc.FromTerms(drained)}); err != nil {
-				l.o.Partitions.Resume(drained)
+				l.o.Partitions.AbortTransfer(drained)
 				return err
 			}
 			moved = true
@@ -128,7 +128,7 @@ func (l *Lifecycle) TransferLeadership(ctx context.Context) error {
 
 // drain pauses appends to the partitions, and returns those whose ISR has caught up.
 func (l *Lifecycle) drain(ctx context.Context, partitions []control.Term) (drained []control.Term) {
-	for n, ok := range l.o.Partitions.Yield(ctx, partitions) {
+	for n, ok := range l.o.Partitions.PrepareTransfer(ctx, partitions) {
 		if ok {
 			drained = append(drained, partitions[n])
 		}
@@ -145,7 +145,7 @@ func (l *Lifecycle) transferable(i *meta.Image) (terms []control.Term) {
 	for _, id := range slices.SortedFunc(i.ByID.Keys(), func(a, b meta.UUID) int { return slices.Compare(a[:], b[:]) }) {
 		for index, r := range i.ByID.Get(id).Replicas {
 			p := control.Partition{Topic: id, Index: int32(index)}
-			if r.Leader == l.peers.Node && slices.ContainsFunc(r.ISR, canLead) && l.o.Partitions.Takes(p) {
+			if r.Leader == l.peers.Node && slices.ContainsFunc(r.ISR, canLead) && l.o.Partitions.Writable(p) {
 				terms = append(terms, control.Term{Partition: p, Epoch: r.Epoch, Until: math.MaxInt32})
 			}
 		}
@@ -170,7 +170,7 @@ func (l *Lifecycle) LeaveISR(ctx context.Context, partitions []control.Term) err
 			leaving = append(leaving, p)
 		}
 	}
-	defer l.o.Partitions.Resume(led) // affects those that it still leads
+	defer l.o.Partitions.AbortTransfer(led) // affects those that it still leads
 	if leaving = append(leaving, l.drain(ctx, led)...); len(leaving) == 0 {
 		return nil
 	}

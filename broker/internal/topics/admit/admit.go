@@ -15,12 +15,12 @@ var (
 	// ErrTimestamp reports a timestamp outside the topic's limits (Kafka: INVALID_TIMESTAMP).
 	ErrTimestamp = errors.New("record timestamp is out of range")
 	// ErrDecompressedSize reports records that are too large when decompressed (Kafka: MESSAGE_TOO_LARGE).
-	ErrPlain = errors.New("records are too large when decompressed")
+	ErrDecompressedSize = errors.New("records are too large when decompressed")
 )
 
 // MaxDecompressedBytes limits a batch's decompressed records, unless max.message.bytes is larger. A Java producer
 // splits a batch that is rejected for its size, and resends the parts.
-const PlainBytes = 16 << 20
+const MaxDecompressedBytes = 16 << 20
 
 // Rules are a topic's validation rules. They are immutable. The zero value accepts only records with the current
 // millisecond as their timestamp; use Any for no limits.
@@ -49,11 +49,11 @@ func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
 	case b.BaseOffset() != 0:
 		return nil, fmt.Errorf("%w: base offset is %d, but must be 0 because the broker assigns offsets", ErrRecord, b.BaseOffset())
 	case b.LogAppendTime() && r.AppendTime:
-		return nil, &Refusal{ErrTimestamp, []Fault{{0, "a producer must not set the timestamp type to LogAppendTime"}}, 1}
+		return nil, &Rejection{ErrTimestamp, []RecordError{{0, "a producer must not set the timestamp type to LogAppendTime"}}, 1}
 	}
 	newest := b.MaxTimestamp()
-	if r.looks(b, nowMs) {
-		out, found, err := r.open(b, nowMs)
+	if r.mustScan(b, nowMs) {
+		out, found, err := r.process(b, nowMs)
 		if err != nil {
 			return nil, err
 		}
@@ -69,22 +69,22 @@ func (r *Rules) Admit(b batch.Batch, nowMs int64) (batch.Batch, error) {
 
 // mustScan reports whether the records must be scanned. A trusted producer's need not be if no rule applies to each
 // record and the header's timestamps are plausible: the first is never above the max.
-func (r *Rules) looks(b batch.Batch, now int64) bool {
+func (r *Rules) mustScan(b batch.Batch, now int64) bool {
 	if !r.Trust || b.Codec() == batch.None || r.RequiresKey || r.MaxRecordBytes > 0 || r.Recode && b.Codec() != r.Codec {
 		return true
 	}
 	newest := b.MaxTimestamp()
-	return !r.AppendTime && (r.BeforeMs != math.MaxInt64 || newest < b.BaseTimestamp() || b.LogAppendTime() || r.late(newest, now))
+	return !r.AppendTime && (r.BeforeMs != math.MaxInt64 || newest < b.BaseTimestamp() || b.LogAppendTime() || r.tooNew(newest, now))
 }
 
 // noTimestamp is the timestamp of a record that has none.
-const noTime = -1
+const noTimestamp = -1
 
-func (r *Rules) late(ms, now int64) bool {
-	return ms != noTime && r.AfterMs <= math.MaxInt64-now && ms > now+r.AfterMs
+func (r *Rules) tooNew(ms, now int64) bool {
+	return ms != noTimestamp && r.AfterMs <= math.MaxInt64-now && ms > now+r.AfterMs
 }
 
-func (r *Rules) early(ms, now int64) bool { return ms != noTime && ms < now-r.BeforeMs }
+func (r *Rules) tooOld(ms, now int64) bool { return ms != noTimestamp && ms < now-r.BeforeMs }
 
 func (r *Rules) reason(ms, now int64) string {
 	return fmt.Sprintf("timestamp %d is not within [%d, %d] ms of the broker's time %d", ms, -r.BeforeMs, r.AfterMs, now)

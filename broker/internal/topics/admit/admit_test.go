@@ -73,7 +73,7 @@ func rules(change func(*Rules)) *Rules {
 	return &r
 }
 
-func TestRefusals(t *testing.T) {
+func TestRejections(t *testing.T) {
 	keys := rules(func(r *Rules) { r.RequiresKey = true })
 	times := rules(func(r *Rules) { r.BeforeMs, r.AfterMs = 1000, 100 })
 	after := rules(func(r *Rules) { r.AfterMs = 100 })
@@ -112,8 +112,8 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("A3: %s, codec %d: the batch has changed", name, codec)
 			}
 			var indexes []string
-			if bad := (*Refusal)(nil); errors.As(err, &bad) {
-				for _, f := range bad.Faults {
+			if bad := (*Rejection)(nil); errors.As(err, &bad) {
+				for _, f := range bad.Records {
 					indexes = append(indexes, fmt.Sprint(f.Index))
 				}
 			}
@@ -173,7 +173,7 @@ func TestHostileRecords(t *testing.T) {
 		b    batch.Batch
 		want error
 	}{
-		"a bomb":        {pack(batch.Zstd, make([]byte, PlainBytes+1)), ErrPlain},
+		"a bomb":        {pack(batch.Zstd, make([]byte, MaxDecompressedBytes+1)), ErrDecompressedSize},
 		"not zstd":      {good.Recoded(append(make([]byte, batch.HeaderSize), "junk"...), batch.Zstd), ErrRecord},
 		"no records":    {pack(batch.Gzip, nil), ErrRecord},
 		"junk in it":    {pack(batch.Gzip, []byte("junk")), ErrRecord},
@@ -185,11 +185,11 @@ func TestHostileRecords(t *testing.T) {
 	}
 }
 
-func TestFaultsAreBounded(t *testing.T) {
+func TestRecordErrorsAreBounded(t *testing.T) {
 	recs := make([]rec, 5000)
 	_, err := rules(func(r *Rules) { r.RequiresKey = true }).Admit(build(t, batch.None, recs...), now)
-	bad := (*Refusal)(nil)
-	if !errors.As(err, &bad) || len(bad.Faults) != maxFaults || bad.Total != 5000 {
+	bad := (*Rejection)(nil)
+	if !errors.As(err, &bad) || len(bad.Records) != maxRecordErrors || bad.Total != 5000 {
 		t.Errorf("%v", err)
 	}
 }
@@ -203,7 +203,7 @@ func claim(b batch.Batch, ms int64) batch.Batch {
 
 // TestMaxTimestampIsRecomputed covers wrong headers: Sarama before 1.45.1 writes -1, and other clients write the last
 // record's timestamp or an arbitrary one.
-func TestLargestTimestampIsTheRecords(t *testing.T) {
+func TestMaxTimestampIsRecomputed(t *testing.T) {
 	for _, c := range all {
 		honest := build(t, c, rec{now - 5000, "a"}, rec{now - 10, "b"}, rec{now - 4000, "c"})
 		for name, ms := range map[string]int64{"none": -1, "zero": 0, "too low": now - 4999, "the last one's": now - 4000, "right": now - 10, "too high": now + 7_200_000, "microseconds": now * 1000} {
@@ -219,7 +219,7 @@ func TestLargestTimestampIsTheRecords(t *testing.T) {
 		}
 		late := build(t, c, rec{now, "a"}, rec{now + 200, "b"}, rec{now, "c"})
 		_, err := rules(func(r *Rules) { r.AfterMs = 100 }).Admit(claim(late, now), now)
-		if bad := (*Refusal)(nil); !errors.As(err, &bad) || bad.Faults[0].Index != 1 || bad.Total != 1 {
+		if bad := (*Rejection)(nil); !errors.As(err, &bad) || bad.Records[0].Index != 1 || bad.Total != 1 {
 			t.Errorf("codec %d, future timestamp hidden by the header: %v", c, err)
 		}
 		if out, err := rules(nil).Admit(build(t, c, rec{-1, "a"}, rec{-1, "b"}), now); err != nil || out.MaxTimestamp() != -1 {
@@ -231,7 +231,7 @@ func TestLargestTimestampIsTheRecords(t *testing.T) {
 var all = []batch.Codec{batch.None, batch.Gzip, batch.Snappy, batch.LZ4, batch.Zstd}
 
 // TestUnreadableBatchesAreRejected covers batches that would block a consumer forever.
-func TestUnreadableBatchesAreRefused(t *testing.T) {
+func TestUnreadableBatchesAreRejected(t *testing.T) {
 	good := build(t, batch.None, rec{now, "a"}, rec{now, "b"}, rec{now, "c"})
 	pack := func(c batch.Codec, records []byte) []byte {
 		packed, err := codec.Encode(nil, c, records)
@@ -315,11 +315,11 @@ func TestTrust(t *testing.T) {
 }
 
 // TestMaxBytesRaisesDecompressedLimit checks that a topic that accepts large records accepts them compressed too.
-func TestLargestBatchMayHoldAsMuch(t *testing.T) {
+func TestMaxBytesRaisesDecompressedLimit(t *testing.T) {
 	good := build(t, batch.None, rec{now, "k"})
 	for _, c := range all[1:] {
 		var b batch.Builder
-		b.Add(time.UnixMilli(now), []byte("k"), make([]byte, PlainBytes+1000))
+		b.Add(time.UnixMilli(now), []byte("k"), make([]byte, MaxDecompressedBytes+1000))
 		packed, err := codec.Encode(make([]byte, batch.HeaderSize), c, b.Batch().Records())
 		if err != nil {
 			t.Fatal(err)
@@ -327,10 +327,10 @@ func TestLargestBatchMayHoldAsMuch(t *testing.T) {
 		large := good.Recoded(packed, c)
 		for _, r := range []Rules{{RequiresKey: true}, {Recode: true, Codec: c%4 + 1}} {
 			r.AppendTime = true
-			if _, err := r.Admit(bytes.Clone(large), now); !errors.Is(err, ErrPlain) {
-				t.Errorf("codec %d: %v, want %v", c, err, ErrPlain)
+			if _, err := r.Admit(bytes.Clone(large), now); !errors.Is(err, ErrDecompressedSize) {
+				t.Errorf("codec %d: %v, want %v", c, err, ErrDecompressedSize)
 			}
-			r.MaxBytes = PlainBytes + 2000
+			r.MaxBytes = MaxDecompressedBytes + 2000
 			if _, err := r.Admit(bytes.Clone(large), now); err != nil {
 				t.Errorf("codec %d, max.message.bytes is larger: %v", c, err)
 			}
@@ -379,7 +379,7 @@ func FuzzAdmit(f *testing.F) {
 		if err != nil {
 			return
 		}
-		plain, err := codec.Decode(nil, out.Codec(), out.Records(), PlainBytes)
+		plain, err := codec.Decode(nil, out.Codec(), out.Records(), MaxDecompressedBytes)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -393,7 +393,7 @@ func FuzzAdmit(f *testing.F) {
 }
 
 // TestCompressionLevel checks that recompression uses the topic's level.
-func TestLevelOfTheTopic(t *testing.T) {
+func TestCompressionLevel(t *testing.T) {
 	var records []rec
 	for i := range 500 {
 		records = append(records, rec{now, fmt.Sprintf("{\"user\":%d,\"state\":\"open\"}", i*i%977)})

@@ -20,28 +20,28 @@ import (
 )
 
 // soloQuorum is a metadata quorum with one voter, which commits every proposal at once.
-type agreed struct {
+type soloQuorum struct {
 	machine *meta.Machine
 	index   uint64
 }
 
-func (*agreed) Leads() (uint64, bool) { return 1, true }
+func (*soloQuorum) Leads() (uint64, bool) { return 1, true }
 
-func (a *agreed) Propose(_ context.Context, _ uint64, data []byte) (uint64, error) {
+func (a *soloQuorum) Propose(_ context.Context, _ uint64, data []byte) (uint64, error) {
 	a.index++
 	a.machine.Apply(a.index, data)
 	return a.index, nil
 }
 
 // openClustered is open for a cluster of one broker.
-func openMember(t *testing.T, fs disk.FS, leave func(*partition.Partition, func()) bool) *room {
+func openClustered(t *testing.T, fs disk.FS, leave func(*partition.Partition, func()) bool) *fixture {
 	t.Helper()
-	return startMember(t, fs, Member{Leave: leave}, func(*meta.Image) []meta.Change { return nil })
+	return startClustered(t, fs, Cluster{StopFetching: leave}, func(*meta.Image) []meta.Change { return nil })
 }
 
 // startClustered starts broker 1 of a cluster, and bootstraps the cluster the first time. missed returns the metadata
 // changes made while the broker was down.
-func startMember(t *testing.T, fs disk.FS, m Member, away func(*meta.Image) []meta.Change) *room {
+func startClustered(t *testing.T, fs disk.FS, m Cluster, missed func(*meta.Image) []meta.Change) *fixture {
 	t.Helper()
 	overdue.Watch(t)
 	e, err := engine.Open(t.Context(), engine.Options{Dir: "/d", FS: fs, CommitFileBytes: 1 << 20, CommitFiles: 2, ReserveBytes: -1})
@@ -61,15 +61,15 @@ func startMember(t *testing.T, fs disk.FS, m Member, away func(*meta.Image) []me
 			t.Fatal(err)
 		}
 	}
-	s.Agree(&agreed{s.Member().Machine(), s.Image().Index()})
+	s.Agree(&soloQuorum{s.Member().Machine(), s.Image().Index()})
 	if err := s.Decide(t.Context(), func(i *meta.Image) ([]meta.Change, error) {
-		return append(away(i), meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Life: meta.NewUUID()})), nil
+		return append(missed(i), meta.RegisterBroker(meta.Broker{ID: 1, Directory: s.Member().Directory(), Life: meta.NewUUID()})), nil
 	}); err != nil {
 		t.Fatal(err)
 	}
 	m.Node, m.Lag = 1, time.Hour
-	r := &room{t: t, engine: e}
-	if r.Keeper, err = OpenMember(t.Context(), e, s, live(t), slog.New(slog.DiscardHandler), m); err != nil {
+	r := &fixture{t: t, engine: e}
+	if r.Registry, err = OpenClustered(t.Context(), e, s, live(t), slog.New(slog.DiscardHandler), m); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.close)
@@ -78,10 +78,10 @@ func startMember(t *testing.T, fs disk.FS, m Member, away func(*meta.Image) []me
 
 // TestDurabilityChangeIsRetried checks that a broker whose disk was full when flush-before-acknowledge was enabled
 // applies the setting once it has space.
-func TestDurabilityOfAMember(t *testing.T) {
+func TestDurabilityChangeIsRetried(t *testing.T) {
 	var full atomic.Bool
 	mem := disk.NewMem()
-	r := openMember(t, disk.Inject(mem, func(op disk.Op, name string) error {
+	r := openClustered(t, disk.Inject(mem, func(op disk.Op, name string) error {
 		if full.Load() && op == "create" && strings.Contains(name, "checkpoint") {
 			return syscall.ENOSPC
 		}
@@ -124,11 +124,11 @@ func TestDurabilityOfAMember(t *testing.T) {
 
 // TestTruncationDoesNotBlockOtherTopics checks that a replica keeps its old role until its truncation is done, and that
 // other topics are created meanwhile.
-func TestACopyThatIsCutHoldsUpNobody(t *testing.T) {
+func TestTruncationDoesNotBlockOtherTopics(t *testing.T) {
 	var cut atomic.Pointer[func()]
 	var over atomic.Bool
 	resigned := make(chan []control.Term, 100)
-	r := startMember(t, disk.NewMem(), Member{Leave: func(_ *partition.Partition, free func()) bool {
+	r := startClustered(t, disk.NewMem(), Cluster{StopFetching: func(_ *partition.Partition, free func()) bool {
 		cut.Store(&free)
 		return over.Load()
 	}, Resign: func(_ context.Context, all []control.Term) error {
@@ -156,7 +156,7 @@ func TestACopyThatIsCutHoldsUpNobody(t *testing.T) {
 	if _, err := r.Topic("a").Partition(0); !errors.Is(err, ErrOffline) || p.Epoch() == next.Epoch {
 		t.Errorf("during the truncation: epoch %d, %v", p.Epoch(), err)
 	}
-	r.upkeep.giveUp(r.upkeep.giveUp(nil))
+	r.reconciler.reportUnhealthy(r.reconciler.reportUnhealthy(nil))
 	if all := <-resigned; len(all) != 1 || all[0].Topic != a.ID || all[0].Epoch != next.Epoch {
 		t.Errorf("resigned from %v, want the truncating partition", all)
 	}

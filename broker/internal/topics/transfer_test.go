@@ -11,13 +11,13 @@ import (
 )
 
 // TestTransferDuringCreationAndDeletion covers a transfer request for a topic that is just being published or removed.
-func TestYieldWhileTopicsComeAndGo(t *testing.T) {
+func TestTransferDuringCreationAndDeletion(t *testing.T) {
 	r := open(t, disk.NewMem())
 	topic, err := r.Create(t.Context(), Spec{Name: "t", Partitions: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	shown, gone := view{}.with(topic), view{}
+	shown, gone := view{}.sameLeader(topic), view{}
 	var over atomic.Bool
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -28,33 +28,33 @@ func TestYieldWhileTopicsComeAndGo(t *testing.T) {
 	})
 	asked := []control.Term{{Partition: control.Partition{Topic: topic.ID}, Epoch: 1}}
 	for range 20_000 {
-		if r.Yield(t.Context(), asked)[0] {
+		if r.PrepareTransfer(t.Context(), asked)[0] {
 			t.Fatal("a partition with one replica is ready for a transfer")
 		}
-		r.Resume(asked)
+		r.AbortTransfer(asked)
 	}
 	over.Store(true)
 	wg.Wait()
 }
 
 // TestWritable covers the check that keeps controlled shutdown from waiting for partitions that accept no writes.
-func TestTakes(t *testing.T) {
+func TestWritable(t *testing.T) {
 	r := open(t, disk.NewMem())
 	topic, err := r.Create(t.Context(), Spec{Name: "t", Partitions: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
 	at := control.Partition{Topic: topic.ID}
-	if !r.Takes(at) {
+	if !r.Writable(at) {
 		t.Error("a leader is not writable")
 	}
-	if r.Depose(); r.Takes(at) {
+	if r.Depose(); r.Writable(at) {
 		t.Error("a deposed leader is writable")
 	}
 	offline := *topic
 	offline.slots = []slot{{err: engine.ErrCorrupt}}
-	if r.publish(view{}.with(&offline)); r.Takes(at) {
+	if r.publish(view{}.sameLeader(&offline)); r.Writable(at) {
 		t.Error("an offline replica is writable")
 	}
-	r.publish(view{}.with(topic)) // so that the cleanup closes it
+	r.publish(view{}.sameLeader(topic)) // so that the cleanup closes it
 }

@@ -1,11 +1,11 @@
 package topics
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/streambus/streambus/broker/internal/meta"
 	"github.com/streambus/streambus/engine"
@@ -33,7 +33,7 @@ func (c *Configs) changeTopic(ctx context.Context, t *Topic, next map[string]str
 	if c.catalog.clustered() {
 		return nil
 	}
-	return c.follow([]*Topic{t})
+	return c.refresh([]*Topic{t})
 }
 
 // changeBroker persists a broker's new settings and applies them, also to all topics. The caller holds the catalog
@@ -43,12 +43,12 @@ func (c *Configs) changeBroker(ctx context.Context, node int32, next map[string]
 		return err
 	}
 	c.setLive()
-	return c.follow(c.catalog.All())
+	return c.refresh(c.catalog.All())
 }
 
 // refresh applies the current topic and broker settings to topics. It publishes the validation rules first, so that no
 // batch is accepted under old rules once a log has changed. The caller holds the catalog lock. Errors: the disk's.
-func (c *Configs) follow(old []*Topic) error {
+func (c *Configs) refresh(old []*Topic) error {
 	view := *c.catalog.view.Load()
 	var changed []*Topic
 	for _, o := range old {
@@ -56,58 +56,52 @@ func (c *Configs) follow(old []*Topic) error {
 		if !c.catalog.clustered() {
 			now = c.store.Image().ByID.Get(o.ID)
 		}
-		t := describe(c.live.View(), now, o.slots)
+		t := newTopic(c.live.View(), now, o.slots)
 		if t.Topic == o.Topic && t.Rules == o.Rules && t.options == o.options {
 			continue
 		}
-		view = view.with(t)
+		view = view.sameLeader(t)
 		changed = append(changed, t)
 	}
 	c.catalog.publish(view)
 	err := setOptions(changed)
 	if err != nil {
-		c.owed.Store(true)
+		c.optionsPending.Store(true)
 	}
 	for _, t := range changed {
-		c.catalog.tell(Event{Kind: Changed, Topic: t})
+		c.catalog.notify(Event{Kind: Changed, Topic: t})
 	}
 	return err
 }
 
 // retryOptions sets log options that failed earlier; changing a log's durability needs disk space. The caller holds the
 // catalog lock.
-func (c *Configs) makeUp() error {
-	if !c.owed.Load() {
+func (c *Configs) retryOptions() error {
+	if !c.optionsPending.Load() {
 		return nil
 	}
 	err := setOptions(c.catalog.All())
-	c.owed.Store(err != nil)
+	c.optionsPending.Store(err != nil)
 	return err
 }
 
 // setOptions applies the topics' options to all their logs and returns the first error. It skips closed logs, which get
 // the new options when they are reopened.
 func setOptions(topics []*Topic) error {
-	var mu sync.Mutex
-	var failed error
-	var wg sync.WaitGroup
-	turns := make(chan struct{}, atOnceCheckpointed)
+	var g errgroup.Group
+	g.SetLimit(maxParallelCheckpointed)
 	for _, t := range topics {
 		for _, s := range t.slots {
 			if s.p == nil {
 				continue
 			}
-			turns <- struct{}{}
-			wg.Go(func() {
-				defer func() { <-turns }()
-				if err := s.p.Log().SetOptions(t.options); err != nil && !errors.Is(err, engine.ErrClosed) {
-					mu.Lock()
-					failed = cmp.Or(failed, err)
-					mu.Unlock()
+			g.Go(func() error {
+				if err := s.p.Log().SetOptions(t.options); !errors.Is(err, engine.ErrClosed) {
+					return err
 				}
+				return nil
 			})
 		}
 	}
-	wg.Wait()
-	return failed
+	return g.Wait()
 }

@@ -12,43 +12,43 @@ import (
 
 // clusterBackend is the backend of a broker in a cluster. It writes each change, with its replica assignment, to the
 // metadata log, and waits until this broker has applied it.
-type placement struct {
+type clusterBackend struct {
 	catalog *Catalog
 	store   *meta.Store
 	live    *config.Live
-	notes   *notes
+	notices *notices
 }
 
 // create assigns replicas and records the topic. It fails unless this broker is the active controller.
-func (p *placement) create(ctx context.Context, s Spec) (*Topic, error) {
-	t, err := p.store.Topics().CreatePlaced(ctx, s.Name, s.Partitions, s.Settings, func(i *meta.Image) ([]meta.Placed, error) {
+func (b *clusterBackend) create(ctx context.Context, s Spec) (*Topic, error) {
+	t, err := b.store.Topics().CreatePlaced(ctx, s.Name, s.Partitions, s.Settings, func(i *meta.Image) ([]meta.Placed, error) {
 		if s.Assigned != nil {
 			return assigned(i, 0, s.Assigned), nil
 		}
-		return control.Place(i, nil, s.Partitions, p.factor(i, s), rand.Uint64())
+		return control.Place(i, nil, s.Partitions, b.factor(i, s), rand.Uint64())
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := p.catalog.carriedOut(ctx, p.store.Image().Index()); err != nil {
+	if err := b.catalog.awaitApplied(ctx, b.store.Image().Index()); err != nil {
 		return nil, err
 	}
-	p.notes.mention(config.TopicDefs, s.Settings)
-	if topic := p.catalog.ByID(t.ID); topic != nil {
+	b.notices.logNoEffect(config.TopicDefs, s.Settings)
+	if topic := b.catalog.ByID(t.ID); topic != nil {
 		return topic, nil
 	}
 	return nil, fmt.Errorf("%w: %q was deleted immediately after its creation", ErrNoTopic, s.Name)
 }
 
 // factor returns a new topic's replication factor. For internal topics it is capped at the number of usable brokers.
-func (p *placement) factor(i *meta.Image, s Spec) int {
+func (b *clusterBackend) factor(i *meta.Image, s Spec) int {
 	if s.Replicas > 0 {
 		return s.Replicas
 	}
 	if keys, own := internalTopics[s.Name]; own {
-		return min(p.live.View().Int(keys.replicas), len(control.Usable(i)))
+		return min(b.live.View().Int(keys.replicas), len(control.Usable(i)))
 	}
-	return max(p.live.View().Int("default.replication.factor"), 1)
+	return max(b.live.View().Int("default.replication.factor"), 1)
 }
 
 func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placed) {
@@ -58,8 +58,8 @@ func assigned(i *meta.Image, first int, all [][]int32) (out []meta.Placed) {
 	return out
 }
 
-func (p *placement) grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error) {
-	err := p.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placed, error) {
+func (b *clusterBackend) grow(ctx context.Context, old *Topic, total int, assignments [][]int32) (*Topic, error) {
+	err := b.store.Topics().GrowPlaced(ctx, old.ID, total, func(i *meta.Image) ([]meta.Placed, error) {
 		now := i.ByID.Get(old.ID)
 		if len(now.Replicas) != old.Partitions { // the previous controller added partitions
 			return nil, fmt.Errorf("%w: topic %s now has %d", ErrPartitions, old.Name, len(now.Replicas))
@@ -73,26 +73,26 @@ func (p *placement) grow(ctx context.Context, old *Topic, total int, assignments
 	if err != nil {
 		return nil, err
 	}
-	if err := p.catalog.carriedOut(ctx, p.store.Image().Index()); err != nil {
+	if err := b.catalog.awaitApplied(ctx, b.store.Image().Index()); err != nil {
 		return nil, err
 	}
-	if t := p.catalog.ByID(old.ID); t != nil {
+	if t := b.catalog.ByID(old.ID); t != nil {
 		return t, nil
 	}
 	return nil, fmt.Errorf("%w: %q", ErrNoTopic, old.Name)
 }
 
-func (p *placement) delete(ctx context.Context, id meta.UUID) error {
-	if err := p.store.Topics().Delete(ctx, id); err != nil {
+func (b *clusterBackend) delete(ctx context.Context, id meta.UUID) error {
+	if err := b.store.Topics().Delete(ctx, id); err != nil {
 		return err
 	}
-	return p.catalog.carriedOut(ctx, p.store.Image().Index())
+	return b.catalog.awaitApplied(ctx, b.store.Image().Index())
 }
 
 // checkAssignments accepts only assignments to brokers of the cluster. Errors: ErrAssignment.
-func (p *placement) checkAssignments(first int, assignments [][]int32) error {
+func (b *clusterBackend) checkAssignments(first int, assignments [][]int32) error {
 	for i, brokers := range assignments {
-		if err := control.CheckReplicas(p.store.Image(), brokers); err != nil {
+		if err := control.CheckReplicas(b.store.Image(), brokers); err != nil {
 			return fmt.Errorf("%w: partition %d: %w", ErrAssignment, first+i, err)
 		}
 	}
@@ -100,12 +100,12 @@ func (p *placement) checkAssignments(first int, assignments [][]int32) error {
 }
 
 // replicas checks the replication factor by placing one partition, which succeeds whenever placing many would.
-func (p *placement) replicas(s Spec) (int, error) {
+func (b *clusterBackend) replicas(s Spec) (int, error) {
 	if len(s.Assigned) > 0 {
 		return len(s.Assigned[0]), nil
 	}
-	i := p.store.Image()
-	n := p.factor(i, s)
+	i := b.store.Image()
+	n := b.factor(i, s)
 	_, err := control.Place(i, nil, 1, n, 0)
 	return n, err
 }

@@ -9,30 +9,30 @@ import (
 )
 
 // notices logs each setting that is accepted but has no effect, once.
-type notes struct {
-	log   *slog.Logger
-	named sync.Map // setting names already logged
+type notices struct {
+	log    *slog.Logger
+	logged sync.Map // setting names already logged
 }
 
 // withoutRemoved filters out changes to settings that Kafka has removed, and logs each such setting once.
-func (n *notes) current(changes []config.Change) []config.Change {
-	return slices.DeleteFunc(slices.Clone(changes), func(x config.Change) bool { return n.dropped(x.Name) })
+func (n *notices) withoutRemoved(changes []config.Change) []config.Change {
+	return slices.DeleteFunc(slices.Clone(changes), func(x config.Change) bool { return n.removed(x.Name) })
 }
 
-func (n *notes) dropped(name string) bool {
+func (n *notices) removed(name string) bool {
 	if !config.Dropped(name) {
 		return false
 	}
-	if _, said := n.named.LoadOrStore(name, true); !said {
+	if _, logged := n.logged.LoadOrStore(name, true); !logged {
 		n.log.Info("ignoring a topic setting that Kafka 4 has removed", "setting", name)
 	}
 	return true
 }
 
 // logNoEffect logs the settings in set that have no effect, each once.
-func (n *notes) mention(table []config.Def, set map[string]string) {
+func (n *notices) logNoEffect(table []config.Def, set map[string]string) {
 	for _, d := range config.WithoutEffect(table, set) {
-		if _, said := n.named.LoadOrStore(d.Name, true); !said {
+		if _, logged := n.logged.LoadOrStore(d.Name, true); !logged {
 			n.log.Info("setting is stored but has no effect", "setting", d.Name, "why", d.NoEffect)
 		}
 	}

@@ -6,32 +6,32 @@ import (
 )
 
 // stallReporter logs which brokers hold back acknowledgements whenever that set changes.
-type lateness struct {
-	said []int32 // the brokers last logged
+type stallReporter struct {
+	logged []int32 // the brokers last logged
 
 	// The scan in progress:
-	by         []int32
+	brokers    []int32
 	partitions int
-	one        string
+	example    string
 }
 
 // add records the brokers that stall a partition.
-func (l *lateness) add(partition string, by []int32) {
+func (l *stallReporter) add(partition string, by []int32) {
 	l.partitions++
-	l.by, l.one = append(l.by, by...), partition
+	l.brokers, l.example = append(l.brokers, by...), partition
 }
 
 // report ends a scan.
-func (l *lateness) tell(log *slog.Logger) {
-	slices.Sort(l.by)
-	by := slices.Compact(l.by)
+func (l *stallReporter) report(log *slog.Logger) {
+	slices.Sort(l.brokers)
+	by := slices.Compact(l.brokers)
 	switch {
-	case slices.Equal(by, l.said):
+	case slices.Equal(by, l.logged):
 	case len(by) > 0:
 		log.Warn("replication is stalled and producers are waiting; check these brokers or remove them from the cluster", "brokers", by,
-			"partitions", l.partitions, "one", l.one)
+			"partitions", l.partitions, "example", l.example)
 	default:
 		log.Info("replication is no longer stalled")
 	}
-	*l = lateness{said: by}
+	*l = stallReporter{logged: by}
 }

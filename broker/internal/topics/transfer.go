@@ -10,15 +10,15 @@ import (
 
 // transferTimeout is how long the ISR may take to catch up for a leadership transfer. If it takes longer, the transfer
 // is retried later.
-const yieldTime = 200 * time.Millisecond
+const transferTimeout = 200 * time.Millisecond
 
 // PrepareTransfer pauses producers on partitions that this broker leads, and reports for each whether its ISR has
 // caught up. Those stay paused until the new leader is known, for at most a second.
-func (c *Catalog) Yield(ctx context.Context, all []control.Term) []bool {
-	ctx, cancel := context.WithTimeout(ctx, yieldTime)
+func (c *Catalog) PrepareTransfer(ctx context.Context, all []control.Term) []bool {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	ready := make([]bool, len(all))
-	_ = each(len(all), len(all), func(i int) error {
+	_ = forEach(len(all), len(all), func(i int) error {
 		t, p := c.find(all[i].Partition)
 		// writes to internal topics always wait for the whole ISR
 		ready[i] = p != nil && (t.Internal || partition.Leader{Partition: p}.PrepareTransfer(ctx, all[i].Epoch, all[i].Until) == nil)
@@ -28,13 +28,13 @@ func (c *Catalog) Yield(ctx context.Context, all []control.Term) []bool {
 }
 
 // Writable reports whether a partition that the metadata assigns to this leader accepts appends, now or after a pause.
-func (c *Catalog) Takes(at control.Partition) bool {
+func (c *Catalog) Writable(at control.Partition) bool {
 	_, p := c.find(at)
 	return p != nil && !p.Role().Deposed
 }
 
 // AbortTransfer undoes PrepareTransfer.
-func (c *Catalog) Resume(all []control.Term) {
+func (c *Catalog) AbortTransfer(all []control.Term) {
 	for _, at := range all {
 		if _, p := c.find(at.Partition); p != nil && p.Epoch() == at.Epoch {
 			partition.Leader{Partition: p}.AbortTransfer()
@@ -57,7 +57,7 @@ func (c *Catalog) Depose() {
 // is none.
 func (c *Catalog) find(at control.Partition) (t *Topic, p *partition.Partition) {
 	if t = c.ByID(at.Topic); t != nil {
-		p, _ = t.Here(int(at.Index))
+		p, _ = t.Local(int(at.Index))
 	}
 	return t, p
 }

@@ -15,12 +15,12 @@ import (
 func TestTopicsChangeTogether(t *testing.T) {
 	const topics = 20
 	var ids []meta.UUID
-	var r *room
+	var r *fixture
 	var first sync.Once
-	r = startMember(t, disk.NewMem(), Member{
-		Follow: func(*partition.Partition, Copied) {},
-		Leave: func(*partition.Partition, func()) bool {
-			first.Do(func() { <-r.turn }) // hold the catalog lock, so that the topics queue up
+	r = startClustered(t, disk.NewMem(), Cluster{
+		StartFetching: func(*partition.Partition, FetchTarget) {},
+		StopFetching: func(*partition.Partition, func()) bool {
+			first.Do(func() { <-r.token }) // hold the catalog lock, so that the topics queue up
 			return true
 		},
 	}, func(*meta.Image) (all []meta.Change) {
@@ -41,7 +41,7 @@ func TestTopicsChangeTogether(t *testing.T) {
 	seen, left := make(chan int, topics), make(chan int, topics)
 	cancel, err := r.Watch(t.Context(), func(e Event) {
 		switch e.Kind {
-		case Moved:
+		case RoleChanged:
 			seen <- led()
 		case Deleted:
 			left <- len(r.All())
@@ -60,16 +60,16 @@ func TestTopicsChangeTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	waiting := func() int {
-		r.upkeep.placed.mu.Lock()
-		defer r.upkeep.placed.mu.Unlock()
-		return len(r.upkeep.placed.waiting)
+		r.reconciler.batcher.mu.Lock()
+		defer r.reconciler.batcher.mu.Unlock()
+		return len(r.reconciler.batcher.waiting)
 	}
 	for until := time.Now().Add(time.Minute); waiting() < topics; time.Sleep(time.Millisecond) {
 		if time.Now().After(until) {
 			t.Fatalf("%d topics wait to be published", waiting())
 		}
 	}
-	r.give()
+	r.unlock()
 	if n := <-seen; n != topics {
 		t.Errorf("at the first event %d of %d topics were published", n, topics)
 	}
@@ -87,5 +87,5 @@ func TestTopicsChangeTogether(t *testing.T) {
 	if err := r.Await(t.Context(), r.Store().Image().Index()); err != nil {
 		t.Fatal(err)
 	}
-	r.wantNames()
+	r.wantLogs()
 }

@@ -16,32 +16,34 @@ import (
 )
 
 // decompressor holds reusable decompression buffers.
-type opener struct {
+type decompressor struct {
 	reader codec.Reader
 	plain  []byte // all records of a batch that is recompressed
 }
 
-var openers = sync.Pool{New: func() any { return new(opener) }}
+var decompressors = sync.Pool{New: func() any { return new(decompressor) }}
 
 // budget limits the decompression memory of the whole process (A2).
-var opening atomic.Pointer[memory.Budget]
+var budget atomic.Pointer[memory.Budget]
 
-func init() { SetMemory(MostMemory()) }
+func init() { SetMemory(MaxUsefulMemory()) }
 
 // MaxUsefulMemory returns the most bytes that decompression can use: the default batch limit for each CPU.
-func MostMemory() int64 { return int64(runtime.GOMAXPROCS(0)) * (PlainBytes + tables) }
+func MaxUsefulMemory() int64 {
+	return int64(runtime.GOMAXPROCS(0)) * (MaxDecompressedBytes + decoderOverhead)
+}
 
 // SetMemory sets how many bytes concurrent decompressions may use together. One that needs more runs alone.
-func SetMemory(bytes int64) { opening.Store(memory.NewBudget(bytes)) }
+func SetMemory(bytes int64) { budget.Store(memory.NewBudget(bytes)) }
 
 // decoderOverhead is a decoder's approximate memory use in addition to the records.
-const tables = 256 << 10
+const decoderOverhead = 256 << 10
 
 // reserve waits for memory, which the caller must Release on the returned budget. A holder waits only for the CPU, so
 // this cannot deadlock.
-func borrow(bytes int) *memory.Budget {
-	b := opening.Load()
-	if err := b.Acquire(context.Background(), int64(bytes)+tables); err != nil {
+func reserve(bytes int) *memory.Budget {
+	b := budget.Load()
+	if err := b.Acquire(context.Background(), int64(bytes)+decoderOverhead); err != nil {
 		panic(err) // the context is never canceled
 	}
 	return b
@@ -49,63 +51,63 @@ func borrow(bytes int) *memory.Budget {
 
 // keepBytes is the largest buffer that a pooled decompressor keeps until the next garbage collection. It covers a
 // decompression bomb, so that the next one is rejected within milliseconds.
-const keepBytes = PlainBytes + 256<<10
+const keepBytes = MaxDecompressedBytes + 256<<10
 
 // largeCompressed is the batch size above which recompression allocates the largest buffer at once. Growing to it would
 // take twice the memory, and longer.
-const largePacked = 64 << 10
+const largeCompressed = 64 << 10
 
-func (o *opener) free() {
+func (o *decompressor) free() {
 	if o.reader.Free(keepBytes); cap(o.plain) > keepBytes {
 		o.plain = nil
 	}
-	openers.Put(o)
+	decompressors.Put(o)
 }
 
 // process validates each record, and recompresses the batch if the rules require it. newest is the max timestamp.
-func (r *Rules) open(b batch.Batch, now int64) (out batch.Batch, newest int64, err error) {
+func (r *Rules) process(b batch.Batch, now int64) (out batch.Batch, newest int64, err error) {
 	recode := r.Recode && b.Codec() != r.Codec
 	if b.Codec() == batch.None && !recode {
-		newest, err = r.look(b.Scan(nil), 0, now)
+		newest, err = r.validate(b.Scan(nil), 0, now)
 		return b, newest, err
 	}
-	o := openers.Get().(*opener)
+	o := decompressors.Get().(*decompressor)
 	defer o.free()
-	limit := max(PlainBytes, r.MaxBytes)
+	limit := max(MaxDecompressedBytes, r.MaxBytes)
 	maxRecord := r.MaxRecordBytes
 	if b.Codec() == batch.None {
 		maxRecord = 0 // as in Kafka, max.message.bytes alone bounds uncompressed records
 	}
 	if !recode {
 		if err := o.reader.Reset(b.Codec(), b.Records(), limit); err != nil {
-			return nil, 0, opened(err)
+			return nil, 0, classify(err)
 		}
-		room := o.reader.BufferSize()
-		defer borrow(room).Release(int64(room) + tables)
-		newest, err = r.look(b.Scan(&o.reader), maxRecord, now)
+		size := o.reader.BufferSize()
+		defer reserve(size).Release(int64(size) + decoderOverhead)
+		newest, err = r.validate(b.Scan(&o.reader), maxRecord, now)
 		return b, newest, err
 	}
-	defer borrow(limit).Release(int64(limit) + tables)
-	if len(b) > largePacked && cap(o.plain) < keepBytes {
+	defer reserve(limit).Release(int64(limit) + decoderOverhead)
+	if len(b) > largeCompressed && cap(o.plain) < keepBytes {
 		o.plain = make([]byte, 0, keepBytes)
 	}
 	if o.plain, err = codec.Decode(o.plain[:0], b.Codec(), b.Records(), limit); err != nil {
-		return nil, 0, opened(err)
+		return nil, 0, classify(err)
 	}
-	if newest, err = r.look(b.Scan(&whole{o.plain}), maxRecord, now); err != nil {
+	if newest, err = r.validate(b.Scan(&singlePiece{o.plain}), maxRecord, now); err != nil {
 		return nil, 0, err
 	}
 	packed, err := r.Levels.Encode(make([]byte, batch.HeaderSize, batch.HeaderSize+len(o.plain)/2), r.Codec, o.plain)
 	if err != nil || len(packed) > math.MaxInt32 {
-		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrPlain, len(o.plain))
+		return nil, 0, fmt.Errorf("%w: cannot recompress %d bytes of records into one batch", ErrDecompressedSize, len(o.plain))
 	}
 	return b.Recoded(packed, r.Codec), newest, nil
 }
 
 // singlePiece implements batch.Pieces for one buffer.
-type whole struct{ p []byte }
+type singlePiece struct{ p []byte }
 
-func (w *whole) Next() ([]byte, error) {
+func (w *singlePiece) Next() ([]byte, error) {
 	p := w.p
 	if w.p = nil; p == nil {
 		return nil, io.EOF
@@ -115,16 +117,16 @@ func (w *whole) Next() ([]byte, error) {
 
 // validate checks each record against the rules, and against maxRecord bytes unless that is 0.
 // Errors: *Rejection, ErrRecord for malformed records, ErrDecompressedSize.
-func (r *Rules) look(s batch.Scanner, maxRecord, now int64) (newest int64, err error) {
-	var bad *Refusal
-	newest = noTime
+func (r *Rules) validate(s batch.Scanner, maxRecord, now int64) (newest int64, err error) {
+	var bad *Rejection
+	newest = noTimestamp
 	for s.Next() {
 		if maxRecord > 0 && s.Size() > maxRecord {
 			return 0, fmt.Errorf("%w: record %d has %d bytes when decompressed; max.decompressed.message.bytes is %d",
 				ErrRecord, s.Index, s.Size(), maxRecord)
 		}
 		newest = max(newest, s.Timestamp)
-		wrongTime := !r.AppendTime && (r.early(s.Timestamp, now) || r.late(s.Timestamp, now))
+		wrongTime := !r.AppendTime && (r.tooOld(s.Timestamp, now) || r.tooNew(s.Timestamp, now))
 		if !wrongTime && (!r.RequiresKey || s.HasKey) {
 			continue
 		}
@@ -132,25 +134,25 @@ func (r *Rules) look(s batch.Scanner, maxRecord, now int64) (newest int64, err e
 		if wrongTime {
 			class = ErrTimestamp
 		}
-		var f *Fault
+		var f *RecordError
 		if bad, f = bad.add(class); f != nil {
-			if *f = (Fault{s.Index, "a compacted topic requires a key"}); wrongTime {
+			if *f = (RecordError{s.Index, "a compacted topic requires a key"}); wrongTime {
 				f.Reason = r.reason(s.Timestamp, now)
 			}
 		}
 	}
 	switch {
 	case s.Err() != nil:
-		return 0, opened(s.Err())
+		return 0, classify(s.Err())
 	case bad != nil:
 		return 0, bad
 	}
 	return newest, nil
 }
 
-func opened(err error) error {
+func classify(err error) error {
 	if errors.Is(err, codec.ErrTooLarge) {
-		return fmt.Errorf("%w: %w", ErrPlain, err)
+		return fmt.Errorf("%w: %w", ErrDecompressedSize, err)
 	}
 	return fmt.Errorf("%w: %w", ErrRecord, err)
 }

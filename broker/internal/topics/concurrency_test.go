@@ -15,17 +15,17 @@ import (
 // slowDisk blocks the creation of one log.
 type slowDisk struct {
 	disk.FS
-	next  atomic.Bool
-	begun chan struct{} // signals that the mkdir has started
-	goOn  chan struct{} // lets it continue
+	next    atomic.Bool
+	begun   chan struct{} // signals that the mkdir has started
+	proceed chan struct{} // lets it continue
 }
 
 func newSlowDisk() *slowDisk {
-	d := &slowDisk{begun: make(chan struct{}), goOn: make(chan struct{})}
+	d := &slowDisk{begun: make(chan struct{}), proceed: make(chan struct{})}
 	d.FS = disk.Inject(disk.NewMem(), func(op disk.Op, name string) error {
 		if op == "mkdir" && strings.HasSuffix(name, ".new") && d.next.CompareAndSwap(true, false) {
 			d.begun <- struct{}{}
-			<-d.goOn
+			<-d.proceed
 		}
 		return nil
 	})
@@ -48,10 +48,10 @@ func (d *slowDisk) while(t *testing.T, change func() (*Topic, error), meanwhile 
 	case <-changed:
 		t.Fatalf("the change finished without creating a log: %v", err)
 	}
-	goOn := sync.OnceFunc(func() { d.goOn <- struct{}{} })
-	defer goOn() // also after a failure, because the cleanup waits for the disk
+	proceed := sync.OnceFunc(func() { d.proceed <- struct{}{} })
+	defer proceed() // also after a failure, because the cleanup waits for the disk
 	meanwhile()
-	goOn()
+	proceed()
 	if <-changed; err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func (d *slowDisk) while(t *testing.T, change func() (*Topic, error), meanwhile 
 
 // TestCreationDoesNotBlockOthers creates and deletes topics and changes settings while another topic's logs are being
 // created. That topic becomes visible only when complete, and with the settings current by then.
-func TestATopicThatIsMadeHoldsUpNobody(t *testing.T) {
+func TestCreationDoesNotBlockOthers(t *testing.T) {
 	fs := newSlowDisk()
 	r := open(t, fs)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // reached only if the test fails
@@ -106,7 +106,7 @@ func TestATopicThatIsMadeHoldsUpNobody(t *testing.T) {
 
 // TestConcurrentCreation checks that one of several concurrent creations of a topic succeeds, and that the others wait
 // for it or for their context.
-func TestOneOfManyMakesATopic(t *testing.T) {
+func TestConcurrentCreation(t *testing.T) {
 	fs := newSlowDisk()
 	r := open(t, fs)
 	var exists atomic.Int64
@@ -130,20 +130,20 @@ func TestOneOfManyMakesATopic(t *testing.T) {
 	}
 }
 
-func TestEachEndsAtTheFirstError(t *testing.T) {
+func TestForEachStopsAtFirstError(t *testing.T) {
 	var sum atomic.Int64
-	if err := each(1000, atOnce, func(i int) error { sum.Add(int64(i)); return nil }); err != nil || sum.Load() != 999*1000/2 {
+	if err := forEach(1000, maxParallel, func(i int) error { sum.Add(int64(i)); return nil }); err != nil || sum.Load() != 999*1000/2 {
 		t.Error(err, sum.Load())
 	}
 	bad := errors.New("bad")
 	var calls atomic.Int64
-	err := each(100_000, atOnce, func(i int) error {
+	err := forEach(100_000, maxParallel, func(i int) error {
 		if calls.Add(1); i >= 10 {
 			return bad
 		}
 		return nil
 	})
-	if err != bad || calls.Load() > 10+atOnce {
+	if err != bad || calls.Load() > 10+maxParallel {
 		t.Errorf("%v after %d calls", err, calls.Load())
 	}
 }

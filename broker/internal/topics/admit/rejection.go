@@ -3,41 +3,41 @@ package admit
 import "fmt"
 
 // maxRecordErrors bounds the list of invalid records in a Rejection.
-const maxFaults = 100
+const maxRecordErrors = 100
 
 // RecordError is one invalid record: its index in the batch, and the reason.
-type Fault struct {
+type RecordError struct {
 	Index  int32
 	Reason string
 }
 
 // Rejection is an error that lists invalid records. It unwraps to ErrRecord or ErrTimestamp. The whole batch is
 // rejected.
-type Refusal struct {
-	Err    error
-	Faults []Fault // at most maxRecordErrors
-	Total  int
+type Rejection struct {
+	Err     error
+	Records []RecordError // at most maxRecordErrors
+	Total   int
 }
 
-func (r *Refusal) Error() string {
-	return fmt.Sprintf("%v: %d in the batch, starting with record %d: %s", r.Err, r.Total, r.Faults[0].Index, r.Faults[0].Reason)
+func (r *Rejection) Error() string {
+	return fmt.Sprintf("%v: %d in the batch, starting with record %d: %s", r.Err, r.Total, r.Records[0].Index, r.Records[0].Reason)
 }
 
 // Unwrap returns ErrRecord or ErrTimestamp.
-func (r *Refusal) Unwrap() error { return r.Err }
+func (r *Rejection) Unwrap() error { return r.Err }
 
 // add counts an invalid record and returns its list entry, or nil if the list is full. As in Kafka, ErrTimestamp takes
 // precedence over ErrRecord.
-func (r *Refusal) add(class error) (*Refusal, *Fault) {
+func (r *Rejection) add(class error) (*Rejection, *RecordError) {
 	if r == nil {
-		r = &Refusal{Err: class}
+		r = &Rejection{Err: class}
 	}
 	if class == ErrTimestamp {
 		r.Err = class
 	}
-	if r.Total++; r.Total > maxFaults {
+	if r.Total++; r.Total > maxRecordErrors {
 		return r, nil
 	}
-	r.Faults = append(r.Faults, Fault{})
-	return r, &r.Faults[r.Total-1]
+	r.Records = append(r.Records, RecordError{})
+	return r, &r.Records[r.Total-1]
 }
