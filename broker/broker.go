@@ -145,7 +145,7 @@ func (b *Broker) open(ctx context.Context) (err error) {
 	}
 	b.health.engine.Store(b.engine)
 	if b.failpoints != nil {
-		b.failpoints.Refused(func() int64 { return b.engine.Stats().FullRefusals })
+		b.failpoints.CountRefusals(func() int64 { return b.engine.Stats().FullRefusals })
 	}
 	b.metadataLog, err = partition.Open(b.engine, metadataLogName, 0, meta.LogOptions())
 	if errors.Is(err, engine.ErrCorrupt) {

@@ -15,28 +15,28 @@ type leaders struct {
 }
 
 // of locates a partition's leader, which writes its markers.
-func (l leaders) of(p txn.TopicPartition) remote.Place {
+func (l leaders) of(p txn.TopicPartition) remote.Location {
 	i := l.store.Image()
 	t := i.Topics.Get(p.Topic)
 	if t == nil || int(p.Partition) >= len(t.Replicas) {
-		return remote.Place{}
+		return remote.Location{}
 	}
 	leader := t.Replicas[p.Partition].Leader
-	return remote.Place{Exists: true, Here: leader == l.node, Leader: peer.TargetOf(i.Registered[leader])}
+	return remote.Location{Exists: true, Local: leader == l.node, Leader: peer.TargetOf(i.Registered[leader])}
 }
 
 // coordinator locates the leader of an ID's partition in an internal topic.
-func (l leaders) coordinator(topic, id string) remote.Place {
+func (l leaders) coordinator(topic, id string) remote.Location {
 	t := l.store.Image().Topics.Get(topic)
 	if t == nil {
-		return remote.Place{}
+		return remote.Location{}
 	}
 	return l.of(txn.TopicPartition{Topic: topic, Partition: int32(partition.ForKey(id, t.Partitions))})
 }
 
 // due returns coordinators.Options.Due.
 func (l leaders) due(topic string) func(id string) bool {
-	return func(id string) bool { return l.coordinator(topic, id).Here }
+	return func(id string) bool { return l.coordinator(topic, id).Local }
 }
 
 // led returns coordinators.Options.Led.

@@ -72,7 +72,7 @@ func (c *coordination) remoteCoordinators() *remote.Coordinators {
 		return nil
 	}
 	leaders := c.leaders()
-	return &remote.Coordinators{Calls: &c.membership.calls, Here: c.txns, Where: func(id string) remote.Place { return leaders.coordinator(topics.TransactionsTopic, id) }}
+	return &remote.Coordinators{Pool: &c.membership.calls, Local: c.txns, Locate: func(id string) remote.Location { return leaders.coordinator(topics.TransactionsTopic, id) }}
 }
 
 // offsetsOf returns a group's partition of __consumer_offsets, creating the topic if necessary.

@@ -39,27 +39,27 @@ func TestParse(t *testing.T) {
 			t.Errorf("%q: %d, %+v, %v; want %+v", line, id, f, err, want)
 		}
 	}
-	wrong := map[string]uint64{
+	invalid := map[string]uint64{
 		"": 0, " ": 0, healthy: 0, "-1 " + healthy: 0, "18446744073709551616 " + healthy: 0, "\x00\xff\x80": 0,
 		"7": 7, "7 delay=1s": 7, "7 delay=1s full=true": 7, "7  " + healthy: 7, "7 " + healthy + " ": 7, "7 " + healthy + " skew=0s": 7, "7 full=true delay=1s skew=0s": 7,
 	}
 	for _, delay := range []string{"delay=", "delay=1", "delay=-1s", "delay=1h0m1s", "delay=9e99h", "1s"} {
-		wrong["7 "+delay+" full=true skew=0s"] = 7
+		invalid["7 "+delay+" full=true skew=0s"] = 7
 	}
 	for _, full := range []string{"true", "full=", "full=TRUE", "full=1", "full=true\t"} {
-		wrong["7 delay=1s "+full+" skew=0s"] = 7
+		invalid["7 delay=1s "+full+" skew=0s"] = 7
 	}
 	for _, skew := range []string{"skew=", "skew=1", "skew=87600h0m0.000000001s", "skew=-87601h", "skew=-9223372036854775808ns", "skew=9e99h", "1s"} {
-		wrong["7 delay=1s full=true "+skew] = 7
+		invalid["7 delay=1s full=true "+skew] = 7
 	}
-	for line, want := range wrong {
+	for line, want := range invalid {
 		if id, f, err := Parse(line); err == nil || id != want || f != (Fault{}) {
 			t.Errorf("%q: %d, %+v, %v; want request %d and an error", line, id, f, err, want)
 		}
 	}
 }
 
-// FuzzParse: what is taken lies within the limits, and is the same when it is written again.
+// FuzzParse checks that accepted requests are within the limits and round-trip.
 func FuzzParse(f *testing.F) {
 	for _, line := range []string{"17 delay=200ms full=false skew=0s", "1 delay=0s full=true skew=-5s", "7 delay=1h full=false skew=1h", "x", ""} {
 		f.Add(line)
@@ -68,7 +68,7 @@ func FuzzParse(f *testing.F) {
 		id, fault, err := Parse(line)
 		if err != nil {
 			if fault != (Fault{}) {
-				t.Fatalf("%q is refused (%v), and gives %+v", line, err, fault)
+				t.Fatalf("%q is rejected (%v) but returns %+v", line, err, fault)
 			}
 			return
 		}
@@ -82,7 +82,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// parent is the other end of a broker's failpoints.
+// parent is the parent's end of the connection.
 type parent struct {
 	t     *testing.T
 	conn  net.Conn
@@ -107,7 +107,7 @@ func (b *lockedBuffer) String() string {
 	return b.b.String()
 }
 
-// begin serves a connection of which the parent has said its first word.
+// begin starts Serve on a connection on which the parent sends first.
 func begin(t *testing.T, first string) (*parent, *Points, error) {
 	t.Helper()
 	own, other := net.Pipe()
@@ -118,7 +118,7 @@ func begin(t *testing.T, first string) (*parent, *Points, error) {
 		if first == "" {
 			_ = other.Close()
 		} else {
-			_, _ = other.Write([]byte(first)) // it may be refused
+			_, _ = other.Write([]byte(first)) // it may be rejected
 		}
 		p.lines.Scan()
 		answered <- p.lines.Text()
@@ -128,23 +128,24 @@ func begin(t *testing.T, first string) (*parent, *Points, error) {
 		t.Cleanup(func() { _ = points.Close() })
 	}
 	if got := <-answered; err == nil && !strings.Contains(got, " ok ") {
-		t.Errorf("the answer to %q: %q", first, got)
+		t.Errorf("response to %q: %q", first, got)
 	}
 	return p, points, err
 }
 
-func (p *parent) ask(line string) string {
+func (p *parent) request(line string) string {
 	p.t.Helper()
 	if _, err := p.conn.Write([]byte(line + "\n")); err != nil {
 		p.t.Fatalf("%q: %v", line, err)
 	}
 	if !p.lines.Scan() {
-		p.t.Fatalf("%q: no answer: %v", line, p.lines.Err())
+		p.t.Fatalf("%q: no response: %v", line, p.lines.Err())
 	}
 	return p.lines.Text()
 }
 
-// A request is in force when it is answered, what cannot be understood changes nothing, and each change is in the log.
+// TestRequests checks that a fault is active once acknowledged, that invalid requests change nothing, and that changes
+// are logged.
 func TestRequests(t *testing.T) {
 	p, points, err := begin(t, "1 delay=0s full=true skew=0s\n")
 	if err != nil {
@@ -154,20 +155,20 @@ func TestRequests(t *testing.T) {
 	d := points.Disk().Over(mem)
 	full := func() bool { free, err := d.Free("/"); return free == 0 && err == nil }
 	if !full() {
-		t.Error("the first word is not in force")
+		t.Error("the first request was not applied")
 	}
 	if _, err := d.Create("/f"); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a new file on the full disk: %v", err)
 	}
 	for _, garbled := range []string{"", "nonsense", "2", "2 delay=x full=true skew=0s", "\x00\x01\xff", strings.Repeat("9", 200), "2 delay=0s full=no skew=0s"} {
-		if got := p.ask(garbled); !strings.Contains(got, " error ") {
+		if got := p.request(garbled); !strings.Contains(got, " error ") {
 			t.Errorf("%q: %q", garbled, got)
 		}
 		if !full() {
 			t.Fatalf("%q has changed something", garbled)
 		}
 	}
-	if got := p.ask("3 delay=1ms full=false skew=0s"); got != "3 ok slowed=0 refused=1 misled=0" {
+	if got := p.request("3 delay=1ms full=false skew=0s"); got != "3 ok slowed=0 refused=1 misled=0" {
 		t.Error(got)
 	}
 	f, err := d.Create("/f")
@@ -177,16 +178,16 @@ func TestRequests(t *testing.T) {
 	if err := errors.Join(f.WriteVec([][]byte{{1}}, 0), f.Sync()); err != nil {
 		t.Fatal(err)
 	}
-	if got := p.ask("4 delay=0s full=false skew=0s"); got != "4 ok slowed=2 refused=1 misled=0" {
+	if got := p.request("4 delay=0s full=false skew=0s"); got != "4 ok slowed=2 refused=1 misled=0" {
 		t.Error(got)
 	}
-	points.Refused(func() int64 { return 40 })
-	if got := p.ask("5 delay=0s full=false skew=0s"); got != "5 ok slowed=2 refused=41 misled=0" {
+	points.CountRefusals(func() int64 { return 40 })
+	if got := p.request("5 delay=0s full=false skew=0s"); got != "5 ok slowed=2 refused=41 misled=0" {
 		t.Error(got)
 	}
 	logs := p.logs.String()
 	for what, want := range map[string]int{
-		"FAILPOINTS ARE ON": 1, "level=WARN": 11, "=0s disk_full=true": 1, "takes_longer_by=1ms": 1, "cannot be understood": 7, "disk and clock are as they are": 1,
+		"FAILPOINTS ARE ON": 1, "level=WARN": 11, "=0s disk_full=true": 1, "disk_delay=1ms": 1, "invalid request ignored": 7, "faults cleared": 1,
 	} {
 		if n := strings.Count(logs, what); n != want {
 			t.Errorf("the log says %q %d times, want %d:\n%s", what, n, want, logs)
@@ -195,13 +196,13 @@ func TestRequests(t *testing.T) {
 	if err := points.Close(); err != nil {
 		t.Error(err)
 	}
-	if strings.Contains(p.logs.String(), "nobody") {
-		t.Error("an end in order is told as the parent's")
+	if strings.Contains(p.logs.String(), "lost the connection") {
+		t.Error("Close was logged as a lost connection")
 	}
 }
 
-// When the parent goes, or says what no parent says, the disk is as it was.
-func TestTheEndHeals(t *testing.T) {
+// TestDisconnectClearsFaults checks that faults end when the parent disconnects or breaks the framing.
+func TestDisconnectClearsFaults(t *testing.T) {
 	for name, end := range map[string]func(p *parent){
 		"closed":      func(p *parent) { _ = p.conn.Close() },
 		"half a line": func(p *parent) { _, _ = p.conn.Write([]byte("2 delay=1s fu")); _ = p.conn.Close() },
@@ -225,7 +226,7 @@ func TestTheEndHeals(t *testing.T) {
 			if free, err := d.Free("/"); free == 0 || err != nil {
 				t.Errorf("the disk is still full: %d bytes free, %v", free, err)
 			}
-			testenv.Eventually(t, "the log says that nobody is there", func() bool { return strings.Contains(p.logs.String(), "nobody can ask") })
+			testenv.Eventually(t, "the lost connection is logged", func() bool { return strings.Contains(p.logs.String(), "lost the connection") })
 			if err := points.Close(); err != nil {
 				t.Error(err)
 			}
@@ -233,10 +234,10 @@ func TestTheEndHeals(t *testing.T) {
 	}
 }
 
-func TestFirstWord(t *testing.T) {
-	for first, says := range map[string]string{"": "closed", "hello\n": "does not begin with", "1 delay=-1s full=false skew=0s\n": "from 0s", strings.Repeat("x", 2*MaxLine): "too long"} {
-		if _, points, err := begin(t, first); err == nil || points != nil || !strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), config.FailpointsVariable) {
-			t.Errorf("%.20q: %v, want an error that says %q", first, err, says)
+func TestFirstRequest(t *testing.T) {
+	for first, want := range map[string]string{"": "closed", "hello\n": "does not begin with", "1 delay=-1s full=false skew=0s\n": "from 0s", strings.Repeat("x", 2*MaxLine): "too long"} {
+		if _, points, err := begin(t, first); err == nil || points != nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), config.FailpointsVariable) {
+			t.Errorf("%.20q: %v, want an error that says %q", first, err, want)
 		}
 	}
 }
@@ -255,22 +256,22 @@ func TestInherited(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	abroad, err := listener.(*net.TCPListener).File()
+	tcpSocket, err := listener.(*net.TCPListener).File()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer abroad.Close()
-	for value, says := range map[string]string{
-		"x": "number of a descriptor", "-1": "number of a descriptor", "0": "from 3 on", "2": "from 3 on", "99999999999": "number", "1000000": "no socket",
-		fmt.Sprint(file.Fd()): "no socket", fmt.Sprint(abroad.Fd()): "leads elsewhere", "/tmp/control": "number of a descriptor",
+	defer tcpSocket.Close()
+	for value, want := range map[string]string{
+		"x": "file descriptor number", "-1": "file descriptor number", "0": "at least 3", "2": "at least 3", "99999999999": "number", "1000000": "not a socket",
+		fmt.Sprint(file.Fd()): "not a socket", fmt.Sprint(tcpSocket.Fd()): "not a Unix socket", "/tmp/control": "file descriptor number",
 	} {
 		conn, err := Inherited(value)
-		if conn != nil || !errors.Is(err, config.ErrInvalid) || !strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), "unset it") {
-			t.Errorf("%s: %v, want an error that says %q", value, err, says)
+		if conn != nil || !errors.Is(err, config.ErrInvalid) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "unset it") {
+			t.Errorf("%s: %v, want an error that says %q", value, err, want)
 		}
 	}
 	if _, err := file.Write([]byte("still mine")); err != nil {
-		t.Errorf("a descriptor that was refused is gone: %v", err)
+		t.Errorf("a rejected descriptor was closed: %v", err)
 	}
 	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package freeport finds ports for brokers that tests end and start again.
+// Package freeport reserves ports for brokers that tests stop and restart.
 package freeport
 
 import (
@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// The kernel hands out higher ports by itself: to tests that run beside this one, and to clients that look for a broker that is down. A broker
-// shall find its port free when it comes back, and its clients nobody else there.
+// The range lies below the kernel's ephemeral ports, which concurrent tests and reconnecting clients use. So a
+// restarted broker finds its port free, and its clients never reach another listener there.
 const first, last = 12_000, 32_000
 
-// Find gives n ports of 127.0.0.1 that nobody has, and keeps them until the test ends: whoever else looks for one by Find gets another, in this process and
-// in others. The test's own brokers can listen there.
+// Find reserves n free ports on 127.0.0.1 until the test ends. Other calls of Find, in any process, get different
+// ports, while the test's brokers can listen on these.
 func Find(t testing.TB, n int) (ports []int) {
 	t.Helper()
 	for tries := 0; len(ports) < n; tries++ {
 		port := first + rand.IntN(last-first)
-		release, err := keep(port)
+		release, err := reserve(port)
 		if err == nil {
 			t.Cleanup(release)
 			ports = append(ports, port)
@@ -28,9 +28,9 @@ func Find(t testing.TB, n int) (ports []int) {
 	return ports
 }
 
-// keep binds a socket to a port, and never listens. It succeeds if nobody else has bound one. From then on it shares the port (SO_REUSEADDR) with who wants to
-// share it, too, as programs do that listen.
-func keep(port int) (release func(), err error) {
+// reserve binds a socket to the port without listening, which fails if the port is already bound. It sets SO_REUSEADDR
+// only afterwards, so that listeners, which also set it, can share the port but another reserve cannot.
+func reserve(port int) (release func(), err error) {
 	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A hundred members of the classic protocol come and go; in no generation has a partition two owners.
+// TestHundredMembers churns classic members and checks that no partition has two owners in a generation.
 func TestHundredMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startOn(t, Limits{InitialDelay: time.Second}, &memLog{})
@@ -39,7 +39,7 @@ func TestHundredMembers(t *testing.T) {
 						for p := range strings.FieldsSeq(partitions) {
 							k := fmt.Sprint(generation, "/", p)
 							if other, taken := owners[k]; taken && other != id {
-								t.Errorf("generation/partition %s is %q's and %q's", k, other, id)
+								t.Errorf("generation/partition %s is owned by %q and %q", k, other, id)
 							}
 							owners[k] = id
 						}
@@ -54,12 +54,12 @@ func TestHundredMembers(t *testing.T) {
 		}
 		wg.Wait()
 		if synced < 100 {
-			t.Errorf("only %d assignments were given", synced)
+			t.Errorf("only %d assignments were received", synced)
 		}
 	})
 }
 
-// churn joins, syncs, and beats until the next rebalance or for a while.
+// churn joins, syncs, and sends a few heartbeats or until the next rebalance.
 func churn(t *testing.T, c *Coordinator, id string, got func(Generation, string)) string {
 	j := anyJoin(id)
 	j.RebalanceTimeout = 10 * time.Second
@@ -92,7 +92,7 @@ func churn(t *testing.T, c *Coordinator, id string, got func(Generation, string)
 	return a.Member
 }
 
-// Whatever was done, a restart finds it: offsets, transactions under way, groups of both kinds.
+// TestRestartPreservesState checks that a restart recovers offsets, open transactions and groups of both protocols.
 func TestRestartPreservesState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
@@ -158,7 +158,7 @@ func TestRestartPreservesState(t *testing.T) {
 				}
 				a, err := join.Wait(t.Context())
 				if err != nil || a.Err != nil || a.Leader != a.Member {
-					return // in a rebalance that waits for others: it is left to the restart
+					return // the rebalance waits for other members; leave it to the restart
 				}
 				_, err = c.Sync(id, Sync{Identity: Identity{Member: a.Member}, Generation: a.Generation}).Wait(t.Context())
 				if err != nil {
@@ -168,7 +168,7 @@ func TestRestartPreservesState(t *testing.T) {
 			},
 			"restart": func(t *rapid.T) {
 				busy, _ := c.Admin.List([]string{"PreparingRebalance", "CompletingRebalance"}, nil)
-				whole := len(busy) == 0 // a rebalance of the classic protocol is decided anew
+				whole := len(busy) == 0 // a restart repeats a classic rebalance
 				before := snapshot(c, whole)
 				c.Close()
 				c = open()
@@ -180,7 +180,7 @@ func TestRestartPreservesState(t *testing.T) {
 	})
 }
 
-// snapshot is all that must survive, with the groups if told.
+// snapshot prints the state that must survive a restart, optionally with the groups.
 func snapshot(c *Coordinator, groups bool) (out string) {
 	if groups {
 		out = fmt.Sprintln(c.Admin.List(nil, nil))
@@ -206,7 +206,7 @@ func TestQueueOrder(t *testing.T) {
 		for i := range turns {
 			turns[i] = q.add(func(err error) {
 				if (err != nil) != (i%2 == 0) {
-					t.Errorf("%d was told %v", i, err)
+					t.Errorf("callback %d got %v", i, err)
 				}
 				got = append(got, i)
 			})
@@ -216,7 +216,7 @@ func TestQueueOrder(t *testing.T) {
 			for i := range turns {
 				if turns[i] == x {
 					x.Done(map[bool]error{true: errRefused}[i%2 == 0])
-					x.Done(nil) // only the first counts
+					x.Done(nil) // only the first call has an effect
 				}
 			}
 		}

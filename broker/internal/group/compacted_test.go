@@ -8,14 +8,14 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestCompactionChangesNoOffset: the cleaner keeps the last record of a key in the log. The coordinator that reads what is left must find what the one
-// before has told, whenever the transactions of the records ended.
+// TestCompactionChangesNoOffset checks that a coordinator that loads a compacted log serves the same offsets as its
+// predecessor, whatever order the transactions ended in.
 func TestCompactionChangesNoOffset(t *testing.T) {
 	one, two := Producer{7, 0}, Producer{8, 0}
 	for name, by := range map[string][2]*Producer{
-		"a transaction's, then a plain one":      {&one, nil},
-		"a plain one, then a transaction's":      {nil, &one},
-		"two transactions', the first ends last": {&one, &two},
+		"transactional, then plain":             {&one, nil},
+		"plain, then transactional":             {nil, &one},
+		"two transactions, the first ends last": {&one, &two},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := &memLog{}
@@ -36,13 +36,13 @@ func TestCompactionChangesNoOffset(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			told := c.Offsets.All("g")
+			before := c.Offsets.All("g")
 			c.Close()
-			s.batches = s.batches[1:] // the older record
+			s.batches = s.batches[1:] // compact away the older record
 			c = startOn(t, Limits{}, s)
 			defer c.Close()
-			if found := c.Offsets.All("g"); !slices.Equal(found, told) {
-				t.Errorf("%+v was told, %+v is found", told, found)
+			if found := c.Offsets.All("g"); !slices.Equal(found, before) {
+				t.Errorf("%+v before compaction, %+v after", before, found)
 			}
 		})
 	}

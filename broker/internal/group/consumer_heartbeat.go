@@ -56,19 +56,19 @@ func (c *Coordinator) ConsumerHeartbeat(id string, h consumer.Heartbeat) *Reply[
 }
 
 // heartbeatLocked applies a heartbeat. The caller holds e.mu; heartbeatLocked releases it.
-func (c *Coordinator) heartbeatLocked(e *entry, h consumer.Heartbeat, give func(HeartbeatResult)) {
+func (c *Coordinator) heartbeatLocked(e *entry, h consumer.Heartbeat, respond func(HeartbeatResult)) {
 	if e.closed {
 		e.mu.Unlock()
-		give(HeartbeatResult{Err: ErrNotAvailable})
+		respond(HeartbeatResult{Err: ErrNotAvailable})
 		return
 	}
-	a, pairs, err := e.group.heartbeat(time.Now(), h)
+	a, kvs, err := e.group.heartbeat(time.Now(), h)
 	answer := HeartbeatResult{Result: a, Err: err}
-	e.save(c.ctx, c.Offsets, pairs, func(lost error) {
+	e.save(c.ctx, c.Offsets, kvs, func(lost error) {
 		if lost != nil {
 			answer = HeartbeatResult{Err: ErrNotAvailable}
 		}
-		give(answer)
+		respond(answer)
 	})
 	c.finishStep(e)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/streambus/streambus/engine"
 )
 
-// fakeTopics is topics that change.
+// fakeTopics is mutable topic metadata.
 type fakeTopics struct {
 	image atomic.Pointer[consumer.Image]
 }
@@ -29,7 +29,7 @@ var fourPartitions = map[string]consumer.Topic{"t": {ID: consumer.ID{1}, Partiti
 
 func (w *fakeTopics) limits() Limits { return Limits{Topics: w.image.Load} }
 
-// full is a heartbeat that tells all.
+// full returns a heartbeat with all fields set.
 func full(member string, epoch int32, owned ...consumer.TopicPartition) consumer.Heartbeat {
 	return consumer.Heartbeat{Member: member, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true, Owned: owned, HasOwned: true, ClientID: "c"}
 }
@@ -108,7 +108,7 @@ func TestConsumerGroupSurvivesCrash(t *testing.T) {
 		time.Sleep(46 * time.Second)
 		synctest.Wait()
 		if l, _ := c.Admin.List([]string{"Empty"}, nil); len(l) != 1 {
-			t.Errorf("%+v after all sessions", l)
+			t.Errorf("%+v after all sessions expired", l)
 		}
 		f := partition.NewFuture()
 		if err := errors.Join(c.Admin.Delete(t.Context(), "g", f), f.Wait(t.Context())); err != nil {
@@ -117,7 +117,7 @@ func TestConsumerGroupSurvivesCrash(t *testing.T) {
 		third := startOn(t, w.limits(), s)
 		defer third.Close()
 		if l, _ := third.Admin.List(nil, nil); len(l) != 0 {
-			t.Errorf("back after a restart: %v", l)
+			t.Errorf("deleted groups reappeared after a restart: %v", l)
 		}
 	})
 }
@@ -153,12 +153,12 @@ func TestConsumerHeartbeatWaitsForDurability(t *testing.T) {
 			t.Error(a.Err)
 		}
 		if a := wait(t, c.ConsumerHeartbeat("none", consumer.Heartbeat{})); !errors.Is(a.Err, ErrInvalidRequest) || c.groups.byID["none"] != nil {
-			t.Errorf("%+v, and it left a group", a)
+			t.Errorf("%+v; want ErrInvalidRequest and no group", a)
 		}
 	})
 }
 
-// assignment is what a consumer of the classic protocol is given.
+// assignment parses a classic consumer's assignment.
 func assignment(t *testing.T, a SyncResult) (out []TopicPartition) {
 	t.Helper()
 	out, err := parseAssignment(a.Assignment)
@@ -172,8 +172,8 @@ func classicJoin(member string) Join {
 	return Join{Identity: Identity{Member: member}, ProtocolType: ConsumerType, Protocols: []Protocol{{"range", subscriptionBytes("t")}}, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute}
 }
 
-// A group of two consumers of the classic protocol is upgraded one by one, and downgraded again, with the offsets kept and no partition in
-// two hands.
+// TestOnlineMigration upgrades a classic group and downgrades it again. Offsets are kept, and no partition has two
+// owners.
 func TestOnlineMigration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
@@ -186,12 +186,12 @@ func TestOnlineMigration(t *testing.T) {
 
 		n := beat(t, c, "g", full("new", 0)) // the upgrade
 		if n.Epoch != 2 || len(n.Assigned) != 0 {
-			t.Fatalf("%+v: all is the old member's", n)
+			t.Fatalf("%+v: the old member still owns all partitions", n)
 		}
 		if err := c.Heartbeat("g", ident, 1); !errors.Is(err, ErrRebalanceInProgress) {
-			t.Errorf("the old member must join again: %v", err)
+			t.Errorf("the old member must rejoin: %v", err)
 		}
-		c.Close() // and a crash in between changes nothing
+		c.Close() // a crash at this point changes nothing
 		c = startOn(t, w.limits(), s)
 		defer c.Close()
 		j := wait(t, c.Join("g", "old", classicJoin(ident.Member)))
@@ -242,7 +242,7 @@ func TestOnlineMigration(t *testing.T) {
 	})
 }
 
-// nonConsumerJoin is a join whose metadata no consumer sends.
+// nonConsumerJoin returns a join whose metadata is not a consumer subscription.
 func nonConsumerJoin(protocolType string) Join {
 	j := classicJoin("")
 	j.ProtocolType, j.Protocols = protocolType, []Protocol{{"range", []byte{1}}}
@@ -271,11 +271,11 @@ func TestMigrationPolicies(t *testing.T) {
 	}
 	c := startOn(t, w.limits(), &memLog{})
 	defer c.Close()
-	formGroup(t, c, "odd", "t") // its assignment is no consumer's
+	formGroup(t, c, "odd", "t") // its assignment is not in the consumer protocol's format
 	if a := wait(t, c.ConsumerHeartbeat("odd", full("new", 0))); !errors.Is(a.Err, ErrNotFound) {
 		t.Errorf("%+v", a)
 	}
-	wait(t, c.Join("busy", "", classicJoin(""))) // nobody has synced
+	wait(t, c.Join("busy", "", classicJoin(""))) // no member has synced
 	if a := wait(t, c.ConsumerHeartbeat("busy", full("new", 0))); !errors.Is(a.Err, ErrNotAvailable) {
 		t.Errorf("in a rebalance: %+v", a)
 	}

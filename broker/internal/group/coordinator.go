@@ -72,8 +72,8 @@ func (c *Coordinator) step(e *entry, ev Event, ticket Ticket, respond func(any))
 	if ticket != 0 {
 		e.parked[ticket] = respond
 	}
-	fx, pairs := e.group.step(time.Now(), ev)
-	e.execute(c.ctx, c.Offsets, fx, pairs)
+	fx, kvs := e.group.step(time.Now(), ev)
+	e.execute(c.ctx, c.Offsets, fx, kvs)
 	c.finishStep(e)
 	return true
 }

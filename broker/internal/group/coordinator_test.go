@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// memLog is a Log in memory. Flushes happen when told, or at once.
+// memLog is an in-memory Log that flushes on demand or immediately.
 type memLog struct {
 	manual    bool
 	appendErr error
@@ -47,7 +47,7 @@ func (s *memLog) Append(b batch.Batch, _ engine.Owner, w partition.Waiter) (engi
 	return engine.Appended{Base: b.BaseOffset(), Last: b.LastOffset()}, nil
 }
 
-// written is what was appended so far.
+// written returns the batches appended so far.
 func (s *memLog) written() []batch.Batch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,13 +120,13 @@ func TestCoordinatorTimers(t *testing.T) {
 		}
 		joined := wait(t, c.Join("g", "client", anyJoin(first.Member)))
 		if joined.Err != nil || time.Since(began) != time.Second {
-			t.Errorf("after %v: %+v; want to be joined when the first delay is over", time.Since(began), joined)
+			t.Errorf("after %v: %+v; want a generation right after the initial delay", time.Since(began), joined)
 		}
 		synced := wait(t, c.Sync("g", Sync{Identity: Identity{Member: first.Member}, Generation: 1, Assignments: map[string][]byte{first.Member: []byte("all")}}))
 		if string(synced.Assignment) != "all" {
 			t.Errorf("%+v", synced)
 		}
-		for range 5 { // each heartbeat moves the deadline on
+		for range 5 { // each heartbeat renews the session
 			time.Sleep(9 * time.Second)
 			if err := c.Heartbeat("g", Identity{Member: first.Member}, 1); err != nil {
 				t.Fatal(err)
@@ -134,12 +134,12 @@ func TestCoordinatorTimers(t *testing.T) {
 		}
 		time.Sleep(10*time.Second + time.Millisecond)
 		if err := c.Heartbeat("g", Identity{Member: first.Member}, 1); !errors.Is(err, ErrUnknownMember) {
-			t.Errorf("after its session: %v", err)
+			t.Errorf("after the session timeout: %v", err)
 		}
 		time.Sleep(10 * time.Minute)
 		synctest.Wait()
 		if len(c.groups.byID) != 0 {
-			t.Error("a group of nobody, with nothing committed, is kept after the check for such")
+			t.Error("an empty group without offsets survived the retention check")
 		}
 		if n := c.timers.Len(); n > 1 {
 			t.Errorf("%d timers are left over", n)
@@ -163,7 +163,7 @@ func TestUnusedGroupsAreDiscarded(t *testing.T) {
 	})
 }
 
-// TestProtocolLimit: a group does not compare thousands of them with thousands.
+// TestProtocolLimit checks the bound on the quadratic comparison of protocols.
 func TestProtocolLimit(t *testing.T) {
 	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()
@@ -225,7 +225,7 @@ func TestConcurrentClients(t *testing.T) {
 				}
 				s := wait(t, c.Sync("g", Sync{Identity: Identity{Member: id}, Generation: a.Generation, Assignments: all}))
 				if s.Err == nil && string(s.Assignment) != id {
-					t.Errorf("G3: %q was assigned what %q was to have", id, s.Assignment)
+					t.Errorf("G3: %q got the assignment of %q", id, s.Assignment)
 				}
 			}
 			c.Leave("g", []Identity{{Member: id}})
@@ -251,11 +251,11 @@ func TestCommitVisibleAfterFlush(t *testing.T) {
 	}
 	one := commit(5)
 	if _, ok := c.Offsets.Get("g", TopicPartition{"t", 0}); ok || one.Ready() {
-		t.Error("G5: it counts before it is flushed")
+		t.Error("G5: the commit is visible before the flush")
 	}
 	two := commit(7)
 	s.mu.Lock()
-	s.waiting[0], s.waiting[1] = s.waiting[1], s.waiting[0] // whatever order they are told in, the later record wins
+	s.waiting[0], s.waiting[1] = s.waiting[1], s.waiting[0] // the later record wins in any completion order
 	s.mu.Unlock()
 	s.flush(nil)
 	if err := errors.Join(one.Wait(t.Context()), two.Wait(t.Context())); err != nil {
@@ -370,7 +370,8 @@ func FuzzEmbedded(f *testing.F) {
 	})
 }
 
-// TestMemberCommitToOffsetsOnlyGroup: who claims to be a member of a group that has offsets and no members is unknown, as in Kafka.
+// TestMemberCommitToOffsetsOnlyGroup checks that, as in Kafka, a member's commit to a group with only offsets gets
+// ErrUnknownMember.
 func TestMemberCommitToOffsetsOnlyGroup(t *testing.T) {
 	c := startOn(t, Limits{}, new(memLog))
 	defer c.Close()

@@ -24,14 +24,14 @@ type delayedResponse struct {
 
 func (a *delayedResponse) deliver(err error) {
 	a.mu.Lock()
-	told, late := a.respond, a.timer
+	before, late := a.respond, a.timer
 	a.respond = nil
 	a.mu.Unlock()
 	if late != nil {
 		late.Stop()
 	}
-	if told != nil {
-		told(err)
+	if before != nil {
+		before(err)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestCommitTimeout: who asks hears of it when other brokers do not have in time what the group has written down, and goes on when they do.
+// TestCommitTimeout checks that requests fail when replication is too slow, and succeed once it catches up.
 func TestCommitTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLog{manual: true}
@@ -21,33 +21,33 @@ func TestCommitTimeout(t *testing.T) {
 			t.Errorf("sync: %+v", got)
 		}
 		if err := c.Heartbeat("g", ident, 1); !errors.Is(err, ErrNotAvailable) {
-			t.Errorf("G7: %v of a generation that is not durable", err)
+			t.Errorf("G7: got %v for a generation that is not durable", err)
 		}
 		s.flush(nil)
 		if got := wait(t, c.Sync("g", Sync{Identity: ident, Generation: 1})); got.Err != nil || string(got.Assignment) != "mine" {
-			t.Errorf("when they have it: %+v", got)
+			t.Errorf("after replication: %+v", got)
 		}
 	})
 }
 
-// TestDeliveryStopsTimer: nothing is kept of an answer that has been told.
+// TestDeliveryStopsTimer checks that a delivered response leaves no timer behind.
 func TestDeliveryStopsTimer(t *testing.T) {
 	var errs []error
 	a := &delayedResponse{respond: func(err error) { errs = append(errs, err) }}
 	a.startTimer(time.Hour)
 	if a.deliver(nil); a.timer.Stop() {
-		t.Error("its time is still counted")
+		t.Error("the timer is still running")
 	}
 	late := a.timer
 	if a.startTimer(time.Hour); a.timer != late {
-		t.Error("it is counted again")
+		t.Error("a new timer was started")
 	}
 	if a.deliver(ErrCommitTimeout); len(errs) != 1 || errs[0] != nil {
-		t.Errorf("told: %v", errs)
+		t.Errorf("delivered: %v", errs)
 	}
 }
 
-// TestTimedOutResponsesAreReleased: replicas may be away for a night, and members ask again and again.
+// TestTimedOutResponsesAreReleased checks that retries during a long replica outage do not accumulate.
 func TestTimedOutResponsesAreReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLog{}
@@ -63,9 +63,9 @@ func TestTimedOutResponsesAreReleased(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		synctest.Wait() // the last answer is forgotten after it was told
+		synctest.Wait() // the last response is removed after its delivery
 		if n := len(c.groups.byID["g"].responses.items); n > 2 {
-			t.Errorf("%d answers are remembered that were given", n)
+			t.Errorf("%d delivered responses are still queued", n)
 		}
 		s.flush(nil)
 		if err := c.Heartbeat("g", Identity{Member: member}, 1); !errors.Is(err, ErrUnknownMember) {

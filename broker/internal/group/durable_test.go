@@ -16,7 +16,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// formGroup makes a group of one member in generation 1, and gives the member.
+// formGroup creates a stable group of one member in generation 1, and returns the member ID.
 func formGroup(t *testing.T, c *Coordinator, group string, topics ...string) string {
 	t.Helper()
 	j := anyJoin("")
@@ -29,7 +29,7 @@ func formGroup(t *testing.T, c *Coordinator, group string, topics ...string) str
 	return a.Member
 }
 
-// subscriptionBytes is what a consumer sends in its metadata.
+// subscriptionBytes encodes a consumer's JoinGroup metadata.
 func subscriptionBytes(topics ...string) []byte {
 	b := []byte{0, 0, 0, 0, 0, byte(len(topics))}
 	for _, name := range topics {
@@ -43,7 +43,7 @@ func TestMembersSurviveCrash(t *testing.T) {
 		s := &memLog{}
 		c := startOn(t, Limits{}, s)
 		member := formGroup(t, c, "g", "t")
-		c.Close() // what is on the shelf is all that is left, as after kill -9
+		c.Close() // only the log survives, as after kill -9
 		again := startOn(t, Limits{}, s)
 		defer again.Close()
 		if err := again.Heartbeat("g", Identity{Member: member}, 1); err != nil {
@@ -53,11 +53,11 @@ func TestMembersSurviveCrash(t *testing.T) {
 		if err != nil || d.State != "Stable" || len(d.Members) != 1 || d.Members[0].ClientID != "client" || string(d.Members[0].Assignment) != "mine" {
 			t.Errorf("%+v %v", d, err)
 		}
-		time.Sleep(10*time.Second + time.Millisecond) // its session counts from the start
+		time.Sleep(10*time.Second + time.Millisecond) // the session restarted at load
 		if err := again.Heartbeat("g", Identity{Member: member}, 1); !errors.Is(err, ErrUnknownMember) {
-			t.Errorf("after its session: %v", err)
+			t.Errorf("after the session timeout: %v", err)
 		}
-		third := startOn(t, Limits{}, s) // and that it left is durable, too
+		third := startOn(t, Limits{}, s) // the removal is durable too
 		defer third.Close()
 		if d, _ := third.Admin.Describe("g"); d.State != "Empty" || third.groups.byID["g"].group.classic.rebalance.generation != 2 {
 			t.Errorf("%+v", d)
@@ -77,19 +77,19 @@ func TestSyncWaitsForDurability(t *testing.T) {
 		again := c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1})
 		synctest.Wait()
 		if sync.Ready() || again.Ready() {
-			t.Error("G7: an assignment was told before it was durable")
+			t.Error("G7: an assignment was sent before it was durable")
 		}
 		s.flush(nil)
 		if x, y := wait(t, sync), wait(t, again); string(x.Assignment) != "mine" || string(y.Assignment) != "mine" {
 			t.Errorf("%+v %+v", x, y)
 		}
-		lost := c.Leave // the record that the group is empty does not reach the disk
+		lost := c.Leave // the record of the empty group does not reach the disk
 		left := make(chan []error, 1)
 		go func() { left <- lost("g", []Identity{{Member: a.Member}}) }()
 		synctest.Wait()
 		s.flush(errors.New("disk"))
 		if errs := <-left; !errors.Is(errs[0], ErrNotAvailable) {
-			t.Errorf("G7: told although the disk has failed: %v", errs)
+			t.Errorf("G7: success although the disk failed: %v", errs)
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestRejectedRecordsAreRetriedFirst(t *testing.T) {
 			}
 		}
 		if err := c.Heartbeat("g", sync.Identity, 1); !errors.Is(err, ErrNotAvailable) {
-			t.Errorf("G7: %v of a generation that is not durable", err)
+			t.Errorf("G7: got %v for a generation that is not durable", err)
 		}
 		s.mu.Lock()
 		s.appendErr = nil
@@ -125,7 +125,7 @@ func TestRejectedRecordsAreRetriedFirst(t *testing.T) {
 	})
 }
 
-// commitOffset commits one offset by a client outside of the group.
+// commitOffset commits one offset as a client outside the group.
 func commitOffset(t *testing.T, c *Coordinator, group, topic string, o batch.Offset) {
 	t.Helper()
 	f := partition.NewFuture()
@@ -179,10 +179,10 @@ func TestTransactionalOffsets(t *testing.T) {
 	check(c, true, 10, 11, ErrUnstable)
 	end(c, two, false)
 	check(c, true, 10, 11)
-	end(c, two, false) // nothing to end
+	end(c, two, false) // no open transaction
 	send(two, at("t", 0, 30))
 	commitOffset(t, c, g, "t", 31)
-	end(c, two, true) // the later record counts
+	end(c, two, true) // the later record wins
 	check(c, true, 31, 11)
 	c.Close()
 	restarted = startOn(t, Limits{}, logs...)
@@ -192,7 +192,7 @@ func TestTransactionalOffsets(t *testing.T) {
 		t.Errorf("%d transactions are open after all ended", n)
 	}
 	if err := restarted.Offsets.Marker(t.Context(), 3, one, 0, 0, true, partition.NewFuture()); !errors.Is(err, ErrNotAvailable) {
-		t.Errorf("a partition that is not there: %v", err)
+		t.Errorf("unknown partition: %v", err)
 	}
 }
 
@@ -267,7 +267,7 @@ func TestListAndDelete(t *testing.T) {
 	again := startOn(t, Limits{}, s)
 	defer again.Close()
 	if all, _ := again.Admin.List(nil, nil); len(all) != 0 {
-		t.Errorf("back after a restart: %v", all)
+		t.Errorf("deleted groups reappeared after a restart: %v", all)
 	}
 }
 
@@ -323,13 +323,14 @@ func TestOffsetsExpire(t *testing.T) {
 		if got := topics(); got != "[g/old g/read simple/old simple/read]" {
 			t.Error(got)
 		}
-		time.Sleep(2 * time.Minute) // a stable consumer group keeps what it reads; a simple one has only the commit's time
+		// a stable group keeps its subscribed topics' offsets; a simple consumer's expire by commit time
+		time.Sleep(2 * time.Minute)
 		if got := topics(); got != "[g/read]" {
 			t.Error(got)
 		}
 		time.Sleep(time.Hour)
 		c.Leave("g", []Identity{{Member: a.Member}})
-		time.Sleep(59 * time.Minute) // counts from when it became empty
+		time.Sleep(59 * time.Minute) // retention starts when the group becomes empty
 		if got := topics(); got != "[g/read]" {
 			t.Error(got)
 		}
@@ -340,12 +341,12 @@ func TestOffsetsExpire(t *testing.T) {
 		again := startOn(t, Limits{}, s)
 		defer again.Close()
 		if all, _ := again.Admin.List(nil, nil); len(all) != 0 {
-			t.Errorf("back after a restart: %v", all)
+			t.Errorf("deleted groups reappeared after a restart: %v", all)
 		}
 	})
 }
 
-// TestWallClockJumps: commits are stamped by it, members and offsets do not expire by it.
+// TestWallClockJumps checks that commit timestamps follow the wall clock, and that sessions and retention do not.
 func TestWallClockJumps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const year = 365 * 24 * time.Hour
@@ -373,28 +374,28 @@ func TestWallClockJumps(t *testing.T) {
 				}
 			}
 			if len(c.Offsets.All("simple")) != 1 {
-				t.Errorf("with the clock %v ahead what was committed has expired", by)
+				t.Errorf("with the clock %v ahead, the offset expired", by)
 			}
 		}
 		skew.Store(int64(year))
 		commitOffset(t, c, "ahead", "t", 1)
 		written := s.written()
 		if got := written[len(written)-1].MaxTimestamp(); got != now().UnixMilli() {
-			t.Errorf("a commit has the time %d by a clock that says %v", got, now())
+			t.Errorf("commit timestamp %d, wall clock %v", got, now())
 		}
 		time.Sleep(11 * time.Second)
 		if err := c.Heartbeat("g", Identity{Member: a.Member}, 1); !errors.Is(err, ErrUnknownMember) {
-			t.Errorf("when its session is over: %v", err)
+			t.Errorf("after the session timeout: %v", err)
 		}
 		time.Sleep(time.Hour)
 		if len(c.Offsets.All("simple")) != 0 {
-			t.Error("what was committed does not expire when it is old")
+			t.Error("the offset did not expire")
 		}
 	})
 }
 
-// TestPerCommitRetention: OffsetCommit 2 to 4 may say how long offsets last, which outlives a restart, and counts however long
-// the broker's retention is.
+// TestPerCommitRetention checks that the retention in OffsetCommit v2 to v4 overrides the broker's and survives a
+// restart.
 func TestPerCommitRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &memLog{}
@@ -448,7 +449,8 @@ func TestTopicDeletionDeletesOffsets(t *testing.T) {
 	}
 }
 
-// TestDeleteWritesRejectedRecords: a group is deleted after the disk was full when its last member left. A new one of its name does not begin with that member.
+// TestDeleteWritesRejectedRecords deletes a group whose last member left while the disk was full. A new group with the
+// same ID must not inherit that member.
 func TestDeleteWritesRejectedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
@@ -478,7 +480,7 @@ func TestDeleteWritesRejectedRecords(t *testing.T) {
 	})
 }
 
-// slowLog is a log that takes its time for each append.
+// slowLog is a log whose appends take a minute.
 type slowLog struct{ *memLog }
 
 func (s slowLog) Append(b batch.Batch, own engine.Owner, w partition.Waiter) (engine.Appended, error) {
@@ -486,8 +488,8 @@ func (s slowLog) Append(b batch.Batch, own engine.Owner, w partition.Waiter) (en
 	return s.memLog.Append(b, own, w)
 }
 
-// TestSessionsStartAfterLoad: a coordinator that begins writes down which topics have been deleted, and the log may be slow. Members cannot reach it
-// before that is done.
+// TestSessionsStartAfterLoad checks that sessions do not run while Start writes tombstones for deleted topics to a slow
+// log. Members cannot reach the coordinator during that time.
 func TestSessionsStartAfterLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logs, w := []*memLog{{}, {}}, newFakeTopics(fourPartitions)

@@ -33,7 +33,7 @@ func onEngine(t *testing.T, fs disk.FS) (*Coordinator, *engine.Engine) {
 	return Start(Limits{Topics: newFakeTopics(fourPartitions).image.Load}, o), e
 }
 
-// The whole way to the disk and back, with the power cut: what was answered is there.
+// TestOnTheEngine checks that everything acknowledged survives a power cut.
 func TestOnTheEngine(t *testing.T) {
 	fs := disk.NewMem()
 	c, e := onEngine(t, fs)

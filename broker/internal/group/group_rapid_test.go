@@ -13,18 +13,18 @@ import (
 	"pgregory.net/rapid"
 )
 
-// model drives a group with random events and holds it to G1 to G4. It knows members only by what they were answered.
+// model drives a group with random events and checks G1 to G4. It learns about members only from responses.
 type model struct {
 	g          *Group
 	now        time.Time
 	tickets    Ticket
-	saved      *record.ClassicValue // the newest
-	requested  map[Ticket]Event     // not answered yet
-	ids        []string             // every member id ever given out
+	saved      *record.ClassicValue // the latest record
+	requested  map[Ticket]Event     // requests without a response
+	ids        []string             // every member ID ever issued
 	generation Generation
-	leaders    map[Generation]map[string]bool   // who was told it leads, static ones by instance
-	formed     map[Generation]map[string]bool   // who was told the generation
-	sent       map[Generation]map[string]string // what the leader sent
+	leaders    map[Generation]map[string]bool   // members that were named leader; static ones by instance ID
+	formed     map[Generation]map[string]bool   // members that received the generation
+	sent       map[Generation]map[string]string // the leader's assignments
 }
 
 func newModel(delay time.Duration) *model {
@@ -49,7 +49,7 @@ func (m *model) step(t *rapid.T, e Event) {
 		}
 		requested, ok := m.requested[f.Ticket]
 		if !ok {
-			t.Fatalf("G4: ticket %d answered, nobody waits for it", f.Ticket)
+			t.Fatalf("G4: response to ticket %d, which is not pending", f.Ticket)
 		}
 		delete(m.requested, f.Ticket)
 		switch a := f.Result.(type) {
@@ -67,7 +67,8 @@ func (m *model) step(t *rapid.T, e Event) {
 	m.checkRestore(t)
 }
 
-// checkRestore replays what was saved, as after a crash at this moment: the group with its members, or an earlier generation (G8).
+// checkRestore restores the saved record, as after a crash, and expects the current generation with its members or an
+// earlier one (G8).
 func (m *model) checkRestore(t *rapid.T) {
 	if m.saved == nil {
 		if m.g.State() == Stable {
@@ -123,16 +124,16 @@ func (m *model) synced(t *rapid.T, e Sync, a SyncResult) {
 		return
 	}
 	if !m.formed[e.Generation][e.Identity.Member] {
-		t.Fatalf("G3: %q was assigned in generation %d and never told that it is in it", e.Identity.Member, e.Generation)
+		t.Fatalf("G3: %q got an assignment in generation %d without having joined it", e.Identity.Member, e.Generation)
 	}
 	mem := m.g.members.byID[e.Identity.Member]
-	static := mem != nil && mem.Instance != "" // it may have been assigned to the id that it had before
+	static := mem != nil && mem.Instance != "" // the assignment may be for its previous member ID
 	if !static && string(a.Assignment) != m.sent[e.Generation][e.Identity.Member] {
 		t.Fatalf("G3: %q was assigned %q, the leader sent %q", e.Identity.Member, a.Assignment, m.sent[e.Generation][e.Identity.Member])
 	}
 }
 
-// checkParked holds G4's other half: a ticket is either parked with a member or answered.
+// checkParked checks the other half of G4: every ticket without a response is parked with a member.
 func (m *model) checkParked(t *rapid.T) {
 	held := map[Ticket]bool{}
 	for id, mem := range m.g.members.byID {
@@ -143,14 +144,14 @@ func (m *model) checkParked(t *rapid.T) {
 	}
 	for ticket, e := range m.requested {
 		if !held[ticket] {
-			t.Fatalf("G4: ticket %d (%T) is neither answered nor parked; state %v", ticket, e, m.g.State())
+			t.Fatalf("G4: ticket %d (%T) has no response and is not parked; state %v", ticket, e, m.g.State())
 		}
 	}
 	if (len(m.g.members.byID) == 0) != (m.g.State() == Empty || m.g.State() == Dead) && m.g.State() != PreparingRebalance {
 		t.Fatalf("%d members in state %v", len(m.g.members.byID), m.g.State())
 	}
 	if len(m.g.members.byID) > 0 && m.g.members.byID[m.g.members.leader] == nil {
-		t.Fatalf("leader %q is no member", m.g.members.leader)
+		t.Fatalf("leader %q is not a member", m.g.members.leader)
 	}
 }
 
@@ -170,7 +171,7 @@ func (m *model) gen(t *rapid.T) Generation {
 	return max(m.generation-Generation(rapid.IntRange(0, 4).Draw(t, "behind")/4), NoGeneration)
 }
 
-// sync brings the leader's assignments only from the leader, as clients do; each is marked with its generation.
+// syncEvent returns a SyncGroup. Only the leader's has assignments, each tagged with its generation.
 func (m *model) syncEvent(t *rapid.T, ticket Ticket) Event {
 	e := Sync{Ticket: ticket, Identity: m.ident(t), Generation: m.gen(t), Assignments: map[string][]byte{}}
 	if e.Identity.Member != m.g.members.leader || m.g.State() != CompletingRebalance || e.Generation != m.generation {
@@ -218,7 +219,8 @@ func TestGroupInvariants(t *testing.T) {
 	})
 }
 
-// settle lets time pass until nothing is due: every ticket must be answered by then, and nobody be left.
+// settle advances time until no deadline is left. By then every ticket must have a response and the group must be
+// empty.
 func (m *model) settle(t *rapid.T) {
 	for range 1000 {
 		at, ok := m.g.Deadline()
@@ -231,11 +233,11 @@ func (m *model) settle(t *rapid.T) {
 		m.step(t, Tick{})
 	}
 	if len(m.requested) != 0 || m.g.State() != Empty || len(m.g.members.pending) != 0 {
-		t.Fatalf("silence for ever leaves %d tickets, %d ids, state %v", len(m.requested), len(m.g.members.pending), m.g.State())
+		t.Fatalf("after all timeouts: %d tickets, %d ids, state %v", len(m.requested), len(m.g.members.pending), m.g.State())
 	}
 }
 
-// A group whose clients behave comes to rest: all in one generation, all with an assignment.
+// TestGroupConverges checks that well-behaved clients all reach one generation with an assignment.
 func TestGroupConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(time.Second)
@@ -259,7 +261,7 @@ func TestGroupConverges(t *testing.T) {
 	})
 }
 
-// client does what a consumer would do next; while calm is false it is at times idle.
+// client performs a consumer's next action. Unless active is set, it sometimes idles.
 func (m *model) client(t *rapid.T, id *string, action int, active bool) {
 	if action == 0 && !active {
 		return

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// harness drives one group by hand: a clock that stands until moved, tickets counted, answers by ticket.
+// harness drives one group with a manual clock and collects the results by ticket.
 type harness struct {
 	t       *testing.T
 	g       *Group
@@ -29,7 +29,7 @@ func (b *harness) step(e Event) {
 			continue
 		}
 		if _, twice := b.results[f.Ticket]; twice || f.Ticket == 0 {
-			b.t.Fatalf("ticket %d answered twice, or 0", f.Ticket)
+			b.t.Fatalf("ticket %d is zero or got two responses", f.Ticket)
 		}
 		b.results[f.Ticket] = f.Result
 	}
@@ -37,7 +37,7 @@ func (b *harness) step(e Event) {
 
 func (b *harness) ticket() Ticket { b.tickets++; return b.tickets }
 
-// advance moves the clock on, ticking at every deadline on the way.
+// advance moves the clock forward, ticking at every deadline on the way.
 func (b *harness) advance(d time.Duration) {
 	end := b.now.Add(d)
 	for {
@@ -64,7 +64,7 @@ func (b *harness) join(id, instance string, protocols ...Protocol) Ticket {
 	return t
 }
 
-// joinNew gives an id under KIP-394 and joins with it.
+// joinNew obtains a member ID (KIP-394) and joins with it.
 func (b *harness) joinNew(protocols ...Protocol) (id string, t Ticket) {
 	b.t.Helper()
 	first := b.join("", "", protocols...)
@@ -79,7 +79,7 @@ func (b *harness) joinResult(t Ticket) JoinResult {
 	b.t.Helper()
 	a, ok := b.results[t].(JoinResult)
 	if !ok {
-		b.t.Fatalf("ticket %d: %#v, want a JoinAnswer", t, b.results[t])
+		b.t.Fatalf("ticket %d: %#v, want a JoinResult", t, b.results[t])
 	}
 	return a
 }
@@ -119,7 +119,7 @@ func (b *harness) wantErr(got, want error) {
 	}
 }
 
-// stable makes a stable group of n dynamic members; the first leads.
+// stable forms a stable group of n dynamic members, led by the first.
 func (b *harness) stable(n int) (ids []string, g Generation) {
 	b.t.Helper()
 	tickets := map[string]Ticket{}
@@ -150,10 +150,10 @@ func TestFirstRebalanceWaitsForMore(t *testing.T) {
 	b := newHarness(t, Limits{InitialDelay: time.Second})
 	id1, t1 := b.joinNew()
 	b.advance(900 * time.Millisecond)
-	id2, t2 := b.joinNew() // drawn out once more
+	id2, t2 := b.joinNew() // extends the delay
 	b.advance(200 * time.Millisecond)
 	if b.results[t1] != nil {
-		t.Fatal("answered before the drawn-out delay was over")
+		t.Fatal("response before the extended delay ended")
 	}
 	b.advance(time.Second)
 	want := JoinResult{Generation: 1, ProtocolType: "consumer", Protocol: "range", Leader: id1, Member: id1,
@@ -176,7 +176,7 @@ func TestFollowerWaitsForLeadersAssignment(t *testing.T) {
 	b.wantState(CompletingRebalance)
 	follower := b.sync(id2, "", 2, nil)
 	if b.results[follower] != nil {
-		t.Fatal("follower answered before the leader")
+		t.Fatal("the follower got a response before the leader synced")
 	}
 	b.wantErr(b.commit(id2, "", 2), ErrRebalanceInProgress)
 	b.sync(id1, "", 2, map[string][]byte{id2: []byte("x")})
@@ -200,7 +200,7 @@ func TestHeartbeatErrors(t *testing.T) {
 
 func TestCommitRules(t *testing.T) {
 	b := newHarness(t, Limits{})
-	b.wantErr(b.commit("", "", NoGeneration), nil) // a simple consumer, nobody in the group
+	b.wantErr(b.commit("", "", NoGeneration), nil) // a simple consumer and an empty group
 	b.wantErr(b.commit("m", "", 3), ErrUnknownMember)
 	ids, g := b.stable(1)
 	b.wantErr(b.commit("", "", NoGeneration), ErrUnknownMember)
@@ -208,7 +208,7 @@ func TestCommitRules(t *testing.T) {
 	b.wantErr(b.commit(ids[0], "", g-1), ErrIllegalGeneration)
 	b.wantErr(b.commit(ids[0], "", g), nil)
 	b.joinNew()
-	b.wantErr(b.commit(ids[0], "", g), nil) // before rejoining, what was read may still be committed
+	b.wantErr(b.commit(ids[0], "", g), nil) // a member may still commit before it rejoins
 }
 
 func TestSessionExpiryRebalances(t *testing.T) {
@@ -216,7 +216,7 @@ func TestSessionExpiryRebalances(t *testing.T) {
 	ids, g := b.stable(2)
 	b.advance(6 * time.Second)
 	b.wantErr(b.heartbeat(ids[0], "", g), nil)
-	b.advance(6 * time.Second) // ids[1] is 12 s silent
+	b.advance(6 * time.Second) // ids[1] has sent nothing for 12 s
 	b.wantErr(b.heartbeat(ids[0], "", g), ErrRebalanceInProgress)
 	a := b.joinResult(b.join(ids[0], ""))
 	if a.Generation != g+1 || len(a.Members) != 1 {
@@ -229,13 +229,13 @@ func TestRebalanceTimeoutRemovesMembers(t *testing.T) {
 	b := newHarness(t, Limits{InitialDelay: time.Second})
 	ids, g := b.stable(2)
 	third, ticket := b.joinNew()
-	for range 11 { // ids[1] lives on but never rejoins
+	for range 11 { // ids[1] sends heartbeats but never rejoins
 		b.wantErr(b.heartbeat(ids[1], "", g), ErrRebalanceInProgress)
 		b.advance(5 * time.Second)
 	}
-	b.wantErr(b.joinResult(b.join(ids[0], "")).Err, ErrUnknownMember) // it was silent for longer than its session
+	b.wantErr(b.joinResult(b.join(ids[0], "")).Err, ErrUnknownMember) // its session expired
 	b.wantErr(b.heartbeat(ids[1], "", g), ErrRebalanceInProgress)
-	b.advance(6 * time.Second) // the rebalance is over, without it
+	b.advance(6 * time.Second) // the rebalance completes without it
 	b.wantErr(b.heartbeat(ids[1], "", g), ErrUnknownMember)
 	a := b.joinResult(ticket)
 	if a.Err != nil || a.Member != third || len(a.Members) != 1 {
@@ -249,7 +249,7 @@ func TestSyncTimeoutRemovesMember(t *testing.T) {
 	leader := b.joinResult(t1).Member
 	b.wantState(CompletingRebalance)
 	for range 11 {
-		b.wantErr(b.heartbeat(leader, "", 1), nil) // beats, yet does not sync
+		b.wantErr(b.heartbeat(leader, "", 1), nil) // sends heartbeats but no SyncGroup
 		b.advance(5500 * time.Millisecond)
 	}
 	b.wantErr(b.heartbeat(leader, "", 1), ErrUnknownMember)
@@ -260,7 +260,7 @@ func TestPendingMemberIDsExpire(t *testing.T) {
 	b := newHarness(t, Limits{})
 	a := b.joinResult(b.join("", ""))
 	b.step(Discard{})
-	b.wantState(Empty) // the id given out still counts
+	b.wantState(Empty) // a member ID is still pending
 	b.advance(11 * time.Second)
 	late := b.joinResult(b.join(a.Member, ""))
 	b.wantErr(late.Err, ErrUnknownMember)
@@ -353,13 +353,13 @@ func TestStaticMemberRejoinsWithoutRebalance(t *testing.T) {
 	b.wantErr(b.heartbeat(old2, "two", 1), ErrFencedInstance)
 	b.wantErr(b.commit(old2, "two", 1), ErrFencedInstance)
 
-	a1 := b.joinResult(b.join("", "one")) // the leader restarts: told that it leads and must not assign
+	a1 := b.joinResult(b.join("", "one")) // the leader restarts: it stays leader and skips assignment
 	if a1.Generation != 1 || a1.Leader != a1.Member || !a1.Skip || len(a1.Members) != 2 {
 		t.Fatalf("leader: %+v", a1)
 	}
 	b.wantState(Stable)
 
-	v8 := b.ticket() // before v9: told the old leader's id, so that it does not assign
+	v8 := b.ticket() // before v9 it gets the old leader ID, so that it does not assign
 	b.step(Join{Ticket: v8, Identity: Identity{"", "one"}, NewID: "v8", ProtocolType: "consumer", Protocols: ranged,
 		SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute})
 	if a := b.joinResult(v8); a.Leader != a1.Member || a.Skip || a.Members != nil {
@@ -383,7 +383,7 @@ func TestStaticMemberOutlivesARebalance(t *testing.T) {
 	one, two := b.joinResult(t1).Member, b.joinResult(t2).Member
 	b.sync(two, "two", 1, nil)
 	b.sync(one, "one", 1, nil)
-	again := b.join(one, "one") // the leader starts a rebalance; two says nothing until its session ends
+	again := b.join(one, "one") // the leader starts a rebalance; two is silent until its session expires
 	b.advance(9 * time.Second)
 	if b.results[again] != nil {
 		t.Fatal("the rebalance did not wait for a static member that may be restarting")
@@ -398,12 +398,12 @@ func TestRetryAfterLostResponse(t *testing.T) {
 	b := newHarness(t, Limits{InitialDelay: time.Second})
 	ids, g := b.stable(2)
 	if a := b.joinResult(b.join(ids[1], "")); a.Generation != g || a.Members != nil {
-		t.Fatalf("follower joins again with nothing new: %+v", a)
+		t.Fatalf("follower rejoins with unchanged metadata: %+v", a)
 	}
 	if s := b.results[b.sync(ids[1], "", g, nil)].(SyncResult); string(s.Assignment) != "for "+ids[1] {
 		t.Fatalf("sync again: %+v", s)
 	}
-	b.join(ids[0], "") // the leader means it
+	b.join(ids[0], "") // the leader's rejoin always starts a rebalance
 	b.wantState(PreparingRebalance)
 }
 
@@ -432,7 +432,8 @@ func TestSyncErrors(t *testing.T) {
 	b.wantErr(try(Sync{Identity: ident, Generation: g, Protocol: "range", ProtocolType: "consumer"}), nil)
 }
 
-// TestDescribeDuringRebalance: until the leader has assigned anew, members are described with what they may still read.
+// TestDescribeDuringRebalance checks that members are described with their old assignment until the leader sends a new
+// one.
 func TestDescribeDuringRebalance(t *testing.T) {
 	b := newHarness(t, Limits{})
 	id, ticket := b.joinNew(Protocol{"range", []byte("md")})

@@ -9,7 +9,7 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestDeleteWithCommitInFlight has offsets taken out while newer ones are on their way to the disk, or to the replicas.
+// TestDeleteWithCommitInFlight deletes offsets while a newer commit is not yet durable.
 func TestDeleteWithCommitInFlight(t *testing.T) {
 	const retention = time.Hour
 	member := func(t *testing.T, c *Coordinator) {
@@ -21,14 +21,14 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 		group func(t *testing.T, c *Coordinator)
 		out   func(c *Coordinator)
 		txn   bool
-		part  int32        // of the new one
+		part  int32        // partition of the new commit
 		want  batch.Offset // -1: none
 	}{
-		"the old one expires":                                 {simple, expire, false, 0, 2},
-		"the old one expires, of a group that had members":    {member, expire, false, 0, 2},
-		"the old one expires, the new one is a transaction's": {simple, expire, true, 0, 2},
-		"the topic is deleted":                                {simple, func(c *Coordinator) { c.TopicsDeleted("t") }, false, 1, -1},
-		"the group is deleted":                                {member, func(c *Coordinator) { _ = c.Admin.Delete(t.Context(), "g", partition.NewFuture()) }, false, 1, -1},
+		"the old offset expires":                                  {simple, expire, false, 0, 2},
+		"the old offset expires in a group that had members":      {member, expire, false, 0, 2},
+		"the old offset expires and the new one is transactional": {simple, expire, true, 0, 2},
+		"the topic is deleted":                                    {simple, func(c *Coordinator) { c.TopicsDeleted("t") }, false, 1, -1},
+		"the group is deleted":                                    {member, func(c *Coordinator) { _ = c.Admin.Delete(t.Context(), "g", partition.NewFuture()) }, false, 1, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -58,7 +58,7 @@ func TestDeleteWithCommitInFlight(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				for _, when := range []string{"by the coordinator", "by the next one"} {
+				for _, when := range []string{"same coordinator", "after a restart"} {
 					if got, ok := c.Offsets.Get("g", r.Offsets[0].TopicPartition); ok != (x.want >= 0) || ok && got.Offset != x.want {
 						t.Errorf("%s: %+v, %t; want %d", when, got, ok, x.want)
 					}

@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// TestKnownBugs tells how others have lost committed offsets, whose consumers then began anew elsewhere.
+// TestKnownBugs replays bugs that lost committed offsets in other brokers and made consumers reset their position.
 func TestKnownBugs(t *testing.T) {
 	const retention = time.Hour
 	limits := Limits{Retention: retention, CheckInterval: time.Minute, MaxSession: 100 * time.Hour}
-	// member joins a group, with a session that outlives the story.
+	// member returns a JoinGroup whose session outlasts the test.
 	member := func(id string) Join {
 		j := anyJoin(id)
 		j.RequireKnownID, j.SessionTimeout, j.RebalanceTimeout, j.Protocols = false, 100*time.Hour, 100*time.Hour, []Protocol{{"range", subscriptionBytes("t")}}
@@ -24,7 +24,7 @@ func TestKnownBugs(t *testing.T) {
 		}
 	}
 	for name, events := range map[string]func(t *testing.T, s *memLog, c *Coordinator) *Coordinator{
-		"KAFKA-8069: another coordinator loads offsets that are old, of a group that is alive": func(t *testing.T, s *memLog, c *Coordinator) *Coordinator {
+		"KAFKA-8069: a new coordinator loads old offsets of an active group": func(t *testing.T, s *memLog, c *Coordinator) *Coordinator {
 			a := wait(t, c.Join("g", "client", member("")))
 			wait(t, c.Sync("g", Sync{Identity: Identity{Member: a.Member}, Generation: 1}))
 			commitOffset(t, c, "g", "t", 1)
@@ -40,12 +40,12 @@ func TestKnownBugs(t *testing.T) {
 			c.Close()
 			c = startOn(t, limits, s)
 			c.expirer.expire(c.ctx, c.limits.Steady())
-			has(t, c, "loaded when the group had been empty for half its time", true)
+			has(t, c, "loaded after the group was empty for half the retention", true)
 			time.Sleep(retention/2 + 2*time.Minute)
-			has(t, c, "when that was over", false)
+			has(t, c, "after the retention", false)
 			return c
 		},
-		"KAFKA-13636: a rebalance takes longer than offsets last": func(t *testing.T, _ *memLog, c *Coordinator) *Coordinator {
+		"KAFKA-13636: a rebalance takes longer than the retention": func(t *testing.T, _ *memLog, c *Coordinator) *Coordinator {
 			a := wait(t, c.Join("g", "client", member("")))
 			second := c.Join("g", "client", member(""))
 			wait(t, c.Join("g", "client", member(a.Member)))
@@ -57,7 +57,7 @@ func TestKnownBugs(t *testing.T) {
 			time.Sleep(retention / 2)
 			other := member(b.Member)
 			other.Protocols = []Protocol{{"range", subscriptionBytes("t", "u")}}
-			second = c.Join("g", "client", other) // the first one does not hear of it
+			second = c.Join("g", "client", other) // the first member does not rejoin
 			time.Sleep(3 * retention)
 			if d, _ := c.Admin.Describe("g"); d.State != PreparingRebalance.String() {
 				t.Errorf("the group is %s", d.State)
@@ -67,11 +67,11 @@ func TestKnownBugs(t *testing.T) {
 			if b = wait(t, second); b.Err != nil {
 				t.Fatal(b.Err)
 			}
-			time.Sleep(3 * retention) // nobody syncs
-			has(t, c, "while assignments are awaited", true)
+			time.Sleep(3 * retention) // no member syncs
+			has(t, c, "in the sync phase", true)
 			return c
 		},
-		"a consumer group is restarted whose topic has been quiet for long": func(t *testing.T, s *memLog, c *Coordinator) *Coordinator {
+		"a consumer group restarts after its topic was idle for long": func(t *testing.T, s *memLog, c *Coordinator) *Coordinator {
 			c.Close()
 			seen, limits := newFakeTopics(fourPartitions), limits
 			limits.Topics, limits.Settings = seen.image.Load, func(string) Settings { return Settings{Session: 100 * time.Hour} }
@@ -88,7 +88,7 @@ func TestKnownBugs(t *testing.T) {
 			c.expirer.expire(c.ctx, c.limits.Steady())
 			has(t, c, "loaded", true)
 			time.Sleep(retention + 2*time.Minute)
-			has(t, c, "when nobody has come for long", false)
+			has(t, c, "empty for longer than the retention", false)
 			return c
 		},
 	} {

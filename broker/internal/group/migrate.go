@@ -132,7 +132,7 @@ func (c *core) downgrade(now time.Time) []keyValue {
 			SessionMs: millis(m.Session), Subscription: m.Protocols[i].Metadata, Assignment: encodeAssignment(image, m.Assigned, m.Protocols[i].Metadata),
 		})
 	}
-	pairs := append(c.keyValues(c.consumer.Tombstones()), keyValue{c.key(record.Classic), v})
+	kvs := append(c.keyValues(c.consumer.Tombstones()), keyValue{c.key(record.Classic), v})
 	c.consumer, c.classic = nil, Restore(*c.limits, now, v)
 	for _, m := range members {
 		back := c.classic.members.byID[m.Member]
@@ -143,7 +143,7 @@ func (c *core) downgrade(now time.Time) []keyValue {
 	}
 	// no request is parked, so there are no effects
 	c.classic.rebalance.prepare("the last member of the consumer protocol is gone; the group returns to the classic protocol")
-	return pairs
+	return kvs
 }
 
 // commonProtocol returns the first member's most preferred protocol that all members support.

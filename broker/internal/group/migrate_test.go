@@ -10,8 +10,8 @@ import (
 	"github.com/streambus/streambus/broker/internal/partition"
 )
 
-// TestDowngradeIsARebalance: when the last member of the new protocol goes, the others still have their partitions, commit what they have read, and join
-// again. To be told of an illegal generation would have them give up all at once.
+// TestDowngradeIsARebalance checks that after the last consumer-protocol member leaves, the others keep their
+// partitions, commit and rejoin. ILLEGAL_GENERATION would make them drop all partitions at once.
 func TestDowngradeIsARebalance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
@@ -20,12 +20,12 @@ func TestDowngradeIsARebalance(t *testing.T) {
 		beat(t, c, "g", full("new", 0))
 		old := Identity{Member: wait(t, c.Join("g", "old", classicJoin(""))).Member}
 		if got := assignment(t, wait(t, c.Sync("g", Sync{Identity: old, Generation: 2}))); len(got) != 0 {
-			t.Fatalf("%v, and the new member has not given anything back", got)
+			t.Fatalf("%v, although the new member has revoked nothing", got)
 		}
 		beat(t, c, "g", minimal("new", 1))
 		beat(t, c, "g", consumer.Heartbeat{Member: "new", Epoch: 1, RebalanceMs: -1, HasOwned: true})
 		if err := c.Heartbeat("g", old, 2); !errors.Is(err, ErrRebalanceInProgress) {
-			t.Fatalf("two partitions are free for it: %v", err)
+			t.Fatalf("two partitions were released: %v", err)
 		}
 		wait(t, c.Join("g", "old", classicJoin(old.Member)))
 		has := assignment(t, wait(t, c.Sync("g", Sync{Identity: old, Generation: 2})))
@@ -45,13 +45,13 @@ func TestDowngradeIsARebalance(t *testing.T) {
 			t.Errorf("commit: %v", err)
 		}
 		if err := commit(c, 1); !errors.Is(err, ErrIllegalGeneration) {
-			t.Errorf("commit of a generation that is over: %v", err)
+			t.Errorf("commit of an old generation: %v", err)
 		}
 
-		next := startOn(t, w.limits(), s) // another coordinator takes over in the middle: the rebalance is not forgotten
+		next := startOn(t, w.limits(), s) // the rebalance survives a coordinator failover
 		defer next.Close()
 		if err := next.Heartbeat("g", old, 2); err == nil {
-			t.Error("what the new member had is nobody's")
+			t.Error("no rebalance after the failover: the departed member's partitions stay unassigned")
 		}
 
 		j := wait(t, c.Join("g", "old", classicJoin(old.Member)))
@@ -64,8 +64,8 @@ func TestDowngradeIsARebalance(t *testing.T) {
 	})
 }
 
-// TestUpgradeDuringRevocation: members that rebalance cooperatively give partitions back after they have heard of it, and join once more. Whoever brings
-// the new protocol meanwhile waits for that.
+// TestUpgradeDuringRevocation upgrades between the two rounds of a cooperative rebalance. The new member must wait
+// until the classic member has revoked its partitions and rejoined.
 func TestUpgradeDuringRevocation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
@@ -74,7 +74,7 @@ func TestUpgradeDuringRevocation(t *testing.T) {
 		join := func(member string, owned ...int32) Join {
 			j := classicJoin(member)
 			b := subscriptionBytes("t")
-			b[1] = 1 // the version that says what the member has
+			b[1] = 1 // version 1 includes owned partitions
 			b = append(b, 0, 0, 0, 1, 0, 1, 't', 0, 0, 0, byte(len(owned)))
 			for _, p := range owned {
 				b = binary.BigEndian.AppendUint32(b, uint32(p))
@@ -82,7 +82,7 @@ func TestUpgradeDuringRevocation(t *testing.T) {
 			j.Protocols[0].Metadata = b
 			return j
 		}
-		give := func(partitions ...int32) []byte {
+		respond := func(partitions ...int32) []byte {
 			var all []consumer.TopicPartition
 			for _, p := range partitions {
 				all = append(all, consumer.TopicPartition{Topic: consumer.ID{1}, Partition: p})
@@ -90,12 +90,13 @@ func TestUpgradeDuringRevocation(t *testing.T) {
 			return encodeAssignment(w.image.Load(), all, nil)
 		}
 		old := Identity{Member: wait(t, c.Join("g", "old", join(""))).Member}
-		wait(t, c.Sync("g", Sync{Identity: old, Generation: 1, Assignments: map[string][]byte{old.Member: give(0, 1, 2, 3)}}))
+		wait(t, c.Sync("g", Sync{Identity: old, Generation: 1, Assignments: map[string][]byte{old.Member: respond(0, 1, 2, 3)}}))
 		wait(t, c.Join("g", "old", join(old.Member, 0, 1, 2, 3)))
-		wait(t, c.Sync("g", Sync{Identity: old, Generation: 2, Assignments: map[string][]byte{old.Member: give(0, 1)}})) // 2 and 3 are for somebody who comes
+		// 2 and 3 are being revoked
+		wait(t, c.Sync("g", Sync{Identity: old, Generation: 2, Assignments: map[string][]byte{old.Member: respond(0, 1)}}))
 
 		if a := beat(t, c, "g", full("new", 0)); len(a.Assigned) != 0 {
-			t.Errorf("%v is given to another member, and the first may read it still", a.Assigned)
+			t.Errorf("%v was assigned while the first member may still consume it", a.Assigned)
 		}
 		c.Close()
 		c = startOn(t, w.limits(), s)
@@ -104,13 +105,13 @@ func TestUpgradeDuringRevocation(t *testing.T) {
 			t.Errorf("the first has %v", got)
 		}
 		if a := beat(t, c, "g", minimal("new", 3)); len(a.Assigned) != 2 {
-			t.Errorf("when it has given it back: %v", a.Assigned)
+			t.Errorf("after the revocation: %v", a.Assigned)
 		}
 	})
 }
 
-// TestDowngradeByRestarts: static members go back to the classic protocol one after another, and none ever leaves. With the last one the group is classic, and
-// its assignor counts again.
+// TestDowngradeByRestarts restarts static members one by one with the classic protocol; none ever leaves. After the
+// last restart the group is classic and uses the clients' assignor.
 func TestDowngradeByRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, w := &memLog{}, newFakeTopics(fourPartitions)
@@ -135,7 +136,7 @@ func TestDowngradeByRestarts(t *testing.T) {
 			t.Errorf("%+v", l)
 		}
 		if err := c.Heartbeat("g", ident[0], 2); !errors.Is(err, ErrRebalanceInProgress) {
-			t.Errorf("the other one joins again: %v", err)
+			t.Errorf("the other member must rejoin: %v", err)
 		}
 		j := classicJoin(ident[0].Member)
 		j.Identity = ident[0]

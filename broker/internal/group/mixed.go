@@ -11,11 +11,11 @@ import (
 func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Result, []keyValue, error) {
 	if c.consumer != nil {
 		a, records, err := c.consumer.Heartbeat(now, c.limits.image(), h)
-		pairs := c.keyValues(records)
+		kvs := c.keyValues(records)
 		if h.Epoch < 0 && err == nil {
-			pairs = append(pairs, c.downgrade(now)...)
+			kvs = append(kvs, c.downgrade(now)...)
 		}
-		return a, pairs, err
+		return a, kvs, err
 	}
 	if h.Epoch != consumer.JoinEpoch {
 		return consumer.Result{}, nil, fmt.Errorf("%w: %q is not a consumer group", ErrNotFound, c.id)
@@ -28,13 +28,13 @@ func (c *core) heartbeat(now time.Time, h consumer.Heartbeat) (consumer.Result, 
 	if err != nil {
 		return a, nil, err // the classic group is unchanged
 	}
-	pairs := append(c.tombstones(), c.keyValues(append(records, more...))...)
+	kvs := append(c.tombstones(), c.keyValues(append(records, more...))...)
 	c.classic, c.consumer = nil, g
-	return a, pairs, nil
+	return a, kvs, nil
 }
 
 // stepConsumer applies a classic-protocol event to a consumer group.
-func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []keyValue) {
+func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, kvs []keyValue) {
 	switch ev := ev.(type) {
 	case Join:
 		return c.joinConsumer(now, ev)
@@ -48,27 +48,27 @@ func (c *core) stepConsumer(now time.Time, ev Event) (fx []Effect, pairs []keyVa
 		for i, ident := range ev.Members {
 			var records []consumer.Record
 			records, errs[i] = c.consumer.Leave(now, ident.Member, ident.Instance, ev.reason(i))
-			pairs = append(pairs, c.keyValues(records)...)
+			kvs = append(kvs, c.keyValues(records)...)
 		}
-		return []Effect{{ev.Ticket, LeaveResult{errs}}}, append(pairs, c.downgrade(now)...)
+		return []Effect{{ev.Ticket, LeaveResult{errs}}}, append(kvs, c.downgrade(now)...)
 	case Tick:
-		pairs = c.keyValues(c.consumer.Tick(now))
-		if len(pairs) > 0 {
-			pairs = append(pairs, c.downgrade(now)...)
+		kvs = c.keyValues(c.consumer.Tick(now))
+		if len(kvs) > 0 {
+			kvs = append(kvs, c.downgrade(now)...)
 		}
-		return nil, pairs
+		return nil, kvs
 	}
 	panic(fmt.Sprintf("group: event %T of a consumer group", ev))
 }
 
 // joinConsumer adds a classic consumer to a consumer group. An empty group converts to a classic group instead.
-func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []keyValue) {
+func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, kvs []keyValue) {
 	if c.consumer.Len() == 0 {
-		pairs = c.tombstones()
+		kvs = c.tombstones()
 		g := New(*c.limits)
 		g.rebalance.generation = Generation(c.consumer.Epoch()) // G2
 		c.consumer, c.classic = nil, g
-		return g.Step(now, j), pairs
+		return g.Step(now, j), kvs
 	}
 	a := JoinResult{Generation: NoGeneration, Member: j.Identity.Member}
 	ident, err := parseClassicJoin(c.limits.image(), j.Identity, j.Protocols)
@@ -86,15 +86,15 @@ func (c *core) joinConsumer(now time.Time, j Join) (fx []Effect, pairs []keyValu
 	}
 	ident.NewID, ident.ClientID, ident.ClientHost, ident.Session, ident.Rebalance = j.NewID, j.ClientID, j.ClientHost, j.SessionTimeout, j.RebalanceTimeout
 	joined, records, err := c.consumer.Join(now, c.limits.image(), ident)
-	pairs = c.keyValues(records)
+	kvs = c.keyValues(records)
 	if a.Err = err; err == nil {
 		if back := c.downgrade(now); len(back) > 0 { // it replaced the last consumer-protocol member, which was static
 			j.Identity.Member = joined.Member
-			return c.classic.Step(now, j), append(pairs, back...)
+			return c.classic.Step(now, j), append(kvs, back...)
 		}
 		a = JoinResult{Generation: Generation(joined.Epoch), ProtocolType: ConsumerType, Protocol: joined.Protocol, Member: joined.Member}
 	}
-	return []Effect{{j.Ticket, a}}, pairs
+	return []Effect{{j.Ticket, a}}, kvs
 }
 
 func (c *core) syncConsumer(now time.Time, s Sync) SyncResult {

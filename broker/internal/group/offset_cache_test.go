@@ -8,7 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestOffsetCacheTopicIndex: byTopic names exactly the groups that have offsets of a topic, so deleting it visits no others.
+// TestOffsetCacheTopicIndex checks that byTopic holds exactly the groups with offsets for a topic, so that deleting the
+// topic visits no others.
 func TestOffsetCacheTopicIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := newOffsetCache()

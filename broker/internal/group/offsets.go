@@ -142,23 +142,23 @@ func (o *Offsets) Commit(ctx context.Context, group string, all []Committed, w p
 }
 
 func (o *Offsets) commit(l *writer, group string, retention time.Duration, all []Committed, w partition.Waiter) error {
-	rows, pairs := offsetRecords(group, all, l.now(), retention)
-	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.write(pairs, apply) }, func() { o.cache.put(group, rows...) })
+	rows, kvs := offsetRecords(group, all, l.now(), retention)
+	return o.writeInFlight(group, rows, w, func(apply func(error)) error { return l.write(kvs, apply) }, func() { o.cache.put(group, rows...) })
 }
 
-func offsetRecords(group string, all []Committed, now time.Time, retention time.Duration) (rows []stored, pairs []keyValue) {
+func offsetRecords(group string, all []Committed, now time.Time, retention time.Duration) (rows []stored, kvs []keyValue) {
 	ms, expire := now.UnixMilli(), int64(0)
 	if retention > 0 {
 		expire = now.Add(retention).UnixMilli()
 	}
-	rows, pairs = make([]stored, len(all)), make([]keyValue, len(all))
+	rows, kvs = make([]stored, len(all)), make([]keyValue, len(all))
 	for i, c := range all {
 		rows[i] = stored{Committed: c, committedMs: ms, expireMs: expire}
-		pairs[i] = keyValue{offsetKey(group, c.TopicPartition), &record.OffsetValue{
+		kvs[i] = keyValue{offsetKey(group, c.TopicPartition), &record.OffsetValue{
 			Offset: int64(c.Offset), Epoch: int32(c.Epoch), Metadata: c.Metadata, CommitMs: ms, ExpireMs: expire, HasExpiry: expire > 0, Topic: c.TopicID,
 		}}
 	}
-	return rows, pairs
+	return rows, kvs
 }
 
 func offsetKey(group string, tp TopicPartition) record.Key {
@@ -176,9 +176,9 @@ type Producer struct {
 // engine.ErrFencedProducer.
 func (o *Offsets) txnCommit(l *writer, group string, p Producer, all []Committed, w partition.Waiter) error {
 	now := l.now()
-	rows, pairs := offsetRecords(group, all, now, 0)
+	rows, kvs := offsetRecords(group, all, now, 0)
 	b := batch.Builder{ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseSequence: batch.NoSequence, Sequenced: true, Transactional: true}
-	built, err := build(&b, now, pairs)
+	built, err := build(&b, now, kvs)
 	if err != nil {
 		return err
 	}
@@ -230,12 +230,12 @@ func (o *Offsets) drop(l *writer, group string, all []TopicPartition, more []key
 // dropLocked is drop for a caller that holds l.mu.
 func (o *Offsets) dropLocked(l *writer, group string, all []TopicPartition, more []keyValue, w partition.Waiter) error {
 	for chunk := range slices.Chunk(all, removeBatch) {
-		pairs := make([]keyValue, len(chunk))
+		kvs := make([]keyValue, len(chunk))
 		for i, tp := range chunk {
-			pairs[i] = keyValue{key: offsetKey(group, tp)}
+			kvs[i] = keyValue{key: offsetKey(group, tp)}
 		}
 		last := chunk[len(chunk)-1] == all[len(all)-1]
-		err := l.writeWith(l.appendLocked, pairs, func(err error) {
+		err := l.writeWith(l.appendLocked, kvs, func(err error) {
 			if err == nil {
 				o.mu.Lock()
 				o.cache.remove(group, chunk...)

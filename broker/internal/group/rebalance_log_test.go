@@ -36,7 +36,7 @@ func (l *logLines) take() []string {
 	return taken
 }
 
-// expect wants exactly one new line for each pattern.
+// expect requires exactly one new line for each pattern.
 func (l *logLines) expect(t *testing.T, patterns ...string) {
 	t.Helper()
 	got := l.take()

@@ -9,7 +9,8 @@ import (
 	"github.com/streambus/streambus/engine/batch"
 )
 
-// TestRecreatedTopic: what was committed for a topic does not count for the next one of its name, and what is committed for that one stays.
+// TestRecreatedTopic checks that a deleted topic's offsets do not apply to a new topic of the same name, and that the
+// new topic's offsets are kept.
 func TestRecreatedTopic(t *testing.T) {
 	older, newer := consumer.ID{1}, consumer.ID{2}
 	topic := func(id consumer.ID) *consumer.Image {
@@ -36,11 +37,11 @@ func TestRecreatedTopic(t *testing.T) {
 		play func(t *testing.T, s *stage)
 		want batch.Offset // -1: none
 	}{
-		"while the coordinator changes": {func(t *testing.T, s *stage) {
+		"during a coordinator failover": {func(t *testing.T, s *stage) {
 			s.topics.image.Store(topic(newer))
 			again(t, s)
 			if names := s.Offsets.Names(); len(names) > 0 {
-				t.Errorf("there are offsets still, of %q", names)
+				t.Errorf("groups %q still have offsets", names)
 			}
 		}, -1},
 		"while the disk is full": {func(_ *testing.T, s *stage) {
@@ -49,14 +50,14 @@ func TestRecreatedTopic(t *testing.T) {
 			s.TopicsDeleted("t")
 			s.log.appendErr = nil
 		}, -1},
-		"the coordinator hears of it when there is a new offset": {func(t *testing.T, s *stage) {
+		"deletion is reported after a new commit": {func(t *testing.T, s *stage) {
 			s.topics.image.Store(topic(newer))
 			if err := commit(t, s.Coordinator, newer, 2, nil).Wait(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			s.TopicsDeleted("t")
 		}, 2},
-		"the new offset is on its way then": {func(t *testing.T, s *stage) {
+		"deletion is reported while a new commit is in flight": {func(t *testing.T, s *stage) {
 			s.topics.image.Store(topic(newer))
 			s.log.manual = true
 			done := commit(t, s.Coordinator, newer, 2, nil)
@@ -67,7 +68,7 @@ func TestRecreatedTopic(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, 2},
-		"the new offset is part of a transaction then": {func(t *testing.T, s *stage) {
+		"deletion is reported while a new commit is pending in a transaction": {func(t *testing.T, s *stage) {
 			s.topics.image.Store(topic(newer))
 			p := Producer{7, 0}
 			if err := commit(t, s.Coordinator, newer, 2, &p).Wait(t.Context()); err != nil {
@@ -102,7 +103,8 @@ func TestRecreatedTopic(t *testing.T) {
 	}
 }
 
-// TestTopicDeletionSkipsUnrelatedGroups: the deletion of a topic does not wait for groups that have nothing to do with it, whose partition the disk may hold up.
+// TestTopicDeletionSkipsUnrelatedGroups checks that deleting a topic does not wait for the stalled partition of an
+// unrelated group.
 func TestTopicDeletionSkipsUnrelatedGroups(t *testing.T) {
 	c := startOn(t, Limits{}, &memLog{})
 	defer c.Close()

@@ -63,8 +63,8 @@ type keyValue struct {
 }
 
 // build encodes records as a batch. Errors: record.ErrRecord.
-func build(b *batch.Builder, now time.Time, pairs []keyValue) (batch.Batch, error) {
-	for _, p := range pairs {
+func build(b *batch.Builder, now time.Time, kvs []keyValue) (batch.Batch, error) {
+	for _, p := range kvs {
 		key, err := p.key.Append(nil)
 		var value []byte
 		if err == nil && p.value != nil {
@@ -79,14 +79,14 @@ func build(b *batch.Builder, now time.Time, pairs []keyValue) (batch.Batch, erro
 }
 
 // write appends records atomically; apply is as for append. With no records it calls apply immediately.
-func (l *writer) write(pairs []keyValue, apply func(err error)) error {
-	return l.writeWith(l.append, pairs, apply)
+func (l *writer) write(kvs []keyValue, apply func(err error)) error {
+	return l.writeWith(l.append, kvs, apply)
 }
 
 // writeWith is write using the given append function: append or appendLocked.
-func (l *writer) writeWith(appends func(batch.Batch, func(error)) error, pairs []keyValue, apply func(err error)) error {
+func (l *writer) writeWith(appends func(batch.Batch, func(error)) error, kvs []keyValue, apply func(err error)) error {
 	var b batch.Builder
-	built, err := build(&b, l.now(), pairs)
+	built, err := build(&b, l.now(), kvs)
 	switch {
 	case err != nil:
 		return err

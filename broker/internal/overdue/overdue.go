@@ -1,5 +1,5 @@
-// Package overdue ends tests that wait for what never comes. A broker's own timers always want some CPU time, so that of a program does not tell (as
-// it does for engine/internal/hang).
+// Package overdue is a watchdog that aborts hung tests. It counts elapsed time rather than detecting an idle process,
+// as engine/internal/hang does, because a broker's timers always use some CPU.
 package overdue
 
 import (
@@ -10,11 +10,12 @@ import (
 	"time"
 )
 
-// limit is how many seconds a test may take after it was watched last. `go test` would end a hang, too, but only with the time of all tests of a package.
+// limit is how many seconds a test may run after its last Watch. The timeout of `go test` covers only the package as a
+// whole.
 const limit = 600
 
-// watched has the seconds of each test. They are counted, not measured: a test has not had the time in which the whole process stood still. In a bubble of
-// testing/synctest, too, they are real ones, as the timer is not of the bubble.
+// watched holds each test's elapsed seconds. They are counted in ticks, so time during which the process was suspended
+// is excluded. The timer is outside any synctest bubble and always counts real seconds.
 var watched = struct {
 	sync.Mutex
 	seconds map[testing.TB]int
@@ -22,8 +23,8 @@ var watched = struct {
 
 func init() { time.AfterFunc(time.Second, tick) }
 
-// Watch ends the tests of the package if this one takes longer than limit from now on, and says what each goroutine waits for. Fuzzing and benchmarks take as
-// long as they are told.
+// Watch aborts the test binary with a dump of all goroutines if t is still running after limit seconds. It ignores
+// fuzzing and benchmarks.
 func Watch(t testing.TB) {
 	if _, test := t.(*testing.T); !test {
 		return
@@ -46,7 +47,7 @@ func tick() {
 	for t := range watched.seconds {
 		if watched.seconds[t]++; watched.seconds[t] > limit {
 			debug.SetTraceback("all")
-			panic(fmt.Sprintf("%s has gone on for %d s: it waits for what never comes", t.Name(), limit))
+			panic(fmt.Sprintf("%s is still running after %d s and is assumed to hang", t.Name(), limit))
 		}
 	}
 	time.AfterFunc(time.Second, tick)

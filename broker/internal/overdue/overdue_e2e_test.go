@@ -9,22 +9,22 @@ import (
 	"testing"
 )
 
-// TestAHangIsTold has a process of its own run a test that hangs, for whom the time is nearly up.
-func TestAHangIsTold(t *testing.T) {
+// TestHangIsReported runs a hanging test with an exhausted time limit in a subprocess.
+func TestHangIsReported(t *testing.T) {
 	const variable = "OVERDUE_HANGS"
 	if os.Getenv(variable) != "" {
 		Watch(t)
 		watched.Lock()
 		watched.seconds[t] = limit
 		watched.Unlock()
-		waitsForEver()
+		blockForever()
 	}
-	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestAHangIsTold$")
+	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestHangIsReported$")
 	command.Env = append(os.Environ(), variable+"=yes")
 	out, err := command.CombinedOutput()
-	if text := string(out); err == nil || !strings.Contains(text, "TestAHangIsTold has gone on for") || !strings.Contains(text, "overdue.waitsForEver") {
+	if text := string(out); err == nil || !strings.Contains(text, "TestHangIsReported is still running after") || !strings.Contains(text, "overdue.blockForever") {
 		t.Errorf("%v\n%s", err, text)
 	}
 }
 
-func waitsForEver() { <-make(chan int) }
+func blockForever() { <-make(chan int) }

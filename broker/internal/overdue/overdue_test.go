@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestABubbleHasTimeOfItsOwn: where hours pass at once, no test is late.
-func TestABubbleHasTimeOfItsOwn(t *testing.T) {
+// TestSynctestTimeIsIgnored checks that hours of virtual time do not trigger the watchdog.
+func TestSynctestTimeIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		Watch(t)
 		time.Sleep(10 * limit * time.Second)
@@ -15,6 +15,6 @@ func TestABubbleHasTimeOfItsOwn(t *testing.T) {
 	watched.Lock()
 	defer watched.Unlock()
 	if len(watched.seconds) > 0 {
-		t.Errorf("%d tests are watched that have ended", len(watched.seconds))
+		t.Errorf("%d finished tests are still watched", len(watched.seconds))
 	}
 }

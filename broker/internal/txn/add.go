@@ -26,7 +26,8 @@ func (t *Txn) checkAdd(producer Producer) error {
 		return t.lost
 	case t.fresh: // the first Init is in progress: no producer ID is valid yet, not even "none"
 		return ErrInvalidMapping
-	case m.State.prepared() && producer == m.clientProducer(): // the client has its EndTxn response and continues before the markers are written
+	// the client has its EndTxn response and continues before the markers are written
+	case m.State.prepared() && producer == m.clientProducer():
 		return nil
 	case producer.ID != m.ID:
 		return ErrInvalidMapping

@@ -12,7 +12,7 @@ import (
 
 func topic(n int) ID { return ID{byte(n)} }
 
-// drawGroup is a random group with what its members had before.
+// drawGroup draws a random group with current assignments.
 func drawGroup(t *rapid.T) (members []Member, partitions map[ID]int32) {
 	partitions = map[ID]int32{}
 	for i := range rapid.IntRange(0, 5).Draw(t, "topics") {
@@ -29,7 +29,7 @@ func drawGroup(t *rapid.T) (members []Member, partitions map[ID]int32) {
 				m.Topics = append(m.Topics, topic(n))
 			}
 		}
-		for range rapid.IntRange(0, 6).Draw(t, "has") { // some of it nonsense
+		for range rapid.IntRange(0, 6).Draw(t, "has") { // some are invalid
 			m.Current = append(m.Current, TopicPartition{topic(rapid.IntRange(0, 5).Draw(t, "t")), rapid.Int32Range(-1, 7).Draw(t, "p")})
 		}
 		members = append(members, m)
@@ -37,7 +37,7 @@ func drawGroup(t *rapid.T) (members []Member, partitions map[ID]int32) {
 	return members, partitions
 }
 
-// checkComplete holds an assignment to A1.
+// checkComplete checks A1.
 func checkComplete(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
 	owner := map[TopicPartition]string{}
 	for _, m := range members {
@@ -58,7 +58,7 @@ func checkComplete(t *rapid.T, members []Member, partitions map[ID]int32, got ma
 		}
 	}
 	if len(owner) != want {
-		t.Fatalf("A1: %d of %d partitions are given out", len(owner), want)
+		t.Fatalf("A1: %d of %d partitions are assigned", len(owner), want)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestUniform(t *testing.T) {
 	})
 }
 
-// TestUniformUnderChurn: a group lives on, each time with what it was given before, while members come, go and change what they read.
+// TestUniformUnderChurn feeds each assignment into the next while members join, leave and change subscriptions.
 func TestUniformUnderChurn(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions := map[ID]int32{}
@@ -115,7 +115,7 @@ func TestUniformUnderChurn(t *testing.T) {
 	})
 }
 
-// checkUniform assigns, and holds the assignment to A1, A2 and A4.
+// checkUniform runs Uniform and checks A1, A2 and A4.
 func checkUniform(t *rapid.T, members []Member, partitions map[ID]int32) map[string][]TopicPartition {
 	got := Uniform(members, partitions)
 	checkComplete(t, members, partitions, got)
@@ -132,7 +132,7 @@ func checkUniform(t *rapid.T, members []Member, partitions map[ID]int32) map[str
 	return got
 }
 
-// checkSticky holds an assignment to A4. What two claim to have had is the first one's, by id.
+// checkSticky checks A4. If two members claim a partition, the first by ID owns it.
 func checkSticky(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
 	had := map[TopicPartition]string{}
 	for _, m := range slices.SortedFunc(slices.Values(members), func(a, b Member) int { return strings.Compare(a.ID, b.ID) }) {
@@ -162,10 +162,10 @@ func TestRange(t *testing.T) {
 		}
 		slices.Reverse(members)
 		if again := Range(members, partitions); !reflect.DeepEqual(again, got) {
-			t.Fatalf("A5: the order of members, or what they had, matters: %v, %v", got, again)
+			t.Fatalf("A5: the result depends on member order or current assignment: %v, %v", got, again)
 		}
 		was := map[string]string{}
-		for i, m := range members { // all static ones come back under other ids, in another order
+		for i, m := range members { // static members rejoin with new IDs in another order
 			if m.Instance != "" {
 				members[i].ID = fmt.Sprint("again", i)
 			}
@@ -187,7 +187,7 @@ func TestRange(t *testing.T) {
 	}
 }
 
-// checkRanges holds an assignment to A5. numbersOf is what a member has of a topic.
+// checkRanges checks A5.
 func checkRanges(t *rapid.T, members []Member, partitions map[ID]int32, got map[string][]TopicPartition) {
 	numbersOf := func(id string, topic ID) (all []int32) {
 		for _, tp := range got[id] {
@@ -210,7 +210,7 @@ func checkRanges(t *rapid.T, members []Member, partitions map[ID]int32, got map[
 				t.Fatalf("A5: %q has %d of the %d partitions of %v, which %d share", id, len(has), n, a[0], len(of))
 			}
 			if len(has) > 0 && int(has[len(has)-1]-has[0]) != len(has)-1 { // they are sorted
-				t.Fatalf("A5: %v of topic %v is no range", has, a[0])
+				t.Fatalf("A5: %v of topic %v is not contiguous", has, a[0])
 			}
 		}
 		for b, m := range partitions {
@@ -224,8 +224,8 @@ func checkRanges(t *rapid.T, members []Member, partitions map[ID]int32, got map[
 	}
 }
 
-// TestUniformMinimalMovement: one member comes to a group that was evenly served, takes its share and nothing else moves; when it goes, only
-// what it had moves (A4).
+// TestUniformMinimalMovement checks A4: a member that joins a balanced group takes only its share, and only its
+// partitions move when it leaves.
 func TestUniformMinimalMovement(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		partitions, total := map[ID]int32{}, 0
@@ -237,7 +237,7 @@ func TestUniformMinimalMovement(t *testing.T) {
 		var old []Member
 		for i := range rapid.IntRange(1, 8).Draw(t, "members") {
 			m := Member{ID: fmt.Sprint("m", i), Topics: topics}
-			for range rapid.IntRange(0, 6).Draw(t, "has") { // so that the even start is not always the same
+			for range rapid.IntRange(0, 6).Draw(t, "has") { // vary the balanced starting point
 				tp := TopicPartition{rapid.SampledFrom(topics).Draw(t, "t"), rapid.Int32Range(0, 19).Draw(t, "p")}
 				if !slices.Contains(m.Current, tp) {
 					m.Current = append(m.Current, tp)
@@ -252,24 +252,24 @@ func TestUniformMinimalMovement(t *testing.T) {
 		}
 		before := Uniform(old, partitions)
 		give(before)
-		id := rapid.SampledFrom([]string{"a", "m35", "z"}).Draw(t, "who comes") // the first, in the middle, the last
+		id := rapid.SampledFrom([]string{"a", "m35", "z"}).Draw(t, "new member") // sorts first, in the middle or last
 		with := Uniform(append(slices.Clone(old), Member{ID: id, Topics: topics}), partitions)
 		for _, m := range old {
 			for _, tp := range with[m.ID] {
 				if !slices.Contains(before[m.ID], tp) {
-					t.Fatalf("A4: %v moved to %q, when another came", tp, m.ID)
+					t.Fatalf("A4: %v moved to %q when another member joined", tp, m.ID)
 				}
 			}
 		}
 		if share := total / (len(old) + 1); len(with[id]) != share {
-			t.Fatalf("A4: who comes has %d partitions, want %d", len(with[id]), share)
+			t.Fatalf("A4: the new member has %d partitions, want %d", len(with[id]), share)
 		}
 		give(with)
 		without := Uniform(old, partitions)
 		for _, m := range old {
 			for _, tp := range with[m.ID] {
 				if !slices.Contains(without[m.ID], tp) {
-					t.Fatalf("A4: %q has lost %v to one who stays, when another went", m.ID, tp)
+					t.Fatalf("A4: %q lost %v when another member left", m.ID, tp)
 				}
 			}
 		}
@@ -278,6 +278,6 @@ func TestUniformMinimalMovement(t *testing.T) {
 
 func TestByName(t *testing.T) {
 	if ByName(Default) == nil || ByName("range") == nil || ByName("cooperative-sticky") != nil {
-		t.Error("the names are Kafka's")
+		t.Error("the assignor names differ from Kafka's")
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/streambus/streambus/broker/internal/group/record"
 )
 
-// harness is a group with one topic of four partitions, and its time.
+// harness is a group with a manual clock and two topics: t has four partitions and u has one.
 type harness struct {
 	t     *testing.T
 	g     *Group
@@ -22,12 +22,12 @@ func newHarness(t *testing.T) *harness {
 	return &harness{t, New(Limits{MaxSize: 3}), time.Unix(100, 0), NewImage(1, map[string]Topic{"t": {ID{1}, 4}, "u": {ID{2}, 1}})}
 }
 
-// full is a heartbeat that tells all.
+// full returns a heartbeat with all fields set.
 func full(id string, epoch int32, owned ...TopicPartition) Heartbeat {
 	return Heartbeat{Member: id, Epoch: epoch, RebalanceMs: 60000, Topics: []string{"t"}, HasTopics: true, Owned: owned, HasOwned: true, Session: session}
 }
 
-// minimal is one that tells nothing new.
+// minimal returns a heartbeat with no changes.
 func minimal(id string, epoch int32) Heartbeat {
 	return Heartbeat{Member: id, Epoch: epoch, RebalanceMs: -1, Session: session}
 }
@@ -87,15 +87,15 @@ func TestTwoMembersShare(t *testing.T) {
 		t.Fatalf("%+v %v", a, b.g.State())
 	}
 	if again := b.ok(minimal("a", 1)); again.HasAssignment {
-		t.Errorf("nothing new was told: %+v", again)
+		t.Errorf("an unchanged assignment was sent: %+v", again)
 	}
 	x := b.ok(full("b", 0))
 	if x.Epoch != 2 || len(x.Assigned) != 0 || b.g.members.byID["b"].state != unreleased || b.g.State() != Reconciling {
-		t.Fatalf("%+v %v: what a has not given back went to b", x, b.g.members.byID["b"].state)
+		t.Fatalf("%+v %v: b got partitions that a has not revoked", x, b.g.members.byID["b"].state)
 	}
 	a = b.ok(minimal("a", 1))
 	if a.Epoch != 1 || !a.HasAssignment || len(a.Assigned) != 2 {
-		t.Fatalf("%+v: a must give back two and stay in its epoch", a)
+		t.Fatalf("%+v: a must revoke two partitions and keep its epoch", a)
 	}
 	if x = b.ok(minimal("b", 2)); len(x.Assigned) != 0 {
 		t.Fatalf("C1: %+v", x)
@@ -103,7 +103,7 @@ func TestTwoMembersShare(t *testing.T) {
 	e := minimal("a", 1)
 	e.Owned, e.HasOwned = a.Assigned, true
 	if a = b.ok(e); a.Epoch != 2 {
-		t.Errorf("%+v: a has given back", a)
+		t.Errorf("%+v: a has revoked and should advance", a)
 	}
 	if x = b.ok(minimal("b", 2)); len(x.Assigned) != 2 || b.g.State() != Stable {
 		t.Errorf("%+v %v", x, b.g.State())
@@ -127,13 +127,13 @@ func TestInvalidHeartbeats(t *testing.T) {
 	with := func(e Heartbeat, f func(*Heartbeat)) Heartbeat { f(&e); return e }
 	name := func(s string) *string { return &s }
 	for name, e := range map[string]Heartbeat{
-		"no rebalance timeout": with(full("a", 0), func(e *Heartbeat) { e.RebalanceMs = -1 }),
-		"owns when joining":    full("a", 0, parts(1)...),
-		"no subscription":      with(full("a", 0), func(e *Heartbeat) { e.Topics, e.HasTopics = nil, false }),
-		"no name in version 1": with(full("", 0), func(e *Heartbeat) { e.RequireMemberID = true }),
-		"no name":              minimal("", 4),
-		"leaves for a while":   minimal("a", LeaveStaticEpoch),
-		"an odd epoch":         minimal("a", -3),
+		"no rebalance timeout":                   with(full("a", 0), func(e *Heartbeat) { e.RebalanceMs = -1 }),
+		"owns when joining":                      full("a", 0, parts(1)...),
+		"no subscription":                        with(full("a", 0), func(e *Heartbeat) { e.Topics, e.HasTopics = nil, false }),
+		"no member ID in version 1":              with(full("", 0), func(e *Heartbeat) { e.RequireMemberID = true }),
+		"no member ID":                           minimal("", 4),
+		"temporary leave without an instance ID": minimal("a", LeaveStaticEpoch),
+		"invalid epoch":                          minimal("a", -3),
 	} {
 		t.Run(name, func(*testing.T) { b.wantErr(e, ErrInvalidRequest) })
 	}
@@ -151,19 +151,19 @@ func TestInvalidHeartbeats(t *testing.T) {
 	b.ok(full("c", 0))
 	b.wantErr(full("d", 0), ErrMaxSize)
 	b.wantErr(minimal("made", 2), ErrFencedEpoch)
-	if a := b.ok(full("made", 0)); a.Epoch < 1 || !a.HasAssignment { // its first answer was lost
+	if a := b.ok(full("made", 0)); a.Epoch < 1 || !a.HasAssignment { // its first response was lost
 		t.Errorf("%+v", a)
 	}
 	b.wantErr(full("made", 0, parts(0)...), ErrInvalidRequest)
 }
 
-// A consumer that matches names itself joins with none as long as no topic has such a name.
+// A consumer that matches topic names on the client side joins with an empty subscription until a topic matches.
 func TestJoinWithEmptySubscription(t *testing.T) {
 	for name, change := range map[string]func(*Heartbeat){
-		"no topic":         func(e *Heartbeat) { e.Topics = nil },
-		"no expression":    func(e *Heartbeat) { e.Topics, e.HasTopics, e.Regex = nil, false, new(string) },
-		"neither of them":  func(e *Heartbeat) { e.Topics, e.Regex = nil, new(string) },
-		"one that is gone": func(e *Heartbeat) { e.Topics = []string{"gone"} },
+		"no topic":      func(e *Heartbeat) { e.Topics = nil },
+		"no expression": func(e *Heartbeat) { e.Topics, e.HasTopics, e.Regex = nil, false, new(string) },
+		"neither":       func(e *Heartbeat) { e.Topics, e.Regex = nil, new(string) },
+		"deleted topic": func(e *Heartbeat) { e.Topics = []string{"gone"} },
 	} {
 		b := newHarness(t)
 		e := full("a", 0)
@@ -172,7 +172,7 @@ func TestJoinWithEmptySubscription(t *testing.T) {
 			t.Errorf("%s: %+v %v", name, a, b.g.State())
 		}
 		if a := b.ok(full("a", 1)); a.Epoch != 2 || len(a.Assigned) != 4 {
-			t.Errorf("%s, then one: %+v", name, a)
+			t.Errorf("%s, then a topic: %+v", name, a)
 		}
 	}
 }
@@ -186,14 +186,15 @@ func TestPreviousEpochAfterLostResponse(t *testing.T) {
 		t.Fatalf("%+v", a)
 	}
 	if a := b.ok(e); a.Epoch != 2 || len(a.Assigned) != 5 {
-		t.Errorf("%+v: epoch 1 comes again, since the answer was lost", a)
+		t.Errorf("%+v: epoch 1 must be accepted after a lost response", a)
 	}
 	e.Owned = append(parts(0), TopicPartition{Topic: ID{9}})
 	b.wantErr(e, ErrFencedEpoch)
 	b.wantErr(minimal("a", 3), ErrFencedEpoch)
 }
 
-// Kafka's Admin removes members with the old LeaveGroup, whatever they speak; nobody but the operator knows that static ones will not return.
+// Kafka's Admin client removes members of both protocols with LeaveGroup. Only an operator knows that a static member
+// will not return.
 func TestAdminRemovesMembers(t *testing.T) {
 	b := newHarness(t)
 	for _, id := range []string{"a", "b", "c"} {
@@ -203,7 +204,7 @@ func TestAdminRemovesMembers(t *testing.T) {
 	}
 	e := minimal("b", LeaveStaticEpoch)
 	e.Instance = "instance of b"
-	b.ok(e) // its place is kept
+	b.ok(e) // its assignment is kept
 	for who, want := range map[[2]string]error{
 		{"d", ""}: ErrUnknownMember, {"", "instance of d"}: ErrUnknownMember, {"", ""}: ErrUnknownMember, {"a", "instance of b"}: ErrFencedInstance,
 	} {
@@ -249,7 +250,7 @@ func TestStaticMembers(t *testing.T) {
 	b.now = b.now.Add(session)
 	b.g.Tick(b.now)
 	if b.g.Len() != 0 || b.g.State() != Empty {
-		t.Errorf("%d members after the session", b.g.Len())
+		t.Errorf("%d members after the session timeout", b.g.Len())
 	}
 	b.wantErr(static("b", 3), ErrUnknownMember)
 }
@@ -280,9 +281,9 @@ func TestOnlyConfiguredAssignors(t *testing.T) {
 	e.Assignor = &uniform
 	b.wantErr(e, ErrUnsupportedAssignor)
 	b.ok(full("a", 0))
-	b.g.members.byID["a"].assignor = uniform // from before a restart
+	b.g.members.byID["a"].assignor = uniform // named before a restart
 	if got := b.g.members.assignor(b.g.assignors); got != "range" {
-		t.Errorf("%s assigns", got)
+		t.Errorf("assignor %s, want range", got)
 	}
 }
 
@@ -296,13 +297,13 @@ func TestTopicsChange(t *testing.T) {
 	}
 	b.image = NewImage(2, map[string]Topic{"t": {ID{1}, 6}, "u": {ID{2}, 1}, "w1": {ID{3}, 2}, "uu": {ID{4}, 1}})
 	if a := b.ok(minimal("a", 1)); len(a.Assigned) != 9 || a.Epoch != 2 {
-		t.Errorf("grown, and a new topic: %+v", a)
+		t.Errorf("more partitions and a new topic: %+v", a)
 	}
 	b.image = NewImage(3, map[string]Topic{"t": {ID{1}, 6}, "u": {ID{2}, 1}, "other": {ID{5}, 1}, "w1": {ID{3}, 2}})
 	if a := b.ok(minimal("a", 2)); a.HasAssignment || a.Epoch != 2 {
-		t.Errorf("what the group does not read has changed: %+v", a)
+		t.Errorf("an unsubscribed topic changed: %+v", a)
 	}
-	b.image = NewImage(4, map[string]Topic{"t": {ID{7}, 1}}) // deleted and made again
+	b.image = NewImage(4, map[string]Topic{"t": {ID{7}, 1}}) // recreated
 	a := b.ok(minimal("a", 2))
 	if len(a.Assigned) != 0 || a.Epoch != 2 {
 		t.Errorf("%+v", a)
@@ -314,7 +315,7 @@ func TestTopicsChange(t *testing.T) {
 	}
 }
 
-// TestFencedMemberRejoins: whoever is told to give up all comes back under his name, with what he is to have (KAFKA-19233).
+// TestFencedMemberRejoins checks that a fenced member can rejoin with the same ID and gets its target (KAFKA-19233).
 func TestFencedMemberRejoins(t *testing.T) {
 	b := newHarness(t)
 	b.ok(full("a", 0))
@@ -324,7 +325,7 @@ func TestFencedMemberRejoins(t *testing.T) {
 	if a := b.ok(e); a.Epoch != 2 || len(a.Assigned) != 2 {
 		t.Fatalf("%+v", a)
 	}
-	b.wantErr(minimal("a", 1), ErrFencedEpoch) // the epoch before, and it does not say what it has
+	b.wantErr(minimal("a", 1), ErrFencedEpoch) // the previous epoch, without owned partitions
 	b.wantErr(full("a", 3), ErrFencedEpoch)
 	if a := b.ok(full("a", 0)); a.Epoch != 2 || len(a.Assigned) != 2 || !a.HasAssignment {
 		t.Errorf("%+v", a)
@@ -334,7 +335,7 @@ func TestFencedMemberRejoins(t *testing.T) {
 	}
 }
 
-// TestCommitWithOlderEpoch: an epoch that is behind commits for what the member has had since then, and for nothing else (KAFKA-20066).
+// TestCommitWithOlderEpoch checks that an older epoch may commit only partitions owned since that epoch (KAFKA-20066).
 func TestCommitWithOlderEpoch(t *testing.T) {
 	b := newHarness(t)
 	var log Stored
@@ -359,10 +360,10 @@ func TestCommitWithOlderEpoch(t *testing.T) {
 	}
 	had := send(full("a", 0)).Assigned
 	send(full("b", 0))
-	kept := send(minimal("a", 1)).Assigned // and has the rest to give back
+	kept := send(minimal("a", 1)).Assigned // the rest must be revoked
 	lost := slices.DeleteFunc(slices.Clone(had), func(tp TopicPartition) bool { return slices.Contains(kept, tp) })
 	if err := checkCommit(b.g, "a", 1, had); err != nil {
-		t.Errorf("before it has given anything back: %v", err)
+		t.Errorf("before the revocation: %v", err)
 	}
 	send(full("a", 1, kept...))
 	if got := send(minimal("b", 2)).Assigned; !slices.Equal(got, lost) {
@@ -375,14 +376,14 @@ func TestCommitWithOlderEpoch(t *testing.T) {
 			parts  []TopicPartition
 			want   error
 		}{
-			"the current epoch":        {"a", 2, had, nil},
-			"what it has kept":         {"a", 1, kept, nil},
-			"what it has lost":         {"a", 1, lost, ErrStaleEpoch},
-			"some of both":             {"a", 1, had, ErrStaleEpoch},
-			"before it was a member":   {"a", 0, kept, ErrStaleEpoch},
-			"an epoch that is to come": {"a", 3, kept, ErrStaleEpoch},
-			"before it had them":       {"b", 1, lost, ErrStaleEpoch},
-			"who is no member":         {"z", 2, kept, ErrUnknownMember},
+			"the current epoch":           {"a", 2, had, nil},
+			"kept partitions":             {"a", 1, kept, nil},
+			"revoked partitions":          {"a", 1, lost, ErrStaleEpoch},
+			"some of both":                {"a", 1, had, ErrStaleEpoch},
+			"epoch before the join":       {"a", 0, kept, ErrStaleEpoch},
+			"future epoch":                {"a", 3, kept, ErrStaleEpoch},
+			"epoch before the assignment": {"b", 1, lost, ErrStaleEpoch},
+			"unknown member":              {"z", 2, kept, ErrUnknownMember},
 		} {
 			if err := checkCommit(g, c.member, c.epoch, c.parts); !errors.Is(err, c.want) {
 				t.Errorf("%s: %v, want %v", name, err, c.want)

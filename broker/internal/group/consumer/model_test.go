@@ -15,14 +15,14 @@ import (
 
 const session = 45 * time.Second
 
-// fatal is what rapid.T and testing.T share here.
+// fatal is the part of rapid.T and testing.T that the model uses.
 type fatal interface {
 	Helper()
 	Fatalf(format string, args ...any)
 }
 
-// client is a consumer as the Java client behaves: it takes what it is assigned some time after it was told, gives back before it tells, and
-// tells what it has when that has changed, or when an answer may have been lost.
+// client models the Java consumer. It applies an assignment some time after receiving it, revokes before it
+// acknowledges, and reports its owned partitions when they change or a response may have been lost.
 type client struct {
 	id, instance string
 	epoch        int32
@@ -30,17 +30,17 @@ type client struct {
 	regex        string
 	assignor     string
 	owned        []TopicPartition
-	pending      []TopicPartition // told, not yet taken
+	pending      []TopicPartition // received but not yet applied
 	hasPending   bool
-	sent         []TopicPartition // what it told last
-	full         bool             // the next heartbeat tells all
-	last         time.Time        // when it was heard of last
-	classic      bool             // it speaks the classic protocol
-	eager        bool             // such a one that gives back all before it joins; else it keeps what it can (KIP-429)
+	sent         []TopicPartition // the owned partitions last reported
+	full         bool             // the next heartbeat sets all fields
+	last         time.Time        // time of the last accepted heartbeat
+	classic      bool             // uses the classic protocol
+	eager        bool             // a classic client that revokes everything before it joins; otherwise cooperative (KIP-429)
 	mustJoin     bool
 }
 
-// model drives a group with clients and holds it to C1 to C5.
+// model drives a group with clients and checks C1 to C5.
 type model struct {
 	g            *Group
 	now          time.Time
@@ -53,7 +53,7 @@ type model struct {
 	target       int32
 	epochs       map[string]int32
 	steps        int
-	restoreEvery int // so many steps lie between two restarts
+	restoreEvery int // steps between restore checks
 }
 
 func newModel() *model {
@@ -62,7 +62,7 @@ func newModel() *model {
 	return m
 }
 
-// alter makes, grows or (with 0) deletes a topic.
+// alter creates, grows or (with 0) deletes a topic.
 func (m *model) alter(name string, partitions int32) {
 	m.ids++
 	t := m.topics[name]
@@ -78,7 +78,7 @@ func (m *model) alter(name string, partitions int32) {
 	m.image = NewImage(int64(m.ids), maps.Clone(m.topics))
 }
 
-// persist writes records as the log would, and reads them.
+// persist round-trips records through their encoding into m.stored.
 func (m *model) persist(t fatal, records []Record) {
 	t.Helper()
 	for _, r := range records {
@@ -95,7 +95,7 @@ func (m *model) persist(t fatal, records []Record) {
 	}
 }
 
-// check holds the group to the invariants after a step.
+// check checks the invariants after a step.
 func (m *model) check(t fatal) {
 	t.Helper()
 	owner := map[TopicPartition]string{}
@@ -107,7 +107,7 @@ func (m *model) check(t fatal) {
 			}
 			owner[tp] = c.id
 			if mem != nil && m.g.assignments.owners[tp] != c.id {
-				t.Fatalf("C1: %q consumes %v, which the group thinks %q's", c.id, tp, m.g.assignments.owners[tp])
+				t.Fatalf("C1: %q consumes %v, whose owner is %q", c.id, tp, m.g.assignments.owners[tp])
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func (m *model) check(t fatal) {
 	}
 }
 
-// checkRestore restores the group from its records, as after a crash at this moment (C4).
+// checkRestore restores the group from its records, as after a crash (C4).
 func (m *model) checkRestore(t fatal) {
 	t.Helper()
 	if !m.stored.Exists() {
@@ -147,7 +147,7 @@ func (m *model) checkRestore(t fatal) {
 	}
 }
 
-// dump is all that must survive.
+// dump prints the state that must survive a restart.
 func dump(g *Group) string {
 	s := fmt.Sprintln(g.epoch, g.assignments.targetEpoch, g.subscriptions.hash, slices.Sorted(maps.Keys(g.subscriptions.regexes)), slices.Sorted(maps.Keys(g.members.static)), len(g.assignments.owners))
 	for _, m := range g.members.sorted() {
@@ -166,7 +166,7 @@ func (m *model) join(c *client) Heartbeat {
 		Assignor: &c.assignor, HasOwned: true, ClientID: "c", ClientHost: "h", Session: session, RequireMemberID: true}
 }
 
-// heartbeat sends a heartbeat of a client; a lost one is processed, but not answered.
+// heartbeat sends a client's heartbeat. If lost is set, the group processes it but the response is dropped.
 func (m *model) heartbeat(t fatal, c *client, lost bool) {
 	t.Helper()
 	if c.classic {
@@ -191,14 +191,14 @@ func (m *model) heartbeat(t fatal, c *client, lost bool) {
 	}
 	switch {
 	case lost:
-		c.full, c.hasPending = true, false // what it was about to take it asks for again
+		c.full, c.hasPending = true, false // it requests its pending assignment again
 	case errors.Is(err, ErrFencedEpoch), errors.Is(err, ErrUnknownMember):
 		if c.epoch == JoinEpoch {
 			m.ids++
 			c.id = fmt.Sprint("m", m.ids) // a new process
 		}
 		c.epoch, c.owned, c.sent, c.hasPending = JoinEpoch, nil, nil, false
-	case errors.Is(err, ErrUnreleasedInstance): // the client gives up
+	case errors.Is(err, ErrUnreleasedInstance): // the client exits
 		m.clients = slices.DeleteFunc(m.clients, func(other *client) bool { return other == c })
 	case err != nil:
 		t.Fatalf("%+v: %v", e, err)
@@ -214,7 +214,7 @@ func (m *model) heartbeat(t fatal, c *client, lost bool) {
 	m.check(t)
 }
 
-// classicHeartbeat has a client of the classic protocol do what it would do next: join, sync or send a heartbeat.
+// classicHeartbeat performs a classic client's next action: join, sync or heartbeat.
 func (m *model) classicHeartbeat(t fatal, c *client, lost bool) {
 	t.Helper()
 	if c.epoch != JoinEpoch && !c.mustJoin {
@@ -236,7 +236,7 @@ func (m *model) classicHeartbeat(t fatal, c *client, lost bool) {
 		m.check(t)
 		var assigned []TopicPartition
 		if assigned, _, _, err = m.g.Sync(m.now, c.id, "", c.epoch, "consumer", "range"); err == nil {
-			c.mustJoin = !c.eager && !subset(c.owned, assigned) // it has given something back
+			c.mustJoin = !c.eager && !subset(c.owned, assigned) // it has revoked partitions
 			c.owned = slices.Clone(assigned)
 		}
 	}
@@ -256,7 +256,7 @@ func (m *model) handleClassicErr(t fatal, c *client, err error) {
 	m.check(t)
 }
 
-// applyAssignment has a client come to what it was told.
+// applyAssignment makes a client own its pending assignment.
 func (m *model) applyAssignment(t fatal, c *client) {
 	if c.hasPending {
 		c.owned, c.hasPending = slices.Clone(c.pending), false
@@ -271,7 +271,7 @@ func (m *model) newClient(topics []string, regex, instance string) *client {
 	return c
 }
 
-// leave takes a client out.
+// leave makes a client leave the group.
 func (m *model) leave(t fatal, i int, epoch int32) {
 	c := m.clients[i]
 	m.clients = slices.Delete(m.clients, i, i+1)
@@ -283,7 +283,7 @@ func (m *model) leave(t fatal, i int, epoch int32) {
 	m.check(t)
 }
 
-// wait lets time pass. Clients that were silent for too long do not know that they were taken out; they are gone.
+// wait advances the clock. Clients that time out are treated as dead.
 func (m *model) wait(t fatal, d time.Duration) {
 	m.now = m.now.Add(d)
 	m.clients = slices.DeleteFunc(m.clients, func(c *client) bool {
@@ -294,7 +294,7 @@ func (m *model) wait(t fatal, d time.Duration) {
 	m.check(t)
 }
 
-// converge lets everybody go on until nothing changes (C5).
+// converge runs heartbeats until all members are stable (C5).
 func (m *model) converge(t fatal) {
 	t.Helper()
 	for round := 0; ; round++ {
@@ -383,7 +383,7 @@ func TestGroupInvariants(t *testing.T) {
 			"leave": func(t *rapid.T) {
 				c := pick(t)
 				epoch := LeaveEpoch
-				if c.instance != "" && rapid.Bool().Draw(t, "for a while") {
+				if c.instance != "" && rapid.Bool().Draw(t, "temporary") {
 					epoch = LeaveStaticEpoch
 				}
 				m.leave(t, slices.Index(m.clients, c), epoch)
@@ -398,7 +398,7 @@ func TestGroupInvariants(t *testing.T) {
 	})
 }
 
-// A hundred members come and go, and no partition has two owners; in the end all is even.
+// TestHundredMembers checks that no partition has two owners under churn, and that the final assignment is balanced.
 func TestHundredMembers(t *testing.T) {
 	m := newModel()
 	m.alter("t0", 150)
@@ -424,7 +424,7 @@ func TestHundredMembers(t *testing.T) {
 	}
 }
 
-// Bytes that are no records, and records that contradict each other, do not bring the group down.
+// FuzzRestore checks that malformed or contradictory records do not crash the group.
 func FuzzRestore(f *testing.F) {
 	m := newModel()
 	c := m.newClient([]string{"t0"}, "t.*", "i")

@@ -2,13 +2,13 @@ package consumer
 
 import "testing"
 
-// onlyTopic is a Sight of one topic.
+// onlyTopic is a TopicFilter that allows one topic.
 type onlyTopic string
 
 func (o onlyTopic) Allows(topic string) bool { return topic == string(o) }
 
-// TestRegexUsesFirstSubscribersFilter: a regular expression stands for the topics that the first member who subscribes by it may know of, until he leaves.
-// Another who may know of others does not make the group change its mind with each heartbeat.
+// TestRegexUsesFirstSubscribersFilter checks that a regular expression resolves with its first subscriber's filter
+// until that member leaves. Heartbeats of a member with another filter must not flip the result.
 func TestRegexUsesFirstSubscribersFilter(t *testing.T) {
 	b := newHarness(t)
 	re := ".*"
@@ -34,7 +34,7 @@ func TestRegexUsesFirstSubscribersFilter(t *testing.T) {
 	if b.g.Epoch() != epoch || b.g.IsSubscribed("t") {
 		t.Errorf("epoch %d after %d, reads t: %t", b.g.Epoch(), epoch, b.g.IsSubscribed("t"))
 	}
-	heartbeat("a", onlyTopic("t")) // the rules have changed
+	heartbeat("a", onlyTopic("t")) // the ACLs changed
 	if b.g.Epoch() == epoch || !b.g.IsSubscribed("t") || b.g.IsSubscribed("u") {
 		t.Errorf("epoch %d, reads t: %t, u: %t", b.g.Epoch(), b.g.IsSubscribed("t"), b.g.IsSubscribed("u"))
 	}

@@ -74,14 +74,14 @@ func TestKeysRoundTrip(t *testing.T) {
 		t.Errorf("R3: a share group's key: %t %v", known, err)
 	}
 	if _, err := (Key{Kind: Classic, Group: strings.Repeat("x", 1<<15)}).Append(nil); !errors.Is(err, ErrRecord) {
-		t.Errorf("a name that no int16 can count: %v", err)
+		t.Errorf("a name too long for an int16 length: %v", err)
 	}
 	if _, err := Append(nil, &MemberValue{Classic: &ClassicInfo{Protocols: []ClassicProtocol{{Name: strings.Repeat("x", 1<<15)}}}}); !errors.Is(err, ErrRecord) {
 		t.Errorf("a name that is too long in a tagged field: %v", err)
 	}
 }
 
-// The old kinds against another implementation of the same schemas, in each version that both have.
+// TestKmsgAgrees checks the offset and classic group records against kmsg, in every version that both support.
 func TestKmsgAgrees(t *testing.T) {
 	for version := range int16(5) {
 		k := kmsg.OffsetCommitValue{Version: version, Offset: 9, LeaderEpoch: 2, Metadata: "m", CommitTimestamp: 5, ExpireTimestamp: 8, TopicID: topicA}
@@ -118,7 +118,7 @@ func TestKmsgAgrees(t *testing.T) {
 	}
 }
 
-// The flexible kinds, by hand from the schemas.
+// TestBytesMatchKafka checks the flexible records against bytes derived from Kafka's schemas.
 func TestBytesMatchKafka(t *testing.T) {
 	for kind, want := range map[Kind]string{
 		Consumer:     "\x00\x00" + "\x00\x00\x00\x03" + "\x01\x00\x08\xff\xff\xff\xff\xff\xff\xff\xfc",

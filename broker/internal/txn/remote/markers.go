@@ -14,177 +14,179 @@ import (
 	"github.com/streambus/streambus/wire"
 )
 
-// Place is where a partition is led.
-type Place struct {
-	Exists bool        // there is such a partition
-	Here   bool        // by this broker
+// Location tells where a partition's leader is.
+type Location struct {
+	Exists bool        // the partition exists
+	Local  bool        // this broker is the leader
 	Leader peer.Target // zero if there is no leader
 }
 
-// errNoLeader: the marker waits.
-var errNoLeader = errors.New("nobody leads the partition")
+// errNoLeader makes the coordinator retry the marker.
+var errNoLeader = errors.New("partition has no leader")
 
-// Limits of what is under way to one broker. A marker whose partition waits for its replicas is answered late, and holds up those that left with it,
-// though not for as long as a call lasts.
+// Limits on the requests to one broker. A marker whose partition waits for its replicas delays the others in its
+// request, but for less than requestTimeout.
 const (
-	atOnce    = 4
-	perCall   = 5000
-	callLasts = 5 * time.Second // for a broker that does not answer, and is not fenced
+	maxInFlight          = 4
+	maxMarkersPerRequest = 5000
+	requestTimeout       = 5 * time.Second // for a broker that is unresponsive but not fenced
 )
 
-// Markers is the txn.Sink of a broker that has others.
+// Markers is the txn.Sink of a broker in a cluster.
 type Markers struct {
-	calls *peer.Pool
-	where func(txn.TopicPartition) Place
-	here  txn.Sink
+	pool   *peer.Pool
+	locate func(txn.TopicPartition) Location
+	local  txn.Sink
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	number atomic.Int64 // of the newest marker, or request, that was sent
+	number atomic.Int64 // the number of the latest marker or request
 
-	mu    sync.Mutex
-	lines map[peer.Target]*line
+	mu     sync.Mutex
+	queues map[peer.Target]*sendQueue
 }
 
-// line is the markers for one broker.
-type line struct {
-	waiting []sent
-	calls   int
+// sendQueue holds the markers for one broker.
+type sendQueue struct {
+	waiting  []queuedMarker
+	inFlight int
 }
 
-type sent struct {
+type queuedMarker struct {
 	txn.Marker
 	done func(error)
 }
 
-// NewMarkers makes a Markers. here writes markers where this broker leads. The caller must call Close.
-func NewMarkers(calls *peer.Pool, where func(txn.TopicPartition) Place, here txn.Sink) *Markers {
-	m := &Markers{calls: calls, where: where, here: here, lines: map[peer.Target]*line{}}
+// NewMarkers returns a Markers that passes markers for partitions led by this broker to local. The caller must call
+// Close.
+func NewMarkers(pool *peer.Pool, locate func(txn.TopicPartition) Location, local txn.Sink) *Markers {
+	m := &Markers{pool: pool, locate: locate, local: local, queues: map[peer.Target]*sendQueue{}}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.number.Store(time.Now().UnixNano()) // above those of this broker's last start, should an epoch ever come again
+	m.number.Store(time.Now().UnixNano()) // above the previous process's numbers, in case a coordinator epoch repeats
 	return m
 }
 
-// Close gives up what is under way.
+// Close cancels the requests in flight.
 func (m *Markers) Close() {
 	m.cancel()
 	m.wg.Wait()
 }
 
-// WriteMarker implements txn.Sink. A marker without an answer is given here again, and the first one may still arrive: at a broker that hung, or that leads
-// the partition again. So each has a number, by which the partition's log knows that it is too late to end anything.
+// WriteMarker implements txn.Sink. The coordinator retries a marker that got no response, yet the original may still
+// arrive at a broker that hung or that leads the partition again. Markers are therefore numbered, and the log ignores a
+// stale one.
 func (m *Markers) WriteMarker(x txn.Marker, done func(error)) {
-	switch at := m.where(x.TopicPartition); {
+	switch at := m.locate(x.TopicPartition); {
 	case !at.Exists:
 		done(nil)
-	case at.Here:
+	case at.Local:
 		x.Number = m.number.Add(1)
-		m.here.WriteMarker(x, done)
+		m.local.WriteMarker(x, done)
 	case at.Leader.Address == "":
 		done(errNoLeader)
 	default:
-		m.send(at.Leader, sent{x, done})
+		m.send(at.Leader, queuedMarker{x, done})
 	}
 }
 
-func (m *Markers) send(leader peer.Target, s sent) {
+func (m *Markers) send(leader peer.Target, s queuedMarker) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	l := m.lines[leader]
+	l := m.queues[leader]
 	if l == nil {
-		l = new(line)
-		m.lines[leader] = l
+		l = new(sendQueue)
+		m.queues[leader] = l
 	}
-	if l.waiting = append(l.waiting, s); l.calls < atOnce {
-		l.calls++
+	if l.waiting = append(l.waiting, s); l.inFlight < maxInFlight {
+		l.inFlight++
 		m.wg.Go(func() { m.run(leader, l) })
 	}
 }
 
-// run sends what waits, until nothing does.
-func (m *Markers) run(leader peer.Target, l *line) {
+// run sends queued markers until the queue is empty.
+func (m *Markers) run(leader peer.Target, l *sendQueue) {
 	for {
 		m.mu.Lock()
-		n := min(len(l.waiting), perCall)
-		some := l.waiting[:n:n]
+		n := min(len(l.waiting), maxMarkersPerRequest)
+		markers := l.waiting[:n:n]
 		if l.waiting = l.waiting[n:]; n == 0 {
 			l.waiting = nil
-			l.calls--
+			l.inFlight--
 			m.mu.Unlock()
 			return
 		}
 		m.mu.Unlock()
-		some = slices.DeleteFunc(some, func(s sent) bool {
-			moved := m.where(s.TopicPartition).Leader != leader // while it waited
+		markers = slices.DeleteFunc(markers, func(s queuedMarker) bool {
+			moved := m.locate(s.TopicPartition).Leader != leader // the leader changed while the marker was queued
 			if moved {
 				m.WriteMarker(s.Marker, s.done)
 			}
 			return moved
 		})
-		if len(some) > 0 {
-			m.call(leader, some)
+		if len(markers) > 0 {
+			m.call(leader, markers)
 		}
 	}
 }
 
-// call has another broker write markers, and tells what became of each.
-func (m *Markers) call(leader peer.Target, all []sent) {
-	ctx, cancel := context.WithTimeout(m.ctx, callLasts)
+// call sends markers to their leader and completes each with its result.
+func (m *Markers) call(leader peer.Target, all []queuedMarker) {
+	ctx, cancel := context.WithTimeout(m.ctx, requestTimeout)
 	defer cancel()
-	var answer wire.WriteTxnMarkersResponse
-	req := request(all)
+	var resp wire.WriteTxnMarkersResponse
+	req := markersRequest(all)
 	req.Number = m.number.Add(1)
-	err := m.calls.RoundTrip(ctx, leader, req, 2, &answer)
-	codes := map[place]wire.ErrorCode{}
-	for _, x := range answer.Markers {
+	err := m.pool.RoundTrip(ctx, leader, req, 2, &resp)
+	codes := map[markerKey]wire.ErrorCode{}
+	for _, x := range resp.Markers {
 		for _, t := range x.Topics {
 			for _, p := range t.Partitions {
-				codes[place{x.ProducerID, t.Name, p.PartitionIndex}] = p.ErrorCode
+				codes[markerKey{x.ProducerID, t.Name, p.PartitionIndex}] = p.ErrorCode
 			}
 		}
 	}
 	for _, s := range all {
-		code, told := codes[place{int64(s.ID), s.Topic, s.Partition}]
+		code, ok := codes[markerKey{int64(s.ID), s.Topic, s.Partition}]
 		switch {
 		case err != nil:
-			s.done(fmt.Errorf("the broker at %s has not answered: %w", leader.Address, err))
-		case !told:
-			s.done(fmt.Errorf("the broker at %s says nothing of it", leader.Address))
+			s.done(fmt.Errorf("WriteTxnMarkers to %s: %w", leader.Address, err))
+		case !ok:
+			s.done(fmt.Errorf("the WriteTxnMarkers response from %s omits the marker", leader.Address))
 		default:
-			s.done(outcome(code))
+			s.done(markerError(code))
 		}
 	}
 }
 
-// place is one marker in an answer: a producer ends one transaction at a time.
-type place struct {
+// markerKey identifies a marker in a response. A producer ends one transaction at a time.
+type markerKey struct {
 	producer  int64
 	topic     string
 	partition int32
 }
 
-func outcome(code wire.ErrorCode) error {
+func markerError(code wire.ErrorCode) error {
 	switch code {
 	case wire.CodeNone:
 		return nil
 	case wire.CodeInvalidProducerEpoch, wire.CodeTransactionCoordinatorFenced:
 		return fmt.Errorf("%w: %v", txn.ErrMarkerFenced, code)
 	default:
-		return fmt.Errorf("the partition's leader says %v", code)
+		return fmt.Errorf("the partition leader returned %v", code)
 	}
 }
 
-// request has one marker for each transaction.
-func request(all []sent) *wire.WriteTxnMarkersRequest {
+// markersRequest groups the markers by transaction.
+func markersRequest(all []queuedMarker) *wire.WriteTxnMarkersRequest {
 	req := &wire.WriteTxnMarkersRequest{}
 	at := map[txn.Marker]int{} // without the partition
 	for _, s := range all {
 		key := s.Marker
 		key.TopicPartition = txn.TopicPartition{}
-		i, there := at[key]
-		if !there {
+		i, ok := at[key]
+		if !ok {
 			i = len(req.Markers)
 			at[key] = i
 			one := wire.WriteTxnMarkersRequestMarker{

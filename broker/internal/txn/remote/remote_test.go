@@ -21,7 +21,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // fakeBroker serves requests with respond, and closes the connection when respond returns nil.
-func leader(t *testing.T, answer func(wire.RequestHeader, []byte) wire.Message) (address string) {
+func fakeBroker(t *testing.T, respond func(wire.RequestHeader, []byte) wire.Message) (address string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -42,7 +42,7 @@ func leader(t *testing.T, answer func(wire.RequestHeader, []byte) wire.Message) 
 				t.Error(err)
 				return
 			}
-			m := answer(h, body)
+			m := respond(h, body)
 			if m == nil {
 				return
 			}
@@ -63,7 +63,7 @@ func leader(t *testing.T, answer func(wire.RequestHeader, []byte) wire.Message) 
 	return ln.Addr().String()
 }
 
-func calls(t *testing.T) *peer.Pool {
+func newPool(t *testing.T) *peer.Pool {
 	overdue.Watch(t)
 	c := &peer.Pool{Dialer: &peer.Dialer{Timeout: time.Minute}}
 	t.Cleanup(c.Close)
@@ -75,11 +75,11 @@ func at(topic string, partition int32) txn.TopicPartition {
 }
 
 // TestMarkersAreBatched blocks the first requests and checks that one request carries the markers queued meanwhile.
-func TestMarkersLeaveTogether(t *testing.T) {
+func TestMarkersAreBatched(t *testing.T) {
 	var mu sync.Mutex
 	var markers []int // in each request
 	hold := make(chan struct{})
-	address := leader(t, func(h wire.RequestHeader, body []byte) wire.Message {
+	address := fakeBroker(t, func(h wire.RequestHeader, body []byte) wire.Message {
 		<-hold
 		var req wire.WriteTxnMarkersRequest
 		if err := wire.Decode(&req, h.Version, body); err != nil {
@@ -109,12 +109,12 @@ func TestMarkersLeaveTogether(t *testing.T) {
 		}
 		return resp
 	})
-	m := NewMarkers(calls(t), func(p txn.TopicPartition) Place {
-		return Place{Exists: p.Topic != "gone", Leader: peer.Target{Address: map[string]string{"t": address}[p.Topic]}}
+	m := NewMarkers(newPool(t), func(p txn.TopicPartition) Location {
+		return Location{Exists: p.Topic != "gone", Leader: peer.Target{Address: map[string]string{"t": address}[p.Topic]}}
 	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
-	tell := func(id int64, p txn.TopicPartition, want error) {
+	write := func(id int64, p txn.TopicPartition, want error) {
 		left.Add(1)
 		m.WriteMarker(txn.Marker{TopicPartition: p, Producer: txn.Producer{ID: 1, Epoch: batch.ProducerEpoch(id)}, Commit: true}, func(err error) {
 			defer left.Done()
@@ -126,33 +126,33 @@ func TestMarkersLeaveTogether(t *testing.T) {
 			}
 		})
 	}
-	tell(0, at("gone", 0), nil)
-	tell(0, at("nobody's", 0), errNoLeader)
-	for i := range atOnce {
-		tell(int64(i), at("t", int32(10+i)), nil)
+	write(0, at("gone", 0), nil)
+	write(0, at("nobody's", 0), errNoLeader)
+	for i := range maxInFlight {
+		write(int64(i), at("t", int32(10+i)), nil)
 	}
-	tell(100, at("t", 0), nil)
-	tell(100, at("t", 1), errAny)
-	tell(100, at("t", 2), txn.ErrMarkerFenced)
+	write(100, at("t", 0), nil)
+	write(100, at("t", 1), errAny)
+	write(100, at("t", 2), txn.ErrMarkerFenced)
 	close(hold)
 	left.Wait()
 	mu.Lock()
 	defer mu.Unlock()
-	if len(markers) > atOnce+1 {
+	if len(markers) > maxInFlight+1 {
 		t.Errorf("%d requests", len(markers))
 	}
 }
 
 // TestMarkersFollowLeaderChanges checks that markers queued for a hung broker are rerouted to the new leader.
-func TestMarkersFollowTheirPartitions(t *testing.T) {
+func TestMarkersFollowLeaderChanges(t *testing.T) {
 	came, hold := make(chan struct{}, 100), make(chan struct{})
 	var late atomic.Int32
-	hangs := leader(t, func(_ wire.RequestHeader, _ []byte) wire.Message {
+	hangs := fakeBroker(t, func(_ wire.RequestHeader, _ []byte) wire.Message {
 		came <- struct{}{}
 		<-hold
 		return nil
 	})
-	next := leader(t, func(h wire.RequestHeader, body []byte) wire.Message {
+	next := fakeBroker(t, func(h wire.RequestHeader, body []byte) wire.Message {
 		var req wire.WriteTxnMarkersRequest
 		if err := wire.Decode(&req, h.Version, body); err != nil {
 			t.Error(err)
@@ -164,8 +164,8 @@ func TestMarkersFollowTheirPartitions(t *testing.T) {
 	})
 	var address atomic.Value
 	address.Store(hangs)
-	m := NewMarkers(calls(t), func(txn.TopicPartition) Place {
-		return Place{Exists: true, Leader: peer.Target{Address: address.Load().(string)}}
+	m := NewMarkers(newPool(t), func(txn.TopicPartition) Location {
+		return Location{Exists: true, Leader: peer.Target{Address: address.Load().(string)}}
 	}, nil)
 	defer m.Close()
 	var left sync.WaitGroup
@@ -173,12 +173,12 @@ func TestMarkersFollowTheirPartitions(t *testing.T) {
 		left.Add(1)
 		m.WriteMarker(txn.Marker{TopicPartition: at("t", int32(i)), Commit: true}, func(error) { left.Done() })
 	}
-	for i := range atOnce {
+	for i := range maxInFlight {
 		write(i)
 		<-came
 	}
 	for i := range 10 {
-		write(atOnce + i)
+		write(maxInFlight + i)
 	}
 	address.Store(next)
 	close(hold)
@@ -191,9 +191,9 @@ func TestMarkersFollowTheirPartitions(t *testing.T) {
 var errAny = errors.New("any retriable error")
 
 // TestAdmitRetriesDuringFailover calls a coordinator that has just moved.
-func TestAskingLooksForTheCoordinator(t *testing.T) {
+func TestAdmitRetriesDuringFailover(t *testing.T) {
 	asked := 0
-	address := leader(t, func(h wire.RequestHeader, body []byte) wire.Message {
+	address := fakeBroker(t, func(h wire.RequestHeader, body []byte) wire.Message {
 		var req wire.AddPartitionsToTxnRequest
 		if err := wire.Decode(&req, h.Version, body); err != nil || len(req.Transactions) != 1 || req.Transactions[0].VerifyOnly {
 			t.Errorf("%+v, %v", req, err)
@@ -210,19 +210,19 @@ func TestAskingLooksForTheCoordinator(t *testing.T) {
 		}}}}
 	})
 	nowhere := true
-	c := &Coordinators{Calls: calls(t), Where: func(string) Place {
+	c := &Coordinators{Pool: newPool(t), Locate: func(string) Location {
 		if nowhere {
 			nowhere = false
-			return Place{}
+			return Location{}
 		}
-		return Place{Exists: true, Leader: peer.Target{Address: address}}
+		return Location{Exists: true, Leader: peer.Target{Address: address}}
 	}}
 	asked = 1
 	errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0), at("t", 3)}, true)
 	if err != nil || len(errs) != 2 || errs[0] != nil || !errors.Is(errs[1], txn.ErrAbortable) {
 		t.Errorf("%v, %v", errs, err)
 	}
-	c.Where = func(string) Place { return Place{} }
+	c.Locate = func(string) Location { return Location{} }
 	if errs, err := c.Admit(t.Context(), "id", txn.Producer{ID: 1}, []txn.TopicPartition{at("t", 0)}, true); err != nil || !slices.ContainsFunc(errs, func(err error) bool { return errors.Is(err, txn.ErrNotAvailable) }) {
 		t.Errorf("without a coordinator: %v, %v", errs, err)
 	}
@@ -234,9 +234,9 @@ func TestAskingLooksForTheCoordinator(t *testing.T) {
 }
 
 // localSink is a txn.Sink that reports marker numbers.
-type here chan int64
+type localSink chan int64
 
-func (h here) WriteMarker(m txn.Marker, done func(error)) {
+func (h localSink) WriteMarker(m txn.Marker, done func(error)) {
 	h <- m.Number
 	done(nil)
 }
@@ -244,8 +244,8 @@ func (h here) WriteMarker(m txn.Marker, done func(error)) {
 // TestMarkersAreNumbered checks that a retried marker has a higher number than the original, which may still arrive,
 // even if this broker has become the leader.
 func TestMarkersAreNumbered(t *testing.T) {
-	numbers := make(here, 1)
-	address := leader(t, func(h wire.RequestHeader, body []byte) wire.Message {
+	numbers := make(localSink, 1)
+	address := fakeBroker(t, func(h wire.RequestHeader, body []byte) wire.Message {
 		var req wire.WriteTxnMarkersRequest
 		if err := wire.Decode(&req, h.Version, body); err != nil {
 			t.Error(err)
@@ -254,15 +254,15 @@ func TestMarkersAreNumbered(t *testing.T) {
 		return nil
 	})
 	var place atomic.Value
-	m := NewMarkers(calls(t), func(txn.TopicPartition) Place { return place.Load().(Place) }, numbers)
+	m := NewMarkers(newPool(t), func(txn.TopicPartition) Location { return place.Load().(Location) }, numbers)
 	defer m.Close()
 	last := int64(0)
-	for _, at := range []Place{{Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Here: true}} {
+	for _, at := range []Location{{Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Leader: peer.Target{Address: address}}, {Exists: true, Local: true}} {
 		place.Store(at)
 		done := make(chan error, 1)
 		m.WriteMarker(txn.Marker{}, func(err error) { done <- err })
 		number := <-numbers
-		if err := <-done; number <= last || (err == nil) != at.Here {
+		if err := <-done; number <= last || (err == nil) != at.Local {
 			t.Errorf("number %d after %d, %v", number, last, err)
 		}
 		last = number
